@@ -179,7 +179,7 @@ func (c *comparer) compareAnnotation(ctx context.Context, a attachment) error {
 	if pod == nil {
 		return differ("pod with UID "+string(a.UID), "one")
 	}
-	value := pod.Annotations[podnet.Annotation]
+	value := c.pods.annotation.Value(pod)
 	if !c.restorer.isWrong(a, value) {
 		return nil
 	}
@@ -187,7 +187,7 @@ func (c *comparer) compareAnnotation(ctx context.Context, a attachment) error {
 	if e, ok, err := podnet.EntryIn(value, a.NADKey); ok && err == nil {
 		found = entryText(a, e)
 	}
-	return differ("annotation "+podnet.Annotation, entryText(a, c.pods.readable(c.restorer.entryWithoutRoutes(a))), found)
+	return differ("annotation "+c.pods.annotation.String(), entryText(a, c.pods.readable(c.restorer.entryWithoutRoutes(a))), found)
 }
 
 // entryText returns an annotation that has only this entry.

@@ -208,7 +208,7 @@ func (g *guests) publish(ctx context.Context, a attachment, state watcher.State)
 	p := state.Published
 	learns := a.learns()
 	var learned *dhcp.Lease
-	err := g.pods.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, podnet.Annotation, func(old string) (string, error) {
+	err := g.pods.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, g.pods.annotation.String(), func(old string) (string, error) {
 		learned = nil
 		now, ok := g.attachments.Get(a.key())
 		if !ok || now.State != stateLive || g.attachments.replaced(a) {
@@ -220,7 +220,7 @@ func (g *guests) publish(ctx context.Context, a attachment, state watcher.State)
 			}
 			learned = nil
 		}
-		return podnet.WithEntry(old, a.NADKey, g.pods.readable(now.withIPv6(publicationEntry(a, p))))
+		return g.pods.annotation.WithEntry(old, a.NADKey, g.pods.readable(now.withIPv6(publicationEntry(a, p))))
 	})
 	switch {
 	case errors.Is(err, errSuperseded), apierrors.IsNotFound(err):

@@ -27,7 +27,7 @@ type guest struct {
 
 // findGuest returns what is known of the virtual machine in
 // a pod, or the zero guest if there is none.
-func findGuest(ctx context.Context, api Pods, pod *corev1.Pod, nadKey string) (guest, error) {
+func findGuest(ctx context.Context, api Pods, annotation podnet.AnnotationKey, pod *corev1.Pod, nadKey string) (guest, error) {
 	g := guest{workload: workload{vm: podnet.VMName(pod)}}
 	if g.vm == "" {
 		return g, nil
@@ -36,7 +36,7 @@ func findGuest(ctx context.Context, api Pods, pod *corev1.Pod, nadKey string) (g
 	if err != nil {
 		return g, fmt.Errorf("list the other pods of virtual machine %s/%s: %w", pod.Namespace, g.vm, err)
 	}
-	source, elsewhere := podnet.Elsewhere(pod, pods)
+	source, elsewhere := annotation.Elsewhere(pod, pods)
 	g.migrates = elsewhere && source == nil
 	// The pod that the machine runs in counts first, then the youngest of the others.
 	others := slices.DeleteFunc(slices.Clone(pods), func(p *corev1.Pod) bool { return !podnet.SameVM(p, pod) })
@@ -45,7 +45,7 @@ func findGuest(ctx context.Context, api Pods, pod *corev1.Pod, nadKey string) (g
 		others = append([]*corev1.Pod{source}, others...)
 	}
 	for _, p := range others {
-		e, ok, err := podnet.EntryIn(p.Annotations[podnet.Annotation], nadKey)
+		e, ok, err := annotation.Entry(p, nadKey)
 		if !ok || err != nil {
 			continue // an error is reported on that pod
 		}

@@ -99,7 +99,7 @@ func TestGuestOf(t *testing.T) {
 				pod = launcher("pod", 0, "")
 			}
 			api := podList{pods: append(test.others, pod)}
-			g, err := findGuest(t.Context(), api, pod, "ns/lan")
+			g, err := findGuest(t.Context(), api, podnet.Annotation, pod, "ns/lan")
 			if err != nil {
 				t.Fatal(err)
 			}

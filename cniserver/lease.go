@@ -26,6 +26,7 @@ type leases struct {
 	keeper6     *dhcp.Keeper
 	attachments *attachments
 	pods        Pods
+	annotation  podnet.AnnotationKey
 	devices     *vfio.Handoffs
 	// plugin gets the leases of pods instead of keeper, if its path is set.
 	plugin *dhcpPlugin
@@ -74,7 +75,7 @@ func (l *leases) former(ctx context.Context, a *adding) (former netip.Addr) {
 	if err != nil {
 		return former // any address will do
 	}
-	e, _, _ := podnet.EntryIn(pod.Annotations[podnet.Annotation], a.NADKey) // an unreadable entry counts as none
+	e, _, _ := l.annotation.Entry(pod, a.NADKey) // an unreadable entry counts as none
 	if last := e.DHCP.Former; dhcp.IsHost(last) {
 		former = last
 	}
@@ -215,7 +216,7 @@ func (l *leases) resume(ctx context.Context, a attachment) error {
 	pod, err := l.pods.GetPod(ctx, a.Namespace, a.Pod)
 	if err == nil && podnet.UID(pod) == a.UID {
 		hostName = hostNameOf(pod, a.VM)
-		told, _, _ = podnet.EntryIn(pod.Annotations[podnet.Annotation], a.NADKey) // an unreadable entry counts as none
+		told, _, _ = l.annotation.Entry(pod, a.NADKey) // an unreadable entry counts as none
 	}
 	lease, ok := remembered(addrs, entryLease(told, l.keeper.FromWallClock))
 	if !ok && !a.Answered {

@@ -15,8 +15,9 @@ import (
 
 // macAddresses knows which MAC addresses attachments have.
 type macAddresses struct {
-	clusterID string
-	pods      Pods
+	clusterID  string
+	pods       Pods
+	annotation podnet.AnnotationKey
 }
 
 // of returns the MAC address of an attachment: the one that is asked for, else the one

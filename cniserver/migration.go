@@ -29,7 +29,7 @@ func (g *guests) look(pod *corev1.Pod) {
 	if podnet.VMName(pod) == "" {
 		return
 	}
-	networks, _ := podnet.ParseNetworks(pod.Annotations[podnet.Annotation]) // unreadable networks count as none
+	networks, _ := g.pods.annotation.Networks(pod) // unreadable networks count as none
 	arrived := podnet.LauncherOf(pod, networks).Arrived
 	for key, a := range g.attachments.All() {
 		if a.UID != podnet.UID(pod) || a.Watched == nil {
@@ -56,7 +56,7 @@ func (g *guests) tellArrived(ctx context.Context, key string) error {
 		return fmt.Errorf("the ADD of pod %s/%s is under way", a.Namespace, a.Pod)
 	}
 	var entry podnet.Entry
-	err := g.pods.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, podnet.Annotation, func(old string) (_ string, err error) {
+	err := g.pods.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, g.pods.annotation.String(), func(old string) (_ string, err error) {
 		if g.attachments.replaced(a) {
 			return "", errSuperseded
 		}
@@ -68,7 +68,7 @@ func (g *guests) tellArrived(ctx context.Context, key string) error {
 			migration.YieldedTo = entry.Migration.YieldedTo
 		}
 		entry.Migration = &migration
-		return podnet.WithEntry(old, a.NADKey, entry)
+		return g.pods.annotation.WithEntry(old, a.NADKey, entry)
 	})
 	if errors.Is(err, errSuperseded) || apierrors.IsNotFound(err) {
 		return nil

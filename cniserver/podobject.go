@@ -18,6 +18,7 @@ import (
 // podObjects writes to the pods' objects in the API: the attachments' entries in the annotation, and Events.
 type podObjects struct {
 	Pods
+	annotation  podnet.AnnotationKey
 	attachments *attachments
 	// open says that a pod's port is open until the pod has its lease. With the CNI dhcp plugin,
 	// servers answer to the address that they offer, and the port must let that pass.
@@ -65,25 +66,25 @@ func (p *podObjects) publish(ctx context.Context, a *adding) error {
 // writeEntry writes the attachment's entry into the pod's annotation. If a newer attachment has
 // that entry by then, the error is errSuperseded.
 func (p *podObjects) writeEntry(ctx context.Context, a attachment, e podnet.Entry) error {
-	return p.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, podnet.Annotation, func(old string) (string, error) {
+	return p.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, p.annotation.String(), func(old string) (string, error) {
 		if p.attachments.replaced(a) {
 			return "", errSuperseded
 		}
 		if now, ok := p.attachments.Get(a.key()); ok {
 			e = now.withIPv6(e)
 		}
-		return podnet.WithEntry(old, a.NADKey, p.readable(e))
+		return p.annotation.WithEntry(old, a.NADKey, p.readable(e))
 	})
 }
 
 // updateIPv6 updates the IPv6 addresses and gateways in the attachment's entry, if there is one, and leaves the rest.
 func (p *podObjects) updateIPv6(ctx context.Context, a attachment) error {
-	return unlessGone(p.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, podnet.Annotation, func(old string) (string, error) {
+	return unlessGone(p.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, p.annotation.String(), func(old string) (string, error) {
 		e, ok, err := podnet.EntryIn(old, a.NADKey)
 		if !ok || err != nil || p.attachments.replaced(a) {
 			return old, nil // restorer writes all of a missing entry; the controller reports an unreadable one
 		}
-		return podnet.WithEntry(old, a.NADKey, a.withIPv6(e))
+		return p.annotation.WithEntry(old, a.NADKey, a.withIPv6(e))
 	}))
 }
 
@@ -110,7 +111,7 @@ func (p *podObjects) readable(e podnet.Entry) podnet.Entry {
 
 // removeEntry removes the attachment's entry from the pod's annotation. The controller then removes the logical port.
 func (p *podObjects) removeEntry(ctx context.Context, a attachment) error {
-	return unlessGone(p.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, podnet.Annotation, func(old string) (string, error) {
+	return unlessGone(p.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, p.annotation.String(), func(old string) (string, error) {
 		if p.attachments.replaced(a) {
 			return old, nil
 		}

@@ -42,7 +42,7 @@ func (p *preparer) prepare(ctx context.Context, c call, conf *podnet.NetConf) (*
 		return nil, fail(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))
 	}
 	request.NADKey = p.attachments.freeKey(c, request.NADKey)
-	g, err := findGuest(ctx, p.cfg.Pods, pod, request.NADKey)
+	g, err := findGuest(ctx, p.cfg.Pods, p.cfg.AnnotationKey, pod, request.NADKey)
 	if err != nil {
 		return nil, err
 	}

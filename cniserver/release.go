@@ -58,7 +58,7 @@ func (r *releaser) successorsOf(ctx context.Context, a attachment, lease dhcp.Le
 		return by, err
 	}
 	for _, p := range pods {
-		e, ok := takesOverMAC(p, a, lease.HardwareAddr)
+		e, ok := takesOverMAC(p, r.macs.annotation, a, lease.HardwareAddr)
 		switch {
 		case !ok:
 		case !v6 || slices.ContainsFunc(e.Addrs, func(addr netip.Prefix) bool { return addr.Addr() == lease.Addr.Addr() }):
@@ -77,11 +77,11 @@ var errMayGetIt = errors.New("a newer sandbox is the same DHCPv6 client, and may
 
 // takesOverMAC returns the entry with this MAC address on the attachment's NAD, if pod is another pod than the
 // attachment's and has not completed.
-func takesOverMAC(pod *corev1.Pod, a attachment, mac net.HardwareAddr) (e podnet.Entry, ok bool) {
+func takesOverMAC(pod *corev1.Pod, annotation podnet.AnnotationKey, a attachment, mac net.HardwareAddr) (e podnet.Entry, ok bool) {
 	if podnet.UID(pod) == a.UID || pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
 		return e, false
 	}
-	networks, err := podnet.ParseNetworks(pod.Annotations[podnet.Annotation])
+	networks, err := annotation.Networks(pod)
 	if err != nil {
 		return e, false
 	}

@@ -42,7 +42,7 @@ func (r *restorer) run(ctx context.Context) error {
 // look notes which entries of a pod have to be restored.
 func (r *restorer) look(pod *corev1.Pod) {
 	for key, a := range r.attachments.All() {
-		if a.Namespace == pod.Namespace && a.Pod == pod.Name && a.UID == podnet.UID(pod) && r.isWrong(a, pod.Annotations[podnet.Annotation]) {
+		if a.Namespace == pod.Namespace && a.Pod == pod.Name && a.UID == podnet.UID(pod) && r.isWrong(a, r.pods.annotation.Value(pod)) {
 			r.changed.AddAfter(key, restoreInterval)
 		}
 	}
@@ -51,7 +51,7 @@ func (r *restorer) look(pod *corev1.Pod) {
 // restore writes an attachment's entry again if it is still wrong.
 func (r *restorer) restore(ctx context.Context, a attachment) error {
 	pod, err := r.pods.of(ctx, a)
-	if err != nil || pod == nil || !r.isWrong(a, pod.Annotations[podnet.Annotation]) {
+	if err != nil || pod == nil || !r.isWrong(a, r.pods.annotation.Value(pod)) {
 		return err
 	}
 	e, err := r.entry(a)
@@ -62,7 +62,7 @@ func (r *restorer) restore(ctx context.Context, a attachment) error {
 		return err
 	}
 	r.pods.tell(ctx, a, corev1.EventTypeWarning, reasonRestored, fmt.Sprintf(
-		"annotation %s: somebody changed or removed entry %q for network %s; it has been restored", podnet.Annotation, a.NADKey, a.Network))
+		"annotation %s: somebody changed or removed entry %q for network %s; it has been restored", r.pods.annotation.String(), a.NADKey, a.Network))
 	return nil
 }
 

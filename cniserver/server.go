@@ -66,7 +66,7 @@ type Pods interface {
 	Event(ctx context.Context, namespace, name string, uid ktypes.UID, eventType, reason, message string) error
 }
 
-// Config is what a Server needs. All fields but ExternalDHCP, Probe, Learn, Representors,
+// Config is what a Server needs. All fields but AnnotationKey, ExternalDHCP, Probe, Learn, Representors,
 // Allotted, Sysfs, Proc, PluginDir and Metrics are required.
 type Config struct {
 	// Socket is the path of the Unix socket to listen on. Its directory is created if need be, for root only.
@@ -79,6 +79,8 @@ type Config struct {
 	ClusterID string
 	// PluginType is the "type" of the network configurations that the server accepts.
 	PluginType string
+	// AnnotationKey is the pod annotation that the server writes. It must be the controller's.
+	AnnotationKey podnet.AnnotationKey
 	// OVSDB is the endpoint of the node's Open_vSwitch database.
 	OVSDB string
 	// AddTimeout bounds an ADD. InstallTimeout bounds each wait for OVN within it, as for a new port.
@@ -117,6 +119,9 @@ func (c Config) check() error {
 		if value == "" {
 			return fmt.Errorf("CNI server: %s is not set", name)
 		}
+	}
+	if err := c.AnnotationKey.Validate(); err != nil {
+		return fmt.Errorf("CNI server: AnnotationKey: %w", err)
 	}
 	if c.Learn != "" && !podnet.ValidLearn(c.Learn) {
 		return fmt.Errorf("CNI server: Learn: %q is not off, auto or all", c.Learn)
@@ -182,9 +187,9 @@ func (s *Server) open() (err error) {
 	if err != nil {
 		return err
 	}
-	macs := macAddresses{clusterID: cfg.ClusterID, pods: cfg.Pods}
+	macs := macAddresses{clusterID: cfg.ClusterID, pods: cfg.Pods, annotation: cfg.AnnotationKey}
 	s.ovn = &ovn{vswitch: s.vswitch, pods: cfg.Pods, timeout: cfg.InstallTimeout, log: cfg.Log}
-	s.pods = &podObjects{Pods: cfg.Pods, attachments: s.attachments, open: cfg.ExternalDHCP != "", told: s.metrics.events, log: cfg.Log}
+	s.pods = &podObjects{Pods: cfg.Pods, annotation: cfg.AnnotationKey, attachments: s.attachments, open: cfg.ExternalDHCP != "", told: s.metrics.events, log: cfg.Log}
 	s.devices = &devices{handoffs: handoffs, attachments: s.attachments, pods: s.pods, representors: cfg.Representors, log: cfg.Log}
 	s.interfaces = &interfaces{devices: s.devices, vswitch: s.vswitch}
 
@@ -222,7 +227,7 @@ func (s *Server) open() (err error) {
 	s.raGuard = &raGuard{keeper: keeper, devices: s.devices, log: cfg.Log}
 	renewals.guard = s.raGuard
 	s.leases = &leases{
-		keeper: keeper, keeper6: keeper6, attachments: s.attachments, pods: cfg.Pods, devices: handoffs, probe: cfg.Probe,
+		keeper: keeper, keeper6: keeper6, attachments: s.attachments, pods: cfg.Pods, annotation: cfg.AnnotationKey, devices: handoffs, probe: cfg.Probe,
 		plugin: &dhcpPlugin{path: cfg.ExternalDHCP, attachments: s.attachments, log: cfg.Log},
 	}
 	s.stations = &stations{macs: macs, vswitch: s.vswitch, leases: s.leases, node: cfg.NodeName}

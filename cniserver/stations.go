@@ -127,7 +127,7 @@ func (s *stations) find(ctx context.Context, on segment, lease dhcp.Lease) (c st
 func (s *stations) elsewhere(ctx context.Context) (leases []dhcp.Lease, err error) {
 	pods, err := s.macs.pods.ListPods(ctx, corev1.NamespaceAll, nil)
 	for _, pod := range pods {
-		networks, _ := podnet.ParseNetworks(pod.Annotations[podnet.Annotation]) // the controller reports what is unreadable
+		networks, _ := s.macs.annotation.Networks(pod) // the controller reports what is unreadable
 		for _, key := range networks.Keys() {
 			if e, _, err := networks.Entry(key); err == nil && e.IPAMMode == podnet.IPAMTypeDHCP {
 				leases = append(leases, entryLease(e, func(t time.Time) time.Time { return t }))

@@ -89,6 +89,8 @@ type Config struct {
 	// AnnotatePod writes learned addresses, former addresses and the state of migrations into the
 	// annotations of pods. It must be set if SB is.
 	AnnotatePod AnnotatePod
+	// AnnotationKey is the pod annotation from which ports are made. It must be that of the node daemons.
+	AnnotationKey podnet.AnnotationKey
 	// PrivateKey, Certificate and CACert are PEM files. An ssl endpoint needs all three. Each new
 	// session with a database reads them again, and so uses renewed ones.
 	PrivateKey, Certificate, CACert string
@@ -147,6 +149,9 @@ func New(cfg Config) (*Controller, error) {
 		return nil, errors.New("controller: Learn: \"all\" needs the southbound database, SB")
 	case cfg.SB != "" && cfg.AnnotatePod == nil:
 		return nil, errors.New("controller: AnnotatePod must be set if SB is")
+	}
+	if err := cfg.AnnotationKey.Validate(); err != nil {
+		return nil, fmt.Errorf("controller: AnnotationKey: %w", err)
 	}
 	cfg.PluginType = cmp.Or(cfg.PluginType, DefaultPluginType)
 	server := nbdb.Server{Endpoint: cfg.NB, Metrics: cfg.Metrics, Log: cfg.Log}

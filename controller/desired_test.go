@@ -29,7 +29,7 @@ func load(m *memory, pluginType, zone string) *inputs {
 	for o, u := range m.objects {
 		switch o.kind {
 		case kindPod:
-			in.setPod(o.namespace+"/"+o.name, parsePod(m.Pod(o.namespace, o.name)))
+			in.setPod(o.namespace+"/"+o.name, parsePod(m.Pod(o.namespace, o.name), ""))
 		case kindNAD:
 			in.objects.nads.set(o.namespace+"/"+o.name, parseNAD(u, pluginType), true)
 		case kindNode:
@@ -175,7 +175,7 @@ func FuzzAnnotation(f *testing.F) {
 		p.Name, p.UID = "zz", "uid-zz"
 		p.Annotations = maps.Clone(p.Annotations)
 		p.Annotations["k8s.ovn.org/pod-networks"] = annotation
-		in.setPod("ns/zz", parsePod(p))
+		in.setPod("ns/zz", parsePod(p, ""))
 		names := map[string]bool{}
 		for k := range in.derivations.rowKeys() {
 			for _, port := range in.desired(k).rows.Ports {

@@ -35,7 +35,7 @@ func TestManyWantOneMAC(t *testing.T) {
 	set := func(i int, labels string) {
 		name := fmt.Sprintf("p%d", i)
 		m.set(t, strings.Replace(podYAML(name, mac1, ""), "metadata:", "metadata:\n  labels: {"+labels+"}", 1))
-		in.setPod("ns/"+name, parsePod(m.Pod("ns", name)))
+		in.setPod("ns/"+name, parsePod(m.Pod("ns", name), ""))
 	}
 	derive := func() (derived int) {
 		for {

@@ -15,18 +15,20 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // loop keeps the rows in step. It runs in the goroutine of run, except where a method says otherwise.
 type loop struct {
-	source   Source
-	log      *slog.Logger
-	pending  *pending
-	inputs   *inputs
-	problems *problemReporter
-	metrics  loopMetrics
-	inStep   atomic.Bool // there is a session, and everything was looked at
-	wrote    bool        // rows were written in this round
+	source     Source
+	annotation podnet.AnnotationKey
+	log        *slog.Logger
+	pending    *pending
+	inputs     *inputs
+	problems   *problemReporter
+	metrics    loopMetrics
+	inStep     atomic.Bool // there is a session, and everything was looked at
+	wrote      bool        // rows were written in this round
 
 	unwanted      map[key]time.Time               // when rows were first seen to be unwanted
 	retries       workqueue.TypedRateLimiter[key] // of what could not be written
@@ -39,6 +41,7 @@ func newLoop(cfg Config, p *pending) *loop {
 	m := newLoopMetrics()
 	l := &loop{
 		source:        cfg.Source,
+		annotation:    cfg.AnnotationKey,
 		log:           cfg.Log,
 		pending:       p,
 		inputs:        newInputs(cfg.PluginType, cfg.Zone, cfg.Learn),
@@ -159,7 +162,7 @@ func (l *loop) look(o object) {
 	case kindPod:
 		var p *pod
 		if object := l.source.Pod(o.namespace, o.name); object != nil {
-			p = parsePod(object)
+			p = parsePod(object, l.annotation)
 		}
 		l.forget(l.inputs.objects.pods.get(name), p)
 		l.inputs.setPod(name, p)

@@ -414,7 +414,7 @@ func TestMigrationFollowsLease(t *testing.T) {
 		}
 		want := func(when, address string) {
 			t.Helper()
-			if !parsePod(v.m.Pod("ns", target)).entries[0].hasAddr(netip.MustParseAddr(address)) {
+			if !parsePod(v.m.Pod("ns", target), "").entries[0].hasAddr(netip.MustParseAddr(address)) {
 				t.Errorf("%s: annotation of the target: %s", when, v.m.Pod("ns", target).Annotations[podnet.Annotation])
 			}
 		}

@@ -51,20 +51,20 @@ type entry struct {
 	err error
 }
 
-func parsePod(p *corev1.Pod) *pod {
+func parsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *pod {
 	out := &pod{
 		namespace:  p.Namespace,
 		uid:        string(podnet.UID(p)),
 		labels:     p.Labels,
 		node:       p.Spec.NodeName,
 		created:    p.CreationTimestamp.Time,
-		annotation: p.Annotations[podnet.Annotation],
+		annotation: annotation.Value(p),
 		vm:         podnet.VMName(p),
 		active:     p.Spec.NodeName != "" && p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed,
 		leaving:    p.DeletionTimestamp != nil,
 		entries:    []entry{},
 	}
-	networks, err := podnet.ParseNetworks(out.annotation)
+	networks, err := annotation.Parse(out.annotation)
 	if out.vm != "" {
 		out.launcher = podnet.LauncherOf(p, networks)
 	}
@@ -76,9 +76,9 @@ func parsePod(p *corev1.Pod) *pod {
 		switch {
 		case nadKey == "default": // the cluster's own network
 		case !validNADKey(nadKey):
-			out.err = fmt.Errorf("annotation %s: key %q is not namespace/name or namespace/name/number", podnet.Annotation, nadKey)
+			out.err = fmt.Errorf("annotation %s: key %q is not namespace/name or namespace/name/number", annotation, nadKey)
 		default:
-			e := parseEntry(networks, nadKey)
+			e := parseEntry(annotation, networks, nadKey)
 			e.key = portKey(nadKey, p.Namespace, p.Name)
 			out.entries = append(out.entries, e)
 		}
@@ -86,11 +86,11 @@ func parsePod(p *corev1.Pod) *pod {
 	return out
 }
 
-func parseEntry(networks podnet.Networks, nadKey string) entry {
+func parseEntry(annotation podnet.AnnotationKey, networks podnet.Networks, nadKey string) entry {
 	e, _, err := networks.Entry(nadKey)
 	if err == nil && e.IPAMMode != podnet.IPAMTypeDHCP {
 		err = fmt.Errorf("annotation %s: entry %q: field ipam_mode: must be %q for a DHCP network, is %q",
-			podnet.Annotation, nadKey, podnet.IPAMTypeDHCP, e.IPAMMode)
+			annotation, nadKey, podnet.IPAMTypeDHCP, e.IPAMMode)
 	}
 	if err != nil {
 		return entry{err: err}

@@ -11,8 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // tasksAtATime is how many tasks run at the same time.
@@ -74,6 +72,6 @@ func (l *loop) annotatePod(k key, limit time.Duration, change func(string) (stri
 	l.learning.tasks.add(k.String(), func(ctx context.Context) {
 		writing, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		done(ctx, l.learning.annotate(writing, k.namespace, k.pod, uid, podnet.Annotation, change))
+		done(ctx, l.learning.annotate(writing, k.namespace, k.pod, uid, l.annotation.String(), change))
 	})
 }

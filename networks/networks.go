@@ -32,18 +32,21 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Config is what a Controller needs. All fields are required.
+// Config is what a Controller needs. All fields but AnnotationKey are required.
 type Config struct {
 	// Kubernetes is the configuration of the API's clients.
 	Kubernetes *rest.Config
 	// PluginType is the type of the CNI configurations: the name of the plugin's program.
 	PluginType string
-	Log        *slog.Logger
+	// AnnotationKey is the pod annotation that says which NADs are in use.
+	AnnotationKey podnet.AnnotationKey
+	Log           *slog.Logger
 }
 
 // A Controller keeps NADs in step with networks. Several can run at the same time; that only wastes work.
 type Controller struct {
 	pluginType string
+	annotation podnet.AnnotationKey
 	log        *slog.Logger
 	dynamic    dynamic.Interface
 	metadata   metadata.Interface
@@ -72,7 +75,10 @@ func New(cfg Config) (*Controller, error) {
 	if cfg.Kubernetes == nil || cfg.PluginType == "" || cfg.Log == nil {
 		return nil, errors.New("networks: Kubernetes, PluginType and Log must be set")
 	}
-	c := &Controller{pluginType: cfg.PluginType, log: cfg.Log}
+	if err := cfg.AnnotationKey.Validate(); err != nil {
+		return nil, fmt.Errorf("networks: AnnotationKey: %w", err)
+	}
+	c := &Controller{pluginType: cfg.PluginType, annotation: cfg.AnnotationKey, log: cfg.Log}
 	var err error
 	if c.dynamic, err = dynamic.NewForConfig(cfg.Kubernetes); err != nil {
 		return nil, fmt.Errorf("client of the Kubernetes API: %w", err)

@@ -74,7 +74,7 @@ func (c *Controller) users(ctx context.Context, nad *podnet.NetworkAttachmentDef
 	}
 	var users []string
 	for _, pod := range pods.Items {
-		networks, err := podnet.ParseNetworks(pod.Annotations[podnet.Annotation])
+		networks, err := c.annotation.Networks(&pod)
 		// An annotation that can't be read may name any NAD.
 		if err != nil || slices.ContainsFunc(networks.Keys(), func(key string) bool { return podnet.NADName(key) == nad.Namespace+"/"+nad.Name }) {
 			users = append(users, nad.Namespace+"/"+pod.Name)

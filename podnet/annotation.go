@@ -34,7 +34,8 @@ const (
 // entries and fields that it does not know. The zero value stands for an annotation
 // that is not set. Values are immutable.
 type Networks struct {
-	entries map[string]json.RawMessage
+	entries    map[string]json.RawMessage
+	annotation AnnotationKey // named in errors
 }
 
 // Entry is what an annotation says about one attachment on a DHCP network.
@@ -156,15 +157,20 @@ const maxEntries = 256
 // ParseNetworks parses the value of Annotation; "" stands for one that is not set. Entries
 // are parsed when they are asked for, so a broken one does not affect the others.
 func ParseNetworks(value string) (Networks, error) {
-	var n Networks
+	return AnnotationKey("").Parse(value)
+}
+
+// Parse is ParseNetworks for a value of the annotation k.
+func (k AnnotationKey) Parse(value string) (Networks, error) {
+	n := Networks{annotation: k}
 	if value == "" {
 		return n, nil
 	}
 	if err := json.Unmarshal([]byte(value), &n.entries); err != nil {
-		return n, fmt.Errorf("annotation %s is not a JSON object: %w", Annotation, err)
+		return n, fmt.Errorf("annotation %s is not a JSON object: %w", k, err)
 	}
 	if len(n.entries) > maxEntries {
-		return Networks{}, fmt.Errorf("annotation %s has %d entries, but a pod can have only %d", Annotation, len(n.entries), maxEntries)
+		return Networks{}, fmt.Errorf("annotation %s has %d entries, but a pod can have only %d", k, len(n.entries), maxEntries)
 	}
 	return n, nil
 }
@@ -192,14 +198,19 @@ func (n Networks) Entry(key string) (entry Entry, ok bool, err error) {
 	}
 	entry, err = parseEntry(raw)
 	if err != nil {
-		return Entry{}, true, fmt.Errorf("annotation %s: entry %q: %w", Annotation, key, err)
+		return Entry{}, true, fmt.Errorf("annotation %s: entry %q: %w", n.annotation, key, err)
 	}
 	return entry, true, nil
 }
 
 // EntryIn returns the entry of a NAD key in a value of Annotation; ok is false if there is none.
 func EntryIn(value, key string) (entry Entry, ok bool, err error) {
-	networks, err := ParseNetworks(value)
+	return AnnotationKey(Annotation).EntryIn(value, key)
+}
+
+// EntryIn is the function EntryIn for a value of the annotation k.
+func (k AnnotationKey) EntryIn(value, key string) (entry Entry, ok bool, err error) {
+	networks, err := k.Parse(value)
 	if err != nil {
 		return Entry{}, false, err
 	}
@@ -270,9 +281,9 @@ func (n Networks) With(key string, entry Entry) (Networks, error) {
 		merged, err = withUnknown(merged, old, &wireEntry{})
 	}
 	if err != nil {
-		return n, fmt.Errorf("annotation %s: entry %q: %w", Annotation, key, err)
+		return n, fmt.Errorf("annotation %s: entry %q: %w", n.annotation, key, err)
 	}
-	out := Networks{entries: map[string]json.RawMessage{}}
+	out := Networks{entries: map[string]json.RawMessage{}, annotation: n.annotation}
 	maps.Copy(out.entries, n.entries)
 	out.entries[key] = merged
 	return out, nil
@@ -313,7 +324,12 @@ func hasField(known any, name string) bool {
 
 // WithEntry returns a value of Annotation with the entry of a NAD key set: see Networks.With.
 func WithEntry(value, key string, entry Entry) (string, error) {
-	networks, err := ParseNetworks(value)
+	return AnnotationKey(Annotation).WithEntry(value, key, entry)
+}
+
+// WithEntry is the function WithEntry for a value of the annotation k.
+func (k AnnotationKey) WithEntry(value, key string, entry Entry) (string, error) {
+	networks, err := k.Parse(value)
 	if err == nil {
 		networks, err = networks.With(key, entry)
 	}
@@ -322,7 +338,7 @@ func WithEntry(value, key string, entry Entry) (string, error) {
 
 // Without returns n without the entry of a NAD key.
 func (n Networks) Without(key string) Networks {
-	out := Networks{entries: maps.Clone(n.entries)}
+	out := Networks{entries: maps.Clone(n.entries), annotation: n.annotation}
 	delete(out.entries, key)
 	return out
 }

@@ -86,6 +86,11 @@ func number(b bool) int {
 // doesn't run in pod, elsewhere is true, and source is the pod that it runs in. A nil
 // source says that it runs in none: it comes from another cluster.
 func Elsewhere(pod *corev1.Pod, all []*corev1.Pod) (source *corev1.Pod, elsewhere bool) {
+	return AnnotationKey(Annotation).Elsewhere(pod, all)
+}
+
+// Elsewhere is the function Elsewhere for pods whose entries are in the annotation k.
+func (k AnnotationKey) Elsewhere(pod *corev1.Pod, all []*corev1.Pod) (source *corev1.Pod, elsewhere bool) {
 	pods := []*corev1.Pod{pod}
 	for _, p := range all {
 		if SameVM(p, pod) && !completed(p) {
@@ -94,7 +99,7 @@ func Elsewhere(pod *corev1.Pod, all []*corev1.Pod) (source *corev1.Pod, elsewher
 	}
 	var launchers []Launcher
 	for _, p := range pods {
-		networks, _ := ParseNetworks(p.Annotations[Annotation]) // an annotation that can't be read counts as empty
+		networks, _ := k.Networks(p) // an annotation that can't be read counts as empty
 		launchers = append(launchers, LauncherOf(p, networks))
 	}
 	switch guest := GuestPod(launchers); guest {

@@ -81,7 +81,7 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 	}
 	problems := reported.byPod[podnet.UID(pod)]
 	var out []Attachment
-	networks, err := podnet.ParseNetworks(pod.Annotations[podnet.Annotation])
+	networks, err := podnet.AnnotationKeyOf(pod).Networks(pod)
 	if err != nil {
 		problems = append(slices.Clip(problems), Problem{Reason: "InvalidAnnotation", Message: err.Error()})
 	}

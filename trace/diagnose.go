@@ -83,7 +83,7 @@ type attachment struct {
 func Diagnose(now time.Time, e Evidence) []Finding {
 	a := &attachment{Evidence: &e, now: now}
 	if e.Subject != nil {
-		a.entry, a.hasEntry, a.entryErr = podnet.EntryIn(e.Subject.Annotations[podnet.Annotation], e.NADKey)
+		a.entry, a.hasEntry, a.entryErr = podnet.AnnotationKeyOf(e.Subject).Entry(e.Subject, e.NADKey)
 	}
 	if n := e.Node; n != nil && n.Add != nil && e.Subject != nil && !n.Attached && (n.Add.UID == "" || n.Add.UID == podnet.UID(e.Subject)) {
 		a.add = n.Add

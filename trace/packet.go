@@ -39,7 +39,7 @@ func Packets(e Evidence) []Packet {
 		return nil
 	}
 	a := &attachment{Evidence: &e}
-	a.entry, _, _ = podnet.EntryIn(e.Subject.Annotations[podnet.Annotation], e.NADKey) // one that can't be read has no address
+	a.entry, _, _ = podnet.AnnotationKeyOf(e.Subject).Entry(e.Subject, e.NADKey) // one that can't be read has no address
 	if lookAtNetwork(a); a.conf == nil || !a.entry.Leased().IsValid() {
 		return nil
 	}

@@ -141,7 +141,7 @@ func find(ctx context.Context, from cluster, kind, namespace, name string) (foun
 	if found == nil {
 		return nil, fmt.Errorf("virtual machine %s/%s has no live pod", namespace, name)
 	}
-	if source, _ := podnet.Elsewhere(found, all); source != nil {
+	if source, _ := podnet.AnnotationKeyOf(found).Elsewhere(found, all); source != nil {
 		return source, nil // it migrates to the newest
 	}
 	return found, nil
@@ -159,7 +159,7 @@ func attachments(ctx context.Context, from cluster, pod *corev1.Pod, only string
 		}
 		keys = append(keys, s.NADKey)
 	}
-	networks, _ := podnet.ParseNetworks(pod.Annotations[podnet.Annotation]) // it has no keys if it can't be read
+	networks, _ := podnet.AnnotationKeyOf(pod).Networks(pod) // it has no keys if it can't be read
 	for _, key := range networks.Keys() {
 		if e, _, err := networks.Entry(key); err == nil && e.IPAMMode == podnet.IPAMTypeDHCP && !slices.Contains(keys, key) {
 			keys = append(keys, key)
