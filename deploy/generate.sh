@@ -15,7 +15,3 @@ for overlay in overlays/* monitoring; do
 	kubectl kustomize "$overlay" |
 		awk 'BEGIN { RS = "\n---\n" } !/kind: CustomResourceDefinition/ { printf "%s%s", between, $0; between = RS }' >"chart/files/${overlay##*/}.yaml"
 done
-rm -f chart/crds/*
-for file in $(sed -n 's/^- \(.*\.yaml\)$/\1/p' crds/kustomization.yaml); do
-	cp "crds/$file" chart/crds/
-done

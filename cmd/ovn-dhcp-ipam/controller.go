@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/networks"
 )
@@ -25,11 +26,11 @@ func runController(ctx context.Context, args []string) error {
 	cfg := addControllerFlags(flags)
 	metrics := flags.addMetrics()
 	var elect, withNetworks bool
-	election := kube.Election{Name: "ovn-dhcp-ipam-controller"}
+	election := kube.Election{Name: installation.Election}
 	flags.set.StringVar(&cfg.Zone, "zone", "", "`zone` of nodes to serve, if each zone has its own northbound database")
 	flags.set.BoolVar(&withNetworks, "networks", true, "with the Kubernetes API, create NetworkAttachmentDefinitions from ClusterUserDefinedNetworks; set it to false if OVN-Kubernetes' cluster manager does that")
 	flags.set.BoolVar(&elect, "leader-elect", true, "with the Kubernetes API, elect a leader among the controllers")
-	flags.set.StringVar(&election.Namespace, "leader-elect-resource-namespace", "ovn-dhcp-ipam", "`namespace` of the leader election's Lease")
+	flags.set.StringVar(&election.Namespace, "leader-elect-resource-namespace", defaultNamespace, "`namespace` of the leader election's Lease")
 	flags.set.DurationVar(&election.Duration, "leader-elect-lease-duration", 15*time.Second, "time after which a leader that no longer responds is replaced")
 	log, err := flags.parse(args)
 	if err != nil {
@@ -39,6 +40,10 @@ func runController(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if err := flags.setUpController(ctx, from, log); err != nil {
+		return err
+	}
+	election.Labels = installation.ElectionLabels(flags.annotationKey)
 	flags.completeController(cfg, from, metrics, log)
 	ofZone := election
 	if elect = elect && from.kube != nil; elect {
@@ -67,7 +72,7 @@ func runController(ctx context.Context, args []string) error {
 	if !withNetworks || from.kube == nil {
 		return metrics.run(ctx, lead(ofZone, c.Run))
 	}
-	n, err := networks.New(networks.Config{Kubernetes: from.kube.RESTConfig(), PluginType: flags.pluginType, Log: log})
+	n, err := networks.New(networks.Config{Kubernetes: from.kube.RESTConfig(), PluginType: flags.pluginType, AnnotationKey: flags.annotationKey, Log: log})
 	if err != nil {
 		return err
 	}
@@ -103,5 +108,6 @@ func addControllerFlags(flags *common) *controller.Config {
 // completeController sets what the controller's own flags don't.
 func (c *common) completeController(cfg *controller.Config, from source, metrics *metricsServer, log *slog.Logger) {
 	cfg.PluginType, cfg.Learn, cfg.Log = c.pluginType, c.learn, log
+	cfg.AnnotationKey = c.annotationKey
 	cfg.Source, cfg.AnnotatePod, cfg.Metrics = from.follow(cfg.Zone), from.pods.AnnotatePod, metrics.registry
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/objects"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -63,6 +64,10 @@ type common struct {
 	learn  string
 	level  slog.LevelVar
 	format string // of the log
+
+	annotationKey podnet.AnnotationKey
+	form          installation.Form
+	namespace     string // of the installation
 }
 
 func newFlags(name, about string) *common {
@@ -76,12 +81,13 @@ func newFlags(name, about string) *common {
 func (c *common) addSource(kubernetes bool) {
 	c.addPluginType()
 	c.set.StringVar(&c.learn, "learn", podnet.LearnAuto, "`source` from which to learn the addresses of virtual machines after the ADD, on networks whose NAD doesn't set it: off, auto (DHCP messages of the guests) or all (also ARP); must be the same for node daemons and controllers")
+	c.set.StringVar((*string)(&c.annotationKey), "annotation-key", "", "`key` of the pod annotation that has the addresses: k8s.ovn.org/pod-networks or ovn-dhcp-ipam/pod-networks; must be the same for node daemons and controllers (default: the latter in new installations beside OVN-Kubernetes, else the former)")
 	if !kubernetes {
 		c.set.StringVar(&c.objects, "objects", "", "`directory` of Kubernetes objects, one file each (required)")
 		return
 	}
 	c.set.StringVar(&c.objects, "objects", "", "`directory` of Kubernetes objects, one file each, to use instead of the Kubernetes API")
-	c.set.StringVar(&c.kubeconfig, "kubeconfig", "", "kubeconfig `file` (default: the service account of the pod)")
+	c.addInstallation()
 }
 
 func (c *common) addPluginType() {
@@ -101,6 +107,12 @@ func (c *common) parse(args []string) (*slog.Logger, error) {
 	}
 	if c.learn != "" && !podnet.ValidLearn(c.learn) {
 		return nil, fmt.Errorf("flag --learn: %q is not off, auto or all", c.learn)
+	}
+	if err := c.annotationKey.Validate(); err != nil {
+		return nil, fmt.Errorf("flag --annotation-key: %w", err)
+	}
+	if err := c.form.Validate(); err != nil {
+		return nil, fmt.Errorf("flag --form: %w", err)
 	}
 	if c.objects != "" && c.kubeconfig != "" {
 		return nil, errors.New("flags --objects and --kubeconfig can't be used together")

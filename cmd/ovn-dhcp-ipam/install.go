@@ -12,22 +12,38 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 )
 
 // runInstall copies the CNI plugin to where the container runtime finds it.
-func runInstall(_ context.Context, args []string) error {
-	flags := newFlags("install", "Copy the CNI plugin, which is next to this program, to the runtime's plugin directory.")
+func runInstall(ctx context.Context, args []string) error {
+	flags := newFlags("install", "Copy the CNI plugin, which is next to this program, to the runtime's plugin directory. A plugin of another program is never replaced.")
 	flags.addPluginType()
+	flags.addInstallation()
 	var folder string
 	flags.set.StringVar(&folder, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins")
-	if _, err := flags.parse(args); err != nil {
+	log, err := flags.parse(args)
+	if err != nil {
+		return err
+	}
+	if flags.form != "" {
+		from, err := flags.source("ovn-dhcp-ipam-node", log)
+		if err != nil {
+			return err
+		}
+		if _, err := flags.checkForm(ctx, from, log); err != nil {
+			return err
+		}
+	}
+	path := filepath.Join(folder, flags.pluginType)
+	if err := installation.CheckPlugin(path); err != nil {
 		return err
 	}
 	self, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("find the CNI plugin: %w", err)
 	}
-	return install(filepath.Join(filepath.Dir(self), wire.OVNKubernetes), filepath.Join(folder, flags.pluginType))
+	return install(filepath.Join(filepath.Dir(self), wire.OVNKubernetes), path)
 }
 
 // install replaces the plugin by renaming. So the runtime always finds a complete one, old or new,

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/kubelet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -30,6 +31,9 @@ func runNode(ctx context.Context, args []string) error {
 	}
 	from, err := flags.source("ovn-dhcp-ipam-node", log)
 	if err != nil {
+		return err
+	}
+	if err := flags.setUpNode(ctx, from, log); err != nil {
 		return err
 	}
 	server, err := newServer(ctx, cfg, flags, from, metrics, log)
@@ -101,11 +105,17 @@ func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from s
 		cfg.Socket = wire.SocketPath(flags.pluginType)
 	}
 	cfg.PluginType, cfg.Learn = flags.pluginType, flags.learn
+	cfg.AnnotationKey = flags.annotationKey
 	if cfg.InstallTimeout <= 0 || cfg.AddTimeout <= cfg.InstallTimeout {
 		return nil, fmt.Errorf("flag --add-timeout: %v: must be more than --install-timeout (%v), which must be more than 0", cfg.AddTimeout, cfg.InstallTimeout)
 	}
 	if cfg.Probe && cfg.ExternalDHCP != "" {
 		return nil, errors.New("flag --probe needs --dhcp internal: the CNI dhcp plugin does not probe")
+	}
+	if cfg.Socket == wire.SocketPath(wire.OVNKubernetes) {
+		if err := installation.ClaimSocket(cfg.Socket, cfg.StateDir); err != nil {
+			return nil, err
+		}
 	}
 	return cniserver.New(*cfg)
 }

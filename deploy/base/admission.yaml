@@ -1,5 +1,5 @@
-# OVN is programmed from the pods' annotation k8s.ovn.org/pod-networks. RBAC can't say
-# who may write which annotation of which pod; this does.
+# OVN is programmed from the pods' annotation k8s.ovn.org/pod-networks or ovn-dhcp-ipam/pod-networks.
+# RBAC can't say who may write which annotation of which pod; this does.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -19,8 +19,8 @@ spec:
   # Those whose pods are on all nodes.
   - name: everywhere
     expression: '["system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller"]'
-  - name: key
-    expression: '"k8s.ovn.org/pod-networks"'
+  - name: keys
+    expression: '["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"]'
   - name: before
     expression: 'oldObject.metadata.?annotations.orValue({})'
   - name: after
@@ -33,9 +33,9 @@ spec:
       request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([]) == [object.spec.?nodeName.orValue("")]
     message: the pod is on another node than the daemon
   - expression: >-
-      variables.after.all(k, k == variables.key || k in variables.before && variables.before[k] == variables.after[k]) &&
-      variables.before.all(k, k == variables.key || k in variables.after)
-    message: of the annotations only k8s.ovn.org/pod-networks may be changed
+      variables.after.all(k, k in variables.keys || k in variables.before && variables.before[k] == variables.after[k]) &&
+      variables.before.all(k, k in variables.keys || k in variables.after)
+    message: of the annotations only k8s.ovn.org/pod-networks and ovn-dhcp-ipam/pod-networks may be changed
   - expression: >-
       object.?status == oldObject.?status &&
       object.metadata.?labels.orValue({}) == oldObject.metadata.?labels.orValue({}) &&
@@ -66,11 +66,34 @@ spec:
       !(request.userInfo.username in [
       "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-node",
       "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-controller"])
+  variables:
+  - name: changed
+    expression: >-
+      ["k8s.ovn.org/pod-networks", "ovn-dhcp-ipam/pod-networks"].filter(key,
+      object.metadata.?annotations[?key].orValue("") !=
+      (oldObject == null ? "" : oldObject.metadata.?annotations[?key].orValue("")))
+  # OVN-Kubernetes must never be refused, whatever form is installed and whatever its account is. It writes a
+  # JSON object by the pod's status, and may patch the status of all nodes, which no tenant may.
+  - name: ovnKubernetes
+    expression: >-
+      request.?subResource.orValue("") == "status" && (
+      request.userInfo.groups.exists(group, group in
+      ["system:ovn-nodes", "system:serviceaccounts:ovn-kubernetes", "system:serviceaccounts:openshift-ovn-kubernetes"]) ||
+      object.metadata.?annotations[?"k8s.ovn.org/pod-networks"].orValue("").startsWith("{") &&
+      !("system:nodes" in request.userInfo.groups) &&
+      authorizer.group("").resource("nodes").subresource("status").check("patch").allowed())
   validations:
+  - expression: request.operation != "CREATE" || size(variables.changed) == 0
+    messageExpression: >-
+      "a new pod can't have the annotation " + variables.changed.join(" or ") + ", which the network's daemons alone write. " +
+      "Remove it from a pod that is copied or restored: kubectl debug --copy-to needs --keep-annotations=false, " +
+      "and Velero a resource modifier (see Backup in docs/operations.md of ovn-dhcp-ipam)"
   - expression: >-
-      object.metadata.?annotations[?"k8s.ovn.org/pod-networks"].orValue("") ==
-      (oldObject == null ? "" : oldObject.metadata.?annotations[?"k8s.ovn.org/pod-networks"].orValue(""))
-    message: the annotation k8s.ovn.org/pod-networks is written by the daemons of ovn-dhcp-ipam alone
+      request.operation == "CREATE" || !("ovn-dhcp-ipam/pod-networks" in variables.changed)
+    message: the annotation ovn-dhcp-ipam/pod-networks is written by the daemons of ovn-dhcp-ipam alone
+  - expression: >-
+      request.operation == "CREATE" || !("k8s.ovn.org/pod-networks" in variables.changed) || variables.ovnKubernetes
+    message: the annotation k8s.ovn.org/pod-networks is written by OVN-Kubernetes and the daemons of ovn-dhcp-ipam alone
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

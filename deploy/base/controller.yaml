@@ -45,7 +45,9 @@ spec:
         - --nb-client-privkey=/etc/ovn-databases/tls.key
         - --nb-client-cert=/etc/ovn-databases/tls.crt
         - --nb-client-cacert=/etc/ovn-databases/ca.crt
+        terminationMessagePolicy: FallbackToLogsOnError
         env:
+        - {name: INSTALLATION_FORM, value: in-place}
         - name: NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
         # Where OVN's databases are, as ovn-nbctl and ovn-sbctl take it. The pod starts

@@ -26,6 +26,11 @@ spec:
       - name: install
         image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.1.0
         args: [install, --cni-bin-dir=/host/opt/cni/bin]
+        terminationMessagePolicy: FallbackToLogsOnError
+        env:
+        - {name: INSTALLATION_FORM, value: in-place}
+        - name: NAMESPACE
+          valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
         securityContext:
           runAsUser: 0
           readOnlyRootFilesystem: true
@@ -43,7 +48,11 @@ spec:
         - --metrics-bind-address=127.0.0.1:9411
         # For Prometheus: see deploy/monitoring.
         - --metrics-secure-bind-address=:9412
+        terminationMessagePolicy: FallbackToLogsOnError
         env:
+        - {name: INSTALLATION_FORM, value: in-place}
+        - name: NAMESPACE
+          valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
         - name: NODE_NAME
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
         readinessProbe:

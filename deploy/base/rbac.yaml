@@ -19,6 +19,15 @@ rules:
 - apiGroups: [""]
   resources: [events]
   verbs: [list, create]
+# Whether the cluster has OVN-Kubernetes.
+- apiGroups: [""]
+  resources: [nodes]
+  verbs: [list]
+# The annotation's key.
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [ovn-dhcp-ipam-installation]
+  verbs: [get]
 # The cluster's identity.
 - apiGroups: [""]
   resources: [namespaces]
@@ -90,8 +99,17 @@ rules:
 - apiGroups: [k8s.ovn.org]
   resources: [clusteruserdefinednetworks/status, userdefinednetworks/status]
   verbs: [patch]
+# The CRDs, which it creates if they are missing.
+- apiGroups: [apiextensions.k8s.io]
+  resources: [customresourcedefinitions]
+  resourceNames:
+  - clusteruserdefinednetworks.k8s.ovn.org
+  - multi-networkpolicies.k8s.cni.cncf.io
+  - networkqoses.k8s.ovn.org
+  - userdefinednetworks.k8s.ovn.org
+  verbs: [get, create, patch]
 ---
-# The leader election.
+# In the installation's namespace: the leader election, and the record of the annotation's key.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -99,7 +117,14 @@ metadata:
 rules:
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
-  verbs: [get, create, update]
+  verbs: [get, list, create, update]
+- apiGroups: [""]
+  resources: [configmaps]
+  verbs: [create]
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [ovn-dhcp-ipam-installation]
+  verbs: [get, update]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

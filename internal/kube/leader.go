@@ -18,6 +18,8 @@ import (
 type Election struct {
 	// Namespace and Name are the Lease's.
 	Namespace, Name string
+	// Labels are put on the Lease.
+	Labels map[string]string
 	// Identity names this run of this process.
 	Identity string
 	// Duration is how long others wait for a leader that doesn't renew.
@@ -38,6 +40,7 @@ func (c *Client) Lead(ctx context.Context, e Election, lead func(ctx context.Con
 	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
 		Lock: &resourcelock.LeaseLock{
 			LeaseMeta:  metav1.ObjectMeta{Namespace: e.Namespace, Name: e.Name},
+			Labels:     e.Labels,
 			Client:     c.typed.CoordinationV1(),
 			LockConfig: resourcelock.ResourceLockConfig{Identity: e.Identity},
 		},

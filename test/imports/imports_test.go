@@ -37,6 +37,9 @@ var allowed = map[string][]string{
 	"status":                  {"podnet"},
 	"models":                  {},
 	"internal":                {"podnet", "internal/metrics"},
+	"deploy/crds":             {},
+	"internal/installation":   {"podnet", "deploy/crds"},
+	"internal/preflight":      {"podnet", "internal/installation"},
 	"internal/store":          {"internal/keylock"},
 	"test":                    {"test/image", "test/lab", "test/site", "test/kube", "test/kubelet"},
 	"test/bench":              {"test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "dhcp", "podnet"}, // it acts as a guest

@@ -9,10 +9,13 @@ patches:
   patch: |-
     - {op: add, path: /spec/template/spec/initContainers/0/args/-, value: --plugin-type=ovn-dhcp}
     - {op: add, path: /spec/template/spec/containers/0/args/-, value: --plugin-type=ovn-dhcp}
-# OVN-Kubernetes makes the NetworkAttachmentDefinitions of ClusterUserDefinedNetworks.
+    - {op: replace, path: /spec/template/spec/initContainers/0/env/0/value, value: beside-ovn-kubernetes}
+    - {op: replace, path: /spec/template/spec/containers/0/env/0/value, value: beside-ovn-kubernetes}
+# OVN-Kubernetes has the CRDs, and makes the NetworkAttachmentDefinitions of ClusterUserDefinedNetworks.
 - target: {kind: Deployment, name: ovn-dhcp-ipam-controller}
   patch: |-
     - {op: add, path: /spec/template/spec/containers/0/args/-, value: --networks=false}
+    - {op: replace, path: /spec/template/spec/containers/0/env/0/value, value: beside-ovn-kubernetes}
     - {op: add, path: /spec/template/spec/containers/0/args/-, value: --plugin-type=ovn-dhcp}
 - patch: |-
     $patch: delete
@@ -24,11 +27,3 @@ patches:
     apiVersion: rbac.authorization.k8s.io/v1
     kind: ClusterRoleBinding
     metadata: {name: ovn-dhcp-ipam-controller-networks}
-# OVN-Kubernetes has the pods' default network in the same annotation.
-- target: {kind: ValidatingAdmissionPolicy, name: ovn-dhcp-ipam-annotation}
-  patch: |-
-    - op: add
-      path: /spec/matchConditions/-
-      value:
-        name: not-ovn-kubernetes
-        expression: '!request.userInfo.groups.exists(g, g in ["system:ovn-nodes", "system:serviceaccounts:ovn-kubernetes", "system:serviceaccounts:openshift-ovn-kubernetes"])'

@@ -30,7 +30,9 @@ spec:
         # OVN-Kubernetes has OVN's sockets in this folder of the host.
         - --nb=unix:/var/run/openvswitch/ovnnb_db.sock
         - --sb=unix:/var/run/openvswitch/ovnsb_db.sock
+        terminationMessagePolicy: FallbackToLogsOnError
         env:
+        - {name: INSTALLATION_FORM, value: interconnect}
         - name: NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
         - name: NODE_NAME

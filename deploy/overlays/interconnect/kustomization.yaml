@@ -6,6 +6,10 @@ resources:
 - ../beside-ovn-kubernetes
 - controller.yaml
 patches:
+- target: {kind: DaemonSet, name: ovn-dhcp-ipam-node}
+  patch: |-
+    - {op: replace, path: /spec/template/spec/initContainers/0/env/0/value, value: interconnect}
+    - {op: replace, path: /spec/template/spec/containers/0/env/0/value, value: interconnect}
 - patch: |-
     $patch: delete
     apiVersion: apps/v1

@@ -1,0 +1,69 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+)
+
+// defaultNamespace is that of the manifests.
+const defaultNamespace = "ovn-dhcp-ipam"
+
+// addInstallation adds the flags that say which cluster and installation the process is part of.
+func (c *common) addInstallation() {
+	c.set.StringVar(&c.kubeconfig, "kubeconfig", "", "kubeconfig `file` (default: the service account of the pod)")
+	c.set.StringVar((*string)(&c.form), "form", os.Getenv(installation.FormVariable), "`form` of the installation: in-place, beside-ovn-kubernetes or interconnect; the command fails if it doesn't fit the cluster; the environment variable INSTALLATION_FORM sets the default; empty for no check")
+	c.set.StringVar(&c.namespace, "namespace", cmp.Or(os.Getenv("NAMESPACE"), defaultNamespace), "with --form, the `namespace` of the installation; the environment variable NAMESPACE sets the default")
+}
+
+// checkForm returns the cluster if --form fits it.
+func (c *common) checkForm(ctx context.Context, from source, log *slog.Logger) (*installation.Cluster, error) {
+	if from.kube == nil {
+		return nil, errors.New("flags --form and --objects can't be used together")
+	}
+	cluster, err := installation.NewCluster(from.kube.RESTConfig(), c.namespace, log)
+	if err != nil {
+		return nil, fmt.Errorf("create the Kubernetes client: %w", err)
+	}
+	return cluster, cluster.CheckForm(ctx, c.form)
+}
+
+// setUpController checks --form, and creates what no manifest can have: the CRDs, or the record of the annotation's key.
+func (c *common) setUpController(ctx context.Context, from source, log *slog.Logger) error {
+	if c.form == "" {
+		return nil
+	}
+	cluster, err := c.checkForm(ctx, from, log)
+	if err != nil {
+		return err
+	}
+	if c.form == installation.InPlace {
+		return cluster.EnsureCRDs(ctx)
+	}
+	c.annotationKey, err = cluster.ChooseAnnotationKey(ctx, c.annotationKey)
+	return err
+}
+
+// setUpNode checks --form, and finds out the annotation's key.
+func (c *common) setUpNode(ctx context.Context, from source, log *slog.Logger) error {
+	if c.form == "" {
+		return nil
+	}
+	cluster, err := c.checkForm(ctx, from, log)
+	if err != nil {
+		return err
+	}
+	if c.form == installation.InPlace || c.annotationKey != "" {
+		return nil
+	}
+	c.annotationKey, err = cluster.AwaitAnnotationKey(ctx)
+	return err
+}

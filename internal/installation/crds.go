@@ -1,0 +1,117 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package installation
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/yaml"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/deploy/crds"
+)
+
+// digestAnnotation is on the CRDs that a controller has written, and has the digest of their versions. It no longer
+// matches once somebody else has applied a CRD of the same name.
+const digestAnnotation = "ovn-dhcp-ipam/versions-sha256"
+
+// manifestDigests are those of the CRDs that earlier versions had in their manifests, without digestAnnotation.
+var manifestDigests = []string{
+	"3b0d70b25343df68e11157de64e4ca14966e97705445ca6b72e92e6a7064eefb", // multi-networkpolicies.k8s.cni.cncf.io
+	"32dc222c9fc56a2b7586b65012c55a76ca8506fd45bcf0f7e69db2a14bec1447", // clusteruserdefinednetworks.k8s.ovn.org
+	"e801439e94d969cfbc91cc4d3a092ff75026419084843c8154e5e76c16317986", // userdefinednetworks.k8s.ovn.org
+	"d473b134a2ea9c2c30ad648df32cf6b0e1e0a25be615c8c04b566c601142fe40", // networkqoses.k8s.ovn.org
+	"6e5126caf22767bf41ae96b093d945993874ab35f36715e7cf569aaaf255b867", // networkqoses.k8s.ovn.org
+}
+
+var crdResource = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+
+// EnsureCRDs creates the CRDs that are missing, and updates those that are ours. It leaves all others as they are.
+// It returns when the API serves what it has written.
+func (c *Cluster) EnsureCRDs(ctx context.Context) error {
+	files, err := crds.Files.ReadDir(".")
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		data, err := crds.Files.ReadFile(file.Name())
+		if err != nil {
+			return err
+		}
+		crd := &unstructured.Unstructured{}
+		if err := yaml.Unmarshal(data, crd); err != nil {
+			return fmt.Errorf("CRD %s: %w", file.Name(), err)
+		}
+		crd.SetAnnotations(map[string]string{digestAnnotation: versionsDigest(crd)})
+		err = c.retry(ctx, "install CRD "+crd.GetName(), func() error { return c.ensureCRD(ctx, crd.DeepCopy()) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ensureCRD writes by server-side apply, since RBAC can limit that to names, unlike a create request.
+func (c *Cluster) ensureCRD(ctx context.Context, want *unstructured.Unstructured) error {
+	api := c.dynamic.Resource(crdResource)
+	options := metav1.ApplyOptions{FieldManager: "ovn-dhcp-ipam"}
+	found, err := api.Get(ctx, want.GetName(), metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err):
+		// Without Force, a CRD that somebody creates meanwhile is a conflict.
+	case err != nil:
+		return err
+	case !isOurCRD(found):
+		c.log.Info("a CRD is not ours, and stays as it is", "name", want.GetName())
+		return nil
+	case found.GetAnnotations()[digestAnnotation] == versionsDigest(want) && versionsDigest(found) == versionsDigest(want):
+		return c.awaitEstablished(ctx, want.GetName())
+	default:
+		want.SetResourceVersion(found.GetResourceVersion())
+		options.Force = true
+	}
+	if _, err := api.Apply(ctx, want.GetName(), want, options); err != nil {
+		return err
+	}
+	c.log.Info("CRD installed", "name", want.GetName())
+	return c.awaitEstablished(ctx, want.GetName())
+}
+
+func (c *Cluster) awaitEstablished(ctx context.Context, name string) error {
+	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, 30*time.Second, true, func(ctx context.Context) (bool, error) {
+		crd, err := c.dynamic.Resource(crdResource).Get(ctx, name, metav1.GetOptions{})
+		if err != nil {
+			return false, err
+		}
+		conditions, _, _ := unstructured.NestedSlice(crd.Object, "status", "conditions") // none at first
+		return slices.ContainsFunc(conditions, func(condition any) bool {
+			fields, _ := condition.(map[string]any)
+			return fields["type"] == "Established" && fields["status"] == "True"
+		}), nil
+	})
+	if err != nil {
+		return fmt.Errorf("wait for the condition Established: %w", err)
+	}
+	return nil
+}
+
+func isOurCRD(crd *unstructured.Unstructured) bool {
+	digest := versionsDigest(crd)
+	return digest == crd.GetAnnotations()[digestAnnotation] || slices.Contains(manifestDigests, digest)
+}
+
+func versionsDigest(crd *unstructured.Unstructured) string {
+	versions, _, _ := unstructured.NestedFieldNoCopy(crd.Object, "spec", "versions")
+	data, _ := json.Marshal(versions) // it was read from JSON; keys are sorted
+	return fmt.Sprintf("%x", sha256.Sum256(data))
+}

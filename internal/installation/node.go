@@ -1,0 +1,68 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package installation
+
+import (
+	"debug/buildinfo"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// pluginPackage is the main package of our CNI plugin. Go records it in the program, so all versions have it.
+const pluginPackage = "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/ovn-k8s-cni-overlay"
+
+// besideRemedy ends the errors about files of another program.
+const besideRemedy = `beside OVN-Kubernetes the plugin type is ` + BesidePluginType + `, as in the forms ` +
+	string(Interconnect) + ` and ` + string(Beside) + `: "kubectl ovn-dhcp preflight" prints the command`
+
+// CheckPlugin returns an error if there is a file at path that is not a version of our CNI plugin.
+func CheckPlugin(path string) error {
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	info, err := buildinfo.ReadFile(path)
+	if err != nil {
+		return fmt.Errorf("%s is not our CNI plugin (%w), and stays as it is; %s", path, err, besideRemedy)
+	}
+	if info.Path != pluginPackage {
+		return fmt.Errorf("%s is not our CNI plugin (it is %s), and stays as it is; %s", path, info.Path, besideRemedy)
+	}
+	return nil
+}
+
+// ClaimSocket returns an error if the socket at OVN-Kubernetes' path is not ours. That nobody listens there proves
+// nothing: ovnkube-node may be restarting. A file beside the socket marks it as ours; ovnkube-node empties the
+// directory when it starts. Earlier versions left no such mark, but records in stateDir.
+func ClaimSocket(socket, stateDir string) error {
+	mark := socket + ".ovn-dhcp-ipam"
+	if exists(socket) {
+		if exists(mark) || exists(filepath.Join(stateDir, "attachments")) {
+			return nil
+		}
+		return fmt.Errorf("socket %s is another program's, and stays as it is; %s", socket, besideRemedy)
+	}
+	if err := os.MkdirAll(filepath.Dir(socket), 0o700); err != nil {
+		return fmt.Errorf("directory of the socket: %w", err)
+	}
+	file, err := os.OpenFile(mark, os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("mark the socket as ours: %w", err)
+	}
+	return file.Close()
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
