@@ -10,6 +10,7 @@ STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 # grpcnotrace leaves out templates, for which the linker would keep all exported methods. deploy/image does the same.
 GO_BUILD := CGO_ENABLED=0 go build -trimpath -tags grpcnotrace -ldflags '-s -w'
+BUILD_IMAGE = GOFLAGS= go run -C deploy/image . $(if $(IMAGE),--name '$(IMAGE)') $(if $(ARCHES),--arch '$(ARCHES)') $(IMAGE_ARGS)
 
 # took, at the end of a line, prints how long the line has taken: each has a shell of its own.
 took = && echo "== $(1) took $$SECONDS seconds"
@@ -23,6 +24,10 @@ build: ## build the commands into bin/
 	@echo "building the commands (the first time also downloads modules) ..."
 	$(GO_BUILD) -o $(BIN)/ ./cmd/...
 
+.PHONY: plugin
+plugin: ## build the plugin of kubectl, "kubectl ovn-dhcp", into bin/
+	$(GO_BUILD) -o $(BIN)/kubectl-ovn_dhcp ./cmd/ovn-dhcp-ipam
+
 .PHONY: demo
 demo: root packages qemu build ## start a two-node lab with pods and a virtual machine that stays up
 	$(GO_BUILD) -o $(BIN)/ ./test/demo
@@ -34,6 +39,7 @@ demo-down: ## end what "make demo" started
 
 CLUSTER := $(CURDIR)/.cluster
 .PHONY: cluster
+cluster: override IMAGE =
 cluster: IMAGE_ARGS = --arch $(shell go env GOARCH)
 cluster: root packages tools build image ## start a Kubernetes cluster of two real nodes, with pods on a network, that stays up
 	@test/cluster/cluster.sh up "$(CLUSTER)" $(BIN)/image/image.tar
@@ -55,10 +61,26 @@ cluster-down: ## end what "make cluster" started
 cluster-test: root packages ovn25 tools ## run the long tests on real nodes: restarts, upgrades, a reboot, Helm, all overlays
 	go test -tags cluster -count 1 -timeout 60m -v ./test/cluster
 
+.PHONY: interop ovnkube
+interop: ovnkube root packages ovn25 tools ## run beside your own binaries of OVN-Kubernetes (OVNKUBE=DIR)
+	OVNKUBE="$$(realpath "$(OVNKUBE)")" go test -race -vet off -tags lab,interop -count 1 -timeout 30m -v ./test/interop
+
+ovnkube:
+	@test -d "$(OVNKUBE)" || { echo "OVNKUBE=\"$(OVNKUBE)\" is not a directory: run \"make interop OVNKUBE=DIR\" with OVN-Kubernetes' binaries in DIR" >&2; exit 1; }
+
 .PHONY: image
-image: ## build the container image for amd64 and arm64 into bin/image/, with its SBOM
+image: ## build the container image for amd64 and arm64 into bin/image/, with its SBOM (IMAGE, ARCHES)
 	@mkdir -p $(BIN)
-	GOFLAGS= go run -C deploy/image . $(IMAGE_ARGS)
+	$(BUILD_IMAGE)
+
+.PHONY: push
+push: ## build the image and push it to your registry (IMAGE=REGISTRY/REPOSITORY:TAG, ARCHES, PLAIN_HTTP=1)
+	$(if $(IMAGE),,$(error IMAGE is not set: make push IMAGE=registry.example.com/ovn-dhcp-ipam:v0.1.0))
+	$(BUILD_IMAGE) --push $(if $(PLAIN_HTTP),--plain-http=$(PLAIN_HTTP))
+
+.PHONY: kustomization
+kustomization: ## write bin/install for "kubectl apply -k": an overlay with your image (IMAGE, OVERLAY, PULL_SECRET, COMPONENTS=vfio)
+	@deploy/kustomization.sh "$(BIN)/install"
 
 .PHONY: release
 release: ## make all that a release consists of into bin/release/, and publish nothing (VERSION)
@@ -76,6 +98,7 @@ test: ## run all tests; needs root
 	@echo "running all tests, those with real OVN and DHCP included ..."
 	go test -race -vet off -tags lab -timeout 40m -parallel 4 ./... $(call took,testing)
 	cd test/embed && go test -race -vet off -tags lab ./... $(call took,testing test/embed)
+	go test -C deploy/image -vet off . $(call took,testing deploy/image)
 	@$(MAKE) --no-print-directory fuzz FUZZTIME=10s FUZZFLAGS="-race -vet off" $(call took,fuzzing)
 	@$(MAKE) --no-print-directory size $(call took,building)
 	@echo "all tests have passed"
@@ -94,8 +117,8 @@ test-unit: ## run the tests that need no root and no OVN
 lint: ## check the format, go vet, staticcheck, the release workflow, generated code
 	@echo "checking the code ..."
 	@unformatted="$$(gofmt -l $$(git ls-files '*.go'))"; test -z "$$unformatted" || { echo "not formatted: $$unformatted"; exit 1; }
-	go vet -race ./... && go vet -race -tags lab,guest,cluster ./... && go vet -C deploy/image . && go vet -C test/embed -race -tags lab ./...
-	go run -exec 'env GOFLAGS=-race' $(STATICCHECK) -tags lab,guest,cluster ./...
+	go vet -race ./... && go vet -race -tags lab,guest,cluster,interop ./... && go vet -C deploy/image . && go vet -C test/embed -race -tags lab ./...
+	go run -exec 'env GOFLAGS=-race' $(STATICCHECK) -tags lab,guest,cluster,interop ./...
 	go run $(ACTIONLINT)
 	@echo "checking that models/ is what the schemas give, and deploy/crds what the types in api/ give ..."
 	@go generate ./models ./api/... && git diff --exit-code --stat models api deploy/crds

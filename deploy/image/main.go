@@ -4,6 +4,7 @@
 // Command image builds the container image from the checkout that it is in: the daemons
 // and the CNI plugin for each architecture, on nothing, and what they are made of. It
 // needs Go alone. The same commit gives the same digest, whoever builds it and where.
+// With --push it also uploads the image to a registry.
 package main
 
 import (
@@ -24,6 +25,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
@@ -34,28 +36,62 @@ const toolchain = "go1.26.8"
 // programs are the commands that the image has, in its root directory.
 var programs = []string{"ovn-dhcp-ipam", "ovn-k8s-cni-overlay"}
 
+// options are the command's flags.
+type options struct {
+	name, arches, out string
+	push, plainHTTP   bool
+}
+
 func main() {
-	name := flag.String("name", "ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.1.0", "`name` of the image")
-	arches := flag.String("arch", "amd64,arm64", "`architectures`, a comma list")
-	out := flag.String("out", "../../bin/image", "`folder` to write to: the image as an OCI layout, the same in image.tar, and for each architecture the programs and their SBOM")
+	var o options
+	flag.StringVar(&o.name, "name", "ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.1.0", "`name` of the image, as REGISTRY/REPOSITORY:TAG")
+	flag.StringVar(&o.arches, "arch", "amd64,arm64", "`architectures`, a comma list")
+	flag.StringVar(&o.out, "out", "../../bin/image", "`folder` to write to: the image as an OCI layout, the same in image.tar, and for each architecture the programs and their SBOM")
+	flag.BoolVar(&o.push, "push", false, "push the image, as REGISTRY_USERNAME with REGISTRY_PASSWORD or with the login of docker or podman")
+	flag.BoolVar(&o.plainHTTP, "plain-http", false, "allow a registry without TLS")
 	flag.Parse()
-	digest, err := build(*name, strings.Split(*arches, ","), *out)
-	if err != nil {
+	if err := run(o); err != nil {
 		fmt.Fprintln(os.Stderr, "image:", err)
 		os.Exit(1)
 	}
-	fmt.Printf("%s@%s\n", *name, digest)
 }
 
-func build(name string, arches []string, out string) (v1.Hash, error) {
+func run(o options) error {
+	var to *destination
+	if o.push {
+		// A wrong name or password is reported before the build, which can take minutes.
+		var err error
+		to, err = connect(o.name, o.plainHTTP, remote.DefaultTransport)
+		if err != nil {
+			return err
+		}
+	}
+	index, err := build(o.name, strings.Split(o.arches, ","), o.out)
+	if err != nil {
+		return err
+	}
+	if to != nil {
+		if err := to.push(index); err != nil {
+			return err
+		}
+	}
+	digest, err := index.Digest()
+	if err != nil {
+		return err
+	}
+	fmt.Printf("%s@%s\n", o.name, digest)
+	return nil
+}
+
+func build(name string, arches []string, out string) (v1.ImageIndex, error) {
 	if err := os.RemoveAll(out); err != nil {
-		return v1.Hash{}, err
+		return nil, err
 	}
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	for _, arch := range arches {
 		image, err := imageFor(arch, filepath.Join(out, arch))
 		if err != nil {
-			return v1.Hash{}, fmt.Errorf("%s: %w", arch, err)
+			return nil, fmt.Errorf("%s: %w", arch, err)
 		}
 		platform := &v1.Platform{OS: "linux", Architecture: arch}
 		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: platform}})
@@ -63,17 +99,17 @@ func build(name string, arches []string, out string) (v1.Hash, error) {
 	oci := filepath.Join(out, "oci")
 	to, err := layout.Write(oci, empty.Index)
 	if err != nil {
-		return v1.Hash{}, err
+		return nil, err
 	}
 	// The first is what containerd calls the image when it imports it.
 	names := layout.WithAnnotations(map[string]string{"io.containerd.image.name": name, "org.opencontainers.image.ref.name": name})
 	if err := to.AppendIndex(index, names); err != nil {
-		return v1.Hash{}, err
+		return nil, err
 	}
 	if err := archive(oci, filepath.Join(out, "image.tar")); err != nil {
-		return v1.Hash{}, err
+		return nil, err
 	}
-	return index.Digest()
+	return index, nil
 }
 
 // imageFor builds the programs for an architecture into a folder, and makes an image of them.

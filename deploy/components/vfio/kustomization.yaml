@@ -1,0 +1,6 @@
+# Lets the node daemon borrow virtual functions from vfio-pci: see docs/virtual-machines.md.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+patches:
+- target: {kind: DaemonSet, name: ovn-dhcp-ipam-node}
+  path: node.yaml
