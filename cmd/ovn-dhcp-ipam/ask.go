@@ -31,8 +31,8 @@ type daemons struct {
 
 // node asks a node's daemon.
 func (d daemons) node(ctx context.Context, name string, q trace.Question) ([]byte, error) {
-	if d.nodeSocket != "" {
-		return trace.Ask(ctx, d.nodeSocket, q)
+	if d.nodeSocket != "" || d.api == nil {
+		return trace.Ask(ctx, cmp.Or(d.nodeSocket, wire.SocketPath(d.pluginType)), q)
 	}
 	return d.exec(ctx, "node", name, q)
 }

@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
@@ -29,7 +30,7 @@ const askTimeout = 15 * time.Second
 func runTrace(ctx context.Context, args []string) error {
 	flags := newUserFlags("trace pod|vm [NAMESPACE/]NAME", "Check everything that a pod or a virtual machine needs to get an address, and say what is wrong.")
 	flags.addCluster()
-	flags.addPluginType()
+	flags.set.StringVar(&flags.pluginType, "plugin-type", "", "`type` of the network configurations that the daemons serve (default: ovn-dhcp for a network of that type, else ovn-k8s-cni-overlay)")
 	d := daemons{}
 	var network, output string
 	var packet bool
@@ -60,7 +61,6 @@ func runTrace(ctx context.Context, args []string) error {
 	}
 	d.pluginType = flags.pluginType
 	if d.api = api; api == nil {
-		d.nodeSocket = cmp.Or(d.nodeSocket, wire.SocketPath(flags.pluginType))
 		d.controllerSocket = cmp.Or(d.controllerSocket, controllerSocket)
 	}
 	namespace, name, ok := strings.Cut(arguments[1], "/")
@@ -177,14 +177,24 @@ func attachments(ctx context.Context, from cluster, pod *corev1.Pod, only string
 	return keys, nil
 }
 
+// pluginTypeOf returns the plugin type of the form of installation that would serve a network.
+func pluginTypeOf(config string) string {
+	if _, ok := podnet.PluginConf([]byte(config), installation.BesidePluginType); ok {
+		return installation.BesidePluginType
+	}
+	return wire.OVNKubernetes
+}
+
 // collect asks everybody who knows something about an attachment, at the same time.
 func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key string, packet bool) trace.Evidence {
-	e := trace.Evidence{Question: trace.Question{Namespace: pod.Namespace, Pod: pod.Name, NADKey: key, Packet: packet}, Subject: pod, PluginType: d.pluginType}
+	e := trace.Evidence{Question: trace.Question{Namespace: pod.Namespace, Pod: pod.Name, NADKey: key, Packet: packet}, Subject: pod}
 	namespace, name, _ := strings.Cut(podnet.NADName(key), "/")
 	var err error
 	if e.NADConfig, err = from.NADConfig(ctx, namespace, name); err != nil {
 		e.NADError = fmt.Errorf("NetworkAttachmentDefinition %s/%s: %w", namespace, name, err)
 	}
+	d.pluginType = cmp.Or(d.pluginType, pluginTypeOf(e.NADConfig))
+	e.PluginType = d.pluginType
 	if plugin, ok := podnet.PluginConf([]byte(e.NADConfig), d.pluginType); ok {
 		if conf, err := podnet.ParseNetConf(plugin); err == nil {
 			e.PhysicalNetwork, e.VLAN = conf.PhysicalNetworkName, conf.VLANID
