@@ -3,7 +3,7 @@
 
 // Command ovn-dhcp-ipam contains the daemons. node runs on each node, and controller beside OVN's
 // databases. standalone is both in one. dhcp replaces the CNI dhcp plugin's daemon. install copies
-// the CNI plugin to its place. status and trace are for people, also as "kubectl ovn-dhcp".
+// the CNI plugin to its place. preflight, status and trace are for people, also as "kubectl ovn-dhcp".
 package main
 
 import (
@@ -33,6 +33,7 @@ func commands() []command {
 		{"controller", "keep OVN's northbound database in step with the pods", runController},
 		{"install", "install the CNI plugin for the container runtime", runInstall},
 		{"standalone", "run node and controller in one process, on a directory of objects", runStandalone},
+		{"preflight", "read a cluster, and print the install command that fits", runPreflight},
 		{"status", "list pods with their addresses, and what is wrong", runStatus},
 		{"trace", "say why a pod has no address", runTrace},
 		{"ask", "ask a daemon on this machine about a pod, for trace", runAsk},

@@ -46,11 +46,15 @@ func newUserFlags(usage, about string) *userFlags {
 // addCluster adds the flags that say where the objects are.
 func (f *userFlags) addCluster() {
 	f.set.StringVar(&f.objects, "objects", "", "`directory` of Kubernetes objects, to use instead of the Kubernetes API")
-	f.set.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig `file` (default: the same as kubectl's)")
-	f.set.StringVar(&f.context, "context", "", "`name` of the kubeconfig's context")
+	f.addKubeconfig()
 	for _, name := range []string{"n", "namespace"} {
 		f.set.StringVar(&f.namespace, name, "", "`namespace` of the pods")
 	}
+}
+
+func (f *userFlags) addKubeconfig() {
+	f.set.StringVar(&f.kubeconfig, "kubeconfig", "", "kubeconfig `file` (default: the same as kubectl's)")
+	f.set.StringVar(&f.context, "context", "", "`name` of the kubeconfig's context")
 }
 
 func (f *userFlags) addPluginType() {

@@ -51,8 +51,7 @@ func DetectOVNKubernetes(nodes []metav1.ObjectMeta, pods []corev1.Pod, removed b
 	})
 	for _, pod := range pods {
 		// Tenants can give a pod any label, but they can neither annotate nodes nor use these namespaces.
-		system := slices.Contains([]string{"ovn-kubernetes", "openshift-ovn-kubernetes", metav1.NamespaceSystem}, pod.Namespace)
-		if pod.Spec.HostNetwork && (system || len(annotated) > 0) {
+		if pod.Spec.HostNetwork && (IsSystemNamespace(pod.Namespace) || len(annotated) > 0) {
 			return OVNKubernetes{Evidence: fmt.Sprintf("pod %s/%s", pod.Namespace, pod.Name), Zones: zonesOf(annotated)}
 		}
 	}
@@ -60,6 +59,11 @@ func DetectOVNKubernetes(nodes []metav1.ObjectMeta, pods []corev1.Pod, removed b
 		return OVNKubernetes{}
 	}
 	return OVNKubernetes{Evidence: fmt.Sprintf("annotation %s of node %s", nodeSubnets, annotated[0].Name), Zones: zonesOf(annotated)}
+}
+
+// IsSystemNamespace reports whether a namespace is one in which OVN-Kubernetes or Multus is usually installed.
+func IsSystemNamespace(name string) bool {
+	return slices.Contains([]string{metav1.NamespaceSystem, "ovn-kubernetes", "openshift-ovn-kubernetes", "openshift-multus"}, name)
 }
 
 func zonesOf(nodes []metav1.ObjectMeta) Zones {

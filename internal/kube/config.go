@@ -94,7 +94,7 @@ func newAPI(config *rest.Config, userAgent string) (api, error) {
 }
 
 // RESTConfig returns the configuration for clients of other packages.
-func (c *Client) RESTConfig() *rest.Config { return rest.CopyConfig(c.config) }
+func (a api) RESTConfig() *rest.Config { return rest.CopyConfig(a.config) }
 
 // retryInterval is the time between tries to reach an API that doesn't answer.
 const retryInterval = time.Second

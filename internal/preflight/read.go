@@ -1,0 +1,126 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package preflight finds out how to install on a cluster. Read asks the Kubernetes API, and changes nothing.
+// Analyze, which is pure, concludes.
+package preflight
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+)
+
+// Cluster is what was read of a cluster. Each error says why the field before it is not known.
+type Cluster struct {
+	// Version is that of the API server.
+	Version string
+
+	ID    string
+	IDErr error
+
+	OVNKubernetes    installation.OVNKubernetes
+	OVNKubernetesErr error
+
+	// DaemonSets are those that an administrator has installed.
+	DaemonSets    []appsv1.DaemonSet
+	DaemonSetsErr error
+
+	// CNIResources are the resources of k8s.cni.cncf.io that the API serves.
+	CNIResources    []string
+	CNIResourcesErr error
+
+	// Databases are the servers of OVN-Kubernetes' central databases.
+	Databases    []discoveryv1.EndpointSlice
+	DatabasesErr error
+}
+
+// Read reads what the user's rights allow. It fails only if the API doesn't answer. namespace is the installation's.
+func Read(ctx context.Context, config *rest.Config, namespace string) (Cluster, error) {
+	client, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return Cluster{}, err
+	}
+	installed, err := installation.NewCluster(config, namespace, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return Cluster{}, err
+	}
+	version, err := client.ServerVersion()
+	if err != nil {
+		return Cluster{}, fmt.Errorf("ask the Kubernetes API for its version: %w", err)
+	}
+	c := Cluster{Version: version.GitVersion}
+	c.ID, c.IDErr = clusterID(ctx, client)
+	c.OVNKubernetes, c.OVNKubernetesErr = installed.OVNKubernetes(ctx, 0)
+	c.DaemonSets, c.DaemonSetsErr = daemonSets(ctx, client, namespace)
+	c.CNIResources, c.CNIResourcesErr = cniResources(client)
+	if ovnkube := c.ovnkubeNode(); ovnkube != nil && c.OVNKubernetes.Zones == installation.SingleZone {
+		c.Databases, c.DatabasesErr = databases(ctx, client, ovnkube.Namespace)
+	}
+	return c, ctx.Err()
+}
+
+func clusterID(ctx context.Context, client kubernetes.Interface) (string, error) {
+	system, err := client.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
+	if err != nil {
+		return "", err
+	}
+	return string(system.UID), nil
+}
+
+// daemonSets leaves out what a tenant could have made, to choose the host directories of our daemons. A tenant's
+// DaemonSet can name any of these, but then gets no pods.
+func daemonSets(ctx context.Context, client kubernetes.Interface, namespace string) ([]appsv1.DaemonSet, error) {
+	list, err := client.AppsV1().DaemonSets(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	var system, others []appsv1.DaemonSet
+	for _, ds := range list.Items {
+		mountsHost := slices.ContainsFunc(ds.Spec.Template.Spec.Volumes, func(v corev1.Volume) bool { return v.HostPath != nil })
+		hasPods := ds.Status.ObservedGeneration == ds.Generation && ds.Status.UpdatedNumberScheduled > 0
+		switch {
+		case ds.Namespace == namespace || installation.IsSystemNamespace(ds.Namespace):
+			system = append(system, ds)
+		case mountsHost && hasPods:
+			others = append(others, ds)
+		}
+	}
+	return append(system, others...), nil
+}
+
+func databases(ctx context.Context, client kubernetes.Interface, namespace string) ([]discoveryv1.EndpointSlice, error) {
+	list, err := client.DiscoveryV1().EndpointSlices(namespace).List(ctx, metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=ovnkube-db"})
+	if err != nil {
+		return nil, err
+	}
+	return list.Items, nil
+}
+
+func cniResources(client kubernetes.Interface) ([]string, error) {
+	var names []string
+	for _, version := range []string{"v1", "v1beta1", "v1beta2"} {
+		list, err := client.Discovery().ServerResourcesForGroupVersion("k8s.cni.cncf.io/" + version)
+		if apierrors.IsNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, resource := range list.APIResources {
+			names = append(names, resource.Name)
+		}
+	}
+	return names, nil
+}

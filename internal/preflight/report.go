@@ -1,0 +1,63 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package preflight
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Report is the result of Analyze. Its texts have no control characters, but for the line breaks of Command.
+type Report struct {
+	Found   []Finding `json:"found"`
+	Unknown []Finding `json:"unknown"`
+	// ToDo is what the user has to do before Command.
+	ToDo []string `json:"todo,omitempty"`
+	// Form and Command are empty if no installation is known to fit.
+	Form    installation.Form `json:"form,omitempty"`
+	Command string            `json:"command,omitempty"`
+}
+
+// Finding is what is known about one subject, or why nothing is.
+type Finding struct {
+	Subject string `json:"subject"`
+	Text    string `json:"text"`
+}
+
+func (r *Report) found(subject, format string, args ...any) {
+	r.Found = append(r.Found, Finding{Subject: subject, Text: podnet.Printable(fmt.Sprintf(format, args...))})
+}
+
+func (r *Report) unknown(subject, format string, args ...any) {
+	r.Unknown = append(r.Unknown, Finding{Subject: subject, Text: podnet.Printable(fmt.Sprintf(format, args...))})
+}
+
+func (r *Report) todo(format string, args ...any) {
+	r.ToDo = append(r.ToDo, podnet.Printable(fmt.Sprintf(format, args...)))
+}
+
+// Text returns the report for a terminal.
+func (r Report) Text() string {
+	var b strings.Builder
+	b.WriteString("Found:\n")
+	writeFindings(&b, r.Found)
+	b.WriteString("\nCould not find out:\n")
+	writeFindings(&b, r.Unknown)
+	if len(r.ToDo) > 0 {
+		fmt.Fprintf(&b, "\nBefore you install:\n  %s\n", strings.Join(r.ToDo, "\n  "))
+	}
+	if r.Command != "" {
+		fmt.Fprintf(&b, "\nThe form %s fits. To install it, run in the checkout:\n\n%s\n", r.Form, r.Command)
+	}
+	return b.String()
+}
+
+func writeFindings(b *strings.Builder, findings []Finding) {
+	for _, f := range findings {
+		fmt.Fprintf(b, "  %-22s%s\n", f.Subject, f.Text)
+	}
+}
