@@ -1,4 +1,5 @@
 # The kinds that ovn-dhcp-ipam reads. That of NetworkAttachmentDefinition comes with Multus.
+# The controller creates them. Don't apply them where OVN-Kubernetes has CRDs of the same names.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
