@@ -87,8 +87,8 @@ release: ## make all that a release consists of into bin/release/, and publish n
 	deploy/release.sh $(VERSION)
 
 .PHONY: manifests
-manifests: ## generate deploy/install.yaml and the Helm chart's objects from deploy/base and deploy/overlays
-	deploy/generate.sh
+manifests: ## generate deploy/install.yaml, and the Helm chart's rights, admission policies and alerts
+	command -v kubectl >/dev/null || PATH=$$(test/tools/build.sh kubernetes):$$PATH; deploy/generate.sh
 
 # Tests of the lab mostly wait for something, so there are more of them at a time than processors.
 .PHONY: test

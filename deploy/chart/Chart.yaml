@@ -5,5 +5,3 @@ type: application
 version: 0.1.0
 appVersion: v0.1.0
 kubeVersion: ">=1.30.0-0"
-home: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam
-sources: [https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam]

@@ -11,6 +11,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -40,10 +41,7 @@ func TestForms(t *testing.T) {
 			t.Parallel()
 			want := objects(t, tool(t, "kubectl", "kustomize", "overlays/"+name))
 			maps.Copy(want, objects(t, tool(t, "kubectl", "kustomize", "monitoring")))
-			install := []string{"template", "ovn-dhcp-ipam", "chart", "--set", "overlay=" + name, "--set", "monitoring=true"}
-			if name == "in-place" {
-				install = append(install, "--include-crds") // docs/kubernetes.md has the others installed with --skip-crds
-			}
+			install := []string{"template", "ovn-dhcp-ipam", "chart", "--set", "overlay=" + name, "--set", "monitoring=true", "--include-crds"}
 			got := objects(t, tool(t, "helm", append(install, "--namespace", namespace)...))
 			for key, object := range want {
 				if object.GetKind() == "Namespace" { // which Helm makes itself
@@ -54,16 +52,16 @@ func TestForms(t *testing.T) {
 				t.Fatal("the overlay has no objects")
 			}
 			for key, object := range want {
-				// Beside another product, the overlay must not have objects that could be that product's.
-				if name != "in-place" && !strings.HasPrefix(object.GetName(), "ovn-dhcp-ipam") {
+				// No overlay may have objects that could be another product's.
+				if !strings.HasPrefix(object.GetName(), "ovn-dhcp-ipam") {
 					t.Errorf("the overlay has %s", key)
 				}
 			}
 			if diff := cmp.Diff(want, got); diff != "" {
-				t.Errorf("the chart differs from the overlay (-overlay +chart), \"make manifests\" writes its files:\n%s", diff)
+				t.Errorf("the chart differs from the overlay (-overlay +chart), run \"make manifests\" or change its templates:\n%s", diff)
 			}
 			elsewhere := string(tool(t, "helm", append(install, "--namespace", "elsewhere", "--set", "node.args={--log-level=debug}")...))
-			if strings.Contains(elsewhere, "namespace: "+namespace) || strings.Contains(elsewhere, "serviceaccount:"+namespace) {
+			if regexp.MustCompile(`namespace: "?`+namespace).MatchString(elsewhere) || strings.Contains(elsewhere, "serviceaccount:"+namespace) {
 				t.Errorf("the chart names the namespace %s, and is installed in another one:\n%s", namespace, elsewhere)
 			}
 			if !strings.Contains(elsewhere, "- --log-level=debug\n") {

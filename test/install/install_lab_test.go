@@ -10,6 +10,7 @@ import (
 	"context"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,6 +23,19 @@ func TestMain(m *testing.M) { lab.Main(m) }
 // tool runs a program of test/tools and returns its standard output.
 func tool(t *testing.T, name string, args ...string) []byte {
 	t.Helper()
+	var stderr strings.Builder
+	cmd := toolCommand(t, name, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, &stderr)
+	}
+	return out
+}
+
+// toolCommand returns the command that runs a program of test/tools in the folder deploy.
+func toolCommand(t *testing.T, name string, args ...string) *exec.Cmd {
+	t.Helper()
 	folders, err := kube.Tools(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -33,15 +47,7 @@ func tool(t *testing.T, name string, args ...string) []byte {
 		}
 		cmd := exec.CommandContext(t.Context(), path, args...)
 		cmd.Dir = "../../deploy"
-		out, err := cmd.Output()
-		if err != nil {
-			detail := ""
-			if exit, ok := err.(*exec.ExitError); ok {
-				detail = string(exit.Stderr)
-			}
-			t.Fatalf("%s: %v\n%s", cmd, err, detail)
-		}
-		return out
+		return cmd
 	}
 	t.Fatalf("there is no %s in %s", name, folders)
 	return nil

@@ -1,0 +1,80 @@
+{{- /*
+"helm upgrade --reuse-values" ignores values.yaml, and uses that of the installed chart. So a value that
+values.schema.json doesn't require may be missing, and the templates repeat its default.
+*/}}
+
+{{- /* The fields of a container that name its image. */}}
+{{- define "ovn-dhcp-ipam.image" -}}
+{{- $image := .Values.image -}}
+{{- if regexMatch "^[^@]*:[^/@]*$" $image.repository -}}
+{{- fail (printf "image.repository: %q has a tag, which belongs in image.tag" $image.repository) -}}
+{{- end -}}
+image: {{ printf "%s:%s" $image.repository ($image.tag | default .Chart.AppVersion) | quote }}
+{{- if ne $image.pullPolicy "IfNotPresent" }}
+imagePullPolicy: {{ $image.pullPolicy }}
+{{- end }}
+{{- end }}
+
+{{- /* The variables by which a container checks that the form fits the cluster. */}}
+{{- define "ovn-dhcp-ipam.env" -}}
+- {name: INSTALLATION_FORM, value: {{ .Values.overlay }}}
+- name: NAMESPACE
+  valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+{{- end }}
+
+{{- /* The nodeSelector of a pod, given the user's. */}}
+{{- define "ovn-dhcp-ipam.nodeSelector" -}}
+{{- merge (dict) (. | default dict) (dict "kubernetes.io/os" "linux") | toJson }}
+{{- end }}
+
+{{- /* The fields that the pods of all DaemonSets share. They have to be on the same nodes. */}}
+{{- define "ovn-dhcp-ipam.nodePod" -}}
+{{- $node := .Values.node -}}
+nodeSelector: {{ include "ovn-dhcp-ipam.nodeSelector" $node.nodeSelector }}
+{{- if hasKey $node "tolerations" }}
+tolerations: {{- toYaml $node.tolerations | nindent 2 }}
+{{- else }}
+tolerations: [{operator: Exists}]
+{{- end }}
+{{- with $node.affinity }}
+affinity: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.imagePullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.seLinuxOptions }}
+securityContext:
+  seLinuxOptions: {{- toYaml . | nindent 4 }}
+{{- end }}
+{{- end }}
+
+{{- /*
+The path of a host's directory in the volume "run"; empty if it is elsewhere, and needs a volume of its own.
+"run" is better: it still has the directory after a restart of Open vSwitch has made that anew.
+*/}}
+{{- define "ovn-dhcp-ipam.inRunVolume" -}}
+{{- if regexMatch "^(/var)?/run(/|$)" (clean .) -}}
+/var{{ clean . | trimPrefix "/var" }}
+{{- end -}}
+{{- end }}
+
+{{- /* The fields that the containers of both kinds of controller share. */}}
+{{- define "ovn-dhcp-ipam.controllerContainer" -}}
+{{ include "ovn-dhcp-ipam.image" . }}
+terminationMessagePolicy: FallbackToLogsOnError
+ports:
+- {name: metrics, containerPort: 9410}
+readinessProbe:
+  httpGet: {port: metrics, path: /readyz}
+  periodSeconds: 5
+livenessProbe:
+  httpGet: {port: metrics, path: /livez}
+  periodSeconds: 10
+  failureThreshold: 6
+resources:
+  {{- with .Values.controller.resources }}
+  {{- toYaml . | nindent 2 }}
+  {{- else }}
+  requests: {cpu: 10m, memory: 60Mi}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,108 @@
+{{- if has .Values.overlay (list "in-place" "beside-ovn-kubernetes") }}
+{{- $controller := .Values.controller }}
+{{- $replicas := dig "replicas" 2 $controller | int }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: ovn-dhcp-ipam-controller
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  replicas: {{ $replicas }}
+  selector:
+    matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+      {{- if .Values.databases.northbound }}
+      annotations:
+        # New endpoints need new pods.
+        ovn-dhcp-ipam/databases: {{ toJson .Values.databases | sha256sum | quote }}
+      {{- end }}
+    spec:
+      serviceAccountName: ovn-dhcp-ipam-controller
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      priorityClassName: {{ $controller.priorityClassName | default "system-cluster-critical" | quote }}
+      nodeSelector: {{ include "ovn-dhcp-ipam.nodeSelector" $controller.nodeSelector }}
+      tolerations:
+        {{- if hasKey $controller "tolerations" }}
+        {{- toYaml $controller.tolerations | nindent 8 }}
+        {{- else }}
+        - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+        {{- end }}
+      affinity:
+        {{- if hasKey $controller "affinity" }}
+        {{- toYaml $controller.affinity | nindent 8 }}
+        {{- else }}
+        nodeAffinity:
+          # Who has its node has its rights.
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            preference:
+              matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
+        {{- end }}
+      topologySpreadConstraints:
+      - maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector:
+          matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+      - name: controller
+        {{- include "ovn-dhcp-ipam.controllerContainer" . | nindent 8 }}
+        args:
+        - controller
+        - --leader-elect-resource-namespace=$(NAMESPACE)
+        - --metrics-bind-address=:9410
+        - --nb-client-privkey=/etc/ovn-databases/tls.key
+        - --nb-client-cert=/etc/ovn-databases/tls.crt
+        - --nb-client-cacert=/etc/ovn-databases/ca.crt
+        {{- if eq .Values.overlay "beside-ovn-kubernetes" }}
+        - --networks=false
+        - --plugin-type=ovn-dhcp
+        {{- end }}
+        {{- with .Values.annotationKey }}
+        - --annotation-key={{ . }}
+        {{- end }}
+        {{- with .Values.controller.args }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        env:
+        {{- include "ovn-dhcp-ipam.env" . | nindent 8 }}
+        # Where OVN's databases are, as ovn-nbctl and ovn-sbctl take it. The pod starts
+        # when there is such a ConfigMap.
+        - name: OVN_NB_DB
+          valueFrom: {configMapKeyRef: {name: ovn-databases, key: OVN_NB_DB}}
+        - name: OVN_SB_DB
+          valueFrom: {configMapKeyRef: {name: ovn-databases, key: OVN_SB_DB, optional: true}}
+        securityContext:
+          readOnlyRootFilesystem: true
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL]}
+        volumeMounts:
+        - {name: tls, mountPath: /etc/ovn-databases, readOnly: true}
+      volumes:
+      # For databases with ssl; it is read anew for each connection.
+      - name: tls
+        secret: {secretName: ovn-databases, optional: true, defaultMode: 0440}
+{{- /* With one replica, the budget would keep its node from being drained. */}}
+{{- if gt $replicas 1 }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: ovn-dhcp-ipam-controller
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  minAvailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+{{- end }}
+{{- end }}

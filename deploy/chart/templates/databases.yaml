@@ -1,0 +1,12 @@
+{{- if .Values.databases.northbound }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: ovn-databases
+  namespace: {{ quote .Release.Namespace }}
+data:
+  OVN_NB_DB: {{ quote .Values.databases.northbound }}
+  {{- with .Values.databases.southbound }}
+  OVN_SB_DB: {{ quote . }}
+  {{- end }}
+{{- end }}

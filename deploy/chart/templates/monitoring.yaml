@@ -1,0 +1,58 @@
+{{- if .Values.monitoring }}
+# The node daemons are in the hosts' network: they serve their metrics by HTTPS, to those who
+# may get /metrics from the Kubernetes API, as the accounts of Prometheus may. Their
+# certificates are their own, as kubelet's are.
+apiVersion: v1
+kind: Service
+metadata:
+  name: ovn-dhcp-ipam-node
+  namespace: {{ quote .Release.Namespace }}
+  labels: {app.kubernetes.io/name: ovn-dhcp-ipam-node}
+spec:
+  clusterIP: None
+  selector: {app.kubernetes.io/name: ovn-dhcp-ipam-node}
+  ports:
+  - {name: metrics, port: 9412}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: ovn-dhcp-ipam-node
+  namespace: {{ quote .Release.Namespace }}
+  {{- with .Values.monitorLabels }}
+  labels: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  selector:
+    matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-node}
+  endpoints:
+  - port: metrics
+    scheme: https
+    tlsConfig: {insecureSkipVerify: true}
+    bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: ovn-dhcp-ipam-controller
+  namespace: {{ quote .Release.Namespace }}
+  {{- with .Values.monitorLabels }}
+  labels: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  selector:
+    matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+  podMetricsEndpoints:
+  - port: metrics
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: ovn-dhcp-ipam
+  namespace: {{ quote .Release.Namespace }}
+  {{- with .Values.monitorLabels }}
+  labels: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  {{- .Files.Get "files/alerts.yaml" | nindent 2 }}
+{{- end }}

@@ -1,0 +1,153 @@
+{{- if ne .Values.overlay "dhcp" }}
+{{- $cniBin := (.Values.paths).cniBin | default "/opt/cni/bin" }}
+{{- $kubelet := (.Values.paths).kubelet | default "/var/lib/kubelet" }}
+{{- $ovsRun := (.Values.paths).ovsRun | default "/var/run/openvswitch" }}
+{{- $ovsInRun := include "ovn-dhcp-ipam.inRunVolume" $ovsRun }}
+{{- $localPort := .Values.node.localPort | default 9411 }}
+{{- $vfio := (.Values.vfio).enabled }}
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: ovn-dhcp-ipam-node
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  selector:
+    matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-node}
+  updateStrategy:
+    type: RollingUpdate
+    # Never maxSurge: two daemons can't have one state directory.
+    rollingUpdate: {maxUnavailable: 10%}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: ovn-dhcp-ipam-node}
+      annotations: {kubectl.kubernetes.io/default-container: node}
+    spec:
+      serviceAccountName: ovn-dhcp-ipam-node
+      hostNetwork: true
+      {{- if $vfio }}
+      # docs/virtual-machines.md says what VFIO needs, and why.
+      hostPID: true
+      {{- end }}
+      priorityClassName: {{ .Values.node.priorityClassName | default "system-node-critical" | quote }}
+      {{- include "ovn-dhcp-ipam.nodePod" . | nindent 6 }}
+      # Calls under way have 20 s to end, and 15 s to be undone.
+      terminationGracePeriodSeconds: 40
+      initContainers:
+      - name: install
+        {{- include "ovn-dhcp-ipam.image" . | nindent 8 }}
+        args:
+        - install
+        - --cni-bin-dir=/host/opt/cni/bin
+        {{- if ne .Values.overlay "in-place" }}
+        - --plugin-type=ovn-dhcp
+        {{- end }}
+        terminationMessagePolicy: FallbackToLogsOnError
+        env:
+        {{- include "ovn-dhcp-ipam.env" . | nindent 8 }}
+        securityContext:
+          runAsUser: 0
+          readOnlyRootFilesystem: true
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL]}
+          seccompProfile: {type: RuntimeDefault}
+        volumeMounts:
+        - {name: cni-bin, mountPath: /host/opt/cni/bin}
+      containers:
+      - name: node
+        {{- include "ovn-dhcp-ipam.image" . | nindent 8 }}
+        args:
+        - node
+        - --node-name=$(NODE_NAME)
+        - --metrics-bind-address=127.0.0.1:{{ $localPort }}
+        - --metrics-secure-bind-address=:9412
+        {{- if ne .Values.overlay "in-place" }}
+        - --plugin-type=ovn-dhcp
+        {{- end }}
+        {{- if ne $ovsInRun "/var/run/openvswitch" }}
+        - --ovs-db=unix:{{ $ovsInRun | default "/host/ovs" }}/db.sock
+        {{- end }}
+        {{- with .Values.clusterID }}
+        - {{ printf "--cluster-id=%s" . | quote }}
+        {{- end }}
+        {{- with .Values.annotationKey }}
+        - --annotation-key={{ . }}
+        {{- end }}
+        {{- if $vfio }}
+        - --sysfs=/host/sys
+        - --proc=/host/proc
+        {{- end }}
+        {{- with .Values.node.args }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        terminationMessagePolicy: FallbackToLogsOnError
+        env:
+        {{- include "ovn-dhcp-ipam.env" . | nindent 8 }}
+        - name: NODE_NAME
+          valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+        readinessProbe:
+          httpGet: {host: 127.0.0.1, port: {{ $localPort }}, path: /readyz}
+          periodSeconds: 5
+        resources:
+          {{- with .Values.node.resources }}
+          {{- toYaml . | nindent 10 }}
+          {{- else }}
+          requests: {cpu: 10m, memory: 60Mi}
+          {{- end }}
+        securityContext:
+          runAsUser: 0
+          readOnlyRootFilesystem: true
+          capabilities:
+            drop: [ALL]
+            add:
+            - NET_ADMIN
+            - NET_BROADCAST
+            - NET_RAW
+            - SYS_ADMIN
+            {{- if .Values.nonRootSockets }}
+            - DAC_OVERRIDE
+            {{- end }}
+            {{- if $vfio }}
+            - SYS_PTRACE
+            - DAC_READ_SEARCH
+            {{- end }}
+          seccompProfile: {type: RuntimeDefault}
+          {{- if $vfio }}
+          appArmorProfile: {type: Unconfined}
+          {{- end }}
+        volumeMounts:
+        - {name: run, mountPath: /var/run, mountPropagation: HostToContainer}
+        - {name: state, mountPath: /var/lib/ovn-dhcp-ipam}
+        - {name: pod-resources, mountPath: /var/lib/kubelet/pod-resources, readOnly: true}
+        - {name: sysctl-net, mountPath: /host/proc/sys/net}
+        {{- if not $ovsInRun }}
+        - {name: ovs, mountPath: /host/ovs, readOnly: true}
+        {{- end }}
+        {{- if $vfio }}
+        - {name: sys, mountPath: /host/sys}
+        - {name: proc, mountPath: /host/proc}
+        - {name: modules, mountPath: /lib/modules, readOnly: true}
+        {{- end }}
+      volumes:
+      - name: run
+        hostPath: {path: /var/run, type: Directory}
+      - name: state
+        hostPath: {path: /var/lib/ovn-dhcp-ipam, type: DirectoryOrCreate}
+      - name: pod-resources
+        hostPath: {path: {{ clean $kubelet }}/pod-resources, type: DirectoryOrCreate}
+      - name: sysctl-net
+        hostPath: {path: /proc/sys/net, type: Directory}
+      - name: cni-bin
+        hostPath: {path: {{ clean $cniBin }}, type: DirectoryOrCreate}
+      {{- if not $ovsInRun }}
+      - name: ovs
+        hostPath: {path: {{ clean $ovsRun }}, type: Directory}
+      {{- end }}
+      {{- if $vfio }}
+      - name: sys
+        hostPath: {path: /sys, type: Directory}
+      - name: proc
+        hostPath: {path: /proc, type: Directory}
+      - name: modules
+        hostPath: {path: /lib/modules, type: Directory}
+      {{- end }}
+{{- end }}

@@ -1,0 +1,30 @@
+{{- if .Values.securityContextConstraints }}
+{{- $constraints := dict "ovn-dhcp-ipam-node" "privileged" }}
+{{- if eq .Values.overlay "interconnect" }}
+{{- $_ := set $constraints "ovn-dhcp-ipam-controller" "privileged" }}
+{{- else if ne .Values.overlay "dhcp" }}
+{{- $_ := set $constraints "ovn-dhcp-ipam-controller" "nonroot-v2" }}
+{{- end }}
+{{- range $account, $constraint := $constraints }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $account }}-scc
+  namespace: {{ quote $.Release.Namespace }}
+rules:
+- apiGroups: [security.openshift.io]
+  resources: [securitycontextconstraints]
+  resourceNames: [{{ $constraint }}]
+  verbs: [use]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $account }}-scc
+  namespace: {{ quote $.Release.Namespace }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $account }}-scc}
+subjects:
+- {kind: ServiceAccount, name: {{ $account }}, namespace: {{ quote $.Release.Namespace }}}
+{{- end }}
+{{- end }}

@@ -1,0 +1,73 @@
+{{- if eq .Values.overlay "interconnect" }}
+{{- range list "replicas" "nodeSelector" "tolerations" "affinity" }}
+{{- if get $.Values.controller . }}
+{{- fail (printf "controller.%s: with the overlay interconnect, a controller runs wherever a node daemon does; the values below \"node\" place both" .) }}
+{{- end }}
+{{- end }}
+{{- $ovnRun := (.Values.paths).ovnRun | default "/var/run/openvswitch" }}
+{{- $ovnInRun := include "ovn-dhcp-ipam.inRunVolume" $ovnRun }}
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: ovn-dhcp-ipam-controller
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  selector:
+    matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+  updateStrategy:
+    type: RollingUpdate
+    rollingUpdate: {maxUnavailable: 10%}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+    spec:
+      serviceAccountName: ovn-dhcp-ipam-controller
+      priorityClassName: {{ .Values.controller.priorityClassName | default "system-node-critical" | quote }}
+      {{- include "ovn-dhcp-ipam.nodePod" . | nindent 6 }}
+      containers:
+      - name: controller
+        {{- include "ovn-dhcp-ipam.controllerContainer" . | nindent 8 }}
+        args:
+        - controller
+        - --plugin-type=ovn-dhcp
+        - --networks=false
+        - --zone=$(NODE_NAME)
+        - --leader-elect-resource-namespace=$(NAMESPACE)
+        - --metrics-bind-address=:9410
+        - --nb=unix:{{ $ovnInRun | default "/host/ovn" }}/ovnnb_db.sock
+        - --sb=unix:{{ $ovnInRun | default "/host/ovn" }}/ovnsb_db.sock
+        {{- with .Values.annotationKey }}
+        - --annotation-key={{ . }}
+        {{- end }}
+        {{- with .Values.controller.args }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        env:
+        {{- include "ovn-dhcp-ipam.env" . | nindent 8 }}
+        - name: NODE_NAME
+          valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+        securityContext:
+          runAsUser: 0 # for the sockets
+          readOnlyRootFilesystem: true
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop: [ALL]
+            {{- if .Values.nonRootSockets }}
+            add: [DAC_OVERRIDE]
+            {{- end }}
+          seccompProfile: {type: RuntimeDefault}
+        volumeMounts:
+        {{- if $ovnInRun }}
+        - {name: run, mountPath: /var/run, mountPropagation: HostToContainer, readOnly: true}
+        {{- else }}
+        - {name: ovn, mountPath: /host/ovn, readOnly: true}
+        {{- end }}
+      volumes:
+      {{- if $ovnInRun }}
+      - name: run
+        hostPath: {path: /var/run, type: Directory}
+      {{- else }}
+      - name: ovn
+        hostPath: {path: {{ clean $ovnRun }}, type: Directory}
+      {{- end }}
+{{- end }}

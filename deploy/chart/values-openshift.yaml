@@ -1,0 +1,13 @@
+# Beside OpenShift's OVN-Kubernetes, which has a zone for each node. This file follows the manifests of the
+# cluster-network-operator, and has not been run on OpenShift.
+overlay: interconnect
+paths:
+  cniBin: /var/lib/cni/bin
+  kubelet: /var/lib/kubelet
+  ovsRun: /var/run/openvswitch
+  ovnRun: /var/run/ovn-ic
+securityContextConstraints: true
+# The default type, container_t, may not use the host's directories and sockets.
+seLinuxOptions: {type: spc_t}
+# Open vSwitch runs as the user openvswitch.
+nonRootSockets: true

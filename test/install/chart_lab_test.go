@@ -1,0 +1,232 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/util/jsonpath"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+)
+
+var overlayNames = []string{"in-place", "beside-ovn-kubernetes", "interconnect", "dhcp"}
+
+// render returns the objects of a chart. flags are separated by spaces.
+func render(t *testing.T, chart, flags string) map[string]*unstructured.Unstructured {
+	t.Helper()
+	args := append([]string{"template", "ovn-dhcp-ipam", chart, "--namespace", namespace}, strings.Fields(flags)...)
+	return objects(t, tool(t, "helm", args...))
+}
+
+// field returns what kubectl's JSONPath prints for a field of an object.
+func field(t *testing.T, object *unstructured.Unstructured, path string) string {
+	t.Helper()
+	if object == nil {
+		return "no object"
+	}
+	query := jsonpath.New(path).AllowMissingKeys(true)
+	if err := query.Parse("{" + path + "}"); err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	if err := query.Execute(&out, object.Object); err != nil {
+		t.Fatal(err)
+	}
+	return out.String()
+}
+
+func TestValuesTakeEffect(t *testing.T) {
+	t.Parallel()
+	const (
+		node       = "DaemonSet ovn-dhcp-ipam/ovn-dhcp-ipam-node"
+		dhcp       = "DaemonSet ovn-dhcp-ipam/ovn-dhcp-ipam-dhcp"
+		zone       = "DaemonSet ovn-dhcp-ipam/ovn-dhcp-ipam-controller"
+		controller = "Deployment ovn-dhcp-ipam/ovn-dhcp-ipam-controller"
+		budget     = "PodDisruptionBudget ovn-dhcp-ipam/ovn-dhcp-ipam-controller"
+		cniBin     = `..volumes[?(@.name=="cni-bin")].hostPath.path`
+		custom     = "-f ../test/install/testdata/custom-values.yaml "
+	)
+	for flags, checks := range map[string][]struct{ object, path, want string }{
+		custom + "--set monitoring=true": {
+			{node, cniBin, "/srv/cni"},
+			{node, `..volumes[?(@.name=="pod-resources")].hostPath.path`, "/srv/kubelet/pod-resources"},
+			{node, `..volumes[?(@.name=="ovs")].hostPath.path`, "/runtime/ovs"},
+			{node, `..volumeMounts[?(@.name=="ovs")].mountPath`, "/host/ovs"},
+			{node, "..containers[0].args[4:]", "--ovs-db=unix:/host/ovs/db.sock --cluster-id=site: east --annotation-key=k8s.ovn.org/pod-networks --probe"},
+			{node, "..nodeSelector", `{"kubernetes.io/os":"linux","lan":"true"}`},
+			{node, "..tolerations[*].key", "lan"},
+			{node, "..affinity..key", "rack"},
+			{node, "..priorityClassName", "high"},
+			{controller, "..args[-1]", "--annotation-key=k8s.ovn.org/pod-networks"},
+			{controller, "..priorityClassName", "higher"},
+			{"ServiceMonitor ovn-dhcp-ipam/ovn-dhcp-ipam-node", ".metadata.labels.release", "prometheus"},
+			{"PodMonitor ovn-dhcp-ipam/ovn-dhcp-ipam-controller", ".metadata.labels.release", "prometheus"},
+			{"PrometheusRule ovn-dhcp-ipam/ovn-dhcp-ipam", ".metadata.labels.release", "prometheus"},
+		},
+		custom + "--set overlay=interconnect": {
+			{zone, "..args[6:]", "--nb=unix:/host/ovn/ovnnb_db.sock --sb=unix:/host/ovn/ovnsb_db.sock --annotation-key=k8s.ovn.org/pod-networks"},
+			{zone, "..hostPath.path", "/srv/ovn"},
+			{zone, "..mountPath", "/host/ovn"},
+			{zone, "..nodeSelector.lan", "true"},
+			{zone, "..priorityClassName", "higher"},
+		},
+		custom + "--set overlay=dhcp,securityContextConstraints=true": {
+			{dhcp, "..nodeSelector.lan", "true"},
+			{dhcp, "..serviceAccountName", "ovn-dhcp-ipam-node"},
+			{"ServiceAccount ovn-dhcp-ipam/ovn-dhcp-ipam-node", ".kind", "ServiceAccount"},
+		},
+		`--set-json controller={"replicas":1,"nodeSelector":{"role":"infra"},"tolerations":[],"affinity":{}}`: {
+			{controller, "..replicas", "1"},
+			{controller, "..nodeSelector.role", "infra"},
+			{controller, "..tolerations", "[]"},
+			{controller, "..affinity", "{}"},
+			{budget, ".kind", "no object"},
+		},
+		"--set paths.ovsRun=/run/ovs/": {
+			{node, "..containers[0].args[-1]", "--ovs-db=unix:/var/run/ovs/db.sock"},
+			{node, `..volumes[?(@.name=="ovs")]`, ""},
+		},
+		"-f chart/values-k3s.yaml": {
+			{node, cniBin, "/var/lib/rancher/k3s/data/cni"},
+		},
+		"-f chart/values-ovn-kubernetes.yaml": {
+			{zone, "..args[6]", "--nb=unix:/var/run/openvswitch/ovnnb_db.sock"},
+			{node, "..containers[0].args[2]", "--metrics-bind-address=127.0.0.1:9413"},
+			{node, "..httpGet.port", "9413"},
+		},
+		"-f chart/values-openshift.yaml": {
+			{node, cniBin, "/var/lib/cni/bin"},
+			{node, "..seLinuxOptions.type", "spc_t"},
+			{node, "..capabilities.add[-1]", "DAC_OVERRIDE"},
+			{zone, "..seLinuxOptions.type", "spc_t"},
+			{zone, "..args[6]", "--nb=unix:/var/run/ovn-ic/ovnnb_db.sock"},
+			{"Role ovn-dhcp-ipam/ovn-dhcp-ipam-node-scc", "..resourceNames[*]", "privileged"},
+			{"Role ovn-dhcp-ipam/ovn-dhcp-ipam-controller-scc", "..resourceNames[*]", "privileged"},
+		},
+	} {
+		rendered := render(t, "chart", flags)
+		for _, c := range checks {
+			if got := field(t, rendered[c.object], c.path); got != c.want {
+				t.Errorf("%s: %s: %s = %q, want %q", flags, c.object, c.path, got, c.want)
+			}
+		}
+	}
+}
+
+func TestBadValuesAreRefused(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"nodeSelector.lan=yes":                       "nodeSelector",
+		"paths.cni=/opt/cni":                         "'cni'",
+		"paths.cniBin=opt/cni":                       "/paths/cniBin",
+		"vfio.enable=true":                           "'enable'",
+		"node.replicas=2":                            "replicas",
+		"node.tolerations[0].name=lan":               "/node/tolerations/0",
+		"controller.replicas=-1":                     "/controller/replicas",
+		"imagePullSecrets={registry}":                "/imagePullSecrets/0",
+		"annotationKey=example.com/pods":             "/annotationKey",
+		"image.repository=registry.test/ipam:v1":     "belongs in image.tag",
+		"overlay=dhcp,vfio.enabled=true":             "vfio.enabled",
+		"overlay=interconnect,controller.replicas=3": "controller.replicas",
+	} {
+		out, err := toolCommand(t, "helm", "template", "chart", "--set", values).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), want) {
+			t.Errorf("--set %s: %v, want an error with %q:\n%.500s", values, err, want, out)
+		}
+	}
+}
+
+// releasedValuesChart returns a copy of the chart with the released values.yaml. Those are the
+// defaults that "helm upgrade --reuse-values" has.
+func releasedValuesChart(t *testing.T) string {
+	t.Helper()
+	chart := t.TempDir()
+	if err := os.CopyFS(chart, os.DirFS("../../deploy/chart")); err != nil {
+		t.Fatal(err)
+	}
+	values, err := os.ReadFile("testdata/released-values.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(chart, "values.yaml"), values, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return chart
+}
+
+func TestReusedValuesGetNewDefaults(t *testing.T) {
+	t.Parallel()
+	released := releasedValuesChart(t)
+	for _, overlay := range overlayNames {
+		flags := "--set monitoring=true,overlay=" + overlay
+		if diff := cmp.Diff(render(t, "chart", flags), render(t, released, flags)); diff != "" {
+			t.Errorf("%s (-values.yaml +released values):\n%s", overlay, diff)
+		}
+	}
+}
+
+// TestChartIsAccepted has the API server validate what each values file gives, in upgrades of one release.
+func TestChartIsAccepted(t *testing.T) {
+	t.Parallel()
+	plane := kube.New(t, kube.Options{})
+	kubeconfig, err := plane.Kubeconfig("admin", "system:masters")
+	if err != nil {
+		t.Fatal(err)
+	}
+	helm := func(args ...string) {
+		tool(t, "helm", append(args, "--kubeconfig", kubeconfig, "--namespace", "network")...)
+	}
+	helm("install", "ipam", releasedValuesChart(t), "--create-namespace", "--set", "image.tag=kept")
+	for _, file := range []string{
+		"chart/values-k3s.yaml", "chart/values-ovn-kubernetes.yaml", "chart/values-openshift.yaml", "../test/install/testdata/custom-values.yaml",
+	} {
+		helm("upgrade", "ipam", "chart", "--reuse-values", "--values", file, "--set", "vfio.enabled=true")
+	}
+	node := tool(t, "kubectl", "--kubeconfig", kubeconfig, "--namespace", "network", "get", "daemonset/ovn-dhcp-ipam-node",
+		"-o", "jsonpath={..hostPID} {..containers[0].image}")
+	if want := "true ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:kept"; string(node) != want {
+		t.Errorf("hostPID and image are %q, want %q", node, want)
+	}
+}
+
+type valuesSchema struct{ Properties map[string]valuesSchema }
+
+func TestValuesAreDocumented(t *testing.T) {
+	doc, err := os.ReadFile("../../docs/chart.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, err := os.ReadFile("../../deploy/chart/values.schema.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var schema valuesSchema
+	if err := json.Unmarshal(data, &schema); err != nil {
+		t.Fatal(err)
+	}
+	documented := func(name string) bool { return bytes.Contains(doc, []byte("`"+name+"`")) }
+	for name, value := range schema.Properties {
+		if documented(name) {
+			continue
+		}
+		if len(value.Properties) == 0 {
+			t.Errorf("docs/chart.md lacks %s", name)
+		}
+		for child := range value.Properties {
+			if !documented(name + "." + child) {
+				t.Errorf("docs/chart.md lacks %s.%s", name, child)
+			}
+		}
+	}
+}
