@@ -93,6 +93,9 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 		NADProblems: l.problems.problems(nadObject(k.nad())),
 		Policies:    l.policiesOf(k),
 	}
+	if err := l.zone.err(); err != nil {
+		out.ZoneError = err.Error()
+	}
 	name := podnet.PortName(k.nadKey, k.namespace, k.pod)
 	for _, p := range db.Rows(k.String(), nbdb.Rows{}).Ports {
 		if p.Name != name {

@@ -99,7 +99,9 @@ type Config struct {
 	// prefix. Otherwise OVN-Kubernetes would remove the rows.
 	PluginType string
 	// Zone is the zone of the northbound database NB, if each zone has its own. Only pods on the
-	// zone's nodes get ports. It is empty if there are no zones.
+	// zone's nodes get ports. It is empty if there are no zones. A node is in the zone that its
+	// annotation k8s.ovn.org/zone-name names, or else in "global" and in the zone of its own name.
+	// While the zone has no node, the controller changes no rows and is not ready.
 	Zone string
 	// Leader names this run of this process if several processes take turns. No other process or
 	// earlier run may have the same name. Call Run when the process has been elected. Run writes
@@ -190,12 +192,16 @@ func (cfg Config) fence() *nbdb.Fence {
 }
 
 // Ready returns an error while Run is active but doesn't keep the northbound database in step: there is no
-// session, or not everything was looked at yet. A process that waits for its election is ready.
+// session, not everything was looked at yet, or the zone has no node. A process that waits for
+// its election is ready.
 func (c *Controller) Ready() error {
-	if c.running.Load() && !c.loop.inStep.Load() {
+	if !c.running.Load() {
+		return nil
+	}
+	if !c.loop.inStep.Load() {
 		return errors.New("OVN's northbound database is not kept up to date: there is no connection to it, or the objects are still being read")
 	}
-	return nil
+	return c.loop.zone.err()
 }
 
 // Run keeps the rows in step until ctx ends, the source fails, or another process leads. It returns

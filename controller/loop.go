@@ -12,6 +12,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -29,6 +30,7 @@ type loop struct {
 	metrics    loopMetrics
 	inStep     atomic.Bool // there is a session, and everything was looked at
 	wrote      bool        // rows were written in this round
+	zone       *zoneCheck
 
 	unwanted      map[key]time.Time               // when rows were first seen to be unwanted
 	retries       workqueue.TypedRateLimiter[key] // of what could not be written
@@ -47,6 +49,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		inputs:        newInputs(cfg.PluginType, cfg.Zone, cfg.Learn),
 		problems:      newProblemReporter(cfg.Source, cfg.Log, m),
 		metrics:       m,
+		zone:          &zoneCheck{name: cfg.Zone, nodes: sets.New[string]()},
 		unwanted:      map[key]time.Time{},
 		retries:       workqueue.NewTypedItemExponentialFailureRateLimiter[key](minRetry, maxRetry),
 		changed:       map[object]bool{},
@@ -121,6 +124,9 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 		if o.kind == kindNode {
 			l.lookAtNode(o.name)
 		}
+	}
+	if l.zone.update(l.log) {
+		events.all = true
 	}
 	for o := range objects {
 		l.look(o)
@@ -237,6 +243,7 @@ func (l *loop) lookAtNode(name string) {
 	if object := l.source.Node(name); object != nil {
 		n = parseNode(object)
 	}
+	l.zone.setNode(name, n)
 	if !l.inputs.objects.nodes.set(name, n, n != nil) {
 		return
 	}

@@ -457,7 +457,7 @@ func TestNodeChangesZone(t *testing.T) {
 		b.wantProblem("in another zone again", "")
 		b.db.setUp(t, port1, false)
 		b.wantNetworkAnd("in another zone again")
-	}, netNAD, podYAML("p1", mac1, ""), broken)
+	}, netNAD, podYAML("p1", mac1, ""), broken, zonedNode("n2", "z1", "True"))
 }
 
 func TestMACOfAnotherZone(t *testing.T) {

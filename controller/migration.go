@@ -84,7 +84,7 @@ func (in *inputs) migration(k key, p *pod, e entry) migration {
 	}
 	out := migration{disabled: true}
 	if !p.launcher.Awaited() {
-		if in.objects.placeOf(other) == elsewhere && e.yieldedTo != other.uid {
+		if in.objects.mayBeElsewhere(other) && e.yieldedTo != other.uid {
 			out.note = yielding(k, types.UID(other.uid))
 		}
 	} else if e.State != "" && theirs.State != "" && !e.sameLease(theirs) {

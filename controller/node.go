@@ -16,22 +16,36 @@ const (
 	nodeZoneAnnotation    = "k8s.ovn.org/zone-name"
 )
 
-// defaultZone is the zone of nodes that don't name one.
+// defaultZone is a zone of all nodes that don't name one.
 const defaultZone = "global"
 
 type node struct {
 	chassis string // in OVN
-	zone    string
+	zones   []string
 	// dead means that the node's condition Ready is false or unknown.
 	dead bool
 }
 
-func (n *node) same(other *node) bool { return *n == *other }
+func (n *node) same(other *node) bool {
+	return n.chassis == other.chassis && slices.Equal(n.zones, other.zones) && n.dead == other.dead
+}
+
+// zonesOf returns the zones of a node. Up to v1.3, OVN-Kubernetes names the zone in an annotation.
+// Later versions write none, and each node is the zone of its own name.
+func zonesOf(n *corev1.Node) []string {
+	if zone := n.Annotations[nodeZoneAnnotation]; zone != "" {
+		return []string{zone}
+	}
+	return []string{defaultZone, n.Name}
+}
+
+// inZone reports whether a node exists and is in a zone.
+func (n *node) inZone(zone string) bool { return n != nil && slices.Contains(n.zones, zone) }
 
 func parseNode(n *corev1.Node) *node {
 	return &node{
 		chassis: cmp.Or(n.Annotations[nodeChassisAnnotation], n.Name),
-		zone:    cmp.Or(n.Annotations[nodeZoneAnnotation], defaultZone),
+		zones:   zonesOf(n),
 		dead: slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
 			return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
 		}),
@@ -58,7 +72,7 @@ func (s *sourceObjects) placeOf(p *pod) place {
 		return here
 	case n == nil:
 		return unknown
-	case n.zone == s.zone:
+	case n.inZone(s.zone):
 		return here
 	}
 	return elsewhere
@@ -69,4 +83,13 @@ func (s *sourceObjects) chassis(name string) string {
 		return n.chassis
 	}
 	return name
+}
+
+// mayBeElsewhere reports whether the controller of another zone may have the ports of a pod. A node
+// of defaultZone can have a controller under its own name.
+func (s *sourceObjects) mayBeElsewhere(p *pod) bool {
+	if s.placeOf(p) == elsewhere {
+		return true
+	}
+	return s.zone == defaultZone && s.nodes.get(p.node).inZone(p.node)
 }

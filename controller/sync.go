@@ -109,6 +109,10 @@ func (l *loop) step(db Database, k key) (s step, act bool) {
 
 func (l *loop) derive(db Database, k key) (s step, act bool) {
 	s = step{key: k, outcome: l.inputs.desired(k)}
+	if err := l.zone.err(); err != nil {
+		l.suspended(k, err)
+		return s, false
+	}
 	if s.outcome.former != nil {
 		l.writeFormerAddress(k, *s.outcome.former)
 	}
@@ -128,6 +132,15 @@ func (l *loop) derive(db Database, k key) (s step, act bool) {
 		return s, false
 	}
 	return s, true
+}
+
+// suspended records that a group's rows are not written. A policy or QoS must not seem to be in force then.
+func (l *loop) suspended(k key, why error) {
+	var problems []problem
+	if l.inputs.policyObjects.compiled.peek(k).object != nil {
+		problems = []problem{{k.policyObject(), ReasonNetworkUnusable, why.Error()}}
+	}
+	l.problems.set(k.String(), problems)
 }
 
 func (l *loop) waits(s step) bool {

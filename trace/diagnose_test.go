@@ -102,6 +102,7 @@ func TestDiagnose(t *testing.T) {
 		"undone by a DEL":     {func(e *Evidence) { failing(e, StepLast, "") }, placeCall, "a DEL has undone it"},
 		"cause not known":     {func(e *Evidence) { failing(e, "plug", "no memory") }, placeCall, "no memory"},
 		"controller down":     {func(e *Evidence) { e.Controller, e.ControllerError = nil, errors.New("refused") }, "controller", "refused"},
+		"zone without node":   {func(e *Evidence) { *e.Controller = Controller{ZoneError: "has no node"} }, "controller", "has no node"},
 		"NB down":             {func(e *Evidence) { *e.Controller = Controller{Busy: true, NorthboundError: "refused"} }, "northbound database", "refused"},
 		"SB down":             {func(e *Evidence) { e.Controller.SouthboundError = "refused" }, "southbound database", "refused"},
 		"MAC in use":          {func(e *Evidence) { e.Controller.Problems = map[string]string{"MACAddressInUse": "web2"} }, "logical port", "web2"},

@@ -144,6 +144,8 @@ type Controller struct {
 	// Busy says that the controller did not get to look at the attachment. The fields
 	// below are then unknown.
 	Busy bool `json:"busy,omitempty"`
+	// ZoneError says that the controller changes no rows, since its zone has no node.
+	ZoneError string `json:"zoneError,omitempty"`
 	// Problems and NADProblems are what is wrong with the pod and with its NAD: messages by reason.
 	Problems    map[string]string `json:"problems,omitempty"`
 	NADProblems map[string]string `json:"nadProblems,omitempty"`

@@ -23,6 +23,8 @@ func lookAtController(a *attachment) Finding {
 		return unknown("not asked: %v", a.ControllerError)
 	case a.Controller == nil:
 		return failed(remedy, "the leading controller does not answer: %v", a.ControllerError)
+	case a.Controller.ZoneError != "":
+		return failed("set the controller's --zone to the zone of its northbound database", "%s", a.Controller.ZoneError)
 	}
 	return ok("answers")
 }
