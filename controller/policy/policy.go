@@ -144,7 +144,7 @@ func (p *Policy) Isolates(d Direction) bool {
 type Compiled struct {
 	Rows nbdb.Rows
 	Sets []Set
-	// Sources are the sets that only this QoS has: the addresses that its traffic comes from.
+	// Sources are the sets of the addresses that the traffic of a QoS comes from.
 	// While all of them are empty, the rows match nothing.
 	Sources []Set
 }

@@ -205,7 +205,7 @@ func TestCompileIsStable(t *testing.T) {
 	}
 }
 
-// TestSetsAreShared checks that policies and QoS rules that select the same pods share an address set.
+// TestSetsAreShared checks that policies that select the same pods share an address set, and that a QoS doesn't.
 func TestSetsAreShared(t *testing.T) {
 	a, _ := ParsePolicy(object(t, policyYAML(`{ingress: [{from: [{podSelector: {matchLabels: {a: b, c: d}}}]}]}`)))
 	b, _ := ParsePolicy(object(t, policyYAML(`{egress: [{to: [{podSelector: {matchLabels: {c: d, a: b}}}]}]}`)))
@@ -217,10 +217,12 @@ func TestSetsAreShared(t *testing.T) {
 	if len(sets) != 1 {
 		t.Fatalf("sets %v", sets)
 	}
-	for _, other := range [][]Set{b.Compile(testNetwork).Sets, q.Compile(testNetwork).Sets} {
-		if !slices.ContainsFunc(other, func(s Set) bool { return s.Row.Name == sets[0].Row.Name }) {
-			t.Errorf("sets %v, want %s among them", other, sets[0].Row.Name)
-		}
+	shared := func(s Set) bool { return s.Row.Name == sets[0].Row.Name }
+	if other := b.Compile(testNetwork).Sets; !slices.ContainsFunc(other, shared) {
+		t.Errorf("sets %v, want %s among them", other, sets[0].Row.Name)
+	}
+	if slices.ContainsFunc(q.Compile(testNetwork).Sets, shared) {
+		t.Errorf("a QoS uses set %s of a policy", sets[0].Row.Name)
 	}
 	if other := a.Compile(Network{Name: "other"}).Sets; other[0].Row.Name == sets[0].Row.Name {
 		t.Errorf("two networks share set %s", sets[0].Row.Name)

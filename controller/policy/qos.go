@@ -145,14 +145,14 @@ func (q *QoS) Selects(nad metav1.Object, namespaceLabels map[string]string) bool
 }
 
 // Compile returns a row for each rule, and the address sets that the rows refer to.
-// Compiled.Sources has the QoS's own ones.
+// Compiled.Sources has those of the selected pods.
 func (q *QoS) Compile(n Network) Compiled {
 	name := id{idName, q.Namespace + ":" + q.Name}
 	from := n.sets(q.Pods, ownerQoS, name, id{idRule, "src"}, id{idBlock, "0"})
 	all := slices.Clone(from)
 	var rows []nbdb.QoS
 	for i, rule := range q.rules {
-		sets := rule.sets(n)
+		sets := rule.destinations(n, name, i)
 		all = append(all, sets...)
 		to := ""
 		if !rule.any {
@@ -179,4 +179,14 @@ func (q *QoS) Compile(n Network) Compiled {
 		rows = append(rows, row)
 	}
 	return Compiled{nbdb.Rows{QoS: rows}, distinct(all), from}
+}
+
+// destinations returns the address sets of a rule's peers. They are not shared with policies: at its
+// start, ovnkube-controller deletes each set of ownerSelector that no ACL uses, whoever has made it.
+func (r qosRule) destinations(n Network, qos id, index int) []Set {
+	var sets []Set
+	for _, p := range r.peers {
+		sets = append(sets, n.sets(p.Selector, ownerQoS, qos, id{idRule, strconv.Itoa(index)}, id{idBlock, strconv.Itoa(p.index)})...)
+	}
+	return sets
 }

@@ -14,9 +14,15 @@ import (
 type traffic struct {
 	// any is set if the rule names no peer.
 	any    bool
-	peers  []*Selector
+	peers  []peer
 	blocks []netip.Prefix
 	l4     []l4
+}
+
+// peer is a selector of pods, and its place among all peers of its rule.
+type peer struct {
+	*Selector
+	index int
 }
 
 func allTraffic() traffic {
@@ -29,9 +35,11 @@ func (r *reader) traffic(at *field.Path, v any, peers, namespace string) traffic
 	t := allTraffic()
 	r.fields(at, v, []child{
 		{peers, func(at *field.Path, v any) {
+			index := 0
 			r.list(at, v, func(at *field.Path, v any) {
 				t.any = false
-				r.peer(at, v, namespace, &t)
+				r.peer(at, v, namespace, index, &t)
+				index++
 			})
 		}},
 		{"ports", func(at *field.Path, v any) {
@@ -46,7 +54,7 @@ func (r *reader) traffic(at *field.Path, v any, peers, namespace string) traffic
 }
 
 // peer reads a NetworkPolicyPeer.
-func (r *reader) peer(at *field.Path, v any, namespace string, into *traffic) {
+func (r *reader) peer(at *field.Path, v any, namespace string, index int, into *traffic) {
 	var byPod, byNamespace, byAddress bool
 	s := &Selector{pods: everything()}
 	r.fields(at, v, []child{
@@ -72,7 +80,7 @@ func (r *reader) peer(at *field.Path, v any, namespace string, into *traffic) {
 		if !byNamespace {
 			s.namespace = namespace
 		}
-		into.peers = append(into.peers, s)
+		into.peers = append(into.peers, peer{s, index})
 	}
 }
 
@@ -80,7 +88,7 @@ func (r *reader) peer(at *field.Path, v any, namespace string, into *traffic) {
 func (t traffic) sets(n Network) []Set {
 	var sets []Set
 	for _, peer := range t.peers {
-		sets = append(sets, n.sets(peer, ownerSelector, id{idName, peer.Key()})...)
+		sets = append(sets, n.sets(peer.Selector, ownerSelector, id{idName, peer.Key()})...)
 	}
 	return distinct(sets)
 }
