@@ -157,7 +157,7 @@ func (c *common) source(component string, log *slog.Logger) (source, error) {
 	}
 	return source{
 		pods:    client,
-		follow:  func(zone string) controller.Source { return client.NewSource(zone) },
+		follow:  func(zone string) controller.Source { return client.NewSource(zone).ForPlugin(c.pluginType) },
 		cluster: client.ClusterID,
 		kube:    client,
 	}, nil

@@ -4,7 +4,6 @@
 package kube
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/util/workqueue"
 )
 
@@ -60,20 +60,19 @@ func (s *Source) writeCondition(ctx context.Context, name objectName) bool {
 	}
 	s.mu.Lock()
 	problems := s.reported[name]
+	judged := s.judged[name]
 	s.mu.Unlock()
-	status, changed := statusOf(object, s.zone, problems, time.Now())
+	if judged != revisionOf(object) {
+		return true // the controller reports again, if the object still concerns it
+	}
+	status, changed := statusOf(object, s.author, problems, time.Now())
 	if !changed {
 		return true
 	}
-	patch := &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": object.GetAPIVersion(),
-		"kind":       name.kind,
-		"metadata":   map[string]any{"namespace": name.Namespace, "name": name.Name, "uid": string(object.GetUID())},
-		"status":     status,
-	}}
-	resource := object.GroupVersionKind().GroupVersion().WithResource(optional()[name.kind][0].Resource)
-	options := metav1.ApplyOptions{FieldManager: "ovn-dhcp-ipam-" + zoneName(s.zone), Force: true}
-	_, err := s.client.dynamic.Resource(resource).Namespace(name.Namespace).ApplyStatus(ctx, name.Name, patch, options)
+	err := s.withdrawSharedCondition(ctx, object)
+	if err == nil {
+		err = s.applyStatus(ctx, object, s.author.manager(name.kind), status)
+	}
 	switch {
 	case err == nil, apierrors.IsNotFound(err), apierrors.IsConflict(err): // the object is gone or was replaced
 		return true
@@ -86,13 +85,29 @@ func (s *Source) writeCondition(ctx context.Context, name objectName) bool {
 	return !passing
 }
 
-// zoneName returns the zone's name in conditions.
-func zoneName(zone string) string { return cmp.Or(zone, "global") }
+// applyStatus replaces a field manager's part of an object's status. nil removes it.
+func (s *Source) applyStatus(ctx context.Context, object *unstructured.Unstructured, manager string, status map[string]any) error {
+	patch := &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": object.GetAPIVersion(),
+		"kind":       object.GetKind(),
+		"metadata":   map[string]any{"namespace": object.GetNamespace(), "name": object.GetName(), "uid": string(object.GetUID())},
+	}}
+	if status != nil {
+		patch.Object["status"] = status
+	}
+	_, err := s.resourceOf(object).ApplyStatus(ctx, object.GetName(), patch, metav1.ApplyOptions{FieldManager: manager, Force: true})
+	return err
+}
+
+func (s *Source) resourceOf(object *unstructured.Unstructured) dynamic.ResourceInterface {
+	resource := object.GroupVersionKind().GroupVersion().WithResource(optional()[object.GetKind()][0].Resource)
+	return s.client.dynamic.Resource(resource).Namespace(object.GetNamespace())
+}
 
 // statusOf returns the part of an object's status that says whether a zone has applied it. changed
 // is false if the object has that status already.
-func statusOf(object *unstructured.Unstructured, zone string, problems map[string]string, now time.Time) (status map[string]any, changed bool) {
-	condition := ready(zone, object.GetGeneration(), problems)
+func statusOf(object *unstructured.Unstructured, by author, problems map[string]string, now time.Time) (status map[string]any, changed bool) {
+	condition := ready(by, object, problems)
 	var before struct {
 		Status     string             `json:"status"`
 		Conditions []metav1.Condition `json:"conditions"`
@@ -109,7 +124,7 @@ func statusOf(object *unstructured.Unstructured, zone string, problems map[strin
 		return nil, false // can't happen with the fields of a condition
 	}
 	status = map[string]any{"conditions": []any{fields}}
-	if object.GetKind() == kindQoS && zone == "" {
+	if by.speaksForZone(object.GetKind()) && by.zone == "" {
 		whole := qosApplied
 		if len(problems) > 0 {
 			whole = qosNotApplied
@@ -120,16 +135,19 @@ func statusOf(object *unstructured.Unstructured, zone string, problems map[strin
 }
 
 // ready returns the condition of a policy or QoS in a zone, without the time of its transition.
-func ready(zone string, generation int64, problems map[string]string) metav1.Condition {
+func ready(by author, object *unstructured.Unstructured, problems map[string]string) metav1.Condition {
 	out := metav1.Condition{
-		Type:               "Ready-In-Zone-" + zoneName(zone),
+		Type:               by.conditionType(object.GetKind()),
 		Status:             metav1.ConditionTrue,
-		ObservedGeneration: generation,
+		ObservedGeneration: object.GetGeneration(),
 		Reason:             "Success",
 		Message:            "The rules are in OVN's northbound database.",
 	}
 	if len(problems) > 0 {
 		var messages []string
+		if by.speaksForZone(object.GetKind()) {
+			messages = append(messages, qosNotApplied) // the cluster manager knows a failure by this text alone
+		}
 		for _, reason := range slices.Sorted(maps.Keys(problems)) {
 			messages = append(messages, reason+": "+problems[reason])
 		}

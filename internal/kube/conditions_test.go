@@ -24,7 +24,7 @@ func TestStatus(t *testing.T) {
 	good := func(transition string) map[string]any {
 		return condition("global", "True", "Success", applied, transition)
 	}
-	bad := condition("global", "False", "Failed", "A: a; B: b", later)
+	bad := condition("global", "False", "Failed", qosNotApplied+"; A: a; B: b", later)
 	for name, test := range map[string]struct {
 		kind, zone string
 		before     any // status
@@ -43,7 +43,7 @@ func TestStatus(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			u := &unstructured.Unstructured{Object: map[string]any{"kind": test.kind, "metadata": map[string]any{"generation": int64(7)}, "status": test.before}}
-			got, changed := statusOf(u, test.zone, test.problems, now)
+			got, changed := statusOf(u, author{zone: test.zone}, test.problems, now)
 			if !changed {
 				got = nil
 			}

@@ -38,7 +38,7 @@ var nadResource = schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version:
 // run only once. The objects that it returns are shared and must not be changed.
 type Source struct {
 	client     *Client
-	zone       string              // "" without zones
+	author     author
 	followed   map[string]followed // by kind
 	recorder   record.EventRecorder
 	events     record.EventBroadcaster
@@ -47,6 +47,7 @@ type Source struct {
 
 	mu       sync.Mutex
 	reported map[objectName]map[string]string // messages by reason
+	judged   map[objectName]revision          // of the policies and QoS that were reported on
 }
 
 // objectName names an object of any kind.
@@ -68,7 +69,7 @@ func (c *Client) NewSource(zone string) *Source {
 	core := c.typed.CoreV1().RESTClient()
 	s := &Source{
 		client: c,
-		zone:   zone,
+		author: author{zone: zone},
 		followed: map[string]followed{
 			"Pod":       c.follow("Pod", &corev1.Pod{}, cache.NewListWatchFromClient(core, "pods", "", fields.Everything())),
 			"Node":      c.follow("Node", &corev1.Node{}, cache.NewListWatchFromClient(core, "nodes", "", fields.Everything())),
@@ -79,12 +80,21 @@ func (c *Client) NewSource(zone string) *Source {
 		conditions: workqueue.NewTypedDelayingQueue[objectName](),
 		lasting:    workqueue.NewTypedDelayingQueue[objectName](),
 		reported:   map[objectName]map[string]string{},
+		judged:     map[objectName]revision{},
 	}
 	for kind, resources := range optional() {
 		objects := newStore()
 		s.followed[kind] = followed{objects, func(ctx context.Context) error { return c.followOptional(ctx, kind, resources, objects) }}
 	}
 	s.recorder = s.events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: controllerComponent})
+	return s
+}
+
+// ForPlugin sets the controller's plugin type, if that isn't OVN-Kubernetes' own, and returns s. Call it before Run.
+func (s *Source) ForPlugin(pluginType string) *Source {
+	if pluginType != ovnKubernetesPlugin {
+		s.author.plugin = pluginType
+	}
 	return s
 }
 
@@ -123,7 +133,13 @@ func (s *Source) Run(ctx context.Context, changed func(kind, namespace, name str
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	for kind, f := range s.followed {
-		f.changed = func(namespace, name string) { changed(kind, namespace, name) }
+		hasCondition := optional()[kind] != nil
+		f.changed = func(namespace, name string) {
+			if hasCondition {
+				s.restoreCondition(objectName{kind, cache.NewObjectName(namespace, name)})
+			}
+			changed(kind, namespace, name)
+		}
 		f.filled = filled
 		g.Go(func() error { return f.run(ctx) })
 	}
@@ -180,7 +196,8 @@ func (s *Source) Report(_ context.Context, kind, namespace, name string, problem
 	} else {
 		s.lasting.AddAfter(o, againAfter+rand.N(againSpread))
 	}
-	if optional()[kind] != nil {
+	if object := s.Object(kind, namespace, name); object != nil && optional()[kind] != nil {
+		s.judged[o] = revisionOf(object)
 		s.conditions.Add(o)
 	}
 	for reason, message := range problems {

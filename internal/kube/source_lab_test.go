@@ -93,7 +93,7 @@ func TestOptionalKinds(t *testing.T) {
 			t.Fatal(err)
 		}
 		wait("condition of a "+kind, func() bool {
-			_, changed := statusOf(source.Object(kind, "default", "one"), "", map[string]string{"Wrong": "all"}, time.Now())
+			_, changed := statusOf(source.Object(kind, "default", "one"), author{}, map[string]string{"Wrong": "all"}, time.Now())
 			return !changed
 		})
 	}

@@ -1,0 +1,114 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+)
+
+// OVN-Kubernetes writes the status of NetworkQoS, too. Its cluster manager takes each condition
+// Ready-In-Zone-* for the report of one of its zones. When it starts, it erases what any field
+// manager has written that isn't named after a zone.
+
+const (
+	ovnKubernetesPlugin = "ovn-k8s-cni-overlay"
+	// restoreAfter limits how often a condition is restored, should somebody keep erasing it.
+	restoreAfter = time.Second
+)
+
+// author is the controller for which conditions are written.
+type author struct {
+	zone   string // "" without zones
+	plugin string // "" for ovnKubernetesPlugin
+}
+
+// speaksForZone reports whether the author's condition takes the place of ovnkube-controller's.
+func (a author) speaksForZone(kind string) bool { return kind == kindQoS && a.plugin == "" }
+
+var invalidInConditionType = regexp.MustCompile(`[^A-Za-z0-9]+`)
+
+// prefix sets the author's names apart from those of others who write the status of a kind.
+func (a author) prefix(kind string) string {
+	if kind != kindQoS || a.plugin == "" {
+		return ""
+	}
+	return strings.TrimPrefix(invalidInConditionType.ReplaceAllString(a.plugin+"-", "-"), "-")
+}
+
+func (a author) conditionType(kind string) string {
+	return a.prefix(kind) + "Ready-In-Zone-" + cmp.Or(a.zone, "global")
+}
+
+func (a author) manager(kind string) string {
+	return a.prefix(kind) + "ovn-dhcp-ipam-" + cmp.Or(a.zone, "global")
+}
+
+// revision identifies the spec of an object.
+type revision struct {
+	uid        types.UID
+	generation int64
+}
+
+func revisionOf(object *unstructured.Unstructured) revision {
+	return revision{object.GetUID(), object.GetGeneration()}
+}
+
+// conditionIndex returns the place of an author's condition in an object's status, or -1.
+func conditionIndex(object *unstructured.Unstructured, by author) int {
+	field, _, _ := unstructured.NestedFieldNoCopy(object.Object, "status", "conditions")
+	conditions, _ := field.([]any)
+	return slices.IndexFunc(conditions, func(c any) bool {
+		condition, _ := c.(map[string]any)
+		return condition["type"] == by.conditionType(object.GetKind())
+	})
+}
+
+// restoreCondition has the condition of a changed object written again if it is gone. One that
+// somebody has overwritten stays, so that two writers never take turns.
+func (s *Source) restoreCondition(name objectName) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	object := s.Object(name.kind, name.Namespace, name.Name)
+	if object == nil || s.judged[name] != revisionOf(object) {
+		delete(s.judged, name)
+		return
+	}
+	if conditionIndex(object, s.author) < 0 {
+		s.conditions.AddAfter(name, restoreAfter)
+	}
+}
+
+// withdrawSharedCondition removes what earlier versions have written without a prefix, before the
+// condition with a prefix is added.
+func (s *Source) withdrawSharedCondition(ctx context.Context, object *unstructured.Unstructured) error {
+	earlier := author{zone: s.author.zone}
+	index := conditionIndex(object, earlier)
+	if index < 0 || conditionIndex(object, s.author) >= 0 {
+		return nil
+	}
+	err := s.applyStatus(ctx, object, earlier.manager(kindQoS), nil)
+	if !apierrors.IsInvalid(err) {
+		return err
+	}
+	// The condition was written over ovnkube-controller's, whose remaining fields are no valid condition.
+	patch := fmt.Appendf(nil, `[{"op":"test","path":"/status/conditions/%[1]d/type","value":%[2]q},{"op":"remove","path":"/status/conditions/%[1]d"}]`,
+		index, earlier.conditionType(kindQoS))
+	_, err = s.resourceOf(object).Patch(ctx, object.GetName(), types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
+	if apierrors.IsInvalid(err) {
+		return errors.New("the conditions have changed meanwhile") // this is tried again
+	}
+	return err
+}
