@@ -268,7 +268,7 @@ func TestPodsToRows(t *testing.T) {
 	l.set(t, podYAML("p1", mac1, "192.0.2.7/24"))
 	l.awaitPorts(localnetPort, portLine("p1", mac1+" 192.0.2.7"))
 	for _, tt := range []struct{ table, row, column, want string }{
-		{"Logical_Switch", "net_ovn_localnet_switch", "external_ids", `{"k8s.ovn.org/network"=net, "k8s.ovn.org/role"=secondary, "k8s.ovn.org/topology"=localnet, "ovn-dhcp-ipam/owner"="network/net", "ovn-dhcp-ipam/settings"="{\"physicalNetworkName\":\"physnet\",\"vlanID\":100,\"mtu\":1500}"}`},
+		{"Logical_Switch", "net_ovn_localnet_switch", "external_ids", `{"k8s.ovn.org/network"=net, "k8s.ovn.org/role"=secondary, "k8s.ovn.org/topology"=localnet, "ovn-dhcp-ipam/owner"="network/net", "ovn-dhcp-ipam/plugin"=ovn-k8s-cni-overlay, "ovn-dhcp-ipam/settings"="{\"physicalNetworkName\":\"physnet\",\"vlanID\":100,\"mtu\":1500}"}`},
 		{"Logical_Switch_Port", "net_ovn_localnet_port", "options", `{network_name=physnet}`},
 		{"Logical_Switch_Port", "net_ovn_localnet_port", "tag_request", "100"},
 		{"Logical_Switch_Port", "net_ovn_localnet_port", "type", "localnet"},

@@ -15,9 +15,12 @@ const (
 	idNAD      = "k8s.ovn.org/nad"
 )
 
-// idPlugin has, on each port, the controller's CNI plugin. OVN copies it into the southbound
-// database, where the controller finds its own ports by it.
+// idPlugin has, on each switch and pod's port, the controller's CNI plugin. OVN copies it into the
+// southbound database, where the controller finds its own ports by it.
 const idPlugin = "ovn-dhcp-ipam/plugin"
+
+// idOwnNetwork takes the place of nbdb.NetworkKey with any plugin type but the default.
+const idOwnNetwork = "ovn-dhcp-ipam/network"
 
 // idClient has the DHCP client identifier of a port that doesn't use the default one.
 const idClient = "ovn-dhcp-ipam/dhcp-client-id"
@@ -55,12 +58,14 @@ func (in *inputs) desired(k key) (out outcome) {
 		out = in.desiredPort(k)
 	case groupPolicy:
 		out.rows = in.policyObjects.compiled.get(k).compiled.Rows
+		out.problems = in.policyObjects.incompleteSets(k)
 	case groupDeny:
 		out = in.policyObjects.desiredDeny(k)
 	case groupSet:
 		out = in.policyObjects.desiredSet(k)
 	case groupQoS:
 		out = in.policyObjects.desiredQoS(k)
+		out.problems = in.policyObjects.incompleteSets(k)
 	case groupOptions:
 		out = in.desiredOptions(k)
 	}

@@ -52,7 +52,8 @@ func (in *inputs) guardMemberships(k key, p *pod, e entry, network string, known
 		taken = append(taken, e.gateways...)
 		taken = append(taken, e.Server)
 	} else if h := in.rows.get(k); in.desiredPort(k).keep {
-		open = p.vm != "" && (h.open || h.addrs == "")
+		// An inherited port has no ACL for its own addresses, so the guard would cut it off.
+		open = p.vm != "" && !h.inherited() && (h.open || h.addrs == "")
 		if !h.open {
 			taken = h.leased()
 		}

@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/workqueue"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -31,6 +30,7 @@ type loop struct {
 	inStep     atomic.Bool // there is a session, and everything was looked at
 	wrote      bool        // rows were written in this round
 	zone       *zoneCheck
+	ownership  *ownership
 
 	unwanted      map[key]time.Time               // when rows were first seen to be unwanted
 	retries       workqueue.TypedRateLimiter[key] // of what could not be written
@@ -49,6 +49,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		inputs:        newInputs(cfg.PluginType, cfg.Zone, cfg.Learn),
 		problems:      newProblemReporter(cfg.Source, cfg.Log, m),
 		metrics:       m,
+		ownership:     newOwnership(),
 		zone:          &zoneCheck{name: cfg.Zone, nodes: sets.New[string]()},
 		unwanted:      map[key]time.Time{},
 		retries:       workqueue.NewTypedItemExponentialFailureRateLimiter[key](minRetry, maxRetry),
@@ -73,6 +74,7 @@ func (l *loop) run(ctx context.Context, db Database) error {
 	}
 	// Rows that an earlier session has seen may be gone.
 	l.pending.add(func(e *events) { maps.Copy(e.keys, l.inputs.derivations.rowKeys()) })
+	l.ownership.invalidate()
 	defer l.inStep.Store(false)
 	for {
 		if err := l.reconcile(ctx, db); err != nil {
@@ -103,6 +105,9 @@ func (l *loop) alarm() <-chan time.Time {
 	for _, r := range l.learning.recalls {
 		waits = append(waits, time.Until(r.at))
 	}
+	if l.ownership.contested.Len() > 0 {
+		waits = append(waits, time.Until(l.ownership.recheckAt))
+	}
 	if len(waits) == 0 {
 		return nil
 	}
@@ -127,13 +132,14 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	}
 	if l.zone.update(l.log) {
 		events.all = true
+		l.ownership.invalidate()
 	}
 	for o := range objects {
 		l.look(o)
 	}
 	// The status of NADs depends on the existing rows.
-	for k := range keys {
-		l.inputs.observe(k, db.Rows(k.String(), nbdb.Rows{}))
+	if err := l.observe(ctx, db, keys); err != nil {
+		return err
 	}
 	l.reconcileMACBindings(time.Now(), events.observed)
 	if events.all {
@@ -185,6 +191,7 @@ func (l *loop) look(o object) {
 		if object := l.source.Object(o.kind, o.namespace, o.name); object != nil {
 			n = parseNAD(object, l.inputs.plugin)
 		}
+		l.ownership.replaceNAD(l.inputs.objects.nads.peek(name), n)
 		l.inputs.objects.nads.set(name, n, n != nil)
 		if n != nil && n.ours {
 			l.problems.know(o)

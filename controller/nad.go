@@ -22,6 +22,8 @@ type nad struct {
 	name    string // namespace/name
 	created time.Time
 	config  string
+	// declared is what the configuration says, valid or not, and whoever serves it.
+	declared declaration
 	// ours is false for the NADs that other programs serve.
 	ours bool
 	conf *podnet.NetConf // nil when invalid
@@ -31,6 +33,7 @@ type nad struct {
 func parseNAD(u *unstructured.Unstructured, pluginType string) *nad {
 	n := &nad{source: u, name: u.GetNamespace() + "/" + u.GetName(), created: u.GetCreationTimestamp().Time}
 	n.config, _, _ = unstructured.NestedString(u.Object, "spec", "config")
+	n.declared = parseDeclaration(n.config)
 	own, ok := podnet.PluginConf([]byte(n.config), pluginType)
 	if !ok || !podnet.IsDHCP(own) {
 		return n
@@ -44,6 +47,7 @@ func parseNAD(u *unstructured.Unstructured, pluginType string) *nad {
 		n.err = fmt.Errorf("network configuration: netAttachDefName: Invalid value: %q: must be the name of this NetworkAttachmentDefinition, %s", conf.NADName, n.name)
 	default:
 		n.conf = conf
+		n.declared = declaration{network: conf.Name, plugin: pluginType, dhcp: true}
 	}
 	return n
 }
@@ -76,6 +80,8 @@ type networks struct {
 
 	nads   *facts[string, nadStatus] // by NAD, those of ours only
 	served *facts[string, served]    // by the network's name
+	// foreign says, by network, who else has its rows (ownership.go).
+	foreign *facts[string, string]
 	// changed means that the loop has not yet reported the latest decisions.
 	changed bool
 }
@@ -90,6 +96,7 @@ func newNetworks(in *inputs) *networks {
 	return &networks{
 		idPrefix: "ovn-dhcp-ipam/", derivations: in.derivations, objects: in.objects, rows: in.rows,
 		nads: newFacts[string, nadStatus](in.derivations), served: newFacts[string, served](in.derivations),
+		foreign: newFacts[string, string](in.derivations),
 	}
 }
 
@@ -127,6 +134,13 @@ func (nets *networks) decide() decisions {
 	}
 	var all []candidate
 	for name, of := range byNetwork {
+		if holder := nets.foreign.get(name); holder != "" {
+			message := fmt.Sprintf("network %q belongs to %s", name, holder)
+			for _, n := range of {
+				d.nads[n.name] = nadStatus{network: name, reason: ReasonNameCollision, message: message}
+			}
+			continue
+		}
 		s, inUse := nets.agreed(name, of)
 		for _, n := range of {
 			c := candidate{nad: n, there: s, inUse: inUse}

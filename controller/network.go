@@ -4,6 +4,9 @@
 package controller
 
 import (
+	"cmp"
+	"strings"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -35,9 +38,11 @@ func (in *inputs) networkRows(n *nad) nbdb.Rows {
 			in.networks.idPrefix + "network": conf.Name,
 			in.networks.idPrefix + "role":    podnet.RoleSecondary,
 			idTopology:                       podnet.TopologyLocalnet,
+			idPlugin:                         in.plugin,
 			idSettings:                       n.settings().String(),
 		},
 	}}
+	protectFromNodeCleanup(rows, conf.Name)
 	rows.Ports = append(rows.Ports, nbdb.Port{
 		Name:       podnet.LocalnetPortName(conf.Name),
 		Switch:     podnet.SwitchName(conf.Name),
@@ -48,6 +53,22 @@ func (in *inputs) networkRows(n *nad) nbdb.Rows {
 		TagRequest: conf.VLANID,
 	})
 	return rows
+}
+
+// protectFromNodeCleanup names the network on a switch or router that ovnkube-controller would else
+// take, by its name, for the gateway of a deleted node. Without k8s.ovn.org/role beside it, the key
+// doesn't make the row one of a stale network.
+func protectFromNodeCleanup(rows nbdb.Rows, network string) {
+	for _, s := range rows.Switches {
+		if strings.HasPrefix(s.Name, "ext_") {
+			s.ExternalIDs[nbdb.NetworkKey] = network
+		}
+	}
+	for _, r := range rows.Routers {
+		if strings.HasPrefix(r.Name, "GR_") {
+			r.ExternalIDs[nbdb.NetworkKey] = network
+		}
+	}
 }
 
 // compiler returns the policy.Network that makes the rows of policies and guards on a network.
@@ -64,6 +85,27 @@ func (nets *networks) of(k key) string {
 		return r.network
 	}
 	return ""
+}
+
+// networkOfRows returns the network that the existing rows of a group are on; "" if they don't say.
+func networkOfRows(k key, rows nbdb.Rows) string {
+	switch {
+	case !k.isPort():
+		return k.network
+	case len(rows.Ports) > 0:
+		return networkIn(rows.Ports[0].ExternalIDs)
+	case len(rows.ACLs) > 0:
+		return networkIn(rows.ACLs[0].ExternalIDs)
+	}
+	return ""
+}
+
+// networkIn returns the network in the external_ids of a row. A row whose plugin type has changed has both keys.
+func networkIn(ids map[string]string) string {
+	if ids[idPlugin] == DefaultPluginType {
+		return ids[nbdb.NetworkKey]
+	}
+	return cmp.Or(ids[idOwnNetwork], ids[nbdb.NetworkKey])
 }
 
 // ipv6 reports whether a network has IPv6. A network whose NADs are gone stays as it is.

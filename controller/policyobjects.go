@@ -35,6 +35,9 @@ func parsePolicyObject(u *unstructured.Unstructured) *policyObject {
 
 func (r *policyObject) same(other *policyObject) bool {
 	a, b := r.source, other.source
+	if a.GetUID() != b.GetUID() || a.GetGeneration() != b.GetGeneration() {
+		return false // the condition has to follow
+	}
 	return a.GetAPIVersion() == b.GetAPIVersion() && equality.Semantic.DeepEqual(a.Object["spec"], b.Object["spec"]) &&
 		a.GetAnnotations()[policy.PolicyFor] == b.GetAnnotations()[policy.PolicyFor]
 }
@@ -164,7 +167,7 @@ func (ps *policyObjects) concerns(o object, r *policyObject) bool {
 	return false
 }
 
-// problems returns why a policy or QoS can't be read, and which NADs a policy names that don't exist.
+// problems returns why a policy or QoS can't be read, and which NADs a policy names that are missing or refused.
 func (ps *policyObjects) problems(o object, r *policyObject) (out []problem) {
 	if r.policy == nil {
 		if r.err != nil {
@@ -180,8 +183,25 @@ func (ps *policyObjects) problems(o object, r *policyObject) (out []problem) {
 		if ps.objects.nads.get(nad) == nil {
 			out = append(out, problem{o, ReasonNetworkUnusable, fmt.Sprintf("NetworkAttachmentDefinition %s does not exist", nad)})
 		}
+		if status := ps.networks.nads.get(nad); status.reason != "" {
+			out = append(out, problem{o, ReasonNetworkUnusable, fmt.Sprintf("NetworkAttachmentDefinition %s is refused: %s", nad, status.message)})
+		}
 	}
 	return out
+}
+
+// usersOf returns the policies and QoS that need the rows of a default deny or an address set.
+func (ps *policyObjects) usersOf(k key) []object {
+	if k.group != groupSet {
+		return slices.Collect(ps.isolating.of(k.String()))
+	}
+	var users []object
+	for user, c := range ps.compiled.all() {
+		if slices.ContainsFunc(c.compiled.Sets, func(s policy.Set) bool { return s.Row.Name == k.name }) {
+			users = append(users, user.policyObject())
+		}
+	}
+	return users
 }
 
 // compile compiles a policy or QoS for each network that it applies to.

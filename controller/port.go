@@ -53,7 +53,7 @@ func (in *inputs) derivePort(k key) outcome {
 		return outcome{keep: keep, problems: []problem{{podObject(k.podName()), reason, fmt.Sprintf(format, args...)}}}
 	}
 	n := in.objects.nads.get(k.nad())
-	if n == nil && e.err == nil {
+	if n == nil && (e.err == nil || in.rows.get(k).inherited()) {
 		return trouble(true, ReasonNetworkUnusable, "NetworkAttachmentDefinition %s does not exist", k.nad())
 	}
 	if n == nil || !n.ours {

@@ -32,9 +32,14 @@ type held struct {
 	guest bool
 	// bound means that OVN has bound the port, as the northbound database says.
 	bound bool
+	// plugin is the plugin type that has written a switch or port.
+	plugin string
 	// settings are those of a network.
 	settings settings
 }
+
+// inherited reports whether a port is still as OVN-Kubernetes has made it.
+func (h held) inherited() bool { return h.present && h.plugin == "" }
 
 func (h held) hasAddr(a netip.Addr) bool {
 	return slices.Contains(strings.Fields(h.addrs), a.String())
@@ -138,12 +143,14 @@ func (in *inputs) heldIn(k key, owned nbdb.Rows) held {
 	h := held{present: !owned.Empty()}
 	for _, s := range owned.Switches {
 		h.settings = parseSettings(s.ExternalIDs[idSettings])
+		h.plugin = s.ExternalIDs[idPlugin]
 	}
 	if !k.isPort() {
 		return h
 	}
 	for _, p := range owned.Ports {
-		h.network, h.client, h.bound = p.ExternalIDs[in.networks.idPrefix+"network"], p.ExternalIDs[idClient], p.Up
+		h.network, h.client, h.bound = networkIn(p.ExternalIDs), p.ExternalIDs[idClient], p.Up
+		h.plugin = p.ExternalIDs[idPlugin]
 		h.options = p.DHCPv4Options
 		h.disabled, h.guest = p.Enabled != nil && !*p.Enabled, p.Options[optionNoAnnouncement] == "true"
 		// A disabled port has no addresses, but port security has its MAC address.

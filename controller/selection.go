@@ -15,6 +15,8 @@ type presence struct {
 	network string // "" if they don't see the port
 	port    string // the row's name; "" for a port in another zone
 	addrs   []string
+	// unaddressed means that the pod may use addresses that are not known.
+	unaddressed bool
 }
 
 // presence returns the presence of an active pod's port, as it is or is about to be. A
@@ -36,6 +38,7 @@ func (in *inputs) presence(k key) presence {
 		out = presence{network: row.ExternalIDs[in.networks.idPrefix+"network"], port: row.Name, addrs: podnet.Texts(d.addrs)}
 	case d.keep && held.present:
 		out.addrs = strings.Fields(held.addrs)
+		out.unaddressed = held.inherited() && held.addrs == ""
 	case in.objects.placeOf(p) != here:
 		if r := in.networks.nads.get(k.nad()); r.conf != nil && (!held.present || held.network == r.network) {
 			out.network, out.addrs = r.network, in.addressesElsewhere(k, r.network)
@@ -88,13 +91,16 @@ func (ps *policyObjects) selection(k key, port presence, labels map[string]strin
 			}
 		}
 	}
-	if len(port.addrs) == 0 {
+	if len(port.addrs) == 0 && !port.unaddressed {
 		return out
 	}
 	for _, namespace := range []string{k.namespace, ""} {
 		for name, s := range thatCanSelect(ps, ps.setsAt, locality{port.network, namespace}, labels) {
 			if !s.Selector.Matches(k.namespace, namespaceLabels, labels) {
 				continue
+			}
+			if port.unaddressed {
+				out = append(out, membership{setKey(port.network, name), missingFrom(name), k.podName()})
 			}
 			for _, a := range port.addrs {
 				if s.Holds(a) {

@@ -4,6 +4,8 @@
 package controller
 
 import (
+	"fmt"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
@@ -51,4 +53,20 @@ func (ps *policyObjects) desiredSet(k key) outcome {
 		return outcome{}
 	}
 	return outcome{rows: nbdb.Rows{AddressSets: []nbdb.AddressSet{shared.Row}}}
+}
+
+// missingFrom names the membership of the pods that an address set selects, but whose addresses are
+// not known. No row has this name.
+func missingFrom(set string) string { return "missing from " + set }
+
+// incompleteSets returns a problem if the rules of a policy or QoS miss pods that they select. It
+// names no pod, since that may be of another namespace.
+func (ps *policyObjects) incompleteSets(k key) []problem {
+	for _, s := range ps.compiled.get(k).compiled.Sets {
+		if ps.members.has(missingFrom(s.Row.Name)) {
+			return []problem{{k.policyObject(), ReasonInvalidAnnotation, fmt.Sprintf(
+				"its rules select pods that were attached to network %q without IPAM: no rule matches their addresses until these pods are created again", k.network)}}
+		}
+	}
+	return nil
 }

@@ -212,6 +212,7 @@ func (l *loop) concerned(k key) []object {
 	if o := k.policyObject(); l.inputs.policyObjects.all.get(o) != nil {
 		return append(objects, o)
 	}
+	objects = append(objects, l.inputs.policyObjects.usersOf(k)...)
 	for _, nad := range l.inputs.networks.served.get(k.network) {
 		objects = append(objects, nadObject(nad.name))
 	}
@@ -228,7 +229,8 @@ func (l *loop) target(k key, d outcome) (want nbdb.Rows, act bool) {
 	if k.group == groupNetwork {
 		return nbdb.Rows{}, !l.inputs.rows.byNetwork.has(k.network)
 	}
-	if !k.isPort() {
+	// An inherited port would wait outside its port groups, and for no RELEASE of ours.
+	if !k.isPort() || l.inputs.rows.get(k).inherited() {
 		return nbdb.Rows{}, true
 	}
 	if l.unwanted[k].IsZero() {

@@ -71,8 +71,8 @@ func (s *Session) take(ctx context.Context, f Fence) ([]operation, error) {
 		fenceTermKey:   strconv.Itoa(term + 1),
 		IDKey:          id,
 		// OVN-Kubernetes removes address sets that no controller owns.
-		"k8s.ovn.org/owner-controller": "ovn-dhcp-ipam",
-		"k8s.ovn.org/owner-type":       "Fence",
+		controllerKey:            "ovn-dhcp-ipam",
+		"k8s.ovn.org/owner-type": "Fence",
 	})
 	w := write{
 		table: addressSetTable, uuid: uuid, name: row + ", the fence", insert: !exists,

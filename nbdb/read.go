@@ -59,8 +59,9 @@ func tables() []ovsdb.Table {
 // handles returns the keys by which a session's row is found: one for its group, and one for its name.
 func (t *table) handles(row any) []string {
 	var out []string
-	if owner := owner(row); owner != "" {
-		out = append(out, ownedBy(owner))
+	ids := reflect.ValueOf(row).Elem().Field(t.idsField).Interface().(map[string]string)
+	if key := lookupKey(ids); key != "" {
+		out = append(out, ownedBy(key))
 	}
 	if name := t.nameOf(reflect.ValueOf(row).Elem()); name != "" {
 		out = append(out, named(name))

@@ -4,6 +4,7 @@
 package nbdb
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/google/uuid"
@@ -22,15 +23,38 @@ func (s *Session) recompute(changes []Change) []operation {
 	if !slices.ContainsFunc(changes, rules) || slices.ContainsFunc(changes, switches) {
 		return nil
 	}
-	for _, row := range s.session.Rows(switchTable) {
-		if !isGroup(owner(row)) {
-			continue
-		}
-		sw := row.(*Switch)
-		var d difference
-		d.mutateMap(externalIDs, nil, map[string]string{recomputeKey: uuid.NewString()})
-		w := write{table: switchTable, uuid: sw.UUID, name: sw.Name, mutations: d.mutations}
-		return w.operations()
+	sw := s.switchOf(changes)
+	if sw == nil {
+		return nil
 	}
-	return nil
+	var d difference
+	d.mutateMap(externalIDs, nil, map[string]string{recomputeKey: uuid.NewString()})
+	w := write{table: switchTable, uuid: sw.UUID, name: sw.Name, mutations: d.mutations}
+	return w.operations()
+}
+
+// switchOf returns the switch of a group or network that the changes are about, since other switches
+// may be those of another controller. If they name no network, any group's will do. It returns nil for none.
+func (s *Session) switchOf(changes []Change) *Switch {
+	groups, networks := map[string]bool{}, map[string]bool{}
+	for _, c := range changes {
+		groups[c.Key] = true
+		for _, e := range c.edits {
+			if network := networkOf(*cmp.Or(e.want, e.have).ids); network != "" {
+				networks[network] = true
+			}
+		}
+	}
+	var fallback *Switch
+	for _, row := range s.session.Rows(switchTable) {
+		sw := row.(*Switch)
+		switch {
+		case !isGroup(owner(sw)):
+		case groups[owner(sw)] || networks[networkOf(sw.ExternalIDs)]:
+			return sw
+		case len(networks) == 0:
+			fallback = sw
+		}
+	}
+	return fallback
 }

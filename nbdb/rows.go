@@ -116,6 +116,8 @@ type ACL struct {
 	Direction string `ovsdb:"direction"`
 	Priority  int    `ovsdb:"priority"`
 	Match     string `ovsdb:"match"`
+	// Tier counts before Priority: ACLs of a lower tier decide first. OVN 23.03 has only tier 0.
+	Tier int `ovsdb:"tier,ifexists"`
 	// Action is "allow", "allow-related", "drop" and so on.
 	Action      string            `ovsdb:"action"`
 	Options     map[string]string `ovsdb:"options"`

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 )
 
 // TestColumns checks that OVN has each column of each table, that its type is that of the row's field, and that there
@@ -28,6 +30,9 @@ func TestColumns(t *testing.T) {
 				continue
 			}
 			schema := fakeSchema().Tables[table.name].Columns[c.name]
+			if schema == nil && c.option == ovsdb.IfExists {
+				continue
+			}
 			if schema == nil {
 				t.Errorf("%s: OVN has no column %s", table.name, c.name)
 				continue

@@ -18,23 +18,28 @@ type Difference interface{ Toggle(elements []string) }
 
 // layout says which field of a struct has which column.
 type layout struct {
-	row    reflect.Type
-	uuid   []int
-	fields map[string][]int // by column
-	large  []string         // columns whose fields are a Difference
+	row      reflect.Type
+	uuid     []int
+	fields   map[string][]int // by column
+	large    []string         // columns whose fields are a Difference
+	ifExists []string         // columns that a server may lack
 }
 
 // layoutOf returns the layout of the struct that row points to. The tag "ovsdb" of a field names
-// its column; what follows a comma is for others. There has to be a field for _uuid, a string.
+// its column; what follows a comma is IfExists, or for others.
+// There has to be a field for _uuid, a string.
 func layoutOf(row any) layout {
 	l := layout{row: reflect.TypeOf(row).Elem(), fields: map[string][]int{}}
 	for _, f := range reflect.VisibleFields(l.row) {
-		switch column, _, _ := strings.Cut(f.Tag.Get("ovsdb"), ","); column {
+		switch column, option, _ := strings.Cut(f.Tag.Get("ovsdb"), ","); column {
 		case "":
 		case "_uuid":
 			l.uuid = f.Index
 		default:
 			l.fields[column] = f.Index
+			if option == IfExists {
+				l.ifExists = append(l.ifExists, column)
+			}
 			if f.Type.Implements(reflect.TypeFor[Difference]()) {
 				l.large = append(l.large, column)
 			}

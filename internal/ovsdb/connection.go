@@ -62,7 +62,11 @@ func (s *Session) monitor(ctx context.Context, database string, tables []Table) 
 	ctx, cancel := context.WithTimeout(ctx, monitorTimeout)
 	defer cancel()
 	s.database = database
-	if err := s.call(ctx, "monitor_cond", []any{database, database, s.add(tables)}, s.rows.take); err != nil {
+	requests := s.add(tables)
+	if err := s.omitMissingColumns(ctx, tables, requests); err != nil {
+		return err
+	}
+	if err := s.call(ctx, "monitor_cond", []any{database, database, requests}, s.rows.take); err != nil {
 		return fmt.Errorf("monitor database %s: %w", database, err)
 	}
 	return nil

@@ -17,7 +17,7 @@ import (
 type Table struct {
 	Name string
 	// Row points to a struct that has a field for each column to monitor, like the generated
-	// models. A server that lacks one of the columns is refused.
+	// models. A server that lacks one of the columns is refused, unless its tag has IfExists.
 	Row any
 	// Where selects the rows that meet at least one of these conditions. Without any, all rows are monitored.
 	Where []libovsdb.Condition
@@ -197,13 +197,17 @@ func (t *table) put(uuid string, before, after any) {
 	} else {
 		t.rows[uuid] = after
 	}
-	for _, key := range t.keys(before) {
+	was, now := t.keys(before), t.keys(after)
+	if slices.Equal(was, now) {
+		return
+	}
+	for _, key := range was {
 		t.found[key] = slices.DeleteFunc(t.found[key], func(u string) bool { return u == uuid })
 		if len(t.found[key]) == 0 {
 			delete(t.found, key)
 		}
 	}
-	for _, key := range t.keys(after) {
+	for _, key := range now {
 		t.found[key] = append(t.found[key], uuid)
 	}
 }

@@ -1,0 +1,134 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// The names of rows follow from the name of their network alone. So of all who share a database,
+// OVN-Kubernetes and controllers of any plugin type, only one can hold a network.
+
+// clusterNetwork is OVN-Kubernetes' name for the cluster's own network, which needs no NAD.
+const clusterNetwork = "default"
+
+// declaration is the OVN network that a NAD names; the zero value stands for none.
+type declaration struct {
+	network, plugin string
+	dhcp            bool
+}
+
+func parseDeclaration(config string) declaration {
+	type plugin struct {
+		Type, Topology string
+		IPAM           struct{ Type string }
+	}
+	var whole struct {
+		plugin
+		Name    string
+		Plugins []plugin
+	}
+	_ = json.Unmarshal([]byte(config), &whole) // what can be read counts
+	for _, p := range append(whole.Plugins, whole.plugin) {
+		if p.Topology != "" {
+			return declaration{network: whole.Name, plugin: p.Type, dhcp: p.IPAM.Type == podnet.IPAMTypeDHCP}
+		}
+	}
+	return declaration{}
+}
+
+// networkState is what decides who holds a network.
+type networkState struct {
+	name   string
+	plugin string // ours
+	// wanted means that a valid NAD of ours names the network. others are the NADs of others that do, by name.
+	wanted bool
+	others []*nad
+	// ownedSwitch is the network's switch, if a controller of any plugin type has it.
+	ownedSwitch *nbdb.Switch
+	// unowned are the rows that OVN-Kubernetes has made for the network.
+	unowned nbdb.Rows
+	// ports returns what the pods' ports on the switch say. It is slow.
+	ports func() portSummary
+	// yielded means that another controller has taken the network while we wanted it.
+	yielded bool
+}
+
+// portSummary is about the pods' ports of a network.
+type portSummary struct {
+	plugin    string // of any of them
+	otherNADs bool   // some port is not of a NAD of ours
+}
+
+// holder says who else holds the network; "" means that we may write its rows.
+func (s networkState) holder() string {
+	return cmp.Or(s.heldByOVNKubernetes(), s.heldByController())
+}
+
+func (s networkState) heldByOVNKubernetes() string {
+	if s.unowned.Empty() {
+		return ""
+	}
+	for _, n := range s.others {
+		if n.declared.plugin == DefaultPluginType {
+			return "OVN-Kubernetes, by NetworkAttachmentDefinition " + n.name
+		}
+	}
+	otherTopology := slices.ContainsFunc(s.unowned.Ports, func(p nbdb.Port) bool { return p.ExternalIDs[idTopology] != podnet.TopologyLocalnet })
+	if s.name == clusterNetwork || otherTopology {
+		return "OVN-Kubernetes"
+	}
+	if s.plugin != DefaultPluginType && (s.ownedSwitch == nil || s.switchPlugin() == DefaultPluginType) {
+		return "OVN-Kubernetes" // only its own plugin type takes over from it
+	}
+	for _, p := range s.unowned.Ports {
+		if _, ok := keyOfPort(p); !ok { // no policy could select it
+			return fmt.Sprintf("OVN-Kubernetes, until its port %s is gone, whose pod can't be told", p.Name)
+		}
+	}
+	return ""
+}
+
+func (s networkState) heldByController() string {
+	plugin := s.switchPlugin()
+	if plugin == s.plugin || plugin == "" && s.wanted {
+		return ""
+	}
+	for _, n := range s.others {
+		if n.declared.dhcp && (plugin == "" || plugin == n.declared.plugin) {
+			return fmt.Sprintf("the controller of plugin type %q, by NetworkAttachmentDefinition %s", n.declared.plugin, n.name)
+		}
+	}
+	switch {
+	case plugin == "" && s.ownedSwitch != nil && s.plugin == DefaultPluginType:
+		return "the controller of another plugin type"
+	case plugin == "":
+		return "" // these are remains that nobody needs
+	case s.wanted && !s.yielded && !s.ports().otherNADs:
+		return "" // its NADs have changed their type to ours
+	}
+	return fmt.Sprintf("the controller of plugin type %q", plugin)
+}
+
+// switchPlugin returns the plugin type of the controller that has the switch; "" if there is none, or
+// if all that is known is that it isn't the default. Earlier versions wrote idPlugin on ports only.
+func (s networkState) switchPlugin() string {
+	if s.ownedSwitch == nil {
+		return ""
+	}
+	ids := s.ownedSwitch.ExternalIDs
+	switch {
+	case ids[idPlugin] != "":
+		return ids[idPlugin]
+	case ids[idOwnNetwork] == "":
+		return DefaultPluginType
+	}
+	return s.ports().plugin
+}
