@@ -31,6 +31,8 @@ const (
 	// reserved is the prefix of annotations that programs write, and users don't.
 	reserved = "k8s.ovn.org"
 	kind     = "ClusterUserDefinedNetwork"
+	// namePrefix begins the name in the CNI configuration.
+	namePrefix = "cluster_udn_"
 )
 
 // served reports whether we serve a network: topology Localnet with ipam.mode DHCP. Neither can change.
@@ -62,7 +64,7 @@ func render(network *v1.ClusterUserDefinedNetwork, namespace, pluginType string)
 	config := map[string]any{
 		"cniVersion":          "1.1.0",
 		"type":                pluginType,
-		"name":                "cluster_udn_" + network.Name,
+		"name":                namePrefix + network.Name,
 		"netAttachDefName":    namespace + "/" + network.Name,
 		"topology":            podnet.TopologyLocalnet,
 		"role":                podnet.RoleSecondary,

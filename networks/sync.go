@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
@@ -35,8 +36,9 @@ func (c *Controller) sync(ctx context.Context, name cache.ObjectName) error {
 		return c.leave(ctx, clusterwideResource(), network, network.Status)
 	}
 	selected, err := c.selected(network)
-	if err = errors.Join(err, check(network)); err != nil {
-		return c.setCondition(ctx, clusterwideResource(), network, network.Status, outcome{problems: []string{err.Error()}}.condition())
+	// A network that is being deleted selects nothing, however invalid it is.
+	if err = errors.Join(err, check(network)); err != nil && network.DeletionTimestamp == nil {
+		return c.syncInvalid(ctx, network, err)
 	}
 	network = network.DeepCopy()
 	if network.DeletionTimestamp == nil && !slices.Contains(network.Finalizers, Finalizer) {
@@ -45,6 +47,17 @@ func (c *Controller) sync(ctx context.Context, name cache.ObjectName) error {
 		}
 	}
 	return c.syncNADs(ctx, network, selected)
+}
+
+// syncInvalid reports why a network is invalid. Its NADs stay, except those that somebody deletes.
+func (c *Controller) syncInvalid(ctx context.Context, network *v1.ClusterUserDefinedNetwork, problem error) error {
+	err := c.setCondition(ctx, clusterwideResource(), network, network.Status, outcome{problems: []string{problem.Error()}}.condition())
+	for _, nad := range c.nadsOf(network.Name) {
+		if nad.DeletionTimestamp != nil && ownershipOf(nad, network.UID, c.pluginType) != foreign {
+			err = errors.Join(err, c.takeAway(ctx, nad))
+		}
+	}
+	return err
 }
 
 // syncNADs creates or restores a network's NADs in the selected namespaces, deletes those in others, and
@@ -64,8 +77,8 @@ func (c *Controller) syncNADs(ctx context.Context, network *v1.ClusterUserDefine
 		}
 	}
 	for _, nad := range c.nadsOf(network.Name) {
-		if metav1.IsControlledBy(nad, network) && !slices.Contains(selected, nad.Namespace) {
-			errs = append(errs, c.takeAway(ctx, nad))
+		if !slices.Contains(selected, nad.Namespace) {
+			errs = append(errs, c.removeUnwanted(ctx, nad, network.UID))
 		}
 	}
 	err := errors.Join(errs...)
@@ -99,15 +112,10 @@ func (c *Controller) put(ctx context.Context, network *v1.ClusterUserDefinedNetw
 			return false, err
 		}
 	}
-	switch owner := metav1.GetControllerOf(nad); {
-	case isOf(owner, network.Name) && owner.UID != network.UID: // an earlier network of the same name
-		if err := c.takeAway(ctx, nad); err != nil {
-			return false, err
-		}
-		return false, c.writeNAD(ctx, want)
-	case owner == nil || owner.UID != network.UID:
-		return false, fmt.Errorf("foreign NetworkAttachmentDefinition with the desired name already exist [%s/%s]", namespace, network.Name)
-	case nad.DeletionTimestamp != nil:
+	if !metav1.IsControlledBy(nad, network) {
+		return false, c.claim(ctx, nad, want, network.UID)
+	}
+	if nad.DeletionTimestamp != nil {
 		return true, nil
 	}
 	restored, changed := restore(nad, want)
@@ -115,6 +123,52 @@ func (c *Controller) put(ctx context.Context, network *v1.ClusterUserDefinedNetw
 		return false, nil
 	}
 	return false, c.writeNAD(ctx, restored)
+}
+
+// claim adopts or replaces a NAD that is in the place of want, unless it is somebody else's.
+func (c *Controller) claim(ctx context.Context, nad, want *podnet.NetworkAttachmentDefinition, network types.UID) error {
+	switch o := ownershipOf(nad, network, c.pluginType); {
+	case o.adoptable(nad, want):
+		if err := c.checkCurrent(ctx, nad.Name, network); err != nil {
+			return err
+		}
+		return c.writeNAD(ctx, adopted(nad, want))
+	case o.removable(nad):
+		if err := c.removeUnwanted(ctx, nad, network); err != nil {
+			return err
+		}
+		return c.writeNAD(ctx, want)
+	}
+	return fmt.Errorf("foreign NetworkAttachmentDefinition with the desired name already exist [%s/%s]", nad.Namespace, nad.Name)
+}
+
+// removeUnwanted removes a NAD that the network with this UID doesn't want, unless it is somebody else's.
+func (c *Controller) removeUnwanted(ctx context.Context, nad *podnet.NetworkAttachmentDefinition, network types.UID) error {
+	o := ownershipOf(nad, network, c.pluginType)
+	if !o.removable(nad) {
+		return nil
+	}
+	if o == staleOwner {
+		if err := c.checkCurrent(ctx, nad.Name, network); err != nil {
+			return err
+		}
+	}
+	return c.takeAway(ctx, nad)
+}
+
+// checkCurrent returns a conflict unless the API's network has this UID; "" stands for no network. An
+// owner that looks stale may be a network that the informer doesn't have yet.
+func (c *Controller) checkCurrent(ctx context.Context, name string, uid types.UID) error {
+	network, err := c.metadata.Resource(clusterwideResource()).Get(ctx, name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err) && uid == "":
+		return nil
+	case err != nil:
+		return fmt.Errorf("read network %s: %w", name, err)
+	case network.UID != uid:
+		return apierrors.NewConflict(clusterwideResource().GroupResource(), name, errors.New("it was created anew"))
+	}
+	return nil
 }
 
 // takeAway deletes one of our NADs if no pod uses it. It removes the finalizer only after the
@@ -143,26 +197,14 @@ func (c *Controller) takeAway(ctx context.Context, nad *podnet.NetworkAttachment
 	return c.writeNAD(ctx, &released)
 }
 
-// forget deletes the NADs of a network that is gone. Such NADs exist only if somebody has removed
-// the network's finalizer.
+// forget removes the NADs of a network that doesn't exist: somebody has removed its finalizer, or
+// has restored only the NADs.
 func (c *Controller) forget(ctx context.Context, network string) error {
 	var errs []error
 	for _, nad := range c.nadsOf(network) {
-		if !isOf(metav1.GetControllerOf(nad), network) {
-			continue
-		}
-		// The network may exist, though the informer doesn't have it yet.
-		if _, err := c.metadata.Resource(clusterwideResource()).Get(ctx, network, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-			return err
-		}
-		errs = append(errs, c.takeAway(ctx, nad))
+		errs = append(errs, c.removeUnwanted(ctx, nad, ""))
 	}
 	return errors.Join(errs...)
-}
-
-// isOf reports whether an owner is a network of this name, either the present one or an earlier one.
-func isOf(owner *metav1.OwnerReference, network string) bool {
-	return owner != nil && owner.Kind == kind && owner.Name == network
 }
 
 // selected returns the namespaces in which a network should have a NAD, sorted.
