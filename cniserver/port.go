@@ -4,10 +4,12 @@
 package cniserver
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -39,11 +41,10 @@ func portIDs(a attachment) map[string]string {
 		"attached_mac": a.MAC,
 		idIface:        podnet.PortName(a.NADKey, a.Namespace, a.Pod),
 		"iface-id-ver": string(a.UID),
-		idSandbox:      a.ContainerID,
-		idIfName:       a.IfName,
 		idNetwork:      a.Network,
 		idNAD:          a.NADKey,
 	}
+	maps.Copy(ids, sandboxIDs(a))
 	if a.Device != nil {
 		ids["vf-netdev-name"] = a.Device.Netdev
 		if a.Device.Passed {
@@ -51,6 +52,17 @@ func portIDs(a attachment) map[string]string {
 		}
 	}
 	return ids
+}
+
+// sandboxIDs returns the external_ids that say whose an Interface or a QoS is.
+func sandboxIDs(a attachment) map[string]string {
+	return map[string]string{cmp.Or(a.SandboxKey, idSandbox): a.ContainerID, idIfName: a.IfName}
+}
+
+// owns reports whether a row with these external_ids is the attachment's.
+func (a attachment) owns(ids map[string]string) bool {
+	on, _ := attachmentOf(ids)
+	return a.key() == attachmentKey(on.ContainerID, on.IfName)
 }
 
 // join adds the attachment's interface on the node to the integration bridge. In the same transaction it removes
@@ -83,7 +95,7 @@ func (v *vswitch) join(ctx context.Context, a *adding) error {
 		ids[idWithheld] = ids[idIface]
 		delete(ids, idIface)
 	}
-	ops := append(portRows(a.HostIfName, ids, a.limits), mutatePorts(bridge, libovsdb.MutateOperationInsert, newPort))
+	ops := append(portRows(a.attachment, ids, a.limits), mutatePorts(bridge, libovsdb.MutateOperationInsert, newPort))
 	if len(stale) > 0 {
 		ops = slices.Insert(ops, 0, mutatePorts(bridge, libovsdb.MutateOperationDelete, stale...))
 	}
@@ -93,13 +105,16 @@ func (v *vswitch) join(ctx context.Context, a *adding) error {
 	return nil
 }
 
-// newPort stands for a new port's UUID within a transaction.
-const newPort = "port"
+// These stand for the UUIDs of new rows within a transaction.
+const (
+	newPort = "port"
+	newQoS  = "qos"
+)
 
 // portRows returns the operations that insert a new port. As in OVN-Kubernetes, a QoS of the port
 // limits what the pod receives, and policing of the interface limits what it sends.
-func portRows(name string, externalIDs map[string]string, limits podnet.Bandwidth) []libovsdb.Operation {
-	iface := libovsdb.Row{"name": name, "external_ids": ovsMap(externalIDs)}
+func portRows(a attachment, externalIDs map[string]string, limits podnet.Bandwidth) []libovsdb.Operation {
+	iface := libovsdb.Row{"name": a.HostIfName, "external_ids": ovsMap(externalIDs)}
 	if limits.Egress > 0 {
 		// In kbit/s and kbit. For TCP, ovs-vswitchd.conf.db(5) asks for a burst of at least 80 % of the rate.
 		rate := max(limits.Egress/1000, 1)
@@ -108,14 +123,18 @@ func portRows(name string, externalIDs map[string]string, limits podnet.Bandwidt
 	port := libovsdb.Row{}
 	rows := insertPort(port, iface)
 	if limits.Ingress > 0 {
-		port["qos"] = libovsdb.UUID{GoUUID: "qos"}
-		rows = append(rows, insertRow(ovs.QoSTable, "qos", libovsdb.Row{
-			"type":         "linux-htb",
-			"other_config": ovsMap(map[string]string{"max-rate": strconv.FormatInt(limits.Ingress, 10)}),
-			"external_ids": ovsMap(map[string]string{idSandbox: externalIDs[idSandbox], idIfName: externalIDs[idIfName]}),
-		}))
+		port["qos"] = libovsdb.UUID{GoUUID: newQoS}
+		rows = append(rows, insertQoS(a, limits.Ingress))
 	}
 	return rows
+}
+
+func insertQoS(a attachment, rate int64) libovsdb.Operation {
+	return insertRow(ovs.QoSTable, newQoS, libovsdb.Row{
+		"type":         "linux-htb",
+		"other_config": ovsMap(map[string]string{"max-rate": strconv.FormatInt(rate, 10)}),
+		"external_ids": ovsMap(sandboxIDs(a)),
+	})
 }
 
 // insertPort returns the operations that insert a port and its interface, both with the interface's name.
@@ -135,6 +154,10 @@ func deleteRow(table, uuid string) libovsdb.Operation {
 
 func whereRow(uuid string) []libovsdb.Condition {
 	return []libovsdb.Condition{libovsdb.NewCondition("_uuid", libovsdb.ConditionEqual, libovsdb.UUID{GoUUID: uuid})}
+}
+
+func whereName(name string) []libovsdb.Condition {
+	return []libovsdb.Condition{libovsdb.NewCondition("name", libovsdb.ConditionEqual, name)}
 }
 
 func ovsMap(m map[string]string) libovsdb.OvsMap {
@@ -214,7 +237,7 @@ func (v *vswitch) attachmentsOn(ctx context.Context, network string) (map[wire.A
 // attachmentOf returns the attachment whose interface has these external_ids. It returns false for
 // interfaces of no sandbox, such as patch ports, tunnels and OVN-Kubernetes' management ports.
 func attachmentOf(ids map[string]string) (on wire.Attachment, ok bool) {
-	on = wire.Attachment{ContainerID: ids[idSandbox], IfName: ids[idIfName]}
+	on = wire.Attachment{ContainerID: cmp.Or(ids[idSandbox], ids[idShieldedSandbox]), IfName: ids[idIfName]}
 	return on, on.ContainerID != "" && on.IfName != ""
 }
 
@@ -269,7 +292,7 @@ func (v *vswitch) note(ctx context.Context, a attachment, addr netip.Prefix) err
 func replaceIDs(iface string, ids map[string]string, remove ...any) libovsdb.Operation {
 	return libovsdb.Operation{
 		Op: libovsdb.OperationMutate, Table: ovs.InterfaceTable,
-		Where: []libovsdb.Condition{libovsdb.NewCondition("name", libovsdb.ConditionEqual, iface)},
+		Where: whereName(iface),
 		Mutations: []libovsdb.Mutation{
 			*libovsdb.NewMutation("external_ids", libovsdb.MutateOperationDelete, libovsdb.OvsSet{GoSet: remove}),
 			*libovsdb.NewMutation("external_ids", libovsdb.MutateOperationInsert, ovsMap(ids)),

@@ -68,6 +68,7 @@ func (p *preparer) prepare(ctx context.Context, c call, conf *podnet.NetConf) (*
 		attachment: newAttachment(c, conf, pod, request, mac, g),
 		call:       c, conf: conf, mac: mac, limits: limits, hostName: hostNameOf(pod, g.vm), address: address, guest: g,
 	}
+	a.SandboxKey = sandboxKeyFor(pod, limits)
 	if conf.DHCP.HasIPv6() && (address == kept && hasIPv6() || a.VM != "" && a.heard()) {
 		a.IPv6, a.Router = &ipv6{Mode: conf.DHCP.IPv6, Addrs: g.entry.IPv6()}, conf.AllowDHCPServer
 	}

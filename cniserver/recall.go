@@ -25,6 +25,7 @@ type recaller struct {
 	interfaces  *interfaces
 	guests      *guests
 	ipv6        *ipv6Addresses
+	shielder    *shielder
 	log         *slog.Logger
 }
 
@@ -71,7 +72,7 @@ func noted(ids map[string]string, idRecord string) (a attachment, err error) {
 	if err := json.Unmarshal([]byte(ids[idRecord]), &a); err != nil {
 		return a, fmt.Errorf("external_ids:%s: %w", idRecord, err)
 	}
-	if on, _ := attachmentOf(ids); a.key() != attachmentKey(on.ContainerID, on.IfName) {
+	if !a.owns(ids) {
 		return a, fmt.Errorf("external_ids:%s belongs to attachment %s", idRecord, a.key())
 	}
 	a.State, a.Reported = stateLive, true
@@ -90,6 +91,7 @@ func (r *recaller) remember(a attachment) error {
 	if err := r.attachments.Put(a.key(), a); err != nil || a.State != stateLive {
 		return err
 	}
+	r.shielder.enqueue(a)
 	err := r.ipv6.goOn(a)
 	if a.Watched != nil {
 		err = errors.Join(err, r.guests.watchPort(a))

@@ -45,6 +45,9 @@ type attachment struct {
 	Pod         string `json:"pod"`
 	// UID is podnet.UID of the pod.
 	UID ktypes.UID `json:"uid"`
+	// SandboxKey is the key of ContainerID in the port's external_ids. It is empty until shielder has
+	// migrated the record of an older version.
+	SandboxKey string `json:"sandbox_key,omitempty"`
 
 	onNetwork
 	endpoint

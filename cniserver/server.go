@@ -147,6 +147,7 @@ type Server struct {
 	evidence  *evidence
 	devices   *devices
 	restorer  *restorer
+	shielder  *shielder
 	*attacher
 }
 
@@ -239,10 +240,14 @@ func (s *Server) open() (err error) {
 	s.ipv6 = newIPv6Addresses(s.attachments, s.pods, s.vswitch, s.leases, s.raGuard, cfg.Log)
 	s.guests = &guests{attachments: s.attachments, pods: s.pods, vswitch: s.vswitch, releaser: releaser, keeper: keeper, ipv6: s.ipv6.guests, guard: s.raGuard, log: cfg.Log}
 	s.leases.takeUp = s.guests.takeUp
+	s.shielder = &shielder{
+		attachments: s.attachments, pods: s.pods, interfaces: s.interfaces, leases: s.leases, vswitch: s.vswitch, log: cfg.Log,
+		queue: workqueue.NewTypedDelayingQueue[string](),
+	}
 	s.retries = &retries{
 		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, log: cfg.Log,
 		again:    workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](firstRetry, retryInterval)),
-		recaller: &recaller{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, ipv6: s.ipv6, log: cfg.Log},
+		recaller: &recaller{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, ipv6: s.ipv6, shielder: s.shielder, log: cfg.Log},
 		undo:     func(ctx context.Context, a attachment) error { return s.undo(ctx, a, s.steps()) }, remove: s.remove,
 	}
 	s.preparer = &preparer{cfg: cfg, missing: s.missing, attachments: s.attachments, devices: s.devices, macs: macs, vswitch: s.vswitch, stations: s.stations}
@@ -297,6 +302,7 @@ func (s *Server) Run(ctx context.Context) error {
 	start(s.guests.ports.run)
 	g.Go(func() error { return s.retries.run(ctx) })
 	g.Go(func() error { return s.restorer.run(ctx) })
+	g.Go(func() error { return s.shielder.run(ctx) })
 	g.Go(func() error { return s.ipv6.run(ctx) })
 	g.Go(func() error {
 		return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, func(pod *corev1.Pod) {
