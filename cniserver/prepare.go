@@ -25,6 +25,7 @@ type preparer struct {
 	cfg         Config
 	missing     []string // capabilities
 	attachments *attachments
+	pods        *podObjects
 	devices     *devices
 	macs        macAddresses
 	vswitch     *vswitch
@@ -46,8 +47,9 @@ func (p *preparer) prepare(ctx context.Context, c call, conf *podnet.NetConf) (*
 	if err != nil {
 		return nil, err
 	}
-	if err := p.checkAllotted(ctx, pod, conf.DeviceID); err != nil {
-		return nil, err
+	unchecked := p.checkAllotted(ctx, pod, conf.DeviceID)
+	if unchecked != nil && !errors.Is(unchecked, ErrOwnerUnchecked) {
+		return nil, unchecked
 	}
 	vf, err := p.devices.find(ctx, conf.DeviceID, c.device)
 	if err != nil {
@@ -95,8 +97,24 @@ func (p *preparer) prepare(ctx context.Context, c call, conf *podnet.NetConf) (*
 	if err := p.stations.checkMAC(ctx, a); err != nil {
 		return nil, err
 	}
-	a.netns, err = findNetns(c)
-	return a, err
+	if a.netns, err = findNetns(c); err != nil {
+		return nil, err
+	}
+	if unchecked != nil {
+		p.reportUnchecked(ctx, a, unchecked)
+	}
+	return a, nil
+}
+
+// ErrOwnerUnchecked is what Config.Allotted wraps if there is nobody to ask. The pod then gets the
+// device, and a Warning Event with the error.
+var ErrOwnerUnchecked = errors.New("the device's owner was not checked")
+
+const reasonOwnerUnchecked = "DeviceOwnerUnchecked"
+
+func (p *preparer) reportUnchecked(ctx context.Context, a *adding, why error) {
+	p.cfg.Log.Warn("can't check which pod owns a virtual function; trusting the network configuration", "pod", a.Namespace+"/"+a.Pod, "device", a.conf.DeviceID, "err", why)
+	p.pods.tell(ctx, a.attachment, corev1.EventTypeWarning, reasonOwnerUnchecked, fmt.Sprintf("network %s: deviceID %s: %v", a.Network, a.conf.DeviceID, why))
 }
 
 // checkAllotted refuses a device that was not allotted to the pod.

@@ -98,7 +98,7 @@ type Config struct {
 	// function. It is for NICs that don't report them.
 	Representors map[string]string
 	// Allotted reports whether a pod was given the device at a PCI address: a configuration can
-	// name any device of the node. If it is nil, every configuration is believed.
+	// name any device of the node. If it is nil, every configuration is believed. See also ErrOwnerUnchecked.
 	Allotted func(ctx context.Context, namespace, pod, pci string) (bool, error)
 	// Sysfs is where the node's sysfs is mounted, and Proc a procfs with all of the node's
 	// processes; empty for /sys and /proc.
@@ -250,7 +250,7 @@ func (s *Server) open() (err error) {
 		recaller: &recaller{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, ipv6: s.ipv6, shielder: s.shielder, log: cfg.Log},
 		undo:     func(ctx context.Context, a attachment) error { return s.undo(ctx, a, s.steps()) }, remove: s.remove,
 	}
-	s.preparer = &preparer{cfg: cfg, missing: s.missing, attachments: s.attachments, devices: s.devices, macs: macs, vswitch: s.vswitch, stations: s.stations}
+	s.preparer = &preparer{cfg: cfg, missing: s.missing, attachments: s.attachments, pods: s.pods, devices: s.devices, macs: macs, vswitch: s.vswitch, stations: s.stations}
 	s.comparer = &comparer{leases: s.leases, devices: s.devices, vswitch: s.vswitch, pods: s.pods, restorer: s.restorer}
 	s.evidence = &evidence{
 		node: cfg.NodeName, missing: s.missing, recent: s.recent, attachments: s.attachments, vswitch: s.vswitch, leases: s.leases, surveys: surveys,

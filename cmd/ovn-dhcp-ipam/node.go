@@ -76,11 +76,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 		cfg.Representors[pci] = ifname
 		return nil
 	})
-	var podResources kubelet.PodResources
-	flags.set.StringVar((*string)(&podResources), "pod-resources", kubelet.DefaultSocket, "unix `socket` of kubelet's PodResources API, which says which pod has a device; without it, the network configuration is trusted")
-	cfg.Allotted = func(ctx context.Context, namespace, pod, pci string) (bool, error) {
-		return podResources.Allotted(ctx, namespace, pod, pci)
-	}
+	flags.set.String("pod-resources", kubelet.DefaultSocket, "unix `socket` of kubelet's PodResources API, which says which pod has a device; without it, the network configuration is trusted")
 	flags.set.StringVar(&cfg.PluginDir, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins, where \"ovn-dhcp-ipam trace\" looks for the plugin")
 	flags.set.StringVar(&cfg.Sysfs, "sysfs", "/sys", "`directory` at which the node's sysfs is mounted")
 	flags.set.StringVar(&cfg.Proc, "proc", "/proc", "`directory` at which a procfs with all processes of the node is mounted; without them, virtual functions on vfio-pci can't be used")
@@ -101,6 +97,7 @@ func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from s
 			return nil, fmt.Errorf("flag --cluster-id is not given: %w", err)
 		}
 	}
+	checkDeviceOwners(cfg, flags.set.Lookup("pod-resources").Value.String(), from.kube != nil)
 	if cfg.Socket == "" {
 		cfg.Socket = wire.SocketPath(flags.pluginType)
 	}

@@ -27,12 +27,22 @@ const maxAnswer = 16 << 20
 // PodResources is the path of the socket of kubelet's PodResources API. It is safe for concurrent use.
 type PodResources string
 
-// Allotted reports whether kubelet has allotted a device to a pod, by a device plugin that names it
-// by its PCI address, or by a ResourceClaim. If no kubelet serves the API, it returns true, since
-// nobody knows better.
-func (p PodResources) Allotted(ctx context.Context, namespace, pod, pci string) (bool, error) {
+// ErrNoSocket reports that the node has no kubelet, or has it in another directory.
+var ErrNoSocket = errors.New("kubelet's PodResources socket not found")
+
+// Find returns ErrNoSocket if the socket doesn't exist.
+func (p PodResources) Find() error {
 	if _, err := os.Stat(string(p)); errors.Is(err, fs.ErrNotExist) {
-		return true, nil
+		return fmt.Errorf("%w: %s", ErrNoSocket, p)
+	}
+	return nil
+}
+
+// Allotted reports whether kubelet has allotted a device to a pod, by a device plugin that names it
+// by its PCI address, or by a ResourceClaim. If the socket doesn't exist, the error is ErrNoSocket.
+func (p PodResources) Allotted(ctx context.Context, namespace, pod, pci string) (bool, error) {
+	if err := p.Find(); err != nil {
+		return false, err
 	}
 	conn, err := grpc.NewClient("unix://"+string(p), grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))

@@ -4,6 +4,7 @@
 package kubelet
 
 import (
+	"errors"
 	"net"
 	"testing"
 
@@ -35,8 +36,8 @@ func TestAllotted(t *testing.T) {
 			t.Errorf("%s of %s/%s: %v, %v, want %v", c.pci, c.namespace, c.pod, got, err, c.want)
 		}
 	}
-	if got, err := PodResources(socket+"-none").Allotted(t.Context(), "shop", "web", "0000:3b:10.4"); err != nil || !got {
-		t.Errorf("without the API: %v, %v, want true", got, err)
+	if got, err := PodResources(socket+"-none").Allotted(t.Context(), "shop", "web", "0000:3b:10.4"); !errors.Is(err, ErrNoSocket) || got {
+		t.Errorf("without the API: %v, %v, want ErrNoSocket", got, err)
 	}
 	stop()
 	silent, err := net.Listen("unix", socket)
