@@ -109,7 +109,7 @@ func TestGuestOf(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if got := (macAddresses{"cluster", api}).of(pod, request, g).String(); got != test.mac || g.migrates != test.migrates {
+			if got := (macAddresses{clusterID: "cluster", pods: api}).of(pod, request, g).String(); got != test.mac || g.migrates != test.migrates {
 				t.Errorf("MAC %s, migrates: %v; want %s, %v", got, g.migrates, test.mac, test.migrates)
 			}
 		})

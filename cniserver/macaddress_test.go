@@ -15,7 +15,7 @@ import (
 func TestPodsWithMAC(t *testing.T) {
 	elsewhere := launcher("elsewhere", 0, "")
 	elsewhere.Namespace = "other"
-	macs := macAddresses{"cluster", podList{pods: []*corev1.Pod{launcher("pod", 0, ""), launcher("pod2", 0, ""), elsewhere}}}
+	macs := macAddresses{clusterID: "cluster", pods: podList{pods: []*corev1.Pod{launcher("pod", 0, ""), launcher("pod2", 0, ""), elsewhere}}}
 	pod := podnet.DeriveMAC("cluster", "ns", "pod", "ns/lan").String()
 	vm := podnet.DeriveVMMAC("cluster", "ns", "vm1", "ns/lan").String()
 	for _, test := range []struct {

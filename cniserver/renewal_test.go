@@ -47,7 +47,7 @@ func TestReleasable(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			pod := launcher("web", 0, test.annotation)
 			pod.UID, pod.Status.Phase = test.uid, test.phase
-			r := &releaser{attachments: records, macs: macAddresses{"", podList{pods: []*corev1.Pod{pod}}}}
+			r := &releaser{attachments: records, macs: macAddresses{clusterID: "", pods: podList{pods: []*corev1.Pod{pod}}}}
 			by, err := r.successors(t.Context(), "old", lease)
 			if got := dhcp.Releasable(lease.Acquired, lease, by); err != nil || got != test.want {
 				t.Errorf("releasable: %v, error %v", got, err)
@@ -71,7 +71,7 @@ func TestReleasable6(t *testing.T) {
 	} {
 		pod := launcher("web", 0, `{"ns/lan":{"mac_address":"02:00:00:00:00:07","ipam_mode":"dhcp",`+test.entry+`}}`)
 		pod.UID = "u2"
-		r := &releaser{attachments: newRecords(t), macs: macAddresses{"", podList{pods: []*corev1.Pod{pod}}}}
+		r := &releaser{attachments: newRecords(t), macs: macAddresses{clusterID: "", pods: podList{pods: []*corev1.Pod{pod}}}}
 		by, err := r.successorsOf(t.Context(), a, lease)
 		if got := err == nil && dhcp.Releasable(lease.Acquired, lease, by); got != test.releasable || (err != nil) != test.mayStillBe {
 			t.Errorf("the next pod %s: releasable: %v, error %v", test.name, got, err)

@@ -1,0 +1,86 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package compat checks that the interfaces and the stored data of released versions keep working.
+// docs/compatibility.md says how to record a release.
+package compat
+
+import (
+	"bytes"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"testing"
+)
+
+const (
+	module   = "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/"
+	checkout = "../.."
+)
+
+var release = flag.String("record", "", "`directory` with the source of a release to record; its base name becomes the folder in testdata")
+
+// forEachRelease runs check on each release's file of this name. With -record, it first writes what
+// record returns for that release's source.
+func forEachRelease(t *testing.T, file string, record func(t *testing.T, source string) []byte, check func(t *testing.T, released []byte)) {
+	t.Helper()
+	if *release != "" {
+		writeFile(t, filepath.Join("testdata", filepath.Base(*release), file), record(t, *release))
+	}
+	paths, err := filepath.Glob(filepath.Join("testdata", "*", file))
+	must(t, err)
+	if len(paths) == 0 {
+		t.Fatalf("no release in testdata has %s", file)
+	}
+	for _, path := range paths {
+		t.Run(filepath.Base(filepath.Dir(path)), func(t *testing.T) {
+			t.Parallel()
+			check(t, readFile(t, path))
+		})
+	}
+}
+
+// goCommand returns a go command that shares compiled packages with the test's own build.
+func goCommand(dir, verb string, args ...string) *exec.Cmd {
+	info, ok := debug.ReadBuildInfo()
+	if ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		args = append([]string{"-race"}, args...)
+	}
+	cmd := exec.Command("go", append([]string{verb}, args...)...)
+	cmd.Dir = dir
+	return cmd
+}
+
+func output(t *testing.T, cmd *exec.Cmd) []byte {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, &stderr)
+	}
+	return out
+}
+
+func readFile(t *testing.T, path string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	must(t, err)
+	return data
+}
+
+func writeFile(t *testing.T, path string, data []byte) {
+	t.Helper()
+	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(t, os.WriteFile(path, data, 0o644))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

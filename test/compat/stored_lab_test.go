@@ -1,0 +1,268 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package compat
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+)
+
+// migrated matches the stored facts that the current build replaces on purpose.
+var migrated = []*regexp.Regexp{
+	recordCopy,
+	// Of 0bccf8b, and replaced since b0298c7: an open port's security without 0.0.0.0/0, the guard
+	// dhcpServerPhysical, and the priority of two other guards.
+	regexp.MustCompile(`port_security: [0-9a-f:]{17}$`),
+	regexp.MustCompile(`1fdc76be-1990-5276-a6b0-5696d05e3f35`),
+	regexp.MustCompile(`^ACL (45004c6b|732cf05d)\S+ priority: 2000$`),
+	// A NetworkQoS has its own address sets for destinations now: see checkQoS.
+	regexp.MustCompile(`^Address_Set (bf07a774|72dd2e97|3d1eec9f|cf057029)-`),
+	regexp.MustCompile(`^QoS \S+ match: .*a4308595440719051227`),
+	// These have ovn-dhcp-ipam/sandbox now: see TestOVNKubeCleanUps.
+	regexp.MustCompile(`^(Interface|QoS) \S+ external_ids: \[sandbox pod-(web|static)\]`),
+}
+
+// recordCopy matches the copy of an attachment's record in Open vSwitch, which follows the record.
+// TestStoredDataWithoutStateDirectory reads it.
+var recordCopy = regexp.MustCompile(`^Interface \S+ external_ids: \[ovn-dhcp-ipam/ovn-k8s-cni-overlay `)
+
+// TestStoredData upgrades a site with running pods from each release to the current build.
+func TestStoredData(t *testing.T) {
+	t.Parallel()
+	forEachRelease(t, "stored.txtar", recordStoredData, func(t *testing.T, recording []byte) {
+		s := startDualStackSite(t, checkout)
+		sandboxes := s.replay(recording)
+		stored := s.facts(sandboxes)
+		s.upgrade(sandboxes)
+		s.checkRenewal(sandboxes)
+		s.checkKept(stored, s.facts(sandboxes))
+		s.checkTraffic(sandboxes)
+		s.checkQoS(sandboxes)
+		s.checkRelease(sandboxes)
+		s.checkDerivedMACs(sandboxes)
+		s.checkRowsRemoved()
+	})
+}
+
+// TestStoredDataWithoutStateDirectory has the current build go by the records in Open vSwitch alone.
+func TestStoredDataWithoutStateDirectory(t *testing.T) {
+	t.Parallel()
+	s := startDualStackSite(t, checkout)
+	sandboxes := s.replay(readFile(t, "testdata/b0298c7/stored.txtar"))
+	must(t, os.RemoveAll(s.StateDir(0)))
+	s.upgrade(sandboxes)
+	s.awaitRenewed(sandboxes)
+	s.checkRelease(sandboxes)
+}
+
+// upgrade starts the daemons, and waits until both are at work on the recorded state.
+func (s testSite) upgrade(sandboxes []sandbox) {
+	must(s.t, s.StartController())
+	must(s.t, s.StartNode(s.t.Context(), 0))
+	fresh := s.attach(s.Pod("default", "fresh", 0, "uid-fresh"), s.LAN())
+	must(s.t, s.call("DEL", fresh))
+	for _, box := range sandboxes {
+		s.eventually(func() error { return s.call("CHECK", box) })
+	}
+}
+
+func (s testSite) call(command string, box sandbox) error {
+	box.Call.Command = command
+	if _, err := s.CNI(s.t.Context(), 0, box.Call); err != nil {
+		return fmt.Errorf("%s of pod %s: %w", command, box.Pod, err)
+	}
+	return nil
+}
+
+// facts returns a line for each stored value.
+func (s testSite) facts(sandboxes []sandbox) []string {
+	facts := slices.Concat(rowFacts(s.northboundRows()), rowFacts(s.vswitchRows()), recordFacts(s.t, s.StateDir(0)))
+	for _, box := range sandboxes {
+		pod, err := s.GetPod("default", box.Pod)
+		must(s.t, err)
+		for _, value := range decodeAll[any](s.t, []byte(pod.Annotations[annotation])) {
+			facts = append(facts, jsonFacts("annotation of "+box.Pod+" ", value)...)
+		}
+	}
+	return facts
+}
+
+// recordFacts returns the facts of the last version of each record below dir.
+func recordFacts(t *testing.T, dir string) []string {
+	var facts []string
+	for _, file := range readTree(t, "state", dir) {
+		if versions := decodeAll[any](t, file.Data); len(versions) > 0 {
+			facts = append(facts, jsonFacts(file.Name+" ", versions[len(versions)-1])...)
+		}
+	}
+	return facts
+}
+
+// jsonFacts returns a line for each leaf of a JSON value. All times are alike, since renewals move them.
+func jsonFacts(path string, value any) []string {
+	object, ok := value.(map[string]any)
+	if !ok {
+		if timestamp.MatchString(fmt.Sprint(value)) {
+			value = "a time"
+		}
+		return []string{fmt.Sprintf("%s: %v", path, value)}
+	}
+	var facts []string
+	for name, member := range object {
+		facts = append(facts, jsonFacts(path+"."+name, member)...)
+	}
+	return facts
+}
+
+// checkKept checks that each stored fact still holds, unless it is migrated. Additions are allowed.
+func (s testSite) checkKept(stored, now []string) {
+	s.t.Helper()
+	for _, fact := range stored {
+		isMigrated := slices.ContainsFunc(migrated, func(r *regexp.Regexp) bool { return r.MatchString(fact) })
+		if !isMigrated && !slices.Contains(now, fact) {
+			s.t.Errorf("lost or changed: %s", fact)
+		}
+	}
+}
+
+// checkTraffic checks that pods reach the gateway, and that the policy admits only web to db.
+func (s testSite) checkTraffic(sandboxes []sandbox) {
+	for _, box := range sandboxes {
+		if !box.HasGuest {
+			s.eventually(func() error { return s.ping(box.Call.ContainerID, s.Lab.Phys.Gateway.String()) })
+		}
+	}
+	db := sandboxOf(sandboxes, "db")
+	s.eventually(func() error { return s.ping(sandboxPrefix+"web", db.Leased) })
+	if s.ping(sandboxPrefix+"other", db.Leased) == nil {
+		s.t.Error("pod other reaches pod db, against the policy")
+	}
+}
+
+// checkQoS checks that the QoS rule applies from web to db, whatever its address sets are called.
+func (s testSite) checkQoS(sandboxes []sandbox) {
+	var pairs, got []string
+	for _, set := range s.rows(s.northbound(), "Address_Set") {
+		pairs = append(pairs, fmt.Sprint("$", set.Columns["name"]), fmt.Sprint(set.Columns["addresses"]))
+	}
+	for _, qos := range s.rows(s.northbound(), "QoS") {
+		got = append(got, strings.NewReplacer(pairs...).Replace(qos.Columns["match"].(string)))
+	}
+	want := fmt.Sprintf("ip4.src == {%s} && ip4.dst == {%s}", sandboxOf(sandboxes, "web").Leased, sandboxOf(sandboxes, "db").Leased)
+	if !slices.Equal(got, []string{want}) {
+		s.t.Errorf("QoS matches = %q, want %q", got, want)
+	}
+}
+
+// serverLeases returns the server's leases of both families, but for those that guests renew and release.
+func (s testSite) serverLeases(sandboxes []sandbox) []lab.DHCPLease {
+	v4, err4 := s.Lab.DHCP.Leases()
+	v6, err6 := s.Lab.DHCP.Leases6()
+	must(s.t, errors.Join(err4, err6))
+	return slices.DeleteFunc(append(v4, v6...), func(lease lab.DHCPLease) bool {
+		return !slices.ContainsFunc(sandboxes, func(box sandbox) bool { return box.MAC == lease.MAC.String() && !box.GuestRenews })
+	})
+}
+
+// checkRenewal moves the node's clock beyond T1. The daemon must renew each lease, and not start over.
+func (s testSite) checkRenewal(sandboxes []sandbox) {
+	must(s.t, s.StopNode(0, syscall.SIGTERM))
+	must(s.t, s.SetBootClock(0, 7*time.Hour))
+	must(s.t, s.StartNode(s.t.Context(), 0))
+	s.awaitRenewed(sandboxes)
+	for _, box := range sandboxes {
+		if line := regexp.MustCompile(`DHCP(DISCOVER|SOLICIT|NAK).*` + box.MAC).FindString(s.Lab.DHCP.Log()); line != "" {
+			s.t.Errorf("pod %s started over: %s", box.Pod, line)
+		}
+	}
+}
+
+func (s testSite) awaitRenewed(sandboxes []sandbox) {
+	s.eventually(func() error {
+		var renewed []string
+		for _, lease := range s.serverLeases(sandboxes) {
+			if time.Until(lease.Expiry) < 2*time.Hour {
+				return fmt.Errorf("the lease of %s is not renewed", lease.Addr)
+			}
+			renewed = append(renewed, lease.Addr.String())
+		}
+		for _, box := range sandboxes {
+			if !box.GuestRenews && !slices.Contains(renewed, box.Leased) {
+				return fmt.Errorf("the server has no lease of %s for pod %s", box.Leased, box.Pod)
+			}
+		}
+		return nil
+	})
+}
+
+// checkRelease deletes the sandboxes. The server must get the leases back, and the node must keep nothing.
+func (s testSite) checkRelease(sandboxes []sandbox) {
+	// A DEL appends the attachment, as the daemon has read it, to its record. Hard links keep that.
+	kept := filepath.Join(s.Lab.Dir, "deleted")
+	must(s.t, os.Mkdir(kept, 0o700))
+	for _, path := range s.glob(s.StateDir(0), "attachments/*.json") {
+		must(s.t, os.Link(path, filepath.Join(kept, filepath.Base(path))))
+	}
+	stored := recordFacts(s.t, kept)
+	for i, fact := range stored {
+		stored[i] = strings.Replace(fact, " .state: live", " .state: leaving", 1)
+	}
+	for _, box := range sandboxes {
+		must(s.t, s.call("DEL", box))
+	}
+	s.checkKept(stored, recordFacts(s.t, kept))
+	pods := slices.DeleteFunc(slices.Clone(sandboxes), func(box sandbox) bool { return box.HasGuest })
+	s.eventually(func() error {
+		return errors.Join(
+			noneLeft("leases at the server", s.serverLeases(pods)),
+			noneLeft("rows of Open vSwitch", s.vswitchRows()),
+			noneLeft("records", s.glob(s.StateDir(0), "*/*.json*")),
+		)
+	})
+}
+
+// checkDerivedMACs attaches the same pods anew, with nothing left of their former attachments.
+func (s testSite) checkDerivedMACs(sandboxes []sandbox) {
+	for _, box := range sandboxes {
+		result, err := s.CNI(s.t.Context(), 0, box.Call)
+		must(s.t, err)
+		if got := result.Interfaces[1].Mac; got != box.MAC {
+			s.t.Errorf("MAC address of pod %s = %s, want %s", box.Pod, got, box.MAC)
+		}
+		must(s.t, s.call("DEL", box))
+	}
+}
+
+// checkRowsRemoved deletes all objects. A row that stays is one that the controller didn't know as its own.
+func (s testSite) checkRowsRemoved() {
+	for _, path := range s.glob(s.Objects, "[a-z]*.*") {
+		must(s.t, os.Remove(path))
+	}
+	s.eventually(func() error { return noneLeft("northbound rows", s.northboundRows()) })
+}
+
+func (s testSite) glob(dir, pattern string) []string {
+	paths, err := filepath.Glob(filepath.Join(dir, pattern))
+	must(s.t, err)
+	return paths
+}
+
+func noneLeft[T any](what string, left []T) error {
+	if len(left) > 0 {
+		return fmt.Errorf("%s are left: %v", what, left)
+	}
+	return nil
+}
