@@ -101,7 +101,7 @@ type Config struct {
 	// Zone is the zone of the northbound database NB, if each zone has its own. Only pods on the
 	// zone's nodes get ports. It is empty if there are no zones. A node is in the zone that its
 	// annotation k8s.ovn.org/zone-name names, or else in "global" and in the zone of its own name.
-	// While the zone has no node, the controller changes no rows and is not ready.
+	// While the zone has no node, the controller changes no existing rows and is not ready.
 	Zone string
 	// Leader names this run of this process if several processes take turns. No other process or
 	// earlier run may have the same name. Call Run when the process has been elected. Run writes

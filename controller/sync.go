@@ -109,7 +109,7 @@ func (l *loop) step(db Database, k key) (s step, act bool) {
 
 func (l *loop) derive(db Database, k key) (s step, act bool) {
 	s = step{key: k, outcome: l.inputs.desired(k)}
-	if err := l.zone.err(); err != nil {
+	if err := l.zone.err(); err != nil && !isNewNetwork(db, k, s.outcome.rows) {
 		l.suspended(k, err)
 		return s, false
 	}
@@ -132,6 +132,11 @@ func (l *loop) derive(db Database, k key) (s step, act bool) {
 		return s, false
 	}
 	return s, true
+}
+
+// isNewNetwork reports whether a group is a network of which no row exists. A zone gets these before its first node.
+func isNewNetwork(db Database, k key, want nbdb.Rows) bool {
+	return k.group == groupNetwork && db.Rows(k.String(), want).Empty()
 }
 
 // suspended records that a group's rows are not written. A policy or QoS must not seem to be in force then.

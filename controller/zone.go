@@ -12,7 +12,7 @@ import (
 )
 
 // zoneCheck finds out whether the controller's zone has no node. Its name is then most likely
-// wrong, and all pods would seem to have left it. So the controller changes no rows.
+// wrong, and all pods would seem to have left it. So the controller changes no existing rows.
 type zoneCheck struct {
 	name  string // "" without zones
 	nodes sets.Set[string]
@@ -47,6 +47,6 @@ func (z *zoneCheck) err() error {
 	if !z.empty.Load() {
 		return nil
 	}
-	return fmt.Errorf("zone %q has no node, so the controller changes no rows: a node is in the zone that its annotation %s names, or else in %q and in the zone of its own name",
+	return fmt.Errorf("zone %q has no node, so the controller changes no existing rows: a node is in the zone that its annotation %s names, or else in %q and in the zone of its own name",
 		z.name, nodeZoneAnnotation, defaultZone)
 }

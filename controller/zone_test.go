@@ -47,6 +47,10 @@ func TestNodeLosesZoneAnnotation(t *testing.T) {
 	}, netNAD, podYAML("p1", mac1, ""), zonedNode("n1", "n1", "True"))
 }
 
+func TestZoneGetsNetworksBeforeItsFirstNode(t *testing.T) {
+	startBenchInZone(t, "z1", func(b *bench) { b.wantNetworkAnd("without a node") }, netNAD)
+}
+
 func TestZoneWithoutNode(t *testing.T) {
 	const reason = `has no node`
 	startBench(t, func(b *bench) {
