@@ -18,6 +18,9 @@ import (
 // Its inode never changes (PROC_PID_INIT_INO in linux/proc_ns.h).
 const hostPIDs = "pid:[4026531836]"
 
+// remedy ends the errors of a daemon that lacks access to the host's processes.
+const remedy = "which the chart's vfio.enabled and the kustomize component vfio grant"
+
 // Unused fails if a process has the device open, such as the virtual machine that the
 // device is passed to. It also fails if Config.Proc doesn't show all processes.
 func (h *Handoffs) Unused(pci string) (err error) {
@@ -43,7 +46,7 @@ func (h *Handoffs) checkUnused(d Device) error {
 	for _, dir := range links {
 		open, err := hasOpen(dir, d)
 		if err != nil {
-			return fmt.Errorf("look for processes that have it open: %w", err)
+			return searchError(err)
 		}
 		if open {
 			var name string
@@ -61,12 +64,20 @@ func (h *Handoffs) checkUnused(d Device) error {
 func (h *Handoffs) checkProc() error {
 	var pids string
 	if err := readLink(filepath.Join(h.cfg.Proc, "1/ns/pid"), &pids); err != nil {
-		return fmt.Errorf("look for processes that have it open: %w", err)
+		return searchError(err)
 	}
 	if pids != hostPIDs {
-		return fmt.Errorf("can't see which process has it open: %s shows the processes of PID namespace %q, not the host's, %s", h.cfg.Proc, pids, hostPIDs)
+		return fmt.Errorf("can't see which process has it open: %s shows the processes of PID namespace %q, not the host's, %s; that needs hostPID, %s", h.cfg.Proc, pids, hostPIDs, remedy)
 	}
 	return nil
+}
+
+// searchError explains why the processes can't be searched for the device.
+func searchError(err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("can't see which process has it open: %w; that needs the capabilities SYS_PTRACE and DAC_READ_SEARCH, %s", err, remedy)
+	}
+	return fmt.Errorf("look for processes that have it open: %w", err)
 }
 
 // hasOpen reports whether one of the files in a process's fd folder is the device's. A
@@ -74,15 +85,27 @@ func (h *Handoffs) checkProc() error {
 func hasOpen(dir string, d Device) (bool, error) {
 	fds, err := os.ReadDir(dir)
 	for _, fd := range fds {
-		target, err := os.Readlink(filepath.Join(dir, fd.Name()))
+		link := filepath.Join(dir, fd.Name())
+		target, err := os.Readlink(link)
+		// The kernel also denies access to the links of a process that has just ended.
+		if errors.Is(err, fs.ErrPermission) {
+			if _, statErr := os.Lstat(link); !isGone(statErr) {
+				return false, err
+			}
+		}
 		if err == nil && isDeviceFile(target, d) {
 			return true, nil
 		}
 	}
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ESRCH) {
+	if isGone(err) {
 		return false, nil
 	}
 	return false, err
+}
+
+// isGone reports whether an error of procfs means that the process or its file is gone.
+func isGone(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ESRCH)
 }
 
 // isDeviceFile reports whether a file gives access to the device. The path may be from

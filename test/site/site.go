@@ -31,6 +31,8 @@ type Options struct {
 	Bin string
 	// NodeArgs and ControllerArgs are further flags of the daemons.
 	NodeArgs, ControllerArgs []string
+	// NodeWrapper is a command that executes the node daemon, whose command line is appended to it.
+	NodeWrapper []string
 	// AnyVersion leaves out the flags that the version in Bin doesn't know. Each flag must have a value then.
 	AnyVersion bool
 	// Standalone runs both daemons as one process on the only node.
@@ -208,7 +210,7 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 	}
 	args := slices.Concat(command, source,
 		[]string{"--node-name", n.Name, "--cluster-id", "site", "--state-dir", s.StateDir(i), "--log-level", "debug"}, s.options.NodeArgs)
-	args = slices.Insert(s.supported(args), 0, s.binary("ovn-dhcp-ipam"))
+	args = slices.Concat(s.options.NodeWrapper, []string{s.binary("ovn-dhcp-ipam")}, s.supported(args))
 	if clock := s.clocks[i]; clock != nil {
 		args = append(clock.Command(), args...)
 	}

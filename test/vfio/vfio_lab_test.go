@@ -68,6 +68,7 @@ func writeImage(t *testing.T, file, modules string) {
 	t.Helper()
 	bin := t.TempDir()
 	build(t, "build", bin+"/init", "./guest")
+	build(t, "build", bin+"/container", "./container")
 	build(t, "test", bin+"/handoff", "./handoff")
 	build(t, "test", bin+"/attach", "./attach")
 	build(t, "build", bin+"/product/", "../../cmd/...")
@@ -75,14 +76,16 @@ func writeImage(t *testing.T, file, modules string) {
 	// dnsmasq looks up its user and group. ip-netns(8) keeps its names below /var/run.
 	m.Add("/etc/passwd", []byte("root:x:0:0::/:/bin/false\n"))
 	m.Add("/etc/group", []byte("root:x:0:\n"))
+	m.Add("/node-pod.json", nodePodSpec(t))
 	m.Dir("/var/lib/misc")
 	m.Link("/var/run", "/run")
 	for _, err := range []error{
 		m.Modules(modules, "igb", "igbvf", "pci_stub", "vfio_pci", "vfio_iommu_type1", "virtio_net", "veth", "bridge", "tun"),
-		m.Programs("busybox", "dnsmasq", "ethtool", "ip", "nsenter", "ping", "ovn-controller", "ovn-nbctl", "ovn-northd", "ovn-sbctl",
+		m.Programs("busybox", "dnsmasq", "ethtool", "ip", "nsenter", "ping", "setpriv", "ovn-controller", "ovn-nbctl", "ovn-northd", "ovn-sbctl",
 			"ovs-appctl", "ovs-vsctl", "ovs-vswitchd", "ovsdb-server", "ovsdb-tool"),
 		m.Same("/usr/share/ovn/ovn-nb.ovsschema", "/usr/share/ovn/ovn-sb.ovsschema", "/usr/share/openvswitch/vswitch.ovsschema"),
 		m.File("/init", bin+"/init"),
+		m.File("/container", bin+"/container"),
 		m.File("/tests/1-handoff", bin+"/handoff"),
 		m.File("/tests/2-attach", bin+"/attach"),
 		m.Folder("/product", bin+"/product"),

@@ -22,6 +22,7 @@ import (
 )
 
 // TestAttach attaches pods with a virtual function through the real CNI plugin, node daemon and controller.
+// The daemon has only the rights that its manifest grants: see test/vfio/container.
 func TestAttach(t *testing.T) {
 	n := newNode(t)
 	t.Run("virtual machine", func(t *testing.T) { testVirtualMachine(n.forTest(t)) })
@@ -77,7 +78,7 @@ func testVirtualMachine(n *node) {
 	}
 
 	// While the guest runs, nothing may touch its device.
-	use, err := card.Open(device)
+	use, err := card.Hold(device)
 	n.must(err)
 	if again := n.cni(call); again.IPs[0].Address.String() != result.IPs[0].Address.String() {
 		n.t.Errorf("repeated ADD: %v, first %v", again.IPs, result.IPs)
@@ -145,16 +146,25 @@ func testCutOff(n *node, name, vm, fault string) {
 	n.del(pod, call)
 }
 
-// testInUse attaches a device that another process has open. The ADD has to fail and change nothing.
+// testInUse attaches a device that a process of another user has open. The ADD has to fail and change nothing.
 func testInUse(n *node) {
 	device := n.vfs[0]
-	use, err := card.Open(device)
+	use, err := card.Hold(device)
 	n.must(err)
 	before := n.pf()
 	pod, call := n.attach("launcher5", "vm5", device)
+	// The manifest needs both. Without one, the daemon must not take the device for unused.
+	for _, capability := range []string{"SYS_PTRACE", "DAC_READ_SEARCH"} {
+		n.restart("", "WITHOUT_CAPABILITY="+capability)
+		_, err = n.CNI(n.t.Context(), 0, call)
+		if err == nil || !strings.Contains(err.Error(), "vfio.enabled") {
+			n.t.Errorf("ADD without %s: %v, want an error with the remedy", capability, err)
+		}
+	}
+	n.restart("")
 	_, err = n.CNI(n.t.Context(), 0, call)
 	var refusal *types.Error
-	if !errors.As(err, &refusal) || !strings.Contains(refusal.Error(), "open in process") {
+	if !errors.As(err, &refusal) || !strings.Contains(refusal.Error(), "open in process") || !strings.Contains(refusal.Error(), "(busybox)") {
 		n.t.Errorf("ADD: %v", err)
 	}
 	if after := n.pf(); after != before {

@@ -49,7 +49,12 @@ func newNode(t *testing.T) *node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := site.Options{Bin: "/product", Lab: lab.Options{NodeNetns: card.Netns}, NodeArgs: []string{"--proc", card.Proc, "--metrics-bind-address", "127.0.0.1:9411"}}
+	o := site.Options{
+		Bin:         "/product",
+		Lab:         lab.Options{NodeNetns: card.Netns},
+		NodeWrapper: []string{"/container", "/node-pod.json"},
+		NodeArgs:    []string{"--metrics-bind-address", "127.0.0.1:9411"},
+	}
 	for _, vf := range vfs {
 		o.NodeArgs = append(o.NodeArgs, "--representor", vf+"="+card.Far)
 	}
@@ -232,10 +237,11 @@ func (n *node) nothingLeft(pod *corev1.Pod, mac, device string) {
 }
 
 // restart kills the daemon if it still runs, and starts it with a fault to inject; "" for none.
-func (n *node) restart(fault string) {
+// env is added to its environment.
+func (n *node) restart(fault string, env ...string) {
 	n.t.Helper()
 	n.must(n.StopNode(0, syscall.SIGKILL))
-	n.NodeEnv = []string{faultVariable + "=" + fault}
+	n.NodeEnv = append(env, faultVariable+"="+fault)
 	n.must(n.StartNode(n.t.Context(), 0))
 }
 

@@ -115,10 +115,10 @@ func (d *device) mustOpen() {
 	}
 }
 
-// keepOpen opens the device and closes it when the test ends.
+// keepOpen has another user hold the device until the test ends.
 func (d *device) keepOpen() {
 	d.t.Helper()
-	use, err := card.Open(d.pci)
+	use, err := card.Hold(d.pci)
 	if err != nil {
 		d.t.Fatal(err)
 	}
