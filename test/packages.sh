@@ -40,6 +40,7 @@ busybox busybox
 isc-dhcp-client dhclient
 systemd /lib/systemd/systemd-networkd
 runc runc
+docker-registry docker-registry
 openssl openssl
 prometheus promtool
 gcc gcc

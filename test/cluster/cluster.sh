@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # A Kubernetes cluster of two nodes on this machine, out of real parts: etcd, the
-# control plane, OVN, a physical network with a DHCP server, and nodes that boot
+# control plane, OVN, a registry, a physical network with a DHCP server, and nodes that boot
 # Open vSwitch, ovn-controller, containerd and kubelet, with Multus. Nothing is
 # installed in it.
 #
@@ -12,7 +12,8 @@
 #
 # DIR/env has the settings for a shell: kubectl, helm, ovn-nbctl and ovn-sbctl then
 # work on the cluster, "node n1 COMMAND" runs a command on a node, "machine reboot n1"
-# reboots one, and "phys COMMAND" runs one on the physical network. LEASE_TIME is how
+# reboots one, "phys COMMAND" runs one on the physical network, and "control COMMAND" one in
+# the network of the control plane and the registry. LEASE_TIME is how
 # long the DHCP server's leases are, 12h by default.
 #
 # All of it is in namespaces of its own, and ends with one process. With LIFELINE=yes that
@@ -61,6 +62,7 @@ commands() {
 	printf '#!/bin/sh\nexec %s %s/machine.sh run "$@"\n' "$enter" "$here" >"$dir/bin/node"
 	printf '#!/bin/sh\nexec %s %s/machine.sh "$@"\n' "$enter" "$here" >"$dir/bin/machine"
 	printf '#!/bin/sh\nexec %s nsenter --net=/run/netns/phys -- "$@"\n' "$enter" >"$dir/bin/phys"
+	printf '#!/bin/sh\nexec nsenter --target %s --net -- "$@"\n' "$pid" >"$dir/bin/control"
 	chmod 755 "$dir"/bin/*
 	cat >"$dir/env" <<-END
 		export CLUSTER='$dir' PATH='$dir/bin':\$PATH:/usr/sbin:/sbin

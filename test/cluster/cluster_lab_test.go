@@ -14,7 +14,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -227,109 +226,4 @@ func logs(t *testing.T) {
 			t.Log(out)
 		}
 	})
-}
-
-// TestInstall runs the commands of the README and of docs/first-day.md. Then the pods of a
-// Deployment and a StatefulSet have to reach each other on the network, and leave nothing behind.
-func TestInstall(t *testing.T) {
-	logs(t)
-	folder, began, waited := t.TempDir(), time.Now(), waits()
-	shell(t, readme(t, folder))
-	took, waited := time.Since(began).Round(time.Second), (waits() - waited).Round(time.Second)
-	t.Logf("from git clone to a pod with an address: %v; meanwhile, processes waited for a processor for %v", took, waited)
-	if alone {
-		waited = 0 // only their own processes have kept them waiting
-	}
-	if took-waited >= 5*time.Minute {
-		t.Errorf("the README's commands took %v, and %v of that count for waiting", took, waited)
-	}
-	first := pods(t, "run=web")
-	if len(first) != 1 || first[0].address == "" {
-		t.Fatalf("pods %v", first)
-	}
-	firstDay(t, filepath.Join(folder, "ovn-dhcp-ipam"))
-	shell(t, "kubectl delete pod web")
-	nothingLeft(t)
-
-	shell(t, "kubectl apply -f test/cluster/workloads.yaml; kubectl rollout status deployment/shop --timeout 300s; kubectl rollout status statefulset/db --timeout 300s")
-	all := pods(t, "network=lan")
-	if len(all) != 4 || !slices.ContainsFunc(all, func(p attached) bool { return p.node != all[0].node }) {
-		t.Fatalf("pods: %+v", all)
-	}
-	reach(t, all)
-	shell(t, "kubectl delete -f test/cluster/workloads.yaml --wait")
-	nothingLeft(t)
-}
-
-// waits returns for how long any process has waited for a processor since the machine's start, if the kernel tells.
-func waits() time.Duration {
-	pressure, _ := os.ReadFile("/proc/pressure/cpu")
-	_, total, _ := strings.Cut(string(pressure), "total=")
-	var microseconds time.Duration
-	fmt.Sscan(total, &microseconds) // it stays 0 on a kernel that doesn't tell
-	return microseconds * time.Microsecond
-}
-
-// firstDay runs the commands of docs/first-day.md in the README's checkout. They look at the
-// pod web, make another pod fail, find out why, and mend it.
-func firstDay(t *testing.T, checkout string) {
-	t.Helper()
-	const page = "docs/first-day.md"
-	in := func(section string) string {
-		return fmt.Sprintf("cd %s\nexport PATH=$PATH:$PWD/bin\n%s", checkout, commands(t, page, section))
-	}
-	eventually(t, func() string {
-		if out, err := try(in("Look")); err != nil || !strings.Contains(out, " web ") || !strings.HasSuffix(out, "ll in order") {
-			return fmt.Sprintf("%s, Look: %v:\n%s", page, err, out)
-		}
-		return ""
-	})
-	shell(t, in("Break"))
-	eventually(t, func() string {
-		out, err := try(in("Find"))
-		if err == nil || !strings.Contains(out, "wrong VLAN? No DHCP server answers on physical network physnet, VLAN 4001") {
-			return fmt.Sprintf("%s, Find: %v:\n%s", page, err, out)
-		}
-		return ""
-	})
-	if out := shell(t, in("Mend")); !strings.Contains(out, " web ") || strings.Contains(out, " stuck ") {
-		t.Errorf("%s, Mend:\n%s", page, out)
-	}
-}
-
-// readme returns the commands of the README's section "Install", without those that firstDay runs again. Instead of
-// the repository, they clone this checkout.
-func readme(t *testing.T, folder string) string {
-	t.Helper()
-	root, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	install, _, _ := strings.Cut(commands(t, "README.md", "Install"), "kubectl ovn-dhcp status\n")
-	return fmt.Sprintf("cd %s\nexport GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.%s.insteadOf GIT_CONFIG_VALUE_0=https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam\n%s",
-		folder, root, install)
-}
-
-// commands returns the commands in a section of a document. Where the tests are not alone, they wait for as long as a
-// busy machine may need.
-func commands(t *testing.T, document, section string) string {
-	t.Helper()
-	data, err := os.ReadFile(filepath.Join("../..", document))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, text, _ := strings.Cut(string(data), "\n## "+section+"\n")
-	text, _, _ = strings.Cut(text, "\n## ")
-	blocks := strings.Split(text, "\n```\n")
-	var script strings.Builder
-	for i := 1; i < len(blocks); i += 2 {
-		script.WriteString(blocks[i] + "\n")
-	}
-	if script.Len() == 0 {
-		t.Fatalf("section %q of %s has no commands", section, document)
-	}
-	if alone {
-		return script.String()
-	}
-	return strings.ReplaceAll(strings.ReplaceAll(script.String(), "--timeout=2m ", ""), "kubectl wait ", "kubectl wait --timeout=5m ")
 }

@@ -89,6 +89,19 @@ ovn() {
 	ovn-nbctl --db="unix:$CLUSTER/run/nb.sock" --wait=sb --timeout=60 sync
 }
 
+# registry starts one for images, whose only account is "admin" with the password "secret".
+registry() {
+	echo 'admin:$2b$04$ovndhcpipamtestregistea0j1y44JA68brH/fFzaFHi3ElOXq.rm' >"$keys/htpasswd"
+	cat >"$CLUSTER/registry.yaml" <<-END
+		version: 0.1
+		storage: {filesystem: {rootdirectory: "$CLUSTER/registry"}}
+		http: {addr: "$control:5000", tls: {certificate: "$keys/server.crt", key: "$keys/server.key"}}
+		auth: {htpasswd: {realm: cluster, path: "$keys/htpasswd"}}
+	END
+	# It would take variables that begin with REGISTRY_ for settings.
+	service registry env -i docker-registry serve "$CLUSTER/registry.yaml"
+}
+
 kubernetes() {
 	service etcd etcd --data-dir "$CLUSTER/etcd" --unsafe-no-fsync --log-level error \
 		--listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379
@@ -113,6 +126,7 @@ credentials
 say "starting networks and OVN"
 networks
 ovn
+registry
 say "starting Kubernetes"
 kubernetes
 say "booting the nodes"

@@ -9,10 +9,6 @@ set -euo pipefail
 form=$1 deploy=${2:-$(dirname "${BASH_SOURCE[0]}")/../../deploy}
 
 if [ "$form" = chart ]; then
-	# Helm installs CRDs, but leaves those that are there as they are.
-	if helm status ovn-dhcp-ipam --namespace ovn-dhcp-ipam >/dev/null 2>&1; then
-		kubectl apply -k "$deploy/crds"
-	fi
 	helm upgrade --install ovn-dhcp-ipam "$deploy/chart" --namespace ovn-dhcp-ipam --create-namespace \
 		--set databases.northbound="$OVN_NB_DB" --set databases.southbound="$OVN_SB_DB"
 else

@@ -10,6 +10,7 @@
 #   machine.sh run NODE COMMAND...
 #   machine.sh restart NODE SERVICE     kubelet, containerd, ovn-controller, ovs-vswitchd or ovsdb-server
 #   machine.sh upgrade NODE FOLDER      replace Open vSwitch and ovn-controller by those of test/ovn25.sh
+#   machine.sh cni NODE KIND FOLDER     use thin or thick Multus, and move the CNI plugins to that folder
 #   machine.sh zone NODE                make it a zone with OVN databases of its own, as interconnect has them
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -24,26 +25,51 @@ install() {
 	mkdir -p "$disk"/{usr,proc,sys,dev,run,tmp,root,old,cluster,tools,etc/cni/net.d,opt/cni/bin,var/lib,var/log,var/tmp}
 	ln -s /run "$disk/var/run"
 	local link
-	for link in bin sbin lib lib64; do ln -s "usr/$link" "$disk/$link"; done
+	for link in bin sbin lib64; do ln -s "usr/$link" "$disk/$link"; done
+	# A node has /lib/modules, even if this machine doesn't.
+	mkdir "$disk/lib"
+	ln -s /usr/lib/* "$disk/lib/"
+	mkdir -p "$disk/lib/modules"
 	cp -a /etc/{passwd,group,nsswitch.conf,alternatives,ld.so.cache,ld.so.conf,ld.so.conf.d,ssl,protocols,services} "$disk/etc/"
 	echo "127.0.0.1 localhost" >"$disk/etc/hosts"
 	echo "nameserver $control" >"$disk/etc/resolv.conf"
 	tr -d - </proc/sys/kernel/random/uuid >"$disk/etc/machine-id"
 	cp "$CLUSTER/pki/ca.crt" "$disk/etc/ca.crt"
+	cp "$CLUSTER/pki/ca.crt" "$disk/etc/ssl/certs/cluster.pem" # for the registry
 	cp "$CLUSTER/pki/$node.conf" "$disk/etc/kubelet.conf"
 	cp "$CLUSTER/pki/multus.conf" "$disk/etc/cni/net.d/multus.kubeconfig"
 	local program
-	for program in multus bridge host-local loopback macvlan dhcp; do
+	for program in multus multus-shim multus-daemon bridge host-local loopback macvlan dhcp; do
 		cp "$(PATH=$TOOLS command -v $program)" "$disk/opt/cni/bin/"
 	done
-	cat >"$disk/etc/cni/net.d/00-multus.conf" <<-END
-		{"cniVersion": "1.0.0", "name": "multus", "type": "multus", "kubeconfig": "/etc/cni/net.d/multus.kubeconfig",
-		 "logLevel": "verbose", "logFile": "/var/log/multus.log",
-		 "delegates": [{"cniVersion": "1.0.0", "name": "default", "type": "bridge", "bridge": "cni0", "isGateway": true, "isDefaultGateway": true,
-		   "ipam": {"type": "host-local", "subnet": "10.244.$number.0/24"}}]}
-	END
 	sed "s/@GROUP@/$(group "$node")/" "$here/kubelet.yaml" >"$disk/etc/kubelet.yaml"
-	cp "$here/containerd.toml" "$disk/etc/containerd.toml"
+	configure_cni thin /opt/cni/bin
+}
+
+# configure_cni KIND FOLDER. Thick Multus is the DaemonSet of multus-thick.yaml, which writes 00-multus.conf itself.
+configure_cni() {
+	local configs=$disk/etc/cni/net.d
+	cat >"$configs/10-default.conf" <<-END
+		{"cniVersion": "1.0.0", "name": "default", "type": "bridge", "bridge": "cni0", "isGateway": true, "isDefaultGateway": true,
+		 "ipam": {"type": "host-local", "subnet": "10.244.$number.0/24"}}
+	END
+	rm -f "$configs/00-multus.conf"
+	[ "$1" = thick ] || cat >"$configs/00-multus.conf" <<-END
+		{"cniVersion": "1.0.0", "name": "multus", "type": "multus", "kubeconfig": "/etc/cni/net.d/multus.kubeconfig",
+		 "logLevel": "verbose", "logFile": "/var/log/multus.log", "delegates": [$(cat "$configs/10-default.conf")]}
+	END
+	sed "s|/opt/cni/bin|$2|" "$here/containerd.toml" >"$disk/etc/containerd.toml"
+	echo "$2" >"$disk/etc/cni/bin-dir"
+}
+
+cni() { # KIND FOLDER
+	mv "$disk$(cat "$disk/etc/cni/bin-dir")" "$disk/plugins"
+	# The next installation has to bring the product's plugin itself.
+	rm -f "$disk"/plugins/ovn-*
+	mkdir -p "$disk$2"
+	mv --no-target-directory "$disk/plugins" "$disk$2"
+	configure_cni "$@"
+	restart containerd
 }
 
 boot() {

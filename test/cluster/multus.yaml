@@ -1,4 +1,4 @@
-# What Multus' own manifest allows it; here it is a user whose credentials are on the nodes.
+# What Multus' own manifest allows it; thin Multus is a user whose credentials are on the nodes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -21,3 +21,4 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: multus}
 subjects:
 - {kind: User, name: multus, apiGroup: rbac.authorization.k8s.io}
+- {kind: ServiceAccount, name: multus, namespace: kube-system}

@@ -81,14 +81,21 @@ func TestBesideOVNKubernetes(t *testing.T) {
 	}
 }
 
-// TestInterconnect makes each node a zone with its own OVN databases. A zone may only have its own pods' ports.
+// useZones makes each node a zone with its own OVN databases, until the test ends. As after OVN-Kubernetes
+// v1.3, no annotation names the zone.
+func useZones(t *testing.T) {
+	t.Helper()
+	central := shell(t, "node n1 ovs-vsctl get Open_vSwitch . external_ids:ovn-remote")
+	shell(t, "for node in n1 n2; do machine zone $node; done")
+	t.Cleanup(func() {
+		shell(t, "for node in n1 n2; do node $node ovs-vsctl set Open_vSwitch . external_ids:ovn-remote="+central+"; done")
+	})
+}
+
+// TestInterconnect checks that a zone has only its own pods' ports.
 func TestInterconnect(t *testing.T) {
 	remove(t)
-	central := shell(t, "node n1 ovs-vsctl get Open_vSwitch . external_ids:ovn-remote")
-	shell(t, "for node in n1 n2; do machine zone $node; kubectl annotate node $node k8s.ovn.org/zone-name=$node; done")
-	t.Cleanup(func() {
-		shell(t, "for node in n1 n2; do node $node ovs-vsctl set Open_vSwitch . external_ids:ovn-remote="+central+"; kubectl annotate node $node k8s.ovn.org/zone-name-; done")
-	})
+	useZones(t)
 	overlay(t, "interconnect", besideOVNKubernetes(t))
 	all := workloads(t)
 	reach(t, all)

@@ -52,8 +52,15 @@ upgrade() { # FOLDER
 
 # zone has the sockets where OVN-Kubernetes has them.
 zone() {
-	local database sockets=/run/openvswitch
+	local sockets=/run/openvswitch
+	[ -S "$sockets/ovnnb_db.sock" ] || start_databases "$sockets"
+	ovs-vsctl set Open_vSwitch . external_ids:ovn-remote="unix:$sockets/ovnsb_db.sock"
+}
+
+start_databases() { # FOLDER
+	local database sockets=$1
 	for database in nb sb; do
+		rm -f "/var/lib/openvswitch/ovn$database.db" # from before a reboot
 		ovsdb-tool create "/var/lib/openvswitch/ovn$database.db" "/usr/share/ovn/ovn-$database.ovsschema"
 		ovsdb-server --detach --pidfile="$sockets/ovn$database.pid" --unixctl="$sockets/ovn$database.ctl" \
 			--remote="punix:$sockets/ovn${database}_db.sock" -vconsole:off -vsyslog:off "/var/lib/openvswitch/ovn$database.db"
@@ -62,7 +69,6 @@ zone() {
 		-vconsole:off -vsyslog:off
 	# In an empty southbound database ovn-controller 23.03 crashes.
 	ovn-nbctl --db="unix:$sockets/ovnnb_db.sock" --wait=sb --timeout=60 sync
-	ovs-vsctl set Open_vSwitch . external_ids:ovn-remote="unix:$sockets/ovnsb_db.sock"
 }
 
 boot() { # NODE CONTROL

@@ -1,0 +1,171 @@
+//go:build lab || cluster
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// pushedImage is in the registry that control.sh starts.
+const pushedImage = "172.31.77.1:5000/ovn-dhcp-ipam:v0.1.0"
+
+// TestInstall runs the commands of the README and of docs/first-day.md in a clone of this checkout. The nodes have
+// thick Multus, another folder of CNI plugins than the default, and no image of the product.
+func TestInstall(t *testing.T) {
+	useCNI(t, "thick", "/var/lib/cni/bin")
+	t.Cleanup(func() { shell(t, "kubectl delete pod web stuck --ignore-not-found --now") })
+	logs(t)
+	removeImage(t)
+	checkout := t.TempDir()
+	shell(t, "git clone --quiet . "+checkout)
+
+	began, waited := time.Now(), waits()
+	t.Log(shell(t, readme(t, checkout)))
+	took, waited := time.Since(began).Round(time.Second), (waits() - waited).Round(time.Second)
+	t.Logf("from the checkout to a pod with an address: %v; meanwhile, processes waited for a processor for %v", took, waited)
+	if alone {
+		waited = 0 // only their own processes have kept them waiting
+	}
+	if took-waited >= 5*time.Minute {
+		t.Errorf("the README's commands took %v, and %v of that count for waiting", took, waited)
+	}
+	shell(t, `grep -q 'GET /v2/ovn-dhcp-ipam/blobs/.* 200 .*containerd' "$CLUSTER/log/registry.log"`)
+	if out, err := try("node n1 ctr images pull " + pushedImage); err == nil || !strings.Contains(out, "no basic auth credentials") {
+		t.Errorf("a pull without the password: %v\n%s", err, out)
+	}
+	shell(t, "kubectl label pod web network=lan")
+	web := pods(t, "run=web")
+	if len(web) != 1 {
+		t.Fatalf("pods %v", web)
+	}
+	unchanged(t, web)
+	firstDay(t, checkout)
+	t.Run("VFIO enabled", enableVFIO)
+	unchanged(t, web)
+}
+
+// removeImage takes the product's image from the nodes. When the test ends they load its archive again.
+func removeImage(t *testing.T) {
+	t.Helper()
+	t.Cleanup(func() {
+		shell(t, "for node in n1 n2; do node $node ctr --namespace k8s.io images import /cluster/image.tar; done")
+	})
+	shell(t, `
+		for node in n1 n2; do
+			images="node $node ctr --namespace k8s.io images"
+			digest=$($images list | awk '$1 ~ /^ghcr.io.*:v/ { print $3 }')
+			$images remove --sync $($images list --quiet "target.digest==$digest")
+		done`)
+}
+
+// enableVFIO checks that the container runtime gives the node daemon what test/vfio runs it with.
+func enableVFIO(t *testing.T) {
+	has := shell(t, `
+		helm upgrade ovn-dhcp-ipam deploy/chart --namespace ovn-dhcp-ipam --reuse-values --set vfio.enabled=true
+		kubectl -n ovn-dhcp-ipam rollout status daemonset/ovn-dhcp-ipam-node --timeout 300s
+		node n1 sh -ec '
+			cd /proc/$(busybox ps | awk "/[/]ovn-dhcp-ipam node/ { print \$1 }")
+			grep CapEff status
+			[ $(readlink ns/pid) != $(readlink /proc/1/ns/pid) ] || echo hostPID
+			cut -d " " -f 5,6 mountinfo'`)
+	// DAC_READ_SEARCH, NET_BROADCAST, NET_ADMIN, NET_RAW, SYS_PTRACE, SYS_ADMIN
+	capabilities := fmt.Sprintf("CapEff:\t%016x", 1<<2|1<<11|1<<12|1<<13|1<<19|1<<21)
+	for _, want := range []string{capabilities, "hostPID", "/host/sys rw", "/host/proc rw", "/lib/modules ro"} {
+		if !strings.Contains(has, "\n"+want) {
+			t.Errorf("the node daemon lacks %q:\n%s", want, has)
+		}
+	}
+}
+
+// TestOfflineInstall applies install.yaml on nodes with thin Multus that have loaded the image's archive. The
+// pods of a Deployment and a StatefulSet have to reach each other on the network, and leave nothing behind.
+func TestOfflineInstall(t *testing.T) {
+	installed(t)
+	all := workloads(t)
+	if !slices.ContainsFunc(all, func(p attached) bool { return p.node != all[0].node }) {
+		t.Fatalf("all pods are on one node: %+v", all)
+	}
+	reach(t, all)
+}
+
+// waits returns for how long any process has waited for a processor since the machine's start, if the kernel tells.
+func waits() time.Duration {
+	pressure, _ := os.ReadFile("/proc/pressure/cpu")
+	_, total, _ := strings.Cut(string(pressure), "total=")
+	var microseconds time.Duration
+	fmt.Sscan(total, &microseconds) // it stays 0 on a kernel that doesn't tell
+	return microseconds * time.Microsecond
+}
+
+// firstDay runs the commands of docs/first-day.md in the README's checkout. They look at the
+// pod web, make another pod fail, find out why, and mend it.
+func firstDay(t *testing.T, checkout string) {
+	t.Helper()
+	const page = "docs/first-day.md"
+	in := func(section string) string {
+		return fmt.Sprintf("cd %s\nexport PATH=$PATH:$PWD/bin\n%s", checkout, commands(t, page, section))
+	}
+	eventually(t, func() string {
+		if out, err := try(in("Look")); err != nil || !strings.Contains(out, " web ") || !strings.HasSuffix(out, "ll in order") {
+			return fmt.Sprintf("%s, Look: %v:\n%s", page, err, out)
+		}
+		return ""
+	})
+	shell(t, in("Break"))
+	eventually(t, func() string {
+		out, err := try(in("Find"))
+		if err == nil || !strings.Contains(out, "wrong VLAN? No DHCP server answers on physical network physnet, VLAN 4001") {
+			return fmt.Sprintf("%s, Find: %v:\n%s", page, err, out)
+		}
+		return ""
+	})
+	if out := shell(t, in("Mend")); !strings.Contains(out, " web ") || strings.Contains(out, " stuck ") {
+		t.Errorf("%s, Mend:\n%s", page, out)
+	}
+}
+
+// readme returns a script that runs the commands of the README's section "Install" in a checkout, without those
+// that firstDay runs again. It sets the variables that the README leaves to its reader.
+func readme(t *testing.T, checkout string) string {
+	t.Helper()
+	install, _, _ := strings.Cut(commands(t, "README.md", "Install"), "kubectl ovn-dhcp status\n")
+	return fmt.Sprintf(`
+		cd %s
+		export IMAGE=%s REGISTRY_USERNAME=admin REGISTRY_PASSWORD=secret ARCHES=%s SSL_CERT_FILE=$CLUSTER/pki/ca.crt
+		control timeout 20m bash -euxo pipefail <<'README'
+%sREADME`, checkout, pushedImage, runtime.GOARCH, install)
+}
+
+// commands returns the commands in a section of a document. Where the tests are not alone, they wait for as long as a
+// busy machine may need.
+func commands(t *testing.T, document, section string) string {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join("../..", document))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, text, _ := strings.Cut(string(data), "\n## "+section+"\n")
+	text, _, _ = strings.Cut(text, "\n## ")
+	blocks := strings.Split(text, "\n```\n")
+	var script strings.Builder
+	for i := 1; i < len(blocks); i += 2 {
+		script.WriteString(blocks[i] + "\n")
+	}
+	if script.Len() == 0 {
+		t.Fatalf("section %q of %s has no commands", section, document)
+	}
+	if alone {
+		return script.String()
+	}
+	return strings.ReplaceAll(strings.ReplaceAll(script.String(), "--timeout=2m ", ""), "kubectl wait ", "kubectl wait --timeout=5m ")
+}
