@@ -44,7 +44,7 @@ up() {
 	echo $unshare >"$dir/pid"
 	for waited in $(seq 9000); do
 		[ ! -e "$dir/ready" ] || break
-		runs "$unshare" || { tail -n 20 "$dir/log/control.log" >&2; fail "the cluster has ended, see above"; }
+		kill -0 "$unshare" 2>/dev/null || { tail -n 20 "$dir/log/control.log" >&2; fail "the cluster has ended, see above"; }
 		sleep 0.1
 	done
 	[ -e "$dir/ready" ] || fail "the cluster is not up after $((waited / 10)) s, see $dir/log"

@@ -94,7 +94,7 @@ boot() {
 	local unshare=$! try
 	for try in $(seq 6000); do
 		[ ! -e "$disk/run.booted" ] || break
-		runs "$unshare" || break
+		kill -0 "$unshare" 2>/dev/null || break
 		sleep 0.1
 	done
 	[ -e "$disk/run.booted" ] || { echo "$node does not boot:"; tail "$CLUSTER/log/$node.log"; exit 1; } >&2
