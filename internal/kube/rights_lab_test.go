@@ -56,7 +56,7 @@ func TestRights(t *testing.T) {
 		switch role.Name {
 		case "ovn-dhcp-ipam-controller":
 			controller = rights
-		case "ovn-dhcp-ipam-controller-networks": // comes on top of the controller's role
+		case "ovn-dhcp-ipam-controller-networks", "ovn-dhcp-ipam-controller-leader": // come on top of the controller's role
 			further = controller
 		}
 		tried := map[string]bool{}
@@ -261,6 +261,7 @@ func usesOf() map[string]map[string]use {
 				return c.Event(ctx, pod.Namespace, pod.Name, podnet.UID(pod), corev1.EventTypeNormal, "Reason", "message")
 			}},
 			"create tokenreviews": authorize, "create subjectaccessreviews": authorize,
+			"list nodes": checkForm, "get configmaps": checkForm,
 			"get namespaces": {"identify the cluster", func(ctx context.Context, _ *rightsWorld, c *Client) error {
 				_, err := c.ClusterID(ctx)
 				return err
@@ -285,8 +286,12 @@ func usesOf() map[string]map[string]use {
 			"get network-attachment-definitions": network, "create network-attachment-definitions": network,
 			"update network-attachment-definitions": network, "delete network-attachment-definitions": network,
 			"list userdefinednetworks": unserved, "watch userdefinednetworks": unserved, "patch userdefinednetworks/status": unserved,
+			"get customresourcedefinitions": createCRDs, "create customresourcedefinitions": createCRDs, "patch customresourcedefinitions": createCRDs,
 		},
-		"ovn-dhcp-ipam-controller-leader": {"get leases": lead, "create leases": lead, "update leases": lead},
+		"ovn-dhcp-ipam-controller-leader": {
+			"get leases": lead, "create leases": lead, "update leases": lead,
+			"list leases": chooseKey, "get configmaps": chooseKey, "create configmaps": chooseKey, "update configmaps": chooseKey,
+		},
 	}
 }
 

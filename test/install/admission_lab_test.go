@@ -70,6 +70,7 @@ func TestAdmission(t *testing.T) {
 		refused                       string // "" if it is allowed
 	}{
 		{"node's daemon, its pod", "near", "status", annotate(jsonKey, "one"), node, ""},
+		{"node's daemon, our own key", "near", "status", annotate("ovn-dhcp-ipam~1pod-networks", "one"), node, ""},
 		{"node's daemon, another node's pod", "far", "status", annotate(jsonKey, "one"), node, "another node"},
 		{"node's daemon, another annotation", "near", "status", annotate("other", "one"), node, "only k8s.ovn.org/pod-networks"},
 		{"node's daemon, annotation removed", "near", "status", `[{"op": "remove", "path": "/metadata/annotations/kept"}]`, node, "only k8s.ovn.org/pod-networks"},

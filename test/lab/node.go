@@ -21,12 +21,13 @@ import (
 // Directories of which each node has its own.
 const (
 	cniServerDir = "/run/ovn-kubernetes"
+	besideDir    = "/run/ovn-dhcp" // of the plugin type that is used beside OVN-Kubernetes
 	cniDir       = "/run/cni"
 	ovsRunDir    = "/run/openvswitch"
 )
 
 // nodeRunDirs are the mount points for a node's own directories.
-var nodeRunDirs = []string{cniServerDir, cniDir, ovsRunDir}
+var nodeRunDirs = []string{cniServerDir, besideDir, cniDir, ovsRunDir}
 
 // uplink is the device by which a node reaches the physical network. It is a port of br-ex.
 const uplink = "phys0"
@@ -65,7 +66,7 @@ func (l *Lab) newNode(i int, netns string) (_ *Node, err error) {
 		encap:   netip.PrefixFrom(netip.AddrFrom4([4]byte{172, 31, 0, byte(i)}), 24),
 	}
 	binds := [][2]string{{dir, ovsRunDir}}
-	for _, target := range []string{cniServerDir, cniDir} {
+	for _, target := range []string{cniServerDir, besideDir, cniDir} {
 		source := filepath.Join(dir, filepath.Base(target))
 		if err := os.MkdirAll(source, 0o755); err != nil {
 			return nil, err

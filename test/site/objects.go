@@ -52,6 +52,9 @@ func (s *Site) LAN() Network {
 		"name": "lan", "topology": "localnet", "role": "secondary", "physicalNetworkName": s.Lab.Phys.Network,
 		"ipam": map[string]any{"type": "dhcp"},
 	}
+	if s.besideOVNKubernetes() {
+		config["type"] = besideType
+	}
 	if s.Lab.Phys.VLAN != 0 {
 		config["vlanID"] = s.Lab.Phys.VLAN
 	}

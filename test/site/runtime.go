@@ -38,7 +38,7 @@ func (s *Site) Attach(command string, pod *corev1.Pod, network Network, netns st
 // CNI runs the plugin on the i-th node and returns its result; nil if the command has none. An
 // error that the plugin reports is of type *types.Error.
 func (s *Site) CNI(ctx context.Context, i int, c Call) (*types100.Result, error) {
-	cmd := s.Lab.Nodes[i].Command(ctx, s.binary("ovn-k8s-cni-overlay"))
+	cmd := s.Lab.Nodes[i].Command(ctx, s.plugin())
 	cmd.Env = append(os.Environ(), "CNI_COMMAND="+c.Command, "CNI_CONTAINERID="+c.ContainerID, "CNI_NETNS="+c.Netns,
 		"CNI_IFNAME="+c.IfName, "CNI_ARGS="+c.Args, "CNI_PATH="+s.options.Bin)
 	cmd.Stdin = bytes.NewReader(c.Config)

@@ -42,6 +42,8 @@ type Options struct {
 	// Beside puts the site's nodes into the cluster of another site, which has to outlive this
 	// one: see lab.Options. Both sites use that one's objects.
 	Beside *Site
+	// Form is the daemons' --form. With one that is beside OVN-Kubernetes, the plugin type is ovn-dhcp.
+	Form string
 	// RBAC is the manifest of the daemons' rights in the API.
 	RBAC string
 }
@@ -115,15 +117,21 @@ func Start(ctx context.Context, o Options) (s *Site, err error) {
 		return s, err
 	}
 	s.nodes, s.clocks = make([]*daemon, len(l.Nodes)), make([]*lab.Clock, len(l.Nodes))
+	if err := s.installPlugin(); err != nil {
+		return s, err
+	}
+	// The controller comes first: node daemons may wait for the annotation's key.
+	if !o.Standalone {
+		if err := s.StartController(); err != nil {
+			return s, err
+		}
+	}
 	for i := range l.Nodes {
 		if err := s.StartNode(ctx, i); err != nil {
 			return s, err
 		}
 	}
-	if o.Standalone {
-		return s, nil
-	}
-	return s, s.StartController()
+	return s, nil
 }
 
 // Stop ends the daemons and the lab.
@@ -149,7 +157,7 @@ func (s *Site) StartController() error {
 	if err != nil {
 		return err
 	}
-	args := slices.Concat([]string{"controller", "--nb", s.Lab.NB, "--sb", s.Lab.SB, "--log-level", "debug", "--socket", s.ControllerSocket(len(s.controllers))}, source, s.options.ControllerArgs)
+	args := slices.Concat([]string{"controller", "--nb", s.Lab.NB, "--sb", s.Lab.SB, "--log-level", "debug", "--socket", s.ControllerSocket(len(s.controllers))}, source, s.formArgs(), s.options.ControllerArgs)
 	cmd := exec.Command(s.binary("ovn-dhcp-ipam"), s.supported(args)...)
 	d, err := start(cmd, filepath.Join(s.Lab.Dir, fmt.Sprintf("controller%d.log", len(s.controllers))))
 	if err != nil {
@@ -208,7 +216,7 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 	if err != nil {
 		return err
 	}
-	args := slices.Concat(command, source,
+	args := slices.Concat(command, source, s.formArgs(),
 		[]string{"--node-name", n.Name, "--cluster-id", "site", "--state-dir", s.StateDir(i), "--log-level", "debug"}, s.options.NodeArgs)
 	args = slices.Concat(s.options.NodeWrapper, []string{s.binary("ovn-dhcp-ipam")}, s.supported(args))
 	if clock := s.clocks[i]; clock != nil {
@@ -225,7 +233,7 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 		return err
 	}
 	return s.nodes[i].await(ctx, func() bool {
-		conn, err := net.Dial("unix", filepath.Join(n.Dir, "ovn-kubernetes/cni/ovn-cni-server.sock"))
+		conn, err := net.Dial("unix", s.cniSocket(n))
 		return err == nil && conn.Close() == nil
 	})
 }

@@ -1,0 +1,52 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package site
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+)
+
+// besideType is the plugin type beside OVN-Kubernetes.
+const besideType = "ovn-dhcp"
+
+func (s *Site) besideOVNKubernetes() bool {
+	return s.options.Form != "" && s.options.Form != "in-place"
+}
+
+// formArgs returns the flags of both daemons for Options.Form.
+func (s *Site) formArgs() []string {
+	if s.options.Form == "" {
+		return nil
+	}
+	args := []string{"--form", s.options.Form}
+	if s.besideOVNKubernetes() {
+		args = append(args, "--plugin-type", besideType)
+	}
+	return args
+}
+
+// plugin returns the path of the CNI plugin, which finds its daemon by its own name.
+func (s *Site) plugin() string {
+	if s.besideOVNKubernetes() {
+		return filepath.Join(s.Lab.Dir, besideType)
+	}
+	return s.binary("ovn-k8s-cni-overlay")
+}
+
+func (s *Site) installPlugin() error {
+	if !s.besideOVNKubernetes() {
+		return nil
+	}
+	return os.Symlink(s.binary("ovn-k8s-cni-overlay"), s.plugin())
+}
+
+func (s *Site) cniSocket(n *lab.Node) string {
+	if s.besideOVNKubernetes() {
+		return filepath.Join(n.Dir, besideType, "cni-server.sock")
+	}
+	return filepath.Join(n.Dir, "ovn-kubernetes/cni/ovn-cni-server.sock")
+}
