@@ -1,0 +1,171 @@
+//go:build interop
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package interop runs the product beside a real OVN-Kubernetes, whose programs the user supplies: see
+// docs/ovn-kubernetes.md.
+package interop
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+func TestMain(m *testing.M) { lab.Main(m, site.Fetch) }
+
+// cluster is one node with OVN, the Kubernetes API, the product and OVN-Kubernetes.
+type cluster struct {
+	*site.Site
+	t          *testing.T
+	api        *kube.ControlPlane
+	admin      string // kubeconfig
+	bin        string
+	ovnkubeDir string
+	processes  map[string]*lab.Process // of OVN-Kubernetes
+	controller int                     // number of our controller in the site
+}
+
+// newCluster returns a cluster in which neither side runs yet.
+func newCluster(t *testing.T) *cluster {
+	c := &cluster{t: t, bin: t.TempDir(), ovnkubeDir: os.Getenv("OVNKUBE"), processes: map[string]*lab.Process{}}
+	for _, name := range []string{"ovnkube", "ovnkube-identity", "crds"} {
+		if _, err := os.Stat(filepath.Join(c.ovnkubeDir, name)); err != nil {
+			t.Fatalf("OVNKUBE=%q: %v; docs/ovn-kubernetes.md says what the directory must have", c.ovnkubeDir, err)
+		}
+	}
+	ovn := filepath.Join(c.ovnkubeDir, "ovn")
+	if _, err := os.Stat(ovn); err != nil {
+		t.Logf("%v: using OVN 25.03, which may be too old for this ovnkube", err)
+		ovn, err = lab.OVN25()
+		c.must(err)
+	}
+	tools, err := kube.Tools(t.Context())
+	c.must(err)
+	t.Setenv("PATH", tools+":"+os.Getenv("PATH"))
+	c.must(site.Build(t.Context(), c.bin, "-race"))
+	c.api = kube.New(t, kube.Options{})
+	c.admin, err = c.api.Kubeconfig("admin", "system:masters")
+	c.must(err)
+	c.Site, err = site.Start(t.Context(), site.Options{
+		Lab: lab.Options{OVN: ovn}, Bin: c.bin, Kube: c.api, RBAC: "../../deploy/base/rbac.yaml", Form: "interconnect",
+		// The last --kubeconfig counts.
+		NodeArgs:       []string{"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-node")},
+		ControllerArgs: []string{"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-controller"), "--zone=node1", "--networks=false", "--leader-elect-lease-duration=1m"},
+	})
+	c.must(err)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(c.Logs())
+		}
+		c.must(c.Stop())
+	})
+	c.stopOurs()
+	return c
+}
+
+// podKubeconfig returns a kubeconfig with the identity that a daemon's pod has on the node.
+func (c *cluster) podKubeconfig(account string) string {
+	config, err := clientcmd.LoadFromFile(c.admin)
+	c.must(err)
+	user := config.AuthInfos["admin"]
+	user.Impersonate = "system:serviceaccount:ovn-dhcp-ipam:" + account
+	user.ImpersonateUserExtra = map[string][]string{"authentication.kubernetes.io/node-name": {"node1"}}
+	path := filepath.Join(c.t.TempDir(), account)
+	c.must(clientcmd.WriteToFile(*config, path))
+	return path
+}
+
+func (c *cluster) stopOurs() {
+	c.must(c.StopNode(0, syscall.SIGTERM))
+	c.must(c.StopController(c.controller, syscall.SIGTERM))
+}
+
+func (c *cluster) startOurs() {
+	c.controller++
+	c.must(c.StartController())
+	c.must(c.StartNode(c.t.Context(), 0))
+}
+
+func (c *cluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// run runs kubectl or the product as the administrator.
+func (c *cluster) run(program string, args ...string) (string, error) {
+	out, err := exec.CommandContext(c.t.Context(), program, append(args, "--kubeconfig", c.admin)...).CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("%s %v: %w: %s", program, args, err, out)
+	}
+	return string(out), err
+}
+
+func (c *cluster) kubectl(args ...string) string {
+	c.t.Helper()
+	out, err := c.run("kubectl", args...)
+	c.must(err)
+	return out
+}
+
+func (c *cluster) apply(manifest string) {
+	c.t.Helper()
+	path := filepath.Join(c.t.TempDir(), "manifest.yaml")
+	c.must(os.WriteFile(path, []byte(manifest), 0o600))
+	c.kubectl("apply", "-f", path)
+}
+
+func (c *cluster) nbctl(args ...string) string {
+	c.t.Helper()
+	out, err := c.Lab.Nbctl(c.t.Context(), args...)
+	c.must(err)
+	return strings.TrimSpace(out)
+}
+
+// eventually waits until condition returns nil. It gives up when a process of OVN-Kubernetes has ended.
+func (c *cluster) eventually(condition func() error) {
+	c.t.Helper()
+	deadline := time.After(3 * time.Minute)
+	for err := condition(); err != nil; err = condition() {
+		for name, process := range c.processes {
+			select {
+			case <-process.Ended:
+				c.t.Fatalf("%s has ended, while: %v", name, err)
+			default:
+			}
+		}
+		select {
+		case <-deadline:
+			c.t.Fatal(err)
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+}
+
+// awaitText waits until what read returns has all the texts.
+func (c *cluster) awaitText(read func() string, texts ...string) {
+	c.t.Helper()
+	c.eventually(func() error {
+		got := read()
+		for _, text := range texts {
+			if !strings.Contains(got, text) {
+				return fmt.Errorf("%q is missing in %q", text, got)
+			}
+		}
+		return nil
+	})
+}

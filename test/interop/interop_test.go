@@ -1,0 +1,171 @@
+//go:build interop
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package interop
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func TestBesideOVNKubernetes(t *testing.T) {
+	c := newCluster(t)
+	c.installOVNKubernetes()
+	c.must(c.PutNetwork(c.LAN()))
+	c.kubectl("label", "network-attachment-definitions", "lan", "qos=yes")
+	c.kubectl("apply", "-f", "testdata/objects.yaml")
+	c.startOVNKubernetes()
+	web := c.createPod("web")
+
+	t.Log("its webhook is on")
+	c.awaitText(func() string {
+		out, _ := c.run("kubectl", "patch", "pod", "web", "--subresource=status", "--dry-run=server", "-p", `{"metadata": {"annotations": {"k8s.ovn.org/pod-networks": "{}"}}}`)
+		return out
+	}, "is not allowed to set the following annotations")
+
+	t.Log("the wrong form harms nothing, and names the right one")
+	product := filepath.Join(c.bin, "ovn-dhcp-ipam")
+	c.kubectl("apply", "-f", "../../deploy/install.yaml")
+	c.awaitText(func() string {
+		out, _ := c.run("kubectl", "annotate", "pod", "web", "--dry-run=server", podnet.OwnAnnotation+"={}")
+		return out
+	}, "ValidatingAdmissionPolicy")
+	db := c.createPod("db")
+	if out, err := c.run(product, "install", "--form=in-place", "--cni-bin-dir", t.TempDir()); err == nil || !strings.Contains(out, "form interconnect") {
+		t.Errorf("install of the form in-place: %v: %s", err, out)
+	}
+	if out, err := c.run(product, "preflight"); err != nil || !strings.Contains(out, "overlay=interconnect") {
+		t.Errorf("preflight: %v: %s", err, out)
+	}
+
+	t.Log("pods get leases, and a policy holds")
+	c.kubectl("apply", "-k", "../../deploy/overlays/interconnect")
+	c.startOurs()
+	c.attach(web)
+	c.attach(c.createPod("other"))
+	dbAddr := c.attach(db)
+	c.checkPolicy(dbAddr)
+	c.awaitConditions()
+
+	// The other side is down meanwhile, so that it can't repair anything.
+	t.Log("OVN-Kubernetes restarts")
+	c.stopOurs()
+	before, _ := c.rows()
+	c.stopOVNKubernetes()
+	c.startOVNKubernetes()
+	late := c.createPod("late")
+	after, _ := c.rows()
+	c.checkUnchanged("ours", before, after)
+	c.checkPolicy(dbAddr)
+
+	t.Log("ours restart")
+	c.stopOVNKubernetes()
+	_, before = c.rows()
+	c.startOurs()
+	c.attach(late)
+	_, after = c.rows()
+	c.checkUnchanged("OVN-Kubernetes'", before, after)
+	c.checkPolicy(dbAddr)
+
+	t.Log("our condition outlasts a start of the cluster manager")
+	c.awaitConditions()
+	c.startOVNKubernetes()
+	c.attach(c.createPod("last"))
+	c.awaitConditions()
+}
+
+// createPod returns when OVN-Kubernetes has given a new pod its ports, which takes both its cluster manager and
+// its controller. They have finished their clean-ups by then.
+func (c *cluster) createPod(name string) *corev1.Pod {
+	c.t.Helper()
+	pod := c.Pod("default", name, 0, "")
+	pod.Labels = map[string]string{"app": name}
+	pod.Annotations = map[string]string{podnet.SelectionAnnotation: "lan,theirs"}
+	c.must(c.PutPod(pod))
+	for _, port := range []string{"default_" + name, podnet.PortName("default/theirs", "default", name)} {
+		c.awaitText(func() string { return c.nbctl("--bare", "--columns=name", "find", "Logical_Switch_Port", "name="+port) }, port)
+	}
+	return pod
+}
+
+// attach attaches a pod to our network, and returns the address that the DHCP server has leased to it.
+func (c *cluster) attach(pod *corev1.Pod) string {
+	c.t.Helper()
+	_, err := c.Lab.AddNetns(pod.Name)
+	c.must(err)
+	result, err := c.CNI(c.t.Context(), 0, c.Attach("ADD", pod, c.LAN(), pod.Name))
+	c.must(err)
+	addr := result.IPs[0].Address.IP.String()
+	c.awaitText(func() string {
+		leases, err := c.Lab.DHCP.Leases()
+		c.must(err)
+		return fmt.Sprint(leases)
+	}, addr)
+	c.eventually(func() error { return c.ping(pod.Name, c.Lab.Phys.Gateway.String()) })
+	return addr
+}
+
+func (c *cluster) ping(from, to string) error {
+	if out, err := c.Lab.InNetns(c.t.Context(), from, "ping", "-c2", "-W2", to).CombinedOutput(); err != nil {
+		return fmt.Errorf("ping from %s: %w: %s", from, err, out)
+	}
+	return nil
+}
+
+func (c *cluster) checkPolicy(dbAddr string) {
+	c.t.Helper()
+	c.eventually(func() error { return c.ping("web", dbAddr) })
+	c.eventually(func() error { return c.ping("other", c.Lab.Phys.Gateway.String()) })
+	if c.ping("other", dbAddr) == nil {
+		c.t.Error("pod other reaches db against the policy")
+	}
+}
+
+// awaitConditions waits until both sides say that they have applied the QoS.
+func (c *cluster) awaitConditions() {
+	c.t.Helper()
+	c.awaitText(func() string {
+		return c.kubectl("get", "networkqoses", "web", "-o", "jsonpath={.status.conditions}")
+	}, "The rules are in OVN's northbound database", "NetworkQoS was applied successfully")
+}
+
+// rows returns the rows of the northbound database with all columns, by owner.
+func (c *cluster) rows() (ours, theirs []string) {
+	for _, table := range []string{
+		"Logical_Switch", "Logical_Switch_Port", "Logical_Router", "Logical_Router_Port", "Logical_Router_Policy", "Logical_Router_Static_Route",
+		"ACL", "Port_Group", "Address_Set", "QoS", "DHCP_Options", "NAT", "Load_Balancer", "Load_Balancer_Group", "Meter", "Copp",
+	} {
+		for _, row := range slices.Sorted(strings.Lines(c.nbctl("--format=csv", "--no-headings", "list", table))) {
+			row = table + " " + strings.TrimSpace(row)
+			if strings.Contains(row, "ovn-dhcp-ipam/") {
+				ours = append(ours, row)
+			} else {
+				theirs = append(theirs, row)
+			}
+		}
+	}
+	return ours, theirs
+}
+
+func (c *cluster) checkUnchanged(owner string, before, after []string) {
+	c.t.Helper()
+	for _, table := range []string{"Logical_Switch_Port", "ACL", "Address_Set", "QoS"} {
+		if !slices.ContainsFunc(before, func(row string) bool { return strings.HasPrefix(row, table+" ") }) {
+			c.t.Errorf("no row of %s is %s", table, owner)
+		}
+	}
+	if diff := cmp.Diff(before, after); diff != "" {
+		c.t.Errorf("rows that are %s have changed (-before +after):\n%s", owner, diff)
+	}
+	c.t.Logf("compared %d rows that are %s", len(before), owner)
+}

@@ -1,0 +1,35 @@
+# A network of OVN-Kubernetes, and a policy and a QoS that are for it and for our network lan.
+apiVersion: k8s.cni.cncf.io/v1
+kind: NetworkAttachmentDefinition
+metadata: {name: theirs, labels: {qos: "yes"}}
+spec:
+  config: |
+    {"cniVersion": "1.0.0", "name": "theirs", "type": "ovn-k8s-cni-overlay", "netAttachDefName": "default/theirs",
+     "topology": "localnet", "physicalNetworkName": "physnet", "subnets": "198.51.100.0/24"}
+---
+apiVersion: k8s.cni.cncf.io/v1beta1
+kind: MultiNetworkPolicy
+metadata:
+  name: db
+  annotations: {k8s.v1.cni.cncf.io/policy-for: "lan,theirs"}
+spec:
+  podSelector: {matchLabels: {app: db}}
+  policyTypes: [Ingress]
+  ingress:
+  - from: [{podSelector: {matchLabels: {app: web}}}]
+---
+apiVersion: k8s.ovn.org/v1alpha1
+kind: NetworkQoS
+metadata: {name: web}
+spec:
+  networkSelectors:
+  - networkSelectionType: NetworkAttachmentDefinitions
+    networkAttachmentDefinitionSelector:
+      namespaceSelector: {}
+      networkSelector: {matchLabels: {qos: "yes"}}
+  podSelector: {matchLabels: {app: web}}
+  priority: 10
+  egress:
+  - dscp: 46
+    classifier:
+      to: [{podSelector: {matchLabels: {app: db}}}]
