@@ -40,7 +40,9 @@ type learning struct {
 }
 
 // learn measures how long OVN's database takes to follow a guest.
-func (b *bench) learn(ctx context.Context) (err error) {
+func (b *bench) learn(ctx context.Context) error { return b.learnWith(ctx, learnGuests) }
+
+func (b *bench) learnWith(ctx context.Context, guests int) (err error) {
 	progress("starting etcd, kube-apiserver, OVN, a node and a DHCP server")
 	s, err := b.install(ctx, 1)
 	if err != nil {
@@ -53,7 +55,7 @@ func (b *bench) learn(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, nb.close()) }()
 	l := &learning{installation: s, nb: nb, network: s.LAN()}
-	if err := l.measure(ctx); err != nil {
+	if err := l.measure(ctx, guests); err != nil {
 		return fmt.Errorf("%w\n%s", err, s.Logs())
 	}
 	t := table{title: "Guests that change their address: the Kubernetes API, one node, OVN, a DHCP server"}
@@ -64,7 +66,9 @@ func (b *bench) learn(ctx context.Context) (err error) {
 	return t.print()
 }
 
-func (l *learning) measure(ctx context.Context) error {
+func (l *learning) measure(ctx context.Context, guests int) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("not done within %v", stepTimeout))
+	defer cancel()
 	l.network.Config["learn"] = podnet.LearnAll
 	if err := l.PutNetwork(l.network); err != nil {
 		return err
@@ -75,8 +79,8 @@ func (l *learning) measure(ctx context.Context) error {
 	if err := l.nb.find(ctx, podnet.SwitchName("lan")); err != nil {
 		return err
 	}
-	progress("%d changes by DHCP, and as many by ARP", learnGuests*learnChanges)
-	for i := range learnGuests {
+	progress("%d changes by DHCP, and as many by ARP", guests*learnChanges)
+	for i := range guests {
 		g, err := l.guest(ctx, fmt.Sprint("dhcp", i))
 		if err != nil {
 			return err
@@ -185,7 +189,7 @@ func (l *learning) choose(ctx context.Context, g benchGuest, i int) error {
 				return err
 			}
 		}
-		if _, err := l.Lab.Nbctl(ctx, "wait-until", "Logical_Switch_Port", g.port, fmt.Sprintf("port_security=%q", g.MAC)); err != nil {
+		if err := l.awaitOpen(ctx, g); err != nil {
 			return err
 		}
 		if _, err := l.Lab.Nbctl(ctx, "--wait=hv", "sync"); err != nil {
@@ -205,6 +209,13 @@ func (l *learning) choose(ctx context.Context, g benchGuest, i int) error {
 		}
 	}
 	return nil
+}
+
+// awaitOpen waits until a guest's port admits any address. Builds for BASE may write the MAC address alone for that.
+func (l *learning) awaitOpen(ctx context.Context, g benchGuest) error {
+	open := fmt.Sprintf("port_security{<=}[%q,%q]", g.MAC, g.MAC.String()+" 0.0.0.0/0")
+	_, err := l.Lab.Nbctl(ctx, "wait-until", "Logical_Switch_Port", g.port, open)
+	return err
 }
 
 // heardOf announces an address, and again every second, as guests do that get no answer. It

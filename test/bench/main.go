@@ -26,8 +26,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/session"
 )
 
-// timeLimit limits all parts together.
-const timeLimit = 12 * time.Minute
+// timeLimit limits all parts together. On two busy processors they take 11 minutes.
+const timeLimit = 30 * time.Minute
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
