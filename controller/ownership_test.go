@@ -6,7 +6,9 @@ package controller
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,7 +19,24 @@ import (
 )
 
 // sharedDatabase ends a controller that doesn't stop writing.
-type sharedDatabase struct{ nbdb.Fake }
+type sharedDatabase struct {
+	nbdb.Fake
+	mu sync.Mutex // guards the Members of the Fake's only session
+}
+
+// Rows gives each caller Members of its own, as separate sessions would.
+func (db *sharedDatabase) Rows(key string, want nbdb.Rows) nbdb.Rows {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	rows := db.Fake.Rows(key, want)
+	for i, group := range rows.PortGroups {
+		rows.PortGroups[i].Ports = nbdb.NewMembers(slices.Collect(group.Ports.All())...)
+	}
+	for i, set := range rows.AddressSets {
+		rows.AddressSets[i].Addresses = nbdb.NewMembers(slices.Collect(set.Addresses.All())...)
+	}
+	return rows
+}
 
 func (db *sharedDatabase) Apply(ctx context.Context, changes ...nbdb.Change) error {
 	if db.Transactions() > 50 {
