@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -51,6 +52,8 @@ type networkState struct {
 	// wanted means that a valid NAD of ours names the network. others are the NADs of others that do, by name.
 	wanted bool
 	others []*nad
+	// wantedSince is when the oldest valid NAD of ours was created.
+	wantedSince time.Time
 	// ownedSwitch is the network's switch, if a controller of any plugin type has it.
 	ownedSwitch *nbdb.Switch
 	// unowned are the rows that OVN-Kubernetes has made for the network.
@@ -73,19 +76,25 @@ func (s networkState) holder() string {
 }
 
 func (s networkState) heldByOVNKubernetes() string {
-	if s.unowned.Empty() {
-		return ""
+	beside := s.plugin != DefaultPluginType
+	if beside && s.ownedSwitch != nil && s.switchPlugin() != DefaultPluginType {
+		return "" // else any tenant's NAD would end the policies of a running network
 	}
 	for _, n := range s.others {
-		if n.declared.plugin == DefaultPluginType {
+		// In a new database, it may not have made its rows yet.
+		older := beside && s.wanted && !n.declared.dhcp && !n.created.After(s.wantedSince)
+		if n.declared.plugin == DefaultPluginType && (older || !s.unowned.Empty()) {
 			return "OVN-Kubernetes, by NetworkAttachmentDefinition " + n.name
 		}
+	}
+	if s.unowned.Empty() {
+		return ""
 	}
 	otherTopology := slices.ContainsFunc(s.unowned.Ports, func(p nbdb.Port) bool { return p.ExternalIDs[idTopology] != podnet.TopologyLocalnet })
 	if s.name == clusterNetwork || otherTopology {
 		return "OVN-Kubernetes"
 	}
-	if s.plugin != DefaultPluginType && (s.ownedSwitch == nil || s.switchPlugin() == DefaultPluginType) {
+	if beside {
 		return "OVN-Kubernetes" // only its own plugin type takes over from it
 	}
 	for _, p := range s.unowned.Ports {

@@ -29,6 +29,7 @@ func newInputs(pluginType, zone, learn string) *inputs {
 	in.networks = newNetworks(in)
 	if pluginType == DefaultPluginType {
 		in.networks.idPrefix = "k8s.ovn.org/"
+		in.networks.controller = ""
 	}
 	in.rights = &rights{in.networks, in.ports}
 	in.policyObjects = newPolicyObjects(in)

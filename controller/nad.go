@@ -72,7 +72,8 @@ func (s nadStatus) same(other nadStatus) bool { return s == other }
 
 // networks has the status of all NADs of ours, and the networks that follow from it.
 type networks struct {
-	idPrefix string // of the external_ids that name a network and its role
+	idPrefix   string // of the external_ids that name a network and its role
+	controller string // see policy.Network
 
 	derivations *derivations
 	objects     *sourceObjects
@@ -94,7 +95,7 @@ func (s served) same(other served) bool { return slices.Equal(s, other) }
 
 func newNetworks(in *inputs) *networks {
 	return &networks{
-		idPrefix: "ovn-dhcp-ipam/", derivations: in.derivations, objects: in.objects, rows: in.rows,
+		idPrefix: "ovn-dhcp-ipam/", controller: "ovn-dhcp-ipam", derivations: in.derivations, objects: in.objects, rows: in.rows,
 		nads: newFacts[string, nadStatus](in.derivations), served: newFacts[string, served](in.derivations),
 		foreign: newFacts[string, string](in.derivations),
 	}
@@ -240,6 +241,21 @@ func (in *inputs) nadProblems() []problem {
 		if r.conf != nil && r.conf.Learn == podnet.LearnAll && in.learner.disabled {
 			problems = append(problems, problem{nadObject(name), ReasonInvalidConfig,
 				"learn: \"all\" needs OVN's southbound database (--sb): without it, no addresses are learned from ARP"})
+		}
+	}
+	return append(problems, in.sharedNames()...)
+}
+
+// sharedNames reports the NADs by which OVN-Kubernetes writes to a network that we serve beside it.
+func (in *inputs) sharedNames() []problem {
+	if in.plugin == DefaultPluginType {
+		return nil
+	}
+	var problems []problem
+	for name, n := range in.objects.nads.all() {
+		if n.declared.plugin == DefaultPluginType && !n.declared.dhcp && len(in.networks.served.peek(n.declared.network)) > 0 {
+			problems = append(problems, problem{nadObject(name), ReasonNameCollision, fmt.Sprintf(
+				"network %q is a network of plugin type %s, whose rows have the same names: give this one another name", n.declared.network, in.plugin)})
 		}
 	}
 	return problems

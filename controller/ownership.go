@@ -144,7 +144,10 @@ func (l *loop) networkState(db Database, network string, ports func() map[string
 	nads := l.ownership.nads[network]
 	for _, name := range slices.Sorted(maps.Keys(nads)) {
 		n := nads[name]
-		s.wanted = s.wanted || n.conf != nil
+		if n.conf != nil && (!s.wanted || n.created.Before(s.wantedSince)) {
+			s.wanted = true
+			s.wantedSince = n.created
+		}
 		if !n.ours {
 			s.others = append(s.others, n)
 		}

@@ -56,6 +56,9 @@ func (in *inputs) derivePort(k key) outcome {
 	if n == nil && (e.err == nil || in.rows.get(k).inherited()) {
 		return trouble(true, ReasonNetworkUnusable, "NetworkAttachmentDefinition %s does not exist", k.nad())
 	}
+	if n != nil && !n.ours && in.rows.get(k).inherited() {
+		return trouble(true, ReasonNetworkUnusable, "NetworkAttachmentDefinition %s is no longer a DHCP network of plugin type %s", k.nad(), in.plugin)
+	}
 	if n == nil || !n.ours {
 		return outcome{}
 	}

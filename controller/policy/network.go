@@ -11,6 +11,7 @@
 package policy
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strings"
@@ -25,6 +26,9 @@ type Network struct {
 	IPv6 bool
 	// IDPrefix is the prefix of the key "network" in the external_ids of the rows.
 	IDPrefix string
+	// Controller is the rows' k8s.ovn.org/owner-controller. Empty stands for OVN-Kubernetes' controller of the
+	// network, which deletes the rows that it doesn't expect.
+	Controller string
 }
 
 // Keys of external_ids. The keys that identify a row are listed in the order in which nbdb.IDKey
@@ -95,7 +99,7 @@ type id struct{ key, value string }
 func (n Network) externalIDs(ownerType string, identity ...id) map[string]string {
 	owner := n.Name + "-network-controller"
 	out := map[string]string{
-		idController:           owner,
+		idController:           cmp.Or(n.Controller, owner),
 		idOwnerType:            ownerType,
 		n.IDPrefix + "network": n.Name,
 	}

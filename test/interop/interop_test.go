@@ -82,6 +82,20 @@ func TestBesideOVNKubernetes(t *testing.T) {
 	c.startOVNKubernetes()
 	c.attach(c.createPod("last"))
 	c.awaitConditions()
+
+	t.Log("a tenant gives OVN-Kubernetes a network with the name of ours")
+	c.stopOurs()
+	before, _ = c.rows()
+	c.kubectl("apply", "-f", "testdata/same-name.yaml")
+	c.awaitText(func() string { return c.nbctl("ls-list") }, "lan_ovn_layer2_switch")
+	c.stopOVNKubernetes()
+	c.startOVNKubernetes()
+	c.createPod("restarted")
+	after, _ = c.rows()
+	c.checkUnchanged("ours", before, after)
+	c.startOurs()
+	c.attach(c.createPod("served"))
+	c.checkPolicy(dbAddr)
 }
 
 // createPod returns when OVN-Kubernetes has given a new pod its ports, which takes both its cluster manager and
