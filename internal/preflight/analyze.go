@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/utils/ptr"
 
@@ -155,11 +156,13 @@ func (a *analysis) multus() {
 		a.unknown("Multus", "no DaemonSet of it was found; the nodes may have it in another way")
 		return
 	}
+	daemon := containers(ds)[0] // the API refuses a DaemonSet without containers
 	kind := "thin"
 	if isThick(ds) {
 		kind = "thick"
+		a.multusMemory(daemon.Resources.Limits.Memory())
 	}
-	image := containers(ds)[0].Image // the API refuses a DaemonSet without containers
+	image := daemon.Image
 	_, tag := SplitImage(image)
 	v, err := version.ParseGeneric(tag)
 	if err != nil {
@@ -168,6 +171,14 @@ func (a *analysis) multus() {
 		return
 	}
 	a.found("Multus", "%s, %s (%s)", v, kind, nameOf(ds))
+}
+
+// multusMemory checks the limit of thick Multus, in whose container each ADD waits for its lease.
+func (a *analysis) multusMemory(limit *resource.Quantity) {
+	const needed = "300Mi"
+	if !limit.IsZero() && limit.Cmp(resource.MustParse(needed)) < 0 {
+		a.todo("Raise Multus' memory limit from %s to %s: pods that wait for DHCP can exhaust it (docs/chart.md).", limit, needed)
+	}
 }
 
 func (a *analysis) crds() {

@@ -14,6 +14,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
@@ -88,6 +89,14 @@ func TestAnalyze(t *testing.T) {
 			}},
 			form: installation.InPlace,
 			want: []string{"values-k3s.yaml", "paths.kubelet=/data/kubelet "},
+		},
+		"thick Multus as it is shipped": {
+			cluster: Cluster{DaemonSets: []appsv1.DaemonSet{daemonSet("kube-system", "multus", corev1.Container{
+				Image:     "multus-cni:v4.2.4-thick",
+				Resources: corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("50Mi")}},
+			})}},
+			form: installation.InPlace,
+			want: []string{"4.2.4, thick", "from 50Mi to 300Mi"},
 		},
 		"central databases": {
 			cluster: Cluster{
