@@ -9,12 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
+	"regexp"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/preflight"
 )
 
@@ -54,7 +55,7 @@ func runPreflight(ctx context.Context, args []string) error {
 	}
 	config := user.RESTConfig()
 	config.Timeout = preflightTimeout
-	cluster, err := preflight.Read(ctx, config, o.Namespace)
+	cluster, err := preflight.Read(ctx, config, o)
 	if err != nil {
 		return err
 	}
@@ -63,9 +64,19 @@ func runPreflight(ctx context.Context, args []string) error {
 	return printPreflight(preflight.Analyze(cluster, o), output)
 }
 
+// imageName matches REGISTRY/NAME:TAG with an optional digest. As for container runtimes, the first part is a
+// registry only if it has a dot or a port, or is localhost.
+var imageName = regexp.MustCompile(`^(localhost|[^/\s]*[.:][^/\s]+)(/[a-z0-9][a-z0-9._-]*)+:\w[\w.-]*(@sha256:[0-9a-f]{64})?$`)
+
 func checkPreflightOptions(o preflight.Options) error {
-	if _, tag := preflight.SplitImage(o.Image); o.Image != "" && (tag == "" || strings.Contains(o.Image, "://")) {
-		return fmt.Errorf("flag --image: %q is not REGISTRY/NAME:TAG", o.Image)
+	if o.Image != "" && !imageName.MatchString(o.Image) {
+		return fmt.Errorf("flag --image: %q is not REGISTRY/NAME:TAG, with NAME in lower case", o.Image)
+	}
+	if _, err := ovsdb.ParseEndpoints(o.NB); o.NB != "" && err != nil {
+		return fmt.Errorf("flag --nb: %w", err)
+	}
+	if _, err := ovsdb.ParseEndpoints(o.SB); o.SB != "" && err != nil {
+		return fmt.Errorf("flag --sb: %w", err)
 	}
 	if len(validation.IsDNS1123Label(o.Namespace)) > 0 {
 		return fmt.Errorf("flag --namespace: %q is not the name of a namespace", o.Namespace)

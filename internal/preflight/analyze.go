@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/utils/ptr"
@@ -76,7 +77,7 @@ func (a *analysis) kubernetes() (supported bool) {
 	if c.IDErr != nil {
 		a.unknown("cluster ID", "%v", c.IDErr)
 	} else {
-		a.found("cluster ID", "%s, unless the value clusterID is set; MAC addresses derive from it", c.ID)
+		a.found("cluster ID", "%s; MAC addresses derive from it", cmp.Or(flagValue(c.nodeDaemons(), "--cluster-id"), c.ID))
 	}
 	if strings.Contains(c.Version, "+k3s") {
 		a.helm.valuesFile = "values-k3s.yaml"
@@ -138,6 +139,12 @@ func (a *analysis) image() {
 	if a.options.PullSecret != "" {
 		a.helm.set("imagePullSecrets[0].name", a.options.PullSecret)
 	}
+	switch err := a.cluster.PullSecretErr; {
+	case apierrors.IsNotFound(err):
+		a.todo("Create the pull secret %s/%s (docs/image.md).", a.options.Namespace, a.options.PullSecret)
+	case err != nil:
+		a.unknown("pull secret", "%v", err)
+	}
 }
 
 // SplitImage splits the name of an image. The tag includes a digest that follows it; it is "" if there is no tag.
@@ -153,7 +160,7 @@ func SplitImage(image string) (repository, tag string) {
 func (a *analysis) multus() {
 	ds := a.cluster.multus()
 	if ds == nil {
-		a.unknown("Multus", "no DaemonSet of it was found; the nodes may have it in another way")
+		a.unknown("Multus", "it is none of the DaemonSets that could be read")
 		return
 	}
 	daemon := containers(ds)[0] // the API refuses a DaemonSet without containers
@@ -200,7 +207,7 @@ func (a *analysis) directory(subject, value string, dir directory, chartDefault 
 	if dir.path == "" {
 		assumed := chartDefault
 		if a.helm.valuesFile != "" {
-			assumed = "the one of " + a.helm.valuesFile
+			assumed = "the one in deploy/chart/" + a.helm.valuesFile
 		}
 		a.unknown(subject, "no DaemonSet shows the directory; if it is not %s, add --set %s=DIR", assumed, value)
 		return
@@ -222,7 +229,8 @@ func (a *analysis) databases() {
 	sb := cmp.Or(a.options.SB, c.centralEndpoint("south"))
 	if nb == "" {
 		why := cmp.Or(c.DatabasesErr, errors.New("the API doesn't have their endpoints"))
-		a.unknown(subject, "%v; pass --nb and --sb, or set OVN_NB_DB and OVN_SB_DB", why)
+		a.unknown(subject, "%v", why)
+		a.todo("Say where OVN's databases are: pass --nb and --sb, or export OVN_NB_DB and OVN_SB_DB.")
 		a.helm.setFromShell("databases.northbound", "${OVN_NB_DB:?}")
 		a.helm.setFromShell("databases.southbound", "${OVN_SB_DB-}")
 		return
@@ -258,14 +266,14 @@ func (c Cluster) centralEndpoint(portName string) string {
 
 // installed reports an installation that is there already.
 func (a *analysis) installed() {
-	ds := a.cluster.labelled("app.kubernetes.io/name", nodeDaemonSet)
+	ds := a.cluster.nodeDaemons()
 	if ds == nil {
 		return
 	}
 	form := installation.Form(env(ds, installation.FormVariable))
 	a.found("ovn-dhcp-ipam", "installed, %s (%s)", cmp.Or(form, "an earlier version"), nameOf(ds))
 	if form != "" && a.cluster.OVNKubernetes.Check(form) != nil {
-		a.todo("Remove the installation: its form %s is wrong for this cluster (docs/operations.md, Removal).", form)
+		a.todo("Replace the installation: its form %s is wrong for this cluster (docs/ovn-kubernetes.md).", form)
 		return
 	}
 	a.todo("The command is for a new installation. To upgrade the one that is there, see docs/operations.md.")

@@ -40,6 +40,11 @@ func (c Cluster) multus() *appsv1.DaemonSet {
 	return cmp.Or(c.labelled("app", "multus", "rke2-multus"), c.labelled("app.kubernetes.io/name", "multus", "multus-cni"))
 }
 
+// nodeDaemons returns our own DaemonSet.
+func (c Cluster) nodeDaemons() *appsv1.DaemonSet {
+	return c.labelled("app.kubernetes.io/name", nodeDaemonSet)
+}
+
 // cniBinDir prefers Multus' directory: it is Multus that calls the plugin.
 func (c Cluster) cniBinDir() directory {
 	return cmp.Or(
@@ -110,6 +115,21 @@ func env(ds *appsv1.DaemonSet, name string) string {
 		}
 	}
 	return ""
+}
+
+// flagValue returns the last value that the containers' arguments give a flag.
+func flagValue(ds *appsv1.DaemonSet, name string) (value string) {
+	for _, container := range containers(ds) {
+		for i, arg := range container.Args {
+			if rest, ok := strings.CutPrefix(arg, name+"="); ok {
+				value = rest
+			}
+			if i > 0 && container.Args[i-1] == name {
+				value = arg
+			}
+		}
+	}
+	return value
 }
 
 // hasDatabases reports whether the pods of ovnkube-node have a northbound database of their own.

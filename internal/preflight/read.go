@@ -44,15 +44,18 @@ type Cluster struct {
 	// Databases are the servers of OVN-Kubernetes' central databases.
 	Databases    []discoveryv1.EndpointSlice
 	DatabasesErr error
+
+	// PullSecretErr is nil if Options name no pull secret, or it exists.
+	PullSecretErr error
 }
 
-// Read reads what the user's rights allow. It fails only if the API doesn't answer. namespace is the installation's.
-func Read(ctx context.Context, config *rest.Config, namespace string) (Cluster, error) {
+// Read reads what the user's rights allow. It fails only if the API doesn't answer.
+func Read(ctx context.Context, config *rest.Config, o Options) (Cluster, error) {
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return Cluster{}, err
 	}
-	installed, err := installation.NewCluster(config, namespace, slog.New(slog.DiscardHandler))
+	installed, err := installation.NewCluster(config, o.Namespace, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return Cluster{}, err
 	}
@@ -63,10 +66,13 @@ func Read(ctx context.Context, config *rest.Config, namespace string) (Cluster, 
 	c := Cluster{Version: version.GitVersion}
 	c.ID, c.IDErr = clusterID(ctx, client)
 	c.OVNKubernetes, c.OVNKubernetesErr = installed.OVNKubernetes(ctx, 0)
-	c.DaemonSets, c.DaemonSetsErr = daemonSets(ctx, client, namespace)
+	c.DaemonSets, c.DaemonSetsErr = daemonSets(ctx, client, o.Namespace)
 	c.CNIResources, c.CNIResourcesErr = cniResources(client)
 	if ovnkube := c.ovnkubeNode(); ovnkube != nil && c.OVNKubernetes.Zones == installation.SingleZone {
 		c.Databases, c.DatabasesErr = databases(ctx, client, ovnkube.Namespace)
+	}
+	if o.PullSecret != "" {
+		_, c.PullSecretErr = client.CoreV1().Secrets(o.Namespace).Get(ctx, o.PullSecret, metav1.GetOptions{})
 	}
 	return c, ctx.Err()
 }

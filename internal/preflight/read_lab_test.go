@@ -50,7 +50,7 @@ func TestPrintedCommandInstalls(t *testing.T) {
 
 	nobody, err := plane.Config("nobody")
 	must(t, err)
-	cluster, err := Read(ctx, nobody, options.Namespace)
+	cluster, err := Read(ctx, nobody, options)
 	must(t, err)
 	report := Analyze(cluster, options)
 	contains(t, report.Text(), "nodes is forbidden", "daemonsets.apps is forbidden")
@@ -58,13 +58,13 @@ func TestPrintedCommandInstalls(t *testing.T) {
 		t.Errorf("a command on a guess: %s", report.Command)
 	}
 
-	cluster, err = Read(ctx, plane.Admin, options.Namespace)
+	cluster, err = Read(ctx, plane.Admin, options)
 	must(t, err)
 	report = Analyze(cluster, options)
-	t.Log(report.Text())
+	contains(t, report.Text(), "Create the pull secret dhcp/pull")
 	tools, err := kube.Tools(ctx)
 	must(t, err)
-	shell := exec.CommandContext(ctx, "sh", "-c", report.Command)
+	shell := exec.CommandContext(ctx, "sh", "-c", report.Command+" --set clusterID=former")
 	shell.Dir = "../.."
 	shell.Env = append(os.Environ(), "PATH="+tools)
 	if out, err := shell.CombinedOutput(); err != nil {
@@ -76,7 +76,7 @@ func TestPrintedCommandInstalls(t *testing.T) {
 	must(t, err)
 	contains(t, string(spec), `"path":"/srv/cni"`, options.Image, `"imagePullSecrets":[{"name":"pull"}]`)
 
-	cluster, err = Read(ctx, plane.Admin, options.Namespace)
+	cluster, err = Read(ctx, plane.Admin, options)
 	must(t, err)
-	contains(t, Analyze(cluster, options).Text(), "installed, interconnect")
+	contains(t, Analyze(cluster, options).Text(), "installed, interconnect", "former; MAC addresses")
 }
