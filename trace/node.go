@@ -101,7 +101,7 @@ func lookAtMapping(a *attachment) Finding {
 func lookAtCall(a *attachment) Finding {
 	plugin := fmt.Sprintf("failed to find plugin %q", a.PluginType)
 	missing := slices.IndexFunc(a.Events, func(e string) bool { return strings.Contains(e, plugin) })
-	const install = "install the plugin where the container runtime looks for it, by default in /opt/cni/bin"
+	const install = "install the plugin where the container runtime looks for it, by default in /opt/cni/bin (the chart's paths.cniBin)"
 	switch {
 	case a.entryErr != nil:
 		return failed("find out who has written the annotation; a pod that is created again gets a new one", "%v", a.entryErr)

@@ -36,7 +36,7 @@ func lookAtNorthbound(a *attachment) Finding {
 	case a.Controller == nil:
 		return unknown(controllerNotAsked)
 	case a.Controller.NorthboundError != "":
-		return failed("check that its ovsdb-server is running, and that the controller's --nb has its address", "the controller can't reach it: %s", a.Controller.NorthboundError)
+		return failed("check that its ovsdb-server is running, and that the controller's --nb has its address (the chart's databases.northbound or paths.ovnRun)", "the controller can't reach it: %s", a.Controller.NorthboundError)
 	case a.Controller.Busy:
 		return warning("if this persists, see the controller's log", "the controller is too busy to look at the port")
 	}

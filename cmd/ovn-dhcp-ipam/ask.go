@@ -68,6 +68,9 @@ func (d daemons) exec(ctx context.Context, daemon, node string, q trace.Question
 		}
 		failures = append(failures, err)
 	}
+	if node != "" {
+		app += " on node " + node
+	}
 	return nil, cmp.Or(errors.Join(failures...), fmt.Errorf("namespace %s has 0 running pods of %s", d.namespace, app))
 }
 

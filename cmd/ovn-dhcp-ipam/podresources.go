@@ -17,7 +17,7 @@ func checkDeviceOwners(cfg *cniserver.Config, socket string, inCluster bool) {
 	if socket == "" {
 		return
 	}
-	const remedy = "mount kubelet's pod-resources directory into the node daemon, or set --pod-resources"
+	const remedy = "mount kubelet's pod-resources directory into the node daemon (the chart's paths.kubelet), or set --pod-resources"
 	podResources := kubelet.PodResources(socket)
 	if err := podResources.Find(); err != nil && inCluster {
 		cfg.Log.Warn("can't check which pod owns a virtual function; "+remedy, "err", err)

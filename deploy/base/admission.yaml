@@ -86,8 +86,9 @@ spec:
   - expression: request.operation != "CREATE" || size(variables.changed) == 0
     messageExpression: >-
       "a new pod can't have the annotation " + variables.changed.join(" or ") + ", which the network's daemons alone write. " +
-      "Remove it from a pod that is copied or restored: kubectl debug --copy-to needs --keep-annotations=false, " +
-      "and Velero a resource modifier (see Backup in docs/operations.md of ovn-dhcp-ipam)"
+      "Remove it from the manifest of a copied or restored pod. Velero needs a resource modifier for that; " +
+      "kubectl debug --copy-to needs --keep-annotations=false, which also drops the pod's secondary networks " +
+      "(see Backup in docs/operations.md of ovn-dhcp-ipam)"
   - expression: >-
       request.operation == "CREATE" || !("ovn-dhcp-ipam/pod-networks" in variables.changed)
     message: the annotation ovn-dhcp-ipam/pod-networks is written by the daemons of ovn-dhcp-ipam alone

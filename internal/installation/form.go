@@ -63,5 +63,5 @@ func (o OVNKubernetes) Check(f Form) error {
 		remedy = "install beside it (docs/ovn-kubernetes.md)"
 	}
 	return fmt.Errorf("wrong form of installation: this is %s, but the cluster has OVN-Kubernetes with %s (%s); "+
-		`remove this installation and %s: "kubectl ovn-dhcp preflight" prints the command`, f, o.Zones, o.Evidence, remedy)
+		`%s instead: "kubectl ovn-dhcp preflight" prints the command`, f, o.Zones, o.Evidence, remedy)
 }
