@@ -55,6 +55,8 @@ func (s testSite) replay(recording []byte) []sandbox {
 		}
 	}
 	s.transact(s.vswitch(), operations...)
+	// As on a node that is upgraded, the ports work before the daemons start. A lost REQUEST is repeated much later.
+	s.awaitGateway(sandboxes)
 	return sandboxes
 }
 

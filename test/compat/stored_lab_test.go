@@ -138,13 +138,18 @@ func (s testSite) checkKept(stored, now []string) {
 	}
 }
 
-// checkTraffic checks that pods reach the gateway, and that the policy admits only web to db.
-func (s testSite) checkTraffic(sandboxes []sandbox) {
+// awaitGateway waits until all pods reach the gateway.
+func (s testSite) awaitGateway(sandboxes []sandbox) {
 	for _, box := range sandboxes {
 		if !box.HasGuest {
 			s.eventually(func() error { return s.ping(box.Call.ContainerID, s.Lab.Phys.Gateway.String()) })
 		}
 	}
+}
+
+// checkTraffic checks that pods reach the gateway, and that the policy admits only web to db.
+func (s testSite) checkTraffic(sandboxes []sandbox) {
+	s.awaitGateway(sandboxes)
 	db := sandboxOf(sandboxes, "db")
 	s.eventually(func() error { return s.ping(sandboxPrefix+"web", db.Leased) })
 	if s.ping(sandboxPrefix+"other", db.Leased) == nil {
