@@ -20,14 +20,16 @@ import (
 const pushedImage = "172.31.77.1:5000/ovn-dhcp-ipam:v0.1.0"
 
 // TestInstall runs the commands of the README and of docs/first-day.md in a clone of this checkout. The nodes have
-// thick Multus, another folder of CNI plugins than the default, and no image of the product.
+// thick Multus, another folder of CNI plugins than the default, and have to pull the image.
 func TestInstall(t *testing.T) {
 	useCNI(t, "thick", "/var/lib/cni/bin")
 	t.Cleanup(func() { shell(t, "kubectl delete pod web stuck --ignore-not-found --now") })
 	logs(t)
-	removeImage(t)
 	checkout := t.TempDir()
 	shell(t, "git clone --quiet . "+checkout)
+	// Another commit gives another image than the one that the nodes have loaded. Once kubelet has pulled an image
+	// with a password, it wants that from every pod that uses it, under whatever name.
+	shell(t, "git -C "+checkout+" -c user.name=test -c user.email=test@example.com commit --quiet --allow-empty --message=Push")
 
 	began, waited := time.Now(), waits()
 	t.Log(shell(t, readme(t, checkout)))
@@ -52,20 +54,6 @@ func TestInstall(t *testing.T) {
 	firstDay(t, checkout)
 	t.Run("VFIO enabled", enableVFIO)
 	unchanged(t, web)
-}
-
-// removeImage takes the product's image from the nodes. When the test ends they load its archive again.
-func removeImage(t *testing.T) {
-	t.Helper()
-	t.Cleanup(func() {
-		shell(t, "for node in n1 n2; do node $node ctr --namespace k8s.io images import /cluster/image.tar; done")
-	})
-	shell(t, `
-		for node in n1 n2; do
-			images="node $node ctr --namespace k8s.io images"
-			digest=$($images list | awk '$1 ~ /^ghcr.io.*:v/ { print $3 }')
-			$images remove --sync $($images list --quiet "target.digest==$digest")
-		done`)
 }
 
 // enableVFIO checks that the container runtime gives the node daemon what test/vfio runs it with.
