@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -91,9 +90,7 @@ func checkPreflightOptions(o preflight.Options) error {
 func printPreflight(report preflight.Report, output string) error {
 	switch output {
 	case "json":
-		encoder := json.NewEncoder(os.Stdout)
-		encoder.SetIndent("", "  ")
-		if err := encoder.Encode(report); err != nil {
+		if err := printJSON(report); err != nil {
 			return err
 		}
 	case "command":

@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -37,7 +36,7 @@ func runTrace(ctx context.Context, args []string) error {
 	var tools ovnTools
 	flags.set.StringVar(&network, "network", "", "look only at the NetworkAttachmentDefinition `NAMESPACE/NAME`")
 	flags.set.StringVar(&output, "o", "", "`format`: json, with all checks; default: text, up to the first check that fails")
-	flags.set.StringVar(&d.namespace, "daemon-namespace", "ovn-dhcp-ipam", "`namespace` of the daemons' pods")
+	flags.set.StringVar(&d.namespace, "daemon-namespace", defaultNamespace, "`namespace` of the daemons' pods")
 	flags.set.StringVar(&d.nodeSocket, "node-socket", "", "unix `socket` of the node's daemon, to ask it without the Kubernetes API")
 	flags.set.StringVar(&d.controllerSocket, "controller-socket", "", "unix `socket` of the controller, to ask it without the Kubernetes API")
 	flags.set.BoolVar(&packet, "packet", false, "also send an ARP request, an ICMP echo request and a DHCPINFORM from the pod's interface, and follow them through OVN with ovn-trace(8)")
@@ -103,9 +102,7 @@ func report(traces []tracedAttachment, output string) (err error) {
 		}
 	}
 	if output == "json" {
-		encoder := json.NewEncoder(os.Stdout)
-		encoder.SetIndent("", "  ")
-		return errors.Join(encoder.Encode(traces), err)
+		return errors.Join(printJSON(traces), err)
 	}
 	for _, t := range traces {
 		fmt.Printf("pod %s, network %s\n%s", t.Pod, t.Network, trace.Text(t.Findings))

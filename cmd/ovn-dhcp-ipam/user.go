@@ -6,6 +6,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"os"
@@ -67,6 +68,13 @@ func programName() string {
 		return "kubectl ovn-dhcp"
 	}
 	return "ovn-dhcp-ipam"
+}
+
+// printJSON prints the result of a command for -o json.
+func printJSON(result any) error {
+	encoder := json.NewEncoder(os.Stdout)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(result)
 }
 
 // open opens the source of the objects. api is nil for a directory.
