@@ -168,13 +168,13 @@ var codes = map[string]uint{
 // error codes, are all documented, and that the documentation has no others.
 func TestErrors(t *testing.T) {
 	known := map[string]bool{"1": true} // the CNI library returns it for an unsupported version
-	for _, value := range constants(t, regexp.MustCompile(`^[rR]eason[A-Z]`), "cniserver", "cniserver/watcher", "controller", "networks") {
+	for _, value := range constants(t, regexp.MustCompile(`^[rR]eason[A-Z]`), "cniserver", "controller", "networks", "podnet") {
 		known[value] = true
 	}
-	for _, value := range constants(t, regexp.MustCompile(`^[eE]rr(NotAvailable|Limited)$`), "cniserver", "cniserver/wire") {
+	for _, value := range constants(t, regexp.MustCompile(`^[eE]rr(NotAvailable|Limited)$`), "cniserver") {
 		known[value] = true
 	}
-	for _, dir := range []string{"cniserver", "cniserver/wire", "cmd/ovn-k8s-cni-overlay"} {
+	for _, dir := range []string{"cniserver", "cmd/ovn-k8s-cni-overlay"} {
 		eachFile(t, dir, func(file *ast.File) {
 			ast.Inspect(file, func(n ast.Node) bool {
 				if s, ok := n.(*ast.SelectorExpr); ok && fmt.Sprint(s.X) == "types" && strings.HasPrefix(s.Sel.Name, "Err") && s.Sel.Name != "Error" {
@@ -225,7 +225,7 @@ func TestErrorTexts(t *testing.T) {
 		t.Fatalf("only %q are documented", documented)
 	}
 	var literals, errors []string
-	for _, dir := range []string{"cniserver", "cniserver/wire", "cmd/ovn-k8s-cni-overlay", "dhcp", "podnet", "vfio"} {
+	for _, dir := range []string{"cniserver", "cmd/ovn-k8s-cni-overlay", "dhcp", "podnet", "vfio"} {
 		eachFile(t, dir, func(file *ast.File) {
 			ast.Inspect(file, func(n ast.Node) bool {
 				if text, ok := literal(n); ok {
@@ -329,7 +329,7 @@ func TestNamedTests(t *testing.T) {
 	}
 }
 
-// constants returns the values of the constants in these packages whose names match.
+// constants returns the values of the constants in and below these directories whose names match.
 func constants(t *testing.T, names *regexp.Regexp, dirs ...string) map[string]string {
 	t.Helper()
 	found := map[string]string{}
@@ -347,7 +347,7 @@ func constants(t *testing.T, names *regexp.Regexp, dirs ...string) map[string]st
 							continue
 						}
 						if value, ok := spec.Values[i].(*ast.BasicLit); ok {
-							found[name.Name+" of "+dir] = strings.Trim(value.Value, `"`)
+							found[name.Name+" of "+dir+", package "+file.Name.Name] = strings.Trim(value.Value, `"`)
 						}
 					}
 				}
@@ -360,21 +360,23 @@ func constants(t *testing.T, names *regexp.Regexp, dirs ...string) map[string]st
 	return found
 }
 
-// eachFile calls see with each file of a package, except for tests.
+// eachFile calls see with each Go file in and below a directory, except for tests.
 func eachFile(t *testing.T, dir string, see func(*ast.File)) {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join("../..", dir, "*.go"))
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("no files in %s: %v", dir, err)
-	}
-	for _, path := range paths {
-		if strings.HasSuffix(path, "_test.go") {
-			continue
+	files := 0
+	err := filepath.WalkDir(filepath.Join("../..", dir), func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
 		if err != nil {
-			t.Fatal(err)
+			return err
 		}
+		files++
 		see(file)
+		return nil
+	})
+	if err != nil || files == 0 {
+		t.Fatalf("read %d files in %s: %v", files, dir, err)
 	}
 }
