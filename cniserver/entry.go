@@ -22,6 +22,7 @@ func entryOf(a attachment, state string, lease dhcp.Lease, routes []dhcp.Route) 
 	e := podnet.Entry{MAC: a.hardwareAddr(), Role: podnet.RoleSecondary, IPAMMode: podnet.IPAMTypeDHCP, DHCP: podnet.DHCPStatus{
 		State: state, ClientID: a.ClientID, IPv6: a.IPv6 != nil, Server: lease.Server, Expires: lease.Expires.UTC().Truncate(time.Second),
 	}}
+	e.DHCP.Broadcast = state == "" && a.VM == ""
 	if lease.Addr.IsValid() {
 		e.Addrs = []netip.Prefix{lease.Addr}
 	}

@@ -189,6 +189,9 @@ func FuzzAnnotation(f *testing.F) {
 				held := port.Addresses
 				if len(held) == 1 && !strings.Contains(held[0], " ") {
 					held = []string{held[0] + " 0.0.0.0"}
+					if len(in.desired(k).rows.ACLs) > 0 { // only a guarded port may be open
+						held[0] += "/0"
+					}
 				}
 				if len(port.Addresses) != 1 || !slices.Equal(held, port.PortSecurity) || !macFirst(port.Addresses[0]) {
 					t.Errorf("port %s has addresses %q, port security %q", port.Name, port.Addresses, port.PortSecurity)

@@ -245,7 +245,7 @@ spec:
 
 // podYAML returns a pod in namespace ns with one attachment, by netNAD. address may be empty.
 func podYAML(name, mac, address string) string {
-	addresses := "[]"
+	addresses := `[],"dhcp":{"broadcast":true}`
 	if address != "" {
 		addresses = `["` + address + `"]`
 	}

@@ -28,7 +28,7 @@ const (
 func securityOf(p *pod, e entry, addrs []netip.Addr) string {
 	addrs = leased(addrs)
 	switch {
-	case p.asks(e) && (p.open(e) || len(addrs) == 0), p.vm == "" && e.State == podnet.StateOpen && len(addrs) == 0:
+	case p.asks(e) && (p.open(e) || len(addrs) == 0), p.vm == "" && e.awaitsUnicastOffer() && len(addrs) == 0:
 		return anyAddress
 	case len(addrs) == 0:
 		return noAddress
@@ -37,6 +37,14 @@ func securityOf(p *pod, e entry, addrs []netip.Addr) string {
 		return joined(addrs) + " " + noAddress
 	}
 	return joined(addrs)
+}
+
+// awaitsUnicastOffer reports whether the CNI dhcp plugin, which doesn't ask for broadcast replies, is getting a plain
+// pod's lease. Our node daemon says so by the state. ovnkube-node writes no DHCP status: its entry has no address from
+// the start of each ADD, also that of a new sandbox, until the lease is there.
+func (e entry) awaitsUnicastOffer() bool {
+	noStatus := e.DHCPStatus == podnet.DHCPStatus{Former: e.Former} // the controller writes Former
+	return e.State == podnet.StateOpen || noStatus && len(e.addrs) == 0
 }
 
 // securityOfIPv6 returns the IPv6 part. It always has the link-local address that follows from the

@@ -109,6 +109,9 @@ type Route struct {
 type DHCPStatus struct {
 	// State is empty until the first lease.
 	State string `json:"state,omitempty"`
+	// Broadcast says, until the first lease, that the pod's DHCP client asks for broadcast replies (RFC 2131, 4.1).
+	// Its port needn't be open for replies to the offered address, as that of another program's entry is.
+	Broadcast bool `json:"broadcast,omitempty"`
 	// ClientID is the client identifier (RFC 2132, 9.14) that the attachment sends if
 	// the network's configuration sets one, in hexadecimal. It is empty for the
 	// default, which is 01 and the MAC address.

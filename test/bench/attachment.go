@@ -21,7 +21,7 @@ func (a attachment) port() string { return portName(a.pod) }
 
 // announced returns the annotation before there is a lease. The port then has only the MAC address.
 func (a attachment) announced() string {
-	return fmt.Sprintf(`{%q:{"ip_addresses":null,"mac_address":%q,"role":"secondary","ipam_mode":"dhcp"}}`, nadKey, a.mac)
+	return fmt.Sprintf(`{%q:{"ip_addresses":null,"mac_address":%q,"role":"secondary","ipam_mode":"dhcp","dhcp":{"broadcast":true}}}`, nadKey, a.mac)
 }
 
 // leased returns the annotation with a lease. The port is then pinned to the address.
