@@ -20,7 +20,7 @@ import (
 //	string, int, *bool  one value
 //	[]string            a small set, written as a whole
 //	map[string]int      a map, written as a whole
-//	map[string]string   a map in which others have keys, too: keys that are not wanted stay
+//	map[string]string   a map in which others have keys, too: see isManagedKey
 //	*Members            a set that may be large
 //
 // An option says what the type can't.
@@ -106,6 +106,19 @@ func (d *difference) mutateMap(column string, have, want map[string]string) {
 		d.mutations = append(d.mutations,
 			*libovsdb.NewMutation(column, libovsdb.MutateOperationDelete, set(slices.Sorted(maps.Keys(differ))...)),
 			*libovsdb.NewMutation(column, libovsdb.MutateOperationInsert, ovsMap(differ)))
+	}
+}
+
+// dropKeys adds the removal of the managed keys that are not wanted.
+func (d *difference) dropKeys(have, want *record, managed func(reference, string) bool) {
+	for i, c := range want.columns {
+		if w, ok := c.field.(*map[string]string); ok {
+			for k := range *have.columns[i].field.(*map[string]string) {
+				if _, wanted := (*w)[k]; !wanted && managed(reference{want.table, c.name}, k) {
+					d.mutations = append(d.mutations, *libovsdb.NewMutation(c.name, libovsdb.MutateOperationDelete, set(k)))
+				}
+			}
+		}
 	}
 }
 

@@ -121,7 +121,7 @@ func (f *Fake) Edit(change func(rows *Rows)) error {
 	for _, r := range after.records() {
 		if have := gone[*r.uuid]; have != nil {
 			d := have.differ(&r)
-			d.dropKeys(have, &r)
+			d.dropKeys(have, &r, func(reference, string) bool { return true })
 			t.write(edit{have: have, want: &r, difference: d}, f.open().portUUID)
 		}
 		delete(gone, *r.uuid)
@@ -132,19 +132,6 @@ func (f *Fake) Edit(change func(rows *Rows)) error {
 		}
 	}
 	return f.open().transact(context.Background(), t.operations())
-}
-
-// dropKeys adds the removal of map keys that are not wanted. differ leaves them.
-func (d *difference) dropKeys(have, want *record) {
-	for i, c := range want.columns {
-		if w, ok := c.field.(*map[string]string); ok {
-			for k := range *have.columns[i].field.(*map[string]string) {
-				if _, wanted := (*w)[k]; !wanted {
-					d.mutations = append(d.mutations, *libovsdb.NewMutation(c.name, libovsdb.MutateOperationDelete, set(k)))
-				}
-			}
-		}
-	}
 }
 
 // fakeServer is the server of a Fake, and the copy of the rows that a session with it has.

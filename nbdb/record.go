@@ -72,6 +72,7 @@ func (r *record) differ(want *record) difference {
 			d.mutateMap(c.name, r.storedIDs(), want.storedIDs())
 		}
 	}
+	d.dropKeys(r, want, isManagedKey)
 	return d
 }
 

@@ -36,7 +36,8 @@ const (
 // Rows has rows of the northbound database, in no order.
 //
 // A wanted row has no UUID. Its Owner is the value of OwnerKey, which is not in its ExternalIDs.
-// Keys in the database that its ExternalIDs and Options don't have stay as they are.
+// A key in the database that its ExternalIDs or Options lack is removed if it begins with
+// "ovn-dhcp-ipam/" or is another one that the controller writes there. All other keys stay.
 type Rows struct {
 	Switches       []Switch       `ovsdb:"Logical_Switch"`
 	Ports          []Port         `ovsdb:"Logical_Switch_Port"`
