@@ -65,14 +65,7 @@ func (s *Source) writeCondition(ctx context.Context, name objectName) bool {
 	if judged != revisionOf(object) {
 		return true // the controller reports again, if the object still concerns it
 	}
-	status, changed := statusOf(object, s.author, problems, time.Now())
-	if !changed {
-		return true
-	}
-	err := s.withdrawSharedCondition(ctx, object)
-	if err == nil {
-		err = s.applyStatus(ctx, object, s.author.manager(name.kind), status)
-	}
+	err := s.updateStatus(ctx, object, problems)
 	switch {
 	case err == nil, apierrors.IsNotFound(err), apierrors.IsConflict(err): // the object is gone or was replaced
 		return true
@@ -83,6 +76,29 @@ func (s *Source) writeCondition(ctx context.Context, name objectName) bool {
 	passing := apierrors.ReasonForError(err) == metav1.StatusReasonUnknown || apierrors.IsServerTimeout(err) || apierrors.IsTimeout(err) ||
 		apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err)
 	return !passing
+}
+
+// updateStatus writes the condition for these problems, unless the object has it.
+func (s *Source) updateStatus(ctx context.Context, object *unstructured.Unstructured, problems map[string]string) error {
+	// Without the real status, each write would come back as a change that lacks the condition, and cause the next.
+	if s.followed[object.GetKind()].mayLackStatus && conditionIndex(object, s.author) < 0 {
+		live, err := s.resourceOf(object).Get(ctx, object.GetName(), metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		if revisionOf(live) != revisionOf(object) {
+			return nil // the controller reports on the new revision
+		}
+		object = live
+	}
+	status, changed := statusOf(object, s.author, problems, time.Now())
+	if !changed {
+		return nil
+	}
+	if err := s.withdrawSharedCondition(ctx, object); err != nil {
+		return err
+	}
+	return s.applyStatus(ctx, object, s.author.manager(object.GetKind()), status)
 }
 
 // applyStatus replaces a field manager's part of an object's status. nil removes it.

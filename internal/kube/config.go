@@ -78,6 +78,16 @@ func New(cfg Config) (*Client, error) {
 	return &Client{access, cfg.Component, cfg.Log, newEventFilter(clock.RealClock{})}, err
 }
 
+// ForClients returns a Client on the clients of a program that embeds the controller. It has no RESTConfig.
+func ForClients(typed kubernetes.Interface, others dynamic.Interface, log *slog.Logger) *Client {
+	return &Client{
+		api:       api{typed: typed, dynamic: others},
+		component: controllerComponent,
+		log:       log,
+		tooMany:   newEventFilter(clock.RealClock{}),
+	}
+}
+
 func newAPI(config *rest.Config, userAgent string) (api, error) {
 	rest.AddUserAgent(config, userAgent)
 	// The API server's priority and fairness limits clients that ask too much.

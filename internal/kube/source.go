@@ -61,6 +61,8 @@ type followed struct {
 	*store
 	// run returns when ctx ends.
 	run func(ctx context.Context) error
+	// mayLackStatus is set if the objects come from a host's informer, whose type or transform may drop their status.
+	mayLackStatus bool
 }
 
 // NewSource returns a Source for the controller of a zone, or "" without zones. It sends no
@@ -84,7 +86,7 @@ func (c *Client) NewSource(zone string) *Source {
 	}
 	for kind, resources := range optional() {
 		objects := newStore()
-		s.followed[kind] = followed{objects, func(ctx context.Context) error { return c.followOptional(ctx, kind, resources, objects) }}
+		s.followed[kind] = followed{store: objects, run: func(ctx context.Context) error { return c.followOptional(ctx, kind, resources, objects) }}
 	}
 	s.recorder = s.events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: controllerComponent})
 	return s
@@ -100,7 +102,7 @@ func (s *Source) ForPlugin(pluginType string) *Source {
 
 func (c *Client) follow(kind string, example runtime.Object, from cache.ListerWatcher) followed {
 	s := newStore()
-	return followed{s, func(ctx context.Context) error { return c.reflect(ctx, kind, example, from, s) }}
+	return followed{store: s, run: func(ctx context.Context) error { return c.reflect(ctx, kind, example, from, s) }}
 }
 
 // reflect keeps s in step with the API until ctx ends.

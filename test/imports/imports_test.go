@@ -33,6 +33,7 @@ var allowed = map[string][]string{
 	"dhcp/cnirpc":             {"dhcp", "internal/keylock", "internal/ipamoption", "internal/unixsocket"},
 	"vfio":                    {"internal/store", "internal/keylock", "internal/metrics"},
 	"podnet":                  {"internal/ipamoption"},
+	"informersource":          {"controller", "internal/kube"},
 	"trace":                   {"podnet"},
 	"status":                  {"podnet"},
 	"models":                  {},
