@@ -11,43 +11,54 @@ import (
 	"testing"
 	"time"
 
+	nadv1 "github.com/k8snetworkplumbingwg/network-attachment-definition-client/pkg/apis/k8s.cni.cncf.io/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	dynamicfake "k8s.io/client-go/dynamic/fake"
+	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/tools/cache"
 	cachetesting "k8s.io/client-go/tools/cache/testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/informersource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
 // TestOnFake runs the controller on a database in memory, as the unit tests of a program can that embeds it.
 func TestOnFake(t *testing.T) {
-	nads, pods := cachetesting.NewFakeControllerSource(), cachetesting.NewFakeControllerSource()
-	defer nads.Shutdown()
-	defer pods.Shutdown()
-	nads.Add(&unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "k8s.cni.cncf.io/v1", "kind": "NetworkAttachmentDefinition",
-		"metadata": map[string]any{"namespace": "default", "name": "lan"},
-		"spec": map[string]any{
-			"config": `{"cniVersion":"1.0.0","name":"lan","type":"ovn-k8s-cni-overlay","netAttachDefName":"default/lan","topology":"localnet","ipam":{"type":"dhcp"}}`,
+	nad := &nadv1.NetworkAttachmentDefinition{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "lan"},
+		Spec: nadv1.NetworkAttachmentDefinitionSpec{
+			Config: `{"cniVersion":"1.0.0","name":"lan","type":"ovn-k8s-cni-overlay","netAttachDefName":"default/lan","topology":"localnet","ipam":{"type":"dhcp"}}`,
 		},
-	}})
-	pods.Add(&corev1.Pod{
+	}
+	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web", Annotations: map[string]string{
 			"k8s.ovn.org/pod-networks": `{"default/lan":{"ip_addresses":["192.0.2.7/24"],"mac_address":"0a:58:c0:00:02:07","ipam_mode":"dhcp"}}`,
 		}},
 		Spec: corev1.PodSpec{NodeName: "n1"},
-	})
-	objects := source{informers: map[string]cache.SharedIndexInformer{
-		"NetworkAttachmentDefinition": cache.NewSharedIndexInformer(nads, &unstructured.Unstructured{}, 0, nil),
-		"Pod":                         cache.NewSharedIndexInformer(pods, &corev1.Pod{}, 0, nil),
-	}}
-	var db nbdb.Fake
-	ctx, stop := context.WithCancel(t.Context())
-	for _, informer := range objects.informers {
-		go informer.RunWithContext(ctx)
 	}
+	host := informersource.Host{
+		Client:                       fake.NewSimpleClientset(),
+		Dynamic:                      dynamicfake.NewSimpleDynamicClient(runtime.NewScheme()),
+		Pods:                         informerOf(t, pod),
+		Nodes:                        informerOf(t),
+		Namespaces:                   informerOf(t),
+		NetworkAttachmentDefinitions: informerOf(t, nad),
+		MultiNetworkPolicies:         informerOf(t),
+	}
+	var db nbdb.Fake
+	cfg := controller.Config{Database: &db, Log: slog.New(slog.DiscardHandler)}
+	if err := informersource.Configure(&cfg, host); err == nil || !strings.Contains(err.Error(), "Host.NetworkQoSes") {
+		t.Errorf("Configure() = %v, want an error: a fake client needs all informers", err)
+	}
+	host.NetworkQoSes = informerOf(t)
+	if err := informersource.Configure(&cfg, host); err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
 	changed := make(chan struct{}, 1)
 	db.Watch(func(string) {
 		select {
@@ -55,7 +66,7 @@ func TestOnFake(t *testing.T) {
 		default:
 		}
 	})
-	c, err := controller.New(controller.Config{Source: objects, Database: &db, Log: slog.New(slog.DiscardHandler)})
+	c, err := controller.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,4 +85,16 @@ func TestOnFake(t *testing.T) {
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("the controller has ended with %v", err)
 	}
+}
+
+// informerOf returns a running informer that has these objects.
+func informerOf(t *testing.T, objects ...runtime.Object) cache.SharedInformer {
+	api := cachetesting.NewFakeControllerSource()
+	t.Cleanup(api.Shutdown)
+	for _, object := range objects {
+		api.Add(object)
+	}
+	informer := cache.NewSharedInformer(api, nil, 0)
+	go informer.RunWithContext(t.Context())
+	return informer
 }

@@ -13,20 +13,19 @@ import (
 	"os"
 	"os/signal"
 
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
+	policyclient "github.com/k8snetworkplumbingwg/multi-networkpolicy/pkg/client/clientset/versioned"
+	policyinformers "github.com/k8snetworkplumbingwg/multi-networkpolicy/pkg/client/informers/externalversions"
+	nadclient "github.com/k8snetworkplumbingwg/network-attachment-definition-client/pkg/client/clientset/versioned"
+	nadinformers "github.com/k8snetworkplumbingwg/network-attachment-definition-client/pkg/client/informers/externalversions"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/dynamic/dynamicinformer"
-	clientinformers "k8s.io/client-go/informers"
+	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
-	"k8s.io/client-go/tools/record"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/informersource"
 )
 
 func main() {
@@ -45,46 +44,46 @@ func main() {
 	}
 }
 
-// run is the program: it has informers, and the controller is one of their users.
+// run is the program. It has the same typed informers as ovnkube-controller with NetworkQoS turned off.
 func run(ctx context.Context, config *rest.Config, nb string) error {
-	typed, err := kubernetes.NewForConfig(config)
+	ctx, stopInformers := context.WithCancel(ctx)
+	defer stopInformers()
+	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return err
 	}
-	untyped, err := dynamic.NewForConfig(config)
-	if err != nil {
-		return err
-	}
-	core := clientinformers.NewSharedInformerFactory(typed, 0)
-	custom := dynamicinformer.NewDynamicSharedInformerFactory(untyped, 0)
-	informer := func(group, version, resource string) cache.SharedIndexInformer {
-		return custom.ForResource(schema.GroupVersionResource{Group: group, Version: version, Resource: resource}).Informer()
-	}
-	events := record.NewBroadcaster()
-	defer events.Shutdown()
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: typed.CoreV1().Events("")})
+	core := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithTransform(trim))
+	nads := nadinformers.NewSharedInformerFactory(nadclient.NewForConfigOrDie(config), 0)
+	policies := policyinformers.NewSharedInformerFactory(policyclient.NewForConfigOrDie(config), 0)
 
-	c, err := controller.New(controller.Config{
-		Source: source{
-			informers: map[string]cache.SharedIndexInformer{
-				"Pod":                         core.Core().V1().Pods().Informer(),
-				"Node":                        core.Core().V1().Nodes().Informer(),
-				"Namespace":                   core.Core().V1().Namespaces().Informer(),
-				"NetworkAttachmentDefinition": informer("k8s.cni.cncf.io", "v1", "network-attachment-definitions"),
-				"MultiNetworkPolicy":          informer("k8s.cni.cncf.io", "v1beta1", "multi-networkpolicies"),
-				"NetworkQoS":                  informer("k8s.ovn.org", "v1alpha1", "networkqoses"),
-			},
-			events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "embed"}),
-		},
-		NB:  nb,
-		Log: slog.Default(),
+	cfg := controller.Config{NB: nb, Log: slog.Default()}
+	err = informersource.Configure(&cfg, informersource.Host{
+		Client:                       client,
+		Dynamic:                      dynamic.NewForConfigOrDie(config),
+		Pods:                         core.Core().V1().Pods().Informer(),
+		Nodes:                        core.Core().V1().Nodes().Informer(),
+		Namespaces:                   core.Core().V1().Namespaces().Informer(),
+		NetworkAttachmentDefinitions: nads.K8sCniCncfIo().V1().NetworkAttachmentDefinitions().Informer(),
+		MultiNetworkPolicies:         policies.K8sCniCncfIo().V1beta1().MultiNetworkPolicies().Informer(),
 	})
 	if err != nil {
 		return err
 	}
+	c, err := controller.New(cfg)
+	if err != nil {
+		return err
+	}
 	core.Start(ctx.Done())
-	custom.Start(ctx.Done())
-	defer core.Shutdown()
-	defer custom.Shutdown()
+	nads.Start(ctx.Done())
+	policies.Start(ctx.Done())
 	return c.Run(ctx)
+}
+
+// trim drops the metadata that ovnkube-controller's transform drops of pods.
+func trim(object any) (any, error) {
+	if m, ok := object.(metav1.Object); ok {
+		m.SetManagedFields(nil)
+		m.SetOwnerReferences(nil)
+	}
+	return object, nil
 }

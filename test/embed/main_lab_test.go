@@ -6,115 +6,108 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"sigs.k8s.io/yaml"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
 )
 
-func TestMain(m *testing.M) { lab.Main(m) }
+const denyIngress = `
+apiVersion: k8s.cni.cncf.io/v1beta1
+kind: MultiNetworkPolicy
+metadata: {namespace: default, name: deny, annotations: {k8s.v1.cni.cncf.io/policy-for: lan}}
+spec: {podSelector: {}, ingress: []}`
 
-// TestEmbedded runs the program with a real API server and northbound database. A pod's address
-// has to get into OVN and follow the annotation. An invalid network has to get an Event.
+const markAll = `
+apiVersion: k8s.ovn.org/v1alpha1
+kind: NetworkQoS
+metadata: {namespace: default, name: mark}
+spec:
+  networkSelectors:
+  - networkSelectionType: NetworkAttachmentDefinitions
+    networkAttachmentDefinitionSelector: {namespaceSelector: {}, networkSelector: {}}
+  priority: 1
+  egress: [{dscp: 10}]`
+
+// TestEmbedded runs the program, with its typed informers, on a real API server and OVN.
 func TestEmbedded(t *testing.T) {
-	l, err := lab.Start(t.Context(), lab.Options{Nodes: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := l.Stop(); err != nil {
-			t.Error(err)
-		}
-	}()
-	api := kube.New(t, kube.Options{})
-	if err := api.InstallCRDs(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- run(ctx, api.Admin, l.NB) }()
-	defer func() {
-		stop()
-		if err := <-ended; !errors.Is(err, context.Canceled) {
-			t.Errorf("the program ended with %v", err)
-		}
-	}()
+	t.Parallel()
+	c := newCluster(t)
+	node := startOVNKubeNode(c)
+	web := sandbox{c.createPod(metav1.ObjectMeta{Name: "web"}), "web"}
+	addr := node.add(web)
+	c.checkPinned(web, addr)
+	reachable := func() bool { return c.lab.InPhys(t.Context(), "ping", "-c1", "-W1", addr.String()).Run() == nil }
+	await(t, "reachable without a policy", true, reachable)
 
-	for name, ipam := range map[string]string{"lan": `{"type":"dhcp"}`, "wrong": `{"type":"dhcp","priority":-1}`} {
-		put(t, api, fmt.Sprintf(`{apiVersion: k8s.cni.cncf.io/v1, kind: NetworkAttachmentDefinition, metadata: {namespace: default, name: %s}, spec: {config: '`+
-			`{"cniVersion":"1.0.0","name":"%[1]s","type":"ovn-k8s-cni-overlay","netAttachDefName":"default/%[1]s","topology":"localnet","ipam":%s}'}}`, name, ipam))
+	policies := c.create("multi-networkpolicies", denyIngress)
+	c.awaitReady(policies, "deny")
+	c.nbctl("--wait=hv", "sync")
+	await(t, "reachable with the policy", false, reachable)
+	await(t, "gateway answers the isolated pod", true, func() bool { return c.reachesGateway(web, addr) })
+
+	// The policy's Go type has no status. The source has to find its condition all the same, and not write it again.
+	const path = "/apis/k8s.cni.cncf.io/v1beta1/namespaces/default/multi-networkpolicies/deny"
+	await(t, "policy read again after the write", true, func() bool { return c.requestCount("GET "+path) >= 2 })
+	// The host has no informer for QoS. Conditions are written in turn, so the policy's is done after this one.
+	c.awaitReady(c.create("networkqoses", markAll), "mark")
+	if got := c.requestCount("PATCH " + path + "/status"); got != 1 {
+		t.Errorf("the policy's condition was written %d times, want 1", got)
 	}
-	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: "web"},
-		Spec:       corev1.PodSpec{NodeName: l.Nodes[0].Name, Containers: []corev1.Container{{Name: "c", Image: "c"}}},
+	if got := c.nbctl("--bare", "--columns=action", "list", "QoS"); got != "dscp=10" {
+		t.Errorf("action of QoS = %q, want dscp=10", got)
 	}
-	pod, err = api.Client.CoreV1().Pods("default").Create(t.Context(), pod, metav1.CreateOptions{})
-	for _, address := range []string{"192.0.2.7", "192.0.2.8"} {
-		if err != nil {
-			t.Fatal(err)
-		}
-		pod.Annotations = map[string]string{"k8s.ovn.org/pod-networks": fmt.Sprintf(
-			`{"default/lan":{"ip_addresses":["%s/24"],"mac_address":"0a:58:c0:00:02:07","role":"secondary","ipam_mode":"dhcp"}}`, address)}
-		pod, err = api.Client.CoreV1().Pods("default").Update(t.Context(), pod, metav1.UpdateOptions{})
-		await(t, func() string {
-			got, err := l.Nbctl(t.Context(), "--if-exists", "get", "Logical_Switch_Port", "default.lan_default_web", "addresses")
-			if err != nil || !strings.Contains(got, "0a:58:c0:00:02:07 "+address) {
-				return fmt.Sprintf("addresses of the port: %q, %v; want %s", got, err, address)
-			}
-			return ""
-		})
-	}
-	await(t, func() string {
-		events, err := api.Client.CoreV1().Events("default").List(t.Context(), metav1.ListOptions{})
-		if err != nil {
-			return err.Error()
-		}
-		for _, e := range events.Items {
-			if e.InvolvedObject.Name == "wrong" && e.Reason == "InvalidNetworkConfig" && strings.Contains(e.Message, "ipam.priority") {
-				return ""
-			}
-		}
-		return "no Event on the wrong network"
+	_, err := policies.Patch(t.Context(), "deny", types.MergePatchType, []byte(`{"status":{"conditions":null}}`), metav1.PatchOptions{}, "status")
+	c.must(err)
+	c.awaitReady(policies, "deny")
+	c.must(policies.Delete(t.Context(), "deny", metav1.DeleteOptions{}))
+	await(t, "reachable after the policy", true, reachable)
+
+	c.createNAD("wrong", `{"type":"dhcp","priority":-1}`)
+	c.awaitEvent("involvedObject.apiVersion=k8s.cni.cncf.io/v1,involvedObject.name=wrong,reason=InvalidNetworkConfig", "ipam.priority")
+	c.createPod(metav1.ObjectMeta{
+		Name:        "virt-launcher-db",
+		Labels:      map[string]string{"kubevirt.io": "virt-launcher", "kubevirt.io/created-by": "uid-of-db"},
+		Annotations: map[string]string{"kubevirt.io/domain": "db", podNetworks: "{"},
+	})
+	c.awaitEvent("involvedObject.kind=VirtualMachineInstance,involvedObject.name=db,involvedObject.uid=uid-of-db", podNetworks)
+
+	node.del(web)
+	node.plug(sandbox{web.pod, "again"})
+	await(t, "annotation has the former address", true, func() bool {
+		pod, err := c.api.Client.CoreV1().Pods("default").Get(t.Context(), "web", metav1.GetOptions{})
+		c.must(err)
+		return strings.Contains(pod.Annotations[podNetworks], fmt.Sprintf(`"former":%q`, addr))
 	})
 }
 
-func put(t *testing.T, api *kube.ControlPlane, text string) {
-	t.Helper()
-	u := &unstructured.Unstructured{}
-	if err := yaml.Unmarshal([]byte(text), &u.Object); err != nil {
-		t.Fatal(err)
-	}
-	nads := schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"}
-	if _, err := api.Dynamic.Resource(nads).Namespace(u.GetNamespace()).Create(t.Context(), u, metav1.CreateOptions{}); err != nil {
-		t.Fatal(err)
-	}
+func (c *cluster) awaitReady(client dynamic.ResourceInterface, name string) {
+	c.t.Helper()
+	await(c.t, "condition of "+name, true, func() bool {
+		u, err := client.Get(c.t.Context(), name, metav1.GetOptions{})
+		c.must(err)
+		var object struct {
+			Status struct {
+				Conditions []metav1.Condition `json:"conditions"`
+			} `json:"status"`
+		}
+		c.must(runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &object))
+		return meta.IsStatusConditionTrue(object.Status.Conditions, "Ready-In-Zone-global")
+	})
 }
 
-// await waits until missing returns "". Until then missing says what the test waits for.
-func await(t *testing.T, missing func() string) {
-	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.After(time.Minute); ; {
-		why := missing()
-		if why == "" {
-			return
-		}
-		select {
-		case <-deadline:
-			t.Fatal(why)
-		case <-tick.C:
-		}
-	}
+func (c *cluster) awaitEvent(selector, message string) {
+	c.t.Helper()
+	await(c.t, "Event with "+selector, true, func() bool {
+		events, err := c.api.Client.CoreV1().Events("default").List(c.t.Context(), metav1.ListOptions{FieldSelector: selector})
+		c.must(err)
+		return slices.ContainsFunc(events.Items, func(e corev1.Event) bool { return strings.Contains(e.Message, message) })
+	})
 }

@@ -1,0 +1,152 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+)
+
+const (
+	podNetworks = "k8s.ovn.org/pod-networks"
+	podMAC      = "0a:11:22:33:44:55"
+)
+
+// ovnkubeNode imitates the CNI server of OVN-Kubernetes' pull request 6666 (c192e876) for a plain pod: cmdAdd and
+// cmdDel in pkg/cni/cni.go, ConfigureOVS, and dhcp_linux.go. The CNI plugin dhcp and its daemon are real.
+type ovnkubeNode struct {
+	*cluster
+	node   *lab.Node
+	plugin string
+	daemon *lab.Process
+}
+
+// sandbox is a pod's network namespace. id also names the host's end of its veth pair.
+type sandbox struct {
+	pod *corev1.Pod
+	id  string
+}
+
+func (s sandbox) logicalPort() string { return "default.lan_default_" + s.pod.Name }
+
+func startOVNKubeNode(c *cluster) *ovnkubeNode {
+	n := &ovnkubeNode{cluster: c, node: c.lab.Nodes[0], plugin: c.tool("dhcp")}
+	var err error
+	// The timeout is that of one try.
+	n.daemon, err = lab.StartProcess(n.node.Command(c.t.Context(), n.plugin, "daemon", "-timeout", "2s"), filepath.Join(c.t.TempDir(), "dhcp.log"))
+	c.must(err)
+	c.t.Cleanup(func() {
+		<-n.daemon.Ended
+		c.t.Logf("the dhcp daemon's log:\n%s", n.daemonLog())
+	})
+	await(c.t, "stat of the daemon's socket", nil, func() error {
+		_, err := os.Stat(filepath.Join(n.node.Dir, "cni", "dhcp.sock"))
+		return err
+	})
+	return n
+}
+
+func (c *cluster) tool(name string) string {
+	folders, err := kube.Tools(c.t.Context())
+	c.must(err)
+	for _, folder := range filepath.SplitList(folders) {
+		if path, err := exec.LookPath(filepath.Join(folder, name)); err == nil {
+			return path
+		}
+	}
+	c.t.Fatalf("%s is not in %s", name, folders)
+	return ""
+}
+
+func (n *ovnkubeNode) daemonLog() string {
+	log, err := os.ReadFile(n.daemon.Log)
+	n.must(err)
+	return string(log)
+}
+
+func (n *ovnkubeNode) add(s sandbox) netip.Addr {
+	n.plug(s)
+	return n.lease(s)
+}
+
+// plug is the first half of an ADD. It leaves only the MAC address in the entry, also in that of an earlier sandbox.
+func (n *ovnkubeNode) plug(s sandbox) {
+	ctx := n.t.Context()
+	netns, err := n.lab.AddNetns(s.id)
+	n.must(err)
+	n.writeEntry(s.pod, `"ip_addresses":null`)
+	n.run(n.node.Command(ctx, "ip", "link", "add", s.id, "up", "type", "veth", "peer", "name", "net1", "address", podMAC, "netns", netns))
+	n.run(n.lab.InNetns(ctx, s.id, "ip", "link", "set", "net1", "up"))
+	n.run(n.lab.InNetns(ctx, s.id, "ethtool", "-K", "net1", "tx", "off")) // for the lab's userspace datapath
+	n.vsctl("add-port", "br-int", s.id, "--", "set", "Interface", s.id,
+		"external_ids:attached_mac="+podMAC,
+		"external_ids:iface-id="+s.logicalPort(),
+		"external_ids:iface-id-ver="+string(s.pod.UID),
+		"external_ids:sandbox="+s.id,
+		"external_ids:k8s.ovn.org/network=lan",
+		"external_ids:k8s.ovn.org/nad=default/lan")
+	await(n.t, "ovn-installed", `"true"`, func() string {
+		return n.vsctl("--if-exists", "get", "Interface", s.id, "external_ids:ovn-installed")
+	})
+}
+
+// lease is the second half of an ADD.
+func (n *ovnkubeNode) lease(s sandbox) netip.Addr {
+	var result struct {
+		IPs [1]struct {
+			Address netip.Prefix
+			Gateway netip.Addr
+		}
+	}
+	n.must(json.Unmarshal(n.callPlugin("ADD", s), &result))
+	ip := result.IPs[0]
+	n.run(n.lab.InNetns(n.t.Context(), s.id, "ip", "addr", "add", ip.Address.String(), "dev", "net1"))
+	n.writeEntry(s.pod, fmt.Sprintf(`"ip_addresses":[%[1]q],"ip_address":%[1]q,"gateway_ips":[%[2]q],"gateway_ip":%[2]q`, ip.Address, ip.Gateway))
+	return ip.Address.Addr()
+}
+
+// del leaves the entry in the annotation.
+func (n *ovnkubeNode) del(s sandbox) {
+	n.callPlugin("DEL", s)
+	n.run(n.node.Command(n.t.Context(), "ip", "link", "del", s.id))
+	n.vsctl("del-port", "br-int", s.id)
+	n.must(n.lab.DelNetns(s.id))
+}
+
+// writeEntry replaces the entry. Like MarshalPodAnnotation, it drops the fields that OVN-Kubernetes doesn't know.
+func (n *ovnkubeNode) writeEntry(pod *corev1.Pod, addresses string) {
+	value := fmt.Sprintf(`{"default/lan":{%s,"mac_address":%q,"role":"secondary","ipam_mode":"dhcp"}}`, addresses, podMAC)
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, podNetworks, value)
+	_, err := n.api.Client.CoreV1().Pods(pod.Namespace).Patch(n.t.Context(), pod.Name, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
+	n.must(err)
+}
+
+func (n *ovnkubeNode) callPlugin(command string, s sandbox) []byte {
+	cmd := n.node.Command(n.t.Context(), n.plugin)
+	cmd.Env = append(cmd.Environ(), "CNI_COMMAND="+command, "CNI_CONTAINERID="+s.id, "CNI_NETNS="+n.lab.NetnsPath(s.id),
+		"CNI_IFNAME=net1", "CNI_PATH="+filepath.Dir(n.plugin))
+	cmd.Stdin = strings.NewReader(`{"cniVersion":"1.0.0","name":"lan","type":"ovn-k8s-cni-overlay","ipam":{"type":"dhcp"}}`)
+	return n.run(cmd)
+}
+
+func (n *ovnkubeNode) vsctl(args ...string) string {
+	n.t.Helper()
+	out, err := n.node.Vsctl(n.t.Context(), args...)
+	n.must(err)
+	return strings.TrimSpace(out)
+}
