@@ -13,6 +13,9 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cniresult"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -29,7 +32,7 @@ type call struct {
 	device      wire.DeviceInfo
 }
 
-func (c call) key() string { return attachmentKey(c.containerID, c.ifname) }
+func (c call) key() string { return state.Key(c.containerID, c.ifname) }
 
 func (c call) attachment() wire.Attachment {
 	return wire.Attachment{ContainerID: c.containerID, IfName: c.ifname}
@@ -54,20 +57,20 @@ func parseCall(r wire.Request) (call, error) {
 		return c, nil
 	}
 	if err := utils.ValidateContainerID(c.containerID); err != nil {
-		return c, fail(err.Code, fmt.Errorf("CNI_CONTAINERID %q: %w", c.containerID, err))
+		return c, cnierr.WithCode(err.Code, fmt.Errorf("CNI_CONTAINERID %q: %w", c.containerID, err))
 	}
 	if len(c.containerID) > maxContainerID {
-		return c, fail(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_CONTAINERID %q: it has more than %d characters", c.containerID, maxContainerID))
+		return c, cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_CONTAINERID %q: it has more than %d characters", c.containerID, maxContainerID))
 	}
 	if err := utils.ValidateInterfaceName(c.ifname); err != nil {
-		return c, fail(err.Code, fmt.Errorf("CNI_IFNAME %q: %w", c.ifname, err))
+		return c, cnierr.WithCode(err.Code, fmt.Errorf("CNI_IFNAME %q: %w", c.ifname, err))
 	}
 	if strings.ContainsRune(c.ifname, 0) {
-		return c, fail(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_IFNAME %q: it has a NUL character", c.ifname))
+		return c, cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_IFNAME %q: it has a NUL character", c.ifname))
 	}
 	var err error
 	if c.args, err = parseArgs(r.Env["CNI_ARGS"]); err != nil {
-		return c, fail(types.ErrInvalidEnvironmentVariables, err)
+		return c, cnierr.WithCode(types.ErrInvalidEnvironmentVariables, err)
 	}
 	return c, nil
 }
@@ -100,10 +103,10 @@ func (c call) podName() (ktypes.NamespacedName, ktypes.UID, error) {
 		{"K8S_POD_NAME", name.Name, validation.IsDNS1123Subdomain},
 	} {
 		if arg.value == "" {
-			return name, "", fail(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_ARGS: %s is missing", arg.key))
+			return name, "", cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_ARGS: %s is missing", arg.key))
 		}
 		if problems := arg.problems(arg.value); len(problems) > 0 {
-			return name, "", fail(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_ARGS: %s %q: %s", arg.key, arg.value, strings.Join(problems, "; ")))
+			return name, "", cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_ARGS: %s %q: %s", arg.key, arg.value, strings.Join(problems, "; ")))
 		}
 	}
 	return name, ktypes.UID(c.args["K8S_POD_UID"]), nil
@@ -113,16 +116,16 @@ func (c call) podName() (ktypes.NamespacedName, ktypes.UID, error) {
 func (c call) netConf(pluginType string) (*podnet.NetConf, error) {
 	conf, err := podnet.ParseNetConf(c.config)
 	if err != nil {
-		return nil, fail(types.ErrInvalidNetworkConfig, err)
+		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
 	}
 	if err := version.ParsePrevResult(&conf.NetConf); err != nil {
-		return nil, fail(types.ErrInvalidNetworkConfig, fmt.Errorf("network configuration: prevResult: %w", err))
+		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("network configuration: prevResult: %w", err))
 	}
-	if _, err := previousResult(conf); err != nil {
+	if _, err := cniresult.Previous(conf); err != nil {
 		return nil, err
 	}
 	if conf.Type != pluginType {
-		return nil, fail(types.ErrInvalidNetworkConfig, fmt.Errorf("network configuration: type: Invalid value: %q: this node serves type %q", conf.Type, pluginType))
+		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("network configuration: type: Invalid value: %q: this node serves type %q", conf.Type, pluginType))
 	}
 	return conf, nil
 }

@@ -4,12 +4,20 @@
 package cniserver
 
 import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cniresult"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 )
 
 func request(changes map[string]string) wire.Request {
@@ -60,7 +68,7 @@ func TestParseCallRefuses(t *testing.T) {
 			t.Errorf("%s=%q: got error %v, want one with %q", test.key, test.value, err, test.want)
 			continue
 		}
-		if code := cniError(err).Code; code != 4 {
+		if code := cnierr.Convert(err).Code; code != 4 {
 			t.Errorf("%s=%q: CNI error code %d, want 4", test.key, test.value, code)
 		}
 	}
@@ -77,9 +85,41 @@ func FuzzCall(f *testing.F) {
 		if err != nil || c.command == "STATUS" || c.command == "GC" {
 			return
 		}
-		if key := attachmentKey(c.containerID, c.ifname); strings.ContainsAny(key, "/\x00 \n") || len(c.ifname) > maxIfName {
+		if key := state.Key(c.containerID, c.ifname); strings.ContainsAny(key, "/\x00 \n") || len(c.ifname) > netdev.MaxNameLen {
 			t.Errorf("accepted container %q and interface %q", container, ifname)
 		}
 		_, _, _ = c.podName() // must not panic
+	})
+}
+
+// FuzzPrevResult checks that any result of the plugins before this one is either refused when the configuration is
+// parsed, which is before the first step of an ADD, or can be merged with ours.
+func FuzzPrevResult(f *testing.F) {
+	for _, previous := range []string{
+		`{"interfaces":[{"name":"eth0"}],"ips":[{"version":"4","interface":0,"address":"10.9.0.2/24"}],"routes":[{"dst":"0.0.0.0/0"}]}`,
+		`{"ips":[null]}`, `{"interfaces":[null]}`, `{"routes":[null]}`, `{"ips":[{}],"routes":[{}],"interfaces":[{}]}`,
+		`{"ip4":{"ip":"10.9.0.2/24","routes":[null]},"ip6":null}`, `null`, `{}`,
+	} {
+		for _, version := range []string{"", "0.1.0", "0.2.0", "0.4.0", "1.0.0", "1.1.0"} {
+			f.Add(version, version, previous)
+		}
+	}
+	a := state.Attachment{IfName: "net1", HostIfName: "c1_0", OnNetwork: state.OnNetwork{MAC: "02:00:00:00:00:01"}}
+	lease := dhcp.Lease{Addr: netip.MustParsePrefix("10.1.0.5/24")}
+	f.Fuzz(func(t *testing.T, version, previousVersion, previous string) {
+		var fields map[string]any
+		if json.Unmarshal([]byte(previous), &fields) == nil && fields != nil {
+			fields["cniVersion"] = previousVersion
+			data, _ := json.Marshal(fields) // it was JSON before
+			previous = string(data)
+		}
+		c := call{config: fmt.Appendf(nil, `{"cniVersion":%q,"name":"lan","type":"p","netAttachDefName":"ns/lan","topology":"localnet","ipam":{"type":"dhcp"},"prevResult":%s}`, version, previous)}
+		conf, err := c.netConf("p")
+		if err != nil {
+			return
+		}
+		if data, err := cniresult.Marshal(conf, a, lease, nil); err == nil && !json.Valid(data) {
+			t.Errorf("result %s", data)
+		}
 	})
 }

@@ -10,6 +10,9 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 )
 
 // checkInterval is the time between two looks at an attachment that is not as expected yet.
@@ -36,10 +39,10 @@ func (s *Server) check(ctx context.Context, c call) error {
 }
 
 // live returns the attachment of a call. It fails unless the attachment's ADD has succeeded.
-func (s *Server) live(c call) (attachment, error) {
+func (s *Server) live(c call) (state.Attachment, error) {
 	a, ok := s.attachments.Get(c.key())
-	if !ok || a.State != stateLive {
-		return a, fail(types.ErrUnknownContainer, fmt.Errorf("container %q has no interface %q of this plugin", c.containerID, c.ifname))
+	if !ok || a.State != state.Live {
+		return a, cnierr.WithCode(types.ErrUnknownContainer, fmt.Errorf("container %q has no interface %q of this plugin", c.containerID, c.ifname))
 	}
 	return a, nil
 }

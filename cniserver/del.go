@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 )
 
@@ -23,7 +25,7 @@ func (s *Server) del(ctx context.Context, c call) error {
 	}
 	defer s.retries.soon()
 	s.log.Warn("can't detach a pod completely; will retry", "pod", c.args["K8S_POD_NAMESPACE"]+"/"+c.args["K8S_POD_NAME"], "sandbox", c.containerID, "ifname", c.ifname, "err", err)
-	if a, ok := s.attachments.Get(c.key()); ok && a.State == stateLeaving {
+	if a, ok := s.attachments.Get(c.key()); ok && a.State == state.Leaving {
 		return nil // retries finds the record
 	}
 	if noteErr := s.postponed.Put(c.attachment()); noteErr != nil {
@@ -35,7 +37,7 @@ func (s *Server) del(ctx context.Context, c call) error {
 // detach undoes an attachment, and ends an ADD of it that
 // is under way. It succeeds if there is nothing to undo.
 func (s *Server) detach(ctx context.Context, on wire.Attachment) error {
-	unlock, err := s.attachments.Preempt(ctx, attachmentKey(on.ContainerID, on.IfName), errDeleted)
+	unlock, err := s.attachments.Preempt(ctx, state.Key(on.ContainerID, on.IfName), errDeleted)
 	if err != nil {
 		return err
 	}
@@ -46,9 +48,9 @@ func (s *Server) detach(ctx context.Context, on wire.Attachment) error {
 // remove is detach for a caller that has the attachment's lock. It works from the
 // record. Without a record, it works from what Open vSwitch knows of the sandbox.
 func (s *Server) remove(ctx context.Context, on wire.Attachment) error {
-	key := attachmentKey(on.ContainerID, on.IfName)
+	key := state.Key(on.ContainerID, on.IfName)
 	if a, ok := s.attachments.Get(key); ok {
-		if err := s.undo(ctx, a, s.steps()); err != nil {
+		if err := s.undo(ctx, a, s.steps(nil)); err != nil {
 			return fmt.Errorf("detach pod %s/%s from network %s: %w", a.Namespace, a.Pod, a.Network, err)
 		}
 		return s.postponed.Delete(on)
@@ -56,15 +58,15 @@ func (s *Server) remove(ctx context.Context, on wire.Attachment) error {
 	ctx, cancel := context.WithTimeout(ctx, undoStepTimeout)
 	defer cancel()
 	// The lease may outlive a lost record. Nobody knows whose it is by now: don't release it.
-	if err := s.leases.forget(ctx, key); err != nil {
+	if err := s.leases.Forget(ctx, key); err != nil {
 		return err
 	}
-	names, err := s.vswitch.deletePorts(ctx, on.ContainerID, on.IfName)
+	names, err := s.vswitch.RemoveSandboxPorts(ctx, on.ContainerID, on.IfName)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
-		if err := deleteVeth(name, hostMAC(on.ContainerID, on.IfName)); err != nil {
+		if err := podif.DeleteVeth(name, podif.HostMAC(on.ContainerID, on.IfName)); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	"github.com/containernetworking/cni/pkg/utils"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 )
 
@@ -26,16 +28,16 @@ func (s *Server) collect(ctx context.Context, c call) error {
 	defer cancel()
 	network, valid, err := parseGC(c.config)
 	if err != nil {
-		return fail(types.ErrInvalidNetworkConfig, err)
+		return cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
 	}
-	stale, errs := s.vswitch.attachmentsOn(ctx, network)
+	stale, errs := s.vswitch.AttachmentsOn(ctx, network)
 	for _, a := range s.attachments.All() {
 		if a.Network == network {
 			stale[wire.Attachment{ContainerID: a.ContainerID, IfName: a.IfName}] = true
 		}
 	}
 	for on := range stale {
-		if a, ok := s.attachments.Get(attachmentKey(on.ContainerID, on.IfName)); valid[on] || ok && a.State == stateAdding {
+		if a, ok := s.attachments.Get(state.Key(on.ContainerID, on.IfName)); valid[on] || ok && a.State == state.Adding {
 			continue // it is valid, or its ADD is still under way
 		}
 		s.log.Info("removing an attachment that the runtime no longer lists as valid", "network", network, "sandbox", on.ContainerID, "ifname", on.IfName)

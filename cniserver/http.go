@@ -18,6 +18,7 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixsocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
@@ -26,7 +27,7 @@ import (
 // httpServer returns the server for CNI calls and the questions of trace. The calls end when ctx does.
 func (s *Server) httpServer(ctx context.Context) *http.Server {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+trace.Path, trace.Handler(s.evidence.answer))
+	mux.Handle("POST "+trace.Path, trace.Handler(s.evidence.Answer))
 	mux.Handle("/", s)
 	return &http.Server{
 		Handler:           mux,
@@ -57,7 +58,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a := &answer{w: w, r: r}
 	err := s.answer(a)
 	if err != nil && !a.begun {
-		err = wire.WriteError(w, cniError(err))
+		err = wire.WriteError(w, cnierr.Convert(err))
 	}
 	if err != nil {
 		s.log.Warn("the answer to a CNI call did not reach the caller", "err", err)
@@ -70,11 +71,11 @@ func (s *Server) answer(to *answer) error {
 		return to.write(nil) // OVN-Kubernetes' shim reports here how long its calls took
 	}
 	if to.r.Method != http.MethodPost || to.r.URL.Path != "/" {
-		return fail(types.ErrDecodingFailure, fmt.Errorf("%s %s is not a CNI call: want POST /", to.r.Method, to.r.URL.Path))
+		return cnierr.WithCode(types.ErrDecodingFailure, fmt.Errorf("%s %s is not a CNI call: want POST /", to.r.Method, to.r.URL.Path))
 	}
 	request, err := readRequest(to.w, to.r)
 	if err != nil {
-		return fail(types.ErrDecodingFailure, fmt.Errorf("read the CNI call: %w", err))
+		return cnierr.WithCode(types.ErrDecodingFailure, fmt.Errorf("read the CNI call: %w", err))
 	}
 	c, err := parseCall(request)
 	if err != nil {
@@ -117,7 +118,7 @@ func (s *Server) serve(ctx context.Context, c call, to *answer) error {
 	}
 	do := map[string]func(context.Context, call) error{"DEL": s.del, "CHECK": s.check, "GC": s.collect, "STATUS": s.status}[c.command]
 	if do == nil {
-		return fail(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_COMMAND %q is not supported", c.command))
+		return cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_COMMAND %q is not supported", c.command))
 	}
 	if err := do(ctx, c); err != nil {
 		return err

@@ -12,6 +12,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
 )
 
@@ -54,7 +56,7 @@ func (s *Server) register(with prometheus.Registerer) error {
 		metrics.NewCensus("ovn_dhcp_ipam_node_leases", "Leases of the node's pods and guests, by physical network and state: bound, open or lost.",
 			[]string{"physical_network", "state"}, func(one func(...string)) {
 				for _, a := range s.attachments.All() {
-					if a.State == stateLive {
+					if a.State == state.Live {
 						one(a.PhysicalNetwork, s.restorer.entryWithoutRoutes(a).DHCP.State)
 					}
 				}
@@ -72,7 +74,7 @@ func (m serverMetrics) called(command string, took time.Duration, err error) {
 	}
 	code := uint(0)
 	if err != nil {
-		code = cniError(err).Code
+		code = cnierr.Convert(err).Code
 	}
 	m.calls.WithLabelValues(command, strconv.FormatUint(uint64(code), 10)).Observe(took.Seconds())
 }

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
 )
@@ -21,25 +24,25 @@ func TestPlan(t *testing.T) {
 		return d
 	}
 	vfioBound := vf(func(d *vfio.Device) { d.Driver, d.Netdev = vfio.DriverVFIO, "" })
-	guest, migrating := workload{vm: "vm1"}, workload{vm: "vm1", migrates: true}
+	guest, migrating := state.Workload{VM: "vm1"}, state.Workload{VM: "vm1", Migrating: true}
 	for _, test := range []struct {
 		name    string
 		missing []string
-		w       workload
+		w       state.Workload
 		device  *vfio.Device
-		want    addressSource
+		want    state.AddressSource
 		passed  bool
 		err     string
 	}{
-		{name: "a pod", want: kept},
-		{name: "a pod with a VF", device: vf(nil), want: kept},
+		{name: "a pod", want: state.SourcePodLease},
+		{name: "a pod with a VF", device: vf(nil), want: state.SourcePodLease},
 		{name: "a pod with a VF on vfio-pci", device: vfioBound, err: "for virtual machines"},
-		{name: "a VM", w: guest, want: discovered},
-		{name: "a VM with a VF on vfio-pci", w: guest, device: vfioBound, want: discovered, passed: true},
-		{name: "a VM with a VF's interface", w: guest, device: vf(nil), want: discovered},
-		{name: "a VM that OVN answers", w: workload{vm: "vm1", answered: true}, device: vfioBound, want: answered, passed: true},
-		{name: "the target of a migration", w: migrating, want: inherited},
-		{name: "the target of a migration with a VF on vfio-pci", w: migrating, device: vfioBound, want: inherited, passed: true},
+		{name: "a VM", w: guest, want: state.SourceDiscovered},
+		{name: "a VM with a VF on vfio-pci", w: guest, device: vfioBound, want: state.SourceDiscovered, passed: true},
+		{name: "a VM with a VF's interface", w: guest, device: vf(nil), want: state.SourceDiscovered},
+		{name: "a VM that OVN answers", w: state.Workload{VM: "vm1", Answered: true}, device: vfioBound, want: state.SourceOVN, passed: true},
+		{name: "the target of a migration", w: migrating, want: state.SourceMigration},
+		{name: "the target of a migration with a VF on vfio-pci", w: migrating, device: vfioBound, want: state.SourceMigration, passed: true},
 		{name: "an unprivileged node", missing: []string{"CAP_NET_ADMIN", "CAP_SYS_ADMIN"}, err: "unprivileged (it lacks CAP_NET_ADMIN, CAP_SYS_ADMIN)"},
 		{name: "an unprivileged node with a VM", missing: []string{"CAP_NET_RAW"}, w: guest, err: "unprivileged"},
 		{name: "a physical function", device: vf(func(d *vfio.Device) { d.VF, d.PF = false, "" }), err: "not a virtual function"},
@@ -52,7 +55,7 @@ func TestPlan(t *testing.T) {
 			if got != test.want {
 				t.Errorf("got %v, want %v", got, test.want)
 			}
-			if err == nil && test.device != nil && newDevice(test.device).Passed != test.passed {
+			if err == nil && test.device != nil && podif.NewDevice(test.device).Passed != test.passed {
 				t.Errorf("passed through to a guest: %v", !test.passed)
 			}
 			if (err == nil) != (test.err == "") || err != nil && !strings.Contains(err.Error(), test.err) {
@@ -70,8 +73,8 @@ func TestStatusUnprivileged(t *testing.T) {
 	s := &Server{cfg: Config{PluginType: "plugin"}, missing: []string{"CAP_NET_RAW"}}
 	config := `{"cniVersion":"1.1.0","name":"lan","type":"plugin","netAttachDefName":"ns/lan","topology":"localnet","ipam":{"type":"dhcp"}}`
 	err := s.status(t.Context(), call{config: []byte(config)})
-	var f *failure
-	if !errors.As(err, &f) || f.code != wire.ErrNotAvailable || !strings.Contains(err.Error(), "CAP_NET_RAW") {
+	var f *cnierr.Error
+	if !errors.As(err, &f) || f.Code != wire.ErrNotAvailable || !strings.Contains(err.Error(), "CAP_NET_RAW") {
 		t.Errorf("got error %v", err)
 	}
 }

@@ -17,6 +17,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -24,86 +31,87 @@ import (
 type preparer struct {
 	cfg         Config
 	missing     []string // capabilities
-	attachments *attachments
-	pods        *podObjects
-	devices     *devices
-	macs        macAddresses
-	vswitch     *vswitch
-	stations    *stations
+	attachments *state.Store
+	pods        *podapi.Writer
+	devices     *podif.Devices
+	vswitch     *vswitch.Switch
+	stations    *leases.MACChecker
 }
 
-// prepare checks everything that can be checked before the first side effect. The caller closes netns of the result.
-func (p *preparer) prepare(ctx context.Context, c call, conf *podnet.NetConf) (*adding, error) {
+// prepare checks everything that can be checked before the first side effect. The caller closes the namespace.
+func (p *preparer) prepare(ctx context.Context, c call, conf *podnet.NetConf) (*state.Add, *podif.Netns, error) {
 	pod, err := p.findPod(ctx, c)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	request, limits, err := requestOf(pod, conf.NADName, c.ifname)
 	if err != nil {
-		return nil, fail(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))
+		return nil, nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))
 	}
-	request.NADKey = p.attachments.freeKey(c, request.NADKey)
-	g, err := findGuest(ctx, p.cfg.Pods, p.cfg.AnnotationKey, pod, request.NADKey)
+	request.NADKey = p.attachments.FreeNADKey(c.containerID, c.ifname, request.NADKey)
+	g, err := p.pods.FindGuest(ctx, pod, request.NADKey)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	unchecked := p.checkAllotted(ctx, pod, conf.DeviceID)
 	if unchecked != nil && !errors.Is(unchecked, ErrOwnerUnchecked) {
-		return nil, unchecked
+		return nil, nil, unchecked
 	}
-	vf, err := p.devices.find(ctx, conf.DeviceID, c.device)
+	vf, err := p.devices.Find(ctx, conf.DeviceID, c.device)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	g.answered = g.vm != "" && conf.DHCP.Answer == podnet.AnswerOVN
-	if g.source != "" {
-		g.answered = g.entry.DHCP.Answer != nil // a migration doesn't change that
+	g.Answered = g.VM != "" && conf.DHCP.Answer == podnet.AnswerOVN
+	if g.SourcePod != "" {
+		g.Answered = g.Entry.DHCP.Answer != nil // a migration doesn't change that
 	}
-	address, err := plan(p.missing, g.workload, vf)
+	address, err := plan(p.missing, g.Workload, vf)
 	if err != nil {
-		return nil, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err)
+		return nil, nil, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err)
 	}
 	conf.Learn = cmp.Or(conf.Learn, p.cfg.Learn)
-	mac := p.macs.of(pod, request, g)
-	a := &adding{
-		began:      time.Now(),
-		attachment: newAttachment(c, conf, pod, request, mac, g),
-		call:       c, conf: conf, mac: mac, limits: limits, hostName: hostNameOf(pod, g.vm), address: address, guest: g,
+	mac := p.pods.MACFor(pod, request, g)
+	a := &state.Add{
+		Started:    time.Now(),
+		Attachment: newAttachment(c, conf, pod, request, mac, g),
+		CNIConfig:  c.config, CNIArgs: c.cniArgs, Args: c.args,
+		Conf: conf, HWAddr: mac, Bandwidth: limits, HostName: leases.HostName(pod, g.VM), Source: address, Guest: g,
 	}
-	a.SandboxKey = sandboxKeyFor(pod, limits)
-	if conf.DHCP.HasIPv6() && (address == kept && hasIPv6() || a.VM != "" && a.heard()) {
-		a.IPv6, a.Router = &ipv6{Mode: conf.DHCP.IPv6, Addrs: g.entry.IPv6()}, conf.AllowDHCPServer
+	a.SandboxKey = vswitch.SandboxKeyFor(pod, limits)
+	if conf.DHCP.HasIPv6() && (address == state.SourcePodLease && podif.KernelHasIPv6() || a.VM != "" && a.WatchesPort()) {
+		a.IPv6, a.Router = &state.IPv6{Mode: conf.DHCP.IPv6, Addrs: g.Entry.IPv6()}, conf.AllowDHCPServer
 	}
 	if vf != nil {
-		a.Device = newDevice(vf)
+		a.Device = podif.NewDevice(vf)
 		if a.Device.Passed {
 			// A configuration can name any device of the node, even one that another plugin uses.
-			if err := p.devices.handoffs.Unused(vf.Address); err != nil {
-				return nil, fail(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: %w", vf.Address, err))
+			if err := p.devices.CheckUnused(vf.Address); err != nil {
+				return nil, nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: %w", vf.Address, err))
 			}
 		}
-		if a.HostIfName, err = p.devices.representor(a.Device.PCI, c.device); err != nil {
-			return nil, err
+		if a.HostIfName, err = p.devices.Representor(a.Device.PCI, c.device); err != nil {
+			return nil, nil, err
 		}
 	}
-	client, err := clientConfig(a)
+	client, err := leases.ClientConfig(a)
 	if err != nil {
-		return nil, fail(types.ErrInvalidNetworkConfig, err)
+		return nil, nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
 	}
-	a.ClientID, a.IPAM = hex.EncodeToString(client.ClientID), withArgs(conf.DHCP, c.args)
-	if _, err := p.vswitch.physicalBridge(ctx, conf.PhysicalNetworkName); err != nil {
-		return nil, fail(types.ErrInvalidNetworkConfig, err)
+	a.ClientID, a.IPAM = hex.EncodeToString(client.ClientID), leases.ResolveIPAM(conf.DHCP, c.args)
+	if _, err := p.vswitch.PhysicalBridge(ctx, conf.PhysicalNetworkName); err != nil {
+		return nil, nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
 	}
-	if err := p.stations.checkMAC(ctx, a); err != nil {
-		return nil, err
+	if err := p.stations.Check(ctx, a); err != nil {
+		return nil, nil, err
 	}
-	if a.netns, err = findNetns(c); err != nil {
-		return nil, err
+	netns, err := findNetns(c)
+	if err != nil {
+		return nil, nil, err
 	}
 	if unchecked != nil {
 		p.reportUnchecked(ctx, a, unchecked)
 	}
-	return a, nil
+	return a, netns, nil
 }
 
 // ErrOwnerUnchecked is what Config.Allotted wraps if there is nobody to ask. The pod then gets the
@@ -112,9 +120,9 @@ var ErrOwnerUnchecked = errors.New("the device's owner was not checked")
 
 const reasonOwnerUnchecked = "DeviceOwnerUnchecked"
 
-func (p *preparer) reportUnchecked(ctx context.Context, a *adding, why error) {
-	p.cfg.Log.Warn("can't check which pod owns a virtual function; trusting the network configuration", "pod", a.Namespace+"/"+a.Pod, "device", a.conf.DeviceID, "err", why)
-	p.pods.tell(ctx, a.attachment, corev1.EventTypeWarning, reasonOwnerUnchecked, fmt.Sprintf("network %s: deviceID %s: %v", a.Network, a.conf.DeviceID, why))
+func (p *preparer) reportUnchecked(ctx context.Context, a *state.Add, why error) {
+	p.cfg.Log.Warn("can't check which pod owns a virtual function; trusting the network configuration", "pod", a.Namespace+"/"+a.Pod, "device", a.Conf.DeviceID, "err", why)
+	p.pods.Event(ctx, a.Attachment, corev1.EventTypeWarning, reasonOwnerUnchecked, fmt.Sprintf("network %s: deviceID %s: %v", a.Network, a.Conf.DeviceID, why))
 }
 
 // checkAllotted refuses a device that was not allotted to the pod.
@@ -124,7 +132,7 @@ func (p *preparer) checkAllotted(ctx context.Context, pod *corev1.Pod, deviceID 
 	}
 	allotted, err := p.cfg.Allotted(ctx, pod.Namespace, pod.Name, deviceID)
 	if err == nil && !allotted {
-		err = fail(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: it is not allocated to pod %s/%s", deviceID, pod.Namespace, pod.Name))
+		err = cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: it is not allocated to pod %s/%s", deviceID, pod.Namespace, pod.Name))
 	}
 	return err
 }
@@ -141,18 +149,18 @@ func requestOf(pod *corev1.Pod, nad, ifname string) (request podnet.Request, lim
 	return request, limits, err
 }
 
-func newAttachment(c call, conf *podnet.NetConf, pod *corev1.Pod, request podnet.Request, mac net.HardwareAddr, g guest) attachment {
-	return attachment{
-		State:       stateAdding,
+func newAttachment(c call, conf *podnet.NetConf, pod *corev1.Pod, request podnet.Request, mac net.HardwareAddr, g state.Guest) state.Attachment {
+	return state.Attachment{
+		State:       state.Adding,
 		ContainerID: c.containerID,
 		IfName:      c.ifname,
 		Netns:       c.netns,
 		Namespace:   pod.Namespace,
 		Pod:         pod.Name,
 		UID:         podnet.UID(pod),
-		onNetwork:   onNetwork{Network: conf.Name, NADKey: request.NADKey, MAC: mac.String(), PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID, MTU: conf.MTU},
-		endpoint:    endpoint{VM: g.vm, Answered: g.answered},
-		addressing:  addressing{DefaultRoute: request.DefaultRoute, RouteMetric: conf.DHCP.Priority},
+		OnNetwork:   state.OnNetwork{Network: conf.Name, NADKey: request.NADKey, MAC: mac.String(), PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID, MTU: conf.MTU},
+		Endpoint:    state.Endpoint{VM: g.VM, Answered: g.Answered},
+		Addressing:  state.Addressing{DefaultRoute: request.DefaultRoute, RouteMetric: conf.DHCP.Priority},
 	}
 }
 
@@ -163,37 +171,37 @@ func (p *preparer) findPod(ctx context.Context, c call) (*corev1.Pod, error) {
 	if err != nil {
 		return nil, err
 	}
-	pod, err := p.cfg.Pods.GetPod(ctx, name.Namespace, name.Name)
+	pod, err := p.pods.GetPod(ctx, name.Namespace, name.Name)
 	switch {
 	case apierrors.IsNotFound(err):
-		return nil, fail(types.ErrUnknownContainer, fmt.Errorf("CNI_ARGS: pod %s does not exist: %w", name, err))
+		return nil, cnierr.WithCode(types.ErrUnknownContainer, fmt.Errorf("CNI_ARGS: pod %s does not exist: %w", name, err))
 	case err != nil:
 		return nil, fmt.Errorf("read pod %s: %w", name, err)
 	case uid != "" && uid != podnet.UID(pod):
-		return nil, fail(types.ErrUnknownContainer, fmt.Errorf("CNI_ARGS: K8S_POD_UID %q is not the UID of pod %s, which is %q: the call is for another pod of the same name", uid, name, podnet.UID(pod)))
+		return nil, cnierr.WithCode(types.ErrUnknownContainer, fmt.Errorf("CNI_ARGS: K8S_POD_UID %q is not the UID of pod %s, which is %q: the call is for another pod of the same name", uid, name, podnet.UID(pod)))
 	case pod.Spec.NodeName != p.cfg.NodeName:
-		return nil, fail(types.ErrInvalidEnvironmentVariables, fmt.Errorf("pod %s: spec.nodeName is %q, but this is node %q", name, pod.Spec.NodeName, p.cfg.NodeName))
+		return nil, cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("pod %s: spec.nodeName is %q, but this is node %q", name, pod.Spec.NodeName, p.cfg.NodeName))
 	}
 	return pod, nil
 }
 
 // findNetns opens the pod's network namespace, and checks that the interface can be created there.
 // The caller closes it.
-func findNetns(c call) (*podNetns, error) {
+func findNetns(c call) (*podif.Netns, error) {
 	if !filepath.IsAbs(c.netns) {
-		return nil, fail(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_NETNS %q: must be the path of a network namespace", c.netns))
+		return nil, cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_NETNS %q: must be the path of a network namespace", c.netns))
 	}
-	netns, err := openNetns(c.netns)
+	netns, err := podif.OpenNetns(c.netns)
 	if err != nil {
-		return nil, fail(types.ErrInvalidNetNS, fmt.Errorf("CNI_NETNS %q: %w", c.netns, err))
+		return nil, cnierr.WithCode(types.ErrInvalidNetNS, fmt.Errorf("CNI_NETNS %q: %w", c.netns, err))
 	}
-	if own, err := netns.isOwn(); own || err != nil {
-		err = fail(types.ErrInvalidNetNS, errors.Join(fmt.Errorf("CNI_NETNS %q: it is the node's own network namespace, or can't be compared with it", c.netns), err))
+	if own, err := netns.IsHost(); own || err != nil {
+		err = cnierr.WithCode(types.ErrInvalidNetNS, errors.Join(fmt.Errorf("CNI_NETNS %q: it is the node's own network namespace, or can't be compared with it", c.netns), err))
 		return nil, errors.Join(err, netns.Close())
 	}
-	taken, err := findLink(netns.LinkByName, c.ifname)
+	taken, err := netdev.FindLink(netns.LinkByName, c.ifname)
 	if taken != nil {
-		err = fail(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_IFNAME %q: the pod already has an interface with this name", c.ifname))
+		err = cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_IFNAME %q: the pod already has an interface with this name", c.ifname))
 	}
 	if err != nil {
 		return nil, errors.Join(err, netns.Close())

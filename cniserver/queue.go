@@ -11,6 +11,8 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 )
 
 // queues has a queue for the ADDs of each namespace on each network. If no DHCP server answers, or pods ask
@@ -53,7 +55,7 @@ func (q *queues) enter(ctx context.Context, name string) (leave func(), err erro
 	}
 	if err != nil {
 		leave()
-		return nil, fail(types.ErrTryAgainLater, fmt.Errorf("waited for %d other ADDs: %w", q.limit, context.Cause(ctx)))
+		return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("waited for %d other ADDs: %w", q.limit, context.Cause(ctx)))
 	}
 	return leave, nil
 }
@@ -70,7 +72,7 @@ func (q *queues) join(ctx context.Context, name string) (*queue, error) {
 	if before := one.inside - q.limit; before >= 0 {
 		expected := time.Duration(before/q.limit+2) * one.typical
 		if end, ok := ctx.Deadline(); ok && time.Until(end) < expected {
-			return nil, fail(types.ErrTryAgainLater, fmt.Errorf("the node is busy with %d ADDs for this namespace and network, and %d more are waiting: this one would take about %v", q.limit, before, expected.Round(time.Second)))
+			return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("the node is busy with %d ADDs for this namespace and network, and %d more are waiting: this one would take about %v", q.limit, before, expected.Round(time.Second)))
 		}
 	}
 	one.inside++

@@ -12,6 +12,8 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 )
 
 // newQueue returns queues with one that is named lan.
@@ -52,7 +54,7 @@ func adds(t *testing.T, q *queues, one *queue, n int, takes, deadline time.Durat
 			continue
 		}
 		refused = max(refused, r.after)
-		if code := cniError(r.err).Code; code != types.ErrTryAgainLater {
+		if code := cnierr.Convert(r.err).Code; code != types.ErrTryAgainLater {
 			t.Errorf("code %d: %v", code, r.err)
 		}
 	}

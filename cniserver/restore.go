@@ -12,6 +12,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -25,9 +29,9 @@ const restoreInterval = time.Second
 // restorer restores entries of this node's attachments that somebody else has changed in a pod's
 // annotation, or removed from it. Until then, OVN cuts the pod off.
 type restorer struct {
-	attachments *attachments
-	pods        *podObjects
-	leases      *leases
+	attachments *state.Store
+	pods        *podapi.Writer
+	leases      *leases.Manager
 	log         *slog.Logger
 	// changed has the keys of attachments whose entry is to be checked.
 	changed workqueue.TypedDelayingInterface[string]
@@ -36,44 +40,44 @@ type restorer struct {
 // run restores the entries that look has found, until ctx ends. A pod whose annotation is written
 // all the time doesn't hold up other pods.
 func (r *restorer) run(ctx context.Context) error {
-	return r.attachments.workOff(ctx, r.changed, r.log, "can't restore a pod's annotation; will retry", r.restore)
+	return r.attachments.ProcessQueue(ctx, r.changed, r.log, "can't restore a pod's annotation; will retry", r.restore)
 }
 
 // look notes which entries of a pod have to be restored.
 func (r *restorer) look(pod *corev1.Pod) {
 	for key, a := range r.attachments.All() {
-		if a.Namespace == pod.Namespace && a.Pod == pod.Name && a.UID == podnet.UID(pod) && r.isWrong(a, r.pods.annotation.Value(pod)) {
+		if a.Namespace == pod.Namespace && a.Pod == pod.Name && a.UID == podnet.UID(pod) && r.isWrong(a, r.pods.Annotation().Value(pod)) {
 			r.changed.AddAfter(key, restoreInterval)
 		}
 	}
 }
 
 // restore writes an attachment's entry again if it is still wrong.
-func (r *restorer) restore(ctx context.Context, a attachment) error {
-	pod, err := r.pods.of(ctx, a)
-	if err != nil || pod == nil || !r.isWrong(a, r.pods.annotation.Value(pod)) {
+func (r *restorer) restore(ctx context.Context, a state.Attachment) error {
+	pod, err := r.pods.PodOf(ctx, a)
+	if err != nil || pod == nil || !r.isWrong(a, r.pods.Annotation().Value(pod)) {
 		return err
 	}
 	e, err := r.entry(a)
 	if err != nil {
 		return err
 	}
-	if err := r.pods.updateEntry(ctx, a, e); err != nil {
+	if err := r.pods.UpdateEntry(ctx, a, e); err != nil {
 		return err
 	}
-	r.pods.tell(ctx, a, corev1.EventTypeWarning, reasonRestored, fmt.Sprintf(
-		"annotation %s: somebody changed or removed entry %q for network %s; it has been restored", r.pods.annotation.String(), a.NADKey, a.Network))
+	r.pods.Event(ctx, a, corev1.EventTypeWarning, reasonRestored, fmt.Sprintf(
+		"annotation %s: somebody changed or removed entry %q for network %s; it has been restored", r.pods.Annotation().String(), a.NADKey, a.Network))
 	return nil
 }
 
 // isWrong reports whether a pod's annotation contradicts what is known of an attachment. It ignores
-// what changes with time: renewals and guests write that.
-func (r *restorer) isWrong(a attachment, annotation string) bool {
+// what changes with time: leases.Updater and guest.Tracker write that.
+func (r *restorer) isWrong(a state.Attachment, annotation string) bool {
 	switch {
-	case a.State != stateLive || r.attachments.replaced(a),
-		a.followed() && a.Watched.Unpublished, // it is being published
+	case a.State != state.Live || r.attachments.IsReplaced(a),
+		a.FollowsGuest() && a.Watched.Unpublished, // it is being published
 		a.IPv6 != nil && a.IPv6.Unpublished,
-		r.leases.orphaned(a): // its lease is not known
+		r.leases.IsOrphaned(a): // its lease is not known
 		return false
 	}
 	networks, err := podnet.ParseNetworks(annotation)
@@ -84,33 +88,33 @@ func (r *restorer) isWrong(a attachment, annotation string) bool {
 	if !ok || err != nil {
 		return true
 	}
-	if a.awaited() {
+	if a.AwaitsMigration() {
 		return e.MAC.String() != a.MAC // the rest comes from the pod in which the guest runs
 	}
-	if a.VM != "" && a.learnedLease(e) != nil && a.learns() {
+	if a.VM != "" && podapi.LearnedLease(a, e) != nil && a.MayLearnAddress() {
 		return false // the controller has learned this address from the guest
 	}
-	return !sameEntry(e, r.entryWithoutRoutes(a))
+	return !podapi.SameEntry(e, r.entryWithoutRoutes(a))
 }
 
 // entryWithoutRoutes returns the entry that a live attachment should have, apart from its routes.
-func (r *restorer) entryWithoutRoutes(a attachment) podnet.Entry {
-	lease, ok := r.leases.of(a)
+func (r *restorer) entryWithoutRoutes(a state.Attachment) podnet.Entry {
+	lease, ok := r.leases.Get(a)
 	switch {
-	case a.followed():
-		return a.withIPv6(publicationEntry(a, a.Watched.State.Published))
+	case a.FollowsGuest():
+		return a.WithIPv6(podapi.GuestEntry(a, a.Watched.State.Published))
 	case !ok:
-		return a.withIPv6(stateEntry(a, podnet.StateLost))
+		return a.WithIPv6(podapi.StateEntry(a, podnet.StateLost))
 	}
-	return a.withIPv6(leasedEntry(a, lease, nil))
+	return a.WithIPv6(podapi.LeasedEntry(a, lease, nil))
 }
 
 // entry returns the entry that a live attachment should have, with its routes.
-func (r *restorer) entry(a attachment) (podnet.Entry, error) {
-	lease, ok := r.leases.of(a)
+func (r *restorer) entry(a state.Attachment) (podnet.Entry, error) {
+	lease, ok := r.leases.Get(a)
 	if a.VM != "" || !ok {
 		return r.entryWithoutRoutes(a), nil
 	}
-	routes, err := routesInPod(a, lease)
-	return leasedEntry(a, lease, routes), err
+	routes, err := podif.RoutesInPod(a, lease)
+	return podapi.LeasedEntry(a, lease, routes), err
 }

@@ -4,7 +4,6 @@
 package cniserver
 
 import (
-	"context"
 	"log/slog"
 	"testing"
 	"testing/synctest"
@@ -12,49 +11,35 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
-	ktypes "k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
-
-// annotated is an API whose pods can be annotated.
-type annotated struct{ podList }
-
-func (l annotated) AnnotatePod(ctx context.Context, namespace, name string, _ ktypes.UID, annotation string, change func(string) (string, error)) error {
-	pod, err := l.GetPod(ctx, namespace, name)
-	if err == nil {
-		pod.Annotations[annotation], err = change(pod.Annotations[annotation])
-	}
-	return err
-}
-
-func (annotated) Event(context.Context, string, string, ktypes.UID, string, string, string) error {
-	return nil
-}
 
 // olderAnnotation is what guestAttached's pod may have had before its lease.
 const olderAnnotation = `{"ns/lan":{"ip_address":"192.0.2.7/24","ip_addresses":["192.0.2.7/24"],"ipam_mode":"dhcp","mac_address":"02:00:00:00:00:07"}}`
 
 // guestAttached returns the attachment of a guest with a lease, its pod, and the restorer of the pod's annotation.
-func guestAttached(t *testing.T) (attachment, *corev1.Pod, *restorer) {
+func guestAttached(t *testing.T) (state.Attachment, *corev1.Pod, *restorer) {
 	t.Helper()
-	lease, pod, records := leaseAt("192.0.2.10"), launcher("web", 0, ""), newRecords(t)
-	a := attachment{
-		ContainerID: "c1", IfName: "net1", Namespace: pod.Namespace, Pod: pod.Name, UID: pod.UID, State: stateLive,
-		onNetwork: onNetwork{NADKey: "ns/lan", Network: "lan", MAC: lease.HardwareAddr.String()}, endpoint: endpoint{VM: "vm1", Discovered: &lease},
+	lease, pod, records := cnitest.Lease("192.0.2.10"), cnitest.Launcher("web", 0, ""), cnitest.NewStore(t)
+	a := state.Attachment{
+		ContainerID: "c1", IfName: "net1", Namespace: pod.Namespace, Pod: pod.Name, UID: pod.UID, State: state.Live,
+		OnNetwork: state.OnNetwork{NADKey: "ns/lan", Network: "lan", MAC: lease.HardwareAddr.String()}, Endpoint: state.Endpoint{VM: "vm1", Discovered: &lease},
 	}
-	if err := records.Put(a.key(), a); err != nil {
+	if err := records.Put(a.Key(), a); err != nil {
 		t.Fatal(err)
 	}
 	log := slog.New(slog.DiscardHandler)
+	wallClock := func(t time.Time) time.Time { return t }
+	events := prometheus.NewCounterVec(prometheus.CounterOpts{}, []string{"type", "reason"})
 	return a, pod, &restorer{
-		attachments: records, leases: &leases{}, log: log, changed: workqueue.NewTypedDelayingQueue[string](),
-		pods: &podObjects{
-			Pods: annotated{podList{pods: []*corev1.Pod{pod}}}, attachments: records, log: log,
-			wallClock: func(t time.Time) time.Time { return t },
-			told:      prometheus.NewCounterVec(prometheus.CounterOpts{}, []string{"type", "reason"}),
-		},
+		attachments: records, leases: &leases.Manager{}, log: log, changed: workqueue.NewTypedDelayingQueue[string](),
+		pods: podapi.NewWriter(podapi.NewReader(cnitest.Pods{pod}, podnet.Annotation, ""), records, false, wallClock, events, log),
 	}
 }
 

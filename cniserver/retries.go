@@ -6,23 +6,27 @@ package cniserver
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/containernetworking/plugins/pkg/ns"
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 )
 
 // retries does later what calls could not do, and undoes attachments whose DEL never came.
 type retries struct {
-	attachments *attachments
+	attachments *state.Store
 	postponed   wire.Postponed
-	leases      *leases
-	interfaces  *interfaces
+	leases      *leases.Manager
+	interfaces  *podif.Interfaces
 	recaller    *recaller
 	// undo undoes an attachment, and remove does a DEL, for a caller that has the attachment's lock.
-	undo   func(context.Context, attachment) error
+	undo   func(context.Context, state.Attachment) error
 	remove func(context.Context, wire.Attachment) error
 	// again has an item when run is to look at all that is left.
 	again workqueue.TypedRateLimitingInterface[string]
@@ -40,17 +44,17 @@ func (r *retries) interfaceGone(ctx context.Context, key string) {
 	a, ok := r.attachments.Get(key)
 	if !ok {
 		// The record may have been unreadable. Nobody knows whose the lease is by now: don't release it.
-		if err := r.leases.forget(ctx, key); err != nil {
+		if err := r.leases.Forget(ctx, key); err != nil {
 			r.log.Warn("can't delete the record of a lease that has no attachment", "key", key, "err", err)
 		}
 		return
 	}
-	if a.State == stateAdding {
+	if a.State == state.Adding {
 		return
 	}
 	// If the node shows that the interface exists, this
 	// process just can't see the pod's network namespace.
-	if there, err := r.interfaces.stillThere(a); there || err != nil {
+	if there, err := r.interfaces.Exists(a); there || err != nil {
 		r.log.Error("can't find a pod's interface, though it may still exist; not detaching the pod", "pod", a.Namespace+"/"+a.Pod, "netns", a.Netns, "ifname", a.IfName, "err", err)
 		return
 	}
@@ -110,10 +114,10 @@ func (r *retries) catchUp(ctx context.Context) {
 	}
 	for key, a := range r.attachments.All() {
 		on := wire.Attachment{ContainerID: a.ContainerID, IfName: a.IfName}
-		if r.leases.orphaned(a) {
-			try("can't resume a lease; will retry", on, func() error { return r.attachments.whenFree(ctx, key, delTimeout, r.resumeLease) })
+		if r.leases.IsOrphaned(a) {
+			try("can't resume a lease; will retry", on, func() error { return r.attachments.WithLock(ctx, key, delTimeout, r.resumeLease) })
 		} else if r.isDue(a) {
-			try("can't remove an attachment; will retry", on, func() error { return r.attachments.whenFree(ctx, key, delTimeout, r.retryUndo) })
+			try("can't remove an attachment; will retry", on, func() error { return r.attachments.WithLock(ctx, key, delTimeout, r.retryUndo) })
 		}
 	}
 	_ = g.Wait() // each has logged its error
@@ -123,7 +127,7 @@ func (r *retries) catchUp(ctx context.Context) {
 func (r *retries) delPostponed(ctx context.Context, on wire.Attachment) error {
 	ctx, cancel := context.WithTimeout(ctx, delTimeout)
 	defer cancel()
-	unlock, err := r.attachments.Lock(ctx, attachmentKey(on.ContainerID, on.IfName), nil)
+	unlock, err := r.attachments.Lock(ctx, state.Key(on.ContainerID, on.IfName), nil)
 	if err != nil {
 		return err
 	}
@@ -137,45 +141,48 @@ func (r *retries) delPostponed(ctx context.Context, on wire.Attachment) error {
 // isDue reports whether an attachment is to be undone: its ADD was cut off,
 // an undo has failed, or the network namespace of its virtual machine went
 // without a DEL. For other pods the keeper notices that: see interfaceGone.
-func (r *retries) isDue(a attachment) bool {
-	if a.State != stateLive || a.VM == "" {
-		return a.State != stateLive
+func (r *retries) isDue(a state.Attachment) bool {
+	if a.State != state.Live || a.VM == "" {
+		return a.State != state.Live
 	}
-	if !isGone(ns.IsNSorErr(a.Netns)) {
+	if !podif.IsNetnsGone(ns.IsNSorErr(a.Netns)) {
 		return false
 	}
 	// Perhaps only this process can't see the namespace.
-	there, err := r.interfaces.stillThere(a)
+	there, err := r.interfaces.Exists(a)
 	return !there && err == nil
 }
 
 // retryUndo undoes an attachment if that is still due.
-func (r *retries) retryUndo(ctx context.Context, a attachment) error {
+func (r *retries) retryUndo(ctx context.Context, a state.Attachment) error {
 	if !r.isDue(a) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), delTimeout)
 	defer cancel()
-	if a.State == stateLive {
+	if a.State == state.Live {
 		r.log.Warn("a virtual machine's network namespace is gone without a DEL; detaching the pod", "pod", a.Namespace+"/"+a.Pod, "netns", a.Netns, "ifname", a.IfName)
 	}
 	if a.ReleasePending {
 		// The keepers retry the RELEASE by themselves. When they are done, the record can go.
-		if r.leases.has(a.key()) {
+		if r.leases.Has(a.Key()) {
 			return nil
 		}
-		return r.attachments.Delete(a.key())
+		return r.attachments.Delete(a.Key())
 	}
 	return r.undo(ctx, a)
 }
 
 // resumeLease has the keeper take up a lease that nobody keeps.
-func (r *retries) resumeLease(ctx context.Context, a attachment) error {
-	if !r.leases.orphaned(a) {
+func (r *retries) resumeLease(ctx context.Context, a state.Attachment) error {
+	if !r.leases.IsOrphaned(a) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
 	r.log.Warn("a lease has no record; requesting it again", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName)
-	return r.leases.resume(ctx, a)
+	return r.leases.Resume(ctx, a)
 }
+
+// resumeTimeout bounds resumeLease.
+const resumeTimeout = 10 * time.Second

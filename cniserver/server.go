@@ -1,10 +1,6 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cniserver turns a CNI call into plumbing, a lease and an annotation,
-// and undoes all of it. It is the node daemon's side of the CNI shim's socket.
-// It speaks to the node's own Open vSwitch database and to the API that has the
-// pods, never to OVN's databases.
 package cniserver
 
 import (
@@ -14,7 +10,6 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -22,8 +17,11 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	ktypes "k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/util/workqueue"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
@@ -35,11 +33,10 @@ import (
 const (
 	maxRequest      = 4 << 20          // bytes of a request
 	maxHeader       = 16 << 10         // bytes of its header
-	undoTimeout     = 15 * time.Second // to undo an ADD that failed
 	undoStepTimeout = 5 * time.Second  // for one undo step, so that the others have their time
 	delTimeout      = 20 * time.Second // for one DEL, less than the plugin waits
 	gcTimeout       = 90 * time.Second // for all of a GC
-	retryInterval   = 10 * time.Second // longest time between attempts to undo what is left
+	firstUndoRetry  = time.Second      // until the first attempt to undo what is left
 	retriesAtOnce   = 16               // such attempts at the same time
 	addsAtOnce      = 64               // ADDs at the same time, of each namespace on each network
 	receiveTimeout  = 10 * time.Second // for a request to arrive
@@ -144,10 +141,13 @@ type Server struct {
 	preparer  *preparer
 	comparer  *comparer
 	retries   *retries
-	evidence  *evidence
-	devices   *devices
-	restorer  *restorer
-	shielder  *shielder
+	evidence  *diag.Collector
+	handoffs  *vfio.Handoffs
+	// keeper has the DHCPv4 leases, and keeper6 the DHCPv6 leases.
+	keeper, keeper6 *dhcp.Keeper
+	updater         *leases.Updater
+	restorer        *restorer
+	shielder        *shielder
 	*attacher
 }
 
@@ -156,7 +156,7 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	vs, err := newVswitch(cfg.OVSDB, cfg.PluginType, cfg.Metrics, cfg.Log)
+	vs, err := vswitch.New(cfg.OVSDB, cfg.PluginType, cfg.Metrics, cfg.Log)
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +168,7 @@ func New(cfg Config) (*Server, error) {
 		cfg: cfg, missing: missingCapabilities(), stateLock: lock, metrics: newServerMetrics(),
 		adds: &queues{limit: addsAtOnce, queues: map[string]*queue{}}, postponed: wire.PostponedAt(cfg.Socket),
 	}
-	s.attacher = &attacher{vswitch: vs, recent: new(recentAdds), times: s.metrics.steps, log: cfg.Log}
+	s.attacher = &attacher{vswitch: vs, recent: new(diag.RecentAdds), times: s.metrics.steps, log: cfg.Log}
 	if err = s.open(); err == nil {
 		err = s.register(cfg.Metrics)
 	}
@@ -178,100 +178,16 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// open reads the records of attachments, leases and hand-offs, and creates the parts.
-func (s *Server) open() (err error) {
-	cfg := s.cfg
-	if s.attachments, err = openAttachments(filepath.Join(cfg.StateDir, "attachments"), cfg.Log); err != nil {
-		return err
-	}
-	handoffs, err := vfio.New(vfio.Config{Sysfs: cfg.Sysfs, Proc: cfg.Proc, Dir: filepath.Join(cfg.StateDir, "handoffs"), Metrics: cfg.Metrics, Log: cfg.Log})
-	if err != nil {
-		return err
-	}
-	macs := macAddresses{clusterID: cfg.ClusterID, pods: cfg.Pods, annotation: cfg.AnnotationKey}
-	s.ovn = &ovn{vswitch: s.vswitch, pods: cfg.Pods, timeout: cfg.InstallTimeout, log: cfg.Log}
-	s.pods = &podObjects{Pods: cfg.Pods, annotation: cfg.AnnotationKey, attachments: s.attachments, open: cfg.ExternalDHCP != "", told: s.metrics.events, log: cfg.Log}
-	s.devices = &devices{handoffs: handoffs, attachments: s.attachments, pods: s.pods, representors: cfg.Representors, log: cfg.Log}
-	s.interfaces = &interfaces{devices: s.devices, vswitch: s.vswitch}
-
-	releaser := &releaser{attachments: s.attachments, macs: macs, vswitch: s.vswitch}
-	renewals := &renewals{attachments: s.attachments, pods: s.pods, vswitch: s.vswitch, node: cfg.NodeName}
-	keeping := dhcp.KeeperConfig{
-		Dir:         filepath.Join(cfg.StateDir, "leases"),
-		OnChange:    renewals.changed,
-		OnLost:      renewals.lost,
-		OnGone:      func(ctx context.Context, key string, _ dhcp.Lease) { s.retries.interfaceGone(ctx, key) },
-		OnUnwritten: renewals.unwritten,
-		Successors:  releaser.successors,
-		SendRelease: releaser.sendRelease,
-		Speak:       releaser.speakFor,
-		Metrics:     prometheus.WrapRegistererWith(prometheus.Labels{"family": "IPv4"}, cfg.Metrics),
-		Log:         cfg.Log,
-	}
-	keeper, err := dhcp.NewKeeper(keeping)
-	if err != nil {
-		return err
-	}
-	keeping.Dir = filepath.Join(cfg.StateDir, "leases-ipv6")
-	keeping.Metrics = prometheus.WrapRegistererWith(prometheus.Labels{"family": "IPv6"}, cfg.Metrics)
-	keeping.OnChange = func(ctx context.Context, key string, old, now dhcp.Lease) error {
-		return s.ipv6.leased(ctx, key, old, now)
-	}
-	keeping.OnLost = func(ctx context.Context, key string, lease dhcp.Lease) error {
-		return s.ipv6.leased(ctx, key, lease, dhcp.Lease{})
-	}
-	keeper6, err := dhcp.NewKeeper(keeping)
-	if err != nil {
-		return err
-	}
-	s.pods.wallClock = keeper.WallClock
-	s.raGuard = &raGuard{keeper: keeper, devices: s.devices, log: cfg.Log}
-	renewals.guard = s.raGuard
-	s.leases = &leases{
-		keeper: keeper, keeper6: keeper6, attachments: s.attachments, pods: cfg.Pods, annotation: cfg.AnnotationKey, devices: handoffs, probe: cfg.Probe,
-		plugin: &dhcpPlugin{path: cfg.ExternalDHCP, attachments: s.attachments, log: cfg.Log},
-	}
-	s.stations = &stations{macs: macs, vswitch: s.vswitch, leases: s.leases, node: cfg.NodeName}
-	surveys := &surveys{macs: macs, vswitch: s.vswitch, node: cfg.NodeName}
-	s.restorer = &restorer{
-		attachments: s.attachments, pods: s.pods, leases: s.leases, log: cfg.Log,
-		changed: workqueue.NewTypedDelayingQueue[string](),
-	}
-	s.ipv6 = newIPv6Addresses(s.attachments, s.pods, s.vswitch, s.leases, s.raGuard, cfg.Log)
-	s.guests = &guests{attachments: s.attachments, pods: s.pods, vswitch: s.vswitch, releaser: releaser, keeper: keeper, ipv6: s.ipv6.guests, guard: s.raGuard, log: cfg.Log}
-	s.leases.takeUp = s.guests.takeUp
-	s.shielder = &shielder{
-		attachments: s.attachments, pods: s.pods, interfaces: s.interfaces, leases: s.leases, vswitch: s.vswitch, log: cfg.Log,
-		queue: workqueue.NewTypedDelayingQueue[string](),
-	}
-	s.retries = &retries{
-		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, log: cfg.Log,
-		again:    workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](firstRetry, retryInterval)),
-		recaller: &recaller{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, ipv6: s.ipv6, shielder: s.shielder, log: cfg.Log},
-		undo:     func(ctx context.Context, a attachment) error { return s.undo(ctx, a, s.steps()) }, remove: s.remove,
-	}
-	s.preparer = &preparer{cfg: cfg, missing: s.missing, attachments: s.attachments, pods: s.pods, devices: s.devices, macs: macs, vswitch: s.vswitch, stations: s.stations}
-	s.comparer = &comparer{leases: s.leases, devices: s.devices, vswitch: s.vswitch, pods: s.pods, restorer: s.restorer}
-	s.evidence = &evidence{
-		node: cfg.NodeName, missing: s.missing, recent: s.recent, attachments: s.attachments, vswitch: s.vswitch, leases: s.leases, surveys: surveys,
-	}
-	if cfg.PluginDir != "" {
-		s.evidence.plugin = filepath.Join(cfg.PluginDir, cfg.PluginType)
-	}
-	s.guests.ports = newGuestPorts(cfg.Log, keeper.Now, s.guests.follow, s.ipv6.guests.observe)
-	return nil
-}
-
 // Run serves calls until ctx ends. It then gives the calls that are under way some time to finish,
 // and after that ends and undoes them. It returns when everything that it has started has ended.
 func (s *Server) Run(ctx context.Context) error {
 	defer s.stateLock.Close()
 	defer s.ovn.closing.Wait()
-	if err := s.devices.handoffs.Recover(ctx); err != nil {
+	if err := s.handoffs.Recover(ctx); err != nil {
 		// The next hand-off of a device tries again. Other pods don't need that.
 		s.log.Error("can't undo an interrupted hand-off of a device; the next hand-off will retry", "err", err)
 	}
-	s.guests.watchAgain()
+	s.guests.ResumeAll()
 	listener, err := s.listen()
 	if err != nil {
 		return err
@@ -290,24 +206,23 @@ func (s *Server) Run(ctx context.Context) error {
 			return nil
 		})
 	}
-	start(s.vswitch.run)
+	start(s.vswitch.Run)
 	if err := s.retries.recaller.recall(ctx); err != nil {
 		s.log.Warn("can't restore lost records of attachments; will retry", "err", err)
 	}
 	start(s.attachments.SyncLater)
-	start(s.devices.handoffs.SyncLater)
-	start(s.leases.keeper.Run)
-	start(s.leases.keeper6.Run)
-	start(s.guests.ports.watcher.Run)
-	start(s.guests.ports.run)
+	start(s.handoffs.SyncLater)
+	start(s.keeper.Run)
+	start(s.keeper6.Run)
+	start(s.guests.Run)
 	g.Go(func() error { return s.retries.run(ctx) })
 	g.Go(func() error { return s.restorer.run(ctx) })
 	g.Go(func() error { return s.shielder.run(ctx) })
-	g.Go(func() error { return s.ipv6.run(ctx) })
+	g.Go(func() error { return s.ipv6.Run(ctx) })
 	g.Go(func() error {
 		return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, func(pod *corev1.Pod) {
 			s.restorer.look(pod)
-			s.guests.look(pod)
+			s.guests.OnPodUpdate(pod)
 		})
 	})
 	server := s.httpServer(calls)
@@ -324,7 +239,7 @@ func (s *Server) Run(ctx context.Context) error {
 		<-ctx.Done()
 		hurry := time.AfterFunc(stopTimeout, endCalls)
 		defer hurry.Stop()
-		stop, cancel := context.WithTimeout(sessions, stopTimeout+undoTimeout+time.Second)
+		stop, cancel := context.WithTimeout(sessions, stopTimeout+state.UndoTimeout+time.Second)
 		defer cancel()
 		return errors.Join(ctx.Err(), server.Shutdown(stop))
 	})

@@ -6,13 +6,10 @@ package cniserver
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
-	"net"
-	"path/filepath"
-	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 )
 
@@ -33,17 +30,17 @@ func (s *Server) status(ctx context.Context, c call) error {
 		return err
 	}
 	if err := checkPrivilege(s.missing); err != nil {
-		return fail(wire.ErrNotAvailable, err)
+		return cnierr.WithCode(wire.ErrNotAvailable, err)
 	}
-	if err = s.vswitch.answers(ctx); err == nil {
-		_, err = s.vswitch.physicalBridge(ctx, conf.PhysicalNetworkName)
+	if err = s.vswitch.Ping(ctx); err == nil {
+		_, err = s.vswitch.PhysicalBridge(ctx, conf.PhysicalNetworkName)
 	}
 	if err != nil {
 		code := uint(wire.ErrNotAvailable)
-		if len(s.leases.on(segment{conf.PhysicalNetworkName, conf.VLANID})) > 0 {
+		if len(s.leases.OnSegment(state.Segment{PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID})) > 0 {
 			code = errLimited // existing attachments need the same
 		}
-		return fail(code, err)
+		return cnierr.WithCode(code, err)
 	}
 	return nil
 }
@@ -59,32 +56,5 @@ func (s *Server) Ready(ctx context.Context) error {
 	if err := checkPrivilege(s.missing); err != nil {
 		return err
 	}
-	return s.vswitch.answers(ctx)
-}
-
-// answers returns an error if there is no integration bridge, or if ovs-vswitchd doesn't greet an
-// OpenFlow client. The database alone doesn't show whether ovs-vswitchd runs. If the database is
-// reached over the network, only the bridge can be checked.
-func (v *vswitch) answers(ctx context.Context) error {
-	if _, err := v.userspace(ctx); err != nil {
-		return err
-	}
-	database, ok := strings.CutPrefix(v.cfg.Endpoint, "unix:")
-	if !ok {
-		return nil
-	}
-	var dialer net.Dialer
-	conn, err := dialer.DialContext(ctx, "unix", filepath.Join(filepath.Dir(database), integrationBridge+".mgmt"))
-	if err == nil {
-		deadline, _ := ctx.Deadline()
-		err = conn.SetDeadline(deadline)
-		if err == nil {
-			_, err = io.ReadFull(conn, make([]byte, 8)) // the header of its hello
-		}
-		err = errors.Join(err, conn.Close())
-	}
-	if err != nil {
-		return fmt.Errorf("ovs-vswitchd does not answer (is it running?): %w", err)
-	}
-	return nil
+	return s.vswitch.Ping(ctx)
 }

@@ -8,26 +8,36 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime/debug"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/fault"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 )
 
 // attacher takes the steps that attach a pod to a network, and undoes them. Its parts do one step each.
 type attacher struct {
-	attachments *attachments
-	pods        *podObjects
-	interfaces  *interfaces
-	raGuard     *raGuard
-	vswitch     *vswitch
+	attachments *state.Store
+	pods        *podapi.Writer
+	interfaces  *podif.Interfaces
+	guard       *podif.Guard
+	vswitch     *vswitch.Switch
 	ovn         *ovn
-	leases      *leases
-	stations    *stations
-	guests      *guests
-	ipv6        *ipv6Addresses
-	recent      *recentAdds
+	leases      *leases.Manager
+	macChecker  *leases.MACChecker
+	guests      *guest.Tracker
+	ipv6        *ipv6.Tracker
+	recent      *diag.RecentAdds
 	times       *prometheus.HistogramVec // of the steps
 	log         *slog.Logger
 }
@@ -36,87 +46,92 @@ type attacher struct {
 // another process may have done the ADD. It succeeds if the step was never done, or is undone already.
 type step struct {
 	name string
-	do   func(context.Context, *adding) error
-	undo func(context.Context, attachment) error
+	do   func(context.Context, *state.Add) error
+	undo func(context.Context, state.Attachment) error
 }
 
 // steps returns what an ADD does, in order. A DEL, and an ADD that fails, undo the steps in
 // reverse. The record, which the first step writes, is deleted when all is undone.
-func (s *attacher) steps() []step {
+// netns is the pod's network namespace. No undo uses it, so it may be nil for those.
+func (s *attacher) steps(netns *podif.Netns) []step {
+	inPod := func(do func(context.Context, *state.Add, *podif.Netns) error) func(context.Context, *state.Add) error {
+		return func(ctx context.Context, a *state.Add) error { return do(ctx, a, netns) }
+	}
 	return []step{
 		// The ADD may take over a lease from an older sandbox. That has to be released even if the
 		// ADD fails before it acquires a lease.
-		{"open record", s.openRecord, s.leases.releaseUntried},
-		{"announce MAC", s.pods.announce, s.pods.removeEntry},
-		{"plug", s.interfaces.plug, s.interfaces.unplug},
-		{"guard against router advertisements", s.raGuard.install, s.raGuard.remove},
-		{"join OVS", s.vswitch.join, s.vswitch.removePort},
+		{"open record", s.openRecord, s.leases.ReleaseUnlessPending},
+		{"announce MAC", s.pods.PublishMAC, s.pods.RemoveEntry},
+		{"plug", inPod(s.interfaces.Plug), s.interfaces.Unplug},
+		{"guard against router advertisements", inPod(s.guard.Install), s.guard.Remove},
+		{"join OVS", s.vswitch.AddPort, s.vswitch.RemovePort},
 		{"await OVN", s.ovn.awaitPort, nil},
-		{"acquire lease", s.leases.acquire, s.leases.release},
-		{"check MAC", s.stations.checkMAC, nil}, // now that the lease names the network's stations
-		{"watch guest", s.guests.watch, s.guests.forget},
-		{"configure", s.configure, nil},
-		{"publish address", s.pods.publish, nil},
-		{"await address", s.ovn.awaitAddress, nil},
-		{"follow IPv6 addresses", s.ipv6.follow, s.ipv6.forget},
+		{"acquire lease", s.leases.Acquire, s.leases.Release},
+		{"check MAC", s.macChecker.Check, nil}, // now that the lease names the network's stations
+		{"watch guest", s.guests.Track, s.guests.Forget},
+		{"configure", inPod(s.configure), nil},
+		{"publish address", s.pods.PublishAddress, nil},
+		{"await address", inPod(s.ovn.awaitAddress), nil},
+		{"follow IPv6 addresses", inPod(s.ipv6.Track), s.ipv6.Forget},
 		{"close record", s.closeRecord, nil},
 	}
 }
 
 // openRecord creates the attachment's record. It takes over the lease of an older attachment of the same
 // DHCP client. The port then stays pinned to that lease's address; otherwise a RELEASE could not pass it.
-func (s *attacher) openRecord(ctx context.Context, a *adding) error {
-	older, err := s.attachments.create(a)
+func (s *attacher) openRecord(ctx context.Context, a *state.Add) error {
+	older, err := s.attachments.Create(a)
 	if err != nil || older == nil {
 		return err
 	}
-	a.lease, _ = s.leases.of(*older)
-	return s.leases.move(ctx, older.key(), a.key())
+	a.Lease, _ = s.leases.Get(*older)
+	return s.leases.Move(ctx, older.Key(), a.Key())
 }
 
 // configure puts the lease to use on the pod's interface, unless it is a guest's, and writes the
 // address to Open vSwitch.
-func (s *attacher) configure(ctx context.Context, a *adding) error {
+func (s *attacher) configure(ctx context.Context, a *state.Add, netns *podif.Netns) error {
 	if a.VM == "" {
-		routes, omitted, err := a.netns.routesFor(a.attachment, a.lease)
+		routes, omitted, err := netns.RoutesFor(a.Attachment, a.Lease)
 		if err == nil {
-			err = a.netns.configure(a.attachment, a.lease, routes)
+			err = netns.Configure(a.Attachment, a.Lease, routes)
 		}
 		if err != nil {
 			return err
 		}
-		a.routes = routes
-		s.pods.tellOmitted(ctx, a.attachment, omitted)
+		a.Routes = routes
+		s.pods.WarnOmittedRoutes(ctx, a.Attachment, omitted)
 	}
-	s.pods.tellUnanswered(ctx, a.attachment, dhcp.Lease{}, a.lease)
-	return s.vswitch.note(ctx, a.attachment, a.lease.Addr)
+	s.pods.WarnOmittedOptions(ctx, a.Attachment, dhcp.Lease{}, a.Lease)
+	return s.vswitch.WriteRecord(ctx, a.Attachment, a.Lease.Addr)
 }
 
 // closeRecord writes into the record that the ADD has succeeded. It leaves a as it is: if the ADD
 // fails after all, it is undone as one that has failed.
-func (s *attacher) closeRecord(_ context.Context, a *adding) error {
-	live := a.attachment
-	live.State, live.Reported = stateLive, true
-	return s.attachments.Put(a.key(), live)
+func (s *attacher) closeRecord(_ context.Context, a *state.Add) error {
+	live := a.Attachment
+	live.State, live.Reported = state.Live, true
+	return s.attachments.Put(a.Key(), live)
 }
 
 // do takes all steps. If one fails, do undoes that one and all before it.
-func (s *attacher) do(ctx context.Context, a *adding) error {
-	for i, step := range s.steps() {
-		s.recent.step(a, step.name)
+func (s *attacher) do(ctx context.Context, a *state.Add, netns *podif.Netns) error {
+	steps := s.steps(netns)
+	for i, step := range steps {
+		s.recent.BeginStep(a, step.name)
 		took, err := s.timed(ctx, "do", step, func() error { return step.do(ctx, a) })
-		s.recent.stepped(a, step.name, took, err)
+		s.recent.EndStep(a, step.name, took, err)
 		if err == nil {
 			continue
 		}
-		return s.takeBack(ctx, a.attachment, s.steps()[:i+1], fmt.Errorf("%s: %w", step.name, err))
+		return s.takeBack(ctx, a.Attachment, steps[:i+1], fmt.Errorf("%s: %w", step.name, err))
 	}
 	return nil
 }
 
 // takeBack undoes the done steps of an ADD that fails, and returns why it fails.
-func (s *attacher) takeBack(ctx context.Context, a attachment, done []step, why error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+func (s *attacher) takeBack(ctx context.Context, a state.Attachment, done []step, why error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), state.UndoTimeout)
 	defer cancel()
 	if err := s.undo(ctx, a, done); err != nil {
 		return errors.Join(why, fmt.Errorf("can't undo the ADD completely, will retry: %w", err))
@@ -127,9 +142,9 @@ func (s *attacher) takeBack(ctx context.Context, a attachment, done []step, why 
 // undo undoes steps in reverse. It goes on if one fails, since none depends on another: a RELEASE
 // that can't leave by the interface leaves by the bridge. The record is deleted when all is undone.
 // It stays while the lease still has to be released, which is no error.
-func (s *attacher) undo(ctx context.Context, a attachment, done []step) error {
-	a.State = stateLeaving
-	if err := s.act("undo: mark record", func() error { return s.attachments.Put(a.key(), a) }); err != nil {
+func (s *attacher) undo(ctx context.Context, a state.Attachment, done []step) error {
+	a.State = state.Leaving
+	if err := s.act("undo: mark record", func() error { return s.attachments.Put(a.Key(), a) }); err != nil {
 		// The disk may be full: all the more reason to go on.
 		s.log.Warn("can't write an attachment's record", "sandbox", a.ContainerID, "ifname", a.IfName, "err", err)
 	}
@@ -158,20 +173,38 @@ func (s *attacher) undo(ctx context.Context, a attachment, done []step) error {
 	if releasePending {
 		// The keeper needs the record to find out who else may have the lease.
 		a.ReleasePending = true
-		return s.attachments.Put(a.key(), a)
+		return s.attachments.Put(a.Key(), a)
 	}
-	return s.act("undo: delete record", func() error { return s.attachments.Delete(a.key()) })
+	return s.act("undo: delete record", func() error { return s.attachments.Delete(a.Key()) })
 }
 
 // act does one thing that has an effect outside of the process. A panic is an error like others. Tests make it fail.
 func (s *attacher) act(what string, do func() error) error {
-	if err := fault("before " + what); err != nil {
+	if err := fault.Inject("before " + what); err != nil {
 		return err
 	}
 	return guarded(s.log, func() error {
 		if err := do(); err != nil {
 			return err
 		}
-		return fault("after " + what)
+		return fault.Inject("after " + what)
 	})
+}
+
+// guarded returns what do returns, or an error if do panics, so that its caller undoes what has been done. do runs in
+// a goroutine of its own. If it can't leave a pod's network namespace, its thread ends with it.
+func guarded(log *slog.Logger, do func() error) error {
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		defer func() {
+			if p := recover(); p != nil {
+				log.Error("the program has a fault", "panic", p, "stack", string(debug.Stack()))
+				err = fmt.Errorf("panic: %v", p)
+			}
+			done <- err
+		}()
+		err = do()
+	}()
+	return <-done
 }

@@ -1,13 +1,6 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package dhcp is a DHCP client (RFC 2131). Acquire gets an IPv4 lease from a
-// server on a link, and Release gives it back. A Keeper keeps many leases, even
-// across restarts of the process, and IPv6 leases too (RFC 8415).
-//
-// The client sends and receives whole Ethernet frames through a packet socket.
-// So it does not depend on the interface's configuration, and doesn't change
-// it: the caller puts a lease's address and routes to use.
 package dhcp
 
 import (

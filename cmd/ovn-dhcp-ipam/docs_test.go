@@ -10,6 +10,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	gotypes "go/types"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -264,7 +265,7 @@ var otherCommands = []string{"CNI_COMMAND", "is not a CNI call", "read the CNI c
 // failures returns the text of an error that gets a CNI code at this place, if it has words of its own.
 func failures(n ast.Node) []string {
 	call, ok := n.(*ast.CallExpr)
-	if !ok || fmt.Sprint(call.Fun) != "fail" {
+	if !ok || gotypes.ExprString(call.Fun) != "cnierr.WithCode" {
 		return nil
 	}
 	var texts []string

@@ -1,10 +1,6 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package watcher watches the ports of guests that have a DHCP client of their own,
-// such as VMs: what the guest asks, what servers answer, and what the guest says of
-// itself by ARP and neighbor discovery. From this, State decides which address a port
-// has, and whether port security holds the guest to it.
 package watcher
 
 import (

@@ -17,11 +17,34 @@ import (
 
 const module = "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/"
 
+// cni starts the paths of the internal packages of cniserver.
+const cni = "cniserver/internal/"
+
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.
 var allowed = map[string][]string{
+	// The layers of the node daemon, lowest first. A new package there needs a rule of its own.
+	"cniserver/internal": {},
+	cni + "netdev":       {},
+	cni + "cnierr":       {},
+	cni + "fault":        {},
+	cni + "state":        {cni + "cnierr", cni + "netdev", "cniserver/watcher", "dhcp", "internal/keylock", "internal/store", "podnet"},
+	cni + "cniresult":    {cni + "cnierr", cni + "netdev", cni + "state", "dhcp", "podnet"},
+	cni + "podapi":       {cni + "state", "cniserver/watcher", "dhcp", "podnet"},
+	cni + "vswitch":      {cni + "cnierr", cni + "netdev", cni + "state", "cniserver/wire", "dhcp", "internal/keylock", "internal/ovsdb", "models/ovs", "podnet"},
+	cni + "podif":        {cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio"},
+	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "vfio"},
+	cni + "ipv6":         {cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet"},
+	cni + "guest":        {cni + "ipv6", cni + "leases", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet"},
+	cni + "diag":         {cni + "leases", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace"},
+	cni + "cnitest":      {cni + "state", "dhcp", "podnet", "vfio"},
+	"cniserver": {
+		cni + "cnierr", cni + "cniresult", cni + "diag", cni + "fault", cni + "guest", cni + "ipv6",
+		cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch",
+		"cniserver/wire", "dhcp", "internal/metrics", "internal/store", "internal/unixsocket", "podnet", "trace", "vfio",
+	},
+
 	"cniserver/watcher":       {"dhcp", "podnet"},
-	"cniserver":               {"cniserver/wire", "cniserver/watcher", "dhcp", "vfio", "podnet", "models/ovs", "internal/ovsdb", "internal/store", "internal/keylock", "internal/unixsocket", "trace", "internal/metrics"},
 	"cniserver/wire":          {},
 	"api":                     {},
 	"networks":                {"api/v1", "podnet"},

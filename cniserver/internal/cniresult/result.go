@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cniserver
+package cniresult
 
 import (
 	"cmp"
@@ -12,38 +12,41 @@ import (
 	cni "github.com/containernetworking/cni/pkg/types"
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// resultOf returns the CNI result of an ADD, in the version of the network configuration. It is
+// Marshal returns the CNI result of an ADD, in the version of the network configuration. It is
 // appended to the result of the plugins before this one (prevResult).
-func resultOf(conf *podnet.NetConf, a attachment, lease dhcp.Lease, routes []dhcp.Route) (json.RawMessage, error) {
-	previous, err := previousResult(conf)
+func Marshal(conf *podnet.NetConf, a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) (json.RawMessage, error) {
+	previous, err := Previous(conf)
 	if err != nil {
 		return nil, err
 	}
 	r, err := merged(previous, result(a, lease, routes)).GetAsVersion(conf.CNIVersion)
 	if err != nil {
-		return nil, fail(cni.ErrIncompatibleCNIVersion, fmt.Errorf("CNI result in cniVersion %q: %w", conf.CNIVersion, err))
+		return nil, cnierr.WithCode(cni.ErrIncompatibleCNIVersion, fmt.Errorf("CNI result in cniVersion %q: %w", conf.CNIVersion, err))
 	}
 	return json.Marshal(r)
 }
 
-// previousResult returns the result of the plugins before this one; an empty one if there are none.
-func previousResult(conf *podnet.NetConf) (*types100.Result, error) {
+// Previous returns the result of the plugins before this one; an empty one if there are none.
+func Previous(conf *podnet.NetConf) (*types100.Result, error) {
 	if conf.PrevResult == nil {
 		return &types100.Result{}, nil
 	}
-	r, err := newest(conf.PrevResult)
+	r, err := ToLatest(conf.PrevResult)
 	if err != nil {
-		return nil, fail(cni.ErrInvalidNetworkConfig, fmt.Errorf("network configuration: prevResult: %w", err))
+		return nil, cnierr.WithCode(cni.ErrInvalidNetworkConfig, fmt.Errorf("network configuration: prevResult: %w", err))
 	}
 	return r, nil
 }
 
-// newest returns a result in the newest version. It refuses lists with null, which the CNI library can't convert.
-func newest(r cni.Result) (*types100.Result, error) {
+// ToLatest returns a result in the newest version. It refuses lists with null, which the CNI library can't convert.
+func ToLatest(r cni.Result) (*types100.Result, error) {
 	data, err := json.Marshal(r)
 	if err != nil {
 		return nil, err
@@ -88,8 +91,8 @@ func union(a, b []string) []string {
 }
 
 // result returns the CNI result of an attachment alone, in the newest version.
-func result(a attachment, lease dhcp.Lease, routes []dhcp.Route) *types100.Result {
-	podInterface, mtu := 1, podMTU(a.MTU, lease.MTU)
+func result(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) *types100.Result {
+	podInterface, mtu := 1, state.PodMTU(a.MTU, lease.MTU)
 	if a.VM != "" {
 		mtu = a.MTU // the guest sets its own MTU
 	}
@@ -105,18 +108,18 @@ func result(a attachment, lease dhcp.Lease, routes []dhcp.Route) *types100.Resul
 		r.Interfaces[podInterface].PciID = a.Device.PCI
 	}
 	if lease.Addr.IsValid() { // the address of a guest from another cluster isn't known yet
-		r.IPs = []*types100.IPConfig{{Interface: &podInterface, Address: *ipNet(lease.Addr), Gateway: lease.Gateway.AsSlice()}}
+		r.IPs = []*types100.IPConfig{{Interface: &podInterface, Address: *netdev.IPNet(lease.Addr), Gateway: lease.Gateway.AsSlice()}}
 	}
 	if a.IPv6 != nil && a.VM == "" { // only a repeated ADD finds any: the kernel makes them later
 		for _, addr := range a.IPv6.Addrs {
-			r.IPs = append(r.IPs, &types100.IPConfig{Interface: &podInterface, Address: *ipNet(addr)})
+			r.IPs = append(r.IPs, &types100.IPConfig{Interface: &podInterface, Address: *netdev.IPNet(addr)})
 		}
 	}
 	for _, server := range lease.DNS {
 		r.DNS.Nameservers = append(r.DNS.Nameservers, server.String())
 	}
 	for _, route := range routes {
-		n := &cni.Route{Dst: *ipNet(route.Dst), Priority: a.RouteMetric}
+		n := &cni.Route{Dst: *netdev.IPNet(route.Dst), Priority: a.RouteMetric}
 		if route.Gateway.IsValid() {
 			n.GW = route.Gateway.AsSlice()
 		}

@@ -3,7 +3,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cniserver
+package fault
 
-// fault does nothing. Only a build with the tag faultinjection has faults.
-func fault(string) error { return nil }
+// Inject does nothing. Only a build with the tag faultinjection has faults.
+func Inject(string) error { return nil }

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package cniserver
+package state
 
 import (
 	"encoding/json"
@@ -12,29 +12,29 @@ import (
 )
 
 func TestReplaces(t *testing.T) {
-	old := attachment{
+	old := Attachment{
 		ContainerID: "c1", IfName: "net1", Namespace: "ns", Pod: "web", UID: "u1", Sequence: 5,
-		onNetwork: onNetwork{NADKey: "ns/lan", Network: "lan", MAC: "02:00:00:00:00:01"},
+		OnNetwork: OnNetwork{NADKey: "ns/lan", Network: "lan", MAC: "02:00:00:00:00:01"},
 	}
 	for _, test := range []struct {
 		name   string
-		change func(*attachment)
+		change func(*Attachment)
 		// An attachment that replaces another gets its entry in the annotation. One that inherits gets its lease, too.
 		replaces, inherits bool
 	}{
-		{"a newer sandbox", func(a *attachment) { a.ContainerID, a.Sequence = "c2", 6 }, true, true},
-		{"a newer pod of the same name", func(a *attachment) { a.ContainerID, a.UID, a.Sequence = "c2", "u2", 6 }, true, true},
-		{"an older sandbox", func(a *attachment) { a.ContainerID, a.Sequence = "c2", 4 }, false, false},
-		{"itself", func(a *attachment) {}, false, false},
-		{"another MAC address", func(a *attachment) { a.MAC, a.Sequence = "02:00:00:00:00:02", 6 }, true, false},
-		{"another client identifier", func(a *attachment) { a.ClientID, a.Sequence = "00", 6 }, true, false},
-		{"another pod that asks for the same MAC", func(a *attachment) { a.Pod, a.Sequence = "thief", 6 }, false, false},
-		{"another NAD of the network", func(a *attachment) { a.NADKey, a.Sequence = "ns/lan2", 6 }, false, false},
-		{"another network", func(a *attachment) { a.Network, a.Sequence = "wan", 6 }, true, false},
+		{"a newer sandbox", func(a *Attachment) { a.ContainerID, a.Sequence = "c2", 6 }, true, true},
+		{"a newer pod of the same name", func(a *Attachment) { a.ContainerID, a.UID, a.Sequence = "c2", "u2", 6 }, true, true},
+		{"an older sandbox", func(a *Attachment) { a.ContainerID, a.Sequence = "c2", 4 }, false, false},
+		{"itself", func(a *Attachment) {}, false, false},
+		{"another MAC address", func(a *Attachment) { a.MAC, a.Sequence = "02:00:00:00:00:02", 6 }, true, false},
+		{"another client identifier", func(a *Attachment) { a.ClientID, a.Sequence = "00", 6 }, true, false},
+		{"another pod that asks for the same MAC", func(a *Attachment) { a.Pod, a.Sequence = "thief", 6 }, false, false},
+		{"another NAD of the network", func(a *Attachment) { a.NADKey, a.Sequence = "ns/lan2", 6 }, false, false},
+		{"another network", func(a *Attachment) { a.Network, a.Sequence = "wan", 6 }, true, false},
 	} {
 		newer := old
 		test.change(&newer)
-		if got := newer.replaces(old); got != test.replaces {
+		if got := newer.Replaces(old); got != test.replaces {
 			t.Errorf("%s replaces: %v", test.name, got)
 		}
 		if got := newer.inherits(old); got != test.inherits {
@@ -53,7 +53,7 @@ func TestRecordFormat(t *testing.T) {
 		`"opened":"2026-01-02T03:04:05Z","moves":["2026-01-02T03:04:05Z"],"published":{"state":"open"},"writes":["2026-01-02T03:04:05Z"],` +
 		`"claim":{"pending":true},"noticed":{"DHCPServerBlocked":"2026-01-02T03:04:05Z"}}},"reported":true,"default_route":true,` +
 		`"route_metric":100,"owing":true,"ipv6":{"mode":"slaac"},"external":{"plugin":"/opt/cni/bin/dhcp","config":{}}}`
-	var a attachment
+	var a Attachment
 	if err := json.Unmarshal([]byte(record), &a); err != nil {
 		t.Fatal(err)
 	}
@@ -62,9 +62,9 @@ func TestRecordFormat(t *testing.T) {
 	}
 }
 
-func newRecords(t *testing.T) *attachments {
+func newStore(t *testing.T) *Store {
 	t.Helper()
-	records, err := openAttachments(t.TempDir(), slog.New(slog.DiscardHandler))
+	records, err := Open(t.TempDir(), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,15 +72,15 @@ func newRecords(t *testing.T) *attachments {
 }
 
 func TestHostInterfaceNames(t *testing.T) {
-	records := newRecords(t)
+	records := newStore(t)
 	for _, test := range []struct{ containerID, ifname, want string }{
 		{"0123456789abcdef0123456789abcdef", "net1", "0123456789abc_0"},
 		{"0123456789abcdef0123456789abcdef", "net2", "0123456789abc_1"},
 		{"0123456789abcffffff", "net1", "0123456789abc_2"},
 		{"short", "net1", "short_0"},
 	} {
-		a := &adding{attachment: attachment{ContainerID: test.containerID, IfName: test.ifname, onNetwork: onNetwork{NADKey: test.ifname}}}
-		if _, err := records.create(a); err != nil {
+		a := &Add{Attachment: Attachment{ContainerID: test.containerID, IfName: test.ifname, OnNetwork: OnNetwork{NADKey: test.ifname}}}
+		if _, err := records.Create(a); err != nil {
 			t.Fatal(err)
 		}
 		if a.HostIfName != test.want {
@@ -91,9 +91,9 @@ func TestHostInterfaceNames(t *testing.T) {
 	// An interface that comes and goes gets a name again only after many others.
 	last := map[string]int{}
 	for i := range maxHostIfNames + 9 {
-		a := &adding{attachment: attachment{ContainerID: "plugged", IfName: "net1", onNetwork: onNetwork{NADKey: "net1"}}}
-		_, err := records.create(a)
-		if err := errors.Join(err, records.Delete(a.key())); err != nil {
+		a := &Add{Attachment: Attachment{ContainerID: "plugged", IfName: "net1", OnNetwork: OnNetwork{NADKey: "net1"}}}
+		_, err := records.Create(a)
+		if err := errors.Join(err, records.Delete(a.Key())); err != nil {
 			t.Fatal(err)
 		}
 		if before, again := last[a.HostIfName]; again && i-before < maxHostIfNames {
@@ -107,11 +107,11 @@ func TestHostInterfaceNames(t *testing.T) {
 }
 
 func TestNewerSandboxTakesOver(t *testing.T) {
-	records := newRecords(t)
-	add := func(containerID, pod string) (*adding, *attachment) {
+	records := newStore(t)
+	add := func(containerID, pod string) (*Add, *Attachment) {
 		t.Helper()
-		a := &adding{attachment: attachment{ContainerID: containerID, IfName: "net1", Pod: pod, onNetwork: onNetwork{NADKey: "ns/lan"}}}
-		older, err := records.create(a)
+		a := &Add{Attachment: Attachment{ContainerID: containerID, IfName: "net1", Pod: pod, OnNetwork: OnNetwork{NADKey: "ns/lan"}}}
+		older, err := records.Create(a)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,27 +122,27 @@ func TestNewerSandboxTakesOver(t *testing.T) {
 		t.Errorf("the first sandbox takes over from %v", older)
 	}
 	second, older := add("c2", "web")
-	if older == nil || older.key() != first.key() {
+	if older == nil || older.Key() != first.Key() {
 		t.Errorf("the second sandbox takes over from %v", older)
 	}
 	third, older := add("c3", "web")
-	if older == nil || older.key() != second.key() {
+	if older == nil || older.Key() != second.Key() {
 		t.Errorf("the third sandbox takes over from %v", older)
 	}
 	other, older := add("c4", "db")
 	if older != nil {
 		t.Errorf("another pod takes over from %v", older)
 	}
-	for a, want := range map[*adding]bool{first: true, second: true, third: false, other: false} {
-		if got := records.inherited(a.attachment); got != want {
-			t.Errorf("the lease of %s is inherited: %v", a.key(), got)
+	for a, want := range map[*Add]bool{first: true, second: true, third: false, other: false} {
+		if got := records.IsLeaseInherited(a.Attachment); got != want {
+			t.Errorf("the lease of %s is inherited: %v", a.Key(), got)
 		}
 	}
 }
 
 // TestKeysOfHotPlug checks the NAD keys of interfaces that are added to a running pod after others were removed.
 func TestKeysOfHotPlug(t *testing.T) {
-	records := newRecords(t)
+	records := newStore(t)
 	for _, test := range []struct{ remove, ifname, wanted, want string }{
 		{ifname: "net1", wanted: "ns/lan", want: "ns/lan"},
 		{ifname: "net2", wanted: "ns/lan/1", want: "ns/lan/1"},
@@ -153,21 +153,21 @@ func TestKeysOfHotPlug(t *testing.T) {
 		{ifname: "net6", wanted: "ns/wan", want: "ns/wan"},
 	} {
 		if test.remove != "" {
-			if err := records.Delete(attachmentKey("c1", test.remove)); err != nil {
+			if err := records.Delete(Key("c1", test.remove)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		key := records.freeKey(call{containerID: "c1", ifname: test.ifname}, test.wanted)
+		key := records.FreeNADKey("c1", test.ifname, test.wanted)
 		if key != test.want {
 			t.Errorf("%s: got %s, want %s", test.ifname, key, test.want)
 		}
-		a := &adding{attachment: attachment{ContainerID: "c1", IfName: test.ifname, Namespace: "ns", Pod: "web", onNetwork: onNetwork{NADKey: key}}}
-		if _, err := records.create(a); err != nil {
+		a := &Add{Attachment: Attachment{ContainerID: "c1", IfName: test.ifname, Namespace: "ns", Pod: "web", OnNetwork: OnNetwork{NADKey: key}}}
+		if _, err := records.Create(a); err != nil {
 			t.Fatal(err)
 		}
 	}
-	again := &adding{attachment: attachment{ContainerID: "c1", IfName: "net7", Namespace: "ns", Pod: "web", onNetwork: onNetwork{NADKey: "ns/lan"}}}
-	if _, err := records.create(again); err == nil || !strings.Contains(err.Error(), "net3") {
+	again := &Add{Attachment: Attachment{ContainerID: "c1", IfName: "net7", Namespace: "ns", Pod: "web", OnNetwork: OnNetwork{NADKey: "ns/lan"}}}
+	if _, err := records.Create(again); err == nil || !strings.Contains(err.Error(), "net3") {
 		t.Errorf("got error %v", err)
 	}
 }

@@ -1,0 +1,22 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cnierr
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// None is the text for something that is missing.
+const None = "none"
+
+// Expect returns an error unless what is expected is among what is found.
+func Expect(what, expected string, found ...string) error {
+	if slices.Contains(found, expected) {
+		return nil
+	}
+	return fmt.Errorf("%s: expected %s, found %s", what, expected, cmp.Or(strings.Join(found, ", "), None))
+}

@@ -1,0 +1,172 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package diag
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+)
+
+const (
+	// answerTimeout bounds the answer to a question.
+	answerTimeout = 8 * time.Second
+	// sessionTimeout is how long Open vSwitch and its database may take to answer.
+	sessionTimeout = time.Second
+	// gatewayTimeout is how long the next hop may take to answer the pod. After one second
+	// without an answer, dhcp.Reach finds out whether the next hop answers anybody.
+	gatewayTimeout = 2 * time.Second
+)
+
+// Collector answers the questions of trace.
+type Collector struct {
+	node         string
+	unprivileged error
+	// plugin is the path at which the container runtime finds the plugin; empty if that isn't known.
+	plugin      string
+	recent      *RecentAdds
+	attachments *state.Store
+	vswitch     *vswitch.Switch
+	leases      *leases.Manager
+	surveys     *surveys
+}
+
+// Config is what a Collector needs.
+type Config struct {
+	Node, ClusterID string
+	// Unprivileged says which capabilities the daemon lacks; nil for none.
+	Unprivileged error
+	// PluginDir and PluginType are as in cniserver.Config.
+	PluginDir, PluginType string
+	Recent                *RecentAdds
+	Attachments           *state.Store
+	Switch                *vswitch.Switch
+	Leases                *leases.Manager
+}
+
+// NewCollector returns a Collector for one node.
+func NewCollector(cfg Config) *Collector {
+	e := &Collector{
+		node:         cfg.Node,
+		unprivileged: cfg.Unprivileged,
+		recent:       cfg.Recent,
+		attachments:  cfg.Attachments,
+		vswitch:      cfg.Switch,
+		leases:       cfg.Leases,
+		surveys:      &surveys{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
+	}
+	if cfg.PluginDir != "" {
+		e.plugin = filepath.Join(cfg.PluginDir, cfg.PluginType)
+	}
+	return e
+}
+
+// Answer returns all that the node knows about an attachment, and finds out who can be reached.
+func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	n = trace.Node{Name: c.node, Unprivileged: errorText(c.unprivileged), PluginError: c.pluginError(), Add: c.recent.of(q)}
+	a, attached := c.ofPod(q)
+	if n.Attached = attached; attached {
+		q.PhysicalNetwork, q.VLAN = a.PhysicalNetwork, a.VLAN
+	}
+	connecting, cancel := context.WithTimeout(ctx, sessionTimeout)
+	defer cancel()
+	err := c.vswitch.Ping(connecting)
+	if err != nil {
+		n.VSwitchError = err.Error()
+		return n
+	}
+	var all sync.WaitGroup
+	defer all.Wait() // the goroutines set fields of n
+	if lease, ok := c.leases.Get(a); attached && ok {
+		n.Address = lease.Addr
+		// Don't ask in a guest's name: the answer would
+		// reach the guest, which would take it for its own.
+		if a.VM == "" {
+			all.Go(func() {
+				n.Gateway = askGateway(ctx, a, lease)
+				if q.Packet && n.Gateway != nil && n.Gateway.Error == "" {
+					n.Echo = echo(ctx, a, lease, n.Gateway.From[0])
+				}
+			})
+		}
+		if a.VM == "" && q.Packet {
+			all.Go(func() { n.Inform = inform(ctx, a, lease) })
+		}
+	}
+	if q.PhysicalNetwork == "" {
+		return n
+	}
+	if n.Bridge, err = c.vswitch.PhysicalBridge(ctx, q.PhysicalNetwork); err != nil {
+		n.MappingError = err.Error()
+		return n
+	}
+	here := state.Segment{PhysicalNetwork: q.PhysicalNetwork, VLAN: q.VLAN}
+	if n.Servers = c.surveys.on(ctx, here); len(n.Servers.Servers) == 0 && n.Servers.Error == "" {
+		n.Elsewhere = c.surveys.elsewhere(ctx, here, c.attachments.All())
+	}
+	return n
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// ofPod returns the newest attachment that a question is about, if its ADD has succeeded.
+func (c *Collector) ofPod(q trace.Question) (found state.Attachment, ok bool) {
+	for _, a := range c.attachments.All() {
+		if a.State == state.Live && a.Namespace == q.Namespace && a.Pod == q.Pod && a.NADKey == q.NADKey && (!ok || a.Replaces(found)) {
+			found, ok = a, true
+		}
+	}
+	return found, ok
+}
+
+// pluginError returns why the container runtime doesn't find the plugin, as far as the daemon can see.
+func (c *Collector) pluginError() string {
+	if c.plugin == "" {
+		return ""
+	}
+	if _, err := os.Stat(filepath.Dir(c.plugin)); err != nil {
+		return "" // the daemon's container doesn't have the host's directory
+	}
+	_, err := os.Stat(c.plugin)
+	return errorText(err)
+}
+
+// askGateway asks for the next hop by ARP, as the pod would. It returns nil if the lease names none.
+func askGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trace.Reply {
+	if !lease.Gateway.IsValid() && !lease.Addr.Contains(lease.Server) {
+		return nil
+	}
+	link, err := dhcp.OpenLink(a.Netns, a.IfName)
+	if err != nil {
+		return &trace.Reply{Error: err.Error()}
+	}
+	ctx, cancel := context.WithTimeout(ctx, gatewayTimeout)
+	defer cancel()
+	hop, mac, err := dhcp.Reach(ctx, link, lease)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("%s answers other stations, but not the pod's address", hop)
+	}
+	if err = errors.Join(err, link.Close()); err != nil {
+		return &trace.Reply{Error: err.Error()}
+	}
+	return &trace.Reply{From: []netip.Addr{hop}, MAC: mac.String()}
+}

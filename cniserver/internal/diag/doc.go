@@ -1,0 +1,9 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package diag collects what only the node knows for "ovn-dhcp-ipam trace": its records, the pod's last ADD,
+// whether the gateway answers, and which DHCP servers do. With --packet it also sends packets from the pod's
+// interface. Package trace draws the conclusions.
+//
+// A failed ADD leaves no record, so [RecentAdds] remembers it in memory.
+package diag

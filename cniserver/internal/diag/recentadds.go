@@ -1,0 +1,101 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package diag
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	ktypes "k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+)
+
+// maxRecentAdds is how many ADDs are remembered.
+const maxRecentAdds = 500
+
+// RecentAdds remembers how the last ADDs went, for those who ask why a pod has no address: a failed
+// ADD leaves nothing else behind. It is safe for concurrent use.
+type RecentAdds struct {
+	mu   sync.Mutex
+	adds []recentAdd // the newest last, one for each interface of a pod
+}
+
+// recentAdd is the last ADD for an interface of a pod.
+type recentAdd struct {
+	namespace, pod, ifname string
+	nad                    string // namespace/name
+	trace.Add
+}
+
+// Begin notes an ADD that has been prepared, or with an error one that could not be. args are its CNI_ARGS.
+func (r *RecentAdds) Begin(args map[string]string, ifname string, conf *podnet.NetConf, err error) {
+	now := time.Now()
+	add := recentAdd{
+		namespace: args["K8S_POD_NAMESPACE"], pod: args["K8S_POD_NAME"], ifname: ifname, nad: conf.NADName,
+		Add: trace.Add{UID: ktypes.UID(args["K8S_POD_UID"]), Began: now},
+	}
+	if err != nil {
+		add.Ended, add.Error = now, err.Error()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.adds = slices.DeleteFunc(r.adds, func(old recentAdd) bool {
+		same := old.namespace == add.namespace && old.pod == add.pod && old.ifname == add.ifname
+		if same && old.UID == add.UID {
+			add.DHCP = old.DHCP // kept, since the runtime repeats a failed ADD at once
+		}
+		return same
+	})
+	r.adds = append(r.adds[max(0, len(r.adds)+1-maxRecentAdds):], add)
+}
+
+// BeginStep notes that a step of an ADD has begun.
+func (r *RecentAdds) BeginStep(a *state.Add, name string) {
+	r.update(a, func(add *trace.Add) { add.Step = name })
+}
+
+// EndStep notes that a step has ended. An error, or the last step, ends the ADD, too.
+func (r *RecentAdds) EndStep(a *state.Add, name string, took time.Duration, err error) {
+	r.update(a, func(add *trace.Add) {
+		if err == nil && name == trace.StepAcquireLease {
+			add.Leased = took
+		}
+		if err == nil && name != trace.StepLast {
+			return
+		}
+		add.Ended, add.Error = time.Now(), errorText(err)
+		if silence, ok := errors.AsType[*dhcp.SilenceError](err); ok {
+			add.DHCP = &trace.Exchange{Refusals: silence.NAKs, Refusal: silence.NAK, Conflict: silence.Conflict, Received: silence.Received}
+		}
+	})
+}
+
+func (r *RecentAdds) update(a *state.Add, change func(*trace.Add)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, add := range slices.Backward(r.adds) {
+		if add.namespace == a.Namespace && add.pod == a.Pod && add.ifname == a.IfName {
+			change(&r.adds[i].Add)
+			return
+		}
+	}
+}
+
+// of returns the last ADD of a pod to a NAD; nil if there was none.
+func (r *RecentAdds) of(q trace.Question) *trace.Add {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, add := range slices.Backward(r.adds) {
+		if add.namespace == q.Namespace && add.pod == q.Pod && add.nad == podnet.NADName(q.NADKey) {
+			return &add.Add
+		}
+	}
+	return nil
+}

@@ -1,0 +1,57 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package diag
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+)
+
+func TestRecentAdds(t *testing.T) {
+	var r RecentAdds
+	of := func(pod string) (map[string]string, *state.Add, trace.Question) {
+		args := map[string]string{"K8S_POD_NAMESPACE": "ns", "K8S_POD_NAME": pod, "K8S_POD_UID": "u"}
+		return args, &state.Add{Attachment: state.Attachment{Namespace: "ns", Pod: pod, IfName: "net1"}}, trace.Question{Namespace: "ns", Pod: pod, NADKey: "default/lan/1"}
+	}
+	conf := &podnet.NetConf{NADName: "default/lan"}
+	args, a, q := of("web")
+	if got := r.of(q); got != nil {
+		t.Errorf("before there was any: %+v", got)
+	}
+	r.Begin(args, "net1", conf, nil)
+	r.BeginStep(a, trace.StepAcquireLease)
+	if got := r.of(q); got == nil || got.Step != trace.StepAcquireLease || !got.Ended.IsZero() {
+		t.Errorf("under way: %+v", got)
+	}
+	r.EndStep(a, trace.StepAcquireLease, time.Second, fmt.Errorf("no lease: %w", &dhcp.SilenceError{NAKs: 2, NAK: "no", Err: errors.New("late")}))
+	if got := r.of(q); got.Ended.IsZero() || got.Error == "" || got.DHCP == nil || got.DHCP.Refusals != 2 {
+		t.Errorf("failed: %+v", got)
+	}
+	r.Begin(args, "net1", conf, nil)
+	if got := r.of(q); got.Error != "" || got.DHCP == nil {
+		t.Errorf("tried again: %+v", got)
+	}
+	r.EndStep(a, trace.StepAcquireLease, time.Second, nil)
+	r.EndStep(a, trace.StepLast, 0, nil)
+	if got := r.of(q); got.Ended.IsZero() || got.Error != "" || got.Leased != time.Second {
+		t.Errorf("succeeded: %+v", got)
+	}
+	for i := range 2 * maxRecentAdds {
+		args, _, _ := of(fmt.Sprint("pod-", i))
+		r.Begin(args, "net1", conf, errors.New("refused"))
+	}
+	if got := r.of(q); got != nil || len(r.adds) != maxRecentAdds {
+		t.Errorf("%d are remembered, among them %+v", len(r.adds), got)
+	}
+	if _, _, last := of(fmt.Sprint("pod-", 2*maxRecentAdds-1)); r.of(last) == nil {
+		t.Error("the last one is forgotten")
+	}
+}

@@ -1,0 +1,92 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package diag
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+)
+
+const (
+	// surveyTimeout is how long DHCP servers have to answer a survey. Some take three seconds to
+	// find out whether an address is free.
+	surveyTimeout = 3500 * time.Millisecond
+	// surveyLasts is how long a survey is good for, so that frequent questions don't load the servers.
+	surveyLasts = 2 * time.Second
+	// maxElsewhere is on how many VLANs to look for servers when none answers on a network's own.
+	maxElsewhere = 8
+)
+
+// surveys finds out which DHCP servers answer on the physical networks.
+type surveys struct {
+	clusterID string
+	vswitch   *vswitch.Switch
+	node      string
+	locks     keylock.Locks // by network
+	known     sync.Map      // segment to trace.Servers, for surveyLasts
+}
+
+// on returns the DHCP servers that answer on a physical network, asked from the node's bridge.
+func (s *surveys) on(ctx context.Context, on state.Segment) trace.Servers {
+	unlock, err := s.locks.Lock(ctx, on.String(), nil)
+	if err != nil {
+		return trace.Servers{Error: err.Error()}
+	}
+	defer unlock()
+	if known, ok := s.known.Load(on); ok {
+		return known.(trace.Servers)
+	}
+	var found trace.Servers
+	own := podnet.DeriveMAC(s.clusterID, s.node, on.PhysicalNetwork, fmt.Sprint("survey of ", on.VLAN))
+	err = s.vswitch.WithInternalPort(ctx, on, own, func(link *dhcp.Link) error {
+		ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+		defer cancel()
+		answers, err := dhcp.Survey(ctx, link, own)
+		for _, a := range answers {
+			found.Servers = append(found.Servers, trace.Server{Address: a.Server, Offer: a.Offer})
+		}
+		return err
+	})
+	if err != nil {
+		return trace.Servers{Error: err.Error()}
+	}
+	s.known.Store(on, found)
+	time.AfterFunc(surveyLasts, func() { s.known.Delete(on) })
+	return found
+}
+
+// elsewhere returns the DHCP servers on other VLANs of a physical network, by VLAN. It asks
+// untagged, and on the VLANs that attachments of the node use.
+func (s *surveys) elsewhere(ctx context.Context, but state.Segment, attachments map[string]state.Attachment) map[int]trace.Servers {
+	vlans := map[int]bool{0: true}
+	for _, a := range attachments {
+		if a.PhysicalNetwork == but.PhysicalNetwork && len(vlans) < maxElsewhere {
+			vlans[a.VLAN] = true
+		}
+	}
+	delete(vlans, but.VLAN)
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	found := map[int]trace.Servers{}
+	for vlan := range vlans {
+		all.Go(func() {
+			if there := s.on(ctx, state.Segment{PhysicalNetwork: but.PhysicalNetwork, VLAN: vlan}); len(there.Servers) > 0 {
+				mu.Lock()
+				defer mu.Unlock()
+				found[vlan] = there
+			}
+		})
+	}
+	all.Wait()
+	return found
+}

@@ -1,0 +1,148 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// announceTimeout bounds the announcement of a guest to the physical network. OVN has to enable the port first.
+const announceTimeout = 5 * time.Second
+
+// OnPodUpdate tells the ports of a pod's guest what others have written on the pod: that the guest has migrated
+// there, and which addresses the controller has learned. The former is from KubeVirt, or from this node's daemon.
+// The latter counts only on networks where guests may choose their addresses.
+func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
+	if podnet.VMName(pod) == "" {
+		return
+	}
+	networks, _ := g.pods.Annotation().Networks(pod) // unreadable networks count as none
+	arrived := podnet.LauncherOf(pod, networks).Arrived
+	for key, a := range g.attachments.All() {
+		if a.UID != podnet.UID(pod) || a.Watched == nil {
+			continue
+		}
+		if arrived && a.Watched.Awaited {
+			g.ports.arrived(key)
+		}
+		e, _, _ := networks.Entry(a.NADKey) // an unreadable entry has no address
+		if lease := podapi.LearnedLease(a, e); lease != nil && a.Watched.State.Chooses {
+			g.ports.learned(key, *lease)
+		}
+	}
+}
+
+// tellArrived writes into the annotation that a guest has migrated to an attachment, so that the
+// controller enables the port. It then follows the guest from the state in the annotation.
+func (g *Tracker) tellArrived(ctx context.Context, key string) error {
+	a, ok := g.attachments.Get(key)
+	if !ok || a.State == state.Leaving {
+		return nil
+	}
+	if a.Watched == nil {
+		return fmt.Errorf("the ADD of pod %s/%s is under way", a.Namespace, a.Pod)
+	}
+	var entry podnet.Entry
+	err := g.pods.Annotate(ctx, a, func(old string) (_ string, err error) {
+		if g.attachments.IsReplaced(a) {
+			return "", state.ErrSuperseded
+		}
+		if entry, ok, err = podnet.EntryIn(old, a.NADKey); !ok || err != nil {
+			entry = g.pods.WithWallClock(a.WithIPv6(podapi.GuestEntry(a, a.Watched.State.Published)))
+		}
+		migration := podnet.Migration{Arrived: true}
+		if entry.Migration != nil {
+			migration.YieldedTo = entry.Migration.YieldedTo
+		}
+		entry.Migration = &migration
+		return g.pods.Annotation().WithEntry(old, a.NADKey, entry)
+	})
+	if errors.Is(err, state.ErrSuperseded) || apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("record that virtual machine %s has migrated to pod %s/%s: %w", a.VM, a.Namespace, a.Pod, err)
+	}
+	port := podapi.MigratedState(g.keeper.Now(), a.HardwareAddr(), entry, g.keeper.FromWallClock)
+	port.Chooses, port.Answered, port.Unseen = a.Watched.State.Chooses, a.Answered, a.Device != nil
+	g.ipv6.Inherit(a, entry)
+	g.ports.resume(key, port)
+	return nil
+}
+
+// announce makes the physical network learn that a guest is on this node now. Nobody here knows the
+// address of a guest from another cluster. For such a guest it calls findLease: the network learns
+// from that, too.
+func (g *Tracker) announce(ctx context.Context, key string, port watcher.State) error {
+	a, ok := g.attachments.Get(key)
+	if !ok || a.State == state.Leaving || a.Device != nil {
+		return nil // a guest with a device announces itself
+	}
+	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	defer cancel()
+	link, err := podif.OpenPodEnd(a)
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	if !port.Lease.Addr.IsValid() {
+		client, err := leases.NewClientConfig(port.Lease.HardwareAddr, leases.HostName(&corev1.Pod{}, a.VM), a.IPAM)
+		if err == nil && a.Answered {
+			return g.leases.Reacquire(ctx, a, client)
+		}
+		if err == nil {
+			err = findLease(ctx, link, client, a.HostIfName)
+		}
+		return err
+	}
+	own := netip.IPv4Unspecified() // so that nobody takes it for the guest's own claim
+	if port.Phase == podnet.StateBound {
+		own = port.Lease.Addr.Addr()
+	}
+	return dhcp.Announce(ctx, link, port.Lease, own)
+}
+
+// errNotGuests is the error that a guest which has migrated here doesn't have the address that a server offers.
+var errNotGuests = errors.New("the guest doesn't answer ARP for it")
+
+// findLease asks the DHCP server, in the guest's name, for the lease that a guest has brought along. The
+// watcher sees the answer. The server may know the lease by the MAC address, or by the same client
+// identifier as an ADD's. It is the guest's if the guest answers ARP for the address, which is asked at
+// host, the node's end of the port. The server gives the guest no address of another client, whatever the
+// guest claims.
+func findLease(ctx context.Context, link *dhcp.Link, client dhcp.Config, host string) error {
+	toGuest, err := dhcp.OpenLink("", host)
+	if err != nil {
+		return err
+	}
+	defer toGuest.Close()
+	client.Selected = func(offer dhcp.Lease) error {
+		_, err := dhcp.Resolve(ctx, toGuest, toGuest.HardwareAddr(), offer.Addr.Addr())
+		if errors.Is(err, dhcp.ErrSilent) {
+			return errNotGuests
+		}
+		return err
+	}
+	byMAC := client
+	byMAC.ClientID = []byte{}
+	if _, err = dhcp.Acquire(ctx, link, byMAC); errors.Is(err, errNotGuests) {
+		_, err = dhcp.Acquire(ctx, link, client)
+	}
+	return err
+}

@@ -1,0 +1,190 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/util/workqueue"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+const (
+	// tasksAtATime is how many ports are worked on at the same time.
+	tasksAtATime = 8
+	// taskTimeout bounds one task.
+	taskTimeout = 30 * time.Second
+	// recordInterval is the least time between two writes of
+	// a port's record, unless something urgent is to be done.
+	recordInterval = time.Second
+	// A task that fails is tried again after firstRetry, and then at growing intervals: of at
+	// most longestRetry if something is to be published, and else of at most longestRelease.
+	firstRetry, longestRetry, longestRelease = time.Second, time.Minute, 10 * time.Minute
+)
+
+// guestPorts pins guests' ports to the addresses that the guests are seen to have.
+// It has the ports watched, updates the state of each from what is seen, and does
+// what follows. These tasks run beside the watching, one at a time for each port.
+type guestPorts struct {
+	watcher *watcher.Watcher
+	log     *slog.Logger
+	// follow does a task. It returns what is left to do if it fails.
+	follow func(ctx context.Context, key string, e task) (left task, err error)
+	// neighbor is called with what is seen of IPv6 at the ports of guests that run here.
+	neighbor func(watcher.Observation)
+	// now returns the time by the clock of leases.
+	now func() time.Time
+	// changed has the keys of ports to look at.
+	changed workqueue.TypedDelayingInterface[string]
+
+	mu    sync.Mutex
+	ports map[string]*guestPort // by the attachment's key
+}
+
+func newGuestPorts(log *slog.Logger, now func() time.Time, follow func(context.Context, string, task) (task, error), neighbor func(watcher.Observation)) *guestPorts {
+	g := &guestPorts{log: log, follow: follow, neighbor: neighbor, now: now, changed: workqueue.NewTypedDelayingQueue[string](), ports: map[string]*guestPort{}}
+	g.watcher = watcher.New(watcher.Config{Report: g.observe, Now: now, Log: log})
+	return g
+}
+
+// watch begins to watch a port, with the state from its record.
+func (g *guestPorts) watch(p watcher.Port, w state.GuestPort) error {
+	port := &guestPort{state: w.State, awaited: w.Awaited, serves: w.AllowDHCPServer, todo: task{publish: w.Unpublished, unused: w.Unused}}
+	g.mu.Lock()
+	g.ports[p.Key] = port
+	g.mu.Unlock()
+	if err := g.watcher.Watch(p); err != nil {
+		g.forget(p.Key)
+		return err
+	}
+	g.changed.Add(p.Key)
+	return nil
+}
+
+// forget stops watching a port, and cancels its task if one is under way.
+func (g *guestPorts) forget(key string) {
+	g.watcher.Forget(key)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p, ok := g.ports[key]; ok && p.end != nil {
+		p.end()
+	}
+	delete(g.ports, key)
+}
+
+// arrived notes that the guest has migrated to a port, as the pod's object in the API says.
+func (g *guestPorts) arrived(key string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p, ok := g.ports[key]; ok && p.arrive() {
+		g.changed.Add(key)
+	}
+}
+
+// resume begins to follow the guest that has migrated to a port, from this state.
+func (g *guestPorts) resume(key string, state watcher.State) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p, ok := g.ports[key]; ok {
+		p.resume(state)
+	}
+}
+
+// learned notes an address that the controller has learned of a port's guest.
+func (g *guestPorts) learned(key string, lease dhcp.Lease) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p, ok := g.ports[key]
+	if ok && lease.Addr.Addr() != p.state.Lease.Addr.Addr() && p.see(g.now(), watcher.Learned{Lease: lease}) {
+		g.changed.Add(key)
+	}
+}
+
+// observe is called with what the watcher sees. It must not block, since the watcher waits for it.
+func (g *guestPorts) observe(o watcher.Observation) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p, ok := g.ports[o.Key]
+	if !ok {
+		return
+	}
+	if _, gone := o.Seen.(watcher.Gone); gone {
+		// A DEL follows. If the node was restarted, the daemon undoes the attachment without one.
+		g.log.Info("interface of a guest's port is gone", "key", o.Key)
+		delete(g.ports, o.Key)
+		return
+	}
+	g.log.Debug("seen at a guest's port", "key", o.Key, "what", fmt.Sprintf("%T %[1]v", o.Seen))
+	switch seen := o.Seen.(type) {
+	case watcher.Neighbor, watcher.Taken:
+		if asks, ok := seen.(watcher.Neighbor); p.enabling && ok && asks.Tentative {
+			return // OVN doesn't let the question pass yet
+		}
+		if !p.awaited {
+			g.neighbor(o)
+			return
+		}
+	}
+	if p.see(o.At, o.Seen) {
+		g.changed.Add(o.Key)
+	}
+}
+
+// run does tasks and keeps deadlines until ctx ends. It returns when all tasks have ended.
+func (g *guestPorts) run(ctx context.Context) error {
+	return state.RunWorkers(ctx, g.changed, tasksAtATime, func(key string) { g.work(ctx, key) })
+}
+
+// longestSleep is how long a port may go without a look, so that run soon notices when the machine was suspended.
+const longestSleep = time.Minute
+
+// next returns a port with the task that is due there. If none is due, p is nil, and the port is looked at again later.
+func (g *guestPorts) next(key string, end func()) (p *guestPort, e task) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p = g.ports[key]; p == nil {
+		return nil, e
+	}
+	now, sleep := g.now(), longestSleep
+	if at := p.deadline(); !at.IsZero() && !now.Before(at) {
+		p.see(now, watcher.Tick{})
+	}
+	due := p.due()
+	if !due.IsZero() && !due.After(now) {
+		return p, p.begin(end)
+	}
+	for _, at := range []time.Time{due, p.deadline()} {
+		if !at.IsZero() {
+			sleep = min(sleep, at.Sub(now))
+		}
+	}
+	g.changed.AddAfter(key, sleep)
+	return nil, e
+}
+
+// work does a port's task, if one is due, and notes its outcome.
+func (g *guestPorts) work(ctx context.Context, key string) {
+	ctx, cancel := context.WithTimeout(ctx, taskTimeout)
+	defer cancel()
+	p, e := g.next(key, cancel)
+	if p == nil {
+		return
+	}
+	left, err := g.follow(ctx, key, e)
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+		g.log.Warn("can't update a guest's port; will retry", "key", key, "err", err)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p.finish(g.now(), e, left, err)
+	g.changed.Add(key)
+}

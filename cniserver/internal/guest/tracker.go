@@ -1,0 +1,281 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Tracker follows the guests of virtual machines. It updates the pod's
+// annotation and Open vSwitch from what is seen at their ports.
+type Tracker struct {
+	ports       *guestPorts
+	attachments *state.Store
+	pods        *podapi.Writer
+	vswitch     *vswitch.Switch
+	releaser    *leases.Releaser
+	keeper      *dhcp.Keeper
+	ipv6        *ipv6.Guests
+	leases      *leases.Manager
+	log         *slog.Logger
+}
+
+// Config is what a Tracker needs.
+type Config struct {
+	Attachments *state.Store
+	Pods        *podapi.Writer
+	Switch      *vswitch.Switch
+	// Keeper has the DHCPv4 leases.
+	Keeper   *dhcp.Keeper
+	Leases   *leases.Manager
+	Releaser *leases.Releaser
+	IPv6     *ipv6.Guests
+	Log      *slog.Logger
+}
+
+// NewTracker returns a Tracker that watches no port yet.
+func NewTracker(cfg Config) *Tracker {
+	g := &Tracker{
+		attachments: cfg.Attachments,
+		pods:        cfg.Pods,
+		vswitch:     cfg.Switch,
+		releaser:    cfg.Releaser,
+		keeper:      cfg.Keeper,
+		ipv6:        cfg.IPv6,
+		leases:      cfg.Leases,
+		log:         cfg.Log,
+	}
+	g.ports = newGuestPorts(cfg.Log, cfg.Keeper.Now, g.follow, cfg.IPv6.Observe)
+	return g
+}
+
+// Run listens at the ports and acts on what it sees, until ctx ends.
+func (g *Tracker) Run(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { return g.ports.watcher.Run(ctx) })
+	group.Go(func() error { return g.ports.run(ctx) })
+	return group.Wait()
+}
+
+// Track begins to watch the port of a guest. Until now the ADD's own DHCP client spoke
+// there, in the guest's name. A guest that is to migrate here is followed once it has.
+func (g *Tracker) Track(ctx context.Context, a *state.Add) error {
+	if a.Source == state.SourcePodLease || !a.WatchesPort() {
+		return nil
+	}
+	now := g.keeper.Now()
+	w := &state.GuestPort{State: watcher.NewState(now), AllowDHCPServer: a.Conf.AllowDHCPServer}
+	switch {
+	case a.Source == state.SourceMigration:
+		w.State, w.Awaited = a.MigratedState, true
+		w.State.Chooses = a.Conf.Learn == podnet.LearnAll
+	case a.Answered:
+		w.State.Answered = true
+	default:
+		w.State.Chooses = a.Conf.Learn == podnet.LearnAll
+		var effects watcher.Effects // the ADD itself publishes the address
+		w.State, effects = w.State.Next(now, watcher.Probed{Lease: a.Lease})
+		for _, e := range effects.Events {
+			g.tell(ctx, a.Attachment, e)
+		}
+	}
+	a.Watched = w
+	return g.Resume(a.Attachment)
+}
+
+// Forget stops watching an attachment's port.
+func (g *Tracker) Forget(_ context.Context, a state.Attachment) error {
+	g.ports.forget(a.Key())
+	return nil
+}
+
+// Resume watches an attachment's port, from the state in a.Watched.
+func (g *Tracker) Resume(a state.Attachment) error {
+	w := *a.Watched
+	w.State.Unseen = a.Device != nil
+	return g.ports.watch(watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), IPv6: a.IPv6 != nil}, w)
+}
+
+// ResumeAll goes on watching the ports that a former daemon watched.
+func (g *Tracker) ResumeAll() {
+	for key, a := range g.attachments.All() {
+		if a.State != state.Live || a.Watched == nil {
+			continue
+		}
+		if err := g.Resume(a); err != nil {
+			g.log.Warn("can't watch a guest's port; changes of the guest's address won't be noticed", "pod", a.Namespace+"/"+a.Pod, "key", key, "err", err)
+		}
+	}
+}
+
+// follow does a task for a guest's port, unless the attachment is gone or is being undone.
+func (g *Tracker) follow(ctx context.Context, key string, t task) (left task, err error) {
+	if t.arrived { // nobody reaches the guest until the annotation says this
+		if err := g.tellArrived(ctx, key); err != nil {
+			return t, err
+		}
+		return task{}, nil
+	}
+	if t.said != nil {
+		if err := g.heed(ctx, key, t.said); err != nil {
+			g.log.Warn("can't act on a guest's DHCP message to OVN", "key", key, "err", err)
+		}
+		if t.said = nil; !t.changed && !t.urgent() {
+			return task{}, nil
+		}
+	}
+	if t.announce {
+		if err := g.announce(ctx, key, t.state); err != nil && !t.state.Lease.Addr.IsValid() {
+			return t, err // without an address the guest can't speak
+		} else if err != nil {
+			g.log.Warn("can't confirm that the physical network knows a migrated guest's new location", "key", key, "err", err)
+		}
+	}
+	a, ok, err := g.record(ctx, key, t)
+	if err != nil {
+		return t, err
+	}
+	if !ok {
+		return task{}, nil
+	}
+	for _, event := range t.events {
+		g.tell(ctx, a, event)
+	}
+	left = task{publish: t.publish, unused: t.unused}
+	if t.publish {
+		if err := g.publish(ctx, a, t.state.Published); err != nil {
+			return left, err
+		}
+		left.publish, left.changed = false, true // so that the record says that it is published
+	}
+	if t.unused != nil {
+		if err := g.releaseUnused(ctx, key, *t.unused); err != nil {
+			return left, err
+		}
+		left.unused = nil
+	}
+	return left, nil
+}
+
+// record writes a task's state into the attachment's record, and returns
+// the attachment. ok is false if there is nothing to do for it any more.
+func (g *Tracker) record(ctx context.Context, key string, t task) (a state.Attachment, ok bool, err error) {
+	// While an ADD is under way, only the ADD writes the record.
+	unlock, err := g.attachments.Lock(ctx, key, nil)
+	if err != nil {
+		return a, false, err
+	}
+	defer unlock()
+	if err := ctx.Err(); err != nil {
+		return a, false, err // the record may be that of a new ADD by now
+	}
+	if a, ok = g.attachments.Get(key); !ok || a.State != state.Live || a.Watched == nil {
+		return a, false, nil
+	}
+	if !t.changed && !t.urgent() {
+		return a, true, nil
+	}
+	arriving := a.AwaitsMigration()
+	if arriving && a.IPv6 != nil { // it has brought its addresses along
+		a.IPv6 = g.ipv6.Current(a, g.keeper.Now())
+	}
+	a.Watched = &state.GuestPort{State: t.state, Unpublished: t.publish, Unused: t.unused, AllowDHCPServer: a.Watched.AllowDHCPServer}
+	if arriving && a.Answered {
+		if err := g.attachments.Put(key, a); err != nil {
+			return a, false, fmt.Errorf("take over the lease of a guest that has migrated here: %w", err)
+		}
+	} else if _, err := g.attachments.Keep(key, a); err != nil {
+		// The disk may be full, for example. The port follows its guest all the same.
+		g.log.Warn("can't write the record of a guest's port; keeping it in memory", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "err", err)
+	}
+	return a, true, nil
+}
+
+func (g *Tracker) tell(ctx context.Context, a state.Attachment, e watcher.Event) {
+	kind := corev1.EventTypeNormal
+	if e.Warning {
+		kind = corev1.EventTypeWarning
+	}
+	g.pods.Event(ctx, a, kind, e.Reason, fmt.Sprintf("network %s: %s", a.Network, e.Message))
+}
+
+// publish writes the state of a guest's port into the annotation and Open
+// vSwitch. If the controller has learned another address meanwhile,
+// the port gets that instead, unless it is bound.
+func (g *Tracker) publish(ctx context.Context, a state.Attachment, p watcher.Publication) error {
+	learns := a.MayLearnAddress()
+	var learned *dhcp.Lease
+	err := g.pods.Annotate(ctx, a, func(old string) (string, error) {
+		learned = nil
+		now, ok := g.attachments.Get(a.Key())
+		if !ok || now.State != state.Live || g.attachments.IsReplaced(a) {
+			return "", state.ErrSuperseded
+		}
+		if e, _, err := podnet.EntryIn(old, a.NADKey); err == nil && learns {
+			if learned = podapi.LearnedLease(a, e); learned != nil && learned.Addr.Addr() != p.Addr.Addr() {
+				return old, nil
+			}
+			learned = nil
+		}
+		return g.pods.Annotation().WithEntry(old, a.NADKey, g.pods.WithWallClock(now.WithIPv6(podapi.GuestEntry(a, p))))
+	})
+	switch {
+	case errors.Is(err, state.ErrSuperseded), apierrors.IsNotFound(err):
+		return nil
+	case err != nil:
+		return err
+	case learned != nil:
+		g.ports.learned(a.Key(), *learned)
+		return nil
+	}
+	return g.vswitch.SyncAddresses(ctx, g.attachments, a, p.Addr)
+}
+
+// releaseUnused releases the lease that an ADD got for a guest which has
+// another one now. The RELEASE leaves by the bridge: the guest's port is pinned
+// to the other address, and what is sent there is taken for the guest's.
+func (g *Tracker) releaseUnused(ctx context.Context, key string, unused dhcp.Lease) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	unlock, err := g.attachments.Lock(ctx, key, func(error) { cancel() })
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	a, ok := g.attachments.Get(key)
+	if !ok || a.State != state.Live || a.Watched == nil {
+		return nil // the undo releases the lease
+	}
+	done := *a.Watched
+	done.Unused = nil
+	a.Watched = &state.GuestPort{State: done.State, Unused: &unused} // the record may lack Unused
+	by, err := g.releaser.SuccessorsOf(ctx, a, unused)
+	if err != nil {
+		return err
+	}
+	if dhcp.Releasable(g.keeper.Now(), unused, by) {
+		if err := g.releaser.ReleaseFromBridge(ctx, key, a, unused); err != nil {
+			return fmt.Errorf("release %s, which the guest doesn't use: %w", unused.Addr.Addr(), err)
+		}
+	}
+	a.Watched = &done
+	// The keeper still has a record of the lease, from the ADD.
+	return errors.Join(g.attachments.Put(key, a), g.keeper.Forget(ctx, key))
+}

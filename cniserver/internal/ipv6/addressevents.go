@@ -1,0 +1,215 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ipv6
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+)
+
+// addressEvents reports changes of IPv6 addresses and of what routers announce, in the network
+// namespaces of pods. One socket in the daemon's own namespace hears all of them
+// (NETLINK_LISTEN_ALL_NSID in netlink(7)). So no socket keeps the namespace of a pod that is gone.
+type addressEvents struct {
+	// changed is called with the key of each namespace in which something has changed. duplicate is the
+	// address that the kernel there has given up because another station has it; the zero Addr for none.
+	changed func(key string, duplicate netip.Addr)
+	log     *slog.Logger
+	// first passes the first socket to run. watch opens it when there is something to listen for.
+	first chan *os.File
+
+	mu     sync.Mutex
+	opened bool
+	// missing says that events were lost, which is yet to be reported.
+	missing bool
+	ids     map[string]int32 // of the attachments' network namespaces, as seen from the daemon's, by key
+}
+
+func newAddressEvents(changed func(key string, duplicate netip.Addr), log *slog.Logger) *addressEvents {
+	return &addressEvents{changed: changed, log: log, first: make(chan *os.File, 1), ids: map[string]int32{}}
+}
+
+// openAddressSocket opens a socket that reports IPv6 addresses, and prefixes and flags that routers announce.
+func openAddressSocket() (*os.File, error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_ROUTE)
+	if err != nil {
+		return nil, fmt.Errorf("open a netlink socket: %w", err)
+	}
+	if err = unix.SetsockoptInt(fd, unix.SOL_NETLINK, unix.NETLINK_LISTEN_ALL_NSID, 1); err != nil {
+		err = fmt.Errorf("listen to other network namespaces, which needs CAP_NET_BROADCAST: %w", err)
+	} else {
+		err = unix.Bind(fd, &unix.SockaddrNetlink{
+			Family: unix.AF_NETLINK,
+			Groups: 1<<(unix.RTNLGRP_IPV6_IFADDR-1) | 1<<(unix.RTNLGRP_IPV6_PREFIX-1) | 1<<(unix.RTNLGRP_IPV6_IFINFO-1),
+		})
+	}
+	if err != nil {
+		return nil, errors.Join(err, unix.Close(fd))
+	}
+	return os.NewFile(uintptr(fd), "netlink"), nil
+}
+
+// watch begins to listen for changes in a network namespace; forget ends that.
+func (e *addressEvents) watch(key string, netns int) error {
+	id, err := netlink.GetNetNsIdByFd(netns)
+	if err == nil && id < 0 {
+		// A namespace has no id until somebody needs one, for example for the other end of a veth pair.
+		if err = netlink.SetNetNsIdByFd(netns, -1); err == nil || errors.Is(err, unix.EEXIST) {
+			id, err = netlink.GetNetNsIdByFd(netns)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("get the id of the network namespace: %w", err)
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.opened {
+		socket, err := openAddressSocket()
+		if err != nil {
+			return err
+		}
+		e.first <- socket
+		e.opened = true
+	}
+	e.ids[key] = int32(id)
+	return nil
+}
+
+func (e *addressEvents) forget(key string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.ids, key)
+}
+
+// reopenDelay is the time between the failure of a socket and the next one.
+const reopenDelay = time.Second
+
+// run listens until ctx ends. If a socket fails, it opens another and reports a change everywhere.
+func (e *addressEvents) run(ctx context.Context) error {
+	var socket *os.File
+	select {
+	case socket = <-e.first:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for {
+		err := e.listen(ctx, socket)
+		for socket = nil; socket == nil; socket, err = openAddressSocket() {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			e.log.Warn("can't receive changes of pods' IPv6 addresses; opening a new socket", "err", err)
+			select {
+			case <-time.After(reopenDelay):
+			case <-ctx.Done():
+			}
+		}
+		e.report(everywhere, netip.Addr{})
+	}
+}
+
+// everywhere stands for the ids of all network namespaces.
+const everywhere = -1
+
+// listen reports what a socket hears until the socket fails or ctx ends, and closes it.
+func (e *addressEvents) listen(ctx context.Context, socket *os.File) error {
+	defer socket.Close()
+	defer context.AfterFunc(ctx, func() { _ = socket.Close() })()
+	conn, err := socket.SyscallConn()
+	if err != nil {
+		return err
+	}
+	message, control := make([]byte, 4096), make([]byte, unix.CmsgSpace(4))
+	for {
+		var size, n int
+		var failed error
+		err := conn.Read(func(fd uintptr) bool {
+			size, n, _, _, failed = unix.Recvmsg(int(fd), message, control, 0)
+			return !errors.Is(failed, unix.EAGAIN)
+		})
+		if errors.Is(failed, unix.ENOBUFS) { // events were lost, but the socket goes on
+			e.missed()
+			continue
+		}
+		if err != nil || failed != nil {
+			return errors.Join(err, failed)
+		}
+		if id, ok := namespaceID(control[:n]); ok {
+			e.report(id, duplicateIn(message[:size]))
+		}
+	}
+}
+
+// missed reports a change everywhere after a second, so that a pod that floods the socket costs the others little.
+func (e *addressEvents) missed() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.missing {
+		return
+	}
+	e.missing = true
+	time.AfterFunc(reopenDelay, func() {
+		e.mu.Lock()
+		e.missing = false
+		e.mu.Unlock()
+		e.report(everywhere, netip.Addr{})
+	})
+}
+
+// report says that something has changed in the network namespace with an id.
+func (e *addressEvents) report(id int32, duplicate netip.Addr) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for key, in := range e.ids {
+		if in == id || id == everywhere {
+			e.changed(key, duplicate)
+		}
+	}
+}
+
+// namespaceID returns the id of the network namespace that a
+// message comes from. ok is false for the socket's own namespace.
+func namespaceID(control []byte) (id int32, ok bool) {
+	messages, err := unix.ParseSocketControlMessage(control)
+	if err != nil {
+		return 0, false
+	}
+	for _, m := range messages {
+		if m.Header.Level == unix.SOL_NETLINK && m.Header.Type == unix.NETLINK_LISTEN_ALL_NSID && len(m.Data) == 4 {
+			return int32(binary.NativeEndian.Uint32(m.Data)), true
+		}
+	}
+	return 0, false
+}
+
+// duplicateIn returns the address that the kernel has given up because another
+// station has it. Only this message tells that; the interface doesn't show it later.
+// Any other message gives the zero Addr: it only says in which namespace to look.
+func duplicateIn(message []byte) (duplicate netip.Addr) {
+	const head = unix.SizeofNlMsghdr + unix.SizeofIfAddrmsg
+	if len(message) < head || binary.NativeEndian.Uint16(message[4:]) != unix.RTM_DELADDR || message[unix.SizeofNlMsghdr+2]&unix.IFA_F_DADFAILED == 0 {
+		return duplicate
+	}
+	attrs, err := nl.ParseRouteAttr(message[head:])
+	if err != nil {
+		return duplicate
+	}
+	for _, a := range attrs {
+		if a.Attr.Type == unix.IFA_ADDRESS {
+			duplicate, _ = netip.AddrFromSlice(a.Value)
+		}
+	}
+	return duplicate
+}

@@ -1,0 +1,21 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package ipv6 keeps the record, Open vSwitch and the annotation up to date with the IPv6 addresses of pods and
+// guests.
+//
+// A pod's kernel makes most of its addresses, after the ADD. One netlink socket in the daemon's own network
+// namespace receives the changes in all pods. So nothing keeps the namespace of a deleted pod alive, and no pod
+// needs a goroutine. An event only queues the attachment. The [Tracker] then reads what the interface has,
+// removes routes that don't belong there, and publishes the difference.
+//
+// DHCPv6 leases have a Keeper of their own, in the directory leases-ipv6. No ADD waits for one:
+// [dhcp.Keeper.Seek] looks for it in the background. [Tracker.OnLeaseChange] puts the address on the interface,
+// where it is found like any other. When the link may have changed, the Tracker has the Keeper ask a server
+// about the lease. information.go asks for the DNS configuration of pods that lease no IPv6 address.
+//
+// A guest makes its own addresses. [watcher.Addresses] decides from neighbor discovery which are the guest's,
+// [Guests] has them for each port, and they are published like a pod's. Silence counts as evidence only if no
+// answer can have been missed. After lost frames or a muted flood, open questions are forgotten and asked again
+// in the guest's name ([dhcp.Solicit]).
+package ipv6

@@ -1,0 +1,79 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ipv6
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"k8s.io/client-go/util/workqueue"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+// information has the DNS configuration that DHCPv6 servers give to pods without leasing them an address. It is in
+// memory alone: a new daemon asks again.
+type information struct {
+	attachments *state.Store
+	// changed is called with an attachment's key when there is an answer.
+	changed func(key string)
+	log     *slog.Logger
+	asking  workqueue.TypedRateLimitingInterface[string]
+	answers sync.Map // attachment key to *dhcp.Lease, the last answer
+}
+
+// A server that is silent is asked again after a second, and then at growing intervals (RFC 8415, 7.6: INF_TIMEOUT,
+// INF_MAX_RT). The first question comes within informationDelay (INF_MAX_DELAY).
+const (
+	informationDelay                     = time.Second
+	firstInformation, longestInformation = time.Second, time.Hour
+)
+
+func newInformation(a *state.Store, changed func(key string), log *slog.Logger) *information {
+	again := workqueue.NewTypedItemExponentialFailureRateLimiter[string](firstInformation, longestInformation)
+	return &information{attachments: a, changed: changed, log: log, asking: workqueue.NewTypedRateLimitingQueue(again)}
+}
+
+// of returns the last answer for a pod. The first call has the servers asked, from then on and until forget. Until one
+// answers, what the pod's record has from a former daemon counts.
+func (i *information) of(a state.Attachment) dhcp.Lease {
+	answer, known := i.answers.LoadOrStore(a.Key(), &dhcp.Lease{DNS: a.IPv6.DNS, Search: a.IPv6.Search})
+	if !known {
+		i.asking.AddAfter(a.Key(), rand.N(informationDelay))
+	}
+	return *answer.(*dhcp.Lease)
+}
+
+func (i *information) forget(key string) { i.answers.Delete(key) }
+
+// run asks servers until ctx ends.
+func (i *information) run(ctx context.Context) error {
+	return state.RunWorkers(ctx, i.asking, state.Workers, func(key string) { i.ask(ctx, key) })
+}
+
+// ask asks once for a pod, and schedules the next time.
+func (i *information) ask(ctx context.Context, key string) {
+	last, known := i.answers.Load(key)
+	a, attached := i.attachments.Get(key)
+	if !known || !attached {
+		i.asking.Forget(key)
+		return
+	}
+	answer, err := dhcp.Information(ctx, a.Netns, a.IfName)
+	if err != nil {
+		if i.asking.NumRequeues(key) == 0 && ctx.Err() == nil {
+			i.log.Warn("no DHCPv6 server tells a pod its DNS servers, though a router says so; will retry", "key", key, "err", err)
+		}
+		i.asking.AddRateLimited(key)
+		return
+	}
+	i.asking.Forget(key)
+	i.asking.AddAfter(key, time.Until(answer.Renew))
+	i.answers.CompareAndSwap(key, last, &answer) // unless it was forgotten meanwhile
+	i.changed(key)
+}

@@ -1,0 +1,95 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"path/filepath"
+
+	"github.com/containernetworking/cni/pkg/invoke"
+	types100 "github.com/containernetworking/cni/pkg/types/100"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cniresult"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+// dhcpPlugin gets leases from the CNI dhcp plugin at path.
+type dhcpPlugin struct {
+	path        string
+	attachments *state.Store
+	log         *slog.Logger
+}
+
+// acquire has the plugin get the lease. It first records the call, so that an undo finds it.
+func (p *dhcpPlugin) acquire(ctx context.Context, a *state.Add) error {
+	a.External = &state.ExternalLease{Plugin: p.path, Config: a.CNIConfig, Args: a.CNIArgs}
+	if err := p.attachments.Put(a.Key(), a.Attachment); err != nil {
+		return err
+	}
+	r, err := invoke.ExecPluginWithResult(ctx, p.path, a.CNIConfig, externalArgs("ADD", a.Attachment), nil)
+	if err != nil {
+		return fmt.Errorf("%s: %w", p.path, err)
+	}
+	result, err := cniresult.ToLatest(r)
+	if err != nil {
+		return fmt.Errorf("result of %s: %w", p.path, err)
+	}
+	if a.Lease, err = leaseFrom(result); err != nil {
+		return fmt.Errorf("result of %s: %w", p.path, err)
+	}
+	a.Lease.HardwareAddr = a.HWAddr
+	a.External.Lease = a.Lease
+	return p.attachments.Put(a.Key(), a.Attachment)
+}
+
+// release has the plugin give the lease back. It doesn't try
+// again, since a daemon that is down has forgotten its leases.
+func (p *dhcpPlugin) release(ctx context.Context, a state.Attachment) {
+	err := invoke.ExecPluginWithoutResult(ctx, a.External.Plugin, a.External.Config, externalArgs("DEL", a), nil)
+	if err != nil {
+		p.log.Warn("can't release a lease; the server keeps it until it expires", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "plugin", a.External.Plugin, "err", err)
+	}
+}
+
+func externalArgs(command string, a state.Attachment) *invoke.Args {
+	return &invoke.Args{
+		Command: command, ContainerID: a.ContainerID, NetNS: a.Netns, IfName: a.IfName, PluginArgsStr: a.External.Args,
+		Path: filepath.Dir(a.External.Plugin),
+	}
+}
+
+// leaseFrom returns the lease that a plugin's result describes.
+func leaseFrom(result *types100.Result) (dhcp.Lease, error) {
+	if len(result.IPs) == 0 {
+		return dhcp.Lease{}, errors.New("no address")
+	}
+	addr, ok := netdev.PrefixFrom(result.IPs[0].Address)
+	if !ok || !addr.Addr().Is4() {
+		return dhcp.Lease{}, fmt.Errorf("%v is not an IPv4 address", result.IPs[0].Address)
+	}
+	lease := dhcp.Lease{Addr: addr, Gateway: netdev.AddrFrom(result.IPs[0].Gateway), Domain: result.DNS.Domain, Search: result.DNS.Search}
+	for _, r := range result.Routes {
+		dst, ok := netdev.PrefixFrom(r.Dst)
+		if !ok || !dst.Addr().Is4() {
+			continue
+		}
+		if dst.Bits() == 0 {
+			lease.Gateway = netdev.AddrFrom(r.GW)
+			continue
+		}
+		lease.Routes = append(lease.Routes, dhcp.Route{Dst: dst, Gateway: netdev.AddrFrom(r.GW)})
+	}
+	for _, server := range result.DNS.Nameservers {
+		if a, err := netip.ParseAddr(server); err == nil {
+			lease.DNS = append(lease.DNS, a)
+		}
+	}
+	return lease, nil
+}

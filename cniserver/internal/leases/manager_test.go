@@ -1,0 +1,53 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/containernetworking/cni/pkg/types"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func TestInherit(t *testing.T) {
+	mac := net.HardwareAddr{2, 0, 0, 0, 0, 1}
+	expires, server := time.Date(2026, 8, 1, 12, 0, 0, 0, time.UTC), addr("10.1.0.2")
+	a := &state.Add{Attachment: state.Attachment{OnNetwork: state.OnNetwork{MAC: mac.String()}}, HWAddr: mac, Guest: state.Guest{SourcePod: "launcher", Entry: podnet.Entry{
+		MAC: mac, Addrs: []netip.Prefix{prefix("10.1.0.5/24")}, Gateways: []netip.Addr{addr("10.1.0.1")},
+		DHCP: podnet.DHCPStatus{State: podnet.StateOpen, Expires: expires, Server: server},
+	}}}
+	same := func(t time.Time) time.Time { return t }
+	if err := inherit(a, expires.Add(-time.Hour), same); err != nil {
+		t.Fatal(err)
+	}
+	want := dhcp.Lease{Addr: prefix("10.1.0.5/24"), Gateway: addr("10.1.0.1"), Server: server, Expires: expires, HardwareAddr: mac}
+	if diff := cmp.Diff(want, a.Lease, cnitest.CmpAddrs); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff(a.Guest.Entry, podapi.GuestEntry(a.Attachment, a.MigratedState.Published), cnitest.CmpAddrs, cmp.FilterPath(func(p cmp.Path) bool {
+		return p.String() == "Role" || p.String() == "IPAMMode"
+	}, cmp.Ignore())); diff != "" {
+		t.Errorf("the entry is not that of the source (-source +target):\n%s", diff)
+	}
+	a.Guest.Entry = podnet.Entry{MAC: mac}
+	var f *cnierr.Error
+	if err := inherit(a, expires, same); !errors.As(err, &f) || f.Code != types.ErrTryAgainLater {
+		t.Errorf("a source without an address: got error %v", err)
+	}
+	a.Guest = state.Guest{}
+	if err := inherit(a, expires, same); err != nil || a.MigratedState.Phase != podnet.StateOpen || a.Lease.Addr.IsValid() {
+		t.Errorf("a guest of another cluster: state %+v, error %v", a.MigratedState, err)
+	}
+}

@@ -1,0 +1,80 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/containernetworking/cni/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/fault"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// On a network with ipam.answer the node keeps the lease of a virtual machine. It talks to the DHCP
+// server from the physical network's bridge, since OVN answers whatever is sent to a server at the
+// guest's port. What OVN tells the guest is derived from the lease, and written into the annotation.
+
+const (
+	// shortestLease is the least lease time that leaves a guest enough time to renew.
+	shortestLease = 10 * time.Minute
+	// optionNTP is requested for a guest, in addition to what a pod needs (RFC 2132, 8.3).
+	optionNTP = 42
+)
+
+// answeredClient returns the DHCP client for a guest that OVN answers.
+func answeredClient(a state.Attachment, cfg dhcp.Config) dhcp.Client {
+	if cfg.Request == nil {
+		cfg.Request = dhcp.DefaultRequest()
+	}
+	if !slices.Contains(cfg.Request, optionNTP) {
+		cfg.Request = append(slices.Clone(cfg.Request), optionNTP)
+	}
+	return dhcp.Client{Netns: a.Netns, IfName: a.IfName, Guest: true, Config: cfg}
+}
+
+// keepForGuest gets a lease for a guest that OVN answers. The keeper keeps it from then on.
+func (m *Manager) keepForGuest(ctx context.Context, a *state.Add) error {
+	if a.IsPassthrough() {
+		if err := m.devices.Assign(ctx, a.Device.PCI, a.HWAddr); err != nil {
+			return err
+		}
+	}
+	cfg, err := ClientConfig(a)
+	if err != nil {
+		return err
+	}
+	if !a.Lease.Addr.IsValid() {
+		cfg.RequestedAddr = m.former(ctx, a)
+	}
+	cfg.Selected = func(offer dhcp.Lease) error {
+		if period := offer.Expires.Sub(offer.Acquired); !offer.Expires.IsZero() && period < shortestLease {
+			return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf(
+				"ipam.answer: %q needs leases of at least %v, but DHCP server %s offers %v", podnet.AnswerOVN, shortestLease, offer.Server, period))
+		}
+		return fault.Inject("offer selected")
+	}
+	if a.Lease, err = m.keeper.Acquire(ctx, a.Key(), answeredClient(a.Attachment, cfg)); err != nil {
+		return fmt.Errorf("DHCP for virtual machine %s on %s: %w", a.VM, a.Segment(), err)
+	}
+	return nil
+}
+
+// Reacquire gets the lease of a guest when nobody here knows it, as after a migration from another
+// cluster. The server grants the same lease again.
+func (m *Manager) Reacquire(ctx context.Context, a state.Attachment, client dhcp.Config) error {
+	lease, err := m.keeper.Acquire(ctx, a.Key(), answeredClient(a, client))
+	if err != nil {
+		return err
+	}
+	m.guard.UpdateSourceFilter(a)
+	return m.pods.UpdateEntry(ctx, a, podapi.LeasedEntry(a, lease, nil))
+}

@@ -1,0 +1,137 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Releaser knows who else may have the lease of an attachment that goes, and how to send a RELEASE
+// if the attachment's interface can't be used for it.
+type Releaser struct {
+	attachments *state.Store
+	pods        *podapi.Reader
+	vswitch     *vswitch.Switch
+}
+
+// NewReleaser returns a Releaser, whose methods are callbacks for a dhcp.Keeper.
+func NewReleaser(attachments *state.Store, pods *podapi.Reader, vswitch *vswitch.Switch) *Releaser {
+	return &Releaser{attachments: attachments, pods: pods, vswitch: vswitch}
+}
+
+// Successors tells the keeper who else may have a lease, before the keeper releases it.
+func (r *Releaser) Successors(ctx context.Context, key string, lease dhcp.Lease) (dhcp.Successors, error) {
+	a, ok := r.attachments.Get(key)
+	if !ok {
+		return dhcp.Successors{}, nil
+	}
+	return r.SuccessorsOf(ctx, a, lease)
+}
+
+// SuccessorsOf finds out who else has a lease by now: the guest that it was found out for, a newer
+// sandbox, or a pod with the same MAC address, maybe on another node. If the network never releases
+// leases, the lease waits for the pod that comes next. It is an error if a pod may still ask for a DHCPv6 lease.
+func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease dhcp.Lease) (by dhcp.Successors, err error) {
+	if by.Awaited = a.IPAM != nil && a.IPAM.Release == podnet.ReleaseNever; by.Awaited {
+		return by, nil
+	}
+	v6 := lease.Addr.Addr().Is6()
+	if by.Client = r.attachments.IsLeaseInherited(a); by.Client && v6 {
+		return dhcp.Successors{}, errMayGetIt
+	}
+	if a.Watched != nil && a.Watched.Unused != nil {
+		by.Instead = a.Watched.State.Lease
+	} else {
+		by.Guest = a.VM != "" && a.Reported && (!a.Answered || a.AwaitsMigration())
+	}
+	if by.Client || by.Guest {
+		return by, nil
+	}
+	pods, err := r.pods.MACCandidates(ctx, a)
+	if err != nil {
+		return by, err
+	}
+	for _, p := range pods {
+		e, ok := takesOverMAC(p, r.pods.Annotation(), a, lease.HardwareAddr)
+		switch {
+		case !ok:
+		case !v6 || slices.ContainsFunc(e.Addrs, func(addr netip.Prefix) bool { return addr.Addr() == lease.Addr.Addr() }):
+			by.Client = true
+			return by, nil
+		case e.DHCP.IPv6:
+			err = fmt.Errorf("pod %s/%s: %w", p.Namespace, p.Name, errMayGetIt)
+		}
+	}
+	return by, err
+}
+
+// errMayGetIt postpones the RELEASE of a DHCPv6 lease. An ADD doesn't wait for DHCPv6, so its pod can end without
+// the lease, which nobody would release then. The keeper knows whether an attachment of this node has it.
+var errMayGetIt = errors.New("a newer sandbox is the same DHCPv6 client, and may still get the lease")
+
+// takesOverMAC returns the entry with this MAC address on the attachment's NAD, if pod is another pod than the
+// attachment's and has not completed.
+func takesOverMAC(pod *corev1.Pod, annotation podnet.AnnotationKey, a state.Attachment, mac net.HardwareAddr) (e podnet.Entry, ok bool) {
+	if podnet.UID(pod) == a.UID || pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
+		return e, false
+	}
+	networks, err := annotation.Networks(pod)
+	if err != nil {
+		return e, false
+	}
+	for _, key := range networks.Keys() {
+		if e, _, err := networks.Entry(key); err == nil && podnet.NADName(key) == podnet.NADName(a.NADKey) && e.MAC.String() == mac.String() {
+			return e, true
+		}
+	}
+	return e, false
+}
+
+// SendRelease is ReleaseFromBridge for the keepers.
+func (r *Releaser) SendRelease(ctx context.Context, key string, lease dhcp.Lease) error {
+	a, _ := r.attachments.Get(key) // if there is none, ReleaseFromBridge says so
+	return r.ReleaseFromBridge(ctx, key, a, lease)
+}
+
+// ReleaseFromBridge sends a RELEASE from the bridge of the physical network. This is for a lease whose
+// interface is gone, or belongs to a guest that has another lease. Until the next hop answers, a successor may
+// turn up and get the lease. So ReleaseFromBridge looks for one just before it sends the RELEASE. a is the attachment
+// with the key, as SuccessorsOf is to see it.
+func (r *Releaser) ReleaseFromBridge(ctx context.Context, key string, a state.Attachment, lease dhcp.Lease) error {
+	return r.WithBridgeLink(ctx, key, func(link *dhcp.Link) error {
+		if lease.Addr.Addr().Is4() {
+			if err := dhcp.AwaitHop(ctx, link, lease); err != nil {
+				return err
+			}
+		}
+		by, err := r.SuccessorsOf(ctx, a, lease)
+		if err != nil || !dhcp.Releasable(lease.Acquired, lease, by) {
+			return err
+		}
+		return dhcp.Release(ctx, link, lease)
+	})
+}
+
+// WithBridgeLink runs do with a link on the bridge of an attachment's physical network.
+func (r *Releaser) WithBridgeLink(ctx context.Context, key string, do func(*dhcp.Link) error) error {
+	a, ok := r.attachments.Get(key)
+	if !ok {
+		return fmt.Errorf("%w: attachment %s has no record, so its network is unknown", dhcp.ErrNoOtherWay, key)
+	}
+	return r.vswitch.WithInternalPort(ctx, a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), do)
+}

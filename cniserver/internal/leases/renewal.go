@@ -1,0 +1,108 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Reasons for Events about a lease that has ended, and one that can't be written to disk.
+const (
+	reasonLeaseLost      = "DHCPLeaseLost"
+	reasonLeaseUnwritten = "DHCPLeaseNotRecorded"
+)
+
+// Updater keeps pods, their annotations and Open vSwitch in step with their leases.
+type Updater struct {
+	attachments *state.Store
+	pods        *podapi.Writer
+	vswitch     *vswitch.Switch
+	guard       *podif.Guard
+	node        string
+}
+
+// NewUpdater returns an Updater, whose methods are callbacks for a dhcp.Keeper.
+func NewUpdater(attachments *state.Store, pods *podapi.Writer, vswitch *vswitch.Switch, guard *podif.Guard, node string) *Updater {
+	return &Updater{attachments: attachments, pods: pods, vswitch: vswitch, guard: guard, node: node}
+}
+
+// OnChange applies a lease that the server has changed. The new address is there before the old one
+// goes. If only the expiry has changed, there is nothing to do, except for a guest that OVN answers: OVN does
+// that only for as long as the lease is known to last.
+func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease) error {
+	a, ok, err := u.attachments.GetLive(key)
+	if !ok || err != nil {
+		return err
+	}
+	had := old
+	if old.Acquired.IsZero() {
+		had = dhcp.Lease{} // OnLost may have taken it away already, and failed then
+	}
+	reason, message := change(a.Network, a.Answered, had, now)
+	if reason == "" && !a.Answered {
+		return nil
+	}
+	var routes []dhcp.Route
+	var omitted []string
+	if a.Answered {
+		u.guard.UpdateSourceFilter(a) // for a moment there may have been no lease
+	} else if routes, omitted, err = podif.Reconfigure(a, old, now); err != nil {
+		return err
+	}
+	if had.Addr != now.Addr {
+		if err := u.vswitch.SyncAddresses(ctx, u.attachments, a, now.Addr); err != nil {
+			return err
+		}
+	}
+	if err := u.pods.UpdateEntry(ctx, a, podapi.LeasedEntry(a, now, routes)); err != nil {
+		return err
+	}
+	if reason != "" {
+		u.pods.Event(ctx, a, corev1.EventTypeNormal, reason, message)
+		u.pods.WarnOmittedRoutes(ctx, a, omitted)
+		u.pods.WarnOmittedOptions(ctx, a, had, now)
+	}
+	return nil
+}
+
+// OnLost removes the address and routes of a lease that has ended from the pod, or keeps the guest from using the
+// address. The link stays up, and the keeper goes on looking for another lease. Whatever the pod has done to its
+// interface, OVN no longer lets it use the address, which the server may give to others.
+func (u *Updater) OnLost(ctx context.Context, key string, lease dhcp.Lease) error {
+	a, ok, err := u.attachments.GetLive(key)
+	if !ok || err != nil {
+		return err
+	}
+	if a.Answered {
+		u.guard.UpdateSourceFilter(a)
+	} else {
+		_, _, err = podif.Reconfigure(a, lease, dhcp.Lease{})
+	}
+	err = errors.Join(err, u.vswitch.SyncAddresses(ctx, u.attachments, a, netip.Prefix{}), u.pods.UpdateEntry(ctx, a, podapi.StateEntry(a, podnet.StateLost)))
+	if err != nil {
+		return err
+	}
+	u.pods.Event(ctx, a, corev1.EventTypeWarning, reasonLeaseLost, fmt.Sprintf("the pod has lost address %s on network %s: DHCP server %s did not renew the lease before it expired, or a server refused it", lease.Addr, a.Network, lease.Server))
+	return nil
+}
+
+// OnUnwritten makes an Event about a lease that is only in memory, and would be lost with the daemon.
+func (u *Updater) OnUnwritten(ctx context.Context, key string, lease dhcp.Lease, err error) {
+	if a, ok := u.attachments.Get(key); ok {
+		u.pods.Event(ctx, a, corev1.EventTypeWarning, reasonLeaseUnwritten, fmt.Sprintf(
+			"lease of %s on network %s is kept in memory, because node %s can't write its record to disk: %v", lease.Addr, a.Network, u.node, err))
+	}
+}

@@ -1,0 +1,178 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/containernetworking/cni/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const (
+	// stationsLast is how long the findings about a physical network are relied on.
+	stationsLast = time.Minute
+	// offerTimeout is how long a DHCP server has to offer a lease, which names the stations. Some
+	// servers take three seconds to find out whether an address is free.
+	offerTimeout = 4 * time.Second
+	// maxStations is how many stations are asked: a server can name hundreds.
+	maxStations = 16
+)
+
+// station is a machine on a physical network that all others rely on.
+type station struct {
+	role string
+	addr netip.Addr
+	mac  net.HardwareAddr
+}
+
+// MACChecker finds out which MAC addresses pods must not have, because others on a physical network rely on them.
+type MACChecker struct {
+	pods    *podapi.Reader
+	vswitch *vswitch.Switch
+	leases  *Manager
+	node    string
+	locks   keylock.Locks // by network
+	known   sync.Map      // segment to stationsAt
+}
+
+// NewMACChecker returns a MACChecker that asks from the bridges of the named node.
+func NewMACChecker(pods *podapi.Reader, vswitch *vswitch.Switch, leases *Manager, node string) *MACChecker {
+	return &MACChecker{pods: pods, vswitch: vswitch, leases: leases, node: node}
+}
+
+// stationsAt are the stations that were on a network at a time.
+type stationsAt struct {
+	at  time.Time
+	who []station
+	// partial means that no lease of the network was known.
+	partial bool
+}
+
+// Check refuses a MAC address that the gateway, the DHCP server or another station of the
+// physical network has: with the pod's first frame all others would lose that station. An address
+// that derives from the pod's name is nobody else's, and needs no check. Nor does that of a guest
+// which migrates from a pod in this cluster: it was checked there.
+func (s *MACChecker) Check(ctx context.Context, a *state.Add) error {
+	if a.Guest.SourcePod != "" || s.pods.HasDerivedMAC(a.Attachment) {
+		return nil
+	}
+	on := a.Segment()
+	unlock, err := s.locks.Lock(ctx, on.String(), nil)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	known, _ := s.known.Load(on)
+	there, _ := known.(stationsAt)
+	hasMAC := func(x station) bool { return bytes.Equal(x.mac, a.HWAddr) }
+	// If the address is taken, ask again: the station may be this very pod, before it was created again. On
+	// a network whose server offers nothing to strangers, the pod's own lease is the first to name all stations.
+	if slices.ContainsFunc(there.who, hasMAC) || time.Since(there.at) >= stationsLast || there.partial && a.Lease.Addr.IsValid() {
+		if there, err = s.find(ctx, on, a.Lease); err != nil {
+			return fmt.Errorf("look for the gateway and the servers on %s: %w", on, err)
+		}
+		s.known.Store(on, there)
+	}
+	if i := slices.IndexFunc(there.who, hasMAC); i >= 0 {
+		x := there.who[i]
+		return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: MAC address %s is already in use on network %s by the %s, %s",
+			a.Namespace, a.Pod, a.HWAddr, a.Network, x.role, x.addr))
+	}
+	return nil
+}
+
+// find asks the stations that leases name for their MAC addresses. These are the pod's new lease
+// and those that the node has on that network. If there is no new lease yet, find asks the DHCP
+// server for an offer, and doesn't take it. If all that names none, the leases of other nodes' pods count.
+func (s *MACChecker) find(ctx context.Context, on state.Segment, lease dhcp.Lease) (c stationsAt, err error) {
+	own := podnet.DeriveMAC(s.pods.ClusterID(), s.node, on.PhysicalNetwork, fmt.Sprint(on.VLAN))
+	err = s.vswitch.WithInternalPort(ctx, on, own, func(link *dhcp.Link) error {
+		leases := append(s.leases.OnSegment(on), lease)
+		if !lease.Addr.IsValid() {
+			leases = append(leases, offer(ctx, link, own))
+		}
+		who := named(leases)
+		if c.partial = len(who) == 0; c.partial {
+			if leases, err = s.elsewhere(ctx); err != nil {
+				return err
+			}
+			who = named(leases)
+		}
+		for _, x := range who {
+			x.mac, err = dhcp.Resolve(ctx, link, own, x.addr)
+			switch {
+			case err == nil:
+				c.who = append(c.who, x)
+			case !errors.Is(err, dhcp.ErrSilent):
+				return err
+			}
+		}
+		return nil
+	})
+	c.at = time.Now()
+	return c, err
+}
+
+// elsewhere returns the leases of all pods in the cluster. The annotations don't say on which physical
+// network they are, but a station of another one doesn't answer here.
+func (s *MACChecker) elsewhere(ctx context.Context) (leases []dhcp.Lease, err error) {
+	pods, err := s.pods.ListAll(ctx)
+	for _, pod := range pods {
+		networks, _ := s.pods.Annotation().Networks(pod) // the controller reports what is unreadable
+		for _, key := range networks.Keys() {
+			if e, _, err := networks.Entry(key); err == nil && e.IPAMMode == podnet.IPAMTypeDHCP {
+				leases = append(leases, podapi.LeaseFromEntry(e, func(t time.Time) time.Time { return t }))
+			}
+		}
+	}
+	return leases, err
+}
+
+// offer returns what the DHCP server offers to a client; the zero Lease if it offers nothing.
+func offer(ctx context.Context, link *dhcp.Link, client net.HardwareAddr) (lease dhcp.Lease) {
+	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+	defer cancel()
+	_, _ = dhcp.Acquire(ctx, link, dhcp.Config{HardwareAddr: client, Selected: func(offered dhcp.Lease) error {
+		lease = offered
+		return errors.New("seen")
+	}})
+	return lease
+}
+
+// named returns the stations that leases name on their subnets.
+func named(leases []dhcp.Lease) (out []station) {
+	seen := map[netip.Addr]bool{}
+	for _, lease := range leases {
+		all := []station{{role: "gateway", addr: lease.Gateway}, {role: "DHCP server", addr: lease.Server}}
+		for _, r := range lease.Routes {
+			all = append(all, station{role: "router", addr: r.Gateway})
+		}
+		for _, a := range lease.DNS {
+			all = append(all, station{role: "DNS server", addr: a})
+		}
+		for _, x := range all {
+			if x.addr.IsValid() && lease.Addr.Contains(x.addr) && !seen[x.addr] && len(out) < maxStations {
+				seen[x.addr] = true
+				out = append(out, x)
+			}
+		}
+	}
+	return out
+}

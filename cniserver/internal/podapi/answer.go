@@ -1,0 +1,53 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podapi
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// guestShare is the lease's time, divided by the time for which OVN gives the guest the address.
+const guestShare = 4
+
+// answerOf returns what OVN tells a guest about its lease, on a network with this MTU. omitted are
+// the values that OVN can't tell it.
+func answerOf(lease dhcp.Lease, mtu int) (answer *podnet.Answer, omitted []string) {
+	period := podnet.MaxAnswerLeaseTime
+	if !lease.Expires.IsZero() {
+		period = min(period, lease.Expires.Sub(lease.Acquired)/guestShare)
+	}
+	answer = &podnet.Answer{LeaseTime: int(period / time.Second), Domain: lease.Domain, MTU: state.PodMTU(mtu, lease.MTU)}
+	answer.DNS = fitting(lease.DNS, podnet.MaxAnswerAddrs, &omitted)
+	answer.NTP = fitting(lease.NTP, podnet.MaxAnswerAddrs, &omitted)
+	for _, r := range fitting(lease.Routes, podnet.MaxAnswerRoutes, &omitted) {
+		hop := r.Gateway
+		if !hop.IsValid() {
+			hop = netip.IPv4Unspecified()
+		}
+		answer.Routes = append(answer.Routes, podnet.Route{Dest: r.Dst, NextHop: hop})
+	}
+	omitted = append(omitted, podnet.Texts(lease.Unusable)...)
+	room := podnet.MaxAnswerSearch
+	for _, name := range lease.Search {
+		if room -= len(name) + 2; room < 0 {
+			omitted = append(omitted, name)
+			continue
+		}
+		answer.Search = append(answer.Search, name)
+	}
+	return answer, omitted
+}
+
+// fitting returns the first values, limited to the number most; nil if there are none. It adds the others to omitted.
+func fitting[T fmt.Stringer](values []T, most int, omitted *[]string) (first []T) {
+	n := min(len(values), most)
+	*omitted = append(*omitted, podnet.Texts(values[n:])...)
+	return append(first, values[:n]...)
+}

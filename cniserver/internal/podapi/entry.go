@@ -1,0 +1,128 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podapi
+
+import (
+	"encoding/hex"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// entryOf returns the annotation's entry of an attachment: its lease, if it has one, and the state of the lease, which
+// is empty until the first one. routes are its routes that are in the pod.
+func entryOf(a state.Attachment, state string, lease dhcp.Lease, routes []dhcp.Route) podnet.Entry {
+	e := podnet.Entry{MAC: a.HardwareAddr(), Role: podnet.RoleSecondary, IPAMMode: podnet.IPAMTypeDHCP, DHCP: podnet.DHCPStatus{
+		State: state, ClientID: a.ClientID, IPv6: a.IPv6 != nil, Server: lease.Server, Expires: lease.Expires.UTC().Truncate(time.Second),
+	}}
+	e.DHCP.Broadcast = state == "" && a.VM == ""
+	if lease.Addr.IsValid() {
+		e.Addrs = []netip.Prefix{lease.Addr}
+	}
+	if lease.Gateway.IsValid() {
+		e.Gateways = []netip.Addr{lease.Gateway}
+	}
+	switch {
+	case a.Answered && lease.Addr.IsValid():
+		e.DHCP.Answer, _ = answerOf(lease, a.MTU)
+	case a.Answered:
+		e.DHCP.Answer = &podnet.Answer{}
+	}
+	for _, r := range routes {
+		if r.Gateway.IsValid() && r.Dst.Bits() > 0 {
+			e.Routes = append(e.Routes, podnet.Route{Dest: r.Dst, NextHop: r.Gateway})
+		}
+	}
+	return e
+}
+
+// StateEntry returns the entry of an attachment without a lease.
+func StateEntry(a state.Attachment, state string) podnet.Entry {
+	return entryOf(a, state, dhcp.Lease{}, nil)
+}
+
+// LeasedEntry returns the entry of an attachment that has a lease, of which routes are in the pod. Unless OVN
+// answers a guest, a server may still give it another address: its port stays open.
+func LeasedEntry(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) podnet.Entry {
+	state := podnet.StateBound
+	if a.VM != "" && !a.Answered {
+		state = podnet.StateOpen
+	}
+	return entryOf(a, state, lease, routes)
+}
+
+// GuestEntry returns the entry that publishes the state of a guest's port.
+func GuestEntry(a state.Attachment, p watcher.Publication) podnet.Entry {
+	if a.ClientID = p.ClientID; strings.EqualFold(a.ClientID, "01"+strings.ReplaceAll(a.MAC, ":", "")) {
+		a.ClientID = "" // the default
+	}
+	var lease dhcp.Lease
+	if p.Addr.IsValid() {
+		lease = dhcp.Lease{Addr: p.Addr, Gateway: p.Gateway, Server: p.Server, Expires: p.Expires}
+	}
+	return entryOf(a, p.State, lease, nil)
+}
+
+// SameEntry reports whether two entries give a port the same addresses, state and DHCP settings.
+func SameEntry(e, want podnet.Entry) bool {
+	is, wanted := e.DHCP, want.DHCP
+	return e.MAC.String() == want.MAC.String() && e.IPAMMode == want.IPAMMode && slices.Equal(e.Addrs, want.Addrs) &&
+		slices.Equal(e.Gateways, want.Gateways) && is.State == wanted.State &&
+		is.ClientID == wanted.ClientID && is.IPv6 == wanted.IPv6 && is.Answer.Equal(wanted.Answer)
+}
+
+// LeaseFromEntry returns the lease that an entry describes; it has no address if the
+// entry has none. ours converts a time of the wall clock to the clock of leases.
+func LeaseFromEntry(e podnet.Entry, ours func(time.Time) time.Time) (lease dhcp.Lease) {
+	lease.Addr, lease.Server = e.Leased(), e.DHCP.Server
+	if i := slices.IndexFunc(e.Gateways, netip.Addr.Is4); i >= 0 {
+		lease.Gateway = e.Gateways[i]
+	}
+	for _, r := range e.Routes {
+		lease.Routes = append(lease.Routes, dhcp.Route{Dst: r.Dest, Gateway: r.NextHop})
+	}
+	if !e.DHCP.Expires.IsZero() {
+		lease.Expires = ours(e.DHCP.Expires)
+	}
+	if answer := e.DHCP.Answer; answer != nil {
+		lease.DNS, lease.NTP, lease.Domain, lease.Search, lease.MTU = answer.DNS, answer.NTP, answer.Domain, answer.Search, answer.MTU
+		for _, r := range answer.Routes {
+			if r.NextHop.IsUnspecified() {
+				r.NextHop = netip.Addr{}
+			}
+			lease.Routes = append(lease.Routes, dhcp.Route{Dst: r.Dest, Gateway: r.NextHop})
+		}
+		if !lease.Expires.IsZero() { // so that answerOf gives the same lease time again
+			lease.Acquired = lease.Expires.Add(-guestShare * time.Duration(answer.LeaseTime) * time.Second)
+		}
+	}
+	return lease
+}
+
+// MigratedState returns the state of the port of a guest that has migrated here, or is
+// to. The entry is that of the pod that the guest runs in, or of the port's own pod.
+func MigratedState(now time.Time, mac net.HardwareAddr, e podnet.Entry, ours func(time.Time) time.Time) watcher.State {
+	lease := LeaseFromEntry(e, ours)
+	lease.HardwareAddr = mac
+	lease.ClientID, _ = hex.DecodeString(e.DHCP.ClientID) // it was checked when it was read
+	return watcher.Migrated(now, e.DHCP.State, lease)
+}
+
+// LearnedLease returns the lease of an entry whose address the controller has learned: it is
+// bound and has no end, since no server has granted it. It returns nil for any other entry.
+func LearnedLease(a state.Attachment, e podnet.Entry) *dhcp.Lease {
+	if e.DHCP.State != podnet.StateBound || !e.DHCP.Expires.IsZero() || !e.Leased().IsValid() || e.MAC.String() != a.MAC {
+		return nil
+	}
+	lease := LeaseFromEntry(e, nil)
+	lease.HardwareAddr = e.MAC
+	return &lease
+}

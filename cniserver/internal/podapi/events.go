@@ -1,0 +1,68 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+// reasonRouteOmitted is the reason for Events about routes of a lease that the pod doesn't have.
+const reasonRouteOmitted = "DHCPRouteOmitted"
+
+// WarnOmittedRoutes makes an Event about the routes of a lease that are not in the pod, if there are any.
+func (w *Writer) WarnOmittedRoutes(ctx context.Context, a state.Attachment, omitted []string) {
+	if len(omitted) == 0 {
+		return
+	}
+	w.Event(ctx, a, corev1.EventTypeWarning, reasonRouteOmitted, fmt.Sprintf("the pod doesn't get these routes of its lease on network %s: %s", a.Network, listed(omitted, "; ")))
+}
+
+// maxTold is how many values an Event lists: a server can send hundreds.
+const maxTold = 8
+
+// FormatField formats a setting and its values for the message of an Event.
+func FormatField(name string, values []string) string {
+	if len(values) == 0 {
+		return "no " + name
+	}
+	return name + " " + listed(values, " and ")
+}
+
+// listed joins the first maxTold values, and says how many more there are.
+func listed(values []string, separator string) string {
+	told := strings.Join(values[:min(len(values), maxTold)], separator)
+	if more := len(values) - maxTold; more > 0 {
+		told += fmt.Sprintf(" and %d more", more)
+	}
+	return told
+}
+
+// reasonOptionOmitted is the reason for Events about options that OVN can't tell a guest.
+const reasonOptionOmitted = "DHCPOptionOmitted"
+
+// WarnOmittedOptions makes an Event about what OVN can't tell a guest, unless that was the same with the old lease.
+func (w *Writer) WarnOmittedOptions(ctx context.Context, a state.Attachment, old, now dhcp.Lease) {
+	_, before := answerOf(old, a.MTU)
+	_, omitted := answerOf(now, a.MTU)
+	if !a.Answered || len(omitted) == 0 || slices.Equal(before, omitted) {
+		return
+	}
+	w.Event(ctx, a, corev1.EventTypeWarning, reasonOptionOmitted, fmt.Sprintf(
+		"OVN can't tell the guest %d values of its lease on network %s: %s", len(omitted), a.Network, listed(omitted, "; ")))
+}
+
+// Event makes an Event on the pod. It only logs a failure: the caller must not repeat what the Event is about.
+func (w *Writer) Event(ctx context.Context, a state.Attachment, eventType, reason, message string) {
+	w.events.WithLabelValues(eventType, reason).Inc()
+	err := w.api.Event(ctx, a.Namespace, a.Pod, a.UID, eventType, reason, message)
+	w.log.Info("event on a pod", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "reason", reason, "message", message, "err", err)
+}

@@ -1,0 +1,67 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podapi
+
+import (
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	ktypes "k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// API is the part of cniserver.Pods that this package uses. The methods are documented there.
+type API interface {
+	GetPod(ctx context.Context, namespace, name string) (*corev1.Pod, error)
+	AnnotatePod(ctx context.Context, namespace, name string, uid ktypes.UID, annotation string, change func(old string) (string, error)) error
+	PodProblems(ctx context.Context, namespace, name string, since time.Time) ([]string, error)
+	ListPods(ctx context.Context, namespace string, having map[string]string) ([]*corev1.Pod, error)
+	Event(ctx context.Context, namespace, name string, uid ktypes.UID, eventType, reason, message string) error
+}
+
+// Reader reads the pods of a cluster, and knows which annotation and MAC addresses they have there.
+type Reader struct {
+	api        API
+	annotation podnet.AnnotationKey
+	clusterID  string
+}
+
+// NewReader returns a Reader of the pods in api.
+func NewReader(api API, annotation podnet.AnnotationKey, clusterID string) *Reader {
+	return &Reader{api: api, annotation: annotation, clusterID: clusterID}
+}
+
+// Annotation returns the key of the annotation that has the attachments' entries.
+func (r *Reader) Annotation() podnet.AnnotationKey { return r.annotation }
+
+// ClusterID returns the identifier from which the cluster's MAC addresses derive.
+func (r *Reader) ClusterID() string { return r.clusterID }
+
+// GetPod returns the pod with a name. If there is none, apierrors.IsNotFound holds for the error.
+func (r *Reader) GetPod(ctx context.Context, namespace, name string) (*corev1.Pod, error) {
+	return r.api.GetPod(ctx, namespace, name)
+}
+
+// ListAll returns the pods of all namespaces.
+func (r *Reader) ListAll(ctx context.Context) ([]*corev1.Pod, error) {
+	return r.api.ListPods(ctx, corev1.NamespaceAll, nil)
+}
+
+// Problems returns what the controller has reported on a pod during an ADD, each as "reason: message".
+func (r *Reader) Problems(ctx context.Context, a *state.Add) ([]string, error) {
+	return r.api.PodProblems(ctx, a.Namespace, a.Pod, a.Started)
+}
+
+// PodOf returns the pod of an attachment; nil if it is gone, even if a new pod has its name.
+func (r *Reader) PodOf(ctx context.Context, a state.Attachment) (*corev1.Pod, error) {
+	pod, err := r.GetPod(ctx, a.Namespace, a.Pod)
+	if apierrors.IsNotFound(err) || err == nil && podnet.UID(pod) != a.UID {
+		return nil, nil
+	}
+	return pod, err
+}

@@ -1,0 +1,131 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podapi
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Writer writes to the pods' objects in the API: the attachments' entries in the annotation, and Events.
+type Writer struct {
+	*Reader
+	attachments *state.Store
+	// open says that a pod's port is open until the pod has its lease. With the CNI dhcp plugin,
+	// servers answer to the address that they offer, and the port must let that pass.
+	open bool
+	// wallClock converts a time of the leases' clock to wall-clock time, which people and other programs see.
+	wallClock func(time.Time) time.Time
+	events    *prometheus.CounterVec // Events, by type and reason
+	log       *slog.Logger
+}
+
+// NewWriter returns a Writer. externalDHCP says that the CNI dhcp plugin gets the pods' leases. wallClock is
+// dhcp.Keeper.WallClock. events counts Events by type and reason.
+func NewWriter(pods *Reader, attachments *state.Store, externalDHCP bool, wallClock func(time.Time) time.Time, events *prometheus.CounterVec, log *slog.Logger) *Writer {
+	return &Writer{Reader: pods, attachments: attachments, open: externalDHCP, wallClock: wallClock, events: events, log: log}
+}
+
+// Annotate sets the annotation of an attachment's pod to what change returns for its old value. change is
+// called again after a conflict.
+func (w *Writer) Annotate(ctx context.Context, a state.Attachment, change func(old string) (string, error)) error {
+	return w.api.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, w.annotation.String(), change)
+}
+
+// PublishMAC writes the attachment's MAC address into the pod's annotation, and the controller then creates the logical
+// port. If the attachment has taken over a lease, its address stays in the entry. Any other address is removed.
+func (w *Writer) PublishMAC(ctx context.Context, a *state.Add) error {
+	if w.open && a.Source == state.SourcePodLease {
+		return w.writeEntry(ctx, a.Attachment, StateEntry(a.Attachment, podnet.StateOpen))
+	}
+	if (a.VM == "" || a.Source == state.SourceOVN) && a.Lease.Addr.IsValid() {
+		return w.writeEntry(ctx, a.Attachment, LeasedEntry(a.Attachment, a.Lease, nil))
+	}
+	return w.writeEntry(ctx, a.Attachment, StateEntry(a.Attachment, ""))
+}
+
+// PublishAddress writes the lease's address into the pod's annotation. The controller then pins the
+// logical port to it, except for a guest that OVN doesn't answer.
+func (w *Writer) PublishAddress(ctx context.Context, a *state.Add) error {
+	if a.Source == state.SourceMigration {
+		e := GuestEntry(a.Attachment, a.MigratedState.Published)
+		if a.Answered && a.Guest.SourcePod != "" {
+			e.FollowLease(a.Guest.Entry)
+		}
+		return w.writeEntry(ctx, a.Attachment, e)
+	}
+	return w.writeEntry(ctx, a.Attachment, LeasedEntry(a.Attachment, a.Lease, a.Routes))
+}
+
+// writeEntry writes the attachment's entry into the pod's annotation. If a newer attachment has
+// that entry by then, the error is state.ErrSuperseded.
+func (w *Writer) writeEntry(ctx context.Context, a state.Attachment, e podnet.Entry) error {
+	return w.Annotate(ctx, a, func(old string) (string, error) {
+		if w.attachments.IsReplaced(a) {
+			return "", state.ErrSuperseded
+		}
+		if now, ok := w.attachments.Get(a.Key()); ok {
+			e = now.WithIPv6(e)
+		}
+		return w.annotation.WithEntry(old, a.NADKey, w.WithWallClock(e))
+	})
+}
+
+// UpdateIPv6 updates the IPv6 addresses and gateways in the attachment's entry, if there is one, and leaves the rest.
+func (w *Writer) UpdateIPv6(ctx context.Context, a state.Attachment) error {
+	return unlessGone(w.Annotate(ctx, a, func(old string) (string, error) {
+		e, ok, err := podnet.EntryIn(old, a.NADKey)
+		if !ok || err != nil || w.attachments.IsReplaced(a) {
+			return old, nil // a missing entry is restored whole; the controller reports an unreadable one
+		}
+		return w.annotation.WithEntry(old, a.NADKey, a.WithIPv6(e))
+	}))
+}
+
+// UpdateEntry writes the attachment's entry into the pod's annotation. It succeeds if the pod is gone.
+// If a newer attachment has the entry, the error is state.ErrSuperseded.
+func (w *Writer) UpdateEntry(ctx context.Context, a state.Attachment, e podnet.Entry) error {
+	return unlessGone(w.writeEntry(ctx, a, e))
+}
+
+// unlessGone returns the error of a change to a pod; nil if the error is that the pod is gone.
+func unlessGone(err error) error {
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+// WithWallClock returns an entry in which the lease expires by the wall clock.
+func (w *Writer) WithWallClock(e podnet.Entry) podnet.Entry {
+	if !e.DHCP.Expires.IsZero() {
+		e.DHCP.Expires = w.wallClock(e.DHCP.Expires).UTC().Truncate(time.Second)
+	}
+	return e
+}
+
+// RemoveEntry removes the attachment's entry from the pod's annotation. The controller then removes the logical port.
+func (w *Writer) RemoveEntry(ctx context.Context, a state.Attachment) error {
+	return unlessGone(w.Annotate(ctx, a, func(old string) (string, error) {
+		if w.attachments.IsReplaced(a) {
+			return old, nil
+		}
+		networks, err := podnet.ParseNetworks(old)
+		if err != nil {
+			// Somebody broke the annotation: there is no entry to remove.
+			return old, nil
+		}
+		if networks = networks.Without(a.NADKey); len(networks.Keys()) == 0 {
+			return "", nil
+		}
+		return networks.String(), nil
+	}))
+}

@@ -1,0 +1,281 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podif
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+// maxReach is the most addresses that the static routes of a lease may lead to: an eighth of all.
+// More would be a default route in disguise.
+const maxReach = 1 << 29
+
+// podRoutes returns the routes of a lease that go into the pod, in the order in which they can be added, and those
+// that stay out, as text with the reason. kept are the pod's routes by other interfaces, which the lease must not
+// take over. So static routes that together come near a default route stay out, unless the attachment asks for one.
+// So do routes within one of kept, other than a default route. On-link routes make gateways beyond the subnet
+// reachable (RFC 3442).
+func podRoutes(lease *dhcp.Lease, defaultRoute bool, kept map[netip.Prefix]bool) (routes []dhcp.Route, omitted []string) {
+	all := slices.Clone(lease.Routes)
+	slices.SortStableFunc(all, dhcp.CompareRoutes)
+	var reach int64
+	for _, r := range all {
+		reach += 1 << (r.Dst.Addr().BitLen() - r.Dst.Bits())
+	}
+	nearDefault := reach > maxReach && !defaultRoute
+	if lease.Gateway.IsValid() && defaultRoute {
+		all = append(all, dhcp.Route{Dst: netip.PrefixFrom(netip.IPv4Unspecified(), 0), Gateway: lease.Gateway})
+	}
+	onLink := []netip.Prefix{lease.Addr}
+	reachable := func(gw netip.Addr) bool {
+		return !gw.IsValid() || slices.ContainsFunc(onLink, func(p netip.Prefix) bool { return p.Contains(gw) })
+	}
+	for _, r := range all {
+		gw := r.Gateway
+		// In a subnet of one address, the gateway is on the link even if no route says so.
+		host := netip.PrefixFrom(gw, gw.BitLen())
+		why := ""
+		switch {
+		case nearDefault:
+			why = "the static routes together cover more than an eighth of all addresses, and the pod doesn't ask for the default route"
+		case taken(r.Dst, kept):
+			why = "the pod reaches these addresses through another interface"
+		case !routable(r.Dst):
+			why = "loopback, link-local and multicast addresses are not routed"
+		case reachable(gw):
+		case !lease.Addr.IsSingleIP():
+			why = "the gateway is outside of the subnet " + lease.Addr.Masked().String() + ", and no on-link route leads to it"
+		case taken(host, kept):
+			why = "the pod reaches the gateway through another interface"
+		default:
+			onLink, routes = append(onLink, host), append(routes, dhcp.Route{Dst: host})
+		}
+		if why != "" {
+			omitted = append(omitted, r.String()+": "+why)
+			continue
+		}
+		if routes = append(routes, r); !gw.IsValid() {
+			onLink = append(onLink, r.Dst)
+		}
+	}
+	for _, r := range lease.Unusable {
+		if r.Dst.Bits() > 0 || defaultRoute {
+			omitted = append(omitted, r.String()+": the gateway's address is not valid")
+		}
+	}
+	return routes, omitted
+}
+
+// taken reports whether another interface has a route to all of dest, other than a default route. kept are the
+// networks to which others lead: a map, since a pod can have any number of routes.
+func taken(dest netip.Prefix, kept map[netip.Prefix]bool) bool {
+	for bits := dest.Bits(); bits > 0; bits-- {
+		if network, err := dest.Addr().Prefix(bits); err == nil && kept[network] {
+			return true
+		}
+	}
+	return false
+}
+
+// routable reports whether a network can be behind a router.
+func routable(dest netip.Prefix) bool {
+	a := dest.Addr()
+	return !a.IsLoopback() && !a.IsLinkLocalUnicast() && !a.IsMulticast()
+}
+
+// RoutesFor returns the routes of an attachment's lease that go into the pod, and those that stay out.
+func (p *Netns) RoutesFor(a state.Attachment, lease dhcp.Lease) (routes []dhcp.Route, omitted []string, err error) {
+	kept, err := p.otherRoutes(a.IfName)
+	if err == nil {
+		routes, omitted = podRoutes(&lease, a.DefaultRoute, kept)
+	}
+	return routes, omitted, err
+}
+
+// RoutesInPod returns the routes that go into a pod whose network namespace is not open; none for a guest.
+func RoutesInPod(a state.Attachment, lease dhcp.Lease) ([]dhcp.Route, error) {
+	if a.VM != "" {
+		return nil, nil
+	}
+	netns, err := OpenNetns(a.Netns)
+	if err != nil {
+		return nil, err
+	}
+	defer netns.Close()
+	routes, _, err := netns.RoutesFor(a, lease)
+	return routes, err
+}
+
+// Configure puts a lease's address and MTU, and the given routes, on an attachment's interface.
+func (p *Netns) Configure(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) error {
+	link, err := p.LinkByName(a.IfName)
+	if err != nil {
+		return fmt.Errorf("interface %s: %w", a.IfName, err)
+	}
+	if mtu := state.PodMTU(a.MTU, lease.MTU); link.Attrs().MTU != mtu {
+		if err := p.LinkSetMTU(link, mtu); err != nil {
+			return fmt.Errorf("set MTU %d on %s: %w", mtu, a.IfName, err)
+		}
+	}
+	if err := p.AddrReplace(link, &netlink.Addr{IPNet: netdev.IPNet(lease.Addr)}); err != nil {
+		return fmt.Errorf("set address %s on %s: %w", lease.Addr, a.IfName, err)
+	}
+	for _, r := range routes {
+		// No other interface has a route to the same addresses, except for a default route. That
+		// one is meant to be replaced if it has the same metric.
+		if err := p.RouteReplace(kernelRoute(link, r, a.RouteMetric)); err != nil {
+			return fmt.Errorf("interface %s: add route %s: %w", a.IfName, r, err)
+		}
+	}
+	return nil
+}
+
+// SetNeighbor adds the MAC address of addr to the pod's neighbor table, as if its kernel had just asked.
+func (p *Netns) SetNeighbor(ifname string, addr netip.Addr, hw net.HardwareAddr) error {
+	link, err := p.LinkByName(ifname)
+	if err != nil {
+		return fmt.Errorf("interface %s: %w", ifname, err)
+	}
+	n := &netlink.Neigh{LinkIndex: link.Attrs().Index, State: netlink.NUD_REACHABLE, IP: addr.AsSlice(), HardwareAddr: hw}
+	if err := p.NeighSet(n); err != nil {
+		return fmt.Errorf("set neighbor %s of %s: %w", addr, ifname, err)
+	}
+	return nil
+}
+
+// removeRoutes removes routes from an attachment's interface. Routes that are gone already are no error.
+func (p *Netns) removeRoutes(a state.Attachment, routes []dhcp.Route) error {
+	link, err := p.LinkByName(a.IfName)
+	if err != nil {
+		return fmt.Errorf("interface %s: %w", a.IfName, err)
+	}
+	for _, r := range routes {
+		if err := p.RouteDel(kernelRoute(link, r, a.RouteMetric)); err != nil && !errors.Is(err, unix.ESRCH) {
+			return fmt.Errorf("interface %s: remove route %s: %w", a.IfName, r, err)
+		}
+	}
+	return nil
+}
+
+func kernelRoute(link netlink.Link, r dhcp.Route, metric int) *netlink.Route {
+	n := &netlink.Route{LinkIndex: link.Attrs().Index, Dst: netdev.IPNet(r.Dst), Scope: netlink.SCOPE_LINK, Protocol: unix.RTPROT_DHCP, Priority: metric}
+	if r.Gateway.IsValid() {
+		n.Gw, n.Scope = r.Gateway.AsSlice(), netlink.SCOPE_UNIVERSE
+	}
+	return n
+}
+
+// routes returns the routes in a pod's main table, of one address family.
+func (p *Netns) routes(family int) (routes []netlink.Route, err error) {
+	routes, err = netdev.Dump(func() ([]netlink.Route, error) { return p.RouteList(nil, family) })
+	if err != nil {
+		return nil, fmt.Errorf("routes of %s: %w", p.Path(), err)
+	}
+	return routes, nil
+}
+
+// otherRoutes returns the IPv4 networks to which a pod's main table leads by other interfaces than ifname.
+func (p *Netns) otherRoutes(ifname string) (map[netip.Prefix]bool, error) {
+	link, err := p.LinkByName(ifname)
+	if err != nil {
+		return nil, fmt.Errorf("interface %s: %w", ifname, err)
+	}
+	routes, err := p.routes(netlink.FAMILY_V4)
+	if err != nil {
+		return nil, err
+	}
+	out := map[netip.Prefix]bool{}
+	for _, r := range routes {
+		if r.LinkIndex == link.Attrs().Index || r.Dst == nil {
+			continue
+		}
+		if dst, ok := netdev.PrefixFrom(*r.Dst); ok {
+			out[dst.Masked()] = true
+		}
+	}
+	return out, nil
+}
+
+// Reconfigure replaces one lease by another on the pod's interface. The new address and routes are there before
+// the old ones go. It returns the new routes, and those that stay out if they are not the same as before. now is
+// the zero Lease if the old one has ended. Its routes are removed then, too: they would stay if the interface had
+// another address.
+func Reconfigure(a state.Attachment, old, now dhcp.Lease) (routes []dhcp.Route, omitted []string, err error) {
+	netns, err := OpenNetns(a.Netns)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer netns.Close()
+	before, formerly, err := netns.RoutesFor(a, old)
+	if err == nil {
+		routes, omitted, err = netns.RoutesFor(a, now)
+	}
+	if err == nil && now.Addr.IsValid() {
+		err = netns.Configure(a, now, routes)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	err = netns.removeRoutes(a, slices.DeleteFunc(before, func(r dhcp.Route) bool { return slices.Contains(routes, r) }))
+	if old.Addr.IsValid() && old.Addr != now.Addr {
+		err = errors.Join(err, netns.RemoveAddr(a.IfName, old))
+		if err == nil && now.Addr.IsValid() {
+			err = netns.Configure(a, now, routes) // routes that preferred the old address as source went with it
+		}
+	}
+	if slices.Equal(omitted, formerly) {
+		omitted = nil
+	}
+	return routes, omitted, err
+}
+
+// RemoveAddr removes a lease's address from an interface. It succeeds if the address is gone already.
+func (p *Netns) RemoveAddr(ifname string, lease dhcp.Lease) error {
+	link, err := p.LinkByName(ifname)
+	if err == nil {
+		err = p.AddrDel(link, &netlink.Addr{IPNet: netdev.IPNet(lease.Addr)})
+	}
+	if errors.Is(err, unix.EADDRNOTAVAIL) {
+		return nil // it is gone already
+	}
+	if err != nil {
+		return fmt.Errorf("remove address %s from %s: %w", lease.Addr, ifname, err)
+	}
+	return nil
+}
+
+// Addresses returns the IPv4 addresses of an attachment's interface.
+func Addresses(a state.Attachment) ([]netip.Prefix, error) {
+	netns, err := OpenNetns(a.Netns)
+	if err != nil {
+		return nil, err
+	}
+	defer netns.Close()
+	link, err := netns.LinkByName(a.IfName)
+	if err != nil {
+		return nil, fmt.Errorf("interface %s: %w", a.IfName, err)
+	}
+	addrs, err := netns.AddrList(link, netlink.FAMILY_V4)
+	if err != nil {
+		return nil, fmt.Errorf("addresses of interface %s: %w", a.IfName, err)
+	}
+	var out []netip.Prefix
+	for _, addr := range addrs {
+		if p, ok := netdev.PrefixFrom(*addr.IPNet); ok {
+			out = append(out, p)
+		}
+	}
+	return out, nil
+}

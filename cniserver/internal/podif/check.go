@@ -1,0 +1,113 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podif
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// CheckOnNode returns an error unless the node's end of an attachment is up.
+func CheckOnNode(a state.Attachment) error {
+	link, err := netdev.FindLink(netlink.LinkByName, a.HostIfName)
+	if err != nil {
+		return err
+	}
+	return cnierr.Expect("interface "+a.HostIfName+" on the node", "up", linkState(link))
+}
+
+func linkState(link netlink.Link) string {
+	switch {
+	case link == nil:
+		return cnierr.None
+	case link.Attrs().Flags&net.FlagUp == 0:
+		return "down"
+	}
+	return "up"
+}
+
+// CheckInPod returns an error about the first setting of the pod's interface that differs from record and lease.
+func CheckInPod(a state.Attachment, lease dhcp.Lease) error {
+	netns, err := OpenNetns(a.Netns)
+	if IsNetnsGone(err) {
+		return cnierr.Expect("network namespace", a.Netns)
+	}
+	if err != nil {
+		return err
+	}
+	defer netns.Close()
+	link, err := netdev.FindLink(netns.LinkByName, a.IfName)
+	if err == nil {
+		err = cnierr.Expect("interface "+a.IfName+" in "+a.Netns, "up", linkState(link))
+	}
+	if err != nil {
+		return err
+	}
+	addrs, err := Addresses(a)
+	if err != nil {
+		return err
+	}
+	routes, _, err := netns.RoutesFor(a, lease)
+	if err != nil {
+		return err
+	}
+	there, err := netns.routesOf(link)
+	if err != nil {
+		return err
+	}
+	on, attrs, mtu := " of interface "+a.IfName, link.Attrs(), state.PodMTU(a.MTU, lease.MTU)
+	if tuned(a) {
+		mtu = attrs.MTU
+	}
+	err = cmp.Or(
+		cnierr.Expect("MAC address"+on, a.MAC, attrs.HardwareAddr.String()),
+		cnierr.Expect("MTU"+on, strconv.Itoa(mtu), strconv.Itoa(attrs.MTU)),
+		cnierr.Expect("address"+on, lease.Addr.String(), podnet.Texts(addrs)...),
+	)
+	for _, r := range routes {
+		err = cmp.Or(err, cnierr.Expect("route"+on, r.String(), there...))
+	}
+	return err
+}
+
+// routesOf returns an interface's IPv4 routes in all tables, since the CNI sbr plugin moves them to other tables.
+func (p *Netns) routesOf(link netlink.Link) (out []string, err error) {
+	routes, err := p.RouteListFiltered(netlink.FAMILY_V4, &netlink.Route{LinkIndex: link.Attrs().Index, Table: unix.RT_TABLE_UNSPEC},
+		netlink.RT_FILTER_OIF|netlink.RT_FILTER_TABLE)
+	if err != nil {
+		return nil, fmt.Errorf("routes of interface %s: %w", link.Attrs().Name, err)
+	}
+	for _, r := range routes {
+		if r.Type == unix.RTN_UNICAST {
+			dst, _ := netdev.PrefixFrom(*r.Dst)
+			out = append(out, dhcp.Route{Dst: dst, Gateway: netdev.AddrFrom(r.Gw)}.String())
+		}
+	}
+	return out, nil
+}
+
+// tunings is where the CNI tuning plugin saves an interface's former settings, to restore them.
+const tunings = "/run/cni/tuning"
+
+// tuned reports whether the tuning plugin has changed the interface's MTU
+// after this plugin set it. The tuning plugin's result doesn't say so.
+func tuned(a state.Attachment) bool {
+	data, err := os.ReadFile(filepath.Join(tunings, a.ContainerID+"_"+a.IfName+".json"))
+	var before struct{ MTU int }
+	return err == nil && json.Unmarshal(data, &before) == nil && before.MTU != 0
+}

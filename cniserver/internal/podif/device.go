@@ -1,0 +1,220 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podif
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/containernetworking/cni/pkg/types"
+	"github.com/containernetworking/cni/pkg/utils"
+	"github.com/vishvananda/netlink"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
+)
+
+// Devices gives the node's virtual functions to attachments, and takes them back.
+type Devices struct {
+	handoffs    *vfio.Handoffs
+	attachments *state.Store
+	pods        *podapi.Reader
+	// representors are cniserver.Config.Representors.
+	representors map[string]string
+	log          *slog.Logger
+}
+
+// NewDevices returns a Devices. representors has the names of representors by PCI address, and may be nil.
+func NewDevices(handoffs *vfio.Handoffs, attachments *state.Store, pods *podapi.Reader, representors map[string]string, log *slog.Logger) *Devices {
+	return &Devices{handoffs: handoffs, attachments: attachments, pods: pods, representors: representors, log: log}
+}
+
+// Find returns what the node knows of a call's device, or nil if the call has none.
+func (d *Devices) Find(ctx context.Context, deviceID string, info wire.DeviceInfo) (*vfio.Device, error) {
+	if info.PCI != nil && info.PCI.Address != "" && info.PCI.Address != deviceID {
+		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: the device information names %q instead", deviceID, info.PCI.Address))
+	}
+	if deviceID == "" {
+		return nil, nil
+	}
+	found, err := d.handoffs.Device(ctx, deviceID)
+	switch {
+	case ctx.Err() != nil:
+		return nil, err
+	case err != nil:
+		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: %w", deviceID, err))
+	}
+	if found.Netdev == "" {
+		// The interface can still be in a pod that the runtime has yet to delete.
+		for _, a := range d.attachments.ByDevice(deviceID) {
+			found.Netdev = cmp.Or(a.Device.Netdev, found.Netdev)
+		}
+	}
+	return &found, nil
+}
+
+// Representor returns the name of the interface on the node that represents a virtual function.
+func (d *Devices) Representor(pci string, info wire.DeviceInfo) (string, error) {
+	name, ok := d.representors[pci]
+	if !ok && info.PCI != nil {
+		name = info.PCI.Representor
+	}
+	var err error
+	if name == "" {
+		name, err = d.handoffs.Representor(pci)
+	} else if invalid := utils.ValidateInterfaceName(name); invalid != nil {
+		err = invalid
+	}
+	if err == nil {
+		_, err = netlink.LinkByName(name)
+	}
+	if err != nil {
+		return "", cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: its representor %q: %w", pci, name, err))
+	}
+	return name, nil
+}
+
+// taken reports whether a newer attachment has taken an attachment's device.
+func (d *Devices) taken(a state.Attachment) bool {
+	return slices.ContainsFunc(d.attachments.ByDevice(a.Device.PCI), func(other state.Attachment) bool {
+		return other.Sequence > a.Sequence && other.State != state.Leaving && (other.Device.Passed || other.Device.MAC != "")
+	})
+}
+
+// takeOver takes a device from its older attachments. It fails if another pod
+// still uses the device, since a configuration can name any device of the node.
+func (d *Devices) takeOver(ctx context.Context, a state.Attachment) error {
+	for _, older := range d.attachments.ByDevice(a.Device.PCI) {
+		if older.Sequence >= a.Sequence {
+			continue
+		}
+		over, err := d.isOver(ctx, older, a)
+		switch {
+		case err != nil:
+			return err
+		case !over:
+			return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: pod %s/%s has it", a.Device.PCI, older.Namespace, older.Pod))
+		}
+		// A call that still works on the older attachment has to end first.
+		unlock, err := d.attachments.Preempt(ctx, older.Key(), state.ErrSuperseded)
+		if err == nil {
+			err = d.reclaim(older)
+			unlock()
+		}
+		if err != nil {
+			return fmt.Errorf("take device %s from the pod that had it: %w", a.Device.PCI, err)
+		}
+	}
+	return nil
+}
+
+// isOver reports whether an older attachment no longer needs its device, though its DEL
+// is still to come: it is of an earlier sandbox of a's pod, or of a pod that has ended.
+func (d *Devices) isOver(ctx context.Context, older, a state.Attachment) (bool, error) {
+	switch {
+	case older.State == state.Leaving:
+		return true, nil
+	case older.UID == a.UID:
+		return older.ContainerID != a.ContainerID, nil
+	}
+	pod, err := d.pods.PodOf(ctx, older)
+	if err != nil {
+		return false, fmt.Errorf("read pod %s/%s that had device %s: %w", older.Namespace, older.Pod, a.Device.PCI, err)
+	}
+	return pod == nil || !podnet.Live(pod), nil
+}
+
+// plug sets up the representor, and puts the virtual function's
+// interface into the pod unless a guest gets the device.
+func (d *Devices) plug(ctx context.Context, a *state.Add, netns *Netns) error {
+	if err := d.takeOver(ctx, a.Attachment); err != nil {
+		return err
+	}
+	// They are for whoever had the device before.
+	if err := errors.Join(deleteChain(a.HostIfName), deleteChain(a.HostIfName+confinement)); err != nil {
+		return err
+	}
+	if err := netdev.SetUp(&netlink.Handle{}, a.HostIfName); err != nil {
+		return err
+	}
+	if err := rememberAdminMAC(a.Device); err != nil {
+		return fmt.Errorf("device %s: %w", a.Device.PCI, err)
+	}
+	if a.Device.Passed { // it gets its MAC address later, when OVN has installed the port
+		return d.attachments.Put(a.Key(), a.Attachment)
+	}
+	return d.plugNetdev(a, netns)
+}
+
+func (d *Devices) plugNetdev(a *state.Add, netns *Netns) error {
+	link, err := netlink.LinkByName(a.Device.Netdev)
+	if err == nil {
+		was := link.Attrs()
+		a.Device.Parent, a.Device.MAC, a.Device.MTU = was.ParentDev, was.HardwareAddr.String(), was.MTU
+		err = d.attachments.Put(a.Key(), a.Attachment)
+	}
+	if err == nil {
+		err = moveIn(link, a, netns)
+	}
+	if err != nil {
+		return fmt.Errorf("interface %s of device %s: %w", a.Device.Netdev, a.Device.PCI, err)
+	}
+	return nil
+}
+
+// unplug gives a virtual function's interface back to the node, unless a
+// newer attachment has the device.
+func (d *Devices) unplug(a state.Attachment) error {
+	if d.taken(a) {
+		return nil
+	}
+	return d.reclaim(a)
+}
+
+// reclaim moves the interface of an attachment's device back to the node, and restores its name,
+// MAC address and MTU there. The name comes last, so an interface that has it needs nothing more.
+func (d *Devices) reclaim(a state.Attachment) error {
+	if a.Device.Passed {
+		if err := resetAdminMAC(a); err != nil {
+			// Not every driver allows that, and the next attachment sets its own MAC address.
+			d.log.Warn("can't restore a device's former MAC address", "pci", a.Device.PCI, "mac", a.MAC, "err", err)
+		}
+		return nil
+	}
+	if a.Device.MAC == "" {
+		return nil // nothing has been changed
+	}
+	if err := moveOut(a); err != nil {
+		return fmt.Errorf("interface %s of device %s: %w", a.IfName, a.Device.PCI, err)
+	}
+	link, err := findDeviceLink(a.Device, netlink.LinkList, transitName(a.Device.PCI))
+	if err != nil || link == nil || link.Attrs().Name == a.Device.Netdev {
+		return err
+	}
+	if err := restoreLink(a, link, d.log); err != nil {
+		return fmt.Errorf("interface %s of device %s: %w", a.Device.Netdev, a.Device.PCI, err)
+	}
+	return nil
+}
+
+// CheckPassthrough fails unless a device is bound to vfio-pci, and pinned to it by driver_override.
+func (d *Devices) CheckPassthrough(ctx context.Context, pci string) error {
+	found, err := d.handoffs.Device(ctx, pci)
+	if err == nil && (found.Driver != vfio.DriverVFIO || found.Override != vfio.DriverVFIO) {
+		err = fmt.Errorf("PCI device %q has driver %q and driver_override %q: both must be %s", pci, found.Driver, found.Override, vfio.DriverVFIO)
+	}
+	return err
+}
+
+// CheckUnused returns an error if a process has a device open through vfio-pci.
+func (d *Devices) CheckUnused(pci string) error { return d.handoffs.Unused(pci) }

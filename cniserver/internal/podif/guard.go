@@ -1,0 +1,184 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podif
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// OVN lets router advertisements pass before any ACL as soon as it tracks connections on a switch. It also
+// lets every port send duplicate address detection for any address, which keeps others from taking that
+// address. So the kernel drops both where they leave the pod, as a switch with RA-Guard does (RFC 6105).
+// It does so at the node's end of the interface and at the pod's end: Open vSwitch's userspace datapath
+// takes frames before the node's kernel sees them, and the hardware takes those of a virtual function.
+
+// guardTable is the name of the nftables table, in the node's network namespace and in the pod's.
+const guardTable = "ovn-dhcp-ipam"
+
+// Guard keeps pods from acting as routers, and from taking the addresses of others.
+type Guard struct {
+	keeper  *dhcp.Keeper
+	devices *Devices
+	log     *slog.Logger
+	// confining is held while rules for a lease are written, so that the newest lease comes last.
+	confining sync.Mutex
+}
+
+// NewGuard returns a Guard. keeper has the IPv4 leases to which guests are confined.
+func NewGuard(keeper *dhcp.Keeper, devices *Devices, log *slog.Logger) *Guard {
+	return &Guard{keeper: keeper, devices: devices, log: log}
+}
+
+// Install restricts a pod's IPv6 for an ADD.
+func (g *Guard) Install(_ context.Context, a *state.Add, netns *Netns) error {
+	if a.IPv6 != nil {
+		if err := restrict(a.Attachment, netns, "", ipv6Rules(a.Attachment)); err != nil {
+			g.LogFailure(a.Attachment, err)
+		}
+	}
+	return nil
+}
+
+// LogFailure logs that an attachment's rules could not be written.
+func (g *Guard) LogFailure(a state.Attachment, err error) {
+	g.log.Warn("can't fully restrict what a pod sends: it may act as a router, or use others' addresses", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "err", err)
+}
+
+// Ensure makes the kernel drop what a pod must not send. It can be repeated at any time after the ADD, to
+// repair what others have done to the node's nftables.
+func (g *Guard) Ensure(a state.Attachment, netns *Netns) error {
+	err := g.confine(a, netns)
+	if a.IPv6 != nil {
+		err = errors.Join(err, restrict(a, netns, "", ipv6Rules(a)))
+	}
+	return err
+}
+
+// restrict puts rules at the node's end of a pod's interface, and at the pod's end. suffix ends the names of the
+// chains. They stay the same when an interface is renamed.
+func restrict(a state.Attachment, netns *Netns, suffix string, rules [][]expr.Any) error {
+	onNode := replaceChain(a.HostIfName+suffix, a.HostIfName, nftables.ChainHookIngress, rules)
+	end := a.IfName
+	if a.VM != "" && a.Device == nil {
+		var err error
+		if end, err = podEnd(a); err != nil {
+			return errors.Join(onNode, err)
+		}
+	}
+	return errors.Join(onNode, replaceChain(a.IfName+suffix, end, nftables.ChainHookEgress, rules, nftables.WithNetNSFd(int(netns.Fd()))))
+}
+
+// Remove removes the rules on the node, unless a newer attachment has the device that they are for. Those in the pod
+// go with its network namespace.
+func (g *Guard) Remove(_ context.Context, a state.Attachment) (err error) {
+	if a.Device != nil && g.devices.taken(a) {
+		return nil
+	}
+	if a.IPv6 != nil {
+		err = deleteChain(a.HostIfName)
+	}
+	if a.Answered {
+		err = errors.Join(err, deleteChain(a.HostIfName+confinement))
+	}
+	return err
+}
+
+// deleteChain deletes a chain on the node, if there is one.
+func deleteChain(name string) error {
+	conn, err := nftables.New()
+	if err != nil {
+		return fmt.Errorf("nftables: %w", err)
+	}
+	conn.DelChain(&nftables.Chain{Name: name, Table: &nftables.Table{Name: guardTable, Family: nftables.TableFamilyNetdev}})
+	err = conn.Flush()
+	for _, nothing := range []error{unix.ENOENT, unix.EOPNOTSUPP, unix.EAFNOSUPPORT, unix.EPROTONOSUPPORT} {
+		if errors.Is(err, nothing) {
+			return nil // it went with the interface, or the kernel has no such chains
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("delete nftables chain %s: %w", name, err)
+	}
+	return nil
+}
+
+// Types of ICMPv6 messages (RFC 4861, 4; RFC 3810, 5.1). Only routers may send these, except for solicitations.
+const (
+	listenerQuery        = 130
+	routerAdvertisement  = 134
+	neighborSolicitation = 135
+	redirect             = 137
+)
+
+// ipv6Rules returns the rules that drop what a pod must not send by IPv6.
+func ipv6Rules(a state.Attachment) (rules [][]expr.Any) {
+	drop := func(match ...expr.Any) { rules = append(rules, append(match, &expr.Verdict{Kind: expr.VerdictDrop})) }
+	icmp := func(kind byte, match ...expr.Any) { // behind any extension headers (RFC 7113)
+		drop(append([]expr.Any{
+			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, is(expr.CmpOpEq, unix.IPPROTO_ICMPV6),
+			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 0, Len: 1}, is(expr.CmpOpEq, kind),
+		}, match...)...)
+	}
+	ethIPv6 := binary.BigEndian.AppendUint16(nil, unix.ETH_P_IPV6)
+	// A packet socket can label an IPv6 frame as another protocol. The rules below would not parse it.
+	drop(
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseLLHeader, Offset: 12, Len: 2}, is(expr.CmpOpEq, ethIPv6...),
+		&expr.Meta{Key: expr.MetaKeyPROTOCOL, Register: 1}, is(expr.CmpOpNeq, ethIPv6...),
+	)
+	if !a.Router {
+		icmp(listenerQuery)
+		icmp(routerAdvertisement)
+		icmp(redirect)
+	}
+	own := podnet.LinkLocal(a.HardwareAddr()).As16()
+	asks := []expr.Any{
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 16}, is(expr.CmpOpEq, make([]byte, 16)...), // from ::
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 16, Len: 8}, is(expr.CmpOpNeq, own[8:]...), // target isn't the pod's own
+	}
+	if a.VM != "" { // a guest may have any address that isn't made from another MAC address
+		asks = append(asks, &expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 19, Len: 2}, is(expr.CmpOpEq, own[11:13]...))
+	}
+	icmp(neighborSolicitation, asks...)
+	return rules
+}
+
+// is compares what the expression before it has loaded.
+func is(op expr.CmpOp, data ...byte) expr.Any { return &expr.Cmp{Register: 1, Op: op, Data: data} }
+
+// replaceChain gives an interface's hook a chain with these rules, in the place of an earlier one of that name.
+func replaceChain(name, ifname string, hook *nftables.ChainHook, rules [][]expr.Any, where ...nftables.ConnOption) error {
+	conn, err := nftables.New(where...)
+	if err != nil {
+		return fmt.Errorf("nftables: %w", err)
+	}
+	table := conn.AddTable(&nftables.Table{Name: guardTable, Family: nftables.TableFamilyNetdev})
+	// A kernel without nf_tables answers a batch once, but Flush waits for an answer to each message of it.
+	if err := conn.Flush(); err != nil {
+		return fmt.Errorf("write nftables table %s: %w", guardTable, err)
+	}
+	chain := conn.AddChain(&nftables.Chain{
+		Name: name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: nftables.ChainPriorityFilter, Device: ifname,
+	})
+	conn.FlushChain(chain)
+	for _, rule := range rules {
+		conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule})
+	}
+	if err := conn.Flush(); err != nil {
+		return fmt.Errorf("write nftables chain %s: %w", ifname, err)
+	}
+	return nil
+}

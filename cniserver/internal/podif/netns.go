@@ -1,0 +1,137 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podif
+
+import (
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/containernetworking/plugins/pkg/ns"
+	"github.com/safchain/ethtool"
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Netns is a pod's network namespace, held open, with a netlink handle that works on its links from outside.
+type Netns struct {
+	ns.NetNS
+	*netlink.Handle
+}
+
+// OpenNetns opens the network namespace at path. The caller closes it.
+func OpenNetns(path string) (*Netns, error) {
+	n, err := ns.GetNS(path)
+	if err != nil {
+		return nil, err
+	}
+	h, err := netlink.NewHandleAt(netns.NsHandle(n.Fd()), unix.NETLINK_ROUTE)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("netlink in network namespace %s: %w", path, err), n.Close())
+	}
+	return &Netns{NetNS: n, Handle: h}, nil
+}
+
+// IsNetnsGone reports whether an error of OpenNetns says that the network namespace doesn't exist.
+func IsNetnsGone(err error) bool {
+	return errors.As(err, &ns.NSPathNotExistErr{}) || errors.As(err, &ns.NSPathNotNSErr{})
+}
+
+// IsHost reports whether p is the network namespace of this process.
+func (p *Netns) IsHost() (bool, error) {
+	var own, other unix.Stat_t
+	if err := unix.Stat("/proc/self/ns/net", &own); err != nil {
+		return false, err
+	}
+	err := unix.Fstat(int(p.Fd()), &other)
+	return own.Dev == other.Dev && own.Ino == other.Ino, err
+}
+
+// Close closes the namespace and its netlink handle.
+func (p *Netns) Close() error {
+	p.Handle.Close()
+	return p.NetNS.Close()
+}
+
+// HostMAC returns the MAC address of the node's end of an attachment's veth pair. The address
+// identifies that interface, whatever its name.
+func HostMAC(containerID, ifname string) net.HardwareAddr {
+	return podnet.DeriveMAC("host", containerID, ifname, "")
+}
+
+// addVeth creates a veth pair between the node and a pod. Both ends have their names and MAC
+// addresses from the start.
+func addVeth(pod *Netns, host string, hostMAC net.HardwareAddr, peer string, mac net.HardwareAddr, mtu int) error {
+	attrs := netlink.NewLinkAttrs()
+	attrs.Name, attrs.MTU, attrs.HardwareAddr = host, mtu, hostMAC
+	veth := netlink.NewVeth(attrs)
+	veth.PeerName, veth.PeerHardwareAddr, veth.PeerMTU = peer, mac, uint32(mtu)
+	veth.PeerNamespace = netlink.NsFd(pod.Fd())
+	if err := netlink.LinkAdd(veth); err != nil {
+		return fmt.Errorf("create veth pair %s and %s in %s: %w", host, peer, pod.Path(), err)
+	}
+	return nil
+}
+
+// addrGenNone stops the kernel from generating IPv6 addresses for an interface (linux/if_link.h,
+// IN6_ADDR_GEN_MODE_NONE).
+const addrGenNone = 1
+
+// setUpInterface sets up the pod's interface. One that leads to a guest gets no IPv6 address: made from
+// the MAC address, it would be the guest's.
+func (p *Netns) setUpInterface(a *state.Add) error {
+	if err := p.configureIPv6(a.Attachment); err != nil {
+		return err
+	}
+	if a.Source != state.SourcePodLease {
+		link, err := p.LinkByName(a.IfName)
+		if err == nil {
+			err = p.LinkSetIP6AddrGenMode(link, addrGenNone)
+		}
+		if err != nil && !errors.Is(err, unix.EAFNOSUPPORT) { // without IPv6 there is nothing to turn off
+			return fmt.Errorf("turn off IPv6 on interface %s: %w", a.IfName, err)
+		}
+	}
+	return netdev.SetUp(p.Handle, a.IfName)
+}
+
+// hostVethExists reports whether the node's end of an attachment's veth pair exists.
+func hostVethExists(a state.Attachment) (bool, error) {
+	link, err := netdev.FindLink(netlink.LinkByName, a.HostIfName)
+	return link != nil && link.Attrs().HardwareAddr.String() == HostMAC(a.ContainerID, a.IfName).String(), err
+}
+
+// DeleteVeth deletes the veth pair whose end on the node has this name and MAC address. It leaves
+// any other interface with that name alone.
+func DeleteVeth(name string, mac net.HardwareAddr) error {
+	link, err := netdev.FindLink(netlink.LinkByName, name)
+	if err != nil || link == nil || link.Attrs().HardwareAddr.String() != mac.String() {
+		return err
+	}
+	if err := netlink.LinkDel(link); err != nil {
+		return fmt.Errorf("delete interface %s: %w", name, err)
+	}
+	return nil
+}
+
+// computeChecksums makes the pod's kernel fill in the checksums of what the pod sends. Open vSwitch's userspace
+// datapath forwards frames as they are, and the receiver would drop those whose checksums were left to a NIC.
+func computeChecksums(pod *Netns, ifname string) error {
+	return pod.Do(func(ns.NetNS) error {
+		e, err := ethtool.NewEthtool()
+		if err != nil {
+			return fmt.Errorf("ethtool: %w", err)
+		}
+		defer e.Close()
+		if err := e.Change(ifname, map[string]bool{"tx-checksum-ip-generic": false}); err != nil {
+			return fmt.Errorf("turn off tx checksum offload of %s: %w", ifname, err)
+		}
+		return nil
+	})
+}

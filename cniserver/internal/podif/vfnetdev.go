@@ -1,0 +1,195 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podif
+
+import (
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"log/slog"
+	"net"
+	"slices"
+
+	"github.com/containernetworking/plugins/pkg/ns"
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
+)
+
+// NewDevice returns the record of a virtual function.
+func NewDevice(vf *vfio.Device) *state.Device {
+	return &state.Device{PCI: vf.Address, PF: vf.PFNetdev, Index: vf.VFIndex, Passed: vf.Driver == vfio.DriverVFIO, Netdev: vf.Netdev}
+}
+
+// rememberAdminMAC notes the MAC address that was set through the physical function, if that is on the node.
+func rememberAdminMAC(d *state.Device) error {
+	if d.PF == "" {
+		return nil
+	}
+	mac, err := vfio.Kernel{}.VFMAC(d.PF, d.Index)
+	if err == nil {
+		d.AdminMAC = mac.String()
+	}
+	return err
+}
+
+// setAdminMAC sets the device's MAC address through its physical function, if that is on the node.
+// Most devices then allow no other address on the interface.
+func setAdminMAC(d *state.Device, mac net.HardwareAddr) error {
+	if d.PF == "" {
+		return nil
+	}
+	return vfio.Kernel{}.SetVFMAC(d.PF, d.Index, mac)
+}
+
+// findDeviceLink returns the device's interface from a list; nil if it isn't there. It goes by the device
+// that the kernel names for an interface, or if the kernel doesn't say, by names.
+func findDeviceLink(d *state.Device, list func() ([]netlink.Link, error), names ...string) (netlink.Link, error) {
+	links, err := netdev.Dump(list)
+	if err != nil {
+		return nil, err
+	}
+	for _, link := range links {
+		attrs := link.Attrs()
+		named := d.Parent == "" && slices.Contains(names, attrs.Name)
+		if attrs.ParentDev == d.Parent && (d.Parent != "" || named) {
+			return link, nil
+		}
+	}
+	return nil, nil
+}
+
+// resetAdminMAC gives a device that has the attachment's MAC address its former one. Otherwise the
+// address would be on the network twice when the guest runs elsewhere.
+func resetAdminMAC(a state.Attachment) error {
+	if a.Device.AdminMAC == "" || a.Device.AdminMAC == a.MAC {
+		return nil
+	}
+	former, err := net.ParseMAC(a.Device.AdminMAC)
+	if err != nil {
+		return err
+	}
+	now, err := vfio.Kernel{}.VFMAC(a.Device.PF, a.Device.Index)
+	if err != nil || now.String() != a.MAC {
+		return err
+	}
+	return setAdminMAC(a.Device, former)
+}
+
+// restoreLink gives an interface of the attachment's device its former settings, as far as the drivers
+// allow that. The name comes last, and shows that all is done.
+func restoreLink(a state.Attachment, link netlink.Link, log *slog.Logger) error {
+	d := a.Device
+	mac, err := net.ParseMAC(d.MAC)
+	if err != nil {
+		return err
+	}
+	return inOrder(
+		func() error { return netlink.LinkSetDown(link) },
+		func() error {
+			// Many drivers don't take back an address of zeros. Whoever has the device next sets its own.
+			if err := errors.Join(resetAdminMAC(a), setMAC(link, mac)); err != nil {
+				log.Warn("can't restore a device's former MAC address", "pci", d.PCI, "mac", mac, "err", err)
+			}
+			return nil
+		},
+		func() error { return netlink.LinkSetMTU(link, d.MTU) },
+		func() error { return netlink.LinkSetName(link, d.Netdev) },
+	)
+}
+
+// moveIn moves an interface into the pod, with the attachment's name, MAC address and MTU.
+func moveIn(link netlink.Link, a *state.Add, netns *Netns) error {
+	name := transitName(a.Device.PCI)
+	return inOrder(
+		func() error { return netlink.LinkSetDown(link) },
+		func() error { return netlink.LinkSetName(link, name) },
+		func() error { return setAdminMAC(a.Device, a.HWAddr) },
+		func() error { return setMAC(link, a.HWAddr) },
+		func() error { return netlink.LinkSetMTU(link, a.MTU) },
+		func() error { return netlink.LinkSetNsFd(link, int(netns.Fd())) },
+		func() (err error) {
+			if link, err = netns.LinkByName(name); err != nil {
+				return err
+			}
+			return netns.LinkSetName(link, a.IfName)
+		},
+		func() error { return netns.setUpInterface(a) },
+	)
+}
+
+// moveOut moves the device's interface from the pod to the node. If the pod is gone, the kernel has done that.
+func moveOut(a state.Attachment) error {
+	pod, err := OpenNetns(a.Netns)
+	if IsNetnsGone(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer pod.Close()
+	link, err := findDeviceLink(a.Device, pod.LinkList, a.IfName, transitName(a.Device.PCI))
+	if err != nil || link == nil {
+		return err
+	}
+	node, err := ns.GetCurrentNS()
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	return inOrder(
+		func() error { return pod.LinkSetDown(link) },
+		func() error { return pod.LinkSetName(link, transitName(a.Device.PCI)) },
+		func() error { return pod.LinkSetNsFd(link, int(node.Fd())) },
+	)
+}
+
+// setMAC sets the MAC address of a device's interface.
+func setMAC(link netlink.Link, mac net.HardwareAddr) error {
+	err := netlink.LinkSetHardwareAddr(link, mac)
+	if errors.Is(err, unix.EADDRNOTAVAIL) {
+		// With igb, a virtual function can't set any address after its physical function has set
+		// one, not even the same.
+		err = learnMAC(link, mac)
+	}
+	return err
+}
+
+// learnMAC makes an interface that is down take the MAC address that was set through its physical
+// function. The interface asks for that address when it is reset, as when it goes down.
+func learnMAC(link netlink.Link, mac net.HardwareAddr) error {
+	err := inOrder(
+		func() error { return netlink.LinkSetUp(link) },
+		func() error { return netlink.LinkSetDown(link) },
+	)
+	if err != nil {
+		return err
+	}
+	now, err := netlink.LinkByIndex(link.Attrs().Index)
+	if err == nil && now.Attrs().HardwareAddr.String() != mac.String() {
+		err = fmt.Errorf("can't change MAC address %s to %s", now.Attrs().HardwareAddr, mac)
+	}
+	return err
+}
+
+// transitName returns the name that a device's interface has while it is changed. No other
+// interface has that name, on the node or in the pod.
+func transitName(pci string) string {
+	h := fnv.New32a()
+	h.Write([]byte(pci))
+	return fmt.Sprintf("vf%08x", h.Sum32())
+}
+
+// inOrder calls functions one after another until one fails.
+func inOrder(things ...func() error) error {
+	for _, do := range things {
+		if err := do(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

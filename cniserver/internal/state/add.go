@@ -1,0 +1,79 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"net"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Add is an ADD under way. The record stores its attachment.
+type Add struct {
+	Attachment
+	// Started is a time before the first step. Problems that the controller reports from then on are the ADD's.
+	Started time.Time
+	// CNIConfig and CNIArgs are the network configuration and CNI_ARGS as the runtime has sent them.
+	CNIConfig []byte
+	CNIArgs   string
+	// Args is CNIArgs, parsed.
+	Args map[string]string
+	// Conf is CNIConfig, parsed.
+	Conf *podnet.NetConf
+	// HWAddr is Attachment.MAC, parsed.
+	HWAddr    net.HardwareAddr
+	Bandwidth podnet.Bandwidth
+	// HostName is the host name that the DHCP server is told.
+	HostName string
+	Source   AddressSource
+	Guest    Guest
+	// MigratedState is the state of the port for a guest that is to migrate here; zero for other ADDs.
+	MigratedState watcher.State
+	// Lease is the acquired lease, and until then the one taken over from an older sandbox, if any.
+	Lease dhcp.Lease
+	// Routes are the lease's routes that are in the pod.
+	Routes []dhcp.Route
+}
+
+// WatchesPort reports whether the network's configuration has the daemon listen at a guest's port.
+func (a *Add) WatchesPort() bool { return a.Conf.Learn != podnet.LearnOff || a.Answered }
+
+// Guest is what a virtual machine's other pods say about it.
+type Guest struct {
+	Workload
+	// MAC is the machine's MAC address on the network, nil if none is known.
+	MAC net.HardwareAddr
+	// Entry is the annotation entry of the pod that the machine migrates from, and
+	// SourcePod is that pod's name. Both are zero if there is no such pod in this cluster.
+	Entry     podnet.Entry
+	SourcePod string
+}
+
+// AddressSource says who uses the address, and where an ADD gets it.
+type AddressSource string
+
+const (
+	// SourcePodLease is the pod's own address: it is on the pod's interface, and the node keeps the lease.
+	SourcePodLease AddressSource = "kept"
+	// SourceDiscovered is the guest's address, which the ADD finds out by asking the DHCP server in the
+	// guest's name. It is reported, but put on no interface: the guest's own client will get it.
+	SourceDiscovered AddressSource = "discovered"
+	// SourceOVN is the guest's address, from a lease that the node keeps. OVN tells it to the guest.
+	SourceOVN AddressSource = "answered"
+	// SourceMigration is the address of a guest that runs in another pod, and will migrate to this one. No server is asked.
+	SourceMigration AddressSource = "inherited"
+)
+
+// Workload is what the plan needs to know about a pod.
+type Workload struct {
+	// VM is the name of the pod's virtual machine; "" if it has none.
+	VM string
+	// Migrating says that the machine still runs elsewhere with this attachment, and will migrate to the pod.
+	Migrating bool
+	// Answered says that OVN answers the guest's DHCP client.
+	Answered bool
+}

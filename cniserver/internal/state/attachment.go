@@ -1,0 +1,117 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"net"
+
+	ktypes "k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// States of an attachment.
+const (
+	Adding  = "adding"  // an ADD is under way, or was when the daemon ended
+	Live    = "live"    // the ADD succeeded
+	Leaving = "leaving" // to be undone
+)
+
+// Attachment is the record of one interface that an ADD has made or is making. It has all that is
+// needed to undo it, and is written before the first side effect.
+type Attachment struct {
+	State string `json:"state"`
+	// Sequence numbers the attachments of a node in the order of their ADDs.
+	Sequence    uint64 `json:"sequence"`
+	ContainerID string `json:"container_id"`
+	IfName      string `json:"ifname"`
+	Netns       string `json:"netns"`
+	HostIfName  string `json:"host_ifname"`
+	Namespace   string `json:"namespace"`
+	Pod         string `json:"pod"`
+	// UID is podnet.UID of the pod.
+	UID ktypes.UID `json:"uid"`
+	// SandboxKey is the key of ContainerID in the port's external_ids. It is empty until the daemon has
+	// migrated the record of an older version.
+	SandboxKey string `json:"sandbox_key,omitempty"`
+
+	OnNetwork
+	Endpoint
+	Addressing
+}
+
+// OnNetwork identifies an attachment on its network, and has settings from the network's configuration.
+type OnNetwork struct {
+	Network string `json:"network"`
+	NADKey  string `json:"nad_key"`
+	MAC     string `json:"mac"`
+	// ClientID is the DHCP client identifier from the network's configuration, in hexadecimal; empty for the default.
+	ClientID string `json:"client_id,omitempty"`
+	// IPAM is what the network's configuration says about the DHCP client, with CNI_ARGS filled in.
+	IPAM *podnet.IPAM `json:"ipam,omitempty"`
+	// PhysicalNetwork and VLAN say where the network is outside of this node. MTU is the network's.
+	PhysicalNetwork string `json:"physical_network"`
+	VLAN            int    `json:"vlan,omitempty"`
+	MTU             int    `json:"mtu"`
+}
+
+// Endpoint says who uses an attachment's address, and through which device.
+type Endpoint struct {
+	// VM is the name of the virtual machine whose guest has the address; empty if the pod itself
+	// has it. Discovered is the guest's lease, as the ADD has found it out.
+	VM         string      `json:"vm,omitempty"`
+	Discovered *dhcp.Lease `json:"discovered,omitempty"`
+	// Answered says that OVN answers the guest's DHCP client, and the keeper keeps the lease.
+	Answered bool `json:"answered,omitempty"`
+	// Device is the attachment's virtual function, and HostIfName then its representor; nil for a veth pair.
+	Device *Device `json:"device,omitempty"`
+	// Watched is set while the node watches the guest's port to see which address the guest really has.
+	Watched *GuestPort `json:"watched,omitempty"`
+	// Reported says that the ADD has succeeded. From then on the discovered lease is the guest's.
+	Reported bool `json:"reported,omitempty"`
+}
+
+// Addressing says how the pod uses its lease, and what it has besides.
+type Addressing struct {
+	// DefaultRoute says that the pod takes its default route from the lease.
+	DefaultRoute bool `json:"default_route,omitempty"`
+	// RouteMetric is the metric of the lease's routes in the pod. Later changes of the network's
+	// configuration don't affect it.
+	RouteMetric int `json:"route_metric,omitempty"`
+	// ReleasePending says that all is undone, except that the lease still has to be released.
+	ReleasePending bool `json:"owing,omitempty"`
+	// IPv6 is set if the pod has IPv6 on the network. Router says that the pod may announce itself as a router.
+	IPv6   *IPv6 `json:"ipv6,omitempty"`
+	Router bool  `json:"router,omitempty"`
+	// External is set if the CNI dhcp plugin has got the lease, and not the keeper.
+	External *ExternalLease `json:"external,omitempty"`
+}
+
+// Key identifies the attachment as CNI does, by container and interface.
+func (a Attachment) Key() string { return Key(a.ContainerID, a.IfName) }
+
+// HardwareAddr returns the attachment's MAC address; zeros if somebody has spoilt the record.
+func (a Attachment) HardwareAddr() net.HardwareAddr {
+	mac, err := podnet.ParseMAC(a.MAC)
+	if err != nil {
+		return make(net.HardwareAddr, 6)
+	}
+	return mac
+}
+
+// Key returns the key of the attachment of a container's interface.
+func Key(containerID, ifname string) string { return containerID + ":" + ifname }
+
+// Replaces reports whether a is newer than old and for the same attachment of a pod: in a newer sandbox, or
+// for a newer pod with the same name. The annotation's entry, and with it the logical port, then belongs to a.
+func (a Attachment) Replaces(old Attachment) bool {
+	return a.Sequence > old.Sequence && a.Namespace == old.Namespace && a.Pod == old.Pod && a.NADKey == old.NADKey
+}
+
+// inherits reports whether a replaces old and is the same DHCP client on the same network. The
+// lease then belongs to a, too.
+func (a Attachment) inherits(old Attachment) bool {
+	return a.Replaces(old) && a.Network == old.Network && a.MAC == old.MAC && a.ClientID == old.ClientID
+}

@@ -1,0 +1,45 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// GuestPort is the recorded state of a guest's port that the daemon watches.
+type GuestPort struct {
+	State watcher.State `json:"state"`
+	// Unpublished says that State.Published may not have been written to the annotation yet.
+	Unpublished bool `json:"untold,omitempty"`
+	// Unused is the lease that the ADD got and the guest doesn't use, until it is released.
+	Unused *dhcp.Lease `json:"unused,omitempty"`
+	// Awaited says that the guest runs in another pod and is to migrate
+	// to this one. Until then, State is what was known at the ADD.
+	Awaited bool `json:"awaited,omitempty"`
+	// AllowDHCPServer says that the guest may be a DHCP server.
+	AllowDHCPServer bool `json:"allow_dhcp_server,omitempty"`
+}
+
+// MayLearnAddress reports whether the controller may have learned an address of the guest
+// that the node has not seen, for example because nobody watches the guest here.
+func (a Attachment) MayLearnAddress() bool {
+	if a.Answered {
+		return false
+	}
+	if a.Watched == nil {
+		return true
+	}
+	s := a.Watched.State
+	return s.Published.State != podnet.StateBound && (s.Chooses || a.Device != nil)
+}
+
+// AwaitsMigration reports whether the guest still runs in another pod, and will migrate to this one.
+func (a Attachment) AwaitsMigration() bool { return a.Watched != nil && a.Watched.Awaited }
+
+// FollowsGuest reports whether the attachment's address is the one that the guest is seen to have.
+func (a Attachment) FollowsGuest() bool {
+	return a.Watched != nil && (!a.Answered || a.AwaitsMigration())
+}

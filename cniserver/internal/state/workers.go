@@ -1,0 +1,70 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/util/workqueue"
+)
+
+// WithLock calls work for an attachment when no call is at work on it, if it still has a record then.
+func (s *Store) WithLock(ctx context.Context, key string, timeout time.Duration, work func(context.Context, Attachment) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	unlock, err := s.Lock(ctx, key, nil)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if a, ok := s.Get(key); ok {
+		return work(ctx, a)
+	}
+	return nil
+}
+
+const (
+	// Workers is how many attachments of a queue are worked on at the same time. WorkTimeout bounds
+	// each, so that a slow one doesn't hold up the others.
+	Workers     = 4
+	WorkTimeout = 10 * time.Second
+	// RetryInterval is the longest time between attempts at work on an attachment that has failed.
+	RetryInterval = 10 * time.Second
+	// UndoTimeout bounds the undo of work that has failed, such as an ADD.
+	UndoTimeout = 15 * time.Second
+)
+
+// ProcessQueue calls work for the attachments whose keys come from queue, when no call is at work on
+// them, until ctx ends. It logs an error with the message failure, and tries again later.
+func (s *Store) ProcessQueue(ctx context.Context, queue workqueue.TypedDelayingInterface[string], log *slog.Logger, failure string, work func(context.Context, Attachment) error) error {
+	return RunWorkers(ctx, queue, Workers, func(key string) {
+		if err := s.WithLock(ctx, key, WorkTimeout, work); err != nil && ctx.Err() == nil {
+			log.Warn(failure, "key", key, "err", err)
+			queue.AddAfter(key, RetryInterval)
+		}
+	})
+}
+
+// RunWorkers calls work for the keys that come from queue until ctx ends. It makes up to n calls at the same time, and
+// never two for one key.
+func RunWorkers(ctx context.Context, queue workqueue.TypedInterface[string], n int, work func(key string)) error {
+	defer context.AfterFunc(ctx, queue.ShutDown)()
+	var g errgroup.Group
+	for range n {
+		g.Go(func() error {
+			for {
+				key, ended := queue.Get()
+				if ended {
+					return ctx.Err()
+				}
+				work(key)
+				queue.Done(key)
+			}
+		})
+	}
+	return g.Wait()
+}

@@ -1,0 +1,77 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package vswitch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+// CheckPort returns an error about the first thing in which an attachment's port differs from record and lease.
+func (v *Switch) CheckPort(ctx context.Context, a state.Attachment, lease dhcp.Lease) error {
+	s, err := v.session(ctx)
+	if err != nil {
+		return err
+	}
+	port := "port " + a.HostIfName + " of " + integrationBridge
+	iface := findInterface(s, a.HostIfName)
+	if iface == nil {
+		return cnierr.Expect(port, "one")
+	}
+	if iface.Error != nil && *iface.Error != "" {
+		return cnierr.Expect(port, "no error", *iface.Error)
+	}
+	want := portIDs(a)
+	if a.VM == "" {
+		want[idAddresses] = a.FormatAddrs(lease.Addr)
+	}
+	want[idInstalled] = "true"
+	for _, key := range slices.Sorted(maps.Keys(want)) {
+		found, ok := iface.ExternalIDs[key]
+		if !ok {
+			found = cnierr.None
+		}
+		err = cmp.Or(err, cnierr.Expect("external_ids:"+key+" of "+port, want[key], found))
+	}
+	return err
+}
+
+// Ping returns an error if there is no integration bridge, or if ovs-vswitchd doesn't greet an
+// OpenFlow client. The database alone doesn't show whether ovs-vswitchd runs. If the database is
+// reached over the network, only the bridge can be checked.
+func (v *Switch) Ping(ctx context.Context) error {
+	if _, err := v.IsUserspace(ctx); err != nil {
+		return err
+	}
+	database, ok := strings.CutPrefix(v.cfg.Endpoint, "unix:")
+	if !ok {
+		return nil
+	}
+	var dialer net.Dialer
+	conn, err := dialer.DialContext(ctx, "unix", filepath.Join(filepath.Dir(database), integrationBridge+".mgmt"))
+	if err == nil {
+		deadline, _ := ctx.Deadline()
+		err = conn.SetDeadline(deadline)
+		if err == nil {
+			_, err = io.ReadFull(conn, make([]byte, 8)) // the header of its hello
+		}
+		err = errors.Join(err, conn.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("ovs-vswitchd does not answer (is it running?): %w", err)
+	}
+	return nil
+}

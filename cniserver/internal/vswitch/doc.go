@@ -1,0 +1,16 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package vswitch manages ports in the node's Open vSwitch. No other part of cniserver uses its database.
+//
+// An attachment's port is on br-int, with the logical port's name as iface-id. The first port of a network gets
+// its iface-id late: firstport.go says why. Ports are removed by their sandbox, which external_ids has under
+// "sandbox" or [ShieldedSandboxKey], so that a DEL never removes a newer sandbox's port. A virtual function on
+// vfio-pci has no interface, so its vf-netdev-name is its PCI address.
+//
+// The interface's external_ids also have a copy of the attachment's record, under "ovn-dhcp-ipam/" and the
+// plugin's type. [Switch.RecoverRecords] reads it if the state directory has lost the record.
+//
+// [Switch.WithInternalPort] lets the daemon itself send on a physical network, from a port on that network's
+// bridge that exists for one exchange.
+package vswitch

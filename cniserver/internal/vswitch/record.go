@@ -1,0 +1,102 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package vswitch
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/ovs"
+)
+
+// WriteRecord writes an attachment's addresses and its record to its interface in Open vSwitch. addr is
+// its IPv4 address; the zero Prefix for none. RecoverRecords reads the record.
+func (v *Switch) WriteRecord(ctx context.Context, a state.Attachment, addr netip.Prefix) error {
+	s, err := v.session(ctx)
+	if err != nil {
+		return err
+	}
+	record, err := json.Marshal(a)
+	if err != nil {
+		return err
+	}
+	ids := map[string]string{v.idRecord: string(record)}
+	if addrs := a.FormatAddrs(addr); addrs != "" {
+		ids[idAddresses] = addrs
+	}
+	if err := s.Commit(ctx, replaceIDs(a.HostIfName, ids, idAddresses, v.idRecord)); err != nil {
+		return fmt.Errorf("set external_ids of OVS interface %s: %w", a.HostIfName, err)
+	}
+	return nil
+}
+
+// RecoverRecords calls restore with each record that an interface has a copy of and that records lacks. It holds
+// the attachment's lock meanwhile, and skips attachments that are locked.
+func (v *Switch) RecoverRecords(ctx context.Context, records *state.Store, restore func(state.Attachment) error) error {
+	session, err := v.session(ctx)
+	if err != nil {
+		return err
+	}
+	lost := func(i *ovs.Interface) bool {
+		on, ok := attachmentOf(i.ExternalIDs)
+		if !ok || i.ExternalIDs[v.idRecord] == "" {
+			return false
+		}
+		_, known := records.Get(state.Key(on.ContainerID, on.IfName))
+		return !known
+	}
+	var errs error
+	for _, i := range ovsdb.Select(session, ovs.InterfaceTable, lost) {
+		a, err := noted(i.ExternalIDs, v.idRecord)
+		if err != nil {
+			errs = errors.Join(errs, fmt.Errorf("OVS interface %s: %w", i.Name, err))
+			continue
+		}
+		unlock, ok := records.TryLock(a.Key())
+		if !ok {
+			continue // an ADD or a DEL is at work on it
+		}
+		if i := findInterface(session, i.Name); i != nil && lost(i) {
+			errs = errors.Join(errs, restore(a))
+		}
+		unlock()
+	}
+	return errs
+}
+
+// noted returns the attachment whose record Switch.WriteRecord has written to an interface. It assumes
+// that the ADD has succeeded: after a failed one, the runtime sends a DEL.
+func noted(ids map[string]string, idRecord string) (a state.Attachment, err error) {
+	if err := json.Unmarshal([]byte(ids[idRecord]), &a); err != nil {
+		return a, fmt.Errorf("external_ids:%s: %w", idRecord, err)
+	}
+	if !owns(a, ids) {
+		return a, fmt.Errorf("external_ids:%s belongs to attachment %s", idRecord, a.Key())
+	}
+	a.State, a.Reported = state.Live, true
+	if a.Watched != nil {
+		a.Watched.Unused = nil // released since, or it expires by itself
+	}
+	return a, nil
+}
+
+// SyncAddresses writes the leased address of an attachment to Open vSwitch, together with its IPv6
+// addresses. It starts over if these have changed meanwhile.
+func (v *Switch) SyncAddresses(ctx context.Context, records *state.Store, a state.Attachment, leased netip.Prefix) error {
+	for {
+		if err := v.WriteRecord(ctx, a, leased); err != nil {
+			return err
+		}
+		now, ok := records.Get(a.Key())
+		if !ok || now.IPv6.Equal(a.IPv6) {
+			return nil
+		}
+		a = now
+	}
+}

@@ -1,0 +1,85 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package vswitch
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+
+	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/ovs"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// ShieldedSandboxKey replaces idSandbox on the ports that ovnkube-node would harm. It takes every Interface
+// and QoS with idSandbox for its own:
+//
+//   - Each of its ADDs and DELs removes the QoS of all ports of the sandbox (clearPodBandwidth).
+//   - Every minute it deletes the ports whose iface-id-ver is no pod's UID in the API, which is so for static
+//     pods (checkForStaleOVSPodInterfaces).
+//
+// All other ports keep idSandbox, by which older versions of this daemon find them.
+const ShieldedSandboxKey = "ovn-dhcp-ipam/sandbox"
+
+// SandboxKeyFor returns the key of the sandbox in the external_ids of a pod's ports.
+func SandboxKeyFor(pod *corev1.Pod, limits podnet.Bandwidth) string {
+	if limits.Ingress > 0 || podnet.UID(pod) != pod.UID {
+		return ShieldedSandboxKey
+	}
+	return idSandbox
+}
+
+// ShieldPort moves an existing port to a.SandboxKey, and restores its ingress limit and its copy of the record.
+// address returns the attachment's present IPv4 address. ShieldPort can be repeated after any error.
+func (v *Switch) ShieldPort(ctx context.Context, a state.Attachment, limits podnet.Bandwidth, address func(state.Attachment) netip.Prefix) error {
+	session, err := v.session(ctx)
+	if err != nil {
+		return err
+	}
+	iface := findInterface(session, a.HostIfName)
+	if iface == nil {
+		return fmt.Errorf("OVS interface %s is gone", a.HostIfName)
+	}
+	if !owns(a, iface.ExternalIDs) {
+		return nil // a newer attachment has the device
+	}
+	existing := ovsdb.Select(session, ovs.QoSTable, func(q *ovs.QoS) bool { return owns(a, q.ExternalIDs) })
+	if err := session.Commit(ctx, shieldOperations(a, existing, limits.Ingress)...); err != nil {
+		return fmt.Errorf("update OVS port %s: %w", a.HostIfName, err)
+	}
+	if err := v.grantIfaceID(ctx, a.HostIfName, a.Network); err != nil {
+		return err
+	}
+	if iface.ExternalIDs[v.idRecord] != "" {
+		return nil
+	}
+	return v.WriteRecord(ctx, a, address(a))
+}
+
+// shieldOperations returns the transaction of ShieldPort. A QoS that still exists keeps the rate of the ADD.
+func shieldOperations(a state.Attachment, existing []*ovs.QoS, rate int64) []libovsdb.Operation {
+	ops := []libovsdb.Operation{replaceIDs(a.HostIfName, sandboxIDs(a), idSandbox)}
+	qos := newQoS
+	switch {
+	case len(existing) > 0:
+		qos = existing[0].UUID
+		ops = append(ops, libovsdb.Operation{
+			Op: libovsdb.OperationUpdate, Table: ovs.QoSTable, Where: whereRow(qos),
+			Row: libovsdb.Row{"external_ids": ovsMap(sandboxIDs(a))},
+		})
+	case rate > 0:
+		ops = append(ops, insertQoS(a, rate))
+	default:
+		return ops
+	}
+	return append(ops, libovsdb.Operation{
+		Op: libovsdb.OperationUpdate, Table: ovs.PortTable, Where: whereName(a.HostIfName),
+		Row: libovsdb.Row{"qos": libovsdb.UUID{GoUUID: qos}},
+	})
+}

@@ -1,0 +1,129 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package vswitch
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/ovs"
+)
+
+// integrationBridge is the bridge that ovn-controller manages.
+const integrationBridge = "br-int"
+
+// Switch is the node's Open vSwitch, reached through its database. It is safe for concurrent use.
+type Switch struct {
+	cfg ovsdb.Config
+	// idRecord is the key of an attachment's record in the external_ids of its interface. It names
+	// the plugin, since each plugin has a daemon of its own.
+	idRecord string
+	// internalPorts are the locks of the internal ports on the bridges of physical networks.
+	internalPorts keylock.Locks
+	// current has the present session, if there is one. Whoever takes it out puts it back at once.
+	current chan *ovsdb.Session
+}
+
+// New returns a Switch for the database at endpoint. plugin is the CNI plugin's type. Run connects.
+func New(endpoint, plugin string, with prometheus.Registerer, log *slog.Logger) (*Switch, error) {
+	cfg, err := ovsdb.Config{
+		Server:   ovsdb.Server{Endpoint: endpoint, Metrics: with, Log: log},
+		Database: "Open_vSwitch",
+		Tables: []ovsdb.Table{
+			{Name: ovs.OpenvSwitchTable, Row: &ovs.OpenvSwitch{}},
+			{Name: ovs.BridgeTable, Row: &ovs.Bridge{}},
+			{Name: ovs.PortTable, Row: &ovs.Port{}},
+			{Name: ovs.InterfaceTable, Row: &ovs.Interface{}},
+			{Name: ovs.QoSTable, Row: &ovs.QoS{}},
+		},
+	}.Checked()
+	return &Switch{cfg: cfg, idRecord: "ovn-dhcp-ipam/" + plugin, current: make(chan *ovsdb.Session, 1)}, err
+}
+
+// Run keeps a session with the database until ctx ends.
+func (v *Switch) Run(ctx context.Context) error {
+	return ovsdb.Run(ctx, v.cfg, func(ctx context.Context, s *ovsdb.Session) error {
+		if err := removeInternalPorts(ctx, s); err != nil {
+			return err
+		}
+		v.current <- s
+		defer func() { <-v.current }()
+		v.removeDevices(ctx, s)
+		<-ctx.Done()
+		return ctx.Err()
+	})
+}
+
+// session returns the present session, and waits until there is one.
+func (v *Switch) session(ctx context.Context) (*ovsdb.Session, error) {
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	select {
+	case s := <-v.current:
+		v.current <- s
+		return s, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("no session with the Open vSwitch database %s: %w", v.cfg.Endpoint, ctx.Err())
+	}
+}
+
+// PhysicalBridge returns the bridge that ovn-bridge-mappings has for a physical network.
+func (v *Switch) PhysicalBridge(ctx context.Context, physicalNetwork string) (string, error) {
+	s, err := v.session(ctx)
+	if err != nil {
+		return "", err
+	}
+	var mappings string
+	for _, root := range s.Rows(ovs.OpenvSwitchTable) { // the table has one row
+		mappings = root.(*ovs.OpenvSwitch).ExternalIDs["ovn-bridge-mappings"]
+	}
+	bridge, ok := mappedBridge(mappings, physicalNetwork)
+	if !ok {
+		return "", fmt.Errorf("physicalNetworkName: Invalid value: %q: no bridge is mapped to it in external_ids:ovn-bridge-mappings=%q of this node's Open_vSwitch table", physicalNetwork, mappings)
+	}
+	if _, err := findBridge(s, bridge); err != nil {
+		return "", fmt.Errorf("physicalNetworkName: Invalid value: %q: external_ids:ovn-bridge-mappings=%q: %w", physicalNetwork, mappings, err)
+	}
+	return bridge, nil
+}
+
+// mappedBridge returns the bridge of a physical network in ovn-bridge-mappings, a comma-separated
+// list of network:bridge.
+func mappedBridge(mappings, physicalNetwork string) (bridge string, ok bool) {
+	for pair := range strings.SplitSeq(mappings, ",") {
+		network, bridge, found := strings.Cut(strings.TrimSpace(pair), ":")
+		if found && network == physicalNetwork {
+			return bridge, true
+		}
+	}
+	return "", false
+}
+
+func findBridge(s *ovsdb.Session, name string) (*ovs.Bridge, error) {
+	bridges := ovsdb.Select(s, ovs.BridgeTable, func(b *ovs.Bridge) bool { return b.Name == name })
+	if len(bridges) == 0 {
+		return nil, fmt.Errorf("bridge %q does not exist", name)
+	}
+	return bridges[0], nil
+}
+
+// IsUserspace reports whether the integration bridge uses the userspace datapath.
+func (v *Switch) IsUserspace(ctx context.Context) (bool, error) {
+	s, err := v.session(ctx)
+	if err != nil {
+		return false, err
+	}
+	bridge, err := findBridge(s, integrationBridge)
+	if err != nil {
+		return false, err
+	}
+	return bridge.DatapathType == "netdev", nil
+}

@@ -1,0 +1,59 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+)
+
+// TestIsDue checks which attachments are undone without a DEL. If a virtual machine's network
+// namespace can't be found, its interface must be gone from the node, or its device unused, too.
+func TestIsDue(t *testing.T) {
+	const pci = "0000:3b:10.2"
+	handoffs, folder := cnitest.PassthroughVF(t, pci)
+	proc := filepath.Join(folder, "../../../../proc")
+	gone := filepath.Join(t.TempDir(), "netns")
+	passed := func(phase, vm string) state.Attachment {
+		return state.Attachment{State: phase, Netns: gone, ContainerID: "c1", IfName: "net1", HostIfName: "rep0", Endpoint: state.Endpoint{VM: vm, Device: &state.Device{PCI: pci, Passed: true}}}
+	}
+	there := passed(state.Live, "vm1")
+	there.Netns = "/proc/self/ns/net"
+	pair := passed(state.Live, "vm1")
+	pair.Device, pair.HostIfName = nil, "no-such-link"
+	for _, test := range []struct {
+		name string
+		a    state.Attachment
+		open bool
+		want bool
+	}{
+		{"cut off", passed(state.Adding, "vm1"), true, true},
+		{"to be undone", passed(state.Leaving, ""), true, true},
+		{"of a pod", passed(state.Live, ""), false, false},
+		{"in place", there, false, false},
+		{"gone", passed(state.Live, "vm1"), false, true},
+		{"gone, but its guest runs", passed(state.Live, "vm1"), true, false},
+		{"gone with its pair", pair, true, true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			if test.open {
+				fd := filepath.Join(proc, "4711/fd")
+				if err := errors.Join(os.MkdirAll(fd, 0o700), os.Symlink("/dev/vfio/7", filepath.Join(fd, "3"))); err != nil {
+					t.Fatal(err)
+				}
+				defer os.RemoveAll(filepath.Join(proc, "4711"))
+			}
+			devices := podif.NewDevices(handoffs, cnitest.NewStore(t), nil, nil, nil)
+			if got := (&retries{interfaces: podif.NewInterfaces(devices, nil)}).isDue(test.a); got != test.want {
+				t.Errorf("due: %v", got)
+			}
+		})
+	}
+}

@@ -1,0 +1,121 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/client-go/util/workqueue"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
+)
+
+// open reads the records of attachments, leases and hand-offs, and creates the parts, each after those that it uses.
+func (s *Server) open() (err error) {
+	cfg := s.cfg
+	s.attachments, err = state.Open(filepath.Join(cfg.StateDir, "attachments"), cfg.Log)
+	if err != nil {
+		return err
+	}
+	s.handoffs, err = vfio.New(vfio.Config{Sysfs: cfg.Sysfs, Proc: cfg.Proc, Dir: filepath.Join(cfg.StateDir, "handoffs"), Metrics: cfg.Metrics, Log: cfg.Log})
+	if err != nil {
+		return err
+	}
+	pods := podapi.NewReader(cfg.Pods, cfg.AnnotationKey, cfg.ClusterID)
+	releaser := leases.NewReleaser(s.attachments, pods, s.vswitch)
+	if err := s.openKeepers(releaser); err != nil {
+		return err
+	}
+
+	s.pods = podapi.NewWriter(pods, s.attachments, cfg.ExternalDHCP != "", s.keeper.WallClock, s.metrics.events, cfg.Log)
+	devices := podif.NewDevices(s.handoffs, s.attachments, pods, cfg.Representors, cfg.Log)
+	s.interfaces = podif.NewInterfaces(devices, s.vswitch)
+	s.guard = podif.NewGuard(s.keeper, devices, cfg.Log)
+	s.updater = leases.NewUpdater(s.attachments, s.pods, s.vswitch, s.guard, cfg.NodeName)
+	s.leases = leases.NewManager(leases.Config{
+		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Guard: s.guard,
+		Handoffs: s.handoffs, ExternalDHCP: cfg.ExternalDHCP, Probe: cfg.Probe, Log: cfg.Log,
+	})
+	s.macChecker = leases.NewMACChecker(pods, s.vswitch, s.leases, cfg.NodeName)
+	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.guard, cfg.Log)
+	s.guests = guest.NewTracker(guest.Config{
+		Attachments: s.attachments, Pods: s.pods, Switch: s.vswitch, Keeper: s.keeper,
+		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Log: cfg.Log,
+	})
+	s.evidence = diag.NewCollector(diag.Config{
+		Node: cfg.NodeName, ClusterID: cfg.ClusterID, Unprivileged: checkPrivilege(s.missing),
+		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType,
+		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases,
+	})
+
+	s.ovn = &ovn{vswitch: s.vswitch, pods: pods, timeout: cfg.InstallTimeout, log: cfg.Log}
+	s.restorer = &restorer{
+		attachments: s.attachments, pods: s.pods, leases: s.leases, log: cfg.Log,
+		changed: workqueue.NewTypedDelayingQueue[string](),
+	}
+	s.shielder = &shielder{
+		attachments: s.attachments, pods: s.pods, interfaces: s.interfaces, leases: s.leases, vswitch: s.vswitch, log: cfg.Log,
+		queue: workqueue.NewTypedDelayingQueue[string](),
+	}
+	s.retries = &retries{
+		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, log: cfg.Log,
+		again:    workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](firstUndoRetry, state.RetryInterval)),
+		recaller: &recaller{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, ipv6: s.ipv6, shielder: s.shielder, log: cfg.Log},
+		undo:     func(ctx context.Context, a state.Attachment) error { return s.undo(ctx, a, s.steps(nil)) },
+		remove:   s.remove,
+	}
+	s.preparer = &preparer{cfg: cfg, missing: s.missing, attachments: s.attachments, pods: s.pods, devices: devices, vswitch: s.vswitch, stations: s.macChecker}
+	s.comparer = &comparer{leases: s.leases, devices: devices, vswitch: s.vswitch, pods: s.pods, restorer: s.restorer, log: cfg.Log}
+	return nil
+}
+
+// openKeepers reads the leases of both families. The parts that handle a keeper's callbacks need the keeper
+// themselves, so the callbacks reach them through s. None comes before Run.
+func (s *Server) openKeepers(releaser *leases.Releaser) (err error) {
+	cfg := dhcp.KeeperConfig{
+		Dir: filepath.Join(s.cfg.StateDir, "leases"),
+		OnChange: func(ctx context.Context, key string, old, now dhcp.Lease) error {
+			return s.updater.OnChange(ctx, key, old, now)
+		},
+		OnLost: func(ctx context.Context, key string, lease dhcp.Lease) error {
+			return s.updater.OnLost(ctx, key, lease)
+		},
+		OnGone: func(ctx context.Context, key string, _ dhcp.Lease) {
+			s.retries.interfaceGone(ctx, key)
+		},
+		OnUnwritten: func(ctx context.Context, key string, lease dhcp.Lease, err error) {
+			s.updater.OnUnwritten(ctx, key, lease, err)
+		},
+		Successors:  releaser.Successors,
+		SendRelease: releaser.SendRelease,
+		Speak:       releaser.WithBridgeLink,
+		Metrics:     prometheus.WrapRegistererWith(prometheus.Labels{"family": "IPv4"}, s.cfg.Metrics),
+		Log:         s.cfg.Log,
+	}
+	s.keeper, err = dhcp.NewKeeper(cfg)
+	if err != nil {
+		return err
+	}
+
+	cfg.Dir = filepath.Join(s.cfg.StateDir, "leases-ipv6")
+	cfg.Metrics = prometheus.WrapRegistererWith(prometheus.Labels{"family": "IPv6"}, s.cfg.Metrics)
+	cfg.OnChange = func(ctx context.Context, key string, old, now dhcp.Lease) error {
+		return s.ipv6.OnLeaseChange(ctx, key, old, now)
+	}
+	cfg.OnLost = func(ctx context.Context, key string, lease dhcp.Lease) error {
+		return s.ipv6.OnLeaseChange(ctx, key, lease, dhcp.Lease{})
+	}
+	s.keeper6, err = dhcp.NewKeeper(cfg)
+	return err
+}
