@@ -6,7 +6,6 @@ package nbdb
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 )
@@ -32,12 +31,12 @@ func (c Change) Empty() bool { return len(c.edits) == 0 }
 
 // AddsPort reports whether the change inserts a port.
 func (c Change) AddsPort() bool {
-	return slices.ContainsFunc(c.edits, func(e edit) bool { return e.have == nil && e.want.table == portTable })
+	return slices.ContainsFunc(c.edits, func(e edit) bool { return e.have == nil && e.want.table.name == portTable })
 }
 
 // touches reports whether the change inserts, changes or deletes rows of a table.
 func (c Change) touches(table string) bool {
-	return slices.ContainsFunc(c.edits, func(e edit) bool { return cmp.Or(e.want, e.have).table == table })
+	return slices.ContainsFunc(c.edits, func(e edit) bool { return cmp.Or(e.want, e.have).table.name == table })
 }
 
 // String returns a dump for logs and tests: inserted rows after +, deleted ones after -, and the new state
@@ -85,15 +84,15 @@ func Diff(key string, have, want Rows) (Change, error) {
 	c := Change{Key: key}
 	var parents []*record // rows of ours that others can be on
 	for _, t := range allTables {
-		rows, wanted := t.records(t.of(&have)), t.of(&want)
-		wanted = reflect.AppendSlice(reflect.Zero(wanted.Type()), wanted) // diff changes it
-		edits, err := t.diff(key, rows, t.records(wanted))
+		t.rows.clone(&want) // diff changes them
+		rows := t.records(&have)
+		edits, err := t.diff(key, rows, t.records(&want))
 		if err != nil {
 			return Change{}, err
 		}
 		c.edits = append(c.edits, edits...)
 		for i := range rows {
-			if rows[i].on.in == nil && *rows[i].owner != "" {
+			if rows[i].table.parents == nil && *rows[i].owner != "" {
 				parents = append(parents, &rows[i])
 			}
 		}
@@ -113,14 +112,14 @@ func (t *table) diff(key string, have, want []record) ([]edit, error) {
 	for i := range want {
 		w := &want[i]
 		if w.name == "" {
-			return nil, fmt.Errorf("a row of %s that is wanted for %s has neither name nor id", w.table, key)
+			return nil, fmt.Errorf("a row of %s that is wanted for %s has neither name nor id", t.name, key)
 		}
 		h, err := counterpart(key, have, w)
 		if err != nil {
 			return nil, err
 		}
 		if h < 0 || *have[h].owner != key {
-			*w.uuid = rowUUID(w.table, w.name)
+			*w.uuid = rowUUID(t.name, w.name)
 			// Somebody may have renamed the group's row. It is kept then, since one transaction
 			// can't delete and insert the same UUID.
 			if renamed := slices.IndexFunc(have, func(h record) bool { return *h.owner == key && *h.uuid == *w.uuid }); renamed >= 0 {
@@ -129,13 +128,12 @@ func (t *table) diff(key string, have, want []record) ([]edit, error) {
 		}
 		*w.owner = key
 		if h < 0 {
-			none := t.record(reflect.New(t.row).Elem())
-			edits = append(edits, edit{want: w, difference: none.differ(w)})
+			edits = append(edits, edit{want: w, difference: w.insertion()})
 			continue
 		}
 		kept[h] = true
 		*w.uuid = *have[h].uuid
-		if d := have[h].differ(w); !d.empty() {
+		if d := have[h].differ(w, isManagedKey); !d.empty() {
 			edits = append(edits, edit{have: &have[h], want: w, difference: d})
 		}
 	}
@@ -159,9 +157,9 @@ func counterpart(key string, have []record, want *record) (int, error) {
 		case owner == key:
 			return i, nil
 		case owner != "":
-			conflict = &ConflictError{want.table, want.name, OwnerKey + "=" + owner}
+			conflict = &ConflictError{want.table.name, want.name, OwnerKey + "=" + owner}
 		case network != "" && network != (*want.ids)[NetworkKey]:
-			conflict = &ConflictError{want.table, want.name, fmt.Sprintf("network %q", network)}
+			conflict = &ConflictError{want.table.name, want.name, fmt.Sprintf("network %q", network)}
 		case adoptable < 0:
 			adoptable = i
 		}

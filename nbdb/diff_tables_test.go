@@ -48,7 +48,7 @@ func groupRows() Rows {
 // asRead returns wanted rows as the database has them for groupKey.
 func asRead(r Rows) Rows {
 	for _, row := range r.records() {
-		*row.uuid, *row.owner = rowUUID(row.table, row.name), groupKey
+		*row.uuid, *row.owner = rowUUID(row.table.name, row.name), groupKey
 	}
 	return r
 }
@@ -80,7 +80,7 @@ func edited(c Change) string {
 				columns = append(columns, m.Column)
 			}
 			slices.Sort(columns)
-			line := e.want.table + " " + strings.Join(slices.Compact(columns), " ")
+			line := e.want.table.name + " " + strings.Join(slices.Compact(columns), " ")
 			if len(e.added)+len(e.removed) > 0 {
 				line += fmt.Sprintf("members +%v -%v", e.added, e.removed)
 			}

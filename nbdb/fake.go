@@ -6,6 +6,8 @@ package nbdb
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
@@ -31,7 +33,7 @@ type Fake struct {
 
 func (f *Fake) open() *Session {
 	f.begin.Do(func() {
-		f.server.Copy = ovsdb.NewCopy(tables())
+		f.server.Copy = ovsdb.NewCopy(northbound())
 		f.session.session = &f.server
 	})
 	return &f.session
@@ -57,25 +59,20 @@ func (f *Fake) Apply(ctx context.Context, changes ...Change) error {
 // All returns all rows. Unlike those of Rows, ports name their switches, and Members are new in each call.
 func (f *Fake) All() Rows {
 	state := f.server.state()
-	monitored := tables()
-	for i := range monitored {
-		monitored[i].Keys = func(any) []string { return []string{""} } // one key for all rows
-	}
-	now := &fakeServer{Copy: ovsdb.NewCopy(monitored)}
+	now := &fakeServer{Copy: ovsdb.NewCopy(northbound())}
 	now.tell(fakeTables{}, state)
 	s := &Session{session: now}
 	var rows Rows
 	for _, t := range allTables {
-		for _, m := range now.Find(t.name, "") {
-			row := t.add(&rows, m)
-			row.read(s.portName)
+		for _, uuid := range slices.Sorted(maps.Keys(state[t.name])) {
+			s.read(&rows, t, now.Row(t.name, uuid).(rowModel))
 		}
 	}
 	for _, r := range rows.records() {
-		for _, in := range r.on.in {
+		for _, in := range r.table.parents {
 			for _, parent := range state[in.table] {
 				if _, refers := parent[in.column][fakeUUID(*r.uuid)]; refers {
-					*r.on.parent = fmt.Sprint(parent["name"].notation())
+					*r.parentName = fmt.Sprint(parent["name"].notation())
 				}
 			}
 		}
@@ -120,14 +117,13 @@ func (f *Fake) Edit(change func(rows *Rows)) error {
 	}
 	for _, r := range after.records() {
 		if have := gone[*r.uuid]; have != nil {
-			d := have.differ(&r)
-			d.dropKeys(have, &r, func(reference, string) bool { return true })
+			d := have.differ(&r, func(reference, string) bool { return true })
 			t.write(edit{have: have, want: &r, difference: d}, f.open().portUUID)
 		}
 		delete(gone, *r.uuid)
 	}
 	for _, r := range gone {
-		if t.remove(r); r.on.in != nil {
+		if t.remove(r); r.table.parents != nil {
 			t.place(edit{have: r, move: move{detached: true}})
 		}
 	}

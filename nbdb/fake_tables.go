@@ -81,15 +81,15 @@ func (s *fakeServer) tell(before, after fakeTables) {
 // returns the new value, of others the elements or pairs that differ.
 func (t *table) changes(old, row fakeRow) map[string]any {
 	changes := map[string]any{}
-	for _, c := range t.columns {
-		was, now := old[c.name], row[c.name]
-		if c.name == uuidColumn || maps.Equal(was, now) {
+	for _, column := range t.columns {
+		was, now := old[column], row[column]
+		if maps.Equal(was, now) {
 			continue
 		}
-		if of := fakeSchema().Tables[t.name].Columns[c.name].TypeObj; of.Max() != 1 || of.Value != nil {
+		if of := fakeSchema().Tables[t.name].Columns[column].TypeObj; of.Max() != 1 || of.Value != nil {
 			now = now.differ(was)
 		}
-		changes[c.name] = now.notation()
+		changes[column] = now.notation()
 	}
 	return changes
 }

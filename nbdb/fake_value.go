@@ -29,7 +29,7 @@ func parseFake(value any) fakeValue {
 		panic(err)
 	}
 	notation, _ := parsed.([]any)
-	if len(notation) != 2 || notation[0] == "uuid" {
+	if len(notation) != 2 || notation[0] == "uuid" || notation[0] == "named-uuid" {
 		return fakeValue{fakeAtom(parsed): nil}
 	}
 	v, elements := fakeValue{}, notation[1].([]any)

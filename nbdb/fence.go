@@ -11,6 +11,8 @@ import (
 	"strconv"
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // Fence keeps all processes but the newest leader from writing. It is an Address_Set that no match
@@ -47,7 +49,7 @@ func (s *Session) take(ctx context.Context, f Fence) ([]operation, error) {
 	uuid, exists := rowUUID(addressSetTable, row), false
 	have := map[string]string{}
 	for _, r := range s.session.Find(addressSetTable, named(row)) {
-		fence := r.(*AddressSet)
+		fence := r.(*nb.AddressSet)
 		uuid, exists = fence.UUID, true
 		maps.Copy(have, fence.ExternalIDs)
 	}
@@ -76,7 +78,7 @@ func (s *Session) take(ctx context.Context, f Fence) ([]operation, error) {
 	})
 	w := write{
 		table: addressSetTable, uuid: uuid, name: row + ", the fence", insert: !exists,
-		values: libovsdb.Row{"name": row, externalIDs: ovsMap(want)},
+		values: encodeRow(&nb.AddressSet{Name: row, ExternalIDs: want}),
 	}
 	ops := w.operations()
 	if exists {

@@ -6,6 +6,8 @@ package nbdb
 import (
 	"slices"
 	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // Other programs and administrators have keys of their own in external_ids and options. So Diff
@@ -21,18 +23,18 @@ var ruleKeys = []string{
 
 // managedKeys must keep the keys that earlier releases wrote.
 var managedKeys = map[reference][]string{
-	{"Logical_Switch", externalIDs}:      {NetworkKey, "k8s.ovn.org/role", "k8s.ovn.org/topology"},
-	{"Logical_Switch_Port", externalIDs}: {NetworkKey, "k8s.ovn.org/nad", "k8s.ovn.org/topology", "namespace", "pod"},
-	{"Logical_Switch_Port", "options"}:   {"iface-id-ver", "requested-chassis", "disable_garp_rarp", "network_name", "router-port"},
-	{"Port_Group", externalIDs}:          ruleKeys,
-	{"Address_Set", externalIDs}:         ruleKeys,
-	{"ACL", externalIDs}:                 ruleKeys,
-	{"ACL", "options"}:                   {"apply-after-lb"},
-	{"QoS", externalIDs}:                 ruleKeys,
-	{"Logical_Router", externalIDs}:      {NetworkKey},
-	{"Logical_Router", "options"}:        {"mac_binding_age_threshold"},
-	{"Logical_Router_Port", externalIDs}: {NetworkKey},
-	{"DHCP_Options", "options"}: {
+	{nb.LogicalSwitchTable, externalIDs}:     {NetworkKey, "k8s.ovn.org/role", "k8s.ovn.org/topology"},
+	{nb.LogicalSwitchPortTable, externalIDs}: {NetworkKey, "k8s.ovn.org/nad", "k8s.ovn.org/topology", "namespace", "pod"},
+	{nb.LogicalSwitchPortTable, "options"}:   {"iface-id-ver", "requested-chassis", "disable_garp_rarp", "network_name", "router-port"},
+	{nb.PortGroupTable, externalIDs}:         ruleKeys,
+	{nb.AddressSetTable, externalIDs}:        ruleKeys,
+	{nb.ACLTable, externalIDs}:               ruleKeys,
+	{nb.ACLTable, "options"}:                 {"apply-after-lb"},
+	{nb.QoSTable, externalIDs}:               ruleKeys,
+	{nb.LogicalRouterTable, externalIDs}:     {NetworkKey},
+	{nb.LogicalRouterTable, "options"}:       {"mac_binding_age_threshold"},
+	{nb.LogicalRouterPortTable, externalIDs}: {NetworkKey},
+	{nb.DHCPOptionsTable, "options"}: {
 		"server_id", "server_mac", "lease_time", "T1", "T2", "router", "mtu", "dns_server", "ntp_server",
 		"domain_name", "domain_search_list", "classless_static_route", "ms_classless_static_route",
 	},

@@ -5,7 +5,7 @@ package nbdb
 
 import "sync"
 
-// mirror makes the Members of a session's row an ovsdb.Difference, so that a change costs only what
+// mirror makes the Members of a session's row an ovsdb.Set, so that a change costs only what
 // changes. It notes what the server reports. The Members take that in when somebody looks.
 type mirror struct {
 	mu      sync.Mutex
@@ -39,8 +39,8 @@ func (m *mirror) take() map[string]struct{} {
 	return toggled
 }
 
-// look brings the Members of a session's row up to date. The caller holds the session's lock.
-func (m *Members) look() {
+// applyPending brings the Members of a session's row up to date. The caller holds the session's lock.
+func (m *Members) applyPending() {
 	for e := range m.take() {
 		if m.Has(e) {
 			m.Remove(e)
@@ -50,9 +50,9 @@ func (m *Members) look() {
 	}
 }
 
-// lookUp is like look, for elements that have another name in the Members. An element is not there
+// applyPendingByName is like applyPending, for elements that have another name in the Members. An element is not there
 // until it has a name.
-func (m *Members) lookUp(name func(element string) (string, bool)) {
+func (m *Members) applyPendingByName(name func(element string) (string, bool)) {
 	if m.names == nil {
 		m.names = map[string]string{}
 	}

@@ -4,35 +4,49 @@
 package nbdb
 
 import (
-	"maps"
-	"slices"
+	"github.com/ovn-org/libovsdb/mapper"
+	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 )
 
-// These functions write the values of columns in the notation of RFC 7047, 5.1. They use plain
-// types, which encoding/json writes in one pass. It parses the output of libovsdb's own marshallers
-// again at each level above them. That took half of the time until a transaction was sent.
+// These functions have libovsdb put values into the notation of RFC 7047, 5.1.
 
-// uuidAtom returns a <uuid>.
-func uuidAtom(uuid string) [2]string { return [2]string{"uuid", uuid} }
-
-// set returns a <set>.
-func set[T any](elements ...T) [2]any {
-	return [2]any{"set", append([]T{}, elements...)} // an empty set must not become null
-}
-
-func uuidSet(uuids ...string) [2]any {
-	atoms := make([][2]string, len(uuids))
-	for i, u := range uuids {
-		atoms[i] = uuidAtom(u)
+// must is for libovsdb's errors about a Go type or a column's name. These don't depend on the values,
+// and northbound has checked both.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
 	}
-	return set(atoms...)
+	return value
 }
 
-// ovsMap returns a <map>.
-func ovsMap[V string | int](m map[string]V) [2]any {
-	pairs := make([][2]any, 0, len(m))
-	for _, k := range slices.Sorted(maps.Keys(m)) {
-		pairs = append(pairs, [2]any{k, m[k]})
-	}
-	return [2]any{"map", pairs}
+// modelColumns has the fields of a model by the names of their columns.
+type modelColumns struct{ info *mapper.Info }
+
+func columnsOf(m rowModel) modelColumns {
+	return modelColumns{must(northbound().Model.NewModelInfo(m))}
 }
+
+func (c modelColumns) value(column string) any { return must(c.info.FieldByColumn(column)) }
+
+func (c modelColumns) encode(column string) any {
+	return must(libovsdb.NativeToOvs(c.info.Metadata.TableSchema.Column(column), c.value(column)))
+}
+
+// encodeRow returns the columns of a model that don't have their default value.
+func encodeRow(m rowModel) libovsdb.Row {
+	return must(northbound().Model.Mapper.NewRow(columnsOf(m).info))
+}
+
+func uuidAtom(uuid string) libovsdb.UUID { return libovsdb.UUID{GoUUID: uuid} }
+
+func set[T any](elements ...T) libovsdb.OvsSet { return must(libovsdb.NewOvsSet(elements)) }
+
+func uuidSet(uuids ...string) libovsdb.OvsSet {
+	atoms := make([]any, len(uuids))
+	for i, uuid := range uuids {
+		atoms[i] = uuidAtom(uuid)
+	}
+	return libovsdb.OvsSet{GoSet: atoms}
+}
+
+func ovsMap(pairs map[string]string) libovsdb.OvsMap { return must(libovsdb.NewOvsMap(pairs)) }

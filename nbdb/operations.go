@@ -22,7 +22,7 @@ func operations(changes []Change, portUUID func(name string) (string, bool)) (op
 	ports := map[string]string{}
 	for _, c := range changes {
 		for _, e := range c.edits {
-			if e.want != nil && e.want.table == portTable {
+			if e.want != nil && e.want.table.name == portTable {
 				ports[e.want.name] = *e.want.uuid
 			}
 		}
@@ -36,7 +36,7 @@ func operations(changes []Change, portUUID func(name string) (string, bool)) (op
 	missing = map[string][]string{}
 	for _, c := range changes {
 		for _, e := range c.edits {
-			if e.want == nil && e.have.table == switchTable {
+			if e.want == nil && e.have.table.name == switchTable {
 				t.checks = append(t.checks, waitEmpty(e.have, c.edits))
 			}
 			for _, name := range t.write(e, find) {
@@ -55,11 +55,11 @@ func operations(changes []Change, portUUID func(name string) (string, bool)) (op
 func waitEmpty(s *record, edits []edit) operation {
 	var leaving []string
 	for _, e := range edits {
-		if e.want == nil && e.have.table == portTable {
+		if e.want == nil && e.have.table.name == portTable {
 			leaving = append(leaving, *e.have.uuid)
 		}
 	}
-	return wait("make sure that switch "+s.name+" has no other ports", s.table, byUUID(*s.uuid), "ports", uuidSet(leaving...))
+	return wait("make sure that switch "+s.name+" has no other ports", s.table.name, byUUID(*s.uuid), "ports", uuidSet(leaving...))
 }
 
 // wait refuses the transaction unless where finds exactly one row, and that has the value in this column.

@@ -12,15 +12,7 @@ import (
 // placeKey is the key of external_ids under which a row of ours has the name of the row that refers to it.
 const placeKey = "ovn-dhcp-ipam/on"
 
-// place says where a row is, if it exists only as long as another row refers to it.
-type place struct {
-	parent *string     // name of the other row; "" if unknown
-	in     []reference // the columns that can refer to the row
-	// noted is set if the row has its parent's name under placeKey. A port doesn't: it is on the
-	// switch of its network.
-	noted bool
-}
-
+// reference names a column.
 type reference struct{ table, column string }
 
 // noun returns what messages call a row of a table.
@@ -48,16 +40,16 @@ type move struct {
 func (c *Change) arrange(parents []*record) error {
 	var there, leaving []*record
 	for _, e := range c.edits {
-		if e.want != nil && e.want.on.in == nil {
+		if e.want != nil && e.want.table.parents == nil {
 			there = append(there, e.want)
-		} else if e.want == nil && e.have.on.in == nil {
+		} else if e.want == nil && e.have.table.parents == nil {
 			leaving = append(leaving, e.have)
 		}
 	}
 	there = append(there, parents...)
 	for i := range c.edits {
 		e := &c.edits[i]
-		if cmp.Or(e.want, e.have).on.in == nil {
+		if cmp.Or(e.want, e.have).table.parents == nil {
 			continue
 		}
 		stays := e.have != nil && e.want != nil
@@ -72,11 +64,11 @@ func (c *Change) arrange(parents []*record) error {
 		}
 		if e.parent, e.column = e.want.parent(there); e.parent == nil {
 			var nouns []string
-			for _, in := range e.want.on.in {
+			for _, in := range e.want.table.parents {
 				nouns = append(nouns, noun(in.table))
 			}
 			return fmt.Errorf("write %s %s: OVN's northbound database has no %s %s that belongs to ovn-dhcp-ipam",
-				noun(e.want.table), e.want.name, strings.Join(nouns, " or "), *e.want.on.parent)
+				noun(e.want.table.name), e.want.name, strings.Join(nouns, " or "), *e.want.parentName)
 		}
 	}
 	return nil
@@ -84,9 +76,9 @@ func (c *Change) arrange(parents []*record) error {
 
 // parent returns the row among these that refers to this one, and the column in which it does.
 func (r *record) parent(among []*record) (parent *record, column string) {
-	for _, in := range r.on.in {
+	for _, in := range r.table.parents {
 		for _, p := range among {
-			if p.table == in.table && p.name == *r.on.parent && p.name != "" {
+			if p.table.name == in.table && p.name == *r.parentName && p.name != "" {
 				return p, in.column
 			}
 		}
@@ -95,8 +87,8 @@ func (r *record) parent(among []*record) (parent *record, column string) {
 }
 
 func (r *record) moves(want *record) bool {
-	if r.on.noted {
-		return *r.on.parent != *want.on.parent
+	if r.table.storesParent {
+		return *r.parentName != *want.parentName
 	}
 	network := func(r *record) string { return cmp.Or((*r.ids)[NetworkKey], (*r.ids)[ownNetworkKey]) }
 	return network(r) != network(want)

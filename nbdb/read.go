@@ -3,11 +3,7 @@
 
 package nbdb
 
-import (
-	"reflect"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
-)
+import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 
 // Rows returns the rows of a group and, as Diff needs them, all rows with the names of wanted rows
 // or of their parents. It returns the same Members in each call, and brings them up to date.
@@ -16,23 +12,40 @@ func (s *Session) Rows(key string, want Rows) Rows {
 	defer s.mirrors.Unlock()
 	names := map[string][]string{} // handles by table
 	for _, row := range want.records() {
-		names[row.table] = append(names[row.table], named(row.name))
-		for _, in := range row.on.in {
-			names[in.table] = append(names[in.table], named(*row.on.parent))
+		names[row.table.name] = append(names[row.table.name], named(row.name))
+		for _, in := range row.table.parents {
+			names[in.table] = append(names[in.table], named(*row.parentName))
 		}
 	}
 	var have Rows
 	for _, t := range allTables {
 		for _, found := range s.session.Find(t.name, append(names[t.name], ownedBy(key))...) {
-			row := t.add(&have, found)
-			row.read(s.portName)
+			s.read(&have, t, found.(rowModel))
 		}
 	}
 	return have
 }
 
+// read appends the row for one of the session's models, and brings its Members up to date.
+func (s *Session) read(rows *Rows, t *table, m rowModel) {
+	added := t.add(rows, m)
+	if added.members == nil {
+		return
+	}
+	members, ok := s.session.Set(t.name, m.GetUUID()).(*Members)
+	switch {
+	case !ok: // the row was deleted just now, which Watch reports
+		members = &Members{}
+	case t.membersArePorts:
+		members.applyPendingByName(s.portName)
+	default:
+		members.applyPending()
+	}
+	*added.members = members
+}
+
 func (s *Session) portName(uuid string) (string, bool) {
-	row, ok := s.session.Row(portTable, uuid).(*Port)
+	row, ok := s.session.Row(portTable, uuid).(*nb.LogicalSwitchPort)
 	if !ok {
 		return "", false
 	}
@@ -41,29 +54,26 @@ func (s *Session) portName(uuid string) (string, bool) {
 
 func (s *Session) portUUID(name string) (string, bool) {
 	for _, row := range s.session.Find(portTable, named(name)) {
-		return row.(*Port).UUID, true
+		return row.(*nb.LogicalSwitchPort).UUID, true
 	}
 	return "", false
 }
 
-// tables returns the tables in which groups have rows. They don't have the column with a switch's
-// ports, so a port that comes or goes changes only one small row.
-func tables() []ovsdb.Table {
-	var tables []ovsdb.Table
-	for _, t := range allTables {
-		tables = append(tables, ovsdb.Table{Name: t.name, Row: reflect.New(t.row).Interface(), Keys: t.handles})
-	}
-	return tables
-}
+// namedModel is the model of a table whose rows a name identifies. An ACL's optional name doesn't.
+type namedModel interface{ GetName() string }
 
 // handles returns the keys by which a session's row is found: one for its group, and one for its name.
-func (t *table) handles(row any) []string {
+func handles(row any) []string {
 	var out []string
-	ids := reflect.ValueOf(row).Elem().Field(t.idsField).Interface().(map[string]string)
+	ids := row.(rowModel).GetExternalIDs()
 	if key := lookupKey(ids); key != "" {
 		out = append(out, ownedBy(key))
 	}
-	if name := t.nameOf(reflect.ValueOf(row).Elem()); name != "" {
+	name := idOf(ids)
+	if m, ok := row.(namedModel); ok {
+		name = m.GetName()
+	}
+	if name != "" {
 		out = append(out, named(name))
 	}
 	return out
@@ -72,14 +82,12 @@ func (t *table) handles(row any) []string {
 func ownedBy(key string) string { return "owner " + key }
 func named(name string) string  { return "name " + name }
 
-// owner returns the key of the group of a session's row, "" for nil.
+// owner returns the key of the group of a session's row. It returns "" for nil, and for the rows that
+// the server has about itself.
 func owner(row any) string {
-	if row == nil {
+	m, ok := row.(rowModel)
+	if !ok {
 		return ""
 	}
-	ids := reflect.ValueOf(row).Elem().FieldByName("ExternalIDs")
-	if !ids.IsValid() {
-		return "" // the row is the server's own, and says which member of a cluster leads
-	}
-	return ids.Interface().(map[string]string)[OwnerKey]
+	return m.GetExternalIDs()[OwnerKey]
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // recomputeKey is the key in a switch's external_ids that gets a new value with each change of ACLs.
@@ -28,14 +30,14 @@ func (s *Session) recompute(changes []Change) []operation {
 		return nil
 	}
 	var d difference
-	d.mutateMap(externalIDs, nil, map[string]string{recomputeKey: uuid.NewString()})
+	d.mutateMap(externalIDs, map[string]string{recomputeKey: uuid.NewString()}, nil)
 	w := write{table: switchTable, uuid: sw.UUID, name: sw.Name, mutations: d.mutations}
 	return w.operations()
 }
 
 // switchOf returns the switch of a group or network that the changes are about, since other switches
 // may be those of another controller. If they name no network, any group's will do. It returns nil for none.
-func (s *Session) switchOf(changes []Change) *Switch {
+func (s *Session) switchOf(changes []Change) *nb.LogicalSwitch {
 	groups, networks := map[string]bool{}, map[string]bool{}
 	for _, c := range changes {
 		groups[c.Key] = true
@@ -45,9 +47,9 @@ func (s *Session) switchOf(changes []Change) *Switch {
 			}
 		}
 	}
-	var fallback *Switch
+	var fallback *nb.LogicalSwitch
 	for _, row := range s.session.Rows(switchTable) {
-		sw := row.(*Switch)
+		sw := row.(*nb.LogicalSwitch)
 		switch {
 		case !isGroup(owner(sw)):
 		case groups[owner(sw)] || networks[networkOf(sw.ExternalIDs)]:

@@ -4,103 +4,56 @@
 package nbdb
 
 import (
+	"cmp"
 	"maps"
-	"slices"
-	"strings"
 )
 
-// Columns that every table has. A row has fields of its own for some keys of externalIDs.
-const (
-	uuidColumn  = "_uuid"
-	externalIDs = "external_ids"
-)
+const externalIDs = "external_ids"
 
-// record is a row of any table. It points into the row that it describes.
+// record is a row of any table.
 type record struct {
-	owner *string
-	// on says where the row is, if it exists only as long as another row refers to it.
-	on      place
-	columns []column
-	uuid    *string
-	table   string
-	name    string             // or its id, if no name identifies the table's rows
-	ids     *map[string]string // external_ids without the keys that the row has fields for
+	table *table
+	row   row
+	header
 }
 
-// storedIDs returns external_ids as they are in the database.
-func (r *record) storedIDs() map[string]string {
-	ids := maps.Clone(*r.ids)
-	if ids == nil {
-		ids = map[string]string{}
-	}
+// header points to the fields that rows of different tables have in common.
+type header struct {
+	name        string // or the row's id, if no name identifies the table's rows
+	uuid, owner *string
+	ids         *map[string]string // external_ids without the keys that the row has fields for
+	parentName  *string            // nil if the table has no parents; "" if unknown
+	members     **Members          // nil if the table has none
+}
+
+// idOf returns the id of a row that has no unique name.
+func idOf(ids map[string]string) string { return cmp.Or(ids[IDKey], ids[OwnIDKey]) }
+
+// model returns the row as the database has it, without UUID and Members.
+func (r *record) model() rowModel {
+	ids := make(map[string]string, len(*r.ids)+2)
+	maps.Copy(ids, *r.ids)
 	if *r.owner != "" {
 		ids[OwnerKey] = *r.owner
 	}
-	if r.on.noted && *r.on.parent != "" {
-		ids[placeKey] = *r.on.parent
+	if r.table.storesParent && *r.parentName != "" {
+		ids[placeKey] = *r.parentName
 	}
-	return ids
+	return r.row.toModel(ids)
 }
 
-// read completes a row that has the columns of a session's row. It brings its Members up to date, and moves the keys
-// that the row has fields for from external_ids to these fields. portName returns the name of a port with a UUID.
-func (r *record) read(portName func(uuid string) (string, bool)) {
-	for _, c := range r.columns {
-		if m, large := c.field.(**Members); large && c.option == optionNames {
-			(*m).lookUp(portName)
-		} else if large {
-			(*m).look()
-		}
-	}
-	ids := maps.Clone(*r.ids) // the session's row has the same map
-	*r.owner = ids[OwnerKey]
+// add appends the row for a model, without Members. It moves the keys that the row has fields for
+// from external_ids to these fields.
+func (t *table) add(rows *Rows, m rowModel) header {
+	h := t.rows.add(rows, m).header()
+	ids := maps.Clone(m.GetExternalIDs())
+	*h.uuid = m.GetUUID()
+	*h.owner = ids[OwnerKey]
 	delete(ids, OwnerKey)
-	if r.on.noted {
-		*r.on.parent = ids[placeKey]
+	if t.storesParent {
+		*h.parentName = ids[placeKey]
 		delete(ids, placeKey)
 	}
-	*r.ids = ids
-}
-
-// differ returns what takes the row to the wanted one.
-func (r *record) differ(want *record) difference {
-	var d difference
-	for i, c := range r.columns {
-		if c.name != externalIDs {
-			d.compare(c, want.columns[i])
-		} else {
-			d.mutateMap(c.name, r.storedIDs(), want.storedIDs())
-		}
-	}
-	d.dropKeys(r, want, isManagedKey)
-	return d
-}
-
-// dump returns a title and a line for each value, for logs and tests.
-func (r *record) dump(members bool) string {
-	columns := slices.DeleteFunc(slices.Clone(r.columns), func(c column) bool {
-		_, large := c.field.(**Members)
-		return c.name == uuidColumn || isName(c.name, c.option) || large && !members
-	})
-	for i, c := range columns {
-		if c.name == externalIDs {
-			ids := r.storedIDs()
-			delete(ids, placeKey)
-			columns[i].field = &ids
-		}
-	}
-	if in := r.on.in; in != nil {
-		parent := "on"
-		if len(in) == 1 {
-			parent = noun(in[0].table)
-		}
-		columns = append(columns, column{name: "(" + parent + ")", field: r.on.parent})
-	}
-	slices.SortFunc(columns, func(a, b column) int { return strings.Compare(a.name, b.name) })
-	var b strings.Builder
-	b.WriteString(r.table + " " + r.name + "\n")
-	for _, c := range columns {
-		c.dump(&b)
-	}
-	return b.String()
+	*h.ids = ids
+	return h
 }

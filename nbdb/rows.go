@@ -16,6 +16,8 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // Keys of external_ids.
@@ -39,169 +41,170 @@ const (
 // A key in the database that its ExternalIDs or Options lack is removed if it begins with
 // "ovn-dhcp-ipam/" or is another one that the controller writes there. All other keys stay.
 type Rows struct {
-	Switches       []Switch       `ovsdb:"Logical_Switch"`
-	Ports          []Port         `ovsdb:"Logical_Switch_Port"`
-	PortGroups     []PortGroup    `ovsdb:"Port_Group"`
-	AddressSets    []AddressSet   `ovsdb:"Address_Set"`
-	ACLs           []ACL          `ovsdb:"ACL"`
-	QoS            []QoS          `ovsdb:"QoS"`
-	Routers        []Router       `ovsdb:"Logical_Router"`
-	RouterPorts    []RouterPort   `ovsdb:"Logical_Router_Port"`
-	RouterPolicies []RouterPolicy `ovsdb:"Logical_Router_Policy"`
-	DHCPOptions    []DHCPOptions  `ovsdb:"DHCP_Options"`
+	Switches       []Switch
+	Ports          []Port
+	PortGroups     []PortGroup
+	AddressSets    []AddressSet
+	ACLs           []ACL
+	QoS            []QoS
+	Routers        []Router
+	RouterPorts    []RouterPort
+	RouterPolicies []RouterPolicy
+	DHCPOptions    []DHCPOptions
 }
 
 // Switch is a row of table Logical_Switch. Its ports column is not read, since it grows with the
 // network. Instead, a wanted Port names its switch.
 type Switch struct {
-	UUID        string `ovsdb:"_uuid"`
-	Name        string `ovsdb:"name"`
+	UUID        string
+	Name        string
 	Owner       string
-	ExternalIDs map[string]string `ovsdb:"external_ids"`
+	ExternalIDs map[string]string
 }
 
 // Port is a row of table Logical_Switch_Port.
 type Port struct {
-	UUID  string `ovsdb:"_uuid"`
-	Name  string `ovsdb:"name"`
+	UUID  string
+	Name  string
 	Owner string
 	// Switch is the name of the port's switch. It is empty in rows that were read.
-	Switch       string            `on:"Logical_Switch.ports"`
-	Type         string            `ovsdb:"type"`
-	Addresses    []string          `ovsdb:"addresses"`
-	PortSecurity []string          `ovsdb:"port_security"`
-	Options      map[string]string `ovsdb:"options"`
-	ExternalIDs  map[string]string `ovsdb:"external_ids"`
+	Switch       string
+	Type         string
+	Addresses    []string
+	PortSecurity []string
+	Options      map[string]string
+	ExternalIDs  map[string]string
 	// Tag and TagRequest are VLAN IDs; 0 is none. ovn-northd copies a request to the tag, but
 	// leaves the tag when the request is removed.
-	Tag        int `ovsdb:"tag,optional"`
-	TagRequest int `ovsdb:"tag_request,optional"`
+	Tag        int
+	TagRequest int
 	// DHCPv4Options is the UUID of a row of DHCP_Options, "" for none.
-	DHCPv4Options string `ovsdb:"dhcpv4_options,uuid"`
+	DHCPv4Options string
 	// Enabled is nil if it is not set, which OVN takes for true.
-	Enabled *bool `ovsdb:"enabled,optional"`
-	Up      bool  `ovsdb:"up,readonly"`
+	Enabled *bool
+	// Up is written only by OVN.
+	Up bool
 }
 
 // PortGroup is a row of table Port_Group. Its acls column is not read. Instead, a wanted ACL names
 // its group.
 type PortGroup struct {
-	UUID        string `ovsdb:"_uuid"`
-	Name        string `ovsdb:"name"`
+	UUID        string
+	Name        string
 	Owner       string
-	ExternalIDs map[string]string `ovsdb:"external_ids"`
+	ExternalIDs map[string]string
 	// Ports has the names of rows of Logical_Switch_Port. A port that doesn't exist is left out
 	// until it does. If Ports is nil, the column stays as it is.
-	Ports *Members `ovsdb:"ports,names"`
+	Ports *Members
 }
 
 // AddressSet is a row of table Address_Set.
 type AddressSet struct {
-	UUID        string `ovsdb:"_uuid"`
-	Name        string `ovsdb:"name"`
+	UUID        string
+	Name        string
 	Owner       string
-	ExternalIDs map[string]string `ovsdb:"external_ids"`
+	ExternalIDs map[string]string
 	// Addresses has IP addresses and prefixes. If it is nil, the column stays as it is.
-	Addresses *Members `ovsdb:"addresses"`
+	Addresses *Members
 }
 
 // ACL is a row of table ACL.
 type ACL struct {
-	UUID  string `ovsdb:"_uuid"`
+	UUID  string
 	Owner string
 	// On is the name of the port group or the switch that has the ACL.
-	On string `on:"Port_Group.acls Logical_Switch.acls" noted:"true"`
+	On string
 	// Name has at most 63 bytes; "" is none.
-	Name string `ovsdb:"name,optional"`
+	Name string
 	// Direction is "from-lport" or "to-lport".
-	Direction string `ovsdb:"direction"`
-	Priority  int    `ovsdb:"priority"`
-	Match     string `ovsdb:"match"`
+	Direction string
+	Priority  int
+	Match     string
 	// Tier counts before Priority: ACLs of a lower tier decide first. OVN 23.03 has only tier 0.
-	Tier int `ovsdb:"tier,ifexists"`
+	Tier int
 	// Action is "allow", "allow-related", "drop" and so on.
-	Action      string            `ovsdb:"action"`
-	Options     map[string]string `ovsdb:"options"`
-	ExternalIDs map[string]string `ovsdb:"external_ids"` // has IDKey or OwnIDKey
+	Action      string
+	Options     map[string]string
+	ExternalIDs map[string]string // has IDKey or OwnIDKey
 }
 
 // QoS is a row of table QoS.
 type QoS struct {
-	UUID  string `ovsdb:"_uuid"`
+	UUID  string
 	Owner string
 	// Switch is the name of the switch that has the rule.
-	Switch string `on:"Logical_Switch.qos_rules" noted:"true"`
+	Switch string
 	// Direction is "from-lport" or "to-lport".
-	Direction string `ovsdb:"direction"`
-	Priority  int    `ovsdb:"priority"`
-	Match     string `ovsdb:"match"`
+	Direction string
+	Priority  int
+	Match     string
 	// Action has the key "dscp", and Bandwidth "rate" in kbps and "burst" in kbit. Both are written
 	// as a whole.
-	Action      map[string]int    `ovsdb:"action"`
-	Bandwidth   map[string]int    `ovsdb:"bandwidth"`
-	ExternalIDs map[string]string `ovsdb:"external_ids"` // has IDKey or OwnIDKey
+	Action      map[string]int
+	Bandwidth   map[string]int
+	ExternalIDs map[string]string // has IDKey or OwnIDKey
 }
 
 // Router is a row of table Logical_Router. Its ports and policies are not read. Instead, they name
 // their router.
 type Router struct {
-	UUID        string `ovsdb:"_uuid"`
-	Name        string `ovsdb:"name"`
+	UUID        string
+	Name        string
 	Owner       string
-	Options     map[string]string `ovsdb:"options"`
-	ExternalIDs map[string]string `ovsdb:"external_ids"`
+	Options     map[string]string
+	ExternalIDs map[string]string
 }
 
 // RouterPort is a row of table Logical_Router_Port.
 type RouterPort struct {
-	UUID  string `ovsdb:"_uuid"`
-	Name  string `ovsdb:"name"`
+	UUID  string
+	Name  string
 	Owner string
 	// Router is the name of the port's router.
-	Router string `on:"Logical_Router.ports" noted:"true"`
-	MAC    string `ovsdb:"mac"`
+	Router string
+	MAC    string
 	// Networks are the port's addresses with their prefix lengths.
-	Networks    []string          `ovsdb:"networks"`
-	Options     map[string]string `ovsdb:"options"`
-	ExternalIDs map[string]string `ovsdb:"external_ids"`
+	Networks    []string
+	Options     map[string]string
+	ExternalIDs map[string]string
 }
 
 // RouterPolicy is a row of table Logical_Router_Policy.
 type RouterPolicy struct {
-	UUID  string `ovsdb:"_uuid"`
+	UUID  string
 	Owner string
 	// Router is the name of the router that has the policy.
-	Router   string `on:"Logical_Router.policies" noted:"true"`
-	Priority int    `ovsdb:"priority"`
-	Match    string `ovsdb:"match"`
+	Router   string
+	Priority int
+	Match    string
 	// Action is "allow", "drop" or "reroute".
-	Action      string            `ovsdb:"action"`
-	ExternalIDs map[string]string `ovsdb:"external_ids"` // has IDKey or OwnIDKey
+	Action      string
+	ExternalIDs map[string]string // has IDKey or OwnIDKey
 }
 
 // DHCPOptions is a row of table DHCP_Options: what OVN tells DHCP clients.
 type DHCPOptions struct {
-	UUID  string `ovsdb:"_uuid"`
+	UUID  string
 	Owner string
 	// CIDR is the subnet of the ports whose clients are answered.
-	CIDR string `ovsdb:"cidr"`
+	CIDR string
 	// Options are in the notation of OVN's logical flows (ovn-nb(5), DHCP_Options).
-	Options     map[string]string `ovsdb:"options"`
-	ExternalIDs map[string]string `ovsdb:"external_ids"` // has IDKey or OwnIDKey
+	Options     map[string]string
+	ExternalIDs map[string]string // has IDKey or OwnIDKey
 }
 
 // DHCPOptionsUUID returns the UUID of the row with an id, the value of IDKey or OwnIDKey.
-func DHCPOptionsUUID(id string) string { return rowUUID("DHCP_Options", id) }
+func DHCPOptionsUUID(id string) string { return rowUUID(nb.DHCPOptionsTable, id) }
 
 // Empty reports whether there is no row.
 func (r Rows) Empty() bool {
-	return !slices.ContainsFunc(allTables, func(t *table) bool { return t.of(&r).Len() > 0 })
+	return !slices.ContainsFunc(allTables, func(t *table) bool { return t.rows.len(&r) > 0 })
 }
 
 func (r *Rows) records() []record {
 	var all []record
 	for _, t := range allTables {
-		all = append(all, t.records(t.of(r))...)
+		all = append(all, t.records(r)...)
 	}
 	return all
 }

@@ -14,6 +14,7 @@ import (
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // Config says where the northbound database is, and who writes to it.
@@ -37,7 +38,7 @@ func New(cfg Config) (*Client, error) {
 	if f := cfg.Fence; f != nil && (f.Leader == "" || f.Elected == nil) {
 		return nil, errors.New("northbound database: a fence needs Leader and Elected")
 	}
-	out, err := ovsdb.Config{Server: cfg.Server, Database: "OVN_Northbound", Tables: tables()}.Checked()
+	out, err := ovsdb.Config{Server: cfg.Server, Database: northbound()}.Checked()
 	if err != nil {
 		return nil, fmt.Errorf("northbound database: %w", err)
 	}
@@ -89,6 +90,7 @@ type connection interface {
 	Find(table string, keys ...string) []any
 	Row(table, uuid string) any
 	Rows(table string) []any
+	Set(table, uuid string) ovsdb.Set
 }
 
 // Watch calls changed with the key of the group of each row that is inserted, changed or deleted from now
@@ -101,7 +103,7 @@ func (s *Session) Watch(changed func(key string)) {
 				changed(key)
 			}
 		}
-		if port, ok := after.(*Port); ok && before == nil {
+		if port, ok := after.(*nb.LogicalSwitchPort); ok && before == nil {
 			s.missing.come(port.Name, changed)
 		}
 	})

@@ -6,6 +6,8 @@ package nbdb
 import (
 	"slices"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // followed is a connection that tells its follower what a test wants.
@@ -24,8 +26,8 @@ func TestWatch(t *testing.T) {
 	(&Session{session: connection}).Watch(func(key string) { told = append(told, key) })
 	type database struct{ Leader bool }
 	connection.tell("Database", &database{true}, &database{false})
-	connection.tell(switchTable, nil, &Switch{ExternalIDs: map[string]string{OwnerKey: "new"}})
-	connection.tell(switchTable, &Switch{ExternalIDs: map[string]string{OwnerKey: "old"}}, &Switch{})
+	connection.tell(switchTable, nil, &nb.LogicalSwitch{ExternalIDs: map[string]string{OwnerKey: "new"}})
+	connection.tell(switchTable, &nb.LogicalSwitch{ExternalIDs: map[string]string{OwnerKey: "old"}}, &nb.LogicalSwitch{})
 	if want := []string{"new", "old"}; !slices.Equal(told, want) {
 		t.Errorf("told of %q, want %q", told, want)
 	}

@@ -4,122 +4,99 @@
 package nbdb
 
 import (
-	"cmp"
-	"reflect"
-	"strings"
+	"slices"
+	"sync"
+
+	"github.com/ovn-org/libovsdb/model"
+	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
-// table describes a table in which groups have rows. All that is done with its rows follows from
-// the fields of their struct (rows.go). Each field but Owner has one of these tags:
-//
-//	ovsdb:"COLUMN,OPTION"  a column: see column
-//	on:"TABLE.COLUMN ..."  the name of the row that has to refer to this one, in one of
-//	                       these columns; with noted:"true", it is stored under placeKey
+// table describes a table in which groups have rows.
 type table struct {
-	name    string
-	rows    int // index of the field of Rows
-	row     reflect.Type
-	columns []columnField
-	// nameField is the index of the field with the name that identifies a row; -1 if no name does.
-	nameField int
-	idsField  int // index of the field with external_ids
-	owner     int
-	parent    int
-	in        []reference
-	noted     bool
+	name string
+	rows rowList
+	// columns are monitored, compared and written.
+	columns []string
+	// Of these columns, only OVN writes those in readOnly, and OVN 23.03 lacks those in optional.
+	readOnly, optional []string
+	// members is the column, if any, that rows have as Members. With membersArePorts its elements
+	// are names of ports there, and UUIDs in the database.
+	members         string
+	membersArePorts bool
+	// parents are the columns that can refer to a row, if it exists only as long as one of them does.
+	parents []reference
+	// storesParent is set if a row has its parent's name under placeKey. A port doesn't: it is on the
+	// switch of its network.
+	storesParent bool
 }
 
-// columnField says which field a column has in a row.
-type columnField struct {
-	name, option string
-	index        int
+// rowModel is a pointer to a model of package nb.
+type rowModel interface {
+	model.ComparableModel
+	GetUUID() string
+	GetExternalIDs() map[string]string
 }
 
-// Tables that are treated specially somewhere.
-const (
-	switchTable     = "Logical_Switch"
-	portTable       = "Logical_Switch_Port"
-	aclTable        = "ACL"
-	addressSetTable = "Address_Set"
-)
-
-// allTables has the tables in which groups have rows.
-var allTables = func() (all []*table) {
-	for _, rows := range reflect.VisibleFields(reflect.TypeFor[Rows]()) {
-		all = append(all, newTable(rows))
-	}
-	return all
-}()
-
-// newTable describes the table whose rows are in this field of Rows.
-func newTable(rows reflect.StructField) *table {
-	t := &table{name: rows.Tag.Get("ovsdb"), rows: rows.Index[0], row: rows.Type.Elem(), nameField: -1}
-	for i := range t.row.NumField() {
-		f := t.row.Field(i)
-		column, option, _ := strings.Cut(f.Tag.Get("ovsdb"), ",")
-		switch {
-		case f.Name == "Owner":
-			t.owner = i
-		case column != "":
-			t.columns = append(t.columns, columnField{column, option, i})
-			if column == externalIDs {
-				t.idsField = i
-			}
-			if isName(column, option) {
-				t.nameField = i
-			}
-		default:
-			t.parent, t.noted = i, f.Tag.Get("noted") == "true"
-			for at := range strings.FieldsSeq(f.Tag.Get("on")) {
-				table, column, _ := strings.Cut(at, ".")
-				t.in = append(t.in, reference{table, column})
-			}
-		}
-	}
-	return t
+// row is a pointer to one of the row types in rows.go.
+type row interface {
+	header() header
+	// toModel returns the row's model with these external_ids, and without UUID and Members.
+	toModel(ids map[string]string) rowModel
 }
 
-// record describes a row, and points into it.
-func (t *table) record(row reflect.Value) record {
-	pointer := func(field int) any { return row.Field(field).Addr().Interface() }
-	r := record{
-		table: t.name, name: t.nameOf(row), owner: pointer(t.owner).(*string), ids: pointer(t.idsField).(*map[string]string),
-		columns: make([]column, len(t.columns)),
-	}
-	if t.in != nil {
-		r.on = place{pointer(t.parent).(*string), t.in, t.noted}
-	}
-	for i, f := range t.columns {
-		r.columns[i] = column{f.name, f.option, pointer(f.index)}
-		if f.name == uuidColumn {
-			r.uuid = r.columns[i].field.(*string)
-		}
-	}
-	return r
+// rowList gives access to one table's field of Rows.
+type rowList struct {
+	empty rowModel
+	len   func(*Rows) int
+	at    func(r *Rows, i int) row
+	add   func(*Rows, rowModel) row
+	clone func(*Rows) // replaces the slice by a copy
 }
 
-// nameOf returns a row's name, or its id if no name identifies the table's rows.
-func (t *table) nameOf(row reflect.Value) string {
-	if t.nameField >= 0 {
-		return row.Field(t.nameField).String()
-	}
-	ids := row.Field(t.idsField).Interface().(map[string]string)
-	return cmp.Or(ids[IDKey], ids[OwnIDKey])
+// rowPointer is *R, for a row type R.
+type rowPointer[R any] interface {
+	*R
+	row
 }
 
-func (t *table) of(r *Rows) reflect.Value { return reflect.ValueOf(r).Elem().Field(t.rows) }
+func rowsOf[R any, P rowPointer[R], M rowModel](field func(*Rows) *[]R, fromModel func(M) R) rowList {
+	return rowList{
+		empty: P(new(R)).toModel(nil),
+		len:   func(r *Rows) int { return len(*field(r)) },
+		at:    func(r *Rows, i int) row { return P(&(*field(r))[i]) },
+		add: func(r *Rows, m rowModel) row {
+			list := field(r)
+			*list = append(*list, fromModel(m.(M)))
+			return P(&(*list)[len(*list)-1])
+		},
+		clone: func(r *Rows) { *field(r) = slices.Clone(*field(r)) },
+	}
+}
 
-func (t *table) records(rows reflect.Value) []record {
-	records := make([]record, rows.Len())
+func (t *table) record(r row) record { return record{table: t, row: r, header: r.header()} }
+
+// records returns records that point into the table's rows.
+func (t *table) records(rows *Rows) []record {
+	records := make([]record, t.rows.len(rows))
 	for i := range records {
-		records[i] = t.record(rows.Index(i))
+		records[i] = t.record(t.rows.at(rows, i))
 	}
 	return records
 }
 
-// add adds a copy of a session's row, and describes it.
-func (t *table) add(r *Rows, row any) record {
-	rows := t.of(r)
-	rows.Set(reflect.Append(rows, reflect.ValueOf(row).Elem()))
-	return t.record(rows.Index(rows.Len() - 1))
-}
+// northbound returns the models of allTables, bound to their schema.
+var northbound = sync.OnceValue(func() *ovsdb.Database {
+	var monitored []ovsdb.Table
+	for _, t := range allTables {
+		monitored = append(monitored, ovsdb.Table{
+			Name: t.name, Row: t.rows.empty, Columns: t.columns, Optional: t.optional, Keys: handles,
+			LargeSet: t.members, NewSet: func() ovsdb.Set { return &Members{} },
+		})
+	}
+	schema := nb.Schema()
+	schema.Tables[aclTable].Columns["tier"] = &libovsdb.ColumnSchema{Type: libovsdb.TypeInteger} // of nb.TieredACL
+	return ovsdb.MustDatabase(schema, monitored...)
+})

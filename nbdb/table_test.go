@@ -4,51 +4,56 @@
 package nbdb
 
 import (
+	"maps"
 	"reflect"
+	"slices"
 	"testing"
 
-	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
+	"github.com/google/go-cmp/cmp"
 )
 
-// TestColumns checks that OVN has each column of each table, that its type is that of the row's field, and that there
-// is a way to write it.
+// filledRows returns one row of each table. No field is zero, and no two have the same value.
+func filledRows(t *testing.T) Rows {
+	t.Helper()
+	var rows Rows
+	for _, list := range reflect.ValueOf(&rows).Elem().Fields() {
+		list.Set(reflect.MakeSlice(list.Type(), 1, 1))
+		for field, value := range list.Index(0).Fields() {
+			name, number := field.Name, field.Index[0]+1
+			samples := []any{name, number, true, new(false), []string{name}, map[string]string{name: "x"}, map[string]int{name: 1}, NewMembers(name)}
+			i := slices.IndexFunc(samples, func(sample any) bool { return reflect.TypeOf(sample) == field.Type })
+			if i < 0 {
+				t.Fatalf("no sample of type %v", field.Type)
+			}
+			value.Set(reflect.ValueOf(samples[i]))
+		}
+	}
+	return rows
+}
+
+// TestColumns checks that each field of each row comes back from its model, and that the conversion
+// fills exactly the columns that are monitored.
 func TestColumns(t *testing.T) {
-	for _, table := range allTables {
-		r := table.add(&Rows{}, reflect.New(table.row).Interface())
-		if r.uuid == nil || r.owner == nil || r.ids == nil {
-			t.Errorf("%s: no _uuid, owner or external_ids", table.name)
+	want := filledRows(t)
+	var got Rows
+	for _, r := range want.records() {
+		m := r.model()
+		filled := encodeRow(m)
+		maps.DeleteFunc(filled, func(_ string, value any) bool { return value == false }) // libovsdb writes each bool
+		if err := columnsOf(m).info.SetField("_uuid", *r.uuid); err != nil {
+			t.Fatal(err)
 		}
-		seen := map[any]bool{}
-		for _, c := range r.columns {
-			if seen[c.field] {
-				t.Errorf("%s: column %s has the field of another", table.name, c.name)
-			}
-			seen[c.field] = true
-			if c.name == uuidColumn {
-				continue
-			}
-			schema := fakeSchema().Tables[table.name].Columns[c.name]
-			if schema == nil && c.option == ovsdb.IfExists {
-				continue
-			}
-			if schema == nil {
-				t.Errorf("%s: OVN has no column %s", table.name, c.name)
-				continue
-			}
-			got, want := reflect.TypeOf(c.field).Elem(), libovsdb.NativeType(schema)
-			if got == reflect.TypeFor[*Members]() {
-				got = reflect.TypeFor[[]string]()
-			}
-			optional := want.Kind() == reflect.Pointer
-			if got != want && (!optional || got != want.Elem()) {
-				t.Errorf("%s: column %s has type %v, the field %v", table.name, c.name, want, got)
-			}
-			if said := c.option == optionOptional || c.option == optionUUID; said != optional && c.option != optionReadOnly {
-				t.Errorf("%s: column %s is optional: %v, the row says %v", table.name, c.name, optional, said)
-			}
+		back := r.table.add(&got, m)
+		if r.members != nil {
+			filled[r.table.members] = nil
+			*back.members = *r.members
 		}
-		r.differ(&r) // panics if a column has a type that can't be written
+		if d := cmp.Diff(slices.Sorted(slices.Values(r.table.columns)), slices.Sorted(maps.Keys(filled))); d != "" {
+			t.Errorf("columns of %s (-monitored +filled):\n%s", r.table.name, d)
+		}
+	}
+	want.Ports[0].Switch = "" // not stored
+	if d := cmp.Diff(want, got, cmp.Comparer(func(a, b *Members) bool { return a == b })); d != "" {
+		t.Errorf("rows from their models (-want +got):\n%s", d)
 	}
 }

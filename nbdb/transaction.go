@@ -31,7 +31,7 @@ type write struct {
 func (t *transaction) row(r *record) *write {
 	w := t.rows[*r.uuid]
 	if w == nil {
-		w = &write{table: r.table, uuid: *r.uuid, name: r.name, sets: map[string][]any{}}
+		w = &write{table: r.table.name, uuid: *r.uuid, name: r.name, sets: map[string][]any{}}
 		t.rows[*r.uuid] = w
 		t.order = append(t.order, w)
 	}
@@ -47,25 +47,21 @@ func (t *transaction) write(e edit, port func(name string) (uuid string, ok bool
 	}
 	w := t.row(e.want)
 	w.insert, w.values, w.mutations = e.have == nil, e.values, slices.Clone(e.mutations)
-	for _, c := range e.want.columns {
-		if _, large := c.field.(**Members); !large {
-			continue
-		}
-		if removed, _ := c.atoms(e.removed, port); len(removed) > 0 {
-			w.mutations = append(w.mutations, *libovsdb.NewMutation(c.name, libovsdb.MutateOperationDelete, set(removed...)))
-		}
-		var added []any
-		if added, missing = c.atoms(e.added, port); len(added) > 0 {
-			w.sets[c.name] = append(w.sets[c.name], added...)
-		}
+	spec := e.want.table
+	if removed, _ := spec.memberAtoms(e.removed, port); len(removed) > 0 {
+		w.mutations = append(w.mutations, *libovsdb.NewMutation(spec.members, libovsdb.MutateOperationDelete, set(removed...)))
+	}
+	added, missing := spec.memberAtoms(e.added, port)
+	if len(added) > 0 {
+		w.sets[spec.members] = append(w.sets[spec.members], added...)
 	}
 	return missing
 }
 
-// atoms returns elements as they are in the database, and the names of ports that don't exist.
-func (c column) atoms(elements []string, port func(name string) (uuid string, ok bool)) (found []any, missing []string) {
+// memberAtoms returns members as they are in the database, and the names of ports that don't exist.
+func (t *table) memberAtoms(elements []string, port func(name string) (uuid string, ok bool)) (found []any, missing []string) {
 	for _, e := range elements {
-		if c.option != optionNames {
+		if !t.membersArePorts {
 			found = append(found, e)
 		} else if uuid, ok := port(e); ok {
 			found = append(found, uuidAtom(uuid))
@@ -78,19 +74,19 @@ func (c column) atoms(elements []string, port func(name string) (uuid string, ok
 
 // remove deletes a row. If nothing but references keeps the row, the server does that itself.
 func (t *transaction) remove(r *record) {
-	if r.on.in == nil {
+	if r.table.parents == nil {
 		t.removals = append(t.removals, operation{
-			what:      "delete " + r.table + " " + r.name,
-			Operation: libovsdb.Operation{Op: libovsdb.OperationDelete, Table: r.table, Where: byUUID(*r.uuid)},
+			what:      "delete " + r.table.name + " " + r.name,
+			Operation: libovsdb.Operation{Op: libovsdb.OperationDelete, Table: r.table.name, Where: byUUID(*r.uuid)},
 		})
 	}
 }
 
 func (t *transaction) place(e edit) {
 	if e.detached {
-		for _, in := range e.have.on.in {
+		for _, in := range e.have.table.parents {
 			t.detached = append(t.detached, operation{
-				what: "detach " + noun(e.have.table) + " " + e.have.name,
+				what: "detach " + noun(e.have.table.name) + " " + e.have.name,
 				Operation: libovsdb.Operation{
 					Op:        libovsdb.OperationMutate,
 					Table:     in.table,
@@ -104,8 +100,8 @@ func (t *transaction) place(e edit) {
 	case e.parent == nil:
 	case e.adopted:
 		t.checks = append(t.checks, wait(
-			"make sure that existing "+noun(e.want.table)+" "+e.want.name+" is on "+noun(e.parent.table)+" "+e.parent.name,
-			e.parent.table, append(byUUID(*e.parent.uuid), libovsdb.NewCondition(e.column, libovsdb.ConditionIncludes, uuidSet(*e.want.uuid))),
+			"make sure that existing "+noun(e.want.table.name)+" "+e.want.name+" is on "+noun(e.parent.table.name)+" "+e.parent.name,
+			e.parent.table.name, append(byUUID(*e.parent.uuid), libovsdb.NewCondition(e.column, libovsdb.ConditionIncludes, uuidSet(*e.want.uuid))),
 			"name", e.parent.name,
 		))
 	default:
@@ -129,9 +125,6 @@ func (w *write) operations() []operation {
 	if w.insert {
 		op.Op, op.UUID, op.Row = libovsdb.OperationInsert, w.uuid, libovsdb.Row{}
 		maps.Copy(op.Row, w.values)
-		for _, m := range w.mutations {
-			op.Row[m.Column] = m.Value // a map's insertion comes last
-		}
 		for column, elements := range w.sets {
 			op.Row[column] = set(elements...)
 		}

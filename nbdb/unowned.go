@@ -46,7 +46,7 @@ func Claim(rows Rows) Change {
 			continue
 		}
 		e := edit{have: &r, want: &r}
-		e.mutateMap(externalIDs, nil, map[string]string{OwnerKey: *r.owner})
+		e.mutateMap(externalIDs, map[string]string{OwnerKey: *r.owner}, nil)
 		c.edits = append(c.edits, e)
 	}
 	return c

@@ -32,11 +32,11 @@ func bindingTables(key, value string) []ovsdb.Table {
 	pair := libovsdb.OvsMap{GoMap: map[any]any{key: value}}
 	return []ovsdb.Table{
 		{
-			Name: sb.PortBindingTable, Row: &sb.PortBinding{},
+			Name: sb.PortBindingTable, Row: &sb.PortBinding{}, Columns: []string{"logical_port", "chassis", "external_ids"},
 			Where: []libovsdb.Condition{libovsdb.NewCondition("external_ids", libovsdb.ConditionIncludes, pair)},
 			Keys:  func(row any) []string { return []string{row.(*sb.PortBinding).LogicalPort} },
 		},
-		{Name: sb.ChassisTable, Row: &sb.Chassis{}},
+		{Name: sb.ChassisTable, Row: &sb.Chassis{}, Columns: []string{"name", "hostname"}},
 	}
 }
 

@@ -43,10 +43,11 @@ func New(cfg Config) (*View, error) {
 		return nil, errors.New("southbound database: PortKey, PortValue and Log must be set")
 	}
 	tables := append(bindingTables(cfg.PortKey, cfg.PortValue), ovsdb.Table{
-		Name: sb.MACBindingTable, Row: &sb.MACBinding{}, Where: observedBy(nil),
-		Keys: func(row any) []string { return []string{row.(*sb.MACBinding).MAC} },
+		Name: sb.MACBindingTable, Row: &sb.MACBinding{}, Columns: []string{"logical_port", "ip", "mac", "timestamp"},
+		Where: observedBy(nil),
+		Keys:  func(row any) []string { return []string{row.(*sb.MACBinding).MAC} },
 	})
-	out, err := ovsdb.Config{Server: cfg.Server, Database: "OVN_Southbound", Tables: tables}.Checked()
+	out, err := ovsdb.Config{Server: cfg.Server, Database: ovsdb.MustDatabase(sb.Schema(), tables...)}.Checked()
 	if err != nil {
 		return nil, fmt.Errorf("southbound database: %w", err)
 	}

@@ -37,8 +37,8 @@ type Session struct {
 	abandoned, caughtUp atomic.Int64
 }
 
-// connect dials one server and reads the rows of tables. tlsConfig is used for an ssl endpoint.
-func connect(ctx context.Context, endpoint string, tlsConfig *tls.Config, database string, tables []Table) (*Session, error) {
+// connect dials one server and reads the rows of a database. tlsConfig is used for an ssl endpoint.
+func connect(ctx context.Context, endpoint string, tlsConfig *tls.Config, db *Database) (*Session, error) {
 	stream, err := dialStream(ctx, endpoint, tlsConfig)
 	if err != nil {
 		return nil, fmt.Errorf("dial OVSDB server %s: %w", endpoint, err)
@@ -47,7 +47,7 @@ func connect(ctx context.Context, endpoint string, tlsConfig *tls.Config, databa
 	s.rpc = newRPC(stream, s.rows.take)
 	err = s.probe(ctx, connectTimeout)
 	if err == nil {
-		err = s.monitor(ctx, database, tables)
+		err = s.monitor(ctx, db)
 	}
 	if err != nil {
 		s.close()
@@ -56,18 +56,19 @@ func connect(ctx context.Context, endpoint string, tlsConfig *tls.Config, databa
 	return s, nil
 }
 
-// monitor reads the rows of tables, and has the server report their changes. From then on,
+// monitor reads the rows of a database, and has the server report their changes. From then on,
 // transactions are for this database.
-func (s *Session) monitor(ctx context.Context, database string, tables []Table) error {
+func (s *Session) monitor(ctx context.Context, db *Database) error {
 	ctx, cancel := context.WithTimeout(ctx, monitorTimeout)
 	defer cancel()
-	s.database = database
-	requests := s.add(tables)
-	if err := s.omitMissingColumns(ctx, tables, requests); err != nil {
+	s.database = db.name()
+	s.add(db)
+	requests, err := s.monitorRequests(ctx, db)
+	if err != nil {
 		return err
 	}
-	if err := s.call(ctx, "monitor_cond", []any{database, database, requests}, s.rows.take); err != nil {
-		return fmt.Errorf("monitor database %s: %w", database, err)
+	if err := s.call(ctx, "monitor_cond", []any{s.database, s.database, requests}, s.rows.take); err != nil {
+		return fmt.Errorf("monitor database %s: %w", s.database, err)
 	}
 	return nil
 }

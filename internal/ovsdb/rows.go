@@ -5,27 +5,12 @@ package ovsdb
 
 import (
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
-
-	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 )
 
-// Table says what to monitor of a table.
-type Table struct {
-	Name string
-	// Row points to a struct that has a field for each column to monitor, like the generated
-	// models. A server that lacks one of the columns is refused, unless its tag has IfExists.
-	Row any
-	// Where selects the rows that meet at least one of these conditions. Without any, all rows are monitored.
-	Where []libovsdb.Condition
-	// Keys returns the keys by which Find finds a row. It may be nil.
-	Keys func(row any) []string
-}
-
-// rows is a copy of tables. A row is a pointer to a struct of its Table's type. It is never
+// rows is a copy of tables. A row is a pointer to its Table's model. It is never
 // changed, but replaced. Callers must not change it either.
 type rows struct {
 	mu        sync.RWMutex
@@ -36,9 +21,10 @@ type rows struct {
 
 type table struct {
 	Table
-	layout
+	db *Database
 
 	rows  map[string]any      // by UUID
+	sets  map[string]Set      // by UUID, if there is a LargeSet
 	found map[string][]string // UUIDs by key
 }
 
@@ -48,26 +34,22 @@ func newRows() *rows { return &rows{tables: map[string]*table{}, changed: make(c
 type Copy struct{ *rows }
 
 // NewCopy returns a copy that has no rows yet.
-func NewCopy(tables []Table) Copy {
+func NewCopy(db *Database) Copy {
 	c := Copy{newRows()}
-	c.add(tables)
+	c.add(db)
 	return c
 }
 
 // Take applies <table-updates2> (ovsdb-server(7), 4.1.14), and tells the followers.
 func (c Copy) Take(updates json.RawMessage) error { return c.take(updates) }
 
-// add adds tables, and returns the <monitor-cond-requests> for them (ovsdb-server(7), 4.1.12).
-func (r *rows) add(monitored []Table) map[string]libovsdb.MonitorRequest {
+// add adds the tables of a database.
+func (r *rows) add(db *Database) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	requests := map[string]libovsdb.MonitorRequest{}
-	for _, t := range monitored {
-		l := layoutOf(t.Row)
-		r.tables[t.Name] = &table{t, l, map[string]any{}, map[string][]string{}}
-		requests[t.Name] = libovsdb.MonitorRequest{Columns: slices.Sorted(maps.Keys(l.fields)), Where: t.Where}
+	for _, t := range db.tables {
+		r.tables[t.Name] = &table{Table: t, db: db, rows: map[string]any{}, sets: map[string]Set{}, found: map[string][]string{}}
 	}
-	return requests
 }
 
 // Row returns the row of a table with this UUID, or nil.
@@ -75,6 +57,13 @@ func (r *rows) Row(table, uuid string) any {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.tables[table].rows[uuid]
+}
+
+// Set returns the Table.LargeSet of a row, or nil. It is the same one as long as the row exists.
+func (r *rows) Set(table, uuid string) Set {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.tables[table].sets[uuid]
 }
 
 // Rows returns all rows of a table.
@@ -128,67 +117,44 @@ func (r *rows) Changed() <-chan struct{} {
 	return r.changed
 }
 
-type event struct {
-	table         string
+// rowChange is the insertion (before is nil), change or deletion (after is nil) of a row.
+type rowChange struct {
+	table         *table
+	uuid          string
 	before, after any
+	toggled       []string // elements that the large set has gained or lost
 }
 
-// tableUpdates is <table-updates2> (ovsdb-server(7), 4.1.14): by table and UUID, what happens to a
-// row, with the columns for that.
-type tableUpdates map[string]map[string]map[string]map[string]any
-
-// take applies all changes of an update at once, and then tells the followers.
-func (r *rows) take(tables json.RawMessage) error {
-	var updates tableUpdates
-	if err := json.Unmarshal(tables, &updates); err != nil {
-		return fmt.Errorf("update: %w", err)
-	}
+// apply makes all changes at once, and then tells the followers.
+func (r *rows) apply(changes []rowChange) {
 	r.mu.Lock()
-	events, err := r.apply(updates)
+	for _, c := range changes {
+		c.table.put(c.uuid, c.before, c.after)
+		c.table.updateSet(c)
+	}
 	followers := r.followers
 	close(r.changed)
 	r.changed = make(chan struct{})
 	r.mu.Unlock()
-	for _, e := range events {
+	for _, c := range changes {
 		for _, tell := range followers {
-			tell(e.table, e.before, e.after)
+			tell(c.table.Name, c.before, c.after)
 		}
 	}
-	return err
 }
 
-func (r *rows) apply(updates tableUpdates) (events []event, err error) {
-	for name, rows := range updates {
-		t := r.tables[name]
-		if t == nil {
-			return nil, fmt.Errorf("update of table %s, which is not monitored", name)
-		}
-		for uuid, update := range rows {
-			before := t.rows[uuid]
-			after, err := t.after(before, uuid, update)
-			if err != nil {
-				return nil, fmt.Errorf("update of %s %s: %w", name, uuid, err)
-			}
-			t.put(uuid, before, after)
-			events = append(events, event{name, before, after})
-		}
+func (t *table) updateSet(c rowChange) {
+	if t.LargeSet == "" {
+		return
 	}
-	return events, nil
-}
-
-// after returns a row after an update, or nil if it is gone.
-func (t *table) after(before any, uuid string, update map[string]map[string]any) (any, error) {
-	for what, columns := range update {
-		isNew := what == "initial" || what == "insert"
-		switch {
-		case len(update) > 1 || isNew != (before == nil):
-		case isNew || what == "modify":
-			return t.next(before, uuid, columns)
-		case what == "delete":
-			return nil, nil
-		}
+	if c.after == nil {
+		delete(t.sets, c.uuid)
+		return
 	}
-	return nil, fmt.Errorf("unexpected change %v of row %v", slices.Sorted(maps.Keys(update)), before)
+	if c.before == nil {
+		t.sets[c.uuid] = t.NewSet()
+	}
+	t.sets[c.uuid].Toggle(c.toggled)
 }
 
 func (t *table) put(uuid string, before, after any) {

@@ -4,6 +4,7 @@
 package ovsdb
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 )
 
 // thing has a column of each type.
@@ -27,7 +30,7 @@ type thing struct {
 	Parts []string          `ovsdb:"parts"`
 	IDs   map[string]string `ovsdb:"ids"`
 	Rates map[string]int    `ovsdb:"rates"`
-	Large *elements         `ovsdb:"large"`
+	Large []string          `ovsdb:"large"`
 }
 
 // elements has what was toggled an odd number of times.
@@ -44,12 +47,30 @@ func (e *elements) Toggle(elements []string) {
 	}
 }
 
+func parseSchema(text string) libovsdb.DatabaseSchema {
+	var schema libovsdb.DatabaseSchema
+	if err := json.Unmarshal([]byte(text), &schema); err != nil {
+		panic(err)
+	}
+	return schema
+}
+
+var thingSchema = parseSchema(`{"name":"Things","tables":{"Thing":{"columns":{
+	"name":{"type":"string"}, "size":{"type":"integer"}, "on":{"type":"boolean"},
+	"tag":{"type":{"key":"integer","min":0}}, "note":{"type":{"key":"string","min":0}}, "up":{"type":{"key":"boolean","min":0}},
+	"parts":{"type":{"key":"uuid","min":0,"max":"unlimited"}},
+	"ids":{"type":{"key":"string","value":"string","min":0,"max":"unlimited"}},
+	"rates":{"type":{"key":"string","value":"integer","min":0,"max":"unlimited"}},
+	"large":{"type":{"key":"string","min":0,"max":"unlimited"}}}}}}`)
+
 func things() *rows {
-	r := newRows()
-	r.add([]Table{{Name: "Thing", Row: &thing{}, Keys: func(row any) []string {
-		return append(slices.Collect(maps.Values(row.(*thing).IDs)), "name "+row.(*thing).Name)
-	}}})
-	return r
+	return NewCopy(MustDatabase(thingSchema, Table{
+		Name: "Thing", Row: &thing{}, Columns: slices.Collect(maps.Keys(thingSchema.Tables["Thing"].Columns)),
+		LargeSet: "large", NewSet: func() Set { return &elements{} },
+		Keys: func(row any) []string {
+			return append(slices.Collect(maps.Values(row.(*thing).IDs)), "name "+row.(*thing).Name)
+		},
+	})).rows
 }
 
 // read passes what a server said to a client that has asked for the rows in request 1.
@@ -72,7 +93,7 @@ func TestRows(t *testing.T) {
 	seven, note, yes := 7, "n", true
 	whole := thing{
 		UUID: "u", Name: "a", Size: 5, On: true, Tag: &seven, Up: &yes, Parts: []string{"p"},
-		IDs: map[string]string{"k": "1", "l": "2"}, Rates: map[string]int{"r": 1}, Large: &elements{"x": true, "y": true},
+		IDs: map[string]string{"k": "1", "l": "2"}, Rates: map[string]int{"r": 1}, Large: []string{"x", "y"},
 	}
 	with := func(change func(*thing)) *thing { row := whole; change(&row); return &row }
 	for name, tt := range map[string]struct {
@@ -83,11 +104,11 @@ func TestRows(t *testing.T) {
 		"single values": {updateOf("u", "modify", `{"name":"b","size":0,"on":false,"tag":["set",[]],"note":"n"}`),
 			with(func(row *thing) { row.Name, row.Size, row.On, row.Tag, row.Note = "b", 0, false, nil, &note })},
 		"sets": {updateOf("u", "modify", `{"parts":["set",[["uuid","p"],["uuid","q"]]],"large":["set",["y","z"]]}`),
-			with(func(row *thing) { row.Parts, row.Large = []string{"q"}, &elements{"x": true, "z": true} })},
+			with(func(row *thing) { row.Parts, row.Large = []string{"q"}, []string{"x", "z"} })},
 		"maps": {updateOf("u", "modify", `{"ids":["map",[["k","1"],["l","3"],["m","4"]]],"rates":["map",[["r",1]]]}`),
 			with(func(row *thing) { row.IDs, row.Rates = map[string]string{"l": "3", "m": "4"}, map[string]int{} })},
 		"gone":  {updateOf("u", "delete", "null"), nil},
-		"again": {updateOf("u", "delete", "null") + updateOf("u", "insert", `{"name":"c"}`), &thing{UUID: "u", Name: "c", Large: &elements{}}},
+		"again": {updateOf("u", "delete", "null") + updateOf("u", "insert", `{"name":"c"}`), &thing{UUID: "u", Name: "c"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := things()
@@ -99,10 +120,13 @@ func TestRows(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, _ := r.Row("Thing", "u").(*thing)
-			if got != nil && len(*got.Large) == 0 {
-				got.Large = &elements{}
+			if got != nil {
+				if got.Large != nil {
+					t.Errorf("the model has the large set %v", got.Large)
+				}
+				got.Large = slices.Sorted(maps.Keys(*r.Set("Thing", "u").(*elements)))
 			}
-			if d := cmp.Diff(tt.want, got); d != "" {
+			if d := cmp.Diff(tt.want, got, cmpopts.EquateEmpty()); d != "" {
 				t.Errorf("(-want +got):\n%s", d)
 			}
 			if len(told) != 1+strings.Count(tt.said, "update2") || slices.ContainsFunc(told, func(s string) bool { return !strings.HasSuffix(s, "true") }) {
@@ -166,6 +190,9 @@ func garbage() map[string]string {
 		"update of another table":   `{"method":"update2","id":null,"params":["x",{"Other":{"u":{"delete":null}}}]}`,
 		"column that is not wanted": updateOf("u", "modify", `{"other":1}`),
 		"value of another type":     updateOf("u", "modify", `{"name":1}`),
+		"null for a number":         updateOf("u", "modify", `{"size":null}`),
+		"empty array":               updateOf("u", "modify", `{"name":[]}`),
+		"number in the large set":   updateOf("u", "modify", `{"large":1}`),
 		"no map":                    updateOf("u", "modify", `{"ids":["set",[]]}`),
 		"no pair":                   updateOf("u", "modify", `{"ids":["map",[["k"]]]}`),
 		"set of sets":               updateOf("u", "modify", `{"parts":["set",[["set",["a"]]]]}`),

@@ -6,35 +6,99 @@ package ovsdb
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/ovn-org/libovsdb/model"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 )
 
-// IfExists is the option, in a field's tag, of a column that older schemas lack. With such a server
-// the field keeps its zero value.
-const IfExists = "ifexists"
+// Table says what to monitor of a table.
+type Table struct {
+	Name string
+	// Row points to the table's model.
+	Row model.Model
+	// Columns are the columns to monitor. The model's other fields keep their zero values.
+	Columns []string
+	// Optional are those of Columns that older servers lack.
+	Optional []string
+	// LargeSet is the one of Columns, if any, that is too large for a slice, which would be copied
+	// at each change. It is not in the model. Each row has a Set for it, which NewSet makes.
+	LargeSet string
+	NewSet   func() Set
+	// Where selects the rows that meet at least one of these conditions. Without any, all rows are monitored.
+	Where []libovsdb.Condition
+	// Keys returns the keys by which Find finds a row. It may be nil.
+	Keys func(row any) []string
+}
 
-// omitMissingColumns removes from requests the columns with IfExists that the server lacks.
-func (s *Session) omitMissingColumns(ctx context.Context, tables []Table, requests map[string]libovsdb.MonitorRequest) error {
-	if !slices.ContainsFunc(tables, func(t Table) bool { return len(layoutOf(t.Row).ifExists) > 0 }) {
-		return nil
+// Set holds a Table.LargeSet. Toggle is called with the elements that were added or removed.
+type Set interface{ Toggle(elements []string) }
+
+// Database says what to monitor of a database.
+type Database struct {
+	Model  model.DatabaseModel
+	tables []Table
+}
+
+// MustDatabase binds tables to the schema from which their models were generated. It panics if they
+// don't fit: both are part of the program.
+func MustDatabase(schema libovsdb.DatabaseSchema, tables ...Table) *Database {
+	db, err := newDatabase(schema, tables)
+	if err != nil {
+		panic(fmt.Sprintf("models of database %s: %v", schema.Name, err))
 	}
-	var schema struct {
-		Tables map[string]struct{ Columns map[string]json.RawMessage }
+	return db
+}
+
+func newDatabase(schema libovsdb.DatabaseSchema, tables []Table) (*Database, error) {
+	models := map[string]model.Model{}
+	for _, t := range tables {
+		models[t.Name] = t.Row
 	}
-	decode := func(result json.RawMessage) error { return json.Unmarshal(result, &schema) }
-	if err := s.call(ctx, "get_schema", []any{s.database}, decode); err != nil {
-		return fmt.Errorf("get the schema of database %s: %w", s.database, err)
+	client, err := model.NewClientDBModel(schema.Name, models)
+	if err != nil {
+		return nil, err
+	}
+	bound, errs := model.NewDatabaseModel(schema, client)
+	if len(errs) > 0 {
+		return nil, errors.Join(errs...)
 	}
 	for _, t := range tables {
-		optional := layoutOf(t.Row).ifExists
-		request := requests[t.Name]
-		request.Columns = slices.DeleteFunc(request.Columns, func(column string) bool {
-			return slices.Contains(optional, column) && schema.Tables[t.Name].Columns[column] == nil
-		})
-		requests[t.Name] = request
+		info, err := bound.NewModelInfo(t.Row)
+		if err != nil {
+			return nil, err
+		}
+		for _, column := range t.Columns {
+			if _, err := info.FieldByColumn(column); err != nil {
+				return nil, err
+			}
+		}
 	}
-	return nil
+	return &Database{Model: bound, tables: tables}, nil
+}
+
+func (db *Database) name() string { return db.Model.Schema.Name }
+
+// monitorRequests returns the <monitor-cond-requests> for a database (ovsdb-server(7), 4.1.12), without
+// the optional columns that the server lacks.
+func (s *Session) monitorRequests(ctx context.Context, db *Database) (map[string]libovsdb.MonitorRequest, error) {
+	var served struct {
+		Tables map[string]struct{ Columns map[string]json.RawMessage }
+	}
+	if slices.ContainsFunc(db.tables, func(t Table) bool { return len(t.Optional) > 0 }) {
+		decode := func(result json.RawMessage) error { return json.Unmarshal(result, &served) }
+		if err := s.call(ctx, "get_schema", []any{db.name()}, decode); err != nil {
+			return nil, fmt.Errorf("get the schema of database %s: %w", db.name(), err)
+		}
+	}
+	requests := map[string]libovsdb.MonitorRequest{}
+	for _, t := range db.tables {
+		columns := slices.DeleteFunc(slices.Clone(t.Columns), func(column string) bool {
+			return slices.Contains(t.Optional, column) && served.Tables[t.Name].Columns[column] == nil
+		})
+		requests[t.Name] = libovsdb.MonitorRequest{Columns: columns, Where: t.Where}
+	}
+	return requests, nil
 }

@@ -38,8 +38,7 @@ type Server struct {
 // Config says which database to connect to, and what to monitor there.
 type Config struct {
 	Server
-	Database string
-	Tables   []Table
+	Database *Database
 
 	metrics *metrics // set by Checked
 }
@@ -48,7 +47,7 @@ type Config struct {
 func (cfg Config) Checked() (Config, error) {
 	_, _, err := cfg.servers()
 	if err == nil {
-		cfg.metrics, err = newMetrics(cfg.Metrics, cfg.Database)
+		cfg.metrics, err = newMetrics(cfg.Metrics, cfg.Database.name())
 	}
 	return cfg, err
 }
@@ -114,7 +113,7 @@ func runOnce(ctx context.Context, cfg Config, serve func(ctx context.Context, s 
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return s.watch(ctx) })
 	g.Go(func() error {
-		return s.Await(ctx, func() (bool, error) { return false, s.leads(cfg.Database) })
+		return s.Await(ctx, func() (bool, error) { return false, s.leads(cfg.Database.name()) })
 	})
 	g.Go(func() error {
 		if err := serve(ctx, s); err != nil {
@@ -131,7 +130,7 @@ func dial(ctx context.Context, cfg Config) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.monitor(ctx, cfg.Database, cfg.Tables); err != nil {
+	if err := s.monitor(ctx, cfg.Database); err != nil {
 		s.close()
 		return nil, fmt.Errorf("OVSDB server %s: %w", s.endpoint, err)
 	}

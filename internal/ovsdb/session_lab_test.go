@@ -39,7 +39,7 @@ func config(t *testing.T, endpoints ...string) Config {
 	t.Helper()
 	return Config{
 		Server:   Server{Endpoint: strings.Join(endpoints, ","), Log: slog.New(slog.DiscardHandler)},
-		Database: "Test", Tables: []Table{{Name: "Item", Row: &item{}}},
+		Database: MustDatabase(parseSchema(schema), Table{Name: "Item", Row: &item{}, Columns: []string{"name"}}),
 	}
 }
 
@@ -348,7 +348,7 @@ func TestServerThatEndsAtOnce(t *testing.T) {
 	const rows = `{"Item":{"6ba7b810-9dad-11d1-80b4-00c04fd430c8":{"initial":{"name":"a"}}}}`
 	for bytes := range 200 { // more bytes than the server sends
 		cfg := config(t, hasty(t, rows, bytes))
-		c, err := connect(t.Context(), cfg.Endpoint, nil, cfg.Database, cfg.Tables)
+		c, err := connect(t.Context(), cfg.Endpoint, nil, cfg.Database)
 		if err == nil {
 			await(t, "the end of the connection", c.ended)
 			c.close()

@@ -46,7 +46,7 @@ func TestCheck(t *testing.T) {
 		"bad endpoint":            {"nb", TLS{}, []string{"endpoint"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := Config{Server: Server{Endpoint: tt.endpoint, TLS: tt.tls}}.Checked()
+			_, err := Config{Server: Server{Endpoint: tt.endpoint, TLS: tt.tls}, Database: serverDatabase()}.Checked()
 			if (err != nil) != (tt.want != nil) {
 				t.Fatalf("error %v", err)
 			}

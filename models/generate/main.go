@@ -1,18 +1,20 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Command generate makes a package of models, in the folder of a schema: a struct
-// for each table in a list, with a field for each column there. A line of the list is
-// a table and its columns. The package's files of other tables it removes.
+// Command generate does what "modelgen --extended" does, for the tables in databases.go. It runs in
+// the folder models.
 package main
 
 import (
 	"encoding/json"
 	"fmt"
 	"log"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"text/template"
 
 	"github.com/ovn-org/libovsdb/modelgen"
 	"github.com/ovn-org/libovsdb/ovsdb"
@@ -20,48 +22,75 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	if len(os.Args) != 3 {
-		log.Fatal("usage: generate SCHEMA LIST")
-	}
-	if err := generate(os.Args[1], os.Args[2]); err != nil {
-		log.Fatalf("generate models from %s: %v", os.Args[1], err)
+	for _, db := range databases {
+		if err := generate(db); err != nil {
+			log.Fatalf("generate models from %s: %v", db.schemaFile, err)
+		}
 	}
 }
 
-func generate(schemaFile, listFile string) error {
-	text, err := os.ReadFile(schemaFile)
+func generate(db database) error {
+	text, err := os.ReadFile(db.schemaFile)
 	if err != nil {
 		return err
 	}
-	var schema ovsdb.DatabaseSchema
-	if err := json.Unmarshal(text, &schema); err != nil {
-		return err
-	}
-	list, err := os.ReadFile(listFile)
+	schema, err := db.selectTables(text)
 	if err != nil {
 		return err
 	}
-	dir := filepath.Dir(schemaFile)
-	if err := removeModels(dir); err != nil {
+	pkg := filepath.Dir(db.schemaFile)
+	if err := removeModels(pkg); err != nil {
 		return err
 	}
+	for name, table := range schema.Tables {
+		data := modelgen.GetTableTemplateData(pkg, name, &table)
+		data.WithExtendedGen(true)
+		if err := write(pkg, name, modelgen.NewTableTemplate(), data); err != nil {
+			return err
+		}
+	}
+	for _, v := range db.variants {
+		table := ovsdb.TableSchema{Columns: maps.Clone(schema.Tables[v.table].Columns)}
+		maps.Copy(table.Columns, v.added)
+		data := modelgen.GetTableTemplateData(pkg, v.table, &table)
+		data.WithExtendedGen(true)
+		data["StructName"] = modelgen.StructName(v.name)
+		data["Enums"] = nil // the table's first model declares them
+		if err := write(pkg, v.name, modelgen.NewTableTemplate(), data); err != nil {
+			return err
+		}
+	}
+	data := modelgen.GetDBTemplateData(pkg, schema)
+	data["Schema"] = string(text) // with all tables
+	return write(pkg, "model", modelgen.NewDBTemplate(), data)
+}
+
+// selectTables returns the part of a schema that gets models.
+func (db database) selectTables(text []byte) (ovsdb.DatabaseSchema, error) {
+	var whole ovsdb.DatabaseSchema
+	if err := json.Unmarshal(text, &whole); err != nil {
+		return whole, err
+	}
+	selected := ovsdb.DatabaseSchema{Name: whole.Name, Tables: map[string]ovsdb.TableSchema{}}
+	for _, name := range db.tables {
+		table, ok := whole.Tables[name]
+		if !ok {
+			return selected, fmt.Errorf("no table %s", name)
+		}
+		if only, ok := db.onlyColumns[name]; ok {
+			maps.DeleteFunc(table.Columns, func(column string, _ *ovsdb.ColumnSchema) bool { return !slices.Contains(only, column) })
+		}
+		selected.Tables[name] = table
+	}
+	return selected, nil
+}
+
+func write(pkg, name string, tmpl *template.Template, data any) error {
 	generator, err := modelgen.NewGenerator()
 	if err != nil {
 		return err
 	}
-	for line := range strings.Lines(string(list)) {
-		words := strings.Fields(line)
-		table, err := trim(schema, words[0], words[1:])
-		if err != nil {
-			return err
-		}
-		data := modelgen.GetTableTemplateData(filepath.Base(dir), words[0], &table)
-		data.WithEnumTypes(false)
-		if err := generator.Generate(filepath.Join(dir, modelgen.FileName(words[0])), modelgen.NewTableTemplate(), data); err != nil {
-			return err
-		}
-	}
-	return nil
+	return generator.Generate(filepath.Join(pkg, modelgen.FileName(name)), tmpl, data)
 }
 
 // removeModels removes generated files, and no others.
@@ -77,19 +106,4 @@ func removeModels(dir string) error {
 		}
 	}
 	return err
-}
-
-// trim is a table of a schema with some of its columns.
-func trim(schema ovsdb.DatabaseSchema, name string, columns []string) (ovsdb.TableSchema, error) {
-	table, ok := schema.Tables[name]
-	if !ok {
-		return table, fmt.Errorf("no table %s", name)
-	}
-	trimmed := ovsdb.TableSchema{Columns: map[string]*ovsdb.ColumnSchema{}}
-	for _, c := range columns {
-		if trimmed.Columns[c] = table.Columns[c]; trimmed.Columns[c] == nil {
-			return trimmed, fmt.Errorf("table %s has no column %s", name, c)
-		}
-	}
-	return trimmed, nil
 }

@@ -34,15 +34,14 @@ type Switch struct {
 // New returns a Switch for the database at endpoint. plugin is the CNI plugin's type. Run connects.
 func New(endpoint, plugin string, with prometheus.Registerer, log *slog.Logger) (*Switch, error) {
 	cfg, err := ovsdb.Config{
-		Server:   ovsdb.Server{Endpoint: endpoint, Metrics: with, Log: log},
-		Database: "Open_vSwitch",
-		Tables: []ovsdb.Table{
-			{Name: ovs.OpenvSwitchTable, Row: &ovs.OpenvSwitch{}},
-			{Name: ovs.BridgeTable, Row: &ovs.Bridge{}},
-			{Name: ovs.PortTable, Row: &ovs.Port{}},
-			{Name: ovs.InterfaceTable, Row: &ovs.Interface{}},
-			{Name: ovs.QoSTable, Row: &ovs.QoS{}},
-		},
+		Server: ovsdb.Server{Endpoint: endpoint, Metrics: with, Log: log},
+		Database: ovsdb.MustDatabase(ovs.Schema(),
+			ovsdb.Table{Name: ovs.OpenvSwitchTable, Row: &ovs.OpenvSwitch{}, Columns: []string{"external_ids"}},
+			ovsdb.Table{Name: ovs.BridgeTable, Row: &ovs.Bridge{}, Columns: []string{"name", "datapath_type", "external_ids"}},
+			ovsdb.Table{Name: ovs.PortTable, Row: &ovs.Port{}, Columns: []string{"name", "interfaces"}},
+			ovsdb.Table{Name: ovs.InterfaceTable, Row: &ovs.Interface{}, Columns: []string{"name", "external_ids", "error", "ofport"}},
+			ovsdb.Table{Name: ovs.QoSTable, Row: &ovs.QoS{}, Columns: []string{"external_ids"}},
+		),
 	}.Checked()
 	return &Switch{cfg: cfg, idRecord: "ovn-dhcp-ipam/" + plugin, current: make(chan *ovsdb.Session, 1)}, err
 }

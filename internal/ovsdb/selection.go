@@ -8,16 +8,16 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+
+	"github.com/ovn-org/libovsdb/ovsdb/serverdb"
 )
 
-// served is a row of table Database in _Server, the database that a server has about itself
-// (ovsdb-server(7)).
-type served struct {
-	UUID   string `ovsdb:"_uuid"`
-	Name   string `ovsdb:"name"`
-	Model  string `ovsdb:"model"`
-	Leader bool   `ovsdb:"leader"`
-}
+// serverDatabase returns _Server, the database that a server has about itself (ovsdb-server(5)).
+var serverDatabase = sync.OnceValue(func() *Database {
+	return MustDatabase(serverdb.Schema(), Table{
+		Name: serverdb.DatabaseTable, Row: &serverdb.Database{}, Columns: []string{"name", "model", "connected", "leader", "cid"},
+	})
+})
 
 // leader connects to the server that leads the cluster of the database. A server without a cluster
 // leads. All servers are asked at the same time, so one that is down holds up nothing.
@@ -32,10 +32,10 @@ func (cfg Config) leader(ctx context.Context) (*Session, error) {
 	var all sync.WaitGroup
 	for i, endpoint := range endpoints {
 		all.Go(func() {
-			if sessions[i], errs[i] = connect(ctx, endpoint, tlsConfig, "_Server", []Table{{Name: "Database", Row: &served{}}}); errs[i] != nil {
+			if sessions[i], errs[i] = connect(ctx, endpoint, tlsConfig, serverDatabase()); errs[i] != nil {
 				return
 			}
-			if errs[i] = sessions[i].leads(cfg.Database); errs[i] == nil {
+			if errs[i] = sessions[i].leads(cfg.Database.name()); errs[i] == nil {
 				found()
 			}
 		})
@@ -61,7 +61,7 @@ func (cfg Config) leader(ctx context.Context) (*Session, error) {
 // A server that has left the cluster keeps running, but without the database.
 func (s *Session) leads(database string) error {
 	for _, row := range s.Rows("Database") {
-		if d := row.(*served); d.Name == database {
+		if d := row.(*serverdb.Database); d.Name == database {
 			if d.Model == "clustered" && !d.Leader {
 				return fmt.Errorf("OVSDB server %s does not lead the cluster of database %s", s.endpoint, database)
 			}

@@ -1,0 +1,44 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import "github.com/ovn-org/libovsdb/ovsdb"
+
+// database describes one package of models.
+type database struct {
+	schemaFile string // the models go into its folder
+	tables     []string
+	// onlyColumns limits the models of some tables. The others have all columns, which the
+	// MonitorAll of libovsdb's client needs.
+	onlyColumns map[string][]string
+	variants    []variant
+}
+
+// variant is a second model of a table, with columns of a later schema. It is not in the client
+// model, since libovsdb's client refuses a server that lacks a column.
+type variant struct {
+	name, table string
+	added       map[string]*ovsdb.ColumnSchema
+}
+
+var databases = []database{
+	{
+		schemaFile: "nb/ovn-nb.ovsschema",
+		tables: []string{
+			"ACL", "Address_Set", "DHCP_Options", "Logical_Router", "Logical_Router_Policy", "Logical_Router_Port",
+			"Logical_Switch", "Logical_Switch_Port", "Port_Group", "QoS",
+		},
+		variants: []variant{{name: "Tiered_ACL", table: "ACL", added: map[string]*ovsdb.ColumnSchema{"tier": {Type: ovsdb.TypeInteger}}}},
+	},
+	{
+		schemaFile: "sb/ovn-sb.ovsschema",
+		tables:     []string{"Chassis", "MAC_Binding", "Port_Binding"},
+		// sb.Chassis was released as a comparable type, so it can't gain a map or a slice.
+		onlyColumns: map[string][]string{"Chassis": {"name", "hostname"}},
+	},
+	{
+		schemaFile: "ovs/vswitch.ovsschema",
+		tables:     []string{"Bridge", "Interface", "Open_vSwitch", "Port", "QoS"},
+	},
+}

@@ -1,0 +1,220 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nbdb
+
+import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
+
+// This file converts between the rows of rows.go and the generated models. Both share their maps
+// and slices. A record takes care of what all tables have: the UUID and external_ids.
+
+func (r *Switch) header() header {
+	return header{name: r.Name, uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs}
+}
+
+func (r *Switch) toModel(ids map[string]string) rowModel {
+	return &nb.LogicalSwitch{Name: r.Name, ExternalIDs: ids}
+}
+
+func switchFromModel(m *nb.LogicalSwitch) Switch {
+	return Switch{Name: m.Name}
+}
+
+func (r *Port) header() header {
+	return header{name: r.Name, uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs, parentName: &r.Switch}
+}
+
+func (r *Port) toModel(ids map[string]string) rowModel {
+	return &nb.LogicalSwitchPort{
+		Name:          r.Name,
+		Type:          r.Type,
+		Addresses:     r.Addresses,
+		PortSecurity:  r.PortSecurity,
+		Options:       r.Options,
+		Tag:           optional(r.Tag),
+		TagRequest:    optional(r.TagRequest),
+		Dhcpv4Options: optional(r.DHCPv4Options),
+		Enabled:       r.Enabled,
+		Up:            optional(r.Up),
+		ExternalIDs:   ids,
+	}
+}
+
+func portFromModel(m *nb.LogicalSwitchPort) Port {
+	return Port{
+		Name:          m.Name,
+		Type:          m.Type,
+		Addresses:     m.Addresses,
+		PortSecurity:  m.PortSecurity,
+		Options:       m.Options,
+		Tag:           valueOf(m.Tag),
+		TagRequest:    valueOf(m.TagRequest),
+		DHCPv4Options: valueOf(m.Dhcpv4Options),
+		Enabled:       m.Enabled,
+		Up:            valueOf(m.Up),
+	}
+}
+
+func (r *PortGroup) header() header {
+	return header{name: r.Name, uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs, members: &r.Ports}
+}
+
+func (r *PortGroup) toModel(ids map[string]string) rowModel {
+	return &nb.PortGroup{Name: r.Name, ExternalIDs: ids}
+}
+
+func portGroupFromModel(m *nb.PortGroup) PortGroup {
+	return PortGroup{Name: m.Name}
+}
+
+func (r *AddressSet) header() header {
+	return header{name: r.Name, uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs, members: &r.Addresses}
+}
+
+func (r *AddressSet) toModel(ids map[string]string) rowModel {
+	return &nb.AddressSet{Name: r.Name, ExternalIDs: ids}
+}
+
+func addressSetFromModel(m *nb.AddressSet) AddressSet {
+	return AddressSet{Name: m.Name}
+}
+
+func (r *ACL) header() header {
+	return header{name: idOf(r.ExternalIDs), uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs, parentName: &r.On}
+}
+
+func (r *ACL) toModel(ids map[string]string) rowModel {
+	return &nb.TieredACL{
+		Name:        optional(r.Name),
+		Direction:   r.Direction,
+		Priority:    r.Priority,
+		Match:       r.Match,
+		Tier:        r.Tier,
+		Action:      r.Action,
+		Options:     r.Options,
+		ExternalIDs: ids,
+	}
+}
+
+func aclFromModel(m *nb.TieredACL) ACL {
+	return ACL{
+		Name:      valueOf(m.Name),
+		Direction: m.Direction,
+		Priority:  m.Priority,
+		Match:     m.Match,
+		Tier:      m.Tier,
+		Action:    m.Action,
+		Options:   m.Options,
+	}
+}
+
+func (r *QoS) header() header {
+	return header{name: idOf(r.ExternalIDs), uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs, parentName: &r.Switch}
+}
+
+func (r *QoS) toModel(ids map[string]string) rowModel {
+	return &nb.QoS{
+		Direction:   r.Direction,
+		Priority:    r.Priority,
+		Match:       r.Match,
+		Action:      r.Action,
+		Bandwidth:   r.Bandwidth,
+		ExternalIDs: ids,
+	}
+}
+
+func qosFromModel(m *nb.QoS) QoS {
+	return QoS{
+		Direction: m.Direction,
+		Priority:  m.Priority,
+		Match:     m.Match,
+		Action:    m.Action,
+		Bandwidth: m.Bandwidth,
+	}
+}
+
+func (r *Router) header() header {
+	return header{name: r.Name, uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs}
+}
+
+func (r *Router) toModel(ids map[string]string) rowModel {
+	return &nb.LogicalRouter{Name: r.Name, Options: r.Options, ExternalIDs: ids}
+}
+
+func routerFromModel(m *nb.LogicalRouter) Router {
+	return Router{Name: m.Name, Options: m.Options}
+}
+
+func (r *RouterPort) header() header {
+	return header{name: r.Name, uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs, parentName: &r.Router}
+}
+
+func (r *RouterPort) toModel(ids map[string]string) rowModel {
+	return &nb.LogicalRouterPort{
+		Name:        r.Name,
+		MAC:         r.MAC,
+		Networks:    r.Networks,
+		Options:     r.Options,
+		ExternalIDs: ids,
+	}
+}
+
+func routerPortFromModel(m *nb.LogicalRouterPort) RouterPort {
+	return RouterPort{
+		Name:     m.Name,
+		MAC:      m.MAC,
+		Networks: m.Networks,
+		Options:  m.Options,
+	}
+}
+
+func (r *RouterPolicy) header() header {
+	return header{name: idOf(r.ExternalIDs), uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs, parentName: &r.Router}
+}
+
+func (r *RouterPolicy) toModel(ids map[string]string) rowModel {
+	return &nb.LogicalRouterPolicy{
+		Priority:    r.Priority,
+		Match:       r.Match,
+		Action:      r.Action,
+		ExternalIDs: ids,
+	}
+}
+
+func routerPolicyFromModel(m *nb.LogicalRouterPolicy) RouterPolicy {
+	return RouterPolicy{
+		Priority: m.Priority,
+		Match:    m.Match,
+		Action:   m.Action,
+	}
+}
+
+func (r *DHCPOptions) header() header {
+	return header{name: idOf(r.ExternalIDs), uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs}
+}
+
+func (r *DHCPOptions) toModel(ids map[string]string) rowModel {
+	return &nb.DHCPOptions{Cidr: r.CIDR, Options: r.Options, ExternalIDs: ids}
+}
+
+func dhcpOptionsFromModel(m *nb.DHCPOptions) DHCPOptions {
+	return DHCPOptions{CIDR: m.Cidr, Options: m.Options}
+}
+
+// optional returns the value of an optional column, which has none for the zero value.
+func optional[T comparable](value T) *T {
+	var zero T
+	if value == zero {
+		return nil
+	}
+	return new(value)
+}
+
+// valueOf is the inverse of optional.
+func valueOf[T any](column *T) T {
+	if column == nil {
+		var zero T
+		return zero
+	}
+	return *column
+}

@@ -1,0 +1,85 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nbdb
+
+import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
+
+// Tables that are treated specially somewhere.
+const (
+	switchTable     = nb.LogicalSwitchTable
+	portTable       = nb.LogicalSwitchPortTable
+	aclTable        = nb.ACLTable
+	addressSetTable = nb.AddressSetTable
+)
+
+// allTables has the tables in which groups have rows. The columns by which a parent refers to its
+// rows are not monitored, so a port that comes or goes changes only one small row.
+var allTables = []*table{
+	{
+		name:    switchTable,
+		rows:    rowsOf(func(r *Rows) *[]Switch { return &r.Switches }, switchFromModel),
+		columns: []string{"name", externalIDs},
+	},
+	{
+		name: portTable,
+		rows: rowsOf(func(r *Rows) *[]Port { return &r.Ports }, portFromModel),
+		columns: []string{
+			"name", "type", "addresses", "port_security", "options", externalIDs, "tag", "tag_request", "dhcpv4_options", "enabled", "up",
+		},
+		readOnly: []string{"up"},
+		parents:  []reference{{switchTable, "ports"}},
+	},
+	{
+		name:            nb.PortGroupTable,
+		rows:            rowsOf(func(r *Rows) *[]PortGroup { return &r.PortGroups }, portGroupFromModel),
+		columns:         []string{"name", externalIDs, "ports"},
+		members:         "ports",
+		membersArePorts: true,
+	},
+	{
+		name:    addressSetTable,
+		rows:    rowsOf(func(r *Rows) *[]AddressSet { return &r.AddressSets }, addressSetFromModel),
+		columns: []string{"name", externalIDs, "addresses"},
+		members: "addresses",
+	},
+	{
+		name:         aclTable,
+		rows:         rowsOf(func(r *Rows) *[]ACL { return &r.ACLs }, aclFromModel),
+		columns:      []string{"name", "direction", "priority", "match", "tier", "action", "options", externalIDs},
+		optional:     []string{"tier"},
+		parents:      []reference{{nb.PortGroupTable, "acls"}, {switchTable, "acls"}},
+		storesParent: true,
+	},
+	{
+		name:         nb.QoSTable,
+		rows:         rowsOf(func(r *Rows) *[]QoS { return &r.QoS }, qosFromModel),
+		columns:      []string{"direction", "priority", "match", "action", "bandwidth", externalIDs},
+		parents:      []reference{{switchTable, "qos_rules"}},
+		storesParent: true,
+	},
+	{
+		name:    nb.LogicalRouterTable,
+		rows:    rowsOf(func(r *Rows) *[]Router { return &r.Routers }, routerFromModel),
+		columns: []string{"name", "options", externalIDs},
+	},
+	{
+		name:         nb.LogicalRouterPortTable,
+		rows:         rowsOf(func(r *Rows) *[]RouterPort { return &r.RouterPorts }, routerPortFromModel),
+		columns:      []string{"name", "mac", "networks", "options", externalIDs},
+		parents:      []reference{{nb.LogicalRouterTable, "ports"}},
+		storesParent: true,
+	},
+	{
+		name:         nb.LogicalRouterPolicyTable,
+		rows:         rowsOf(func(r *Rows) *[]RouterPolicy { return &r.RouterPolicies }, routerPolicyFromModel),
+		columns:      []string{"priority", "match", "action", externalIDs},
+		parents:      []reference{{nb.LogicalRouterTable, "policies"}},
+		storesParent: true,
+	},
+	{
+		name:    nb.DHCPOptionsTable,
+		rows:    rowsOf(func(r *Rows) *[]DHCPOptions { return &r.DHCPOptions }, dhcpOptionsFromModel),
+		columns: []string{"cidr", "options", externalIDs},
+	},
+}
