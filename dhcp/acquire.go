@@ -112,8 +112,10 @@ func acquire(ctx context.Context, c conn, cfg Config) (Lease, error) {
 		lease, err := x.attempt(ctx)
 		refused, isRefusal := errors.AsType[*refusal](err)
 		taken, isTaken := errors.AsType[*conflict](err)
-		if (isRefusal || isTaken) && x.cfg.denied != nil {
-			x.cfg.denied()
+		if isRefusal || isTaken {
+			if err := x.cfg.notifyDenied(); err != nil {
+				return Lease{}, err
+			}
 		}
 		switch {
 		case err == nil:

@@ -55,6 +55,12 @@ type Config struct {
 	// an old one. So later tries ask for a broadcast, as all tries do without Unicast.
 	Unicast bool
 
+	// Denied, if set, is called when the server has refused what was requested last, or another station
+	// uses the address. An error ends the Acquire. A Keeper doesn't call it.
+	//
+	// Deprecated: Use a [Keeper], which records what it may have to give back.
+	Denied func() error
+
 	// former is the address of a lease that may still be valid. The client then starts in INIT-REBOOT.
 	former netip.Prefix
 	// oneRefusal makes a refusal end the Acquire, so that the caller can wait without an open Link.

@@ -5,6 +5,7 @@ package dhcp
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -65,6 +66,15 @@ type KeeperConfig struct {
 	// Metrics is where the Keeper's metrics are registered; nil for nowhere.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
+
+	// Releasable is asked before a RELEASE, if Successors is nil. If it says no, the lease is only forgotten.
+	//
+	// Deprecated: Use Successors.
+	Releasable func(ctx context.Context, key string, lease Lease) (bool, error)
+	// Exchanges is how many jobs of one kind, such as renewals or callbacks, Run does at a time; 16 if 0.
+	//
+	// Deprecated: Leave it 0. No kind of job waits for another.
+	Exchanges int
 }
 
 // Client says who gets a lease, and on which interface.
@@ -168,6 +178,9 @@ func newKeeper(cfg KeeperConfig, opener netnsOpener) (*Keeper, error) {
 	if cfg.Dir == "" || cfg.Log == nil {
 		return nil, errors.New("keeper of DHCP leases: Dir and Log are required")
 	}
+	if err := cfg.forwardDeprecated(); err != nil {
+		return nil, fmt.Errorf("keeper of DHCP leases: %w", err)
+	}
 	if _, err := InRoot(cfg.Root, "/proc"); err != nil {
 		return nil, fmt.Errorf("keeper of DHCP leases: %w", err)
 	}
@@ -183,7 +196,7 @@ func newKeeper(cfg KeeperConfig, opener netnsOpener) (*Keeper, error) {
 		speakElsewhere: cfg.speakByCaller,
 	}
 	for i := range k.queues {
-		k.queues[i].free = exchanges
+		k.queues[i].free = cmp.Or(cfg.Exchanges, exchanges)
 	}
 	if err = k.load(); err == nil {
 		k.metrics, err = newKeeperMetrics(cfg.Metrics, k)

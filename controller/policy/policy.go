@@ -147,6 +147,10 @@ type Compiled struct {
 	// Sources are the sets of the addresses that the traffic of a QoS comes from.
 	// While all of them are empty, the rows match nothing.
 	Sources []Set
+	// Source is the name of the IPv4 set among Sources.
+	//
+	// Deprecated: Use Sources.
+	Source string
 }
 
 // Allows reports whether a policy allows anything in a direction.

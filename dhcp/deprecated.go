@@ -1,0 +1,85 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dhcp
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+)
+
+// Provide sets an option: in its field if it has one, else in Options. An empty value changes nothing.
+//
+// Deprecated: Use [Config.Configure], or set the field.
+func (c *Config) Provide(code uint8, value string) {
+	switch {
+	case value == "":
+	case code == dhcpv4.OptionHostName.Code():
+		c.HostName = value
+	case code == dhcpv4.OptionClientIdentifier.Code():
+		c.ClientID = []byte(value)
+	case c.Options == nil:
+		c.Options = map[uint8][]byte{code: []byte(value)}
+	default:
+		c.Options[code] = []byte(value)
+	}
+}
+
+// RequestList returns [DefaultRequest], unless skipDefault is set, and codes, each once. It never returns nil.
+//
+// Deprecated: Use [Config.Configure].
+func RequestList(skipDefault bool, codes ...uint8) []uint8 {
+	list := []uint8{}
+	if !skipDefault {
+		list = DefaultRequest()
+	}
+	for _, code := range codes {
+		if !slices.Contains(list, code) {
+			list = append(list, code)
+		}
+	}
+	return list
+}
+
+// ReleaseFor gives back the lease of a client that may be elsewhere. own is the address of link's interface.
+//
+// Deprecated: Use [Release], which takes that address from link.
+func ReleaseFor(ctx context.Context, link *Link, lease Lease, own net.HardwareAddr) error {
+	defer func(hw net.HardwareAddr) { link.hw = hw }(link.hw)
+	link.hw = own // a Link serves one call at a time
+	return Release(ctx, link, lease)
+}
+
+// notifyDenied calls the Keeper's hook, or without a Keeper the deprecated Denied.
+func (c Config) notifyDenied() error {
+	if c.denied != nil {
+		c.denied()
+		return nil
+	}
+	if c.Denied == nil {
+		return nil
+	}
+	if err := c.Denied(); err != nil {
+		return fmt.Errorf("forget denied address: %w", err)
+	}
+	return nil
+}
+
+// forwardDeprecated checks the deprecated fields, and has Releasable stand in for Successors.
+func (c *KeeperConfig) forwardDeprecated() error {
+	if c.Exchanges < 0 {
+		return fmt.Errorf("field Exchanges: %d can't be negative", c.Exchanges)
+	}
+	if c.Releasable == nil || c.Successors != nil {
+		return nil
+	}
+	c.Successors = func(ctx context.Context, key string, lease Lease) (Successors, error) {
+		releasable, err := c.Releasable(ctx, key, lease)
+		return Successors{Client: !releasable}, err
+	}
+	return nil
+}
