@@ -11,10 +11,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixsocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -87,16 +87,16 @@ func (c *Controller) ask(ctx context.Context, q trace.Question) trace.Controller
 }
 
 func (l *loop) answer(db Database, q trace.Question) trace.Controller {
-	k := portKey(q.NADKey, q.Namespace, q.Pod)
+	k := rowgroup.Port(q.NADKey, q.Namespace, q.Pod)
 	out := trace.Controller{
-		Problems:    l.problems.problems(podObject(k.podName())),
-		NADProblems: l.problems.problems(nadObject(k.nad())),
-		Policies:    l.policiesOf(k),
+		Problems:    l.problems.Messages(object.Pod(k.PodName())),
+		NADProblems: l.problems.Messages(object.NAD(k.NAD())),
+		Policies:    l.state.Policies(k),
 	}
 	if err := l.zone.err(); err != nil {
 		out.ZoneError = err.Error()
 	}
-	name := podnet.PortName(k.nadKey, k.namespace, k.pod)
+	name := k.PortName()
 	for _, p := range db.Rows(k.String(), nbdb.Rows{}).Ports {
 		if p.Name != name {
 			continue
@@ -107,27 +107,6 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 			port.Chassis = b.Chassis
 		}
 		out.Port = port
-	}
-	return out
-}
-
-// policiesOf returns the policies that apply to a port.
-func (l *loop) policiesOf(k key) (out []trace.Policy) {
-	for _, m := range l.inputs.members.of[k] {
-		p := l.inputs.policyObjects.compiled.get(m.row.group)
-		if p.policy() == nil {
-			continue
-		}
-		said := trace.Policy{Name: m.row.group.namespace + "/" + m.row.group.name}
-		for _, d := range policy.Directions() {
-			if p.policy().Isolates(d) {
-				said.Isolates = append(said.Isolates, string(d))
-			}
-			if p.compiled.Allows(d) {
-				said.Allows = append(said.Allows, string(d))
-			}
-		}
-		out = append(out, said)
 	}
 	return out
 }

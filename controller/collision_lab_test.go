@@ -8,6 +8,8 @@ package controller
 import (
 	"strings"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 )
 
 func (s recordedSite) awaitProblem(text string) {
@@ -19,7 +21,7 @@ func (s recordedSite) awaitProblem(text string) {
 func TestTheirNADDoesNotTakeOurNetwork(t *testing.T) {
 	s := newRecordedDatabase(t, "nb-master-no-ipam.json")
 	s.set(t, networkObjects("ovn-dhcp", "blue", "blue"))
-	s.remove(kindPolicy, "ns/blue")
+	s.remove(object.KindPolicy, "ns/blue")
 	s.control("ovn-dhcp")
 	s.nbctl("ls-add", "blue_ovn_layer2_switch", "--", "lsp-add", "blue_ovn_layer2_switch", "shop.x_shop_p",
 		"--", "set", "Logical_Switch_Port", "shop.x_shop_p", "external_ids:pod=true", "external_ids:k8s.ovn.org/network=blue")

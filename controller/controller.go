@@ -1,13 +1,6 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package controller keeps OVN's northbound database in step with pods and
-// NetworkAttachmentDefinitions. Each DHCP network gets a switch and a localnet port. Each
-// attachment of a pod gets a port with the addresses in the pod's annotation.
-//
-// Rows are reconciled in groups, each under a key. An event only says which groups to look at
-// again; their state is then read anew from the source and the database. So a missed event does no
-// lasting harm, and a changed pod costs the work of one pod.
 package controller
 
 import (
@@ -23,24 +16,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 )
 
 // DefaultPluginType is the CNI plugin of OVN-Kubernetes.
-const DefaultPluginType = "ovn-k8s-cni-overlay"
-
-// Kinds of the objects that the controller reads.
-const (
-	kindPod  = "Pod"
-	kindNAD  = "NetworkAttachmentDefinition"
-	kindNode = "Node"
-
-	kindNamespace = "Namespace"
-	kindPolicy    = "MultiNetworkPolicy"
-	kindQoS       = "NetworkQoS"
-)
+const DefaultPluginType = derive.DefaultPluginType // "ovn-k8s-cni-overlay"
 
 // Source provides the objects: from Kubernetes, a directory, or the embedding program. All other
 // methods are called concurrently with Run.
@@ -170,11 +153,10 @@ func New(cfg Config) (*Controller, error) {
 		return nil, fmt.Errorf("controller: %w", err)
 	}
 	if cfg.SB == "" {
-		c.loop.inputs.learner.disabled = true
 		return c, nil
 	}
 	server.Endpoint = cfg.SB
-	c.sb, err = sbdb.New(sbdb.Config{Server: server, PortKey: idPlugin, PortValue: cfg.PluginType})
+	c.sb, err = sbdb.New(sbdb.Config{Server: server, PortKey: derive.PluginKey, PortValue: cfg.PluginType})
 	if err != nil {
 		return nil, fmt.Errorf("controller: %w", err)
 	}

@@ -27,6 +27,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -261,11 +263,11 @@ func portLine(pod, address string) string {
 func TestPodsToRows(t *testing.T) {
 	l := newLab(t)
 	l.control()
-	l.set(t, strings.Replace(netNAD, `"ipam"`, `"vlanID":100,"physicalNetworkName":"physnet","ipam"`, 1))
+	l.set(t, strings.Replace(fixture.NAD, `"ipam"`, `"vlanID":100,"physicalNetworkName":"physnet","ipam"`, 1))
 	l.awaitPorts(localnetPort)
-	l.set(t, podYAML("p1", mac1, ""))
+	l.set(t, fixture.Pod("p1", mac1, ""))
 	l.awaitPorts(localnetPort, portLine("p1", mac1))
-	l.set(t, podYAML("p1", mac1, "192.0.2.7/24"))
+	l.set(t, fixture.Pod("p1", mac1, "192.0.2.7/24"))
 	l.awaitPorts(localnetPort, portLine("p1", mac1+" 192.0.2.7"))
 	for _, tt := range []struct{ table, row, column, want string }{
 		{"Logical_Switch", "net_ovn_localnet_switch", "external_ids", `{"k8s.ovn.org/network"=net, "k8s.ovn.org/role"=secondary, "k8s.ovn.org/topology"=localnet, "ovn-dhcp-ipam/owner"="network/net", "ovn-dhcp-ipam/plugin"=ovn-k8s-cni-overlay, "ovn-dhcp-ipam/settings"="{\"physicalNetworkName\":\"physnet\",\"vlanID\":100,\"mtu\":1500}"}`},
@@ -284,19 +286,19 @@ func TestPodsToRows(t *testing.T) {
 	// Once addresses is repaired, the controller has also seen that the port is up.
 	l.nbctl("set", "Logical_Switch_Port", port1, "up=true", "addresses=unknown")
 	l.awaitPorts(localnetPort, portLine("p1", mac1+" 192.0.2.7"))
-	l.remove(kindPod, "ns/p1")
-	l.set(t, podYAML("p2", "0a:00:00:00:00:02", ""))
+	l.remove(object.KindPod, "ns/p1")
+	l.set(t, fixture.Pod("p2", "0a:00:00:00:00:02", ""))
 	l.awaitPorts(localnetPort, portLine("p1", mac1+" 192.0.2.7"), portLine("p2", "0a:00:00:00:00:02"))
 	l.nbctl("set", "Logical_Switch_Port", port1, "up=false")
 	l.awaitPorts(localnetPort, portLine("p2", "0a:00:00:00:00:02"))
-	l.remove(kindPod, "ns/p2")
-	l.remove(kindNAD, "ns/net")
+	l.remove(object.KindPod, "ns/p2")
+	l.remove(object.KindNAD, "ns/net")
 	l.await("everything", "", func() string { return l.nbctl("show") })
 }
 
 // namedNAD returns the NAD ns/n for the network name.
 func namedNAD(n, name string) string {
-	return strings.NewReplacer("name: net", "name: "+n, "ns/net", "ns/"+n, `"net"`, `"`+name+`"`).Replace(netNAD)
+	return strings.NewReplacer("name: net", "name: "+n, "ns/net", "ns/"+n, `"net"`, `"`+name+`"`).Replace(fixture.NAD)
 }
 
 // TestRestartRepairsExactly checks that a new controller writes only the rows that differ, in one transaction.
@@ -305,13 +307,13 @@ func TestRestartRepairsExactly(t *testing.T) {
 	l := newLab(t)
 	l.nbctl("ls-add", "theirs", "--", "lsp-add", "theirs", "theirs-port", "--", "set", "Logical_Switch", "theirs",
 		"external_ids:k8s.ovn.org/network=net", "external_ids:k8s.ovn.org/role=secondary")
-	l.set(t, netNAD)
+	l.set(t, fixture.NAD)
 	l.set(t, namedNAD("n1", "a-b")+"\n---\n"+namedNAD("n2", "a.b"))
 	want := []string{localnetPort, "a.b_ovn_localnet_port,unknown,", "theirs-port,,"}
 	for i := range pods {
 		name, mac := fmt.Sprintf("p%03d", i), fmt.Sprintf("0a:00:00:00:%02x:%02x", i>>8, i&0xff)
 		address := fmt.Sprintf("198.18.%d.%d", i>>8, i&0xff)
-		l.set(t, podYAML(name, mac, address+"/15"))
+		l.set(t, fixture.Pod(name, mac, address+"/15"))
 		want = append(want, portLine(name, mac+" "+address))
 	}
 	stop := l.control()
@@ -327,9 +329,9 @@ func TestRestartRepairsExactly(t *testing.T) {
 
 	// Once a pod that is created after the restart has its port, the first pass is over.
 	stop = l.control()
-	l.set(t, podYAML("after", "0a:00:00:00:ff:ff", ""))
+	l.set(t, fixture.Pod("after", "0a:00:00:00:ff:ff", ""))
 	l.awaitPorts(append(want, portLine("after", "0a:00:00:00:ff:ff"))...)
-	l.remove(kindPod, "ns/after")
+	l.remove(object.KindPod, "ns/after")
 	l.awaitPorts(want...)
 	if got := l.transactions() - transactions; got != 2 {
 		t.Errorf("a restart, a pod and its removal took %d transactions, want 2", got)
@@ -394,8 +396,8 @@ func TestAdoptsRowsOfItsNames(t *testing.T) {
 		"lsp-add", "net_ovn_localnet_switch", "net_ovn_localnet_port", "--",
 		"lsp-add", "net_ovn_localnet_switch", port1, "--", "set", "Logical_Switch_Port", port1, "external_ids:x=y")
 	ids := l.columns("Logical_Switch_Port", "_uuid,name")
-	l.set(t, netNAD)
-	l.set(t, podYAML("p1", mac1, ""))
+	l.set(t, fixture.NAD)
+	l.set(t, fixture.Pod("p1", mac1, ""))
 	l.control()
 	l.awaitPorts(localnetPort, portLine("p1", mac1))
 	if d := cmp.Diff(ids, l.columns("Logical_Switch_Port", "_uuid,name")); d != "" {
@@ -411,9 +413,9 @@ func TestRefusesRowsOfAnotherNetwork(t *testing.T) {
 	l := newLab(t)
 	l.nbctl("ls-add", "net_ovn_localnet_switch", "--", "set", "Logical_Switch", "net_ovn_localnet_switch", "external_ids:k8s.ovn.org/network=n-e-t")
 	before := l.dump()
-	l.set(t, netNAD)
-	l.set(t, strings.NewReplacer("name: net", "name: blue", "ns/net", "ns/blue", `"net"`, `"blue"`).Replace(netNAD))
-	l.set(t, podYAML("p1", mac1, ""))
+	l.set(t, fixture.NAD)
+	l.set(t, strings.NewReplacer("name: net", "name: blue", "ns/net", "ns/blue", `"net"`, `"blue"`).Replace(fixture.NAD))
+	l.set(t, fixture.Pod("p1", mac1, ""))
 	l.control()
 	l.awaitPorts("blue_ovn_localnet_port,unknown,")
 	l.await("problems", strings.Join([]string{
@@ -431,10 +433,10 @@ func TestRefusesRowsOfAnotherNetwork(t *testing.T) {
 func TestDatabaseRestart(t *testing.T) {
 	l := newLab(t)
 	l.control()
-	l.set(t, netNAD)
+	l.set(t, fixture.NAD)
 	l.awaitPorts(localnetPort)
 	l.kill()
-	l.set(t, podYAML("p1", mac1, ""))
+	l.set(t, fixture.Pod("p1", mac1, ""))
 	l.serve()
 	l.awaitPorts(localnetPort, portLine("p1", mac1))
 
@@ -470,20 +472,20 @@ func TestSupersededControllerWritesNothing(t *testing.T) {
 	l := newLab(t)
 	former := &sleeper{newMemory(), make(chan struct{}), make(chan struct{})}
 	for _, m := range []*memory{former.memory, l.memory} {
-		m.set(t, netNAD)
-		m.set(t, podYAML("p1", mac1, ""))
+		m.set(t, fixture.NAD)
+		m.set(t, fixture.Pod("p1", mac1, ""))
 	}
 	_, ended := l.start(l.controller(former, "former").Run)
 	l.awaitPorts(localnetPort, portLine("p1", mac1))
 
 	// The former leader falls asleep while it has changes to write, and wakes when another one leads.
-	former.set(t, podYAML("p1", mac1, "192.0.2.66/24"))
+	former.set(t, fixture.Pod("p1", mac1, "192.0.2.66/24"))
 	l.awaitPorts(localnetPort, portLine("p1", mac1+" 192.0.2.66"))
-	former.set(t, podYAML("late", "0a:00:00:00:00:02", ""))
+	former.set(t, fixture.Pod("late", "0a:00:00:00:00:02", ""))
 	<-former.asleep
 	wake := sync.OnceFunc(func() { close(former.awake) })
 	t.Cleanup(wake)
-	l.set(t, podYAML("p1", mac1, "192.0.2.1/24"))
+	l.set(t, fixture.Pod("p1", mac1, "192.0.2.1/24"))
 	stop, done := l.start(l.controller(l, "next").Run)
 	l.awaitPorts(localnetPort, portLine("p1", mac1+" 192.0.2.1"))
 	before, transactions := l.dump(), l.transactions()
@@ -504,7 +506,7 @@ func TestSupersededControllerWritesNothing(t *testing.T) {
 	}
 
 	// The next leader goes on. The one after it writes nothing but the fence.
-	l.set(t, podYAML("p2", "0a:00:00:00:00:02", ""))
+	l.set(t, fixture.Pod("p2", "0a:00:00:00:00:02", ""))
 	l.awaitPorts(localnetPort, portLine("p1", mac1+" 192.0.2.1"), portLine("p2", "0a:00:00:00:00:02"))
 	stop()
 	if err := <-done; !errors.Is(err, context.Canceled) {
@@ -512,7 +514,7 @@ func TestSupersededControllerWritesNothing(t *testing.T) {
 	}
 	transactions = l.transactions()
 	l.background(l.controller(l, "last").Run)
-	l.set(t, podYAML("p3", "0a:00:00:00:00:03", "")) // its port shows that the first pass is over
+	l.set(t, fixture.Pod("p3", "0a:00:00:00:00:03", "")) // its port shows that the first pass is over
 	l.await("port", "0a:00:00:00:00:03", func() string {
 		return l.nbctl("--bare", "--columns=addresses", "find", "Logical_Switch_Port", "name=ns.net_ns_p3")
 	})
@@ -527,9 +529,9 @@ func BenchmarkChange(b *testing.B) {
 	for _, pods := range []int{1000, 5000} {
 		b.Run(fmt.Sprintf("%d ports", pods), func(b *testing.B) {
 			l := newLab(b)
-			l.set(b, netNAD)
+			l.set(b, fixture.NAD)
 			for i := range pods {
-				l.set(b, podYAML(fmt.Sprintf("p%d", i), fmt.Sprintf("0a:00:00:00:%02x:%02x", i>>8, i&0xff), ""))
+				l.set(b, fixture.Pod(fmt.Sprintf("p%d", i), fmt.Sprintf("0a:00:00:00:%02x:%02x", i>>8, i&0xff), ""))
 			}
 			l.control()
 			l.await("ports", fmt.Sprint(pods+1), func() string { return fmt.Sprint(strings.Count(l.ports(), "\n") + 1) })
@@ -537,7 +539,7 @@ func BenchmarkChange(b *testing.B) {
 				<-l.poke
 			}
 			for i := 0; b.Loop(); i++ {
-				l.set(b, podYAML("p7", "0a:00:00:00:00:07", fmt.Sprintf("192.0.%d.%d/16", i/250%250, i%250+1)))
+				l.set(b, fixture.Pod("p7", "0a:00:00:00:00:07", fmt.Sprintf("192.0.%d.%d/16", i/250%250, i%250+1)))
 				<-l.poke
 			}
 		})
@@ -549,11 +551,11 @@ func BenchmarkChange(b *testing.B) {
 func TestPortFollowsItsNetwork(t *testing.T) {
 	l := newLab(t)
 	l.control()
-	l.set(t, netNAD)
-	l.set(t, podYAML("p1", mac1, "192.0.2.1/24"))
+	l.set(t, fixture.NAD)
+	l.set(t, fixture.Pod("p1", mac1, "192.0.2.1/24"))
 	l.awaitPorts(localnetPort, portLine("p1", mac1+" 192.0.2.1"))
 	before := l.nbctl("--bare", "--columns=_uuid", "list", "Logical_Switch_Port", port1)
-	l.set(t, strings.Replace(netNAD, `"name":"net"`, `"name":"other"`, 1))
+	l.set(t, strings.Replace(fixture.NAD, `"name":"net"`, `"name":"other"`, 1))
 	l.await("the port's switch", port1, func() string {
 		ports := l.nbctl("--bare", "--columns=name", "find", "Logical_Switch_Port", "external_ids:k8s.ovn.org/network=other")
 		if list := l.nbctl("lsp-list", "other_ovn_localnet_switch"); !strings.Contains(list, "("+port1+")") {

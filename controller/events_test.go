@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
@@ -31,11 +32,11 @@ func TestAnyEvents(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			sb := &southboundFake{}
-			use := func(l *loop, m *memory) {
-				l.inputs.learner.standard, l.inputs.former.enabled = podnet.LearnAll, true
-				sb.use(l, m)
+			configure := func(cfg *Config, m *memory) {
+				cfg.Learn = podnet.LearnAll
+				cfg.AnnotatePod = m.annotatePod
 			}
-			(&bench{zone: oneOf(random, "", "z1", "z1"), prepare: use}).run(t, func(b *bench) {
+			(&bench{zone: oneOf(random, "", "z1", "z1"), configure: configure, prepare: sb.use}).run(t, func(b *bench) {
 				var events []string
 				w := world{random, sb, map[string][]string{}, map[string][]any{}}
 				const steps = 12
@@ -134,7 +135,7 @@ func (w world) event(b *bench) string {
 	case kind == "ARP":
 		return w.claim(b)
 	case kind == "refusal":
-		refused := oneOf(random, groupNetwork, groupPort, groupPolicy, groupDeny, groupSet)
+		refused := oneOf(random, rowgroup.KindNetwork, rowgroup.KindPort, rowgroup.KindPolicy, rowgroup.KindDeny, rowgroup.KindSet)
 		b.db.refuseGroup(refused)
 		return fmt.Sprintf("# the database refuses each %s", refused)
 	}
@@ -165,7 +166,7 @@ status: {phase: %[15]s}
 func (w world) claim(b *bench) string {
 	var open []nbdb.Port
 	for _, p := range b.db.All().Ports {
-		if p.Enabled == nil && p.Options[optionNoAnnouncement] != "" && isOpen(p.PortSecurity) {
+		if p.Enabled == nil && p.Options["disable_garp_rarp"] != "" && strings.Contains(p.PortSecurity[0], " 0.0.0.0/0") {
 			open = append(open, p)
 		}
 	}

@@ -4,7 +4,6 @@
 package controller
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -16,10 +15,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/yaml"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -27,23 +26,23 @@ import (
 type memory struct {
 	writing  sync.Mutex // held from reading an object to writing it back
 	mu       sync.Mutex
-	objects  map[object]*unstructured.Unstructured
-	problems map[object]map[string]string
+	objects  map[object.Ref]*unstructured.Unstructured
+	problems map[object.Ref]map[string]string
 	reports  int
 	// reportedOn has the objects that Report was called for, with or without problems.
-	reportedOn map[object]bool
+	reportedOn map[object.Ref]bool
 	changed    func(kind, namespace, name string)
 }
 
 func newMemory() *memory {
-	return &memory{objects: map[object]*unstructured.Unstructured{}, problems: map[object]map[string]string{}, reportedOn: map[object]bool{}}
+	return &memory{objects: map[object.Ref]*unstructured.Unstructured{}, problems: map[object.Ref]map[string]string{}, reportedOn: map[object.Ref]bool{}}
 }
 
 func (m *memory) Run(ctx context.Context, changed func(kind, namespace, name string), synced func()) error {
 	m.mu.Lock()
 	m.changed = changed
 	for o := range m.objects {
-		changed(o.kind, o.namespace, o.name)
+		changed(o.Kind, o.Namespace, o.Name)
 	}
 	m.mu.Unlock()
 	synced()
@@ -54,21 +53,14 @@ func (m *memory) Run(ctx context.Context, changed func(kind, namespace, name str
 // set creates or replaces the objects of a YAML stream.
 func (m *memory) set(t testing.TB, stream string) {
 	t.Helper()
-	for doc := range strings.SplitSeq(stream, "\n---\n") {
-		u := &unstructured.Unstructured{}
-		if err := yaml.Unmarshal([]byte(doc), &u.Object); err != nil {
-			t.Fatalf("%v in\n%s", err, doc)
-		}
-		if u.Object == nil {
-			continue
-		}
-		m.put(object{u.GetKind(), u.GetNamespace(), u.GetName()}, u)
+	for o, u := range fixture.Objects(t, stream) {
+		m.put(o, u)
 	}
 }
 
 // annotate sets one annotation of a pod.
 func (m *memory) annotate(namespace, name, annotation, value string) {
-	o := object{kindPod, namespace, name}
+	o := object.Ref{Kind: object.KindPod, Namespace: namespace, Name: name}
 	m.mu.Lock()
 	u := m.objects[o].DeepCopy()
 	m.mu.Unlock()
@@ -94,50 +86,39 @@ func (m *memory) annotatePod(_ context.Context, namespace, name string, uid type
 }
 
 func (m *memory) remove(kind, name string) {
-	m.put(named(kind, name), nil)
+	m.put(object.Named(kind, name), nil)
 }
 
-func (m *memory) put(o object, u *unstructured.Unstructured) {
+func (m *memory) put(o object.Ref, u *unstructured.Unstructured) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.objects[o] = u; u == nil {
 		delete(m.objects, o)
 	}
 	if m.changed != nil {
-		m.changed(o.kind, o.namespace, o.name)
+		m.changed(o.Kind, o.Namespace, o.Name)
 	}
 }
 
 func (m *memory) Object(kind, namespace, name string) *unstructured.Unstructured {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.objects[object{kind, namespace, name}]
+	return m.objects[object.Ref{Kind: kind, Namespace: namespace, Name: name}]
 }
 
 func (m *memory) Pod(namespace, name string) *corev1.Pod {
-	return typed[corev1.Pod](m.Object(kindPod, namespace, name))
+	return fixture.Typed[corev1.Pod](m.Object(object.KindPod, namespace, name))
 }
 
 func (m *memory) Node(name string) *corev1.Node {
-	return typed[corev1.Node](m.Object(kindNode, "", name))
-}
-
-func typed[T any](u *unstructured.Unstructured) *T {
-	if u == nil {
-		return nil
-	}
-	out := new(T)
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, out); err != nil {
-		panic(err)
-	}
-	return out
+	return fixture.Typed[corev1.Node](m.Object(object.KindNode, "", name))
 }
 
 func (m *memory) Report(_ context.Context, kind, namespace, name string, problems map[string]string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.reports++
-	o := object{kind, namespace, name}
+	o := object.Ref{Kind: kind, Namespace: namespace, Name: name}
 	m.reportedOn[o] = true
 	if m.problems[o] = maps.Clone(problems); len(problems) == 0 {
 		delete(m.problems, o)
@@ -205,7 +186,7 @@ func (s *rowStore) do(f func()) {
 	}
 }
 
-// refuseGroup makes the database refuse changes to a group of rows, such as groupPort; "" stands for none.
+// refuseGroup makes the database refuse changes to a group of rows, such as rowgroup.KindPort; "" stands for none.
 func (s *rowStore) refuseGroup(group string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -218,46 +199,4 @@ func (s *rowStore) setUp(t testing.TB, port string, up bool) {
 	if err := s.SetUp(port, up); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// sections splits a golden file at its "== name ==" lines.
-func sections(t testing.TB, data []byte) map[string]string {
-	t.Helper()
-	out := map[string]string{}
-	name := ""
-	for line := range bytes.Lines(data) {
-		if text := strings.TrimSpace(string(line)); strings.HasPrefix(text, "== ") && strings.HasSuffix(text, " ==") {
-			name = strings.Trim(text, "= ")
-			continue
-		}
-		out[name] += string(line)
-	}
-	return out
-}
-
-// netNAD is a NAD of network "net".
-const netNAD = `
-kind: NetworkAttachmentDefinition
-metadata: {namespace: ns, name: net}
-spec:
-  config: '{"name":"net","type":"ovn-k8s-cni-overlay","netAttachDefName":"ns/net","topology":"localnet","ipam":{"type":"dhcp"}}'
-`
-
-// podYAML returns a pod in namespace ns with one attachment, by netNAD. address may be empty.
-func podYAML(name, mac, address string) string {
-	addresses := `[],"dhcp":{"broadcast":true}`
-	if address != "" {
-		addresses = `["` + address + `"]`
-	}
-	return fmt.Sprintf(`
-kind: Pod
-metadata:
-  namespace: ns
-  name: %[1]s
-  uid: uid-%[1]s
-  annotations:
-    k8s.ovn.org/pod-networks: '{"ns/net":{"mac_address":"%[2]s","ip_addresses":%[3]s,"ipam_mode":"dhcp"}}'
-spec: {nodeName: n1}
-status: {phase: Running}
-`, name, mac, addresses)
 }

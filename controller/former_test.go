@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,6 +14,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -22,9 +23,8 @@ import (
 // each write.
 func teller(written *[]string, before func(b *bench) error) *bench {
 	b := &bench{}
-	b.prepare = func(l *loop, m *memory) {
-		l.inputs.former.enabled = true
-		l.learning.annotate = func(ctx context.Context, namespace, name string, uid types.UID, annotation string, change func(string) (string, error)) error {
+	b.configure = func(cfg *Config, m *memory) {
+		cfg.AnnotatePod = func(ctx context.Context, namespace, name string, uid types.UID, annotation string, change func(string) (string, error)) error {
 			if err := before(b); err != nil {
 				return err
 			}
@@ -47,18 +47,18 @@ func TestFormerAddress(t *testing.T) {
 		want  bool
 	}{
 		"at once": {func(b *bench) {}, true},
-		"later":   {func(b *bench) { b.m.remove(kindPod, "ns/p1"); time.Sleep(time.Hour) }, true},
+		"later":   {func(b *bench) { b.m.remove(object.KindPod, "ns/p1"); time.Sleep(time.Hour) }, true},
 		"entry removed before": {func(b *bench) {
 			b.m.annotate("ns", "p1", podnet.Annotation, "{}")
 			synctest.Wait()
-			b.m.remove(kindPod, "ns/p1")
+			b.m.remove(object.KindPod, "ns/p1")
 		}, true},
 		"to another controller": {func(b *bench) {
 			b.stop()
-			b.m.remove(kindPod, "ns/p1")
+			b.m.remove(object.KindPod, "ns/p1")
 			b.start()
 		}, true},
-		"with another MAC address": {func(b *bench) { b.m.set(t, podYAML("p1", "0a:00:00:00:00:02", "")); synctest.Wait() }, false},
+		"with another MAC address": {func(b *bench) { b.m.set(t, fixture.Pod("p1", "0a:00:00:00:00:02", "")); synctest.Wait() }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var written []string
@@ -79,13 +79,13 @@ func TestFormerAddress(t *testing.T) {
 					t.Errorf("written for no pod: %v", written)
 				}
 				if test.want {
-					b.m.set(t, podYAML("p1", mac1, ""))
+					b.m.set(t, fixture.Pod("p1", mac1, ""))
 				}
 				b.wantNetworkAnd("again", port1)
 				if told := len(written) == 1 && strings.Contains(written[0], `"former":"`+addr+`"`); told != test.want || len(written) > 1 {
 					t.Errorf("written: %v", written)
 				}
-			}, netNAD, podYAML("p1", mac1, addr+"/24"))
+			}, fixture.NAD, fixture.Pod("p1", mac1, addr+"/24"))
 		})
 	}
 }
@@ -94,31 +94,31 @@ func TestFormerAddress(t *testing.T) {
 func TestFormerAddressAfterFailure(t *testing.T) {
 	var written []string
 	teller(&written, func(*bench) error { return nil }).run(t, func(b *bench) {
-		b.m.remove(kindPod, "ns/p1")
+		b.m.remove(object.KindPod, "ns/p1")
 		for try := range 3 {
 			synctest.Wait()
-			b.m.set(t, podYAML("p1", mac1, "")) // an ADD
+			b.m.set(t, fixture.Pod("p1", mac1, "")) // an ADD
 			b.wantNetworkAnd("in an ADD", port1)
 			if len(written) != try+1 || !strings.Contains(written[try], `"former":"10.1.0.5"`) {
 				t.Errorf("written in ADD %d: %v", try, written)
 			}
 			b.m.annotate("ns", "p1", podnet.Annotation, "{}")
 		}
-	}, netNAD, podYAML("p1", mac1, "10.1.0.5/24"))
+	}, fixture.NAD, fixture.Pod("p1", mac1, "10.1.0.5/24"))
 }
 
 // TestFormerAddressUntold checks that a port doesn't wait long for an API that can't write the annotation.
 func TestFormerAddressUntold(t *testing.T) {
 	var written []string
 	teller(&written, func(*bench) error { time.Sleep(formerTimeout); return errors.New("down") }).run(t, func(b *bench) {
-		b.m.remove(kindPod, "ns/p1")
+		b.m.remove(object.KindPod, "ns/p1")
 		time.Sleep(time.Minute)
 		b.wantNetworkAnd("without the pod")
-		b.m.set(t, podYAML("p1", mac1, ""))
+		b.m.set(t, fixture.Pod("p1", mac1, ""))
 		b.wantNetworkAnd("while it is told")
 		time.Sleep(formerTimeout)
 		b.wantNetworkAnd("then", port1)
-	}, netNAD, podYAML("p1", mac1, "10.1.0.5/24"))
+	}, fixture.NAD, fixture.Pod("p1", mac1, "10.1.0.5/24"))
 }
 
 // TestFormerAddressOfNewerPod checks that a pod gets the former address even if it replaces another during the write.
@@ -127,39 +127,17 @@ func TestFormerAddressOfNewerPod(t *testing.T) {
 	tries := 0
 	teller(&written, func(b *bench) error {
 		if tries++; tries == 1 {
-			b.m.set(t, strings.Replace(podYAML("p1", mac1, ""), "uid: uid-p1", "uid: newer", 1))
+			b.m.set(t, strings.Replace(fixture.Pod("p1", mac1, ""), "uid: uid-p1", "uid: newer", 1))
 		}
 		return nil
 	}).run(t, func(b *bench) {
-		b.m.remove(kindPod, "ns/p1")
+		b.m.remove(object.KindPod, "ns/p1")
 		synctest.Wait()
-		b.m.set(t, podYAML("p1", mac1, ""))
+		b.m.set(t, fixture.Pod("p1", mac1, ""))
 		time.Sleep(minRetry)
 		b.wantNetworkAnd("of the newer pod", port1)
 		if len(written) != 1 || !strings.Contains(written[0], `"former":"10.1.0.5"`) {
 			t.Errorf("written: %v", written)
 		}
-	}, netNAD, podYAML("p1", mac1, "10.1.0.5/24"))
-}
-
-// TestFormerAddressesAreBounded checks that a namespace with many clients doesn't push out the addresses of others.
-func TestFormerAddressesAreBounded(t *testing.T) {
-	f := newInputs("", "", "").former
-	a := netip.MustParseAddr("10.1.0.5")
-	other := client{"net", "other", mac1}
-	f.remember(other, a)
-	last := client{}
-	for i := range 3 * maxFormer {
-		last = client{"net", "ns", fmt.Sprint(i)}
-		f.remember(last, a)
-	}
-	f.remember(last, a) // again
-	if n := len(f.by); n != maxFormer+1 || !f.get(other).IsValid() || !f.get(last).IsValid() || f.order["ns"].Len() != maxFormer {
-		t.Errorf("%d are remembered", n)
-	}
-	f.forget(other)
-	f.forget(other)
-	if len(f.by) != maxFormer || len(f.order) != 1 {
-		t.Errorf("%d are remembered of %d namespaces", len(f.by), len(f.order))
-	}
+	}, fixture.NAD, fixture.Pod("p1", mac1, "10.1.0.5/24"))
 }

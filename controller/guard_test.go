@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -26,28 +28,28 @@ func TestDeniedAddressIsGuarded(t *testing.T) {
 			})
 			return found
 		}
-		b.m.set(t, vmYAML("p1", mac1, "192.0.2.2/24", podnet.StateBound))
+		b.m.set(t, fixture.VM("p1", mac1, "192.0.2.2/24", podnet.StateBound))
 		b.wantProblem("two have the address", ReasonAddressInUse)
 		if !guarded() {
 			t.Error("the port without an address is not guarded")
 		}
-		b.m.set(t, vmYAML("p1", mac1, "192.0.2.3/24", podnet.StateBound))
+		b.m.set(t, fixture.VM("p1", mac1, "192.0.2.3/24", podnet.StateBound))
 		if guarded() {
 			t.Error("the port is guarded with an address of its own")
 		}
-	}, netNAD, vmYAML("p2", mac2, "192.0.2.2/24", podnet.StateBound))
+	}, fixture.NAD, fixture.VM("p2", mac2, "192.0.2.2/24", podnet.StateBound))
 }
 
 // TestKeptPortIsGuarded checks the guards of a port that stays as it is because its annotation, entry or NAD can't be
 // read. An open port must stay guarded, and the address of any other port must stay closed to open ports.
 func TestKeptPortIsGuarded(t *testing.T) {
-	second := strings.NewReplacer("name: net", "name: second", "ns/net", "ns/second").Replace(netNAD)
+	second := strings.NewReplacer("name: net", "name: second", "ns/net", "ns/second").Replace(fixture.NAD)
 	onSecond := func(pod string) string { return strings.ReplaceAll(pod, "ns/net", "ns/second") }
 	const port = "ns.second_ns_p1"
 	for name, unknown := range map[string]func(b *bench){
 		"annotation": func(b *bench) { b.m.annotate("ns", "p1", podnet.Annotation, "{") },
 		"entry":      func(b *bench) { b.m.annotate("ns", "p1", podnet.Annotation, `{"ns/second":{}}`) },
-		"NAD":        func(b *bench) { b.m.remove(kindNAD, "ns/second") },
+		"NAD":        func(b *bench) { b.m.remove(object.KindNAD, "ns/second") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			for state, want := range map[string]string{podnet.StateOpen: "", podnet.StateBound: "192.0.2.2"} {
@@ -80,7 +82,7 @@ func TestKeptPortIsGuarded(t *testing.T) {
 					if b.db.transactions != before {
 						t.Errorf("%s: a restart has changed something", state)
 					}
-				}, netNAD, second, onSecond(vmYAML("p1", mac1, "192.0.2.2/24", state)))
+				}, fixture.NAD, second, onSecond(fixture.VM("p1", mac1, "192.0.2.2/24", state)))
 			}
 		})
 	}

@@ -11,10 +11,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/ownership"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -24,41 +29,47 @@ type loop struct {
 	annotation podnet.AnnotationKey
 	log        *slog.Logger
 	pending    *pending
-	inputs     *inputs
-	problems   *problemReporter
+	state      *derive.State
+	problems   *problem.Reporter
 	metrics    loopMetrics
 	inStep     atomic.Bool // there is a session, and everything was looked at
 	wrote      bool        // rows were written in this round
 	zone       *zoneCheck
-	ownership  *ownership
+	ownership  *ownership.Tracker
 
-	unwanted      map[key]time.Time               // when rows were first seen to be unwanted
-	retries       workqueue.TypedRateLimiter[key] // of what could not be written
-	changed       map[object]bool                 // policies and QoS that have changed in this round
+	unwanted      map[rowgroup.Key]time.Time               // when rows were first seen to be unwanted
+	retries       workqueue.TypedRateLimiter[rowgroup.Key] // of what could not be written
+	changed       map[object.Ref]bool                      // policies and QoS that have changed in this round
 	learning      learning
-	writingFormer map[client]bool // clients whose former address is being written
+	writingFormer map[derive.DHCPClient]bool // clients whose former address is being written
 }
 
 func newLoop(cfg Config, p *pending) *loop {
 	m := newLoopMetrics()
-	l := &loop{
+	state := derive.New(derive.Options{
+		PluginType:      cfg.PluginType,
+		Zone:            cfg.Zone,
+		Learn:           cfg.Learn,
+		AnnotationKey:   cfg.AnnotationKey,
+		NoSouthbound:    cfg.SB == "",
+		FormerAddresses: cfg.AnnotatePod != nil,
+	})
+	return &loop{
 		source:        cfg.Source,
 		annotation:    cfg.AnnotationKey,
 		log:           cfg.Log,
 		pending:       p,
-		inputs:        newInputs(cfg.PluginType, cfg.Zone, cfg.Learn),
-		problems:      newProblemReporter(cfg.Source, cfg.Log, m),
+		state:         state,
+		problems:      problem.NewReporter(cfg.Source, cfg.Log, m.reported, m.problems),
 		metrics:       m,
-		ownership:     newOwnership(),
+		ownership:     ownership.NewTracker(cfg.PluginType, state, cfg.Log),
 		zone:          &zoneCheck{name: cfg.Zone, nodes: sets.New[string]()},
-		unwanted:      map[key]time.Time{},
-		retries:       workqueue.NewTypedItemExponentialFailureRateLimiter[key](minRetry, maxRetry),
-		changed:       map[object]bool{},
+		unwanted:      map[rowgroup.Key]time.Time{},
+		retries:       workqueue.NewTypedItemExponentialFailureRateLimiter[rowgroup.Key](minRetry, maxRetry),
+		changed:       map[object.Ref]bool{},
 		learning:      newLearning(cfg.AnnotatePod),
-		writingFormer: map[client]bool{},
+		writingFormer: map[derive.DHCPClient]bool{},
 	}
-	l.inputs.former.enabled = cfg.AnnotatePod != nil
-	return l
 }
 
 // run works on one session with the database until ctx ends or the session fails.
@@ -73,15 +84,15 @@ func (l *loop) run(ctx context.Context, db Database) error {
 		l.pending.addOwner(owner)
 	}
 	// Rows that an earlier session has seen may be gone.
-	l.pending.add(func(e *events) { maps.Copy(e.keys, l.inputs.derivations.rowKeys()) })
-	l.ownership.invalidate()
+	l.pending.add(func(e *events) { maps.Copy(e.keys, l.state.Keys()) })
+	l.ownership.Invalidate()
 	defer l.inStep.Store(false)
 	for {
 		if err := l.reconcile(ctx, db); err != nil {
 			return err
 		}
 		l.inStep.Store(true)
-		if len(l.inputs.derivations.due) > 0 {
+		if l.state.HasDue() {
 			continue
 		}
 		select {
@@ -96,17 +107,17 @@ func (l *loop) run(ctx context.Context, db Database) error {
 // alarm returns a channel that fires when something becomes due, or nil if nothing will.
 func (l *loop) alarm() <-chan time.Time {
 	var waits []time.Duration
-	if len(l.problems.dirty) > 0 {
+	if l.problems.Pending() {
 		waits = append(waits, minRetry)
 	}
-	if d := l.inputs.derivations; len(d.later) > 0 {
-		waits = append(waits, time.Until(d.next))
+	if at, ok := l.state.NextDue(); ok {
+		waits = append(waits, time.Until(at))
 	}
 	for _, r := range l.learning.recalls {
 		waits = append(waits, time.Until(r.at))
 	}
-	if l.ownership.contested.Len() > 0 {
-		waits = append(waits, time.Until(l.ownership.recheckAt))
+	if at, ok := l.ownership.NextCheck(); ok {
+		waits = append(waits, time.Until(at))
 	}
 	if len(waits) == 0 {
 		return nil
@@ -116,7 +127,7 @@ func (l *loop) alarm() <-chan time.Time {
 
 // reconcile looks at what is pending or due, and writes the changes.
 func (l *loop) reconcile(ctx context.Context, db Database) error {
-	l.inputs.derivations.advance(time.Now())
+	l.state.BeginRound(time.Now())
 	began := time.Now()
 	events := l.pending.take()
 	for _, call := range events.calls {
@@ -126,142 +137,109 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	objects, keys := events.objects, events.keys
 	// Nodes come first: what a pod gets depends on its node.
 	for o := range objects {
-		if o.kind == kindNode {
-			l.lookAtNode(o.name)
+		if o.Kind == object.KindNode {
+			l.lookAtNode(o.Name)
 		}
 	}
 	if l.zone.update(l.log) {
 		events.all = true
-		l.ownership.invalidate()
+		l.ownership.Invalidate()
 	}
 	for o := range objects {
 		l.look(o)
 	}
 	// The status of NADs depends on the existing rows.
-	if err := l.observe(ctx, db, keys); err != nil {
+	mayTakeOver := l.zone.err() == nil
+	if err := l.ownership.Observe(ctx, db, keys, mayTakeOver); err != nil {
 		return err
 	}
 	l.reconcileMACBindings(time.Now(), events.observed)
 	if events.all {
-		maps.Copy(keys, l.inputs.derivations.rowKeys())
+		maps.Copy(keys, l.state.Keys())
 	}
-	l.inputs.deriveDue(keys)
+	l.state.DeriveDue(keys)
 	l.reportNADs()
 	l.reportPolicyObjects()
 	// New networks come first, since all other rows need them. The rest is one transaction, so that
 	// a port is never without its port groups.
-	first, rest := split(slices.Collect(maps.Keys(keys)), func(k key) bool {
-		return k.group == groupNetwork && !l.inputs.rows.get(k).present
+	first, rest := collections.Partition(slices.Collect(maps.Keys(keys)), func(k rowgroup.Key) bool {
+		return k.Kind == rowgroup.KindNetwork && !l.state.Exists(k)
 	})
-	for _, batch := range [][]key{first, rest} {
+	for _, batch := range [][]rowgroup.Key{first, rest} {
 		if err := l.sync(ctx, db, batch); err != nil {
 			return err
 		}
 	}
 	l.metrics.ended(began, events.first, l.wrote)
-	l.problems.flush(ctx)
+	l.problems.Flush(ctx)
 	for o := range objects {
 		if l.gone(o) {
-			l.problems.forget(o)
+			l.problems.Forget(o)
 		}
 	}
 	return nil
 }
 
-func (l *loop) look(o object) {
-	name := o.namespace + "/" + o.name
-	switch o.kind {
-	case kindPod:
-		var p *pod
-		if object := l.source.Pod(o.namespace, o.name); object != nil {
-			p = parsePod(object, l.annotation)
+// look reads an object from the source again.
+func (l *loop) look(o object.Ref) {
+	switch o.Kind {
+	case object.KindPod:
+		update := l.state.SetPod(o, l.source.Pod(o.Namespace, o.Name))
+		l.forget(update.Guests)
+		l.problems.Set(o.String(), update.Problems)
+		if update.Attached {
+			l.problems.Track(o)
 		}
-		l.forget(l.inputs.objects.pods.get(name), p)
-		l.inputs.setPod(name, p)
-		if l.inputs.objects.placeOf(p) != here {
-			l.problems.set(o.String(), nil)
-			return
+	case object.KindNAD:
+		nad := l.state.SetNAD(o, l.source.Object(o.Kind, o.Namespace, o.Name))
+		l.ownership.SetNAD(o.NamespacedName(), nad)
+		if nad.Ours {
+			l.problems.Track(o)
 		}
-		l.problems.set(o.String(), p.problems(o))
-		if p.err != nil || len(p.entries) > 0 {
-			l.problems.know(o)
+	case object.KindNamespace:
+		l.state.SetNamespace(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name))
+	case object.KindPolicy, object.KindQoS:
+		if l.state.SetPolicy(o, l.source.Object(o.Kind, o.Namespace, o.Name)) {
+			l.changed[o] = true
 		}
-	case kindNAD:
-		var n *nad
-		if object := l.source.Object(o.kind, o.namespace, o.name); object != nil {
-			n = parseNAD(object, l.inputs.plugin)
-		}
-		l.ownership.replaceNAD(l.inputs.objects.nads.peek(name), n)
-		l.inputs.objects.nads.set(name, n, n != nil)
-		if n != nil && n.ours {
-			l.problems.know(o)
-		}
-	case kindNamespace:
-		var labels map[string]string
-		if object := l.source.Object(o.kind, o.namespace, o.name); object != nil {
-			labels = map[string]string{corev1.LabelMetadataName: o.name}
-			maps.Copy(labels, object.GetLabels())
-		}
-		if !maps.Equal(l.inputs.objects.namespaces.get(o.name), labels) {
-			l.inputs.objects.namespaces.set(o.name, labels, labels != nil)
-		}
-	case kindPolicy, kindQoS:
-		l.lookAtPolicyObject(o)
-	}
-}
-
-func (l *loop) lookAtPolicyObject(o object) {
-	var r *policyObject
-	if object := l.source.Object(o.kind, o.namespace, o.name); object != nil {
-		r = parsePolicyObject(object)
-	}
-	if l.inputs.policyObjects.all.set(o, r, r != nil) {
-		l.inputs.derivations.begin(compileKey(o))
-		l.changed[o] = true
 	}
 }
 
 // reportPolicyObjects reports on the policies and QoS that were compiled again, if
 // they concern our networks.
 func (l *loop) reportPolicyObjects() {
-	for o, said := range l.inputs.policyObjects.looked {
-		if l.problems.set(o.String(), said.problems); !said.concerns {
+	for o, status := range l.state.TakePolicyStatus() {
+		l.problems.Set(o.String(), status.Problems)
+		if !status.Ours {
 			continue
 		}
-		if l.problems.know(o); l.changed[o] {
-			l.problems.renew(o)
+		l.problems.Track(o)
+		if l.changed[o] {
+			l.problems.Resend(o)
 		}
 	}
-	clear(l.inputs.policyObjects.looked)
 	clear(l.changed)
 }
 
 func (l *loop) reportNADs() {
-	if l.inputs.networks.changed {
-		l.inputs.networks.changed = false
-		l.problems.set(kindNAD, l.inputs.nadProblems())
+	if problems, changed := l.state.TakeNADProblems(); changed {
+		l.problems.Set(object.KindNAD, problems)
 		l.setLearners()
 	}
 }
 
 // lookAtNode reads a node again and, if it has changed, the pods on it.
 func (l *loop) lookAtNode(name string) {
-	var n *node
-	if object := l.source.Node(name); object != nil {
-		n = parseNode(object)
-	}
-	l.zone.setNode(name, n)
-	if !l.inputs.objects.nodes.set(name, n, n != nil) {
-		return
-	}
-	for _, pod := range slices.Collect(l.inputs.objects.podsByNode.of(name)) { // look changes the index
-		l.look(podObject(pod))
+	node := l.source.Node(name)
+	l.zone.setNode(name, node)
+	for _, pod := range l.state.SetNode(name, node) {
+		l.look(pod)
 	}
 }
 
-func (l *loop) gone(o object) bool {
-	if o.kind == kindPod {
-		return l.source.Pod(o.namespace, o.name) == nil
+func (l *loop) gone(o object.Ref) bool {
+	if o.Kind == object.KindPod {
+		return l.source.Pod(o.Namespace, o.Name) == nil
 	}
-	return l.source.Object(o.kind, o.namespace, o.name) == nil
+	return l.source.Object(o.Kind, o.Namespace, o.Name) == nil
 }

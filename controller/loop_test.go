@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -31,6 +33,8 @@ type bench struct {
 	zone string
 	stop func()
 
+	// configure, if set, changes the configuration of the loop.
+	configure func(cfg *Config, m *memory)
 	// prepare, if set, changes the loop before it starts.
 	prepare func(l *loop, m *memory)
 	pending *pending
@@ -62,7 +66,11 @@ func (b *bench) start() {
 	ctx, cancel := context.WithCancel(b.t.Context())
 	p := newPending()
 	b.db.changed = p.addOwner
-	l := newLoop(Config{Source: b.m, PluginType: DefaultPluginType, Zone: b.zone, Log: slog.New(slog.DiscardHandler)}, p)
+	cfg := Config{Source: b.m, SB: "set by prepare", PluginType: DefaultPluginType, Zone: b.zone, Log: slog.New(slog.DiscardHandler)}
+	if b.configure != nil {
+		b.configure(&cfg, b.m)
+	}
+	l := newLoop(cfg, p)
 	b.pending = p
 	if b.prepare != nil {
 		b.prepare(l, b.m)
@@ -149,17 +157,17 @@ func TestRestartInStepWritesNothing(t *testing.T) {
 		b.start()
 		b.wantNetworkAnd("after a restart", port1)
 		b.wantTransactions(2)
-	}, netNAD, podYAML("p1", mac1, "192.0.2.1/24"))
+	}, fixture.NAD, fixture.Pod("p1", mac1, "192.0.2.1/24"))
 }
 
 func TestPortOfPodThatIsGone(t *testing.T) {
-	completed := strings.Replace(podYAML("p1", mac1, ""), "Running", "Succeeded", 1)
-	noEntry := strings.Replace(podYAML("p1", mac1, ""), "ns/net", "ns/other", 1)
+	completed := strings.Replace(fixture.Pod("p1", mac1, ""), "Running", "Succeeded", 1)
+	noEntry := strings.Replace(fixture.Pod("p1", mac1, ""), "ns/net", "ns/other", 1)
 	for name, end := range map[string]func(b *bench){
-		"deleted":   func(b *bench) { b.m.remove(kindPod, "ns/p1") },
+		"deleted":   func(b *bench) { b.m.remove(object.KindPod, "ns/p1") },
 		"completed": func(b *bench) { b.m.set(b.t, completed) },
 		"no entry":  func(b *bench) { b.m.set(b.t, noEntry) },
-		"no NAD":    func(b *bench) { b.m.remove(kindNAD, "ns/net"); b.m.remove(kindPod, "ns/p1") },
+		"no NAD":    func(b *bench) { b.m.remove(object.KindNAD, "ns/net"); b.m.remove(object.KindPod, "ns/p1") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			startBench(t, func(b *bench) {
@@ -178,7 +186,7 @@ func TestPortOfPodThatIsGone(t *testing.T) {
 				} else {
 					b.wantNetworkAnd("when the time is up")
 				}
-			}, netNAD, podYAML("p1", mac1, ""))
+			}, fixture.NAD, fixture.Pod("p1", mac1, ""))
 		})
 	}
 }
@@ -186,51 +194,51 @@ func TestPortOfPodThatIsGone(t *testing.T) {
 func TestPortGoesWhenUnbound(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.db.setUp(t, port1, true)
-		b.m.remove(kindPod, "ns/p1")
+		b.m.remove(object.KindPod, "ns/p1")
 		time.Sleep(time.Second)
 		b.wantNetworkAnd("while the port is bound", port1)
 		b.db.setUp(t, port1, false)
 		b.wantNetworkAnd("when it is unbound")
-	}, netNAD, podYAML("p1", mac1, ""))
+	}, fixture.NAD, fixture.Pod("p1", mac1, ""))
 }
 
 func TestPodComesBack(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.db.setUp(t, port1, true)
 		for range 3 { // the delay starts anew each time
-			b.m.remove(kindPod, "ns/p1")
+			b.m.remove(object.KindPod, "ns/p1")
 			time.Sleep(unboundAfter - time.Second)
 			b.wantNetworkAnd("while the pod is gone", port1)
-			b.m.set(t, podYAML("p1", mac1, "192.0.2.1/24"))
+			b.m.set(t, fixture.Pod("p1", mac1, "192.0.2.1/24"))
 			time.Sleep(time.Minute)
 			b.wantNetworkAnd("when the pod is back", port1)
 		}
-	}, netNAD, podYAML("p1", mac1, ""))
+	}, fixture.NAD, fixture.Pod("p1", mac1, ""))
 }
 
 func TestNetworkGoesAfterItsPorts(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.db.setUp(t, port1, true)
-		b.m.remove(kindNAD, "ns/net")
+		b.m.remove(object.KindNAD, "ns/net")
 		b.wantNetworkAnd("while a port is bound", port1)
 		b.wantProblem("without NAD", ReasonNetworkUnusable)
 		b.db.setUp(t, port1, false)
 		b.wantNetworkAnd("while the pod is there", port1)
-		b.m.remove(kindPod, "ns/p1")
+		b.m.remove(object.KindPod, "ns/p1")
 		b.wantRows("without the pod")
-		b.m.set(t, netNAD)
-		b.m.set(t, podYAML("p1", mac1, ""))
+		b.m.set(t, fixture.NAD)
+		b.m.set(t, fixture.Pod("p1", mac1, ""))
 		b.wantNetworkAnd("with both again", port1)
 		b.wantProblem("with both again", "")
-	}, netNAD, podYAML("p1", mac1, ""))
+	}, fixture.NAD, fixture.Pod("p1", mac1, ""))
 }
 
 func TestBrokenInputKeepsRows(t *testing.T) {
-	good := podYAML("p1", mac1, "192.0.2.1/24")
+	good := fixture.Pod("p1", mac1, "192.0.2.1/24")
 	for name, tt := range map[string]struct{ broken, reason string }{
 		"annotation":  {strings.Replace(good, `'{"ns`, `'{{"ns`, 1), ReasonInvalidAnnotation},
 		"MAC address": {strings.Replace(good, mac1, "x", 1), ReasonInvalidAnnotation},
-		"NAD":         {strings.Replace(netNAD, `"ipam"`, `"vlanID":-1,"ipam"`, 1), ReasonInvalidConfig},
+		"NAD":         {strings.Replace(fixture.NAD, `"ipam"`, `"vlanID":-1,"ipam"`, 1), ReasonInvalidConfig},
 	} {
 		t.Run(name, func(t *testing.T) {
 			startBench(t, func(b *bench) {
@@ -241,16 +249,16 @@ func TestBrokenInputKeepsRows(t *testing.T) {
 				if d := cmp.Diff(before, b.db.String()); d != "" {
 					t.Errorf("rows while it is broken (-before +now):\n%s", d)
 				}
-				b.m.set(t, podYAML("p2", "0a:00:00:00:00:02", ""))
+				b.m.set(t, fixture.Pod("p2", "0a:00:00:00:00:02", ""))
 				if name != "NAD" {
 					b.wantNetworkAnd("with another pod", port1, "ns.net_ns_p2")
 				}
-				b.m.set(t, netNAD)
+				b.m.set(t, fixture.NAD)
 				b.m.set(t, good)
 				b.wantNetworkAnd("when all is well", port1, "ns.net_ns_p2")
 				b.wantProblem("when all is well", "")
 				b.wantTransactions(3) // network, port, other port
-			}, netNAD, good)
+			}, fixture.NAD, good)
 		})
 	}
 }
@@ -258,54 +266,54 @@ func TestBrokenInputKeepsRows(t *testing.T) {
 func TestProblemOfAnEarlierRunIsCleared(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.stop()
-		b.m.problems[podObject("ns/p1")] = map[string]string{ReasonMACInUse: "once"}
+		b.m.problems[object.Pod("ns/p1")] = map[string]string{ReasonMACInUse: "once"}
 		b.start()
 		b.wantProblem("after a restart", "")
-		b.m.set(t, strings.Replace(podYAML("p1", mac1, ""), mac1, "x", 1))
+		b.m.set(t, strings.Replace(fixture.Pod("p1", mac1, ""), mac1, "x", 1))
 		b.wantProblem("of a pod", ReasonInvalidAnnotation)
-		b.m.remove(kindPod, "ns/p1")
+		b.m.remove(object.KindPod, "ns/p1")
 		b.wantProblem("of a pod that is gone", "")
-	}, netNAD, podYAML("p1", mac1, ""))
+	}, fixture.NAD, fixture.Pod("p1", mac1, ""))
 }
 
 func TestMACPassesToNextPod(t *testing.T) {
 	startBench(t, func(b *bench) {
-		b.m.set(t, podYAML("a", mac1, ""))
+		b.m.set(t, fixture.Pod("a", mac1, ""))
 		b.wantNetworkAnd("with two pods", port1)
 		b.wantProblem("with two pods", "MAC address 0a:00:00:00:00:01 is in use on network \"net\" by pod ns/p1")
 		b.db.setUp(t, port1, true)
-		b.m.remove(kindPod, "ns/p1")
+		b.m.remove(object.KindPod, "ns/p1")
 		b.wantNetworkAnd("while the old port is bound", port1)
 		b.db.setUp(t, port1, false)
 		b.wantNetworkAnd("when it is not", "ns.net_ns_a")
 		b.wantProblem("with one pod", "")
-		b.m.set(t, podYAML("b", mac1, ""))
+		b.m.set(t, fixture.Pod("b", mac1, ""))
 		b.wantProblem("with two pods again", ReasonMACInUse)
-		b.m.set(t, podYAML("a", "0a:00:00:00:00:0a", ""))
+		b.m.set(t, fixture.Pod("a", "0a:00:00:00:00:0a", ""))
 		b.wantNetworkAnd("when the first changes its MAC", "ns.net_ns_a", "ns.net_ns_b")
 		b.wantProblem("when the first changes its MAC", "")
-	}, netNAD, podYAML("p1", mac1, ""))
+	}, fixture.NAD, fixture.Pod("p1", mac1, ""))
 }
 
 // TestCollidingNetworkWaits checks that a network whose names are taken gets its rows once the names are free.
 func TestCollidingNetworkWaits(t *testing.T) {
 	named := func(nad, network string) string {
-		return strings.NewReplacer("name: net", "name: "+nad, "ns/net", "ns/"+nad, `"net"`, `"`+network+`"`).Replace(netNAD)
+		return strings.NewReplacer("name: net", "name: "+nad, "ns/net", "ns/"+nad, `"net"`, `"`+network+`"`).Replace(fixture.NAD)
 	}
-	pod := strings.Replace(podYAML("p1", mac1, ""), "ns/net", "ns/n1", 1)
+	pod := strings.Replace(fixture.Pod("p1", mac1, ""), "ns/net", "ns/n1", 1)
 	startBench(t, func(b *bench) {
 		rows := []string{"a.b_ovn_localnet_port", "a.b_ovn_localnet_switch", "ns.n1_ns_p1"}
 		b.wantRows("with two networks", rows...)
 		b.wantProblem("with two networks", ReasonNameCollision)
 		b.db.setUp(t, "ns.n1_ns_p1", true)
-		b.m.remove(kindNAD, "ns/n1")
+		b.m.remove(object.KindNAD, "ns/n1")
 		b.wantRows("while the first one's port is bound", rows...)
 		if got := b.db.String(); !strings.Contains(got, `owner = "network/a-b"`) {
 			t.Errorf("the switch is not network/a-b's:\n%s", got)
 		}
 		b.db.setUp(t, "ns.n1_ns_p1", false)
 		b.wantRows("while its pod is there", rows...)
-		b.m.remove(kindPod, "ns/p1")
+		b.m.remove(object.KindPod, "ns/p1")
 		b.wantRows("when it is gone", rows[:2]...)
 		if got := b.db.String(); !strings.Contains(got, `owner = "network/a.b"`) {
 			t.Errorf("the switch is not network/a.b's:\n%s", got)
@@ -317,10 +325,10 @@ func TestCollidingNetworkWaits(t *testing.T) {
 }
 
 func TestRefusedTransaction(t *testing.T) {
-	objects := []string{netNAD}
+	objects := []string{fixture.NAD}
 	var others []string
 	for i := range 9 {
-		objects = append(objects, podYAML(fmt.Sprintf("p%d", i), fmt.Sprintf("0a:00:00:00:00:%02d", i), ""))
+		objects = append(objects, fixture.Pod(fmt.Sprintf("p%d", i), fmt.Sprintf("0a:00:00:00:00:%02d", i), ""))
 		if i != 4 {
 			others = append(others, fmt.Sprintf("ns.net_ns_p%d", i))
 		}
@@ -343,7 +351,7 @@ func TestRefusedTransaction(t *testing.T) {
 		if b.db.do(func() { more = b.db.refused - first }); more != 6 {
 			t.Errorf("tried %d more times within 62 s, want 6", more)
 		}
-		b.m.set(t, podYAML("late", "0a:00:00:00:00:99", ""))
+		b.m.set(t, fixture.Pod("late", "0a:00:00:00:00:99", ""))
 		b.wantNetworkAnd("while one is refused", append(others, "ns.net_ns_late")...)
 		b.db.do(func() { b.db.refuse = nil })
 		time.Sleep(maxRetry)
@@ -362,10 +370,10 @@ kind: MultiNetworkPolicy
 metadata: {namespace: ns, name: deny, annotations: {k8s.v1.cni.cncf.io/policy-for: net}}
 spec: {podSelector: {}, policyTypes: [Ingress, Egress]}
 `
-	objects := []string{netNAD, deny}
+	objects := []string{fixture.NAD, deny}
 	var all []string
 	for i := range pods {
-		objects = append(objects, podYAML(fmt.Sprintf("p%d", i), fmt.Sprintf("0a:00:00:00:00:%02d", i), fmt.Sprintf("192.0.2.%d/24", i+1)))
+		objects = append(objects, fixture.Pod(fmt.Sprintf("p%d", i), fmt.Sprintf("0a:00:00:00:00:%02d", i), fmt.Sprintf("192.0.2.%d/24", i+1)))
 		all = append(all, fmt.Sprintf("ns.net_ns_p%d", i))
 	}
 	for refused, through := range map[string][]string{
@@ -421,7 +429,7 @@ func TestTamperedRowsAreRepaired(t *testing.T) {
 		if d := cmp.Diff(before, b.db.String()); d != "" {
 			t.Errorf("after the removal of all (-want +got):\n%s", d)
 		}
-	}, netNAD, podYAML("p1", mac1, ""))
+	}, fixture.NAD, fixture.Pod("p1", mac1, ""))
 }
 
 func TestChassisAnnotation(t *testing.T) {
@@ -433,14 +441,14 @@ func TestChassisAnnotation(t *testing.T) {
 				t.Errorf("requested-chassis is not %s in\n%s", want, got)
 			}
 		}
-	}, netNAD, podYAML("p1", mac1, ""))
+	}, fixture.NAD, fixture.Pod("p1", mac1, ""))
 }
 
 func TestNodeChangesZone(t *testing.T) {
 	node := func(zone string) string {
 		return "kind: Node\nmetadata: {name: n1, annotations: {k8s.ovn.org/zone-name: " + zone + "}}"
 	}
-	broken := strings.Replace(podYAML("p2", "0a:00:00:00:00:02", ""), `'{"ns`, `'{{"ns`, 1)
+	broken := strings.Replace(fixture.Pod("p2", "0a:00:00:00:00:02", ""), `'{"ns`, `'{{"ns`, 1)
 	startBenchInZone(t, "z1", func(b *bench) {
 		b.wantNetworkAnd("without the node")
 		b.m.set(t, node("z2"))
@@ -449,7 +457,7 @@ func TestNodeChangesZone(t *testing.T) {
 		b.m.set(t, node("z1"))
 		b.wantNetworkAnd("in our zone", port1)
 		b.wantProblem("in our zone", ReasonInvalidAnnotation)
-		b.m.remove(kindNode, "/n1")
+		b.m.remove(object.KindNode, "/n1")
 		b.wantNetworkAnd("when the node is gone", port1)
 		b.db.setUp(t, port1, true)
 		b.m.set(t, node("z2"))
@@ -457,41 +465,41 @@ func TestNodeChangesZone(t *testing.T) {
 		b.wantProblem("in another zone again", "")
 		b.db.setUp(t, port1, false)
 		b.wantNetworkAnd("in another zone again")
-	}, netNAD, podYAML("p1", mac1, ""), broken, zonedNode("n2", "z1", "True"))
+	}, fixture.NAD, fixture.Pod("p1", mac1, ""), broken, zonedNode("n2", "z1", "True"))
 }
 
 func TestMACOfAnotherZone(t *testing.T) {
 	nodes := "kind: Node\nmetadata: {name: n1, annotations: {k8s.ovn.org/zone-name: z1}}\n---\n" +
 		"kind: Node\nmetadata: {name: n2, annotations: {k8s.ovn.org/zone-name: z2}}"
 	elsewhere := func(address string) string {
-		return strings.Replace(podYAML("q", mac1, address), "n1", "n2", 1)
+		return strings.Replace(fixture.Pod("q", mac1, address), "n1", "n2", 1)
 	}
 	startBenchInZone(t, "z1", func(b *bench) {
 		b.wantNetworkAnd("while the other is not bound", port1)
 		b.m.set(t, elsewhere("192.0.2.1/24"))
 		b.wantNetworkAnd("as its port is there", port1)
 		b.wantProblem("as its port is there", "")
-		b.m.remove(kindPod, "ns/p1")
-		b.m.set(t, podYAML("p2", mac1, ""))
+		b.m.remove(object.KindPod, "ns/p1")
+		b.m.set(t, fixture.Pod("p2", mac1, ""))
 		b.wantNetworkAnd("while the other is bound")
 		b.wantProblem("while the other is bound", "by pod ns/q")
 		// The other pod's port counted as bound only because the pod was in another zone.
 		b.m.set(t, strings.Replace(nodes, "z2", "z1", 1))
 		b.wantNetworkAnd("when both are here", "ns.net_ns_p2")
 		b.wantProblem("when both are here", "Pod ns/q: "+ReasonMACInUse)
-		b.m.remove(kindPod, "ns/p2")
+		b.m.remove(object.KindPod, "ns/p2")
 		b.wantNetworkAnd("in the end", "ns.net_ns_q")
 		b.wantProblem("in the end", "")
-	}, netNAD, nodes, podYAML("p1", mac1, ""), elsewhere(""))
+	}, fixture.NAD, nodes, fixture.Pod("p1", mac1, ""), elsewhere(""))
 }
 
 // TestReports checks that a controller reports on each object once after its start, and then only on changes.
 func TestReports(t *testing.T) {
-	objects := []string{netNAD, strings.NewReplacer("name: net", "name: other", `"net"`, `"other"`).Replace(netNAD)}
+	objects := []string{fixture.NAD, strings.NewReplacer("name: net", "name: other", `"net"`, `"other"`).Replace(fixture.NAD)}
 	for i := range 9 {
-		objects = append(objects, podYAML(fmt.Sprintf("p%d", i), fmt.Sprintf("0a:00:00:00:00:%02d", i), ""))
+		objects = append(objects, fixture.Pod(fmt.Sprintf("p%d", i), fmt.Sprintf("0a:00:00:00:00:%02d", i), ""))
 	}
-	objects = append(objects, podYAML("twin", "0a:00:00:00:00:01", ""))
+	objects = append(objects, fixture.Pod("twin", "0a:00:00:00:00:01", ""))
 	startBench(t, func(b *bench) {
 		reports := func() int {
 			synctest.Wait()
@@ -537,7 +545,7 @@ func TestNew(t *testing.T) {
 // TestNetworkKeepsItsNAD checks that a newer NAD can't take over a network, neither by a name that sorts first nor
 // after a restart.
 func TestNetworkKeepsItsNAD(t *testing.T) {
-	rival := strings.NewReplacer("name: net", "name: aaa", "ns/net", "ns/aaa", `"topology"`, `"vlanID": 77, "topology"`).Replace(netNAD)
+	rival := strings.NewReplacer("name: net", "name: aaa", "ns/net", "ns/aaa", `"topology"`, `"vlanID": 77, "topology"`).Replace(fixture.NAD)
 	startBench(t, func(b *bench) {
 		check := func(when string) {
 			t.Helper()
@@ -551,7 +559,7 @@ func TestNetworkKeepsItsNAD(t *testing.T) {
 		b.stop()
 		b.start()
 		check("after a restart")
-	}, netNAD)
+	}, fixture.NAD)
 }
 
 // TestDeletedNADCutsNobodyOff checks that a running pod keeps its port when its NAD is deleted.
@@ -559,20 +567,20 @@ func TestDeletedNADCutsNobodyOff(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.db.setUp(t, "ns.net_ns_p1", true)
 		before := b.db.String()
-		b.m.remove(kindNAD, "ns/net")
+		b.m.remove(object.KindNAD, "ns/net")
 		time.Sleep(2 * unboundAfter)
 		synctest.Wait()
 		if diff := cmp.Diff(before, b.db.String()); diff != "" {
 			t.Errorf("rows (-before +after):\n%s", diff)
 		}
 		b.wantProblem("without the NAD", "Pod ns/p1: "+ReasonNetworkUnusable)
-	}, netNAD, podYAML("p1", mac1, "10.0.0.1/24"))
+	}, fixture.NAD, fixture.Pod("p1", mac1, "10.0.0.1/24"))
 }
 
 // TestNobodyTurnsANetworkOver checks that no other NAD can change a network that has pods. That also holds while the
 // network's own NAD is deleted or invalid, and after a restart.
 func TestNobodyTurnsANetworkOver(t *testing.T) {
-	rival := strings.NewReplacer("name: net", "name: aaa", "ns/net", "ns/aaa", `"topology"`, `"vlanID": 77, "topology"`).Replace(netNAD)
+	rival := strings.NewReplacer("name: net", "name: aaa", "ns/net", "ns/aaa", `"topology"`, `"vlanID": 77, "topology"`).Replace(fixture.NAD)
 	startBench(t, func(b *bench) {
 		b.db.setUp(t, "ns.net_ns_p1", true)
 		before := b.db.String()
@@ -586,21 +594,21 @@ func TestNobodyTurnsANetworkOver(t *testing.T) {
 		}
 		b.m.set(t, rival)
 		same("with a rival")
-		b.m.set(t, strings.Replace(netNAD, `"topology":"localnet"`, `"topology":"layer2"`, 1))
+		b.m.set(t, strings.Replace(fixture.NAD, `"topology":"localnet"`, `"topology":"layer2"`, 1))
 		same("while the NAD is broken")
-		b.m.remove(kindNAD, "ns/net")
+		b.m.remove(object.KindNAD, "ns/net")
 		same("without the NAD")
 		b.stop()
 		b.start()
 		same("after a restart")
-		b.m.set(t, netNAD)
+		b.m.set(t, fixture.NAD)
 		same("with the NAD again")
-		b.m.remove(kindNAD, "ns/net")
-		b.m.remove(kindPod, "ns/p1")
+		b.m.remove(object.KindNAD, "ns/net")
+		b.m.remove(object.KindPod, "ns/p1")
 		b.db.setUp(t, "ns.net_ns_p1", false)
 		synctest.Wait()
 		if got := b.db.String(); !strings.Contains(got, "tag_request = 77") {
 			t.Errorf("when all is free the rival has its turn:\n%s", got)
 		}
-	}, netNAD, podYAML("p1", mac1, "10.0.0.1/24"))
+	}, fixture.NAD, fixture.Pod("p1", mac1, "10.0.0.1/24"))
 }

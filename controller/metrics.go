@@ -41,29 +41,10 @@ func newLoopMetrics() loopMetrics {
 	}
 }
 
-// newPortGauge returns the gauge that counts the ports in the northbound database.
-func newPortGauge() *prometheus.GaugeVec {
-	return prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "ovn_dhcp_ipam_controller_ports",
-		Help: "Ports of pods in the northbound database, by what port security allows: pinned (only their own addresses), dhcp (only DHCP) or open.",
-	}, []string{"security"})
-}
-
-// security returns the value of the gauge's label for a port.
-func (h held) security() string {
-	switch {
-	case h.open:
-		return "open"
-	case h.addrs == "":
-		return "dhcp"
-	}
-	return "pinned"
-}
-
 // register registers the controller's metrics; with may be nil.
 func (c *Controller) register(with prometheus.Registerer) error {
 	m := c.loop.metrics
-	return metrics.Register(with, m.rounds, m.delays, m.reported, m.problems, c.loop.inputs.rows.portGauge,
+	return metrics.Register(with, m.rounds, m.delays, m.reported, m.problems, c.loop.state.Metrics(),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_controller_leading",
 			Help: "Whether this process keeps the northbound database in step: 1 or 0.",

@@ -20,6 +20,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -51,7 +54,7 @@ type zoneLoop struct {
 func migrate(t *testing.T, zones []string, test func(v *moving)) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &moving{t: t, m: newMemory()}
-		v.m.set(t, netNAD+"\n---\n"+everybody)
+		v.m.set(t, fixture.NAD+"\n---\n"+everybody)
 		for i := range 4 {
 			v.m.set(t, zoneNodeYAML(i, "True"))
 		}
@@ -98,7 +101,7 @@ func (v *moving) start(z *zoneLoop) {
 		}
 	}
 	for o := range v.m.objects {
-		p.addObject(o.kind, o.namespace, o.name)
+		p.addObject(o.Kind, o.Namespace, o.Name)
 	}
 	v.m.mu.Unlock()
 	p.setSynced()
@@ -145,8 +148,8 @@ status: {phase: Running}
 func (v *moving) set(pod, value string, field ...string) {
 	v.m.writing.Lock()
 	defer v.m.writing.Unlock()
-	o := object{kindPod, "ns", pod}
-	if u := v.m.Object(o.kind, o.namespace, o.name); u != nil {
+	o := object.Ref{Kind: object.KindPod, Namespace: "ns", Name: pod}
+	if u := v.m.Object(o.Kind, o.Namespace, o.Name); u != nil {
 		u = u.DeepCopy()
 		if err := unstructured.SetNestedField(u.Object, value, field...); err != nil {
 			panic(err)
@@ -158,7 +161,7 @@ func (v *moving) set(pod, value string, field ...string) {
 // hear writes what the node daemon writes when it has heard the guest.
 func (v *moving) hear(pod string) {
 	err := v.m.annotatePod(v.t.Context(), "ns", pod, types.UID("uid-"+pod), podnet.Annotation, func(old string) (string, error) {
-		return withEntry(old, portKey("ns/net", "ns", pod), func(e *podnet.Entry) { e.Migration = &podnet.Migration{Arrived: true} })
+		return withEntry(podnet.Annotation, old, rowgroup.Port("ns/net", "ns", pod), func(e *podnet.Entry) { e.Migration = &podnet.Migration{Arrived: true} })
 	})
 	if err != nil {
 		v.t.Error(err)
@@ -172,7 +175,7 @@ func (v *moving) enabled() []string {
 		for _, p := range z.db.All().Ports {
 			name := strings.TrimPrefix(p.Name, "ns.net_ns_")
 			pod := v.m.Pod("ns", name)
-			if pod == nil || pod.Status.Phase != "Running" || parseNode(v.m.Node(pod.Spec.NodeName)).dead {
+			if pod == nil || pod.Status.Phase != "Running" || v.isDead(pod.Spec.NodeName) {
 				continue
 			}
 			if slices.Contains(p.Addresses, mac1+" "+guestAddress) && (p.Enabled == nil || *p.Enabled) {
@@ -181,6 +184,12 @@ func (v *moving) enabled() []string {
 		}
 	}
 	return names
+}
+
+// isDead reports whether a node's only condition, Ready, is false or unknown.
+func (v *moving) isDead(node string) bool {
+	conditions := v.m.Node(node).Status.Conditions
+	return len(conditions) > 0 && conditions[0].Status != "True"
 }
 
 // check notes the first time that two ports have the address.
@@ -243,7 +252,7 @@ func (v *moving) marks(target string, to int) []event {
 func (v *moving) ends(source string) []event {
 	return []event{
 		{"the source completes", func() { v.set(source, "Succeeded", "status", "phase") }},
-		{"the source is deleted", func() { v.m.remove(kindPod, "ns/"+source) }},
+		{"the source is deleted", func() { v.m.remove(object.KindPod, "ns/"+source) }},
 	}
 }
 
@@ -272,7 +281,7 @@ func TestMigrationInEveryOrder(t *testing.T) {
 				v.happen(events[n])
 			}
 			v.wantGuest("at the end", target)
-			v.m.remove(kindPod, "ns/"+failed)
+			v.m.remove(object.KindPod, "ns/"+failed)
 			v.m.set(t, zoneNodeYAML(other, "True"))
 			guest, at = target, to
 		}
@@ -366,7 +375,7 @@ func TestMigrationKeepsSets(t *testing.T) {
 			v.hear(target)
 			v.settle()
 			v.wantGuest("after", target)
-			v.m.remove(kindPod, "ns/pod1")
+			v.m.remove(object.KindPod, "ns/pod1")
 			v.settle()
 			v.wantGuest("without the source", target)
 		})
@@ -383,7 +392,7 @@ func TestMigrationIsOneTransaction(t *testing.T) {
 		db.refuse = func(c nbdb.Change) bool { return c.Key == "port/ns/net/ns/pod1" }
 		db.mu.Unlock()
 		v.hear(target)
-		v.m.set(t, podYAML("other", "0a:00:00:00:00:02", "192.0.2.2/24"))
+		v.m.set(t, fixture.Pod("other", "0a:00:00:00:00:02", "192.0.2.2/24"))
 		v.settle()
 		v.wantGuest("while it is refused", "pod1")
 		if !slices.ContainsFunc(db.All().Ports, func(p nbdb.Port) bool { return p.Name == "ns.net_ns_other" }) {
@@ -405,7 +414,7 @@ func TestMigrationFollowsLease(t *testing.T) {
 		v.settle()
 		lease := func(pod, address string) {
 			err := v.m.annotatePod(t.Context(), "ns", pod, types.UID("uid-"+pod), podnet.Annotation, func(old string) (string, error) {
-				return withEntry(old, portKey("ns/net", "ns", pod), func(e *podnet.Entry) { e.Addrs = []netip.Prefix{netip.MustParsePrefix(address)} })
+				return withEntry(podnet.Annotation, old, rowgroup.Port("ns/net", "ns", pod), func(e *podnet.Entry) { e.Addrs = []netip.Prefix{netip.MustParsePrefix(address)} })
 			})
 			if err != nil {
 				t.Error(err)
@@ -414,7 +423,8 @@ func TestMigrationFollowsLease(t *testing.T) {
 		}
 		want := func(when, address string) {
 			t.Helper()
-			if !parsePod(v.m.Pod("ns", target), "").entries[0].hasAddr(netip.MustParseAddr(address)) {
+			e, _, err := podnet.EntryIn(v.m.Pod("ns", target).Annotations[podnet.Annotation], "ns/net")
+			if err != nil || e.Leased().Addr().String() != address {
 				t.Errorf("%s: annotation of the target: %s", when, v.m.Pod("ns", target).Annotations[podnet.Annotation])
 			}
 		}

@@ -15,6 +15,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -70,7 +74,7 @@ func settle() {
 
 // networkObjects returns a NAD, with a pod and a policy of the same name.
 func networkObjects(plugin, nad, network string) string {
-	all := strings.Join([]string{netNAD, podYAML(nad, mac1, "192.0.2.7/24"), everybody}, "\n---\n")
+	all := strings.Join([]string{fixture.NAD, fixture.Pod(nad, mac1, "192.0.2.7/24"), everybody}, "\n---\n")
 	return strings.NewReplacer(DefaultPluginType, plugin, ": net}", ": "+nad+"}", "ns/net", "ns/"+nad, `"net"`, `"`+network+`"`, "peers", nad).Replace(all)
 }
 
@@ -98,7 +102,7 @@ func TestPluginTypesShareDatabase(t *testing.T) {
 		if got := db.Transactions(); got != 2*each || len(db.All().Ports) != 4 || m.reported() != "" {
 			t.Errorf("%d transactions, want %d; problems: %s; rows:\n%s", got, 2*each, m.reported(), db)
 		}
-		for _, kind := range []string{kindPod, kindPolicy, kindNAD} {
+		for _, kind := range []string{object.KindPod, object.KindPolicy, object.KindNAD} {
 			m.remove(kind, "ns/red")
 			m.remove(kind, "ns/blue")
 		}
@@ -114,7 +118,7 @@ func TestSwitchOfEarlierVersionKeepsItsPlugin(t *testing.T) {
 		stop()
 		settle()
 		current := db.String()
-		if err := db.Edit(func(rows *nbdb.Rows) { delete(rows.Switches[0].ExternalIDs, idPlugin) }); err != nil {
+		if err := db.Edit(func(rows *nbdb.Rows) { delete(rows.Switches[0].ExternalIDs, derive.PluginKey) }); err != nil {
 			t.Fatal(err)
 		}
 		earlier := db.String()
@@ -131,7 +135,7 @@ func TestPluginTypesWantOneNetwork(t *testing.T) {
 		holder, _ := db.control(t, first, red, blue)
 		before := db.String()
 		m, _ := db.control(t, second, red, blue)
-		m.remove(kindNAD, "ns/red") // its pod is still there
+		m.remove(object.KindNAD, "ns/red") // its pod is still there
 		settle()
 		db.wantRows(t, "while the first has a pod", before)
 		for _, want := range []string{"NetworkAttachmentDefinition ns/blue: " + ReasonNameCollision, "MultiNetworkPolicy ns/blue: " + ReasonNetworkUnusable} {
@@ -139,8 +143,8 @@ func TestPluginTypesWantOneNetwork(t *testing.T) {
 				t.Errorf("problems lack %q:\n%s", want, m.reported())
 			}
 		}
-		holder.remove(kindPod, "ns/red")
-		holder.remove(kindNAD, "ns/red")
+		holder.remove(object.KindPod, "ns/red")
+		holder.remove(object.KindNAD, "ns/red")
 		settle()
 		if got := db.String(); !strings.Contains(got, "ns.blue_ns_blue") || strings.Contains(got, "ns/red") {
 			t.Errorf("rows when the first has left:\n%s", got)
@@ -153,14 +157,14 @@ func TestNetworkChangesPluginType(t *testing.T) {
 	forPluginPairs(t, func(t *testing.T, db *sharedDatabase, first, second string) {
 		db.control(t, first, networkObjects(first, "red", "red"))
 		m, _ := db.control(t, second, networkObjects(second, "red", "red"))
-		if got := strings.Count(db.String(), idPlugin+` = "`+second+`"`); got != 2 || m.reported() != "" {
+		if got := strings.Count(db.String(), derive.PluginKey+` = "`+second+`"`); got != 2 || m.reported() != "" {
 			t.Errorf("%d rows name the new type, want switch and port; problems: %s", got, m.reported())
 		}
 	})
 }
 
 func TestPolicyReportsRefusedSharedRows(t *testing.T) {
-	for _, group := range []string{groupDeny, groupSet} {
+	for _, group := range []string{rowgroup.KindDeny, rowgroup.KindSet} {
 		startBench(t, func(b *bench) {
 			b.db.refuseGroup(group)
 			b.change(everybody)
@@ -168,6 +172,6 @@ func TestPolicyReportsRefusedSharedRows(t *testing.T) {
 			b.db.refuseGroup("")
 			settle()
 			b.wantProblem("afterwards", "")
-		}, netNAD, podYAML("p1", mac1, "192.0.2.7/24"))
+		}, fixture.NAD, fixture.Pod("p1", mac1, "192.0.2.7/24"))
 	}
 }

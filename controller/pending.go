@@ -6,6 +6,9 @@ package controller
 import (
 	"sync"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 )
 
 // pending has what must be looked at again. The source and the database sessions fill it while the
@@ -21,8 +24,8 @@ type pending struct {
 
 // events has what has happened since the loop last looked.
 type events struct {
-	objects  map[object]bool
-	keys     map[key]bool
+	objects  map[object.Ref]bool
+	keys     map[rowgroup.Key]bool
 	all      bool      // look at everything
 	first    time.Time // when the first event came
 	observed map[observedMAC]bool
@@ -31,7 +34,7 @@ type events struct {
 }
 
 func newEvents() events {
-	return events{objects: map[object]bool{}, keys: map[key]bool{}, observed: map[observedMAC]bool{}}
+	return events{objects: map[object.Ref]bool{}, keys: map[rowgroup.Key]bool{}, observed: map[observedMAC]bool{}}
 }
 
 func newPending() *pending {
@@ -40,12 +43,12 @@ func newPending() *pending {
 }
 
 func (p *pending) addObject(kind, namespace, name string) {
-	p.add(func(e *events) { e.objects[object{kind, namespace, name}] = true })
+	p.add(func(e *events) { e.objects[object.Ref{Kind: kind, Namespace: namespace, Name: name}] = true })
 }
 
 // addOwner adds the group that a row names as its owner.
 func (p *pending) addOwner(owner string) {
-	if k, ok := parseKey(owner); ok {
+	if k, ok := rowgroup.Parse(owner); ok {
 		p.add(func(e *events) { e.keys[k] = true })
 	}
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -49,7 +51,7 @@ func (b *bench) policyRows() string {
 // TestPolicyObjects replays the golden files. Their sections have objects to set, or to remove
 // ("- Kind namespace/name"), and the rows that must follow. The rows of a section must be written in one transaction.
 func TestPolicyObjects(t *testing.T) {
-	golden(t, "testdata/policyobjects/*.txt", func(t *testing.T, file string) string {
+	fixture.Golden(t, "testdata/policyobjects/*.txt", func(t *testing.T, file string) string {
 		got := replay(t, file, false)
 		if d := cmp.Diff(got, replay(t, file, true)); d != "" {
 			t.Errorf("with restarts (-without +with):\n%s", d)
@@ -143,14 +145,14 @@ func oneOf(random *rand.Rand, choices ...string) string { return choices[random.
 func randomChange(random *rand.Rand) string {
 	pick := func(choices ...string) string { return oneOf(random, choices...) }
 	namespace, name, team := pick("a", "b"), pick("p1", "p2"), pick("s", "t")
-	kind := pick(kindPod, kindPod, kindPod, kindPolicy, kindPolicy, kindQoS, kindQoS, kindNamespace, kindNode, kindNAD)
+	kind := pick(object.KindPod, object.KindPod, object.KindPod, object.KindPolicy, object.KindPolicy, object.KindQoS, object.KindQoS, object.KindNamespace, object.KindNode, object.KindNAD)
 	if random.IntN(5) == 0 {
 		switch kind {
-		case kindNamespace:
+		case object.KindNamespace:
 			return "- Namespace /" + namespace
-		case kindNAD:
-			return "- " + kindNAD + " a/" + pick("red", "blue")
-		case kindNode:
+		case object.KindNAD:
+			return "- " + object.KindNAD + " a/" + pick("red", "blue")
+		case object.KindNode:
 			return "- Node /n2"
 		}
 		return "- " + kind + " " + namespace + "/" + name
@@ -160,20 +162,20 @@ func randomChange(random *rand.Rand) string {
 		return pick("podSelector: "+selector(), "namespaceSelector: "+selector(), "podSelector: "+selector()+", namespaceSelector: "+selector())
 	}
 	switch kind {
-	case kindNAD:
+	case object.KindNAD:
 		return randomNAD(random, pick("red", "blue"))
-	case kindNamespace:
+	case object.KindNamespace:
 		return fmt.Sprintf("kind: Namespace\nmetadata: {name: %s, labels: {team: %s}}", namespace, team)
-	case kindNode:
+	case object.KindNode:
 		return fmt.Sprintf("kind: Node\nmetadata: {name: %s, annotations: {k8s.ovn.org/zone-name: %s}}", pick("n1", "n2"), pick("z1", "z2"))
-	case kindPolicy:
+	case object.KindPolicy:
 		return fmt.Sprintf(`
 apiVersion: k8s.cni.cncf.io/v1beta1
 kind: MultiNetworkPolicy
 metadata: {namespace: %s, name: %s, annotations: {k8s.v1.cni.cncf.io/policy-for: "%s"}}
 spec: {podSelector: %s, policyTypes: [%s], ingress: [{from: [{%s}]}], egress: [{to: [{%s}]}]}
 `, namespace, name, pick("a/red", "a/blue", "a/red,a/blue"), selector(), pick("Ingress", "Egress", "Ingress, Egress", "Up"), peer(), peer())
-	case kindQoS:
+	case object.KindQoS:
 		return fmt.Sprintf(`
 apiVersion: k8s.ovn.org/v1alpha1
 kind: NetworkQoS
@@ -222,11 +224,11 @@ spec: {podSelector: {}}
 		synctest.Wait()
 		for name, want := range map[string]bool{"default-network": false, "theirs": false, "ours": true} {
 			b.m.mu.Lock()
-			got := b.m.reportedOn[object{kindQoS, "ns", name}] || b.m.reportedOn[object{kindPolicy, "ns", name}]
+			got := b.m.reportedOn[object.Ref{Kind: object.KindQoS, Namespace: "ns", Name: name}] || b.m.reportedOn[object.Ref{Kind: object.KindPolicy, Namespace: "ns", Name: name}]
 			b.m.mu.Unlock()
 			if got != want {
 				t.Errorf("%s was reported on: %v, want %v", name, got, want)
 			}
 		}
-	}, netNAD, strings.NewReplacer("name: net", "name: theirs", "ns/net", "ns/theirs", "ovn-k8s-cni-overlay", "macvlan").Replace(netNAD))
+	}, fixture.NAD, strings.NewReplacer("name: net", "name: theirs", "ns/net", "ns/theirs", "ovn-k8s-cni-overlay", "macvlan").Replace(fixture.NAD))
 }

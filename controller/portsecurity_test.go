@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -36,7 +37,7 @@ func TestEntryOfOVNKubernetes(t *testing.T) {
 		}
 		b.m.annotate("ns", "p1", podnet.Annotation, fmt.Sprintf(leased, "192.0.2.2"))
 		b.wantPort("with another pod's address", mac1, mac1+" 0.0.0.0")
-		b.change(podYAML("p1", mac1, ""))
+		b.change(fixture.Pod("p1", mac1, ""))
 		b.wantPort("with a client that asks for broadcasts", mac1, mac1+" 0.0.0.0")
-	}, netNAD, everybody, clientYAML("p1", mac1, "", "", podnet.StateOpen), podYAML("p2", mac2, "192.0.2.2/24"))
+	}, fixture.NAD, everybody, clientYAML("p1", mac1, "", "", podnet.StateOpen), fixture.Pod("p2", mac2, "192.0.2.2/24"))
 }

@@ -11,13 +11,15 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// clientYAML is podYAML with a DHCP client identifier and the state of its lease.
+// clientYAML is fixture.Pod with a DHCP client identifier and the state of its lease.
 func clientYAML(name, mac, address, id, state string) string {
 	dhcp := fmt.Sprintf(`"dhcp":{"state":%q,"client_id":%q},"ipam_mode"`, state, id)
-	return strings.Replace(podYAML(name, mac, address), `"ipam_mode"`, dhcp, 1)
+	return strings.Replace(fixture.Pod(name, mac, address), `"ipam_mode"`, dhcp, 1)
 }
 
 // TestClientIdentifier checks that only one port of a network has a client identifier, which is no proof of identity.
@@ -28,8 +30,8 @@ func TestClientIdentifier(t *testing.T) {
 		"of its own":            {clientYAML("p1", mac1, "192.0.2.1/24", victim, podnet.StateBound), clientYAML("a", other, "", victim, "")},
 		"of its own, lost":      {clientYAML("p1", mac1, "", victim, podnet.StateLost), clientYAML("a", other, "", victim, "")},
 		"in capitals":           {clientYAML("p1", mac1, "192.0.2.1/24", victim, podnet.StateBound), clientYAML("a", other, "", strings.ToUpper(victim), "")},
-		"that is the default":   {podYAML("p1", mac1, "192.0.2.1/24"), clientYAML("a", other, "", "010a0000000001", "")},
-		"as the default itself": {clientYAML("p1", mac1, "192.0.2.1/24", "010a0000000002", podnet.StateBound), podYAML("a", other, "")},
+		"that is the default":   {fixture.Pod("p1", mac1, "192.0.2.1/24"), clientYAML("a", other, "", "010a0000000001", "")},
+		"as the default itself": {clientYAML("p1", mac1, "192.0.2.1/24", "010a0000000002", podnet.StateBound), fixture.Pod("a", other, "")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			startBench(t, func(b *bench) {
@@ -41,10 +43,10 @@ func TestClientIdentifier(t *testing.T) {
 				b.start()
 				b.wantNetworkAnd("after a restart", port1)
 				b.db.setUp(t, port1, false)
-				b.m.remove(kindPod, "ns/p1")
+				b.m.remove(object.KindPod, "ns/p1")
 				b.wantNetworkAnd("when the first is gone", mallory)
 				b.wantProblem("when the first is gone", "")
-			}, netNAD, tt.first)
+			}, fixture.NAD, tt.first)
 		})
 	}
 }
@@ -71,15 +73,15 @@ func TestGuestWithAnothersIdentifier(t *testing.T) {
 		check("while the other one has it", mac1+" 192.0.2.1")
 		for _, again := range []string{"another sandbox", "another pod"} {
 			if again == "another pod" {
-				b.m.remove(kindPod, "ns/p1")
+				b.m.remove(object.KindPod, "ns/p1")
 				time.Sleep(time.Hour)
 			}
-			b.m.set(t, podYAML("p1", mac1, ""))
+			b.m.set(t, fixture.Pod("p1", mac1, ""))
 			check("at the ADD of "+again, mac1)
-			b.m.set(t, podYAML("p1", mac1, address))
+			b.m.set(t, fixture.Pod("p1", mac1, address))
 			check("with "+again, mac1+" 192.0.2.1")
 		}
-	}, netNAD, podYAML("p1", mac1, address))
+	}, fixture.NAD, fixture.Pod("p1", mac1, address))
 }
 
 // TestMigratingGuestKeepsItsAddress checks that a virtual machine keeps its address when it migrates, even if another
@@ -102,7 +104,7 @@ func TestMigratingGuestKeepsItsAddress(t *testing.T) {
 				t.Errorf("%s has %q, want %q", port, p.Addresses, want)
 			}
 		}
-	}, netNAD, guest("p1", "vm", mac1, ""))
+	}, fixture.NAD, guest("p1", "vm", mac1, ""))
 }
 
 func nodeYAML(name, ready string) string {
@@ -112,9 +114,9 @@ func nodeYAML(name, ready string) string {
 // TestDeadNode checks that a dead node's pod yields its addresses when it is being deleted or its lease has ended.
 func TestDeadNode(t *testing.T) {
 	const replacement, other = "ns.net_ns_p2", "0a:00:00:00:00:02"
-	nad := strings.Replace(netNAD, `"type":"dhcp"`, `"type":"dhcp","ipv6":"auto"`, 1)
+	nad := strings.Replace(fixture.NAD, `"type":"dhcp"`, `"type":"dhcp","ipv6":"auto"`, 1)
 	podWith := func(name, mac, address string) string {
-		return strings.Replace(podYAML(name, mac, address), `"ipam_mode"`, `"dhcp":{"ipv6":true},"ipam_mode"`, 1)
+		return strings.Replace(fixture.Pod(name, mac, address), `"ipam_mode"`, `"dhcp":{"ipv6":true},"ipam_mode"`, 1)
 	}
 	leaving := func(pod string) string {
 		return strings.Replace(pod, "metadata:", "metadata:\n  deletionTimestamp: \"2026-01-01T00:00:00Z\"", 1)
@@ -197,7 +199,7 @@ func TestDeadNode(t *testing.T) {
 // if it agrees at first.
 func TestNetworkIsWhatItsPodsUse(t *testing.T) {
 	nad := func(name, more string) string {
-		return strings.NewReplacer("name: net", "name: "+name, "ns/net", "ns/"+name, `"topology"`, more+`"topology"`).Replace(netNAD)
+		return strings.NewReplacer("name: net", "name: "+name, "ns/net", "ns/"+name, `"topology"`, more+`"topology"`).Replace(fixture.NAD)
 	}
 	const vlan, servers = `"vlanID":77,`, `"allowDHCPServer":true,`
 	startBench(t, func(b *bench) {
@@ -210,29 +212,29 @@ func TestNetworkIsWhatItsPodsUse(t *testing.T) {
 				t.Errorf("%s the rows have changed:\n%s", when, got)
 			}
 		}
-		b.m.remove(kindNAD, "ns/net")
+		b.m.remove(object.KindNAD, "ns/net")
 		same("without the NAD")
 		for _, change := range []string{vlan, servers} {
 			b.m.set(t, nad("other", change))
 			same("when another one is changed by " + change)
 			b.wantProblem("then", "NetworkAttachmentDefinition ns/other: "+ReasonConflictingConfig)
 		}
-		b.m.set(t, netNAD)
+		b.m.set(t, fixture.NAD)
 		same("with the NAD again")
 		b.m.set(t, nad("net", vlan))
 		synctest.Wait()
 		if got := b.db.String(); !strings.Contains(got, "tag_request = 77") {
 			t.Errorf("the NAD of all pods can't move them:\n%s", got)
 		}
-	}, netNAD, nad("other", ""), podYAML("p1", mac1, "192.0.2.1/24"))
+	}, fixture.NAD, nad("other", ""), fixture.Pod("p1", mac1, "192.0.2.1/24"))
 
 	// A refused NAD can't change the network, even if pods wait for it.
 	startBench(t, func(b *bench) {
 		b.m.set(t, nad("other", vlan))
-		b.m.set(t, strings.ReplaceAll(podYAML("waits", "0a:00:00:00:00:02", ""), "ns/net", "ns/other"))
+		b.m.set(t, strings.ReplaceAll(fixture.Pod("waits", "0a:00:00:00:00:02", ""), "ns/net", "ns/other"))
 		b.db.setUp(t, port1, false)
-		b.m.remove(kindPod, "ns/p1")
-		b.m.set(t, podYAML("p1", mac1, "192.0.2.1/24"))
+		b.m.remove(object.KindPod, "ns/p1")
+		b.m.set(t, fixture.Pod("p1", mac1, "192.0.2.1/24"))
 		synctest.Wait()
 		if got := b.db.String(); strings.Contains(got, "tag_request") || !strings.Contains(got, port1) {
 			t.Errorf("after the only pod was made again:\n%s", got)
@@ -243,10 +245,10 @@ func TestNetworkIsWhatItsPodsUse(t *testing.T) {
 		if got := b.db.String(); strings.Contains(got, "dhcpServerGuard") {
 			t.Errorf("the owner can't change the network:\n%s", got)
 		}
-	}, netNAD, podYAML("p1", mac1, "192.0.2.1/24"))
+	}, fixture.NAD, fixture.Pod("p1", mac1, "192.0.2.1/24"))
 
 	// If pods use two NADs, both must agree on a change.
-	second := strings.ReplaceAll(podYAML("p2", "0a:00:00:00:00:02", "192.0.2.2/24"), "ns/net", "ns/other")
+	second := strings.ReplaceAll(fixture.Pod("p2", "0a:00:00:00:00:02", "192.0.2.2/24"), "ns/net", "ns/other")
 	startBench(t, func(b *bench) {
 		b.db.setUp(t, port1, true)
 		b.m.set(t, nad("net", vlan))
@@ -260,7 +262,7 @@ func TestNetworkIsWhatItsPodsUse(t *testing.T) {
 		if got := b.db.String(); !strings.Contains(got, "tag_request = 77") {
 			t.Errorf("both NADs can't move the pods:\n%s", got)
 		}
-	}, netNAD, nad("other", ""), podYAML("p1", mac1, "192.0.2.1/24"), second)
+	}, fixture.NAD, nad("other", ""), fixture.Pod("p1", mac1, "192.0.2.1/24"), second)
 }
 
 // TestListOfPlugins checks that a NAD with a list of plugins is served.
@@ -271,5 +273,5 @@ metadata: {namespace: ns, name: net}
 spec:
   config: '{"cniVersion":"1.0.0","name":"net","plugins":[{"type":"ovn-k8s-cni-overlay","netAttachDefName":"ns/net","topology":"localnet","ipam":{"type":"dhcp"}},{"type":"tuning"}]}'
 `
-	startBench(t, func(b *bench) { b.wantNetworkAnd("with a list", port1) }, list, podYAML("p1", mac1, ""))
+	startBench(t, func(b *bench) { b.wantNetworkAnd("with a list", port1) }, list, fixture.Pod("p1", mac1, ""))
 }

@@ -12,8 +12,11 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
-
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
@@ -22,8 +25,6 @@ import (
 const (
 	// bindWithin is how long OVN may take to bind a port before that is reported as a problem.
 	bindWithin = 10 * time.Second
-	// ignoredFor is how long a learner ignores a port that floods it.
-	ignoredFor = 5 * time.Minute
 	// relearnAfter is how long an accepted address may take to reach the annotation. If it is heard
 	// after that, it is accepted again.
 	relearnAfter = 5 * time.Second
@@ -45,21 +46,15 @@ type southbound interface {
 // observedMAC is a MAC address that a learner has heard.
 type observedMAC struct{ routerPort, mac string }
 
-// AnnotatePod changes one annotation of the pod that has this podnet.UID. change returns the new
-// value for the present one; "" means that the annotation is not set. What others write at the same
-// time must not be lost, so change may be called again. If there is no such pod, the error is one of
-// apierrors.IsNotFound.
-type AnnotatePod func(ctx context.Context, namespace, name string, uid types.UID, annotation string, change func(old string) (string, error)) error
-
 // learning handles the addresses that OVN learns. All of it runs in the loop, except the writes.
 type learning struct {
 	sb       southbound // nil if it is not watched
 	annotate AnnotatePod
 	tasks    *tasks
 	networks map[string]string // by the router port of their learner
-	accepted map[key]acceptance
+	accepted map[rowgroup.Key]acceptance
 	recalls  map[observedMAC]recall
-	unbound  map[key]time.Time // since when ports have not been bound
+	unbound  map[rowgroup.Key]time.Time // since when ports have not been bound
 }
 
 // recall says when to look again at what was heard of a MAC address, because it was
@@ -67,7 +62,7 @@ type learning struct {
 type recall struct {
 	at time.Time
 	// port had the MAC address then; the zero key if no port had.
-	port key
+	port rowgroup.Key
 }
 
 func newLearning(annotate AnnotatePod) learning {
@@ -75,9 +70,9 @@ func newLearning(annotate AnnotatePod) learning {
 		annotate: annotate,
 		tasks:    newTasks(),
 		networks: map[string]string{},
-		accepted: map[key]acceptance{},
+		accepted: map[rowgroup.Key]acceptance{},
 		recalls:  map[observedMAC]recall{},
-		unbound:  map[key]time.Time{},
+		unbound:  map[rowgroup.Key]time.Time{},
 	}
 }
 
@@ -95,10 +90,8 @@ func (l *loop) setLearners() {
 		return
 	}
 	clear(l.learning.networks)
-	for network := range l.inputs.networks.served.all() {
-		if l.inputs.learner.learns(network) {
-			l.learning.networks[podnet.LearnerPortName(network)] = network
-		}
+	for _, network := range l.state.Learner().Networks() {
+		l.learning.networks[podnet.LearnerPortName(network)] = network
 	}
 	l.learning.sb.SetLearners(slices.Collect(maps.Keys(l.learning.networks)))
 }
@@ -112,20 +105,20 @@ func (l *loop) reconcileMACBindings(now time.Time, all map[observedMAC]bool) {
 	}
 	useless := map[observedMAC][]sbdb.MACBinding{}
 	for h := range all {
-		var c conclusion
+		var c derive.Decision
 		network, ok := l.learning.networks[h.routerPort]
 		if ok {
-			c = l.inputs.learner.conclude(now, network, h.mac, l.learning.sb.MACBindings(h.routerPort, h.mac))
+			c = l.state.Learner().Decide(now, network, h.mac, l.learning.sb.MACBindings(h.routerPort, h.mac))
 		}
-		if before := l.learning.recalls[h].port; before != c.port && before != (key{}) {
-			l.problems.set(observedOf(before), nil)
+		if before := l.learning.recalls[h].port; before != c.Port && before != (rowgroup.Key{}) {
+			l.problems.Set(observedOf(before), nil)
 			delete(l.learning.accepted, before)
 		}
 		delete(l.learning.recalls, h)
-		if len(c.useless) > 0 {
-			useless[h] = c.useless
+		if len(c.Useless) > 0 {
+			useless[h] = c.Useless
 		}
-		if c.port != (key{}) {
+		if c.Port != (rowgroup.Key{}) {
 			l.act(now, h, c)
 		}
 	}
@@ -137,23 +130,13 @@ func (l *loop) reconcileMACBindings(now time.Time, all map[observedMAC]bool) {
 // forget removes what learners have heard of a pod's guest and is no longer true: of addresses that the guest has
 // given up, and all if the guest is gone. The loop looks at the rest again, since it can mean something else now. A
 // new session with the southbound database reports all rows, and must not come to other conclusions.
-func (l *loop) forget(old, now *pod) {
-	if l.learning.sb == nil || old == nil {
+func (l *loop) forget(guests []derive.GuestUpdate) {
+	if l.learning.sb == nil {
 		return
 	}
-	for _, e := range old.entries {
-		if !old.asks(e) {
-			continue // nothing is learned about the port
-		}
-		var left entry
-		if now != nil && now.uid == old.uid {
-			left, _ = now.entry(e.key)
-		}
-		gone := left.mac != e.mac
-		h := observedMAC{podnet.LearnerPortName(l.inputs.networks.of(e.key)), e.mac}
-		useless, others := split(l.learning.sb.MACBindings(h.routerPort, h.mac), func(b sbdb.MACBinding) bool {
-			return (gone || e.hasAddr(b.IP)) && !left.hasAddr(b.IP)
-		})
+	for _, guest := range guests {
+		h := observedMAC{podnet.LearnerPortName(guest.Network), guest.MAC}
+		useless, others := collections.Partition(l.learning.sb.MACBindings(h.routerPort, h.mac), guest.Outdates)
 		if len(useless) > 0 {
 			l.learning.tasks.add("useless", func(ctx context.Context) { l.unlearn(ctx, map[observedMAC][]sbdb.MACBinding{h: useless}) })
 		}
@@ -165,41 +148,40 @@ func (l *loop) forget(old, now *pod) {
 }
 
 // observedOf names the source of problems with what a port's guest claims.
-func observedOf(k key) string { return "observed/" + k.String() }
+func observedOf(k rowgroup.Key) string { return "observed/" + k.String() }
 
 // act acts on a conclusion about a port.
-func (l *loop) act(now time.Time, h observedMAC, c conclusion) {
-	from := observedOf(c.port)
-	if c.refused != "" {
-		l.learning.recalls[h] = recall{now.Add(recallAfter), c.port}
-		l.problems.set(from, []problem{{podObject(c.port.podName()), ReasonAddressRefused, fmt.Sprintf("attachment %s: %s", c.port.nadKey, c.refused)}})
+func (l *loop) act(now time.Time, h observedMAC, c derive.Decision) {
+	from := observedOf(c.Port)
+	if c.Refused != "" {
+		l.learning.recalls[h] = recall{now.Add(recallAfter), c.Port}
+		l.problems.Set(from, []problem.Problem{problem.New(object.Pod(c.Port.PodName()), ReasonAddressRefused, fmt.Sprintf("attachment %s: %s", c.Port.NADKey, c.Refused))})
 		return
 	}
-	l.problems.set(from, nil)
-	if c.flood && !l.inputs.learner.ignores(c.port) {
-		l.inputs.learner.flooding.set(c.port, now.Add(ignoredFor), true)
+	l.problems.Set(from, nil)
+	if c.Flood {
+		l.state.Learner().Ignore(now, c.Port)
 	}
-	if !c.accept.IsValid() {
+	if !c.Accept.IsValid() {
 		return
 	}
-	last := l.learning.accepted[c.port]
-	same := last.addr == c.accept.Addr()
+	last := l.learning.accepted[c.Port]
+	same := last.addr == c.Accept.Addr()
 	if same && !last.failed && now.Sub(last.at) < relearnAfter {
 		return
 	}
 	if !same || !last.failed {
-		l.inputs.learner.noteChange(now, c.port)
+		l.state.Learner().RecordChange(now, c.Port)
 	}
-	maps.DeleteFunc(l.learning.accepted, func(_ key, a acceptance) bool { return now.Sub(a.at) >= changesAllow })
-	l.learning.accepted[c.port] = acceptance{addr: c.accept.Addr(), at: now}
-	l.log.Info("address learned", "pod", c.port.podName(), "nad", c.port.nadKey, "address", c.accept)
-	change := func(old string) (string, error) { return learned(old, c.port, c.accept) }
-	l.annotatePod(c.port, writeTimeout, change, func(ctx context.Context, err error) {
+	maps.DeleteFunc(l.learning.accepted, func(_ rowgroup.Key, a acceptance) bool { return now.Sub(a.at) >= derive.ChangeWindow })
+	l.learning.accepted[c.Port] = acceptance{addr: c.Accept.Addr(), at: now}
+	l.log.Info("address learned", "pod", c.Port.PodName(), "nad", c.Port.NADKey, "address", c.Accept)
+	l.annotatePod(c.Port, writeTimeout, c.Edit, func(ctx context.Context, err error) {
 		if err != nil {
-			l.unwritten(ctx, fmt.Errorf("write the learned address of pod %s: %w", c.port.podName(), err), c.port, h)
+			l.unwritten(ctx, fmt.Errorf("write the learned address of pod %s: %w", c.Port.PodName(), err), c.Port, h)
 			return
 		}
-		l.unlearn(ctx, map[observedMAC][]sbdb.MACBinding{h: c.superseded})
+		l.unlearn(ctx, map[observedMAC][]sbdb.MACBinding{h: c.Superseded})
 	})
 }
 
@@ -210,7 +192,7 @@ func (l *loop) unlearn(ctx context.Context, observed map[observedMAC][]sbdb.MACB
 	all := slices.Concat(slices.Collect(maps.Values(observed))...)
 	for some := range slices.Chunk(all, 500) {
 		if err := l.learning.sb.RemoveMACBindings(writing, some...); err != nil {
-			l.unwritten(ctx, err, key{}, slices.Collect(maps.Keys(observed))...)
+			l.unwritten(ctx, err, rowgroup.Key{}, slices.Collect(maps.Keys(observed))...)
 			return
 		}
 	}
@@ -218,7 +200,7 @@ func (l *loop) unlearn(ctx context.Context, observed map[observedMAC][]sbdb.MACB
 
 // unwritten makes the loop look again at what could not be written. port is the port that it
 // was about, or the zero key. It runs beside the loop.
-func (l *loop) unwritten(ctx context.Context, err error, port key, all ...observedMAC) {
+func (l *loop) unwritten(ctx context.Context, err error, port rowgroup.Key, all ...observedMAC) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -236,19 +218,19 @@ func (l *loop) unwritten(ctx context.Context, err error, port key, all ...observ
 
 // bound reports whether OVN has bound a port to a chassis. The northbound database decides if the
 // southbound one is not watched or doesn't know the port.
-func (l *loop) bound(k key) bool {
+func (l *loop) bound(k rowgroup.Key) bool {
 	if l.learning.sb != nil {
-		if b, known := l.learning.sb.Binding(podnet.PortName(k.nadKey, k.namespace, k.pod)); known {
+		if b, known := l.learning.sb.Binding(k.PortName()); known {
 			return b.Bound()
 		}
 	}
-	return l.inputs.rows.get(k).bound
+	return l.state.PortUp(k)
 }
 
 // bindingProblems returns a problem if a port is not bound on the chassis where it should be. An
 // unbound port is a problem only after bindWithin.
-func (l *loop) bindingProblems(now time.Time, k key, want nbdb.Rows) []problem {
-	if l.learning.sb == nil || !k.isPort() || len(want.Ports) == 0 {
+func (l *loop) bindingProblems(now time.Time, k rowgroup.Key, want nbdb.Rows) []problem.Problem {
+	if l.learning.sb == nil || !k.IsPort() || len(want.Ports) == 0 {
 		delete(l.learning.unbound, k)
 		return nil
 	}
@@ -259,8 +241,8 @@ func (l *loop) bindingProblems(now time.Time, k key, want nbdb.Rows) []problem {
 		delete(l.learning.unbound, k)
 		return nil
 	}
-	trouble := func(format string, args ...any) []problem {
-		return []problem{{podObject(k.podName()), ReasonNotBound, fmt.Sprintf("port %s of attachment %s should be bound on chassis %s, but ", port.Name, k.nadKey, chassis) + fmt.Sprintf(format, args...)}}
+	trouble := func(format string, args ...any) []problem.Problem {
+		return []problem.Problem{problem.New(object.Pod(k.PodName()), ReasonNotBound, fmt.Sprintf("port %s of attachment %s should be bound on chassis %s, but ", port.Name, k.NADKey, chassis)+fmt.Sprintf(format, args...))}
 	}
 	if b.Bound() {
 		return trouble("is bound on chassis %s (%s)", b.Chassis, b.Hostname)
@@ -270,7 +252,7 @@ func (l *loop) bindingProblems(now time.Time, k key, want nbdb.Rows) []problem {
 	}
 	since := l.learning.unbound[k]
 	if wait := bindWithin - now.Sub(since); wait > 0 {
-		l.inputs.derivations.dueAt(k, now.Add(wait))
+		l.state.DueAt(k, now.Add(wait))
 		return nil
 	}
 	return trouble("is still unbound after %v", now.Sub(since).Round(time.Second))

@@ -11,6 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -25,13 +28,13 @@ const (
 )
 
 // sync reconciles some groups of rows, in one transaction unless the database refuses it.
-func (l *loop) sync(ctx context.Context, db Database, keys []key) error {
+func (l *loop) sync(ctx context.Context, db Database, keys []rowgroup.Key) error {
 	steps := l.steps(db, keys)
 	refusal, err := l.transact(ctx, db, steps)
 	if refusal == nil || err != nil {
 		return err
 	}
-	var ports, rest []key
+	var ports, rest []rowgroup.Key
 	for _, s := range steps {
 		if s.makesPort() {
 			ports = append(ports, s.key)
@@ -45,7 +48,7 @@ func (l *loop) sync(ctx context.Context, db Database, keys []key) error {
 // divide splits a refused transaction until it finds the groups to blame. The others go through.
 // Ports must be the last of the keys: by then it is known whether their port groups can be written.
 // Each port is still written together with its groups.
-func (l *loop) divide(ctx context.Context, db Database, refusal error, keys []key) error {
+func (l *loop) divide(ctx context.Context, db Database, refusal error, keys []rowgroup.Key) error {
 	if len(keys) == 1 {
 		for _, s := range l.steps(db, keys) {
 			if s.key == keys[0] {
@@ -55,7 +58,7 @@ func (l *loop) divide(ctx context.Context, db Database, refusal error, keys []ke
 		return nil
 	}
 	half := len(keys) / 2
-	for _, some := range [][]key{keys[:half], keys[half:]} {
+	for _, some := range [][]rowgroup.Key{keys[:half], keys[half:]} {
 		refusal, err := l.transact(ctx, db, l.steps(db, some))
 		if err == nil && refusal != nil {
 			err = l.divide(ctx, db, refusal, some)
@@ -70,9 +73,9 @@ func (l *loop) divide(ctx context.Context, db Database, refusal error, keys []ke
 // steps returns what to do about keys. It adds the port groups of each new port, which must not
 // exist without them: if one of them can't be written, the port waits. It also adds the other ports
 // of a virtual machine, since only one may have its addresses.
-func (l *loop) steps(db Database, keys []key) []step {
+func (l *loop) steps(db Database, keys []rowgroup.Key) []step {
 	var steps []step
-	looked := map[key]bool{}
+	looked := map[rowgroup.Key]bool{}
 	for work := slices.Clone(keys); len(work) > 0; work = work[1:] {
 		k := work[0]
 		if looked[k] {
@@ -84,11 +87,11 @@ func (l *loop) steps(db Database, keys []key) []step {
 			continue
 		}
 		steps = append(steps, s)
-		if k.isPort() {
-			work = append(work, l.inputs.givesWay(k)...)
+		if k.IsPort() {
+			work = append(work, l.state.SiblingPorts(k)...)
 		}
 		if s.makesPort() {
-			groups := l.inputs.members.portGroups(k)
+			groups := l.state.PortGroups(k)
 			work = append(work, slices.DeleteFunc(groups, l.isRetried)...)
 		}
 	}
@@ -98,25 +101,25 @@ func (l *loop) steps(db Database, keys []key) []step {
 }
 
 // step returns what to do about one key; act is false if there is nothing to do.
-func (l *loop) step(db Database, k key) (s step, act bool) {
-	l.inputs.derivations.run(k, func() { s, act = l.derive(db, k) })
-	if !act && l.inputs.isOver(k, s.outcome) {
-		l.inputs.derivations.end(k)
-		l.inputs.derivations.end(selectionKey(k))
-	}
+func (l *loop) step(db Database, k rowgroup.Key) (s step, act bool) {
+	l.state.Derive(k, func(desired derive.Outcome) bool {
+		s, act = l.plan(db, k, desired)
+		return act
+	})
 	return s, act
 }
 
-func (l *loop) derive(db Database, k key) (s step, act bool) {
-	s = step{key: k, outcome: l.inputs.desired(k)}
-	if err := l.zone.err(); err != nil && !isNewNetwork(db, k, s.outcome.rows) {
+// plan compares what was derived for a group with the database.
+func (l *loop) plan(db Database, k rowgroup.Key, desired derive.Outcome) (s step, act bool) {
+	s = step{key: k, outcome: desired}
+	if err := l.zone.err(); err != nil && !isNewNetwork(db, k, s.outcome.Rows) {
 		l.suspended(k, err)
 		return s, false
 	}
-	if s.outcome.former != nil {
-		l.writeFormerAddress(k, *s.outcome.former)
+	if s.outcome.Former != nil {
+		l.writeFormerAddress(k, *s.outcome.Former)
 	}
-	l.problems.set(k.String(), slices.Concat(s.outcome.problems, l.bindingProblems(time.Now(), k, s.outcome.rows)))
+	l.problems.Set(k.String(), slices.Concat(s.outcome.Problems, l.bindingProblems(time.Now(), k, s.outcome.Rows)))
 	if s.want, act = l.target(k, s.outcome); !act {
 		l.retries.Forget(k)
 		return s, false
@@ -128,28 +131,28 @@ func (l *loop) derive(db Database, k key) (s step, act bool) {
 	}
 	if s.change.Empty() {
 		l.retries.Forget(k)
-		l.noteMigration(k, s.outcome.migration.note)
+		l.noteMigration(k, s.outcome.Migration)
 		return s, false
 	}
 	return s, true
 }
 
 // isNewNetwork reports whether a group is a network of which no row exists. A zone gets these before its first node.
-func isNewNetwork(db Database, k key, want nbdb.Rows) bool {
-	return k.group == groupNetwork && db.Rows(k.String(), want).Empty()
+func isNewNetwork(db Database, k rowgroup.Key, want nbdb.Rows) bool {
+	return k.Kind == rowgroup.KindNetwork && db.Rows(k.String(), want).Empty()
 }
 
 // suspended records that a group's rows are not written. A policy or QoS must not seem to be in force then.
-func (l *loop) suspended(k key, why error) {
-	var problems []problem
-	if l.inputs.policyObjects.compiled.peek(k).object != nil {
-		problems = []problem{{k.policyObject(), ReasonNetworkUnusable, why.Error()}}
+func (l *loop) suspended(k rowgroup.Key, why error) {
+	var problems []problem.Problem
+	if l.state.HasPolicy(k) {
+		problems = []problem.Problem{problem.New(k.PolicyObject(), ReasonNetworkUnusable, why.Error())}
 	}
-	l.problems.set(k.String(), problems)
+	l.problems.Set(k.String(), problems)
 }
 
 func (l *loop) waits(s step) bool {
-	for _, group := range l.inputs.members.portGroups(s.key) {
+	for _, group := range l.state.PortGroups(s.key) {
 		if l.isRetried(group) {
 			l.refused(s, fmt.Errorf("the port is not created until the port group of %s can be written", group))
 			return true
@@ -159,18 +162,18 @@ func (l *loop) waits(s step) bool {
 }
 
 // isRetried reports whether a group couldn't be written the last time, so that its retry is scheduled.
-func (l *loop) isRetried(k key) bool { return l.retries.NumRequeues(k) > 0 }
+func (l *loop) isRetried(k rowgroup.Key) bool { return l.retries.NumRequeues(k) > 0 }
 
 // step is one key's part of a transaction.
 type step struct {
-	key     key
-	outcome outcome
+	key     rowgroup.Key
+	outcome derive.Outcome
 	want    nbdb.Rows
 	change  nbdb.Change
 }
 
 func (s step) makesPort() bool {
-	return s.key.isPort() && s.change.AddsPort()
+	return s.key.IsPort() && s.change.AddsPort()
 }
 
 // transact writes steps in one transaction. refusal is the error if the database refuses it, err any other.
@@ -191,8 +194,8 @@ func (l *loop) transact(ctx context.Context, db Database, steps []step) (refusal
 	for _, s := range steps {
 		l.log.Debug("rows written", "key", s.change.Key, "change", s.change)
 		l.retries.Forget(s.key)
-		l.inputs.wrote(s.key, s.want)
-		l.noteMigration(s.key, s.outcome.migration.note)
+		l.state.RecordWrite(s.key, s.want)
+		l.noteMigration(s.key, s.outcome.Migration)
 	}
 	return nil, nil
 }
@@ -200,50 +203,33 @@ func (l *loop) transact(ctx context.Context, db Database, steps []step) (refusal
 // refused records that a group's rows could not be written, and schedules a retry.
 func (l *loop) refused(s step, err error) {
 	wait := l.retries.When(s.key)
-	l.inputs.derivations.dueAt(s.key, time.Now().Add(wait))
+	l.state.DueAt(s.key, time.Now().Add(wait))
 	l.log.Warn("can't write to OVN's northbound database; trying again", "key", s.key.String(), "retry", wait, "err", err)
-	problems := slices.Clone(s.outcome.problems)
-	for _, o := range l.concerned(s.key) {
-		problems = append(problems, problem{o, ReasonRefused, err.Error()})
+	problems := slices.Clone(s.outcome.Problems)
+	for _, o := range l.state.AffectedObjects(s.key) {
+		problems = append(problems, problem.New(o, ReasonRefused, err.Error()))
 	}
-	l.problems.set(s.key.String(), problems)
-}
-
-func (l *loop) concerned(k key) []object {
-	var objects []object
-	if k.isPort() && l.inputs.objects.pods.get(k.podName()) != nil {
-		objects = append(objects, podObject(k.podName()))
-	}
-	if o := k.policyObject(); l.inputs.policyObjects.all.get(o) != nil {
-		return append(objects, o)
-	}
-	objects = append(objects, l.inputs.policyObjects.usersOf(k)...)
-	for _, nad := range l.inputs.networks.served.get(k.network) {
-		objects = append(objects, nadObject(nad.name))
-	}
-	return objects
+	l.problems.Set(s.key.String(), problems)
 }
 
 // target returns the rows that a group should have at this moment; act is false if
 // there is nothing to do now.
-func (l *loop) target(k key, d outcome) (want nbdb.Rows, act bool) {
-	if d.keep || !d.rows.Empty() || !l.inputs.rows.get(k).present {
+func (l *loop) target(k rowgroup.Key, d derive.Outcome) (want nbdb.Rows, act bool) {
+	if d.Keep || !d.Rows.Empty() || !l.state.Exists(k) {
 		delete(l.unwanted, k)
-		return d.rows, !d.rows.Empty()
+		return d.Rows, !d.Rows.Empty()
 	}
-	if k.group == groupNetwork {
-		return nbdb.Rows{}, !l.inputs.rows.byNetwork.has(k.network)
+	if k.Kind == rowgroup.KindNetwork {
+		return nbdb.Rows{}, !l.state.HasPorts(k.Network)
 	}
-	// An inherited port would wait outside its port groups, and for no RELEASE of ours.
-	if !k.isPort() || l.inputs.rows.get(k).inherited() {
+	if !k.IsPort() {
 		return nbdb.Rows{}, true
 	}
 	if l.unwanted[k].IsZero() {
 		l.unwanted[k] = time.Now()
 	}
-	// A guest sends no RELEASE when its pod ends, so its port needn't stay.
-	if wait := unboundAfter - time.Since(l.unwanted[k]); wait > 0 && l.bound(k) && !l.inputs.rows.get(k).guest && !l.inputs.rights.vmWaitsForMAC(k) && !l.inputs.objects.givenUp(k) {
-		l.inputs.derivations.dueAt(k, time.Now().Add(wait))
+	if wait := unboundAfter - time.Since(l.unwanted[k]); wait > 0 && l.bound(k) && l.state.AwaitsRelease(k) {
+		l.state.DueAt(k, time.Now().Add(wait))
 		return nbdb.Rows{}, false
 	}
 	return nbdb.Rows{}, true

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -66,17 +68,19 @@ func TestTakeOverWithoutIPAM(t *testing.T) {
 		stillBlocked()
 		s.wantPasses("db", web)
 		s.wantNoRows(ofLAN, nbdb.OwnerKey)
-		if got := s.reported(); strings.Contains(got, kindPolicy) || !strings.Contains(got, "Pod shop/db: "+ReasonInvalidAnnotation) {
+		if got := s.reported(); strings.Contains(got, object.KindPolicy) || !strings.Contains(got, "Pod shop/db: "+ReasonInvalidAnnotation) {
 			t.Errorf("problems:\n%s", got)
 		}
 
 		s.set(t, dbPolicy("{ipBlock: {cidr: "+web+"/32}}"))
 		s.wantPasses("web", db)
 		s.set(t, dbPolicy(fromWeb))
-		s.await("the policy says that it misses a peer", func() bool { return strings.Contains(s.reported(), kindPolicy+" shop/db: "+ReasonInvalidAnnotation) })
+		s.await("the policy says that it misses a peer", func() bool {
+			return strings.Contains(s.reported(), object.KindPolicy+" shop/db: "+ReasonInvalidAnnotation)
+		})
 		s.wantBlocked("web", db)
-		s.remove(kindPod, "shop/web")
-		s.await("the problem ends with the pod", func() bool { return !strings.Contains(s.reported(), kindPolicy) })
+		s.remove(object.KindPod, "shop/web")
+		s.await("the problem ends with the pod", func() bool { return !strings.Contains(s.reported(), object.KindPolicy) })
 		s.wantNoRows("shop.lan_shop_web", "")
 	})
 }
@@ -87,11 +91,11 @@ func TestTakeOverKeepsUnreadablePortsIsolated(t *testing.T) {
 		"broken annotation": func(s recordedSite) { s.annotate("shop", "db", podnet.Annotation, "{") },
 		"broken entry":      func(s recordedSite) { s.annotate("shop", "db", podnet.Annotation, `{"shop/lan":{"mac_address":"x"}}`) },
 		"deleted NAD": func(s recordedSite) {
-			s.remove(kindNAD, "shop/lan")
+			s.remove(object.KindNAD, "shop/lan")
 			s.set(s.t, shopNAD("second", "lan", DefaultPluginType, "dhcp"))
 		},
 		"port without NAD": func(s recordedSite) {
-			s.nbctl("remove", "Logical_Switch_Port", "shop.lan_shop_db", "external_ids", idNAD)
+			s.nbctl("remove", "Logical_Switch_Port", "shop.lan_shop_db", "external_ids", derive.NADKey)
 		},
 		"groups emptied by an earlier version": func(s recordedSite) {
 			s.nbctl("set", "Logical_Switch", "lan_ovn_localnet_switch", "external_ids:"+nbdb.OwnerKey+"=network/lan", "--",
@@ -167,7 +171,7 @@ func TestTakeOverAfterObjectsAreDeleted(t *testing.T) {
 	s.set(t, shopNAD("lan", "cluster_udn_lan", DefaultPluginType, "dhcp"))
 	s.control(DefaultPluginType)
 	s.wantNoRows(ofLAN, "owner=network/cluster_udn_lan")
-	s.remove(kindNAD, "shop/lan")
+	s.remove(object.KindNAD, "shop/lan")
 	s.await("the network goes", func() bool { return len(s.rows(ofLAN, "")) == 0 })
 }
 
@@ -184,7 +188,7 @@ func TestNetworksOfOVNKubernetesAreRefused(t *testing.T) {
 			s.set(t, shopNAD("lan", test.network, test.plugin, "dhcp"))
 			s.set(t, test.other)
 			s.control(test.plugin)
-			for _, want := range []string{"belongs to OVN-Kubernetes", kindPolicy + " shop/db: " + ReasonNetworkUnusable} {
+			for _, want := range []string{"belongs to OVN-Kubernetes", object.KindPolicy + " shop/db: " + ReasonNetworkUnusable} {
 				if got := s.reported(); !strings.Contains(got, want) {
 					t.Errorf("problems lack %q:\n%s", want, got)
 				}

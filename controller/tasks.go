@@ -6,10 +6,8 @@ package controller
 import (
 	"context"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
 )
 
@@ -63,15 +61,4 @@ func (t *tasks) work(ctx context.Context) error {
 		}
 		t.ready.Done(about)
 	}
-}
-
-// annotatePod changes the annotation of a port's pod, beside the loop and within a time limit. Then it calls done, also
-// beside the loop.
-func (l *loop) annotatePod(k key, limit time.Duration, change func(string) (string, error), done func(context.Context, error)) {
-	uid := types.UID(l.inputs.objects.pods.get(k.podName()).uid)
-	l.learning.tasks.add(k.String(), func(ctx context.Context) {
-		writing, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		done(ctx, l.learning.annotate(writing, k.namespace, k.pod, uid, l.annotation.String(), change))
-	})
 }

@@ -8,7 +8,10 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 )
 
 // zoneCheck finds out whether the controller's zone has no node. Its name is then most likely
@@ -20,8 +23,8 @@ type zoneCheck struct {
 }
 
 // setNode records a node; nil means that it is gone.
-func (z *zoneCheck) setNode(name string, n *node) {
-	if n.inZone(z.name) {
+func (z *zoneCheck) setNode(name string, n *corev1.Node) {
+	if derive.InZone(n, z.name) {
 		z.nodes.Insert(name)
 		return
 	}
@@ -48,5 +51,5 @@ func (z *zoneCheck) err() error {
 		return nil
 	}
 	return fmt.Errorf("zone %q has no node, so the controller changes no existing rows: a node is in the zone that its annotation %s names, or else in %q and in the zone of its own name",
-		z.name, nodeZoneAnnotation, defaultZone)
+		z.name, derive.NodeZoneAnnotation, derive.DefaultZone)
 }

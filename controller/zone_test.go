@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -36,7 +37,7 @@ func TestNodeWithoutZoneAnnotation(t *testing.T) {
 	for zone, ports := range map[string][]string{"n1": {port1}, "global": {port1}, "n2": nil} {
 		startBenchInZone(t, zone, func(b *bench) {
 			b.wantNetworkAnd("in zone "+zone, ports...)
-		}, netNAD, podYAML("p1", mac1, ""), recordedNode(t, "n1"), recordedNode(t, "n2"))
+		}, fixture.NAD, fixture.Pod("p1", mac1, ""), recordedNode(t, "n1"), recordedNode(t, "n2"))
 	}
 }
 
@@ -44,11 +45,11 @@ func TestNodeLosesZoneAnnotation(t *testing.T) {
 	startBenchInZone(t, "n1", func(b *bench) {
 		b.change(recordedNode(t, "n1"))
 		b.wantNetworkAnd("without the annotation", port1)
-	}, netNAD, podYAML("p1", mac1, ""), zonedNode("n1", "n1", "True"))
+	}, fixture.NAD, fixture.Pod("p1", mac1, ""), zonedNode("n1", "n1", "True"))
 }
 
 func TestZoneGetsNetworksBeforeItsFirstNode(t *testing.T) {
-	startBenchInZone(t, "z1", func(b *bench) { b.wantNetworkAnd("without a node") }, netNAD)
+	startBenchInZone(t, "z1", func(b *bench) { b.wantNetworkAnd("without a node") }, fixture.NAD)
 }
 
 func TestZoneWithoutNode(t *testing.T) {
@@ -88,7 +89,7 @@ func TestZoneWithoutNode(t *testing.T) {
 		if err := c.Ready(); err != nil {
 			t.Errorf("with a node, Ready() = %v", err)
 		}
-	}, netNAD, everybody, podYAML("p1", mac1, "192.0.2.7/24"), podYAML("p2", "0a:00:00:00:00:02", ""), recordedNode(t, "n1"))
+	}, fixture.NAD, everybody, fixture.Pod("p1", mac1, "192.0.2.7/24"), fixture.Pod("p2", "0a:00:00:00:00:02", ""), recordedNode(t, "n1"))
 }
 
 func TestMigrationBetweenNodeZones(t *testing.T) {

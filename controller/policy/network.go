@@ -8,6 +8,10 @@
 // which pods belong to them.
 //
 // Names and external_ids are those that OVN-Kubernetes gives to the same rows.
+//
+// OVN tracks connections on a switch only where some ACL is allow-related. So the ACL that lets DHCP through a
+// default deny is one. ovn-controller only logs a match that it can't turn into flows, such as "inport != ...";
+// TestForms reads that log.
 package policy
 
 import (

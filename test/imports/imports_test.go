@@ -23,6 +23,15 @@ const cni = "cniserver/internal/"
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.
 var allowed = map[string][]string{
+	"controller":                    {"controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics"},
+	"controller/internal/ownership": {"controller/internal/derive", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
+	"controller/internal/derive":    {"controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace"},
+	"controller/internal/problem":   {"controller/internal/object", "controller/internal/collections"},
+	"controller/internal/rowgroup":  {"controller/internal/object", "controller/policy", "podnet"},
+	"controller/internal/fixture":   {"controller/internal/object", "sbdb"},
+	"controller/internal":           {}, // facts, object, collections
+	"controller/policy":             {"nbdb", "podnet"},
+
 	// The layers of the node daemon, lowest first. A new package there needs a rule of its own.
 	"cniserver/internal": {},
 	cni + "netdev":       {},
@@ -48,8 +57,6 @@ var allowed = map[string][]string{
 	"cniserver/wire":          {},
 	"api":                     {},
 	"networks":                {"api/v1", "podnet"},
-	"controller":              {"controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics"},
-	"controller/policy":       {"nbdb", "podnet"},
 	"nbdb":                    {"models/nb", "internal/ovsdb"},
 	"sbdb":                    {"models/sb", "internal/ovsdb"},
 	"dhcp":                    {"internal/store", "internal/ipamoption", "internal/metrics"},

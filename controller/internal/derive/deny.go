@@ -1,0 +1,18 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+)
+
+// desiredDeny returns the port group of a namespace's pods that policies isolate in one direction,
+// and the ACLs that isolate them.
+func (ps *policyObjects) desiredDeny(k rowgroup.Key) Outcome {
+	if !ps.isolating.Has(k.String()) {
+		return Outcome{}
+	}
+	return Outcome{Rows: ps.networks.compiler(k.Network).DefaultDeny(k.Namespace, policy.Direction(k.Name))}
+}

@@ -1,0 +1,136 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"net/netip"
+
+	"k8s.io/utils/lru"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// A DHCP server may forget a client that has released its lease, and later give it another address.
+// No node knows which address a pod had on another node. So the controller remembers it, and writes
+// it into the pod's annotation before it creates the port. When the node daemon asks for a lease,
+// it then knows which address to request.
+
+// maxFormer is how many addresses are remembered for each namespace. So a namespace that
+// creates and deletes many pods doesn't push out the addresses of others.
+const maxFormer = 512
+
+// DHCPClient is a DHCP client. The namespace keeps pods from getting the addresses of other namespaces.
+type DHCPClient struct{ network, namespace, mac string }
+
+// formerAddresses has the last addresses of clients whose pods have none now.
+type formerAddresses struct {
+	enabled  bool // annotations can be written
+	objects  *sourceObjects
+	networks *networks
+
+	*factMap[DHCPClient, netip.Addr]
+	// order has the clients of each namespace, in the order in which they were remembered.
+	order map[string]*lru.Cache
+}
+
+func newFormerAddresses(st *State, enabled bool) *formerAddresses {
+	return &formerAddresses{
+		enabled:  enabled,
+		objects:  st.objects,
+		networks: st.networks,
+		factMap:  facts.NewMap[DHCPClient, netip.Addr](st.derivations, nil),
+		order:    map[string]*lru.Cache{},
+	}
+}
+
+func (f *formerAddresses) remember(c DHCPClient, a netip.Addr) {
+	if f.order[c.namespace] == nil {
+		f.order[c.namespace] = lru.NewWithEvictionFunc(maxFormer, func(old lru.Key, _ any) { f.Set(old.(DHCPClient), netip.Addr{}, false) })
+	}
+	f.order[c.namespace].Add(c, nil)
+	f.Set(c, a, true)
+}
+
+func (f *formerAddresses) forget(c DHCPClient) {
+	order := f.order[c.namespace]
+	if order == nil {
+		return
+	}
+	if order.Remove(c); order.Len() == 0 {
+		delete(f.order, c.namespace)
+	}
+}
+
+// last returns the leased address that the entry's client has, else the one that it had; the zero Addr for neither.
+func (e entry) last() netip.Addr {
+	if p := e.leased(); p.IsValid() {
+		return p.Addr()
+	}
+	return e.Former
+}
+
+// rememberPod remembers the addresses that have gone from a pod's entries, for example after a
+// failed ADD. now is the present pod of that name, or nil.
+func (f *formerAddresses) rememberPod(old, now *pod) {
+	if old == nil {
+		return
+	}
+	for _, e := range old.entries {
+		if old.asks(e) {
+			continue // a guest's lease stays with the guest
+		}
+		if now != nil {
+			if e, ok := now.entry(e.key); ok && e.last().IsValid() {
+				continue
+			}
+		}
+		if network := f.networks.of(e.key); network != "" && e.last().IsValid() {
+			f.remember(DHCPClient{network, e.key.Namespace, e.mac}, e.last())
+		}
+	}
+}
+
+// rememberRow remembers the address of an existing port whose pod was deleted or created again
+// while no controller was running.
+func (f *formerAddresses) rememberRow(k rowgroup.Key, row held) {
+	if _, e, ok := f.objects.entryOf(k); ok && len(e.addrs) > 0 {
+		return
+	}
+	for _, a := range row.leased() {
+		if !a.IsUnspecified() {
+			f.remember(DHCPClient{row.network, k.Namespace, row.mac}, a)
+			return
+		}
+	}
+}
+
+// FormerAddress is the address to write into the annotation of a port's pod before the port is created.
+type FormerAddress struct {
+	Client DHCPClient
+	Addr   netip.Addr
+}
+
+// of returns nil if the port has or had an address, or if no former address is known.
+func (f *formerAddresses) of(k rowgroup.Key, p *pod, e entry, network string) *FormerAddress {
+	if !f.enabled || p.asks(e) || e.State != "" || len(e.addrs) > 0 {
+		return nil
+	}
+	c := DHCPClient{network, k.Namespace, e.mac}
+	if a := f.Get(c); a.IsValid() {
+		return &FormerAddress{c, a}
+	}
+	return nil
+}
+
+// Edit is the EntryEdit that tells the pod's node the address.
+func (f FormerAddress) Edit(e *podnet.Entry) {
+	if len(e.Addrs) == 0 && e.DHCP.State == "" { // else it is too late: it has had a lease
+		e.DHCP.Former = f.Addr
+	}
+}
+
+// ForgetFormerAddress forgets a client's former address, so that its port no longer waits for it to be written.
+func (st *State) ForgetFormerAddress(c DHCPClient) { st.former.forget(c) }

@@ -1,0 +1,149 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// OVN records who has which address (table MAC_Binding) for router ports only. So a network on
+// which OVN has to learn addresses gets a learner: a router with one port on the switch. It hears
+// the guests' ARP and does nothing else. It also hears IPv6 neighbor discovery, since OVN allows
+// that before any ACL. What it learns from that is removed.
+const (
+	// learnerNetwork is the address that the router port must have. No site uses it.
+	learnerNetwork = "0.0.0.1/0"
+	// learnerMemory is how long OVN remembers a MAC binding.
+	learnerMemory = 5 * time.Minute
+
+	// Priorities of the ACLs that limit what the learner hears. They apply only to frames that
+	// leave the switch for the learner.
+	learnerIgnores = 2000
+	learnerIP      = 1999
+)
+
+// Learner has what the learners of all networks need, and decides about what they hear.
+type Learner struct {
+	*rights
+	members *memberships
+
+	standard string // how to learn on networks that don't set it, as Config.Learn
+	disabled bool   // there is no southbound database, so there are no learners
+
+	flooding *factMap[rowgroup.Key, time.Time] // until when each port that floods is ignored
+	changes  map[rowgroup.Key][]time.Time      // when ports have changed their address
+}
+
+func newLearner(st *State, o Options) *Learner {
+	return &Learner{
+		rights:   st.rights,
+		members:  st.members,
+		standard: o.Learn,
+		disabled: o.NoSouthbound,
+		flooding: facts.NewMap[rowgroup.Key, time.Time](st.derivations, nil),
+		changes:  map[rowgroup.Key][]time.Time{},
+	}
+}
+
+// Learner returns the part of the State that decides about MAC bindings.
+func (st *State) Learner() *Learner { return st.learner }
+
+// Networks returns the networks that have a learner.
+func (l *Learner) Networks() []string {
+	var names []string
+	for network := range l.networks.served.All() {
+		if l.learns(network) {
+			names = append(names, network)
+		}
+	}
+	return names
+}
+
+// Ignore has the learner ignore a port that floods it, for FloodPause. It doesn't extend a pause.
+func (l *Learner) Ignore(now time.Time, k rowgroup.Key) {
+	if !l.ignores(k) {
+		l.flooding.Set(k, now.Add(FloodPause), true)
+	}
+}
+
+// learns reports whether a network has a learner. It has one if guests may choose their addresses.
+func (l *Learner) learns(network string) bool {
+	return !l.disabled && slices.ContainsFunc(l.networks.served.Get(network), func(n *nad) bool {
+		return n.conf.DHCP.Answer == "" && l.chooses(n.conf) // otherwise guests are told their addresses
+	})
+}
+
+// chooses reports whether the guests of a NAD may choose their addresses.
+func (l *Learner) chooses(conf *podnet.NetConf) bool {
+	return cmp.Or(conf.Learn, l.standard) == podnet.LearnAll
+}
+
+// ignores reports whether a network's learner ignores a port, since the port has flooded it.
+func (l *Learner) ignores(k rowgroup.Key) bool { return !l.derivations.Passed(l.flooding.Get(k)) }
+
+// rowsFor returns the rows of a network's learner. The learner ignores the ports that flood it
+// at the moment, since they would fill its table.
+func (l *Learner) rowsFor(network string) nbdb.Rows {
+	router, port, onSwitch := podnet.LearnerName(network), podnet.LearnerPortName(network), podnet.LearnerSwitchPortName(network)
+	ids := map[string]string{l.networks.idPrefix + "network": network}
+	to := fmt.Sprintf("outport == %q", onSwitch)
+	rows := nbdb.Rows{
+		Routers: []nbdb.Router{{
+			Name:        router,
+			Options:     map[string]string{"mac_binding_age_threshold": strconv.Itoa(int(learnerMemory.Seconds()))},
+			ExternalIDs: ids,
+		}},
+		RouterPorts: []nbdb.RouterPort{{
+			Name:        port,
+			Router:      router,
+			MAC:         podnet.DeriveMAC("learner", "", "", network).String(), // nobody ever sees it
+			Networks:    []string{learnerNetwork},
+			ExternalIDs: ids,
+		}},
+		// Nothing is routed.
+		RouterPolicies: []nbdb.RouterPolicy{{
+			Router:      router,
+			Priority:    1,
+			Match:       "1",
+			Action:      "drop",
+			ExternalIDs: map[string]string{nbdb.OwnIDKey: router + ":drop"},
+		}},
+		Ports: []nbdb.Port{{
+			Name:        onSwitch,
+			Switch:      podnet.SwitchName(network),
+			Type:        "router",
+			Addresses:   []string{"router"},
+			Options:     map[string]string{"router-port": port},
+			ExternalIDs: ids,
+		}},
+	}
+	ignore := func(name string, priority int, match string) {
+		rows.ACLs = append(rows.ACLs, nbdb.ACL{
+			On:          podnet.SwitchName(network),
+			Direction:   "to-lport",
+			Priority:    priority,
+			Match:       to + " && " + match,
+			Action:      "drop",
+			ExternalIDs: map[string]string{nbdb.OwnIDKey: router + ":" + name},
+		})
+	}
+	ignore("physical", learnerIgnores, fmt.Sprintf("inport == %q", podnet.LocalnetPortName(network)))
+	ignore("ip", learnerIP, "ip")
+	for k := range l.flooding.All() {
+		if l.networks.of(k) == network && l.ignores(k) {
+			name := k.PortName()
+			ignore("port:"+name, learnerIgnores, fmt.Sprintf("inport == %q", name))
+		}
+	}
+	return rows
+}

@@ -1,0 +1,155 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"cmp"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// While a virtual machine migrates, it has two pods, each with a port. Only the port of the
+// pod in which the guest runs (podnet.GuestPod) is enabled and has the addresses. The two
+// ports change places in one transaction. If they are in two zones, each with its own database
+// and controller, the former pod's controller goes first: it disables its port, and then says
+// so in that pod's annotation.
+
+// vmName returns the "namespace/name" of a pod's virtual machine; "" if there is none.
+func vmName(namespace string, p *pod) string {
+	if p == nil || p.vm == "" {
+		return ""
+	}
+	return namespace + "/" + p.vm
+}
+
+// sameVM reports whether two ports belong to the same virtual machine, which may
+// have its addresses on both.
+func (s *sourceObjects) sameVM(a, b rowgroup.Key) bool {
+	vm := vmName(a.Namespace, s.pods.Get(a.PodName()))
+	return vm != "" && vm == vmName(b.Namespace, s.pods.Get(b.PodName()))
+}
+
+// guestPod returns the pod in which the guest of a virtual machine runs; "" if it runs in none. It
+// ignores the pod that without names.
+func (s *sourceObjects) guestPod(vm, without string) string {
+	var names []string
+	var launchers []podnet.Launcher
+	for name := range s.podsByVM.Get(vm) {
+		if p := s.pods.Get(name); p.active && name != without {
+			names, launchers = append(names, name), append(launchers, p.launcher)
+		}
+	}
+	if i := podnet.GuestPod(launchers); i >= 0 {
+		return names[i]
+	}
+	return ""
+}
+
+// migration is the state of a virtual machine's port in a migration.
+type migration struct {
+	// disabled means that the port leaves the addresses to another one, or waits for them.
+	disabled bool
+	// arrived means that the port is still disabled, but the guest already runs in its pod. Address
+	// sets then have the addresses as this port's.
+	arrived bool
+	// note changes the annotation of the port's pod once the port's row is written; nil if
+	// there is nothing to note.
+	note EntryEdit
+}
+
+func (st *State) migration(k rowgroup.Key, p *pod, e entry) migration {
+	if p.vm == "" {
+		return migration{}
+	}
+	vm := vmName(k.Namespace, p)
+	guest := st.objects.guestPod(vm, "")
+	if guest == k.PodName() {
+		waits := st.awaitsYield(k, p, st.objects.guestPod(vm, guest))
+		return migration{disabled: waits, arrived: waits}
+	}
+	if guest == "" {
+		return migration{disabled: true} // the guest comes from another cluster
+	}
+	other := st.objects.pods.Get(guest)
+	theirs, ok := other.entry(rowgroup.Port(k.NADKey, k.Namespace, object.Pod(guest).Name))
+	if !ok || theirs.err != nil {
+		return migration{} // only this pod joins the machine to the network
+	}
+	out := migration{disabled: true}
+	if !p.launcher.Awaited() {
+		if st.objects.mayBeElsewhere(other) && e.yieldedTo != other.uid {
+			out.note = yielding(types.UID(other.uid))
+		}
+	} else if e.State != "" && theirs.State != "" && !e.sameLease(theirs) {
+		out.note = st.following(k, other)
+	}
+	return out
+}
+
+// awaitsYield reports whether the port of the pod that a guest has migrated to must wait until
+// another zone's controller has disabled the port of the former pod. It doesn't wait for a pod that
+// is gone or on a dead node, since no guest runs there.
+func (st *State) awaitsYield(k rowgroup.Key, p *pod, former string) bool {
+	h, other := st.rows.Get(k), st.objects.pods.Get(former)
+	if other == nil || !p.launcher.Target || st.objects.placeOf(p) != here || st.objects.placeOf(other) != elsewhere || h.present && !h.disabled {
+		return false
+	}
+	e, ok := other.entry(rowgroup.Port(k.NADKey, k.Namespace, object.Pod(former).Name))
+	return ok && e.yieldedTo != p.uid && !st.objects.onDeadNode(other)
+}
+
+// sameLease reports whether two entries have the same addresses and the same lease.
+func (e entry) sameLease(other entry) bool {
+	return slices.Equal(e.addrs, other.addrs) && slices.Equal(e.gateways, other.gateways) && e.Server == other.Server &&
+		e.clientID() == other.clientID() && e.State == other.State && e.Expires.Equal(other.Expires) && e.Answer.Equal(other.Answer)
+}
+
+// SiblingPorts returns the enabled ports of the same virtual machine. They may have the addresses that
+// k is to get, so all must change in one transaction.
+func (st *State) SiblingPorts(k rowgroup.Key) []rowgroup.Key {
+	var out []rowgroup.Key
+	for name := range st.objects.podsByVM.Get(vmName(k.Namespace, st.objects.pods.Get(k.PodName()))) {
+		other := rowgroup.Port(k.NADKey, k.Namespace, object.Pod(name).Name)
+		if h := st.rows.Get(other); other != k && h.present && !h.disabled {
+			out = append(out, other)
+		}
+	}
+	return out
+}
+
+// prepared changes the rows of a port whose pod doesn't have the guest: the port is disabled and
+// has no addresses. Two ports with one address would have conflicting flows.
+func prepared(rows nbdb.Rows, mac string) nbdb.Rows {
+	rows.ACLs = nil
+	for i := range rows.Ports {
+		p := &rows.Ports[i]
+		p.Addresses, p.PortSecurity, p.Enabled, p.DHCPv4Options = nil, []string{mac}, new(bool), ""
+	}
+	return rows
+}
+
+// yielding notes in an entry that its port was disabled in favor of another pod's.
+func yielding(to types.UID) EntryEdit {
+	return func(e *podnet.Entry) {
+		e.Migration = cmp.Or(e.Migration, &podnet.Migration{})
+		e.Migration.YieldedTo = to
+	}
+}
+
+// following copies the state of a guest's lease from the pod in which the guest runs to the entry of
+// the pod that it is to migrate to. The former must have a valid entry.
+func (st *State) following(k rowgroup.Key, guest *pod) EntryEdit {
+	from, _, _ := st.annotation.EntryIn(guest.annotation, k.NADKey)
+	return func(e *podnet.Entry) {
+		if e.Migration == nil || !e.Migration.Arrived { // else its own node knows better
+			e.FollowLease(from)
+		}
+	}
+}

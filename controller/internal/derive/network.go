@@ -1,0 +1,121 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// desiredNetwork returns the rows of a network while a NAD defines it.
+func (st *State) desiredNetwork(k rowgroup.Key) Outcome {
+	nads := st.networks.served.Get(k.Network)
+	if len(nads) == 0 {
+		return Outcome{Keep: nads != nil}
+	}
+	st.rows.networksBySwitch.DependOn(podnet.SwitchName(k.Network)) // another network may block the name until it is gone
+	return Outcome{Rows: st.networkRows(nads[0])}
+}
+
+// networkRows returns the rows of a network: a switch, a localnet port that joins it to the
+// physical network, the guards, and a learner if the network needs one.
+func (st *State) networkRows(n *nad) nbdb.Rows {
+	conf := n.conf
+	rows := st.guardRows(n)
+	if st.learner.learns(n.conf.Name) {
+		learner := st.learner.rowsFor(conf.Name)
+		rows.Routers, rows.RouterPorts, rows.RouterPolicies = learner.Routers, learner.RouterPorts, learner.RouterPolicies
+		rows.Ports, rows.ACLs = learner.Ports, append(rows.ACLs, learner.ACLs...)
+	}
+	rows.Switches = []nbdb.Switch{{
+		Name: podnet.SwitchName(conf.Name),
+		ExternalIDs: map[string]string{
+			st.networks.idPrefix + "network": conf.Name,
+			st.networks.idPrefix + "role":    podnet.RoleSecondary,
+			TopologyKey:                      podnet.TopologyLocalnet,
+			PluginKey:                        st.plugin,
+			settingsKey:                      n.settings().String(),
+		},
+	}}
+	protectFromNodeCleanup(rows, conf.Name)
+	rows.Ports = append(rows.Ports, nbdb.Port{
+		Name:       podnet.LocalnetPortName(conf.Name),
+		Switch:     podnet.SwitchName(conf.Name),
+		Type:       typeLocalnet,
+		Addresses:  []string{"unknown"},
+		Options:    map[string]string{optionNetworkName: conf.PhysicalNetworkName},
+		Tag:        conf.VLANID,
+		TagRequest: conf.VLANID,
+	})
+	return rows
+}
+
+// protectFromNodeCleanup names the network on a switch or router that ovnkube-controller would else
+// take, by its name, for the gateway of a deleted node. Without k8s.ovn.org/role beside it, the key
+// doesn't make the row one of a stale network.
+func protectFromNodeCleanup(rows nbdb.Rows, network string) {
+	for _, s := range rows.Switches {
+		if strings.HasPrefix(s.Name, "ext_") {
+			s.ExternalIDs[nbdb.NetworkKey] = network
+		}
+	}
+	for _, r := range rows.Routers {
+		if strings.HasPrefix(r.Name, "GR_") {
+			r.ExternalIDs[nbdb.NetworkKey] = network
+		}
+	}
+}
+
+// compiler returns the policy.Network that makes the rows of policies and guards on a network.
+func (nets *networks) compiler(network string) policy.Network {
+	return policy.Network{Name: network, IDPrefix: nets.idPrefix, Controller: nets.controller, IPv6: nets.ipv6(network)}
+}
+
+// of returns the network that a port is on, or is to be on; "" if there is none.
+func (nets *networks) of(k rowgroup.Key) string {
+	if h := nets.rows.Get(k); h.present {
+		return h.network
+	}
+	if r := nets.nads.Get(k.NAD()); r.conf != nil {
+		return r.network
+	}
+	return ""
+}
+
+// NetworkOfRows returns the network that the existing rows of a group are on; "" if they don't say.
+func NetworkOfRows(k rowgroup.Key, rows nbdb.Rows) string {
+	switch {
+	case !k.IsPort():
+		return k.Network
+	case len(rows.Ports) > 0:
+		return NetworkIn(rows.Ports[0].ExternalIDs)
+	case len(rows.ACLs) > 0:
+		return NetworkIn(rows.ACLs[0].ExternalIDs)
+	}
+	return ""
+}
+
+// NetworkIn returns the network in the external_ids of a row. A row whose plugin type has changed has both keys.
+func NetworkIn(ids map[string]string) string {
+	if ids[PluginKey] == DefaultPluginType {
+		return ids[nbdb.NetworkKey]
+	}
+	return cmp.Or(ids[OwnNetworkKey], ids[nbdb.NetworkKey])
+}
+
+// ipv6 reports whether a network has IPv6. A network whose NADs are gone stays as it is.
+func (nets *networks) ipv6(network string) bool {
+	if nads := nets.served.Get(network); len(nads) > 0 {
+		return nads[0].conf.DHCP.HasIPv6()
+	}
+	return nets.rows.Get(rowgroup.Network(network)).settings.IPv6 != ""
+}
+
+// hasIPv6 reports whether the port of an attachment has IPv6.
+func (nets *networks) hasIPv6(e entry, network string) bool { return e.IPv6 && nets.ipv6(network) }

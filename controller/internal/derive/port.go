@@ -1,0 +1,173 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// maxDerivedPorts limits how many ports are remembered in a round. Those of all ports, after a start, would take
+// more memory than the rest.
+const maxDerivedPorts = 100
+
+// desiredPort derives a port, or returns what it has derived in this round if nothing has changed since. Only the port's
+// own derivation calls it.
+func (st *State) desiredPort(k rowgroup.Key) Outcome {
+	known := st.derivedPorts
+	out, ok := known[k]
+	if !ok {
+		if out = st.derivePort(k); len(known) < maxDerivedPorts {
+			known[k] = out
+		}
+	}
+	return out
+}
+
+func (st *State) derivePort(k rowgroup.Key) Outcome {
+	p := st.objects.pods.Get(k.PodName())
+	if p == nil || !p.active {
+		return Outcome{}
+	}
+	switch st.objects.placeOf(p) {
+	case unknown:
+		return Outcome{Keep: true}
+	case elsewhere:
+		return Outcome{}
+	}
+	if p.entries == nil {
+		return Outcome{Keep: true}
+	}
+	e, ok := p.entry(k)
+	if !ok {
+		return Outcome{}
+	}
+	// trouble is the outcome for a port that can't be created now. keep leaves an existing port
+	// alone, for when all that is known is that something is wrong.
+	trouble := func(keep bool, reason, format string, args ...any) Outcome {
+		return Outcome{Keep: keep, Problems: []problem.Problem{problem.New(object.Pod(k.PodName()), reason, fmt.Sprintf(format, args...))}}
+	}
+	n := st.objects.nads.Get(k.NAD())
+	if n == nil || !n.ours {
+		keep := n == nil && e.err == nil || st.rows.Get(k).outlivesNAD
+		if !keep {
+			return Outcome{}
+		}
+		if n == nil {
+			return trouble(true, problem.ReasonNetworkUnusable, "NetworkAttachmentDefinition %s does not exist", k.NAD())
+		}
+		return trouble(true, problem.ReasonNetworkUnusable, "NetworkAttachmentDefinition %s is no longer a DHCP network of plugin type %s", k.NAD(), st.plugin)
+	}
+	if e.err != nil {
+		return trouble(true, problem.ReasonInvalidAnnotation, "%v", e.err)
+	}
+	r := st.networks.nads.Get(k.NAD())
+	if r.conf == nil {
+		return trouble(true, problem.ReasonNetworkUnusable, "NetworkAttachmentDefinition %s is refused: %s", k.NAD(), r.message)
+	}
+	st.rows.DependOn(rowgroup.Network(r.network)) // the port can be created once its switch is there
+	if twin, ok := st.twin(p, k); ok {
+		return trouble(false, problem.ReasonNameCollision, "attachment %s gets no port, since the port of attachment %s has the same name", k.NADKey, twin.NADKey)
+	}
+	if holder, ok := st.rights.macHolder(k, e.mac, r.network); ok {
+		return trouble(false, problem.ReasonMACInUse, "MAC address %s is in use on network %q by pod %s (attachment %s)",
+			e.mac, r.network, holder.PodName(), holder.NADKey)
+	}
+	addrs, problems, clientTaken := st.rights.addresses(k, e, r.network)
+	if clientTaken {
+		if p.vm == "" {
+			return Outcome{Problems: problems}
+		}
+		e.ClientID = "" // the guest chose it, and needs its port to choose another one
+	}
+	if former := st.former.of(k, p, e, r.network); former != nil {
+		return Outcome{Keep: true, Problems: problems, Former: former}
+	}
+	if st.learner.ignores(k) {
+		problems = append(problems, problem.New(object.Pod(k.PodName()), problem.ReasonFlood, fmt.Sprintf(
+			"the guest on attachment %s uses more than %d addresses: its ARP is ignored for %v",
+			k.NADKey, FloodLimit, FloodPause)))
+	}
+	rows := st.portRows(k, p, e, addrs, r.network)
+	migration := st.migration(k, p, e)
+	if migration.disabled {
+		rows = prepared(rows, e.mac)
+		if !migration.arrived {
+			addrs = nil
+		}
+	}
+	return Outcome{Rows: rows, Problems: problems, Migration: migration.note, addrs: addrs}
+}
+
+// portRows returns the port of an attachment, and the ACLs for what it may send while it is open.
+func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs []netip.Addr, network string) nbdb.Rows {
+	name, security := k.PortName(), securityOf(p, e, addrs)
+	ipv6 := ""
+	if st.networks.hasIPv6(e, network) {
+		ipv6 = " " + securityOfIPv6(e.mac, addrs)
+	}
+	rows := nbdb.Rows{Ports: []nbdb.Port{{
+		Name:         name,
+		Switch:       podnet.SwitchName(network),
+		Addresses:    []string{strings.TrimSpace(e.mac + " " + joined(addrs))},
+		PortSecurity: []string{e.mac + " " + security + ipv6},
+		Options: map[string]string{
+			"iface-id-ver":      p.uid,
+			"requested-chassis": st.objects.chassis(p.node),
+		},
+		ExternalIDs: map[string]string{
+			"namespace":                      k.Namespace,
+			"pod":                            "true",
+			st.networks.idPrefix + "network": network,
+			NADKey:                           k.NADKey,
+			PluginKey:                        st.plugin,
+			TopologyKey:                      podnet.TopologyLocalnet,
+		},
+		DHCPv4Options: st.answeredBy(p, e, addrs, network),
+	}}}
+	if e.ClientID != "" {
+		rows.Ports[0].ExternalIDs[clientIDKey] = e.ClientID
+	}
+	if p.vm != "" {
+		// Guests announce themselves. OVN would go on announcing an address for a while after the guest has
+		// lost it. (OVN 23.03 doesn't know the option, and announces an address only once.)
+		rows.Ports[0].Options[optionNoAnnouncement] = "true"
+	}
+	switch guard, on := st.networks.compiler(network), podnet.SwitchName(network); {
+	case security != anyAddress:
+	case p.vm != "":
+		rows.ACLs = guard.OpenPortAddresses(on, name, leased(addrs), st.learner.learnsAbout(k))
+	default:
+		rows.ACLs = guard.AskingPort(on, name) // the CNI dhcp plugin gets its lease
+	}
+	return rows
+}
+
+// twin returns another attachment of the pod whose port has the same name as k's, and a better right to it.
+// The n-th further attachment of NAD x has the same port name as the first one of NAD x-n.
+func (st *State) twin(p *pod, k rowgroup.Key) (rowgroup.Key, bool) {
+	for other := range st.ports.byPod.Get(k.PodName()) {
+		if other != k && podnet.Prefix(other.NADKey) == podnet.Prefix(k.NADKey) {
+			st.rows.DependOn(other) // its row may block the name until it is gone
+		}
+	}
+	for _, e := range p.entries {
+		other := e.key
+		n := st.objects.nads.Get(other.NAD())
+		if other == k || n == nil || !n.ours || podnet.Prefix(other.NADKey) != podnet.Prefix(k.NADKey) {
+			continue
+		}
+		if has := st.rows.Get(other).present; has || !st.rows.Get(k).present && other.NADKey < k.NADKey {
+			return other, true
+		}
+	}
+	return rowgroup.Key{}, false
+}

@@ -1,0 +1,212 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"iter"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// An address belongs to one port of a network at a time. The port that has it keeps it. Otherwise
+// the older pod gets it, or of equally old ones the first by namespace and name.
+
+// rights say who may have an address on a network.
+type rights struct {
+	*networks
+	ports *portIndexes
+}
+
+// macHolder returns the port that keeps k from getting a MAC address on a network. It looks first
+// at ports that have the address. So if many want it, each of the others reads only the holder.
+func (r *rights) macHolder(k rowgroup.Key, mac, network string) (rowgroup.Key, bool) {
+	claims := func(k rowgroup.Key) claim { return r.claimOfMAC(k, mac) }
+	if holder, ok := r.holder(k, network, r.rows.byMAC.Get(mac), claims); ok {
+		return holder, true
+	}
+	return r.holder(k, network, r.ports.byMAC.Get(mac), claims)
+}
+
+// clientHolder returns the port that keeps k from using its DHCP client identifier on a network.
+// The server gives everybody who sends the same identifier the same lease.
+func (r *rights) clientHolder(k rowgroup.Key, e entry, network string) (rowgroup.Key, bool) {
+	claims := func(k rowgroup.Key) claim { return r.claimOfClient(k, e.clientID()) }
+	if holder, ok := r.holder(k, network, sameClient(e, r.rows.byClient, r.rows.byMAC), claims); ok {
+		return holder, true
+	}
+	return r.holder(k, network, sameClient(e, r.ports.byClient, r.ports.byMAC), claims)
+}
+
+// sameClient returns the ports that may have the client identifier of an entry: those that name it
+// and, if the entry names one in the form of the default, those with the MAC address in it.
+func sameClient(e entry, byClient, byMAC index[rowgroup.Key]) iter.Seq[rowgroup.Key] {
+	return func(yield func(rowgroup.Key) bool) {
+		for k := range byClient.Get(e.clientID()) {
+			if !yield(k) {
+				return
+			}
+		}
+		if id, err := hex.DecodeString(e.ClientID); err == nil && len(id) == 7 && id[0] == 1 {
+			byMAC.Get(net.HardwareAddr(id[1:]).String())(yield)
+		}
+	}
+}
+
+// addresses returns the addresses that the port of an attachment gets, IPv4 first, and the problems
+// with others. If two ports want one address, only one gets it, and both pods are told. A port with
+// another port's client identifier gets no address, since the lease is the other port's: clientTaken.
+func (r *rights) addresses(k rowgroup.Key, e entry, network string) (addrs []netip.Addr, problems []problem.Problem, clientTaken bool) {
+	if holder, ok := r.clientHolder(k, e, network); ok {
+		id, _ := hex.DecodeString(e.clientID()) // shown only as far as it can be decoded
+		return nil, []problem.Problem{problem.New(object.Pod(k.PodName()), problem.ReasonClientIDInUse, fmt.Sprintf(
+				"DHCP client identifier %q is in use on network %q by pod %s (attachment %s): the server gives both the same lease", id, network, holder.PodName(), holder.NADKey))},
+			true
+	}
+	ipv6 := r.networks.hasIPv6(e, network)
+	for _, p := range e.addrs {
+		a := p.Addr()
+		if a.Is6() && !ipv6 {
+			continue
+		}
+		claims := func(k rowgroup.Key) claim { return r.claimOfIP(k, a) }
+		note := func(reason, format string, other rowgroup.Key) {
+			problems = append(problems, problem.New(object.Pod(k.PodName()), reason,
+				fmt.Sprintf("address %s on network %q "+format, a, network, other.PodName(), other.NADKey)))
+		}
+		if holder, ok := r.holder(k, network, r.ports.byIP.Get(a.String()), claims); ok {
+			note(problem.ReasonAddressInUse, "is in use by pod %s (attachment %s): OVN doesn't let this pod use it", holder)
+			continue
+		}
+		addrs = append(addrs, a)
+		if rival, ok := r.first(k, network, r.ports.byIP.Get(a.String()), func(other rowgroup.Key) bool { return claims(other).wants }); ok {
+			note(problem.ReasonAddressContested, "is also claimed by pod %s (attachment %s): this pod keeps it", rival)
+		}
+	}
+	return addrs, problems, false
+}
+
+// claim is a port's claim to an address.
+type claim struct {
+	// wants means that the pod is active and its annotation has the address.
+	wants bool
+	// has means that the port has the address already.
+	has bool
+	// weak means that the claim is not confirmed, no longer confirmed, or over.
+	weak bool
+}
+
+// holder returns the port with a better right to an address than k, which wants it. Of several, it
+// returns the first by Key.Compare.
+func (r *rights) holder(k rowgroup.Key, network string, ports iter.Seq[rowgroup.Key], of func(rowgroup.Key) claim) (rowgroup.Key, bool) {
+	return r.first(k, network, ports, func(other rowgroup.Key) bool { return r.precedes(other, of(other), k, of(k)) })
+}
+
+// first returns the first port on a network that is in k's way, except those of k's virtual machine.
+func (r *rights) first(k rowgroup.Key, network string, ports iter.Seq[rowgroup.Key], inTheWay func(other rowgroup.Key) bool) (rowgroup.Key, bool) {
+	var found []rowgroup.Key
+	for other := range ports {
+		if other != k && r.networks.of(other) == network && !r.objects.sameVM(other, k) && inTheWay(other) {
+			found = append(found, other)
+		}
+	}
+	if len(found) == 0 {
+		return rowgroup.Key{}, false
+	}
+	return slices.MinFunc(found, rowgroup.Key.Compare), true
+}
+
+// precedes reports whether port a has a better right to an address than port b,
+// which wants it.
+func (r *rights) precedes(a rowgroup.Key, ofA claim, b rowgroup.Key, ofB claim) bool {
+	switch {
+	case ofA.weak != ofB.weak && (ofA.has || ofA.wants):
+		return ofB.weak
+	case ofA.has != ofB.has:
+		return ofA.has
+	case !ofA.wants:
+		return false
+	}
+	pa, pb := r.objects.pods.Get(a.PodName()), r.objects.pods.Get(b.PodName())
+	return cmp.Or(pa.created.Compare(pb.created), a.Compare(b)) < 0
+}
+
+// claimOfMAC returns a port's claim to a MAC address. Ports in other zones can't be seen, but an
+// address in the pod's annotation shows that there is one.
+func (r *rights) claimOfMAC(k rowgroup.Key, mac string) claim {
+	p, e, ok := r.objects.entryOf(k)
+	c := claim{wants: ok && e.mac == mac, has: r.rows.Get(k).mac == mac, weak: r.objects.givenUp(k)}
+	c.has = c.has || c.wants && r.objects.placeOf(p) != here && len(e.addrs) > 0
+	return c
+}
+
+// claimOfClient returns a port's claim to a client identifier. For a default identifier,
+// that is the claim to the MAC address in it. An identifier that a guest has chosen counts
+// less than a configured one.
+func (r *rights) claimOfClient(k rowgroup.Key, id string) claim {
+	p, e, ok := r.objects.entryOf(k)
+	if ok && e.ClientID == "" && e.clientID() == id {
+		return r.claimOfMAC(k, e.mac)
+	}
+	c := claim{wants: ok && e.clientID() == id, has: r.rows.Get(k).client == id, weak: ok && p.vm != "" || r.objects.givenUp(k)}
+	c.has = c.has || c.wants && r.objects.placeOf(p) != here && len(e.addrs) > 0
+	return c
+}
+
+func (r *rights) claimOfIP(k rowgroup.Key, a netip.Addr) claim {
+	p, e, ok := r.objects.entryOf(k)
+	if ok && e.hasAddr(a) {
+		// While the node lives, the state of the lease says nothing about IPv6 addresses.
+		unconfirmed := a.Is4() && (p.open(e) || e.State == podnet.StateLost || r.usesOthersClientID(k, p, e))
+		return claim{wants: true, has: r.hasIP(k, p, a), weak: unconfirmed || r.lapsed(p, e) || r.objects.givenUp(k)}
+	}
+	// The pod doesn't want the address, but its row may still have it.
+	return claim{has: r.rows.Get(k).hasAddr(a), weak: true}
+}
+
+// hasIP reports whether the port of an active pod has an address that it wants. If a virtual machine has an
+// address in one of its pods, it has it in all. So nobody else gets the address during a migration.
+func (r *rights) hasIP(k rowgroup.Key, p *pod, a netip.Addr) bool {
+	if r.rows.Get(k).hasAddr(a) || r.objects.placeOf(p) != here {
+		return true
+	}
+	for name := range r.objects.podsByVM.Get(vmName(k.Namespace, p)) {
+		other := rowgroup.Port(k.NADKey, k.Namespace, object.Pod(name).Name)
+		q, e, ok := r.objects.entryOf(other)
+		if ok && e.hasAddr(a) && other != k && (r.rows.Get(other).hasAddr(a) || r.objects.placeOf(q) != here) {
+			return true
+		}
+	}
+	return false
+}
+
+// usesOthersClientID reports whether a guest got its address with the client identifier of another port.
+func (r *rights) usesOthersClientID(k rowgroup.Key, p *pod, e entry) bool {
+	if p.vm == "" || e.ClientID == "" {
+		return false
+	}
+	_, ok := r.clientHolder(k, e, r.networks.of(k))
+	return ok
+}
+
+// vmWaitsForMAC reports whether a virtual machine's pod waits for the MAC address of a port that is no
+// longer wanted, for example after a restart of the machine. Such a port can go at once: no RELEASE
+// has to pass it, since a guest sends none when its pod ends.
+func (r *rights) vmWaitsForMAC(k rowgroup.Key) bool {
+	h := r.rows.Get(k)
+	for other := range r.ports.byMAC.Get(h.mac) {
+		if p, e, ok := r.objects.entryOf(other); ok && other != k && p.vm != "" && e.mac == h.mac && r.networks.of(other) == h.network {
+			return true
+		}
+	}
+	return false
+}

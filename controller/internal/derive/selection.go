@@ -1,0 +1,114 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// presence is what the policies on a network see of a port.
+type presence struct {
+	network string // "" if they don't see the port
+	port    string // the row's name; "" for a port in another zone
+	addrs   []string
+	// unaddressed means that the pod may use addresses that are not known.
+	unaddressed bool
+}
+
+// presence returns the presence of an active pod's port, as it is or is about to be. A
+// port that must go loses its addresses at once, but stays in its port groups, and so
+// isolated, until it is gone.
+func (st *State) presence(k rowgroup.Key) presence {
+	p := st.objects.pods.Get(k.PodName())
+	if p == nil || !p.active {
+		return presence{}
+	}
+	var out presence
+	held := st.rows.Get(k)
+	if held.present {
+		out.network, out.port = held.network, k.PortName()
+	}
+	switch d := st.desiredPort(k); {
+	case len(d.Rows.Ports) > 0:
+		row := d.Rows.Ports[0]
+		out = presence{network: row.ExternalIDs[st.networks.idPrefix+"network"], port: row.Name, addrs: podnet.Texts(d.addrs)}
+	case d.Keep && held.present:
+		out.addrs = strings.Fields(held.addrs)
+		out.unaddressed = held.unaddressed
+	case st.objects.placeOf(p) != here:
+		if r := st.networks.nads.Get(k.NAD()); r.conf != nil && (!held.present || held.network == r.network) {
+			out.network, out.addrs = r.network, st.addressesElsewhere(k, r.network)
+		}
+	}
+	return out
+}
+
+func (st *State) addressesElsewhere(k rowgroup.Key, network string) []string {
+	p, e, ok := st.objects.entryOf(k)
+	if !ok {
+		return nil
+	}
+	if s := st.migration(k, p, e); s.disabled && !s.arrived {
+		return nil
+	}
+	addrs, _, _ := st.rights.addresses(k, e, network)
+	return podnet.Texts(addrs)
+}
+
+// policyMemberships returns the memberships of a port by the policies and QoS on its network.
+func (st *State) policyMemberships(k rowgroup.Key) (out []membership) {
+	port := st.presence(k)
+	if port.network == "" {
+		return nil
+	}
+	labels := st.objects.pods.Get(k.PodName()).labels
+	st.derivations.Run(rowgroup.Selection(k), func() { out = st.policyObjects.selection(k, port, labels) })
+	return out
+}
+
+// selection returns memberships in the port groups of policies that select a port's pod, and in address sets.
+func (ps *policyObjects) selection(k rowgroup.Key, port presence, labels map[string]string) (out []membership) {
+	namespaceLabels := ps.objects.labelsOf(k.Namespace)
+	if port.port != "" {
+		isolated := map[policy.Direction]bool{}
+		for o, p := range thatCanSelect(ps, ps.policies, locality{port.network, k.Namespace}, labels) {
+			if !p.policy().Pods.Matches(k.Namespace, namespaceLabels, labels) {
+				continue
+			}
+			out = append(out, membership{rowgroup.Policy(o, port.network), p.compiled.Rows.PortGroups[0].Name, port.port})
+			for _, d := range policy.Directions() {
+				isolated[d] = isolated[d] || p.policy().Isolates(d)
+			}
+		}
+		for d, yes := range isolated {
+			if yes {
+				deny := ps.networks.compiler(port.network).DenyGroup(k.Namespace, d)
+				out = append(out, membership{rowgroup.Deny(port.network, k.Namespace, d), deny.Name, port.port})
+			}
+		}
+	}
+	if len(port.addrs) == 0 && !port.unaddressed {
+		return out
+	}
+	for _, namespace := range []string{k.Namespace, ""} {
+		for name, s := range thatCanSelect(ps, ps.setsAt, locality{port.network, namespace}, labels) {
+			if !s.Selector.Matches(k.Namespace, namespaceLabels, labels) {
+				continue
+			}
+			if port.unaddressed {
+				out = append(out, membership{rowgroup.AddressSet(port.network, name), missingFrom(name), k.PodName()})
+			}
+			for _, a := range port.addrs {
+				if s.Holds(a) {
+					out = append(out, membership{rowgroup.AddressSet(port.network, name), name, a})
+				}
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,76 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+)
+
+// sharedSet is the address set of a selector on a network, and the number of its users.
+type sharedSet struct {
+	policy.Set
+	users int
+}
+
+// countUser adds a user of a set if n is 1, and removes one if n is -1. The set exists while it has users. The set of a
+// QoS keeps its name when its selector changes.
+func (ps *policyObjects) countUser(network string, s policy.Set, n int) {
+	name := s.Row.Name
+	shared := ps.sets.Peek(name)
+	if n > 0 && (shared == nil || shared.Selector.Key() != s.Selector.Key()) {
+		users := 0
+		if shared != nil {
+			users = shared.users
+			ps.unlist(network, shared)
+		}
+		shared = &sharedSet{s, users}
+		ps.sets.Set(name, shared, true)
+		ps.derivations.Begin(rowgroup.AddressSet(network, name))
+		pods := podsOf(network, s.Selector)
+		collections.Put(ps.setsAt, pods, name, shared)
+		ps.at.ChangedFor(pods.locality, ps.selects(s.Selector))
+	}
+	if shared.users += n; shared.users == 0 {
+		ps.sets.Set(name, nil, false)
+		ps.unlist(network, shared)
+	}
+}
+
+// unlist has pods no longer look at a set.
+func (ps *policyObjects) unlist(network string, shared *sharedSet) {
+	pods := podsOf(network, shared.Selector)
+	collections.Delete(ps.setsAt, pods, shared.Row.Name)
+	ps.at.ChangedFor(pods.locality, ps.selects(shared.Selector))
+}
+
+func (ps *policyObjects) desiredSet(k rowgroup.Key) Outcome {
+	shared := ps.sets.Get(k.Name)
+	if shared == nil {
+		return Outcome{}
+	}
+	return Outcome{Rows: nbdb.Rows{AddressSets: []nbdb.AddressSet{shared.Row}}}
+}
+
+// missingFrom names the membership of the pods that an address set selects, but whose addresses are
+// not known. No row has this name.
+func missingFrom(set string) string { return "missing from " + set }
+
+// incompleteSets returns a problem if the rules of a policy or QoS miss pods that they select. It
+// names no pod, since that may be of another namespace.
+func (ps *policyObjects) incompleteSets(k rowgroup.Key) []problem.Problem {
+	for _, s := range ps.compiled.Get(k).compiled.Sets {
+		if ps.members.has(missingFrom(s.Row.Name)) {
+			return []problem.Problem{problem.New(k.PolicyObject(), problem.ReasonInvalidAnnotation, fmt.Sprintf(
+				"its rules select pods that were attached to network %q without IPAM: no rule matches their addresses until these pods are created again", k.Network))}
+
+		}
+	}
+	return nil
+}

@@ -1,0 +1,72 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// settings are what all NADs of a network must agree on. The network's switch has them in its
+// external_ids, so that they outlast the NADs.
+type settings struct {
+	PhysicalNetworkName string `json:"physicalNetworkName"`
+	VLANID              int    `json:"vlanID,omitempty"`
+	MTU                 int    `json:"mtu"`
+	Learn               string `json:"learn,omitempty"`
+	AllowDHCPServer     bool   `json:"allowDHCPServer,omitempty"`
+	Answer              string `json:"answer,omitempty"`
+	IPv6                string `json:"ipv6,omitempty"` // empty for off
+}
+
+func settingsOf(c *podnet.NetConf) settings {
+	s := settings{
+		PhysicalNetworkName: c.PhysicalNetworkName, VLANID: c.VLANID, MTU: c.MTU, Learn: c.Learn,
+		AllowDHCPServer: c.AllowDHCPServer, Answer: c.DHCP.Answer,
+	}
+	if c.DHCP.HasIPv6() {
+		s.IPv6 = c.DHCP.IPv6
+	}
+	return s
+}
+
+// String returns the form that parseSettings parses.
+func (s settings) String() string {
+	text, _ := json.Marshal(s) // strings, numbers and booleans can't fail to marshal
+	return string(text)
+}
+
+// parseSettings returns the zero settings, which no network has, if text is invalid.
+func parseSettings(text string) settings {
+	var s settings
+	if json.Unmarshal([]byte(text), &s) != nil {
+		return settings{}
+	}
+	return s
+}
+
+// disagreement names the first difference between a NAD's settings (here) and those of its network
+// or another NAD (there); "" if there is none.
+func disagreement(here, there settings) string {
+	for _, s := range []struct {
+		name        string
+		here, there any
+	}{
+		{"physicalNetworkName", here.PhysicalNetworkName, there.PhysicalNetworkName},
+		{"vlanID", here.VLANID, there.VLANID},
+		{"mtu", here.MTU, there.MTU},
+		{"learn", here.Learn, there.Learn},
+		{"allowDHCPServer", here.AllowDHCPServer, there.AllowDHCPServer},
+		{"ipam.answer", here.Answer, there.Answer},
+		{"ipam.ipv6", cmp.Or(here.IPv6, podnet.IPv6Off), cmp.Or(there.IPv6, podnet.IPv6Off)},
+	} {
+		if s.here != s.there {
+			return fmt.Sprintf("%s is %#v here and %#v there", s.name, s.here, s.there)
+		}
+	}
+	return ""
+}

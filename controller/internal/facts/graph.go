@@ -1,0 +1,126 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package facts
+
+import (
+	"iter"
+	"maps"
+	"time"
+)
+
+// Graph has all derivations, each under a key, and knows which of them are due to run again.
+type Graph[K comparable] struct {
+	all map[K]*derivation[K]
+	due map[K]bool
+	// now is when this round began.
+	now time.Time
+	// later has derivations that become due when a time comes. next is the first of these times.
+	later map[K]time.Time
+	next  time.Time
+	// current is the derivation that is running. While it is nil, no reads are recorded.
+	current *derivation[K]
+	onDue   func(K)
+}
+
+type derivation[K comparable] struct {
+	key   K
+	ended bool
+}
+
+// NewGraph returns an empty Graph. It calls onDue whenever it marks a derivation as due.
+func NewGraph[K comparable](onDue func(K)) *Graph[K] {
+	return &Graph[K]{all: map[K]*derivation[K]{}, due: map[K]bool{}, later: map[K]time.Time{}, onDue: onDue}
+}
+
+// Begin adds a derivation and makes it due, unless it exists.
+func (g *Graph[K]) Begin(k K) {
+	if g.all[k] == nil {
+		g.all[k] = &derivation[K]{key: k}
+		g.MarkDue(k)
+	}
+}
+
+// MarkDue makes a derivation due.
+func (g *Graph[K]) MarkDue(k K) {
+	g.due[k] = true
+	g.onDue(k)
+}
+
+// End forgets a derivation: what it has read no longer makes it due.
+func (g *Graph[K]) End(k K) {
+	if x := g.all[k]; x != nil {
+		x.ended = true
+		delete(g.all, k)
+	}
+}
+
+// Keys returns the keys of all derivations that have begun and not ended.
+func (g *Graph[K]) Keys() iter.Seq[K] { return maps.Keys(g.all) }
+
+// Has reports whether a derivation has begun and not ended.
+func (g *Graph[K]) Has(k K) bool { return g.all[k] != nil }
+
+// IsDue reports whether a derivation has to run again.
+func (g *Graph[K]) IsDue(k K) bool { return g.due[k] }
+
+// HasDue reports whether any derivation has to run again.
+func (g *Graph[K]) HasDue() bool { return len(g.due) > 0 }
+
+// TakeDue returns the derivations that are due. The caller has to run them: they are no longer marked.
+func (g *Graph[K]) TakeDue() map[K]bool {
+	due := g.due
+	g.due = map[K]bool{}
+	return due
+}
+
+// Run calls do as the derivation k, which it adds if necessary, and records what do reads. Calls may be nested.
+func (g *Graph[K]) Run(k K, do func()) {
+	delete(g.due, k)
+	outer := g.current
+	if g.current = g.all[k]; g.current == nil {
+		g.current = &derivation[K]{key: k}
+		g.all[k] = g.current
+	}
+	do()
+	g.current = outer
+}
+
+// readers are the derivations to run again when what they have read changes.
+type readers[K comparable] struct {
+	bag[*derivation[K]]
+	sweepAt int // size of others at which the derivations that have ended are dropped
+}
+
+func (r *readers[K]) note(d *derivation[K]) {
+	if d == nil || r.count(d) > 0 {
+		return
+	}
+	if r.n > 0 && r.first.ended {
+		r.add(r.first, -r.n)
+	}
+	if r.add(d, 1); len(r.others) < max(16, r.sweepAt) {
+		return
+	}
+	maps.DeleteFunc(r.others, func(d *derivation[K], _ int) bool { return d.ended })
+	r.sweepAt = 2 * len(r.others)
+}
+
+// tell makes the readers due that a change concerns; if concerns is nil, all of them.
+func (r *readers[K]) tell(to *Graph[K], concerns func(K) bool) {
+	for d := range r.all {
+		if !d.ended && (concerns == nil || concerns(d.key)) {
+			to.MarkDue(d.key)
+		}
+	}
+}
+
+// ended reports whether all readers have ended.
+func (r *readers[K]) ended() bool {
+	for d := range r.all {
+		if !d.ended {
+			return false
+		}
+	}
+	return true
+}

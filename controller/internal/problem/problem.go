@@ -1,0 +1,41 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package problem collects what is wrong with objects, and reports it when it changes. The source turns reports
+// into Events on the object and, for a policy or QoS in Kubernetes, into its condition.
+package problem
+
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+)
+
+// Problem is something wrong with an object, which its owner should know.
+type Problem struct {
+	Object  object.Ref
+	Reason  string
+	Message string
+}
+
+// New returns a problem of an object.
+func New(o object.Ref, reason, message string) Problem {
+	return Problem{Object: o, Reason: reason, Message: message}
+}
+
+// Reasons of problems. Package controller exports them, and says what each means.
+const (
+	ReasonInvalidConfig     = "InvalidNetworkConfig"
+	ReasonConflictingConfig = "ConflictingNetworkConfig"
+	ReasonNameCollision     = "NameCollision"
+	ReasonInvalidAnnotation = "InvalidAnnotation"
+	ReasonNetworkUnusable   = "NetworkUnusable"
+	ReasonMACInUse          = "MACAddressInUse"
+	ReasonClientIDInUse     = "DHCPClientIDInUse"
+	ReasonAddressInUse      = "AddressInUse"
+	ReasonAddressContested  = "AddressContested"
+	ReasonAddressRefused    = "AddressRefused"
+	ReasonFlood             = "TooManyAddresses"
+	ReasonNotBound          = "PortNotBound"
+	ReasonInvalidPolicy     = "InvalidPolicy"
+	ReasonInvalidQoS        = "InvalidNetworkQoS"
+	ReasonRefused           = "NorthboundRefused"
+)

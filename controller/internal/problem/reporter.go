@@ -1,0 +1,145 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package problem
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+)
+
+// Sink takes reports. It is the part of controller.Source that a Reporter needs.
+type Sink interface {
+	Report(ctx context.Context, kind, namespace, name string, problems map[string]string) error
+}
+
+// Reporter has the problems of all objects by source, which is the check that found them. It
+// reports the problems of an object when they change.
+type Reporter struct {
+	sink    Sink
+	log     *slog.Logger
+	total   *prometheus.CounterVec
+	current *prometheus.GaugeVec
+
+	bySource map[string][]Problem
+	byObject map[object.Ref]map[string][]Problem // then by source
+	dirty    map[object.Ref]bool
+	reported map[object.Ref]map[string]string // messages by reason
+}
+
+// NewReporter returns a Reporter without problems. total counts the problems that begin or change, current those that
+// exist. Both have the labels kind and reason.
+func NewReporter(sink Sink, log *slog.Logger, total *prometheus.CounterVec, current *prometheus.GaugeVec) *Reporter {
+	return &Reporter{
+		sink:     sink,
+		log:      log,
+		total:    total,
+		current:  current,
+		bySource: map[string][]Problem{},
+		byObject: map[object.Ref]map[string][]Problem{},
+		dirty:    map[object.Ref]bool{},
+		reported: map[object.Ref]map[string]string{},
+	}
+}
+
+// Set replaces the problems that one source has found.
+func (r *Reporter) Set(from string, problems []Problem) {
+	for _, p := range r.bySource[from] {
+		collections.Delete(r.byObject, p.Object, from)
+		r.dirty[p.Object] = true
+	}
+	for _, p := range problems {
+		collections.Put(r.byObject, p.Object, from, append(r.byObject[p.Object][from], p))
+		r.dirty[p.Object] = true
+	}
+	if r.bySource[from] = problems; len(problems) == 0 {
+		delete(r.bySource, from)
+	}
+}
+
+// Track makes sure that an object is reported on at least once, so that reports of
+// an earlier run are cleared.
+func (r *Reporter) Track(o object.Ref) {
+	if _, ok := r.reported[o]; !ok {
+		r.dirty[o] = true
+	}
+}
+
+// Resend makes sure that an object is reported on even if the report is the same. That shows that
+// the object's latest version has been looked at.
+func (r *Reporter) Resend(o object.Ref) {
+	r.remember(o, nil)
+	delete(r.reported, o)
+	r.dirty[o] = true
+}
+
+// Pending reports whether Flush has something to do.
+func (r *Reporter) Pending() bool { return len(r.dirty) > 0 }
+
+// Flush reports the objects whose problems have changed. If a report fails,
+// the next Flush tries again.
+func (r *Reporter) Flush(ctx context.Context) {
+	for o := range r.dirty {
+		now := r.Messages(o)
+		before, known := r.reported[o]
+		if known && maps.Equal(now, before) {
+			delete(r.dirty, o)
+			continue
+		}
+		if err := r.sink.Report(ctx, o.Kind, o.Namespace, o.Name, now); err != nil {
+			r.log.Warn("can't report the problems of an object; trying again", "object", o.String(), "problems", now, "err", err)
+			continue
+		}
+		if len(now) > 0 || len(before) > 0 {
+			r.log.Info("problems of an object changed", "object", o.String(), "problems", now)
+		}
+		for reason, message := range now {
+			if before[reason] != message {
+				r.total.WithLabelValues(o.Kind, reason).Inc()
+			}
+		}
+		r.remember(o, now)
+		delete(r.dirty, o)
+	}
+}
+
+// remember records what was reported on an object.
+func (r *Reporter) remember(o object.Ref, now map[string]string) {
+	for reason := range r.reported[o] {
+		r.current.WithLabelValues(o.Kind, reason).Dec()
+	}
+	for reason := range now {
+		r.current.WithLabelValues(o.Kind, reason).Inc()
+	}
+	r.reported[o] = now
+}
+
+// Forget drops the record of an object that is gone and has no problems.
+func (r *Reporter) Forget(o object.Ref) {
+	if r.byObject[o] == nil && !r.dirty[o] {
+		delete(r.reported, o)
+	}
+}
+
+// Messages returns the present problems of an object, as messages by reason.
+func (r *Reporter) Messages(o object.Ref) map[string]string {
+	messages := map[string][]string{}
+	for _, from := range slices.Sorted(maps.Keys(r.byObject[o])) {
+		for _, p := range r.byObject[o][from] {
+			messages[p.Reason] = append(messages[p.Reason], p.Message)
+		}
+	}
+	out := map[string]string{}
+	for reason, m := range messages {
+		out[reason] = strings.Join(m, "; ")
+	}
+	return out
+}

@@ -1,0 +1,48 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+
+// Reasons of the problems that Source.Report gets.
+const (
+	// ReasonInvalidConfig: the configuration in a NAD is invalid.
+	ReasonInvalidConfig = problem.ReasonInvalidConfig // "InvalidNetworkConfig"
+	// ReasonConflictingConfig: a NAD's settings conflict with another NAD's, or with the network in use.
+	ReasonConflictingConfig = problem.ReasonConflictingConfig // "ConflictingNetworkConfig"
+	// ReasonNameCollision: rows would have the names of other rows. Different names of networks and
+	// NADs can have the same prefix.
+	ReasonNameCollision = problem.ReasonNameCollision // "NameCollision"
+	// ReasonInvalidAnnotation: a pod's annotation, or an entry of it, can't be used.
+	// Existing rows stay as they are.
+	ReasonInvalidAnnotation = problem.ReasonInvalidAnnotation // "InvalidAnnotation"
+	// ReasonNetworkUnusable: a NAD that a pod or policy refers to is missing or not served.
+	// Existing rows stay as they are.
+	ReasonNetworkUnusable = problem.ReasonNetworkUnusable // "NetworkUnusable"
+	// ReasonMACInUse: another port of the network has the pod's MAC address.
+	ReasonMACInUse = problem.ReasonMACInUse // "MACAddressInUse"
+	// ReasonClientIDInUse: another port of the network has the DHCP client identifier that the
+	// pod's attachment would send.
+	ReasonClientIDInUse = problem.ReasonClientIDInUse // "DHCPClientIDInUse"
+	// ReasonAddressInUse: another port of the network has the pod's IP address.
+	ReasonAddressInUse = problem.ReasonAddressInUse // "AddressInUse"
+	// ReasonAddressContested: another pod wants the IP address that the pod has.
+	ReasonAddressContested = problem.ReasonAddressContested // "AddressContested"
+	// ReasonAddressRefused: a virtual machine's guest uses an address that
+	// is not accepted as its own.
+	ReasonAddressRefused = problem.ReasonAddressRefused // "AddressRefused"
+	// ReasonFlood: a virtual machine's guest uses so many addresses that
+	// OVN ignores it for a while.
+	ReasonFlood = problem.ReasonFlood // "TooManyAddresses"
+	// ReasonNotBound: OVN has not bound a pod's port on the pod's node.
+	ReasonNotBound = problem.ReasonNotBound // "PortNotBound"
+	// ReasonInvalidPolicy: a MultiNetworkPolicy is invalid. Until that changes, nothing is allowed
+	// to the pods that it selects.
+	ReasonInvalidPolicy = problem.ReasonInvalidPolicy // "InvalidPolicy"
+	// ReasonInvalidQoS: a NetworkQoS is invalid and has no effect.
+	ReasonInvalidQoS = problem.ReasonInvalidQoS // "InvalidNetworkQoS"
+	// ReasonRefused: the northbound database refused the rows, or has others of the same name.
+	// The controller tries again.
+	ReasonRefused = problem.ReasonRefused // "NorthboundRefused"
+)
