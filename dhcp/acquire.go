@@ -18,6 +18,8 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/iana"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // How long to wait for an answer before sending again. The first wait is short,
@@ -229,7 +231,7 @@ func (x *exchange) ask(ctx context.Context, q question, tries int) (Lease, error
 		if try > 0 || !x.cfg.Unicast {
 			m.SetBroadcast()
 		}
-		frame := udpFrame(x.cfg.HardwareAddr, etherBroadcast(), from, allServers(), m.ToBytes())
+		frame := ether.UDPFrame(x.cfg.HardwareAddr, ether.Broadcast(), from, allServers(), m.ToBytes())
 		if lease, err := x.try(ctx, q, frame, backoff(firstWait, try)); !errors.Is(err, errUnanswered) {
 			return lease, err
 		}

@@ -17,6 +17,8 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv6"
 	"github.com/insomniacslk/dhcp/iana"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // An IPv6 address is leased in the same states as an IPv4 address, with the messages of RFC 8415. SOLICIT stands
@@ -112,15 +114,15 @@ func release6(ctx context.Context, c conn, lease Lease, asker []byte) error {
 // probe6 asks whether another station uses the leased address. If so, it declines the lease.
 func (x *exchange) probe6(ctx context.Context, lease Lease) error {
 	addr := lease.Addr.Addr()
-	if err := x.conn.send(solicitation(x.cfg.HardwareAddr, linkLocal(x.cfg.HardwareAddr), addr)); linkGone(err) {
+	if err := x.conn.send(ether.SolicitationFrame(x.cfg.HardwareAddr, ether.LinkLocal(x.cfg.HardwareAddr), addr)); linkGone(err) {
 		return fmt.Errorf("probing %s: %w", addr, err)
 	}
 	var user []byte
 	err := await(ctx, x.conn, duplicateWait, func(frame []byte) bool {
-		kind, target, from, fromHW, ok := neighborOf(frame)
+		kind, target, from, fromHW, ok := ether.ParseNeighbor(frame)
 		user = fromHW
 		return ok && target == addr && !bytes.Equal(fromHW, x.cfg.HardwareAddr) &&
-			(kind == neighborAdvertisement || kind == neighborSolicitation && from.IsUnspecified())
+			(kind == ether.NeighborAdvertisement || kind == ether.NeighborSolicitation && from.IsUnspecified())
 	})
 	if errors.Is(err, errUnanswered) {
 		return nil
@@ -197,9 +199,9 @@ func (x *exchange) ask6(ctx context.Context, q question6, tries int) (Lease, err
 // answerSolicitation answers a server's neighbor solicitation for the client's link-local
 // address. The kernel does not do that while the interface doesn't have the address.
 func (x *exchange) answerSolicitation(frame []byte) {
-	own := linkLocal(x.cfg.HardwareAddr)
-	if kind, target, from, fromHW, ok := neighborOf(frame); ok && kind == neighborSolicitation && target == own && !from.IsUnspecified() {
-		_ = x.conn.send(advertisement(x.cfg.HardwareAddr, fromHW, own, from)) // if this fails, the server asks again
+	own := ether.LinkLocal(x.cfg.HardwareAddr)
+	if kind, target, from, fromHW, ok := ether.ParseNeighbor(frame); ok && kind == ether.NeighborSolicitation && target == own && !from.IsUnspecified() {
+		_ = x.conn.send(ether.AdvertisementFrame(x.cfg.HardwareAddr, fromHW, own, from)) // if this fails, the server asks again
 	}
 }
 

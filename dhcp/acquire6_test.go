@@ -19,6 +19,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/insomniacslk/dhcp/dhcpv6"
 	"github.com/insomniacslk/dhcp/iana"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 var leased6 = netip.MustParseAddr("2001:db8::77")
@@ -51,18 +53,18 @@ func (s *server6) took() []string {
 func (s *server6) answer(frame []byte) [][]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if kind, target, from, _, ok := neighborOf(frame); ok {
+	if kind, target, from, _, ok := ether.ParseNeighbor(frame); ok {
 		// The client has to ask from its link-local address, because a port may be barred from sending from ::.
-		if kind == neighborSolicitation && from == linkLocal(clientHW) && slices.Contains(s.taken, target) {
-			return [][]byte{advertisement(serverHW, clientHW, target, from)}
+		if kind == ether.NeighborSolicitation && from == ether.LinkLocal(clientHW) && slices.Contains(s.taken, target) {
+			return [][]byte{ether.AdvertisementFrame(serverHW, clientHW, target, from)}
 		}
 		return nil
 	}
-	udp, _, ok := ipPayload(frame, protocolUDP)
+	udp, _, ok := ether.IPPayload(frame, ether.ProtocolUDP)
 	if !ok {
 		return nil
 	}
-	m, err := dhcpv6.MessageFromBytes(udp[udpLen:])
+	m, err := dhcpv6.MessageFromBytes(udp[ether.UDPHeaderLen:])
 	if err != nil {
 		s.sent = append(s.sent, err.Error())
 		return nil
@@ -116,7 +118,7 @@ func (s *server6) reply(m *dhcpv6.Message, edits ...func(*dhcpv6.Message)) []byt
 
 func replyFrame6(message []byte) []byte {
 	udp := append([]byte{547 >> 8, 547 & 0xff, 546 >> 8, 546 & 0xff, byte((len(message) + 8) >> 8), byte(len(message) + 8), 0, 0}, message...)
-	return ipFrame(serverHW, clientHW, linkLocal(serverHW), linkLocal(clientHW), protocolUDP, 64, udp, 6)
+	return ether.IPFrame(serverHW, clientHW, ether.LinkLocal(serverHW), ether.LinkLocal(clientHW), ether.ProtocolUDP, 64, udp, 6)
 }
 
 func client6() Client {
@@ -228,11 +230,11 @@ func TestPreference6(t *testing.T) {
 		otherID := duid(net.HardwareAddr{2, 0, 0, 0, 0, 0x78})
 		s.server6 = func(frame []byte) [][]byte {
 			answers := server.answer(frame)
-			udp, _, ok := ipPayload(frame, protocolUDP)
+			udp, _, ok := ether.IPPayload(frame, ether.ProtocolUDP)
 			if !ok {
 				return answers
 			}
-			m, _ := dhcpv6.MessageFromBytes(udp[udpLen:])
+			m, _ := dhcpv6.MessageFromBytes(udp[ether.UDPHeaderLen:])
 			answer := other.reply(m, func(r *dhcpv6.Message) {
 				r.UpdateOption(&dhcpv6.OptionGeneric{OptionCode: dhcpv6.OptionServerID, OptionData: otherID})
 				r.AddOption(&dhcpv6.OptionGeneric{OptionCode: dhcpv6.OptionPreference, OptionData: []byte{7}})
@@ -302,11 +304,11 @@ func FuzzReply6(f *testing.F) {
 	m := q.message(0)
 	f.Add(s.reply(m), byte(dhcpv6.MessageTypeRequest))
 	f.Add(s.reply(m, func(r *dhcpv6.Message) { r.AddOption(dhcpv6.OptDNS(leased6.AsSlice())) }), byte(dhcpv6.MessageTypeRenew))
-	f.Add(solicitation(serverHW, linkLocal(serverHW), leased6), byte(dhcpv6.MessageTypeSolicit))
+	f.Add(ether.SolicitationFrame(serverHW, ether.LinkLocal(serverHW), leased6), byte(dhcpv6.MessageTypeSolicit))
 	f.Fuzz(func(t *testing.T, frame []byte, kind byte) {
 		q := q
 		q.kind, q.addr = dhcpv6.MessageType(kind), leased6
-		neighborOf(frame)
+		ether.ParseNeighbor(frame)
 		if wish := preference(frame); wish < 0 || wish > math.MaxUint8 {
 			t.Errorf("preference %d", wish)
 		}

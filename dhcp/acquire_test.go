@@ -18,6 +18,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // budget is the time that the tests give an Acquire.
@@ -70,7 +72,7 @@ func TestAcquireMessages(t *testing.T) {
 		first, last := w.sent[0].dhcp, w.sent[len(w.sent)-1].dhcp
 		for _, s := range w.sent {
 			m := s.dhcp
-			if !bytes.Equal(s.frame[:12], append(etherBroadcast(), clientHW...)) || !bytes.Equal(s.frame[26:34], []byte{0, 0, 0, 0, 255, 255, 255, 255}) {
+			if !bytes.Equal(s.frame[:12], append(ether.Broadcast(), clientHW...)) || !bytes.Equal(s.frame[26:34], []byte{0, 0, 0, 0, 255, 255, 255, 255}) {
 				t.Errorf("frame %d: not from nobody to all: % x", s.n, s.frame[:34])
 			}
 			if m.OpCode != dhcpv4.OpcodeBootRequest || !m.IsBroadcast() || !bytes.Equal(m.ClientHWAddr, clientHW) || !m.ClientIPAddr.IsUnspecified() || m.TransactionID != first.TransactionID {
@@ -280,7 +282,7 @@ func TestAcquireSilence(t *testing.T) {
 		"down":     {failure: unix.ENETDOWN, want: "no lease on net1 in 2s: sent 6 DISCOVER and 0 REQUEST, received nothing at all, sending failed: network is down: context deadline exceeded"},
 		"no reply": {received: 7, script: func(s sent) [][]byte { return honest(s, option(dhcpv4.OptionServerIdentifier)) }, want: "no lease on net1 in 2s: sent 6 DISCOVER and 0 REQUEST, discarded DHCP messages: 6 without server identifier: context deadline exceeded"},
 		"ARP": {received: 6, script: func(sent) [][]byte {
-			return [][]byte{arpFrame(arpOpReply, clientHW, serverHW, serverIP, clientHW, leasedIP)}
+			return [][]byte{ether.ARPFrame(ether.ARPOpReply, clientHW, serverHW, serverIP, clientHW, leasedIP)}
 		}, want: "no lease on net1 in 2s: sent 6 DISCOVER and 0 REQUEST, no DHCP reply among 6 frames received: context deadline exceeded"},
 		"two reasons": {received: 7, script: func(s sent) [][]byte {
 			return append(honest(s, yiaddr("0.0.0.0")), honest(s, func(m *dhcpv4.DHCPv4) { m.ClientHWAddr = serverHW })...)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 func TestConfigCheck(t *testing.T) {
@@ -22,7 +24,7 @@ func TestConfigCheck(t *testing.T) {
 		"further option":    {func(c *Config) { c.Options = map[uint8][]byte{60: []byte("vendor")} }, ""},
 		"no address":        {func(c *Config) { c.HardwareAddr = nil }, "hardware address"},
 		"InfiniBand":        {func(c *Config) { c.HardwareAddr = make(net.HardwareAddr, 20) }, "hardware address"},
-		"group address":     {func(c *Config) { c.HardwareAddr = etherBroadcast() }, "hardware address"},
+		"group address":     {func(c *Config) { c.HardwareAddr = ether.Broadcast() }, "hardware address"},
 		"client id short":   {func(c *Config) { c.ClientID = []byte{1} }, "client id"},
 		"client id long":    {func(c *Config) { c.ClientID = make([]byte, 256) }, "client id"},
 		"host name":         {func(c *Config) { c.HostName = "web 0" }, "host name"},

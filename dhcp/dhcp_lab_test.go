@@ -24,6 +24,8 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/mdlayher/packet"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // TestLeaseLab: the client gets a lease with all options from dnsmasq, and gives it back.
@@ -187,7 +189,7 @@ func TestSilenceLab(t *testing.T) {
 		want  string
 	}{
 		"nothing": {nil, "received nothing at all"},
-		"traffic": {arpRequest(serverHW, serverIP, leasedIP), "no DHCP reply among 1 frames received"},
+		"traffic": {ether.ARPRequest(serverHW, serverIP, leasedIP), "no DHCP reply among 1 frames received"},
 		"others":  {serverFrame(answer(testXID, dhcpv4.MessageTypeOffer, func(m *dhcpv4.DHCPv4) { m.ClientHWAddr = serverHW })), "discarded DHCP messages: 1 for another client"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -299,7 +301,7 @@ func TestFilterLab(t *testing.T) {
 		tagged(7, "VLAN 7"),
 		change(good, 20, 0x20, 0),
 		change(good, 36, 0, 67),
-		arpRequest(serverHW, serverIP, leasedIP),
+		ether.ARPRequest(serverHW, serverIP, leasedIP),
 		tagged(0, "priority"),
 		good,
 	)
@@ -395,7 +397,7 @@ func TestSetUpLab(t *testing.T) {
 	if err := l.awaitCarrier(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.send(arpRequest(clientHW, serverIP, serverIP)); err != nil {
+	if err := l.send(ether.ARPRequest(clientHW, serverIP, serverIP)); err != nil {
 		t.Errorf("the first frame: %v", err)
 	}
 	if err := l.SetUp(); err != nil {

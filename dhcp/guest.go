@@ -12,6 +12,8 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/iana"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // proxy sends a client's frames from an interface other than the client's. It replaces their source
@@ -99,7 +101,7 @@ func Refuse(link *Link, client net.HardwareAddr, xid [4]byte, server netip.Addr,
 	}
 	m.SetBroadcast()
 	to := netip.AddrPortFrom(allServers().Addr(), dhcpv4.ClientPort)
-	if err := link.send(udpFrame(serverHW, etherBroadcast(), netip.AddrPortFrom(server, dhcpv4.ServerPort), to, m.ToBytes())); err != nil {
+	if err := link.send(ether.UDPFrame(serverHW, ether.Broadcast(), netip.AddrPortFrom(server, dhcpv4.ServerPort), to, m.ToBytes())); err != nil {
 		return fmt.Errorf("sending a NAK on %s: %w", link.name, err)
 	}
 	return nil

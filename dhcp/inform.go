@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // Inform asks all DHCP servers by a DHCPINFORM from the leased address, and returns those that
@@ -31,7 +33,7 @@ func inform(ctx context.Context, c conn, lease Lease) (servers []netip.Addr, err
 	x := newExchange(c, Config{HardwareAddr: lease.HardwareAddr, ClientID: lease.ClientID})
 	m := x.message(dhcpv4.MessageTypeInform)
 	m.ClientIPAddr = lease.Addr.Addr().AsSlice()
-	frame := udpFrame(lease.HardwareAddr, etherBroadcast(), netip.AddrPortFrom(lease.Addr.Addr(), dhcpv4.ClientPort), allServers(), m.ToBytes())
+	frame := ether.UDPFrame(lease.HardwareAddr, ether.Broadcast(), netip.AddrPortFrom(lease.Addr.Addr(), dhcpv4.ClientPort), allServers(), m.ToBytes())
 
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()

@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 func TestInform(t *testing.T) {
@@ -59,14 +61,14 @@ func TestInform(t *testing.T) {
 func FuzzAnswers(f *testing.F) {
 	f.Add(serverFrame(answer(testXID, dhcpv4.MessageTypeAck)))
 	f.Add(serverFrame(answer(testXID, dhcpv4.MessageTypeAck, option(dhcpv4.OptionServerIdentifier, 1))))
-	f.Add(arpFrame(arpOpReply, clientHW, serverHW, serverIP, clientHW, leasedIP))
+	f.Add(ether.ARPFrame(ether.ARPOpReply, clientHW, serverHW, serverIP, clientHW, leasedIP))
 	x := newExchange(nil, Config{HardwareAddr: clientHW})
 	x.xid = testXID
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		if server, ok := x.informed(frame); ok && !server.Is4() {
 			t.Errorf("server %s", server)
 		}
-		if hw, ok := arpAnswer(frame, leasedIP, serverIP); ok && len(hw) != len(clientHW) {
+		if hw, ok := ether.ParseARPReply(frame, leasedIP, serverIP); ok && len(hw) != len(clientHW) {
 			t.Errorf("hardware address %s", hw)
 		}
 	})

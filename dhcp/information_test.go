@@ -12,6 +12,8 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv6"
 	"github.com/insomniacslk/dhcp/rfc1035label"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // TestInformation6: the answer to an INFORMATION-REQUEST has a DNS configuration, and says when to ask again.
@@ -27,8 +29,8 @@ func TestInformation6(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWire(t, func(f sent) [][]byte {
-					udp, _, _ := ipPayload(f.frame, protocolUDP)
-					m, err := dhcpv6.MessageFromBytes(udp[udpLen:])
+					udp, _, _ := ether.IPPayload(f.frame, ether.ProtocolUDP)
+					m, err := dhcpv6.MessageFromBytes(udp[ether.UDPHeaderLen:])
 					if err != nil || m.MessageType != dhcpv6.MessageTypeInformationRequest || m.Options.OneIANA() != nil ||
 						!m.IsOptionRequested(dhcpv6.OptionInformationRefreshTime) {
 						t.Errorf("sent %v, %v", m, err)

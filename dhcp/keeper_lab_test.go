@@ -21,6 +21,8 @@ import (
 
 	"github.com/mdlayher/packet"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // keeperLab is a Keeper for a network's client. Its callbacks configure the
@@ -209,7 +211,7 @@ func TestKeeperLinkLab(t *testing.T) {
 		t.Errorf("another lease, error %v: %v, before %v", err, again, lease)
 	}
 	l.stop() // waits until the Keeper has closed its own sockets
-	if err := link.send(arpRequest(clientHW, lease.Addr.Addr(), serverIP)); err != nil {
+	if err := link.send(ether.ARPRequest(clientHW, lease.Addr.Addr(), serverIP)); err != nil {
 		t.Errorf("the Link after the lease: %v", err)
 	}
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/vishvananda/netns"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // Link is an Ethernet interface that a client speaks from, maybe in another network namespace. The
@@ -83,7 +85,7 @@ func openLink(netnsPath string, wanted netnsInode, ifname string, own netip.Addr
 
 // bind binds a new packet socket to the interface.
 func (l *Link) bind(fd int, filter []bpf.Instruction) error {
-	if err := BindPacketSocket(fd, l.name, append(ownFrames(), filter...)); err != nil {
+	if err := ether.BindPacketSocket(fd, l.name, append(ownFrames(), filter...)); err != nil {
 		return err
 	}
 	bound, err := unix.Getsockname(fd)
@@ -100,7 +102,7 @@ func (l *Link) bind(fd int, filter []bpf.Instruction) error {
 
 // hear replaces the filter that the Link's frames have to pass.
 func (l *Link) hear(filter []bpf.Instruction) (err error) {
-	closed := l.raw.Control(func(fd uintptr) { err = AttachFilter(int(fd), append(ownFrames(), filter...)) })
+	closed := l.raw.Control(func(fd uintptr) { err = ether.AttachFilter(int(fd), append(ownFrames(), filter...)) })
 	return errors.Join(closed, err)
 }
 
@@ -292,16 +294,16 @@ func ownFrames() []bpf.Instruction {
 func clientFrames() []bpf.Instruction {
 	return []bpf.Instruction{
 		bpf.LoadAbsolute{Off: 12, Size: 2}, // EtherType
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: etherTypeIPv4, SkipTrue: 3},
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: etherTypeARP, SkipTrue: 9},
-		bpf.LoadAbsolute{Off: etherLen + 6, Size: 2}, // ARP operation
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: arpOpReply, SkipTrue: 8, SkipFalse: 7},
-		bpf.LoadAbsolute{Off: etherLen + 9, Size: 1}, // IPv4 protocol
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: protocolUDP, SkipTrue: 5},
-		bpf.LoadAbsolute{Off: etherLen + 6, Size: 2}, // more fragments, fragment offset
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: ether.TypeIPv4, SkipTrue: 3},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.TypeARP, SkipTrue: 9},
+		bpf.LoadAbsolute{Off: ether.HeaderLen + 6, Size: 2}, // ARP operation
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: ether.ARPOpReply, SkipTrue: 8, SkipFalse: 7},
+		bpf.LoadAbsolute{Off: ether.HeaderLen + 9, Size: 1}, // IPv4 protocol
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.ProtocolUDP, SkipTrue: 5},
+		bpf.LoadAbsolute{Off: ether.HeaderLen + 6, Size: 2}, // more fragments, fragment offset
 		bpf.JumpIf{Cond: bpf.JumpBitsSet, Val: 0x3fff, SkipTrue: 3},
-		bpf.LoadMemShift{Off: etherLen},              // X = length of the IPv4 header
-		bpf.LoadIndirect{Off: etherLen + 2, Size: 2}, // UDP destination port
+		bpf.LoadMemShift{Off: ether.HeaderLen},              // X = length of the IPv4 header
+		bpf.LoadIndirect{Off: ether.HeaderLen + 2, Size: 2}, // UDP destination port
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: dhcpv4.ClientPort, SkipTrue: 1},
 		bpf.RetConstant{Val: 0},
 		bpf.RetConstant{Val: 0xffff},

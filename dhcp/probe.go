@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 const (
@@ -37,13 +39,13 @@ func (c *conflict) Error() string { return fmt.Sprintf("%s is in use by %s", c.a
 func (x *exchange) probe(ctx context.Context, lease Lease) error {
 	nobody, addr := netip.IPv4Unspecified(), lease.Addr.Addr()
 	for range probes {
-		err := x.conn.send(arpRequest(x.cfg.HardwareAddr, nobody, addr))
+		err := x.conn.send(ether.ARPRequest(x.cfg.HardwareAddr, nobody, addr))
 		if linkGone(err) {
 			return fmt.Errorf("probing %s: %w", addr, err)
 		}
 		var user net.HardwareAddr
 		err = await(ctx, x.conn, probeWait, func(frame []byte) (ok bool) {
-			user, ok = arpAnswer(frame, nobody, addr)
+			user, ok = ether.ParseARPReply(frame, nobody, addr)
 			return ok && !bytes.Equal(user, x.cfg.HardwareAddr)
 		})
 		switch {
@@ -64,5 +66,5 @@ func (x *exchange) decline(lease Lease) error {
 	m.Options[dhcpv4.OptionRequestedIPAddress.Code()] = lease.Addr.Addr().AsSlice()
 	m.Options[dhcpv4.OptionServerIdentifier.Code()] = lease.Server.AsSlice()
 	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
-	return x.conn.send(udpFrame(x.cfg.HardwareAddr, etherBroadcast(), from, allServers(), m.ToBytes()))
+	return x.conn.send(ether.UDPFrame(x.cfg.HardwareAddr, ether.Broadcast(), from, allServers(), m.ToBytes()))
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // TestProbeDeclines: after a DECLINE, the client waits at least ten seconds before it starts over
@@ -74,7 +76,7 @@ func TestProbeTakes(t *testing.T) {
 			if s.dhcp != nil {
 				return honest(s)
 			}
-			return [][]byte{arpFrame(arpOpReply, clientHW, clientHW, leasedIP, clientHW, netip.IPv4Unspecified())}
+			return [][]byte{ether.ARPFrame(ether.ARPOpReply, clientHW, clientHW, leasedIP, clientHW, netip.IPv4Unspecified())}
 		}
 		w.failure = func(n int) error {
 			if n == 2 { // the first probe

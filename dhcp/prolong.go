@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // prolong asks once for more time for a lease. It returns the lease as the server has renewed it,
@@ -31,7 +33,7 @@ func prolong(ctx context.Context, c conn, cfg Config, lease Lease, rebinding boo
 	m := x.message(dhcpv4.MessageTypeRequest)
 	m.ClientIPAddr = lease.Addr.Addr().AsSlice()
 	from := netip.AddrPortFrom(lease.Addr.Addr(), dhcpv4.ClientPort)
-	to, hopHW := allServers(), etherBroadcast()
+	to, hopHW := allServers(), ether.Broadcast()
 	q := question{client: x.cfg, xid: x.xid, requested: true, held: lease.Addr, moves: !cfg.Probe}
 	if !rebinding {
 		q.server, to = lease.Server, netip.AddrPortFrom(lease.Server, dhcpv4.ServerPort)
@@ -46,5 +48,5 @@ func prolong(ctx context.Context, c conn, cfg Config, lease Lease, rebinding boo
 		}
 	}
 	q.sent = x.cfg.now()
-	return x.try(ctx, q, udpFrame(lease.HardwareAddr, hopHW, from, to, m.ToBytes()), wait)
+	return x.try(ctx, q, ether.UDPFrame(lease.HardwareAddr, hopHW, from, to, m.ToBytes()), wait)
 }

@@ -10,6 +10,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 const (
@@ -109,11 +111,11 @@ func Resolve(ctx context.Context, link *Link, asker net.HardwareAddr, target net
 // askOnce sends one ARP request and returns the answer. The error is
 // errUnanswered if none comes within wait.
 func askOnce(ctx context.Context, c conn, asker net.HardwareAddr, own, target netip.Addr, wait time.Duration) (hw net.HardwareAddr, err error) {
-	if err := c.send(arpRequest(asker, own, target)); err != nil {
+	if err := c.send(ether.ARPRequest(asker, own, target)); err != nil {
 		return nil, fmt.Errorf("sending an ARP request for %s: %w", target, err)
 	}
 	err = await(ctx, c, wait, func(frame []byte) (ok bool) {
-		hw, ok = arpAnswer(frame, own, target)
+		hw, ok = ether.ParseARPReply(frame, own, target)
 		return ok
 	})
 	return hw, err
@@ -122,5 +124,5 @@ func askOnce(ctx context.Context, c conn, asker net.HardwareAddr, own, target ne
 // Solicit asks whether an IPv6 address is free (RFC 4862, 5.4.2), from the hardware
 // address asker and without an IPv6 address. It does not wait for an answer.
 func Solicit(link *Link, asker net.HardwareAddr, target netip.Addr) error {
-	return link.send(solicitation(asker, netip.IPv6Unspecified(), target))
+	return link.send(ether.SolicitationFrame(asker, netip.IPv6Unspecified(), target))
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/mdlayher/packet"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // relay connects the bridge to another network, through the interface up0. It
@@ -48,7 +50,7 @@ func (n *network) routed(tap *packet.Conn, kind dhcpv4.MessageType, from netip.A
 			n.t.Fatalf("no %v from %v: %v", kind, from, err)
 		}
 		f := buf[:size]
-		if size < 42 || f[23] != protocolUDP || !bytes.Equal(f[26:34], append(from.AsSlice(), farServerIP.AsSlice()...)) {
+		if size < 42 || f[23] != ether.ProtocolUDP || !bytes.Equal(f[26:34], append(from.AsSlice(), farServerIP.AsSlice()...)) {
 			continue
 		}
 		if m, err := dhcpv4.FromBytes(f[42:]); err == nil && m.MessageType() == kind && m.GatewayIPAddr.IsUnspecified() {

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 const (
@@ -162,7 +164,7 @@ func releaseFrame(lease Lease, hopHW net.HardwareAddr) []byte {
 	m := clientMessage(dhcpv4.MessageTypeRelease, xid, lease.HardwareAddr, lease.ClientID)
 	m.ClientIPAddr = lease.Addr.Addr().AsSlice()
 	m.Options[dhcpv4.OptionServerIdentifier.Code()] = lease.Server.AsSlice()
-	return udpFrame(lease.HardwareAddr, hopHW,
+	return ether.UDPFrame(lease.HardwareAddr, hopHW,
 		netip.AddrPortFrom(lease.Addr.Addr(), dhcpv4.ClientPort),
 		netip.AddrPortFrom(lease.Server, dhcpv4.ServerPort), m.ToBytes())
 }

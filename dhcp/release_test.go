@@ -18,6 +18,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 var hopHW = net.HardwareAddr{0x02, 0, 0, 0, 0, 0x09}
@@ -30,7 +32,7 @@ func arp(s sent, owned ...netip.Addr) [][]byte {
 	target := netip.AddrFrom4([4]byte(s.frame[38:42]))
 	for _, a := range owned {
 		if a == target {
-			return [][]byte{arpFrame(arpOpReply, clientHW, hopHW, a, clientHW, netip.AddrFrom4([4]byte(s.frame[28:32])))}
+			return [][]byte{ether.ARPFrame(ether.ARPOpReply, clientHW, hopHW, a, clientHW, netip.AddrFrom4([4]byte(s.frame[28:32])))}
 		}
 	}
 	return nil
@@ -59,7 +61,7 @@ func TestReleaseMessage(t *testing.T) {
 			t.Fatalf("sent %q in %v", got, time.Since(w.began))
 		}
 		ask := w.sent[0].frame
-		if !bytes.Equal(ask, arpRequest(clientHW, leasedIP, serverIP)) || !bytes.Equal(ask, w.sent[2].frame) {
+		if !bytes.Equal(ask, ether.ARPRequest(clientHW, leasedIP, serverIP)) || !bytes.Equal(ask, w.sent[2].frame) {
 			t.Errorf("ARP request % x", ask)
 		}
 		f, m := w.sent[1].frame, w.sent[1].dhcp
@@ -92,7 +94,7 @@ func TestReleaseElsewhere(t *testing.T) {
 				t.Errorf("frame %d is from % x, want %v", i, got, from)
 			}
 		}
-		if ask := w.sent[0].frame; !bytes.Equal(ask, arpRequest(own, leasedIP, serverIP)) {
+		if ask := w.sent[0].frame; !bytes.Equal(ask, ether.ARPRequest(own, leasedIP, serverIP)) {
 			t.Errorf("ARP request % x", ask)
 		}
 	})
@@ -145,7 +147,7 @@ func TestRelease(t *testing.T) {
 		"no server":         {change: func(l *Lease) { l.Server = netip.Addr{} }, want: "without address"},
 		"no hardware addr":  {change: func(l *Lease) { l.HardwareAddr = nil }, want: "without address"},
 		"others' ARP, noise": {script: func(s sent) [][]byte {
-			return append([][]byte{payloadFrame(nil), {1}, arpFrame(arpOpReply, clientHW, serverHW, leasedIP, clientHW, serverIP)}, arp(s, serverIP)...)
+			return append([][]byte{payloadFrame(nil), {1}, ether.ARPFrame(ether.ARPOpReply, clientHW, serverHW, leasedIP, clientHW, serverIP)}, arp(s, serverIP)...)
 		}, kinds: "aRa"},
 	} {
 		t.Run(name, func(t *testing.T) {

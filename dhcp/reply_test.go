@@ -17,6 +17,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 var (
@@ -343,7 +345,7 @@ func FuzzJudge(f *testing.F) {
 				}
 			}
 		}
-		_, _ = arpAnswer(input, leasedIP, serverIP)
+		_, _ = ether.ParseARPReply(input, leasedIP, serverIP)
 	})
 }
 

@@ -13,6 +13,8 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/iana"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // The addresses of the client and the server in the tests.
@@ -64,7 +66,7 @@ func serverFrame(m *dhcpv4.DHCPv4) []byte {
 }
 
 func payloadFrame(payload []byte) []byte {
-	return udpFrame(serverHW, etherBroadcast(), netip.AddrPortFrom(serverIP, 67), netip.MustParseAddrPort("255.255.255.255:68"), payload)
+	return ether.UDPFrame(serverHW, ether.Broadcast(), netip.AddrPortFrom(serverIP, 67), netip.MustParseAddrPort("255.255.255.255:68"), payload)
 }
 
 // wire is a conn with a scripted far side.

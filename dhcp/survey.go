@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // surveyTime is how long Survey and Inform wait for other servers after the first answer.
@@ -66,7 +68,7 @@ func survey(ctx context.Context, c conn, client net.HardwareAddr) ([]ServerAnswe
 	var frames [][]byte
 	for _, m := range []*dhcpv4.DHCPv4{offer, request} {
 		m.SetBroadcast()
-		frames = append(frames, udpFrame(client, etherBroadcast(), from, allServers(), m.ToBytes()))
+		frames = append(frames, ether.UDPFrame(client, ether.Broadcast(), from, allServers(), m.ToBytes()))
 	}
 	if err := repeat(ctx, c, frames, listen); err != nil {
 		return nil, err

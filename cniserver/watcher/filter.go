@@ -12,6 +12,8 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // class is a kind of frames that can be muted on its own, so that a flood of one kind
@@ -90,9 +92,9 @@ func fromGuest(mac net.HardwareAddr, heard class) []bpf.Instruction {
 	}
 	if heard&messages != 0 {
 		out = slices.Concat(out, datagrams(),
-			[]bpf.Instruction{bpf.LoadIndirect{Off: etherLen + 2, Size: 2}}, // destination port
+			[]bpf.Instruction{bpf.LoadIndirect{Off: ether.HeaderLen + 2, Size: 2}}, // destination port
 			accept(bpf.JumpEqual, dhcpv4.ServerPort, whole),
-			[]bpf.Instruction{bpf.LoadIndirect{Off: etherLen, Size: 2}}, // source port
+			[]bpf.Instruction{bpf.LoadIndirect{Off: ether.HeaderLen, Size: 2}}, // source port
 			accept(bpf.JumpEqual, dhcpv4.ServerPort, whole),
 		)
 	}
@@ -109,9 +111,9 @@ func toGuest(mac net.HardwareAddr, heard class) []bpf.Instruction {
 	if heard&replies == 0 {
 		return append(out, bpf.RetConstant{Val: 0})
 	}
-	const chaddr = etherLen + 8 + 28 // after the UDP header; X adds the IPv4 header
+	const chaddr = ether.HeaderLen + 8 + 28 // after the UDP header; X adds the IPv4 header
 	return slices.Concat(out, datagrams(),
-		[]bpf.Instruction{bpf.LoadIndirect{Off: etherLen, Size: 4}},
+		[]bpf.Instruction{bpf.LoadIndirect{Off: ether.HeaderLen, Size: 4}},
 		require(bpf.JumpEqual, dhcpv4.ServerPort<<16|dhcpv4.ClientPort),
 		[]bpf.Instruction{bpf.LoadIndirect{Off: chaddr, Size: 4}},
 		require(bpf.JumpEqual, binary.BigEndian.Uint32(mac)),
@@ -127,11 +129,11 @@ func datagrams() []bpf.Instruction {
 	return slices.Concat(
 		[]bpf.Instruction{bpf.LoadAbsolute{Off: 12, Size: 2}},
 		require(bpf.JumpEqual, unix.ETH_P_IP),
-		[]bpf.Instruction{bpf.LoadAbsolute{Off: etherLen + 9, Size: 1}},
+		[]bpf.Instruction{bpf.LoadAbsolute{Off: ether.HeaderLen + 9, Size: 1}},
 		require(bpf.JumpEqual, unix.IPPROTO_UDP),
-		[]bpf.Instruction{bpf.LoadAbsolute{Off: etherLen + 6, Size: 2}},
+		[]bpf.Instruction{bpf.LoadAbsolute{Off: ether.HeaderLen + 6, Size: 2}},
 		require(bpf.JumpBitsNotSet, 0x3fff),
-		[]bpf.Instruction{bpf.LoadMemShift{Off: etherLen}},
+		[]bpf.Instruction{bpf.LoadMemShift{Off: ether.HeaderLen}},
 	)
 }
 

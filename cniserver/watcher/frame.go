@@ -5,7 +5,6 @@ package watcher
 
 import (
 	"bytes"
-	"encoding/binary"
 	"net"
 	"net/netip"
 	"slices"
@@ -14,14 +13,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/sys/unix"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-)
-
-const (
-	etherLen = 14
-	arpLen   = 28 // Ethernet and IPv4
-
-	broadcastHW = "\xff\xff\xff\xff\xff\xff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // listener interprets the frames of one port. It accepts any content, since the guest
@@ -34,8 +26,8 @@ type listener struct {
 // class returns the class of a frame, without looking at the frame's payload.
 func (l *listener) class(frame []byte, toGuest bool) class {
 	kind := uint16(0)
-	if len(frame) >= etherLen {
-		kind = etherType(frame)
+	if len(frame) >= ether.HeaderLen {
+		kind = ether.Type(frame)
 	}
 	switch own := kind != 0 && bytes.Equal(frame[6:12], l.mac); {
 	case toGuest && kind == unix.ETH_P_IPV6:
@@ -53,37 +45,37 @@ func (l *listener) class(frame []byte, toGuest bool) class {
 
 // hear returns what a frame means, or nil. It keeps no reference to the frame.
 func (l *listener) hear(now time.Time, frame []byte, toGuest bool) Sighting {
-	if len(frame) < etherLen {
+	if len(frame) < ether.HeaderLen {
 		return nil
 	}
 	source := frame[6:12]
-	if toGuest && etherType(frame) == unix.ETH_P_IPV6 {
+	if toGuest && ether.Type(frame) == unix.ETH_P_IPV6 {
 		return l.neighbor(frame, true)
 	}
 	if toGuest {
-		d, ok := dhcp.ParseDatagram(frame)
+		d, ok := ether.ParseDatagram(frame)
 		if !ok || d.From != dhcpv4.ServerPort || d.To != dhcpv4.ClientPort {
 			return nil
 		}
 		return l.reply(now, d.Payload, source)
 	}
 	if !bytes.Equal(source, l.mac) {
-		if group := frame[0]&1 != 0 && string(frame[:6]) != broadcastHW; group {
+		if group := frame[0]&1 != 0 && !bytes.Equal(frame[:6], ether.Broadcast()); group {
 			// A hypervisor that puts the pod's interface on a bridge gives it another MAC address.
 			// The pod's kernel joins multicast groups from there (RFC 3376, RFC 3810).
 			return nil
 		}
 		return ForeignMAC{slices.Clone(source)}
 	}
-	switch etherType(frame) {
+	switch ether.Type(frame) {
 	case unix.ETH_P_ARP:
-		return l.arp(frame[etherLen:])
+		return l.arp(frame[ether.HeaderLen:])
 	case unix.ETH_P_RARP:
 		return RARP{}
 	case unix.ETH_P_IPV6:
 		return l.neighbor(frame, false)
 	}
-	d, ok := dhcp.ParseDatagram(frame)
+	d, ok := ether.ParseDatagram(frame)
 	switch {
 	case !ok:
 		return nil
@@ -95,11 +87,9 @@ func (l *listener) hear(now time.Time, frame []byte, toGuest bool) Sighting {
 	return nil
 }
 
-func etherType(frame []byte) uint16 { return binary.BigEndian.Uint16(frame[12:]) }
-
 // arp decodes an ARP packet (RFC 826) from the guest.
 func (l *listener) arp(b []byte) Sighting {
-	if len(b) < arpLen || !bytes.Equal(b[:6], []byte{0, 1, 8, 0, 6, 4}) {
+	if len(b) < ether.ARPLen || !bytes.Equal(b[:6], []byte{0, 1, 8, 0, 6, 4}) {
 		return nil
 	}
 	if hw := b[8:14]; !bytes.Equal(hw, l.mac) {

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 const (
@@ -27,8 +28,8 @@ const (
 
 func serverMAC() []byte { return []byte{2, 0, 0, 0, 0, 0xaa} }
 
-// ether returns a broadcast Ethernet frame.
-func ether(src []byte, etherType uint16, payload []byte) []byte {
+// etherFrame returns a broadcast Ethernet frame.
+func etherFrame(src []byte, etherType uint16, payload []byte) []byte {
 	b := append([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, src...)
 	return append(binary.BigEndian.AppendUint16(b, etherType), payload...)
 }
@@ -40,7 +41,7 @@ func udp(src []byte, from, to uint16, payload []byte) []byte {
 	ip = append(ip, 0, 0, 0x40, 0, 64, unix.IPPROTO_UDP, 0, 0, 192, 0, 2, 2, 255, 255, 255, 255)
 	ip = be.AppendUint16(be.AppendUint16(ip, from), to)
 	ip = append(be.AppendUint16(ip, uint16(udpLen+len(payload))), 0, 0)
-	return ether(src, unix.ETH_P_IP, append(ip, payload...))
+	return etherFrame(src, unix.ETH_P_IP, append(ip, payload...))
 }
 
 // arpFrame returns a frame with an ARP request in which hw claims the address sender.
@@ -48,7 +49,7 @@ func arpFrame(src, hw []byte, sender, target string) []byte {
 	b := []byte{0, 1, 8, 0, 6, 4, 0, 1}
 	b = append(append(b, hw...), addr(sender).AsSlice()...)
 	b = append(append(b, 0, 0, 0, 0, 0, 0), addr(target).AsSlice()...)
-	return ether(src, unix.ETH_P_ARP, b)
+	return etherFrame(src, unix.ETH_P_ARP, b)
 }
 
 // message returns a DHCP message from or to the guest.
@@ -116,12 +117,12 @@ func TestHearGuest(t *testing.T) {
 		{"ARP", arpFrame(guestMAC(), guestMAC(), "192.0.2.10", "192.0.2.1"), ARP{Sender: addr("192.0.2.10")}},
 		{"announcement", arpFrame(guestMAC(), guestMAC(), "192.0.2.10", "192.0.2.10"), ARP{Sender: addr("192.0.2.10"), Gratuitous: true}},
 		{"probe", arpFrame(guestMAC(), guestMAC(), "0.0.0.0", "192.0.2.10"), ARP{Sender: addr("0.0.0.0")}},
-		{"foreign IPv6 for a group", append([]byte{0x33, 0x33, 0, 0, 0, 0x16}, ether(other, unix.ETH_P_IPV6, make([]byte, 60))[6:]...), nil},
+		{"foreign IPv6 for a group", append([]byte{0x33, 0x33, 0, 0, 0, 0x16}, etherFrame(other, unix.ETH_P_IPV6, make([]byte, 60))[6:]...), nil},
 		{"ARP of another", arpFrame(guestMAC(), other, "192.0.2.10", "192.0.2.1"), ForeignMAC{other}},
 		{"ARP from another", arpFrame(other, guestMAC(), "192.0.2.10", "192.0.2.1"), ForeignMAC{other}},
 		{"short ARP", arpFrame(guestMAC(), guestMAC(), "192.0.2.10", "192.0.2.1")[:40], nil},
-		{"ARP of Token Ring", ether(guestMAC(), unix.ETH_P_ARP, append([]byte{0, 6, 8, 0, 6, 4}, make([]byte, 22)...)), nil},
-		{"RARP", ether(guestMAC(), unix.ETH_P_RARP, nil), RARP{}},
+		{"ARP of Token Ring", etherFrame(guestMAC(), unix.ETH_P_ARP, append([]byte{0, 6, 8, 0, 6, 4}, make([]byte, 22)...)), nil},
+		{"RARP", etherFrame(guestMAC(), unix.ETH_P_RARP, nil), RARP{}},
 		{"neighbor advertisement", announces(guestMAC(), "2001:db8::7"), Neighbor{Addr: addr("2001:db8::7"), Announces: true}},
 		{"neighbor advertisement to who has asked", answers(guestMAC(), "2001:db8::7"), Neighbor{Addr: addr("2001:db8::7")}},
 		{"neighbor solicitation", solicits(guestMAC(), "2001:db8::7", "fe80::1"), Neighbor{Addr: addr("2001:db8::7")}},
@@ -161,7 +162,7 @@ func TestHearServer(t *testing.T) {
 	request := toServer(dhcpv4.MessageTypeRequest, 7, option(dhcpv4.OptionRequestedIPAddress, 192, 0, 2, 10))
 	// The subnet mask is in the file field, as option overload allows (RFC 2132, 9.3).
 	overloaded := fromServer(ack, 7, without(dhcpv4.OptionSubnetMask), option(dhcpv4.OptionOptionOverload, 1))
-	copy(overloaded[etherLen+ipv4Len+udpLen+108:], []byte{1, 4, 255, 255, 255, 0, 255})
+	copy(overloaded[ether.HeaderLen+ipv4Len+udpLen+108:], []byte{1, 4, 255, 255, 255, 0, 255})
 	for _, c := range []struct {
 		name           string
 		request, reply []byte
@@ -247,8 +248,8 @@ func TestFilter(t *testing.T) {
 	other := []byte{2, 0, 0, 0, 0, 9}
 	arp := arpFrame(guestMAC(), guestMAC(), "192.0.2.10", "192.0.2.1")
 	options := fromServer(dhcpv4.MessageTypeAck, 7)
-	options = slices.Insert(options, etherLen+ipv4Len, make([]byte, 8)...) // IPv4 options
-	options[etherLen], options[17] = 0x47, options[17]+8
+	options = slices.Insert(options, ether.HeaderLen+ipv4Len, make([]byte, 8)...) // IPv4 options
+	options[ether.HeaderLen], options[17] = 0x47, options[17]+8
 	for _, c := range []struct {
 		name    string
 		toGuest bool
@@ -259,8 +260,8 @@ func TestFilter(t *testing.T) {
 		{"ACK from the guest", false, udp(guestMAC(), 67, 68, nil), messages},
 		{"DNS", false, udp(guestMAC(), 1024, 53, nil), 0},
 		{"ARP", false, arp, noise},
-		{"RARP", false, ether(guestMAC(), unix.ETH_P_RARP, nil), noise},
-		{"IPv6", false, ether(guestMAC(), unix.ETH_P_IPV6, make([]byte, 60)), 0},
+		{"RARP", false, etherFrame(guestMAC(), unix.ETH_P_RARP, nil), noise},
+		{"IPv6", false, etherFrame(guestMAC(), unix.ETH_P_IPV6, make([]byte, 60)), 0},
 		{"neighbor advertisement", false, announces(guestMAC(), "2001:db8::7"), neighbors},
 		{"neighbor solicitation", false, solicits(guestMAC(), "::", "2001:db8::7"), neighbors},
 		{"router advertisement", false, routes(guestMAC(), "fe80::7"), 0},
@@ -270,8 +271,8 @@ func TestFilter(t *testing.T) {
 		{"another's advertisement", true, announces(other, "2001:db8::7"), announcements},
 		{"another's advertisement to the guest alone", true, answers(other, "2001:db8::7"), 0},
 		{"another's solicitation", true, solicits(other, "::", "2001:db8::7"), 0},
-		{"forged", false, ether(other, unix.ETH_P_IPV6, make([]byte, 60)), noise},
-		{"forged in the first byte", false, ether([]byte{0x0b, 0x58, 0, 0, 0, 7}, unix.ETH_P_IPV6, nil), noise},
+		{"forged", false, etherFrame(other, unix.ETH_P_IPV6, make([]byte, 60)), noise},
+		{"forged in the first byte", false, etherFrame([]byte{0x0b, 0x58, 0, 0, 0, 7}, unix.ETH_P_IPV6, nil), noise},
 		{"ACK", true, fromServer(dhcpv4.MessageTypeAck, 7), replies},
 		{"ACK with IPv4 options", true, options, replies},
 		{"ACK for another", true, fromServer(dhcpv4.MessageTypeAck, 7, func(m *dhcpv4.DHCPv4) { m.ClientHWAddr = other }), 0},
@@ -316,7 +317,7 @@ func FuzzHear(f *testing.F) {
 	f.Add(toServer(dhcpv4.MessageTypeRequest, 7), fromServer(dhcpv4.MessageTypeAck, 7))
 	f.Add(arpFrame(guestMAC(), guestMAC(), "192.0.2.10", "192.0.2.1"), fromServer(dhcpv4.MessageTypeNak, 7, option(dhcpv4.OptionOptionOverload, 3)))
 	f.Add(solicits(guestMAC(), "::", "2001:db8::7"), announces(serverMAC(), "2001:db8::7"))
-	f.Add(ether(guestMAC(), unix.ETH_P_RARP, nil), fromServer(dhcpv4.MessageTypeAck, 7, option(dhcpv4.OptionClasslessStaticRoute, 0, 192, 0, 2, 7)))
+	f.Add(etherFrame(guestMAC(), unix.ETH_P_RARP, nil), fromServer(dhcpv4.MessageTypeAck, 7, option(dhcpv4.OptionClasslessStaticRoute, 0, 192, 0, 2, 7)))
 	f.Fuzz(func(t *testing.T, guest, network []byte) {
 		l := listener{mac: guestMAC()}
 		l.class(guest, false)

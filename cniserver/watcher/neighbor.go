@@ -11,21 +11,22 @@ import (
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 const (
-	ipv6Len = 40
 	// minMTU6 is the packet size that every IPv6 link carries (RFC 8200, 5). Stations may ignore longer packets.
 	minMTU6 = 1280
 
 	// Offsets in a frame with IPv6 (RFC 8200) and ICMPv6 without extension headers.
-	nextHeader = etherLen + 6
-	icmpType   = etherLen + ipv6Len
+	nextHeader = ether.HeaderLen + 6
+	icmpType   = ether.HeaderLen + ether.IPv6HeaderLen
 
 	// Messages of neighbor discovery (RFC 4861, 4).
 	routerAdvert    = 134
-	neighborSolicit = 135
-	neighborAdvert  = 136
+	neighborSolicit = ether.NeighborSolicitation
+	neighborAdvert  = ether.NeighborAdvertisement
 	// advertSolicited is a flag of an advertisement, and sourceLinkLayer an option.
 	advertSolicited = 0x40
 	sourceLinkLayer = 1
@@ -43,19 +44,19 @@ type neighborMessage struct {
 // parseNeighbor decodes a neighbor discovery frame. It returns false for one that other stations would drop
 // (RFC 4861, 6.1.2 and 7.1): they don't answer such a question, so their silence means nothing.
 func parseNeighbor(frame []byte) (m neighborMessage, ok bool) {
-	if len(frame) < icmpType || etherType(frame) != unix.ETH_P_IPV6 {
+	if len(frame) < icmpType || ether.Type(frame) != unix.ETH_P_IPV6 {
 		return m, false
 	}
-	ip := frame[etherLen:]
+	ip := frame[ether.HeaderLen:]
 	size := int(binary.BigEndian.Uint16(ip[4:]))
-	if ip[0]>>4 != 6 || ip[6] != unix.IPPROTO_ICMPV6 || ip[7] != 255 || size > min(len(ip), minMTU6)-ipv6Len {
+	if ip[0]>>4 != 6 || ip[6] != unix.IPPROTO_ICMPV6 || ip[7] != 255 || size > min(len(ip), minMTU6)-ether.IPv6HeaderLen {
 		return m, false
 	}
-	from, to, icmp := netip.AddrFrom16([16]byte(ip[8:24])), netip.AddrFrom16([16]byte(ip[24:40])), ip[ipv6Len:ipv6Len+size]
-	if to.IsMulticast() && !bytes.Equal(frame[:6], append([]byte{0x33, 0x33}, ip[36:40]...)) { // RFC 2464, 7
+	from, to, icmp := netip.AddrFrom16([16]byte(ip[8:24])), netip.AddrFrom16([16]byte(ip[24:40])), ip[ether.IPv6HeaderLen:ether.IPv6HeaderLen+size]
+	if to.IsMulticast() && !bytes.Equal(frame[:6], ether.MulticastMAC(to)) {
 		return m, false
 	}
-	if len(icmp) < 16 || icmp[1] != 0 || checksum(ip[8:40], icmp) != 0 {
+	if len(icmp) < 16 || icmp[1] != 0 || ether.Checksum(ether.ProtocolICMPv6, ip[8:40], icmp) != 0 {
 		return m, false
 	}
 	m = neighborMessage{kind: icmp[0], from: from}
@@ -74,15 +75,9 @@ func parseNeighbor(frame []byte) (m neighborMessage, ok bool) {
 	case m.kind == neighborAdvert:
 		return m, !m.solicited || !to.IsMulticast()
 	case from.IsUnspecified():
-		return m, to == solicitedNode(m.target) && !source
+		return m, to == ether.SolicitedNode(m.target) && !source
 	}
 	return m, true
-}
-
-// solicitedNode returns the solicited-node multicast address of an IPv6 address (RFC 4291, 2.7.1).
-func solicitedNode(a netip.Addr) netip.Addr {
-	b := a.As16()
-	return netip.AddrFrom16([16]byte{0: 0xff, 1: 0x02, 11: 0x01, 12: 0xff, 13: b[13], 14: b[14], 15: b[15]})
 }
 
 // checkOptions returns whether the sender's MAC address is among a message's options,
@@ -95,24 +90,6 @@ func checkOptions(b []byte) (source, ok bool) {
 		source, b = source || b[0] == sourceLinkLayer, b[int(b[1])*8:]
 	}
 	return source, true
-}
-
-// checksum returns 0 if an ICMPv6 message is intact (RFC 4443, 2.3). addresses are the
-// source and destination in the IPv6 header.
-func checksum(addresses, icmp []byte) uint16 {
-	sum := uint32(len(icmp)) + unix.IPPROTO_ICMPV6
-	for _, b := range [][]byte{addresses, icmp} {
-		for ; len(b) > 1; b = b[2:] {
-			sum += uint32(binary.BigEndian.Uint16(b))
-		}
-		if len(b) > 0 {
-			sum += uint32(b[0]) << 8
-		}
-	}
-	for sum > 0xffff {
-		sum = sum>>16 + sum&0xffff
-	}
-	return ^uint16(sum)
 }
 
 // neighbor interprets a neighbor discovery message that the guest sends, or that is

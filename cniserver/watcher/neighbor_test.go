@@ -10,16 +10,18 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // icmp6 returns a frame with a valid ICMPv6 message.
 func icmp6(mac []byte, from, to string, message ...byte) []byte {
 	source, dest := addr(from).As16(), addr(to).As16()
 	message = slices.Clone(message)
-	binary.BigEndian.PutUint16(message[2:], checksum(append(source[:], dest[:]...), message))
+	binary.BigEndian.PutUint16(message[2:], ether.Checksum(ether.ProtocolICMPv6, append(source[:], dest[:]...), message))
 	b := binary.BigEndian.AppendUint16([]byte{0x60, 0, 0, 0}, uint16(len(message)))
 	b = append(append(b, unix.IPPROTO_ICMPV6, 255), source[:]...)
-	frame := ether(mac, unix.ETH_P_IPV6, append(append(b, dest[:]...), message...))
+	frame := etherFrame(mac, unix.ETH_P_IPV6, append(append(b, dest[:]...), message...))
 	if copy(frame, []byte{2, 0, 0, 0, 0, 0x99}); dest[0] == 0xff {
 		copy(frame, append([]byte{0x33, 0x33}, dest[12:]...))
 	}
@@ -38,7 +40,7 @@ func answers(mac []byte, target string) []byte {
 // solicits returns a neighbor solicitation. If it is from ::, it asks whether the target address is free.
 func solicits(mac []byte, from, target string, options ...byte) []byte {
 	message := append([]byte{neighborSolicit, 0, 0, 0, 0, 0, 0, 0}, addr(target).AsSlice()...)
-	return icmp6(mac, from, solicitedNode(addr(target)).String(), append(message, options...)...)
+	return icmp6(mac, from, ether.SolicitedNode(addr(target)).String(), append(message, options...)...)
 }
 
 func routes(mac []byte, from string) []byte {
@@ -53,7 +55,7 @@ func TestParseNeighbor(t *testing.T) {
 		frame := slices.Clone(asks)
 		frame[at] = to
 		frame[icmpType+2], frame[icmpType+3] = 0, 0
-		binary.BigEndian.PutUint16(frame[icmpType+2:], checksum(frame[etherLen+8:icmpType], frame[icmpType:]))
+		binary.BigEndian.PutUint16(frame[icmpType+2:], ether.Checksum(ether.ProtocolICMPv6, frame[ether.HeaderLen+8:icmpType], frame[icmpType:]))
 		return frame
 	}
 	wrongSum := slices.Clone(asks)
@@ -77,14 +79,14 @@ func TestParseNeighbor(t *testing.T) {
 		{"option without length", solicits(mac, "::", "2001:db8::7", 14, 0, 1, 2, 3, 4, 5, 6), neighborMessage{}},
 		{"option that is cut", solicits(mac, "::", "2001:db8::7", 14, 2, 1, 2, 3, 4, 5, 6), neighborMessage{}},
 		{"longer than what all links carry", solicits(mac, "::", "2001:db8::7", long...), neighborMessage{}},
-		{"forwarded", changed(etherLen+7, 254), neighborMessage{}},
+		{"forwarded", changed(ether.HeaderLen+7, 254), neighborMessage{}},
 		{"code", changed(icmpType+1, 1), neighborMessage{}},
 		{"echo request", changed(icmpType, 128), neighborMessage{}},
 		{"to another group", changed(icmpType-1, 8), neighborMessage{}},
 		{"to a station that hears nothing", changed(0, 0x32), neighborMessage{}},
 		{"for a group", changed(icmpType+8, 0xff), neighborMessage{}},
 		{"behind an extension header", changed(nextHeader, 0), neighborMessage{}},
-		{"of IPv4", changed(etherLen, 0x45), neighborMessage{}},
+		{"of IPv4", changed(ether.HeaderLen, 0x45), neighborMessage{}},
 		{"wrong checksum", wrongSum, neighborMessage{}},
 		{"cut", asks[:len(asks)-1], neighborMessage{}},
 		{"nothing", nil, neighborMessage{}},
@@ -106,7 +108,7 @@ func FuzzNeighbor(f *testing.F) {
 		if !ok {
 			return
 		}
-		if m.kind != routerAdvert && m.target != netip.AddrFrom16([16]byte(frame[icmpType+8:])) || m.from != netip.AddrFrom16([16]byte(frame[etherLen+8:])) {
+		if m.kind != routerAdvert && m.target != netip.AddrFrom16([16]byte(frame[icmpType+8:])) || m.from != netip.AddrFrom16([16]byte(frame[ether.HeaderLen+8:])) {
 			t.Fatalf("%+v of %x", m, frame)
 		}
 	})

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // Port is a guest's port.
@@ -146,7 +146,7 @@ func (t *tap) mute(now time.Time, c class) error {
 	}
 	t.heard &^= c
 	t.muted[c] = now.Add(mutedFor)
-	return dhcp.AttachFilter(t.fd, filter(t.MAC, t.heard))
+	return ether.AttachFilter(t.fd, filter(t.MAC, t.heard))
 }
 
 // tend checks whether the interface is gone, and ends mutes that are due. It returns false if the interface is gone.
@@ -162,7 +162,7 @@ func (t *tap) tend(now time.Time, report func(Sighting)) (there bool, err error)
 		if now.Before(until) {
 			continue
 		}
-		if err := dhcp.AttachFilter(t.fd, filter(t.MAC, t.heard|c)); err != nil {
+		if err := ether.AttachFilter(t.fd, filter(t.MAC, t.heard|c)); err != nil {
 			t.muted[c] = now.Add(mutedFor)
 			return true, err
 		}
@@ -210,7 +210,7 @@ func openSocket(ifname string, heard []bpf.Instruction) (fd int, err error) {
 	if err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer); err != nil {
 		err = fmt.Errorf("setting receive buffer: %w", err)
 	} else {
-		err = dhcp.BindPacketSocket(fd, ifname, heard)
+		err = ether.BindPacketSocket(fd, ifname, heard)
 	}
 	if err != nil {
 		return -1, errors.Join(err, unix.Close(fd))

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
 // client sets the hardware address of a message's client.
@@ -98,7 +99,7 @@ func TestWatchLab(t *testing.T) {
 // fromNobody sets the source of a frame's datagram to 0.0.0.0. It also
 // sets the IPv4 checksum, since the kernel drops the frame otherwise.
 func fromNobody(frame []byte) []byte {
-	ip := frame[etherLen:]
+	ip := frame[ether.HeaderLen:]
 	copy(ip[12:16], []byte{0, 0, 0, 0})
 	sum := uint32(0)
 	for i := 0; i < ipv4Len; i += 2 {

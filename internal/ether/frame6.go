@@ -1,0 +1,67 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ether
+
+import (
+	"bytes"
+	"net"
+	"net/netip"
+)
+
+// Protocol numbers and lengths of IPv6.
+const (
+	TypeIPv6       = 0x86dd
+	ProtocolICMPv6 = 58
+	IPv6HeaderLen  = 40 // without extension headers
+
+	// Messages of neighbor discovery (RFC 4861, 4.3 and 4.4), and their length without options.
+	NeighborSolicitation  = 135
+	NeighborAdvertisement = 136
+	neighborLen           = 24
+)
+
+// LinkLocal returns the link-local address that follows from a hardware address (RFC 4291, appendix A).
+func LinkLocal(hw net.HardwareAddr) netip.Addr {
+	return netip.AddrFrom16([16]byte{0: 0xfe, 1: 0x80, 8: hw[0] ^ 0x02, 9: hw[1], 10: hw[2], 11: 0xff, 12: 0xfe, 13: hw[3], 14: hw[4], 15: hw[5]})
+}
+
+// MulticastMAC returns the link-layer address of an IPv6 multicast group (RFC 2464, 7).
+func MulticastMAC(group netip.Addr) net.HardwareAddr {
+	a := group.As16()
+	return net.HardwareAddr{0x33, 0x33, a[12], a[13], a[14], a[15]}
+}
+
+// SolicitedNode returns the solicited-node multicast address of an IPv6 address (RFC 4291, 2.7.1).
+func SolicitedNode(addr netip.Addr) netip.Addr {
+	a := addr.As16()
+	return netip.AddrFrom16([16]byte{0: 0xff, 1: 0x02, 11: 0x01, 12: 0xff, 13: a[13], 14: a[14], 15: a[15]})
+}
+
+// SolicitationFrame builds a frame that asks who has target. Duplicate address detection asks from ::
+// (RFC 4862, 5.4.2). But a port may be barred from that, and it makes other stations
+// that are probing target give it up.
+func SolicitationFrame(hw net.HardwareAddr, from, target netip.Addr) []byte {
+	group := SolicitedNode(target)
+	message := append([]byte{NeighborSolicitation, 0, 0, 0, 0, 0, 0, 0}, target.AsSlice()...)
+	if !from.IsUnspecified() {
+		message = append(append(message, 1, 1), hw...)
+	}
+	return IPFrame(hw, MulticastMAC(group), from, group, ProtocolICMPv6, 255, message, 2)
+}
+
+// AdvertisementFrame builds the answer to a neighbor solicitation for own.
+func AdvertisementFrame(hw, to net.HardwareAddr, own, asker netip.Addr) []byte {
+	const solicited, override = 0x40, 0x20
+	message := append([]byte{NeighborAdvertisement, 0, 0, 0, solicited | override, 0, 0, 0}, own.AsSlice()...)
+	return IPFrame(hw, to, own, asker, ProtocolICMPv6, 255, append(append(message, 2, 1), hw...), 2)
+}
+
+// ParseNeighbor returns the type, the target and the sender of a neighbor discovery message.
+func ParseNeighbor(frame []byte) (kind byte, target, from netip.Addr, fromHW net.HardwareAddr, ok bool) {
+	m, from, ok := IPPayload(frame, ProtocolICMPv6)
+	if !ok || len(m) < neighborLen || frame[HeaderLen+7] != 255 {
+		return 0, target, from, nil, false
+	}
+	return m[0], netip.AddrFrom16([16]byte(m[8:24])), from, bytes.Clone(frame[6:12]), true
+}
