@@ -6,6 +6,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -137,7 +139,9 @@ func (n *ovnkubeNode) writeEntry(pod *corev1.Pod, addresses string) {
 }
 
 func (n *ovnkubeNode) callPlugin(command string, s sandbox) []byte {
-	cmd := n.node.Command(n.t.Context(), n.plugin)
+	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
+	defer cancel()
+	cmd := n.node.Command(ctx, n.plugin)
 	cmd.Env = append(cmd.Environ(), "CNI_COMMAND="+command, "CNI_CONTAINERID="+s.id, "CNI_NETNS="+n.lab.NetnsPath(s.id),
 		"CNI_IFNAME=net1", "CNI_PATH="+filepath.Dir(n.plugin))
 	cmd.Stdin = strings.NewReader(`{"cniVersion":"1.0.0","name":"lan","type":"ovn-k8s-cni-overlay","ipam":{"type":"dhcp"}}`)
