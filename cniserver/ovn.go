@@ -8,15 +8,18 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // ovn waits until OVN has done its part for a port. If that fails, the error includes the problems
@@ -39,7 +42,7 @@ func (o *ovn) awaitPort(ctx context.Context, a *state.Add) error {
 	}
 	problems, problemsErr := o.pods.Problems(ctx, a)
 	if len(problems) > 0 {
-		return fmt.Errorf("%w; reported on the pod: %q", err, problems)
+		return fmt.Errorf("%w; %w: %q", err, diag.ErrReportedOnPod, problems)
 	}
 	return errors.Join(err, problemsErr)
 }
@@ -66,11 +69,8 @@ func (o *ovn) awaitAddress(ctx context.Context, a *state.Add, netns *podif.Netns
 		return err
 	}
 	problems, problemsErr := o.pods.Problems(ctx, a)
-	address := fmt.Sprintf("address %s on network ", a.Lease.Addr.Addr())
-	for _, p := range problems { // they can be about the address that the pod's former sandbox had
-		if strings.HasPrefix(p, reasonAddressInUse+": ") && strings.Contains(p, address) {
-			return fmt.Errorf("DHCP server %s has leased an address that another pod has: %q", a.Lease.Server, p)
-		}
+	if problem, ok := addressConflict(problems, a.Lease.Addr.Addr()); ok {
+		return fmt.Errorf("DHCP server %s has leased an address that another pod has: %q", a.Lease.Server, problem)
 	}
 	o.log.Warn("can't confirm that OVN lets the pod use its address; continuing", "pod", a.Namespace+"/"+a.Pod, "address", a.Lease.Addr, "problems", problems, "err", errors.Join(err, problemsErr))
 	return nil
@@ -78,3 +78,15 @@ func (o *ovn) awaitAddress(ctx context.Context, a *state.Add, netns *podif.Netns
 
 // reasonAddressInUse is the reason that the controller reports for a pod whose address another pod has.
 const reasonAddressInUse = "AddressInUse"
+
+// addressConflict returns the problem that another pod has addr. The reason alone isn't enough: the problem may
+// be about another attachment of the pod, or about the address that its former sandbox had.
+func addressConflict(problems []string, addr netip.Addr) (string, bool) {
+	for _, problem := range problems {
+		reason, message, _ := strings.Cut(problem, ": ")
+		if reason == reasonAddressInUse && podevent.Mentions(message, addr.String()) {
+			return problem, true
+		}
+	}
+	return "", false
+}

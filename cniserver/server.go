@@ -44,6 +44,9 @@ const (
 )
 
 // Pods gives access to the pods: in the Kubernetes API, or in a directory of objects.
+//
+// If it also has a method AnnotatedEvent, which takes the arguments of Event and then the Event's annotations as
+// a map[string]string, the server calls that instead of Event.
 type Pods interface {
 	// GetPod returns a pod as it is now. If there is none, apierrors.IsNotFound holds for the error.
 	GetPod(ctx context.Context, namespace, name string) (*corev1.Pod, error)
@@ -52,6 +55,7 @@ type Pods interface {
 	// UID, the error is that of GetPod for a missing pod. UIDs are those of podnet.UID, here and in Event.
 	AnnotatePod(ctx context.Context, namespace, name string, uid ktypes.UID, annotation string, change func(old string) (string, error)) error
 	// PodProblems returns what the controller has reported on a pod since then, or what is wrong with the pod now.
+	// Each problem has the form "reason: message".
 	PodProblems(ctx context.Context, namespace, name string, since time.Time) ([]string, error)
 	// ListPods returns the pods of a namespace that have all of these labels. The namespace ""
 	// stands for the whole cluster.

@@ -8,11 +8,11 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -152,7 +152,7 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 func (a Attachment) binding() string {
 	i := slices.IndexFunc(a.Problems, func(p Problem) bool { return p.Reason == notBound })
 	switch {
-	case i >= 0 && strings.Contains(a.Problems[i].Message, "attachment "+a.Network+" "):
+	case i >= 0 && podevent.Mentions(a.Problems[i].Message, a.Network):
 		return BindingFailed
 	case i >= 0, a.Lease == LeasePending, a.PortSecurity == SecurityDisabled: // the problem may be another attachment's
 		return ""

@@ -10,6 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // Problem is something that was reported on a pod, or that follows from its annotation.
@@ -19,7 +21,7 @@ type Problem struct {
 	// Time is when the problem was last reported, zero if that is not known.
 	Time time.Time `json:"time,omitzero"`
 
-	network string // the one that the node daemon has named in the message
+	network string // the one that the node daemon has named
 }
 
 // MaxProblems is how many problems are kept of all pods together.
@@ -68,11 +70,21 @@ func (all *Problems) Forget(pod types.UID) {
 // problemOf returns what an Event of type Warning says.
 func problemOf(e *corev1.Event) Problem {
 	message := strings.Clone(e.Message[:min(len(e.Message), maxMessage)]) // so that the rest is not kept
-	p := Problem{Reason: e.Reason, Message: strings.ToValidUTF8(message, ""), Time: e.LastTimestamp.UTC()}
-	// The node daemon reports on one network at a time, and the controller on all.
-	if _, rest, named := strings.Cut(p.Message, "network "); named && e.Source.Component == "ovn-dhcp-ipam-node" {
-		name, _, _ := strings.Cut(rest, " ")
-		p.network = strings.TrimRight(name, ":;,")
+	message = strings.ToValidUTF8(message, "")
+	return Problem{Reason: e.Reason, Message: message, Time: e.LastTimestamp.UTC(), network: networkOf(e, message)}
+}
+
+// networkOf returns the network that an Event is about; "" if it names none. The node daemon reports on one
+// network at a time, and the controller on all. message is the part of the Event's message that is kept.
+func networkOf(e *corev1.Event, message string) string {
+	if e.Source.Component != "ovn-dhcp-ipam-node" {
+		return ""
 	}
-	return p
+	if network, ok := e.Annotations[podevent.NetworkAnnotation]; ok {
+		return strings.Clone(network[:min(len(network), maxMessage)])
+	}
+	// Daemons that predate the annotation have the name after this word in all their messages.
+	_, rest, _ := strings.Cut(message, "network ")
+	name, _, _ := strings.Cut(rest, " ")
+	return strings.TrimRight(name, ":;,")
 }

@@ -21,6 +21,7 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/validate"
 	"sigs.k8s.io/yaml"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -260,5 +261,36 @@ func TestMemory(t *testing.T) {
 	}
 	if out < more*(maxMessage+100) {
 		t.Errorf("%d bytes were written", out)
+	}
+}
+
+// TestProblemsByAnnotation checks that an Event's annotation names its network, whatever the message says.
+func TestProblemsByAnnotation(t *testing.T) {
+	var all Problems
+	all.Add(warning("web", "A", "network lan: from an older daemon", now))
+	for _, network := range []string{"lan", "wan"} {
+		e := warning("web", "A", "the network is down: "+network, now)
+		e.Annotations = map[string]string{podevent.NetworkAnnotation: network}
+		all.Add(e)
+	}
+	var got []string
+	for _, p := range all.byPod["web"] {
+		got = append(got, p.Message)
+	}
+	if diff := cmp.Diff([]string{"the network is down: lan", "the network is down: wan"}, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestBindingIgnoresWording(t *testing.T) {
+	for message, want := range map[string]string{
+		"port p of attachment default/lan should be bound": BindingFailed,
+		"no chassis has bound default/lan.":                BindingFailed,
+		"no chassis has bound default/lan/1.":              "",
+	} {
+		a := Attachment{Network: "default/lan", Problems: []Problem{{Reason: notBound, Message: message}}}
+		if got := a.binding(); got != want {
+			t.Errorf("%q: binding() = %q, want %q", message, got, want)
+		}
 	}
 }

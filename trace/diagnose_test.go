@@ -97,21 +97,30 @@ func TestDiagnose(t *testing.T) {
 			e.Node.Add = nil
 			e.Events = []string{`X: failed to find plugin "ovn-k8s-cni-overlay" in path [/x]`}
 		}, placeCall, "/x"},
-		"old OVN-Kubernetes":  {annotation(upstream), placeCall, "doesn't know ipam.type dhcp"},
-		"broken annotation":   {annotation("{"), placeCall, "not a JSON object"},
-		"undone by a DEL":     {func(e *Evidence) { failing(e, StepLast, "") }, placeCall, "a DEL has undone it"},
-		"cause not known":     {func(e *Evidence) { failing(e, "plug", "no memory") }, placeCall, "no memory"},
-		"controller down":     {func(e *Evidence) { e.Controller, e.ControllerError = nil, errors.New("refused") }, "controller", "refused"},
-		"zone without node":   {func(e *Evidence) { *e.Controller = Controller{ZoneError: "has no node"} }, "controller", "has no node"},
-		"NB down":             {func(e *Evidence) { *e.Controller = Controller{Busy: true, NorthboundError: "refused"} }, "northbound database", "refused"},
-		"SB down":             {func(e *Evidence) { e.Controller.SouthboundError = "refused" }, "southbound database", "refused"},
-		"MAC in use":          {func(e *Evidence) { e.Controller.Problems = map[string]string{"MACAddressInUse": "web2"} }, "logical port", "web2"},
-		"no port":             {func(e *Evidence) { e.Controller.Port = nil }, "logical port", "default.lan_default_web"},
-		"port not bound":      {func(e *Evidence) { e.Controller.Port.Bound = false }, "binding", "no chassis"},
-		"bound elsewhere":     {func(e *Evidence) { e.Controller.Problems = map[string]string{"PortNotBound": "on node2"} }, "binding", "on node2"},
-		"OVN doesn't install": {func(e *Evidence) { failing(e, StepAwaitOVN, "not installed") }, "binding", "not installed"},
-		"server silent":       {silent, "DHCP server", "no DHCP server answers on physical network physnet, VLAN 100"},
-		"pool exhausted":      {func(e *Evidence) { silent(e); e.Node.Servers.Servers = []Server{server("10.1.192.1", "")} }, "DHCP server", "pool is full"},
+		"old OVN-Kubernetes": {annotation(upstream), placeCall, "doesn't know ipam.type dhcp"},
+		"broken annotation":  {annotation("{"), placeCall, "not a JSON object"},
+		"undone by a DEL":    {func(e *Evidence) { failing(e, StepLast, "") }, placeCall, "a DEL has undone it"},
+		"cause not known":    {func(e *Evidence) { failing(e, "plug", "no memory") }, placeCall, "no memory"},
+		"controller down":    {func(e *Evidence) { e.Controller, e.ControllerError = nil, errors.New("refused") }, "controller", "refused"},
+		"zone without node":  {func(e *Evidence) { *e.Controller = Controller{ZoneError: "has no node"} }, "controller", "has no node"},
+		"NB down":            {func(e *Evidence) { *e.Controller = Controller{Busy: true, NorthboundError: "refused"} }, "northbound database", "refused"},
+		"SB down":            {func(e *Evidence) { e.Controller.SouthboundError = "refused" }, "southbound database", "refused"},
+		"MAC in use":         {func(e *Evidence) { e.Controller.Problems = map[string]string{"MACAddressInUse": "web2"} }, "logical port", "web2"},
+		"no port":            {func(e *Evidence) { e.Controller.Port = nil }, "logical port", "default.lan_default_web"},
+		"port not bound":     {func(e *Evidence) { e.Controller.Port.Bound = false }, "binding", "no chassis"},
+		"bound elsewhere":    {func(e *Evidence) { e.Controller.Problems = map[string]string{"PortNotBound": "on node2"} }, "binding", "on node2"},
+		"refused during the ADD": {func(e *Evidence) {
+			failing(e, StepAwaitOVN, "any wording")
+			e.Node.Add.ReportedOnPod = new(true)
+		}, "logical port", "any wording"},
+		"not refused during the ADD": {func(e *Evidence) {
+			failing(e, StepAwaitOVN, "nothing is reported on the pod")
+			e.Node.Add.ReportedOnPod = new(false)
+		}, "binding", "nothing"},
+		"refused, says an older daemon": {func(e *Evidence) { failing(e, StepAwaitOVN, "late; reported on the pod: web2") }, "logical port", "web2"},
+		"OVN doesn't install":           {func(e *Evidence) { failing(e, StepAwaitOVN, "not installed") }, "binding", "not installed"},
+		"server silent":                 {silent, "DHCP server", "no DHCP server answers on physical network physnet, VLAN 100"},
+		"pool exhausted":                {func(e *Evidence) { silent(e); e.Node.Servers.Servers = []Server{server("10.1.192.1", "")} }, "DHCP server", "pool is full"},
 		"wrong VLAN": {func(e *Evidence) {
 			silent(e)
 			e.Node.Elsewhere = map[int]Servers{200: {Servers: []Server{server("10.2.0.1", "10.2.0.9/24")}}}

@@ -110,6 +110,9 @@ type Add struct {
 	Ended time.Time `json:"ended,omitzero"`
 	// Error says why the ADD has failed.
 	Error string `json:"error,omitempty"`
+	// ReportedOnPod says whether Error quotes problems that the controller has reported on the pod. It is nil
+	// if no step has ended the ADD, or if the daemon is of a version that doesn't say.
+	ReportedOnPod *bool `json:"reportedOnPod,omitempty"`
 	// Leased is how long it took to get the lease, 0 if there is none.
 	Leased time.Duration `json:"leased,omitempty"`
 	// DHCP is the last exchange in which no server gave a lease, even if it was that of an earlier ADD.

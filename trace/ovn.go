@@ -78,6 +78,14 @@ func list(problems map[string]string) string {
 	return strings.Join(all, "; ")
 }
 
+// quotesProblems reports whether the ADD's error quotes problems that the controller has reported.
+func (a *Add) quotesProblems() bool {
+	if a.ReportedOnPod != nil {
+		return *a.ReportedOnPod
+	}
+	return strings.Contains(a.Error, "reported on the pod") // the fixed text of daemons that predate the field
+}
+
 func lookAtPort(a *attachment) Finding {
 	const remedy = "docs/troubleshooting.md explains the reasons"
 	refused := a.problems(func(reason string) bool { return !aboutAddresses(reason) && reason != notBound })
@@ -85,7 +93,7 @@ func lookAtPort(a *attachment) Finding {
 	switch {
 	case len(refused) > 0:
 		return failed(remedy, "%s", list(refused))
-	case a.stuckAt(StepAwaitOVN) && strings.Contains(a.add.Error, "reported on the pod"):
+	case a.stuckAt(StepAwaitOVN) && a.add.quotesProblems():
 		return failed(remedy, "%s", a.add.Error)
 	case a.Controller == nil || a.Controller.Busy || a.Controller.NorthboundError != "":
 		return unknown("no information from the controller")

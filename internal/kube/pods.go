@@ -142,9 +142,14 @@ func (c *Client) ListPods(ctx context.Context, namespace string, having map[stri
 // Event creates an Event on the pod with this UID, and on the virtual machine that runs in it. It
 // does nothing if there were too many for that reason.
 func (c *Client) Event(ctx context.Context, namespace, name string, uid types.UID, eventType, reason, message string) error {
+	return c.AnnotatedEvent(ctx, namespace, name, uid, eventType, reason, message, nil)
+}
+
+// AnnotatedEvent is like Event, and gives the Event these annotations.
+func (c *Client) AnnotatedEvent(ctx context.Context, namespace, name string, uid types.UID, eventType, reason, message string, annotations map[string]string) error {
 	now := metav1.Now()
 	event := &corev1.Event{
-		ObjectMeta:     metav1.ObjectMeta{GenerateName: name + "."},
+		ObjectMeta:     metav1.ObjectMeta{GenerateName: name + ".", Annotations: annotations},
 		InvolvedObject: corev1.ObjectReference{APIVersion: "v1", Kind: "Pod", Namespace: namespace, Name: name, UID: uid},
 		Type:           eventType,
 		Reason:         reason,

@@ -377,7 +377,7 @@ func (w *traced) phys(name string, args ...string) {
 
 // scripted replaces dnsmasq with a server that offers one address, and answers a
 // REQUEST with a message of this kind.
-func (w *traced) scripted(offer netip.Addr, kind dhcpv4.MessageType) (stop func()) {
+func (w *world) scripted(offer netip.Addr, kind dhcpv4.MessageType) (stop func()) {
 	w.must(w.Lab.DHCP.Stop())
 	var server *server4.Server
 	gateway := w.Lab.Phys.Gateway.AsSlice()

@@ -39,7 +39,7 @@ var allowed = map[string][]string{
 	cni + "fault":        {},
 	cni + "state":        {cni + "cnierr", cni + "netdev", "cniserver/watcher", "dhcp", "internal/keylock", "internal/store", "podnet"},
 	cni + "cniresult":    {cni + "cnierr", cni + "netdev", cni + "state", "dhcp", "podnet"},
-	cni + "podapi":       {cni + "state", "cniserver/watcher", "dhcp", "podnet"},
+	cni + "podapi":       {cni + "state", "cniserver/watcher", "dhcp", "podnet", "internal/podevent"},
 	cni + "vswitch":      {cni + "cnierr", cni + "netdev", cni + "state", "cniserver/wire", "dhcp", "internal/keylock", "internal/ovsdb", "models/ovs", "podnet"},
 	cni + "podif":        {cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio"},
 	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "vfio"},
@@ -50,7 +50,7 @@ var allowed = map[string][]string{
 	"cniserver": {
 		cni + "cnierr", cni + "cniresult", cni + "diag", cni + "fault", cni + "guest", cni + "ipv6",
 		cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch",
-		"cniserver/wire", "dhcp", "internal/metrics", "internal/store", "internal/unixsocket", "podnet", "trace", "vfio",
+		"cniserver/wire", "dhcp", "internal/metrics", "internal/podevent", "internal/store", "internal/unixsocket", "podnet", "trace", "vfio",
 	},
 
 	"cniserver/watcher":       {"dhcp", "podnet", "internal/ether"},
@@ -66,7 +66,7 @@ var allowed = map[string][]string{
 	"podnet":                  {"internal/ipamoption"},
 	"informersource":          {"controller", "internal/kube"},
 	"trace":                   {"podnet"},
-	"status":                  {"podnet"},
+	"status":                  {"podnet", "internal/podevent"},
 	"models":                  {},
 	"internal":                {"podnet", "internal/metrics"},
 	"deploy/crds":             {},

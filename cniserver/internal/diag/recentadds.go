@@ -17,6 +17,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
+// ErrReportedOnPod marks the error of an ADD that quotes problems which the controller has reported. Older
+// versions of the trace command look for its text.
+var ErrReportedOnPod = errors.New("reported on the pod")
+
 // maxRecentAdds is how many ADDs are remembered.
 const maxRecentAdds = 500
 
@@ -71,6 +75,7 @@ func (r *RecentAdds) EndStep(a *state.Add, name string, took time.Duration, err 
 			return
 		}
 		add.Ended, add.Error = time.Now(), errorText(err)
+		add.ReportedOnPod = new(errors.Is(err, ErrReportedOnPod))
 		if silence, ok := errors.AsType[*dhcp.SilenceError](err); ok {
 			add.DHCP = &trace.Exchange{Refusals: silence.NAKs, Refusal: silence.NAK, Conflict: silence.Conflict, Received: silence.Received}
 		}

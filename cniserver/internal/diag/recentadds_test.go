@@ -55,3 +55,18 @@ func TestRecentAdds(t *testing.T) {
 		t.Error("the last one is forgotten")
 	}
 }
+
+func TestReportedOnPod(t *testing.T) {
+	a := &state.Add{}
+	for want, err := range map[bool]error{
+		true:  fmt.Errorf("late: %w", ErrReportedOnPod),
+		false: errors.New("nothing is reported on the pod"),
+	} {
+		var r RecentAdds
+		r.Begin(nil, "", &podnet.NetConf{}, nil)
+		r.EndStep(a, trace.StepAwaitOVN, time.Second, err)
+		if got := r.adds[0].ReportedOnPod; got == nil || *got != want {
+			t.Errorf("%v: ReportedOnPod is not %v", err, want)
+		}
+	}
+}

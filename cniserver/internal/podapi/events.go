@@ -10,9 +10,11 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // reasonRouteOmitted is the reason for Events about routes of a lease that the pod doesn't have.
@@ -63,6 +65,21 @@ func (w *Writer) WarnOmittedOptions(ctx context.Context, a state.Attachment, old
 // Event makes an Event on the pod. It only logs a failure: the caller must not repeat what the Event is about.
 func (w *Writer) Event(ctx context.Context, a state.Attachment, eventType, reason, message string) {
 	w.events.WithLabelValues(eventType, reason).Inc()
-	err := w.api.Event(ctx, a.Namespace, a.Pod, a.UID, eventType, reason, message)
+	err := w.createEvent(ctx, a, eventType, reason, message)
 	w.log.Info("event on a pod", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "reason", reason, "message", message, "err", err)
+}
+
+// eventAnnotator is the optional method of cniserver.Pods.
+type eventAnnotator interface {
+	AnnotatedEvent(ctx context.Context, namespace, name string, uid ktypes.UID, eventType, reason, message string, annotations map[string]string) error
+}
+
+// createEvent creates an Event, with the attachment's network as an annotation if the API can do that.
+func (w *Writer) createEvent(ctx context.Context, a state.Attachment, eventType, reason, message string) error {
+	api, ok := w.api.(eventAnnotator)
+	if !ok {
+		return w.api.Event(ctx, a.Namespace, a.Pod, a.UID, eventType, reason, message)
+	}
+	annotations := map[string]string{podevent.NetworkAnnotation: a.Network}
+	return api.AnnotatedEvent(ctx, a.Namespace, a.Pod, a.UID, eventType, reason, message, annotations)
 }
