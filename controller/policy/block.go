@@ -8,42 +8,42 @@ import (
 	"net/netip"
 	"slices"
 
+	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// block reads an IPBlock, and returns prefixes that cover it without its exceptions. The exceptions
+// block returns prefixes that cover an IPBlock without its exceptions. The exceptions
 // never go into a match: OVN expands a negated prefix into one term for each bit, and multiplies
 // the terms of several. So a few exceptions could cost any number of flows.
-func (r *reader) block(at *field.Path, v any) []netip.Prefix {
-	var cidr netip.Prefix
-	var except []netip.Prefix
-	before, given := r.errors(), false
-	r.fields(at, v, []child{
-		{"cidr", func(at *field.Path, v any) { cidr, given = r.prefix(at, v), true }},
-		{"except", func(at *field.Path, v any) { except = listOf(r, at, v, r.prefix) }},
-	})
-	if !given {
-		r.note(at, v, "needs cidr")
+func (v *validator) block(at *field.Path, spec *networkingv1.IPBlock) []netip.Prefix {
+	if spec.CIDR == "" {
+		v.note(at, setFields(spec), "needs cidr")
+		return nil
 	}
-	if r.errors() > before {
+	before := v.errors()
+	cidr := v.prefix(at.Child("cidr"), spec.CIDR)
+	var except []netip.Prefix
+	for i, text := range spec.Except {
+		except = append(except, v.prefix(at.Child("except").Index(i), text))
+	}
+	if v.errors() > before || v.elements > maxElements {
 		return nil
 	}
 	for i, e := range except {
 		if e.Bits() <= cidr.Bits() || !cidr.Contains(e.Addr()) {
-			r.note(at.Child("except").Index(i), e.String(), fmt.Sprintf("must be a smaller block within %s", cidr))
+			v.note(at.Child("except").Index(i), e.String(), fmt.Sprintf("must be a smaller block within %s", cidr))
 			return nil
 		}
 	}
 	out := cut(cidr, except)
-	r.count(at, len(out))
+	v.count(at, len(out))
 	return out
 }
 
-func (r *reader) prefix(at *field.Path, v any) netip.Prefix {
-	s := r.text(at, v)
+func (v *validator) prefix(at *field.Path, s string) netip.Prefix {
 	p, err := netip.ParsePrefix(s)
 	if err != nil || p.Addr().Is4In6() {
-		r.note(at, s, "must be an address block such as 192.0.2.0/24 or 2001:db8::/32")
+		v.note(at, s, "must be an address block such as 192.0.2.0/24 or 2001:db8::/32")
 		return netip.Prefix{}
 	}
 	return p.Masked()

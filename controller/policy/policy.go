@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
@@ -39,30 +40,42 @@ const (
 )
 
 // ParsePolicy reads a MultiNetworkPolicy of k8s.cni.cncf.io, v1beta1 or v1beta2. Its error names
-// each wrong field and value. Even then it returns a policy, which allows nothing to the pods that
+// wrong fields and their values. Even then it returns a policy, which allows nothing to the pods that
 // it selects, in its directions. If the selector can't be read, these are all pods of the
 // namespace. If the directions can't be read, it is both.
 func ParsePolicy(u *unstructured.Unstructured) (*Policy, error) {
-	r := &reader{}
-	r.identity(u, "MultiNetworkPolicy", "k8s.cni.cncf.io/v1beta1", "k8s.cni.cncf.io/v1beta2")
+	v := &validator{}
+	v.identity(u, "MultiNetworkPolicy", "k8s.cni.cncf.io/v1beta1", "k8s.cni.cncf.io/v1beta2")
 	p := &Policy{
 		Namespace: u.GetNamespace(),
 		Name:      u.GetName(),
-		NADs:      r.policyFor(u),
+		NADs:      v.policyFor(u),
 		rules:     map[Direction][]traffic{},
 	}
-	pods, types, rules := r.spec(u.Object["spec"], p.Namespace)
-	p.Pods = &Selector{namespace: p.Namespace, pods: pods}
+	at := field.NewPath("spec")
+	spec := decodeSpec[policySpec](v, u.Object["spec"], "podSelector", "policyTypes")
+	p.Pods = &Selector{namespace: p.Namespace, pods: v.labels(at.Child("podSelector"), spec.PodSelector)}
+	types := v.policyTypes(at.Child("policyTypes"), spec.PolicyTypes)
+	if len(types) == 0 {
+		types = impliedTypes(u)
+	}
+	rules := map[Direction][]traffic{}
+	for i, rule := range spec.Ingress {
+		rules[Ingress] = append(rules[Ingress], v.traffic(at.Child("ingress").Index(i), "from", rule.From, rule.Ports, p.Namespace))
+	}
+	for i, rule := range spec.Egress {
+		rules[Egress] = append(rules[Egress], v.traffic(at.Child("egress").Index(i), "to", rule.To, rule.Ports, p.Namespace))
+	}
 	for _, d := range types {
 		p.rules[d] = rules[d]
-		if r.errors() > 0 {
+		if v.errors() > 0 {
 			p.rules[d] = nil
 		}
 	}
-	return p, r.err()
+	return p, v.err()
 }
 
-func (r *reader) policyFor(u *unstructured.Unstructured) []string {
+func (v *validator) policyFor(u *unstructured.Unstructured) []string {
 	at := field.NewPath("metadata", "annotations").Key(PolicyFor)
 	text := u.GetAnnotations()[PolicyFor]
 	var out []string
@@ -76,57 +89,40 @@ func (r *reader) policyFor(u *unstructured.Unstructured) []string {
 		case namespace != "" && name != "" && !strings.Contains(name, "/"):
 			out = append(out, nad)
 		default:
-			r.note(at, nad, "must be the name or namespace/name of a NetworkAttachmentDefinition")
+			v.note(at, nad, "must be the name or namespace/name of a NetworkAttachmentDefinition")
 		}
 	}
 	if len(out) == 0 {
-		r.note(at, text, "must name at least one NetworkAttachmentDefinition")
+		v.note(at, text, "must name at least one NetworkAttachmentDefinition")
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
 }
 
-func (r *reader) spec(v any, namespace string) (pods labelSelector, types []Direction, rules map[Direction][]traffic) {
-	pods, rules = everything(), map[Direction][]traffic{}
-	implied := []Direction{Ingress} // if there are no policyTypes
-	if _, ok := v.(map[string]any); v != nil && !ok {
-		implied = Directions()
+// impliedTypes returns the directions of a policy of which no policyTypes were decoded: Ingress alone if it is certain
+// that it has neither those nor egress rules. It looks at the object, since fields with errors are not decoded.
+func impliedTypes(u *unstructured.Unstructured) []Direction {
+	for _, name := range []string{"policyTypes", "egress"} {
+		value, _, err := unstructured.NestedFieldNoCopy(u.Object, "spec", name)
+		list, isList := value.([]any)
+		if err != nil || value != nil && !isList || len(list) > 0 {
+			return Directions()
+		}
 	}
-	r.fields(field.NewPath("spec"), v, []child{
-		{"podSelector", func(at *field.Path, v any) {
-			before := r.errors()
-			if selector := r.labels(at, v); r.errors() == before {
-				pods = selector
-			}
-		}},
-		{"policyTypes", func(at *field.Path, v any) { types = r.policyTypes(at, v) }},
-		{"ingress", func(at *field.Path, v any) {
-			rules[Ingress] = listOf(r, at, v, func(at *field.Path, v any) traffic { return r.traffic(at, v, "from", namespace) })
-		}},
-		{"egress", func(at *field.Path, v any) {
-			rules[Egress] = listOf(r, at, v, func(at *field.Path, v any) traffic { return r.traffic(at, v, "to", namespace) })
-			if list, ok := v.([]any); !ok || len(list) > 0 {
-				implied = Directions()
-			}
-		}},
-	})
-	if len(types) == 0 {
-		types = implied
-	}
-	return pods, types, rules
+	return []Direction{Ingress}
 }
 
-// policyTypes reads the directions. It returns both if it can't read one.
-func (r *reader) policyTypes(at *field.Path, v any) []Direction {
-	before := r.errors()
-	out := listOf(r, at, v, func(at *field.Path, v any) Direction {
-		name, _ := v.(string)
+// policyTypes converts the directions. It returns both if one is wrong.
+func (v *validator) policyTypes(at *field.Path, types []networkingv1.PolicyType) []Direction {
+	before := v.errors()
+	var out []Direction
+	for i, name := range types {
 		if !slices.Contains(Directions(), Direction(name)) {
-			r.note(at, v, "must be Ingress or Egress")
+			v.note(at.Index(i), string(name), "must be Ingress or Egress")
 		}
-		return Direction(name)
-	})
-	if r.errors() > before {
+		out = append(out, Direction(name))
+	}
+	if v.errors() > before {
 		return Directions()
 	}
 	return out

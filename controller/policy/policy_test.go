@@ -140,6 +140,11 @@ func TestPolicyFailsClosed(t *testing.T) {
 		"policyTypes is a text":  {`{policyTypes: Egress, egress: [{}]}`, all, "Ingress Egress", `spec.policyTypes: "Egress": must be a list`},
 		"bad rule of no effect":  {`{policyTypes: [Egress], egress: [{}], ingress: [{ports: [{port: x}]}]}`, all, "Egress", `spec.ingress[0].ports[0].port: "x"`},
 		"spec is a list":         {`[]`, all, "Ingress Egress", `spec: []: must be an object`},
+		"field in capitals":      {`{ingress: [{From: []}]}`, all, "Ingress", `spec.ingress[0].From: []: is not a supported`},
+		"null label":             {`{podSelector: {matchLabels: {app: null}}}`, all, "Ingress", `spec.podSelector.matchLabels[app]: <nil>: must be a string`},
+		"null value":             {from(`{podSelector: {matchExpressions: [{key: a, operator: NotIn, values: [null]}]}}`), web, "Ingress", `values[0]: <nil>: must be a string`},
+		"port beyond 32 bits":    {ports(`{port: 4294967376}`), web, "Ingress Egress", `ports[0].port: 4.294967376e+09: must be a number`},
+		"part of a selector":     {`{podSelector: {matchLabels: {app: web}, x: 1}, egress: 1}`, all, "Ingress Egress", `spec.podSelector.x: 1: is not a supported field; spec.egress: 1: must be a list`},
 		"many errors":            {`{ingress: ` + many("x", 20) + `}`, all, "Ingress", `; and 12 more`},
 	}
 	for name, tt := range tests {

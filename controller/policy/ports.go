@@ -9,7 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+	"k8s.io/utils/ptr"
 )
 
 // l4 is a protocol and a match for some of its ports.
@@ -24,13 +27,13 @@ const anyProtocol = "None"
 
 var protocols = map[string]string{"TCP": "tcp", "UDP": "udp", "SCTP": "sctp"}
 
-// ports reads a list of NetworkPolicyPorts, and returns one match for each protocol.
-func (r *reader) ports(at *field.Path, v any) []l4 {
+// ports returns one match for each protocol in a list of ports.
+func (v *validator) ports(at *field.Path, specs []networkingv1.NetworkPolicyPort) []l4 {
 	byProtocol := map[string][]portRange{}
-	r.list(at, v, func(at *field.Path, v any) {
-		protocol, ports := r.port(at, v)
+	for i, spec := range specs {
+		protocol, ports := v.port(at.Index(i), spec)
 		byProtocol[protocol] = append(byProtocol[protocol], ports)
-	})
+	}
 	var out []l4
 	for protocol, ports := range byProtocol {
 		out = append(out, l4{protocol, portMatch(protocol, ports)})
@@ -42,30 +45,25 @@ func (r *reader) ports(at *field.Path, v any) []l4 {
 // portRange has the ports from first to last. If first is 0, it has all ports.
 type portRange struct{ first, last int }
 
-func (r *reader) port(at *field.Path, v any) (protocol string, ports portRange) {
-	protocol, named := "tcp", ""
-	r.fields(at, v, []child{
-		{"protocol", func(at *field.Path, v any) {
-			name, _ := v.(string)
-			if protocol = protocols[name]; protocol == "" {
-				r.note(at, v, "must be TCP, UDP or SCTP")
-			}
-		}},
-		{"port", func(at *field.Path, v any) {
-			if s, ok := v.(string); ok {
-				named = s
-				r.note(at, s, "must be a number: named ports are not supported")
-				return
-			}
-			r.number(&ports.first, 1, 65535)(at, v)
-		}},
-		{"endPort", r.number(&ports.last, 1, 65535)},
-	})
-	if ports.last != 0 && ports.last < ports.first {
-		r.note(at.Child("endPort"), ports.last, fmt.Sprintf("must not be less than port, %d", ports.first))
+func (v *validator) port(at *field.Path, spec networkingv1.NetworkPolicyPort) (protocol string, ports portRange) {
+	name := string(ptr.Deref(spec.Protocol, "TCP"))
+	protocol, ok := protocols[name]
+	if !ok {
+		v.note(at.Child("protocol"), name, "must be TCP, UDP or SCTP")
 	}
-	if ports.last != 0 && ports.first == 0 && named == "" {
-		r.note(at.Child("endPort"), ports.last, "needs port")
+	switch {
+	case spec.Port == nil:
+	case spec.Port.Type == intstr.String:
+		v.note(at.Child("port"), spec.Port.StrVal, "must be a number: named ports are not supported")
+	default:
+		ports.first = inRange(v, at.Child("port"), &spec.Port.IntVal, 1, 65535)
+	}
+	ports.last = inRange(v, at.Child("endPort"), spec.EndPort, 1, 65535)
+	if ports.last != 0 && ports.last < ports.first {
+		v.note(at.Child("endPort"), ports.last, fmt.Sprintf("must not be less than port, %d", ports.first))
+	}
+	if ports.last != 0 && spec.Port == nil {
+		v.note(at.Child("endPort"), ports.last, "needs port")
 	}
 	ports.last = max(ports.first, ports.last)
 	return protocol, ports

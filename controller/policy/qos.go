@@ -50,86 +50,75 @@ const (
 )
 
 // ParseQoS reads a NetworkQoS of k8s.ovn.org/v1alpha1. If something is wrong, it returns no QoS,
-// and an error that names each wrong field and value.
+// and an error that names wrong fields and their values.
 func ParseQoS(u *unstructured.Unstructured) (*QoS, error) {
-	r := &reader{}
-	r.identity(u, "NetworkQoS", "k8s.ovn.org/v1alpha1")
+	v := &validator{}
+	v.identity(u, "NetworkQoS", "k8s.ovn.org/v1alpha1")
 	q := &QoS{Namespace: u.GetNamespace(), Name: u.GetName()}
-	pods := everything()
-	spec := field.NewPath("spec")
-	r.fields(spec, u.Object["spec"], []child{
-		{"podSelector", func(at *field.Path, v any) { pods = r.labels(at, v) }},
-		{"priority", r.number(&q.priority, 0, maxQoSPriority)},
-		{"networkSelectors", func(at *field.Path, v any) { q.networks = listOf(r, at, v, r.network) }},
-		{"egress", func(at *field.Path, v any) {
-			q.rules = listOf(r, at, v, func(at *field.Path, v any) qosRule { return r.qosRule(at, v, q.Namespace) })
-		}},
-	})
+	at := field.NewPath("spec")
+	spec := decodeSpec[qosSpec](v, u.Object["spec"])
+	if err := v.err(); err != nil {
+		return nil, err
+	}
+	pods := v.labels(at.Child("podSelector"), spec.PodSelector)
+	q.priority = inRange(v, at.Child("priority"), spec.Priority, 0, maxQoSPriority)
+	for i, selector := range spec.NetworkSelectors {
+		q.networks = append(q.networks, v.network(at.Child("networkSelectors").Index(i), selector))
+	}
+	for i, rule := range spec.Egress {
+		q.rules = append(q.rules, v.qosRule(at.Child("egress").Index(i), rule, q.Namespace))
+	}
 	if len(q.networks) == 0 {
-		r.note(spec.Child("networkSelectors"), "", "must select at least one network: the default network is not supported")
+		v.note(at.Child("networkSelectors"), "", "must select at least one network: the default network is not supported")
 	}
 	if len(q.rules) > maxQoSRules {
-		r.note(spec.Child("egress"), len(q.rules), "too many rules, the limit is "+strconv.Itoa(maxQoSRules))
+		v.note(at.Child("egress"), len(q.rules), "too many rules, the limit is "+strconv.Itoa(maxQoSRules))
 	}
 	q.Pods = &Selector{namespace: q.Namespace, pods: pods}
-	if err := r.err(); err != nil {
+	if err := v.err(); err != nil {
 		return nil, err
 	}
 	return q, nil
 }
 
-// network reads a NetworkSelector.
-func (r *reader) network(at *field.Path, v any) networkSelector {
+// network converts a selector of networks.
+func (v *validator) network(at *field.Path, spec networkSelectorSpec) networkSelector {
 	const byNAD, byCUDN = "NetworkAttachmentDefinitions", "ClusterUserDefinedNetworks"
-	kind, found := "", ""
-	out := networkSelector{namespaces: everything(), nads: everything()}
-	of := func(selects string) func(*field.Path, any) {
-		return func(at *field.Path, v any) {
-			found = selects
-			known := []child{
-				{"networkSelector", func(at *field.Path, v any) { out.nads = r.labels(at, v) }},
-			}
-			if selects == byNAD {
-				known = append(known, child{"namespaceSelector", func(at *field.Path, v any) { out.namespaces = r.labels(at, v) }})
-			}
-			r.fields(at, v, known)
-		}
+	out := networkSelector{rendered: spec.Type == byCUDN, namespaces: everything(), nads: everything()}
+	found := ""
+	if spec.NADs != nil {
+		found = byNAD
+		at := at.Child("networkAttachmentDefinitionSelector")
+		out.nads = v.labels(at.Child("networkSelector"), spec.NADs.NetworkSelector)
+		out.namespaces = v.labels(at.Child("namespaceSelector"), spec.NADs.NamespaceSelector)
 	}
-	other := func(*field.Path, any) {} // the check of networkSelectionType reports these
-	r.fields(at, v, []child{
-		{"networkSelectionType", func(at *field.Path, v any) { kind = r.text(at, v) }},
-		{"networkAttachmentDefinitionSelector", of(byNAD)},
-		{"clusterUserDefinedNetworkSelector", of(byCUDN)},
-		{"primaryUserDefinedNetworkSelector", other},
-		{"secondaryUserDefinedNetworkSelector", other},
-	})
+	if spec.ClusterNetworks != nil {
+		found = byCUDN
+		out.nads = v.labels(at.Child("clusterUserDefinedNetworkSelector", "networkSelector"), spec.ClusterNetworks.NetworkSelector)
+	}
 	switch {
-	case kind != byNAD && kind != byCUDN:
-		r.note(at.Child("networkSelectionType"), kind, "must be "+byNAD+" or "+byCUDN+": other types are not supported")
-	case found != kind:
-		r.note(at, v, "must have the selector for its networkSelectionType, and no other")
+	case spec.Type != byNAD && spec.Type != byCUDN:
+		v.note(at.Child("networkSelectionType"), spec.Type, "must be "+byNAD+" or "+byCUDN+": other types are not supported")
+	case found != spec.Type:
+		v.note(at, setFields(&spec), "must have the selector for its networkSelectionType, and no other")
 	}
-	out.rendered = kind == byCUDN
 	return out
 }
 
-func (r *reader) qosRule(at *field.Path, v any, namespace string) qosRule {
-	out := qosRule{traffic: allTraffic()}
-	r.fields(at, v, []child{
-		{"dscp", r.number(&out.dscp, 0, maxDSCP)},
-		{"classifier", func(at *field.Path, v any) { out.traffic = r.traffic(at, v, "to", namespace) }},
-		{"bandwidth", func(at *field.Path, v any) {
-			r.fields(at, v, []child{
-				{"rate", r.number(&out.rate, 1, maxBandwidth)},
-				{"burst", r.number(&out.burst, 1, maxBandwidth)},
-			})
-		}},
-	})
-	if rule, ok := v.(map[string]any); v == nil || ok && rule["dscp"] == nil {
-		r.note(at, v, "needs dscp")
+func (v *validator) qosRule(at *field.Path, spec qosRuleSpec, namespace string) qosRule {
+	out := qosRule{traffic: allTraffic(), dscp: inRange(v, at.Child("dscp"), spec.DSCP, 0, maxDSCP)}
+	if c := spec.Classifier; c != nil {
+		out.traffic = v.traffic(at.Child("classifier"), "to", c.To, c.Ports, namespace)
+	}
+	if b := spec.Bandwidth; b != nil {
+		out.rate = inRange(v, at.Child("bandwidth", "rate"), b.Rate, 1, maxBandwidth)
+		out.burst = inRange(v, at.Child("bandwidth", "burst"), b.Burst, 1, maxBandwidth)
+	}
+	if spec.DSCP == nil {
+		v.note(at, setFields(&spec), "needs dscp")
 	}
 	if out.burst > 0 && out.rate == 0 {
-		r.note(at.Child("bandwidth", "burst"), out.burst, "needs rate")
+		v.note(at.Child("bandwidth", "burst"), out.burst, "needs rate")
 	}
 	return out
 }

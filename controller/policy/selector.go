@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -94,45 +95,38 @@ var operators = map[string]selection.Operator{
 	"DoesNotExist": selection.DoesNotExist,
 }
 
-// labels reads a metav1.LabelSelector.
-func (r *reader) labels(at *field.Path, v any) labelSelector {
-	var equal map[string]string
+// labels converts a label selector. One with an error selects everything.
+func (v *validator) labels(at *field.Path, spec metav1.LabelSelector) labelSelector {
+	before := v.errors()
 	var requirements []string
 	out := everything()
-	require := func(at *field.Path, key string, operator selection.Operator, values []string) bool {
+	require := func(at *field.Path, key string, operator selection.Operator, values []string) {
 		requirement, err := labels.NewRequirement(key, operator, values)
 		if err != nil {
-			r.note(at, fmt.Sprint(key, " ", operator, " ", values), err.Error())
-			return false
+			v.note(at, fmt.Sprint(key, " ", operator, " ", values), err.Error())
+			return
 		}
 		out.selector = out.selector.Add(*requirement)
-		return true
 	}
-	r.fields(at, v, []child{
-		{"matchLabels", func(at *field.Path, v any) {
-			equal = r.stringMap(at, v)
-			for _, key := range slices.Sorted(maps.Keys(equal)) {
-				if require(at, key, selection.Equals, []string{equal[key]}) {
-					out.label = Label{key, equal[key]}
-				}
-			}
-		}},
-		{"matchExpressions", func(at *field.Path, v any) {
-			r.list(at, v, func(at *field.Path, v any) {
-				key, operator, values := r.expression(at, v)
-				slices.Sort(values)
-				values = slices.Compact(values)
-				requirements = append(requirements, fmt.Sprintf("LSR{Key:%s,Operator:%s,Values:%v,}", key, operator, values))
-				op, ok := operators[operator]
-				if !ok {
-					r.note(at.Child("operator"), operator, "must be In, NotIn, Exists or DoesNotExist")
-					return
-				}
-				require(at, key, op, values)
-			})
-		}},
-	})
-	out.text = selectorText(equal, requirements)
+	for _, key := range slices.Sorted(maps.Keys(spec.MatchLabels)) {
+		out.label = Label{key, spec.MatchLabels[key]}
+		require(at.Child("matchLabels"), key, selection.Equals, []string{out.label.Value})
+	}
+	for i, e := range spec.MatchExpressions {
+		at := at.Child("matchExpressions").Index(i)
+		operator, ok := operators[string(e.Operator)]
+		if !ok {
+			v.note(at.Child("operator"), string(e.Operator), "must be In, NotIn, Exists or DoesNotExist")
+			continue
+		}
+		values := slices.Compact(slices.Sorted(slices.Values(e.Values)))
+		requirements = append(requirements, fmt.Sprintf("LSR{Key:%s,Operator:%s,Values:%v,}", e.Key, e.Operator, values))
+		require(at, e.Key, operator, values)
+	}
+	if v.errors() > before {
+		return everything()
+	}
+	out.text = selectorText(spec.MatchLabels, requirements)
 	return out
 }
 
@@ -152,30 +146,4 @@ func selectorText(equal map[string]string, requirements []string) string {
 	}
 	b.WriteString("}")
 	return b.String()
-}
-
-func (r *reader) stringMap(at *field.Path, v any) map[string]string {
-	object, ok := v.(map[string]any)
-	if !ok {
-		r.note(at, v, "must be an object")
-		return nil
-	}
-	if !r.count(at, len(object)) {
-		return nil
-	}
-	out := map[string]string{}
-	for _, key := range slices.Sorted(maps.Keys(object)) {
-		out[key] = r.text(at.Key(key), object[key])
-	}
-	return out
-}
-
-// expression reads a metav1.LabelSelectorRequirement.
-func (r *reader) expression(at *field.Path, v any) (key, operator string, values []string) {
-	r.fields(at, v, []child{
-		{"key", func(at *field.Path, v any) { key = r.text(at, v) }},
-		{"operator", func(at *field.Path, v any) { operator = r.text(at, v) }},
-		{"values", func(at *field.Path, v any) { values = listOf(r, at, v, r.text) }},
-	})
-	return key, operator, values
 }

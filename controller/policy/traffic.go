@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
@@ -29,59 +30,44 @@ func allTraffic() traffic {
 	return traffic{any: true, l4: []l4{{protocol: anyProtocol}}}
 }
 
-// traffic reads the ports and peers of a rule. peers is the name of the field with the peers, and
+// traffic converts the peers and ports of a rule. peersField is the name of the field with the peers, and
 // namespace the object's.
-func (r *reader) traffic(at *field.Path, v any, peers, namespace string) traffic {
+func (v *validator) traffic(at *field.Path, peersField string, peers []networkingv1.NetworkPolicyPeer, ports []networkingv1.NetworkPolicyPort, namespace string) traffic {
 	t := allTraffic()
-	r.fields(at, v, []child{
-		{peers, func(at *field.Path, v any) {
-			index := 0
-			r.list(at, v, func(at *field.Path, v any) {
-				t.any = false
-				r.peer(at, v, namespace, index, &t)
-				index++
-			})
-		}},
-		{"ports", func(at *field.Path, v any) {
-			if ports := r.ports(at, v); len(ports) > 0 {
-				t.l4 = ports
-			}
-		}},
-	})
+	t.any = len(peers) == 0
+	for i, spec := range peers {
+		at := at.Child(peersField).Index(i)
+		selects := spec.PodSelector != nil || spec.NamespaceSelector != nil
+		switch {
+		case spec.IPBlock != nil && selects:
+			v.note(at, setFields(&spec), "ipBlock can't be combined with podSelector or namespaceSelector")
+		case spec.IPBlock != nil:
+			t.blocks = append(t.blocks, v.block(at.Child("ipBlock"), spec.IPBlock)...)
+		case selects:
+			t.peers = append(t.peers, peer{v.peerSelector(at, spec, namespace), i})
+		default:
+			v.note(at, setFields(&spec), "needs podSelector, namespaceSelector or ipBlock")
+		}
+	}
+	if len(ports) > 0 {
+		t.l4 = v.ports(at.Child("ports"), ports)
+	}
 	slices.SortFunc(t.blocks, netip.Prefix.Compare)
 	t.blocks = slices.Compact(t.blocks)
 	return t
 }
 
-// peer reads a NetworkPolicyPeer.
-func (r *reader) peer(at *field.Path, v any, namespace string, index int, into *traffic) {
-	var byPod, byNamespace, byAddress bool
-	s := &Selector{pods: everything()}
-	r.fields(at, v, []child{
-		{"podSelector", func(at *field.Path, v any) {
-			byPod, s.pods = true, r.labels(at, v)
-		}},
-		{"namespaceSelector", func(at *field.Path, v any) {
-			selector := r.labels(at, v)
-			byNamespace, s.namespaces = true, &selector
-		}},
-		{"ipBlock", func(at *field.Path, v any) {
-			byAddress = true
-			into.blocks = append(into.blocks, r.block(at, v)...)
-		}},
-	})
-	switch {
-	case byAddress && (byPod || byNamespace):
-		r.note(at, v, "ipBlock can't be combined with podSelector or namespaceSelector")
-	case byAddress:
-	case !byPod && !byNamespace:
-		r.note(at, v, "needs podSelector, namespaceSelector or ipBlock")
-	default:
-		if !byNamespace {
-			s.namespace = namespace
-		}
-		into.peers = append(into.peers, peer{s, index})
+// peerSelector converts a peer that selects pods.
+func (v *validator) peerSelector(at *field.Path, spec networkingv1.NetworkPolicyPeer, namespace string) *Selector {
+	pods := everything()
+	if spec.PodSelector != nil {
+		pods = v.labels(at.Child("podSelector"), *spec.PodSelector)
 	}
+	if spec.NamespaceSelector == nil {
+		return &Selector{namespace: namespace, pods: pods}
+	}
+	namespaces := v.labels(at.Child("namespaceSelector"), *spec.NamespaceSelector)
+	return &Selector{namespaces: &namespaces, pods: pods}
 }
 
 // sets returns the address sets of the peers, sorted by name. Equal selectors share their sets, across all policies.
