@@ -47,7 +47,8 @@ func New(cfg Config) (*View, error) {
 		Where: observedBy(nil),
 		Keys:  func(row any) []string { return []string{row.(*sb.MACBinding).MAC} },
 	})
-	out, err := ovsdb.Config{Server: cfg.Server, Database: ovsdb.MustDatabase(sb.Schema(), tables...)}.Checked()
+	// Port bindings can be followed without a write.
+	out, err := ovsdb.Config{Server: cfg.Server, Database: ovsdb.MustDatabase(sb.Schema(), tables...), AllowReadOnly: true}.Checked()
 	if err != nil {
 		return nil, fmt.Errorf("southbound database: %w", err)
 	}

@@ -30,6 +30,8 @@ type Session struct {
 	*rows
 
 	endpoint, database string
+	clusterID          string // that the database must have; "" for any
+	readOnly           bool   // the server took no writes when the session began
 	metrics            *metrics
 
 	// abandoned counts the transactions whose caller gave up before the answer, and caughtUp
@@ -99,43 +101,27 @@ func (s *Session) probe(ctx context.Context, timeout time.Duration) error {
 	return nil
 }
 
-// Refusal is the error of a transaction that the server has refused.
-type Refusal struct {
-	// Operation is the index of the operation that failed. If it is beyond the last one, a
-	// constraint failed that the server checks at the end (RFC 7047, 4.1.3).
-	Operation       int
-	Reason, Details string
-}
-
-func (r *Refusal) Error() string {
-	return fmt.Sprintf("OVSDB server refuses operation %d: %s: %s", r.Operation, r.Reason, r.Details)
-}
-
 // Commit makes a transaction. When it returns, the copy has the changes. If the server has refused the
 // transaction, the error is a Refusal. After any other error, the transaction may have been made or not.
+// The session ends if the server doesn't answer in time, or has become read-only.
 func (s *Session) Commit(ctx context.Context, ops ...libovsdb.Operation) error {
-	params := []any{s.database}
-	for _, op := range ops {
-		params = append(params, op)
+	err := commit(ctx, s.transact, s.metrics, ops)
+	if errors.Is(err, errNoAnswer) || errors.Is(err, errReadOnly) && !s.readOnly {
+		s.end(err)
+		return s.reason()
 	}
-	began := time.Now()
-	err := s.call(ctx, "transact", params, func(result json.RawMessage) error {
-		var results []struct{ Error, Details string }
-		if err := json.Unmarshal(result, &results); err != nil {
-			return fmt.Errorf("results of a transaction: %w", err)
-		}
-		for i, r := range results {
-			if r.Error != "" {
-				return &Refusal{i, r.Error, r.Details}
-			}
-		}
-		return nil
-	})
-	s.metrics.transacted(ops, time.Since(began), err)
 	if err != nil && ctx.Err() != nil {
 		s.abandoned.Add(1)
 	}
 	return err
+}
+
+func (s *Session) transact(ctx context.Context, ops []libovsdb.Operation) error {
+	params := []any{s.database}
+	for _, op := range ops {
+		params = append(params, op)
+	}
+	return s.call(ctx, "transact", params, checkResults)
 }
 
 // CatchUp returns when the copy has the changes of all transactions, also of those whose caller

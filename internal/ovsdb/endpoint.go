@@ -9,34 +9,71 @@ import (
 	"net"
 	"path"
 	"strings"
+
+	"github.com/google/uuid"
 )
 
-// ParseEndpoints splits and checks a comma-separated list of OVSDB endpoints. Each is "unix:/path",
-// "tcp:host:port" or "ssl:host:port".
+// remotes is a list of connection methods (ovsdb(7)).
+type remotes struct {
+	endpoints []string
+	clusterID string // "" if any database will do
+}
+
+// ParseEndpoints checks a comma-separated list of "unix:/path", "tcp:host:port", "ssl:host:port"
+// and at most one "cid:UUID". It returns the servers.
 func ParseEndpoints(list string) ([]string, error) {
-	var endpoints []string
-	for e := range strings.SplitSeq(list, ",") {
-		e = strings.TrimSpace(e)
-		scheme, rest, _ := strings.Cut(e, ":")
-		switch scheme {
-		case "unix":
-			if !path.IsAbs(rest) {
-				return nil, fmt.Errorf("OVSDB endpoint %q: unix needs an absolute path", e)
-			}
-		case "tcp", "ssl":
-			host, port, err := net.SplitHostPort(rest)
-			if err == nil && (host == "" || port == "") {
-				err = errors.New("host or port is missing")
-			}
-			if err != nil {
-				return nil, fmt.Errorf("OVSDB endpoint %q: %w", e, err)
-			}
-		default:
-			return nil, fmt.Errorf("OVSDB endpoint %q: must be unix:PATH, tcp:HOST:PORT or ssl:HOST:PORT", e)
+	r, err := parseRemotes(list)
+	return r.endpoints, err
+}
+
+func parseRemotes(list string) (remotes, error) {
+	var r remotes
+	for method := range strings.SplitSeq(list, ",") {
+		method = strings.TrimSpace(method)
+		if err := r.add(method); err != nil {
+			return remotes{}, fmt.Errorf("OVSDB endpoint %q: %w", method, err)
 		}
-		endpoints = append(endpoints, e)
 	}
-	return endpoints, nil
+	if len(r.endpoints) == 0 {
+		return remotes{}, fmt.Errorf("OVSDB endpoint %q: the list names no server", list)
+	}
+	return r, nil
+}
+
+func (r *remotes) add(method string) error {
+	scheme, rest, _ := strings.Cut(method, ":")
+	switch scheme {
+	case "cid":
+		return r.setClusterID(rest)
+	case "unix":
+		if !path.IsAbs(rest) {
+			return errors.New("unix needs an absolute path")
+		}
+	case "tcp", "ssl":
+		host, port, err := net.SplitHostPort(rest)
+		if err != nil {
+			return err
+		}
+		if host == "" || port == "" {
+			return errors.New("host or port is missing")
+		}
+	default:
+		return errors.New("must be unix:PATH, tcp:HOST:PORT, ssl:HOST:PORT or cid:UUID")
+	}
+	r.endpoints = append(r.endpoints, method)
+	return nil
+}
+
+func (r *remotes) setClusterID(text string) error {
+	if r.clusterID != "" {
+		return errors.New("the list has a cluster ID already")
+	}
+	id, err := uuid.Parse(text)
+	if err != nil {
+		return fmt.Errorf("cid needs the UUID that \"ovsdb-tool db-cid\" prints: %w", err)
+	}
+	r.clusterID = id.String()
+	return nil
 }
 
 func isSSL(endpoint string) bool { return strings.HasPrefix(endpoint, "ssl:") }

@@ -80,7 +80,7 @@ func (r *rpc) call(ctx context.Context, method string, params any, take func(res
 	}
 	if hasNull(request) {
 		r.waiting.Delete(id)
-		return &Refusal{math.MaxInt, "syntax error", "a string has a null byte"}
+		return errNullByte
 	}
 	for unsent := r.requests; ; {
 		select {
@@ -98,6 +98,8 @@ func (r *rpc) call(ctx context.Context, method string, params any, take func(res
 		}
 	}
 }
+
+var errNullByte = &Refusal{math.MaxInt, "syntax error", "a string has a null byte"}
 
 // hasNull reports whether a string in a JSON text has a null byte. ovsdb-server takes such a text
 // for invalid JSON, and hangs up.

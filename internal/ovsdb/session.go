@@ -1,11 +1,10 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ovsdb keeps sessions with OVSDB servers. A session is one connection, with a copy of
-// tables. It is never repaired: the first error ends it, and the next session starts without rows.
 package ovsdb
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -27,7 +26,8 @@ const (
 // Server says where a database is.
 type Server struct {
 	// Endpoint is "unix:/path", "tcp:host:port", "ssl:host:port", or a comma-separated list of
-	// these, from which the leader of the cluster is used.
+	// these, from which a server that takes writes is used: of a cluster, the leader. With "cid:UUID"
+	// in the list, only servers of that cluster count.
 	Endpoint string
 	TLS
 	// Metrics is where the metrics of sessions are registered. It may be nil.
@@ -39,6 +39,8 @@ type Server struct {
 type Config struct {
 	Server
 	Database *Database
+	// AllowReadOnly permits a read-only server while no other one takes writes.
+	AllowReadOnly bool
 
 	metrics *metrics // set by Checked
 }
@@ -52,9 +54,9 @@ func (cfg Config) Checked() (Config, error) {
 	return cfg, err
 }
 
-// Reach returns nil if the server, or the leader of its cluster, answers now.
+// Reach returns nil if a usable server answers now.
 func (cfg Config) Reach(ctx context.Context) error {
-	s, err := cfg.leader(ctx)
+	s, err := cfg.selectServer(ctx)
 	if err == nil {
 		s.close()
 	}
@@ -62,22 +64,27 @@ func (cfg Config) Reach(ctx context.Context) error {
 }
 
 // servers returns the endpoints, and the TLS configuration if one of them is ssl.
-func (cfg Config) servers() ([]string, *tls.Config, error) {
-	endpoints, err := ParseEndpoints(cfg.Endpoint)
-	if err != nil || !slices.ContainsFunc(endpoints, isSSL) {
-		return endpoints, nil, err
+func (cfg Config) servers() (remotes, *tls.Config, error) {
+	servers, err := parseRemotes(cfg.Endpoint)
+	if err != nil || !slices.ContainsFunc(servers.endpoints, isSSL) {
+		return servers, nil, err
 	}
 	tlsConfig, err := cfg.TLS.config()
-	return endpoints, tlsConfig, err
+	return servers, tlsConfig, err
 }
 
 // Run connects to the server and calls serve with the session, again and again with back-off. It
 // returns only when ctx ends, with ctx's error. The context that serve gets ends when the session
 // is lost. serve returns when that context ends, or earlier with an error to get a new session.
 func Run(ctx context.Context, cfg Config, serve func(ctx context.Context, s *Session) error) error {
+	return cfg.repeat(ctx, func() (time.Duration, error) { return runOnce(ctx, cfg, serve) })
+}
+
+// repeat runs one session after the other until ctx ends. session returns how long it was served.
+func (cfg Config) repeat(ctx context.Context, session func() (time.Duration, error)) error {
 	var wait time.Duration
 	for {
-		served, err := runOnce(ctx, cfg, serve)
+		served, err := session()
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -108,25 +115,33 @@ func runOnce(ctx context.Context, cfg Config, serve func(ctx context.Context, s 
 	}
 	defer s.close()
 	s.metrics = cfg.metrics
-	defer cfg.metrics.begin()()
+	served, err := supervise(ctx, cfg.metrics,
+		func(ctx context.Context) error { return serve(ctx, s) },
+		func(ctx context.Context) error {
+			return s.Await(ctx, func() (bool, error) { return false, s.checkStatus() })
+		},
+		every(probeInterval, func(ctx context.Context) error { return cfg.checkSession(ctx, s) }),
+	)
+	return served, fmt.Errorf("OVSDB server %s: %w", s.endpoint, err)
+}
+
+// task is a part of a session. It runs until ctx ends or the session is lost.
+type task func(ctx context.Context) error
+
+// supervise runs the tasks of a session until the first one returns. It returns how long that took, and why.
+func supervise(ctx context.Context, m *metrics, tasks ...task) (time.Duration, error) {
+	defer m.begin()()
 	began := time.Now()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.watch(ctx) })
-	g.Go(func() error {
-		return s.Await(ctx, func() (bool, error) { return false, s.leads(cfg.Database.name()) })
-	})
-	g.Go(func() error {
-		if err := serve(ctx, s); err != nil {
-			return err
-		}
-		return errors.New("session no longer served")
-	})
-	err = g.Wait()
+	for _, run := range tasks {
+		g.Go(func() error { return cmp.Or(run(ctx), errors.New("session no longer served")) })
+	}
+	err := g.Wait()
 	return time.Since(began), err
 }
 
 func dial(ctx context.Context, cfg Config) (*Session, error) {
-	s, err := cfg.leader(ctx)
+	s, err := cfg.selectServer(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -137,18 +152,18 @@ func dial(ctx context.Context, cfg Config) (*Session, error) {
 	return s, nil
 }
 
-// watch returns when the connection is lost or the server no longer answers.
-func (s *Session) watch(ctx context.Context) error {
-	for {
-		if err := s.probe(ctx, probeTimeout); err != nil {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-s.ended:
-			return s.reason()
-		case <-time.After(probeInterval):
+// every returns a task that calls check at an interval, until that fails.
+func every(interval time.Duration, check func(ctx context.Context) error) task {
+	return func(ctx context.Context) error {
+		for {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(interval):
+			}
+			if err := check(ctx); err != nil {
+				return err
+			}
 		}
 	}
 }

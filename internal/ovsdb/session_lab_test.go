@@ -48,6 +48,7 @@ type server struct {
 	dir      string
 	database string // "Test" if empty
 	args     []string
+	storage  string // the file db if empty
 	cmd      *exec.Cmd
 }
 
@@ -91,7 +92,7 @@ func command(t *testing.T, name string, args ...string) string {
 func (s *server) start(t *testing.T) {
 	t.Helper()
 	s.cmd = exec.Command("ovsdb-server", append([]string{"--remote=p" + s.endpoint(), "--unixctl=" + s.file("ctl"),
-		"--log-file=" + s.file("log"), s.file("db")}, s.args...)...)
+		"--log-file=" + s.file("log"), cmp.Or(s.storage, s.file("db"))}, s.args...)...)
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := s.cmd.Start(); err != nil {
 		t.Fatal(err)
