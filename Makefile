@@ -120,8 +120,8 @@ lint: ## check the format, go vet, staticcheck, the release workflow, generated 
 	go vet -race ./... && go vet -race -tags lab,guest,cluster,interop ./... && go vet -C deploy/image . && go vet -C test/embed -race -tags lab ./...
 	go run -exec 'env GOFLAGS=-race' $(STATICCHECK) -tags lab,guest,cluster,interop ./...
 	go run $(ACTIONLINT)
-	@echo "checking that models/ is what the schemas give, and deploy/crds what the types in api/ give ..."
-	@go generate ./models ./api/... && git diff --exit-code --stat models api deploy/crds
+	@echo "checking that the generated files are up to date ..."
+	@$(MAKE) --no-print-directory --silent generate && git diff --exit-code --stat models api deploy/crds nbdb/hostclient/ovnkube
 
 # The shim is started for every CNI call. Pages of the other program count as memory of each of its
 # processes. It grows by half when anything in it calls methods by their names, as templates and net/rpc do.
@@ -180,8 +180,8 @@ fuzz: ## run all fuzz targets side by side, each for a while (FUZZTIME, default 
 			test "$$(echo "$$out" | grep -vE "^(fuzz: |warning: |--- FAIL: |FAIL)")" = "    context deadline exceeded"; fi'
 
 .PHONY: generate
-generate: ## generate models/ from the schemas beside them, and CRDs from the types in api/
-	go generate ./models ./api/...
+generate: ## generate models/ from the schemas beside them, CRDs from the types in api/, and the second libovsdb adapter
+	go generate ./models ./api/... ./nbdb/hostclient
 
 .PHONY: root
 root:

@@ -61,6 +61,9 @@ type Config struct {
 	// "ssl:host:port", or a comma-separated list of these. Of a list, the controller
 	// uses the cluster's leader.
 	NB string
+	// NBClient takes the place of NB in a program that has a libovsdb client of the northbound
+	// database already: see package nbdb/hostclient.
+	NBClient nbdb.HostClient
 	// Database takes the place of NB, in tests. There can't be a Leader then.
 	Database Database
 	// SB is the endpoint of OVN's southbound database, in the same form. If it is empty, no
@@ -126,6 +129,8 @@ func New(cfg Config) (*Controller, error) {
 		return nil, errors.New("controller: Source and Log must be set")
 	case cfg.Database != nil && (cfg.NB != "" || cfg.Leader != ""):
 		return nil, errors.New("controller: NB and Leader must be empty if Database is set")
+	case cfg.NBClient != nil && (cfg.NB != "" || cfg.Database != nil):
+		return nil, errors.New("controller: NB and Database must be empty if NBClient is set")
 	case (cfg.Leader == "") != (cfg.Elected == nil):
 		return nil, errors.New("controller: Leader and Elected must be set together")
 	case cfg.Learn != "" && !podnet.ValidLearn(cfg.Learn):
@@ -145,7 +150,7 @@ func New(cfg Config) (*Controller, error) {
 	c := &Controller{cfg: cfg, pending: p, loop: newLoop(cfg, p)}
 	var err error
 	if cfg.Database == nil {
-		if c.nb, err = nbdb.New(nbdb.Config{Server: server, Fence: cfg.fence()}); err != nil {
+		if c.nb, err = nbdb.New(nbdb.Config{Server: server, Fence: cfg.fence(), Host: cfg.NBClient}); err != nil {
 			return nil, fmt.Errorf("controller: %w", err)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 func BenchmarkOneElement(b *testing.B) {
 	for _, n := range []int{100, 1000, 3000, 5000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			s := session(b, startServer(b))
+			s := session(b, startServer(b, ownConnection))
 			addresses := NewMembers()
 			for i := range n {
 				addresses.Add(fmt.Sprintf("10.1.%d.%d", i/256, i%256))
@@ -47,7 +47,7 @@ func BenchmarkOneElement(b *testing.B) {
 func BenchmarkOnePort(b *testing.B) {
 	for _, n := range []int{100, 5000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			s := session(b, startServer(b))
+			s := session(b, startServer(b, ownConnection))
 			mustApply(b, s, "network/net", networkRows())
 			var ports []Port
 			for i := range n {
@@ -75,7 +75,7 @@ func BenchmarkOnePort(b *testing.B) {
 // BenchmarkInStep measures a session's first comparison of 5,000 ports and 200 policies with 250 ports each, when
 // nothing has to be written.
 func BenchmarkInStep(b *testing.B) {
-	srv := startServer(b)
+	srv := startServer(b, ownConnection)
 	s := session(b, srv)
 	mustApply(b, s, "network/net", networkRows())
 	groups := map[string]Rows{}

@@ -70,8 +70,10 @@ func randomRows(r *rand.Rand) Rows {
 // TestFakeIsTrue checks that a Fake and a real database have the same rows after the same random changes. They differ
 // if a transaction removes a port and changes an ACL of its port group, but not the group's ports: ovsdb-server 3.1
 // then leaves the port in the group. That doesn't happen with these seeds.
-func TestFakeIsTrue(t *testing.T) {
-	s, f := session(t, startServer(t)), &Fake{}
+func TestFakeIsTrue(t *testing.T) { onEachConnection(t, testFakeIsTrue) }
+
+func testFakeIsTrue(t *testing.T, via connectionKind) {
+	s, f := session(t, startServer(t, via)), &Fake{}
 	keys := []string{"a", "b", "c", "d", "e", "f"}
 	recompute := regexp.MustCompile("(?m)^.*" + recomputeKey + ".*\n")
 	dump := func(rows fmt.Stringer) string { return recompute.ReplaceAllString(rows.String(), "") }
@@ -101,9 +103,7 @@ func TestFakeIsTrue(t *testing.T) {
 			made++
 		}
 		// The server may send the consequences of a change later, but before its next answer.
-		if err := s.session.Commit(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		catchUp(t, s)
 		for _, key := range keys {
 			if d := cmp.Diff(dump(s.Rows(key, Rows{})), dump(f.Rows(key, Rows{}))); d != "" {
 				t.Fatalf("%d: rows of %s (-real +fake):\n%s\nafter\n%s", seed, key, d, real)

@@ -52,8 +52,10 @@ func (r *running) wantSuperseded(t *testing.T) {
 	}
 }
 
-func TestFence(t *testing.T) {
-	srv := startServer(t)
+func TestFence(t *testing.T) { onEachConnection(t, testFence) }
+
+func testFence(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	a := start(t, srv, &Fence{Name: "x", Leader: "a", Elected: elected})
 	first := a.next(t)
 	srv.wantFence(t, "a 1 of fence")
@@ -105,8 +107,10 @@ func TestFence(t *testing.T) {
 	}
 }
 
-func TestFenceIsGone(t *testing.T) {
-	srv := startServer(t)
+func TestFenceIsGone(t *testing.T) { onEachConnection(t, testFenceIsGone) }
+
+func testFenceIsGone(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	r := start(t, srv, &Fence{Name: "x", Leader: "a", Elected: elected})
 	s := r.next(t)
 	srv.nbctl(t, "destroy", "Address_Set", HashedName("ovn-dhcp-ipam:Fence:x"))
@@ -119,10 +123,12 @@ func TestFenceIsGone(t *testing.T) {
 
 // TestAsleepBeforeTheFence checks that a leader that was asleep before it took the fence can't take it from the next
 // one, even if the election named it before.
-func TestAsleepBeforeTheFence(t *testing.T) {
+func TestAsleepBeforeTheFence(t *testing.T) { onEachConnection(t, testAsleepBeforeTheFence) }
+
+func testAsleepBeforeTheFence(t *testing.T, via connectionKind) {
 	for name, exists := range map[string]bool{"fence exists": true, "no fence": false} {
 		t.Run(name, func(t *testing.T) {
-			srv := startServer(t)
+			srv := startServer(t, via)
 			if exists {
 				start(t, srv, &Fence{Name: "x", Leader: "former", Elected: elected}).next(t)
 			}
@@ -151,8 +157,10 @@ func TestAsleepBeforeTheFence(t *testing.T) {
 	}
 }
 
-func TestElectionThatDoesNotAnswer(t *testing.T) {
-	srv := startServer(t)
+func TestElectionThatDoesNotAnswer(t *testing.T) { onEachConnection(t, testElectionThatDoesNotAnswer) }
+
+func testElectionThatDoesNotAnswer(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	answers := make(chan error, 2)
 	answers <- errors.New("no answer")
 	answers <- nil
@@ -164,8 +172,10 @@ func TestElectionThatDoesNotAnswer(t *testing.T) {
 }
 
 // TestFenceThatIsOurs checks that a leader keeps the fence if it has it. The answer to taking it may have been lost.
-func TestFenceThatIsOurs(t *testing.T) {
-	srv := startServer(t)
+func TestFenceThatIsOurs(t *testing.T) { onEachConnection(t, testFenceThatIsOurs) }
+
+func testFenceThatIsOurs(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	start(t, srv, &Fence{Name: "x", Leader: "a", Elected: elected}).next(t)
 	before := srv.transactions(t)
 	s := start(t, srv, &Fence{Name: "x", Leader: "a", Elected: func(context.Context) (bool, error) {

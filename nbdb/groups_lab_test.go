@@ -96,14 +96,14 @@ func foreign(t testing.TB, srv server, s *Session, told <-chan string, key strin
 	srv.nbctl(t, nbctl...)
 	await(t, told, key)
 	// The server may send other tables later, but before its next answer.
-	if err := s.session.Commit(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	catchUp(t, s)
 }
 
 // TestTablesInOneTransaction checks that the rows of several groups are written, and removed, in one transaction.
-func TestTablesInOneTransaction(t *testing.T) {
-	srv := startServer(t)
+func TestTablesInOneTransaction(t *testing.T) { onEachConnection(t, testTablesInOneTransaction) }
+
+func testTablesInOneTransaction(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	s := session(t, srv)
 	mustApply(t, s, "network/net", networkRows())
 	before := srv.transactions(t)
@@ -188,8 +188,10 @@ func TestTablesInOneTransaction(t *testing.T) {
 }
 
 // TestTablesChange checks that single columns of existing rows change, and that an ACL moves from one row to another.
-func TestTablesChange(t *testing.T) {
-	srv := startServer(t)
+func TestTablesChange(t *testing.T) { onEachConnection(t, testTablesChange) }
+
+func testTablesChange(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	s := session(t, srv)
 	mustApply(t, s, "network/net", networkRows())
 	rows := policyRows(NewMembers())
@@ -217,8 +219,10 @@ func TestTablesChange(t *testing.T) {
 	}
 }
 
-func TestForeignMembersAreRepaired(t *testing.T) {
-	srv := startServer(t)
+func TestForeignMembersAreRepaired(t *testing.T) { onEachConnection(t, testForeignMembersAreRepaired) }
+
+func testForeignMembersAreRepaired(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	s := session(t, srv)
 	told := make(chan string, 1000)
 	s.Watch(func(key string) { told <- key })
@@ -267,8 +271,10 @@ func TestForeignMembersAreRepaired(t *testing.T) {
 }
 
 // TestMemberThatDoesNotExist checks that a port joins its port group once the port exists.
-func TestMemberThatDoesNotExist(t *testing.T) {
-	srv := startServer(t)
+func TestMemberThatDoesNotExist(t *testing.T) { onEachConnection(t, testMemberThatDoesNotExist) }
+
+func testMemberThatDoesNotExist(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	s := session(t, srv)
 	told := make(chan string, 1000)
 	s.Watch(func(key string) { told <- key })
@@ -304,8 +310,10 @@ func TestMemberThatDoesNotExist(t *testing.T) {
 }
 
 // TestRefusedMembers checks that changed members are still written after a transaction with them was refused.
-func TestRefusedMembers(t *testing.T) {
-	srv := startServer(t)
+func TestRefusedMembers(t *testing.T) { onEachConnection(t, testRefusedMembers) }
+
+func testRefusedMembers(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	s := session(t, srv)
 	addresses := NewMembers("192.0.2.7")
 	mustApply(t, s, "set/s", setRows(addresses))
@@ -322,8 +330,10 @@ func TestRefusedMembers(t *testing.T) {
 	}
 }
 
-func TestAdoptTables(t *testing.T) {
-	srv := startServer(t)
+func TestAdoptTables(t *testing.T) { onEachConnection(t, testAdoptTables) }
+
+func testAdoptTables(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	srv.nbctl(t, "ls-add", testSwitch, "--", "lsp-add", testSwitch, testPort, "--", "lsp-add", testSwitch, "theirs")
 	srv.nbctl(t, "pg-add", "a1", testPort, "theirs", "--", "create", "Address_Set", "name=a2", "addresses=192.0.2.1,192.0.2.7")
 	srv.nbctl(t, "--id=@a", "create", "ACL", "direction=from-lport", "priority=1", "match=1", "action=drop", `external_ids:"k8s.ovn.org/id"=acl`,
@@ -358,8 +368,10 @@ func TestAdoptTables(t *testing.T) {
 }
 
 // TestFenceIsNoGroup checks that the fence belongs to no group, though it is an address set.
-func TestFenceIsNoGroup(t *testing.T) {
-	srv := startServer(t)
+func TestFenceIsNoGroup(t *testing.T) { onEachConnection(t, testFenceIsNoGroup) }
+
+func testFenceIsNoGroup(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	s := start(t, srv, &Fence{Name: "x", Leader: "a", Elected: elected}).next(t)
 	told := make(chan string, 1000)
 	s.Watch(func(key string) { told <- key })

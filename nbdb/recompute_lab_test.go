@@ -8,8 +8,10 @@ package nbdb
 import "testing"
 
 // TestRecompute checks that a change of ACLs also changes the switch's external_ids, and a change of a port doesn't.
-func TestRecompute(t *testing.T) {
-	srv := startServer(t)
+func TestRecompute(t *testing.T) { onEachConnection(t, testRecompute) }
+
+func testRecompute(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	s := session(t, srv)
 	told := func() string { return srv.nbctl(t, "get", "Logical_Switch", testSwitch, "external_ids") }
 	network := networkRows()

@@ -17,62 +17,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
-// Config says where the northbound database is, and who writes to it.
-type Config struct {
-	Server
-	// Fence keeps other processes from writing. It is nil if there are none.
-	Fence *Fence
-}
-
-// Server says where a database is.
-type Server = ovsdb.Server
-
-// Client opens sessions with the northbound database.
-type Client struct {
-	cfg   ovsdb.Config
-	fence *Fence
-}
-
-// New checks cfg, including its files. It doesn't connect before Run.
-func New(cfg Config) (*Client, error) {
-	if f := cfg.Fence; f != nil && (f.Leader == "" || f.Elected == nil) {
-		return nil, errors.New("northbound database: a fence needs Leader and Elected")
-	}
-	out, err := ovsdb.Config{Server: cfg.Server, Database: northbound()}.Checked()
-	if err != nil {
-		return nil, fmt.Errorf("northbound database: %w", err)
-	}
-	return &Client{out, cfg.Fence}, nil
-}
-
-// Run connects to the database and calls serve with the session. If the session is lost, it does
-// the same with a new one. It returns when ctx ends, or with ErrSuperseded when somebody else
-// leads. The context that serve gets ends with its session. serve returns when that context ends,
-// or earlier with an error to get a new session.
-func (c *Client) Run(ctx context.Context, serve func(ctx context.Context, s *Session) error) error {
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	// The fence is taken once, and kept across sessions. So a leader that has lost it doesn't take it back.
-	var held []operation
-	ovsdb.Run(ctx, c.cfg, func(ctx context.Context, s *ovsdb.Session) (err error) {
-		defer func() {
-			if errors.Is(err, ErrSuperseded) {
-				stop(err)
-			}
-		}()
-		if c.fence != nil && held == nil {
-			if held, err = (&Session{session: s}).take(ctx, *c.fence); err != nil {
-				return err
-			}
-		}
-		return serve(ctx, &Session{session: s, held: held})
-	})
-	return context.Cause(ctx)
-}
-
-// Reach returns nil if the database answers now, whatever state the sessions of Run are in.
-func (c *Client) Reach(ctx context.Context) error { return c.cfg.Reach(ctx) }
-
 // Session is one connection to the database, with a copy of the rows. When Apply has returned, Rows has
 // what it wrote. A Session is safe for concurrent use, except for the Members in the rows that it returns.
 type Session struct {
@@ -83,7 +27,7 @@ type Session struct {
 	missing missing
 }
 
-// connection is the part of ovsdb.Session that a Session uses.
+// connection is the part of ovsdb.Session and ovsdb.HostSession that a Session uses.
 type connection interface {
 	Commit(ctx context.Context, ops ...libovsdb.Operation) error
 	Follow(changed func(table string, before, after any))
@@ -104,7 +48,7 @@ func (s *Session) Watch(changed func(key string)) {
 			}
 		}
 		if port, ok := after.(*nb.LogicalSwitchPort); ok && before == nil {
-			s.missing.come(port.Name, changed)
+			s.missing.portCreated(port.Name, changed)
 		}
 	})
 }
@@ -139,7 +83,10 @@ func (s *Session) Apply(ctx context.Context, changes ...Change) error {
 	if len(ops) == 0 {
 		return nil
 	}
-	return s.transact(ctx, slices.Concat(s.held, ops, s.recompute(changes)))
+	if err := s.transact(ctx, slices.Concat(s.held, ops, s.recompute(changes))); err != nil {
+		return err
+	}
+	return s.refresh(changes)
 }
 
 // operations returns the operations that make the changes. It notes which ports are missing.
@@ -198,8 +145,8 @@ func (m *missing) add(keys map[string][]string) {
 	}
 }
 
-// come forgets a port that exists now, and calls tell with the key of each group that did without it.
-func (m *missing) come(port string, tell func(key string)) {
+// portCreated forgets a port that exists now, and calls tell with the key of each group that did without it.
+func (m *missing) portCreated(port string, tell func(key string)) {
 	m.mu.Lock()
 	keys := m.keys[port]
 	delete(m.keys, port)

@@ -20,21 +20,26 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb/hostclient"
 )
 
 // server is a northbound database for one test.
-type server struct{ dir string }
+type server struct {
+	dir string
+	via connectionKind // how clients reach it
+}
 
 func (s server) endpoint() string { return "unix:" + filepath.Join(s.dir, "nb.sock") }
 
-func startServer(t testing.TB) server {
+func startServer(t testing.TB, via connectionKind) server {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "nb") // a short path, since a socket's has at most 107 bytes
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	s := server{dir}
+	s := server{dir, via}
 	db := filepath.Join(dir, "nb.db")
 	command(t, "ovsdb-tool", "create", db, "../models/nb/ovn-nb.ovsschema")
 	// ovsdb-server starts the command of --run once it listens, and ends when the command does. That is when stdin is
@@ -96,7 +101,18 @@ type running struct {
 // start runs a client until the end of the test.
 func start(t testing.TB, srv server, fence *Fence) *running {
 	t.Helper()
-	c, err := New(Config{Server: Server{Endpoint: srv.endpoint(), Log: slog.New(slog.DiscardHandler)}, Fence: fence})
+	if srv.via == hostConnection {
+		return run(t, Config{Host: hostclient.New(monitoringClient(t, srv)), Fence: fence})
+	}
+	return run(t, Config{Server: Server{Endpoint: srv.endpoint()}, Fence: fence})
+}
+
+func run(t testing.TB, cfg Config) *running {
+	t.Helper()
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	c, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,8 +183,10 @@ func networkRows() Rows {
 	}
 }
 
-func TestApply(t *testing.T) {
-	srv := startServer(t)
+func TestApply(t *testing.T) { onEachConnection(t, testApply) }
+
+func testApply(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	s := session(t, srv)
 	changed := make(chan string, 1000)
 	s.Watch(func(key string) { changed <- key })
@@ -222,8 +240,10 @@ func TestApply(t *testing.T) {
 	}
 }
 
-func TestAdopt(t *testing.T) {
-	srv := startServer(t)
+func TestAdopt(t *testing.T) { onEachConnection(t, testAdopt) }
+
+func testAdopt(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	srv.nbctl(t, "ls-add", testSwitch, "--", "lsp-add", testSwitch, testPort, "--",
 		"lsp-set-addresses", testPort, "unknown", "--", "set", "Logical_Switch_Port", testPort, "external_ids:theirs=1")
 	srv.nbctl(t, "ls-add", "theirs", "--", "lsp-add", "theirs", "ns.n_ns_q")
@@ -254,8 +274,10 @@ func TestAdopt(t *testing.T) {
 
 // TestRefusedAtCommit checks that a transaction is refused if its name was taken after the rows were read. The server
 // finds that only at the end of the transaction, not in one operation.
-func TestRefusedAtCommit(t *testing.T) {
-	srv := startServer(t)
+func TestRefusedAtCommit(t *testing.T) { onEachConnection(t, testRefusedAtCommit) }
+
+func testRefusedAtCommit(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	s := session(t, srv)
 	mustApply(t, s, "network/net", networkRows())
 	want := Rows{Ports: []Port{wantPort()}}
@@ -270,8 +292,10 @@ func TestRefusedAtCommit(t *testing.T) {
 }
 
 // TestRowsAfterApply checks that Rows returns what Apply has written as soon as Apply has returned.
-func TestRowsAfterApply(t *testing.T) {
-	s := session(t, startServer(t))
+func TestRowsAfterApply(t *testing.T) { onEachConnection(t, testRowsAfterApply) }
+
+func testRowsAfterApply(t *testing.T, via connectionKind) {
+	s := session(t, startServer(t, via))
 	mustApply(t, s, "network/net", networkRows())
 	want := Rows{Ports: []Port{wantPort()}}
 	for i := range 300 {
@@ -289,8 +313,10 @@ func TestRowsAfterApply(t *testing.T) {
 }
 
 // TestOwnerChanges checks that a row is found by its new owner, and no longer by the former one.
-func TestOwnerChanges(t *testing.T) {
-	srv := startServer(t)
+func TestOwnerChanges(t *testing.T) { onEachConnection(t, testOwnerChanges) }
+
+func testOwnerChanges(t *testing.T, via connectionKind) {
+	srv := startServer(t, via)
 	s := session(t, srv)
 	mustApply(t, s, "network/net", networkRows())
 	mustApply(t, s, testKey, Rows{Ports: []Port{wantPort()}})

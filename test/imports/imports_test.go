@@ -58,6 +58,7 @@ var allowed = map[string][]string{
 	"api":                     {},
 	"networks":                {"api/v1", "podnet"},
 	"nbdb":                    {"models/nb", "internal/ovsdb"},
+	"nbdb/hostclient":         {},
 	"sbdb":                    {"models/sb", "internal/ovsdb"},
 	"internal/ether":          {},
 	"dhcp":                    {"internal/ether", "internal/store", "internal/ipamoption", "internal/metrics"},
@@ -83,6 +84,7 @@ var allowed = map[string][]string{
 // dependency's path.
 var forbidden = map[string][]string{
 	"cmd/ovn-k8s-cni-overlay": {"k8s.io/", "github.com/ovn-org/libovsdb", "github.com/vishvananda/netlink"},
+	"cmd/ovn-dhcp-ipam":       {"github.com/ovn-org/libovsdb/client"},
 	"dhcp":                    {"k8s.io/"},
 	"api/v1":                  {"k8s.io/api/", "k8s.io/client-go", module + "podnet"},
 	"cniserver/wire":          {"k8s.io/", "github.com/ovn-org/libovsdb"},

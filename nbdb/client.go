@@ -1,0 +1,93 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nbdb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
+)
+
+// Config says where the northbound database is, and who writes to it.
+type Config struct {
+	Server
+	// Fence keeps other processes from writing. It is nil if there are none.
+	Fence *Fence
+	// Host takes the place of Endpoint and of the connection to it. It may be nil.
+	Host HostClient
+}
+
+// Server says where a database is.
+type Server = ovsdb.Server
+
+// Client opens sessions with the northbound database.
+type Client struct {
+	cfg   ovsdb.Config
+	host  *ovsdb.Host // nil unless it takes the place of cfg
+	fence *Fence
+}
+
+// New checks cfg, including its files. It doesn't connect before Run.
+func New(cfg Config) (*Client, error) {
+	if f := cfg.Fence; f != nil && (f.Leader == "" || f.Elected == nil) {
+		return nil, errors.New("northbound database: a fence needs Leader and Elected")
+	}
+	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: northbound()}, fence: cfg.Fence}
+	var err error
+	switch {
+	case cfg.Host == nil:
+		c.cfg, err = c.cfg.Checked()
+	case cfg.Endpoint == "":
+		c.host, err = ovsdb.NewHost(c.cfg, cfg.Host)
+	default:
+		err = fmt.Errorf("endpoint %q must be empty, since the host's client is used", cfg.Endpoint)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("northbound database: %w", err)
+	}
+	return c, nil
+}
+
+// Run connects to the database and calls serve with the session. If the session is lost, it does
+// the same with a new one. It returns when ctx ends, or with ErrSuperseded when somebody else
+// leads. The context that serve gets ends with its session. serve returns when that context ends,
+// or earlier with an error to get a new session.
+func (c *Client) Run(ctx context.Context, serve func(ctx context.Context, s *Session) error) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	// The fence is taken once, and kept across sessions. So a leader that has lost it doesn't take it back.
+	var held []operation
+	c.runSessions(ctx, func(ctx context.Context, s connection) (err error) {
+		defer func() {
+			if errors.Is(err, ErrSuperseded) {
+				stop(err)
+			}
+		}()
+		if c.fence != nil && held == nil {
+			if held, err = (&Session{session: s}).take(ctx, *c.fence); err != nil {
+				return err
+			}
+		}
+		return serve(ctx, &Session{session: s, held: held})
+	})
+	return context.Cause(ctx)
+}
+
+func (c *Client) runSessions(ctx context.Context, serve func(context.Context, connection) error) {
+	if c.host != nil {
+		c.host.Run(ctx, func(ctx context.Context, s *ovsdb.HostSession) error { return serve(ctx, s) })
+		return
+	}
+	ovsdb.Run(ctx, c.cfg, func(ctx context.Context, s *ovsdb.Session) error { return serve(ctx, s) })
+}
+
+// Reach returns nil if the database answers now, whatever state the sessions of Run are in.
+func (c *Client) Reach(ctx context.Context) error {
+	if c.host != nil {
+		return c.host.Reach(ctx)
+	}
+	return c.cfg.Reach(ctx)
+}
