@@ -92,17 +92,17 @@ func (h Host) inputs() []input {
 
 func (h Host) validate() error {
 	if h.Client == nil || h.Dynamic == nil {
-		return errors.New("Host.Client and Host.Dynamic must be set")
+		return errors.New("fields Host.Client and Host.Dynamic must be set")
 	}
 	for _, in := range h.inputs() {
 		if in.informer != nil {
 			continue
 		}
 		if !in.optional {
-			return fmt.Errorf("Host.%s must be set", in.field)
+			return fmt.Errorf("field Host.%s must be set", in.field)
 		}
 		if h.Client.Discovery().RESTClient() == nil {
-			return fmt.Errorf("Host.%s must be set: Host.Client, a %T, can't discover CRDs", in.field, h.Client)
+			return fmt.Errorf("field Host.%s must be set: Host.Client, a %T, can't discover CRDs", in.field, h.Client)
 		}
 	}
 	return nil
