@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Command embed runs the controller of ovn-dhcp-ipam in a program with its own informers, as
+// Command embed runs the controller of ovn-dhcp-ipam in a program with its own informers and libovsdb client, as
 // ovnkube-controller would. docs/embedding.md describes it.
 package main
 
@@ -26,6 +26,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/informersource"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb/hostclient/ovnkube"
 )
 
 func main() {
@@ -55,8 +56,13 @@ func run(ctx context.Context, config *rest.Config, nb string) error {
 	core := informers.NewSharedInformerFactoryWithOptions(client, 0, informers.WithTransform(trim))
 	nads := nadinformers.NewSharedInformerFactory(nadclient.NewForConfigOrDie(config), 0)
 	policies := policyinformers.NewSharedInformerFactory(policyclient.NewForConfigOrDie(config), 0)
+	nbClient, err := connectNorthbound(ctx, nb)
+	if err != nil {
+		return err
+	}
+	defer nbClient.Close()
 
-	cfg := controller.Config{NB: nb, Log: slog.Default()}
+	cfg := controller.Config{NBClient: ovnkube.New(nbClient), Log: slog.Default()}
 	err = informersource.Configure(&cfg, informersource.Host{
 		Client:                       client,
 		Dynamic:                      dynamic.NewForConfigOrDie(config),
