@@ -5,6 +5,9 @@
 // OVN-Kubernetes' cluster manager does: one in each namespace that the network selects. It serves
 // networks of topology Localnet with ipam.mode DHCP. If nobody serves another network, it says so
 // in that network's condition.
+//
+// render and restore, which are pure, say what a NAD is to be, and sync writes what differs. Each write
+// depends on the resource version that it is made from, so a second process only costs a retry.
 package networks
 
 import (

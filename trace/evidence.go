@@ -5,6 +5,12 @@
 // needs to get an address, and names the first place where that stops. Others collect
 // the evidence. This package has the types in which the node daemon and the controller
 // report what they know, and the pure function that makes a diagnosis of it.
+//
+// Diagnose goes through places, each of which needs those before it; the first that fails is the answer.
+// Packets says how ovn-trace is to follow packets that the node daemon has sent, and reads its output.
+//
+// Both daemons answer on unix sockets, to root and their own user. "ovn-dhcp-ipam ask", run in a
+// daemon's pod, asks there and prints the answer. So the API server is the only way to the daemons.
 package trace
 
 import (
