@@ -15,6 +15,12 @@ import (
 
 const ownPrefix = "ovn-dhcp-ipam/"
 
+// retainedKeys have ownPrefix, and stay though no row wants them.
+var retainedKeys = []string{
+	recomputeKey,        // Apply writes it
+	"ovn-dhcp-ipam/nad", // on the switches of format 1, which open unchanged
+}
+
 // ruleKeys are the keys of external_ids that identify the rows of policies, guards and QoS.
 var ruleKeys = []string{
 	NetworkKey, IDKey, controllerKey, "k8s.ovn.org/owner-type", "k8s.ovn.org/name",
@@ -42,7 +48,7 @@ var managedKeys = map[reference][]string{
 
 // isManagedKey reports whether Diff removes a key of a map when the wanted row lacks it.
 func isManagedKey(in reference, key string) bool {
-	if key == recomputeKey { // Apply writes it, and no row wants it
+	if slices.Contains(retainedKeys, key) {
 		return false
 	}
 	return strings.HasPrefix(key, ownPrefix) || slices.Contains(managedKeys[in], key)
