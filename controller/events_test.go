@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -27,7 +28,10 @@ var sequences = flag.Int("sequences", 100, "how many random sequences of events 
 // bindings and what OVN hears from guests at random, and has the database refuse some rows for a while. The rows must
 // always be those that a new controller would make: it writes nothing. Half of the sequences check that after each
 // step, the others only at the end, so that one controller sees them all.
+//
+// A new controller overlooks whatever nbdb.Diff overlooks. So the rows are also compared with the derived ones directly.
 func TestAnyEvents(t *testing.T) {
+	removable := sets.New[string]()
 	for seed := range uint64(*sequences) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
@@ -59,6 +63,11 @@ func TestAnyEvents(t *testing.T) {
 					}
 					rows, before := b.db.String(), b.db.transactions
 					b.stop()
+					derived := b.derivedRows()
+					if d := b.differenceFrom(derived); d != "" {
+						t.Fatalf("rows (-derived +stored):\n%s\nafter the events:\n%s", d, strings.Join(events, "\n---\n"))
+					}
+					b.wantKeysRemovable(derived, removable)
 					b.start()
 					time.Sleep(unboundAfter + maxRetry)
 					synctest.Wait()

@@ -38,6 +38,7 @@ type bench struct {
 	// prepare, if set, changes the loop before it starts.
 	prepare func(l *loop, m *memory)
 	pending *pending
+	loop    *loop
 }
 
 // startBench runs the test in a bubble, with objects that exist at the start.
@@ -72,6 +73,7 @@ func (b *bench) start() {
 	}
 	l := newLoop(cfg, p)
 	b.pending = p
+	b.loop = l
 	if b.prepare != nil {
 		b.prepare(l, b.m)
 	}

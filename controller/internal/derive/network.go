@@ -101,7 +101,8 @@ func NetworkOfRows(k rowgroup.Key, rows nbdb.Rows) string {
 	return ""
 }
 
-// NetworkIn returns the network in the external_ids of a row. A row whose plugin type has changed has both keys.
+// NetworkIn returns the network in the external_ids of a row. A row whose plugin type changed under an earlier
+// release has both keys.
 func NetworkIn(ids map[string]string) string {
 	if ids[PluginKey] == DefaultPluginType {
 		return ids[nbdb.NetworkKey]
