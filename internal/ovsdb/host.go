@@ -53,6 +53,7 @@ func (h *Host) Run(ctx context.Context, serve func(ctx context.Context, s *HostS
 			func(ctx context.Context) error { return serve(ctx, s) },
 			s.followEvents,
 			every(probeInterval, s.probe),
+			every(resyncInterval, h.Reach),
 			every(resyncInterval, func(context.Context) error { return s.Resync() }),
 		)
 	})
@@ -73,8 +74,13 @@ func (h *Host) Reach(ctx context.Context) error {
 func (h *Host) echo(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	// libovsdb 0.7 has a data race when the context of an Echo ends.
-	return h.call(ctx, func() error { return h.client.Echo(context.WithoutCancel(ctx)) })
+	return h.call(ctx, func() error {
+		// The host can't reconnect during a call, so Echo needs a deadline. It isn't cancelled before
+		// that, since libovsdb 0.7 then has a data race with the answer.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
+		defer cancel()
+		return h.client.Echo(ctx)
+	})
 }
 
 func (h *Host) transact(ctx context.Context, ops []libovsdb.Operation) error {
