@@ -19,10 +19,24 @@ import (
 // errUnknownField refuses a field that the struct lacks. Without that field, the rest could allow more than is meant.
 var errUnknownField = errors.New("is not a supported field")
 
+// unknownFields returns the keys of a JSON object that are not among known, sorted. A field that is null counts as absent.
+func unknownFields(object any, known ...string) []string {
+	fields, _ := object.(map[string]any)
+	unknown := sets.List(sets.KeySet(fields).Delete(known...))
+	return slices.DeleteFunc(unknown, func(name string) bool { return fields[name] == nil })
+}
+
+// topLevelFields are the fields of a policy or QoS.
+var topLevelFields = []string{"apiVersion", "kind", "metadata", "spec", "status"}
+
 // decodeSpec decodes the spec of an object strictly. A field of the spec with an error anywhere in it stays unset,
 // and the others are still decoded: an invalid policy needs its pods and directions. The fields in first have the
 // first claim to maxElements.
-func decodeSpec[T any](v *validator, raw any, first ...string) T {
+func decodeSpec[T any](v *validator, object map[string]any, first ...string) T {
+	for _, name := range unknownFields(object, topLevelFields...) {
+		v.note(field.NewPath(name), object[name], errUnknownField.Error())
+	}
+	raw := object["spec"]
 	var spec T
 	at := field.NewPath("spec")
 	fields, ok := raw.(map[string]any)

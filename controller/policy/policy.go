@@ -53,7 +53,7 @@ func ParsePolicy(u *unstructured.Unstructured) (*Policy, error) {
 		rules:     map[Direction][]traffic{},
 	}
 	at := field.NewPath("spec")
-	spec := decodeSpec[policySpec](v, u.Object["spec"], "podSelector", "policyTypes")
+	spec := decodeSpec[policySpec](v, u.Object, "podSelector", "policyTypes")
 	p.Pods = &Selector{namespace: p.Namespace, pods: v.labels(at.Child("podSelector"), spec.PodSelector)}
 	types := v.policyTypes(at.Child("policyTypes"), spec.PolicyTypes)
 	if len(types) == 0 {
@@ -102,6 +102,11 @@ func (v *validator) policyFor(u *unstructured.Unstructured) []string {
 // impliedTypes returns the directions of a policy of which no policyTypes were decoded: Ingress alone if it is certain
 // that it has neither those nor egress rules. It looks at the object, since fields with errors are not decoded.
 func impliedTypes(u *unstructured.Unstructured) []Direction {
+	misplaced := unknownFields(u.Object, topLevelFields...)
+	misspelled := unknownFields(u.Object["spec"], "podSelector", "policyTypes", "ingress", "egress")
+	if len(misplaced)+len(misspelled) > 0 { // any of them may be meant as egress
+		return Directions()
+	}
 	for _, name := range []string{"policyTypes", "egress"} {
 		value, _, err := unstructured.NestedFieldNoCopy(u.Object, "spec", name)
 		list, isList := value.([]any)

@@ -56,7 +56,7 @@ func ParseQoS(u *unstructured.Unstructured) (*QoS, error) {
 	v.identity(u, "NetworkQoS", "k8s.ovn.org/v1alpha1")
 	q := &QoS{Namespace: u.GetNamespace(), Name: u.GetName()}
 	at := field.NewPath("spec")
-	spec := decodeSpec[qosSpec](v, u.Object["spec"])
+	spec := decodeSpec[qosSpec](v, u.Object)
 	if err := v.err(); err != nil {
 		return nil, err
 	}

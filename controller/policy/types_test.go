@@ -62,7 +62,7 @@ func checkCRD[T any](t *testing.T, file string) {
 	for _, version := range crd.Spec.Versions {
 		want := version.Schema.OpenAPIV3Schema.Properties["spec"].example()
 		v := &validator{}
-		spec := decodeSpec[T](v, want)
+		spec := decodeSpec[T](v, map[string]any{"spec": want})
 		if d := cmp.Diff(want, setFields(&spec)); d != "" || v.err() != nil {
 			t.Errorf("%s: error %v, spec (-want +got):\n%s", file, v.err(), d)
 		}
