@@ -104,7 +104,8 @@ type Config struct {
 	Socket string
 	// Metrics is where the controller registers its metrics; nil for nowhere.
 	Metrics prometheus.Registerer
-	Log     *slog.Logger
+	// Log must be set.
+	Log *slog.Logger
 }
 
 // ErrSuperseded is what Run returns when another process leads. The election may
@@ -184,6 +185,11 @@ func (cfg Config) fence() *nbdb.Fence {
 func (c *Controller) Ready() error {
 	if !c.running.Load() {
 		return nil
+	}
+	if c.nb != nil {
+		if err := c.nb.Err(); err != nil {
+			return fmt.Errorf("OVN's northbound database is not kept up to date: %w", err)
+		}
 	}
 	if !c.loop.inStep.Load() {
 		return errors.New("OVN's northbound database is not kept up to date: there is no connection to it, or the objects are still being read")

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 )
@@ -28,6 +29,7 @@ type Client struct {
 	cfg   ovsdb.Config
 	host  *ovsdb.Host // nil unless it takes the place of cfg
 	fence *Fence
+	lost  atomic.Pointer[error] // for Err
 }
 
 // New checks cfg, including its files. It doesn't connect before Run.
@@ -36,6 +38,7 @@ func New(cfg Config) (*Client, error) {
 		return nil, errors.New("northbound database: a fence needs Leader and Elected")
 	}
 	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: northbound()}, fence: cfg.Fence}
+	c.cfg.OnState = func(err error) { c.lost.Store(&err) }
 	var err error
 	switch {
 	case cfg.Host == nil:
@@ -83,6 +86,9 @@ func (c *Client) runSessions(ctx context.Context, serve func(context.Context, co
 	}
 	ovsdb.Run(ctx, c.cfg, func(ctx context.Context, s *ovsdb.Session) error { return serve(ctx, s) })
 }
+
+// Err returns why Run has no session. It is nil during a session, and until the first attempt has failed.
+func (c *Client) Err() error { return valueOf(c.lost.Load()) }
 
 // Reach returns nil if the database answers now, whatever state the sessions of Run are in.
 func (c *Client) Reach(ctx context.Context) error {

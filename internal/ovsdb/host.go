@@ -4,9 +4,11 @@
 package ovsdb
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"time"
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
@@ -32,6 +34,7 @@ type Host struct {
 // NewHost registers the metrics of cfg. It ignores the endpoint and the TLS files.
 func NewHost(cfg Config, client HostClient) (*Host, error) {
 	var err error
+	cfg.Log = cmp.Or(cfg.Log, slog.Default())
 	cfg.Endpoint = "the host's client"
 	cfg.metrics, err = newMetrics(cfg.Metrics, cfg.Database.name())
 	return &Host{cfg: cfg, client: client, busy: make(chan struct{}, 1)}, err
@@ -49,7 +52,7 @@ func (h *Host) Run(ctx context.Context, serve func(ctx context.Context, s *HostS
 		if err := s.load(ctx); err != nil {
 			return 0, err
 		}
-		return supervise(ctx, h.cfg.metrics,
+		return h.cfg.supervise(ctx, h.cfg.Endpoint,
 			func(ctx context.Context) error { return serve(ctx, s) },
 			s.followEvents,
 			every(probeInterval, s.probe),

@@ -93,7 +93,7 @@ func (s *Session) checkStatus() error {
 func usable(db *serverdb.Database, clusterID string) error {
 	switch {
 	case clusterID != "" && db.Cid == nil:
-		return fmt.Errorf("its database %s is in no cluster, but the endpoints ask for cid:%s", db.Name, clusterID)
+		return fmt.Errorf("its database %s (%s) has no cluster ID, but the endpoints ask for cid:%s", db.Name, db.Model, clusterID)
 	case clusterID != "" && *db.Cid != clusterID:
 		return fmt.Errorf("its database %s is in cluster %s, but the endpoints ask for cid:%s", db.Name, *db.Cid, clusterID)
 	case !db.Connected && db.Model == serverdb.DatabaseModelRelay:

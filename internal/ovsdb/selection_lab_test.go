@@ -109,7 +109,7 @@ func TestClusterID(t *testing.T) {
 	ours, other, alone := newServer(t, create), newServer(t, create), standalone(t)
 	cid := "cid:" + strings.TrimSpace(command(t, "ovsdb-tool", "db-cid", ours.file("db")))
 	wantUnusable(t, config(t, other.endpoint(), cid), "is in cluster")
-	wantUnusable(t, config(t, alone.endpoint(), cid), "is in no cluster")
+	wantUnusable(t, config(t, alone.endpoint(), cid), "has no cluster ID")
 	s := next(t, sessions(t, config(t, other.endpoint(), cid, alone.endpoint(), ours.endpoint())))
 	wantWrite(t, s, ours)
 

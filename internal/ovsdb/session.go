@@ -41,12 +41,15 @@ type Config struct {
 	Database *Database
 	// AllowReadOnly permits a read-only server while no other one takes writes.
 	AllowReadOnly bool
+	// OnState, if it is set, is called with nil when a session starts, and with the reason when one ends or can't start.
+	OnState func(err error)
 
 	metrics *metrics // set by Checked
 }
 
 // Checked checks the endpoints and the TLS files, and returns cfg with its metrics registered.
 func (cfg Config) Checked() (Config, error) {
+	cfg.Log = cmp.Or(cfg.Log, slog.Default())
 	_, _, err := cfg.servers()
 	if err == nil {
 		cfg.metrics, err = newMetrics(cfg.Metrics, cfg.Database.name())
@@ -88,6 +91,7 @@ func (cfg Config) repeat(ctx context.Context, session func() (time.Duration, err
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		cfg.reportState(err)
 		wait = backoff(wait, served)
 		cfg.Log.Warn("OVSDB session ended; connecting again", "endpoint", cfg.Endpoint, "after", wait, "err", err)
 		select {
@@ -95,6 +99,12 @@ func (cfg Config) repeat(ctx context.Context, session func() (time.Duration, err
 			return ctx.Err()
 		case <-time.After(wait):
 		}
+	}
+}
+
+func (cfg Config) reportState(err error) {
+	if cfg.OnState != nil {
+		cfg.OnState(err)
 	}
 }
 
@@ -115,7 +125,7 @@ func runOnce(ctx context.Context, cfg Config, serve func(ctx context.Context, s 
 	}
 	defer s.close()
 	s.metrics = cfg.metrics
-	served, err := supervise(ctx, cfg.metrics,
+	served, err := cfg.supervise(ctx, s.endpoint,
 		func(ctx context.Context) error { return serve(ctx, s) },
 		func(ctx context.Context) error {
 			return s.Await(ctx, func() (bool, error) { return false, s.checkStatus() })
@@ -129,8 +139,10 @@ func runOnce(ctx context.Context, cfg Config, serve func(ctx context.Context, s 
 type task func(ctx context.Context) error
 
 // supervise runs the tasks of a session until the first one returns. It returns how long that took, and why.
-func supervise(ctx context.Context, m *metrics, tasks ...task) (time.Duration, error) {
-	defer m.begin()()
+func (cfg Config) supervise(ctx context.Context, endpoint string, tasks ...task) (time.Duration, error) {
+	defer cfg.metrics.begin()()
+	cfg.Log.Info("OVSDB session started", "database", cfg.Database.name(), "endpoint", endpoint)
+	cfg.reportState(nil)
 	began := time.Now()
 	g, ctx := errgroup.WithContext(ctx)
 	for _, run := range tasks {

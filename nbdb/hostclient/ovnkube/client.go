@@ -32,7 +32,13 @@ type watcher struct{ changed func(table string, row any) }
 // has it monitor all rows and columns of the tables in package models/nb, as MonitorAll does.
 //
 // libovsdb can't remove an event handler, so make one Client for all controllers that a program runs.
-func New(host client.Client) *Client { return &Client{host: host} }
+// New panics if host is nil.
+func New(host client.Client) *Client {
+	if host == nil {
+		panic("the host's libovsdb client is nil")
+	}
+	return &Client{host: host}
+}
 
 // Transact sends a JSON array of operations, and returns their results.
 func (c *Client) Transact(ctx context.Context, operations json.RawMessage) (json.RawMessage, error) {
