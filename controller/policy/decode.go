@@ -20,8 +20,7 @@ import (
 var errUnknownField = errors.New("is not a supported field")
 
 // unknownFields returns the keys of a JSON object that are not among known, sorted. A field that is null counts as absent.
-func unknownFields(object any, known ...string) []string {
-	fields, _ := object.(map[string]any)
+func unknownFields(fields map[string]any, known ...string) []string {
 	unknown := sets.List(sets.KeySet(fields).Delete(known...))
 	return slices.DeleteFunc(unknown, func(name string) bool { return fields[name] == nil })
 }

@@ -102,10 +102,14 @@ func (v *validator) policyFor(u *unstructured.Unstructured) []string {
 // impliedTypes returns the directions of a policy of which no policyTypes were decoded: Ingress alone if it is certain
 // that it has neither those nor egress rules. It looks at the object, since fields with errors are not decoded.
 func impliedTypes(u *unstructured.Unstructured) []Direction {
-	misplaced := unknownFields(u.Object, topLevelFields...)
-	misspelled := unknownFields(u.Object["spec"], "podSelector", "policyTypes", "ingress", "egress")
-	if len(misplaced)+len(misspelled) > 0 { // any of them may be meant as egress
+	if len(unknownFields(u.Object, topLevelFields...)) > 0 { // it may be meant as the spec, or a part of it
 		return Directions()
+	}
+	spec, _ := u.Object["spec"].(map[string]any)
+	for _, name := range unknownFields(spec, "podSelector", "policyTypes", "ingress", "egress") {
+		if _, isList := spec[name].([]any); isList { // it may be meant as egress
+			return Directions()
+		}
 	}
 	for _, name := range []string{"policyTypes", "egress"} {
 		value, _, err := unstructured.NestedFieldNoCopy(u.Object, "spec", name)
