@@ -38,6 +38,10 @@ iputils-ping ping
 tcpdump tcpdump
 busybox busybox
 isc-dhcp-client dhclient
+dhcpcd-base dhcpcd
+isc-dhcp-server dhcpd
+bind9 named
+kea-dhcp-ddns-server kea-dhcp-ddns
 systemd /lib/systemd/systemd-networkd
 runc runc
 docker-registry docker-registry
