@@ -114,29 +114,6 @@ func (m *Manager) former(ctx context.Context, a *state.Add) (former netip.Addr) 
 	return former
 }
 
-// discover asks the DHCP server for a lease in the guest's name. The guest's own client will get the same lease.
-func (m *Manager) discover(ctx context.Context, a *state.Add) error {
-	cfg, err := ClientConfig(a)
-	if err != nil {
-		return err
-	}
-	cfg.Selected = func(dhcp.Lease) error { return fault.Inject("offer selected") }
-	ask := func(ctx context.Context, netns, ifname string) (err error) {
-		a.Lease, err = m.keeper.Discover(ctx, a.Key(), dhcp.Client{Netns: netns, IfName: ifname, Config: cfg})
-		return err
-	}
-	if a.IsPassthrough() {
-		err = m.devices.Borrow(ctx, a.Device.PCI, a.HWAddr, func(ctx context.Context, netdev string) error { return ask(ctx, "", netdev) })
-	} else {
-		err = ask(ctx, a.Netns, a.IfName)
-	}
-	if err != nil {
-		return fmt.Errorf("DHCP for virtual machine %s on %s: %w", a.VM, a.Segment(), err)
-	}
-	a.Discovered = &a.Lease
-	return nil
-}
-
 // inherit takes the guest's address from the pod that the guest still runs in. A guest from another
 // cluster has no address here yet. ours converts wall-clock time to the keeper's clock.
 func inherit(a *state.Add, now time.Time, ours func(time.Time) time.Time) error {
