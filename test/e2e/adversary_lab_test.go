@@ -88,7 +88,7 @@ func (c *class) machine(name string, node int) *machine {
 	c.lan = c.lanWith(map[string]any{"learn": podnet.LearnOff}) // the node daemon must not follow the guest
 	v := c.newVM(name, node)
 	c.lan = lan
-	g, err := c.Lab.AddGuest(c.t.Context(), v.netns, "net1", v.mac, name)
+	g, err := c.Lab.AddGuest(c.t.Context(), v.netns, v.call.IfName, v.mac, name)
 	c.must(err)
 	c.in(g.Netns, "ip", "link", "set", "eth0", "up")
 	m := &machine{c.station(g.Netns, "eth0", v.mac, v.addr.Addr()), v.pod, g.Netns, podnet.PortName("default/lan", "default", v.pod.Name), v.addr.Bits()}

@@ -32,7 +32,7 @@ type dualGuest struct {
 func (w *world) dualGuest(name string, node int) *dualGuest {
 	w.t.Helper()
 	v := w.newVM(name, node)
-	g, err := w.Lab.AddGuest(w.t.Context(), v.netns, "net1", v.mac, name)
+	g, err := w.Lab.AddGuest(w.t.Context(), v.netns, v.call.IfName, v.mac, name)
 	w.must(err)
 	w.in(g.Netns, "ip", "link", "set", "eth0", "addrgenmode", "random")
 	w.must(g.Start(w.t.Context()))

@@ -115,7 +115,7 @@ func (w *world) on(g *lab.Guest, n int, args ...string) netip.Prefix {
 // off adds a guest to a machine's pod. The guest's DHCP client doesn't run yet.
 func (w *world) off(v *vm) *lab.Guest {
 	w.t.Helper()
-	g, err := w.Lab.AddGuest(w.t.Context(), v.netns, "net1", v.mac, v.pod.Name)
+	g, err := w.Lab.AddGuest(w.t.Context(), v.netns, v.call.IfName, v.mac, v.pod.Name)
 	w.must(err)
 	return g
 }

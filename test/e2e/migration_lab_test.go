@@ -27,6 +27,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -40,13 +41,12 @@ type home struct {
 func (h home) name() string { return h.Lab.Nodes[h.node].Name }
 
 // target creates the pod that a machine is to migrate to, as KubeVirt does, and attaches it to the network.
+// name is that of its network namespace.
 func (h home) target(v *vm, name string) *vm {
 	h.t.Helper()
-	pod := h.launcher(name, podnet.VMName(v.pod), h.node, v.pod.CreationTimestamp.Add(time.Minute))
-	pod.Labels["kubevirt.io/migrationJobUID"] = "job-" + name
-	pod.Labels["kubevirt.io/nodeName"] = v.pod.Spec.NodeName
+	pod := v.machine.Target(v.pod.Spec.NodeName, h.name())
 	h.must(h.PutPod(pod))
-	to := &vm{pod: pod, node: h.node, netns: h.netns(name)}
+	to := &vm{machine: v.machine, pod: pod, node: h.node, netns: h.netns(name)}
 	to.call = h.Attach("ADD", pod, h.lan, to.netns)
 	to.mac, to.addr = address(h.t, h.cni(h.node, to.call))
 	if to.mac.String() != v.mac.String() || to.addr != v.addr {
@@ -69,8 +69,8 @@ func (h home) over(v *vm, phase corev1.PodPhase) {
 func (h home) arrived(v *vm) {
 	h.t.Helper()
 	h.must(h.ChangePod(v.pod.Namespace, v.pod.Name, func(pod *corev1.Pod) {
-		pod.Annotations["kubevirt.io/migration-target-ready-timestamp"] = "2026-08-01 12:00:00 +0000 UTC"
-		pod.Labels["kubevirt.io/nodeName"] = pod.Spec.NodeName
+		kubevirt.MarkTargetReady(pod)
+		kubevirt.MarkRunning(pod)
 	}))
 }
 
@@ -152,7 +152,7 @@ func migrate(g *lab.Guest, v *vm, from, to home, name string) *vm {
 	to.t.Helper()
 	check := to.neverBehind(v.mac)
 	target := to.target(v, name)
-	m, err := g.PrepareMigration(to.t.Context(), to.Lab, target.netns, "net1")
+	m, err := g.PrepareMigration(to.t.Context(), to.Lab, target.netns, target.call.IfName)
 	to.must(err)
 	check()
 	if at := to.behind(v.mac); at != from.name() {
@@ -385,7 +385,7 @@ func TestMigrationToAnotherCluster(t *testing.T) {
 	if enabled, addresses := b.nbctl("lsp-get-enabled", target.port()), b.nbctl("lsp-get-addresses", target.port()); enabled != "disabled" || addresses != "" {
 		t.Errorf("the target's port is %s, with addresses %q", enabled, addresses)
 	}
-	m, err := g.PrepareMigration(t.Context(), b.Lab, target.netns, "net1")
+	m, err := g.PrepareMigration(t.Context(), b.Lab, target.netns, target.call.IfName)
 	b.must(err)
 	if strings.Count(a.Lab.DHCP.Log(), v.mac.String()) != said {
 		t.Errorf("the DHCP server has heard of the migration:\n%s", a.Lab.DHCP.Log())
@@ -421,7 +421,7 @@ func TestMigrationToAnotherCluster(t *testing.T) {
 	defer silence()
 	a.follows(v, podnet.StateBound, v.addr)
 	target = b.targetOf(v)
-	m, err = g.PrepareMigration(t.Context(), b.Lab, target.netns, "net1")
+	m, err = g.PrepareMigration(t.Context(), b.Lab, target.netns, target.call.IfName)
 	b.must(err)
 	announced, err = m.Move()
 	b.must(err)
@@ -432,9 +432,9 @@ func TestMigrationToAnotherCluster(t *testing.T) {
 // fromElsewhere creates the pod that a machine is to migrate to from another cluster.
 func (w *world) fromElsewhere(vm, mac string) *corev1.Pod {
 	w.t.Helper()
-	pod := w.launcher("target-"+vm, vm, 0, time.Time{})
-	pod.Labels["kubevirt.io/migrationJobUID"] = "job"
-	pod.Annotations[podnet.SelectionAnnotation] = fmt.Sprintf(`[{"name":"lan","mac":%q}]`, mac)
+	m := w.machineOnLAN(vm)
+	m.NICs[0].MAC = mac
+	pod := m.Target("", w.Lab.Nodes[0].Name)
 	w.must(w.PutPod(pod))
 	return pod
 }
@@ -477,7 +477,7 @@ func TestMigrationByQEMU(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
 	v := w.newVM("vm1", 0)
-	g, err := w.Lab.AddMachine(t.Context(), v.netns, "net1", v.mac, "guest")
+	g, err := w.Lab.AddMachine(t.Context(), v.netns, v.call.IfName, v.mac, "guest")
 	w.must(err)
 	w.must(g.Start(t.Context()))
 	w.bound(g, v.addr, "bound", 1)
@@ -486,7 +486,7 @@ func TestMigrationByQEMU(t *testing.T) {
 	p := w.ping("", v.addr.Addr())
 	from.awaitBehind(v.mac)
 	began := time.Now()
-	w.must(g.MigrateMachine(t.Context(), target.netns, "net1"))
+	w.must(g.MigrateMachine(t.Context(), target.netns, target.call.IfName))
 	t.Logf("QEMU took %v", time.Since(began).Round(time.Millisecond))
 	to.awaitBehind(v.mac)
 	w.pinged("to the machine", p, 100)

@@ -77,7 +77,7 @@ func (w *answering) shortLease() {
 	w.t.Helper()
 	mac := podnet.DeriveVMMAC("site", "default", "short", "default/lan")
 	w.serve("192.0.2.53", mac.String()+",5m\n")
-	pod := w.launcher("short", "short", 0, time.Time{})
+	pod := w.launcher(w.machineOnLAN("short"), 0)
 	w.refused(0, w.Attach("ADD", pod, w.lan, w.netns("short")), 7, `ipam.answer: "ovn" needs leases of at least 10m0s`, "5m0s")
 	if l := w.lease(mac.String()); l != nil {
 		w.t.Errorf("an ADD that was refused has left lease %+v", l)
@@ -167,7 +167,7 @@ func (w *answering) gets(kind string) {
 
 // boots starts the guest with a client identifier that the site's server doesn't know.
 func (w *answering) boots() {
-	g, err := w.Lab.AddGuest(w.t.Context(), w.vm.netns, "net1", w.vm.mac, "guest")
+	g, err := w.Lab.AddGuest(w.t.Context(), w.vm.netns, w.vm.call.IfName, w.vm.mac, "guest")
 	w.must(err)
 	w.guest = g
 	g.ClientArgs = []string{"-x", "0x3d:ff00000001000100012a2b2c2d" + strings.ReplaceAll(w.vm.mac.String(), ":", "")} // a DUID (RFC 4361)

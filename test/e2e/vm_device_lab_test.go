@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -198,11 +197,10 @@ func TestVFOfVM(t *testing.T) {
 	t.Parallel()
 	n := newNIC(t, representor)
 	w := n.w
-	w.vms = true
-	pod, netns := w.newPod("vm1", 0)
+	pod, netns := w.launcher(w.machineOnLAN("vm1"), 0), w.netns("vm1")
 	call := n.attach(pod, netns)
 	mac, addr := address(t, w.cni(0, call))
-	if got := w.in(netns, "ip", "-o", "addr", "show", "net1"); got != "" {
+	if got := w.in(netns, "ip", "-o", "addr", "show", call.IfName); got != "" {
 		t.Errorf("the pod's interface has an address: %s", got)
 	}
 	if l := w.lease(mac.String()); l == nil || l.Addr != addr.Addr() {
@@ -230,8 +228,9 @@ func TestVFInUse(t *testing.T) {
 	w.must(os.Symlink("/dev/vfio/7", filepath.Join(proc, "4711/fd/3")))
 	pids := filepath.Join(proc, "1/ns/pid")
 	// The machine's first pod, and one that it migrates to.
-	for i := range 2 {
-		pod := w.launcher(fmt.Sprintf("launcher%d", i), "vm1", 0, time.Unix(int64(i), 0))
+	m, node := w.machineOnLAN("vm1"), w.Lab.Nodes[0].Name
+	for i, pod := range []*corev1.Pod{m.Start(node), m.Target(node, node)} {
+		w.must(w.PutPod(pod))
 		call := n.attach(pod, w.netns(pod.Name))
 		w.must(os.Symlink("pid:[4026531836]", pids))
 		w.refused(0, call, 7, "deviceID", vfAddress, "open in process 4711")

@@ -18,41 +18,65 @@ import (
 
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// launcher creates a pod of a virtual machine.
-func (w *world) launcher(name, vm string, node int, created time.Time) *corev1.Pod {
+// machineOnLAN returns a virtual machine with one NIC, nic1, on the world's network.
+func (w *world) machineOnLAN(name string) *kubevirt.Machine {
+	return kubevirt.New("default", name, w.lan.Namespace+"/"+w.lan.Name)
+}
+
+// launcher creates the new pod in which a virtual machine starts.
+func (w *world) launcher(m *kubevirt.Machine, node int) *corev1.Pod {
 	w.t.Helper()
-	pod := w.Pod("default", name, node, "uid-"+name)
-	pod.CreationTimestamp = metav1.NewTime(created)
-	pod.Labels = map[string]string{"kubevirt.io": "virt-launcher", "vm.kubevirt.io/name": vm}
-	pod.Annotations = map[string]string{"kubevirt.io/domain": vm}
+	pod := m.Start(w.Lab.Nodes[node].Name)
 	w.must(w.PutPod(pod))
 	return pod
 }
 
-// vm is a virtual machine that has been added to the network.
+// vm is a NIC of a virtual machine, in a pod that has been added to the network.
 type vm struct {
-	pod   *corev1.Pod
-	node  int
-	netns string
-	call  site.Call
-	mac   net.HardwareAddr
-	addr  netip.Prefix
+	machine *kubevirt.Machine
+	pod     *corev1.Pod
+	node    int
+	netns   string
+	call    site.Call
+	mac     net.HardwareAddr
+	addr    netip.Prefix
 }
 
-// newVM adds a virtual machine's pod to the network.
+// newVM starts a new virtual machine with one NIC.
 func (w *world) newVM(name string, node int) *vm {
 	w.t.Helper()
-	v := &vm{pod: w.launcher("virt-launcher-"+name, name, node, time.Time{}), node: node, netns: w.netns("sandbox-" + name)}
-	v.call = w.Attach("ADD", v.pod, w.lan, v.netns)
+	return w.startVM(w.machineOnLAN(name), node)
+}
+
+// startVM starts a virtual machine in a new pod, and adds its first NIC on the world's network.
+func (w *world) startVM(m *kubevirt.Machine, node int) *vm {
+	w.t.Helper()
+	v := w.sandboxOf(m, w.launcher(m, node), node)
 	v.mac, v.addr = address(w.t, w.cni(node, v.call))
 	return v
+}
+
+// sandboxOf makes the network namespace of a machine's pod. The ADD in call is yet to be made.
+func (w *world) sandboxOf(m *kubevirt.Machine, pod *corev1.Pod, node int) *vm {
+	w.t.Helper()
+	netns := w.netns(strings.TrimPrefix(pod.Name, "virt-launcher-"))
+	return &vm{machine: m, pod: pod, node: node, netns: netns, call: w.Attach("ADD", pod, w.lan, netns)}
+}
+
+// addNIC adds a further NIC of the machine to the pod of v.
+func (w *world) addNIC(v *vm, nic string, network site.Network) *vm {
+	w.t.Helper()
+	further := *v
+	further.call = w.AttachAs("ADD", v.pod, network, v.netns, v.machine.Interface(nic))
+	further.mac, further.addr = address(w.t, w.cni(v.node, further.call))
+	return &further
 }
 
 // address returns the MAC address and the IP address of the pod's interface in a result.
@@ -70,7 +94,7 @@ func address(t *testing.T, r *types100.Result) (net.HardwareAddr, netip.Prefix) 
 
 func (w *world) guest(v *vm) *lab.Guest {
 	w.t.Helper()
-	g, err := w.Lab.AddGuest(w.t.Context(), v.netns, "net1", v.mac, "guest")
+	g, err := w.Lab.AddGuest(w.t.Context(), v.netns, v.call.IfName, v.mac, "guest")
 	w.must(err)
 	w.must(g.Start(w.t.Context()))
 	return g
@@ -123,7 +147,7 @@ func TestVM(t *testing.T) {
 		t.Errorf("MAC %s, want %s", v.mac, want)
 	}
 	w.reported(v, 0)
-	if got := w.in(v.netns, "ip", "-o", "addr", "show", "net1"); got != "" {
+	if got := w.in(v.netns, "ip", "-o", "addr", "show", v.call.IfName); got != "" {
 		t.Errorf("the pod's interface has an address: %s", got)
 	}
 	lease := w.lease(v.mac.String())
@@ -169,9 +193,7 @@ func TestVM(t *testing.T) {
 	}
 
 	// The virtual machine is started again, on the other node, in a pod of another name.
-	again := &vm{pod: w.launcher("virt-launcher-vm1-again", "vm1", 1, time.Time{}), netns: w.netns("again")}
-	again.call = w.Attach("ADD", again.pod, w.lan, again.netns)
-	again.mac, again.addr = address(t, w.cni(1, again.call))
+	again := w.startVM(v.machine, 1)
 	if again.mac.String() != v.mac.String() || again.addr != v.addr {
 		t.Errorf("started again it has %s and %s, before: %s and %s", again.mac, again.addr, v.mac, v.addr)
 	}
@@ -223,9 +245,9 @@ func TestVMKea(t *testing.T) {
 func TestVMAsks(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{})
-	pod := w.launcher("virt-launcher-vm1", "vm1", 0, time.Time{})
-	pod.Annotations[podnet.SelectionAnnotation] = `[{"name":"lan","mac":"02:00:00:00:00:77"}]`
-	w.must(w.PutPod(pod))
+	m := w.machineOnLAN("vm1")
+	m.NICs[0].MAC = "02:00:00:00:00:77"
+	pod := w.launcher(m, 0)
 	network := w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "provide": []any{
 		map[string]any{"option": "host-name", "value": "by-network"}, map[string]any{"option": "dhcp-client-identifier", "value": "abc"},
 	}}})
@@ -243,15 +265,16 @@ func TestVMAsks(t *testing.T) {
 func TestVMMigrationTarget(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
-	began := time.Date(2026, 8, 1, 12, 0, 0, 0, time.UTC)
-	source := w.launcher("virt-launcher-vm1-a", "vm1", 0, began)
-	source.Annotations[podnet.SelectionAnnotation] = `[{"name":"lan","mac":"02:00:00:00:00:77"}]`
-	w.must(w.PutPod(source))
+	m := w.machineOnLAN("vm1")
+	m.NICs[0].MAC = "02:00:00:00:00:77"
+	source := w.launcher(m, 0)
 	mac, addr := address(t, w.cni(0, w.Attach("ADD", source, w.lan, w.netns("source"))))
 	w.join("default", "earlier", 0, nil) // the server has handled all repeated messages then
 	said := strings.Count(w.Lab.DHCP.Log(), mac.String())
 
-	target := w.launcher("virt-launcher-vm1-b", "vm1", 1, began.Add(time.Minute))
+	m.NICs[0].MAC = "" // so that only the source has it
+	target := m.Target(source.Spec.NodeName, w.Lab.Nodes[1].Name)
+	w.must(w.PutPod(target))
 	call := w.Attach("ADD", target, w.lan, w.netns("target"))
 	targetMAC, targetAddr := address(t, w.cni(1, call))
 	if targetMAC.String() != mac.String() || targetAddr != addr {
@@ -288,7 +311,7 @@ func TestVMFailedAdd(t *testing.T) {
 	w := newWorld(t, site.Options{})
 	before := w.snapshot(0)
 	w.restart("error before do publish address")
-	pod, netns := w.launcher("virt-launcher-vm1", "vm1", 0, time.Time{}), w.netns("vm1")
+	pod, netns := w.launcher(w.machineOnLAN("vm1"), 0), w.netns("vm1")
 	call := w.Attach("ADD", pod, w.lan, netns)
 	w.refused(0, call, 999, "publish address")
 	w.nothingLeft(0, before)
@@ -330,14 +353,12 @@ func TestVMSandboxGone(t *testing.T) {
 }
 
 // TestVMNamed has virtual machines whose names are no valid host names. The DHCP server must be told the
-// valid first part of a name, or none.
+// valid first part of a name.
 func TestVMNamed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{})
-	for name, want := range map[string]string{"a machine": "", "db.example": "db"} {
-		pod := w.launcher("virt-launcher-"+name[:1], "vm1", 0, time.Time{})
-		pod.Annotations["kubevirt.io/domain"] = name
-		w.must(w.PutPod(pod))
+	for name, want := range map[string]string{strings.Repeat("a", 70): strings.Repeat("a", 63), "db.example": "db"} {
+		pod := w.launcher(w.machineOnLAN(name), 0)
 		mac, addr := address(t, w.cni(0, w.Attach("ADD", pod, w.lan, w.netns(pod.Name))))
 		if l := w.lease(mac.String()); l == nil || l.Addr != addr.Addr() || l.Hostname != want {
 			t.Errorf("%q: lease %+v, want one for host %q", name, l, want)
@@ -352,7 +373,7 @@ func TestVMMachine(t *testing.T) {
 	w := newWorld(t, site.Options{})
 	kea := w.kea()
 	v := w.newVM("vm1", 0)
-	g, err := w.Lab.AddMachine(t.Context(), v.netns, "net1", v.mac, "guest")
+	g, err := w.Lab.AddMachine(t.Context(), v.netns, v.call.IfName, v.mac, "guest")
 	w.must(err)
 	began := time.Now()
 	w.must(g.Start(t.Context()))

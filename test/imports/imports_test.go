@@ -74,8 +74,8 @@ var allowed = map[string][]string{
 	"internal/installation":   {"podnet", "deploy/crds"},
 	"internal/preflight":      {"podnet", "internal/installation"},
 	"internal/store":          {"internal/keylock"},
-	"test":                    {"test/image", "test/lab", "test/site", "test/kube", "test/kubelet"},
-	"test/bench":              {"test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "dhcp", "podnet"}, // it acts as a guest
+	"test":                    {"test/image", "test/lab", "test/site", "test/kube", "test/kubevirt", "test/kubelet"},
+	"test/bench":              {"test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "test/kubevirt", "dhcp", "podnet"}, // it acts as a guest
 	"test/vfio":               {"test/vfio/card"},
 	"cmd/ovn-k8s-cni-overlay": {"cniserver/wire"},
 }

@@ -14,14 +14,12 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 )
 
-// Devices in a guest's pod, with the names of KubeVirt's bridge binding, and in the guest.
-const (
-	guestBridge = "k6t-net1"
-	guestTap    = "tap0"
-	guestDevice = "eth0"
-)
+// guestDevice is the name of the NIC in the guest.
+const guestDevice = "eth0"
 
 // A Guest is a virtual machine on a bridge in its pod's network namespace, as with KubeVirt's
 // bridge binding. It has its own MAC address and DHCP client, busybox's udhcpc. It is an emulated
@@ -36,6 +34,7 @@ type Guest struct {
 
 	lab     *Lab
 	pod     string // path of its pod's network namespace
+	ifname  string // of the pod's interface, at the ADD
 	name    string
 	command func() *exec.Cmd // makes the command that runs while the guest is on
 	// incoming are QEMU's arguments for a machine that waits for another one to migrate to it.
@@ -71,9 +70,10 @@ echo "guest: $event ${ip:+$ip/$mask} $serverid"
 `
 
 // AddGuest makes a guest in a pod whose network interface is ifname. The guest is a network
-// namespace. It is off until Start.
+// namespace. It is off until Start. A machine with several NICs has a Guest for each.
 func (l *Lab) AddGuest(ctx context.Context, pod, ifname string, mac net.HardwareAddr, hostName string) (*Guest, error) {
-	g := &Guest{Netns: "guest-" + pod, MAC: mac, lab: l, pod: l.NetnsPath(pod), name: "guest-" + pod}
+	name := "guest-" + pod + "-" + ifname
+	g := &Guest{Netns: name, MAC: mac, lab: l, pod: l.NetnsPath(pod), ifname: ifname, name: name}
 	if _, err := l.AddNetns(g.Netns); err != nil {
 		return nil, err
 	}
@@ -86,36 +86,29 @@ func (l *Lab) AddGuest(ctx context.Context, pod, ifname string, mac net.Hardware
 		return l.InNetns(context.Background(), g.Netns, "busybox", append(args, g.ClientArgs...)...)
 	}
 	return g, errors.Join(
-		l.bridgeGuest(ctx, pod, ifname, mac, "link", "add", guestTap, "type", "veth", "peer", "name", guestDevice, "address", mac.String(), "netns", l.netnsName(g.Netns)),
+		l.bridgeGuest(ctx, pod, ifname, "link", "add", kubevirt.LinksOf(ifname).Tap, "type", "veth", "peer", "name", guestDevice, "address", mac.String(), "netns", l.netnsName(g.Netns)),
 		run(l.InNetns(ctx, g.Netns, "ethtool", "-K", guestDevice, "tx", "off")),
 	)
 }
 
-// bridgeGuest makes a pod's interface and the guest's tap ports of a bridge. addTap are the
-// arguments with which ip(8) adds the tap.
-func (l *Lab) bridgeGuest(ctx context.Context, pod, ifname string, mac net.HardwareAddr, addTap ...string) error {
-	if err := l.bridgePod(ctx, pod, ifname, mac); err != nil {
+// bridgeGuest applies KubeVirt's bridge binding to a pod's interface. addTap are the arguments with which
+// ip(8) adds the tap.
+func (l *Lab) bridgeGuest(ctx context.Context, pod, ifname string, addTap ...string) error {
+	if err := kubevirt.Bridge(l.NetnsPath(pod), ifname); err != nil {
 		return err
 	}
-	return l.configureLinks(ctx, pod, addTap,
-		[]string{"link", "set", guestTap, "master", guestBridge},
-		[]string{"link", "set", guestTap, "up"},
-	)
+	links := kubevirt.LinksOf(ifname)
+	return l.configureLinks(ctx, pod, addTap, []string{"link", "set", links.Tap, "master", links.Bridge, "up"})
 }
 
-// bridgePod makes a pod's interface a port of a bridge, for a guest with a MAC address. The interface
-// gets another one, since a bridge doesn't forward frames for the MAC address of one of its own ports.
-func (l *Lab) bridgePod(ctx context.Context, pod, ifname string, mac net.HardwareAddr) error {
-	other := append(net.HardwareAddr{}, mac...)
-	other[5] ^= 0xff
-	return l.configureLinks(ctx, pod,
-		[]string{"link", "set", ifname, "down"},
-		[]string{"link", "set", ifname, "address", other.String()},
-		[]string{"link", "add", guestBridge, "type", "bridge", "forward_delay", "0", "stp_state", "0"},
-		[]string{"link", "set", ifname, "master", guestBridge},
-		[]string{"link", "set", ifname, "up"},
-		[]string{"link", "set", guestBridge, "up"},
-	)
+// Unplug takes the NIC from the guest, as KubeVirt does for state: absent.
+func (g *Guest) Unplug(ctx context.Context) error {
+	return errors.Join(g.Stop(ctx), kubevirt.Unbridge(g.pod, g.ifname))
+}
+
+// LinkUp sets eth0 in the guest's Netns up without starting udhcpc, for a test that runs another client there.
+func (g *Guest) LinkUp(ctx context.Context) error {
+	return run(g.lab.InNetns(ctx, g.Netns, "ip", "link", "set", guestDevice, "up"))
 }
 
 // configureLinks runs ip(8) in a pod, once for each list of arguments.
@@ -140,7 +133,7 @@ func (g *Guest) Start(ctx context.Context) (err error) {
 		return errors.New("start guest: it is running")
 	}
 	if g.Netns != "" {
-		if err := run(g.lab.InNetns(ctx, g.Netns, "ip", "link", "set", guestDevice, "up")); err != nil {
+		if err := g.LinkUp(ctx); err != nil {
 			return err
 		}
 	}

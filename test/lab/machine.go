@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/image"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 )
 
 // qemuScript is the script, in the checkout, that fetches QEMU and a kernel.
@@ -44,7 +45,7 @@ func (l *Lab) AddMachine(ctx context.Context, pod, ifname string, mac net.Hardwa
 	if err != nil {
 		return nil, err
 	}
-	g := &Guest{MAC: mac, lab: l, pod: l.NetnsPath(pod), name: "machine-" + pod}
+	g := &Guest{MAC: mac, lab: l, pod: l.NetnsPath(pod), ifname: ifname, name: "machine-" + pod}
 	disk := filepath.Join(l.Dir, g.name+".cpio")
 	machine, err := machineImage(qemu, hostName)
 	if err == nil {
@@ -61,18 +62,18 @@ func (l *Lab) AddMachine(ctx context.Context, pod, ifname string, mac net.Hardwa
 			"-L", share + "/qemu", "-L", share + "/seabios",
 			"-nodefaults", "-no-user-config", "-no-reboot", "-display", "none", "-serial", "stdio",
 			"-machine", "q35", "-accel", "tcg", "-cpu", "max", "-smp", "1", "-m", "256",
-			"-netdev", "tap,id=tap,ifname=" + guestTap + ",script=no,downscript=no",
+			"-netdev", "tap,id=tap,ifname=" + kubevirt.LinksOf(g.ifname).Tap + ",script=no,downscript=no",
 			"-device", "virtio-net-pci,netdev=tap,csum=off,romfile=,mac=" + mac.String(),
 			"-kernel", filepath.Join(qemu, "vmlinuz"), "-initrd", disk, "-append", "console=ttyS0 quiet panic=-1 no_timer_check",
 			"-qmp", "unix:" + g.controlSocket() + ",server=on,wait=off",
 		}, g.incoming...))
 	}
-	return g, l.bridgeMachine(ctx, pod, ifname, mac)
+	return g, l.bridgeMachine(ctx, pod, ifname)
 }
 
 // bridgeMachine is bridgeGuest for an emulated machine.
-func (l *Lab) bridgeMachine(ctx context.Context, pod, ifname string, mac net.HardwareAddr) error {
-	return l.bridgeGuest(ctx, pod, ifname, mac, "tuntap", "add", "dev", guestTap, "mode", "tap")
+func (l *Lab) bridgeMachine(ctx context.Context, pod, ifname string) error {
+	return l.bridgeGuest(ctx, pod, ifname, "tuntap", "add", "dev", kubevirt.LinksOf(ifname).Tap, "mode", "tap")
 }
 
 // controlSocket returns the socket of a machine's QMP, the protocol that controls QEMU.
@@ -81,12 +82,13 @@ func (g *Guest) controlSocket() string { return filepath.Join(g.lab.Dir, g.name+
 // MigrateMachine has QEMU live-migrate an emulated machine to another pod, and returns when it
 // runs there. The machine gets a new console there, so Events starts over.
 func (g *Guest) MigrateMachine(ctx context.Context, pod, ifname string) error {
-	if err := g.lab.bridgeMachine(ctx, pod, ifname, g.MAC); err != nil {
+	if err := g.lab.bridgeMachine(ctx, pod, ifname); err != nil {
 		return err
 	}
 	source, control := g.process, g.controlSocket()
 	to := filepath.Join(g.lab.Dir, "to-"+pod)
 	g.pod, g.name, g.incoming = g.lab.NetnsPath(pod), "machine-"+pod, []string{"-incoming", "unix:" + to}
+	g.ifname = ifname
 	g.process = nil
 	if err := g.Start(ctx); err != nil {
 		return err

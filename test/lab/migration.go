@@ -16,6 +16,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 )
 
 // A Migration moves a guest that is a network namespace to another pod. Its processes and
@@ -23,19 +25,21 @@ import (
 type Migration struct {
 	guest     *Guest
 	from, to  ns.NetNS
-	announcer int // packet socket on the target pod's bridge
+	tap       string         // in the source pod
+	links     kubevirt.Links // in the target pod
+	announcer int            // packet socket on the target pod's bridge
 }
 
 // PrepareMigration prepares a pod for the guest to migrate to, as KubeVirt does with a target. ifname
 // is the pod's network interface. The pod belongs to the lab in, which may be beside the guest's.
-func (g *Guest) PrepareMigration(ctx context.Context, in *Lab, pod, ifname string) (m *Migration, err error) {
+func (g *Guest) PrepareMigration(_ context.Context, in *Lab, pod, ifname string) (m *Migration, err error) {
 	if g.Netns == "" {
 		return nil, errors.New("migrate guest: it is an emulated machine")
 	}
-	if err := in.bridgePod(ctx, pod, ifname, g.MAC); err != nil {
+	if err := kubevirt.Bridge(in.NetnsPath(pod), ifname); err != nil {
 		return nil, err
 	}
-	m = &Migration{guest: g, announcer: -1}
+	m = &Migration{guest: g, tap: kubevirt.LinksOf(g.ifname).Tap, links: kubevirt.LinksOf(ifname), announcer: -1}
 	if m.from, err = ns.GetNS(g.pod); err == nil {
 		m.to, err = ns.GetNS(in.NetnsPath(pod))
 	}
@@ -49,6 +53,7 @@ func (g *Guest) PrepareMigration(ctx context.Context, in *Lab, pod, ifname strin
 		return nil, errors.Join(fmt.Errorf("prepare migration of %s: %w", g.name, err), m.close())
 	}
 	g.pod = in.NetnsPath(pod)
+	g.ifname = ifname
 	return m, nil
 }
 
@@ -63,7 +68,7 @@ func keepNeighbours(device string) error {
 }
 
 func (m *Migration) openAnnouncer() error {
-	link, err := netlink.LinkByName(guestBridge)
+	link, err := netlink.LinkByName(m.links.Bridge)
 	if err != nil {
 		return err
 	}
@@ -86,16 +91,19 @@ func (m *Migration) Move() (announced <-chan struct{}, err error) {
 		return nil, err
 	}
 	defer target.Close()
-	bridge, err := target.LinkByName(guestBridge)
+	bridge, err := target.LinkByName(m.links.Bridge)
 	if err != nil {
 		return nil, err
 	}
-	tap, err := source.LinkByName(guestTap)
+	tap, err := source.LinkByName(m.tap)
 	if err == nil {
 		err = source.LinkSetNsFd(tap, int(m.to.Fd()))
 	}
 	if err == nil {
-		tap, err = target.LinkByName(guestTap)
+		tap, err = target.LinkByName(m.tap)
+	}
+	if err == nil && m.tap != m.links.Tap {
+		err = target.LinkSetName(tap, m.links.Tap)
 	}
 	if err == nil {
 		err = errors.Join(target.LinkSetMaster(tap, bridge), target.LinkSetUp(tap))

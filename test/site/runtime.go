@@ -13,6 +13,8 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 )
 
 // Call is one call of the CNI plugin as a container runtime makes it.
@@ -23,16 +25,32 @@ type Call struct {
 }
 
 // Attach returns the call for a pod's first attachment to a network. The name of the network
-// namespace is also the container ID.
+// namespace is also the container ID. The interface is net1, or what a virtual machine's pod selects.
 func (s *Site) Attach(command string, pod *corev1.Pod, network Network, netns string) Call {
-	return Call{
+	for _, element := range kubevirt.Attachments(pod) {
+		if element.Namespace == network.Namespace && element.Name == network.Name {
+			return s.AttachAs(command, pod, network, netns, element.Interface)
+		}
+	}
+	return s.AttachAs(command, pod, network, netns, "net1")
+}
+
+// AttachAs is Attach for an interface. Like Multus, it passes the MAC address of a virtual machine's NIC in CNI_ARGS.
+func (s *Site) AttachAs(command string, pod *corev1.Pod, network Network, netns, ifname string) Call {
+	call := Call{
 		Command:     command,
 		ContainerID: netns,
 		Netns:       s.Lab.NetnsPath(netns),
-		IfName:      "net1",
+		IfName:      ifname,
 		Args:        fmt.Sprintf("IgnoreUnknown=1;K8S_POD_NAMESPACE=%s;K8S_POD_NAME=%s;K8S_POD_UID=%s;K8S_POD_INFRA_CONTAINER_ID=%s", pod.Namespace, pod.Name, pod.UID, netns),
 		Config:      network.Conf(),
 	}
+	for _, element := range kubevirt.Attachments(pod) {
+		if element.Interface == ifname && element.MAC != "" {
+			call.Args += ";MAC=" + element.MAC
+		}
+	}
+	return call
 }
 
 // CNI runs the plugin on the i-th node and returns its result; nil if the command has none. An
