@@ -45,7 +45,7 @@ func (s *Server) open() (err error) {
 	s.updater = leases.NewUpdater(s.attachments, s.pods, s.vswitch, s.guard, cfg.NodeName)
 	s.leases = leases.NewManager(leases.Config{
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Guard: s.guard,
-		Handoffs: s.handoffs, ExternalDHCP: cfg.ExternalDHCP, Probe: cfg.Probe, Log: cfg.Log,
+		Switch: s.vswitch, Handoffs: s.handoffs, ExternalDHCP: cfg.ExternalDHCP, Probe: cfg.Probe, Log: cfg.Log,
 	})
 	s.macChecker = leases.NewMACChecker(pods, s.vswitch, s.leases, cfg.NodeName)
 	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.guard, cfg.Log)

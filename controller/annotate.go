@@ -63,7 +63,7 @@ func (l *loop) writeFormerAddress(k rowgroup.Key, f derive.FormerAddress) {
 				// The address is for the pod that has taken the place of this one.
 				l.state.DueAt(k, time.Now().Add(minRetry))
 			} else {
-				l.state.ForgetFormerAddress(f.Client)
+				l.state.ForgetFormerAddress(k, f.Client)
 			}
 		})
 	})

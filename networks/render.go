@@ -28,6 +28,9 @@ const (
 	AnnotationIPv6 = "ovn-dhcp-ipam/ipv6"
 	// AnnotationLearn on a network becomes learn of its NADs. The network's spec has no field for it.
 	AnnotationLearn = "ovn-dhcp-ipam/learn"
+	// AnnotationRelease and AnnotationStartWithoutLease become ipam.release and ipam.startWithoutLease.
+	AnnotationRelease           = "ovn-dhcp-ipam/release"
+	AnnotationStartWithoutLease = "ovn-dhcp-ipam/start-without-lease"
 	// reserved is the prefix of annotations that programs write, and users don't.
 	reserved = "k8s.ovn.org"
 	kind     = "ClusterUserDefinedNetwork"
@@ -41,11 +44,19 @@ func served(network *v1.ClusterUserDefinedNetwork) bool {
 	return localnet != nil && localnet.IPAM != nil && localnet.IPAM.Mode == v1.IPAMDHCP
 }
 
-// check returns an error if a network's annotation asks for an IPv6 mode that doesn't exist.
+// check returns an error if a network's annotation has a value that doesn't exist.
 func check(network *v1.ClusterUserDefinedNetwork) error {
-	if mode := network.Annotations[AnnotationIPv6]; mode != "" && !slices.Contains(podnet.IPv6Modes(), mode) {
-		return fmt.Errorf("annotation %s: Invalid value: %q: must be one of %s",
-			AnnotationIPv6, mode, strings.Join(podnet.IPv6Modes(), ", "))
+	for _, a := range []struct {
+		key    string
+		values []string
+	}{
+		{AnnotationIPv6, podnet.IPv6Modes()},
+		{AnnotationRelease, []string{podnet.ReleaseNever}},
+		{AnnotationStartWithoutLease, []string{"true", "false"}},
+	} {
+		if value := network.Annotations[a.key]; value != "" && !slices.Contains(a.values, value) {
+			return fmt.Errorf("annotation %s: Invalid value: %q: must be one of %s", a.key, value, strings.Join(a.values, ", "))
+		}
 	}
 	return nil
 }
@@ -60,6 +71,12 @@ func render(network *v1.ClusterUserDefinedNetwork, namespace, pluginType string)
 	}
 	if mode := network.Annotations[AnnotationIPv6]; mode != "" {
 		ipam["ipv6"] = mode
+	}
+	if release := network.Annotations[AnnotationRelease]; release != "" {
+		ipam["release"] = release
+	}
+	if network.Annotations[AnnotationStartWithoutLease] == "true" {
+		ipam["startWithoutLease"] = true
 	}
 	config := map[string]any{
 		"cniVersion":          "1.1.0",

@@ -124,6 +124,11 @@ type DHCPStatus struct {
 	// Former is the address that the client had on the network before, if it has none
 	// now. The node daemon asks for it first.
 	Former netip.Addr `json:"former,omitzero"`
+	// Stored is the lease on which a virtual machine starts if no server answers. Like Former, the
+	// controller writes it, and it goes when the ADD reports its result.
+	Stored *StoredLease `json:"stored_lease,omitempty"`
+	// Release is ReleaseNever if the node keeps a guest's lease, and won't release it.
+	Release string `json:"release,omitempty"`
 	// Expires is zero for a lease without end.
 	Expires time.Time  `json:"expires,omitzero"`
 	Server  netip.Addr `json:"server,omitzero"`
@@ -231,6 +236,9 @@ func parseEntry(raw json.RawMessage) (Entry, error) {
 	}
 	if err := w.DHCP.Answer.check(); err != nil {
 		return Entry{}, fmt.Errorf("field dhcp.answer.%w", err)
+	}
+	if err := w.DHCP.Stored.Validate(); err != nil {
+		return Entry{}, fmt.Errorf("field dhcp.stored_lease.%w", err)
 	}
 	var err error
 	if e.MAC, err = ParseMAC(w.MAC); err != nil {

@@ -91,6 +91,8 @@ type IPAM struct {
 	// Answer says who answers the DHCP clients of virtual machines: empty for the
 	// site's DHCP server, or AnswerOVN.
 	Answer string `json:"answer,omitempty"`
+	// StartWithoutLease lets the ADD of a virtual machine succeed though no server gives it a lease.
+	StartWithoutLease bool `json:"startWithoutLease,omitempty"`
 	// Priority is the metric of the routes that a lease gives the pod; 0 leaves it to the kernel.
 	Priority int `json:"priority,omitempty"`
 	// IPv6 says where pods get IPv6 addresses from: one of the IPv6 constants, or empty for IPv6Off.
@@ -212,6 +214,7 @@ func (c *NetConf) validate() field.ErrorList {
 		{"deviceID", c.DeviceID, c.DeviceID == "" || IsPCIAddress(c.DeviceID), "must be the PCI address of a VF, such as 0000:3b:10.2"},
 		{"learn", c.Learn, c.Learn == "" || ValidLearn(c.Learn), "must be off, auto or all"},
 		{"learn", c.Learn, c.Learn != LearnAll || c.DHCP.Answer == "", "can't be combined with ipam.answer: OVN tells guests their addresses"},
+		{"learn", c.Learn, c.Learn != LearnOff || !c.DHCP.StartWithoutLease || c.DHCP.Answer != "", "can't be combined with ipam.startWithoutLease: nobody would notice the guest's lease"},
 		{"physicalNetworkName", c.PhysicalNetworkName, !strings.ContainsAny(c.PhysicalNetworkName, ",:\x00"), "must not contain ',', ':' or a null character"},
 		{"vlanID", c.VLANID, c.VLANID >= 0 && c.VLANID <= maxVLAN, fmt.Sprintf("must be between 0 (untagged) and %d", maxVLAN)},
 		{"mtu", c.MTU, c.MTU >= minMTU && c.MTU <= maxMTU, fmt.Sprintf("must be between %d and %d", minMTU, maxMTU)},

@@ -88,6 +88,9 @@ func (g *Tracker) Track(ctx context.Context, a *state.Add) error {
 		w.State.Chooses = a.Conf.Learn == podnet.LearnAll
 	case a.Answered:
 		w.State.Answered = true
+	case a.Offline: // the lease is the guest's own, as after a migration, and not the node's to release
+		w.State = watcher.Migrated(now, podnet.StateOpen, a.Lease)
+		w.State.Chooses = a.Conf.Learn == podnet.LearnAll
 	default:
 		w.State.Chooses = a.Conf.Learn == podnet.LearnAll
 		var effects watcher.Effects // the ADD itself publishes the address

@@ -18,6 +18,7 @@ func (m *Manager) discover(ctx context.Context, a *state.Add) error {
 	if err != nil {
 		return err
 	}
+	cfg.RequestedAddr = a.Former
 	cfg.Selected = func(dhcp.Lease) error { return fault.Inject("offer selected") }
 	ask := func(ctx context.Context, netns, ifname string) (err error) {
 		a.Lease, err = m.keeper.Discover(ctx, a.Key(), dhcp.Client{Netns: netns, IfName: ifname, Config: cfg})

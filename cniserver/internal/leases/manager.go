@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
@@ -33,6 +34,7 @@ type Manager struct {
 	attachments *state.Store
 	pods        *podapi.Writer
 	guard       *podif.Guard
+	vswitch     *vswitch.Switch
 	devices     *vfio.Handoffs
 	// plugin gets the leases of pods instead of keeper, if its path is set.
 	plugin *dhcpPlugin
@@ -47,6 +49,7 @@ type Config struct {
 	Attachments     *state.Store
 	Pods            *podapi.Writer
 	Guard           *podif.Guard
+	Switch          *vswitch.Switch
 	Handoffs        *vfio.Handoffs
 	// ExternalDHCP and Probe are as in cniserver.Config.
 	ExternalDHCP string
@@ -62,6 +65,7 @@ func NewManager(cfg Config) *Manager {
 		attachments: cfg.Attachments,
 		pods:        cfg.Pods,
 		guard:       cfg.Guard,
+		vswitch:     cfg.Switch,
 		devices:     cfg.Handoffs,
 		plugin:      &dhcpPlugin{path: cfg.ExternalDHCP, attachments: cfg.Attachments, log: cfg.Log},
 		probe:       cfg.Probe,
@@ -73,9 +77,9 @@ func NewManager(cfg Config) *Manager {
 func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
 	switch {
 	case a.Source == state.SourceDiscovered:
-		return m.discover(ctx, a)
+		return m.acquireForGuest(ctx, a, m.discover)
 	case a.Source == state.SourceOVN:
-		return m.keepForGuest(ctx, a)
+		return m.acquireForGuest(ctx, a, m.keepForGuest)
 	case a.Source == state.SourceMigration:
 		if err := inherit(a, m.keeper.Now(), m.keeper.FromWallClock); err != nil || !a.IsPassthrough() {
 			return err
@@ -90,7 +94,7 @@ func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
 	}
 	cfg.Probe = m.probe
 	if !a.Lease.Addr.IsValid() {
-		cfg.RequestedAddr = m.former(ctx, a)
+		cfg.RequestedAddr = m.fromController(ctx, a).Former
 	}
 	cfg.Selected = func(dhcp.Lease) error { return fault.Inject("offer selected") }
 	a.Lease, err = m.keeper.Acquire(ctx, a.Key(), dhcp.Client{Netns: a.Netns, IfName: a.IfName, Config: cfg})
@@ -100,18 +104,18 @@ func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
 	return nil
 }
 
-// former returns the address that the pod had before, maybe on another node; the zero Addr if there
-// is none. The controller writes it into the annotation before it creates the logical port.
-func (m *Manager) former(ctx context.Context, a *state.Add) (former netip.Addr) {
+// fromController returns what the controller has written into the entry before it created the logical port: the address
+// that the pod had before, maybe on another node, and a machine's stored lease.
+func (m *Manager) fromController(ctx context.Context, a *state.Add) podnet.DHCPStatus {
 	pod, err := m.pods.GetPod(ctx, a.Namespace, a.Pod)
 	if err != nil {
-		return former // any address will do
+		return podnet.DHCPStatus{} // any address will do
 	}
 	e, _, _ := m.pods.Annotation().Entry(pod, a.NADKey) // an unreadable entry counts as none
-	if last := e.DHCP.Former; dhcp.IsHost(last) {
-		former = last
+	if !dhcp.IsHost(e.DHCP.Former) {
+		return podnet.DHCPStatus{}
 	}
-	return former
+	return e.DHCP
 }
 
 // inherit takes the guest's address from the pod that the guest still runs in. A guest from another

@@ -53,7 +53,7 @@ func (m *Manager) keepForGuest(ctx context.Context, a *state.Add) error {
 		return err
 	}
 	if !a.Lease.Addr.IsValid() {
-		cfg.RequestedAddr = m.former(ctx, a)
+		cfg.RequestedAddr = a.Former
 	}
 	cfg.Selected = func(offer dhcp.Lease) error {
 		if period := offer.Expires.Sub(offer.Acquired); !offer.Expires.IsZero() && period < shortestLease {

@@ -30,6 +30,9 @@ func entryOf(a state.Attachment, state string, lease dhcp.Lease, routes []dhcp.R
 	if lease.Gateway.IsValid() {
 		e.Gateways = []netip.Addr{lease.Gateway}
 	}
+	if a.Answered && a.IPAM != nil {
+		e.DHCP.Release = a.IPAM.Release
+	}
 	switch {
 	case a.Answered && lease.Addr.IsValid():
 		e.DHCP.Answer, _ = answerOf(lease, a.MTU)
@@ -53,8 +56,11 @@ func StateEntry(a state.Attachment, state string) podnet.Entry {
 // answers a guest, a server may still give it another address: its port stays open.
 func LeasedEntry(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) podnet.Entry {
 	state := podnet.StateBound
-	if a.VM != "" && !a.Answered {
+	switch {
+	case a.VM != "" && !a.Answered:
 		state = podnet.StateOpen
+	case a.Answered && !lease.Addr.IsValid(): // it has started without a lease
+		state = podnet.StateLost
 	}
 	return entryOf(a, state, lease, routes)
 }

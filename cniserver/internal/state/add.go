@@ -5,6 +5,7 @@ package state
 
 import (
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -35,6 +36,10 @@ type Add struct {
 	MigratedState watcher.State
 	// Lease is the acquired lease, and until then the one taken over from an older sandbox, if any.
 	Lease dhcp.Lease
+	// Former is the address that a virtual machine had before; the zero Addr for none.
+	Former netip.Addr
+	// Offline says that no server has given Lease to this ADD: it is a stored one, or has no address.
+	Offline bool
 	// Routes are the lease's routes that are in the pod.
 	Routes []dhcp.Route
 }

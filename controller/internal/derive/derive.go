@@ -55,7 +55,10 @@ func (st *State) deriveMemberships(port rowgroup.Key, keys map[rowgroup.Key]bool
 	if st.derivations.IsDue(port) || !st.rows.Get(port).present {
 		keys[port] = true
 	}
-	st.derivations.Run(port, func() { st.members.set(port, st.membershipsOf(port)) })
+	st.derivations.Run(port, func() {
+		st.members.set(port, st.membershipsOf(port))
+		st.beginLease(port)
+	})
 }
 
 // Derive derives a group's rows and passes them to plan, which reports whether something has to be written. What plan

@@ -75,6 +75,8 @@ func (st *State) desired(k rowgroup.Key) (out Outcome) {
 		out.Problems = st.policyObjects.incompleteSets(k)
 	case rowgroup.KindOptions:
 		out = st.desiredOptions(k)
+	case rowgroup.KindLease:
+		out = st.desiredLease(k)
 	}
 	st.members.fill(&out.Rows)
 	return out

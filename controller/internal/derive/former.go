@@ -34,6 +34,8 @@ type formerAddresses struct {
 	*factMap[DHCPClient, netip.Addr]
 	// order has the clients of each namespace, in the order in which they were remembered.
 	order map[string]*lru.Cache
+	// told has the ports whose entry was written, or could not be, since their pod last changed.
+	told *factMap[rowgroup.Key, bool]
 }
 
 func newFormerAddresses(st *State, enabled bool) *formerAddresses {
@@ -42,6 +44,7 @@ func newFormerAddresses(st *State, enabled bool) *formerAddresses {
 		objects:  st.objects,
 		networks: st.networks,
 		factMap:  facts.NewMap[DHCPClient, netip.Addr](st.derivations, nil),
+		told:     facts.NewMap[rowgroup.Key, bool](st.derivations, nil),
 		order:    map[string]*lru.Cache{},
 	}
 }
@@ -79,9 +82,7 @@ func (f *formerAddresses) rememberPod(old, now *pod) {
 		return
 	}
 	for _, e := range old.entries {
-		if old.asks(e) {
-			continue // a guest's lease stays with the guest
-		}
+		f.told.Set(e.key, false, false)
 		if now != nil {
 			if e, ok := now.entry(e.key); ok && e.last().IsValid() {
 				continue
@@ -111,16 +112,23 @@ func (f *formerAddresses) rememberRow(k rowgroup.Key, row held) {
 type FormerAddress struct {
 	Client DHCPClient
 	Addr   netip.Addr
+	// Lease is the stored lease of a virtual machine; nil for none.
+	Lease *podnet.StoredLease
 }
 
-// of returns nil if the port has or had an address, or if no former address is known.
-func (f *formerAddresses) of(k rowgroup.Key, p *pod, e entry, network string) *FormerAddress {
-	if !f.enabled || p.asks(e) || e.State != "" || len(e.addrs) > 0 {
+// formerAddress returns nil if the port has or had an address, or if there is nothing to tell its node.
+func (st *State) formerAddress(k rowgroup.Key, p *pod, e entry, network string) *FormerAddress {
+	if !st.former.enabled || p.launcher.Awaited() || e.State != "" || len(e.addrs) > 0 || e.Stored != nil {
 		return nil
 	}
 	c := DHCPClient{network, k.Namespace, e.mac}
-	if a := f.Get(c); a.IsValid() {
-		return &FormerAddress{c, a}
+	if p.vm != "" && !st.former.told.Get(k) {
+		if lease := st.storedLease(rowgroup.Lease(network, k.Namespace, e.mac)); lease != nil {
+			return &FormerAddress{Client: c, Addr: lease.Addr.Addr(), Lease: lease}
+		}
+	}
+	if a := st.former.Get(c); a.IsValid() {
+		return &FormerAddress{Client: c, Addr: a}
 	}
 	return nil
 }
@@ -129,8 +137,15 @@ func (f *formerAddresses) of(k rowgroup.Key, p *pod, e entry, network string) *F
 func (f FormerAddress) Edit(e *podnet.Entry) {
 	if len(e.Addrs) == 0 && e.DHCP.State == "" { // else it is too late: it has had a lease
 		e.DHCP.Former = f.Addr
+		e.DHCP.Stored = f.Lease
 	}
 }
 
 // ForgetFormerAddress forgets a client's former address, so that its port no longer waits for it to be written.
-func (st *State) ForgetFormerAddress(c DHCPClient) { st.former.forget(c) }
+// A stored lease stays.
+func (st *State) ForgetFormerAddress(k rowgroup.Key, c DHCPClient) {
+	st.former.forget(c)
+	if p, _, ok := st.objects.entryOf(k); ok && p.vm != "" {
+		st.former.told.Set(k, true, true)
+	}
+}

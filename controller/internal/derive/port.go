@@ -88,7 +88,7 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 		}
 		e.ClientID = "" // the guest chose it, and needs its port to choose another one
 	}
-	if former := st.former.of(k, p, e, r.network); former != nil {
+	if former := st.formerAddress(k, p, e, r.network); former != nil {
 		return Outcome{Keep: true, Problems: problems, Former: former}
 	}
 	if st.learner.ignores(k) {

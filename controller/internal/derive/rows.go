@@ -37,6 +37,8 @@ type held struct {
 	plugin string
 	// settings are those of a network.
 	settings settings
+	// lease is the leaseRecord of a stored lease, as JSON.
+	lease string
 }
 
 // portTraits say how to treat an existing port that can't be derived, or is no longer wanted.
@@ -173,6 +175,9 @@ func (st *State) heldIn(k rowgroup.Key, owned nbdb.Rows) held {
 	for _, s := range owned.Switches {
 		h.settings = parseSettings(s.ExternalIDs[settingsKey])
 		h.plugin = s.ExternalIDs[PluginKey]
+	}
+	for _, row := range owned.DHCPOptions {
+		h.lease = row.ExternalIDs[leaseKey]
 	}
 	if !k.IsPort() || !h.present {
 		return h

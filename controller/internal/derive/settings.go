@@ -21,12 +21,13 @@ type settings struct {
 	AllowDHCPServer     bool   `json:"allowDHCPServer,omitempty"`
 	Answer              string `json:"answer,omitempty"`
 	IPv6                string `json:"ipv6,omitempty"` // empty for off
+	StartWithoutLease   bool   `json:"startWithoutLease,omitempty"`
 }
 
 func settingsOf(c *podnet.NetConf) settings {
 	s := settings{
 		PhysicalNetworkName: c.PhysicalNetworkName, VLANID: c.VLANID, MTU: c.MTU, Learn: c.Learn,
-		AllowDHCPServer: c.AllowDHCPServer, Answer: c.DHCP.Answer,
+		AllowDHCPServer: c.AllowDHCPServer, Answer: c.DHCP.Answer, StartWithoutLease: c.DHCP.StartWithoutLease,
 	}
 	if c.DHCP.HasIPv6() {
 		s.IPv6 = c.DHCP.IPv6
@@ -62,6 +63,7 @@ func disagreement(here, there settings) string {
 		{"learn", here.Learn, there.Learn},
 		{"allowDHCPServer", here.AllowDHCPServer, there.AllowDHCPServer},
 		{"ipam.answer", here.Answer, there.Answer},
+		{"ipam.startWithoutLease", here.StartWithoutLease, there.StartWithoutLease},
 		{"ipam.ipv6", cmp.Or(here.IPv6, podnet.IPv6Off), cmp.Or(there.IPv6, podnet.IPv6Off)},
 	} {
 		if s.here != s.there {

@@ -31,6 +31,8 @@ const (
 	KindOptions = "dhcp"
 	// KindQoS is a QoS on a network.
 	KindQoS = "qos"
+	// KindLease is the stored lease of a virtual machine's MAC address on a network.
+	KindLease = "lease"
 
 	// These groups have no rows, but others are derived from them: the status of all NADs, the
 	// networks that a policy or QoS applies to, and the policies and QoS that apply to a port.
@@ -49,7 +51,7 @@ type Key struct {
 	// Namespace is the namespace of a port's pod, of a policy or QoS, or of the pods of KindDeny.
 	Namespace string
 	// Name is the name of a policy or QoS, or of the row of a set or of DHCP options. For
-	// KindDeny it is the direction.
+	// KindDeny it is the direction, and for KindLease the MAC address.
 	Name string
 }
 
@@ -78,6 +80,11 @@ func AddressSet(network, row string) Key { return Key{Kind: KindSet, Network: ne
 // DHCPOptions returns the key of the DHCP_Options with the ID row.
 func DHCPOptions(network, row string) Key {
 	return Key{Kind: KindOptions, Network: network, Name: row}
+}
+
+// Lease returns the key of the stored lease of a MAC address, as a namespace's virtual machines use it.
+func Lease(network, namespace, mac string) Key {
+	return Key{Kind: KindLease, Network: network, Namespace: namespace, Name: mac}
 }
 
 // Policy returns the key of the rows of a policy or QoS on a network.
@@ -143,7 +150,7 @@ func (k Key) String() string {
 		return KindPort + "/" + k.NADKey + "/" + k.PodName()
 	case KindSet, KindOptions:
 		return owner + "/" + k.Name
-	case KindPolicy, KindDeny, KindQoS:
+	case KindPolicy, KindDeny, KindQoS, KindLease:
 		return owner + "/" + k.Namespace + "/" + k.Name
 	}
 	return owner
@@ -162,7 +169,7 @@ func Parse(owner string) (Key, bool) {
 		return Port(strings.Join(parts[:n-2], "/"), parts[n-2], parts[n-1]), true
 	case (group == KindSet || group == KindOptions) && n > 1 && parts[0] != "":
 		return Key{Kind: group, Network: strings.Join(parts[:n-1], "/"), Name: parts[n-1]}, true
-	case (group == KindPolicy || group == KindDeny || group == KindQoS) && n > 2 && parts[0] != "":
+	case (group == KindPolicy || group == KindDeny || group == KindQoS || group == KindLease) && n > 2 && parts[0] != "":
 		return Key{Kind: group, Network: strings.Join(parts[:n-2], "/"), Namespace: parts[n-2], Name: parts[n-1]}, true
 	}
 	return Key{}, false

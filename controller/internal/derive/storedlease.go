@@ -1,0 +1,138 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"encoding/json"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Each start of a virtual machine is a new pod, maybe on another node. So that it can start while the
+// DHCP server is down, its lease is stored where it outlasts pods and controllers, and where no tenant can
+// write: in a row of DHCP_Options that no port refers to, and that therefore never reaches the southbound
+// database. Each zone stores the leases of all zones.
+//
+// The row follows the machine's entry while there is one, and stays afterwards. It goes when the lease
+// expires, when another port gets the address, and with its network. So there is at most one for each address.
+
+// leaseKey is the key of external_ids that has a leaseRecord.
+const leaseKey = "ovn-dhcp-ipam/lease"
+
+// leaseRecord is a stored lease, and the segment on which it is valid.
+type leaseRecord struct {
+	podnet.StoredLease
+	PhysicalNetwork string `json:"physical_network"`
+	VLAN            int    `json:"vlan,omitempty"`
+}
+
+// beginLease has the stored lease of a virtual machine's port derived.
+func (st *State) beginLease(port rowgroup.Key) {
+	p, e, ok := st.objects.entryOf(port)
+	if !st.former.enabled || !ok || p.vm == "" || e.State == "" {
+		return
+	}
+	if network := st.networks.of(port); network != "" {
+		st.derivations.Begin(rowgroup.Lease(network, port.Namespace, e.mac))
+	}
+}
+
+func (st *State) desiredLease(k rowgroup.Key) Outcome {
+	nads := st.networks.served.Get(k.Network)
+	if len(nads) == 0 {
+		return Outcome{Keep: st.rows.Get(rowgroup.Network(k.Network)).present && st.rows.Get(k).present}
+	}
+	lease := st.storedLease(k)
+	if lease == nil {
+		return Outcome{}
+	}
+	conf := nads[0].conf
+	text, _ := json.Marshal(leaseRecord{*lease, conf.PhysicalNetworkName, conf.VLANID}) // it was read from JSON
+	return Outcome{Rows: nbdb.Rows{DHCPOptions: []nbdb.DHCPOptions{{
+		CIDR:        lease.Addr.Masked().String(),
+		ExternalIDs: map[string]string{nbdb.OwnIDKey: k.String(), leaseKey: string(text)},
+	}}}}
+}
+
+// storedLease returns the lease that a group should have; nil for none.
+func (st *State) storedLease(k rowgroup.Key) *podnet.StoredLease {
+	nads := st.networks.served.Get(k.Network)
+	if len(nads) == 0 {
+		return nil
+	}
+	lease, reported := st.reportedLease(k, nads[0].conf)
+	if !reported {
+		lease = parseLeaseRecord(st.rows.Get(k).lease, nads[0].conf)
+	}
+	if lease == nil || !lease.Expires.IsZero() && st.derivations.Passed(lease.Expires) {
+		return nil
+	}
+	if !reported && st.isClaimed(k.Network, lease.Addr.Addr()) {
+		return nil
+	}
+	return lease
+}
+
+// reportedLease returns the lease in the entry of the newest pod that has the group's MAC address; nil if that
+// doesn't outlast the pod. reported is false if there is no such entry, or its ADD hasn't come so far.
+func (st *State) reportedLease(k rowgroup.Key, conf *podnet.NetConf) (lease *podnet.StoredLease, reported bool) {
+	var newest *pod
+	var its entry
+	for _, port := range slices.SortedFunc(st.ports.byMAC.Get(k.Name), rowgroup.Key.Compare) {
+		p, e, ok := st.objects.entryOf(port)
+		if !ok || port.Namespace != k.Namespace || e.mac != k.Name || e.State == "" || st.networks.of(port) != k.Network {
+			continue
+		}
+		if newest == nil || p.created.After(newest.created) {
+			newest, its = p, e
+		}
+	}
+	if newest == nil {
+		return nil, false
+	}
+	addrs, _, _ := st.rights.addresses(its.key, its, k.Network)
+	if newest.vm == "" || !slices.Contains(addrs, its.leased().Addr()) || !its.leaseOutlastsPod(st.learner.chooses(conf)) {
+		return nil, true
+	}
+	lease = &podnet.StoredLease{Addr: its.leased(), Server: its.Server, Expires: its.Expires, Answer: its.Answer}
+	if i := slices.IndexFunc(its.gateways, netip.Addr.Is4); i >= 0 {
+		lease.Gateway = its.gateways[i]
+	}
+	return lease, true
+}
+
+// leaseOutlastsPod reports whether a guest's address is from a lease that the DEL won't release. chooses says
+// that guests may choose their address, which then has no expiry, like a lease without end.
+func (e entry) leaseOutlastsPod(chooses bool) bool {
+	if e.Answer != nil {
+		return e.Release == podnet.ReleaseNever
+	}
+	return !e.Expires.IsZero() || e.State == podnet.StateBound && !chooses
+}
+
+// isClaimed reports whether the entry of a pod on a network has an address.
+func (st *State) isClaimed(network string, a netip.Addr) bool {
+	for port := range st.ports.byIP.Get(a.String()) {
+		if _, e, ok := st.objects.entryOf(port); ok && e.hasAddr(a) && st.networks.of(port) == network {
+			return true
+		}
+	}
+	return false
+}
+
+// parseLeaseRecord returns nil if a record is invalid, or is of another segment than the network has now.
+func parseLeaseRecord(text string, conf *podnet.NetConf) *podnet.StoredLease {
+	var r leaseRecord
+	if json.Unmarshal([]byte(text), &r) != nil || r.Validate() != nil {
+		return nil
+	}
+	if r.PhysicalNetwork != conf.PhysicalNetworkName || r.VLAN != conf.VLANID {
+		return nil
+	}
+	return &r.StoredLease
+}
