@@ -71,6 +71,8 @@ func (n *next) decide(seen Sighting) {
 		n.spoke(e.Sender)
 	case Learned:
 		n.learned(e.Lease)
+	case SecondAddress:
+		n.secondAddress(e.Addr)
 	default:
 		n.incident(seen)
 	}
@@ -198,6 +200,15 @@ func (n *next) learned(lease dhcp.Lease) {
 		n.event(false, ReasonAddressChanged, "guest has chosen %s; it had %s before", addr, old)
 	}
 	n.take(lease)
+}
+
+// secondAddress holds the guest to the port's address, which it has confirmed, though it has another one too.
+func (n *next) secondAddress(second netip.Addr) {
+	if !n.Lease.Addr.IsValid() || n.Void {
+		return
+	}
+	n.bind()
+	n.claimed(second, fmt.Sprintf("guest has %s beside %s: port security drops what it sends from a second address", second, n.Lease.Addr.Addr()))
 }
 
 // completed returns a lease that renews old. Subnet and gateway come from old if the

@@ -16,7 +16,7 @@ type Observation struct {
 	// Key is the key of the port.
 	Key string
 	At  time.Time
-	// Seen is one of this package's sightings, except Probed, Learned and Tick.
+	// Seen is one of this package's sightings, except Probed, Learned, SecondAddress and Tick.
 	Seen Sighting
 }
 
@@ -35,7 +35,7 @@ func Announces(s Sighting) bool {
 }
 
 // Sighting is the input of State.Next: something that was seen on a port's wire, or
-// Probed, Learned or Tick, which the caller makes. Except for ForeignMAC, the guest's
+// Probed, Learned, SecondAddress or Tick, which the caller makes. Except for ForeignMAC, the guest's
 // frames were sent from its own MAC address. Nothing else that they say is verified.
 type Sighting interface{ sighting() }
 
@@ -128,6 +128,9 @@ type (
 	// server has granted it, and it never ends.
 	Learned struct{ Lease dhcp.Lease }
 
+	// SecondAddress says that the guest claims Addr, but still answers ARP for the port's address.
+	SecondAddress struct{ Addr netip.Addr }
+
 	// Tick says that State.Deadline has come.
 	Tick struct{}
 )
@@ -149,4 +152,5 @@ func (Overrun) sighting()       {}
 func (Gone) sighting()          {}
 func (Probed) sighting()        {}
 func (Learned) sighting()       {}
+func (SecondAddress) sighting() {}
 func (Tick) sighting()          {}

@@ -26,6 +26,8 @@ type task struct {
 	arrived, announce bool
 	// said is the last DECLINE, or else the last REQUEST, of a guest that OVN answers; nil for none.
 	said watcher.Sighting
+	// claim is to be checked; nil for none. A task with a claim has nothing else.
+	claim *claim
 }
 
 // urgent reports whether there is something to do at once. Other work
@@ -60,6 +62,9 @@ type guestPort struct {
 	// serves says that the guest may be a DHCP server.
 	serves bool
 	todo   task
+	// claim waits for its check, which begins no earlier than settled and nextCheck; nil for none.
+	claim              *claim
+	settled, nextCheck time.Time
 	// end cancels the task that is under way; nil if there is none.
 	end func()
 	// recorded is when the state was last written. retry is when to
@@ -85,6 +90,18 @@ func (p *guestPort) see(now time.Time, seen watcher.Sighting) bool {
 			return true
 		}
 	}
+	if startsAddressCheck(seen) {
+		p.settled = now.Add(settleTime)
+	}
+	if c := claimIn(p.state, seen); c != nil {
+		p.claim = p.claim.followedBy(c)
+		return true
+	}
+	return p.advance(now, seen)
+}
+
+// advance is see for a sighting that counts now.
+func (p *guestPort) advance(now time.Time, seen watcher.Sighting) bool {
 	old := p.state
 	var effects watcher.Effects
 	p.state, effects = old.Next(now, seen)
@@ -158,6 +175,9 @@ func (p *guestPort) begin(end func()) task {
 // finish notes the outcome of a task, and plans what is left to do.
 func (p *guestPort) finish(now time.Time, e, left task, err error) {
 	p.end = nil
+	if e.claim != nil {
+		return // a check that fails leaves the port its address
+	}
 	p.todo = left.followedBy(p.todo)
 	if e.changed || e.said != nil || e.urgent() {
 		p.recorded = now

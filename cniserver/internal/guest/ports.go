@@ -162,7 +162,10 @@ func (g *guestPorts) next(key string, end func()) (p *guestPort, e task) {
 	if !due.IsZero() && !due.After(now) {
 		return p, p.begin(end)
 	}
-	for _, at := range []time.Time{due, p.deadline()} {
+	if at := p.claimDue(); !at.IsZero() && !at.After(now) {
+		return p, p.beginCheck(now, end)
+	}
+	for _, at := range []time.Time{due, p.deadline(), p.claimDue()} {
 		if !at.IsZero() {
 			sleep = min(sleep, at.Sub(now))
 		}

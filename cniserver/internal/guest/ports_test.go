@@ -32,6 +32,8 @@ type followed struct {
 	did      []string
 	heard    []watcher.Sighting // only those of IPv6
 	failures int
+	// keepsAddress says that the guest answers ARP for the port's address.
+	keepsAddress bool
 }
 
 // runPorts runs a test in a synctest bubble, with one port whose lease was discovered by an ADD.
@@ -57,7 +59,15 @@ func runPorts(t *testing.T, change func(*guestPort), test func(*followed)) {
 }
 
 // note is the follow function of guestPorts. It takes a while, as real tasks do.
-func (f *followed) note(ctx context.Context, _ string, e task) (task, error) {
+func (f *followed) note(ctx context.Context, key string, e task) (task, error) {
+	if c := e.claim; c != nil {
+		result := c.seen
+		if f.keepsAddress {
+			result = watcher.SecondAddress{Addr: c.claimed}
+		}
+		f.claimChecked(key, *c, result)
+		return task{}, nil
+	}
 	said := time.Since(f.began).String()
 	for _, event := range e.events {
 		said += " " + event.Reason
@@ -203,6 +213,17 @@ func TestGuestPortsAnswered(t *testing.T) {
 	})
 }
 
+// TestSecondAddress checks that a guest which still has its address keeps it, and isn't asked while it checks a new lease.
+func TestSecondAddress(t *testing.T) {
+	runPorts(t, func(p *guestPort) { p.state.Chooses = true }, func(f *followed) {
+		f.keepsAddress = true
+		f.learned("vm", cnitest.Lease("192.0.2.21"))
+		f.want(t, time.Minute, "0s PortSecurityDropped bound 192.0.2.10")
+		f.see(arpOf("0.0.0.0"), arpOf("192.0.2.22"))
+		f.want(t, time.Minute, "1m3s PortSecurityDropped")
+	})
+}
+
 // TestGuestPortsLearned checks that a port gets an address that the controller has learned at once, unless the port
 // has that address already or is bound.
 func TestGuestPortsLearned(t *testing.T) {
@@ -215,6 +236,7 @@ func TestGuestPortsLearned(t *testing.T) {
 		f.want(t, time.Second)
 		f.learned("vm", learned("192.0.2.21"))
 		f.learned("vm", learned("192.0.2.21"))
+		synctest.Wait()
 		f.learned("vm", learned("192.0.2.22"))
 		f.want(t, time.Second, "1s DHCPAddressChanged bound 192.0.2.21 release 192.0.2.10")
 		f.see(arpOf("192.0.2.22"))

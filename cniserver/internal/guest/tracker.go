@@ -130,6 +130,9 @@ func (g *Tracker) ResumeAll() {
 
 // follow does a task for a guest's port, unless the attachment is gone or is being undone.
 func (g *Tracker) follow(ctx context.Context, key string, t task) (left task, err error) {
+	if t.claim != nil {
+		return task{}, g.checkClaim(ctx, key, *t.claim)
+	}
 	if t.arrived { // nobody reaches the guest until the annotation says this
 		if err := g.tellArrived(ctx, key); err != nil {
 			return t, err
