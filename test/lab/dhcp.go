@@ -116,6 +116,9 @@ func (s *DHCPServer) Reload() error {
 	return s.daemon.process.Signal(syscall.SIGHUP)
 }
 
+// ForgetLeases deletes the leases of a server that is stopped.
+func (s *DHCPServer) ForgetLeases() error { return os.Remove(s.leaseFile) }
+
 // Log returns the server's log, with the options of each message.
 func (s *DHCPServer) Log() string {
 	log, err := os.ReadFile(s.logFile)
