@@ -44,7 +44,7 @@ var allowed = map[string][]string{
 	cni + "podif":        {cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio"},
 	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "vfio"},
 	cni + "ipv6":         {cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet"},
-	cni + "guest":        {cni + "ipv6", cni + "leases", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet"},
+	cni + "guest":        {"internal/ether", cni + "ipv6", cni + "leases", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet"},
 	cni + "diag":         {cni + "leases", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace"},
 	cni + "cnitest":      {cni + "state", "dhcp", "podnet", "vfio"},
 	"cniserver": {

@@ -4,11 +4,15 @@
 package guest
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/mdlayher/packet"
+	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -22,8 +26,13 @@ import (
 // it wouldn't answer, and would take the question for a conflict.
 const settleTime = 3 * time.Second
 
-// checkInterval is the least time between two checks at a port.
-const checkInterval = time.Second
+const (
+	// checkInterval is the least time between two checks at a port.
+	checkInterval = time.Second
+	// A check asks checkTries times, and waits checkWait for each answer.
+	checkTries = 3
+	checkWait  = 300 * time.Millisecond
+)
 
 // claim is a sighting that would give a port the address claimed in place of present.
 type claim struct {
@@ -73,6 +82,15 @@ func startsAddressCheck(seen watcher.Sighting) bool {
 	return false
 }
 
+// hold keeps a claim for its check, unless it may be the guest's answer to the last one.
+func (p *guestPort) hold(now time.Time, c *claim) bool {
+	if !c.isLearned() && c.claimed == p.checked && now.Before(p.nextCheck) {
+		return false
+	}
+	p.claim = p.claim.followedBy(c)
+	return true
+}
+
 // claimDue returns when the port's claim is to be checked; the zero Time if there is none.
 func (p *guestPort) claimDue() time.Time {
 	if p.claim == nil {
@@ -84,6 +102,7 @@ func (p *guestPort) claimDue() time.Time {
 // beginCheck returns the task that checks the port's claim. end cancels it.
 func (p *guestPort) beginCheck(now time.Time, end func()) task {
 	t := task{claim: p.claim}
+	p.checked = p.claim.claimed
 	p.claim = nil
 	p.nextCheck = now.Add(checkInterval)
 	p.end = end
@@ -96,21 +115,27 @@ func (g *Tracker) checkClaim(ctx context.Context, key string, c claim) error {
 	if !ok {
 		return nil
 	}
-	link, err := dhcp.OpenLink("", a.HostIfName)
+	port, err := net.InterfaceByName(a.HostIfName)
 	if err != nil {
 		return err
 	}
-	defer link.Close()
-	for range 2 { // a busy guest may be slow
-		_, err = dhcp.Resolve(ctx, link, link.HardwareAddr(), c.present)
-		if err == nil {
-			g.ports.claimChecked(key, c, watcher.SecondAddress{Addr: c.claimed})
-		}
-		if !errors.Is(err, dhcp.ErrSilent) {
+	conn, err := packet.Listen(port, packet.Raw, unix.ETH_P_ALL, &packet.Config{Filter: onlyARP})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	result := c.seen
+	for range checkTries {
+		answered, err := askInOrder(conn, port.HardwareAddr, c.present, c.claimed)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
+		if answered == c.present {
+			result = watcher.SecondAddress{Addr: c.claimed}
+			break
+		}
 	}
-	g.ports.claimChecked(key, c, c.seen)
+	g.ports.claimChecked(key, c, result)
 	return nil
 }
 

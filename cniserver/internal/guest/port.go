@@ -4,6 +4,7 @@
 package guest
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -65,6 +66,7 @@ type guestPort struct {
 	// claim waits for its check, which begins no earlier than settled and nextCheck; nil for none.
 	claim              *claim
 	settled, nextCheck time.Time
+	checked            netip.Addr // the claimed address of the last check
 	// end cancels the task that is under way; nil if there is none.
 	end func()
 	// recorded is when the state was last written. retry is when to
@@ -94,8 +96,7 @@ func (p *guestPort) see(now time.Time, seen watcher.Sighting) bool {
 		p.settled = now.Add(settleTime)
 	}
 	if c := claimIn(p.state, seen); c != nil {
-		p.claim = p.claim.followedBy(c)
-		return true
+		return p.hold(now, c)
 	}
 	return p.advance(now, seen)
 }

@@ -220,7 +220,10 @@ func TestSecondAddress(t *testing.T) {
 		f.learned("vm", cnitest.Lease("192.0.2.21"))
 		f.want(t, time.Minute, "0s PortSecurityDropped bound 192.0.2.10")
 		f.see(arpOf("0.0.0.0"), arpOf("192.0.2.22"))
-		f.want(t, time.Minute, "1m3s PortSecurityDropped")
+		f.want(t, settleTime, "1m3s PortSecurityDropped")
+		f.keepsAddress = false     // another check would show
+		f.see(arpOf("192.0.2.22")) // the guest's answer
+		f.want(t, time.Minute)
 	})
 }
 

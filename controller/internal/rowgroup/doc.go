@@ -12,4 +12,5 @@
 //	deny/<network>/<namespace>/<direction>  the default deny that a namespace's policies share
 //	set/<network>/<row>                     an address set, while a policy or QoS uses it
 //	dhcp/<network>/<row>                    DHCP options, while a port uses them
+//	lease/<network>/<namespace>/<MAC>       the stored lease of a virtual machine
 package rowgroup
