@@ -49,7 +49,7 @@ func (p *preparer) prepare(ctx context.Context, c call, conf *podnet.NetConf) (*
 		return nil, nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))
 	}
 	request.NADKey = p.attachments.FreeNADKey(c.containerID, c.ifname, request.NADKey)
-	g, err := p.pods.FindGuest(ctx, pod, request.NADKey)
+	g, err := p.pods.FindGuest(ctx, pod, c.ifname, request, conf)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -159,7 +159,7 @@ func newAttachment(c call, conf *podnet.NetConf, pod *corev1.Pod, request podnet
 		Pod:         pod.Name,
 		UID:         podnet.UID(pod),
 		OnNetwork:   state.OnNetwork{Network: conf.Name, NADKey: request.NADKey, MAC: mac.String(), PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID, MTU: conf.MTU},
-		Endpoint:    state.Endpoint{VM: g.VM, Answered: g.Answered},
+		Endpoint:    state.Endpoint{VM: g.VM, SourceVM: g.SourceVM, Answered: g.Answered},
 		Addressing:  state.Addressing{DefaultRoute: request.DefaultRoute, RouteMetric: conf.DHCP.Priority},
 	}
 }

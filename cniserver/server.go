@@ -47,6 +47,11 @@ const (
 //
 // If it also has a method AnnotatedEvent, which takes the arguments of Event and then the Event's annotations as
 // a map[string]string, the server calls that instead of Event.
+//
+// A virtual machine can migrate to another namespace only if it also has this method, which reads a
+// VirtualMachineInstance or VirtualMachineInstanceMigration of kubevirt.io/v1 and returns the API's errors:
+//
+//	GetKubeVirtObject(ctx context.Context, kind, namespace, name string) (*unstructured.Unstructured, error)
 type Pods interface {
 	// GetPod returns a pod as it is now. If there is none, apierrors.IsNotFound holds for the error.
 	GetPod(ctx context.Context, namespace, name string) (*corev1.Pod, error)

@@ -192,6 +192,13 @@ rules:
   - list
   - create
 - apiGroups:
+  - kubevirt.io
+  resources:
+  - virtualmachineinstances
+  - virtualmachineinstancemigrations
+  verbs:
+  - get
+- apiGroups:
   - ""
   resources:
   - nodes

@@ -55,6 +55,8 @@ type Entry struct {
 	DHCP DHCPStatus
 	// Migration is nil if there is nothing to say. Networks.With then keeps what the old entry says.
 	Migration *Migration
+	// NIC is the zero value for a plain pod, and in entries of older versions.
+	NIC NIC
 }
 
 // FollowLease copies what another entry says about the lease and its address. Both
@@ -156,6 +158,7 @@ type wireEntry struct {
 	DHCP     DHCPStatus `json:"dhcp,omitzero"`
 
 	Migration *Migration `json:"migration,omitempty"`
+	NIC       NIC        `json:"nic,omitzero"`
 }
 
 // maxEntries limits the logical ports that a pod can get through its annotation, since
@@ -230,7 +233,7 @@ func parseEntry(raw json.RawMessage) (Entry, error) {
 	if err := json.Unmarshal(raw, &w); err != nil {
 		return Entry{}, err
 	}
-	e := Entry{Routes: w.Routes, Role: w.Role, IPAMMode: w.IPAMMode, DHCP: w.DHCP, Migration: w.Migration}
+	e := Entry{Routes: w.Routes, Role: w.Role, IPAMMode: w.IPAMMode, DHCP: w.DHCP, Migration: w.Migration, NIC: w.NIC}
 	if _, err := hex.DecodeString(w.DHCP.ClientID); err != nil {
 		return Entry{}, fmt.Errorf("field dhcp.client_id: %q: %w", w.DHCP.ClientID, err)
 	}
@@ -277,7 +280,7 @@ func usable(a netip.Addr) bool {
 }
 
 // With returns n with the entry of a NAD key set. The entry keeps those fields that this version doesn't know, since
-// a newer one may have written them. So do the objects dhcp, dhcp.answer and migration in it.
+// a newer one may have written them. So do the objects dhcp, dhcp.answer, migration and nic in it.
 func (n Networks) With(key string, entry Entry) (Networks, error) {
 	old := n.entries[key]
 	if entry.Migration == nil {
@@ -308,7 +311,7 @@ func withUnknown(object, old json.RawMessage, known any) (json.RawMessage, error
 		return nil, err
 	}
 	_ = json.Unmarshal(old, &before)
-	for name, inner := range map[string]any{"dhcp": &DHCPStatus{}, "answer": &Answer{}, "migration": &Migration{}} {
+	for name, inner := range map[string]any{"dhcp": &DHCPStatus{}, "answer": &Answer{}, "migration": &Migration{}, "nic": &NIC{}} {
 		if value, ok := fields[name]; ok {
 			merged, err := withUnknown(value, before[name], inner)
 			if err != nil {
@@ -357,7 +360,7 @@ func (n Networks) Without(key string) Networks {
 func (e *Entry) wire() wireEntry {
 	w := wireEntry{
 		IPs: Texts(e.Addrs), MAC: e.MAC.String(), Gateways: Texts(e.Gateways), Routes: e.Routes,
-		Role: e.Role, IPAMMode: e.IPAMMode, DHCP: e.DHCP, Migration: e.Migration,
+		Role: e.Role, IPAMMode: e.IPAMMode, DHCP: e.DHCP, Migration: e.Migration, NIC: e.NIC,
 	}
 	if len(w.IPs) == 1 {
 		w.IP = w.IPs[0]

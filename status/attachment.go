@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -105,9 +106,7 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 			out[i].Binding = out[i].binding()
 		}
 	}
-	// Multus reports a selection that can't be read.
-	selections, _ := podnet.ParseSelections(pod.Annotations[podnet.SelectionAnnotation], pod.Namespace)
-	for _, s := range selections {
+	for _, s := range podnic.Of(pod, podnet.AnnotationKeyOf(pod)).Selections() {
 		if !slices.Contains(networks.Keys(), s.NADKey) && served(s.Namespace+"/"+s.Name) {
 			out = append(out, newAttachment(pod, s.NADKey, podnet.Entry{}, problems))
 		}

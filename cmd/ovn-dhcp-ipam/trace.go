@@ -18,6 +18,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
@@ -146,11 +147,10 @@ func find(ctx context.Context, from cluster, kind, namespace, name string) (foun
 
 // attachments returns the NAD keys of a pod's attachments: those that the pod selects, and those that it has.
 func attachments(ctx context.Context, from cluster, pod *corev1.Pod, only string) (keys []string, err error) {
-	selections, err := podnet.ParseSelections(pod.Annotations[podnet.SelectionAnnotation], pod.Namespace)
-	if err != nil {
+	if _, err := podnet.ParseSelections(pod.Annotations[podnet.SelectionAnnotation], pod.Namespace); err != nil {
 		return nil, err
 	}
-	for _, s := range selections {
+	for _, s := range podnic.Of(pod, podnet.AnnotationKeyOf(pod)).Selections() {
 		if config, err := from.NADConfig(ctx, s.Namespace, s.Name); err == nil && !podnet.IsDHCP([]byte(config)) {
 			continue // another program serves it
 		}

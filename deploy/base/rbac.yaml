@@ -19,6 +19,10 @@ rules:
 - apiGroups: [""]
   resources: [events]
   verbs: [list, create]
+# Whether a virtual machine really sends its guest to another namespace. Optional: nothing else needs it.
+- apiGroups: [kubevirt.io]
+  resources: [virtualmachineinstances, virtualmachineinstancemigrations]
+  verbs: [get]
 # Whether the cluster has OVN-Kubernetes.
 - apiGroups: [""]
   resources: [nodes]

@@ -261,7 +261,9 @@ func usesOf() map[string]map[string]use {
 				return c.Event(ctx, pod.Namespace, pod.Name, podnet.UID(pod), corev1.EventTypeNormal, "Reason", "message")
 			}},
 			"create tokenreviews": authorize, "create subjectaccessreviews": authorize,
-			"list nodes": checkForm, "get configmaps": checkForm,
+			"get virtualmachineinstances":          readKubeVirt("VirtualMachineInstance"),
+			"get virtualmachineinstancemigrations": readKubeVirt("VirtualMachineInstanceMigration"),
+			"list nodes":                           checkForm, "get configmaps": checkForm,
 			"get namespaces": {"identify the cluster", func(ctx context.Context, _ *rightsWorld, c *Client) error {
 				_, err := c.ClusterID(ctx)
 				return err
@@ -293,6 +295,17 @@ func usesOf() map[string]map[string]use {
 			"list leases": chooseKey, "get configmaps": chooseKey, "create configmaps": chooseKey, "update configmaps": chooseKey,
 		},
 	}
+}
+
+// readKubeVirt asks for an object of KubeVirt, whose CRDs the cluster lacks.
+func readKubeVirt(kind string) use {
+	return use{"read a " + kind, func(ctx context.Context, _ *rightsWorld, c *Client) error {
+		_, err := c.GetKubeVirtObject(ctx, kind, "default", "vm1")
+		if apierrors.IsNotFound(err) {
+			return nil
+		}
+		return err
+	}}
 }
 
 // followedKinds returns the kinds that a Source follows, with their resources.

@@ -94,6 +94,9 @@ func (g *Tracker) announce(ctx context.Context, key string, port watcher.State) 
 	if !ok || a.State == state.Leaving || a.Device != nil {
 		return nil // a guest with a device announces itself
 	}
+	if !port.Lease.Addr.IsValid() && a.SourceVM != "" && !a.Answered {
+		return nil // it had no lease in the source either, and QEMU announces its MAC address
+	}
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
 	link, err := podif.OpenPodEnd(a)

@@ -119,11 +119,11 @@ func (m *Manager) fromController(ctx context.Context, a *state.Add) podnet.DHCPS
 }
 
 // inherit takes the guest's address from the pod that the guest still runs in. A guest from another
-// cluster has no address here yet. ours converts wall-clock time to the keeper's clock.
+// cluster has no address here yet, and a migration's target doesn't wait for one. ours converts wall-clock time to the keeper's clock.
 func inherit(a *state.Add, now time.Time, ours func(time.Time) time.Time) error {
 	a.MigratedState = podapi.MigratedState(now, a.HWAddr, a.Guest.Entry, ours)
 	a.Lease = a.MigratedState.Lease
-	if a.Guest.SourcePod != "" && !a.Lease.Addr.IsValid() {
+	if a.Guest.SourcePod != "" && !a.Guest.Target && !a.Lease.Addr.IsValid() {
 		return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("virtual machine %s is migrating from pod %s, which has no address on network %s yet", a.VM, a.Guest.SourcePod, a.Network))
 	}
 	a.Discovered = &a.Lease

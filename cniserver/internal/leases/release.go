@@ -84,7 +84,7 @@ func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease d
 // the lease, which nobody would release then. The keeper knows whether an attachment of this node has it.
 var errMayGetIt = errors.New("a newer sandbox is the same DHCPv6 client, and may still get the lease")
 
-// takesOverMAC returns the entry with this MAC address on the attachment's NAD, if pod is another pod than the
+// takesOverMAC returns the entry with this MAC address on the attachment's link, if pod is another pod than the
 // attachment's and has not completed.
 func takesOverMAC(pod *corev1.Pod, annotation podnet.AnnotationKey, a state.Attachment, mac net.HardwareAddr) (e podnet.Entry, ok bool) {
 	if podnet.UID(pod) == a.UID || pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
@@ -95,7 +95,9 @@ func takesOverMAC(pod *corev1.Pod, annotation podnet.AnnotationKey, a state.Atta
 		return e, false
 	}
 	for _, key := range networks.Keys() {
-		if e, _, err := networks.Entry(key); err == nil && podnet.NADName(key) == podnet.NADName(a.NADKey) && e.MAC.String() == mac.String() {
+		e, _, err := networks.Entry(key)
+		sameLink := podnet.NADName(key) == podnet.NADName(a.NADKey) || e.NIC.SameLink(a.NIC())
+		if err == nil && sameLink && e.MAC.String() == mac.String() {
 			return e, true
 		}
 	}

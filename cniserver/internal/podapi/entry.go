@@ -23,6 +23,7 @@ func entryOf(a state.Attachment, state string, lease dhcp.Lease, routes []dhcp.R
 	e := podnet.Entry{MAC: a.HardwareAddr(), Role: podnet.RoleSecondary, IPAMMode: podnet.IPAMTypeDHCP, DHCP: podnet.DHCPStatus{
 		State: state, ClientID: a.ClientID, IPv6: a.IPv6 != nil, Server: lease.Server, Expires: lease.Expires.UTC().Truncate(time.Second),
 	}}
+	e.NIC = a.NIC()
 	e.DHCP.Broadcast = state == "" && a.VM == ""
 	if lease.Addr.IsValid() {
 		e.Addrs = []netip.Prefix{lease.Addr}

@@ -6,17 +6,19 @@ package podapi
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// FindGuest returns what is known of the virtual machine in
-// a pod, or the zero guest if there is none.
-func (r *Reader) FindGuest(ctx context.Context, pod *corev1.Pod, nadKey string) (state.Guest, error) {
+// FindGuest returns what is known of the virtual machine in a pod, and of its NIC behind the interface ifname.
+// It returns the zero Guest for a plain pod.
+func (r *Reader) FindGuest(ctx context.Context, pod *corev1.Pod, ifname string, request podnet.Request, conf *podnet.NetConf) (state.Guest, error) {
 	g := state.Guest{Workload: state.Workload{VM: podnet.VMName(pod)}}
 	if g.VM == "" {
 		return g, nil
@@ -26,23 +28,59 @@ func (r *Reader) FindGuest(ctx context.Context, pod *corev1.Pod, nadKey string) 
 		return g, fmt.Errorf("list the other pods of virtual machine %s/%s: %w", pod.Namespace, g.VM, err)
 	}
 	source, elsewhere := r.annotation.Elsewhere(pod, pods)
-	g.Migrating = elsewhere && source == nil
-	// The pod that the machine runs in counts first, then the youngest of the others.
-	others := slices.DeleteFunc(slices.Clone(pods), func(p *corev1.Pod) bool { return !podnet.SameVM(p, pod) })
-	slices.SortFunc(others, func(a, b *corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
-	if source != nil {
-		others = append([]*corev1.Pod{source}, others...)
+	g.Target = elsewhere && podnet.LauncherOf(pod, podnet.Networks{}).Target
+	if elsewhere && source == nil {
+		if source, err = r.findSender(ctx, pod); err != nil {
+			return g, err
+		}
+		g.Migrating = source == nil // from another cluster
 	}
-	for _, p := range others {
-		e, ok, err := r.annotation.Entry(p, nadKey)
-		if !ok || err != nil {
-			continue // an error is reported on that pod
+	own := podnic.Of(pod, r.annotation)
+	var sourceNICs podnic.Pod
+	if source == nil {
+		g.MAC = r.formerMAC(pod, pods, ifname, request)
+	} else {
+		sourceNICs = podnic.Of(source, r.annotation)
+		g.SourceVM = source.Namespace + "/" + podnet.VMName(source)
+		if nic, ok := own.Counterpart(sourceNICs, ifname, request); ok {
+			return continueNIC(g, source.Name, nic, conf), nil
 		}
-		g.MAC = e.MAC
-		if p == source {
-			g.Migrating, g.Entry, g.SourcePod = true, e, p.Name
-		}
-		return g, nil
+		g.MAC = sourceNICs.ReportedMAC(ifname) // the former NAD may be another plugin's
+	}
+	if g.MAC == nil || own.UsesMAC(g.MAC, request.NADKey) {
+		g.MAC = r.freeMAC(pod, request.NADKey, own, sourceNICs)
 	}
 	return g, nil
+}
+
+// continueNIC returns g with what a NIC of the source brings along to the network of conf. On another link that
+// is only the MAC address, and the ADD is that of a new NIC.
+func continueNIC(g state.Guest, sourcePod string, nic podnic.NIC, conf *podnet.NetConf) state.Guest {
+	g.MAC = nic.Entry.MAC
+	link := podnet.NIC{Network: conf.Name, PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID}
+	switch {
+	case podnet.NADName(nic.Key) == conf.NADName, nic.Entry.NIC.SameLink(link):
+		g.Migrating = true
+		g.Entry = nic.Entry
+		g.SourcePod = sourcePod
+	case nic.Entry.NIC.Network == "":
+		// An older version's entry doesn't name its link. The controller knows both NADs, and copies the lease if
+		// it is valid here.
+		g.Migrating = true
+	}
+	return g
+}
+
+// formerMAC returns the MAC address that a NIC has on the same NAD in the machine's youngest other pod, or nil.
+func (r *Reader) formerMAC(pod *corev1.Pod, pods []*corev1.Pod, ifname string, request podnet.Request) net.HardwareAddr {
+	own := podnic.Of(pod, r.annotation)
+	others := slices.DeleteFunc(slices.Clone(pods), func(p *corev1.Pod) bool { return !podnet.SameVM(p, pod) })
+	slices.SortFunc(others, func(a, b *corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
+	for _, other := range others {
+		nic, ok := own.Counterpart(podnic.Of(other, r.annotation), ifname, request)
+		if ok && podnet.NADName(nic.Key) == podnet.NADName(request.NADKey) {
+			return nic.Entry.MAC
+		}
+	}
+	return nil
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
+func lan() *podnet.NetConf { return &podnet.NetConf{NADName: "ns/lan"} }
+
 // TestGuestOf checks which MAC address an attachment gets, and whether a guest is to migrate to it.
 func TestGuestOf(t *testing.T) {
 	const (
@@ -48,7 +50,7 @@ func TestGuestOf(t *testing.T) {
 				pod = cnitest.Launcher("pod", 0, "")
 			}
 			pods := NewReader(cnitest.Pods(append(test.others, pod)), podnet.Annotation, "cluster")
-			g, err := pods.FindGuest(t.Context(), pod, "ns/lan")
+			g, err := pods.FindGuest(t.Context(), pod, "net1", podnet.Request{NADKey: "ns/lan"}, lan())
 			if err != nil {
 				t.Fatal(err)
 			}

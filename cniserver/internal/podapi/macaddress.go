@@ -11,21 +11,31 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // MACFor returns the MAC address of an attachment: the one that is asked for, else the one
-// that the virtual machine has, else one that derives from the name of the machine or pod.
+// that FindGuest has found for a virtual machine, else one that derives from the pod's name.
 func (r *Reader) MACFor(pod *corev1.Pod, request podnet.Request, g state.Guest) net.HardwareAddr {
 	switch {
 	case request.MAC != nil:
 		return request.MAC
 	case g.MAC != nil:
 		return g.MAC
-	case g.VM != "":
-		return podnet.DeriveVMMAC(r.clusterID, pod.Namespace, g.VM, request.NADKey)
 	}
 	return podnet.DeriveMAC(r.clusterID, pod.Namespace, pod.Name, request.NADKey)
+}
+
+// freeMAC derives the MAC address of a machine's new NIC. A NIC that has moved up in the selection may still have
+// the one of this NAD key. The alternatives derive from the key too, so that concurrent ADDs don't choose the same.
+func (r *Reader) freeMAC(pod *corev1.Pod, nadKey string, own, source podnic.Pod) net.HardwareAddr {
+	for seed := nadKey; ; seed += "+" {
+		mac := podnet.DeriveVMMAC(r.clusterID, pod.Namespace, podnet.VMName(pod), seed)
+		if !own.UsesMAC(mac, nadKey) && !source.UsesMAC(mac, "") {
+			return mac
+		}
+	}
 }
 
 // HasDerivedMAC reports whether an attachment's MAC address derives from the name of its pod, or
@@ -39,10 +49,10 @@ func (r *Reader) HasDerivedMAC(a state.Attachment) bool {
 
 // MACCandidates returns the pods that can have an attachment's MAC address. If
 // the address was asked for, that is any pod. If it derives from a name,
-// only the pod of that name or the pods of that virtual machine can have it.
+// only the pod of that name or the pods of that virtual machine can have it, unless the guest has left the machine.
 func (r *Reader) MACCandidates(ctx context.Context, a state.Attachment) ([]*corev1.Pod, error) {
 	switch {
-	case !r.HasDerivedMAC(a):
+	case !r.HasDerivedMAC(a), a.Answered && r.mayHaveSentGuest(ctx, a):
 		return r.api.ListPods(ctx, corev1.NamespaceAll, nil)
 	case a.VM != "":
 		return r.api.ListPods(ctx, a.Namespace, nil)

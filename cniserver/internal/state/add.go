@@ -50,12 +50,16 @@ func (a *Add) WatchesPort() bool { return a.Conf.Learn != podnet.LearnOff || a.A
 // Guest is what a virtual machine's other pods say about it.
 type Guest struct {
 	Workload
-	// MAC is the machine's MAC address on the network, nil if none is known.
+	// MAC is the NIC's MAC address, unless the pod asks for another one.
 	MAC net.HardwareAddr
 	// Entry is the annotation entry of the pod that the machine migrates from, and
-	// SourcePod is that pod's name. Both are zero if there is no such pod in this cluster.
+	// SourcePod is that pod's name. Both are zero unless that pod is in this cluster and has the NIC on the same link.
 	Entry     podnet.Entry
 	SourcePod string
+	// SourceVM is as in Endpoint.
+	SourceVM string
+	// Target says that KubeVirt has made the pod for a migration that is under way. The NIC may be a new one.
+	Target bool
 }
 
 // AddressSource says who uses the address, and where an ADD gets it.

@@ -63,6 +63,9 @@ type Endpoint struct {
 	// has it. Discovered is the guest's lease, as the ADD has found it out.
 	VM         string      `json:"vm,omitempty"`
 	Discovered *dhcp.Lease `json:"discovered,omitempty"`
+	// SourceVM is the "namespace/name" of the machine in whose pod the guest ran at the ADD. It is empty unless
+	// that was another pod of this cluster.
+	SourceVM string `json:"source_vm,omitempty"`
 	// Answered says that OVN answers the guest's DHCP client, and the keeper keeps the lease.
 	Answered bool `json:"answered,omitempty"`
 	// Device is the attachment's virtual function, and HostIfName then its representor; nil for a veth pair.

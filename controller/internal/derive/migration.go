@@ -9,7 +9,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -21,27 +20,12 @@ import (
 // and controller, the former pod's controller goes first: it disables its port, and then says
 // so in that pod's annotation.
 
-// vmName returns the "namespace/name" of a pod's virtual machine; "" if there is none.
-func vmName(namespace string, p *pod) string {
-	if p == nil || p.vm == "" {
-		return ""
-	}
-	return namespace + "/" + p.vm
-}
-
-// sameVM reports whether two ports belong to the same virtual machine, which may
-// have its addresses on both.
-func (s *sourceObjects) sameVM(a, b rowgroup.Key) bool {
-	vm := vmName(a.Namespace, s.pods.Get(a.PodName()))
-	return vm != "" && vm == vmName(b.Namespace, s.pods.Get(b.PodName()))
-}
-
-// guestPod returns the pod in which the guest of a virtual machine runs; "" if it runs in none. It
+// guestPod returns the pod in which the guest of a pod runs; "" if it runs in none. It
 // ignores the pod that without names.
-func (s *sourceObjects) guestPod(vm, without string) string {
+func (s *sourceObjects) guestPod(of *pod, without string) string {
 	var names []string
 	var launchers []podnet.Launcher
-	for name := range s.podsByVM.Get(vm) {
+	for _, name := range s.podsOfGuest(of) {
 		if p := s.pods.Get(name); p.active && name != without {
 			names, launchers = append(names, name), append(launchers, p.launcher)
 		}
@@ -68,19 +52,18 @@ func (st *State) migration(k rowgroup.Key, p *pod, e entry) migration {
 	if p.vm == "" {
 		return migration{}
 	}
-	vm := vmName(k.Namespace, p)
-	guest := st.objects.guestPod(vm, "")
+	guest := st.objects.guestPod(p, "")
 	if guest == k.PodName() {
-		waits := st.awaitsYield(k, p, st.objects.guestPod(vm, guest))
+		waits := st.awaitsYield(p, e, st.objects.guestPod(p, guest))
 		return migration{disabled: waits, arrived: waits}
 	}
 	if guest == "" {
 		return migration{disabled: true} // the guest comes from another cluster
 	}
 	other := st.objects.pods.Get(guest)
-	theirs, ok := other.entry(rowgroup.Port(k.NADKey, k.Namespace, object.Pod(guest).Name))
-	if !ok || theirs.err != nil {
-		return migration{} // only this pod joins the machine to the network
+	theirs, ok := st.networks.counterpart(e, other)
+	if !ok {
+		return migration{} // only this pod joins the NIC to the link
 	}
 	out := migration{disabled: true}
 	if !p.launcher.Awaited() {
@@ -88,7 +71,7 @@ func (st *State) migration(k rowgroup.Key, p *pod, e entry) migration {
 			out.note = yielding(types.UID(other.uid))
 		}
 	} else if e.State != "" && theirs.State != "" && !e.sameLease(theirs) {
-		out.note = st.following(k, other)
+		out.note = st.following(theirs.key, other)
 	}
 	return out
 }
@@ -96,13 +79,13 @@ func (st *State) migration(k rowgroup.Key, p *pod, e entry) migration {
 // awaitsYield reports whether the port of the pod that a guest has migrated to must wait until
 // another zone's controller has disabled the port of the former pod. It doesn't wait for a pod that
 // is gone or on a dead node, since no guest runs there.
-func (st *State) awaitsYield(k rowgroup.Key, p *pod, former string) bool {
-	h, other := st.rows.Get(k), st.objects.pods.Get(former)
+func (st *State) awaitsYield(p *pod, e entry, former string) bool {
+	h, other := st.rows.Get(e.key), st.objects.pods.Get(former)
 	if other == nil || !p.launcher.Target || st.objects.placeOf(p) != here || st.objects.placeOf(other) != elsewhere || h.present && !h.disabled {
 		return false
 	}
-	e, ok := other.entry(rowgroup.Port(k.NADKey, k.Namespace, object.Pod(former).Name))
-	return ok && e.yieldedTo != p.uid && !st.objects.onDeadNode(other)
+	theirs, ok := st.networks.counterpart(e, other)
+	return ok && theirs.yieldedTo != p.uid && !st.objects.onDeadNode(other)
 }
 
 // sameLease reports whether two entries have the same addresses and the same lease.
@@ -111,14 +94,15 @@ func (e entry) sameLease(other entry) bool {
 		e.clientID() == other.clientID() && e.State == other.State && e.Expires.Equal(other.Expires) && e.Answer.Equal(other.Answer)
 }
 
-// SiblingPorts returns the enabled ports of the same virtual machine. They may have the addresses that
+// SiblingPorts returns the enabled ports of the guest's other pods. They may have the addresses that
 // k is to get, so all must change in one transaction.
 func (st *State) SiblingPorts(k rowgroup.Key) []rowgroup.Key {
 	var out []rowgroup.Key
-	for name := range st.objects.podsByVM.Get(vmName(k.Namespace, st.objects.pods.Get(k.PodName()))) {
-		other := rowgroup.Port(k.NADKey, k.Namespace, object.Pod(name).Name)
-		if h := st.rows.Get(other); other != k && h.present && !h.disabled {
-			out = append(out, other)
+	for _, name := range st.objects.podsOfGuest(st.objects.pods.Get(k.PodName())) {
+		for other := range st.ports.byPod.Get(name) {
+			if h := st.rows.Get(other); name != k.PodName() && h.present && !h.disabled {
+				out = append(out, other)
+			}
 		}
 	}
 	return out
@@ -144,7 +128,7 @@ func yielding(to types.UID) EntryEdit {
 }
 
 // following copies the state of a guest's lease from the pod in which the guest runs to the entry of
-// the pod that it is to migrate to. The former must have a valid entry.
+// the pod that it is to migrate to. k is the former's port, and must have a valid entry.
 func (st *State) following(k rowgroup.Key, guest *pod) EntryEdit {
 	from, _, _ := st.annotation.EntryIn(guest.annotation, k.NADKey)
 	return func(e *podnet.Entry) {

@@ -29,6 +29,8 @@ type pod struct {
 	annotation string
 	// vm is the name of the virtual machine that runs in the pod; "" for none.
 	vm string
+	// origin is the "namespace/name" of another machine that sends its guest to the pod; "" for none.
+	origin string
 	// launcher is what podnet.GuestPod needs to know about a virtual machine's pod.
 	launcher podnet.Launcher
 	// active means that the pod is scheduled and not completed, leaving that it is being deleted.
@@ -50,6 +52,7 @@ type entry struct {
 	podnet.DHCPStatus
 	// yieldedTo is the UID of the pod in favor of whose port this one was disabled; "" for none.
 	yieldedTo string
+	nic       podnet.NIC
 	// err is why the entry can't be used; the other fields, except key, are unset then.
 	err error
 }
@@ -84,6 +87,7 @@ func parsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *pod {
 			e := parseEntry(annotation, networks, nadKey)
 			e.key = rowgroup.Port(nadKey, p.Namespace, p.Name)
 			out.entries = append(out.entries, e)
+			out.origin = cmp.Or(out.origin, e.nic.Origin)
 		}
 	}
 	return out
@@ -98,7 +102,7 @@ func parseEntry(annotation podnet.AnnotationKey, networks podnet.Networks, nadKe
 	if err != nil {
 		return entry{err: err}
 	}
-	out := entry{mac: e.MAC.String(), gateways: e.Gateways, DHCPStatus: e.DHCP}
+	out := entry{mac: e.MAC.String(), gateways: e.Gateways, DHCPStatus: e.DHCP, nic: e.NIC}
 	for _, prefix := range e.Addrs {
 		if !out.hasAddr(prefix.Addr()) {
 			out.addrs = append(out.addrs, prefix)

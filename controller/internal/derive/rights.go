@@ -140,13 +140,23 @@ func (r *rights) precedes(a rowgroup.Key, ofA claim, b rowgroup.Key, ofB claim) 
 	return cmp.Or(pa.created.Compare(pb.created), a.Compare(b)) < 0
 }
 
-// claimOfMAC returns a port's claim to a MAC address. Ports in other zones can't be seen, but an
-// address in the pod's annotation shows that there is one.
+// claimOfMAC returns a port's claim to a MAC address.
 func (r *rights) claimOfMAC(k rowgroup.Key, mac string) claim {
 	p, e, ok := r.objects.entryOf(k)
 	c := claim{wants: ok && e.mac == mac, has: r.rows.Get(k).mac == mac, weak: r.objects.givenUp(k)}
-	c.has = c.has || c.wants && r.objects.placeOf(p) != here && len(e.addrs) > 0
+	c.has = c.has || c.wants && r.nicHas(p, e, func(row held) bool { return row.mac == mac })
 	return c
+}
+
+// nicHas reports whether an entry's NIC has a port for which inRow holds, in any pod of its guest. So a pod that was
+// refused the source's MAC address can't keep it from the target. Ports in other zones can't be seen, but an
+// address or a guest's state in the annotation shows that there is one.
+func (r *rights) nicHas(p *pod, e entry, inRow func(held) bool) bool {
+	has := func(p *pod, e entry) bool {
+		attached := len(e.addrs) > 0 || p.vm != "" && e.State != ""
+		return inRow(r.rows.Get(e.key)) || attached && r.objects.placeOf(p) != here
+	}
+	return has(p, e) || r.anyCounterpart(p, e, has)
 }
 
 // claimOfClient returns a port's claim to a client identifier. For a default identifier,
@@ -158,7 +168,7 @@ func (r *rights) claimOfClient(k rowgroup.Key, id string) claim {
 		return r.claimOfMAC(k, e.mac)
 	}
 	c := claim{wants: ok && e.clientID() == id, has: r.rows.Get(k).client == id, weak: ok && p.vm != "" || r.objects.givenUp(k)}
-	c.has = c.has || c.wants && r.objects.placeOf(p) != here && len(e.addrs) > 0
+	c.has = c.has || c.wants && r.nicHas(p, e, func(row held) bool { return row.client == id })
 	return c
 }
 
@@ -167,7 +177,7 @@ func (r *rights) claimOfIP(k rowgroup.Key, a netip.Addr) claim {
 	if ok && e.hasAddr(a) {
 		// While the node lives, the state of the lease says nothing about IPv6 addresses.
 		unconfirmed := a.Is4() && (p.open(e) || e.State == podnet.StateLost || r.usesOthersClientID(k, p, e))
-		return claim{wants: true, has: r.hasIP(k, p, a), weak: unconfirmed || r.lapsed(p, e) || r.objects.givenUp(k)}
+		return claim{wants: true, has: r.hasIP(p, e, a), weak: unconfirmed || r.lapsed(p, e) || r.objects.givenUp(k)}
 	}
 	// The pod doesn't want the address, but its row may still have it.
 	return claim{has: r.rows.Get(k).hasAddr(a), weak: true}
@@ -175,18 +185,11 @@ func (r *rights) claimOfIP(k rowgroup.Key, a netip.Addr) claim {
 
 // hasIP reports whether the port of an active pod has an address that it wants. If a virtual machine has an
 // address in one of its pods, it has it in all. So nobody else gets the address during a migration.
-func (r *rights) hasIP(k rowgroup.Key, p *pod, a netip.Addr) bool {
-	if r.rows.Get(k).hasAddr(a) || r.objects.placeOf(p) != here {
-		return true
+func (r *rights) hasIP(p *pod, e entry, a netip.Addr) bool {
+	has := func(p *pod, e entry) bool {
+		return e.hasAddr(a) && (r.rows.Get(e.key).hasAddr(a) || r.objects.placeOf(p) != here)
 	}
-	for name := range r.objects.podsByVM.Get(vmName(k.Namespace, p)) {
-		other := rowgroup.Port(k.NADKey, k.Namespace, object.Pod(name).Name)
-		q, e, ok := r.objects.entryOf(other)
-		if ok && e.hasAddr(a) && other != k && (r.rows.Get(other).hasAddr(a) || r.objects.placeOf(q) != here) {
-			return true
-		}
-	}
-	return false
+	return has(p, e) || r.anyCounterpart(p, e, has)
 }
 
 // usesOthersClientID reports whether a guest got its address with the client identifier of another port.

@@ -143,7 +143,7 @@ func (st *State) storePod(name string, p *pod) {
 func (st *State) count(name string, p *pod, n int) {
 	x := st.ports
 	st.objects.podsByNode.Add(p.node, name, n)
-	if vm := vmName(p.namespace, p); vm != "" {
+	for _, vm := range p.machines() {
 		st.objects.podsByVM.Add(vm, name, n)
 	}
 	for _, e := range p.entries {
