@@ -83,8 +83,11 @@ func waitFor(ctx context.Context) time.Duration {
 	return serverWait
 }
 
-// mayStartWithoutLease reports whether an ADD succeeds without a lease. Somebody has to notice the later one.
-func mayStartWithoutLease(a *state.Add) bool { return a.Conf.DHCP.StartWithoutLease && a.WatchesPort() }
+// mayStartWithoutLease reports whether an ADD succeeds without a lease. Somebody has to notice the later one,
+// except for the new NIC of a migration's target: that must not hold up the whole machine, or a drain.
+func mayStartWithoutLease(a *state.Add) bool {
+	return a.Guest.Target || a.Conf.DHCP.StartWithoutLease && a.WatchesPort()
+}
 
 // storedLease returns the lease that the machine had before: the one that this node still keeps for
 // an older pod, or the one that the controller has stored.
@@ -154,6 +157,9 @@ func (m *Manager) startWithoutLease(ctx context.Context, a *state.Add, why error
 	until := "its port is open and guarded until the guest has an address"
 	if a.Answered {
 		until = "OVN answers the guest once the node has one"
+	}
+	if !a.WatchesPort() {
+		until = "with learn: off this NIC has no network until the machine is started again"
 	}
 	m.pods.Event(ctx, a.Attachment, corev1.EventTypeWarning, reasonNoLease,
 		fmt.Sprintf("network %s: the machine starts without a lease, and %s: %v", a.Network, until, why))
