@@ -46,7 +46,10 @@ func (r *restorer) run(ctx context.Context) error {
 // look notes which entries of a pod have to be restored.
 func (r *restorer) look(pod *corev1.Pod) {
 	for key, a := range r.attachments.All() {
-		if a.Namespace == pod.Namespace && a.Pod == pod.Name && a.UID == podnet.UID(pod) && r.isWrong(a, r.pods.Annotation().Value(pod)) {
+		if a.Namespace != pod.Namespace || a.Pod != pod.Name || a.UID != podnet.UID(pod) {
+			continue
+		}
+		if annotation := r.pods.Annotation().Value(pod); r.isWrong(a, annotation) || r.pods.LacksNIC(a, annotation) {
 			r.changed.AddAfter(key, restoreInterval)
 		}
 	}
@@ -55,8 +58,11 @@ func (r *restorer) look(pod *corev1.Pod) {
 // restore writes an attachment's entry again if it is still wrong.
 func (r *restorer) restore(ctx context.Context, a state.Attachment) error {
 	pod, err := r.pods.PodOf(ctx, a)
-	if err != nil || pod == nil || !r.isWrong(a, r.pods.Annotation().Value(pod)) {
+	if err != nil || pod == nil {
 		return err
+	}
+	if annotation := r.pods.Annotation().Value(pod); !r.isWrong(a, annotation) {
+		return r.pods.AddNIC(ctx, a, annotation)
 	}
 	e, err := r.entry(a)
 	if err != nil {
