@@ -24,6 +24,10 @@ func TestGuestOf(t *testing.T) {
 	)
 	plain := cnitest.Launcher("pod", 0, "")
 	plain.Labels = nil
+	foreign := cnitest.Launcher("a", 9, "")
+	foreign.Annotations["k8s.v1.cni.cncf.io/network-status"] = `[{"interface":"net1","mac":"02:00:00:00:00:04"}]`
+	older := cnitest.Launcher("a", 9, other)
+	older.Annotations[podnet.SelectionAnnotation] = "wan"
 	derived := podnet.DeriveVMMAC("cluster", "ns", "vm1", "ns/lan").String()
 	for _, test := range []struct {
 		name     string
@@ -41,6 +45,8 @@ func TestGuestOf(t *testing.T) {
 		{name: "a VM that migrates", others: []*corev1.Pod{cnitest.Launcher("a", 9, entry1), cnitest.Completed(cnitest.Launcher("b", 5, entry2))}, mac: "02:00:00:00:00:01", migrates: true},
 		{name: "a VM that migrates from before it has an address", others: []*corev1.Pod{cnitest.Launcher("a", 9, entry2)}, mac: "02:00:00:00:00:02", migrates: true},
 		{name: "a VM that migrates to one more network", others: []*corev1.Pod{cnitest.Launcher("a", 9, other)}, mac: derived},
+		{name: "a VM that migrates from another plugin's NAD", others: []*corev1.Pod{foreign}, mac: "02:00:00:00:00:04"},
+		{name: "a VM that migrates from an older version's entry on another NAD", others: []*corev1.Pod{older}, mac: "02:00:00:00:00:03", migrates: true},
 		{name: "the source of a migration", others: []*corev1.Pod{cnitest.Launcher("z", -5, entry1)}, mac: "02:00:00:00:00:01"},
 		{name: "an annotation that can't be read", others: []*corev1.Pod{cnitest.Completed(cnitest.Launcher("a", 5, "x")), cnitest.Completed(cnitest.Launcher("b", 9, entry1))}, mac: "02:00:00:00:00:01"},
 	} {

@@ -1,0 +1,60 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
+)
+
+// TestMigrationIsNotBlocked migrates machines in circumstances in which a first ADD would fail.
+func TestMigrationIsNotBlocked(t *testing.T) {
+	runCases(t, twoNodes, map[string]func(a, b home){
+		"no address and no server": migrateWithoutServer,
+		"refused rival":            migratePastRival,
+	})
+}
+
+// migrateWithoutServer adds NICs while the DHCP server is down, and then migrates these without an address.
+func migrateWithoutServer(a, b home) {
+	answered := a.answeredNAD("default", "answered", "answered")
+	m := kubevirt.New("default", "outage", "lan")
+	source := a.launch(m, m.Start(a.name()))
+	g := source.boot("nic1")
+	back := func() *launched {
+		a.must(a.Lab.DHCP.Stop())
+		defer func() { a.must(a.Lab.DHCP.Start(a.t.Context())) }()
+		m.NICs = append(m.NICs, kubevirt.NIC{Name: "nic2", NAD: "lan"}, kubevirt.NIC{Name: "nic3", NAD: "default/answered"})
+		source.change(m.Select)
+		there := source.handOver(g, "nic1", source.targetAt(b, answered))
+		a.told(there.pod, "StartedWithoutLease", "network lan")
+		return there.handOver(g, "nic1", there.targetAt(a, answered))
+	}()
+	for _, name := range []string{"nic2", "nic3"} {
+		late := a.off(back.nics[name])
+		a.on(late, 1)
+		a.connected(late)
+	}
+}
+
+// migratePastRival migrates while a pod that is older than the target waits for the guest's MAC address.
+func migratePastRival(a, b home) {
+	m := kubevirt.New("default", "envied", "lan")
+	source := a.launch(m, m.Start(a.name()))
+	g := source.boot("nic1")
+	rival := b.Pod("other", "rival", b.node, "rival")
+	rival.CreationTimestamp = metav1.NewTime(time.Now().Add(-time.Hour))
+	// The entry is that of an ADD which waits for its port.
+	rival.Annotations = map[string]string{podnet.Annotation: fmt.Sprintf(`{"default/lan":{"mac_address":%q,"ipam_mode":"dhcp"}}`, g.MAC)}
+	b.must(b.PutPod(rival))
+	source.handOver(g, "nic1", source.targetAt(b))
+}
