@@ -22,7 +22,7 @@ rules:
 - apiGroups: [""]
   resources: [events]
   verbs: [list, create]
-# Whether a virtual machine really sends its guest to another namespace. Optional: nothing else needs it.
+# Whether a virtual machine really sends its guest to another namespace. Everything else works without it.
 - apiGroups: [kubevirt.io]
   resources: [virtualmachineinstances, virtualmachineinstancemigrations]
   verbs: [get]
