@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -112,8 +113,8 @@ func (g benchGuest) has(addr netip.Addr) func(logicalPort) bool {
 
 // guest adds a virtual machine whose guest has no DHCP client.
 func (l *learning) guest(ctx context.Context, name string) (g benchGuest, err error) {
-	pod := l.Pod("default", name, 0, name)
-	pod.Labels = map[string]string{"vm.kubevirt.io/name": name}
+	machine := kubevirt.New("default", name, l.network.Name)
+	pod := machine.Start(l.Lab.Nodes[0].Name)
 	if err := l.PutPod(pod); err != nil {
 		return g, err
 	}
@@ -134,10 +135,10 @@ func (l *learning) guest(ctx context.Context, name string) (g benchGuest, err er
 	}
 	g.device = r.Interfaces[0].Name
 	g.port = podnet.PortName("default/lan", pod.Namespace, pod.Name)
-	if g.Guest, err = l.Lab.AddGuest(ctx, netns, "net1", mac, name); err != nil {
+	if g.Guest, err = l.Lab.AddGuest(ctx, netns, machine.Interface("nic1"), mac, name); err != nil {
 		return g, err
 	}
-	return g, l.Lab.InNetns(ctx, g.Netns, "ip", "link", "set", "eth0", "up").Run()
+	return g, g.LinkUp(ctx)
 }
 
 // lease gets a guest one address after the other, each with another client identifier.

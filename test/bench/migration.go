@@ -13,11 +13,13 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -35,6 +37,8 @@ type place struct {
 type migrating struct {
 	places  [2]place
 	network site.Network
+	machine *kubevirt.Machine
+	pods    []*corev1.Pod
 }
 
 // traveler is a guest with a connection that stays open.
@@ -73,7 +77,7 @@ func (b *bench) migrationIn(ctx context.Context, zones int, t *table) (err error
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Stop()) }()
-	m := &migrating{places: [2]place{{s.Site, 0}, {s.Site, 1}}, network: s.LAN()}
+	m := &migrating{places: [2]place{{s.Site, 0}, {s.Site, 1}}, network: s.LAN(), machine: kubevirt.New("default", "vm", "lan")}
 	if zones == 2 {
 		other, err := site.Start(ctx, site.Options{Bin: b.bin, AnyVersion: true, Beside: s.Site, ControllerArgs: []string{"--zone", "b"}})
 		if err != nil {
@@ -145,7 +149,7 @@ func (m *migrating) measure(ctx context.Context) (ours, bridged *traveler, err e
 		if err := ours.migrate(ctx, m.places[(i+1)%2].Lab, target); err != nil {
 			return nil, nil, err
 		}
-		if err := m.places[0].Delete("pod", "default", podOf(i)); err != nil {
+		if err := m.places[0].Delete("pod", "default", m.pods[i].Name); err != nil {
 			return nil, nil, err
 		}
 		host := fmt.Sprint("host", i+1)
@@ -164,22 +168,22 @@ func (m *migrating) measure(ctx context.Context) (ours, bridged *traveler, err e
 	return ours, bridged, errors.Join(ours.stream.Close(), bridged.stream.Close())
 }
 
-func podOf(i int) string { return fmt.Sprint("launcher", i) }
-
 // pod makes the i-th pod of the machine, in the two places by turns. It returns the pod's network
 // namespace and the machine's MAC address.
 func (m *migrating) pod(ctx context.Context, i int) (netns string, mac net.HardwareAddr, err error) {
 	at := m.places[i%2]
-	pod := at.Pod("default", podOf(i), at.node, podOf(i))
-	pod.Labels = map[string]string{"vm.kubevirt.io/name": "vm"}
-	if i > 0 {
-		pod.Labels["kubevirt.io/migrationJobUID"] = podOf(i)
-		pod.CreationTimestamp = metav1.Now()
+	node := at.Lab.Nodes[at.node].Name
+	var pod *corev1.Pod
+	if i == 0 {
+		pod = m.machine.Start(node)
+	} else {
+		pod = m.machine.Target(m.pods[i-1].Spec.NodeName, node)
 	}
+	m.pods = append(m.pods, pod)
 	if err := at.PutPod(pod); err != nil {
 		return "", nil, err
 	}
-	netns = "sandbox-" + podOf(i)
+	netns = fmt.Sprint("sandbox-launcher", i)
 	if _, err := at.Lab.AddNetns(netns); err != nil {
 		return "", nil, err
 	}
@@ -197,14 +201,14 @@ func (m *migrating) host(ctx context.Context, name string) error {
 	if _, err := l.AddNetns(name); err != nil {
 		return err
 	}
-	return l.JoinPhys(ctx, name, "net1")
+	return l.JoinPhys(ctx, name, kubevirt.HashedInterface("nic1"))
 }
 
 // guest starts a guest in a pod, and returns when it has a lease and a connection.
 func (m *migrating) guest(ctx context.Context, netns string, mac net.HardwareAddr) (*traveler, error) {
 	t := &traveler{lab: m.places[0].Lab}
 	var err error
-	if t.Guest, err = t.lab.AddGuest(ctx, netns, "net1", mac, "guest"); err != nil {
+	if t.Guest, err = t.lab.AddGuest(ctx, netns, kubevirt.HashedInterface("nic1"), mac, "guest"); err != nil {
 		return nil, err
 	}
 	if err := t.Start(ctx); err != nil {
@@ -230,7 +234,7 @@ func (t *traveler) renew(ctx context.Context) error {
 
 // migrate migrates the guest to another pod. Its connection must go on.
 func (t *traveler) migrate(ctx context.Context, to *lab.Lab, netns string) error {
-	move, err := t.PrepareMigration(ctx, to, netns, "net1")
+	move, err := t.PrepareMigration(ctx, to, netns, kubevirt.HashedInterface("nic1"))
 	if err != nil {
 		return err
 	}

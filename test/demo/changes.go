@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -59,7 +60,10 @@ func tell(what, happened, try string, args ...any) {
 
 // boot attaches a virtual machine's pod and starts the guest, which takes a while.
 func boot(ctx context.Context, s *site.Site) (attached, *lab.Guest, error) {
-	vm, err := attach(ctx, s, machine, 0, map[string]string{"vm.kubevirt.io/name": machine})
+	m := kubevirt.New("default", machine, "lan")
+	pod := m.Start(s.Lab.Nodes[0].Name)
+	pod.Name = machine // for the user to type
+	vm, err := attach(ctx, s, pod, 0)
 	if err != nil {
 		return vm, nil, err
 	}
@@ -67,7 +71,7 @@ func boot(ctx context.Context, s *site.Site) (attached, *lab.Guest, error) {
 	if err != nil {
 		return vm, nil, err
 	}
-	guest, err := s.Lab.AddMachine(ctx, machine, "net1", mac, machine)
+	guest, err := s.Lab.AddMachine(ctx, machine, m.Interface("nic1"), mac, machine)
 	if err != nil {
 		return vm, nil, err
 	}

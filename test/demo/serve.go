@@ -15,6 +15,7 @@ import (
 	"time"
 
 	types100 "github.com/containernetworking/cni/pkg/types/100"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -67,7 +68,9 @@ func show(ctx context.Context, s *site.Site, dhcp server) error {
 	}
 	var pods []attached
 	for i, name := range []string{"web", "db"} {
-		pod, err := attach(ctx, s, name, i, map[string]string{"app": name})
+		object := s.Pod("default", name, i, "demo-"+name)
+		object.Labels = map[string]string{"app": name}
+		pod, err := attach(ctx, s, object, i)
 		if err != nil {
 			return err
 		}
@@ -84,9 +87,8 @@ func show(ctx context.Context, s *site.Site, dhcp server) error {
 }
 
 // attach makes a pod on the i-th node, with a network namespace of the same name, and attaches it.
-func attach(ctx context.Context, s *site.Site, name string, i int, labels map[string]string) (attached, error) {
-	pod := s.Pod("default", name, i, "demo-"+name)
-	pod.Labels = labels
+func attach(ctx context.Context, s *site.Site, pod *corev1.Pod, i int) (attached, error) {
+	name := pod.Name
 	if err := s.PutPod(pod); err != nil {
 		return attached{}, err
 	}

@@ -77,10 +77,10 @@ func (c *chaosRun) interfaces(got chaos.Facts) (all []chaos.Interface, err error
 			continue
 		}
 		for ifname, r := range p.now.results {
-			key := map[string]string{"net1": "default/lan", "net2": "default/lan/1"}[ifname]
+			key := map[string]string{p.firstInterface(): "default/lan", "net2": "default/lan/1"}[ifname]
 			i := chaos.Interface{
 				Node: c.Lab.Nodes[p.now.node].Name, Sandbox: p.now.netns, Name: ifname, Host: r.Interfaces[0].Name,
-				Entry: p.name + " " + key, Port: podnet.PortName(key, "default", p.name),
+				Entry: p.podName + " " + key, Port: podnet.PortName(key, "default", p.podName),
 				MAC: r.Interfaces[1].Mac, Addr: byMAC[r.Interfaces[1].Mac], Addr6: byMAC6[r.Interfaces[1].Mac], Guest: p.machine,
 			}
 			mac, err := net.ParseMAC(i.MAC)
@@ -112,7 +112,10 @@ func (c *chaosRun) interfaces(got chaos.Facts) (all []chaos.Interface, err error
 
 func (c *chaosRun) annotations(_ context.Context, got chaos.Facts) error {
 	for _, p := range c.pods {
-		pod, err := c.GetPod("default", p.name)
+		if p.podName == "" {
+			continue
+		}
+		pod, err := c.GetPod("default", p.podName)
 		if apierrors.IsNotFound(err) || errors.Is(err, os.ErrNotExist) {
 			continue
 		}
@@ -128,7 +131,7 @@ func (c *chaosRun) annotations(_ context.Context, got chaos.Facts) error {
 			if err != nil {
 				return err
 			}
-			got[chaos.Annotation+p.name+" "+key] = chaos.Set(e.MAC.String(), addrsOf(e.Addrs))
+			got[chaos.Annotation+p.podName+" "+key] = chaos.Set(e.MAC.String(), addrsOf(e.Addrs))
 		}
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -26,6 +27,7 @@ type workload struct {
 	number  int
 	name    string
 	machine bool
+	podName string   // of the latest pod
 	made    int      // number of pods and sandboxes so far
 	now     *sandbox // nil while there is none
 	former  []*sandbox
@@ -67,10 +69,10 @@ func (p *workload) do(ctx context.Context, o chaos.Operation, quiet bool) error 
 	case chaos.Unplug:
 		return p.detach(ctx, p.now, "net2", quiet)
 	case chaos.Repeat:
-		return p.call(ctx, "ADD", p.now, "net1", quiet)
+		return p.call(ctx, "ADD", p.now, p.firstInterface(), quiet)
 	case chaos.LateDel:
 		for _, old := range p.former {
-			if err := p.call(ctx, "DEL", old, "net1", quiet); err != nil {
+			if err := p.call(ctx, "DEL", old, p.firstInterface(), quiet); err != nil {
 				return err
 			}
 		}
@@ -79,7 +81,7 @@ func (p *workload) do(ctx context.Context, o chaos.Operation, quiet bool) error 
 		if p.machine {
 			return nil // its guest may have another address than the ADD returned
 		}
-		return p.call(ctx, "CHECK", p.now, "net1", false) // it has two seconds
+		return p.call(ctx, "CHECK", p.now, p.firstInterface(), false) // it has two seconds
 	case chaos.Identify:
 		p.identity = (p.identity + 1) % chaos.Identities
 		return p.boot(ctx)
@@ -87,21 +89,30 @@ func (p *workload) do(ctx context.Context, o chaos.Operation, quiet bool) error 
 	return fmt.Errorf("nobody knows how to do %q", o.Kind)
 }
 
-// put creates a pod with the workload's name.
+// firstInterface returns the name of the interface that each sandbox has.
+func (p *workload) firstInterface() string {
+	if p.machine {
+		return kubevirt.HashedInterface("nic1")
+	}
+	return "net1"
+}
+
+// put creates a pod with the workload's name, or a new launcher pod for the machine of that name.
 func (p *workload) put(ctx context.Context, node int) (*corev1.Pod, error) {
 	p.made++
 	pod := p.run.Pod("default", p.name, node, fmt.Sprintf("uid-%s-%d", p.name, p.made))
 	if p.machine {
-		pod.Labels = map[string]string{"vm.kubevirt.io/name": p.name}
+		pod = p.run.machineOnLAN(p.name).Start(pod.Spec.NodeName)
 	} else {
 		pod.Annotations = map[string]string{podnet.SelectionAnnotation: "lan, lan"}
 	}
+	p.podName = pod.Name
 	return pod, p.run.insist(ctx, func() error {
 		err := p.run.PutPod(pod)
 		if err == nil {
 			return nil
 		}
-		now, notThere := p.run.GetPod("default", p.name)
+		now, notThere := p.run.GetPod("default", p.podName)
 		if notThere != nil {
 			return err
 		}
@@ -113,7 +124,7 @@ func (p *workload) put(ctx context.Context, node int) (*corev1.Pod, error) {
 // remove deletes the pod from the API.
 func (p *workload) remove(ctx context.Context) error {
 	return p.run.insist(ctx, func() error {
-		err := p.run.Delete("pod", "default", p.name)
+		err := p.run.Delete("pod", "default", p.podName)
 		if apierrors.IsNotFound(err) {
 			return nil // an earlier try has deleted it, but the answer was lost
 		}
@@ -129,18 +140,18 @@ func (p *workload) sandbox(ctx context.Context, pod *corev1.Pod, node int, quiet
 		if _, err := p.run.Lab.AddNetns(p.now.netns); err != nil {
 			return err
 		}
-		err := p.add(ctx, "net1")
+		err := p.add(ctx, p.firstInterface())
 		if err == nil {
 			return nil
 		}
 		p.repeated++
-		return errors.Join(err, p.detach(ctx, p.now, "net1", quiet), p.run.Lab.DelNetns(p.now.netns))
+		return errors.Join(err, p.detach(ctx, p.now, p.firstInterface(), quiet), p.run.Lab.DelNetns(p.now.netns))
 	}, quiet)
 	if err != nil || !p.machine {
 		return err
 	}
-	mac, _ := address(p.run.t, p.now.results["net1"])
-	if p.now.guest, err = p.run.Lab.AddGuest(ctx, p.now.netns, "net1", mac, p.name); err != nil {
+	mac, _ := address(p.run.t, p.now.results[p.firstInterface()])
+	if p.now.guest, err = p.run.Lab.AddGuest(ctx, p.now.netns, p.firstInterface(), mac, p.name); err != nil {
 		return err
 	}
 	return p.boot(ctx)

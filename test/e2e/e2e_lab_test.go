@@ -58,7 +58,7 @@ type world struct {
 	*site.Site
 	t   *testing.T
 	lan site.Network
-	// vms has newPod label its pods as those of virtual machines with the same names.
+	// vms has newPod create launcher pods, for virtual machines of the given names.
 	vms bool
 	// probed and marks count the probes and markers so far.
 	probed, marks uint16
@@ -128,7 +128,7 @@ func (w *world) newPod(name string, node int) (*corev1.Pod, string) {
 	w.t.Helper()
 	pod := w.Pod("default", name, node, "uid-"+name)
 	if w.vms {
-		pod.Labels = map[string]string{"vm.kubevirt.io/name": name}
+		pod = w.machineOnLAN(name).Start(pod.Spec.NodeName)
 	}
 	w.must(w.PutPod(pod))
 	return pod, w.netns("sandbox-" + name)

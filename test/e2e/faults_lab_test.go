@@ -173,7 +173,7 @@ func (w *world) fault(command, kind, moment, name string, before map[string]stri
 	if e, ok := w.entry(pod, "default/lan"); ok {
 		w.t.Errorf("annotation entry %+v is left", e)
 	}
-	if links := w.in(netns, "ip", "-o", "link"); strings.Contains(links, "net1") {
+	if links := w.in(netns, "ip", "-o", "link"); strings.Contains(links, call.IfName) {
 		w.t.Errorf("interface is left: %s", links)
 	}
 	w.must(w.Delete("pod", pod.Namespace, pod.Name))
@@ -183,7 +183,7 @@ func (w *world) fault(command, kind, moment, name string, before map[string]stri
 // leaseStays checks that the DHCP server still has a virtual machine's lease.
 func (w *world) leaseStays(pod *corev1.Pod) {
 	w.t.Helper()
-	mac := podnet.DeriveVMMAC("site", pod.Namespace, pod.Name, "default/lan").String()
+	mac := podnet.DeriveVMMAC("site", pod.Namespace, podnet.VMName(pod), "default/lan").String()
 	if l := w.lease(mac); l == nil {
 		w.t.Errorf("the lease of virtual machine %s was given back:\n%s", pod.Name, w.Lab.DHCP.Log())
 	}
@@ -199,8 +199,8 @@ func (w *world) noLease(pod *corev1.Pod) {
 func (w *world) leaseOf(pod *corev1.Pod) string {
 	w.t.Helper()
 	mac := podnet.DeriveMAC("site", pod.Namespace, pod.Name, "default/lan").String()
-	if w.vms {
-		mac = podnet.DeriveVMMAC("site", pod.Namespace, pod.Name, "default/lan").String()
+	if podnet.VMName(pod) != "" {
+		mac = podnet.DeriveVMMAC("site", pod.Namespace, podnet.VMName(pod), "default/lan").String()
 	}
 	if l := w.lease(mac); l != nil {
 		return fmt.Sprintf("lease %+v is left", *l)

@@ -17,6 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 )
 
 const denyIngress = `
@@ -72,12 +74,10 @@ func TestEmbedded(t *testing.T) {
 
 	c.createNAD("wrong", `{"type":"dhcp","priority":-1}`)
 	c.awaitEvent("involvedObject.apiVersion=k8s.cni.cncf.io/v1,involvedObject.name=wrong,reason=InvalidNetworkConfig", "ipam.priority")
-	c.createPod(metav1.ObjectMeta{
-		Name:        "virt-launcher-db",
-		Labels:      map[string]string{"kubevirt.io": "virt-launcher", "kubevirt.io/created-by": "uid-of-db"},
-		Annotations: map[string]string{"kubevirt.io/domain": "db", podNetworks: "{"},
-	})
-	c.awaitEvent("involvedObject.kind=VirtualMachineInstance,involvedObject.name=db,involvedObject.uid=uid-of-db", podNetworks)
+	machine := kubevirt.New("default", "db")
+	machine.Annotations = map[string]string{podNetworks: "{"}
+	c.createPod(machine.Start("").ObjectMeta)
+	c.awaitEvent("involvedObject.kind=VirtualMachineInstance,involvedObject.name=db,involvedObject.uid="+string(machine.UID), podNetworks)
 
 	node.del(web)
 	node.plug(sandbox{web.pod, "again"})

@@ -18,6 +18,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/vfio/card"
 )
 
@@ -180,10 +181,12 @@ func testInUse(n *node) {
 // but it has to prepare the device for the machine. CHECK has to notice if the device is not pinned to vfio-pci.
 func testMigrationTarget(n *node) {
 	device := n.vfs[0]
-	source, _ := n.attach("launcher6-source", "vm6", device)
+	machine := kubevirt.New("default", "vm6", nadKey)
+	source := machine.Start(n.Lab.Nodes[0].Name)
 	source.Annotations[podnet.Annotation] = `{"` + nadKey + `":{"mac_address":"02:00:00:00:00:06","ip_addresses":["10.99.0.6/24"],"ipam_mode":"dhcp"}}`
 	n.must(n.PutPod(source))
-	pod, call := n.attach("launcher6-target", "vm6", device)
+	pod := machine.Target(source.Spec.NodeName, source.Spec.NodeName)
+	call := n.attachPod(pod, "launcher6-target", device)
 	n.must(card.Pin(device, ""))
 	result := n.cni(call)
 	if result.Interfaces[1].Mac != "02:00:00:00:00:06" || len(result.IPs) != 1 || result.IPs[0].Address.String() != "10.99.0.6/24" {

@@ -20,6 +20,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/vfio/card"
@@ -142,9 +143,14 @@ func (n *node) attach(name, vm, device string) (*corev1.Pod, site.Call) {
 	n.t.Helper()
 	pod := n.Pod("default", name, 0, "uid-"+name)
 	if vm != "" {
-		pod.Labels = map[string]string{"kubevirt.io": "virt-launcher"}
-		pod.Annotations = map[string]string{"kubevirt.io/domain": vm}
+		pod = kubevirt.New("default", vm, nadKey).Start(pod.Spec.NodeName)
 	}
+	return pod, n.attachPod(pod, name, device)
+}
+
+// attachPod creates a pod with a network namespace of that name, and returns the ADD that attaches it with a device.
+func (n *node) attachPod(pod *corev1.Pod, name, device string) site.Call {
+	n.t.Helper()
 	n.must(n.PutPod(pod))
 	_, err := n.Lab.AddNetns(name)
 	n.must(err)
@@ -152,7 +158,7 @@ func (n *node) attach(name, vm, device string) (*corev1.Pod, site.Call) {
 	network := n.LAN()
 	network.Config = maps.Clone(network.Config)
 	network.Config["deviceID"] = device
-	return pod, n.Attach("ADD", pod, network, name)
+	return n.Attach("ADD", pod, network, name)
 }
 
 func (n *node) cni(c site.Call) *types100.Result {
