@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/google/nftables"
@@ -45,6 +47,11 @@ func NewGuard(keeper *dhcp.Keeper, devices *Devices, log *slog.Logger) *Guard {
 
 // Install restricts a pod's IPv6 for an ADD.
 func (g *Guard) Install(_ context.Context, a *state.Add, netns *Netns) error {
+	if a.VM != "" {
+		if err := clearPodEnd(a.Attachment, netns); err != nil {
+			return err
+		}
+	}
 	if a.IPv6 != nil {
 		if err := restrict(a.Attachment, netns, "", ipv6Rules(a.Attachment)); err != nil {
 			g.LogFailure(a.Attachment, err)
@@ -72,14 +79,51 @@ func (g *Guard) Ensure(a state.Attachment, netns *Netns) error {
 // chains. They stay the same when an interface is renamed.
 func restrict(a state.Attachment, netns *Netns, suffix string, rules [][]expr.Any) error {
 	onNode := replaceChain(a.HostIfName+suffix, a.HostIfName, nftables.ChainHookIngress, rules)
-	end := a.IfName
-	if a.VM != "" && a.Device == nil {
-		var err error
-		if end, err = podEnd(a); err != nil {
-			return errors.Join(onNode, err)
+	if a.IsPassthrough() {
+		return onNode
+	}
+	return errors.Join(onNode, restrictPodEnd(a, netns, suffix, rules))
+}
+
+// restrictPodEnd writes a chain for each name that the pod's interface gets. In older kernels a chain stays with
+// its device, and can't name one that is missing. In newer ones it stays with the name, so a chain has to wait
+// under the name that KubeVirt will give: the guest must not be unguarded until the daemon notices the rename.
+func restrictPodEnd(a state.Attachment, netns *Netns, suffix string, rules [][]expr.Any) error {
+	link, err := netns.podEnd(a)
+	if err != nil {
+		return err
+	}
+	inPod := nftables.WithNetNSFd(int(netns.Fd()))
+	failed := replaceChain(a.IfName+suffix, link.Attrs().Name, nftables.ChainHookEgress, rules, inPod)
+	if later := podEndNames(a)[0]; later != a.IfName {
+		err := replaceChain(later+suffix, later, nftables.ChainHookEgress, rules, inPod)
+		if !errors.Is(err, unix.ENOENT) {
+			failed = errors.Join(failed, err)
 		}
 	}
-	return errors.Join(onNode, replaceChain(a.IfName+suffix, end, nftables.ChainHookEgress, rules, nftables.WithNetNSFd(int(netns.Fd()))))
+	return failed
+}
+
+// clearPodEnd deletes the chains of an unplugged NIC that had the attachment's name. Where chains stay with a
+// name, they would hold the new NIC to the old one's address.
+func clearPodEnd(a state.Attachment, netns *Netns) error {
+	conn, err := nftables.New(nftables.WithNetNSFd(int(netns.Fd())))
+	if err != nil {
+		return fmt.Errorf("nftables: %w", err)
+	}
+	chains, err := conn.ListChainsOfTableFamily(nftables.TableFamilyNetdev)
+	if err != nil {
+		return nil // the kernel has no such chains
+	}
+	for _, chain := range chains {
+		if chain.Table.Name == guardTable && slices.Contains(podEndNames(a), strings.TrimSuffix(chain.Name, confinement)) {
+			conn.DelChain(chain)
+		}
+	}
+	if err := conn.Flush(); err != nil {
+		return fmt.Errorf("delete former nftables chains of %s: %w", a.IfName, err)
+	}
+	return nil
 }
 
 // Remove removes the rules on the node, unless a newer attachment has the device that they are for. Those in the pod

@@ -6,7 +6,6 @@ package podif
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 
 	"github.com/vishvananda/netlink"
@@ -14,7 +13,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 )
 
 // Interfaces creates the interfaces of pods, from a veth pair or a device.
@@ -93,32 +91,4 @@ func IsPlugged(a state.Attachment) bool {
 	}
 	link, err := netns.LinkByName(a.IfName)
 	return err == nil && link.Attrs().HardwareAddr.String() == a.MAC
-}
-
-// OpenPodEnd opens the pod's end of an attachment's veth pair, to speak there as the guest.
-func OpenPodEnd(a state.Attachment) (*dhcp.Link, error) {
-	ifname, err := podEnd(a)
-	if err != nil {
-		return nil, err
-	}
-	return dhcp.OpenLink(a.Netns, ifname)
-}
-
-// podEnd returns the present name of the pod's end of an attachment's veth pair: a virtual
-// machine's runtime may rename it.
-func podEnd(a state.Attachment) (string, error) {
-	host, err := netlink.LinkByName(a.HostIfName)
-	if err != nil {
-		return "", fmt.Errorf("interface %s: %w", a.HostIfName, err)
-	}
-	netns, err := OpenNetns(a.Netns)
-	if err != nil {
-		return "", err
-	}
-	defer netns.Close()
-	link, err := netns.LinkByIndex(host.Attrs().ParentIndex)
-	if err != nil {
-		return "", fmt.Errorf("find the other end of interface %s: %w", a.HostIfName, err)
-	}
-	return link.Attrs().Name, nil
 }

@@ -47,17 +47,19 @@ func setAdminMAC(d *state.Device, mac net.HardwareAddr) error {
 }
 
 // findDeviceLink returns the device's interface from a list; nil if it isn't there. It goes by the device
-// that the kernel names for an interface, or if the kernel doesn't say, by names.
+// that the kernel names for an interface, or if the kernel doesn't say, by the first of names that one has.
 func findDeviceLink(d *state.Device, list func() ([]netlink.Link, error), names ...string) (netlink.Link, error) {
 	links, err := netdev.Dump(list)
 	if err != nil {
 		return nil, err
 	}
-	for _, link := range links {
-		attrs := link.Attrs()
-		named := d.Parent == "" && slices.Contains(names, attrs.Name)
-		if attrs.ParentDev == d.Parent && (d.Parent != "" || named) {
-			return link, nil
+	links = slices.DeleteFunc(links, func(link netlink.Link) bool { return link.Attrs().ParentDev != d.Parent })
+	if d.Parent != "" && len(links) > 0 {
+		return links[0], nil
+	}
+	for _, name := range names {
+		if i := slices.IndexFunc(links, func(link netlink.Link) bool { return link.Attrs().Name == name }); i >= 0 {
+			return links[i], nil
 		}
 	}
 	return nil, nil
@@ -132,7 +134,7 @@ func moveOut(a state.Attachment) error {
 		return err
 	}
 	defer pod.Close()
-	link, err := findDeviceLink(a.Device, pod.LinkList, a.IfName, transitName(a.Device.PCI))
+	link, err := findDeviceLink(a.Device, pod.LinkList, append([]string{transitName(a.Device.PCI)}, podEndNames(a)...)...)
 	if err != nil || link == nil {
 		return err
 	}

@@ -1,0 +1,75 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podif
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+// After the ADD, KubeVirt's bindings bridge and managedTap rename the pod's interface, and give its name and MAC
+// address to a dummy. So in a virtual machine's pod neither identifies the interface.
+
+// podEndNames returns the names that an attachment's interface gets in its pod, the later one first.
+func podEndNames(a state.Attachment) []string {
+	bridged := strings.TrimPrefix(a.IfName, "pod") + "-nic"
+	if a.VM == "" || len(bridged) >= unix.IFNAMSIZ {
+		return []string{a.IfName}
+	}
+	return []string{bridged, a.IfName}
+}
+
+// podEnd returns an attachment's interface in the pod, whatever its name is by now.
+func (p *Netns) podEnd(a state.Attachment) (netlink.Link, error) {
+	if a.Device != nil {
+		link, err := findDeviceLink(a.Device, p.LinkList, podEndNames(a)...)
+		if err == nil && link == nil {
+			err = fmt.Errorf("device %s has no interface in the pod", a.Device.PCI)
+		}
+		return link, err
+	}
+	host, err := netlink.LinkByName(a.HostIfName)
+	if err != nil {
+		return nil, fmt.Errorf("interface %s: %w", a.HostIfName, err)
+	}
+	link, err := p.LinkByIndex(host.Attrs().ParentIndex)
+	if err != nil {
+		return nil, fmt.Errorf("find the other end of interface %s: %w", a.HostIfName, err)
+	}
+	return link, nil
+}
+
+func findPodEnd(a state.Attachment) (netlink.Link, error) {
+	netns, err := OpenNetns(a.Netns)
+	if err != nil {
+		return nil, err
+	}
+	defer netns.Close()
+	return netns.podEnd(a)
+}
+
+// OpenPodEnd opens the pod's end of an attachment's veth pair, to speak there as the guest.
+func OpenPodEnd(a state.Attachment) (*dhcp.Link, error) {
+	link, err := findPodEnd(a)
+	if err != nil {
+		return nil, err
+	}
+	return dhcp.OpenLink(a.Netns, link.Attrs().Name)
+}
+
+// WasBridged reports whether a binding has put the pod's interface on a bridge. That of an unplugged NIC has
+// left the bridge, but keeps its new name.
+func WasBridged(a state.Attachment) (bool, error) {
+	link, err := findPodEnd(a)
+	if err != nil {
+		return false, err
+	}
+	return link.Attrs().MasterIndex != 0 || link.Attrs().Name != a.IfName, nil
+}
