@@ -105,7 +105,7 @@ func (g *Tracker) announce(ctx context.Context, key string, port watcher.State) 
 	}
 	defer link.Close()
 	if !port.Lease.Addr.IsValid() {
-		client, err := leases.NewClientConfig(port.Lease.HardwareAddr, leases.HostName(&corev1.Pod{}, a.VM), a.IPAM)
+		client, err := leases.NewClientConfig(port.Lease.HardwareAddr, g.hostName(ctx, a), a.IPAM)
 		if err == nil && a.Answered {
 			return g.leases.Reacquire(ctx, a, client)
 		}
@@ -119,6 +119,15 @@ func (g *Tracker) announce(ctx context.Context, key string, port watcher.State) 
 		own = port.Lease.Addr.Addr()
 	}
 	return dhcp.Announce(ctx, link, port.Lease, own)
+}
+
+// hostName returns the guest's host name. Without the API that is the default for its machine.
+func (g *Tracker) hostName(ctx context.Context, a state.Attachment) string {
+	pod, err := g.pods.PodOf(ctx, a)
+	if err != nil || pod == nil {
+		pod = &corev1.Pod{}
+	}
+	return leases.HostName(pod, a.VM)
 }
 
 // errNotGuests is the error that a guest which has migrated here doesn't have the address that a server offers.

@@ -56,10 +56,10 @@ func NewClientConfig(mac net.HardwareAddr, hostName string, ipam *podnet.IPAM) (
 }
 
 // HostName returns a pod's host name as kubelet sets it. For a virtual machine it returns the one
-// that KubeVirt sets: the machine's name up to the first dot, or "" if that is no valid host name.
+// that KubeVirt sets: spec.hostname, else the machine's name up to the first dot, or "" if that is no valid host name.
 func HostName(pod *corev1.Pod, vm string) string {
 	name := cmp.Or(pod.Spec.Hostname, pod.Name)
-	if vm != "" {
+	if vm != "" && pod.Spec.Hostname == "" {
 		name, _, _ = strings.Cut(vm, ".")
 	}
 	name = strings.TrimRight(name[:min(len(name), maxHostName)], "-.")

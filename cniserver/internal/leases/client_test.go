@@ -99,7 +99,7 @@ func TestHostName(t *testing.T) {
 	for _, test := range []struct{ vm, hostname, want string }{
 		{want: "pod"},
 		{hostname: "web", want: "web"},
-		{vm: "vm1", hostname: "web", want: "vm1"},
+		{vm: "vm1", hostname: "web", want: "web"},
 		{vm: "VM1", want: "VM1"},
 		{vm: "db.vm1", want: "db"},
 		{vm: long + "-vm1", want: long + "-vm"},
