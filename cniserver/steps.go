@@ -102,6 +102,7 @@ func (s *attacher) configure(ctx context.Context, a *state.Add, netns *podif.Net
 		a.Routes = routes
 		s.pods.WarnOmittedRoutes(ctx, a.Attachment, omitted)
 	}
+	s.pods.WarnLargeMTU(ctx, a.Attachment, dhcp.Lease{}, a.Lease)
 	s.pods.WarnOmittedOptions(ctx, a.Attachment, dhcp.Lease{}, a.Lease)
 	return s.vswitch.WriteRecord(ctx, a.Attachment, a.Lease.Addr)
 }

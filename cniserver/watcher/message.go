@@ -85,6 +85,9 @@ func decodeLease(m *dhcpv4.DHCPv4, r request) (dhcp.Lease, bool) {
 		return dhcp.Lease{}, false
 	}
 	lease := dhcp.Lease{Addr: netip.PrefixFrom(addr, bits), Gateway: dhcp.Gateway(m.Options, addr), ClientID: r.clientID, Acquired: wall(r.at)}
+	if mtu, err := dhcpv4.GetUint16(dhcpv4.OptionInterfaceMTU, m.Options); err == nil {
+		lease.MTU = int(mtu)
+	}
 	if lease.ClientID == nil {
 		lease.ClientID = append([]byte{1}, m.ClientHWAddr...) // how servers identify a client that sends none
 	}

@@ -142,7 +142,7 @@ func (p *guestPort) deadline() time.Time {
 // moved reports whether two states differ in something that a later daemon has
 // to know. It doesn't need the rest, such as when the guest last started over.
 func moved(old, now watcher.State) bool {
-	return old.Phase != now.Phase || old.Confirmed != now.Confirmed || old.Void != now.Void ||
+	return old.Phase != now.Phase || old.Confirmed != now.Confirmed || old.Void != now.Void || old.Lease.MTU != now.Lease.MTU ||
 		old.Lease.Addr != now.Lease.Addr || !old.Lease.Expires.Equal(now.Lease.Expires) || old.Probe.Addr != now.Probe.Addr
 }
 

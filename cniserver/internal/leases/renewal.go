@@ -73,6 +73,7 @@ func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease)
 	if reason != "" {
 		u.pods.Event(ctx, a, corev1.EventTypeNormal, reason, message)
 		u.pods.WarnOmittedRoutes(ctx, a, omitted)
+		u.pods.WarnLargeMTU(ctx, a, had, now)
 		u.pods.WarnOmittedOptions(ctx, a, had, now)
 	}
 	return nil

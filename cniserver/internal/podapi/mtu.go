@@ -1,0 +1,30 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podapi
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+const reasonMTUTooLarge = "DHCPMTUTooLarge"
+
+// WarnLargeMTU makes an Event about a lease whose MTU the port can't carry, unless the old lease had the same.
+func (w *Writer) WarnLargeMTU(ctx context.Context, a state.Attachment, old, now dhcp.Lease) {
+	if now.MTU <= a.MTU || now.MTU == old.MTU {
+		return
+	}
+	effect := fmt.Sprintf("the interface stays at %d", a.MTU)
+	if a.VM != "" && !a.Answered {
+		effect = "a guest that takes the server's loses larger packets"
+	}
+	w.Event(ctx, a, corev1.EventTypeWarning, reasonMTUTooLarge, fmt.Sprintf(
+		"network %s: DHCP server %s sends MTU %d, but the port's is %d: %s; raise the network's mtu, or lower the server's option 26",
+		a.Network, now.Server, now.MTU, a.MTU, effect))
+}
