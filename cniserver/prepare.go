@@ -44,7 +44,7 @@ func (p *preparer) prepare(ctx context.Context, c call, conf *podnet.NetConf) (*
 	if err != nil {
 		return nil, nil, err
 	}
-	request, limits, err := requestOf(pod, conf.NADName, c.ifname)
+	request, limits, err := requestOf(pod, conf.NADName, c)
 	if err != nil {
 		return nil, nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))
 	}
@@ -108,6 +108,9 @@ func (p *preparer) prepare(ctx context.Context, c call, conf *podnet.NetConf) (*
 	if err != nil {
 		return nil, nil, err
 	}
+	if g.VM != "" && request.MAC == nil && c.ifname == defaultInterface && !g.Migrating {
+		p.reportAssumedMAC(ctx, a.Attachment)
+	}
 	if unchecked != nil {
 		p.reportUnchecked(ctx, a, unchecked)
 	}
@@ -135,18 +138,6 @@ func (p *preparer) checkAllotted(ctx context.Context, pod *corev1.Pod, deviceID 
 		err = cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: it is not allocated to pod %s/%s", deviceID, pod.Namespace, pod.Name))
 	}
 	return err
-}
-
-// requestOf returns what a pod's annotations ask for on one of its interfaces, and the pod's bandwidth limits.
-func requestOf(pod *corev1.Pod, nad, ifname string) (request podnet.Request, limits podnet.Bandwidth, err error) {
-	selections, err := podnet.ParseSelections(pod.Annotations[podnet.SelectionAnnotation], pod.Namespace)
-	if err == nil {
-		request, err = podnet.FindRequest(selections, nad, ifname)
-	}
-	if err == nil {
-		limits, err = podnet.ParseBandwidth(pod.Annotations)
-	}
-	return request, limits, err
 }
 
 func newAttachment(c call, conf *podnet.NetConf, pod *corev1.Pod, request podnet.Request, mac net.HardwareAddr, g state.Guest) state.Attachment {

@@ -1,0 +1,64 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const (
+	// defaultNetworkAnnotation selects the NAD that Multus attaches as defaultInterface, in place of the pod network.
+	defaultNetworkAnnotation = "v1.multus-cni.io/default-network"
+	defaultInterface         = "eth0"
+)
+
+// requestOf returns what a pod and its runtime ask for on the interface of a call, and the pod's bandwidth limits.
+func requestOf(pod *corev1.Pod, nad string, c call) (request podnet.Request, limits podnet.Bandwidth, err error) {
+	selections, err := selectionsFor(pod, nad, c.ifname)
+	if err != nil {
+		return request, limits, err
+	}
+	request, err = podnet.FindRequest(selections, nad, c.ifname)
+	if err != nil {
+		return request, limits, err
+	}
+	if mac := c.args["MAC"]; mac != "" && request.MAC == nil {
+		request.MAC, err = podnet.ParseMAC(mac)
+		if err != nil {
+			return request, limits, fmt.Errorf("CNI_ARGS: MAC: %w", err)
+		}
+	}
+	limits, err = podnet.ParseBandwidth(pod.Annotations)
+	return request, limits, err
+}
+
+// selectionsFor returns the element of the pod's default network if that has the interface, else those of its other networks.
+func selectionsFor(pod *corev1.Pod, nad, ifname string) ([]podnet.Selection, error) {
+	// Multus looks for a default network without a namespace in one of its own configuration.
+	namespace, _, _ := strings.Cut(nad, "/")
+	// If the annotation is invalid, Multus calls no plugin.
+	defaults, _ := podnet.ParseSelections(pod.Annotations[defaultNetworkAnnotation], namespace)
+	if len(defaults) == 1 && cmp.Or(defaults[0].Interface, defaultInterface) == ifname {
+		defaults[0].Interface = ifname
+		return defaults, nil
+	}
+	return podnet.ParseSelections(pod.Annotations[podnet.SelectionAnnotation], pod.Namespace)
+}
+
+const reasonMACAssumed = "GuestMACAssumed"
+
+// reportAssumedMAC tells the owner of a virtual machine which MAC address its NIC on the default network must have.
+func (p *preparer) reportAssumedMAC(ctx context.Context, a state.Attachment) {
+	p.pods.Event(ctx, a, corev1.EventTypeNormal, reasonMACAssumed, fmt.Sprintf(
+		"network %s: KubeVirt doesn't pass on the macAddress of a NIC on the default network. The port allows only %s: leave macAddress out, set it to that, or make the network a secondary one",
+		a.Network, a.MAC))
+}

@@ -1,0 +1,40 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func TestRequestOf(t *testing.T) {
+	const mac = "02:00:00:00:00:01"
+	for _, test := range []struct{ name, defaultNetwork, networks, ifname, macArg, want string }{
+		{"default and secondary", "infra/lan", "infra/lan", "eth0", "", "{infra/lan  false}"},
+		{"default in Multus' namespace", "lan", "infra/lan", "eth0", "", "{infra/lan  false}"},
+		{"default as JSON", `[{"name":"lan","mac":"` + mac + `","default-route":["10.0.0.1"]}]`, "", "eth0", "", mac + " true"},
+		{"secondary beside it", `[{"name":"lan","mac":"` + mac + `"}]`, "infra/lan", "net1", "", "{infra/lan  false}"},
+		{"argument", "", "", "net1", mac, mac},
+		{"selection before argument", "", `[{"namespace":"infra","name":"lan","mac":"` + mac + `"}]`, "net1", "02:00:00:00:00:02", mac},
+		{"multicast argument", "", "", "net1", "01:00:00:00:00:01", "CNI_ARGS: MAC: "},
+		{"invalid argument", "", "", "net1", "none", `"none"`},
+	} {
+		annotations := map[string]string{defaultNetworkAnnotation: test.defaultNetwork, podnet.SelectionAnnotation: test.networks}
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Annotations: annotations}}
+		request, _, err := requestOf(pod, "infra/lan", call{ifname: test.ifname, args: map[string]string{"MAC": test.macArg}})
+		got := fmt.Sprint(request)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, test.want) {
+			t.Errorf("%s: requestOf() = %s, want %s", test.name, got, test.want)
+		}
+	}
+}
