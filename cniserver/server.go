@@ -156,6 +156,7 @@ type Server struct {
 	keeper, keeper6 *dhcp.Keeper
 	updater         *leases.Updater
 	restorer        *restorer
+	bindings        *bindingChecker
 	shielder        *shielder
 	*attacher
 }
@@ -226,11 +227,13 @@ func (s *Server) Run(ctx context.Context) error {
 	start(s.guests.Run)
 	g.Go(func() error { return s.retries.run(ctx) })
 	g.Go(func() error { return s.restorer.run(ctx) })
+	g.Go(func() error { return s.bindings.run(ctx) })
 	g.Go(func() error { return s.shielder.run(ctx) })
 	g.Go(func() error { return s.ipv6.Run(ctx) })
 	g.Go(func() error {
 		return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, func(pod *corev1.Pod) {
 			s.restorer.look(pod)
+			s.bindings.onPodUpdate(pod)
 			s.guests.OnPodUpdate(pod)
 		})
 	})

@@ -64,6 +64,7 @@ func (s *Server) open() (err error) {
 		attachments: s.attachments, pods: s.pods, leases: s.leases, log: cfg.Log,
 		changed: workqueue.NewTypedDelayingQueue[string](),
 	}
+	s.bindings = &bindingChecker{attachments: s.attachments, pods: s.pods, log: cfg.Log, queue: workqueue.NewTypedDelayingQueue[string]()}
 	s.shielder = &shielder{
 		attachments: s.attachments, pods: s.pods, interfaces: s.interfaces, leases: s.leases, vswitch: s.vswitch, log: cfg.Log,
 		queue: workqueue.NewTypedDelayingQueue[string](),

@@ -1,0 +1,64 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/util/workqueue"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const reasonNotConnected = "GuestNotConnected"
+
+// bindingTimeout is how long KubeVirt may take to connect an interface of a running pod to the guest.
+const bindingTimeout = 30 * time.Second
+
+// bindingChecker reports interfaces that KubeVirt hasn't connected to their guests. An ADD can't refuse a binding
+// that won't work, since neither the call nor the pod names it.
+type bindingChecker struct {
+	attachments *state.Store
+	pods        *podapi.Writer
+	log         *slog.Logger
+	queue       workqueue.TypedDelayingInterface[string]
+}
+
+func (b *bindingChecker) run(ctx context.Context) error {
+	return b.attachments.ProcessQueue(ctx, b.queue, b.log, "can't check a guest's binding; will retry", b.check)
+}
+
+// onPodUpdate schedules the checks for a virtual machine's pod. KubeVirt leaves the interfaces alone until it runs.
+func (b *bindingChecker) onPodUpdate(pod *corev1.Pod) {
+	if pod.Status.Phase != corev1.PodRunning || podnet.VMName(pod) == "" {
+		return
+	}
+	for key, a := range b.attachments.All() {
+		if a.UID == podnet.UID(pod) && a.VM != "" && !a.IsPassthrough() {
+			b.queue.AddAfter(key, bindingTimeout)
+		}
+	}
+}
+
+func (b *bindingChecker) check(ctx context.Context, a state.Attachment) error {
+	heard := a.Watched != nil && a.Watched.State.Confirmed // a binding plugin may do without a bridge
+	if a.State != state.Live || heard || !podif.IsPlugged(a) {
+		return nil
+	}
+	bridged, err := podif.WasBridged(a)
+	if err != nil || bridged {
+		return err
+	}
+	b.pods.Event(ctx, a, corev1.EventTypeWarning, reasonNotConnected, fmt.Sprintf(
+		"network %s: no bridge connects interface %s to the guest: use the binding bridge or managedTap. masquerade and passt need an address in the pod, macvtap a macvtap device, and sriov a virtual function on vfio-pci",
+		a.Network, a.IfName))
+	return nil
+}
