@@ -97,7 +97,7 @@ func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from s
 			return nil, fmt.Errorf("flag --cluster-id is not given: %w", err)
 		}
 	}
-	checkDeviceOwners(cfg, flags.set.Lookup("pod-resources").Value.String(), from.kube != nil)
+	checkDeviceOwners(cfg, flags.set.Lookup("pod-resources").Value.String(), from.kube)
 	if cfg.Socket == "" {
 		cfg.Socket = wire.SocketPath(flags.pluginType)
 	}

@@ -23,6 +23,10 @@ rules:
 - apiGroups: [kubevirt.io]
   resources: [virtualmachineinstances, virtualmachineinstancemigrations]
   verbs: [get]
+# The PCI addresses of devices that pods have from ResourceClaims.
+- apiGroups: [resource.k8s.io]
+  resources: [resourceslices]
+  verbs: [list]
 # Whether the cluster has OVN-Kubernetes.
 - apiGroups: [""]
   resources: [nodes]

@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -40,7 +39,8 @@ func (p PodResources) Find() error {
 
 // Allotted reports whether kubelet has allotted a device to a pod, by a device plugin that names it
 // by its PCI address, or by a ResourceClaim. If the socket doesn't exist, the error is ErrNoSocket.
-func (p PodResources) Allotted(ctx context.Context, namespace, pod, pci string) (bool, error) {
+// listSlices is nil without a Kubernetes API.
+func (p PodResources) Allotted(ctx context.Context, namespace, pod, pci string, listSlices SliceLister) (bool, error) {
 	if err := p.Find(); err != nil {
 		return false, err
 	}
@@ -56,27 +56,24 @@ func (p PodResources) Allotted(ctx context.Context, namespace, pod, pci string) 
 	}
 	for _, r := range list.PodResources {
 		if r.Namespace == namespace && r.Name == pod {
-			return has(r, pci), nil
+			return has(ctx, r, pci, listSlices)
 		}
 	}
 	return false, nil
 }
 
 // has reports whether one of the pod's containers has a device.
-func has(pod *podresources.PodResources, pci string) bool {
-	// Device names in a ResourceSlice have neither colons nor dots.
-	claimed := strings.NewReplacer(":", "-", ".", "-").Replace(pci)
+func has(ctx context.Context, pod *podresources.PodResources, pci string, listSlices SliceLister) (bool, error) {
+	var claimed []*podresources.ClaimResource
 	for _, container := range pod.Containers {
 		for _, device := range container.Devices {
 			if slices.Contains(device.DeviceIds, pci) {
-				return true
+				return true, nil
 			}
 		}
 		for _, claim := range container.DynamicResources {
-			if slices.ContainsFunc(claim.ClaimResources, func(r *podresources.ClaimResource) bool { return r.DeviceName == claimed }) {
-				return true
-			}
+			claimed = append(claimed, claim.ClaimResources...)
 		}
 	}
-	return false
+	return isClaimed(ctx, claimed, pci, listSlices)
 }

@@ -32,11 +32,11 @@ func TestAllotted(t *testing.T) {
 		{"other", "web", "0000:3b:10.2", false},
 		{"shop", "unknown", "0000:3b:10.2", false},
 	} {
-		if got, err := PodResources(socket).Allotted(t.Context(), c.namespace, c.pod, c.pci); err != nil || got != c.want {
+		if got, err := PodResources(socket).Allotted(t.Context(), c.namespace, c.pod, c.pci, nil); err != nil || got != c.want {
 			t.Errorf("%s of %s/%s: %v, %v, want %v", c.pci, c.namespace, c.pod, got, err, c.want)
 		}
 	}
-	if got, err := PodResources(socket+"-none").Allotted(t.Context(), "shop", "web", "0000:3b:10.4"); !errors.Is(err, ErrNoSocket) || got {
+	if got, err := PodResources(socket+"-none").Allotted(t.Context(), "shop", "web", "0000:3b:10.4", nil); !errors.Is(err, ErrNoSocket) || got {
 		t.Errorf("without the API: %v, %v, want ErrNoSocket", got, err)
 	}
 	stop()
@@ -46,7 +46,7 @@ func TestAllotted(t *testing.T) {
 	}
 	silent.(*net.UnixListener).SetUnlinkOnClose(false)
 	silent.Close()
-	if got, err := PodResources(socket).Allotted(t.Context(), "shop", "web", "0000:3b:10.2"); err == nil || got {
+	if got, err := PodResources(socket).Allotted(t.Context(), "shop", "web", "0000:3b:10.2", nil); err == nil || got {
 		t.Errorf("with nobody at the socket: %v, %v, want an error", got, err)
 	}
 }

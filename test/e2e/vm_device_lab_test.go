@@ -37,6 +37,10 @@ type nic struct {
 }
 
 func newNIC(t *testing.T, nodeArgs ...string) *nic {
+	return newNICIn(t, site.Options{NodeArgs: nodeArgs})
+}
+
+func newNICIn(t *testing.T, o site.Options) *nic {
 	n := &nic{sysfs: t.TempDir()}
 	for _, dir := range []string{vfAddress + "/net/vf0", pfAddress} {
 		n.must(t, os.MkdirAll(n.path(dir), 0o755))
@@ -53,7 +57,8 @@ func newNIC(t *testing.T, nodeArgs ...string) *nic {
 	} {
 		n.must(t, os.Symlink(target, link))
 	}
-	n.w = newWorld(t, site.Options{NodeArgs: append(nodeArgs, "--sysfs", n.sysfs)})
+	o.NodeArgs = append(o.NodeArgs, "--sysfs", n.sysfs)
+	n.w = newWorld(t, o)
 	n.node("ip", "link", "add", "vf0", "mtu", "1400", "address", vfMAC, "type", "veth", "peer", "name", "rep0")
 	return n
 }
