@@ -17,6 +17,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 )
 
 // settleTimeout limits what a test waits for on a busy machine. On an idle one that takes seconds.
@@ -136,7 +138,7 @@ func pods(t *testing.T, label string) []attached {
 			t.Fatalf("network-status of %s: %v", pod.Metadata.Name, err)
 		}
 		for _, s := range status {
-			if s.Interface != "net1" {
+			if s.Interface != "net1" && s.Interface != kubevirt.HashedInterface("nic1") {
 				continue
 			}
 			if len(s.IPs) != 1 || leases[s.MAC] != s.IPs[0] {

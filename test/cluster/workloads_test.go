@@ -7,8 +7,16 @@ package cluster
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/yaml"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 )
 
 // run runs the pods of a manifest until the test ends.
@@ -26,23 +34,51 @@ func apply(t *testing.T, manifest string) {
 	t.Cleanup(func() { shell(t, "kubectl delete --wait -f - <<'END'\n"+manifest+"\nEND") })
 }
 
+// netnsOf returns a path of a pod's network namespace that is valid outside of its node.
+func netnsOf(t *testing.T, pod string) string {
+	t.Helper()
+	want := strings.TrimSpace(shell(t, "kubectl exec "+pod+" -- readlink /proc/self/ns/net"))
+	paths, _ := filepath.Glob("/proc/[0-9]*/ns/net") // the pattern is valid
+	for _, path := range paths {
+		if got, err := os.Readlink(path); err == nil && got == want {
+			return path
+		}
+	}
+	t.Fatalf("no process is in %s of pod %s", want, pod)
+	return ""
+}
+
+// bridgeGuest applies the bridge binding to a pod's interface. The guest's NIC is net1 in the pod itself.
+func bridgeGuest(t *testing.T, pod attached, ifname string) {
+	t.Helper()
+	netns := netnsOf(t, pod.name)
+	if err := kubevirt.Bridge(netns, ifname); err != nil {
+		t.Fatal(err)
+	}
+	links := kubevirt.LinksOf(ifname)
+	shell(t, fmt.Sprintf(`nsenter --net=%s sh -ec '
+		ip link add %s master %s up type veth peer name net1 address %s
+		ethtool -K net1 tx off
+		ip link set net1 up'`, netns, links.Tap, links.Bridge, pod.mac))
+}
+
 // TestVirtualMachine runs a DHCP client in place of a virtual machine's guest. It has to get
 // the address that network-status had before it started. Other pods have to reach it there.
 func TestVirtualMachine(t *testing.T) {
 	installed(t)
-	run(t, `
-apiVersion: v1
-kind: Pod
-metadata:
-  name: virt-launcher-db
-  labels: {network: lan, kubevirt.io: virt-launcher, vm.kubevirt.io/name: db}
-  annotations: {k8s.v1.cni.cncf.io/networks: lan}
-spec:
-  terminationGracePeriodSeconds: 1
-  containers:
-  - name: compute
-    image: busybox:1
-    securityContext: {capabilities: {add: [NET_ADMIN, NET_RAW]}}
+	machine := kubevirt.New("default", "db", "lan")
+	machine.Labels = map[string]string{"network": "lan"}
+	pod := machine.Start("")
+	pod.Name = "virt-launcher-db"
+	pod.UID = ""
+	pod.Spec.TerminationGracePeriodSeconds = ptr.To[int64](1)
+	pod.Spec.Containers[0].Image = "busybox:1"
+	pod.Spec.Containers[0].SecurityContext = &corev1.SecurityContext{Capabilities: &corev1.Capabilities{Add: []corev1.Capability{"NET_ADMIN", "NET_RAW"}}}
+	manifest, err := yaml.Marshal(pod)
+	if err != nil {
+		t.Fatal(err)
+	}
+	run(t, string(manifest)+`
 ---
 apiVersion: v1
 kind: Pod
@@ -57,8 +93,8 @@ spec:
 	if len(vm) != 1 {
 		t.Fatalf("pods: %+v", vm)
 	}
+	bridgeGuest(t, vm[0], machine.Interface("nic1"))
 	shell(t, `kubectl exec -i virt-launcher-db -- sh -e <<'END'
-		ip -4 address show dev net1 | grep inet && exit 1
 		printf '#!/bin/sh\n[ "$1" != bound ] || ip address add $ip/$mask dev $interface\n' >/tmp/script
 		chmod 755 /tmp/script
 		udhcpc -i net1 -x hostname:db -s /tmp/script -t 60 -n -R
