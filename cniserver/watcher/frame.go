@@ -57,7 +57,7 @@ func (l *listener) hear(now time.Time, frame []byte, toGuest bool) Sighting {
 		if !ok || d.From != dhcpv4.ServerPort || d.To != dhcpv4.ClientPort {
 			return nil
 		}
-		return l.reply(now, d.Payload, source)
+		return l.reply(now, d.Payload, source, address(frame[ether.HeaderLen:][12:16]))
 	}
 	if !bytes.Equal(source, l.mac) {
 		if group := frame[0]&1 != 0 && !bytes.Equal(frame[:6], ether.Broadcast()); group {

@@ -150,7 +150,7 @@ func TestHearServer(t *testing.T) {
 	granted := func(change ...func(*dhcp.Lease)) Sighting {
 		lease := dhcp.Lease{
 			Addr: netip.MustParsePrefix("192.0.2.10/24"), Gateway: addr("192.0.2.1"), Server: addr("192.0.2.2"),
-			ServerHW: serverMAC(), HardwareAddr: guestMAC(), ClientID: append([]byte{1}, guestMAC()...),
+			ServerHW: serverMAC(), HardwareAddr: guestMAC(),
 			Acquired: start(), Expires: start().Add(time.Hour),
 		}
 		for _, c := range change {
@@ -160,6 +160,11 @@ func TestHearServer(t *testing.T) {
 	}
 	const ack, nak = dhcpv4.MessageTypeAck, dhcpv4.MessageTypeNak
 	request := toServer(dhcpv4.MessageTypeRequest, 7, option(dhcpv4.OptionRequestedIPAddress, 192, 0, 2, 10))
+	toOther := toServer(dhcpv4.MessageTypeRequest, 7, option(dhcpv4.OptionRequestedIPAddress, 192, 0, 2, 10), option(dhcpv4.OptionServerIdentifier, 192, 0, 2, 3))
+	rapid := toServer(dhcpv4.MessageTypeDiscover, 7, option(dhcpv4.OptionRapidCommit))
+	untyped := without(dhcpv4.OptionDHCPMessageType)
+	bootReply := fromServer(bootp, 7, untyped, without(dhcpv4.OptionServerIdentifier), without(dhcpv4.OptionIPAddressLeaseTime))
+	forever := granted(func(l *dhcp.Lease) { l.Expires = time.Time{} })
 	// The subnet mask is in the file field, as option overload allows (RFC 2132, 9.3).
 	overloaded := fromServer(ack, 7, without(dhcpv4.OptionSubnetMask), option(dhcpv4.OptionOptionOverload, 1))
 	copy(overloaded[ether.HeaderLen+ipv4Len+udpLen+108:], []byte{1, 4, 255, 255, 255, 0, 255})
@@ -177,7 +182,19 @@ func TestHearServer(t *testing.T) {
 		{"ACK of another transaction", request, fromServer(ack, 8), 0, nil},
 		{"ACK for another client", request, fromServer(ack, 7, func(m *dhcpv4.DHCPv4) { m.ClientHWAddr = serverMAC() }), 0, nil},
 		{"ACK from a client's port", request, udp(serverMAC(), 68, 68, message(dhcpv4.OpcodeBootReply, ack, 7)), 0, nil},
-		{"ACK without server", request, fromServer(ack, 7, without(dhcpv4.OptionServerIdentifier)), 0, nil},
+		{"ACK without server", request, fromServer(ack, 7, without(dhcpv4.OptionServerIdentifier)), 0, granted()},
+		{"ACK of the server's partner", toOther, fromServer(ack, 7), 0, granted()},
+		{"NAK of another server", toOther, fromServer(nak, 7), 0, nil},
+		{"Rapid Commit", rapid, fromServer(ack, 7, option(dhcpv4.OptionRapidCommit)), 0, granted()},
+		{"Rapid Commit of another transaction", rapid, fromServer(ack, 8, option(dhcpv4.OptionRapidCommit)), 0, nil},
+		{"Rapid Commit, not asked for", toServer(dhcpv4.MessageTypeDiscover, 7), fromServer(ack, 7, option(dhcpv4.OptionRapidCommit)), 0, nil},
+		{"OFFER instead of Rapid Commit", rapid, fromServer(dhcpv4.MessageTypeOffer, 7), 0, nil},
+		{"NAK to a DISCOVER", rapid, fromServer(nak, 7), 0, nil},
+		{"BOOTP", toServer(bootp, 7, untyped), bootReply, 0, forever},
+		{"BOOTP without cookie", udp(guestMAC(), 68, 67, append(message(dhcpv4.OpcodeBootRequest, bootp, 7)[:236], make([]byte, 64)...)), bootReply, 0, forever},
+		{"BOOTP reply to a DISCOVER", toServer(dhcpv4.MessageTypeDiscover, 7), bootReply, 0, forever},
+		{"BOOTP reply to a REQUEST", request, bootReply, 0, nil},
+		{"BOOTP reply to nobody", nil, bootReply, 0, nil},
 		{"ACK without time", request, fromServer(ack, 7, without(dhcpv4.OptionIPAddressLeaseTime)), 0, nil},
 		{"ACK for no time", request, fromServer(ack, 7, option(dhcpv4.OptionIPAddressLeaseTime, 0, 0, 0, 0)), 0, nil},
 		{"ACK without address", request, fromServer(ack, 7, func(m *dhcpv4.DHCPv4) { m.YourIPAddr = net.IPv4zero }), 0, nil},
@@ -223,6 +240,15 @@ func TestOneAnswer(t *testing.T) {
 	}
 	if diff := cmp.Diff([]string{"NAK", "ACK"}, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestAckToInformDoesNotAnswerRequest(t *testing.T) {
+	l := listener{mac: guestMAC()}
+	l.hear(start(), toServer(dhcpv4.MessageTypeRequest, 7), false)
+	l.hear(start(), toServer(dhcpv4.MessageTypeInform, 7), false)
+	if got := l.hear(start(), fromServer(dhcpv4.MessageTypeAck, 7), true); got != nil {
+		t.Errorf("hear(ACK) = %v, want nil", got)
 	}
 }
 

@@ -5,6 +5,7 @@ package watcher
 
 import (
 	"bytes"
+	"cmp"
 	"net"
 	"net/netip"
 	"slices"
@@ -15,6 +16,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 )
 
+// bootp is the type of a BOOTP message, which has no option 53 (RFC 1534).
+const bootp = dhcpv4.MessageTypeNone
+
 // message decodes a message from the guest to a DHCP server.
 func (l *listener) message(now time.Time, payload []byte) Sighting {
 	m, ok := l.decode(payload, dhcpv4.OpcodeBootRequest)
@@ -22,10 +26,11 @@ func (l *listener) message(now time.Time, payload []byte) Sighting {
 		return nil
 	}
 	switch m.MessageType() {
-	case dhcpv4.MessageTypeDiscover:
+	case dhcpv4.MessageTypeDiscover, bootp:
+		l.requests.add(newRequest(now, m))
 		return Discover{}
 	case dhcpv4.MessageTypeRequest:
-		r := request{xid: m.TransactionID, at: now, addr: asked(m), server: address(m.ServerIdentifier()), clientID: clientID(m.Options)}
+		r := newRequest(now, m)
 		l.requests.add(r)
 		return Request{XID: r.xid, Addr: r.addr}
 	case dhcpv4.MessageTypeDecline:
@@ -33,53 +38,74 @@ func (l *listener) message(now time.Time, payload []byte) Sighting {
 	case dhcpv4.MessageTypeRelease:
 		return Release{address(m.ClientIPAddr)}
 	case dhcpv4.MessageTypeInform:
+		l.requests.remove(m.TransactionID) // its ACK grants nothing
 		return Inform{}
 	}
 	return nil
 }
 
 // reply decodes a message from a server to the guest. Only answers to the guest's own
-// REQUESTs count, since anybody on the network can send a reply.
-func (l *listener) reply(now time.Time, payload []byte, source net.HardwareAddr) Sighting {
+// requests count, since anybody on the network can send a reply. source and sender are
+// the addresses that the frame comes from.
+func (l *listener) reply(now time.Time, payload []byte, source net.HardwareAddr, sender netip.Addr) Sighting {
 	m, ok := l.decode(payload, dhcpv4.OpcodeBootReply)
 	if !ok {
 		return nil
 	}
-	server, ok := dhcp.ServerID(m)
-	if !ok {
-		return nil
-	}
 	r, ok := l.requests.find(now, m.TransactionID)
-	if !ok || r.server.IsValid() && r.server != server {
+	if !ok || !r.isAnsweredBy(m.MessageType()) {
 		return nil
 	}
-	switch m.MessageType() {
-	case dhcpv4.MessageTypeNak:
-		// The guest need not accept it: an ACK to the same REQUEST may follow.
-		return Nak{r.addr}
-	case dhcpv4.MessageTypeAck:
-		lease, ok := decodeLease(m, r)
-		if !ok {
+	server, ok := dhcp.ServerID(m)
+	if !ok { // BOOTP has none, and DHCP clients do without
+		server = cmp.Or(r.server, sender)
+	}
+	if !dhcp.IsHost(server) {
+		return nil
+	}
+	selected := !r.server.IsValid() || r.server == server
+	if m.MessageType() == dhcpv4.MessageTypeNak {
+		if !selected {
 			return nil
 		}
-		lease.Server, lease.ServerHW, lease.HardwareAddr = server, slices.Clone(source), l.mac
-		l.requests.remove(r.xid)
-		return Ack{lease}
+		// The guest need not accept it: an ACK to the same REQUEST may follow.
+		return Nak{r.addr}
 	}
-	return nil
+	lease, ok := decodeLease(m, r)
+	// The partner of the selected server may answer in its place, but not with another address.
+	if !ok || !selected && lease.Addr.Addr() != r.addr {
+		return nil
+	}
+	lease.Server, lease.ServerHW, lease.HardwareAddr = server, slices.Clone(source), l.mac
+	l.requests.remove(r.xid)
+	return Ack{lease}
 }
 
 // decode decodes a message from or to the port's own client; false if it is another one's.
 func (l *listener) decode(payload []byte, op dhcpv4.OpcodeType) (*dhcpv4.DHCPv4, bool) {
-	m, err := dhcp.Decode(payload)
+	m, err := dhcp.Decode(withCookie(payload))
 	return m, err == nil && m.OpCode == op && bytes.Equal(m.ClientHWAddr, l.mac)
 }
 
-// decodeLease returns the lease that an ACK grants; false if it grants none, like the
+// withCookie returns a message that can be decoded. The vendor area of a BOOTP message need not
+// begin with the magic cookie (RFC 951), and has no options then.
+func withCookie(payload []byte) []byte {
+	const vendorArea = 236
+	cookie := []byte{99, 130, 83, 99}
+	if len(payload) < vendorArea || bytes.HasPrefix(payload[vendorArea:], cookie) {
+		return payload
+	}
+	return slices.Concat(payload[:vendorArea], cookie, []byte{dhcpv4.OptionEnd.Code()})
+}
+
+// decodeLease returns the lease that a reply grants; false if it grants none, like the
 // answer to an INFORM, or makes no sense.
 func decodeLease(m *dhcpv4.DHCPv4, r request) (dhcp.Lease, bool) {
 	addr := address(m.YourIPAddr)
 	period := m.IPAddressLeaseTime(0)
+	if m.MessageType() == bootp {
+		period = m.IPAddressLeaseTime(dhcpv4.MaxLeaseTime)
+	}
 	bits, ok := dhcp.PrefixLength(m.Options, netip.Prefix{})
 	if !ok || !dhcp.IsHost(addr) || period == 0 {
 		return dhcp.Lease{}, false
@@ -87,9 +113,6 @@ func decodeLease(m *dhcpv4.DHCPv4, r request) (dhcp.Lease, bool) {
 	lease := dhcp.Lease{Addr: netip.PrefixFrom(addr, bits), Gateway: dhcp.Gateway(m.Options, addr), ClientID: r.clientID, Acquired: wall(r.at)}
 	if mtu, err := dhcpv4.GetUint16(dhcpv4.OptionInterfaceMTU, m.Options); err == nil {
 		lease.MTU = int(mtu)
-	}
-	if lease.ClientID == nil {
-		lease.ClientID = append([]byte{1}, m.ClientHWAddr...) // how servers identify a client that sends none
 	}
 	if period != dhcpv4.MaxLeaseTime { // otherwise it never ends (RFC 2131, 3.3)
 		lease.Expires = lease.Acquired.Add(period)
@@ -135,10 +158,13 @@ const (
 	requestsKept = 8
 )
 
-// request is a REQUEST that the guest sent.
+// request is a message of the guest that a server can answer with a lease: a REQUEST, a DISCOVER or a BOOTP request.
 type request struct {
-	xid [4]byte
-	at  time.Time
+	kind dhcpv4.MessageType
+	// rapid says that the guest asks for Rapid Commit (RFC 4039).
+	rapid bool
+	xid   [4]byte
+	at    time.Time
 	// addr is the address that the guest asks for, and server the one that the REQUEST
 	// is for; the zero Addr if the REQUEST doesn't name it.
 	addr, server netip.Addr
@@ -146,7 +172,32 @@ type request struct {
 	clientID []byte
 }
 
-// requests are a port's latest REQUESTs, the oldest first.
+func newRequest(now time.Time, m *dhcpv4.DHCPv4) request {
+	return request{
+		kind:     m.MessageType(),
+		rapid:    m.Options.Has(dhcpv4.OptionRapidCommit),
+		xid:      m.TransactionID,
+		at:       now,
+		addr:     asked(m),
+		server:   address(m.ServerIdentifier()),
+		clientID: clientID(m.Options),
+	}
+}
+
+// isAnsweredBy reports whether a reply of this type grants or refuses the request.
+func (r request) isAnsweredBy(reply dhcpv4.MessageType) bool {
+	switch reply {
+	case dhcpv4.MessageTypeAck:
+		return r.kind == dhcpv4.MessageTypeRequest || r.rapid
+	case dhcpv4.MessageTypeNak:
+		return r.kind == dhcpv4.MessageTypeRequest
+	case bootp: // a DHCP client may take it in the place of an OFFER (RFC 1534, 3)
+		return r.kind != dhcpv4.MessageTypeRequest
+	}
+	return false
+}
+
+// requests are a port's latest requests, the oldest first.
 type requests []request
 
 // add keeps a REQUEST, and replaces an earlier one of the same transaction.

@@ -40,7 +40,7 @@ func Announces(s Sighting) bool {
 type Sighting interface{ sighting() }
 
 type (
-	// Discover is the guest's DISCOVER, with which it starts over.
+	// Discover is the guest's DISCOVER or BOOTP request, with which it starts over.
 	Discover struct{}
 
 	// Request is the guest's REQUEST.
@@ -50,7 +50,8 @@ type (
 		Addr netip.Addr
 	}
 
-	// Ack is a server's ACK to a REQUEST that was seen from this port. The lease has
+	// Ack is a server's ACK to a REQUEST, or to a DISCOVER with Rapid Commit, or its BOOTP
+	// reply. What it answers was seen from this port. The lease has
 	// the address, server, client identifier, hardware addresses and times, and a
 	// gateway if the server named one. Expires counts from the REQUEST. The address can
 	// be any that a host may have.
