@@ -29,7 +29,7 @@ func Releasable(now time.Time, lease Lease, by Successors) bool {
 	case !lease.Server.IsValid(): // The server is not known: see Keeper.Resume.
 	case by.Guest, by.Awaited, by.Client:
 	case by.Instead.Addr.Addr() == lease.Addr.Addr():
-	case by.Instead.Server == lease.Server && bytes.Equal(by.Instead.ClientID, lease.ClientID):
+	case by.Instead.Server == lease.Server && len(lease.ClientID) > 0 && bytes.Equal(by.Instead.ClientID, lease.ClientID):
 		// A server has one lease for a client identifier, so the other lease has replaced this one.
 	default:
 		return true

@@ -176,6 +176,7 @@ func (n *next) granted(lease dhcp.Lease) {
 		n.event(false, ReasonAddressChanged,
 			"guest now has %s from DHCP server %s; it had %s before", addr, lease.Server, old)
 	}
+	n.reportSecondLease(lease)
 	n.take(lease)
 }
 
@@ -333,7 +334,7 @@ func (n *next) reportOpen() {
 		message += fmt.Sprintf(", and last claimed %s by ARP", n.Claim.Addr)
 	}
 	n.event(true, ReasonPortOpen,
-		"port security has not limited the guest to one address for %v: %s", openLimit, message)
+		"port security has not limited the guest to one address for %v: %s", openLimit, message+n.unansweredAdvice())
 }
 
 func (n *next) publish() {

@@ -135,15 +135,16 @@ type Event struct {
 
 // Reasons of Events.
 const (
-	ReasonAddressChanged = "DHCPAddressChanged"
-	ReasonAddressRefused = "DHCPAddressRefused"
-	ReasonLeaseLost      = "DHCPLeaseLost"
-	ReasonProbeExpired   = "DHCPProbeExpired"
-	ReasonPortOpen       = "PortSecurityOpen"
-	ReasonClaimDropped   = "PortSecurityDropped"
-	ReasonForeignMAC     = "ForeignMACDropped"
-	ReasonServerTraffic  = "DHCPServerBlocked"
-	ReasonOverrun        = "GuestFloods"
+	ReasonAddressChanged  = "DHCPAddressChanged"
+	ReasonAddressRefused  = "DHCPAddressRefused"
+	ReasonClientIDDiffers = "DHCPClientIDDiffers"
+	ReasonLeaseLost       = "DHCPLeaseLost"
+	ReasonProbeExpired    = "DHCPProbeExpired"
+	ReasonPortOpen        = "PortSecurityOpen"
+	ReasonClaimDropped    = "PortSecurityDropped"
+	ReasonForeignMAC      = "ForeignMACDropped"
+	ReasonServerTraffic   = "DHCPServerBlocked"
+	ReasonOverrun         = "GuestFloods"
 )
 
 const (

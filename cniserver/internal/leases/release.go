@@ -45,16 +45,18 @@ func (r *Releaser) Successors(ctx context.Context, key string, lease dhcp.Lease)
 
 // SuccessorsOf finds out who else has a lease by now: the guest that it was found out for, a newer
 // sandbox, or a pod with the same MAC address, maybe on another node. If the network never releases
-// leases, the lease waits for the pod that comes next. It is an error if a pod may still ask for a DHCPv6 lease.
+// leases, the lease waits for the pod that comes next, unless the guest has taken another.
+// It is an error if a pod may still ask for a DHCPv6 lease.
 func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease dhcp.Lease) (by dhcp.Successors, err error) {
-	if by.Awaited = a.IPAM != nil && a.IPAM.Release == podnet.ReleaseNever; by.Awaited {
+	unused := a.Watched != nil && a.Watched.Unused != nil
+	if by.Awaited = !unused && a.IPAM != nil && a.IPAM.Release == podnet.ReleaseNever; by.Awaited {
 		return by, nil
 	}
 	v6 := lease.Addr.Addr().Is6()
 	if by.Client = r.attachments.IsLeaseInherited(a); by.Client && v6 {
 		return dhcp.Successors{}, errMayGetIt
 	}
-	if a.Watched != nil && a.Watched.Unused != nil {
+	if unused {
 		by.Instead = a.Watched.State.Lease
 	} else {
 		by.Guest = a.VM != "" && a.Reported && (!a.Answered || a.AwaitsMigration())
@@ -70,6 +72,7 @@ func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease d
 		e, ok := takesOverMAC(p, r.pods.Annotation(), a, lease.HardwareAddr)
 		switch {
 		case !ok:
+		case unused && e.Leased().IsValid() && e.Leased() == by.Instead.Addr: // the machine's other pod doesn't use it either
 		case !v6 || slices.ContainsFunc(e.Addrs, func(addr netip.Prefix) bool { return addr.Addr() == lease.Addr.Addr() }):
 			by.Client = true
 			return by, nil

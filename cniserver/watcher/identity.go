@@ -1,0 +1,41 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package watcher
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+// matchByMAC says how to make a server take the ADD and the guest for one client.
+const matchByMAC = `make the server know clients by MAC address: "ignore-client-uids true;" in ISC dhcpd, ` +
+	`"match-client-id": false in Kea, dhcp-ignore-clid in dnsmasq`
+
+// reportSecondLease reports that a server has given the guest another lease than the ADD, under another identifier.
+func (n *next) reportSecondLease(lease dhcp.Lease) {
+	probe := n.Probe
+	if probe.Server != lease.Server || probe.Addr.Addr() == lease.Addr.Addr() || bytes.Equal(probe.ClientID, lease.ClientID) {
+		return
+	}
+	n.event(true, ReasonClientIDDiffers, "DHCP server %s gave %s to the ADD (%s), but %s to the guest (%s); for one lease, %s",
+		lease.Server, probe.Addr.Addr(), describeClientID(probe.ClientID), lease.Addr.Addr(), describeClientID(lease.ClientID), matchByMAC)
+}
+
+// unansweredAdvice returns the end of an Event's message if the ADD's lease may be why the guest asks in vain.
+func (n *next) unansweredAdvice() string {
+	if n.StartedOver.IsZero() || len(n.Probe.ClientID) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; the ADD has leased %s with %s: if the guest sends another, %s",
+		n.Probe.Addr.Addr(), describeClientID(n.Probe.ClientID), matchByMAC)
+}
+
+func describeClientID(id []byte) string {
+	if len(id) == 0 {
+		return "no client identifier"
+	}
+	return fmt.Sprintf("client identifier %.32x", id)
+}

@@ -1,0 +1,33 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package watcher
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+func TestUnansweredGuestGetsAdvice(t *testing.T) {
+	for _, test := range []struct {
+		name string
+		id   []byte
+		seen Sighting
+		want bool
+	}{
+		{"the ADD sent an identifier", []byte{1, 2}, Discover{}, true},
+		{"the ADD sent none", nil, Discover{}, false},
+		{"the guest hasn't asked", []byte{1, 2}, Tick{}, false},
+	} {
+		probe := dhcp.Lease{Addr: netip.MustParsePrefix("192.0.2.10/24"), ClientID: test.id}
+		s, _ := NewState(start()).Next(start(), Probed{probe})
+		s, _ = s.Next(start(), test.seen)
+		_, effects := s.Next(start().Add(openLimit), Tick{})
+		if len(effects.Events) != 1 || strings.Contains(effects.Events[0].Message, "match-client-id") != test.want {
+			t.Errorf("%s: events %v, want advice: %v", test.name, effects.Events, test.want)
+		}
+	}
+}
