@@ -165,10 +165,23 @@ func (x *exchange) attempt(ctx context.Context) (Lease, error) {
 // discover goes from INIT to BOUND. It takes the first usable OFFER.
 func (x *exchange) discover(ctx context.Context) (Lease, error) {
 	binary.NativeEndian.PutUint32(x.xid[:], rand.Uint32())
-	offer, err := x.ask(ctx, question{addr: x.cfg.RequestedAddr}, 0)
+	if x.cfg.Fallback != nil {
+		return x.discoverWithFallback(ctx)
+	}
+	offer, err := x.solicitOffer(ctx, 0)
 	if err != nil {
 		return Lease{}, err
 	}
+	return x.requestOffer(ctx, offer)
+}
+
+// solicitOffer sends a DISCOVER up to tries times (0: until ctx ends), and returns the first usable OFFER.
+func (x *exchange) solicitOffer(ctx context.Context, tries int) (Lease, error) {
+	return x.ask(ctx, question{addr: x.cfg.RequestedAddr}, tries)
+}
+
+// requestOffer goes from SELECTING to BOUND.
+func (x *exchange) requestOffer(ctx context.Context, offer Lease) (Lease, error) {
 	if x.cfg.Selected != nil {
 		if err := x.cfg.Selected(offer.since(x.cfg.now())); err != nil {
 			return Lease{}, fmt.Errorf("recording the offer of %s: %w", offer.Addr, err)

@@ -27,6 +27,10 @@ type Config struct {
 	ClientID []byte
 	// HostName is option 12, under which servers register the lease. Optional.
 	HostName string
+	// Fallback is another identity under which servers may know the client. It is used if it gets an offer
+	// while the client's own gets none, or if it gets RequestedAddr while the client's own is offered another
+	// address. The Lease says which identity has it. Optional, and only for DHCPv4 leases that no Keeper renews.
+	Fallback *Identity
 	// RequestedAddr is the address to ask for (option 50), such as one that the
 	// client had before. The server may give another one. Optional.
 	RequestedAddr netip.Addr
@@ -100,6 +104,11 @@ func (c Config) Check() error {
 		}
 		if len(value) > 255 {
 			return fmt.Errorf("option %d has %d bytes, more than 255", code, len(value))
+		}
+	}
+	if c.Fallback != nil {
+		if err := c.asFallback().Check(); err != nil {
+			return fmt.Errorf("fallback: %w", err)
 		}
 	}
 	return nil

@@ -286,6 +286,9 @@ func (k *Keeper) Discover(ctx context.Context, key string, c Client) (Lease, err
 
 // get gets a lease, and leaves its record in the state then.
 func (k *Keeper) get(ctx context.Context, key string, c Client, then state) (Lease, error) {
+	if c.Config.Fallback != nil && then != held {
+		return Lease{}, fmt.Errorf("DHCP client for %s: a lease that is renewed can't have a fallback identity", c.IfName)
+	}
 	netnsID, err := k.locate(c)
 	if err != nil {
 		return Lease{}, err
