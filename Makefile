@@ -152,6 +152,10 @@ bench-leases: root packages tools build ## measure the DHCP engine beside the CN
 vfio: root packages qemu ## hand a virtual function of an emulated machine over, and print how long it takes
 	go test -tags lab -count 1 -v ./test/vfio
 
+.PHONY: sites
+sites: root packages ## compare guests with machines on a plain port, for each DHCP client and server
+	SITE_CASES=all go test -race -vet off -tags lab -timeout 30m -parallel 4 -count 1 -v -run '^TestSites' ./test/e2e
+
 .PHONY: soak
 soak: root packages tools ## end the node daemon by kill -9 a hundred times and more (KILLS)
 	KILLS=$(or $(KILLS),200) go test -race -tags lab -timeout 60m -count 1 -v -run TestKilledAtAnyMoment ./test/e2e

@@ -24,6 +24,8 @@ const (
 	Finalizer = "k8s.ovn.org/user-defined-network-protection"
 	// AnnotationAnswer on a network becomes ipam.answer of its NADs. OVN-Kubernetes doesn't know it.
 	AnnotationAnswer = "ovn-dhcp-ipam/answer"
+	// AnnotationGuestClientID on a network becomes ipam.guestClientID of its NADs.
+	AnnotationGuestClientID = "ovn-dhcp-ipam/guest-client-id"
 	// AnnotationIPv6 on a network becomes ipam.ipv6 of its NADs. The network's spec has no field for it.
 	AnnotationIPv6 = "ovn-dhcp-ipam/ipv6"
 	// AnnotationLearn on a network becomes learn of its NADs. The network's spec has no field for it.
@@ -68,6 +70,9 @@ func render(network *v1.ClusterUserDefinedNetwork, namespace, pluginType string)
 	ipam := map[string]any{"type": podnet.IPAMTypeDHCP}
 	if answer, ok := network.Annotations[AnnotationAnswer]; ok {
 		ipam["answer"] = answer // an invalid one is refused later, as in any NAD
+	}
+	if id, ok := network.Annotations[AnnotationGuestClientID]; ok {
+		ipam["guestClientID"] = id
 	}
 	if mode := network.Annotations[AnnotationIPv6]; mode != "" {
 		ipam["ipv6"] = mode

@@ -93,6 +93,9 @@ type IPAM struct {
 	Answer string `json:"answer,omitempty"`
 	// StartWithoutLease lets the ADD of a virtual machine succeed though no server gives it a lease.
 	StartWithoutLease bool `json:"startWithoutLease,omitempty"`
+	// GuestClientID says how an ADD identifies itself when it asks for a guest's address: GuestClientIDNone,
+	// GuestClientIDMAC, or empty for the first with the second as a fallback.
+	GuestClientID string `json:"guestClientID,omitempty"`
 	// Priority is the metric of the routes that a lease gives the pod; 0 leaves it to the kernel.
 	Priority int `json:"priority,omitempty"`
 	// IPv6 says where pods get IPv6 addresses from: one of the IPv6 constants, or empty for IPv6Off.
@@ -124,6 +127,14 @@ const ReleaseNever = "never"
 
 // AnswerOVN makes the node keep the leases of virtual machines, and OVN answer their guests.
 const AnswerOVN = "ovn"
+
+// How an ADD identifies itself when it asks for a guest's address.
+const (
+	// GuestClientIDNone sends neither a client identifier nor a host name.
+	GuestClientIDNone = "none"
+	// GuestClientIDMAC sends 01 and the MAC address as client identifier, and the machine's host name.
+	GuestClientIDMAC = "mac"
+)
 
 // ProvideOption is a DHCP option that the client sends, and RequestOption one that it asks for.
 type (
@@ -264,6 +275,9 @@ func (i *IPAM) validate(path *field.Path) field.ErrorList {
 	}
 	if i.Answer != "" && i.Answer != AnswerOVN {
 		errs = append(errs, field.NotSupported(path.Child("answer"), i.Answer, []string{AnswerOVN}))
+	}
+	if ids := []string{GuestClientIDNone, GuestClientIDMAC}; i.GuestClientID != "" && !slices.Contains(ids, i.GuestClientID) {
+		errs = append(errs, field.NotSupported(path.Child("guestClientID"), i.GuestClientID, ids))
 	}
 	if i.IPv6 != "" && !slices.Contains(IPv6Modes(), i.IPv6) {
 		errs = append(errs, field.NotSupported(path.Child("ipv6"), i.IPv6, IPv6Modes()))

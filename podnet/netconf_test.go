@@ -103,6 +103,7 @@ func TestParseNetConfRefuses(t *testing.T) {
 		{"option as text and in hexadecimal", string(config(`"ipam":{"type":"dhcp","provide":[{"option":"61","value":"a","hex":"00"}]}`)), `ipam.provide[0].hex: Invalid value: "00": value and hex`},
 		{"release", string(config(`"ipam":{"type":"dhcp","release":"later"}`)), `ipam.release: Unsupported value: "later"`},
 		{"no lease, and nothing learned", string(config(`"learn":"off","ipam":{"type":"dhcp","startWithoutLease":true}`)), `learn: Invalid value: "off"`},
+		{"guestClientID", string(config(`"ipam":{"type":"dhcp","guestClientID":"duid"}`)), `ipam.guestClientID: Unsupported value: "duid"`},
 		{"answer", string(config(`"ipam":{"type":"dhcp","answer":"later"}`)), `ipam.answer: Unsupported value: "later"`},
 		{"answer to guests that choose", string(config(`"learn":"all","ipam":{"type":"dhcp","answer":"ovn"}`)), `learn: Invalid value: "all"`},
 		{"option that guests don't get", string(config(`"ipam":{"type":"dhcp","answer":"ovn","request":[{"option":"42"},{"option":"67"}]}`)), `ipam.request[1].option: Invalid value: "67"`},

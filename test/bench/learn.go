@@ -71,6 +71,8 @@ func (l *learning) measure(ctx context.Context, guests int) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("not done within %v", stepTimeout))
 	defer cancel()
 	l.network.Config["learn"] = podnet.LearnAll
+	// So that the first lease of a guest changes its address, too.
+	l.network.Config["ipam"] = podnet.IPAM{Type: podnet.IPAMTypeDHCP, GuestClientID: podnet.GuestClientIDMAC}
 	if err := l.PutNetwork(l.network); err != nil {
 		return err
 	}

@@ -43,6 +43,7 @@ func (w *world) hasNoEvent(pod *corev1.Pod, reason string) {
 func TestVMHostname(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{})
+	w.setIPAM(podnet.IPAM{GuestClientID: podnet.GuestClientIDMAC})
 	var started []*vm
 	for _, name := range []string{"blue", "green"} {
 		m := w.machineOnLAN(name)

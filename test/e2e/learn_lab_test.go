@@ -153,6 +153,7 @@ func TestGuestHasAnotherAddress(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, ovn string) {
 		w := newWorld(t, site.Options{Lab: lab.Options{OVN: ovn}})
+		w.setIPAM(podnet.IPAM{GuestClientID: podnet.GuestClientIDMAC})
 		v := w.newVM("vm1", 0)
 		w.follows(v, podnet.StateOpen, v.addr)
 		g := w.off(v)

@@ -371,10 +371,9 @@ func TestMigrationToAnotherCluster(t *testing.T) {
 	a := newWorld(t, site.Options{})
 	b := newWorld(t, site.Options{Lab: lab.Options{Beside: a.Lab}})
 	v := a.newVM("vm1", 0)
-	g, discovered := a.off(v), v.addr
+	g := a.off(v)
 	v.addr = a.on(g, 1, duid(1)...)
 	a.follows(v, podnet.StateBound, v.addr)
-	a.nowhere(discovered)
 	stream, err := a.Lab.StartStream(t.Context(), g.Netns)
 	a.must(err)
 	// Anybody who can create pods can claim such a migration, so the gateway's MAC address must be refused.

@@ -7,7 +7,6 @@ package e2e
 
 import (
 	"context"
-	"encoding/hex"
 	"fmt"
 	"net"
 	"net/netip"
@@ -151,7 +150,7 @@ func TestVM(t *testing.T) {
 		t.Errorf("the pod's interface has an address: %s", got)
 	}
 	lease := w.lease(v.mac.String())
-	if lease == nil || lease.Addr != v.addr.Addr() || lease.Hostname != "vm1" || hex.EncodeToString(lease.ClientID) != "01"+hex.EncodeToString(v.mac) {
+	if lease == nil || lease.Addr != v.addr.Addr() || lease.Hostname != "" || lease.ClientID != nil {
 		t.Fatalf("lease %+v", lease)
 	}
 	if _, addr := address(t, w.cni(0, v.call)); addr != v.addr {
@@ -357,6 +356,7 @@ func TestVMSandboxGone(t *testing.T) {
 func TestVMNamed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{})
+	w.setIPAM(podnet.IPAM{GuestClientID: podnet.GuestClientIDMAC})
 	for name, want := range map[string]string{strings.Repeat("a", 70): strings.Repeat("a", 63), "db.example": "db"} {
 		pod := w.launcher(w.machineOnLAN(name), 0)
 		mac, addr := address(t, w.cni(0, w.Attach("ADD", pod, w.lan, w.netns(pod.Name))))

@@ -4,22 +4,33 @@
 package leases
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"net"
+	"net/netip"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/fault"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // discover asks the DHCP server for a lease in the guest's name. The guest's own client will get the same lease.
 func (m *Manager) discover(ctx context.Context, a *state.Add) error {
-	cfg, err := ClientConfig(a)
+	cfg, err := discoveryClient(a.HWAddr, a.HostName, ResolveIPAM(a.Conf.DHCP, a.Args), a.Conf.DHCP.GuestClientID)
 	if err != nil {
 		return err
 	}
 	cfg.RequestedAddr = a.Former
-	cfg.Selected = func(dhcp.Lease) error { return fault.Inject("offer selected") }
+	var offered netip.Addr
+	cfg.Selected = func(offer dhcp.Lease) error {
+		offered = offer.Addr.Addr()
+		return fault.Inject("offer selected")
+	}
 	ask := func(ctx context.Context, netns, ifname string) (err error) {
 		a.Lease, err = m.keeper.Discover(ctx, a.Key(), dhcp.Client{Netns: netns, IfName: ifname, Config: cfg})
 		return err
@@ -29,9 +40,53 @@ func (m *Manager) discover(ctx context.Context, a *state.Add) error {
 	} else {
 		err = ask(ctx, a.Netns, a.IfName)
 	}
+	if a.Former.IsValid() && a.Former == cmp.Or(a.Lease.Addr.Addr(), offered) {
+		// The lease is the guest's from an earlier boot, so an ADD that fails must not release it.
+		err = errors.Join(err, m.keeper.Forget(context.WithoutCancel(ctx), a.Key()))
+	}
+	if _, silent := errors.AsType[*dhcp.SilenceError](err); silent {
+		err = fmt.Errorf("%w (if the server runs but its pool is full: %s)", err, hiddenLeaseAdvice)
+	}
 	if err != nil {
 		return fmt.Errorf("DHCP for virtual machine %s on %s: %w", a.VM, a.Segment(), err)
 	}
 	a.Discovered = &a.Lease
+	m.warnOfHiddenLease(ctx, a)
 	return nil
+}
+
+// reasonClientIDDiffers is also what the watcher reports when it sees the guest take another lease.
+const reasonClientIDDiffers = "DHCPClientIDDiffers"
+
+// hiddenLeaseAdvice names the server setting with which an ADD finds the lease of any guest.
+const hiddenLeaseAdvice = `ISC dhcpd finds a guest's earlier lease by MAC address only with "ignore-client-uids true;"`
+
+// warnOfHiddenLease reports that the guest may still have the lease of its former address, if the
+// node wouldn't see the guest take it.
+func (m *Manager) warnOfHiddenLease(ctx context.Context, a *state.Add) {
+	follows := a.WatchesPort() && a.Device == nil
+	if follows || !a.Former.IsValid() || a.Former == a.Lease.Addr.Addr() {
+		return
+	}
+	m.pods.Event(ctx, a.Attachment, corev1.EventTypeWarning, reasonClientIDDiffers, fmt.Sprintf(
+		"network %s: the ADD got %s, but the machine had %s; if the guest gets that again, its port may not follow: %s",
+		a.Network, a.Lease.Addr.Addr(), a.Former, hiddenLeaseAdvice))
+}
+
+// discoveryClient returns the client that asks for a guest's address. mode is ipam.guestClientID.
+//
+// Nobody knows yet which identifier the guest will send. Servers hand a lease without one over to any client with
+// its MAC address. A host name would go into dynamic DNS as that of another client than the guest (RFC 4701).
+// What ipam.provide sets is sent in any mode.
+func discoveryClient(mac net.HardwareAddr, hostName string, ipam *podnet.IPAM, mode string) (dhcp.Config, error) {
+	named, err := NewClientConfig(mac, hostName, ipam)
+	if err != nil || named.ClientID != nil || mode == podnet.GuestClientIDMAC {
+		return named, err
+	}
+	cfg, err := NewClientConfig(mac, "", ipam)
+	cfg.ClientID = []byte{}
+	if mode != podnet.GuestClientIDNone {
+		cfg.Fallback = &dhcp.Identity{HostName: named.HostName}
+	}
+	return cfg, err
 }

@@ -15,8 +15,8 @@
 //
 // # Guests that ask the server themselves
 //
-// The ADD only discovers the address. It asks with client identifier 01 and the MAC address, and with the
-// machine's name, as most guests do. So the server later gives the guest the same lease. A virtual function on
+// The ADD only discovers the address. It asks with the MAC address alone, so that the server later gives
+// the guest the same lease, whichever client identifier the guest sends. A virtual function on
 // vfio-pci lends its interface for this one exchange. For a migration's target no server is asked, and the
 // device is set up but not borrowed.
 //

@@ -59,7 +59,7 @@ func testVirtualMachine(n *node) {
 	}
 	addr, _ := netip.AddrFromSlice(result.IPs[0].Address.IP.To4())
 	leases := n.leases(mac)
-	if len(leases) != 1 || leases[0].Addr != addr || leases[0].Hostname != "vm1" {
+	if len(leases) != 1 || leases[0].Addr != addr || leases[0].Hostname != "" {
 		n.t.Errorf("leases of the server: %v, want one of %v for vm1", leases, addr)
 	}
 	if e := n.entry(pod); e.MAC.String() != mac || len(e.Addrs) != 1 || e.Addrs[0].Addr() != addr || e.IPAMMode != "dhcp" {

@@ -1,0 +1,164 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"os"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+)
+
+// onSiteServers runs a test with one server, or with each if SITE_CASES is all.
+func onSiteServers(t *testing.T, always string, test func(w *siteWorld, server string)) {
+	t.Parallel()
+	servers := []string{always}
+	if os.Getenv("SITE_CASES") == "all" {
+		servers = siteServers
+	}
+	for _, server := range servers {
+		t.Run(server, func(t *testing.T) {
+			t.Parallel()
+			test(newSiteWorld(t), server)
+		})
+	}
+}
+
+// setIPAM replaces the ipam object of the world's network for the next ADDs.
+func (w *world) setIPAM(ipam podnet.IPAM) {
+	w.t.Helper()
+	ipam.Type = podnet.IPAMTypeDHCP
+	w.lan = w.lanWith(map[string]any{"ipam": ipam})
+	w.must(w.PutNetwork(w.lan))
+}
+
+// foundByAdd checks that the ADD has reported the address that the guest got.
+func (w *siteWorld) foundByAdd(h *siteHost) {
+	w.t.Helper()
+	if h.vm.addr != h.addr {
+		w.t.Errorf("the ADD found %s, but %s got %s", h.vm.addr, h.Kind, h.addr)
+	}
+}
+
+// TestSitesUpgrade starts machines with the identity that older versions send, and again with the default.
+// They must keep their addresses, and an ADD that found the address before must still find it.
+func TestSitesUpgrade(t *testing.T) {
+	onSiteServers(t, lab.ServerDhcpd, func(w *siteWorld, server string) {
+		w.serve(lab.SiteConfig{Kind: server})
+		w.setIPAM(podnet.IPAM{GuestClientID: podnet.GuestClientIDMAC})
+		hosts := w.newHosts(lab.Udhcpc, lab.Networkd, lab.Dhclient)
+		var found []*siteHost
+		for _, h := range hosts {
+			w.bootAsGuest(h)
+			w.awaitOnline(h)
+			w.must(h.Stop(w.t.Context()))
+			if h.vm.addr == h.addr {
+				found = append(found, h)
+			}
+		}
+		w.foundByAdd(hosts[0])
+		w.setIPAM(podnet.IPAM{})
+		for _, h := range hosts {
+			w.bootAsGuest(h)
+			w.awaitOnline(h)
+			w.eventually(func() string { return w.wrongLeases(h) })
+		}
+		for _, h := range found {
+			w.foundByAdd(h)
+			w.eventually(func() string { return w.wrongName(h) })
+		}
+	})
+}
+
+// TestSitesMatchByMAC checks the server settings that the Event names: with them, two identifiers share a lease.
+func TestSitesMatchByMAC(t *testing.T) {
+	onSiteServers(t, lab.ServerDhcpd, func(w *siteWorld, server string) {
+		w.serve(lab.SiteConfig{Kind: server, ByMAC: true})
+		hosts := w.newHosts(lab.Networkd)
+		w.runHosts(hosts, w.bootOnPlainPort)
+		for _, id := range []string{"", podnet.GuestClientIDMAC} {
+			w.setIPAM(podnet.IPAM{GuestClientID: id})
+			w.runHosts(hosts, w.bootAsGuest)
+			w.foundByAdd(hosts[0])
+		}
+	})
+}
+
+// TestSitesReservationByClientID has a server that answers only the ADD's fallback identity.
+func TestSitesReservationByClientID(t *testing.T) {
+	onSiteServers(t, lab.ServerKea, func(w *siteWorld, server string) {
+		hosts := w.newHosts(lab.Udhcpc)
+		reservations := w.reserve(hosts)
+		reservations[0].ByClientID = true
+		w.serve(lab.SiteConfig{Kind: server, NoPool: true, Reservations: reservations})
+		w.runHosts(hosts, w.bootAsGuest)
+		w.foundByAdd(hosts[0])
+	})
+}
+
+// TestSitesUnusedLeaseIsReleased has guests that take another lease than the ADD's: one without a client
+// identifier, and one by Rapid Commit. ipam.release keeps only leases that are of use.
+func TestSitesUnusedLeaseIsReleased(t *testing.T) {
+	t.Parallel()
+	for server, client := range map[string]string{lab.ServerDhcpd: lab.Dhclient, lab.ServerDnsmasq: lab.Dhcpcd} {
+		t.Run(client, func(t *testing.T) {
+			t.Parallel()
+			w := newSiteWorld(t)
+			w.serve(lab.SiteConfig{Kind: server})
+			w.setIPAM(podnet.IPAM{GuestClientID: podnet.GuestClientIDMAC, Release: podnet.ReleaseNever})
+			h := w.newHosts(client)[0]
+			w.bootAsGuest(h)
+			w.awaitOnline(h)
+			w.told(h.vm.pod, watcher.ReasonClientIDDiffers, h.vm.addr.Addr().String())
+			w.eventually(func() string { return w.wrongLeases(h) })
+		})
+	}
+}
+
+// TestSitesBOOTP has a guest get another address by BOOTP than the ADD has found.
+func TestSitesBOOTP(t *testing.T) {
+	t.Parallel()
+	w := newSiteWorld(t)
+	hosts := w.newHosts(lab.BOOTP)
+	h := hosts[0]
+	h.vm = w.newVM(h.HostName, 0)
+	h.guest = w.off(h.vm)
+	w.serve(lab.SiteConfig{Kind: lab.ServerDhcpd, Reservations: w.reserve(hosts)})
+	w.must(h.Start(h.guest.Netns))
+	w.awaitOnline(h)
+}
+
+// TestSitesFailedAddKeepsGuestsLease makes an ADD fail after it has got the lease of the guest's last boot.
+func TestSitesFailedAddKeepsGuestsLease(t *testing.T) {
+	t.Parallel()
+	w := newSiteWorld(t)
+	w.serve(lab.SiteConfig{Kind: lab.ServerDnsmasq})
+	hosts := w.newHosts(lab.Networkd)
+	w.runHosts(hosts, w.bootAsGuest)
+	h := hosts[0]
+	w.removePod(h.vm)
+	w.restart("error before do publish address")
+	again := w.sandboxOf(h.vm.machine, w.launcher(h.vm.machine, 0), 0)
+	w.refused(0, again.call, 999, "publish address")
+	w.join("default", "later", 0, nil) // the server has handled any earlier RELEASE then
+	w.eventually(func() string { return w.wrongLeases(h) + w.wrongName(h) })
+}
+
+// TestSitesHiddenLease restarts a guest whose lease dhcpd doesn't give to the ADD, on a port that can't follow.
+func TestSitesHiddenLease(t *testing.T) {
+	t.Parallel()
+	w := newSiteWorld(t)
+	w.serve(lab.SiteConfig{Kind: lab.ServerDhcpd})
+	hosts := w.newHosts(lab.Networkd)
+	w.runHosts(hosts, w.bootAsGuest)
+	first := hosts[0].vm
+	w.removePod(first)
+	w.lan = w.lanWith(map[string]any{"learn": podnet.LearnOff})
+	w.must(w.PutNetwork(w.lan))
+	w.told(w.startVM(first.machine, 0).pod, watcher.ReasonClientIDDiffers, "ignore-client-uids true")
+}
