@@ -134,7 +134,7 @@ func TestFollowLab(t *testing.T) {
 		s, effects = s.Next(time.Now(), seen)
 		done = append(done, said(effects)...)
 	}
-	want := []string{ReasonAddressChanged, "release " + probe.Addr.Addr().String(), "publish bound " + own.Addr.String()}
+	want := []string{ReasonAddressChanged, ReasonClientIDDiffers, "release " + probe.Addr.Addr().String(), "publish bound " + own.Addr.String()}
 	if diff := cmp.Diff(want, done); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
