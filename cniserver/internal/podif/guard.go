@@ -93,7 +93,10 @@ func restrictPodEnd(a state.Attachment, netns *Netns, suffix string, rules [][]e
 	if err != nil {
 		return err
 	}
-	inPod := nftables.WithNetNSFd(int(netns.Fd()))
+	inPod, err := netns.nftablesOption()
+	if err != nil {
+		return err
+	}
 	failed := replaceChain(a.IfName+suffix, link.Attrs().Name, nftables.ChainHookEgress, rules, inPod)
 	if later := podEndNames(a)[0]; later != a.IfName {
 		err := replaceChain(later+suffix, later, nftables.ChainHookEgress, rules, inPod)
@@ -104,10 +107,24 @@ func restrictPodEnd(a state.Attachment, netns *Netns, suffix string, rules [][]e
 	return failed
 }
 
+// nftablesOption returns the option for a connection in the pod, or an error if the kernel has no netfilter
+// sockets. mdlayher/socket 0.5 loses that error in another namespace, and the connection then panics.
+func (p *Netns) nftablesOption() (nftables.ConnOption, error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)
+	if err != nil {
+		return nil, fmt.Errorf("open a socket for nftables: %w", err)
+	}
+	return nftables.WithNetNSFd(int(p.Fd())), unix.Close(fd)
+}
+
 // clearPodEnd deletes the chains of an unplugged NIC that had the attachment's name. Where chains stay with a
 // name, they would hold the new NIC to the old one's address.
 func clearPodEnd(a state.Attachment, netns *Netns) error {
-	conn, err := nftables.New(nftables.WithNetNSFd(int(netns.Fd())))
+	inPod, err := netns.nftablesOption()
+	if err != nil {
+		return nil // the kernel has no nftables
+	}
+	conn, err := nftables.New(inPod)
 	if err != nil {
 		return fmt.Errorf("nftables: %w", err)
 	}

@@ -185,7 +185,7 @@ func testMigrationTarget(n *node) {
 	source := machine.Start(n.Lab.Nodes[0].Name)
 	source.Annotations[podnet.Annotation] = `{"` + nadKey + `":{"mac_address":"02:00:00:00:00:06","ip_addresses":["10.99.0.6/24"],"ipam_mode":"dhcp"}}`
 	n.must(n.PutPod(source))
-	pod := machine.Target(source.Spec.NodeName, source.Spec.NodeName)
+	pod := machine.Target("another-node", n.Lab.Nodes[0].Name)
 	call := n.attachPod(pod, "launcher6-target", device)
 	n.must(card.Pin(device, ""))
 	result := n.cni(call)
