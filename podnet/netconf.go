@@ -226,6 +226,7 @@ func (c *NetConf) validate() field.ErrorList {
 		{"learn", c.Learn, c.Learn == "" || ValidLearn(c.Learn), "must be off, auto or all"},
 		{"learn", c.Learn, c.Learn != LearnAll || c.DHCP.Answer == "", "can't be combined with ipam.answer: OVN tells guests their addresses"},
 		{"learn", c.Learn, c.Learn != LearnOff || !c.DHCP.StartWithoutLease || c.DHCP.Answer != "", "can't be combined with ipam.startWithoutLease: nobody would notice the guest's lease"},
+		{"ipam.guestClientID", c.DHCP.GuestClientID, c.DHCP.GuestClientID != GuestClientIDNone || c.DHCP.Answer == "", "can't be combined with ipam.answer: the node then always sends an identifier"},
 		{"physicalNetworkName", c.PhysicalNetworkName, !strings.ContainsAny(c.PhysicalNetworkName, ",:\x00"), "must not contain ',', ':' or a null character"},
 		{"vlanID", c.VLANID, c.VLANID >= 0 && c.VLANID <= maxVLAN, fmt.Sprintf("must be between 0 (untagged) and %d", maxVLAN)},
 		{"mtu", c.MTU, c.MTU >= minMTU && c.MTU <= maxMTU, fmt.Sprintf("must be between %d and %d", minMTU, maxMTU)},

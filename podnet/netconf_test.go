@@ -102,6 +102,7 @@ func TestParseNetConfRefuses(t *testing.T) {
 		{"option that is no hexadecimal", string(config(`"ipam":{"type":"dhcp","provide":[{"option":"61","hex":"0x00"}]}`)), `ipam.provide[0].hex: Invalid value: "0x00"`},
 		{"option as text and in hexadecimal", string(config(`"ipam":{"type":"dhcp","provide":[{"option":"61","value":"a","hex":"00"}]}`)), `ipam.provide[0].hex: Invalid value: "00": value and hex`},
 		{"release", string(config(`"ipam":{"type":"dhcp","release":"later"}`)), `ipam.release: Unsupported value: "later"`},
+		{"no identifier, but OVN answers", string(config(`"ipam":{"type":"dhcp","answer":"ovn","guestClientID":"none"}`)), `ipam.guestClientID: Invalid value: "none"`},
 		{"no lease, and nothing learned", string(config(`"learn":"off","ipam":{"type":"dhcp","startWithoutLease":true}`)), `learn: Invalid value: "off"`},
 		{"guestClientID", string(config(`"ipam":{"type":"dhcp","guestClientID":"duid"}`)), `ipam.guestClientID: Unsupported value: "duid"`},
 		{"answer", string(config(`"ipam":{"type":"dhcp","answer":"later"}`)), `ipam.answer: Unsupported value: "later"`},

@@ -162,5 +162,5 @@ func (a Attachment) binding() string {
 // over reports whether a problem with this reason has ended when the lease is bound. No
 // Event reports that end.
 func over(reason string) bool {
-	return slices.Contains([]string{"DHCPLeaseLost", "PortSecurityOpen", "DHCPProbeExpired", "FailedCreatePodSandBox"}, reason)
+	return slices.Contains([]string{"DHCPLeaseLost", "PortSecurityOpen", "DHCPProbeExpired", "StartedWithoutLease", "FailedCreatePodSandBox"}, reason)
 }

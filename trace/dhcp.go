@@ -97,7 +97,7 @@ func lookAtLease(a *attachment) Finding {
 	case a.stuckAt(StepAcquireLease):
 		return failed(answers, "the pod has been asking for an address for %v", a.now.Sub(a.add.Began).Round(time.Second))
 	case a.entry.DHCP.State == podnet.StateLost:
-		return failed("check the DHCP server and the way to it; the node daemon keeps asking for a pod, but the guest of a virtual machine has to ask itself", "the lease is lost: it ended before a server renewed it, or a server has refused it")
+		return failed("check the DHCP server and the way to it; the node daemon keeps asking for a pod, but the guest of a virtual machine has to ask itself", "the lease is lost: it ended before a server renewed it, or a server has refused it; or a virtual machine has started without one")
 	case !a.entry.Leased().IsValid():
 		return pending("there is no lease yet")
 	case a.Node != nil && a.Node.Add != nil && a.Node.Add.Leased >= forwardingDelay:

@@ -264,6 +264,10 @@ func usesOf() map[string]map[string]use {
 			"get virtualmachineinstances":          readKubeVirt("VirtualMachineInstance"),
 			"get virtualmachineinstancemigrations": readKubeVirt("VirtualMachineInstanceMigration"),
 			"list nodes":                           checkForm, "get configmaps": checkForm,
+			"list resourceslices": {"find a device from DRA", func(ctx context.Context, _ *rightsWorld, c *Client) error {
+				_, err := c.ResourceSlices(ctx, "node1", "driver.example.com")
+				return err
+			}},
 			"get namespaces": {"identify the cluster", func(ctx context.Context, _ *rightsWorld, c *Client) error {
 				_, err := c.ClusterID(ctx)
 				return err

@@ -68,7 +68,7 @@ func (r *RecentAdds) BeginStep(a *state.Add, name string) {
 // EndStep notes that a step has ended. An error, or the last step, ends the ADD, too.
 func (r *RecentAdds) EndStep(a *state.Add, name string, took time.Duration, err error) {
 	r.update(a, func(add *trace.Add) {
-		if err == nil && name == trace.StepAcquireLease {
+		if err == nil && name == trace.StepAcquireLease && !a.Offline {
 			add.Leased = took
 		}
 		if err == nil && name != trace.StepLast {

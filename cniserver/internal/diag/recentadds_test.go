@@ -70,3 +70,13 @@ func TestReportedOnPod(t *testing.T) {
 		}
 	}
 }
+
+// TestOfflineStartIsNoSlowLease matters because trace blames a switch for a slow lease.
+func TestOfflineStartIsNoSlowLease(t *testing.T) {
+	var r RecentAdds
+	r.Begin(nil, "", &podnet.NetConf{}, nil)
+	r.EndStep(&state.Add{Offline: true}, trace.StepAcquireLease, time.Minute, nil)
+	if got := r.adds[0].Leased; got != 0 {
+		t.Errorf("Leased = %v, want 0", got)
+	}
+}

@@ -62,12 +62,12 @@ func (m *Manager) acquireForGuest(ctx context.Context, a *state.Add, ask func(co
 	var unusable error
 	if hasStored {
 		if unusable = m.checkStored(ctx, a, stored, silence); unusable == nil {
-			return m.startOnStoredLease(ctx, a, stored, err)
+			return m.startOnStoredLease(ctx, a, stored)
 		}
 		unusable = fmt.Errorf("the stored lease of %s can't be used: %w", stored.Addr.Addr(), unusable)
 	}
 	if mayStartWithoutLease(a) {
-		return m.startWithoutLease(ctx, a, errors.Join(err, unusable))
+		return m.startWithoutLease(ctx, a, errors.Join(unusable, silence))
 	}
 	if err := ask(ctx, a); err != nil {
 		return errors.Join(err, unusable)
@@ -137,7 +137,7 @@ func (m *Manager) checkStored(ctx context.Context, a *state.Add, lease dhcp.Leas
 	})
 }
 
-func (m *Manager) startOnStoredLease(ctx context.Context, a *state.Add, lease dhcp.Lease, why error) error {
+func (m *Manager) startOnStoredLease(ctx context.Context, a *state.Add, lease dhcp.Lease) error {
 	lease.Acquired = m.Now() // OVN gives the guest a share of the time that is left
 	if a.Answered && lease.Expires.IsZero() {
 		lease.Expires = lease.Acquired.Add(endlessResume)
@@ -145,8 +145,12 @@ func (m *Manager) startOnStoredLease(ctx context.Context, a *state.Add, lease dh
 	if err := m.startOffline(ctx, a, lease); err != nil {
 		return err
 	}
+	end := "has no end"
+	if !lease.Expires.IsZero() {
+		end = "ends at " + m.keeper.WallClock(lease.Expires).UTC().Format(time.RFC3339)
+	}
 	m.pods.Event(ctx, a.Attachment, corev1.EventTypeWarning, reasonStoredLease,
-		fmt.Sprintf("network %s: the machine starts on its earlier lease of %s: %v", a.Network, lease.Addr.Addr(), why))
+		fmt.Sprintf("network %s: no DHCP server gives a lease, so the machine starts on its earlier one of %s, which %s", a.Network, lease.Addr.Addr(), end))
 	return nil
 }
 
