@@ -57,6 +57,14 @@ func (b *bindingChecker) check(ctx context.Context, a state.Attachment) error {
 	if err != nil || bridged {
 		return err
 	}
+	early, err := b.pods.AwaitsGuest(ctx, a)
+	if err != nil {
+		return err
+	}
+	if early {
+		b.queue.AddAfter(a.Key(), bindingTimeout)
+		return nil
+	}
 	b.pods.Event(ctx, a, corev1.EventTypeWarning, reasonNotConnected, fmt.Sprintf(
 		"network %s: no bridge connects interface %s to the guest: use the binding bridge or managedTap. masquerade and passt need an address in the pod, macvtap a macvtap device, and sriov a virtual function on vfio-pci",
 		a.Network, a.IfName))

@@ -17,12 +17,13 @@ func Decentralized(source, target *corev1.Pod) (sender, receiver, migration stri
 	instance := func(pod *corev1.Pod) string {
 		return fmt.Sprintf(`apiVersion: kubevirt.io/v1
 kind: VirtualMachineInstance
-metadata: {namespace: %q, name: %q}
+metadata: {namespace: %q, name: %q, uid: %q}
 status:
   migrationState:
-    sourceState: {domainNamespace: %q, pod: %q, node: %q}
+    sourceState: {virtualMachineInstanceUID: %q, pod: %q, node: %q}
     targetState: {migrationUID: %q}
-`, pod.Namespace, pod.Annotations["kubevirt.io/domain"], source.Namespace, source.Name, source.Spec.NodeName, uid)
+`, pod.Namespace, pod.Annotations["kubevirt.io/domain"], pod.Labels["kubevirt.io/created-by"],
+			source.Labels["kubevirt.io/created-by"], source.Name, source.Spec.NodeName, uid)
 	}
 	migration = fmt.Sprintf(`apiVersion: kubevirt.io/v1
 kind: VirtualMachineInstanceMigration

@@ -40,8 +40,9 @@ func (m *Manager) discover(ctx context.Context, a *state.Add) error {
 	} else {
 		err = ask(ctx, a.Netns, a.IfName)
 	}
-	if a.Former.IsValid() && a.Former == cmp.Or(a.Lease.Addr.Addr(), offered) {
-		// The lease is the guest's from an earlier boot, so an ADD that fails must not release it.
+	if a.Guest.Target || a.Former.IsValid() && a.Former == cmp.Or(a.Lease.Addr.Addr(), offered) {
+		// The lease is the guest's from an earlier boot, or may be that of a guest that runs on another plugin's
+		// network. So an ADD that fails must not release it.
 		err = errors.Join(err, m.keeper.Forget(context.WithoutCancel(ctx), a.Key()))
 	}
 	if _, silent := errors.AsType[*dhcp.SilenceError](err); silent {

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -25,6 +26,7 @@ import (
 const (
 	kindInstance            = "VirtualMachineInstance"
 	kindMigration           = "VirtualMachineInstanceMigration"
+	labelCreatedBy          = "kubevirt.io/created-by"
 	annotationMigrationName = "kubevirt.io/migrationJobName"
 )
 
@@ -67,20 +69,8 @@ func (r *Reader) findSender(ctx context.Context, target *corev1.Pod) (*corev1.Po
 	if err != nil {
 		return nil, err
 	}
-	namespace := receiver.migrationState("sourceState", "domainNamespace")
-	name := receiver.migrationState("sourceState", "pod")
-	if namespace == "" || name == "" {
-		return nil, nil
-	}
-	source, err := r.api.GetPod(ctx, namespace, name)
-	if apierrors.IsNotFound(err) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the migration's source, pod %s/%s: %w", namespace, name, err)
-	}
-	sender, err := r.getKubeVirt(ctx, kindInstance, namespace, podnet.VMName(source))
-	if err != nil {
+	source, sender, err := r.claimedSource(ctx, receiver)
+	if source == nil || err != nil {
 		return nil, err
 	}
 	migrationName := target.Annotations[annotationMigrationName]
@@ -91,9 +81,35 @@ func (r *Reader) findSender(ctx context.Context, target *corev1.Pod) (*corev1.Po
 	if !confirms(sender, migration, source.Name, podnet.VMName(target)) {
 		return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf(
 			"pod %s/%s: annotation %s: %q: the virtual machine of pod %s/%s doesn't confirm this migration in status.migrationState",
-			target.Namespace, target.Name, annotationMigrationName, migrationName, namespace, name))
+			target.Namespace, target.Name, annotationMigrationName, migrationName, source.Namespace, source.Name))
 	}
 	return source, nil
+}
+
+// claimedSource returns the pod and the instance that a receiving instance names as its source; nil if this cluster
+// doesn't have them. It goes by the instance's UID, since KubeVirt names the namespace only from 1.9 on.
+func (r *Reader) claimedSource(ctx context.Context, receiver kubeVirtObject) (*corev1.Pod, kubeVirtObject, error) {
+	uid := receiver.migrationState("sourceState", "virtualMachineInstanceUID")
+	if uid == "" || len(validation.IsValidLabelValue(uid)) > 0 {
+		return nil, nil, nil
+	}
+	pods, err := r.api.ListPods(ctx, corev1.NamespaceAll, map[string]string{labelCreatedBy: uid})
+	if err != nil {
+		return nil, nil, fmt.Errorf("list the pods of the migration's source: %w", err)
+	}
+	for _, pod := range pods {
+		if pod.Name != receiver.migrationState("sourceState", "pod") {
+			continue
+		}
+		sender, err := r.getKubeVirt(ctx, kindInstance, pod.Namespace, podnet.VMName(pod))
+		if err != nil {
+			return nil, nil, err
+		}
+		if sender.text("metadata", "uid") == uid { // anybody can copy the label
+			return pod, sender, nil
+		}
+	}
+	return nil, nil, nil
 }
 
 // confirms reports whether an instance is sending the guest in sourcePod to the migration of the machine receiver.
