@@ -91,13 +91,14 @@ manifests: ## generate deploy/install.yaml, and the Helm chart's rights, admissi
 	command -v kubectl >/dev/null || PATH=$$(test/tools/build.sh kubernetes):$$PATH; deploy/generate.sh
 
 # Tests of the lab mostly wait for something, so there are more of them at a time than processors.
+# They build programs, whose changes go test's cache of results doesn't notice.
 .PHONY: test
 test: ## run all tests; needs root
 	@$(MAKE) --no-print-directory root packages ovn25 qemu tools $(call took,preparing)
 	@$(MAKE) --no-print-directory lint $(call took,checking the code)
 	@echo "running all tests, those with real OVN and DHCP included ..."
-	go test -race -vet off -tags lab -timeout 40m -parallel 4 ./... $(call took,testing)
-	cd test/embed && go test -race -vet off -tags lab ./... $(call took,testing test/embed)
+	go test -race -vet off -tags lab -count 1 -timeout 40m -parallel 4 ./... $(call took,testing)
+	cd test/embed && go test -race -vet off -tags lab -count 1 ./... $(call took,testing test/embed)
 	go test -C deploy/image -vet off . $(call took,testing deploy/image)
 	@$(MAKE) --no-print-directory fuzz FUZZTIME=10s FUZZFLAGS="-race -vet off" $(call took,fuzzing)
 	@$(MAKE) --no-print-directory size $(call took,building)
