@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cli"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/networks"
@@ -98,7 +99,7 @@ func addControllerFlags(flags *common) *controller.Config {
 	cfg := &controller.Config{}
 	flags.set.StringVar(&cfg.NB, "nb", cmp.Or(os.Getenv("OVN_NB_DB"), "unix:/var/run/ovn/ovnnb_db.sock"), "`endpoints` of the northbound database, separated by commas: unix:PATH, tcp:HOST:PORT or ssl:HOST:PORT, and cid:UUID to accept only the servers of one cluster; as with ovn-nbctl, the environment variable OVN_NB_DB sets the default")
 	flags.set.StringVar(&cfg.SB, "sb", os.Getenv("OVN_SB_DB"), "`endpoints` of the southbound database, in the same form; the environment variable OVN_SB_DB sets the default; without this database, addresses are not learned from ARP, and port bindings are not checked")
-	flags.set.StringVar(&cfg.Socket, "socket", controllerSocket, "unix `socket` on which to answer \"ovn-dhcp-ipam trace\"; @ begins an abstract address; empty for none")
+	flags.set.StringVar(&cfg.Socket, "socket", cli.ControllerSocket, "unix `socket` on which to answer \"ovn-dhcp-ipam trace\"; @ begins an abstract address; empty for none")
 	flags.set.StringVar(&cfg.PrivateKey, "nb-client-privkey", "", "PEM `file` with the private key for ssl endpoints of both databases")
 	flags.set.StringVar(&cfg.Certificate, "nb-client-cert", "", "PEM `file` with the certificate for ssl endpoints of both databases")
 	flags.set.StringVar(&cfg.CACert, "nb-client-cacert", "", "PEM `file` with the certificate of the authority that issued the server certificates of both databases")

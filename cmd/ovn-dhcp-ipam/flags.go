@@ -45,11 +45,11 @@ func (o *options) parse(args []string) (arguments []string, err error) {
 	for len(args) > 0 {
 		if err := o.set.Parse(args); errors.Is(err, flag.ErrHelp) {
 			o.set.SetOutput(os.Stdout)
-			fmt.Printf("%s\n\nUsage: %s %s [FLAGS]\n\nFlags:\n", o.about, programName(), o.usage)
+			fmt.Printf("%s\n\nUsage: %s %s [FLAGS]\n\nFlags:\n", o.about, "ovn-dhcp-ipam", o.usage)
 			o.set.PrintDefaults()
 			return nil, err
 		} else if err != nil {
-			return nil, fmt.Errorf("%w (\"%s %s -h\" lists the flags)", err, programName(), o.set.Name())
+			return nil, fmt.Errorf("%w (\"%s %s -h\" lists the flags)", err, "ovn-dhcp-ipam", o.set.Name())
 		}
 		if args = o.set.Args(); len(args) > 0 {
 			arguments, args = append(arguments, args[0]), args[1:]

@@ -18,6 +18,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"syscall"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cli"
 )
 
 // command is a subcommand. run parses its own arguments.
@@ -33,10 +35,10 @@ func commands() []command {
 		{"controller", "keep OVN's northbound database in step with the pods", runController},
 		{"install", "install the CNI plugin for the container runtime", runInstall},
 		{"standalone", "run node and controller in one process, on a directory of objects", runStandalone},
-		{"preflight", "read a cluster, and print the install command that fits", runPreflight},
-		{"status", "list pods with their addresses, and what is wrong", runStatus},
-		{"trace", "say why a pod has no address", runTrace},
-		{"ask", "ask a daemon on this machine about a pod, for trace", runAsk},
+		{"preflight", "read a cluster, and print the install command that fits", cli.Preflight},
+		{"status", "list pods with their addresses, and what is wrong", cli.Status},
+		{"trace", "say why a pod has no address", cli.Trace},
+		{"ask", "ask a daemon on this machine about a pod, for trace", cli.Ask},
 	}
 }
 
@@ -50,7 +52,7 @@ func main() {
 }
 
 func run(ctx context.Context, args []string) error {
-	if filepath.Base(os.Args[0]) == kubectlPlugin && (len(args) == 0 || strings.HasPrefix(args[0], "-")) {
+	if filepath.Base(os.Args[0]) == "kubectl-ovn_dhcp" && (len(args) == 0 || strings.HasPrefix(args[0], "-")) {
 		args = append([]string{"status"}, args...)
 	}
 	if len(args) == 0 {

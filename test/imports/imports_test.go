@@ -73,6 +73,7 @@ var allowed = map[string][]string{
 	"deploy/crds":             {},
 	"internal/installation":   {"podnet", "deploy/crds"},
 	"internal/preflight":      {"podnet", "internal/installation"},
+	"internal/cli":            {"cniserver/wire", "internal/installation", "internal/kube", "internal/nadconfig", "internal/objects", "internal/ovsdb", "internal/podnic", "internal/preflight", "podnet", "status", "trace"},
 	"internal/store":          {"internal/keylock"},
 	"test":                    {"test/image", "test/lab", "test/site", "test/kube", "test/kubevirt", "test/kubelet"},
 	"test/bench":              {"test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "test/kubevirt", "dhcp", "podnet"}, // it acts as a guest

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"cmp"
@@ -26,65 +26,35 @@ import (
 // askTimeout is how long a daemon's answer may take, including the way there and back.
 const askTimeout = 15 * time.Second
 
-// runTrace finds out why a pod has no address.
-func runTrace(ctx context.Context, args []string) error {
-	flags := newUserFlags("trace pod|vm [NAMESPACE/]NAME", "Check everything that a pod or a virtual machine needs to get an address, and say what is wrong.")
-	flags.addCluster()
-	flags.set.StringVar(&flags.pluginType, "plugin-type", "", "`type` of the network configurations that the daemons serve (default: ovn-dhcp for a network of that type, else ovn-k8s-cni-overlay)")
-	d := daemons{}
-	var network, output string
-	var packet bool
-	var tools ovnTools
-	flags.set.StringVar(&network, "network", "", "look only at the NetworkAttachmentDefinition `NAMESPACE/NAME`")
-	flags.set.StringVar(&output, "o", "", "`format`: json, with all checks; default: text, up to the first check that fails")
-	flags.set.StringVar(&d.namespace, "daemon-namespace", defaultNamespace, "`namespace` of the daemons' pods")
-	flags.set.StringVar(&d.nodeSocket, "node-socket", "", "unix `socket` of the node's daemon, to ask it without the Kubernetes API")
-	flags.set.StringVar(&d.controllerSocket, "controller-socket", "", "unix `socket` of the controller, to ask it without the Kubernetes API")
-	flags.set.BoolVar(&packet, "packet", false, "also send an ARP request, an ICMP echo request and a DHCPINFORM from the pod's interface, and follow them through OVN with ovn-trace(8)")
-	flags.set.StringVar(&tools.pod, "ovn-pod", "", "`NAMESPACE/POD/CONTAINER` in which to run ovn-trace; default: this machine, with the southbound database in the environment variable OVN_SB_DB")
-	arguments, err := flags.parse(args)
+// traceOptions says what trace checks, and how it prints the result.
+type traceOptions struct {
+	kind            string // pod or vm
+	namespace, name string
+	network, output string
+	packet          bool
+	tools           ovnTools
+}
+
+// traceAttachments checks the attachments of a pod or virtual machine, and prints the findings.
+func traceAttachments(ctx context.Context, from cluster, d daemons, o traceOptions) error {
+	pod, err := find(ctx, from, o.kind, o.namespace, o.name)
 	if err != nil {
 		return err
 	}
-	if len(arguments) != 2 || arguments[0] != "pod" && arguments[0] != "vm" {
-		return errors.New(`say what to trace: "trace pod NAMESPACE/NAME" or "trace vm NAMESPACE/NAME"`)
-	}
-	if output != "" && output != "json" {
-		return fmt.Errorf("flag -o: %q is not json", output)
-	}
-	from, api, err := flags.open()
-	if err != nil {
-		return err
-	}
-	if tools.api = api; tools.pod != "" && (api == nil || strings.Count(tools.pod, "/") != 2) {
-		return fmt.Errorf("flag --ovn-pod: %q: must be NAMESPACE/POD/CONTAINER, and needs the Kubernetes API", tools.pod)
-	}
-	d.pluginType = flags.pluginType
-	if d.api = api; api == nil {
-		d.controllerSocket = cmp.Or(d.controllerSocket, controllerSocket)
-	}
-	namespace, name, ok := strings.Cut(arguments[1], "/")
-	if !ok {
-		namespace, name = cmp.Or(flags.namespace, "default"), arguments[1]
-	}
-	pod, err := find(ctx, from, arguments[0], namespace, name)
-	if err != nil {
-		return err
-	}
-	keys, err := attachments(ctx, from, pod, network)
+	keys, err := attachments(ctx, from, pod, o.network)
 	if err != nil {
 		return err
 	}
 	var traces []tracedAttachment
 	for _, key := range keys {
-		e := collect(ctx, from, d, pod, key, packet)
+		e := collect(ctx, from, d, pod, key, o.packet)
 		t := tracedAttachment{Pod: pod.Namespace + "/" + pod.Name, Network: key, Findings: trace.Diagnose(time.Now(), e)}
-		if packet {
-			t.Packets = tools.follow(ctx, trace.Packets(e))
+		if o.packet {
+			t.Packets = o.tools.follow(ctx, trace.Packets(e))
 		}
 		traces = append(traces, t)
 	}
-	return report(traces, output)
+	return report(traces, o.output)
 }
 
 // tracedAttachment is what is printed for one attachment.

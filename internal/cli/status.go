@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package cli
 
 import (
 	"context"
@@ -19,47 +19,28 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
-// runStatus lists attachments.
-func runStatus(ctx context.Context, args []string) error {
-	flags := newUserFlags("status", "List the pods on networks with ipam.type dhcp: their addresses and leases, and what is wrong.")
-	flags.addCluster()
-	var all, troubled, watch bool
-	var node, network, output string
-	flags.set.BoolVar(&all, "A", false, "list the pods of all namespaces")
-	flags.set.StringVar(&node, "node", "", "only the pods of a `node`")
-	flags.set.StringVar(&network, "network", "", "only attachments to a NetworkAttachmentDefinition, `[NAMESPACE/]NAME`")
-	flags.set.BoolVar(&troubled, "problems", false, "only attachments that have no address, or that have problems")
-	flags.set.BoolVar(&watch, "watch", false, "keep running and print what changes; JSON has one attachment on each line then")
-	flags.set.StringVar(&output, "o", "", "`format`: json, yaml or wide")
-	arguments, err := flags.parse(args)
-	if err != nil {
-		return err
-	}
-	if len(arguments) > 0 {
-		return fmt.Errorf("unexpected argument %q", arguments[0])
-	}
-	printer, err := status.NewPrinter(os.Stdout, output, watch, time.Now)
-	if err != nil {
-		return fmt.Errorf("flag -o: %w", err)
-	}
-	from, _, err := flags.open()
-	if err != nil {
-		return err
-	}
-	if all {
-		flags.namespace = ""
-	}
-	l := lister{ctx: ctx, from: from, watching: watch}
+// statusOptions says which attachments status lists.
+type statusOptions struct {
+	namespace       string // "" stands for all
+	node, network   string
+	troubled, watch bool
+	// selects reports whether a pod is listed. nil stands for all.
+	selects func(*corev1.Pod) bool
+}
+
+// listAttachments prints the attachments of pods.
+func listAttachments(ctx context.Context, from cluster, o statusOptions, printer status.Printer) error {
+	l := lister{ctx: ctx, from: from, watching: o.watch, selects: o.selects}
 	wanted := func(a status.Attachment) bool {
 		nad := podnet.NADName(a.Network)
-		return (network == "" || nad == network || strings.HasSuffix(nad, "/"+network) && !strings.Contains(network, "/")) &&
-			(!troubled || len(a.Problems) > 0 || a.Address == "")
+		return (o.network == "" || nad == o.network || strings.HasSuffix(nad, "/"+o.network) && !strings.Contains(o.network, "/")) &&
+			(!o.troubled || len(a.Problems) > 0 || a.Address == "")
 	}
-	if watch {
-		return l.watch(flags.namespace, node, wanted, printer)
+	if o.watch {
+		return l.watch(o.namespace, o.node, wanted, printer)
 	}
-	l.begin(flags.namespace)
-	if err := from.EachPod(ctx, flags.namespace, node, func(pods []corev1.Pod) error {
+	l.begin(o.namespace)
+	if err := from.EachPod(ctx, o.namespace, o.node, func(pods []corev1.Pod) error {
 		var found []status.Attachment
 		for i := range pods {
 			found = append(found, l.attachments(&pods[i], wanted)...)
@@ -76,6 +57,7 @@ type lister struct {
 	ctx      context.Context
 	from     cluster
 	watching bool
+	selects  func(*corev1.Pod) bool
 	problems status.Problems
 	served   map[string]bool // NADs
 	unread   []string
@@ -125,6 +107,9 @@ func (l *lister) isServed(nad string) bool {
 }
 
 func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) bool) []status.Attachment {
+	if l.selects != nil && !l.selects(pod) {
+		return nil
+	}
 	return slices.DeleteFunc(status.Of(pod, l.isServed, l.problems), func(a status.Attachment) bool { return !wanted(a) })
 }
 
