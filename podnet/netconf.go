@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ipamoption"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/jsonerr"
 )
 
 // DefaultMTU is the MTU of a network whose configuration has none.
@@ -151,7 +152,7 @@ const maxOptionLen = 255
 func ParseNetConf(config []byte) (*NetConf, error) {
 	conf := &NetConf{}
 	if err := json.Unmarshal(config, conf); err != nil {
-		return nil, fmt.Errorf("network configuration is not valid JSON for this plugin: %w", err)
+		return nil, fmt.Errorf("network configuration: %w", jsonerr.Explain(config, err))
 	}
 	conf.MTU = cmp.Or(conf.MTU, DefaultMTU)
 	conf.PhysicalNetworkName = cmp.Or(conf.PhysicalNetworkName, conf.Name)
@@ -173,6 +174,7 @@ func PluginConf(config []byte, pluginType string) (conf []byte, ok bool) {
 	}
 	plugins := []fields{whole}
 	if list, ok := whole["plugins"]; ok {
+		plugins = nil // or the first plugin would be decoded into whole
 		if json.Unmarshal(list, &plugins) != nil {
 			return nil, false
 		}

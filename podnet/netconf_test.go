@@ -73,7 +73,7 @@ func TestParseNetConfTakes(t *testing.T) {
 
 func TestParseNetConfRefuses(t *testing.T) {
 	for _, test := range []struct{ name, config, want string }{
-		{"no JSON", `{"name":`, "not valid JSON"},
+		{"no JSON", `{"name":`, "invalid JSON at line 1, column 8"},
 		{"wrong type", string(config(`"mtu":"big"`)), "mtu"},
 		{"ipam is no object", string(config(`"ipam":"dhcp"`)), "ipam"},
 		{"another ipam", string(config(`"ipam":{"type":"whereabouts"}`)), `ipam.type: Invalid value: "whereabouts"`},

@@ -1,0 +1,90 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nadconfig
+
+import (
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/spelling"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// The plugin types of the forms of installation.
+const (
+	defaultType = "ovn-k8s-cni-overlay"
+	besideType  = "ovn-dhcp"
+)
+
+// Declaration is the OVN network that a NAD names; the zero value stands for none.
+type Declaration struct {
+	Network string
+	Plugin  string // the CNI plugin type
+	DHCP    bool   // ipam.type is dhcp
+}
+
+func declarationOf(config string) Declaration {
+	type plugin struct {
+		Type, Topology string
+		IPAM           struct{ Type string }
+	}
+	var whole struct {
+		plugin
+		Name    string
+		Plugins []plugin
+	}
+	_ = json.Unmarshal([]byte(config), &whole) // what can be read counts
+	for _, p := range append(whole.Plugins, whole.plugin) {
+		if p.Topology != "" {
+			return Declaration{Network: whole.Name, Plugin: p.Type, DHCP: p.IPAM.Type == podnet.IPAMTypeDHCP}
+		}
+	}
+	return Declaration{}
+}
+
+// likelyType returns the plugin type of the installation that would serve a configuration.
+func likelyType(config string, d Declaration) string {
+	types := typesIn(config)
+	switch {
+	case slices.Contains(types, besideType):
+		return besideType
+	case d.DHCP && d.Plugin != "" && !slices.Contains(types, defaultType):
+		return d.Plugin
+	}
+	return defaultType
+}
+
+// meantFor reports whether a configuration is meant to be a DHCP network of a plugin type. It must not depend
+// on the keys being right, or a typo would take the network's pods from us without a word.
+func meantFor(pluginType, config string, d Declaration) bool {
+	if d.DHCP && d.Plugin == pluginType {
+		return true
+	}
+	if config == "" {
+		return false // Multus takes the configuration from a file on the node
+	}
+	types := typesIn(config)
+	if !json.Valid([]byte(config)) {
+		return len(types) == 0 || strings.Contains(config, pluginType)
+	}
+	return slices.Contains(types, pluginType) && slices.ContainsFunc(types, func(t string) bool {
+		return strings.EqualFold(t, podnet.IPAMTypeDHCP)
+	})
+}
+
+var stringMember = regexp.MustCompile(`"([\w. -]+)"\s*:\s*"([^"]*)"`)
+
+// typesIn returns the values of all keys that may stand for a plugin's or an IPAM's type, at any depth
+// and even in invalid JSON.
+func typesIn(config string) []string {
+	var types []string
+	for _, match := range stringMember.FindAllStringSubmatch(config, -1) {
+		if _, ok := spelling.Nearest(match[1], []string{"type", "ipam", "ipam.type"}); ok {
+			types = append(types, match[2])
+		}
+	}
+	return types
+}

@@ -1,0 +1,135 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nadconfig
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"unicode"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const (
+	base = `"type":"ovn-k8s-cni-overlay","netAttachDefName":"default/lan","topology":"localnet"`
+	dhcp = `"ipam":{"type":"dhcp"}`
+)
+
+func single(members string) string {
+	return `{"cniVersion":"1.0.0","name":"lan",` + base + `,` + members + `}`
+}
+
+func list(beside, members, next string) string {
+	return `{"cniVersion":"1.0.0","name":"lan",` + beside + `"plugins":[{` + base + `,` + members + `},{` + next + `"type":"tuning"}]}`
+}
+
+var readCases = []struct {
+	name, config     string
+	refusal, warning string
+	vlan             int // -1 for an invalid configuration
+}{
+	{name: "valid", config: single(`"vlanID":7,` + dhcp), vlan: 7},
+	{name: "other case", config: single(`"vlanId":7,"IPAM":{"Type":"dhcp"}`), vlan: 7},
+	{name: "harmless keys", config: single(`"logFile":"f","logfile-maxsize":0,"pciBusID":"p","capabilities":{"mac":true},"args":{"cni":{"learn":1}},"joinSubnet":"","ipam":{"type":"dhcp","daemonSocketPath":"/s"}`)},
+	{name: "keys of another plugin", config: list(`"disableCheck":true,`, dhcp, `"mtu":1400,"promisc":true,`)},
+	{name: "unknown keys", config: single(`"bridge":"br0","joinSubnet":"x","ipam":{"type":"dhcp","gateway":"g"}`), warning: `"bridge", "joinSubnet", "ipam.gateway"`},
+	{name: "repeated value", config: single(`"vlan":7,"vlanID":7,"vlanID":7,` + dhcp), warning: `"vlan"`, vlan: 7},
+	{name: "vlan", config: single(`"vlan":310,` + dhcp), refusal: `unknown key "vlan": did you mean "vlanID"?`},
+	{name: "vlan of a CUDN", config: single(`"vlan":{"mode":"Access"},` + dhcp), refusal: `unknown key "vlan": did you mean "vlanID"?`},
+	{name: "alias", config: single(`"physnet":"p",` + dhcp), refusal: `"physnet": did you mean "physicalNetworkName"?`},
+	{name: "learn in ipam", config: single(`"ipam":{"type":"dhcp","learn":"all"}`), refusal: `"ipam.learn": did you mean "learn"?`},
+	{name: "answer outside ipam", config: single(`"answer":"ovn",` + dhcp), refusal: `"answer": did you mean "ipam.answer"?`},
+	{name: "path as key", config: single(`"ipam.answer":"ovn",` + dhcp), refusal: `"ipam.answer": did you mean "answer" inside "ipam"?`},
+	{name: "in an option", config: single(`"ipam":{"type":"dhcp","provide":[{"option":"host-name","vaule":"v"}]}`), refusal: `"ipam.provide[0].vaule": did you mean "ipam.provide[0].value"?`},
+	{name: "in an unknown object", config: single(`"localnet":{"vlanID":7},` + dhcp), refusal: `"localnet.vlanID": did you mean "vlanID"?`, warning: `"localnet"`},
+	{name: "misspelt ipam", config: single(`"ipma":{"type":"dhcp"}`), refusal: `"ipma": did you mean "ipam"?`},
+	{name: "beside the plugins", config: list(`"vlanID":7,`, dhcp, ""), refusal: `"vlanID": did you mean "plugins[0].vlanID"?`, vlan: 7},
+	{name: "in another plugin", config: list("", dhcp, `"vlanID":7,`), refusal: `"plugins[1].vlanID": did you mean "plugins[0].vlanID"?`},
+	{name: "twice", config: single(`"vlanID":7,"vlanid":8,` + dhcp), refusal: `key "vlanID" is set twice`, vlan: 8},
+	{name: "trailing comma", config: single(dhcp + ",\n  "), refusal: `invalid JSON at line 2, column 3`, vlan: -1},
+	{name: "cut off", config: `{"cniVersion":`, refusal: `invalid JSON at line 1, column 14`, vlan: -1},
+	{name: "string for a number", config: single(`"vlanID":"310",` + dhcp), refusal: `: vlanID: Invalid value: "310": must be an integer`, vlan: -1},
+	{name: "string for an object", config: single(`"ipam":"dhcp"`), refusal: `: ipam: Invalid value: "dhcp": must be an object`, vlan: -1},
+	{name: "boolean for a string", config: single(`"ipam":{"type":"dhcp","ipv6":true}`), refusal: `: ipam.ipv6: Invalid value: true: must be a string`, vlan: -1},
+	{name: "list for an object", config: single(`"capabilities":["mac"],` + dhcp), refusal: `: capabilities: Invalid value: [...]: must be an object`, vlan: -1},
+	{name: "DHCP", config: single(`"ipam":{"type":"DHCP"}`), refusal: `ipam.type: Invalid value: "DHCP"`, vlan: -1},
+}
+
+func TestRead(t *testing.T) {
+	for _, tc := range readCases {
+		t.Run(tc.name, func(t *testing.T) {
+			c := Read("default/lan", tc.config, "")
+			if err := c.Refusal(); (err == nil) != (tc.refusal == "") || err != nil && !strings.Contains(err.Error(), tc.refusal) {
+				t.Errorf("Refusal() = %v, want %s", err, tc.refusal)
+			}
+			if _, got, _ := strings.Cut(c.Warning(), "no effect: "); got != tc.warning {
+				t.Errorf("Warning() = %s, want %s", c.Warning(), tc.warning)
+			}
+			vlan := -1
+			if c.Conf != nil {
+				vlan = c.Conf.VLANID
+			}
+			if vlan != tc.vlan {
+				t.Errorf("VLAN = %d, want %d", vlan, tc.vlan)
+			}
+		})
+	}
+}
+
+func TestNetworksOfOtherPlugins(t *testing.T) {
+	for _, config := range []string{
+		``,
+		`{"name":"lan","type":"macvlan","vlan":7,` + dhcp + `}`,
+		`{"name":"lan","type":"macvlan",}`,
+		`{"name":"dhcp",` + base + `,"vlan":7,"subnets":"192.0.2.0/24"}`,
+		strings.Replace(single(dhcp), defaultType, besideType, 1),
+	} {
+		if c := Read("default/lan", config, defaultType); c.Ours || c.Refusal() != nil || c.Warning() != "" {
+			t.Errorf("Read(%s) = %+v, want it left alone", config, c)
+		}
+	}
+}
+
+func TestListNamesTheNetwork(t *testing.T) {
+	config := list("", `"name":"first",`+dhcp, "")
+	if c := Read("default/lan", config, defaultType); c.Conf.Name != "lan" || c.Legacy.Name != "first" {
+		t.Errorf("name = %q, legacy name = %q, want lan and first", c.Conf.Name, c.Legacy.Name)
+	}
+	if plugin, _ := podnet.PluginConf([]byte(config), defaultType); text(objectOf(plugin).get("name")) != "lan" {
+		t.Errorf("PluginConf() = %s, want the name lan", plugin)
+	}
+}
+
+func TestScopesHaveAllFields(t *testing.T) {
+	for s, fields := range map[*scope]reflect.Type{
+		pluginScope:  reflect.TypeFor[podnet.NetConf](),
+		ipamScope:    reflect.TypeFor[podnet.IPAM](),
+		provideScope: reflect.TypeFor[podnet.ProvideOption](),
+		requestScope: reflect.TypeFor[podnet.RequestOption](),
+	} {
+		for _, field := range reflect.VisibleFields(fields) {
+			key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			if !slices.Contains(slices.Concat(s.keys, s.accepted, []string{"", "-"}), key) {
+				t.Errorf("scopes.go lacks the key %q of %v", key, fields)
+			}
+		}
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	for _, tc := range readCases {
+		f.Add(tc.config)
+	}
+	f.Fuzz(func(t *testing.T, config string) {
+		c := ReadCall([]byte(config), defaultType)
+		if (c.Conf == nil) == (c.Err == nil) {
+			t.Errorf("Conf = %v and Err = %v, want one of them", c.Conf, c.Err)
+		}
+		if strings.ContainsFunc(c.Warning(), unicode.IsControl) {
+			t.Errorf("Warning() = %q has a control character", c.Warning())
+		}
+	})
+}
