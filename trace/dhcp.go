@@ -72,7 +72,7 @@ func (a *attachment) servers() Finding {
 				found = append(found, fmt.Sprintf("%s on %s", s.Address, segment(a.conf.PhysicalNetworkName, vlan)))
 			}
 		}
-		return failed("correct vlanID in the NetworkAttachmentDefinition, or the VLANs of the node's switch port",
+		return failed("add the VLAN to the node's switch port, or "+a.changeNetwork("vlanID"),
 			"wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", where, strings.Join(found, "; "))
 	}
 	return failed("check that the DHCP server is running, that the node's switch port has the VLAN, and that the DHCP relay, if there is one, serves this network",
@@ -139,7 +139,7 @@ func lookAtAddress(a *attachment) Finding {
 	case a.stuckAt(StepAwaitAddress):
 		return failed(remedy, "%s", a.add.Error)
 	case a.stuckAt(StepCheckMAC):
-		return failed("remove the MAC address from the pod's network selection, or choose a free one", "%s", a.add.Error)
+		return failed("remove the MAC address from the workload's manifest, or choose a free one; then "+a.recreate(), "%s", a.add.Error)
 	case !a.entry.Leased().IsValid():
 		return pending("there is no address yet")
 	case a.entry.DHCP.State == podnet.StateOpen:

@@ -194,6 +194,8 @@ type Evidence struct {
 	// NADConfig is the spec.config of the NAD. NADError says why there is none, or why the user may not read it.
 	NADConfig string
 	NADError  error
+	// NADOwner is the name of the ClusterUserDefinedNetwork that controls the NAD, "" for none.
+	NADOwner string
 	// Events are warnings on the pod, the newest last, each as "reason: message".
 	Events []string
 	// Node and Controller are nil if they did not answer; NodeError and ControllerError

@@ -1,0 +1,56 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package trace
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// cudnAnnotations are the annotations of a ClusterUserDefinedNetwork, by the setting of its NADs that each becomes.
+var cudnAnnotations = map[string]string{
+	"learn":                  "ovn-dhcp-ipam/learn",
+	"ipam.answer":            "ovn-dhcp-ipam/answer",
+	"ipam.guestClientID":     "ovn-dhcp-ipam/guest-client-id",
+	"ipam.ipv6":              "ovn-dhcp-ipam/ipv6",
+	"ipam.release":           "ovn-dhcp-ipam/release",
+	"ipam.startWithoutLease": "ovn-dhcp-ipam/start-without-lease",
+}
+
+// cudnFields is the same for the fields of its spec, which is immutable.
+var cudnFields = map[string]string{
+	"vlanID":              "spec.network.localnet.vlan",
+	"mtu":                 "spec.network.localnet.mtu",
+	"physicalNetworkName": "spec.network.localnet.physicalNetworkName",
+}
+
+// changeNetwork returns the remedy for a wrong setting of the network. setting is a key of the NAD's
+// configuration, such as "vlanID" or "ipam.answer"; "" if it isn't known which.
+func (a *attachment) changeNetwork(setting string) string {
+	if a.NADOwner == "" {
+		return fmt.Sprintf("correct %s in NetworkAttachmentDefinition %s, and in any other that has the same network name", cmp.Or(setting, "spec.config"), podnet.NADName(a.NADKey))
+	}
+	owner := "ClusterUserDefinedNetwork " + a.NADOwner
+	const reverted = " (edits to its NetworkAttachmentDefinition are reverted)"
+	if setting == "type" {
+		return "set the controller's --plugin-type, which determines the type for " + owner + reverted
+	}
+	if key, ok := cudnAnnotations[setting]; ok {
+		return "correct annotation " + key + " of " + owner + reverted
+	}
+	if field, ok := cudnFields[setting]; ok {
+		return "delete " + owner + " and the pods that use it, then create it again with the correct " + field + ": its spec.network is immutable" + reverted
+	}
+	return "correct the ovn-dhcp-ipam/ annotations of " + owner + "; to change its immutable spec.network, delete it and the pods that use it, then create it again" + reverted
+}
+
+// recreate returns the remedy that has the container runtime attach the pod again. Restarting a container doesn't.
+func (a *attachment) recreate() string {
+	if podnet.VMName(a.Subject) != "" {
+		return "restart the virtual machine (virtctl restart), which gives it a new pod"
+	}
+	return "delete the pod and create it again"
+}
