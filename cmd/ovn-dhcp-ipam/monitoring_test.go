@@ -69,7 +69,7 @@ func TestMetrics(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(metrics)) {
 		fmt.Fprintf(&table, "| `%s` | %s | %s |\n", name, metrics[name].labels, metrics[name].help)
 	}
-	isWritten(t, "../../docs/monitoring.md", "| Metric | Labels | What it says |\n| --- | --- | --- |\n", table.String(), "\n`go_")
+	isWritten(t, "../../docs/monitoring.md", "| Metric | Labels | Description |\n| --- | --- | --- |\n", table.String(), "\n`go_")
 
 	for _, file := range []string{"alerts.yaml", "alerts_test.yaml", "dashboard.json"} {
 		used := regexp.MustCompile(`ovn_dhcp_ipam_\w+`).FindAllString(read(t, monitoring+file), -1)

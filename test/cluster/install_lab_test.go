@@ -104,21 +104,21 @@ func firstDay(t *testing.T, checkout string) {
 		return fmt.Sprintf("cd %s\nexport PATH=$PATH:$PWD/bin\n%s", checkout, commands(t, page, section))
 	}
 	eventually(t, func() string {
-		if out, err := try(in("Look")); err != nil || !strings.Contains(out, " web ") || !strings.HasSuffix(out, "ll in order") {
-			return fmt.Sprintf("%s, Look: %v:\n%s", page, err, out)
+		if out, err := try(in("Inspect a healthy pod")); err != nil || !strings.Contains(out, " web ") || !strings.HasSuffix(out, "ll in order") {
+			return fmt.Sprintf("%s, Inspect: %v:\n%s", page, err, out)
 		}
 		return ""
 	})
-	shell(t, in("Break"))
+	shell(t, in("Create a broken network"))
 	eventually(t, func() string {
-		out, err := try(in("Find"))
+		out, err := try(in("Find the cause"))
 		if err == nil || !strings.Contains(out, "wrong VLAN? No DHCP server answers on physical network physnet, VLAN 4001") {
 			return fmt.Sprintf("%s, Find: %v:\n%s", page, err, out)
 		}
 		return ""
 	})
-	if out := shell(t, in("Mend")); !strings.Contains(out, " web ") || strings.Contains(out, " stuck ") {
-		t.Errorf("%s, Mend:\n%s", page, out)
+	if out := shell(t, in("Clean up")); !strings.Contains(out, " web ") || strings.Contains(out, " stuck ") {
+		t.Errorf("%s, Clean up:\n%s", page, out)
 	}
 }
 
