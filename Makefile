@@ -22,7 +22,7 @@ help: ## list the targets
 .PHONY: build
 build: ## build the commands into bin/
 	@echo "building the commands (the first time also downloads modules) ..."
-	$(GO_BUILD) -o $(BIN)/ ./cmd/...
+	$(GO_BUILD) -o $(BIN)/ ./cmd/ovn-...
 
 .PHONY: plugin
 plugin: ## build the plugin of kubectl, "kubectl ovn-dhcp", into bin/

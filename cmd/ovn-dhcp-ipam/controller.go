@@ -22,17 +22,17 @@ import (
 )
 
 func runController(ctx context.Context, args []string) error {
-	flags := newFlags("controller", "Keep OVN's northbound database in step with the pods.")
+	flags := newFlags("controller", "Run the controller, which syncs OVN's northbound database with the pods.")
 	flags.addSource(true)
 	cfg := addControllerFlags(flags)
 	metrics := flags.addMetrics()
 	var elect, withNetworks bool
 	election := kube.Election{Name: installation.Election}
-	flags.set.StringVar(&cfg.Zone, "zone", "", "`zone` of nodes to serve, if each zone has its own northbound database")
-	flags.set.BoolVar(&withNetworks, "networks", true, "with the Kubernetes API, create NetworkAttachmentDefinitions from ClusterUserDefinedNetworks; set it to false if OVN-Kubernetes' cluster manager does that")
-	flags.set.BoolVar(&elect, "leader-elect", true, "with the Kubernetes API, elect a leader among the controllers")
+	flags.set.StringVar(&cfg.Zone, "zone", "", "serve only the nodes of this `zone`; set it if each zone has its own northbound database")
+	flags.set.BoolVar(&withNetworks, "networks", true, "create NetworkAttachmentDefinitions from ClusterUserDefinedNetworks in the Kubernetes API; set it to false if OVN-Kubernetes' cluster manager creates them")
+	flags.set.BoolVar(&elect, "leader-elect", true, "elect a leader among the controllers; has no effect with --objects")
 	flags.set.StringVar(&election.Namespace, "leader-elect-resource-namespace", defaultNamespace, "`namespace` of the leader election's Lease")
-	flags.set.DurationVar(&election.Duration, "leader-elect-lease-duration", 15*time.Second, "time after which a leader that no longer responds is replaced")
+	flags.set.DurationVar(&election.Duration, "leader-elect-lease-duration", 15*time.Second, "how long to wait before replacing an unresponsive leader")
 	log, err := flags.parse(args)
 	if err != nil {
 		return err
@@ -97,12 +97,12 @@ func together(run ...func(context.Context) error) func(context.Context) error {
 
 func addControllerFlags(flags *common) *controller.Config {
 	cfg := &controller.Config{}
-	flags.set.StringVar(&cfg.NB, "nb", cmp.Or(os.Getenv("OVN_NB_DB"), "unix:/var/run/ovn/ovnnb_db.sock"), "`endpoints` of the northbound database, separated by commas: unix:PATH, tcp:HOST:PORT or ssl:HOST:PORT, and cid:UUID to accept only the servers of one cluster; as with ovn-nbctl, the environment variable OVN_NB_DB sets the default")
-	flags.set.StringVar(&cfg.SB, "sb", os.Getenv("OVN_SB_DB"), "`endpoints` of the southbound database, in the same form; the environment variable OVN_SB_DB sets the default; without this database, addresses are not learned from ARP, and port bindings are not checked")
-	flags.set.StringVar(&cfg.Socket, "socket", cli.ControllerSocket, "unix `socket` on which to answer \"ovn-dhcp-ipam trace\"; @ begins an abstract address; empty for none")
+	flags.set.StringVar(&cfg.NB, "nb", cmp.Or(os.Getenv("OVN_NB_DB"), "unix:/var/run/ovn/ovnnb_db.sock"), "comma-separated `endpoints` of the northbound database: unix:PATH, tcp:HOST:PORT or ssl:HOST:PORT; add cid:UUID to accept only servers of that cluster; $OVN_NB_DB sets the default")
+	flags.set.StringVar(&cfg.SB, "sb", os.Getenv("OVN_SB_DB"), "`endpoints` of the southbound database, in the same format as --nb; if empty, the controller doesn't learn addresses from ARP or check port bindings; $OVN_SB_DB sets the default")
+	flags.set.StringVar(&cfg.Socket, "socket", cli.ControllerSocket, "Unix `socket` for queries from \"ovn-dhcp-ipam trace\"; start it with @ for an abstract socket, or leave empty to disable")
 	flags.set.StringVar(&cfg.PrivateKey, "nb-client-privkey", "", "PEM `file` with the private key for ssl endpoints of both databases")
 	flags.set.StringVar(&cfg.Certificate, "nb-client-cert", "", "PEM `file` with the certificate for ssl endpoints of both databases")
-	flags.set.StringVar(&cfg.CACert, "nb-client-cacert", "", "PEM `file` with the certificate of the authority that issued the server certificates of both databases")
+	flags.set.StringVar(&cfg.CACert, "nb-client-cacert", "", "PEM `file` with the CA certificate that verifies the servers of both databases")
 	return cfg
 }
 

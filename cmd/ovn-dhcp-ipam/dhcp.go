@@ -19,17 +19,17 @@ import (
 const burstPercent = 200
 
 // probeUsage is the help of the flag --probe.
-const probeUsage = "before using an address, ask by ARP whether another station has it, and decline it if so; takes half a second"
+const probeUsage = "probe each new address with ARP and decline it if another host uses it; adds half a second"
 
 // runDHCP runs the daemon for the CNI plugin dhcp.
 func runDHCP(ctx context.Context, args []string) error {
-	flags := newFlags("dhcp", "Serve the CNI dhcp plugin, in place of its own daemon (\"dhcp daemon\"). It uses a socket from systemd if there is one.")
+	flags := newFlags("dhcp", "Run a replacement for the CNI dhcp plugin's daemon (\"dhcp daemon\"). It supports systemd socket activation.")
 	var socket string
 	var cfg cnirpc.Config
-	flags.set.StringVar(&socket, "socket", cnirpc.DefaultSocket, "unix `socket` to listen on")
-	flags.set.StringVar(&cfg.HostPrefix, "host-prefix", "", "`directory` at which the host's root directory is mounted; put before the paths of the socket and of network namespaces")
-	flags.set.StringVar(&cfg.StateDir, "state-dir", "/var/lib/ovn-dhcp-ipam/dhcp", "`directory` for the records of leases")
-	flags.set.DurationVar(&cfg.Timeout, "timeout", 45*time.Second, "time limit for one ADD")
+	flags.set.StringVar(&socket, "socket", cnirpc.DefaultSocket, "Unix `socket` to listen on")
+	flags.set.StringVar(&cfg.HostPrefix, "host-prefix", "", "`directory` where the host's root filesystem is mounted; prepended to the paths of the socket and of network namespaces")
+	flags.set.StringVar(&cfg.StateDir, "state-dir", "/var/lib/ovn-dhcp-ipam/dhcp", "`directory` that stores leases")
+	flags.set.DurationVar(&cfg.Timeout, "timeout", 45*time.Second, "timeout for a CNI ADD")
 	flags.set.BoolVar(&cfg.Probe, "probe", false, probeUsage)
 	metrics := flags.addMetrics()
 	cfg.Metrics = metrics.registry

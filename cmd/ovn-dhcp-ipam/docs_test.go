@@ -4,7 +4,6 @@
 package main
 
 import (
-	"errors"
 	"flag"
 	"fmt"
 	"go/ast"
@@ -23,6 +22,7 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cli"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -55,19 +55,24 @@ func isWritten(t *testing.T, path, after, want, before string) {
 // TestFlags checks that the documentation shows the flags of each command as its help does.
 func TestFlags(t *testing.T) {
 	var want strings.Builder
-	for _, c := range commands() {
-		fmt.Fprintf(&want, "### %s\n\n```\n%s```\n\n", c.name, helpOf(t, c))
+	for _, name := range []string{"node", "dhcp", "controller", "install", "standalone", "preflight", "status", "trace", "ask"} {
+		own, _ := helpOf(t, name)
+		fmt.Fprintf(&want, "### %s\n\n```\n%s```\n\n", name, own)
 	}
+	_, global := helpOf(t, "status")
+	fmt.Fprintf(&want, "### Connection flags\n\n`preflight`, `status` and `trace` also accept kubectl's connection flags.\n\n```\n%s```\n\n", global)
 	isWritten(t, "../../docs/configuration.md", "## Commands\n\n", want.String(), "## Network configuration\n")
 }
 
-func helpOf(t *testing.T, c command) string {
+// helpOf returns the help of a command, and separately the flags that it inherits.
+func helpOf(t *testing.T, name string) (own, global string) {
 	t.Helper()
-	help, err := printed(t, func() error { return c.run(t.Context(), []string{"-h"}) })
-	if !errors.Is(err, flag.ErrHelp) {
-		t.Fatalf("%s -h: %v", c.name, err)
+	help, err := printed(t, func() error { return cli.Run(t.Context(), cli.Program, []string{"help", name}, daemons()...) })
+	if err != nil {
+		t.Fatalf("help %s: %v", name, err)
 	}
-	return strings.ReplaceAll(help, "\t", "    ")
+	own, global, _ = strings.Cut(strings.ReplaceAll(help, "\t", "    "), "\nGlobal Flags:\n")
+	return own, global
 }
 
 // printed returns what a function prints on the standard output, and its error.

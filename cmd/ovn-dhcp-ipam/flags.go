@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cli"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/objects"
@@ -45,11 +46,11 @@ func (o *options) parse(args []string) (arguments []string, err error) {
 	for len(args) > 0 {
 		if err := o.set.Parse(args); errors.Is(err, flag.ErrHelp) {
 			o.set.SetOutput(os.Stdout)
-			fmt.Printf("%s\n\nUsage: %s %s [FLAGS]\n\nFlags:\n", o.about, "ovn-dhcp-ipam", o.usage)
+			fmt.Printf("%s\n\nUsage: %s %s [FLAGS]\n\nFlags:\n", o.about, cli.Program, o.usage)
 			o.set.PrintDefaults()
 			return nil, err
 		} else if err != nil {
-			return nil, fmt.Errorf("%w (\"%s %s -h\" lists the flags)", err, "ovn-dhcp-ipam", o.set.Name())
+			return nil, fmt.Errorf("%w (\"%s %s -h\" lists the flags)", err, cli.Program, o.set.Name())
 		}
 		if args = o.set.Args(); len(args) > 0 {
 			arguments, args = append(arguments, args[0]), args[1:]
@@ -72,26 +73,26 @@ type common struct {
 
 func newFlags(name, about string) *common {
 	c := &common{options: newOptions(name, about)}
-	c.set.TextVar(&c.level, "log-level", &slog.LevelVar{}, "lowest `level` to log: debug, info, warn or error")
-	c.set.StringVar(&c.format, "log-format", "text", "`format` of the log: text or json")
+	c.set.TextVar(&c.level, "log-level", &slog.LevelVar{}, "minimum `level` to log: debug, info, warn or error")
+	c.set.StringVar(&c.format, "log-format", "text", "log `format`: text or json")
 	return c
 }
 
 // addSource adds the flags that say where the objects are, and which networks to serve.
 func (c *common) addSource(kubernetes bool) {
 	c.addPluginType()
-	c.set.StringVar(&c.learn, "learn", podnet.LearnAuto, "`source` from which to learn the addresses of virtual machines after the ADD, on networks whose NAD doesn't set it: off, auto (DHCP messages of the guests) or all (also ARP); must be the same for node daemons and controllers")
-	c.set.StringVar((*string)(&c.annotationKey), "annotation-key", "", "`key` of the pod annotation that has the addresses: k8s.ovn.org/pod-networks or ovn-dhcp-ipam/pod-networks; must be the same for node daemons and controllers (default: the latter in new installations beside OVN-Kubernetes, else the former)")
+	c.set.StringVar(&c.learn, "learn", podnet.LearnAuto, "`mode` for learning the addresses of running virtual machines, unless the NAD sets it: off, auto (from the guests' DHCP messages) or all (also from ARP); use the same value for node daemons and controllers")
+	c.set.StringVar((*string)(&c.annotationKey), "annotation-key", "", "`key` of the pod annotation that stores the addresses: k8s.ovn.org/pod-networks or ovn-dhcp-ipam/pod-networks; use the same value for node daemons and controllers (default: ovn-dhcp-ipam/pod-networks in new installations beside OVN-Kubernetes, otherwise k8s.ovn.org/pod-networks)")
 	if !kubernetes {
-		c.set.StringVar(&c.objects, "objects", "", "`directory` of Kubernetes objects, one file each (required)")
+		c.set.StringVar(&c.objects, "objects", "", "`directory` of Kubernetes manifests to read (required)")
 		return
 	}
-	c.set.StringVar(&c.objects, "objects", "", "`directory` of Kubernetes objects, one file each, to use instead of the Kubernetes API")
+	c.set.StringVar(&c.objects, "objects", "", "`directory` of Kubernetes manifests to read instead of the Kubernetes API")
 	c.addInstallation()
 }
 
 func (c *common) addPluginType() {
-	c.set.StringVar(&c.pluginType, "plugin-type", controller.DefaultPluginType, "`type` of the network configurations to serve, which is also the file name of the CNI plugin")
+	c.set.StringVar(&c.pluginType, "plugin-type", controller.DefaultPluginType, "CNI plugin `type` to serve, which is also the file name of the plugin")
 }
 
 func (c *common) parse(args []string) (*slog.Logger, error) {

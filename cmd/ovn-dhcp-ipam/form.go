@@ -19,9 +19,9 @@ const defaultNamespace = "ovn-dhcp-ipam"
 
 // addInstallation adds the flags that say which cluster and installation the process is part of.
 func (c *common) addInstallation() {
-	c.set.StringVar(&c.kubeconfig, "kubeconfig", "", "kubeconfig `file` (default: the service account of the pod)")
-	c.set.StringVar((*string)(&c.form), "form", os.Getenv(installation.FormVariable), "`form` of the installation: in-place, beside-ovn-kubernetes or interconnect; the command fails if it doesn't fit the cluster; the environment variable INSTALLATION_FORM sets the default; empty for no check")
-	c.set.StringVar(&c.namespace, "namespace", cmp.Or(os.Getenv("NAMESPACE"), defaultNamespace), "with --form, the `namespace` of the installation; the environment variable NAMESPACE sets the default")
+	c.set.StringVar(&c.kubeconfig, "kubeconfig", "", "kubeconfig `file` (default: use the pod's service account)")
+	c.set.StringVar((*string)(&c.form), "form", os.Getenv(installation.FormVariable), "installation `form`: in-place, beside-ovn-kubernetes or interconnect; the command fails if the form doesn't match the cluster; leave empty to skip this check; $INSTALLATION_FORM sets the default")
+	c.set.StringVar(&c.namespace, "namespace", cmp.Or(os.Getenv("NAMESPACE"), defaultNamespace), "`namespace` of the installation, used with --form; $NAMESPACE sets the default")
 }
 
 // checkForm returns the cluster if --form fits it.

@@ -17,7 +17,7 @@ import (
 
 // runInstall copies the CNI plugin to where the container runtime finds it.
 func runInstall(ctx context.Context, args []string) error {
-	flags := newFlags("install", "Copy the CNI plugin, which is next to this program, to the runtime's plugin directory. A plugin of another program is never replaced.")
+	flags := newFlags("install", "Copy the CNI plugin from this program's directory to the container runtime's plugin directory.\nThe command never overwrites another project's plugin.")
 	flags.addPluginType()
 	flags.addInstallation()
 	var folder string

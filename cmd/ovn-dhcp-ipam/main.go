@@ -10,86 +10,42 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
-	"io"
 	"os"
-	"os/signal"
-	"path/filepath"
-	"runtime/debug"
-	"strings"
-	"syscall"
+
+	"github.com/spf13/cobra"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cli"
 )
 
-// command is a subcommand. run parses its own arguments.
-type command struct {
-	name, summary string
-	run           func(ctx context.Context, args []string) error
-}
-
-func commands() []command {
-	return []command{
-		{"node", "serve the CNI plugin's calls on this node", runNode},
-		{"dhcp", "serve the CNI dhcp plugin, for networks of other plugins", runDHCP},
-		{"controller", "keep OVN's northbound database in step with the pods", runController},
-		{"install", "install the CNI plugin for the container runtime", runInstall},
-		{"standalone", "run node and controller in one process, on a directory of objects", runStandalone},
-		{"preflight", "read a cluster, and print the install command that fits", cli.Preflight},
-		{"status", "list pods with their addresses, and what is wrong", cli.Status},
-		{"trace", "say why a pod has no address", cli.Trace},
-		{"ask", "ask a daemon on this machine about a pod, for trace", cli.Ask},
-	}
-}
-
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, os.Args[1:]); err != nil {
-		fmt.Fprintln(os.Stderr, "ovn-dhcp-ipam:", err)
-		os.Exit(1)
+	os.Exit(cli.Main(cli.Program, daemons()...))
+}
+
+// daemons returns the commands that the kubectl plugin doesn't have.
+func daemons() []*cobra.Command {
+	return []*cobra.Command{
+		daemon("node", "Run the node daemon, which handles the CNI plugin's calls", runNode),
+		daemon("dhcp", "Run a daemon for the CNI dhcp plugin, for networks of other plugins", runDHCP),
+		daemon("controller", "Run the controller, which syncs OVN's northbound database with the pods", runController),
+		daemon("install", "Install the CNI plugin on this node", runInstall),
+		daemon("standalone", "Run the node daemon and the controller without Kubernetes", runStandalone),
 	}
 }
 
-func run(ctx context.Context, args []string) error {
-	if filepath.Base(os.Args[0]) == "kubectl-ovn_dhcp" && (len(args) == 0 || strings.HasPrefix(args[0], "-")) {
-		args = append([]string{"status"}, args...)
+// daemon returns a command that parses its own flags and prints its own help. It has none of kubectl's flags.
+func daemon(name, summary string, run func(ctx context.Context, args []string) error) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:                name,
+		Short:              summary,
+		DisableFlagParsing: true,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := run(cmd.Context(), args)
+			if errors.Is(err, flag.ErrHelp) {
+				return nil
+			}
+			return err
+		},
 	}
-	if len(args) == 0 {
-		usage(os.Stderr)
-		return errors.New("no command given")
-	}
-	if args[0] == "version" {
-		info, ok := debug.ReadBuildInfo()
-		if !ok {
-			return errors.New("the program was built without version information")
-		}
-		fmt.Println("ovn-dhcp-ipam", info.Main.Version, info.GoVersion)
-		return nil
-	}
-	if args[0] == "help" || args[0] == "-h" || args[0] == "--help" {
-		usage(os.Stdout)
-		return nil
-	}
-	for _, c := range commands() {
-		if c.name != args[0] {
-			continue
-		}
-		err := c.run(ctx, args[1:])
-		if errors.Is(err, flag.ErrHelp) || errors.Is(err, context.Canceled) && ctx.Err() != nil {
-			return nil
-		}
-		return err
-	}
-	usage(os.Stderr)
-	return fmt.Errorf("unknown command %q", args[0])
-}
-
-func usage(w io.Writer) {
-	fmt.Fprintln(w, "Addresses from the site's DHCP server for pods on OVN localnet networks.\n\nUsage: ovn-dhcp-ipam COMMAND [FLAGS]\n\nCommands:")
-	for _, c := range commands() {
-		fmt.Fprintf(w, "  %-12s%s\n", c.name, c.summary)
-	}
-	fmt.Fprintf(w, "  %-12s%s\n", "version", "print the version")
-	fmt.Fprintln(w, "\n\"ovn-dhcp-ipam COMMAND -h\" lists the flags of a command.")
+	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) { cobra.CheckErr(cmd.RunE(cmd, []string{"-h"})) })
+	return cmd
 }

@@ -50,8 +50,8 @@ func (c *common) addMetrics() *metricsServer {
 	}, []string{"code", "method"})
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), requests)
 	clientmetrics.Register(clientmetrics.RegisterOpts{RequestResult: requestCounter{requests}})
-	c.set.StringVar(&m.address, "metrics-bind-address", "", "`HOST:PORT` on which to serve Prometheus metrics (/metrics) and health checks (/livez, /readyz); empty for none")
-	c.set.BoolVar(&m.profiles, "pprof", false, "with --metrics-bind-address, also serve profiles (/debug/pprof/) to callers on the same machine")
+	c.set.StringVar(&m.address, "metrics-bind-address", "", "serve Prometheus metrics (/metrics) and health checks (/livez, /readyz) on `HOST:PORT`; leave empty to disable")
+	c.set.BoolVar(&m.profiles, "pprof", false, "also serve profiles (/debug/pprof/) on --metrics-bind-address, to local clients only")
 	return m
 }
 

@@ -21,10 +21,10 @@ import (
 )
 
 func runNode(ctx context.Context, args []string) error {
-	flags := newFlags("node", "Serve the CNI plugin's calls on this node.")
+	flags := newFlags("node", "Run the node daemon, which handles the CNI plugin's calls on this node.")
 	flags.addSource(true)
 	cfg, metrics := addNodeFlags(flags), flags.addMetrics()
-	flags.set.StringVar(&metrics.secure, "metrics-secure-bind-address", "", "`HOST:PORT` on which to serve the same metrics by HTTPS, to callers whose Kubernetes API token allows them to get /metrics; empty for none")
+	flags.set.StringVar(&metrics.secure, "metrics-secure-bind-address", "", "also serve metrics over HTTPS on `HOST:PORT`, to clients whose Kubernetes token is authorized to get /metrics; leave empty to disable")
 	log, err := flags.parse(args)
 	if err != nil {
 		return err
@@ -46,12 +46,12 @@ func runNode(ctx context.Context, args []string) error {
 
 func addNodeFlags(flags *common) *cniserver.Config {
 	cfg := &cniserver.Config{}
-	flags.set.StringVar(&cfg.Socket, "cni-socket", "", "unix `socket` to listen on (default: where the plugin of this type looks for it)")
-	flags.set.StringVar(&cfg.StateDir, "state-dir", "/var/lib/ovn-dhcp-ipam", "`directory` for the records of attachments, leases and hand-offs of virtual functions")
-	flags.set.StringVar(&cfg.NodeName, "node-name", "", "this node's `name` in the API (default: the host's name)")
-	flags.set.StringVar(&cfg.ClusterID, "cluster-id", "", "`identity` of the cluster, from which MAC addresses are derived (default: the UID of namespace kube-system; with --objects, the machine ID)")
+	flags.set.StringVar(&cfg.Socket, "cni-socket", "", "Unix `socket` to listen on (default: the socket that the plugin of --plugin-type connects to)")
+	flags.set.StringVar(&cfg.StateDir, "state-dir", "/var/lib/ovn-dhcp-ipam", "`directory` that stores attachments, leases and virtual function hand-offs")
+	flags.set.StringVar(&cfg.NodeName, "node-name", "", "`name` of this node in Kubernetes (default: the hostname)")
+	flags.set.StringVar(&cfg.ClusterID, "cluster-id", "", "cluster `ID` used to derive MAC addresses (default: the UID of the kube-system namespace, or the machine ID with --objects)")
 	flags.set.StringVar(&cfg.OVSDB, "ovs-db", "unix:/var/run/openvswitch/db.sock", "`endpoint` of the Open_vSwitch database")
-	flags.set.DurationVar(&cfg.AddTimeout, "add-timeout", 45*time.Second, "time limit for one ADD, more than --install-timeout")
+	flags.set.DurationVar(&cfg.AddTimeout, "add-timeout", 45*time.Second, "timeout for a CNI ADD; must be longer than --install-timeout")
 	flags.set.DurationVar(&cfg.InstallTimeout, "install-timeout", 20*time.Second, "how long an ADD waits for OVN to install the port")
 	flags.set.Func("dhcp", "DHCP `client` for pods: internal (the default), external (the CNI dhcp plugin with its daemon), or the path of such a plugin", func(value string) error {
 		switch {
@@ -66,9 +66,9 @@ func addNodeFlags(flags *common) *cniserver.Config {
 		}
 		return nil
 	})
-	flags.set.BoolVar(&cfg.Probe, "probe", false, probeUsage+"; for pods only, not for guests")
+	flags.set.BoolVar(&cfg.Probe, "probe", false, probeUsage+"; applies to pods, not to virtual machines")
 	cfg.Representors = map[string]string{}
-	flags.set.Func("representor", "`PCI=IFNAME`: the representor on this node of the virtual function at a PCI address, if it can't be found automatically (can be repeated)", func(value string) error {
+	flags.set.Func("representor", "map a virtual function's PCI address to its representor, as `PCI=IFNAME`, if the daemon can't detect it; you can repeat this flag", func(value string) error {
 		pci, ifname, ok := strings.Cut(value, "=")
 		if !ok || ifname == "" || !podnet.IsPCIAddress(pci) {
 			return errors.New("must be PCI=IFNAME, such as 0000:3b:10.2=ens1f0_2")
@@ -76,10 +76,10 @@ func addNodeFlags(flags *common) *cniserver.Config {
 		cfg.Representors[pci] = ifname
 		return nil
 	})
-	flags.set.String("pod-resources", kubelet.DefaultSocket, "unix `socket` of kubelet's PodResources API, which says which pod has a device; without it, the network configuration is trusted")
+	flags.set.String("pod-resources", kubelet.DefaultSocket, "Unix `socket` of the kubelet's PodResources API, used to verify that a device belongs to the pod; without this socket, the daemon trusts the network configuration")
 	flags.set.StringVar(&cfg.PluginDir, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins, where \"ovn-dhcp-ipam trace\" looks for the plugin")
-	flags.set.StringVar(&cfg.Sysfs, "sysfs", "/sys", "`directory` at which the node's sysfs is mounted")
-	flags.set.StringVar(&cfg.Proc, "proc", "/proc", "`directory` at which a procfs with all processes of the node is mounted; without them, virtual functions on vfio-pci can't be used")
+	flags.set.StringVar(&cfg.Sysfs, "sysfs", "/sys", "`directory` where the node's sysfs is mounted")
+	flags.set.StringVar(&cfg.Proc, "proc", "/proc", "`directory` where a procfs with all of the node's processes is mounted; required for virtual functions bound to vfio-pci")
 	return cfg
 }
 

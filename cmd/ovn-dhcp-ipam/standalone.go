@@ -21,7 +21,7 @@ func runStandalone(ctx context.Context, args []string) error {
 
 // newStandalone creates both daemons, and returns a function that runs them.
 func newStandalone(ctx context.Context, args []string) (run func(context.Context) error, metrics *metricsServer, err error) {
-	flags := newFlags("standalone", "Run the node daemon and the controller in one process, on a directory of objects.")
+	flags := newFlags("standalone", "Run the node daemon and the controller in one process, using a directory of manifests instead of Kubernetes.")
 	flags.addSource(false)
 	nodeConfig, controllerConfig := addNodeFlags(flags), addControllerFlags(flags)
 	metrics = flags.addMetrics()

@@ -10,27 +10,38 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/spf13/cobra"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
-// runAsk asks a daemon on this machine.
-func runAsk(ctx context.Context, args []string) error {
-	flags := newUserFlags("ask node|controller QUESTION", "Ask a daemon on this machine about a pod, as trace does. Question and answer are JSON.")
-	flags.addPluginType()
-	var socket string
-	flags.set.StringVar(&socket, "socket", "", "unix `socket` of the daemon (default: the daemon's own)")
-	arguments, err := flags.parse(args)
-	if err != nil {
-		return err
+// ControllerSocket is where the controller answers by default.
+const ControllerSocket = controllerSocket
+
+func newAsk() *cobra.Command {
+	var socket, pluginType string
+	cmd := &cobra.Command{
+		Use:   "ask (node | controller) QUESTION",
+		Short: "Query a daemon on this machine (used by trace)",
+		Long:  "Query a daemon on this machine about a pod. trace runs this command in the daemons' pods.\nThe question and the answer are JSON.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return askLocalDaemon(cmd.Context(), socket, pluginType, args)
+		},
 	}
+	cmd.Flags().StringVar(&pluginType, "plugin-type", wire.OVNKubernetes, "CNI plugin `type` that the daemon serves")
+	cmd.Flags().StringVar(&socket, "socket", "", "Unix `socket` of the daemon (default: the daemon's default socket)")
+	return cmd
+}
+
+func askLocalDaemon(ctx context.Context, socket, pluginType string, arguments []string) error {
 	if len(arguments) != 2 {
 		return errors.New("two arguments are needed: ask node|controller QUESTION")
 	}
 	switch {
 	case socket != "":
 	case arguments[0] == "node":
-		socket = wire.SocketPath(flags.pluginType)
+		socket = wire.SocketPath(pluginType)
 	case arguments[0] == "controller":
 		socket = controllerSocket
 	default:

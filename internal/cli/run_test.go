@@ -4,6 +4,7 @@
 package cli
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -26,4 +27,16 @@ func printed(t *testing.T, run func() error) (string, error) {
 		t.Fatal(readErr)
 	}
 	return string(text), err
+}
+
+func runStatus(ctx context.Context, args []string) error {
+	return Run(ctx, Program, append([]string{"status"}, args...))
+}
+
+func runTrace(ctx context.Context, args []string) error {
+	return Run(ctx, Program, append([]string{"trace"}, args...))
+}
+
+func runPreflight(ctx context.Context, args []string) error {
+	return Run(ctx, Program, append([]string{"preflight"}, args...))
 }

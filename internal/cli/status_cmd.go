@@ -4,43 +4,105 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"time"
 
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
-// runStatus lists attachments.
-func runStatus(ctx context.Context, args []string) error {
-	flags := newUserFlags("status", "List the pods on networks with ipam.type dhcp: their addresses and leases, and what is wrong.")
-	flags.addCluster()
-	var all, troubled, watch bool
-	var node, network, output string
-	flags.set.BoolVar(&all, "A", false, "list the pods of all namespaces")
-	flags.set.StringVar(&node, "node", "", "only the pods of a `node`")
-	flags.set.StringVar(&network, "network", "", "only attachments to a NetworkAttachmentDefinition, `[NAMESPACE/]NAME`")
-	flags.set.BoolVar(&troubled, "problems", false, "only attachments that have no address, or that have problems")
-	flags.set.BoolVar(&watch, "watch", false, "keep running and print what changes; JSON has one attachment on each line then")
-	flags.set.StringVar(&output, "o", "", "`format`: json, yaml or wide")
-	arguments, err := flags.parse(args)
+// statusCommand has the flags of status.
+type statusCommand struct {
+	statusOptions
+	source           *sourceFlags
+	allNamespaces    bool
+	selector, output string
+}
+
+func newStatus(program string, source *sourceFlags) *cobra.Command {
+	c := &statusCommand{source: source}
+	cmd := &cobra.Command{
+		Use:   "status [pod/NAME | vm/NAME]",
+		Short: "List pods with their addresses, leases and problems",
+		Long: `List the pods on networks with ipam.type dhcp, with their addresses, leases and problems.
+To find the cause of a problem, use trace.`,
+		Example: examples(program, `
+# List the pods of a namespace, with more columns
+$ status -n shop -o wide
+
+# List the pods of all namespaces that have a problem
+$ status -A --problems
+
+# Watch the pods that have a label
+$ status -l app=web -w`),
+		ValidArgsFunction: source.completeResource,
+		RunE:              func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
+	}
+	source.addObjects(cmd)
+	flags := cmd.Flags()
+	flags.BoolVarP(&c.allNamespaces, "all-namespaces", "A", false, "List the pods of all namespaces")
+	flags.StringVarP(&c.selector, "selector", "l", "", "List only pods that match this label `selector`, such as app=web")
+	flags.StringVar(&c.node, "node", "", "List only pods on this `node`")
+	flags.StringVar(&c.network, "network", "", "List only attachments to the NetworkAttachmentDefinition `[NAMESPACE/]NAME`")
+	flags.BoolVar(&c.troubled, "problems", false, "List only attachments that have a problem or no address")
+	flags.BoolVarP(&c.watch, "watch", "w", false, "After listing, watch for changes; -o json then prints one attachment per line")
+	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, yaml or wide")
+	completeFlag(cmd, "output", oneOf("json", "wide", "yaml"))
+	completeFlag(cmd, "node", source.completeNodes)
+	return cmd
+}
+
+func (c *statusCommand) run(ctx context.Context, args []string) error {
+	only, err := c.resource(args)
 	if err != nil {
 		return err
 	}
-	if len(arguments) > 0 {
-		return fmt.Errorf("unexpected argument %q", arguments[0])
+	selector, err := labels.Parse(c.selector)
+	if err != nil {
+		return fmt.Errorf("flag --selector: %q: %w", c.selector, err)
 	}
-	printer, err := status.NewPrinter(os.Stdout, output, watch, time.Now)
+	printer, err := status.NewPrinter(os.Stdout, c.output, c.watch, time.Now)
 	if err != nil {
 		return fmt.Errorf("flag -o: %w", err)
 	}
-	from, _, err := flags.open()
+	from, api, err := c.source.open()
 	if err != nil {
 		return err
 	}
-	if all {
-		flags.namespace = ""
+	if !c.allNamespaces {
+		c.namespace = c.source.namespace(api)
 	}
-	return listAttachments(ctx, from, statusOptions{namespace: flags.namespace, node: node, network: network, troubled: troubled, watch: watch}, printer)
+	if only.name != "" {
+		c.namespace = cmp.Or(only.namespace, c.namespace, "default")
+		if _, err := find(ctx, from, only.kind, c.namespace, only.name); err != nil {
+			return err
+		}
+	}
+	if api != nil {
+		api.PodSelector = selector.String()
+	}
+	c.selects = func(pod *corev1.Pod) bool {
+		if only.name != "" {
+			return resourceName(only.kind, pod) == only.name
+		}
+		return selector.Matches(labels.Set(pod.Labels))
+	}
+	return listAttachments(ctx, from, c.statusOptions, printer)
+}
+
+// resource returns the pod or virtual machine that the arguments name, if any.
+func (c *statusCommand) resource(args []string) (resourceArg, error) {
+	if len(args) == 0 {
+		return resourceArg{}, nil
+	}
+	if c.allNamespaces || c.selector != "" {
+		return resourceArg{}, fmt.Errorf("unexpected argument %q: you can't combine a name with --all-namespaces or --selector", args[0])
+	}
+	return parseResource(args)
 }

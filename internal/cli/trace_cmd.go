@@ -6,51 +6,76 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/spf13/cobra"
 )
 
-// runTrace finds out why a pod has no address.
-func runTrace(ctx context.Context, args []string) error {
-	flags := newUserFlags("trace pod|vm [NAMESPACE/]NAME", "Check everything that a pod or a virtual machine needs to get an address, and say what is wrong.")
-	flags.addCluster()
-	flags.set.StringVar(&flags.pluginType, "plugin-type", "", "`type` of the network configurations that the daemons serve (default: ovn-dhcp for a network of that type, else ovn-k8s-cni-overlay)")
-	d := daemons{}
-	var network, output string
-	var packet bool
-	var tools ovnTools
-	flags.set.StringVar(&network, "network", "", "look only at the NetworkAttachmentDefinition `NAMESPACE/NAME`")
-	flags.set.StringVar(&output, "o", "", "`format`: json, with all checks; default: text, up to the first check that fails")
-	flags.set.StringVar(&d.namespace, "daemon-namespace", defaultNamespace, "`namespace` of the daemons' pods")
-	flags.set.StringVar(&d.nodeSocket, "node-socket", "", "unix `socket` of the node's daemon, to ask it without the Kubernetes API")
-	flags.set.StringVar(&d.controllerSocket, "controller-socket", "", "unix `socket` of the controller, to ask it without the Kubernetes API")
-	flags.set.BoolVar(&packet, "packet", false, "also send an ARP request, an ICMP echo request and a DHCPINFORM from the pod's interface, and follow them through OVN with ovn-trace(8)")
-	flags.set.StringVar(&tools.pod, "ovn-pod", "", "`NAMESPACE/POD/CONTAINER` in which to run ovn-trace; default: this machine, with the southbound database in the environment variable OVN_SB_DB")
-	arguments, err := flags.parse(args)
+// traceCommand has the flags of trace.
+type traceCommand struct {
+	traceOptions
+	source  *sourceFlags
+	daemons daemons
+}
+
+func newTrace(program string, source *sourceFlags) *cobra.Command {
+	c := &traceCommand{source: source}
+	cmd := &cobra.Command{
+		Use:   "trace (pod/NAME | vm/NAME | pod [NAMESPACE/]NAME | vm [NAMESPACE/]NAME)",
+		Short: "Find out why a pod or virtual machine has no address",
+		Long: `Check each step that a pod or virtual machine needs to get an address. The output shows the first
+check that fails and how to fix it. The exit status is 1 if a check fails.`,
+		Example: examples(program, `
+# Check a pod
+$ trace pod/web -n shop
+
+# Check one network of a virtual machine, and print all checks as JSON
+$ trace vm shop/db --network shop/lan -o json
+
+# Also send test packets and follow them through OVN
+$ trace pod/web --packet`),
+		ValidArgsFunction: source.completeResource,
+		RunE:              func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
+	}
+	source.addObjects(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&c.network, "network", "", "Check only the NetworkAttachmentDefinition `NAMESPACE/NAME`")
+	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, which includes all checks (default: text, up to the first failure)")
+	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
+	flags.StringVar(&c.daemons.namespace, "daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
+	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Query the node daemon on this Unix `socket` instead of through the API server")
+	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server")
+	flags.BoolVar(&c.packet, "packet", false, "Also send an ARP request, an ICMP echo request and a DHCPINFORM from the pod's interface, and follow them with ovn-trace(8)")
+	flags.StringVar(&c.tools.pod, "ovn-pod", "", "Run ovn-trace in `NAMESPACE/POD/CONTAINER` (default: on this machine, with the southbound database in $OVN_SB_DB)")
+	completeFlag(cmd, "output", oneOf("json"))
+	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
+	completeFiles(cmd, "node-socket", "controller-socket")
+	return cmd
+}
+
+func (c *traceCommand) run(ctx context.Context, args []string) error {
+	resource, err := parseResource(args)
 	if err != nil {
 		return err
 	}
-	if len(arguments) != 2 || arguments[0] != "pod" && arguments[0] != "vm" {
-		return errors.New(`say what to trace: "trace pod NAMESPACE/NAME" or "trace vm NAMESPACE/NAME"`)
+	if c.output != "" && c.output != "json" {
+		return fmt.Errorf("flag -o: %q is not json", c.output)
 	}
-	if output != "" && output != "json" {
-		return fmt.Errorf("flag -o: %q is not json", output)
-	}
-	from, api, err := flags.open()
+	from, api, err := c.source.open()
 	if err != nil {
 		return err
 	}
-	if tools.api = api; tools.pod != "" && (api == nil || strings.Count(tools.pod, "/") != 2) {
-		return fmt.Errorf("flag --ovn-pod: %q: must be NAMESPACE/POD/CONTAINER, and needs the Kubernetes API", tools.pod)
+	if c.tools.pod != "" && (api == nil || strings.Count(c.tools.pod, "/") != 2) {
+		return fmt.Errorf("flag --ovn-pod: %q: must be NAMESPACE/POD/CONTAINER, and needs the Kubernetes API", c.tools.pod)
 	}
-	d.pluginType = flags.pluginType
-	if d.api = api; api == nil {
-		d.controllerSocket = cmp.Or(d.controllerSocket, controllerSocket)
+	c.tools.api = api
+	c.daemons.api = api
+	if api == nil {
+		c.daemons.controllerSocket = cmp.Or(c.daemons.controllerSocket, controllerSocket)
 	}
-	namespace, name, ok := strings.Cut(arguments[1], "/")
-	if !ok {
-		namespace, name = cmp.Or(flags.namespace, "default"), arguments[1]
-	}
-	return traceAttachments(ctx, from, d, traceOptions{kind: arguments[0], namespace: namespace, name: name, network: network, output: output, packet: packet, tools: tools})
+	c.kind = resource.kind
+	c.name = resource.name
+	c.namespace = cmp.Or(resource.namespace, c.source.namespace(api), "default")
+	return traceAttachments(ctx, from, c.daemons, c.traceOptions)
 }

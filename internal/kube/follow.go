@@ -24,7 +24,7 @@ func (u *User) FollowPods(ctx context.Context, namespace, node string, begin fun
 	latest, unread := events.List(ctx, metav1.ListOptions{Limit: 1})
 	begin()
 	version := ""
-	if err := eachPage(ctx, podsOn(node), pods.List, func(list *corev1.PodList) error {
+	if err := eachPage(ctx, u.podsOn(node), pods.List, func(list *corev1.PodList) error {
 		version = list.ResourceVersion
 		for i := range list.Items {
 			changed(&list.Items[i])
@@ -33,7 +33,7 @@ func (u *User) FollowPods(ctx context.Context, namespace, node string, begin fun
 	}); err != nil {
 		return fmt.Errorf("read pods: %w", err)
 	}
-	options := podsOn(node)
+	options := u.podsOn(node)
 	options.ResourceVersion = version
 	podWatch, err := pods.Watch(ctx, options)
 	if apierrors.IsForbidden(err) { // the API's message doesn't name what is forbidden

@@ -27,6 +27,8 @@ import (
 type User struct {
 	// Namespace is that of the kubeconfig's context.
 	Namespace string
+	// PodSelector is a label selector that EachPod and FollowPods pass to the API server. Set it before you call them.
+	PodSelector string
 
 	api
 }
@@ -34,9 +36,14 @@ type User struct {
 // NewUser loads the configuration as kubectl does. kubeconfig and context can be empty. It doesn't
 // connect yet.
 func NewUser(kubeconfig, context string) (*User, error) {
+	return LoadUser(kubeconfig, &clientcmd.ConfigOverrides{CurrentContext: context})
+}
+
+// LoadUser is like NewUser, with all settings that kubectl's flags override.
+func LoadUser(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*User, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = kubeconfig
-	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &clientcmd.ConfigOverrides{CurrentContext: context})
+	loader := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides)
 	config, err := loader.ClientConfig()
 	var namespace string
 	if err == nil {
@@ -45,8 +52,14 @@ func NewUser(kubeconfig, context string) (*User, error) {
 	if err != nil {
 		return nil, fmt.Errorf("load the Kubernetes client's configuration: %w", err)
 	}
+	if as := overrides.AuthInfo; as.Impersonate != "" && config.Impersonate.UserName == "" {
+		// With a pod's service account, client-go ignores these overrides.
+		config.Impersonate.UserName = as.Impersonate
+		config.Impersonate.UID = as.ImpersonateUID
+		config.Impersonate.Groups = as.ImpersonateGroups
+	}
 	access, err := newAPI(config, "kubectl-ovn_dhcp")
-	return &User{namespace, access}, err
+	return &User{Namespace: namespace, api: access}, err
 }
 
 // page is how many objects are requested at a time.
@@ -55,11 +68,12 @@ const page = 500
 // EachPod calls see for the pods of a namespace on a node. "" stands for all namespaces, or for all
 // nodes. No more than one page of pods is in memory.
 func (u *User) EachPod(ctx context.Context, namespace, node string, see func([]corev1.Pod) error) error {
-	return eachPage(ctx, podsOn(node), u.typed.CoreV1().Pods(namespace).List, func(pods *corev1.PodList) error { return see(pods.Items) })
+	return eachPage(ctx, u.podsOn(node), u.typed.CoreV1().Pods(namespace).List, func(pods *corev1.PodList) error { return see(pods.Items) })
 }
 
 // podsOn returns options that select the pods of a node, or all for "".
-func podsOn(node string) (options metav1.ListOptions) {
+func (u *User) podsOn(node string) (options metav1.ListOptions) {
+	options.LabelSelector = u.PodSelector
 	if node != "" {
 		options.FieldSelector = fields.OneTermEqualSelector("spec.nodeName", node).String()
 	}
@@ -79,6 +93,18 @@ func eachPage[L metav1.ListInterface](ctx context.Context, options metav1.ListOp
 		}
 		options.Continue = part.GetContinue()
 	}
+}
+
+// Names lists the names of a cluster-scoped resource of the core group, such as namespaces.
+func (u *User) Names(ctx context.Context, resource string) (names []string, err error) {
+	list := u.dynamic.Resource(corev1.SchemeGroupVersion.WithResource(resource)).List
+	err = eachPage(ctx, metav1.ListOptions{}, list, func(part *unstructured.UnstructuredList) error {
+		for i := range part.Items {
+			names = append(names, part.Items[i].GetName())
+		}
+		return nil
+	})
+	return names, err
 }
 
 // NADConfig reads the spec.config of a NetworkAttachmentDefinition.

@@ -37,6 +37,8 @@ type Options struct {
 	NB, SB string
 	// Kubeconfig and Context have chosen the cluster, so the command needs them too.
 	Kubeconfig, Context string
+	// HelmFlags has further flags that Helm needs to reach the cluster, as --NAME=VALUE.
+	HelmFlags []string
 }
 
 // analysis collects the findings, and the command that follows from them.

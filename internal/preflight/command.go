@@ -35,6 +35,9 @@ func (h *helmCommand) String() string {
 	if h.options.Context != "" {
 		lines = append(lines, "--kube-context "+shellWord(h.options.Context))
 	}
+	for _, flag := range h.options.HelmFlags {
+		lines = append(lines, shellWord(flag))
+	}
 	if h.valuesFile != "" {
 		lines = append(lines, "--values deploy/chart/"+h.valuesFile)
 	}

@@ -26,7 +26,14 @@ import (
 var (
 	commandHelp = regexp.MustCompile(`(?m)^  (\w+)  `)
 	flagHelp    = regexp.MustCompile(`(?m)^  (-[\w-]+)( \S+)?\s+.*?( \(default [^()]+\))?$`)
+	// pflagHelp matches a line of cobra's help: shorthand, name, value and default.
+	pflagHelp = regexp.MustCompile(`(?m)^  (?:(-\w), |    )-(-[\w-]+)( \S+)?  .*?( \(default [^()]+\))?$`)
 )
+
+// asGoFlags rewrites the flags in cobra's help as package flag prints them, where a shorthand is a flag of its own.
+func asGoFlags(help string) string {
+	return pflagHelp.ReplaceAllString(help, "  ${1}${3}\tusage${4}\n  ${2}${3}\tusage${4}")
+}
 
 // TestCommandFlags checks the commands, their flags, whether these take a value, and their defaults.
 func TestCommandFlags(t *testing.T) {
@@ -39,7 +46,7 @@ func TestCommandFlags(t *testing.T) {
 		var list []string
 		for _, command := range commandHelp.FindAllStringSubmatch(help("help"), -1) {
 			list = append(list, command[1])
-			for _, flag := range flagHelp.FindAllStringSubmatch(help(command[1], "-h"), -1) {
+			for _, flag := range flagHelp.FindAllStringSubmatch(asGoFlags(help(command[1], "-h")), -1) {
 				line := command[1] + " " + flag[1]
 				if flag[2] != "" {
 					line += " VALUE"

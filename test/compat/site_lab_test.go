@@ -37,7 +37,7 @@ func commands(t *testing.T, source string) string {
 	if built[source] == "" {
 		bin, err := os.MkdirTemp("", "bin") // goes with the lab's mount namespace
 		must(t, err)
-		output(t, goCommand(source, "build", "-o", bin+"/", "./cmd/..."))
+		output(t, goCommand(source, "build", "-o", bin+"/", "./cmd/ovn-..."))
 		built[source] = bin
 	}
 	return built[source]

@@ -65,7 +65,7 @@ type Site struct {
 }
 
 // commands are the packages of the product's commands.
-const commands = "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/..."
+const commands = "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/ovn-..."
 
 // Fetch downloads the modules that Build needs, since Build may run where there is no network.
 func Fetch() error {

@@ -71,7 +71,7 @@ func writeImage(t *testing.T, file, modules string) {
 	build(t, "build", bin+"/container", "./container")
 	build(t, "test", bin+"/handoff", "./handoff")
 	build(t, "test", bin+"/attach", "./attach")
-	build(t, "build", bin+"/product/", "../../cmd/...")
+	build(t, "build", bin+"/product/", "../../cmd/ovn-...")
 	m := image.New()
 	// dnsmasq looks up its user and group. ip-netns(8) keeps its names below /var/run.
 	m.Add("/etc/passwd", []byte("root:x:0:0::/:/bin/false\n"))

@@ -1,0 +1,65 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// resourceArg is a pod or virtual machine that is named on the command line.
+type resourceArg struct {
+	kind            string // pod or vm
+	namespace, name string
+}
+
+// kindOf returns pod or vm for the names that kubectl has for these types, and "" for any other.
+func kindOf(resourceType string) string {
+	switch strings.TrimSuffix(strings.ToLower(resourceType), ".kubevirt.io") {
+	case "po", "pod", "pods":
+		return "pod"
+	case "vm", "vms", "virtualmachine", "virtualmachines", "vmi", "vmis", "virtualmachineinstance", "virtualmachineinstances":
+		return "vm"
+	}
+	return ""
+}
+
+// parseResource parses "POD", "TYPE/NAME" or "TYPE [NAMESPACE/]NAME".
+func parseResource(args []string) (resourceArg, error) {
+	if len(args) == 0 || len(args) == 1 && kindOf(args[0]) != "" {
+		return resourceArg{}, errors.New("specify a pod or virtual machine, such as pod/web or vm/db")
+	}
+	if len(args) > 2 || len(args) == 2 && strings.Contains(args[0], "/") {
+		return resourceArg{}, fmt.Errorf("unexpected argument %q: specify only one pod or virtual machine", args[len(args)-1])
+	}
+	parts := strings.Split(strings.Join(args, "/"), "/")
+	if len(parts) == 1 {
+		parts = []string{"pod", parts[0]}
+	}
+	if len(parts) > 3 || slices.Contains(parts, "") {
+		return resourceArg{}, fmt.Errorf("%q is not TYPE/NAME or TYPE [NAMESPACE/]NAME", strings.Join(args, " "))
+	}
+	r := resourceArg{kind: kindOf(parts[0]), name: parts[len(parts)-1]}
+	if r.kind == "" {
+		return resourceArg{}, fmt.Errorf("resource type %q is not pod or vm", parts[0])
+	}
+	if len(parts) == 3 {
+		r.namespace = parts[1]
+	}
+	return r, nil
+}
+
+// resourceName returns the name of a pod, or of its virtual machine for kind vm.
+func resourceName(kind string, pod *corev1.Pod) string {
+	if kind == "vm" {
+		return podnet.VMName(pod)
+	}
+	return pod.Name
+}

@@ -1,0 +1,142 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package cli is the command line of ovn-dhcp-ipam and of its kubectl plugin. It builds for Linux, macOS and Windows.
+//
+// Don't set cobra's templates: with text/template in use, the linker keeps every exported method.
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+)
+
+// The names under which the program runs.
+const (
+	// Program is the name of the program that also has the daemons.
+	Program = "ovn-dhcp-ipam"
+	// Plugin is the file that kubectl runs for "kubectl ovn-dhcp".
+	Plugin = "kubectl-ovn_dhcp"
+	// completer is the file that kubectl runs to complete the plugin's arguments.
+	completer = "kubectl_complete-ovn_dhcp"
+)
+
+// pluginCommand is how users call the plugin.
+const pluginCommand = "kubectl ovn-dhcp"
+
+// Main runs the process's command line and returns the exit status. name is Program or Plugin. It applies unless
+// the executable has one of the names that kubectl looks for.
+func Main(name string, daemons ...*cobra.Command) int {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	name = invokedAs(os.Args[0], name)
+	err := Run(ctx, name, os.Args[1:], daemons...)
+	if err == nil || errors.Is(err, context.Canceled) && ctx.Err() != nil {
+		return 0
+	}
+	prefix := "error:"
+	if name == Program {
+		prefix = Program + ":"
+	}
+	fmt.Fprintln(os.Stderr, prefix, err)
+	return 1
+}
+
+func invokedAs(path, fallback string) string {
+	name := strings.TrimSuffix(strings.ToLower(filepath.Base(path)), ".exe")
+	if name == Plugin || name == completer {
+		return name
+	}
+	return fallback
+}
+
+// Run runs a command line of the program with this name.
+func Run(ctx context.Context, name string, args []string, daemons ...*cobra.Command) error {
+	if name == completer {
+		args = append([]string{cobra.ShellCompRequestCmd}, args...)
+	}
+	root := newRoot(name != Program, daemons)
+	root.SetArgs(normalize(root, args))
+	return root.ExecuteContext(ctx)
+}
+
+func newRoot(plugin bool, daemons []*cobra.Command) *cobra.Command {
+	source := &sourceFlags{}
+	root := newProgram()
+	if plugin {
+		root = newPlugin(source)
+	}
+	program := root.DisplayName()
+	root.Example = examples(program, `
+# List the pods of all namespaces with their addresses
+$ status -A
+
+# Find out why a pod has no address
+$ -n shop trace pod/web
+
+# Check a cluster before you install
+$ preflight`)
+	root.Args = rejectUnknownCommand
+	root.SuggestionsMinimumDistance = 2
+	root.SilenceErrors = true
+	root.SilenceUsage = true
+	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		return fmt.Errorf("%w; see \"%s --help\"", err, cmd.CommandPath())
+	})
+	source.addKubernetes(root)
+	addVersion(root)
+	root.AddCommand(newStatus(program, source), newTrace(program, source), newPreflight(program, source))
+	for _, cmd := range append([]*cobra.Command{newAsk()}, daemons...) {
+		cmd.Hidden = plugin
+		root.AddCommand(cmd)
+	}
+	root.PersistentFlags().BoolP("help", "h", false, "Show the help of the command")
+	return root
+}
+
+func newProgram() *cobra.Command {
+	return &cobra.Command{
+		Use:  Program,
+		Long: "Give pods and virtual machines on OVN localnet networks addresses from your site's DHCP server.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return errors.Join(cmd.Usage(), errors.New("no command given"))
+		},
+	}
+}
+
+// newPlugin returns the plugin's root command, which is status under another name.
+func newPlugin(source *sourceFlags) *cobra.Command {
+	root := newStatus(pluginCommand, source)
+	root.Use = Plugin
+	root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: pluginCommand}
+	root.Long = `Show the DHCP addresses of pods and virtual machines on OVN localnet networks, and trace why an
+address is missing. If you don't specify a command, the plugin runs status.`
+	root.ValidArgsFunction = nil
+	root.CompletionOptions.DisableDefaultCmd = true // kubectl's own script completes plugins
+	return root
+}
+
+func rejectUnknownCommand(root *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	if similar := root.SuggestionsFor(args[0]); len(similar) > 0 {
+		return fmt.Errorf("unknown command %q; did you mean %q?", args[0], similar[0])
+	}
+	return fmt.Errorf("unknown command %q; see \"%s --help\"", args[0], root.CommandPath())
+}
+
+// examples indents the examples of a command, and replaces "$" with the program's name.
+func examples(program, text string) string {
+	text = strings.NewReplacer("\n#", "\n  #", "\n$", "\n  "+program).Replace(text)
+	return strings.TrimPrefix(text, "\n")
+}
