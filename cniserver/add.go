@@ -27,10 +27,11 @@ func (s *Server) add(ctx context.Context, c call, deliver func(json.RawMessage) 
 		return err
 	}
 	defer unlock()
-	conf, err := c.netConf(s.cfg.PluginType)
+	config, err := c.netConf(s.cfg.PluginType)
 	if err != nil {
 		return err
 	}
+	conf := config.Conf
 	if old, ok := s.attachments.Get(c.key()); ok && old.State == state.Live && podif.IsPlugged(old) && !s.postponed.Has(c.attachment()) {
 		result, err := s.repeatResult(old, conf)
 		if err != nil {
@@ -46,7 +47,7 @@ func (s *Server) add(ctx context.Context, c call, deliver func(json.RawMessage) 
 	if err := s.clear(ctx, c); err != nil {
 		return err
 	}
-	a, netns, err := s.preparer.prepare(ctx, c, conf)
+	a, netns, err := s.preparer.prepare(ctx, c, config)
 	s.recent.Begin(c.args, c.ifname, conf, err)
 	if err != nil {
 		return err

@@ -9,15 +9,12 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 	"github.com/containernetworking/cni/pkg/utils"
-	"github.com/containernetworking/cni/pkg/version"
 	ktypes "k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cniresult"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // call is one CNI call: its configuration, and its environment variables, checked.
@@ -110,22 +107,4 @@ func (c call) podName() (ktypes.NamespacedName, ktypes.UID, error) {
 		}
 	}
 	return name, ktypes.UID(c.args["K8S_POD_UID"]), nil
-}
-
-// netConf parses the call's network configuration. It fails if the plugin is not of this type.
-func (c call) netConf(pluginType string) (*podnet.NetConf, error) {
-	conf, err := podnet.ParseNetConf(c.config)
-	if err != nil {
-		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
-	}
-	if err := version.ParsePrevResult(&conf.NetConf); err != nil {
-		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("network configuration: prevResult: %w", err))
-	}
-	if _, err := cniresult.Previous(conf); err != nil {
-		return nil, err
-	}
-	if conf.Type != pluginType {
-		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("network configuration: type: Invalid value: %q: this node serves type %q", conf.Type, pluginType))
-	}
-	return conf, nil
 }

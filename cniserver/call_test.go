@@ -114,11 +114,11 @@ func FuzzPrevResult(f *testing.F) {
 			previous = string(data)
 		}
 		c := call{config: fmt.Appendf(nil, `{"cniVersion":%q,"name":"lan","type":"p","netAttachDefName":"ns/lan","topology":"localnet","ipam":{"type":"dhcp"},"prevResult":%s}`, version, previous)}
-		conf, err := c.netConf("p")
+		config, err := c.netConf("p")
 		if err != nil {
 			return
 		}
-		if data, err := cniresult.Marshal(conf, a, lease, nil); err == nil && !json.Valid(data) {
+		if data, err := cniresult.Marshal(config.Conf, a, lease, nil); err == nil && !json.Valid(data) {
 			t.Errorf("result %s", data)
 		}
 	})

@@ -24,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -39,7 +40,8 @@ type preparer struct {
 }
 
 // prepare checks everything that can be checked before the first side effect. The caller closes the namespace.
-func (p *preparer) prepare(ctx context.Context, c call, conf *podnet.NetConf) (*state.Add, *podif.Netns, error) {
+func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config) (*state.Add, *podif.Netns, error) {
+	conf := config.Conf
 	pod, err := p.findPod(ctx, c)
 	if err != nil {
 		return nil, nil, err
@@ -50,6 +52,10 @@ func (p *preparer) prepare(ctx context.Context, c call, conf *podnet.NetConf) (*
 	}
 	request.NADKey = p.attachments.FreeNADKey(c.containerID, c.ifname, request.NADKey)
 	g, err := p.pods.FindGuest(ctx, pod, c.ifname, request, conf)
+	if err != nil {
+		return nil, nil, err
+	}
+	conf, err = admit(config, g)
 	if err != nil {
 		return nil, nil, err
 	}

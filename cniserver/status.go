@@ -25,10 +25,11 @@ const statusTimeout = 2 * time.Second
 func (s *Server) status(ctx context.Context, c call) error {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	conf, err := c.netConf(s.cfg.PluginType)
+	config, err := c.netConf(s.cfg.PluginType)
 	if err != nil {
 		return err
 	}
+	conf := config.Conf
 	if err := checkPrivilege(s.missing); err != nil {
 		return cnierr.WithCode(wire.ErrNotAvailable, err)
 	}

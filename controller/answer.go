@@ -93,6 +93,7 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 		NADProblems: l.problems.Messages(object.NAD(k.NAD())),
 		Policies:    l.state.Policies(k),
 	}
+	delete(out.NADProblems, ReasonUnknownKey) // it refuses nothing
 	if err := l.zone.err(); err != nil {
 		out.ZoneError = err.Error()
 	}

@@ -9,6 +9,8 @@ import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 const (
 	// ReasonInvalidConfig: the configuration in a NAD is invalid.
 	ReasonInvalidConfig = problem.ReasonInvalidConfig // "InvalidNetworkConfig"
+	// ReasonUnknownKey: the configuration in a NAD has keys without effect. The NAD is served.
+	ReasonUnknownKey = problem.ReasonUnknownKey // "UnknownNetworkConfigKey"
 	// ReasonConflictingConfig: a NAD's settings conflict with another NAD's, or with the network in use.
 	ReasonConflictingConfig = problem.ReasonConflictingConfig // "ConflictingNetworkConfig"
 	// ReasonNameCollision: rows would have the names of other rows. Different names of networks and

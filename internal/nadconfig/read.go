@@ -94,7 +94,7 @@ func validate(name string, plugin json.RawMessage, pluginType string) (*podnet.N
 		return nil, err
 	}
 	if conf.Type != pluginType {
-		return nil, fmt.Errorf("network configuration: type: Invalid value: %q: this installation serves type %q", conf.Type, pluginType)
+		return nil, fmt.Errorf("network configuration: type: Invalid value: %q: this node serves type %q", conf.Type, pluginType)
 	}
 	if name != "" && conf.NADName != name {
 		return nil, fmt.Errorf("network configuration: netAttachDefName: Invalid value: %q: must be the name of this NetworkAttachmentDefinition, %s", conf.NADName, name)

@@ -61,6 +61,7 @@ func Analyze(c Cluster, o Options) Report {
 	a.image()
 	a.multus()
 	a.crds()
+	a.networks()
 	a.directory("CNI plugins", "paths.cniBin", c.cniBinDir(), defaultCNIBinDir)
 	a.directory("kubelet", "paths.kubelet", c.kubeletDir(), defaultKubeletDir)
 	a.directory("Open vSwitch socket", "paths.ovsRun", c.ovsRunDir(), defaultRunDir)

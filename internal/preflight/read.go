@@ -41,6 +41,9 @@ type Cluster struct {
 	CNIResources    []string
 	CNIResourcesErr error
 
+	NADs    []NAD
+	NADsErr error
+
 	// Databases are the servers of OVN-Kubernetes' central databases.
 	Databases    []discoveryv1.EndpointSlice
 	DatabasesErr error
@@ -68,6 +71,7 @@ func Read(ctx context.Context, config *rest.Config, o Options) (Cluster, error) 
 	c.OVNKubernetes, c.OVNKubernetesErr = installed.OVNKubernetes(ctx, 0)
 	c.DaemonSets, c.DaemonSetsErr = daemonSets(ctx, client, o.Namespace)
 	c.CNIResources, c.CNIResourcesErr = cniResources(client)
+	c.NADs, c.NADsErr = readNADs(ctx, config)
 	if ovnkube := c.ovnkubeNode(); ovnkube != nil && c.OVNKubernetes.Zones == installation.SingleZone {
 		c.Databases, c.DatabasesErr = databases(ctx, client, ovnkube.Namespace)
 	}

@@ -25,7 +25,7 @@ const cni = "cniserver/internal/"
 var allowed = map[string][]string{
 	"controller":                    {"controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics"},
 	"controller/internal/ownership": {"controller/internal/derive", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
-	"controller/internal/derive":    {"controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace"},
+	"controller/internal/derive":    {"controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/nadconfig"},
 	"controller/internal/problem":   {"controller/internal/object", "controller/internal/collections"},
 	"controller/internal/rowgroup":  {"controller/internal/object", "controller/policy", "podnet"},
 	"controller/internal/fixture":   {"controller/internal/object", "sbdb"},
@@ -50,7 +50,7 @@ var allowed = map[string][]string{
 	"cniserver": {
 		cni + "cnierr", cni + "cniresult", cni + "diag", cni + "fault", cni + "guest", cni + "ipv6",
 		cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch",
-		"cniserver/wire", "dhcp", "internal/metrics", "internal/podevent", "internal/store", "internal/unixsocket", "podnet", "trace", "vfio",
+		"cniserver/wire", "dhcp", "internal/metrics", "internal/nadconfig", "internal/podevent", "internal/store", "internal/unixsocket", "podnet", "trace", "vfio",
 	},
 
 	"cniserver/watcher":       {"dhcp", "podnet", "internal/ether"},
@@ -67,14 +67,14 @@ var allowed = map[string][]string{
 	"podnet":                  {"internal/ipamoption", "internal/jsonerr", "internal/spelling"},
 	"internal/nadconfig":      {"podnet", "internal/jsonerr", "internal/spelling"},
 	"informersource":          {"controller", "internal/kube"},
-	"trace":                   {"podnet"},
+	"trace":                   {"internal/nadconfig", "podnet"},
 	"status":                  {"podnet", "internal/podevent", "internal/podnic"},
 	"models":                  {},
 	"internal":                {"podnet", "internal/metrics"},
 	"deploy/crds":             {},
 	"internal/installation":   {"podnet", "deploy/crds"},
-	"internal/preflight":      {"podnet", "internal/installation"},
-	"internal/cli":            {"cniserver/wire", "internal/installation", "internal/kube", "internal/nadconfig", "internal/objects", "internal/ovsdb", "internal/podnic", "internal/preflight", "podnet", "status", "trace"},
+	"internal/preflight":      {"internal/nadconfig", "podnet", "internal/installation"},
+	"internal/cli":            {"internal/nadconfig", "cniserver/wire", "internal/installation", "internal/kube", "internal/nadconfig", "internal/objects", "internal/ovsdb", "internal/podnic", "internal/preflight", "podnet", "status", "trace"},
 	"internal/store":          {"internal/keylock"},
 	"test":                    {"test/image", "test/lab", "test/site", "test/kube", "test/kubevirt", "test/kubelet"},
 	"test/bench":              {"test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "test/kubevirt", "dhcp", "podnet"}, // it acts as a guest

@@ -26,7 +26,11 @@ func Marshal(conf *podnet.NetConf, a state.Attachment, lease dhcp.Lease, routes 
 	if err != nil {
 		return nil, err
 	}
-	r, err := merged(previous, result(a, lease, routes)).GetAsVersion(conf.CNIVersion)
+	ours := result(a, lease, routes)
+	if !conf.DNS.IsEmpty() {
+		ours.DNS = conf.DNS // as in CNI's own plugins
+	}
+	r, err := merged(previous, ours).GetAsVersion(conf.CNIVersion)
 	if err != nil {
 		return nil, cnierr.WithCode(cni.ErrIncompatibleCNIVersion, fmt.Errorf("CNI result in cniVersion %q: %w", conf.CNIVersion, err))
 	}

@@ -101,7 +101,7 @@ func (l *Learner) learnsAbout(k rowgroup.Key) bool {
 		return false
 	}
 	e, _ := p.entry(k)
-	return p.asks(e) && l.chooses(n.conf)
+	return p.asks(e) && l.chooses(cmp.Or(l.networks.nads.Get(k.NAD()).conf, n.conf))
 }
 
 // addressCheck returns what is known about a port for which a learner has heard ip.

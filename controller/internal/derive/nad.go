@@ -4,21 +4,21 @@
 package derive
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
-	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
+
+// Declaration is the OVN network that a NAD names.
+type Declaration = nadconfig.Declaration
 
 // nad is the relevant part of a NetworkAttachmentDefinition. It is immutable.
 type nad struct {
@@ -31,30 +31,28 @@ type nad struct {
 	// ours is false for the NADs that other programs serve.
 	ours bool
 	conf *podnet.NetConf // nil when invalid
-	err  error           // why it is invalid
+	err  error           // why it is invalid or mistaken
+	// legacy is as in nadconfig.Config.
+	legacy *podnet.NetConf
+	// warning names the keys that have no effect.
+	warning string
 }
 
 func parseNAD(u *unstructured.Unstructured, pluginType string) *nad {
 	n := &nad{source: u, name: u.GetNamespace() + "/" + u.GetName(), created: u.GetCreationTimestamp().Time}
 	n.config, _, _ = unstructured.NestedString(u.Object, "spec", "config")
-	n.declared = parseDeclaration(n.config)
-	own, ok := podnet.PluginConf([]byte(n.config), pluginType)
-	if !ok || !podnet.IsDHCP(own) {
-		return n
-	}
-	n.ours = true
-	conf, err := podnet.ParseNetConf(own)
-	switch {
-	case err != nil:
-		n.err = err
-	case conf.NADName != n.name:
-		n.err = fmt.Errorf("network configuration: netAttachDefName: Invalid value: %q: must be the name of this NetworkAttachmentDefinition, %s", conf.NADName, n.name)
-	default:
-		n.conf = conf
-		n.declared = Declaration{Network: conf.Name, Plugin: pluginType, DHCP: true}
-	}
+	read := nadconfig.Read(n.name, n.config, pluginType)
+	n.declared = read.Declared
+	n.ours = read.Ours
+	n.conf = read.Conf
+	n.legacy = read.Legacy
+	n.err = read.Refusal()
+	n.warning = read.Warning()
 	return n
 }
+
+// mistaken reports whether a valid NAD has a misspelt or misplaced key. It then serves only the attachments that it has.
+func (n *nad) mistaken() bool { return n.conf != nil && n.err != nil }
 
 func (n *nad) settings() settings { return settingsOf(n.conf) }
 
@@ -63,183 +61,6 @@ func (n *nad) same(other *nad) bool {
 		maps.Equal(n.source.GetLabels(), other.source.GetLabels()) &&
 		equality.Semantic.DeepEqual(n.source.GetOwnerReferences(), other.source.GetOwnerReferences())
 }
-
-// nadStatus says whether a NAD of ours is served, and if not, why.
-type nadStatus struct {
-	network string          // the network's name, "" when the NAD is invalid
-	conf    *podnet.NetConf // nil when it is not served
-	reason  string
-	message string
-}
-
-func (s nadStatus) same(other nadStatus) bool { return s == other }
-
-// networks has the status of all NADs of ours, and the networks that follow from it.
-type networks struct {
-	idPrefix   string // of the external_ids that name a network and its role
-	controller string // see policy.Network
-
-	derivations *graph
-	objects     *sourceObjects
-	rows        *existingRows
-
-	nads   *factMap[string, nadStatus] // by NAD, those of ours only
-	served *factMap[string, served]    // by the network's name
-	// foreign says, by network, who else has its rows (package ownership).
-	foreign *factMap[string, string]
-	// changed means that the loop has not yet reported the latest decisions.
-	changed bool
-}
-
-// served has the NADs of a network that are served; the first one defines the network. If all are
-// refused, it is empty, but not nil, and the network stays as it is.
-type served []*nad
-
-func (s served) same(other served) bool { return slices.Equal(s, other) }
-
-func newNetworks(st *State) *networks {
-	return &networks{
-		idPrefix:    "ovn-dhcp-ipam/",
-		controller:  "ovn-dhcp-ipam",
-		derivations: st.derivations,
-		objects:     st.objects,
-		rows:        st.rows,
-		nads:        facts.NewMap[string, nadStatus](st.derivations, nadStatus.same),
-		served:      facts.NewMap[string, served](st.derivations, served.same),
-		foreign:     facts.NewMap[string, string](st.derivations, nil),
-	}
-}
-
-// decideNADs decides about all NADs again.
-func (nets *networks) decideNADs() {
-	nets.changed = true
-	now := nets.decide()
-	nets.nads.SetAll(now.nads)
-	nets.served.SetAll(now.networks)
-	for network := range now.networks {
-		nets.derivations.Begin(rowgroup.Network(network))
-	}
-}
-
-// decisions collects the status of all NADs while decide runs.
-type decisions struct {
-	nads     map[string]nadStatus
-	networks map[string]served
-	byPrefix map[string]*nad // served NADs by the prefix of their ports' names
-	bySwitch map[string]*nad // the first served NAD of each switch
-}
-
-// decide decides about all NADs. If two conflict, the one that agrees with the existing network
-// wins, else the one that has ports, else the older one.
-func (nets *networks) decide() decisions {
-	d := decisions{nads: map[string]nadStatus{}, networks: map[string]served{}, byPrefix: map[string]*nad{}, bySwitch: map[string]*nad{}}
-	byNetwork, names := map[string][]*nad{}, map[string]int{}
-	for _, n := range nets.objects.nads.All() {
-		if n.conf != nil {
-			byNetwork[n.conf.Name] = append(byNetwork[n.conf.Name], n)
-			names[podnet.Prefix(n.name)]++
-		} else if n.ours {
-			d.nads[n.name] = nadStatus{reason: problem.ReasonInvalidConfig, message: n.err.Error()}
-		}
-	}
-	var all []candidate
-	for name, of := range byNetwork {
-		if holder := nets.foreign.Get(name); holder != "" {
-			message := fmt.Sprintf("network %q belongs to %s", name, holder)
-			for _, n := range of {
-				d.nads[n.name] = nadStatus{network: name, reason: problem.ReasonNameCollision, message: message}
-			}
-			continue
-		}
-		s, inUse := nets.agreed(name, of)
-		for _, n := range of {
-			c := candidate{nad: n, there: s, inUse: inUse}
-			if n.settings() == s {
-				c.rank = 2
-			}
-			if names[podnet.Prefix(n.name)] > 1 && nets.hasPorts(n) {
-				c.rank++
-			}
-			all = append(all, c)
-		}
-		d.networks[name] = served{}
-	}
-	slices.SortFunc(all, candidate.compare)
-	for _, c := range all {
-		d.nads[c.name] = d.add(c)
-	}
-	return d
-}
-
-// candidate is a valid NAD, and what exists of its network.
-type candidate struct {
-	*nad
-	there settings
-	inUse bool
-	rank  int // the NAD with the higher one wins: first those that agree with there, then those that have ports
-}
-
-func (c candidate) compare(other candidate) int {
-	return cmp.Or(other.rank-c.rank, c.created.Compare(other.created), cmp.Compare(c.name, other.name))
-}
-
-// add decides about a valid NAD. The NADs with a better right must have been added before.
-func (d *decisions) add(n candidate) nadStatus {
-	name := n.conf.Name
-	out := nadStatus{network: name}
-	prefix, switchName := podnet.Prefix(n.name), podnet.SwitchName(name)
-	twin, first := d.byPrefix[prefix], d.bySwitch[switchName]
-	switch {
-	case twin != nil:
-		out.reason = problem.ReasonNameCollision
-		out.message = fmt.Sprintf("its ports would have the same names as those of NetworkAttachmentDefinition %s", twin.name)
-	case first != nil && first.conf.Name != name:
-		out.reason = problem.ReasonNameCollision
-		out.message = fmt.Sprintf("network %q would have the same switch as network %q of NetworkAttachmentDefinition %s", name, first.conf.Name, first.name)
-	case n.inUse && n.settings() != n.there && n.there != settings{}:
-		out.reason = problem.ReasonConflictingConfig
-		out.message = fmt.Sprintf("network %q is in use with other settings: %s; it keeps them until the NetworkAttachmentDefinitions of its pods agree on others, or no pod is left", name, disagreement(n.settings(), n.there))
-	case first != nil && n.settings() != first.settings():
-		out.reason = problem.ReasonConflictingConfig
-		out.message = fmt.Sprintf("network %q has other settings in NetworkAttachmentDefinition %s: %s", name, first.name, disagreement(n.settings(), first.settings()))
-	default:
-		out.conf = n.conf
-		d.byPrefix[prefix] = n.nad
-		d.bySwitch[switchName] = cmp.Or(first, n.nad)
-		d.networks[name] = append(d.networks[name], n.nad)
-	}
-	return out
-}
-
-// agreed returns the settings that a network should have, given its valid NADs and what exists; the
-// zero settings if any will do. inUse means that the network has ports and that some NAD wants
-// other settings. A network keeps its settings until all NADs with ports on it agree on others. So
-// a NAD can't move the pods of another one, even while that is gone, for example because it is
-// being replaced. A refused NAD has no ports, and so no say.
-func (nets *networks) agreed(network string, nads []*nad) (s settings, inUse bool) {
-	s = nets.rows.Get(rowgroup.Network(network)).settings
-	if !slices.ContainsFunc(nads, func(n *nad) bool { return n.settings() != s }) {
-		return s, false // nobody wants anything else
-	}
-	inUse = nets.rows.byNetwork.Has(network)
-	for name := range nets.rows.nadsByNetwork.Get(network) {
-		if n := nets.objects.nads.Get(name); n == nil || n.conf == nil {
-			return s, inUse
-		}
-	}
-	var agreed settings
-	for _, n := range nads {
-		if !nets.hasPorts(n) {
-			continue
-		}
-		if agreed = cmp.Or(agreed, n.settings()); agreed != n.settings() {
-			return s, inUse
-		}
-	}
-	return cmp.Or(agreed, s), inUse
-}
-
-func (nets *networks) hasPorts(n *nad) bool { return nets.rows.networksByNAD.Has(n.name) }
 
 func (st *State) nadProblems() []problem.Problem {
 	var problems []problem.Problem
@@ -252,7 +73,21 @@ func (st *State) nadProblems() []problem.Problem {
 				"learn: \"all\" needs OVN's southbound database (--sb): without it, no addresses are learned from ARP"))
 		}
 	}
+	for _, n := range st.objects.nads.All() {
+		problems = append(problems, n.keyProblems()...)
+	}
 	return append(problems, st.sharedNames()...)
+}
+
+func (n *nad) keyProblems() []problem.Problem {
+	var problems []problem.Problem
+	if n.mistaken() {
+		problems = append(problems, problem.New(object.NAD(n.name), problem.ReasonInvalidConfig, "new attachments are refused: "+n.err.Error()))
+	}
+	if n.warning != "" {
+		problems = append(problems, problem.New(object.NAD(n.name), problem.ReasonUnknownKey, n.warning))
+	}
+	return problems
 }
 
 // sharedNames reports the NADs by which OVN-Kubernetes writes to a network that we serve beside it.

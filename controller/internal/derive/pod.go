@@ -142,6 +142,18 @@ func (e entry) hasAddr(a netip.Addr) bool {
 // unless OVN answers the guest.
 func (p *pod) open(e entry) bool { return p.asks(e) && e.State != podnet.StateBound }
 
+// attaches reports whether an entry is that of an ADD which has yet to get an address. That of a migration's
+// target is not: its guest runs already.
+func (p *pod) attaches(e entry) bool {
+	if len(e.addrs) > 0 {
+		return false
+	}
+	if p.vm == "" {
+		return e.State != podnet.StateLost
+	}
+	return e.State == "" && !p.launcher.Awaited()
+}
+
 func (p *pod) problems(o object.Ref) []problem.Problem {
 	if p == nil || p.err == nil {
 		return nil

@@ -73,6 +73,9 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 	if r.conf == nil {
 		return trouble(true, problem.ReasonNetworkUnusable, "NetworkAttachmentDefinition %s is refused: %s", k.NAD(), r.message)
 	}
+	if n.mistaken() && p.attaches(e) && !st.rows.Get(k).present {
+		return trouble(false, problem.ReasonNetworkUnusable, "NetworkAttachmentDefinition %s refuses new attachments: %v", k.NAD(), n.err)
+	}
 	st.rows.DependOn(rowgroup.Network(r.network)) // the port can be created once its switch is there
 	if twin, ok := st.twin(p, k); ok {
 		return trouble(false, problem.ReasonNameCollision, "attachment %s gets no port, since the port of attachment %s has the same name", k.NADKey, twin.NADKey)

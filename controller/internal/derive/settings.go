@@ -35,6 +35,22 @@ func settingsOf(c *podnet.NetConf) settings {
 	return s
 }
 
+// applyTo returns a configuration with these settings. The zero settings change nothing.
+func (s settings) applyTo(c podnet.NetConf) *podnet.NetConf {
+	if s == (settings{}) {
+		return &c
+	}
+	c.PhysicalNetworkName = s.PhysicalNetworkName
+	c.VLANID = s.VLANID
+	c.MTU = s.MTU
+	c.Learn = s.Learn
+	c.AllowDHCPServer = s.AllowDHCPServer
+	c.DHCP.Answer = s.Answer
+	c.DHCP.IPv6 = s.IPv6
+	c.DHCP.StartWithoutLease = s.StartWithoutLease
+	return &c
+}
+
 // String returns the form that parseSettings parses.
 func (s settings) String() string {
 	text, _ := json.Marshal(s) // strings, numbers and booleans can't fail to marshal

@@ -1,0 +1,46 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"fmt"
+
+	"github.com/containernetworking/cni/pkg/types"
+	"github.com/containernetworking/cni/pkg/version"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cniresult"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// netConf reads the call's network configuration. It fails if that is invalid, or the plugin is not of this type.
+// Whether a mistaken key matters is for admit to say.
+func (c call) netConf(pluginType string) (nadconfig.Config, error) {
+	config := nadconfig.ReadCall(c.config, pluginType)
+	if config.Err != nil {
+		return config, cnierr.WithCode(types.ErrInvalidNetworkConfig, config.Refusal())
+	}
+	if err := version.ParsePrevResult(&config.Conf.NetConf); err != nil {
+		return config, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("network configuration: prevResult: %w", err))
+	}
+	_, err := cniresult.Previous(config.Conf)
+	return config, err
+}
+
+// admit returns the settings for a new attachment. A mistaken key refuses all but the target of a migration, which
+// must stay on the guest's link. That is the link that was meant if the mistake was made while the guest ran.
+func admit(config nadconfig.Config, g state.Guest) (*podnet.NetConf, error) {
+	if err := config.Refusal(); err != nil && !g.Target {
+		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
+	}
+	onLink := func(conf *podnet.NetConf) bool {
+		return conf != nil && conf.PhysicalNetworkName == g.Entry.NIC.PhysicalNetwork && conf.VLANID == g.Entry.NIC.VLAN
+	}
+	if onLink(config.Meant) && !onLink(config.Conf) {
+		return config.Meant, nil
+	}
+	return config.Conf, nil
+}

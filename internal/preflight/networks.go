@@ -1,0 +1,60 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package preflight
+
+import (
+	"context"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
+)
+
+// NAD is a NetworkAttachmentDefinition: its "namespace/name" and its spec.config.
+type NAD struct {
+	Name, Config string
+}
+
+func readNADs(ctx context.Context, config *rest.Config) ([]NAD, error) {
+	client, err := dynamic.NewForConfig(config)
+	if err != nil {
+		return nil, err
+	}
+	resource := schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"}
+	list, err := client.Resource(resource).List(ctx, metav1.ListOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var nads []NAD
+	for _, item := range list.Items {
+		nad := NAD{Name: item.GetNamespace() + "/" + item.GetName()}
+		nad.Config, _, _ = unstructured.NestedString(item.Object, "spec", "config")
+		nads = append(nads, nad)
+	}
+	return nads, nil
+}
+
+// networks reports the NADs that this version refuses, or doesn't read in full.
+func (a *analysis) networks() {
+	if a.cluster.NADsErr != nil {
+		a.unknown("networks", "%v", a.cluster.NADsErr)
+	}
+	for _, nad := range a.cluster.NADs {
+		config := nadconfig.Read(nad.Name, nad.Config, "")
+		if err := config.Refusal(); err != nil {
+			a.todo("Correct NetworkAttachmentDefinition %s, or it will refuse new pods: %v", nad.Name, err)
+		}
+		if warning := config.Warning(); warning != "" {
+			a.found("network", "%s: %s", nad.Name, warning)
+		}
+	}
+}
