@@ -88,7 +88,7 @@ func changes(ctx context.Context, s *site.Site, dhcp server, pods []attached, vm
 	if _, err := pinned(ctx, s, vm, "port_security"); err != nil {
 		return fmt.Errorf("port of the guest: %w", err)
 	}
-	tell("a guest", fmt.Sprintf("A virtual machine has booted, and its own DHCP client got %s. OVN holds its port to that.", bound.Addr.Addr()),
+	tell("a guest", fmt.Sprintf("A virtual machine has booted, and its own DHCP client got %s. OVN restricts its port to that address.", bound.Addr.Addr()),
 		"pod web ping -c 3 %s", bound.Addr.Addr())
 
 	if err := os.WriteFile(filepath.Join(s.Objects, policyFile), []byte(policy), 0o644); err != nil {
@@ -99,7 +99,7 @@ func changes(ctx context.Context, s *site.Site, dhcp server, pods []attached, vm
 			break
 		}
 	}
-	tell("a policy", "A MultiNetworkPolicy closes db: web reaches it no more.", "trace db;  rm %s", relative(filepath.Join(s.Objects, policyFile)))
+	tell("a policy", "A MultiNetworkPolicy isolates db: web can no longer reach it.", "trace db;  rm %s", relative(filepath.Join(s.Objects, policyFile)))
 
 	before, began := web.address, time.Now()
 	web.address = s.Lab.Phys.Host(77).String()
@@ -109,7 +109,7 @@ func changes(ctx context.Context, s *site.Site, dhcp server, pods []attached, vm
 	if _, err := pinned(ctx, s, web, "port_security"); err != nil {
 		return fmt.Errorf("port of web after its address has changed: %w", err)
 	}
-	tell("an address", fmt.Sprintf("The DHCP server gave web %s in the place of %s. Pod and OVN had it %v later.", web.address, before, time.Since(began).Round(time.Second/10)),
+	tell("an address", fmt.Sprintf("The DHCP server gave web %s instead of %s. The pod and OVN were updated %v later.", web.address, before, time.Since(began).Round(time.Second/10)),
 		"pod web ip addr show net1;  trace web")
 	return ctx.Err()
 }

@@ -23,6 +23,9 @@ func (f folder) pid() string { return filepath.Join(string(f), "pid") }
 func (f folder) env() string { return filepath.Join(string(f), "env") }
 func (f folder) log() string { return filepath.Join(string(f), "log") }
 
+// control is the socket of serveControl.
+func (f folder) control() string { return filepath.Join(f.run(), "demo.sock") }
+
 // hosts and options are the files that dnsmasq reads.
 func (f folder) hosts() string   { return filepath.Join(string(f), "hosts") }
 func (f folder) options() string { return filepath.Join(string(f), "options") }

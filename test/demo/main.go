@@ -20,7 +20,7 @@ func main() {
 
 func run(args []string) error {
 	if len(args) != 3 {
-		return errors.New("usage: demo up|serve|down LAB_DIR BIN_DIR")
+		return errors.New("usage: demo up|serve|down LAB_DIR BIN_DIR, or demo dhcp|vm LAB_DIR stop|start|restart")
 	}
 	f := folder(args[1])
 	switch args[0] {
@@ -30,6 +30,10 @@ func run(args []string) error {
 		return serve(f, args[2])
 	case "down":
 		return down(f)
+	case "dhcp":
+		return callControl(f, "DHCP", args[2])
+	case "vm":
+		return callControl(f, "VM", args[2])
 	}
 	return fmt.Errorf("unknown command %q", args[0])
 }

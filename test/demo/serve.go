@@ -45,7 +45,11 @@ func serve(f folder, bin string) (err error) {
 	}
 	defer func() { err = errors.Join(err, s.Stop()) }()
 	fmt.Println("Attaching the pods web and db to the network default/lan ...")
-	if err := show(starting, s, dhcp); err != nil {
+	guest, err := show(starting, s, dhcp)
+	if err != nil {
+		return err
+	}
+	if err := serveControl(f, &control{ctx: ctx, dhcp: s.Lab.DHCP, guest: guest}); err != nil {
 		return err
 	}
 	fmt.Println(ready)
@@ -62,9 +66,9 @@ type attached struct {
 func (a attached) mac() string  { return a.result.Interfaces[1].Mac }
 func (a attached) port() string { return "default.lan_default_" + a.name }
 
-func show(ctx context.Context, s *site.Site, dhcp server) error {
+func show(ctx context.Context, s *site.Site, dhcp server) (*lab.Guest, error) {
 	if err := s.PutNetwork(s.LAN()); err != nil {
-		return err
+		return nil, err
 	}
 	var pods []attached
 	for i, name := range []string{"web", "db"} {
@@ -72,18 +76,18 @@ func show(ctx context.Context, s *site.Site, dhcp server) error {
 		object.Labels = map[string]string{"app": name}
 		pod, err := attach(ctx, s, object, i)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		pods = append(pods, pod)
 	}
 	vm, guest, err := boot(ctx, s)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := table(ctx, s, pods); err != nil {
-		return err
+		return nil, err
 	}
-	return changes(ctx, s, dhcp, pods, vm, guest)
+	return guest, changes(ctx, s, dhcp, pods, vm, guest)
 }
 
 // attach makes a pod on the i-th node, with a network namespace of the same name, and attaches it.

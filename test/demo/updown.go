@@ -110,13 +110,18 @@ trace() {
 	_node=$(sed -n 's/.*"nodeName": "\(.*\)".*/\1/p' '%[1]s'/objects/pod.default."$1".json)
 	node "$_node" '%[3]s'/ovn-dhcp-ipam trace pod "$@" --objects '%[1]s'/objects --controller-socket '%[1]s'/controller0.sock
 }
-`, run, pid, bin)
+status() { lab '%[3]s'/ovn-dhcp-ipam status --objects '%[1]s'/objects "$@"; }
+# These take stop, start or restart.
+dhcp() { '%[3]s'/demo dhcp '%[4]s' "$*"; }
+vm() { '%[3]s'/demo vm '%[4]s' "$*"; }
+`, run, pid, bin, f)
 	if err := os.WriteFile(f.env(), []byte(env), 0o644); err != nil {
 		return err
 	}
 	fmt.Printf(`
 The lab stays up until "make demo-down". To look around:
   . %s
+  status; trace web; dhcp restart; vm restart
   ovn-nbctl show; ovn-sbctl show; node node1 ovs-vsctl show
   ls %s   # the pods and the network, as files
 `, relative(f.env()), relative(filepath.Join(run, "objects")))
