@@ -32,6 +32,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -169,7 +170,7 @@ func (c *Controller) work(ctx context.Context, name cache.ObjectName) {
 func (c *Controller) namespaceChanged(name cache.ObjectName) {
 	for _, object := range c.clusterwide.GetStore().List() {
 		network, ok := object.(*v1.ClusterUserDefinedNetwork)
-		if !ok || !served(network) {
+		if !ok || !cudn.Served(network) {
 			continue
 		}
 		selected, err := c.selects(network, name.Name)

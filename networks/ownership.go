@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -52,7 +53,7 @@ func ownershipOf(nad *podnet.NetworkAttachmentDefinition, network types.UID, plu
 		return owned
 	}
 	config := fixedConfigOf(nad)
-	rendered := config.Name == namePrefix+nad.Name
+	rendered := config.Name == cudn.NamePrefix+nad.Name
 	if rendered && (config.Type != pluginType || config.IPAM.Type != podnet.IPAMTypeDHCP) {
 		return foreign // OVN-Kubernetes uses the same label, finalizer and kind of owner
 	}

@@ -17,6 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cudn"
 )
 
 // TestRandomChanges changes everything at random while two controllers run. In the end each selected namespace must
@@ -102,7 +104,7 @@ func (c cluster) outOfStep() string {
 				continue
 			}
 			selected = append(selected, namespace.Name)
-			want := render(network, namespace.Name, "ovn-k8s-cni-overlay")
+			want := cudn.Render(network, namespace.Name, "ovn-k8s-cni-overlay")
 			nad := nads[namespace.Name+"/"+name]
 			if nad == nil {
 				return name + " has no NAD in " + namespace.Name

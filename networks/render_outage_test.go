@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -16,7 +17,7 @@ func TestRenderOutageSettings(t *testing.T) {
 	network.Name = "lan"
 	network.Annotations = map[string]string{AnnotationRelease: "never", AnnotationStartWithoutLease: "true"}
 	network.Spec.Network.Localnet = &v1.Localnet{PhysicalNetworkName: "physnet"}
-	conf, err := podnet.ParseNetConf([]byte(render(network, "ns", "plugin").Spec.Config))
+	conf, err := podnet.ParseNetConf([]byte(cudn.Render(network, "ns", "plugin").Spec.Config))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +26,7 @@ func TestRenderOutageSettings(t *testing.T) {
 	}
 	for _, key := range []string{AnnotationRelease, AnnotationStartWithoutLease} {
 		network.Annotations = map[string]string{key: "yes"}
-		if err := check(network); err == nil || !strings.Contains(err.Error(), key+`: Invalid value: "yes"`) {
+		if err := cudn.Check(network); err == nil || !strings.Contains(err.Error(), key+`: Invalid value: "yes"`) {
 			t.Errorf("check with %s = %v, want an error that names it", key, err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -45,10 +46,10 @@ func TestRender(t *testing.T) {
 		name := strings.TrimSuffix(file, ".yaml")
 		t.Run(filepath.Base(name), func(t *testing.T) {
 			network := read(t, file)
-			if !served(network) {
+			if !cudn.Served(network) {
 				t.Fatal("the network is not served")
 			}
-			nad := render(network, "lab", "ovn-k8s-cni-overlay")
+			nad := cudn.Render(network, "lab", "ovn-k8s-cni-overlay")
 			if _, err := podnet.ParseNetConf([]byte(nad.Spec.Config)); err != nil {
 				t.Error(err)
 			}
@@ -74,7 +75,7 @@ func TestRender(t *testing.T) {
 
 // TestRestore checks which changes to a NAD are undone, and which stay.
 func TestRestore(t *testing.T) {
-	want := render(read(t, "testdata/cameras.yaml"), "lab", "ovn-k8s-cni-overlay")
+	want := cudn.Render(read(t, "testdata/cameras.yaml"), "lab", "ovn-k8s-cni-overlay")
 	for _, test := range []struct {
 		name    string
 		change  func(nad *podnet.NetworkAttachmentDefinition)
@@ -128,11 +129,11 @@ func FuzzRender(f *testing.F) {
 	f.Add([]byte(`{"spec":{"network":{"topology":"Localnet","localnet":{"vlan":{},"ipam":{"mode":"DHCP"}}}}}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		network := &v1.ClusterUserDefinedNetwork{}
-		if json.Unmarshal(data, network) != nil || !served(network) {
+		if json.Unmarshal(data, network) != nil || !cudn.Served(network) {
 			return
 		}
-		nad := render(network, "lab", "ovn-k8s-cni-overlay")
-		if again, changed := restore(nad, render(network, "lab", "ovn-k8s-cni-overlay")); changed {
+		nad := cudn.Render(network, "lab", "ovn-k8s-cni-overlay")
+		if again, changed := restore(nad, cudn.Render(network, "lab", "ovn-k8s-cni-overlay")); changed {
 			t.Errorf("%s: restored to %+v", data, again)
 		}
 	})
@@ -140,11 +141,11 @@ func FuzzRender(f *testing.F) {
 
 func TestCheck(t *testing.T) {
 	network := read(t, "testdata/ipv6.yaml")
-	if err := check(network); err != nil {
+	if err := cudn.Check(network); err != nil {
 		t.Error(err)
 	}
 	network.Annotations[AnnotationIPv6] = "on"
-	if err := check(network); err == nil || !strings.Contains(err.Error(), `ovn-dhcp-ipam/ipv6: Invalid value: "on"`) {
+	if err := cudn.Check(network); err == nil || !strings.Contains(err.Error(), `ovn-dhcp-ipam/ipv6: Invalid value: "on"`) {
 		t.Errorf("error %v", err)
 	}
 }

@@ -43,6 +43,7 @@ type outcome struct {
 	namespaces []string // with a NAD
 	deleting   []string // NADs that are being deleted, as namespace/name
 	problems   []string
+	warnings   []string // these leave the network usable
 }
 
 // condition returns the outcome as a condition. Problems take precedence over the rest.
@@ -56,6 +57,9 @@ func (o outcome) condition() metav1.Condition {
 	default:
 		c.Status, c.Reason = metav1.ConditionTrue, reasonCreated
 		c.Message = fmt.Sprintf("NetworkAttachmentDefinition has been created in following namespaces: [%s]", strings.Join(o.namespaces, ", "))
+	}
+	for _, warning := range o.warnings {
+		c.Message += "; " + warning
 	}
 	if len(c.Message) > maxMessage {
 		c.Message = strings.ToValidUTF8(c.Message[:maxMessage-3], "") + "..."

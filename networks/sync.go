@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -32,12 +33,12 @@ func (c *Controller) sync(ctx context.Context, name cache.ObjectName) error {
 	switch {
 	case !there:
 		return c.forget(ctx, name.Name)
-	case !served(network):
+	case !cudn.Served(network):
 		return c.leave(ctx, clusterwideResource(), network, network.Status)
 	}
 	selected, err := c.selected(network)
 	// A network that is being deleted selects nothing, however invalid it is.
-	if err = errors.Join(err, check(network)); err != nil && network.DeletionTimestamp == nil {
+	if err = errors.Join(err, cudn.Check(network)); err != nil && network.DeletionTimestamp == nil {
 		return c.syncInvalid(ctx, network, err)
 	}
 	network = network.DeepCopy()
@@ -51,7 +52,8 @@ func (c *Controller) sync(ctx context.Context, name cache.ObjectName) error {
 
 // syncInvalid reports why a network is invalid. Its NADs stay, except those that somebody deletes.
 func (c *Controller) syncInvalid(ctx context.Context, network *v1.ClusterUserDefinedNetwork, problem error) error {
-	err := c.setCondition(ctx, clusterwideResource(), network, network.Status, outcome{problems: []string{problem.Error()}}.condition())
+	result := outcome{problems: []string{problem.Error() + "; until you fix this, no NetworkAttachmentDefinition is created or updated"}}
+	err := c.setCondition(ctx, clusterwideResource(), network, network.Status, result.condition())
 	for _, nad := range c.nadsOf(network.Name) {
 		if nad.DeletionTimestamp != nil && ownershipOf(nad, network.UID, c.pluginType) != foreign {
 			err = errors.Join(err, c.takeAway(ctx, nad))
@@ -63,7 +65,7 @@ func (c *Controller) syncInvalid(ctx context.Context, network *v1.ClusterUserDef
 // syncNADs creates or restores a network's NADs in the selected namespaces, deletes those in others, and
 // writes the outcome to the network's condition. A failure in one namespace doesn't affect the others.
 func (c *Controller) syncNADs(ctx context.Context, network *v1.ClusterUserDefinedNetwork, selected []string) error {
-	var result outcome
+	result := outcome{warnings: cudn.Warnings(network)}
 	var errs []error
 	for _, namespace := range selected {
 		deleting, err := c.put(ctx, network, namespace)
@@ -101,7 +103,7 @@ func isFinalizer(f string) bool { return f == Finalizer }
 // put creates or restores a network's NAD in a namespace. deleting is true if the existing NAD is
 // being deleted.
 func (c *Controller) put(ctx context.Context, network *v1.ClusterUserDefinedNetwork, namespace string) (deleting bool, err error) {
-	want := render(network, namespace, c.pluginType)
+	want := cudn.Render(network, namespace, c.pluginType)
 	nad, there := get[podnet.NetworkAttachmentDefinition](c.nads, namespace+"/"+network.Name)
 	if !there {
 		if err := c.writeNAD(ctx, want); !apierrors.IsAlreadyExists(err) {
