@@ -146,6 +146,7 @@ func (c *common) source(component string, log *slog.Logger) (source, error) {
 		if err != nil {
 			return source{}, fmt.Errorf("flag --objects: %w", err)
 		}
+		dir.SetPluginType(c.pluginType)
 		return source{
 			pods:    dir,
 			follow:  func(string) controller.Source { return dir },

@@ -4,14 +4,20 @@
 package objects
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/renameio/v2"
+	"go.yaml.in/yaml/v2"
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -19,7 +25,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -47,8 +52,8 @@ func (d *Dir) ListPods(_ context.Context, namespace string, having map[string]st
 	defer d.mu.Unlock()
 	selector := labels.SelectorFromSet(having)
 	var pods []*corev1.Pod
-	for _, name := range d.index {
-		if pod := d.files[name].pod; pod != nil && (namespace == "" || pod.Namespace == namespace) && selector.Matches(labels.Set(pod.Labels)) {
+	for key := range d.index {
+		if pod := d.entry(key).pod; pod != nil && (namespace == "" || pod.Namespace == namespace) && selector.Matches(labels.Set(pod.Labels)) {
 			pods = append(pods, pod)
 		}
 	}
@@ -58,7 +63,12 @@ func (d *Dir) ListPods(_ context.Context, namespace string, having map[string]st
 // notFound returns the Kubernetes API's error for an object that does not exist. It also names the
 // files that can't be read, since the object may be in one of them.
 func (d *Dir) notFound(of schema.GroupResource, namespace, name string) error {
-	return fmt.Errorf("%w%s", apierrors.NewNotFound(of, namespace+"/"+name), d.ignored())
+	err := apierrors.NewNotFound(of, namespace+"/"+name)
+	problems := d.FileProblems()
+	if len(problems) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, strings.Join(problems[:min(len(problems), 2*maxProblems)], "; "))
 }
 
 // AnnotatePod implements controller.AnnotatePod. No other program that uses the directory's lock
@@ -73,47 +83,69 @@ func (d *Dir) AnnotatePod(ctx context.Context, namespace, name string, uid types
 	if err := d.scan(); err != nil {
 		return err
 	}
+	key := Key{"Pod", namespace, name}
 	d.mu.Lock()
-	fileName, ok := d.index[Key{"Pod", namespace, name}]
-	f := d.files[fileName]
+	path := filepath.Join(d.path, d.holder(key))
+	pod := d.entry(key).pod
 	d.mu.Unlock()
-	if !ok || podnet.UID(f.pod) != uid {
+	if pod == nil || podnet.UID(pod) != uid {
 		return d.notFound(corev1.Resource("pods"), namespace, name)
 	}
-	annotations := f.object.GetAnnotations()
-	old := annotations[annotation]
+	old := pod.Annotations[annotation]
 	value, err := change(old)
 	if err != nil || value == old {
 		return err
 	}
-	if annotations == nil {
-		annotations = map[string]string{}
-	}
-	if annotations[annotation] = value; value == "" {
-		delete(annotations, annotation)
-	}
-	object := f.object.DeepCopy()
-	object.SetAnnotations(annotations)
-	return d.write(fileName, object.Object)
-}
-
-// write replaces a file. JSON stays JSON, and YAML stays YAML.
-func (d *Dir) write(name string, object map[string]any) error {
-	path := filepath.Join(d.path, name)
-	var data []byte
-	var err error
-	if filepath.Ext(name) == ".json" {
-		data, err = marshalJSON(object)
-	} else {
-		data, err = yaml.Marshal(object)
+	text, err := readText(path)
+	if err == nil {
+		text, err = withAnnotation(text, key, uid, annotation, value)
 	}
 	if err == nil {
-		err = renameio.WriteFile(path, data, 0o644, renameio.WithTempDir(d.path), renameio.WithExistingPermissions())
+		err = replaceFile(path, text, 0o644)
 	}
 	if err != nil {
 		return fmt.Errorf("write object file %s: %w", path, err)
 	}
 	return nil
+}
+
+// withAnnotation returns a file in which a pod has an annotation; "" removes it. Only the pod's document
+// changes. JSON stays JSON, and YAML stays YAML.
+func withAnnotation(text []byte, key Key, uid types.UID, annotation, value string) ([]byte, error) {
+	f := decode(text)
+	e, ok := f.entries[key]
+	if !ok || podnet.UID(e.pod) != uid || slices.ContainsFunc(e.document.duplicates, duplicate.hidesObject) {
+		return nil, fmt.Errorf("can't update %s: %s", key, cmp.Or(strings.Join(f.problems, "; "), "the file has just changed"))
+	}
+	annotations := map[string]string{}
+	maps.Copy(annotations, e.pod.Annotations)
+	annotations[annotation] = value
+	if value == "" {
+		delete(annotations, annotation)
+	}
+	e.object.SetAnnotations(annotations) // the object is a part of the document's value
+	encoded, err := e.document.encode()
+	if err != nil {
+		return nil, err
+	}
+	text = slices.Concat(text[:e.document.start], encoded, text[e.document.end:])
+	if len(text) > maxFileSize {
+		return nil, fmt.Errorf("with the annotation, %w", errTooLarge)
+	}
+	return text, nil
+}
+
+func (doc *document) encode() ([]byte, error) {
+	if doc.isJSON {
+		return json.MarshalIndent(doc.value, "", "  ")
+	}
+	// Not sigs.k8s.io/yaml, which goes through JSON text and so alters some characters.
+	return yaml.Marshal(doc.value)
+}
+
+// replaceFile writes a file atomically. mode is for a new file.
+func replaceFile(path string, data []byte, mode os.FileMode) error {
+	return renameio.WriteFile(path, data, mode, renameio.WithTempDir(filepath.Dir(path)), renameio.WithExistingPermissions())
 }
 
 // lock takes the directory's lock, which programs hold while they change an

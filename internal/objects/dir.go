@@ -2,48 +2,49 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package objects is a directory of Kubernetes objects, for daemons that run without the Kubernetes
-// API. Each object is a file of its own, in JSON or YAML. The file can have any name that ends in
+// API. A file has objects in JSON or YAML, as for kubectl apply, and any name that ends in
 // .json, .yaml or .yml. Several daemons may share a directory: each change is made under a lock,
 // and replaces the whole file.
 package objects
 
 import (
-	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
-	"unicode"
-	"unicode/utf8"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
-	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
-	"sigs.k8s.io/yaml"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // Dir is a directory of objects. It is safe for concurrent use. The objects
 // that it returns are shared and must not be changed.
 type Dir struct {
-	path string
-	log  *slog.Logger
+	path   string
+	log    *slog.Logger
+	logged sets.Set[string] // problems of files; only Open and Run use it
 
 	mu    sync.Mutex
-	files map[string]file // by file name
-	index map[Key]string  // name of the file that holds an object
+	files map[string]file  // by file name
+	index map[Key][]string // names of the files that have an object, in the order in which they got it
 	// untold has the changes that any call has seen since Run last reported some. It is nil if Run
 	// doesn't run.
 	untold map[Key]bool
+	// unsaved says when the last good copies of files are to be updated. It is nil if Run doesn't run.
+	unsaved map[string]time.Time
+
+	pluginType string
+	networks   map[string]int                     // 1 for each ClusterUserDefinedNetwork
+	namespaces map[string]int                     // how many objects name each
+	rendered   map[Key]*unstructured.Unstructured // the networks' NADs, which are in no file
 }
 
 // Key names an object.
@@ -56,24 +57,23 @@ func (k Key) String() string {
 	return k.Kind + " " + k.Namespace + "/" + k.Name
 }
 
-// file is a file as it was when it was read.
-type file struct {
-	info   fs.FileInfo
-	err    error // why it can't be read; the object is then the last one that could be
-	key    Key
-	object *unstructured.Unstructured // nil when the file has never been readable
-	pod    *corev1.Pod                // set for pods
-	node   *corev1.Node               // set for nodes
-}
-
 // Open reads the directory, which must exist. If it can't read a file as an object, it logs that
 // and goes on.
 func Open(path string, log *slog.Logger) (*Dir, error) {
-	d := &Dir{path: filepath.Clean(path), log: log, files: map[string]file{}, index: map[Key]string{}}
+	d := &Dir{
+		path:       filepath.Clean(path),
+		log:        log,
+		files:      map[string]file{},
+		index:      map[Key][]string{},
+		pluginType: defaultPluginType,
+		networks:   map[string]int{},
+		namespaces: map[string]int{corev1.NamespaceDefault: 1},
+		rendered:   map[Key]*unstructured.Unstructured{},
+	}
 	if err := d.scan(); err != nil {
 		return nil, err
 	}
-	d.logBad(nil)
+	d.logProblems()
 	return d, nil
 }
 
@@ -126,161 +126,122 @@ func isObjectFile(name string) bool {
 	return !strings.HasPrefix(name, ".") && slices.Contains([]string{".json", ".yaml", ".yml"}, filepath.Ext(name))
 }
 
-// read reads one file, if it has changed. If it can't be read any more, its last good object stays:
-// somebody may be editing the file.
+// read reads one file, if it has changed. The caller holds d.mu.
 func (d *Dir) read(name string) {
-	path, old := filepath.Join(d.path, name), d.files[name]
+	path := filepath.Join(d.path, name)
+	old, known := d.files[name]
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
+		d.replace(name, file{})
 		delete(d.files, name)
-		d.forget(old, name)
+		d.saveAfter(name, keepRemoved)
 		return
 	}
 	if err == nil && sameFile(old.info, info) {
 		return
 	}
-	var data []byte
-	if err == nil {
-		data, err = os.ReadFile(path)
-	}
-	var f file
-	if err == nil {
-		f, err = decode(data)
-	}
-	if other, taken := d.index[f.key]; err == nil && taken && other != name {
-		err = fmt.Errorf("%s is in file %s already", f.key, other)
-	}
-	if err != nil {
-		old.info, old.err = info, err
-		d.files[name] = old
-		return
-	}
-	f.info = info
-	d.files[name] = f
-	if old.key != f.key {
-		d.forget(old, name)
-	}
-	d.index[f.key] = name
-	d.note(f.key)
-}
-
-// forget removes the object that a file no longer holds from the index.
-func (d *Dir) forget(old file, name string) {
-	if old.object == nil || d.index[old.key] != name {
-		return
-	}
-	delete(d.index, old.key)
-	d.note(old.key)
-	// A file that was refused because of this one can be read now.
-	for other, f := range d.files {
-		if f.object == nil {
-			d.files[other] = file{}
-			d.read(other)
+	f := load(path)
+	previous := old.entries
+	if !known && len(f.problems) > 0 {
+		if previous, err = d.loadLastGood(name); err != nil {
+			f.refuse("can't read its last good version in %s: %v", lastGoodDir, err)
 		}
 	}
+	f.keep(previous)
+	d.replace(name, f)
+	d.saveAfter(name, 0)
+}
+
+// load reads a file. After an I/O error the result has no info, so that the next scan tries again.
+func load(path string) file {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return unreadable(err.Error())
+	case !info.Mode().IsRegular():
+		return unreadable("it is not a regular file")
+	case info.Size() > maxFileSize:
+		return unreadable(errTooLarge.Error())
+	}
+	text, err := readText(path)
+	if err != nil {
+		return unreadable(err.Error())
+	}
+	f := decode(text)
+	f.info = info
+	return f
+}
+
+func (d *Dir) saveAfter(name string, delay time.Duration) {
+	if d.unsaved != nil {
+		d.unsaved[name] = time.Now().Add(delay)
+	}
+}
+
+// replace stores a new version of a file, and notes the objects that this changes.
+func (d *Dir) replace(name string, f file) {
+	before := map[Key]*unstructured.Unstructured{}
+	for key := range sets.KeySet(f.entries).Union(sets.KeySet(d.files[name].entries)) {
+		before[key] = d.entry(key).object
+		_, has := f.entries[key]
+		d.setHolder(key, name, has)
+	}
+	d.files[name] = f
+	for key, old := range before {
+		now := d.entry(key).object
+		switch {
+		case reflect.DeepEqual(old, now):
+			continue
+		case old == nil:
+			d.followNetworks(key, +1)
+		case now == nil:
+			d.followNetworks(key, -1)
+		default:
+			d.followNetworks(key, 0)
+		}
+		d.note(key)
+	}
+}
+
+// setHolder records whether a file has an object.
+func (d *Dir) setHolder(key Key, name string, has bool) {
+	i := slices.Index(d.index[key], name)
+	if has && i < 0 {
+		d.index[key] = append(d.index[key], name)
+	}
+	if !has && i >= 0 {
+		d.index[key] = slices.Delete(d.index[key], i, i+1)
+	}
+	if len(d.index[key]) == 0 {
+		delete(d.index, key)
+	}
+}
+
+// holder returns the name of the file whose version of an object counts, or "". The caller holds d.mu.
+func (d *Dir) holder(key Key) string {
+	if names := d.index[key]; len(names) > 0 {
+		return names[0]
+	}
+	return ""
+}
+
+// entry returns an object of a file, or the zero value. The caller holds d.mu.
+func (d *Dir) entry(key Key) entry {
+	return d.files[d.holder(key)].entries[key]
 }
 
 func sameFile(a, b fs.FileInfo) bool {
 	return a != nil && b != nil && os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size()
 }
 
-// decode reads one object. A pod needs a UID, which Kubernetes would give it. Without one it
-// couldn't be told from a later pod of the same name.
-func decode(data []byte) (file, error) {
-	if err := single(data); err != nil {
-		return file{}, err
-	}
-	data, err := yaml.YAMLToJSON(data)
-	if err != nil {
-		return file{}, err
-	}
-	object := &unstructured.Unstructured{}
-	if err := object.UnmarshalJSON(data); err != nil {
-		return file{}, err
-	}
-	f := file{object: object, key: Key{object.GetKind(), object.GetNamespace(), object.GetName()}}
-	for name, value := range map[string]string{"metadata.name": f.key.Name, "metadata.namespace": f.key.Namespace} {
-		if why := content.IsPathSegmentName(value); len(why) > 0 {
-			return file{}, fmt.Errorf("field %s: %q: %s", name, value, strings.Join(why, ", "))
-		}
-	}
-	if f.key.Name == "" {
-		return file{}, errors.New("field metadata.name must be set")
-	}
-	if first, _ := utf8.DecodeRuneInString(f.key.Kind); !unicode.IsUpper(first) {
-		return file{}, fmt.Errorf("field kind: %q: must begin with an upper case letter", f.key.Kind)
-	}
-	switch f.key.Kind {
-	case "Pod":
-		f.pod = &corev1.Pod{}
-		err = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, f.pod)
-		if err == nil && (f.pod.Namespace == "" || f.pod.UID == "") {
-			err = errors.New("fields metadata.namespace and metadata.uid of a Pod must be set")
-		}
-	case "Node":
-		f.node = &corev1.Node{}
-		err = runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, f.node)
-	}
-	return f, err
-}
-
-// single returns an error if a file has more than one YAML document. The others would be lost when
-// the file is written.
-func single(data []byte) error {
-	documents := 0
-	for reader := utilyaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(data))); ; {
-		document, err := reader.Read()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return err
-		}
-		if len(bytes.TrimSpace(document)) > 0 {
-			documents++
-		}
-	}
-	if documents != 1 {
-		return fmt.Errorf("the file must have one object, but has %d", documents)
-	}
-	return nil
-}
-
-// logBad logs the files that can't be read, except those in logged with the same error. It returns
-// all that have been logged by now.
-func (d *Dir) logBad(logged map[string]string) map[string]string {
-	now := map[string]string{}
+// lookup returns an object, or the zero value if there is none.
+func (d *Dir) lookup(key Key) entry {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for name, f := range d.files {
-		if f.err == nil {
-			continue
-		}
-		if now[name] = f.err.Error(); now[name] != logged[name] {
-			d.log.Error("object file is ignored", "file", filepath.Join(d.path, name), "err", f.err)
-		}
+	if e := d.entry(key); e.object != nil {
+		return e
 	}
-	return now
-}
-
-// ignored returns the names of the files that can't be read, as part of an error message.
-func (d *Dir) ignored() string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	var b strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(d.files)) {
-		if err := d.files[name].err; err != nil {
-			fmt.Fprintf(&b, "; file %s is ignored: %v", name, err)
-		}
-	}
-	return b.String()
-}
-
-// lookup returns the file of an object, or the zero value if there is none.
-func (d *Dir) lookup(key Key) file {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.files[d.index[key]]
+	return entry{object: d.rendered[key]}
 }
 
 // Pod returns a pod as it was last read, nil when there is none.

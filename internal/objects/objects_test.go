@@ -56,7 +56,6 @@ func TestObjectsAreRead(t *testing.T) {
 		"traversal.json":  pod("ns", "../x", "u"),
 		".hidden.yaml":    podYAML,
 		"lower.yaml":      "apiVersion: v1\nkind: pod\nmetadata: {namespace: ns, name: lower, uid: u}\n",
-		"two.yaml":        "---\n" + pod("ns", "one", "u") + "\n---\n" + pod("ns", "two", "u") + "\n",
 		"empty.yaml":      "",
 		"readme.txt":      "not an object",
 		"web-again.yaml":  podYAML,
@@ -76,7 +75,7 @@ func TestObjectsAreRead(t *testing.T) {
 	if p := d.Pod("ns", "web"); p == nil || p.UID != "u1" || p.Spec.NodeName != "node1" {
 		t.Errorf("pod %+v", p)
 	}
-	if _, err := d.GetPod(context.Background(), "ns", "nouid"); !apierrors.IsNotFound(err) || !strings.Contains(err.Error(), "file nouid.json is ignored: fields metadata.namespace and metadata.uid") {
+	if _, err := d.GetPod(context.Background(), "ns", "nouid"); !apierrors.IsNotFound(err) || !strings.Contains(err.Error(), `file nouid.json: line 1: ignoring object "nouid": field metadata.uid must be set`) {
 		t.Errorf("the error of a pod in a bad file does not say so: %v", err)
 	}
 	if d.Pod("ns", "other") != nil || d.Node("other") != nil || d.Object("Pod", "ns", "other") != nil {
@@ -345,16 +344,40 @@ func TestListPods(t *testing.T) {
 	}
 }
 
-// FuzzDecode decodes any file. An object that is accepted must have a kind and a name, and no slash in its key.
+// FuzzDecode decodes any file. Accepted objects have valid keys, and annotating a pod changes no other object.
 func FuzzDecode(f *testing.F) {
-	f.Add([]byte("apiVersion: v1\nkind: Pod\nmetadata: {namespace: default, name: web, uid: u1}\nspec: {nodeName: node1}\n"))
 	f.Add([]byte(`{"apiVersion":"v1","kind":"Node","metadata":{"name":"node1"}}`))
 	f.Add([]byte("kind: List\nitems: [1]\n---\nkind: X\n"))
 	f.Add([]byte("a: &a [*a]\n"))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		o, err := decode(data)
-		if err == nil && (o.key.Name == "" || o.key.Kind == "" || strings.Contains(o.key.Name+o.key.Namespace, "/")) {
-			t.Errorf("accepted %q as %v", data, o.key)
+	f.Add([]byte(networkYAML + "---\n" + policyYAML + "---\n" + podYAML))
+	for _, text := range twoPods() {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		before := decode(text)
+		if before.incomplete && len(before.problems) == 0 {
+			t.Error("a part of the file is ignored without a message")
+		}
+		for key, e := range before.entries {
+			if key.Name == "" || key.Kind == "" || strings.Contains(key.Name+key.Namespace, "/") {
+				t.Errorf("accepted %v", key)
+			}
+			if e.pod == nil {
+				continue
+			}
+			written, err := withAnnotation(text, key, e.pod.UID, "new", "x")
+			if err != nil {
+				continue
+			}
+			after := decode(written)
+			if pod := after.entries[key].pod; pod == nil || pod.Annotations["new"] != "x" {
+				t.Errorf("%v lacks the annotation in %q", key, written)
+			}
+			for other, want := range before.entries {
+				if got := after.entries[other].object; other != key && fmt.Sprint(want.object) != fmt.Sprint(got) {
+					t.Errorf("annotating %v has changed %v to %v", key, want.object, got)
+				}
+			}
 		}
 	})
 }

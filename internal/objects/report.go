@@ -88,7 +88,12 @@ const maxEvents = 10
 
 // Event adds an event to those of a pod, in the folder "events" of the directory. It keeps the last
 // ten. It does nothing if the pod is gone or has another UID.
-func (d *Dir) Event(ctx context.Context, namespace, name string, uid types.UID, eventType, reason, message string) (err error) {
+func (d *Dir) Event(ctx context.Context, namespace, name string, uid types.UID, eventType, reason, message string) error {
+	return d.AnnotatedEvent(ctx, namespace, name, uid, eventType, reason, message, nil)
+}
+
+// AnnotatedEvent is like Event, and gives the Event these annotations.
+func (d *Dir) AnnotatedEvent(ctx context.Context, namespace, name string, uid types.UID, eventType, reason, message string, annotations map[string]string) (err error) {
 	unlock, err := d.lock(ctx)
 	if err != nil {
 		return err
@@ -106,7 +111,9 @@ func (d *Dir) Event(ctx context.Context, namespace, name string, uid types.UID, 
 	if err != nil {
 		return fmt.Errorf("read the events of pod %s/%s: %w", namespace, name, err)
 	}
-	events = append(events, newEvent(key, uid, eventType, reason, message))
+	event := newEvent(key, uid, eventType, reason, message)
+	event.Annotations = annotations
+	events = append(events, event)
 	return writeEvents(d.eventPath(key), events[max(0, len(events)-maxEvents):])
 }
 

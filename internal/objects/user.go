@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -46,7 +47,7 @@ func (u User) FollowPods(ctx context.Context, namespace, node string, begin func
 	if err != nil {
 		return err
 	}
-	return own.Run(ctx, func(kind, in, name string) {
+	return own.watch(ctx, func(kind, in, name string) {
 		if kind != "Pod" || namespace != "" && in != namespace {
 			return
 		}
@@ -66,8 +67,11 @@ func (u User) NADConfig(_ context.Context, namespace, name string) (string, erro
 	return config, err
 }
 
-// EachWarning calls see for each present problem of a pod of a namespace. "" stands for all
-// namespaces, or for all pods.
+// eventTTL is how long the Kubernetes API keeps an Event by default.
+const eventTTL = time.Hour
+
+// EachWarning calls see for each present problem of a pod of a namespace, and for the node daemon's warnings
+// of the last hour. "" stands for all namespaces, or for all pods.
 func (u User) EachWarning(_ context.Context, namespace, name string, see func(*corev1.Event)) error {
 	for _, key := range u.keys() {
 		if key.Kind != "Pod" || namespace != "" && key.Namespace != namespace || name != "" && key.Name != name {
@@ -76,6 +80,16 @@ func (u User) EachWarning(_ context.Context, namespace, name string, see func(*c
 		events, err := readEvents(u.reportPath(key))
 		if err != nil {
 			return fmt.Errorf("read the problems of %s: %w", key, err)
+		}
+		fromNode, err := readEvents(u.eventPath(key))
+		if err != nil {
+			return fmt.Errorf("read the events of %s: %w", key, err)
+		}
+		for _, e := range fromNode {
+			if e.Type == corev1.EventTypeWarning && time.Since(e.LastTimestamp.Time) < eventTTL {
+				e.Source.Component = "ovn-dhcp-ipam-node"
+				events = append(events, e)
+			}
 		}
 		for i := range events {
 			see(&events[i])

@@ -7,17 +7,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 // Run implements controller.Source. It calls the functions one at a time.
 func (d *Dir) Run(ctx context.Context, changed func(kind, namespace, name string), synced func()) error {
+	d.beginSaving()
+	return d.watch(ctx, changed, func() {
+		d.dropStaleReports()
+		synced()
+	})
+}
+
+// watch reports all objects, and then those that change.
+func (d *Dir) watch(ctx context.Context, changed func(kind, namespace, name string), synced func()) error {
 	w, err := fsnotify.NewWatcher()
 	if err != nil {
 		return fmt.Errorf("watch object directory: %w", err)
@@ -30,14 +38,13 @@ func (d *Dir) Run(ctx context.Context, changed func(kind, namespace, name string
 	if err := d.scan(); err != nil {
 		return err
 	}
+	d.saveLastGood()
 	for _, k := range d.keys() {
 		changed(k.Kind, k.Namespace, k.Name)
 	}
-	d.dropStaleReports()
 	synced()
 	tick := time.NewTicker(rescanInterval)
 	defer tick.Stop()
-	logged := d.logBad(nil)
 	for {
 		rescan := false
 		select {
@@ -60,11 +67,12 @@ func (d *Dir) Run(ctx context.Context, changed func(kind, namespace, name string
 				return err
 			}
 		}
+		d.saveLastGood()
 		for k := range d.takeUntold() {
 			changed(k.Kind, k.Namespace, k.Name)
 		}
 		if rescan { // by now, a file that can't be read is not one that is just being written
-			logged = d.logBad(logged)
+			d.logProblems()
 		}
 	}
 }
@@ -82,5 +90,5 @@ const rescanInterval = 2 * time.Second
 func (d *Dir) keys() []Key {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.Collect(maps.Keys(d.index))
+	return sets.KeySet(d.index).Union(sets.KeySet(d.rendered)).UnsortedList()
 }
