@@ -205,11 +205,20 @@ func (l *loop) look(o object.Ref) {
 	}
 }
 
+// conditionSource is a Source that writes conditions. It has to tell an object without problems from one that
+// applies to no network of ours.
+type conditionSource interface {
+	SetServed(kind, namespace, name string, served bool) (changed bool)
+}
+
 // reportPolicyObjects reports on the policies and QoS that were compiled again, if
 // they concern our networks.
 func (l *loop) reportPolicyObjects() {
 	for o, status := range l.state.TakePolicyStatus() {
 		l.problems.Set(o.String(), status.Problems)
+		if source, ok := l.source.(conditionSource); ok && source.SetServed(o.Kind, o.Namespace, o.Name, status.Ours) {
+			l.changed[o] = true
+		}
 		if !status.Ours {
 			continue
 		}

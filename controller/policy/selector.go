@@ -42,6 +42,9 @@ type Label struct{ Key, Value string }
 // Label returns a label that all selected pods have; the zero Label if it knows none.
 func (s *Selector) Label() Label { return s.pods.label }
 
+// MatchesAnyLabels reports whether the labels of a pod don't matter.
+func (s *Selector) MatchesAnyLabels() bool { return s.pods.selector.Empty() }
+
 // Matches reports whether a pod is selected.
 func (s *Selector) Matches(namespace string, namespaceLabels, podLabels map[string]string) bool {
 	if s.namespaces == nil {
@@ -100,17 +103,17 @@ func (v *validator) labels(at *field.Path, spec metav1.LabelSelector) labelSelec
 	before := v.errors()
 	var requirements []string
 	out := everything()
-	require := func(at *field.Path, key string, operator selection.Operator, values []string) {
+	require := func(at *field.Path, written any, key string, operator selection.Operator, values []string) {
 		requirement, err := labels.NewRequirement(key, operator, values)
 		if err != nil {
-			v.note(at, fmt.Sprint(key, " ", operator, " ", values), err.Error())
+			v.note(at, written, err.Error())
 			return
 		}
 		out.selector = out.selector.Add(*requirement)
 	}
 	for _, key := range slices.Sorted(maps.Keys(spec.MatchLabels)) {
 		out.label = Label{key, spec.MatchLabels[key]}
-		require(at.Child("matchLabels"), key, selection.Equals, []string{out.label.Value})
+		require(at.Child("matchLabels"), map[string]string{key: out.label.Value}, key, selection.Equals, []string{out.label.Value})
 	}
 	for i, e := range spec.MatchExpressions {
 		at := at.Child("matchExpressions").Index(i)
@@ -121,7 +124,7 @@ func (v *validator) labels(at *field.Path, spec metav1.LabelSelector) labelSelec
 		}
 		values := slices.Compact(slices.Sorted(slices.Values(e.Values)))
 		requirements = append(requirements, fmt.Sprintf("LSR{Key:%s,Operator:%s,Values:%v,}", e.Key, e.Operator, values))
-		require(at, e.Key, operator, values)
+		require(at, e, e.Key, operator, values)
 	}
 	if v.errors() > before {
 		return everything()

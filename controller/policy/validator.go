@@ -4,6 +4,7 @@
 package policy
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -54,11 +55,19 @@ func (v *validator) note(at *field.Path, value any, why string) {
 		v.more++
 		return
 	}
-	shown := fmt.Sprint(value)
+	v.errs = append(v.errs, fmt.Sprintf("%s: %s: %s", shorten(at.String()), shorten(show(value)), shorten(why)))
+}
+
+// show returns a value as the user could have written it.
+func show(value any) string {
 	if s, ok := value.(string); ok {
-		shown = strconv.Quote(s)
+		return strconv.Quote(s)
 	}
-	v.errs = append(v.errs, fmt.Sprintf("%s: %s: %s", shorten(at.String()), shorten(shown), shorten(why)))
+	data, err := json.Marshal(value)
+	if err != nil {
+		return fmt.Sprint(value)
+	}
+	return string(data)
 }
 
 func shorten(s string) string {

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
 )
 
@@ -27,6 +28,30 @@ const (
 
 // maxConditionMessage is the API's limit for the message of a condition.
 const maxConditionMessage = 32768
+
+// SetServed records whether a policy or QoS concerns our networks, and reports whether that is new. An object
+// that doesn't loses its condition, which would claim that its rules are in effect.
+func (s *Source) SetServed(kind, namespace, name string, served bool) (changed bool) {
+	o := objectName{kind, cache.NewObjectName(namespace, name)}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, reported := s.judged[o]
+	changed = s.unserved[o] == served
+	if changed {
+		delete(s.judged, o)
+	}
+	object := s.Object(kind, namespace, name)
+	if served || object == nil {
+		delete(s.unserved, o)
+		return changed
+	}
+	s.unserved[o] = true
+	mayHaveCondition := reported || s.followed[kind].mayLackStatus || conditionIndex(object, s.author) >= 0
+	if changed && mayHaveCondition {
+		s.conditions.Add(o)
+	}
+	return changed
+}
 
 // writeConditions writes into the status of policies and QoS whether the zone has applied them,
 // until ctx ends.
@@ -61,11 +86,15 @@ func (s *Source) writeCondition(ctx context.Context, name objectName) bool {
 	s.mu.Lock()
 	problems := s.reported[name]
 	judged := s.judged[name]
+	unserved := s.unserved[name]
 	s.mu.Unlock()
-	if judged != revisionOf(object) {
-		return true // the controller reports again, if the object still concerns it
+	var err error
+	switch {
+	case unserved:
+		err = s.withdrawCondition(ctx, object)
+	case judged == revisionOf(object): // otherwise the controller reports again
+		err = s.updateStatus(ctx, object, problems)
 	}
-	err := s.updateStatus(ctx, object, problems)
 	switch {
 	case err == nil, apierrors.IsNotFound(err), apierrors.IsConflict(err): // the object is gone or was replaced
 		return true
@@ -73,9 +102,8 @@ func (s *Source) writeCondition(ctx context.Context, name objectName) bool {
 		return false
 	}
 	s.client.log.Warn("can't write a condition", "kind", name.kind, "object", name.String(), "err", err)
-	passing := apierrors.ReasonForError(err) == metav1.StatusReasonUnknown || apierrors.IsServerTimeout(err) || apierrors.IsTimeout(err) ||
-		apierrors.IsTooManyRequests(err) || apierrors.IsServiceUnavailable(err)
-	return !passing
+	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsForbidden(err) ||
+		apierrors.IsMethodNotSupported(err) || apierrors.IsRequestEntityTooLargeError(err)
 }
 
 // updateStatus writes the condition for these problems, unless the object has it.
@@ -158,6 +186,9 @@ func ready(by author, object *unstructured.Unstructured, problems map[string]str
 		ObservedGeneration: object.GetGeneration(),
 		Reason:             "Success",
 		Message:            "The rules are in OVN's northbound database.",
+	}
+	if object.GetKind() == kindQoS {
+		out.Message = "The rules are in OVN's northbound database while a selected pod has an address."
 	}
 	if len(problems) > 0 {
 		var messages []string

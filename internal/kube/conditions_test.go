@@ -24,6 +24,8 @@ func TestStatus(t *testing.T) {
 	good := func(transition string) map[string]any {
 		return condition("global", "True", "Success", applied, transition)
 	}
+	const appliedQoS = "The rules are in OVN's northbound database while a selected pod has an address."
+	goodQoS := condition("global", "True", "Success", appliedQoS, earlier)
 	bad := condition("global", "False", "Failed", qosNotApplied+"; A: a; B: b", later)
 	for name, test := range map[string]struct {
 		kind, zone string
@@ -33,9 +35,9 @@ func TestStatus(t *testing.T) {
 	}{
 		"new":            {kindPolicy, "", nil, nil, map[string]any{"conditions": []any{good(later)}}},
 		"as it is":       {kindPolicy, "", map[string]any{"conditions": []any{good(earlier)}}, nil, nil},
-		"QoS":            {kindQoS, "", map[string]any{"conditions": []any{good(earlier)}}, nil, map[string]any{"status": qosApplied, "conditions": []any{good(earlier)}}},
-		"QoS as it is":   {kindQoS, "", map[string]any{"status": qosApplied, "conditions": []any{good(earlier)}}, nil, nil},
-		"QoS in a zone":  {kindQoS, "z", nil, nil, map[string]any{"conditions": []any{condition("z", "True", "Success", applied, later)}}},
+		"QoS":            {kindQoS, "", map[string]any{"conditions": []any{goodQoS}}, nil, map[string]any{"status": qosApplied, "conditions": []any{goodQoS}}},
+		"QoS as it is":   {kindQoS, "", map[string]any{"status": qosApplied, "conditions": []any{goodQoS}}, nil, nil},
+		"QoS in a zone":  {kindQoS, "z", nil, nil, map[string]any{"conditions": []any{condition("z", "True", "Success", appliedQoS, later)}}},
 		"problems":       {kindQoS, "", map[string]any{"conditions": []any{good(earlier)}}, map[string]string{"B": "b", "A": "a"}, map[string]any{"status": qosNotApplied, "conditions": []any{bad}}},
 		"nonsense":       {kindPolicy, "", map[string]any{"conditions": "x"}, nil, map[string]any{"conditions": []any{good(later)}}},
 		"more nonsense":  {kindPolicy, "", "x", nil, map[string]any{"conditions": []any{good(later)}}},

@@ -6,6 +6,7 @@ package kube
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"regexp"
@@ -16,6 +17,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/types"
 )
 
@@ -49,11 +51,26 @@ func (a author) prefix(kind string) string {
 }
 
 func (a author) conditionType(kind string) string {
-	return a.prefix(kind) + "Ready-In-Zone-" + cmp.Or(a.zone, "global")
+	return fitName(a.prefix(kind)+"Ready-In-Zone-"+cmp.Or(a.zone, "global"), maxConditionType)
 }
 
 func (a author) manager(kind string) string {
-	return a.prefix(kind) + "ovn-dhcp-ipam-" + cmp.Or(a.zone, "global")
+	return fitName(a.prefix(kind)+"ovn-dhcp-ipam-"+cmp.Or(a.zone, "global"), maxFieldManager)
+}
+
+// Limits of the API. A zone is named after its node, in up to 253 characters.
+const (
+	maxConditionType = 316
+	maxFieldManager  = 128
+)
+
+// fitName replaces the end of a name that is too long with a hash of the name.
+func fitName(name string, limit int) string {
+	if len(name) <= limit {
+		return name
+	}
+	suffix := fmt.Sprintf("-%.8x", sha256.Sum256([]byte(name)))
+	return name[:limit-len(suffix)] + suffix
 }
 
 // revision identifies the spec of an object.
@@ -82,7 +99,7 @@ func (s *Source) restoreCondition(name objectName) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	object := s.Object(name.kind, name.Namespace, name.Name)
-	if object == nil || s.judged[name] != revisionOf(object) {
+	if object == nil || s.unserved[name] || s.judged[name] != revisionOf(object) {
 		delete(s.judged, name)
 		return
 	}
@@ -95,17 +112,41 @@ func (s *Source) restoreCondition(name objectName) {
 // condition with a prefix is added.
 func (s *Source) withdrawSharedCondition(ctx context.Context, object *unstructured.Unstructured) error {
 	earlier := author{zone: s.author.zone}
-	index := conditionIndex(object, earlier)
-	if index < 0 || conditionIndex(object, s.author) >= 0 {
+	if conditionIndex(object, s.author) >= 0 {
 		return nil
 	}
-	err := s.applyStatus(ctx, object, earlier.manager(kindQoS), nil)
+	return s.removeCondition(ctx, object, earlier)
+}
+
+// withdrawCondition removes our condition, if we have written one.
+func (s *Source) withdrawCondition(ctx context.Context, object *unstructured.Unstructured) error {
+	// The cache has no managedFields, and the controller may list but not get.
+	byName := fields.OneTermEqualSelector("metadata.name", object.GetName())
+	list, err := s.resourceOf(object).List(ctx, metav1.ListOptions{FieldSelector: byName.String()})
+	if err != nil || len(list.Items) == 0 {
+		return err
+	}
+	live := &list.Items[0]
+	manager := s.author.manager(object.GetKind())
+	if !slices.ContainsFunc(live.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool { return f.Manager == manager }) {
+		return nil
+	}
+	return s.removeCondition(ctx, live, s.author)
+}
+
+// removeCondition removes an author's part of the status.
+func (s *Source) removeCondition(ctx context.Context, object *unstructured.Unstructured, by author) error {
+	index := conditionIndex(object, by)
+	if index < 0 {
+		return nil
+	}
+	err := s.applyStatus(ctx, object, by.manager(object.GetKind()), nil)
 	if !apierrors.IsInvalid(err) {
 		return err
 	}
 	// The condition was written over ovnkube-controller's, whose remaining fields are no valid condition.
 	patch := fmt.Appendf(nil, `[{"op":"test","path":"/status/conditions/%[1]d/type","value":%[2]q},{"op":"remove","path":"/status/conditions/%[1]d"}]`,
-		index, earlier.conditionType(kindQoS))
+		index, by.conditionType(object.GetKind()))
 	_, err = s.resourceOf(object).Patch(ctx, object.GetName(), types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
 	if apierrors.IsInvalid(err) {
 		return errors.New("the conditions have changed meanwhile") // this is tried again

@@ -55,7 +55,7 @@ func TestConditionsBesideOVNKubernetes(t *testing.T) {
 		running.Go(func() { _ = s.Run(ctx, func(_, _, _ string) {}, func() {}) })
 	}
 	api := sources[0]
-	const ours = "ovn-dhcp-Ready-In-Zone-node1: The rules are in OVN's northbound database.\nthird-Ready-In-Zone-node1: Wrong: all"
+	const ours = "ovn-dhcp-Ready-In-Zone-node1: The rules are in OVN's northbound database while a selected pod has an address.\nthird-Ready-In-Zone-node1: Wrong: all"
 	const all = "Ready-In-Zone-node1: theirs\n" + ours
 
 	for _, test := range []struct {
@@ -117,6 +117,22 @@ func TestConditionsBesideOVNKubernetes(t *testing.T) {
 		if qos.GetResourceVersion() != settled {
 			t.Errorf("%s: the status was written again", test.name)
 		}
+
+		for _, s := range sources {
+			s.SetServed(kindQoS, "default", test.name, false)
+			must(s.Report(ctx, kindQoS, "default", test.name, nil))
+		}
+		await("Ready-In-Zone-node1: theirs")
+	}
+
+	// Two nodes whose names have the greatest length, and differ only at the end.
+	for _, last := range []string{"a", "b"} {
+		must(client.NewSource(strings.Repeat("n", 252)+last).updateStatus(ctx, api.Object(kindQoS, "default", "ours"), nil))
+	}
+	qos, err := api.resourceOf(recorded).Get(ctx, "ours", metav1.GetOptions{})
+	must(err)
+	if got := conditionLines(qos); strings.Count(got, "Ready-In-Zone-nnn") != 2 {
+		t.Errorf("conditions = %s, want one for each long name", got)
 	}
 }
 

@@ -48,6 +48,7 @@ type Source struct {
 	mu       sync.Mutex
 	reported map[objectName]map[string]string // messages by reason
 	judged   map[objectName]revision          // of the policies and QoS that were reported on
+	unserved map[objectName]bool              // policies and QoS that apply to no network of ours
 }
 
 // objectName names an object of any kind.
@@ -83,6 +84,7 @@ func (c *Client) NewSource(zone string) *Source {
 		lasting:    workqueue.NewTypedDelayingQueue[objectName](),
 		reported:   map[objectName]map[string]string{},
 		judged:     map[objectName]revision{},
+		unserved:   map[objectName]bool{},
 	}
 	for kind, resources := range optional() {
 		objects := newStore()

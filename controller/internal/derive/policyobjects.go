@@ -6,6 +6,7 @@ package derive
 import (
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -177,13 +178,12 @@ func (ps *policyObjects) concerns(o object.Ref, r *policyObject) bool {
 func (ps *policyObjects) problems(o object.Ref, r *policyObject) (out []problem.Problem) {
 	if r.policy == nil {
 		if r.err != nil {
-			out = append(out, problem.New(o, problem.ReasonInvalidQoS, r.err.Error()))
+			out = append(out, problem.New(o, problem.ReasonInvalidQoS, "ovn-dhcp-ipam applies none of the rules: "+r.err.Error()))
 		}
 		return out
 	}
 	if r.err != nil {
-		out = append(out, problem.New(o, problem.ReasonInvalidPolicy,
-			r.err.Error()+"; until this is fixed, the policy allows no traffic for the pods that it selects"))
+		out = append(out, problem.New(o, problem.ReasonInvalidPolicy, r.err.Error()))
 	}
 	for _, nad := range r.policy.NADs {
 		if ps.objects.nads.Get(nad) == nil {
@@ -192,6 +192,9 @@ func (ps *policyObjects) problems(o object.Ref, r *policyObject) (out []problem.
 		if status := ps.networks.nads.Get(nad); status.reason != "" {
 			out = append(out, problem.New(o, problem.ReasonNetworkUnusable, fmt.Sprintf("NetworkAttachmentDefinition %s is refused: %s", nad, status.message)))
 		}
+	}
+	if len(out) > 0 { // the effect comes first, since an Event's message is cut short
+		out[0].Message = r.effect(slices.Sorted(maps.Keys(ps.on[o]))) + ": " + out[0].Message
 	}
 	return out
 }
