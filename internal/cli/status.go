@@ -79,6 +79,20 @@ func (l *lister) miss(format string, args ...any) {
 func (l *lister) begin(namespace string) {
 	l.served, l.problems = map[string]bool{}, status.Problems{}
 	l.readProblems(namespace, "")
+	if dir, ok := l.from.(directory); ok {
+		for _, problem := range dir.FileProblems() {
+			l.miss("%s", problem)
+		}
+		for _, problem := range dir.ObjectProblems(namespace) {
+			fmt.Fprintln(os.Stderr, "Warning:", problem)
+		}
+	}
+}
+
+// directory is a cluster whose objects no API server has validated.
+type directory interface {
+	FileProblems() []string
+	ObjectProblems(namespace string) []string
 }
 
 // readProblems adds the problems of a pod, or of all for "".
