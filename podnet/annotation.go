@@ -131,7 +131,13 @@ type DHCPStatus struct {
 	Stored *StoredLease `json:"stored_lease,omitempty"`
 	// Release is ReleaseNever if the node keeps a guest's lease, and won't release it.
 	Release string `json:"release,omitempty"`
-	// Expires is zero for a lease without end.
+	// NeverLeased says, with StateLost, that a virtual machine has started without a lease and still has none.
+	NeverLeased bool `json:"never_leased,omitempty"`
+	// Renews is the time from which the lease may have been renewed without an update of the entry, and LeaseTime
+	// the length of a pod's lease in seconds. Both are zero if every renewal is written, and in entries of older versions.
+	Renews    time.Time `json:"renews,omitzero"`
+	LeaseTime uint32    `json:"lease_time,omitempty"`
+	// Expires is the end of the lease when the entry was written. It is zero for a lease without end.
 	Expires time.Time  `json:"expires,omitzero"`
 	Server  netip.Addr `json:"server,omitzero"`
 	// Answer is set if OVN answers the guest of a virtual machine. The node then keeps the guest's lease.

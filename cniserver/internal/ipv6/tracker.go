@@ -147,7 +147,8 @@ func (t *Tracker) OnLeaseChange(_ context.Context, key string, old, now dhcp.Lea
 		return err
 	}
 	defer t.changed.AddAfter(key, ipv6Delay)
-	if old.Addr == now.Addr && !old.Acquired.IsZero() { // otherwise an earlier call may have removed the address
+	flushed := a.IPv6 != nil && !slices.Contains(a.IPv6.Addrs, now.Addr) && !slices.Contains(a.IPv6.Duplicates, now.Addr.Addr())
+	if old.Addr == now.Addr && !flushed && !old.Acquired.IsZero() { // otherwise an earlier call may have removed the address
 		return nil
 	}
 	netns, err := podif.OpenNetns(a.Netns)

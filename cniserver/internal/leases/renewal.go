@@ -40,8 +40,8 @@ func NewUpdater(attachments *state.Store, pods *podapi.Writer, vswitch *vswitch.
 }
 
 // OnChange applies a lease that the server has changed. The new address is there before the old one
-// goes. If only the expiry has changed, there is nothing to do, except for a guest that OVN answers: OVN does
-// that only for as long as the lease is known to last.
+// goes. If only the expiry has changed, see extend. For a guest that OVN answers, every renewal is written: OVN
+// answers only for as long as the lease is known to last.
 func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease) error {
 	a, ok, err := u.attachments.GetLive(key)
 	if !ok || err != nil {
@@ -53,7 +53,7 @@ func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease)
 	}
 	reason, message := change(a.Network, a.Answered, had, now)
 	if reason == "" && !a.Answered {
-		return nil
+		return u.extend(ctx, a, old, now)
 	}
 	var routes []dhcp.Route
 	var omitted []string

@@ -11,7 +11,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 )
 
-// TestProlongedLease checks that nothing is written if a lease only lasts longer.
+// TestProlongedLease checks that nothing is written if a short lease only lasts longer.
 // There is no Open vSwitch, API or interface here that could be written to.
 func TestProlongedLease(t *testing.T) {
 	records := cnitest.NewStore(t)
@@ -19,8 +19,9 @@ func TestProlongedLease(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := cnitest.Lease("192.0.2.10")
+	old.Expires = old.Acquired.Add(2 * time.Minute)
 	now := old
-	now.Acquired, now.Expires = old.Acquired.Add(time.Hour), old.Expires.Add(time.Hour)
+	now.Acquired, now.Expires = old.Acquired.Add(time.Minute), old.Expires.Add(time.Minute)
 	if err := (&Updater{attachments: records}).OnChange(t.Context(), "web", old, now); err != nil {
 		t.Error(err)
 	}

@@ -63,7 +63,13 @@ func LeasedEntry(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) podn
 	case a.Answered && !lease.Addr.IsValid(): // it has started without a lease
 		state = podnet.StateLost
 	}
-	return entryOf(a, state, lease, routes)
+	e := entryOf(a, state, lease, routes)
+	e.DHCP.NeverLeased = state == podnet.StateLost
+	if a.VM == "" && !lease.Expires.IsZero() {
+		e.DHCP.Renews = lease.Renew.UTC().Truncate(time.Second)
+		e.DHCP.LeaseTime = uint32(lease.Expires.Sub(lease.Acquired).Round(time.Second) / time.Second)
+	}
+	return e
 }
 
 // GuestEntry returns the entry that publishes the state of a guest's port.
@@ -75,7 +81,11 @@ func GuestEntry(a state.Attachment, p watcher.Publication) podnet.Entry {
 	if p.Addr.IsValid() {
 		lease = dhcp.Lease{Addr: p.Addr, Gateway: p.Gateway, Server: p.Server, Expires: p.Expires}
 	}
-	return entryOf(a, p.State, lease, nil)
+	e := entryOf(a, p.State, lease, nil)
+	if a.Watched != nil && a.Device != nil && !lease.Expires.IsZero() {
+		e.DHCP.Renews = a.Watched.State.Opened.UTC().Truncate(time.Second) // in the past: it may renew unseen at any time
+	}
+	return e
 }
 
 // SameEntry reports whether two entries give a port the same addresses, state and DHCP settings.

@@ -90,6 +90,21 @@ func (w *Writer) UpdateIPv6(ctx context.Context, a state.Attachment) error {
 	}))
 }
 
+// UpdateTimes copies the times of a renewed lease from an entry to the attachment's entry, and leaves the rest.
+func (w *Writer) UpdateTimes(ctx context.Context, a state.Attachment, renewed podnet.Entry) error {
+	times := w.WithWallClock(renewed).DHCP
+	return unlessGone(w.Annotate(ctx, a, func(old string) (string, error) {
+		e, ok, err := podnet.EntryIn(old, a.NADKey)
+		if !ok || err != nil || w.attachments.IsReplaced(a) {
+			return old, nil // as in UpdateIPv6
+		}
+		e.DHCP.Expires = times.Expires
+		e.DHCP.Renews = times.Renews
+		e.DHCP.LeaseTime = times.LeaseTime
+		return w.annotation.WithEntry(old, a.NADKey, e)
+	}))
+}
+
 // UpdateEntry writes the attachment's entry into the pod's annotation. It succeeds if the pod is gone.
 // If a newer attachment has the entry, the error is state.ErrSuperseded.
 func (w *Writer) UpdateEntry(ctx context.Context, a state.Attachment, e podnet.Entry) error {
@@ -108,6 +123,9 @@ func unlessGone(err error) error {
 func (w *Writer) WithWallClock(e podnet.Entry) podnet.Entry {
 	if !e.DHCP.Expires.IsZero() {
 		e.DHCP.Expires = w.wallClock(e.DHCP.Expires).UTC().Truncate(time.Second)
+	}
+	if !e.DHCP.Renews.IsZero() {
+		e.DHCP.Renews = w.wallClock(e.DHCP.Renews).UTC().Truncate(time.Second)
 	}
 	return e
 }

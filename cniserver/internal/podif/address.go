@@ -129,6 +129,11 @@ func (p *Netns) Configure(a state.Attachment, lease dhcp.Lease, routes []dhcp.Ro
 			return fmt.Errorf("set MTU %d on %s: %w", mtu, a.IfName, err)
 		}
 	}
+	return p.setAddress(a, link, lease, routes)
+}
+
+// setAddress is Configure without the MTU.
+func (p *Netns) setAddress(a state.Attachment, link netlink.Link, lease dhcp.Lease, routes []dhcp.Route) error {
 	if err := p.AddrReplace(link, &netlink.Addr{IPNet: netdev.IPNet(lease.Addr)}); err != nil {
 		return fmt.Errorf("set address %s on %s: %w", lease.Addr, a.IfName, err)
 	}

@@ -4,6 +4,8 @@
 package derive
 
 import (
+	"time"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 )
 
@@ -22,9 +24,27 @@ func (s *sourceObjects) onDeadNode(p *pod) bool {
 	return n != nil && n.dead
 }
 
-// lapsed reports whether the lease of a pod on a dead node has ended, as far as the annotation
-// shows. The lease may last longer, since not every renewal is written there. But then the DHCP
-// server gives the address to no other pod.
+// lapsed reports whether the lease of a pod on a dead node has ended. A node that only seems dead may
+// go on renewing it. But then the DHCP server gives the address to no other pod.
 func (r *rights) lapsed(p *pod, e entry) bool {
-	return r.objects.onDeadNode(p) && !e.Expires.IsZero() && r.derivations.Passed(e.Expires)
+	if !r.objects.onDeadNode(p) || e.Expires.IsZero() {
+		return false
+	}
+	return r.derivations.Passed(latestEnd(p, e, r.objects.nodes.Get(p.node).deadSince))
+}
+
+// latestEnd returns the latest time at which a lease ends that nobody has renewed since its node died. Not every
+// renewal is written to the annotation, so the last one may have been just before that.
+func latestEnd(p *pod, e entry, died time.Time) time.Time {
+	if p.vm != "" || died.Before(e.Renews) {
+		return e.Expires // for a guest, the node writes every renewal that it sees
+	}
+	leaseTime := time.Duration(e.LeaseTime) * time.Second
+	if leaseTime == 0 && !p.created.IsZero() {
+		leaseTime = e.Expires.Sub(p.created) // an upper bound for entries that don't say
+	}
+	if end := died.Add(leaseTime); end.After(e.Expires) {
+		return end
+	}
+	return e.Expires
 }

@@ -6,6 +6,7 @@ package derive
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 )
@@ -24,10 +25,12 @@ type node struct {
 	zones   []string
 	// dead means that the node's condition Ready is false or unknown.
 	dead bool
+	// deadSince is when that condition last changed; zero if the node lives, or doesn't say.
+	deadSince time.Time
 }
 
 func (n *node) same(other *node) bool {
-	return n.chassis == other.chassis && slices.Equal(n.zones, other.zones) && n.dead == other.dead
+	return n.chassis == other.chassis && slices.Equal(n.zones, other.zones) && n.dead == other.dead && n.deadSince.Equal(other.deadSince)
 }
 
 // zonesOf returns the zones of a node. Up to v1.3, OVN-Kubernetes names the zone in an annotation.
@@ -46,13 +49,17 @@ func (n *node) inZone(zone string) bool { return n != nil && slices.Contains(n.z
 func InZone(n *corev1.Node, zone string) bool { return n != nil && slices.Contains(zonesOf(n), zone) }
 
 func parseNode(n *corev1.Node) *node {
-	return &node{
+	parsed := &node{
 		chassis: cmp.Or(n.Annotations[nodeChassisAnnotation], n.Name),
 		zones:   zonesOf(n),
-		dead: slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue
-		}),
 	}
+	for _, c := range n.Status.Conditions {
+		if c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue {
+			parsed.dead = true
+			parsed.deadSince = c.LastTransitionTime.Time
+		}
+	}
+	return parsed
 }
 
 // place is where a pod is, as seen from our zone.

@@ -1,0 +1,57 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+// reasonAddressRestored is the reason of the Event about an address that was missing at a renewal.
+const reasonAddressRestored = "DHCPAddressRestored"
+
+const (
+	// publishInterval is the least renewal time (T1) at which every renewal is written to the annotation.
+	publishInterval = 10 * time.Minute
+	// publishTimeout keeps an API server that doesn't answer from holding up the keeper.
+	publishTimeout = 2 * time.Second
+)
+
+// extend handles a renewal that has changed only the times of a pod's lease.
+func (u *Updater) extend(ctx context.Context, a state.Attachment, old, now dhcp.Lease) error {
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
+	restored, err := podif.RestoreAddress(a, now)
+	if restored {
+		u.pods.Event(ctx, a, corev1.EventTypeNormal, reasonAddressRestored,
+			fmt.Sprintf("address %s on network %s was missing from interface %s, and has been restored", now.Addr, a.Network, a.IfName))
+	}
+	if !shouldPublish(old, now) {
+		return err
+	}
+	return errors.Join(err, u.pods.UpdateTimes(ctx, a, podapi.LeasedEntry(a, now, nil)))
+}
+
+// shouldPublish reports whether a renewal is worth an API write. That of a short lease is only if the server has
+// changed the lease time, on which readers of the annotation rely. Some servers vary it a little at each renewal.
+func shouldPublish(old, now dhcp.Lease) bool {
+	if old.Expires.IsZero() || now.Expires.IsZero() {
+		return !old.Expires.Equal(now.Expires)
+	}
+	if now.Renew.Sub(now.Acquired) >= publishInterval {
+		return true
+	}
+	before := old.Expires.Sub(old.Acquired)
+	after := now.Expires.Sub(now.Acquired)
+	return (after - before).Abs() > before/4
+}
