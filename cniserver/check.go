@@ -5,6 +5,7 @@ package cniserver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // checkInterval is the time between two looks at an attachment that is not as expected yet.
@@ -36,6 +38,18 @@ func (s *Server) check(ctx context.Context, c call) error {
 		}
 		return nil
 	})
+}
+
+// checkForTrace runs a CHECK of an attachment, so that trace and the container runtime can't disagree.
+func (s *Server) checkForTrace(ctx context.Context, a state.Attachment) *trace.Check {
+	err := s.check(ctx, call{containerID: a.ContainerID, ifname: a.IfName})
+	if err == nil {
+		return &trace.Check{}
+	}
+	if m, ok := errors.AsType[mismatch](err); ok {
+		return &trace.Check{Part: m.part, Error: m.Error()}
+	}
+	return &trace.Check{Error: err.Error()}
 }
 
 // live returns the attachment of a call. It fails unless the attachment's ADD has succeeded.

@@ -5,6 +5,7 @@ package cniserver
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
@@ -14,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // comparer finds out whether attachments are as their ADDs have made them and their leases say now.
@@ -33,20 +35,42 @@ func (c *comparer) compare(ctx context.Context, a state.Attachment) error {
 	if !ok {
 		return cnierr.Expect("lease of interface "+a.IfName, "one")
 	}
-	err := podif.CheckOnNode(a)
-	if err == nil && a.VM == "" {
-		err = podif.CheckInPod(a, lease)
+	if err := podif.CheckOnNode(a); err != nil {
+		return mismatch{err, trace.PartInterface}
 	}
-	if err == nil && a.IsPassthrough() {
-		err = c.devices.CheckPassthrough(ctx, a.Device.PCI)
+	if a.VM == "" {
+		if err := podif.CheckInPod(a, lease); err != nil {
+			return mismatch{err, partInPod(a, err)}
+		}
 	}
-	if err == nil {
-		err = c.vswitch.CheckPort(ctx, a, lease)
+	if a.IsPassthrough() {
+		if err := c.devices.CheckPassthrough(ctx, a.Device.PCI); err != nil {
+			return mismatch{err, trace.PartInterface}
+		}
 	}
-	if err == nil {
-		err = c.compareAnnotation(ctx, a)
+	if err := c.vswitch.CheckPort(ctx, a, lease); err != nil {
+		return mismatch{err, trace.PartPort}
 	}
-	return err
+	if err := c.vswitch.CheckInstalled(ctx, a); err != nil {
+		return mismatch{err, trace.PartBinding}
+	}
+	return c.compareAnnotation(ctx, a)
+}
+
+// mismatch is an error of compare, with the value for trace.Check.Part.
+type mismatch struct {
+	error
+	part string
+}
+
+func (m mismatch) Unwrap() error { return m.error }
+
+// partInPod returns the part that an error of podif.CheckInPod is about.
+func partInPod(a state.Attachment, err error) string {
+	if _, missing := errors.AsType[podif.MissingAddressError](err); missing && a.External == nil {
+		return trace.PartAddress
+	}
+	return trace.PartInterface
 }
 
 // compareAnnotation is compare for the attachment's entry in the pod's annotation. It

@@ -56,7 +56,7 @@ func (s *Server) open() (err error) {
 	s.evidence = diag.NewCollector(diag.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, Unprivileged: checkPrivilege(s.missing),
 		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType,
-		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases,
+		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace,
 	})
 
 	s.ovn = &ovn{vswitch: s.vswitch, pods: pods, timeout: cfg.InstallTimeout, log: cfg.Log}

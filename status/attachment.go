@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -40,8 +41,11 @@ type Attachment struct {
 	Lease string `json:"lease"`
 	// AnsweredBy is podnet.AnswerOVN if OVN answers the guest.
 	AnsweredBy string `json:"answeredBy,omitempty"`
-	// Expires is zero for a lease without end.
+	// Expiry says what is known about the end of the IPv4 lease: it is at Expires ("exact"), then or later ("atLeast"),
+	// "never" or "unknown". It is empty without a lease. From Renews on, "exact" no longer holds: see At.
+	Expiry  string    `json:"expiry,omitempty"`
 	Expires time.Time `json:"expires,omitzero"`
+	Renews  time.Time `json:"renews,omitzero"`
 	// Port is the name of the logical switch port. PortSecurity says which addresses the pod
 	// may send from: its own, any while a guest's is not confirmed (open), or none, which
 	// leaves DHCP. The port is disabled while a virtual machine is yet to migrate to the pod.
@@ -50,6 +54,19 @@ type Attachment struct {
 	// Binding says whether OVN has bound the port on the pod's node. It is empty if that is not known.
 	Binding  string    `json:"binding,omitempty"`
 	Problems []Problem `json:"problems,omitempty"`
+}
+
+// At returns the attachment with what is known at a time about the end of its lease. Of returns what was known when
+// the annotation was written, but the renewals of short leases are not written there. Printers call At themselves.
+func (a Attachment) At(now time.Time) Attachment {
+	a.setEnd(leaseend.End{Kind: a.Expiry, Time: a.Expires, Renews: a.Renews}.At(now))
+	return a
+}
+
+func (a *Attachment) setEnd(end leaseend.End) {
+	a.Expiry = end.Kind
+	a.Expires = end.Time
+	a.Renews = end.Renews
 }
 
 // LeasePending is the state of an attachment that has had no lease yet.
@@ -118,8 +135,9 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 	a := Attachment{
 		Namespace: pod.Namespace, Pod: pod.Name, Node: pod.Spec.NodeName, VM: podnet.VMName(pod),
 		Network: key, Port: podnet.PortName(key, pod.Namespace, pod.Name), MAC: e.MAC.String(), IPv6: podnet.Texts(e.IPv6()),
-		Lease: cmp.Or(e.DHCP.State, LeasePending), Expires: e.DHCP.Expires, PortSecurity: SecurityDHCP,
+		Lease: cmp.Or(e.DHCP.State, LeasePending), PortSecurity: SecurityDHCP,
 	}
+	a.setEnd(leaseend.Of(e, a.VM != ""))
 	if leased := e.Leased(); leased.IsValid() {
 		a.Address, a.PortSecurity = leased.String(), SecurityAddress
 	}
@@ -141,10 +159,24 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 	a.Problems = slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool {
 		return a.Lease == podnet.StateBound && over(p.Reason)
 	})
+	// Older daemons report a start without a lease only in an Event.
+	if a.Lease == podnet.StateLost && (e.DHCP.NeverLeased || a.has(startedWithoutLease) && !a.has("DHCPLeaseLost")) {
+		a.Lease = LeasePending
+		if !a.has(startedWithoutLease) {
+			a.Problems = append(a.Problems, Problem{Reason: startedWithoutLease, Message: "the virtual machine has started without a lease, and no DHCP server has granted one yet"})
+		}
+	}
 	if a.Lease == podnet.StateLost && len(a.Problems) == 0 {
 		a.Problems = []Problem{{Reason: "DHCPLeaseLost", Message: "the lease was lost, and no DHCP server has granted a new one"}}
 	}
 	return a
+}
+
+const startedWithoutLease = "StartedWithoutLease"
+
+// has reports whether the attachment has a problem with this reason.
+func (a Attachment) has(reason string) bool {
+	return slices.ContainsFunc(a.Problems, func(p Problem) bool { return p.Reason == reason })
 }
 
 // binding returns what the annotation and the problems of an attachment say about the binding of its port.
@@ -162,5 +194,5 @@ func (a Attachment) binding() string {
 // over reports whether a problem with this reason has ended when the lease is bound. No
 // Event reports that end.
 func over(reason string) bool {
-	return slices.Contains([]string{"DHCPLeaseLost", "PortSecurityOpen", "DHCPProbeExpired", "StartedWithoutLease", "FailedCreatePodSandBox"}, reason)
+	return slices.Contains([]string{"DHCPLeaseLost", "PortSecurityOpen", "DHCPProbeExpired", startedWithoutLease, "FailedCreatePodSandBox"}, reason)
 }

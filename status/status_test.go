@@ -88,9 +88,9 @@ func TestTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := `NAMESPACE   POD   NODE    NETWORK       MAC                 ADDRESS           LEASE   EXPIRES   PORT      PROBLEMS
-shop        web   node1   default/lan   7e:c9:bb:84:00:55   10.1.192.142/24   bound   1h0m0s    address   PortNotBound (1m0s ago)
-shop        vm       node1   default/lan     7e:c9:bb:84:00:55   10.1.192.9/24     open      1h0m0s    open       -
-shop        vm2      node1   default/lan     7e:c9:bb:84:00:55   10.1.192.9/24     open      1h0m0s    disabled   -
+shop        web   node1   default/lan   7e:c9:bb:84:00:55   10.1.192.142/24   bound   1h0m0s+   address   PortNotBound (1m0s ago)
+shop        vm       node1   default/lan     7e:c9:bb:84:00:55   10.1.192.9/24     open      1h0m0s+   open       -
+shop        vm2      node1   default/lan     7e:c9:bb:84:00:55   10.1.192.9/24     open      1h0m0s+   disabled   -
 shop        new      node1   default/lan     -                   -                 pending   -         dhcp       -
 shop        new      node1   default/lan/1   -                   -                 pending   -         dhcp       -
 shop        lost     node1   default/lan     7e:c9:bb:84:00:55   -                 lost      -         dhcp       DHCPLeaseLost

@@ -15,6 +15,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -27,11 +28,14 @@ type Printer interface {
 }
 
 // NewPrinter returns a Printer for a format: "" or "wide" for a table, "json" or
-// "yaml". The table needs now to show how long leases still last. If watch is true, the output has no end, and JSON is
+// "yaml". now is the clock for the ends of leases, nil for time.Now. If watch is true, the output has no end, and JSON is
 // one object on a line for each attachment.
 func NewPrinter(w io.Writer, format string, watch bool, now func() time.Time) (Printer, error) {
+	if now == nil {
+		now = time.Now
+	}
 	if watch && format == "json" {
-		return &document{w: w, encode: func(a any) ([]byte, error) {
+		return &document{w: w, now: now, encode: func(a any) ([]byte, error) {
 			data, err := json.Marshal(a)
 			return append(data, '\n'), err
 		}}, nil
@@ -40,16 +44,17 @@ func NewPrinter(w io.Writer, format string, watch bool, now func() time.Time) (P
 	case "", "wide":
 		return &table{w: w, wide: format == "wide", now: now}, nil
 	case "json":
-		return &document{w: w, before: "{\"items\":[\n", separator: ",\n", none: "{\"items\":[", end: "\n],\"unread\":%s}\n", encode: json.Marshal}, nil
+		return &document{w: w, now: now, before: "{\"items\":[\n", separator: ",\n", none: "{\"items\":[", end: "\n],\"unread\":%s}\n", encode: json.Marshal}, nil
 	case "yaml":
-		return &document{w: w, before: "items:\n", none: "items: []\n", end: "unread: %s\n", encode: func(a any) ([]byte, error) { return yaml.Marshal([]any{a}) }}, nil
+		return &document{w: w, now: now, before: "items:\n", none: "items: []\n", end: "unread: %s\n", encode: func(a any) ([]byte, error) { return yaml.Marshal([]any{a}) }}, nil
 	}
 	return nil, fmt.Errorf("%q is not json, yaml or wide", format)
 }
 
 // document prints an object with a list of attachments, in JSON or YAML.
 type document struct {
-	w io.Writer
+	w   io.Writer
+	now func() time.Time
 	// before is printed before the next attachment, and separator before those after it.
 	before, separator string
 	// none is printed if there was no attachment, and end after that, with what could not be read.
@@ -59,7 +64,7 @@ type document struct {
 
 func (d *document) Print(attachments []Attachment) error {
 	for _, a := range attachments {
-		data, err := d.encode(a)
+		data, err := d.encode(a.At(d.now()))
 		if err == nil {
 			_, err = fmt.Fprintf(d.w, "%s%s", d.before, data)
 		}
@@ -114,13 +119,22 @@ func (t *table) Print(attachments []Attachment) error {
 	return err
 }
 
-func (t *table) row(a Attachment) []string {
-	expires := "-"
-	if !a.Expires.IsZero() {
-		expires = a.Expires.Sub(t.now()).Round(time.Second).String()
+// timeLeft returns the cell of the column EXPIRES.
+func timeLeft(a Attachment, now time.Time) string {
+	a = a.At(now)
+	if a.Expires.IsZero() {
+		return a.Expiry
 	}
+	left := a.Expires.Sub(now).Round(time.Second).String()
+	if a.Expiry == leaseend.AtLeast {
+		return left + "+"
+	}
+	return left
+}
+
+func (t *table) row(a Attachment) []string {
 	addresses := slices.DeleteFunc(append([]string{a.Address}, a.IPv6...), func(s string) bool { return s == "" })
-	row := []string{a.Namespace, a.Pod, a.Node, a.Network, a.MAC, strings.Join(addresses, ","), a.Lease, expires, a.PortSecurity}
+	row := []string{a.Namespace, a.Pod, a.Node, a.Network, a.MAC, strings.Join(addresses, ","), a.Lease, timeLeft(a, t.now()), a.PortSecurity}
 	if t.wide {
 		row = append(row, a.Binding, a.Gateway, a.Server, a.Port)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -21,7 +22,7 @@ const forwardingDelay = 10 * time.Second
 // lookAtServers looks at which DHCP servers answer on the network, no matter who asks.
 func lookAtServers(a *attachment) Finding {
 	f := a.servers()
-	if f.Verdict == Failed && a.entry.DHCP.State == podnet.StateLost {
+	if f.Verdict == Failed && a.entry.DHCP.State == podnet.StateLost && !a.awaitsFirstLease() {
 		f.Evidence = "the lease is lost: " + f.Evidence
 	}
 	return f
@@ -58,9 +59,9 @@ func (a *attachment) servers() Finding {
 		return warning("check that their address ranges don't overlap, or that they share their leases; otherwise two clients can get the same address", "%d DHCP servers answer on %s: %s", len(offering), where, all)
 	case len(offering) == 1:
 		return ok("%s", all)
-	case a.healthy() && len(others) > 0:
+	case a.hasAddress() && len(others) > 0:
 		return ok("%s answers, but offers no address to unknown clients", strings.Join(others, ", "))
-	case a.healthy():
+	case a.hasAddress():
 		return warning("check that the DHCP server is running; the pod loses its address when its lease ends", "no DHCP server answers on %s now", where)
 	case len(others) > 0:
 		return failed("enlarge its address range, or shorten its leases; if it serves only known clients, add the pod's MAC address to them",
@@ -79,9 +80,24 @@ func (a *attachment) servers() Finding {
 		"no DHCP server answers on %s", where)
 }
 
-// healthy reports whether the attachment has an address that is in use.
-func (a *attachment) healthy() bool {
-	return a.entry.Leased().IsValid() && a.entry.DHCP.State == podnet.StateBound
+// hasAddress reports whether the attachment has an address, and so works without a DHCP server for now.
+func (a *attachment) hasAddress() bool {
+	return a.entry.Leased().IsValid() && a.entry.DHCP.State != podnet.StateLost
+}
+
+// awaitsFirstLease reports whether a guest that OVN answers has had no lease since it started. Older daemons say
+// that only in an Event.
+func (a *attachment) awaitsFirstLease() bool {
+	d := a.entry.DHCP
+	return d.State == podnet.StateLost && (d.NeverLeased || a.hasEvent("StartedWithoutLease") && !a.hasEvent("DHCPLeaseLost"))
+}
+
+func (a *attachment) hasEvent(reason string) bool {
+	return slices.ContainsFunc(a.Events, func(e string) bool { return strings.HasPrefix(e, reason+":") })
+}
+
+func (a *attachment) onStoredLease() bool {
+	return a.Node != nil && a.Node.Lease != nil && a.Node.Lease.Stored
 }
 
 // lookAtLease looks at the result of the pod's own requests.
@@ -96,10 +112,16 @@ func lookAtLease(a *attachment) Finding {
 		return failed(answers+". If the next try succeeds, a switch on the way blocks a port for some time after it comes up: make it an edge port (portfast)", "%s", a.add.Error)
 	case a.stuckAt(StepAcquireLease):
 		return failed(answers, "the pod has been asking for an address for %v", a.now.Sub(a.add.Began).Round(time.Second))
+	case a.awaitsFirstLease():
+		return failed(answers+"; the node daemon keeps asking, and OVN answers the guest once there is a lease", "the virtual machine has started without a lease, and has none yet")
+	case a.entry.DHCP.State == podnet.StateOpen && !a.hasAddress() && podnet.VMName(a.Subject) != "":
+		return warning("check that the guest runs a DHCP client, and "+answers, "the guest has no lease yet")
 	case a.entry.DHCP.State == podnet.StateLost:
-		return failed("check the DHCP server and the way to it; the node daemon keeps asking for a pod, but the guest of a virtual machine has to ask itself", "the lease is lost: it ended before a server renewed it, or a server has refused it; or a virtual machine has started without one")
+		return failed("check the DHCP server and the way to it; the node daemon keeps asking for a pod, but the guest of a virtual machine has to ask itself", "the lease is lost: it ended before a server renewed it, or a server has refused it")
 	case !a.entry.Leased().IsValid():
 		return pending("there is no lease yet")
+	case a.onStoredLease():
+		return warning("make sure that the DHCP server answers before the lease ends", "%s; the virtual machine has started on this stored lease, and no DHCP server was seen to confirm it", a.lease())
 	case a.Node != nil && a.Node.Add != nil && a.Node.Add.Leased >= forwardingDelay:
 		return warning("a switch on the way may block a port for some time after it comes up: make it an edge port (portfast)", "%s, but the first lease took %v", a.lease(), a.Node.Add.Leased.Round(time.Second))
 	}
@@ -123,11 +145,22 @@ func (a *attachment) lease() string {
 	if server := a.entry.DHCP.Server; server.IsValid() {
 		text += " from " + server.String()
 	}
-	if end := a.entry.DHCP.Expires; !end.IsZero() {
-		text += ", until " + end.Local().Format(time.DateTime)
+	if n := a.Node; n != nil && n.Lease != nil && !n.Lease.Expires.IsZero() && n.Address == a.entry.Leased() {
+		return text + ", until " + localTime(n.Lease.Expires)
+	}
+	end := leaseend.Of(a.entry, podnet.VMName(a.Subject) != "").At(a.now)
+	switch end.Kind {
+	case leaseend.Exact:
+		return text + ", until " + localTime(end.Time)
+	case leaseend.AtLeast:
+		return text + ", at least until " + localTime(end.Time)
+	case leaseend.Unknown:
+		return text + ", end unknown"
 	}
 	return text
 }
+
+func localTime(t time.Time) string { return t.Local().Format(time.DateTime) }
 
 // lookAtAddress checks that nobody but the pod has the address.
 func lookAtAddress(a *attachment) Finding {
@@ -143,7 +176,7 @@ func lookAtAddress(a *attachment) Finding {
 	case !a.entry.Leased().IsValid():
 		return pending("there is no address yet")
 	case a.entry.DHCP.State == podnet.StateOpen:
-		return warning("check that the guest runs a DHCP client; its port stays open until its address is confirmed (docs/virtual-machines.md)", "the DHCP server has given %s to the guest, but the guest was not yet seen to use it", a.entry.Leased().Addr())
+		return warning("check that the guest runs a DHCP client; its port stays open until its address is confirmed (docs/virtual-machines.md)", "%s is leased for the guest, but the guest was not yet seen to use it", a.entry.Leased().Addr())
 	case a.Node != nil && a.Node.Address.IsValid() && a.Node.Address != a.entry.Leased():
 		return warning("nothing: the node daemon corrects the annotation within seconds", "the pod has %s, but its annotation says %s", a.Node.Address, a.entry.Leased())
 	}

@@ -48,6 +48,7 @@ func places() []place {
 		{"Open vSwitch", lookAtVSwitch},
 		{"bridge mapping", lookAtMapping},
 		{placeCall, lookAtCall},
+		{"interface", lookAtInterface},
 		{"controller", lookAtController},
 		{"northbound database", lookAtNorthbound},
 		{"southbound database", lookAtSouthbound},
@@ -58,11 +59,15 @@ func places() []place {
 		{"address", lookAtAddress},
 		{"port security", lookAtPortSecurity},
 		{"policies", lookAtPolicies},
-		{"gateway", lookAtGateway},
+		{placeGateway, lookAtGateway},
+		{"CNI CHECK", lookAtCheck},
 	}
 }
 
-const placeCall = "CNI call"
+const (
+	placeCall    = "CNI call"
+	placeGateway = "gateway"
+)
 
 // attachment is the evidence, with what is read from it more than once.
 type attachment struct {

@@ -69,6 +69,11 @@ type Node struct {
 	Attached bool `json:"attached,omitempty"`
 	// Address is the current address of the pod or its guest, the zero Prefix for none.
 	Address netip.Prefix `json:"address,omitzero"`
+	// Check is the result of a CNI CHECK, and Lease the current lease. Dropped is another address that a guest has
+	// lately used. Each is nil if there is none, or if the daemon is of a version that doesn't say.
+	Check   *Check   `json:"check,omitempty"`
+	Lease   *Lease   `json:"lease,omitempty"`
+	Dropped *Dropped `json:"dropped,omitempty"`
 	// Add is the last ADD since the daemon started, nil if there was none.
 	Add *Add `json:"add,omitempty"`
 	// Gateway is the reply to an ARP request from the pod's own address to the next hop, Inform that to a
@@ -81,6 +86,37 @@ type Node struct {
 	// Elsewhere are the servers on other VLANs of the physical network, by VLAN, 0 for
 	// untagged frames. The daemon looks there only if nobody answers on the network itself.
 	Elsewhere map[int]Servers `json:"elsewhere,omitempty"`
+}
+
+// Check is the result of a CNI CHECK.
+type Check struct {
+	// Error is the first difference that was found, "" for none.
+	Error string `json:"error,omitempty"`
+	// Part says where the difference is, "" if it is in none of the parts below.
+	Part string `json:"part,omitempty"`
+}
+
+// Values of Check.Part.
+const (
+	PartInterface = "interface" // either end of the veth pair, or the virtual function
+	PartAddress   = "address"   // a missing address that the node daemon restores at a renewal
+	PartPort      = "port"      // in Open vSwitch
+	PartBinding   = "binding"   // by ovn-controller
+)
+
+// Lease is what the node knows about a lease. Unlike the annotation, it follows every renewal.
+type Lease struct {
+	// Expires and Renews are zero unless the node renews the lease itself.
+	Expires time.Time `json:"expires,omitzero"`
+	Renews  time.Time `json:"renews,omitzero"`
+	// Stored says that a virtual machine has started on its stored lease, and that no server was seen to confirm it.
+	Stored bool `json:"stored,omitempty"`
+}
+
+// Dropped is an address from which port security doesn't let a guest send, and when that was last reported.
+type Dropped struct {
+	Address netip.Addr `json:"address"`
+	Time    time.Time  `json:"time"`
 }
 
 // Reply is the result of a request.

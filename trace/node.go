@@ -64,7 +64,7 @@ func lookAtDaemon(a *attachment) Finding {
 	case apierrors.IsForbidden(a.NodeError):
 		return unknown("not asked: %v", a.NodeError)
 	case a.Node == nil:
-		return failed("check that \"ovn-dhcp-ipam node\" is running there; its log says why it stopped", "the daemon of node %s does not answer: %v", node, a.NodeError)
+		return failed("check that \"ovn-dhcp-ipam node\" is running there: see its log, and the nodeSelector and tolerations of its DaemonSet", "the daemon of node %s does not answer: %v", node, a.NodeError)
 	case a.Node.Name != node:
 		return failed("correct the daemon's --node-name, or run this command on the pod's node", "the daemon that answers is that of node %s, but the pod is on node %s", a.Node.Name, node)
 	case a.Node.Unprivileged != "":
@@ -92,34 +92,36 @@ func lookAtMapping(a *attachment) Finding {
 	case a.conf == nil:
 		return pending("the network's configuration is not known")
 	case a.Node.MappingError != "":
-		return failed(fmt.Sprintf("on node %s, add it to the existing mappings: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE", a.Node.Name, a.conf.PhysicalNetworkName),
+		return failed(fmt.Sprintf("on node %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (if NMState manages the mappings, add it there). If the name is wrong, %s",
+			a.Node.Name, a.conf.PhysicalNetworkName, a.changeNetwork("physicalNetworkName")),
 			"%s", a.Node.MappingError)
 	}
 	return ok("physical network %s is on bridge %s", a.conf.PhysicalNetworkName, a.Node.Bridge)
 }
 
+const installPlugin = "restart the node daemon's pod, which installs the plugin; check that the chart's paths.cniBin is where the container runtime looks for plugins. Without Kubernetes, run ovn-dhcp-ipam install, with the daemon's --cni-bin-dir"
+
 func lookAtCall(a *attachment) Finding {
 	plugin := fmt.Sprintf("failed to find plugin %q", a.PluginType)
 	missing := slices.IndexFunc(a.Events, func(e string) bool { return strings.Contains(e, plugin) })
-	const install = "install the plugin where the container runtime looks for it, by default in /opt/cni/bin (the chart's paths.cniBin)"
 	switch {
 	case a.entryErr != nil:
 		return failed("find out who has written the annotation; a pod that is created again gets a new one", "%v", a.entryErr)
 	case a.hasEntry && a.entry.IPAMMode != podnet.IPAMTypeDHCP:
-		return failed("give ovn-dhcp-ipam a plugin type of its own (docs/kubernetes.md, \"Beside OVN-Kubernetes\"), or upgrade OVN-Kubernetes",
+		return failed("give ovn-dhcp-ipam a plugin type of its own (docs/ovn-kubernetes.md), or upgrade OVN-Kubernetes; then "+a.recreate(),
 			"another program has attached the pod without DHCP: probably a version of OVN-Kubernetes that doesn't know ipam.type dhcp")
 	case a.Node != nil && a.Node.Attached:
 		return ok("has succeeded")
 	case a.add == nil && a.Node != nil && a.Node.PluginError != "":
-		return failed(install, "%s", a.Node.PluginError)
+		return failed(installPlugin, "%s", a.Node.PluginError)
 	case a.add == nil && missing >= 0:
-		return failed(install, "%s", a.Events[missing])
+		return failed(installPlugin, "%s", a.Events[missing])
 	case a.Node == nil && a.hasEntry:
 		return ok("has come: the pod's annotation has an entry")
 	case a.Node == nil:
 		return unknown(notAsked)
 	case a.add == nil:
-		return failed("see the pod's Events; check that Multus is installed, and that the pod names the network in annotation "+podnet.SelectionAnnotation,
+		return failed("see the pod's Events; check that Multus is installed, and that the pod names the network in annotation "+podnet.SelectionAnnotation+"; if the pod is already running, "+a.recreate(),
 			"the container runtime has not called the plugin for this pod and network since the daemon started")
 	case a.add.Ended.IsZero():
 		return ok("under way for %v, at step %q", a.now.Sub(a.add.Began).Round(time.Second/10), a.add.Step)

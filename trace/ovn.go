@@ -109,8 +109,18 @@ func lookAtPort(a *attachment) Finding {
 
 func lookAtBinding(a *attachment) Finding {
 	remedy := fmt.Sprintf("check ovn-controller on node %s: that it is running, its log, and that its system-id is the node's name or that in the node's annotation k8s.ovn.org/node-chassis-id", a.Subject.Spec.NodeName)
+	check, _ := a.check()
+	if check == nil && a.entry.Leased().IsValid() {
+		remedy = "if the pod's port is missing from br-int (ovs-vsctl show), " + a.recreate() + "; otherwise " + remedy
+	}
+	if check != nil && check.Part == PartPort {
+		return pending("OVN needs the pod's Open vSwitch port")
+	}
 	if refused := a.problems(func(reason string) bool { return reason == notBound }); len(refused) > 0 {
 		return failed(remedy, "%s", list(refused))
+	}
+	if check != nil && check.Part == PartBinding {
+		return failed(remedy, "%s", check.Error)
 	}
 	if a.stuckAt(StepAwaitOVN) {
 		return failed(remedy, "%s", cmp.Or(a.add.Error, "the ADD is waiting for OVN to install the port on the node"))
@@ -138,6 +148,9 @@ func lookAtPortSecurity(a *attachment) Finding {
 		return slices.Contains(strings.Fields(addresses), a.entry.Leased().Addr().String())
 	}):
 		return failed("see the controller's log, and the pod's Events", "the annotation has %s, but the port still has %q", a.entry.Leased().Addr(), c.Port.Addresses)
+	case a.Node != nil && a.Node.Dropped != nil:
+		return warning("remove the address from the guest, or give the virtual machine another interface for it: a port has one IPv4 address",
+			"the guest also used %s at %s, which port security drops; the port may send from %q", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), c.Port.PortSecurity)
 	default:
 		return ok("the port may send from %q", c.Port.PortSecurity)
 	}
@@ -157,7 +170,7 @@ func lookAtPolicies(a *attachment) Finding {
 	slices.Sort(names)
 	switch blocked := sets.List(isolated.Difference(allowed)); {
 	case len(blocked) > 0:
-		return failed("add a rule to one of them, or take the pod out of their podSelector", "%s: only DHCP and ARP are allowed, by MultiNetworkPolicy %s", strings.Join(blocked, " and "), strings.Join(names, ", "))
+		return failed("add a rule to one of them, or take the pod out of their podSelector; if one has an InvalidPolicy Event, correct that first", "%s: only DHCP and ARP are allowed, by MultiNetworkPolicy %s", strings.Join(blocked, " and "), strings.Join(names, ", "))
 	case len(names) > 0:
 		return ok("only what MultiNetworkPolicy %s allows can pass", strings.Join(names, ", "))
 	}

@@ -17,7 +17,8 @@ func Text(findings []Finding) string {
 		if f.Verdict == Failed {
 			return text
 		}
-		if f.Verdict == Warning || f.Verdict == Unknown {
+		untestable := f.Place == placeGateway && f.Verdict == Pending // as for every guest
+		if f.Verdict != OK && !untestable {
 			end = "nothing has failed\n"
 		}
 	}

@@ -41,6 +41,7 @@ type Collector struct {
 	vswitch     *vswitch.Switch
 	leases      *leases.Manager
 	surveys     *surveys
+	check       func(context.Context, state.Attachment) *trace.Check
 }
 
 // Config is what a Collector needs.
@@ -54,6 +55,8 @@ type Config struct {
 	Attachments           *state.Store
 	Switch                *vswitch.Switch
 	Leases                *leases.Manager
+	// Check runs a CNI CHECK.
+	Check func(context.Context, state.Attachment) *trace.Check
 }
 
 // NewCollector returns a Collector for one node.
@@ -65,6 +68,7 @@ func NewCollector(cfg Config) *Collector {
 		attachments:  cfg.Attachments,
 		vswitch:      cfg.Switch,
 		leases:       cfg.Leases,
+		check:        cfg.Check,
 		surveys:      &surveys{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
 	}
 	if cfg.PluginDir != "" {
@@ -91,6 +95,11 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	}
 	var all sync.WaitGroup
 	defer all.Wait() // the goroutines set fields of n
+	if attached {
+		n.Lease = c.leaseOf(a)
+		n.Dropped = c.droppedOf(a)
+		all.Go(func() { n.Check = c.check(ctx, a) })
+	}
 	if lease, ok := c.leases.Get(a); attached && ok {
 		n.Address = lease.Addr
 		// Don't ask in a guest's name: the answer would

@@ -265,6 +265,9 @@ func remembered(addrs []netip.Prefix, told dhcp.Lease) (lease dhcp.Lease, ok boo
 // Now returns the time by the clock of the IPv4 leases.
 func (m *Manager) Now() time.Time { return m.keeper.Now() }
 
+// WallClock converts a time of that clock to the wall clock.
+func (m *Manager) WallClock(t time.Time) time.Time { return m.keeper.WallClock(t) }
+
 // PublishedAddr returns the IPv4 address that is published for an attachment; the zero Prefix for none.
 func (m *Manager) PublishedAddr(a state.Attachment) netip.Prefix {
 	if a.FollowsGuest() {

@@ -139,6 +139,7 @@ func (m *Manager) checkStored(ctx context.Context, a *state.Add, lease dhcp.Leas
 
 func (m *Manager) startOnStoredLease(ctx context.Context, a *state.Add, lease dhcp.Lease) error {
 	lease.Acquired = m.Now() // OVN gives the guest a share of the time that is left
+	a.OnStoredLease = lease.Acquired
 	if a.Answered && lease.Expires.IsZero() {
 		lease.Expires = lease.Acquired.Add(endlessResume)
 	}

@@ -41,6 +41,9 @@ func linkState(link netlink.Link) string {
 	return "up"
 }
 
+// MissingAddressError says that the pod's interface lacks the address of its lease.
+type MissingAddressError struct{ error }
+
 // CheckInPod returns an error about the first setting of the pod's interface that differs from record and lease.
 func CheckInPod(a state.Attachment, lease dhcp.Lease) error {
 	netns, err := OpenNetns(a.Netns)
@@ -77,8 +80,13 @@ func CheckInPod(a state.Attachment, lease dhcp.Lease) error {
 	err = cmp.Or(
 		cnierr.Expect("MAC address"+on, a.MAC, attrs.HardwareAddr.String()),
 		cnierr.Expect("MTU"+on, strconv.Itoa(mtu), strconv.Itoa(attrs.MTU)),
-		cnierr.Expect("address"+on, lease.Addr.String(), podnet.Texts(addrs)...),
 	)
+	if err != nil {
+		return err
+	}
+	if err := cnierr.Expect("address"+on, lease.Addr.String(), podnet.Texts(addrs)...); err != nil {
+		return MissingAddressError{err}
+	}
 	for _, r := range routes {
 		err = cmp.Or(err, cnierr.Expect("route"+on, r.String(), there...))
 	}

@@ -5,6 +5,7 @@ package state
 
 import (
 	"net"
+	"time"
 
 	ktypes "k8s.io/apimachinery/pkg/types"
 
@@ -72,6 +73,8 @@ type Endpoint struct {
 	Device *Device `json:"device,omitempty"`
 	// Watched is set while the node watches the guest's port to see which address the guest really has.
 	Watched *GuestPort `json:"watched,omitempty"`
+	// OnStoredLease is when the machine started on its stored lease, by the clock of leases; zero if it did not.
+	OnStoredLease time.Time `json:"on_stored_lease,omitzero"`
 	// Reported says that the ADD has succeeded. From then on the discovered lease is the guest's.
 	Reported bool `json:"reported,omitempty"`
 }

@@ -38,7 +38,6 @@ func (v *Switch) CheckPort(ctx context.Context, a state.Attachment, lease dhcp.L
 	if a.VM == "" {
 		want[idAddresses] = a.FormatAddrs(lease.Addr)
 	}
-	want[idInstalled] = "true"
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		found, ok := iface.ExternalIDs[key]
 		if !ok {
@@ -47,6 +46,19 @@ func (v *Switch) CheckPort(ctx context.Context, a state.Attachment, lease dhcp.L
 		err = cmp.Or(err, cnierr.Expect("external_ids:"+key+" of "+port, want[key], found))
 	}
 	return err
+}
+
+// CheckInstalled returns an error unless ovn-controller has installed an attachment's port.
+func (v *Switch) CheckInstalled(ctx context.Context, a state.Attachment) error {
+	s, err := v.session(ctx)
+	if err != nil {
+		return err
+	}
+	found := ""
+	if iface := findInterface(s, a.HostIfName); iface != nil {
+		found = iface.ExternalIDs[idInstalled]
+	}
+	return cnierr.Expect("external_ids:"+idInstalled+" of port "+a.HostIfName+" of "+integrationBridge, "true", found)
 }
 
 // Ping returns an error if there is no integration bridge, or if ovs-vswitchd doesn't greet an

@@ -1,0 +1,59 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package leaseend says what a pod's annotation tells about the end of a lease. Not every renewal is written
+// there, so the time in an entry may be just a lower bound.
+package leaseend
+
+import (
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Values of End.Kind.
+const (
+	Exact   = "exact"
+	AtLeast = "atLeast"
+	Never   = "never"
+	Unknown = "unknown"
+)
+
+// End is what is known about the end of a lease. The zero value stands for no lease.
+type End struct {
+	Kind string
+	// Time is set for Exact and AtLeast.
+	Time time.Time
+	// Renews is when Exact turns into AtLeast; zero for never.
+	Renews time.Time
+}
+
+// Of returns the end of an entry's lease at the time when the entry was written. guest says that the pod runs a
+// virtual machine.
+func Of(e podnet.Entry, guest bool) End {
+	d := e.DHCP
+	switch {
+	case !e.Leased().IsValid():
+		return End{}
+	case d.Expires.IsZero() && d.Server.IsValid() && (!guest || d.Answer != nil):
+		return End{Kind: Never}
+	case d.Expires.IsZero(): // another program has the lease, or the guest may have chosen the address
+		return End{Kind: Unknown}
+	case !d.Renews.IsZero(), guest && d.State == podnet.StateBound:
+		return End{Kind: Exact, Time: d.Expires, Renews: d.Renews}
+	}
+	return End{Kind: AtLeast, Time: d.Expires} // an older daemon's entry, or a guest whose exchanges were not seen
+}
+
+// At returns what is still known at a later time.
+func (e End) At(now time.Time) End {
+	switch {
+	case e.Time.IsZero():
+		return e
+	case !now.Before(e.Time):
+		return End{Kind: Unknown}
+	case !e.Renews.IsZero() && !now.Before(e.Renews):
+		return End{Kind: AtLeast, Time: e.Time}
+	}
+	return e
+}

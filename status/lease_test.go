@@ -1,0 +1,46 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package status
+
+import "testing"
+
+func TestTimeLeft(t *testing.T) {
+	const (
+		bound    = `"state":"bound","server":"10.1.192.1"`
+		inAnHour = `,"expires":"2026-01-02T04:04:05Z"`
+		passed   = `,"expires":"2026-01-02T02:56:58Z"`
+	)
+	for name, test := range map[string]struct{ vm, dhcp, want string }{
+		"before the renewal":  {"", bound + inAnHour + `,"renews":"2026-01-02T03:30:00Z"`, "1h0m0s"},
+		"after the renewal":   {"", bound + inAnHour + `,"renews":"2026-01-02T03:00:00Z"`, "1h0m0s+"},
+		"older daemon":        {"", bound + inAnHour, "1h0m0s+"},
+		"recorded end passed": {"", bound + passed, "unknown"},
+		"endless":             {"", bound, "never"},
+		"CNI dhcp plugin":     {"", `"state":"bound"`, "unknown"},
+		"guest":               {"db", bound + inAnHour, "1h0m0s"},
+		"guest not seen":      {"db", `"state":"open"` + inAnHour, "1h0m0s+"},
+		"guest, end passed":   {"db", `"state":"open"` + passed, "unknown"},
+		"learned address":     {"db", bound, "unknown"},
+	} {
+		p := pod("web", "default/lan", `{"default/lan":{"ip_addresses":["10.1.192.9/24"],"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{`+test.dhcp+`}}}`)
+		if test.vm != "" {
+			p.Labels = map[string]string{"vm.kubevirt.io/name": test.vm}
+		}
+		if got := timeLeft(Of(p, served, Problems{})[0], now); got != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestStartWithoutLeaseIsNoLoss(t *testing.T) {
+	var byOlderDaemon Problems
+	byOlderDaemon.Add(warning("vm", startedWithoutLease, "network lan: x", now))
+	for dhcp, reported := range map[string]Problems{`"state":"lost","never_leased":true`: {}, `"state":"lost"`: byOlderDaemon} {
+		p := pod("vm", "default/lan", `{"default/lan":{"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{`+dhcp+`}}}`)
+		a := Of(p, served, reported)[0]
+		if a.Lease != LeasePending || len(a.Problems) != 1 || !a.has(startedWithoutLease) {
+			t.Errorf("%s: lease %s with %v, want pending with %s", dhcp, a.Lease, a.Problems, startedWithoutLease)
+		}
+	}
+}
