@@ -10,6 +10,8 @@ import (
 	"errors"
 	"fmt"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
@@ -26,6 +28,29 @@ type daemons struct {
 	namespace                    string
 	nodeSocket, controllerSocket string
 	pluginType                   string
+	// hidden says why the user may not find out the namespace; nil if it is known.
+	hidden error
+}
+
+// daemonNamespace returns the namespace of the daemons' pods, given the value of --daemon-namespace.
+func daemonNamespace(ctx context.Context, api *kube.User, flag string) (string, error) {
+	if flag != "" && flag != defaultNamespace {
+		return flag, nil
+	}
+	return api.DaemonNamespace(ctx, defaultNamespace)
+}
+
+// locate finds the namespace of the daemons' pods, if it is needed.
+func (d *daemons) locate(ctx context.Context) (err error) {
+	if d.api == nil || d.nodeSocket != "" && d.controllerSocket != "" {
+		return nil
+	}
+	d.namespace, err = daemonNamespace(ctx, d.api, d.namespace)
+	if apierrors.IsForbidden(err) {
+		d.hidden = err
+		return nil
+	}
+	return err
 }
 
 // node asks a node's daemon.
@@ -50,6 +75,9 @@ func (d daemons) controller(ctx context.Context, node string, q trace.Question) 
 
 // exec asks a daemon, node or controller, in its pods on a node. Node "" stands for all.
 func (d daemons) exec(ctx context.Context, daemon, node string, q trace.Question) ([]byte, error) {
+	if d.hidden != nil {
+		return nil, d.hidden
+	}
 	app := "ovn-dhcp-ipam-" + daemon // the pods' label app.kubernetes.io/name
 	pods, err := d.api.PodsNamed(ctx, d.namespace, app, node)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
@@ -24,6 +25,7 @@ type statusOptions struct {
 	namespace       string // "" stands for all
 	node, network   string
 	troubled, watch bool
+	daemonNamespace string
 	// selects reports whether a pod is listed. nil stands for all.
 	selects func(*corev1.Pod) bool
 }
@@ -31,6 +33,9 @@ type statusOptions struct {
 // listAttachments prints the attachments of pods.
 func listAttachments(ctx context.Context, from cluster, o statusOptions, printer status.Printer) error {
 	l := lister{ctx: ctx, from: from, watching: o.watch, selects: o.selects}
+	if api, ok := from.(*kube.User); ok {
+		l.health = &healthReader{api: api, namespace: o.daemonNamespace}
+	}
 	wanted := func(a status.Attachment) bool {
 		nad := podnet.NADName(a.Network)
 		return (o.network == "" || nad == o.network || strings.HasSuffix(nad, "/"+o.network) && !strings.Contains(o.network, "/")) &&
@@ -59,6 +64,7 @@ type lister struct {
 	watching bool
 	selects  func(*corev1.Pod) bool
 	problems status.Problems
+	health   *healthReader   // nil for a directory
 	served   map[string]bool // NADs
 	unread   []string
 }
@@ -124,7 +130,11 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 	if l.selects != nil && !l.selects(pod) {
 		return nil
 	}
-	return slices.DeleteFunc(status.Of(pod, l.isServed, l.problems), func(a status.Attachment) bool { return !wanted(a) })
+	found := status.Of(pod, l.isServed, l.problems)
+	for i := range found {
+		found[i].Problems = append(found[i].Problems, l.daemonProblems(pod.Spec.NodeName)...)
+	}
+	return slices.DeleteFunc(found, func(a status.Attachment) bool { return !wanted(a) })
 }
 
 // watchPause is the time between the end of a watch and the next one.

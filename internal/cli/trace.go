@@ -45,6 +45,9 @@ func traceAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 	if err != nil {
 		return err
 	}
+	if err := d.locate(ctx); err != nil {
+		return err
+	}
 	var traces []tracedAttachment
 	for _, key := range keys {
 		e := collect(ctx, from, d, pod, key, o.packet)
@@ -159,6 +162,9 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 	var err error
 	if e.NADConfig, err = from.NADConfig(ctx, namespace, name); err != nil {
 		e.NADError = fmt.Errorf("NetworkAttachmentDefinition %s/%s: %w", namespace, name, err)
+	}
+	if owner := from.NADOwner(ctx, namespace, name); owner != nil && owner.Kind == "ClusterUserDefinedNetwork" {
+		e.NADOwner = owner.Name
 	}
 	d.pluginType = cmp.Or(d.pluginType, pluginTypeOf(e.NADConfig))
 	e.PluginType = d.pluginType

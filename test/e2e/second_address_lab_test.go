@@ -32,6 +32,7 @@ func TestSecondAddressKeepsLease(t *testing.T) {
 	defer announce.Wait()
 	defer cancel()
 	w.told(v.pod, "PortSecurityDropped", virtual+" beside")
+	w.reports(0, w.traceArgs(v.pod, 0), "the guest also used "+virtual, "nothing has failed")
 	if diff := w.unlike(v, podnet.StateBound, v.addr); diff != "" {
 		t.Errorf("port with a second address (-want +got):\n%s", diff)
 	}

@@ -117,12 +117,7 @@ func TestStatus(t *testing.T) {
 	}, metav1.CreateOptions{})
 	w.must(err)
 	// "trace" asks the daemon by an exec in this pod, which fails without a kubelet.
-	daemon := w.Pod("ovn-dhcp-ipam", "node-x", 0, "")
-	daemon.Labels = map[string]string{"app.kubernetes.io/name": "ovn-dhcp-ipam-node"}
-	w.must(w.PutPod(daemon))
-	daemon.Status.Phase = corev1.PodRunning
-	_, err = w.api.Client.CoreV1().Pods(daemon.Namespace).UpdateStatus(t.Context(), daemon, metav1.UpdateOptions{})
-	w.must(err)
+	w.daemonPod("ovn-dhcp-ipam", "node", true, true)
 
 	bin, err := binaries()
 	w.must(err)
@@ -139,7 +134,7 @@ func TestStatus(t *testing.T) {
 		pods    []string
 		unread  int
 		binding string
-	}{"boss": {[]string{"late", "waiting", "web"}, 0, status.BindingBound}, "reader": {[]string{"late", "web"}, 2, ""}} {
+	}{"boss": {[]string{"late", "waiting", "web"}, 0, status.BindingBound}, "reader": {[]string{"late", "web"}, 3, ""}} {
 		out, err := run(user, "status", "-A", "--node", node, "-o", "json")
 		var list struct {
 			Items  []status.Attachment
@@ -187,4 +182,6 @@ func TestStatus(t *testing.T) {
 	if out, err := run("boss", "trace", "pod", "default/web"); err == nil || !strings.Contains(out, "FAILED   node daemon") || !strings.Contains(out, "exec in pod ovn-dhcp-ipam/node-x") {
 		t.Errorf("trace without a kubelet: %v\n%s", err, out)
 	}
+	w.findsDaemonsElsewhere(run)
+	w.tracesWrongVLANOfCUDN()
 }

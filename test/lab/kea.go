@@ -84,6 +84,22 @@ func (l *Lab) startKea(ctx context.Context, version int, config map[string]any) 
 	return k, k.Start(ctx)
 }
 
+// SetLeaseTime restarts the DHCPv4 server with another duration of leases.
+func (k *Kea) SetLeaseTime(ctx context.Context, lease time.Duration) error {
+	data, err := os.ReadFile(k.configFile())
+	if err != nil {
+		return err
+	}
+	data = regexp.MustCompile(`"valid-lifetime":\d+`).ReplaceAll(data, fmt.Appendf(nil, `"valid-lifetime":%.0f`, lease.Seconds()))
+	if err := os.WriteFile(k.configFile(), data, 0o644); err != nil {
+		return err
+	}
+	if err := k.Stop(); err != nil {
+		return err
+	}
+	return k.Start(ctx)
+}
+
 // Start starts Kea again after Stop, with the leases that it had then.
 func (k *Kea) Start(ctx context.Context) (err error) {
 	started := strings.ToUpper(strings.TrimPrefix(k.program, "kea-")) + "_STARTED"

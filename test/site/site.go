@@ -217,7 +217,7 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 		return err
 	}
 	args := slices.Concat(command, source, s.formArgs(),
-		[]string{"--node-name", n.Name, "--cluster-id", "site", "--state-dir", s.StateDir(i), "--log-level", "debug"}, s.options.NodeArgs)
+		[]string{"--node-name", n.Name, "--cluster-id", "site", "--state-dir", s.StateDir(i), "--cni-bin-dir", s.options.Bin, "--log-level", "debug"}, s.options.NodeArgs)
 	args = slices.Concat(s.options.NodeWrapper, []string{s.binary("ovn-dhcp-ipam")}, s.supported(args))
 	if clock := s.clocks[i]; clock != nil {
 		args = append(clock.Command(), args...)
