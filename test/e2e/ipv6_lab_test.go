@@ -391,6 +391,11 @@ func TestKeaDHCPv6(t *testing.T) {
 	if holder := kea.Holder(first); holder != "00:03:00:01:"+pod.mac.String() {
 		t.Errorf("%s is leased to %q", first, holder)
 	}
+	w.in(pod.netns, "ip", "-6", "addr", "flush", "dev", "net1", "scope", "global")
+	await("a flushed address that a renewal restores", func() bool {
+		return strings.Contains(w.in(pod.netns, "ip", "-6", "addr"), first.String()+"/")
+	})
+	await("the restored address in the annotation", func() bool { return leased() == first })
 	await("leases that are prolonged", func() bool { return kea.Granted(first) > 4 })
 	if now := leased(); now != first {
 		t.Errorf("the pod has %v, and had %v", now, first)
