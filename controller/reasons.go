@@ -39,8 +39,7 @@ const (
 	ReasonFlood = problem.ReasonFlood // "TooManyAddresses"
 	// ReasonNotBound: OVN has not bound a pod's port on the pod's node.
 	ReasonNotBound = problem.ReasonNotBound // "PortNotBound"
-	// ReasonInvalidPolicy: a MultiNetworkPolicy is invalid. Until that changes, nothing is allowed
-	// to the pods that it selects.
+	// ReasonInvalidPolicy: a MultiNetworkPolicy is invalid. The message says what is enforced.
 	ReasonInvalidPolicy = problem.ReasonInvalidPolicy // "InvalidPolicy"
 	// ReasonInvalidQoS: a NetworkQoS is invalid and has no effect.
 	ReasonInvalidQoS = problem.ReasonInvalidQoS // "InvalidNetworkQoS"

@@ -97,6 +97,7 @@ func (l *lister) begin(namespace string) {
 
 // directory is a cluster whose objects no API server has validated.
 type directory interface {
+	SetPluginType(pluginType string)
 	FileProblems() []string
 	ObjectProblems(namespace string) []string
 }

@@ -69,6 +69,9 @@ func (c *traceCommand) run(ctx context.Context, args []string) error {
 	if c.tools.pod != "" && (api == nil || strings.Count(c.tools.pod, "/") != 2) {
 		return fmt.Errorf("flag --ovn-pod: %q: must be NAMESPACE/POD/CONTAINER, and needs the Kubernetes API", c.tools.pod)
 	}
+	if dir, ok := from.(directory); ok {
+		dir.SetPluginType(c.daemons.pluginType)
+	}
 	c.tools.api = api
 	c.daemons.api = api
 	if api == nil {

@@ -123,7 +123,7 @@ func (d *Dir) takeUntold() map[Key]bool {
 }
 
 func isObjectFile(name string) bool {
-	return !strings.HasPrefix(name, ".") && slices.Contains([]string{".json", ".yaml", ".yml"}, filepath.Ext(name))
+	return !strings.HasPrefix(name, ".") && slices.Contains([]string{".json", ".yaml", ".yml"}, strings.ToLower(filepath.Ext(name)))
 }
 
 // read reads one file, if it has changed. The caller holds d.mu.
@@ -158,6 +158,8 @@ func load(path string) file {
 	switch {
 	case err != nil:
 		return unreadable(err.Error())
+	case filepath.Ext(path) != strings.ToLower(filepath.Ext(path)): // kubectl skips it, too
+		return unreadable("the file is ignored: its extension must be in lower case")
 	case !info.Mode().IsRegular():
 		return unreadable("it is not a regular file")
 	case info.Size() > maxFileSize:

@@ -14,7 +14,6 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cudn"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Limits to what is reported of one file.
@@ -37,7 +36,7 @@ func (f *file) report(format string, args ...any) {
 		f.problems = append(f.problems, "further problems are not shown")
 	}
 	if len(f.problems) < maxProblems {
-		f.problems = append(f.problems, podnet.Printable(fmt.Sprintf("%.*s", maxProblemLength, fmt.Sprintf(format, args...))))
+		f.problems = append(f.problems, fmt.Sprintf("%.*s", maxProblemLength, fmt.Sprintf(format, args...)))
 	}
 }
 
@@ -162,5 +161,5 @@ func (f *file) keep(previous map[Key]entry) {
 	if len(kept) > maxProblems {
 		kept = append(kept[:maxProblems], "and more")
 	}
-	f.problems = append(f.problems, podnet.Printable("until you fix the file, the last good version stays in effect for "+strings.Join(kept, ", ")))
+	f.problems = append(f.problems, "until you fix the file, the last good version stays in effect for "+strings.Join(kept, ", "))
 }

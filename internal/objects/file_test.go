@@ -329,3 +329,9 @@ func TestWarningsOfTheNodeAreShown(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestUpperCaseExtensionIsReported(t *testing.T) {
+	dir := t.TempDir()
+	put(t, dir, "p.YAML", policyYAML)
+	wantProblem(t, open(t, dir).FileProblems(), "file p.YAML: the file is ignored: its extension must be in lower case")
+}

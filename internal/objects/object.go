@@ -44,7 +44,7 @@ func newEntry(object *unstructured.Unstructured) (_ entry, flaws []string, _ err
 		object.SetNamespace("")
 	} else if object.GetNamespace() == "" {
 		if len(flaws) > 0 { // one of them may be the namespace
-			return entry{}, flaws, errors.New("field metadata.namespace must be set")
+			return entry{}, flaws, errors.New("it has invalid fields and no metadata.namespace")
 		}
 		object.SetNamespace(corev1.NamespaceDefault)
 	}

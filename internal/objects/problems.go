@@ -32,6 +32,9 @@ func (d *Dir) FileProblems() []string {
 			}
 		}
 	}
+	for i := range problems {
+		problems[i] = podnet.Printable(problems[i])
+	}
 	slices.Sort(problems)
 	return problems
 }

@@ -42,7 +42,7 @@ func (p *yamlParser) parse(text []byte, line int) (any, []duplicate, error) {
 		return nil, nil, shiftLine(err, line)
 	}
 	if err := decoder.Decode(new(yamlv3.Node)); !errors.Is(err, io.EOF) {
-		return nil, nil, errors.New(`text follows the end of the document; check the indentation, and separate objects with a line "---"`)
+		return nil, nil, errors.New(`text follows the end of the document; check the indentation, end lines with LF or CRLF, and separate objects with a line "---"`)
 	}
 	if err := p.charge(&root, 0); err != nil {
 		return nil, nil, err
@@ -57,7 +57,7 @@ func (p *yamlParser) parse(text []byte, line int) (any, []duplicate, error) {
 func (p *yamlParser) charge(node *yamlv3.Node, depth int) error {
 	p.budget -= nodeSize + len(node.Value)
 	if p.budget < 0 {
-		return fmt.Errorf("with its aliases expanded, the file exceeds the limit of %d MiB in memory", maxExpandedSize>>20)
+		return fmt.Errorf("the file's values, with any aliases expanded, exceed the limit of %d MiB", maxExpandedSize>>20)
 	}
 	if depth > maxDepth {
 		return fmt.Errorf("values or aliases are nested more than %d levels deep", maxDepth)
