@@ -83,6 +83,9 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 		CNIConfig:  c.config, CNIArgs: c.cniArgs, Args: c.args,
 		Conf: conf, HWAddr: mac, Bandwidth: limits, HostName: leases.HostName(pod, g.VM), Source: address, Guest: g,
 	}
+	if err := p.applySelection(ctx, a, pod); err != nil {
+		return nil, nil, err
+	}
 	a.SandboxKey = vswitch.SandboxKeyFor(pod, limits)
 	if conf.DHCP.HasIPv6() && (address == state.SourcePodLease && podif.KernelHasIPv6() || a.VM != "" && a.WatchesPort()) {
 		a.IPv6, a.Router = &state.IPv6{Mode: conf.DHCP.IPv6, Addrs: g.Entry.IPv6()}, conf.AllowDHCPServer

@@ -38,3 +38,24 @@ func TestRequestOf(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestOfReadsRuntimeConfig(t *testing.T) {
+	const mac = "02:00:00:00:00:01"
+	request, _, err := requestOf(&corev1.Pod{}, "infra/lan", call{config: []byte(`{"runtimeConfig":{"mac":"` + mac + `"}}`)})
+	if err != nil || request.MAC.String() != mac {
+		t.Errorf("requestOf() = %v, %v, want %s", request, err, mac)
+	}
+}
+
+func TestElementFor(t *testing.T) {
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Annotations: map[string]string{
+		defaultNetworkAnnotation:   `[{"name":"lan","eth0":1}]`,
+		podnet.SelectionAnnotation: `[{"name":"wan","ip":1},{"name":"lan","net2":1},{"name":"lan","net3":1}]`,
+	}}}
+	for _, ifname := range []string{"eth0", "net2", "net3"} {
+		ignored, err := elementFor(pod, "shop/lan", ifname).Check()
+		if err != nil || len(ignored) != 1 || !strings.Contains(ignored[0], ifname) {
+			t.Errorf("%s: Check() = %q, %v, want the field of that name", ifname, ignored, err)
+		}
+	}
+}

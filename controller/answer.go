@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixsocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
@@ -93,7 +94,8 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 		NADProblems: l.problems.Messages(object.NAD(k.NAD())),
 		Policies:    l.state.Policies(k),
 	}
-	delete(out.NADProblems, ReasonUnknownKey) // it refuses nothing
+	delete(out.NADProblems, ReasonUnknownKey)     // it refuses nothing
+	delete(out.Problems, selection.ReasonIgnored) // trace would report it as a refusal of the port
 	if err := l.zone.err(); err != nil {
 		out.ZoneError = err.Error()
 	}

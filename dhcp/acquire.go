@@ -4,6 +4,7 @@
 package dhcp
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -107,11 +108,18 @@ func newExchange(c conn, cfg Config) *exchange {
 
 func acquire(ctx context.Context, c conn, cfg Config) (Lease, error) {
 	x := newExchange(c, cfg)
+	if !x.cfg.accepts(x.cfg.former) {
+		x.cfg.former = netip.Prefix{}
+	}
 	if former := x.cfg.former; former.IsValid() {
 		x.cfg.RequestedAddr = former.Addr()
 	}
 	for {
+		x.cfg.RequestedAddr = cmp.Or(x.cfg.RequiredAddr, x.cfg.RequestedAddr)
 		lease, err := x.attempt(ctx)
+		if _, other := errors.AsType[*OtherAddressError](err); other {
+			return Lease{}, err
+		}
 		refused, isRefusal := errors.AsType[*refusal](err)
 		taken, isTaken := errors.AsType[*conflict](err)
 		if isRefusal || isTaken {
@@ -176,18 +184,40 @@ func (x *exchange) discover(ctx context.Context) (Lease, error) {
 }
 
 // solicitOffer sends a DISCOVER up to tries times (0: until ctx ends), and returns the first usable OFFER.
+// It prefers a later one of the required address.
 func (x *exchange) solicitOffer(ctx context.Context, tries int) (Lease, error) {
-	return x.ask(ctx, question{addr: x.cfg.RequestedAddr}, tries)
+	offer, err := x.ask(ctx, question{addr: x.cfg.RequestedAddr}, tries)
+	if err != nil || x.cfg.accepts(offer.Addr) {
+		return offer, err
+	}
+	return x.awaitRequired(ctx, offer), nil
 }
 
 // requestOffer goes from SELECTING to BOUND.
 func (x *exchange) requestOffer(ctx context.Context, offer Lease) (Lease, error) {
-	if x.cfg.Selected != nil {
-		if err := x.cfg.Selected(offer.since(x.cfg.now())); err != nil {
-			return Lease{}, fmt.Errorf("recording the offer of %s: %w", offer.Addr, err)
-		}
+	if !x.cfg.accepts(offer.Addr) {
+		return Lease{}, x.otherAddress(offer)
 	}
-	return x.ask(ctx, question{requested: true, addr: offer.Addr.Addr(), server: offer.Server}, requestTries)
+	if err := x.selectOffer(offer); err != nil {
+		return Lease{}, err
+	}
+	lease, err := x.ask(ctx, question{requested: true, addr: offer.Addr.Addr(), server: offer.Server}, requestTries)
+	if err != nil || x.cfg.accepts(lease.Addr) {
+		return lease, err
+	}
+	// The server has granted another address than it offered, so that is the one to release.
+	return Lease{}, errors.Join(x.otherAddress(lease), x.selectOffer(lease))
+}
+
+// selectOffer calls Config.Selected.
+func (x *exchange) selectOffer(offer Lease) error {
+	if x.cfg.Selected == nil {
+		return nil
+	}
+	if err := x.cfg.Selected(offer.since(x.cfg.now())); err != nil {
+		return fmt.Errorf("select the offer of %s: %w", offer.Addr, err)
+	}
+	return nil
 }
 
 // message returns a message with the options that DISCOVER, REQUEST and INFORM share.

@@ -76,7 +76,7 @@ func (x *exchange) solicit(ctx context.Context) (Lease, error) {
 	}
 	if x.cfg.Selected != nil {
 		if err := x.cfg.Selected(offer.since(x.cfg.now())); err != nil {
-			return Lease{}, fmt.Errorf("recording the offer of %s: %w", offer.Addr, err)
+			return Lease{}, fmt.Errorf("select the offer of %s: %w", offer.Addr, err)
 		}
 	}
 	return x.ask6(ctx, question6{kind: dhcpv6.MessageTypeRequest, addr: offer.Addr.Addr(), server: offer.ServerID}, requestTries6)

@@ -34,6 +34,9 @@ type Config struct {
 	// RequestedAddr is the address to ask for (option 50), such as one that the
 	// client had before. The server may give another one. Optional.
 	RequestedAddr netip.Addr
+	// RequiredAddr is the only address that the client takes, also after it has lost a lease. It overrides
+	// RequestedAddr. If servers offer only others, the error is an *OtherAddressError. Optional, and only for DHCPv4.
+	RequiredAddr netip.Addr
 	// Options are further options to send, by code. They can't include options
 	// that the protocol itself uses, or that have a field here.
 	Options map[uint8][]byte
@@ -42,6 +45,7 @@ type Config struct {
 	Request []uint8
 	// Selected, if set, is called with each offer before it is requested. So the lease can be
 	// given back even if the process ends before the server answers. An error ends the Acquire.
+	// It is also called with a lease that a server grants in place of RequiredAddr.
 	Selected func(offer Lease) error
 	// Probe makes the client ask by ARP whether another station uses the address before
 	// it takes it, and decline the lease if so (RFC 2131, 4.4.1; RFC 5227). This takes
@@ -91,6 +95,9 @@ func (c Config) Check() error {
 	}
 	if a := c.RequestedAddr; a.IsValid() && (c.IPv6 && !isHost6(a) || !c.IPv6 && !IsHost(a)) {
 		return fmt.Errorf("requested address %s is not a host address of the right IP version", a)
+	}
+	if a := c.RequiredAddr; a.IsValid() && (c.IPv6 || !IsHost(a)) {
+		return fmt.Errorf("required address %s is not a host address for DHCPv4", a)
 	}
 	if len(c.Request) > 255 {
 		return errors.New("more than 255 options requested")

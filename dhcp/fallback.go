@@ -48,6 +48,9 @@ func (x *exchange) discoverWithFallback(ctx context.Context) (Lease, error) {
 	// This is INIT-REBOOT. After a DISCOVER, ISC dhcpd would hold the offered address for the fallback.
 	held := netip.PrefixFrom(wanted, offer.Addr.Bits())
 	lease, err := fallback.ask(ctx, question{requested: true, addr: wanted, held: held}, fallbackTries)
+	if err != nil && !x.cfg.accepts(offer.Addr) {
+		return Lease{}, x.otherAddress(offer) // even if ctx has ended: the server was not silent
+	}
 	if _, refused := errors.AsType[*refusal](err); refused || errors.Is(err, errUnanswered) {
 		return x.requestOffer(ctx, offer)
 	}

@@ -124,7 +124,7 @@ func TestDiskFullAcquire(t *testing.T) {
 	onStage(t, func(s *stage) {
 		s.noteUnwritten()
 		s.breakDisk()
-		if _, err := s.k.Acquire(s.t.Context(), "a", client()); err == nil || !strings.Contains(err.Error(), "recording the offer of 192.0.2.77/24: record a: ") {
+		if _, err := s.k.Acquire(s.t.Context(), "a", client()); err == nil || !strings.Contains(err.Error(), "select the offer of 192.0.2.77/24: record a: ") {
 			t.Errorf("error %v", err)
 		}
 		s.until(time.Now().Add(24 * time.Hour))

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"time"
 )
 
@@ -121,6 +122,7 @@ type identity struct {
 	Probe        bool               `json:"probe,omitempty"`
 	Guest        bool               `json:"guest,omitempty"`
 	IPv6         bool               `json:"ipv6,omitempty"`
+	RequiredAddr netip.Addr         `json:"required_addr,omitzero"`
 	// Data is Client.Data.
 	Data json.RawMessage `json:"data,omitempty"`
 }
@@ -131,6 +133,7 @@ func newIdentity(c Client, netnsID string) identity {
 		Netns: c.Netns, NetnsID: netnsID, IfName: c.IfName,
 		HardwareAddr: hexBytes(cfg.HardwareAddr), ClientID: cfg.ClientID, HostName: cfg.HostName,
 		Options: map[uint8]hexBytes{}, Request: cfg.Request, Probe: cfg.Probe, Guest: c.Guest, IPv6: cfg.IPv6, Data: c.Data,
+		RequiredAddr: cfg.RequiredAddr,
 	}
 	for code, value := range cfg.Options {
 		id.Options[code] = value
@@ -142,6 +145,7 @@ func (id identity) config() Config {
 	cfg := Config{
 		HardwareAddr: []byte(id.HardwareAddr), ClientID: id.ClientID, HostName: id.HostName,
 		Options: map[uint8][]byte{}, Request: id.Request, Probe: id.Probe, IPv6: id.IPv6,
+		RequiredAddr: id.RequiredAddr,
 	}
 	for code, value := range id.Options {
 		cfg.Options[code] = value

@@ -23,6 +23,8 @@ type question struct {
 	requested bool
 	// addr is the address to ask for; the zero Addr for any.
 	addr netip.Addr
+	// exact tells that only an answer with addr counts.
+	exact bool
 	// server is the only server whose answer counts. It is the zero Addr if any
 	// server's answer counts: after a DISCOVER, in INIT-REBOOT and in REBINDING.
 	server netip.Addr
@@ -100,7 +102,11 @@ func (q question) parseReply(frame []byte) (Lease, error) {
 	if err != nil {
 		return Lease{}, err
 	}
-	if q.held.IsValid() && lease.Addr.Addr() != q.held.Addr() && !q.moves {
+	if q.exact && lease.Addr.Addr() != q.addr {
+		return Lease{}, discard("with another address than the required one")
+	}
+	mayMove := q.moves && q.client.accepts(lease.Addr)
+	if q.held.IsValid() && lease.Addr.Addr() != q.held.Addr() && !mayMove {
 		return Lease{}, &refusal{server: server, text: "granted " + lease.Addr.Addr().String() + " instead"}
 	}
 	lease.Server, lease.ServerHW = server, from

@@ -316,7 +316,9 @@ func (k *Keeper) startOver(c *claim, r record) error {
 	if silence, ok := errors.AsType[*SilenceError](err); ok && silence.Conflict != "" {
 		asked = k.Now().Add(declineWait) // the try may have ended before that time had passed
 	}
-	if _, refused := errors.AsType[*refusal](err); refused != c.entry.progress.refused {
+	_, nak := errors.AsType[*refusal](err)
+	_, other := errors.AsType[*OtherAddressError](err)
+	if refused := nak || other; refused != c.entry.progress.refused {
 		c.entry.progress.refused, c.entry.progress.failures = refused, 0
 	}
 	c.entry.failed(asked)

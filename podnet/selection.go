@@ -29,6 +29,12 @@ type Selection struct {
 	NADKey string `json:"-"`
 }
 
+// element is a Selection as Multus reads it, which still accepts the former name of the field interface.
+type element struct {
+	Selection
+	InterfaceRequest any `json:"interfaceRequest"`
+}
+
 // ParseSelections parses the value of a pod's SelectionAnnotation: a JSON list, or a
 // comma-separated list of [namespace/]name[@interface]. Elements without a namespace get the pod's.
 func ParseSelections(value, podNamespace string) ([]Selection, error) {
@@ -38,8 +44,14 @@ func ParseSelections(value, podNamespace string) ([]Selection, error) {
 	}
 	var selections []Selection
 	if strings.HasPrefix(value, "[") {
-		if err := json.Unmarshal([]byte(value), &selections); err != nil {
+		var elements []element
+		if err := json.Unmarshal([]byte(value), &elements); err != nil {
 			return nil, fmt.Errorf("annotation %s is not a JSON list of network selection elements: %w", SelectionAnnotation, err)
+		}
+		for _, e := range elements {
+			former, _ := e.InterfaceRequest.(string)
+			e.Interface = cmp.Or(e.Interface, former)
+			selections = append(selections, e.Selection)
 		}
 	} else {
 		for item := range strings.SplitSeq(value, ",") {

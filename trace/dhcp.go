@@ -104,6 +104,8 @@ func (a *attachment) onStoredLease() bool {
 func lookAtLease(a *attachment) Finding {
 	const answers = "look for the pod's MAC address in the DHCP server's log"
 	switch {
+	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Mismatch != "":
+		return failed("make ips in the pod's network selection agree with the DHCP server's reservation and subnet: see docs/fixed-address.md", "%s", a.add.DHCP.Mismatch)
 	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Refusals > 0:
 		return failed(answers+"; another server or client may have the address", "the DHCP server refuses the pod: %d NAK, the last: %s", a.add.DHCP.Refusals, a.add.DHCP.Refusal)
 	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Conflict != "":

@@ -136,6 +136,10 @@ func TestDiagnose(t *testing.T) {
 			failing(e, StepAcquireLease, "x")
 			e.Node.Add.DHCP = &Exchange{Refusals: 3, Refusal: "go away"}
 		}, "lease", "3 NAK, the last: go away"},
+		"another address than requested": {func(e *Evidence) {
+			failing(e, StepAcquireLease, "x")
+			e.Node.Add.DHCP = &Exchange{Mismatch: "requested 10.0.0.9"}
+		}, "lease", "requested 10.0.0.9"},
 		"declined": {func(e *Evidence) {
 			failing(e, StepAcquireLease, "x")
 			e.Node.Add.DHCP = &Exchange{Conflict: "10.1.192.9"}

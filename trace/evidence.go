@@ -168,6 +168,8 @@ type Exchange struct {
 	Refusal  string `json:"refusal,omitempty"`
 	// Conflict describes the last address that was declined.
 	Conflict string `json:"conflict,omitempty"`
+	// Mismatch says what a server has offered in place of the address that the pod requests.
+	Mismatch string `json:"mismatch,omitempty"`
 	// Received counts the frames of any kind that came in meanwhile.
 	Received uint64 `json:"received"`
 }

@@ -174,7 +174,7 @@ var codes = map[string]uint{
 // error codes, are all documented, and that the documentation has no others.
 func TestErrors(t *testing.T) {
 	known := map[string]bool{"1": true} // the CNI library returns it for an unsupported version
-	for _, value := range constants(t, regexp.MustCompile(`^[rR]eason[A-Z]`), "cniserver", "controller", "networks", "podnet") {
+	for _, value := range constants(t, regexp.MustCompile(`^[rR]eason[A-Z]`), "cniserver", "controller", "networks", "podnet", "internal/selection") {
 		known[value] = true
 	}
 	for _, value := range constants(t, regexp.MustCompile(`^[eE]rr(NotAvailable|Limited)$`), "cniserver") {

@@ -24,6 +24,9 @@ func TestExternalDHCP(t *testing.T) {
 	call := w.Attach("ADD", pod, w.lan, netns)
 	before := w.snapshot(0)
 	w.refused(0, call, 999, "acquire lease", plugin) // the daemon isn't running
+	fixed := call
+	fixed.Args += ";IP=10.1.192.150"
+	w.refused(0, fixed, 7, "--dhcp", "can't request 10.1.192.150")
 	w.nothingLeft(0, before)
 
 	daemon := w.Lab.Nodes[0].Command(t.Context(), plugin, "daemon", "-timeout", "1s")

@@ -23,9 +23,9 @@ const cni = "cniserver/internal/"
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.
 var allowed = map[string][]string{
-	"controller":                    {"controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics"},
+	"controller":                    {"controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/selection"},
 	"controller/internal/ownership": {"controller/internal/derive", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
-	"controller/internal/derive":    {"controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/nadconfig"},
+	"controller/internal/derive":    {"controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/nadconfig", "internal/selection"},
 	"controller/internal/problem":   {"controller/internal/object", "controller/internal/collections"},
 	"controller/internal/rowgroup":  {"controller/internal/object", "controller/policy", "podnet"},
 	"controller/internal/fixture":   {"controller/internal/object", "sbdb"},
@@ -39,10 +39,10 @@ var allowed = map[string][]string{
 	cni + "fault":        {},
 	cni + "state":        {cni + "cnierr", cni + "netdev", "cniserver/watcher", "dhcp", "internal/keylock", "internal/store", "podnet"},
 	cni + "cniresult":    {cni + "cnierr", cni + "netdev", cni + "state", "dhcp", "podnet"},
-	cni + "podapi":       {cni + "cnierr", cni + "state", "cniserver/watcher", "dhcp", "podnet", "internal/podevent", "internal/podnic"},
+	cni + "podapi":       {cni + "cnierr", cni + "state", "cniserver/watcher", "dhcp", "podnet", "internal/podevent", "internal/podnic", "internal/selection"},
 	cni + "vswitch":      {cni + "cnierr", cni + "netdev", cni + "state", "cniserver/wire", "dhcp", "internal/keylock", "internal/ovsdb", "models/ovs", "podnet"},
 	cni + "podif":        {cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio"},
-	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "vfio"},
+	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "vfio", "internal/selection"},
 	cni + "ipv6":         {cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet"},
 	cni + "guest":        {"internal/ether", cni + "ipv6", cni + "leases", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet"},
 	cni + "diag":         {cni + "leases", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace"},
@@ -50,7 +50,7 @@ var allowed = map[string][]string{
 	"cniserver": {
 		cni + "cnierr", cni + "cniresult", cni + "diag", cni + "fault", cni + "guest", cni + "ipv6",
 		cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch",
-		"cniserver/wire", "dhcp", "internal/metrics", "internal/nadconfig", "internal/podevent", "internal/store", "internal/unixsocket", "podnet", "trace", "vfio",
+		"cniserver/wire", "dhcp", "internal/metrics", "internal/nadconfig", "internal/podevent", "internal/selection", "internal/store", "internal/unixsocket", "podnet", "trace", "vfio",
 	},
 
 	"cniserver/watcher":       {"dhcp", "podnet", "internal/ether"},
@@ -77,6 +77,7 @@ var allowed = map[string][]string{
 	"internal/installation":   {"podnet", "deploy/crds"},
 	"internal/preflight":      {"internal/nadconfig", "podnet", "internal/installation"},
 	"internal/cli":            {"internal/nadconfig", "cniserver/wire", "internal/installation", "internal/kube", "internal/nadconfig", "internal/objects", "internal/ovsdb", "internal/podnic", "internal/preflight", "podnet", "status", "trace"},
+	"internal/selection":      {"podnet", "internal/spelling"},
 	"internal/store":          {"internal/keylock"},
 	"test":                    {"test/image", "test/lab", "test/site", "test/kube", "test/kubevirt", "test/kubelet"},
 	"test/bench":              {"test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "test/kubevirt", "dhcp", "podnet"}, // it acts as a guest

@@ -11,6 +11,7 @@ import (
 
 	ktypes "k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -76,6 +77,9 @@ func (r *RecentAdds) EndStep(a *state.Add, name string, took time.Duration, err 
 		}
 		add.Ended, add.Error = time.Now(), errorText(err)
 		add.ReportedOnPod = new(errors.Is(err, ErrReportedOnPod))
+		if leases.IsMismatch(err) {
+			add.DHCP = &trace.Exchange{Mismatch: add.Error}
+		}
 		if silence, ok := errors.AsType[*dhcp.SilenceError](err); ok {
 			add.DHCP = &trace.Exchange{Refusals: silence.NAKs, Refusal: silence.NAK, Conflict: silence.Conflict, Received: silence.Received}
 		}

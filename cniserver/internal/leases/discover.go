@@ -13,7 +13,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/fault"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -26,10 +25,11 @@ func (m *Manager) discover(ctx context.Context, a *state.Add) error {
 		return err
 	}
 	cfg.RequestedAddr = a.Former
+	cfg.RequiredAddr = a.RequiredAddr
 	var offered netip.Addr
 	cfg.Selected = func(offer dhcp.Lease) error {
 		offered = offer.Addr.Addr()
-		return fault.Inject("offer selected")
+		return checkOffer(a, offer)
 	}
 	ask := func(ctx context.Context, netns, ifname string) (err error) {
 		a.Lease, err = m.keeper.Discover(ctx, a.Key(), dhcp.Client{Netns: netns, IfName: ifname, Config: cfg})

@@ -15,7 +15,6 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/fault"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -75,6 +74,13 @@ func NewManager(cfg Config) *Manager {
 // Acquire gets a lease for the pod's interface, which the keeper then keeps. For a guest it may
 // only find out the guest's address: see state.AddressSource.
 func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
+	if a.RequiredAddr.IsValid() {
+		return m.acquireRequired(ctx, a)
+	}
+	return m.acquire(ctx, a)
+}
+
+func (m *Manager) acquire(ctx context.Context, a *state.Add) error {
 	switch {
 	case a.Source == state.SourceDiscovered:
 		return m.acquireForGuest(ctx, a, m.discover)
@@ -93,10 +99,11 @@ func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
 		return err
 	}
 	cfg.Probe = m.probe
+	cfg.RequiredAddr = a.RequiredAddr
 	if !a.Lease.Addr.IsValid() {
 		cfg.RequestedAddr = m.fromController(ctx, a).Former
 	}
-	cfg.Selected = func(dhcp.Lease) error { return fault.Inject("offer selected") }
+	cfg.Selected = func(offer dhcp.Lease) error { return checkOffer(a, offer) }
 	a.Lease, err = m.keeper.Acquire(ctx, a.Key(), dhcp.Client{Netns: a.Netns, IfName: a.IfName, Config: cfg})
 	if err != nil {
 		return fmt.Errorf("DHCP on %s: %w", a.Segment(), err)
@@ -240,6 +247,7 @@ func (m *Manager) Resume(ctx context.Context, a state.Attachment) error {
 	if err != nil {
 		return err
 	}
+	client.RequiredAddr = a.RequiredAddr
 	client.Probe = m.probe && !a.Answered
 	if a.Answered && !ok {
 		return m.Reacquire(ctx, a, client)

@@ -12,7 +12,6 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/fault"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -38,6 +37,7 @@ func answeredClient(a state.Attachment, cfg dhcp.Config) dhcp.Client {
 	if !slices.Contains(cfg.Request, optionNTP) {
 		cfg.Request = append(slices.Clone(cfg.Request), optionNTP)
 	}
+	cfg.RequiredAddr = a.RequiredAddr
 	return dhcp.Client{Netns: a.Netns, IfName: a.IfName, Guest: true, Config: cfg}
 }
 
@@ -60,7 +60,7 @@ func (m *Manager) keepForGuest(ctx context.Context, a *state.Add) error {
 			return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf(
 				"ipam.answer: %q needs leases of at least %v, but DHCP server %s offers %v", podnet.AnswerOVN, shortestLease, offer.Server, period))
 		}
-		return fault.Inject("offer selected")
+		return checkOffer(a, offer)
 	}
 	if a.Lease, err = m.keeper.Acquire(ctx, a.Key(), answeredClient(a.Attachment, cfg)); err != nil {
 		return fmt.Errorf("DHCP for virtual machine %s on %s: %w", a.VM, a.Segment(), err)

@@ -114,6 +114,9 @@ func (m *Manager) checkStored(ctx context.Context, a *state.Add, lease dhcp.Leas
 	if silence.NAKs > 0 {
 		return errors.New("a DHCP server refuses the machine")
 	}
+	if !satisfies(a, lease) {
+		return errors.New("the pod requests another address or prefix length with ips")
+	}
 	least := leastLeft
 	if a.Answered {
 		least = leastLeftAnswered

@@ -5,6 +5,8 @@ package podapi
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,6 +14,7 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -54,7 +57,10 @@ func (r *Reader) ListAll(ctx context.Context) ([]*corev1.Pod, error) {
 
 // Problems returns what the controller has reported on a pod during an ADD, each as "reason: message".
 func (r *Reader) Problems(ctx context.Context, a *state.Add) ([]string, error) {
-	return r.api.PodProblems(ctx, a.Namespace, a.Pod, a.Started)
+	problems, err := r.api.PodProblems(ctx, a.Namespace, a.Pod, a.Started)
+	// An ignored field is never why an ADD fails.
+	harmless := func(problem string) bool { return strings.HasPrefix(problem, selection.ReasonIgnored+": ") }
+	return slices.DeleteFunc(slices.Clone(problems), harmless), err
 }
 
 // PodOf returns the pod of an attachment; nil if it is gone, even if a new pod has its name.

@@ -38,6 +38,8 @@ type Add struct {
 	Lease dhcp.Lease
 	// Former is the address that a virtual machine had before; the zero Addr for none.
 	Former netip.Addr
+	// RequiredPrefix is RequiredAddr with the prefix length that the pod requests; the zero Prefix for any length.
+	RequiredPrefix netip.Prefix
 	// Offline says that no server has given Lease to this ADD: it is a stored one, or has no address.
 	Offline bool
 	// Routes are the lease's routes that are in the pod.
@@ -46,6 +48,9 @@ type Add struct {
 
 // WatchesPort reports whether the network's configuration has the daemon listen at a guest's port.
 func (a *Add) WatchesPort() bool { return a.Conf.Learn != podnet.LearnOff || a.Answered }
+
+// IsMigrationTarget reports whether a running guest is to migrate to the pod, with or without this NIC.
+func (a *Add) IsMigrationTarget() bool { return a.Guest.Target || a.Guest.Migrating }
 
 // Guest is what a virtual machine's other pods say about it.
 type Guest struct {

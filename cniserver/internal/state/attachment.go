@@ -5,6 +5,7 @@ package state
 
 import (
 	"net"
+	"net/netip"
 	"time"
 
 	ktypes "k8s.io/apimachinery/pkg/types"
@@ -81,6 +82,8 @@ type Endpoint struct {
 
 // Addressing says how the pod uses its lease, and what it has besides.
 type Addressing struct {
+	// RequiredAddr is the only IPv4 address that the node leases for the attachment; the zero Addr for any.
+	RequiredAddr netip.Addr `json:"required_addr,omitzero"`
 	// DefaultRoute says that the pod takes its default route from the lease.
 	DefaultRoute bool `json:"default_route,omitempty"`
 	// RouteMetric is the metric of the lease's routes in the pod. Later changes of the network's

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -27,6 +28,8 @@ type pod struct {
 	labels     map[string]string
 	created    time.Time
 	annotation string
+	// delegated are the fields of the network selection that need another plugin.
+	delegated []selection.Delegated
 	// vm is the name of the virtual machine that runs in the pod; "" for none.
 	vm string
 	// origin is the "namespace/name" of another machine that sends its guest to the pod; "" for none.
@@ -69,6 +72,7 @@ func parsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *pod {
 		active:     p.Spec.NodeName != "" && p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed,
 		leaving:    p.DeletionTimestamp != nil,
 		entries:    []entry{},
+		delegated:  selection.DelegatedFields(p.Annotations, p.Namespace),
 	}
 	networks, err := annotation.Parse(out.annotation)
 	if out.vm != "" {
@@ -166,6 +170,7 @@ func (p *pod) same(other *pod) bool {
 	return p.uid == other.uid && p.node == other.node && p.created.Equal(other.created) &&
 		p.annotation == other.annotation && p.active == other.active && p.leaving == other.leaving && p.vm == other.vm &&
 		p.launcher.Arrived == other.launcher.Arrived &&
+		slices.Equal(p.delegated, other.delegated) &&
 		maps.Equal(p.labels, other.labels)
 }
 

@@ -99,6 +99,7 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 			"the guest on attachment %s uses more than %d addresses: its ARP is ignored for %v",
 			k.NADKey, FloodLimit, FloodPause)))
 	}
+	problems = append(problems, st.unservedFields(k, p, n)...)
 	rows := st.portRows(k, p, e, addrs, r.network)
 	migration := st.migration(k, p, e)
 	if migration.disabled {

@@ -1,0 +1,102 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/containernetworking/cni/pkg/types"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/fault"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
+)
+
+// This file holds an ADD to the address that the pod requests with ips.
+
+// errPrefixLength reports a lease of the requested address with another prefix length.
+var errPrefixLength = errors.New("correct the prefix length in ips, or leave it out")
+
+// IsMismatch reports whether an ADD has failed because servers offer another address or prefix length than it requests.
+func IsMismatch(err error) bool {
+	_, other := errors.AsType[*dhcp.OtherAddressError](err)
+	return other || errors.Is(err, errPrefixLength)
+}
+
+// acquireRequired is acquire for a pod that requests an address. A migration's target does without it if it must.
+func (m *Manager) acquireRequired(ctx context.Context, a *state.Add) error {
+	err := m.acquire(ctx, a)
+	if err == nil {
+		return m.confirmRequired(ctx, a)
+	}
+	if !IsMismatch(err) {
+		return err
+	}
+	if !errors.Is(err, errPrefixLength) {
+		err = fmt.Errorf("%w: reserve %s for MAC address %s on the server, or change ips in the network selection", err, a.RequiredAddr, a.MAC)
+	}
+	if !a.IsMigrationTarget() {
+		return cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
+	}
+	m.waiveRequired(ctx, a, fmt.Sprintf("a migration is not refused for it: %v", err))
+	return m.acquire(ctx, a)
+}
+
+// confirmRequired checks the ADD's lease, which need not have come from an offer.
+func (m *Manager) confirmRequired(ctx context.Context, a *state.Add) error {
+	switch {
+	case satisfies(a, a.Lease):
+	case a.Offline && a.Answered: // the keeper goes on asking for the address
+	case a.Offline:
+		m.waiveRequired(ctx, a, "the machine starts without a lease, and the guest takes what the DHCP server offers later")
+	case a.IsMigrationTarget():
+		m.waiveRequired(ctx, a, "a migrating guest keeps the address that it has")
+	default:
+		return cnierr.WithCode(types.ErrInvalidNetworkConfig, prefixLengthError(a, a.Lease))
+	}
+	return nil
+}
+
+// waiveRequired lets the attachment have any address, and reports that.
+func (m *Manager) waiveRequired(ctx context.Context, a *state.Add, why string) {
+	m.pods.Event(ctx, a.Attachment, corev1.EventTypeWarning, selection.ReasonIgnored,
+		fmt.Sprintf("network selection of %s: the request for %s in ips is ignored: %s", a.Conf.NADName, a.RequiredAddr, why))
+	a.RequiredAddr = netip.Addr{}
+	a.RequiredPrefix = netip.Prefix{}
+}
+
+// satisfies reports whether a lease has the address and prefix length that the pod requests, if any.
+func satisfies(a *state.Add, lease dhcp.Lease) bool {
+	if a.RequiredPrefix.IsValid() {
+		return lease.Addr == a.RequiredPrefix
+	}
+	return !a.RequiredAddr.IsValid() || lease.Addr.Addr() == a.RequiredAddr
+}
+
+// checkOffer ends an exchange before the REQUEST, and so without a lease, if the prefix length is not the
+// requested one. The DHCP client checks the address.
+func checkOffer(a *state.Add, offer dhcp.Lease) error {
+	if offer.Addr.Addr() == a.RequiredAddr && !satisfies(a, offer) {
+		return prefixLengthError(a, offer)
+	}
+	return fault.Inject("offer selected")
+}
+
+func prefixLengthError(a *state.Add, offer dhcp.Lease) error {
+	return fmt.Errorf("requested %s, but DHCP server %s offers %s: %w", a.RequiredPrefix, offer.Server, offer.Addr, errPrefixLength)
+}
+
+// lostAdvice returns what the Event about a lost lease adds for a pod that requests an address.
+func lostAdvice(a state.Attachment) string {
+	if !a.RequiredAddr.IsValid() {
+		return ""
+	}
+	return fmt.Sprintf("; the pod requests %s with ips, and takes no other address", a.RequiredAddr)
+}

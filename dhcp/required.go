@@ -1,0 +1,53 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dhcp
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+)
+
+// otherServersWait is how long a client waits for its required address after an offer of another one. A second
+// server may be slower: dnsmasq pings an address for three seconds before it offers it.
+const otherServersWait = 4 * time.Second
+
+// OtherAddressError reports that servers answered, but none with Config.RequiredAddr.
+type OtherAddressError struct {
+	Required netip.Addr
+	// Offered is the address that Server has offered or granted instead.
+	Offered, Server netip.Addr
+	// Conflict is as in SilenceError.
+	Conflict string
+}
+
+// Error names both addresses and the server.
+func (e *OtherAddressError) Error() string {
+	text := fmt.Sprintf("requested %s, but DHCP server %s offers %s", e.Required, e.Server, e.Offered)
+	if e.Conflict != "" {
+		text += " (" + e.Conflict + ")"
+	}
+	return text
+}
+
+// accepts reports whether the client may take an address.
+func (c Config) accepts(addr netip.Prefix) bool {
+	return !c.RequiredAddr.IsValid() || c.RequiredAddr == addr.Addr()
+}
+
+// awaitRequired returns an offer of the required address, or first if none comes in time.
+func (x *exchange) awaitRequired(ctx context.Context, first Lease) Lease {
+	ctx, cancel := context.WithTimeout(ctx, otherServersWait)
+	defer cancel()
+	offer, err := x.ask(ctx, question{addr: x.cfg.RequiredAddr, exact: true}, 0)
+	if err != nil {
+		return first
+	}
+	return offer
+}
+
+func (x *exchange) otherAddress(offer Lease) error {
+	return &OtherAddressError{Required: x.cfg.RequiredAddr, Offered: offer.Addr.Addr(), Server: offer.Server, Conflict: x.seen.Conflict}
+}
