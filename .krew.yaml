@@ -1,4 +1,4 @@
-# The manifest of the kubectl plugin for krew; deploy/release.sh fills in version and checksums.
+# The manifest of the kubectl plugin for krew; deploy/release.sh fills in the version and appends the platforms.
 apiVersion: krew.googlecontainertools.github.com/v1alpha2
 kind: Plugin
 metadata:
@@ -6,17 +6,12 @@ metadata:
 spec:
   version: VERSION
   homepage: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam
-  shortDescription: Addresses of pods on OVN localnet networks, and why one has none
+  shortDescription: Show and debug DHCP addresses on OVN networks
   description: |
-    Lists the pods and virtual machines that get their address from the site's DHCP server
-    (kubectl ovn-dhcp), and follows one to the server and back, to say where that stops
-    (kubectl ovn-dhcp trace pod NAMESPACE/NAME).
+    Lists the pods and virtual machines that get their address from your site's DHCP server
+    (kubectl ovn-dhcp), finds out why an address is missing (kubectl ovn-dhcp trace pod/NAME),
+    and checks a cluster before you install (kubectl ovn-dhcp preflight).
+  caveats: |
+    To enable shell completion, link the plugin into your PATH as kubectl_complete-ovn_dhcp:
+      ln -s kubectl-ovn_dhcp "${KREW_ROOT:-$HOME/.krew}/bin/kubectl_complete-ovn_dhcp"
   platforms:
-  - selector: {matchLabels: {os: linux, arch: amd64}}
-    uri: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/releases/download/VERSION/kubectl-ovn_dhcp_linux_amd64.tar.gz
-    sha256: SHA256-amd64
-    bin: kubectl-ovn_dhcp
-  - selector: {matchLabels: {os: linux, arch: arm64}}
-    uri: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/releases/download/VERSION/kubectl-ovn_dhcp_linux_arm64.tar.gz
-    sha256: SHA256-arm64
-    bin: kubectl-ovn_dhcp

@@ -25,8 +25,9 @@ build: ## build the commands into bin/
 	$(GO_BUILD) -o $(BIN)/ ./cmd/ovn-...
 
 .PHONY: plugin
-plugin: ## build the plugin of kubectl, "kubectl ovn-dhcp", into bin/
-	$(GO_BUILD) -o $(BIN)/kubectl-ovn_dhcp ./cmd/ovn-dhcp-ipam
+plugin: ## build the kubectl plugin, "kubectl ovn-dhcp", and its completion into bin/ (GOOS, GOARCH)
+	$(GO_BUILD) -o $(BIN)/ ./cmd/kubectl-ovn_dhcp
+	exe=$$(go env GOEXE) && ln -f "$(BIN)/kubectl-ovn_dhcp$$exe" "$(BIN)/kubectl_complete-ovn_dhcp$$exe"
 
 .PHONY: demo
 demo: root packages qemu build ## start a two-node lab with pods and a virtual machine that stays up
@@ -44,6 +45,7 @@ cluster: IMAGE_ARGS = --arch $(shell go env GOARCH)
 cluster: root packages tools build image ## start a Kubernetes cluster of two real nodes, with pods on a network, that stays up
 	@test/cluster/cluster.sh up "$(CLUSTER)" $(BIN)/image/image.tar
 	@ln -s "$(CURDIR)/$(BIN)/ovn-dhcp-ipam" "$(CLUSTER)/bin/kubectl-ovn_dhcp"
+	@ln -s kubectl-ovn_dhcp "$(CLUSTER)/bin/kubectl_complete-ovn_dhcp"
 	@. "$(CLUSTER)/env" && test/cluster/install.sh manifest && \
 	for pod in web db; do kubectl run $$pod --image=busybox:1 --annotations=k8s.v1.cni.cncf.io/networks=lan || exit; done && \
 	kubectl wait --for=condition=Ready --timeout=5m pod/web pod/db && kubectl ovn-dhcp status

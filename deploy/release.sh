@@ -7,6 +7,8 @@
 #   bin/image/oci   the image, for both architectures
 #   bin/release     programs, plugin of kubectl with its manifest for krew, SBOMs, Helm chart, manifest, checksums
 #
+# PLUGIN_PLATFORMS lists the plugin's platforms other than Linux, as OS/ARCH. The default is macOS and Windows.
+#
 # The same commit gives the same files, whoever makes them and where. It needs Go and GNU tar.
 set -eu
 version=${1:?a version, as v0.1.0}
@@ -29,6 +31,19 @@ archive() {
 	gzip -9n <"$work/tar" >"$out/$file"
 }
 
+# package_plugin OS ARCH FOLDER PROGRAM archives the kubectl plugin, and adds it to the manifest for krew.
+package_plugin() {
+	name=kubectl-ovn_dhcp_$1_$2.tar.gz
+	archive "$name" "$3" LICENSE "$4"
+	sum=$(sha256sum <"$out/$name")
+	cat >>"$out/ovn-dhcp.yaml" <<EOF
+  - selector: {matchLabels: {os: $1, arch: $2}}
+    uri: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/releases/download/$version/$name
+    sha256: ${sum%% *}
+    bin: $4
+EOF
+}
+
 out=bin/release work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 rm -rf "$out"
@@ -42,9 +57,16 @@ for arch in amd64 arm64; do
 	archive "ovn-dhcp-ipam-linux-$arch.tar.gz" "$made" LICENSE ovn-dhcp-ipam ovn-k8s-cni-overlay
 	# kubectl knows its plugins by their names.
 	ln "$made/ovn-dhcp-ipam" "$made/kubectl-ovn_dhcp"
-	archive "kubectl-ovn_dhcp_linux_$arch.tar.gz" "$made" LICENSE kubectl-ovn_dhcp
-	sum=$(sha256sum <"$out/kubectl-ovn_dhcp_linux_$arch.tar.gz")
-	sed -i "s/SHA256-$arch/${sum%% *}/" "$out/ovn-dhcp.yaml"
+	package_plugin linux "$arch" "$made" kubectl-ovn_dhcp
+done
+# The same compiler and settings as for the image.
+toolchain=$(go version bin/image/amd64/ovn-dhcp-ipam | cut -d ' ' -f 2)
+for platform in ${PLUGIN_PLATFORMS-darwin/amd64 darwin/arm64 windows/amd64}; do
+	os=${platform%/*} arch=${platform#*/} made=$work/$platform
+	GOTOOLCHAIN=$toolchain GOFLAGS='' GOWORK=off GOEXPERIMENT='' CGO_ENABLED=0 GOOS=$os GOARCH=$arch GOAMD64=v1 GOARM64=v8.0 \
+		go build -trimpath -buildvcs=true -ldflags='-s -w' -o "$made/" ./cmd/kubectl-ovn_dhcp
+	cp LICENSE "$made/"
+	package_plugin "$os" "$arch" "$made" "kubectl-ovn_dhcp$(GOOS=$os go env GOEXE)"
 done
 cp -R deploy/chart "$work/ovn-dhcp-ipam"
 archive "ovn-dhcp-ipam-${version#v}.tgz" "$work" ovn-dhcp-ipam

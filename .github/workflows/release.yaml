@@ -1,5 +1,5 @@
 # A tag vX.Y.Z publishes what "make release" makes: the image, the Helm chart, the manifest,
-# the programs and their checksums.
+# the programs, the kubectl plugin for Linux, macOS and Windows, and their checksums.
 name: release
 on:
   push:

@@ -16,9 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/renameio/v2"
 	"go.yaml.in/yaml/v2"
-	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/labels"
@@ -143,11 +141,6 @@ func (doc *document) encode() ([]byte, error) {
 	return yaml.Marshal(doc.value)
 }
 
-// replaceFile writes a file atomically. mode is for a new file.
-func replaceFile(path string, data []byte, mode os.FileMode) error {
-	return renameio.WriteFile(path, data, mode, renameio.WithTempDir(filepath.Dir(path)), renameio.WithExistingPermissions())
-}
-
 // lock takes the directory's lock, which programs hold while they change an
 // object.
 func (d *Dir) lock(ctx context.Context) (unlock func() error, err error) {
@@ -156,11 +149,7 @@ func (d *Dir) lock(ctx context.Context) (unlock func() error, err error) {
 		return nil, fmt.Errorf("lock object directory: %w", err)
 	}
 	err = wait.PollUntilContextCancel(ctx, lockInterval, true, func(context.Context) (bool, error) {
-		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			return false, nil
-		}
-		return true, err
+		return tryLock(f)
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("lock object directory by %s: %w", f.Name(), err), f.Close())

@@ -16,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/renameio/v2"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -151,7 +150,7 @@ func writeEvents(path string, events []corev1.Event) error {
 		err = os.MkdirAll(filepath.Dir(path), 0o755)
 	}
 	if err == nil {
-		err = renameio.WriteFile(path, data, 0o644, renameio.WithTempDir(filepath.Dir(path)))
+		err = replaceFile(path, data, 0o644)
 	}
 	if err != nil {
 		return fmt.Errorf("write events to %s: %w", path, err)

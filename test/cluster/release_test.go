@@ -1,3 +1,6 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
 //go:build cluster
 
 // Copyright The ovn-dhcp-ipam Authors
@@ -32,7 +35,7 @@ func TestRelease(t *testing.T) {
 		checkout = filepath.Join(t.TempDir(), "checkout")
 		output(t, exec.Command("git", "clone", "--quiet", "../..", checkout))
 		release := exec.Command(filepath.Join(checkout, "deploy/release.sh"), string(version[1]))
-		release.Env = append(release.Environ(), setting)
+		release.Env = append(release.Environ(), setting, "PLUGIN_PLATFORMS=") // each further platform takes minutes to compile
 		checksums = append(checksums, output(t, release))
 	}
 	if checksums[0] != checksums[1] || len(strings.Split(checksums[0], "\n")) != 10 {
