@@ -11,6 +11,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -34,19 +35,22 @@ func lookAtNetwork(a *attachment) Finding {
 		return unknown("%v", a.NADError)
 	}
 	if a.NADError != nil {
-		return failed("create the NetworkAttachmentDefinition, or correct the pod's annotation "+podnet.SelectionAnnotation, "%v", a.NADError)
+		return failed("create the NetworkAttachmentDefinition, include its namespace in a ClusterUserDefinedNetwork's namespaceSelector, or correct the pod's annotation "+podnet.SelectionAnnotation, "%v", a.NADError)
 	}
-	config, served := podnet.PluginConf([]byte(a.NADConfig), a.PluginType)
-	if !served {
-		return failed("correct type in its spec.config, or --plugin-type of both daemons and of this command", "NetworkAttachmentDefinition %s has no plugin of type %s", nad, a.PluginType)
+	config := nadconfig.Read(nad, a.NADConfig, a.PluginType)
+	if !config.Ours {
+		return failed(a.changeNetwork("type")+"; --plugin-type of both daemons and of this command must match it", "NetworkAttachmentDefinition %s has no plugin of type %s with ipam.type dhcp", nad, a.PluginType)
 	}
-	conf, err := podnet.ParseNetConf(config)
-	if err != nil {
-		return failed("correct spec.config of the NetworkAttachmentDefinition", "NetworkAttachmentDefinition %s is refused: %v", nad, err)
-	}
+	conf := config.Conf
 	a.conf = conf
+	if err := config.Refusal(); err != nil {
+		return failed(a.changeNetwork(""), "NetworkAttachmentDefinition %s is refused for new attachments: %v", nad, err)
+	}
 	if c := a.Controller; c != nil && len(c.NADProblems) > 0 {
 		return failed("see kubectl describe net-attach-def; docs/troubleshooting.md explains the reasons", "NetworkAttachmentDefinition %s is refused: %s", nad, list(c.NADProblems))
+	}
+	if unused := config.Warning(); unused != "" {
+		return warning(a.changeNetwork(""), "NetworkAttachmentDefinition %s: %s", nad, unused)
 	}
 	return ok("%s on %s", conf.Name, segment(conf.PhysicalNetworkName, conf.VLANID))
 }

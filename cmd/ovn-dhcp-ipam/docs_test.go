@@ -231,7 +231,7 @@ func TestErrorTexts(t *testing.T) {
 		t.Fatalf("only %q are documented", documented)
 	}
 	var literals, errors []string
-	for _, dir := range []string{"cniserver", "cmd/ovn-k8s-cni-overlay", "dhcp", "podnet", "vfio"} {
+	for _, dir := range []string{"cniserver", "cmd/ovn-k8s-cni-overlay", "dhcp", "podnet", "vfio", "internal/nadconfig"} {
 		eachFile(t, dir, func(file *ast.File) {
 			ast.Inspect(file, func(n ast.Node) bool {
 				if text, ok := literal(n); ok {

@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
@@ -123,7 +124,7 @@ func (l *lister) isServed(nad string) bool {
 	if err != nil && !apierrors.IsNotFound(err) {
 		l.miss("NetworkAttachmentDefinition %s, so pods without an address on it are missing: %v", nad, err)
 	}
-	l.served[nad] = err == nil && podnet.IsDHCP([]byte(config))
+	l.served[nad] = err == nil && nadconfig.Read("", config, "").Ours
 	return l.served[nad]
 }
 

@@ -16,8 +16,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
@@ -124,7 +123,7 @@ func attachments(ctx context.Context, from cluster, pod *corev1.Pod, only string
 		return nil, err
 	}
 	for _, s := range podnic.Of(pod, podnet.AnnotationKeyOf(pod)).Selections() {
-		if config, err := from.NADConfig(ctx, s.Namespace, s.Name); err == nil && !podnet.IsDHCP([]byte(config)) {
+		if config, err := from.NADConfig(ctx, s.Namespace, s.Name); err == nil && !nadconfig.Read("", config, "").Ours {
 			continue // another program serves it
 		}
 		keys = append(keys, s.NADKey)
@@ -147,14 +146,6 @@ func attachments(ctx context.Context, from cluster, pod *corev1.Pod, only string
 	return keys, nil
 }
 
-// pluginTypeOf returns the plugin type of the form of installation that would serve a network.
-func pluginTypeOf(config string) string {
-	if _, ok := podnet.PluginConf([]byte(config), installation.BesidePluginType); ok {
-		return installation.BesidePluginType
-	}
-	return wire.OVNKubernetes
-}
-
 // collect asks everybody who knows something about an attachment, at the same time.
 func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key string, packet bool) trace.Evidence {
 	e := trace.Evidence{Question: trace.Question{Namespace: pod.Namespace, Pod: pod.Name, NADKey: key, Packet: packet}, Subject: pod}
@@ -166,12 +157,11 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 	if owner := from.NADOwner(ctx, namespace, name); owner != nil && owner.Kind == "ClusterUserDefinedNetwork" {
 		e.NADOwner = owner.Name
 	}
-	d.pluginType = cmp.Or(d.pluginType, pluginTypeOf(e.NADConfig))
-	e.PluginType = d.pluginType
-	if plugin, ok := podnet.PluginConf([]byte(e.NADConfig), d.pluginType); ok {
-		if conf, err := podnet.ParseNetConf(plugin); err == nil {
-			e.PhysicalNetwork, e.VLAN = conf.PhysicalNetworkName, conf.VLANID
-		}
+	config := nadconfig.Read(podnet.NADName(key), e.NADConfig, d.pluginType)
+	d.pluginType = config.PluginType
+	e.PluginType = config.PluginType
+	if config.Conf != nil {
+		e.PhysicalNetwork, e.VLAN = config.Conf.PhysicalNetworkName, config.Conf.VLANID
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -22,9 +22,10 @@ import (
 type Config struct {
 	// Declared is the OVN network that it names, valid or not, and whoever serves it.
 	Declared Declaration
-	// Ours says that it is meant for this product, even if it is invalid. If not, the fields below are zero.
-	Ours       bool
+	// PluginType is the type that was looked for.
 	PluginType string
+	// Ours says that it is meant for this product, even if it is invalid. If not, the fields below are zero.
+	Ours bool
 
 	// Conf has the settings, or else Err says why they are invalid.
 	Conf *podnet.NetConf
@@ -48,10 +49,11 @@ type Config struct {
 func Read(name, config, pluginType string) Config {
 	c := Config{Declared: declarationOf(config)}
 	pluginType = cmp.Or(pluginType, likelyType(config, c.Declared))
+	c.PluginType = pluginType
 	if !meantFor(pluginType, config, c.Declared) {
 		return c
 	}
-	c.Ours, c.PluginType = true, pluginType
+	c.Ours = true
 	doc, err := parseDocument([]byte(config), pluginType)
 	if err != nil {
 		c.Err = err

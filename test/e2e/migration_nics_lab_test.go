@@ -211,6 +211,7 @@ func runCases(t *testing.T, nodes func(*testing.T) (home, home), cases map[strin
 func TestMigrationWithChangedNICs(t *testing.T) {
 	runCases(t, twoNodes, map[string]func(a, b home){
 		"unplugged and plugged again": unplugAndPlugAgain,
+		"misspelt key":                misspellKey,
 		"unplugged with a DEL":        unplugWithDEL,
 		"ordinal names become hashes": hashOrdinalNames,
 		"other NAD on the VLAN":       changeNAD,
@@ -222,6 +223,7 @@ func TestMigrationWithChangedNICs(t *testing.T) {
 // TestChangedMachinesBetweenZones repeats the cases in which two controllers must agree on a NIC's ports.
 func TestChangedMachinesBetweenZones(t *testing.T) {
 	runCases(t, twoZones, map[string]func(a, b home){
+		"misspelt key":          misspellKey,
 		"unplugged with a DEL":  unplugWithDEL,
 		"other NAD on the VLAN": changeNAD,
 		"other namespace":       changeNamespace,

@@ -76,3 +76,17 @@ func TestResultBehindAnother(t *testing.T) {
 		}
 	}
 }
+
+func TestConfiguredDNS(t *testing.T) {
+	conf := &podnet.NetConf{}
+	conf.CNIVersion = "1.0.0"
+	conf.DNS.Domain = "configured"
+	data, err := Marshal(conf, state.Attachment{}, dhcp.Lease{Addr: netip.MustParsePrefix("10.1.0.5/24"), Domain: "leased"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got struct{ DNS struct{ Domain string } }
+	if err := json.Unmarshal(data, &got); err != nil || got.DNS.Domain != "configured" {
+		t.Errorf("result = %s, %v, want the configured domain", data, err)
+	}
+}
