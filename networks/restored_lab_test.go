@@ -188,7 +188,7 @@ func TestInvalidNetworkIsDeleted(t *testing.T) {
 		c.says(test.name, "True", reasonCreated, "NetworkAttachmentDefinition has been created in following namespaces: [lab, yard]")
 		_, err := c.Dynamic.Resource(clusterwideResource()).Patch(t.Context(), test.name, types.MergePatchType, []byte(test.patch), metav1.PatchOptions{})
 		c.must(err)
-		c.says(test.name, "False", reasonSyncError, test.problem)
+		c.says(test.name, "False", reasonSyncError, test.problem+"; until you fix this, no NetworkAttachmentDefinition is created or updated")
 		c.delete(nadResource(), "yard", test.name)
 		c.awaitGone("yard/" + test.name)
 		if nad := c.nadsNow()["lab/"+test.name]; nad == nil || nad.DeletionTimestamp != nil {
