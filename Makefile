@@ -99,7 +99,7 @@ test: ## run all tests; needs root
 	@$(MAKE) --no-print-directory root packages ovn25 qemu tools $(call took,preparing)
 	@$(MAKE) --no-print-directory lint $(call took,checking the code)
 	@echo "running all tests, those with real OVN and DHCP included ..."
-	go test -race -vet off -tags lab -count 1 -timeout 40m -parallel 4 ./... $(call took,testing)
+	go test -race -vet off -tags lab -count 1 -timeout 40m -parallel 6 ./... $(call took,testing)
 	cd test/embed && go test -race -vet off -tags lab -count 1 ./... $(call took,testing test/embed)
 	go test -C deploy/image -vet off . $(call took,testing deploy/image)
 	@$(MAKE) --no-print-directory fuzz FUZZTIME=10s FUZZFLAGS="-race -vet off" $(call took,fuzzing)
