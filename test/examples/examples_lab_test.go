@@ -1,0 +1,86 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package examples
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+)
+
+const root = "../../"
+
+func TestMain(m *testing.M) { lab.Main(m) }
+
+func TestExamples(t *testing.T) {
+	c := newChecker(t)
+	for _, pattern := range []string{"README.md", "docs/*.md", "deploy/examples/*"} {
+		files, err := filepath.Glob(root + pattern)
+		if err != nil || len(files) == 0 {
+			t.Fatalf("no files match %s: %v", pattern, err)
+		}
+		for _, file := range files {
+			for _, e := range examplesIn(t, file) {
+				if err := c.check(e); err != nil {
+					t.Errorf("%s:%d: %v", strings.TrimPrefix(file, root), e.line, err)
+				}
+			}
+		}
+	}
+	t.Logf("checked %v", c.checked)
+	for _, kind := range []string{"Pod", "NetworkAttachmentDefinition", "ClusterUserDefinedNetwork", "MultiNetworkPolicy", "NetworkQoS", kindValues, kindPodNetworks} {
+		if c.checked[kind] == 0 {
+			t.Errorf("found no example of kind %s", kind)
+		}
+	}
+	t.Run("mistakes are found", func(t *testing.T) { testMistakes(t, c) })
+}
+
+func examplesIn(t *testing.T, file string) []example {
+	t.Helper()
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if filepath.Ext(file) == ".md" {
+		return extract(string(data))
+	}
+	return []example{{1, formatYAML, string(data)}}
+}
+
+// testMistakes puts a mistake into a real example, and expects an error that names it.
+func testMistakes(t *testing.T, c *checker) {
+	for _, test := range []struct{ file, right, wrong, want string }{
+		{"docs/configuration.md", `"vlanID"`, `"vlan"`, "vlanID"},
+		{"docs/configuration.md", `"vlanID"`, `"colour"`, "colour"},
+		{"docs/configuration.md", `"mac"`, `"macAddress"`, "macAddress"},
+		{"docs/configuration.md", `"42"}`, `"42",}`, "invalid character"},
+		{"docs/first-day.md", "id: 4001", "id: 5001", "5001"},
+		{"docs/networks.md", "role: Secondary", "role: Secondary\n      role: Secondary", "already set"},
+		{"docs/ipv6.md", "ipv6: auto", "ipv6: always", "always"},
+		{"docs/ipv6.md", "ipam/ipv6", "ipam/ip6", "ip6"},
+		{"docs/image.md", "repository:", "repo:", "repo"},
+		{"docs/fixed-address.md", "hostname:", "hostName:", "hostName"},
+		{"docs/troubleshooting.md", `"expires"`, `"expiry"`, "expiry"},
+		{"deploy/examples/multi-network-policy.yaml", "policy-for", "policyfor", "policy-for"},
+		{"deploy/examples/network-qos.yaml", "dscp:", "DSCP:", "DSCP"},
+		{"deploy/examples/network-qos.yaml", "kind: NetworkQoS", "kind: NetworkQos", "NetworkQos"},
+	} {
+		var err error
+		for _, e := range examplesIn(t, root+test.file) {
+			if err == nil && strings.Contains(e.text, test.right) {
+				e.text = strings.ReplaceAll(e.text, test.right, test.wrong)
+				err = c.check(e)
+			}
+		}
+		if err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s with %q instead of %q: got %v, want an error with %q", test.file, test.wrong, test.right, err, test.want)
+		}
+	}
+}
