@@ -30,7 +30,7 @@ func Explain(data []byte, err error) error {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		read := data[:min(int(syntax.Offset), len(data))]
 		line := read[bytes.LastIndexByte(read, '\n')+1:]
-		return fmt.Errorf("invalid JSON at line %d, column %d: %w", bytes.Count(read, []byte("\n"))+1, utf8.RuneCount(line), err)
+		return fmt.Errorf("invalid JSON at line %d, column %d: %w", bytes.Count(read, []byte("\n"))+1, utf8.RuneCount(line), wholeCharacter(data[max(len(read)-1, 0):], err))
 	}
 	wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
 	if !ok {
@@ -40,6 +40,17 @@ func Explain(data []byte, err error) error {
 	if wrong.Field != "" {
 		message = fieldPath(wrong.Field) + ": " + message
 	}
+	return explained{message: message, cause: err}
+}
+
+// wholeCharacter corrects an error about the character that rest begins with. encoding/json shows only its
+// first byte, so that a typographic quote appears as 'â'.
+func wholeCharacter(rest []byte, err error) error {
+	character, size := utf8.DecodeRune(rest)
+	if size <= 1 {
+		return err
+	}
+	message := strings.Replace(err.Error(), fmt.Sprintf("%q", rest[0]), fmt.Sprintf("%#U", character), 1)
 	return explained{message: message, cause: err}
 }
 

@@ -71,18 +71,19 @@ func meantFor(pluginType, config string, d Declaration) bool {
 		return len(types) == 0 || strings.Contains(config, pluginType)
 	}
 	return slices.Contains(types, pluginType) && slices.ContainsFunc(types, func(t string) bool {
-		return strings.EqualFold(t, podnet.IPAMTypeDHCP)
+		_, ok := spelling.Nearest(t, []string{podnet.IPAMTypeDHCP})
+		return ok
 	})
 }
 
 var stringMember = regexp.MustCompile(`"([\w. -]+)"\s*:\s*"([^"]*)"`)
 
 // typesIn returns the values of all keys that may stand for a plugin's or an IPAM's type, at any depth
-// and even in invalid JSON.
+// and even in invalid JSON. A ClusterUserDefinedNetwork calls the IPAM's type "mode".
 func typesIn(config string) []string {
 	var types []string
 	for _, match := range stringMember.FindAllStringSubmatch(config, -1) {
-		if _, ok := spelling.Nearest(match[1], []string{"type", "ipam", "ipam.type"}); ok {
+		if _, ok := spelling.Nearest(match[1], []string{"type", "ipam", "ipam.type", "mode"}); ok {
 			types = append(types, match[2])
 		}
 	}

@@ -124,8 +124,8 @@ func (c *keyChecker) ignore(m member, path string) {
 func (c *keyChecker) checkForeign(o object, path string) {
 	for _, m := range o {
 		for _, home := range []*scope{pluginScope, ipamScope} {
-			if slices.Contains(home.keys, m.key) && !slices.Contains(commonKeys, m.key) {
-				c.misplaced(path+m.key, home, m)
+			if _, key := home.resolve(m.key); has(home.keys, m.key) && !has(commonKeys, m.key) {
+				c.misplaced(path+m.key, home, member{key: key, value: m.value})
 			}
 		}
 	}

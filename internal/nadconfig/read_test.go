@@ -55,6 +55,15 @@ var readCases = []struct {
 	{name: "string for an object", config: single(`"ipam":"dhcp"`), refusal: `: ipam: Invalid value: "dhcp": must be an object`, vlan: -1},
 	{name: "boolean for a string", config: single(`"ipam":{"type":"dhcp","ipv6":true}`), refusal: `: ipam.ipv6: Invalid value: true: must be a string`, vlan: -1},
 	{name: "list for an object", config: single(`"capabilities":["mac"],` + dhcp), refusal: `: capabilities: Invalid value: [...]: must be an object`, vlan: -1},
+	{name: "alias with a separator", config: single(`"vlan_tag":7,` + dhcp), refusal: `"vlan_tag": did you mean "vlanID"?`},
+	{name: "misspelt alias", config: single(`"vln":7,` + dhcp), refusal: `"vln": did you mean "vlanID"?`},
+	{name: "alias without its separator", config: single(`"networkName":"p",` + dhcp), refusal: `did you mean "physicalNetworkName"?`},
+	{name: "close to a short alias", config: single(`"uid":7,` + dhcp), warning: `"uid"`},
+	{name: "other case in another plugin", config: list("", dhcp, `"vlanId":7,`), refusal: `"plugins[1].vlanId": did you mean "plugins[0].vlanID"?`},
+	{name: "misspelt dhcp", config: single(`"ipam":{"type":"dchp"}`), refusal: `ipam.type: Invalid value: "dchp"`, vlan: -1},
+	{name: "ipam of a CUDN", config: single(`"ipam":{"mode":"DHCP"}`), refusal: `ipam.type`, warning: `"ipam.mode"`, vlan: -1},
+	{name: "typographic quotes", config: `{“name”:1}`, refusal: `column 2: invalid character U+201C '“' looking`, vlan: -1},
+	{name: "no-break space", config: "{\u00a0}", refusal: `column 2: invalid character U+00A0 looking`, vlan: -1},
 	{name: "DHCP", config: single(`"ipam":{"type":"DHCP"}`), refusal: `ipam.type: Invalid value: "DHCP"`, vlan: -1},
 }
 

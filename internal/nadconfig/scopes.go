@@ -4,6 +4,7 @@
 package nadconfig
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -33,7 +34,7 @@ var (
 			"deviceID", "learn", "allowDHCPServer", "ipam",
 		},
 		aliases: map[string]string{
-			"tag": "vlanID", "vid": "vlanID", "vlantag": "vlanID", "vlans": "vlanID",
+			"tag": "vlanID", "vid": "vlanID", "vlan": "vlanID", "vlantag": "vlanID", "vlannumber": "vlanID", "accessvlan": "vlanID",
 			"physnet": "physicalNetworkName", "network_name": "physicalNetworkName",
 			"nadname": "netAttachDefName",
 		},
@@ -73,7 +74,13 @@ func (s *scope) nearest(key string) (string, bool) {
 	if meant, ok := s.aliases[strings.ToLower(key)]; ok {
 		return meant, true
 	}
-	return spelling.Nearest(strings.TrimPrefix(key, s.path), s.keys)
+	if meant, ok := spelling.Nearest(strings.TrimPrefix(key, s.path), s.keys); ok {
+		return meant, true
+	}
+	// Too many words, such as "uid", are one letter away from a three-letter alias.
+	long := slices.DeleteFunc(slices.Sorted(maps.Keys(s.aliases)), func(alias string) bool { return len(alias) <= 3 })
+	alias, ok := spelling.Nearest(key, long)
+	return s.aliases[alias], ok
 }
 
 // resolve returns the key of ours that a key in this scope stands for, and where it belongs.
