@@ -106,7 +106,7 @@ func Diagnose(now time.Time, e Evidence) []Finding {
 		for i, f := range findings {
 			if f.Place == placeCall {
 				findings[i].Verdict, findings[i].Evidence = Failed, a.add.Error
-				findings[i].Remedy = "the container runtime tries again; if the error persists, see docs/troubleshooting.md"
+				findings[i].Remedy = a.afterFailedAdd()
 			}
 		}
 	}

@@ -68,7 +68,7 @@ func lookAtDaemon(a *attachment) Finding {
 	case apierrors.IsForbidden(a.NodeError):
 		return unknown("not asked: %v", a.NodeError)
 	case a.Node == nil:
-		return failed("check that \"ovn-dhcp-ipam node\" is running there: see its log, and the nodeSelector and tolerations of its DaemonSet", "the daemon of node %s does not answer: %v", node, a.NodeError)
+		return failed(a.reachDaemon(), "the daemon of node %s does not answer: %v", node, a.NodeError)
 	case a.Node.Name != node:
 		return failed("correct the daemon's --node-name, or run this command on the pod's node", "the daemon that answers is that of node %s, but the pod is on node %s", a.Node.Name, node)
 	case a.Node.Unprivileged != "":

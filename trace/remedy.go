@@ -6,7 +6,9 @@ package trace
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -53,4 +55,22 @@ func (a *attachment) recreate() string {
 		return "restart the virtual machine (virtctl restart), which gives it a new pod"
 	}
 	return "delete the pod and create it again"
+}
+
+// reachDaemon returns the remedy for a node daemon that doesn't answer. The path of its socket
+// follows from the plugin type, so a misspelt type looks like a stopped daemon.
+func (a *attachment) reachDaemon() string {
+	const running = `check that "ovn-dhcp-ipam node" is running there: see its log, and the nodeSelector and tolerations of its DaemonSet`
+	if nadconfig.StandardType(a.PluginType) {
+		return running
+	}
+	return fmt.Sprintf("if %q is not the daemon's --plugin-type, %s. Otherwise, %s", a.PluginType, a.changeNetwork("type"), running)
+}
+
+// afterFailedAdd returns the remedy for a failed ADD that no other check explains.
+func (a *attachment) afterFailedAdd() string {
+	if strings.Contains(a.add.Error, "network selection") {
+		return "correct the network selection in the pod's manifest (annotation " + podnet.SelectionAnnotation + "), then " + a.recreate()
+	}
+	return "the container runtime tries again; if the error persists, see docs/troubleshooting.md"
 }

@@ -19,6 +19,11 @@ const (
 	besideType  = "ovn-dhcp"
 )
 
+// StandardType reports whether a plugin type is that of one of the forms of installation.
+func StandardType(pluginType string) bool {
+	return pluginType == defaultType || pluginType == besideType
+}
+
 // Declaration is the OVN network that a NAD names; the zero value stands for none.
 type Declaration struct {
 	Network string

@@ -1,0 +1,29 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package trace
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestRemediesForTypos(t *testing.T) {
+	for want, change := range map[string]func(*Evidence){
+		`check that "ovn-dhcp-ipam node" is running`: func(e *Evidence) { e.Node = nil },
+		`if "ovn-dchp" is not the daemon's --plugin-type, correct type`: func(e *Evidence) {
+			e.NADConfig = strings.Replace(lan, e.PluginType, "ovn-dchp", 1)
+			e.PluginType = "ovn-dchp"
+			e.Node = nil
+		},
+		"correct the network selection": func(e *Evidence) {
+			failing(e, "", `pod default/web: network selection of default/lan: unknown field "ip": did you mean "ips"?`)
+		},
+	} {
+		e := healthy()
+		change(e)
+		if stop := Stop(Diagnose(now, *e)); stop == nil || !strings.HasPrefix(stop.Remedy, want) {
+			t.Errorf("stopped at %+v, want the remedy %q", stop, want)
+		}
+	}
+}
