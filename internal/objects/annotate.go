@@ -112,7 +112,7 @@ func (d *Dir) AnnotatePod(ctx context.Context, namespace, name string, uid types
 func withAnnotation(text []byte, key Key, uid types.UID, annotation, value string) ([]byte, error) {
 	f := decode(text)
 	e, ok := f.entries[key]
-	if !ok || podnet.UID(e.pod) != uid || slices.ContainsFunc(e.document.duplicates, duplicate.hidesObject) {
+	if !ok || podnet.UID(e.pod) != uid || e.document.encodingAltersOthers() {
 		return nil, fmt.Errorf("can't update %s: %s", key, cmp.Or(strings.Join(f.problems, "; "), "the file has just changed"))
 	}
 	annotations := map[string]string{}
@@ -131,6 +131,15 @@ func withAnnotation(text []byte, key Key, uid types.UID, annotation, value strin
 		return nil, fmt.Errorf("with the annotation, %w", errTooLarge)
 	}
 	return text, nil
+}
+
+// encodingAltersOthers reports whether encode, which drops duplicate keys, may change more than one object.
+func (doc *document) encodingAltersOthers() bool {
+	fields, _ := doc.value.(map[string]any)
+	if _, isList := fields["items"]; isList {
+		return len(doc.duplicates) > 0
+	}
+	return slices.ContainsFunc(doc.duplicates, duplicate.hidesObject)
 }
 
 func (doc *document) encode() ([]byte, error) {
