@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
@@ -32,9 +33,17 @@ type daemons struct {
 	hidden error
 }
 
+// chosenDaemonNamespace returns the value of --daemon-namespace, or "" if the command line doesn't have it.
+func chosenDaemonNamespace(cmd *cobra.Command) string {
+	if flag := cmd.Flag("daemon-namespace"); flag.Changed {
+		return flag.Value.String()
+	}
+	return ""
+}
+
 // daemonNamespace returns the namespace of the daemons' pods, given the value of --daemon-namespace.
 func daemonNamespace(ctx context.Context, api *kube.User, flag string) (string, error) {
-	if flag != "" && flag != defaultNamespace {
+	if flag != "" {
 		return flag, nil
 	}
 	return api.DaemonNamespace(ctx, defaultNamespace)

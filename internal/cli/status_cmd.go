@@ -42,7 +42,10 @@ $ status -A --problems
 # Watch the pods that have a label
 $ status -l app=web -w`),
 		ValidArgsFunction: source.completeResource,
-		RunE:              func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.daemonNamespace = chosenDaemonNamespace(cmd)
+			return c.run(cmd.Context(), args)
+		},
 	}
 	source.addObjects(cmd)
 	flags := cmd.Flags()
@@ -53,7 +56,7 @@ $ status -l app=web -w`),
 	flags.BoolVar(&c.troubled, "problems", false, "List only attachments that have a problem or no address")
 	flags.BoolVarP(&c.watch, "watch", "w", false, "After listing, watch for changes; -o json then prints one attachment per line")
 	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, yaml or wide")
-	flags.StringVar(&c.daemonNamespace, "daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
+	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
 	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
 	completeFlag(cmd, "output", oneOf("json", "wide", "yaml"))
 	completeFlag(cmd, "node", source.completeNodes)

@@ -36,14 +36,17 @@ $ trace vm shop/db --network shop/lan -o json
 # Also send test packets and follow them through OVN
 $ trace pod/web --packet`),
 		ValidArgsFunction: source.completeResource,
-		RunE:              func(cmd *cobra.Command, args []string) error { return c.run(cmd.Context(), args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.daemons.namespace = chosenDaemonNamespace(cmd)
+			return c.run(cmd.Context(), args)
+		},
 	}
 	source.addObjects(cmd)
 	flags := cmd.Flags()
 	flags.StringVar(&c.network, "network", "", "Check only the NetworkAttachmentDefinition `NAMESPACE/NAME`")
 	flags.StringVarP(&c.output, "output", "o", "", "Output `format`: json, which includes all checks (default: text, up to the first failure)")
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
-	flags.StringVar(&c.daemons.namespace, "daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
+	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
 	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Query the node daemon on this Unix `socket` instead of through the API server")
 	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server")
 	flags.BoolVar(&c.packet, "packet", false, "Also send an ARP request, an ICMP echo request and a DHCPINFORM from the pod's interface, and follow them with ovn-trace(8)")
