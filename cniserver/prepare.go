@@ -55,7 +55,10 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 	if err != nil {
 		return nil, nil, err
 	}
-	conf, err = admit(config, g)
+	conf, err = admit(config, g, func(physicalNetwork string) bool {
+		_, err := p.vswitch.PhysicalBridge(ctx, physicalNetwork)
+		return err == nil
+	})
 	if err != nil {
 		return nil, nil, err
 	}
