@@ -87,6 +87,29 @@ func TestMistakenKeyLeavesRunningPods(t *testing.T) {
 	}
 }
 
+func TestMisspeltTypeLeavesRunningPods(t *testing.T) {
+	const policy = `
+apiVersion: k8s.cni.cncf.io/v1beta1
+kind: MultiNetworkPolicy
+metadata: {namespace: ns, name: closed, annotations: {k8s.v1.cni.cncf.io/policy-for: net}}
+spec: {podSelector: {}}
+`
+	for old, typo := range map[string]string{"overlay": "overlai", "dhcp": "dchp"} {
+		t.Run(typo, func(t *testing.T) {
+			startBench(t, func(b *bench) {
+				before := b.db.String()
+				b.change(strings.Replace(fixture.NAD, old, typo, 1))
+				b.stop()
+				b.start()
+				b.wantProblem("with the typo", ReasonNetworkUnusable)
+				if d := cmp.Diff(before, b.db.String()); d != "" {
+					b.t.Errorf("the typo has changed rows (-before +after):\n%s", d)
+				}
+			}, fixture.NAD, policy, fixture.Pod("p1", mac1, "192.0.2.1/24"), fixture.VM("p2", mac2, "192.0.2.2/24", podnet.StateBound))
+		})
+	}
+}
+
 func TestMistakenKeyWithEmptyDatabase(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.wantNetworkAnd("for a pod and a guest that run", port1, "ns.net_ns_p2")

@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -53,6 +54,13 @@ func parseNAD(u *unstructured.Unstructured, pluginType string) *nad {
 
 // mistaken reports whether a valid NAD has a misspelt or misplaced key. It then serves only the attachments that it has.
 func (n *nad) mistaken() bool { return n.conf != nil && n.err != nil }
+
+// resembles reports whether a NAD is a DHCP network whose type may be a misspelling of pluginType. It may
+// also be another installation's, so this only keeps existing ports.
+func (n *nad) resembles(pluginType string) bool {
+	_, near := spelling.Nearest(n.declared.Plugin, []string{pluginType})
+	return n.declared.DHCP && near
+}
 
 func (n *nad) settings() settings { return settingsOf(n.conf) }
 

@@ -57,7 +57,8 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 	}
 	n := st.objects.nads.Get(k.NAD())
 	if n == nil || !n.ours {
-		keep := n == nil && e.err == nil || st.rows.Get(k).outlivesNAD
+		mistyped := n != nil && n.resembles(st.plugin) && st.rows.Get(k).present
+		keep := n == nil && e.err == nil || st.rows.Get(k).outlivesNAD || mistyped
 		if !keep {
 			return Outcome{}
 		}
