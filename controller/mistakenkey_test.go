@@ -113,17 +113,24 @@ spec: {podSelector: {}}
 func TestMistakenKeyWithEmptyDatabase(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.wantNetworkAnd("for a pod and a guest that run", port1, "ns.net_ns_p2")
+		b.wantTag("net", 310)
+	}, nadWith(`"vlan":310`), fixture.Pod("p1", mac1, "192.0.2.1/24"), fixture.VM("p2", mac2, "192.0.2.2/24", podnet.StateOpen))
+}
+
+func TestMistakenKeyLeavesUntaggedNetwork(t *testing.T) {
+	startBench(t, func(b *bench) {
+		b.change(nadWith(`"vlan":310`))
 		b.wantTag("net", 0)
 		b.change(nadWith(`"vlanID":310`))
 		b.wantTag("net", 310)
-	}, nadWith(`"vlan":310`), fixture.Pod("p1", mac1, "192.0.2.1/24"), fixture.VM("p2", mac2, "192.0.2.2/24", podnet.StateOpen))
+	}, fixture.NAD, fixture.Pod("p1", mac1, "192.0.2.1/24"))
 }
 
 func TestMistakenNADYieldsToCorrectOne(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.change(strings.NewReplacer("namespace: ns", "namespace: other", "ns/net", "other/net").Replace(nadWith(`"vlanID":310`)))
 		b.wantTag("net", 310)
-	}, nadWith(`"vlan":310`))
+	}, nadWith(`"vlan":7`))
 }
 
 func TestUnknownKeyOnlyWarns(t *testing.T) {

@@ -56,7 +56,7 @@ func TestClient(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(test.want, got, cmpopts.IgnoreUnexported(dhcp.Config{}), cmpopts.IgnoreFields(dhcp.Config{}, "RequestedAddr", "Selected")); diff != "" {
+			if diff := cmp.Diff(test.want, got, cmpopts.IgnoreUnexported(dhcp.Config{}), cmpopts.IgnoreFields(dhcp.Config{}, "RequestedAddr", "RequiredAddr", "Selected")); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})

@@ -54,14 +54,24 @@ func checkKeys(d document) (mistakes []Mistake, unknown []string) {
 		}
 	}
 	for _, m := range c.mistakes {
-		// A key that only repeats the right one changes nothing.
-		if m.home != nil && bytes.Equal(c.set[m.Meant], m.right.value) {
+		if c.changesNothing(m) {
 			c.unknown = append(c.unknown, m.Key)
 		} else {
 			mistakes = append(mistakes, m)
 		}
 	}
 	return mistakes, c.unknown
+}
+
+// changesNothing reports whether a mistaken key repeats the value of the right one, or its default.
+func (c *keyChecker) changesNothing(m Mistake) bool {
+	if m.home == nil {
+		return false
+	}
+	if value, ok := c.set[m.Meant]; ok {
+		return bytes.Equal(value, m.right.value)
+	}
+	return slices.Contains([]string{`null`, `""`, `0`, `false`}, string(m.right.value))
 }
 
 func (c *keyChecker) check(o object, path string, s *scope) {

@@ -37,6 +37,7 @@ var readCases = []struct {
 	{name: "keys of another plugin", config: list(`"disableCheck":true,`, dhcp, `"mtu":1400,"promisc":true,`)},
 	{name: "unknown keys", config: single(`"bridge":"br0","joinSubnet":"x","ipam":{"type":"dhcp","gateway":"g"}`), warning: `"bridge", "joinSubnet", "ipam.gateway"`},
 	{name: "repeated value", config: single(`"vlan":7,"vlanID":7,"vlanID":7,` + dhcp), warning: `"vlan"`, vlan: 7},
+	{name: "default value", config: single(`"vlan":0,` + dhcp), warning: `"vlan"`},
 	{name: "vlan", config: single(`"vlan":310,` + dhcp), refusal: `unknown key "vlan": did you mean "vlanID"?`},
 	{name: "vlan of a CUDN", config: single(`"vlan":{"mode":"Access"},` + dhcp), refusal: `unknown key "vlan": did you mean "vlanID"?`},
 	{name: "alias", config: single(`"physnet":"p",` + dhcp), refusal: `"physnet": did you mean "physicalNetworkName"?`},

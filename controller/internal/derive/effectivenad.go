@@ -24,11 +24,21 @@ func (nets *networks) effectiveNADs() []*nad {
 			n = n.with(n.legacy)
 		}
 		if n.mistaken() {
-			n = n.with(nets.rows.Get(rowgroup.Network(n.conf.Name)).settings.applyTo(*n.conf))
+			n = n.with(nets.settingsDespiteMistake(n).applyTo(*n.conf))
 		}
 		all = append(all, n)
 	}
 	return all
+}
+
+// settingsDespiteMistake returns those of the network's switch. A new switch gets those that were meant, so that
+// a misspelt vlanID never puts a pod on the untagged network after the database was lost, or in a new zone.
+func (nets *networks) settingsDespiteMistake(n *nad) settings {
+	existing := nets.rows.Get(rowgroup.Network(n.conf.Name))
+	if existing.present || n.meant == nil {
+		return existing.settings
+	}
+	return settingsOf(n.meant)
 }
 
 func (nets *networks) postponedRenamings() map[renaming]bool {

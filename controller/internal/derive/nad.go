@@ -33,8 +33,8 @@ type nad struct {
 	ours bool
 	conf *podnet.NetConf // nil when invalid
 	err  error           // why it is invalid or mistaken
-	// legacy is as in nadconfig.Config.
-	legacy *podnet.NetConf
+	// meant and legacy are as in nadconfig.Config.
+	meant, legacy *podnet.NetConf
 	// warning names the keys that have no effect.
 	warning string
 }
@@ -46,6 +46,7 @@ func parseNAD(u *unstructured.Unstructured, pluginType string) *nad {
 	n.declared = read.Declared
 	n.ours = read.Ours
 	n.conf = read.Conf
+	n.meant = read.Meant
 	n.legacy = read.Legacy
 	n.err = read.Refusal()
 	n.warning = read.Warning()
