@@ -10,6 +10,8 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/jsonerr"
 )
 
 // SelectionAnnotation is the pod annotation in which a pod selects its networks. The
@@ -46,7 +48,7 @@ func ParseSelections(value, podNamespace string) ([]Selection, error) {
 	if strings.HasPrefix(value, "[") {
 		var elements []element
 		if err := json.Unmarshal([]byte(value), &elements); err != nil {
-			return nil, fmt.Errorf("annotation %s is not a JSON list of network selection elements: %w", SelectionAnnotation, err)
+			return nil, fmt.Errorf("annotation %s is not a JSON list of network selection elements: %w", SelectionAnnotation, jsonerr.Explain([]byte(value), err))
 		}
 		for _, e := range elements {
 			former, _ := e.InterfaceRequest.(string)

@@ -78,6 +78,7 @@ func TestDiagnose(t *testing.T) {
 		"no pod":             {func(e *Evidence) { e.Subject = nil }, "pod", "does not exist"},
 		"completed":          {func(e *Evidence) { e.Subject.Status.Phase = corev1.PodSucceeded }, "pod", "completed"},
 		"not scheduled":      {func(e *Evidence) { e.Subject.Spec.NodeName = "" }, "pod", "not scheduled"},
+		"VLAN changed":       {func(e *Evidence) { e.Node.PhysicalNetwork = "physnet" }, "network", "untagged, but its network has moved"},
 		"no NAD":             {func(e *Evidence) { e.NADError = errors.New("not found") }, "network", "not found"},
 		"NAD not to be read": {func(e *Evidence) { e.NADConfig, e.NADError = "", forbidden }, "", ""},
 		"another plugin's":   {func(e *Evidence) { e.PluginType = "ovn-dhcp" }, "network", "no plugin of type ovn-dhcp"},

@@ -67,6 +67,9 @@ type Node struct {
 	Bridge       string `json:"bridge,omitempty"`
 	// Attached says that an ADD has succeeded, and that no DEL has come since.
 	Attached bool `json:"attached,omitempty"`
+	// PhysicalNetwork and VLAN are those that the NAD had at that ADD.
+	PhysicalNetwork string `json:"physicalNetwork,omitempty"`
+	VLAN            int    `json:"vlan,omitempty"`
 	// Address is the current address of the pod or its guest, the zero Prefix for none.
 	Address netip.Prefix `json:"address,omitzero"`
 	// Check is the result of a CNI CHECK, and Lease the current lease. Dropped is another address that a guest has

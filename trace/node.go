@@ -49,6 +49,10 @@ func lookAtNetwork(a *attachment) Finding {
 	if c := a.Controller; c != nil && len(c.NADProblems) > 0 {
 		return failed("see kubectl describe net-attach-def; docs/troubleshooting.md explains the reasons", "NetworkAttachmentDefinition %s is refused: %s", nad, list(c.NADProblems))
 	}
+	if n := a.Node; n != nil && n.PhysicalNetwork != "" && (n.PhysicalNetwork != conf.PhysicalNetworkName || n.VLAN != conf.VLANID) {
+		return failed("undo the change to the network, or "+a.recreate(), "the pod was attached to %s, but its network has moved to %s",
+			segment(n.PhysicalNetwork, n.VLAN), segment(conf.PhysicalNetworkName, conf.VLANID))
+	}
 	if unused := config.Warning(); unused != "" {
 		return warning(a.changeNetwork(""), "NetworkAttachmentDefinition %s: %s", nad, unused)
 	}

@@ -32,3 +32,21 @@ func TestTraceReadsNAD(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusNamesMistakes(t *testing.T) {
+	selecting := func(selection string) string {
+		return writeObjects(t, map[string]string{
+			"pod.yaml": "{apiVersion: v1, kind: Pod, metadata: {name: web, uid: u1, annotations: {k8s.v1.cni.cncf.io/networks: '" + selection + "'}}}",
+		})
+	}
+	for dir, want := range map[string]string{
+		"testdata/vlan-key":            "did you mean",
+		selecting("lna"):               "NetworkAttachmentDefinition default/lna",
+		selecting(`[{"name":"lan",}]`): "invalid JSON at line 1, column 16",
+	} {
+		out, err := printed(t, func() error { return runStatus(t.Context(), []string{"-o", "json", "--objects", dir}) })
+		if !strings.Contains(out, want) {
+			t.Errorf("status = %q, %v, want %q", out, err, want)
+		}
+	}
+}

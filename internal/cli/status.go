@@ -65,14 +65,14 @@ type lister struct {
 	watching bool
 	selects  func(*corev1.Pod) bool
 	problems status.Problems
-	health   *healthReader   // nil for a directory
-	served   map[string]bool // NADs
+	health   *healthReader // nil for a directory
+	nads     map[string]nadconfig.Config
 	unread   []string
 }
 
 // miss notes what can't be read, and why. While pods are watched, it says that at once, and only once.
 func (l *lister) miss(format string, args ...any) {
-	what := fmt.Sprintf(format, args...)
+	what := podnet.Printable(fmt.Sprintf(format, args...))
 	if slices.Contains(l.unread, what) {
 		return
 	}
@@ -84,7 +84,7 @@ func (l *lister) miss(format string, args ...any) {
 
 // begin forgets what was read, and reads the problems of all pods of a namespace; "" stands for all namespaces.
 func (l *lister) begin(namespace string) {
-	l.served, l.problems = map[string]bool{}, status.Problems{}
+	l.nads, l.problems = map[string]nadconfig.Config{}, status.Problems{}
 	l.readProblems(namespace, "")
 	if dir, ok := l.from.(directory); ok {
 		for _, problem := range dir.FileProblems() {
@@ -116,24 +116,30 @@ func (l *lister) readProblems(namespace, name string) {
 
 // isServed reports whether a NAD has ipam.type dhcp.
 func (l *lister) isServed(nad string) bool {
-	if served, known := l.served[nad]; known {
-		return served
+	if config, known := l.nads[nad]; known {
+		return config.Ours
 	}
 	namespace, name, _ := strings.Cut(nad, "/")
 	config, err := l.from.NADConfig(l.ctx, namespace, name)
-	if err != nil && !apierrors.IsNotFound(err) {
+	if err != nil {
 		l.miss("NetworkAttachmentDefinition %s, so pods without an address on it are missing: %v", nad, err)
 	}
-	l.served[nad] = err == nil && nadconfig.Read("", config, "").Ours
-	return l.served[nad]
+	l.nads[nad] = nadconfig.Read(nad, config, "")
+	return l.nads[nad].Ours
 }
 
 func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) bool) []status.Attachment {
 	if l.selects != nil && !l.selects(pod) {
 		return nil
 	}
+	if _, err := podnet.ParseSelections(pod.Annotations[podnet.SelectionAnnotation], pod.Namespace); err != nil && podnet.Live(pod) {
+		l.miss("the networks of pod %s/%s: %v", pod.Namespace, pod.Name, err)
+	}
 	found := status.Of(pod, l.isServed, l.problems)
-	for i := range found {
+	for i, a := range found {
+		if err := l.nads[podnet.NADName(a.Network)].Refusal(); err != nil && a.Address == "" {
+			found[i].Problems = append(found[i].Problems, status.Problem{Reason: "InvalidNetworkConfig", Message: err.Error()})
+		}
 		found[i].Problems = append(found[i].Problems, l.daemonProblems(pod.Spec.NodeName)...)
 	}
 	return slices.DeleteFunc(found, func(a status.Attachment) bool { return !wanted(a) })

@@ -9,9 +9,11 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -114,6 +116,13 @@ func (d *Dir) problemsOf(key Key) []string {
 			if d.Object(kindNAD, namespace, name) == nil {
 				messages = append(messages, fmt.Sprintf("%s %s does not exist", kindNAD, nad))
 			}
+		}
+	case kindNAD:
+		text, _, _ := unstructured.NestedString(object.Object, "spec", "config")
+		config := nadconfig.Read(key.Namespace+"/"+key.Name, text, "")
+		err = config.Refusal()
+		if warning := config.Warning(); warning != "" {
+			messages = append(messages, warning)
 		}
 	case kindQoS:
 		_, err = policy.ParseQoS(object)

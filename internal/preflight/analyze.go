@@ -181,6 +181,9 @@ func (a *analysis) multus() {
 		return
 	}
 	a.found("Multus", "%s, %s (%s)", v, kind, nameOf(ds))
+	if v.LessThan(version.MajorMinor(4, 1)) {
+		a.todo("Upgrade Multus to 4.1 or later to use ClusterUserDefinedNetworks (docs/limits.md).")
+	}
 }
 
 // multusMemory checks the limit of thick Multus, in whose container each ADD waits for its lease.

@@ -83,7 +83,9 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	defer cancel()
 	n = trace.Node{Name: c.node, Unprivileged: errorText(c.unprivileged), PluginError: c.pluginError(), Add: c.recent.of(q)}
 	a, attached := c.ofPod(q)
-	if n.Attached = attached; attached {
+	n.Attached = attached
+	n.PhysicalNetwork, n.VLAN = a.PhysicalNetwork, a.VLAN
+	if q.PhysicalNetwork == "" { // otherwise the NAD counts: the controller applies its changes to running pods
 		q.PhysicalNetwork, q.VLAN = a.PhysicalNetwork, a.VLAN
 	}
 	connecting, cancel := context.WithTimeout(ctx, sessionTimeout)
