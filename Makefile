@@ -111,6 +111,11 @@ test-busy: root ## run all tests anew, beside two loops that do nothing but take
 	@for i in 1 2; do while kill -0 $$$$ 2>/dev/null; do :; done & loops="$$loops $$!"; done; \
 	trap 'kill $$loops' EXIT; GOFLAGS="$$GOFLAGS -count=1" $(MAKE) --no-print-directory test
 
+.PHONY: e2e
+e2e: root packages $(if $(filter newest,$(OVN)),ovn26) ovn25 qemu tools ## run test/e2e on one version of OVN (OVN=25.03, newest or a folder; RUN=PATTERN)
+	@case "$(OVN)" in 25.03|newest) ;; *) test -x "$(OVN)/bin/ovn-northd" -a -n "$(OVN)" || { echo 'OVN="$(OVN)" is not 25.03, newest or a folder with bin/ovn-northd' >&2; exit 1; } ;; esac
+	LAB_OVN="$(or $(filter 25.03 newest,$(OVN)),$(abspath $(OVN)))" go test -vet off -tags lab -count 1 -timeout 40m -parallel 6 -run '$(value RUN)' ./test/e2e
+
 .PHONY: test-unit
 test-unit: ## run the tests that need no root and no OVN
 	go test ./...
@@ -197,9 +202,11 @@ root:
 # What the tests run beside the distribution's packages is kept outside of the
 # checkout: a newer OVN, an emulator and a kernel, and programs of Kubernetes that are
 # built once.
-.PHONY: ovn25 qemu tools
+.PHONY: ovn25 ovn26 qemu tools
 ovn25:
 	@test/ovn25.sh >/dev/null
+ovn26:
+	@test/ovn26.sh >/dev/null
 qemu:
 	@test/qemu.sh >/dev/null
 tools:

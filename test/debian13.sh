@@ -22,15 +22,16 @@ mirror() {
 		sed -n "s/^$(. /etc/os-release && echo "${VERSION_CODENAME:-stable}") main //p"
 }
 
-# configure writes an apt.conf to apt/ by which apt knows nothing but Debian 13,
-# has no package installed, and keeps everything in apt/. Of the system's
-# configuration it keeps how to fetch (a proxy, say), and not what to run after
-# it.
+# configure [SUITE] writes an apt.conf to apt/ by which apt knows nothing but that
+# suite (default: Debian 13), has no package installed, and keeps everything in
+# apt/. Of the system's configuration it keeps how to fetch (a proxy, say), and
+# not what to run after it.
 configure() {
+	suite=${1:-trixie}
 	mkdir -p apt/state/lists/partial apt/cache/archives/partial
 	site=$(mirror | head -n 1)
 	[ -n "$site" ] || fail "apt on this machine has no Debian mirror"
-	echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $site trixie main" >apt/sources.list
+	echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $site $suite main" >apt/sources.list
 	: >apt/status
 	{
 		apt-config dump | grep '^Acquire::' | grep -v '^Acquire::\(IndexTargets\|Languages\)'
@@ -51,7 +52,7 @@ configure() {
 		END
 	} >apt/apt.conf
 	export APT_CONFIG="$PWD/apt/apt.conf"
-	say "reading the package lists of Debian 13"
+	say "reading the package lists of Debian $suite"
 	apt-get -q update >&2
 }
 

@@ -365,11 +365,7 @@ func (w *world) pinging(netns string, target netip.Addr) (stop func()) {
 // TestAdversary has a malicious guest on a network where OVN learns addresses from ARP. The guest must not get
 // an address of somebody else, forge frames, or act as a DHCP server.
 func TestAdversary(t *testing.T) {
-	newer, err := lab.OVN25()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, ovn := range map[string]string{"OVN 23.03": "", "OVN 25.03": newer} {
+	for name, ovn := range ovnVersions(t) {
 		t.Run(name, func(t *testing.T) {
 			// Gateway and DHCP server have different addresses, so that the test covers the protection of each.
 			c := newClass(t, lab.Options{OVN: ovn, Nodes: 2, DNSMasqArgs: []string{"--dhcp-option=option:router,10.1.192.2"}})

@@ -15,11 +15,7 @@ import (
 // TestFirstPodAfterRestart restarts ovn-controller on a node whose last pod has been deleted meanwhile. The next
 // pod must get a lease, and the physical network must find it behind its own node.
 func TestFirstPodAfterRestart(t *testing.T) {
-	ovn25, err := lab.OVN25()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, ovn := range map[string]string{"OVN 23.03": "", "OVN 25.03": ovn25} {
+	for name, ovn := range ovnVersions(t) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, site.Options{Lab: lab.Options{OVN: ovn, Nodes: 2}})

@@ -32,15 +32,11 @@ var announcing = []string{"--enable-ra", "--dhcp-range=::,constructor:br0,ra-onl
 // TestIPv6 has pods make IPv6 addresses of the prefixes that the site's router announces. OVN must follow.
 func TestIPv6(t *testing.T) {
 	t.Parallel()
-	t.Run("system's OVN", func(t *testing.T) {
+	t.Run("default OVN", func(t *testing.T) {
 		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, DNSMasqArgs: announcing}}).ipv6()
 	})
-	t.Run("OVN 25.03 with VLAN", func(t *testing.T) {
-		ovn, err := lab.OVN25()
-		if err != nil {
-			t.Fatal(err)
-		}
-		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, OVN: ovn, VLAN: 100, DNSMasqArgs: announcing}}).ipv6()
+	t.Run("newer OVN with VLAN", func(t *testing.T) {
+		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, OVN: newerOVN(t), VLAN: 100, DNSMasqArgs: announcing}}).ipv6()
 	})
 }
 

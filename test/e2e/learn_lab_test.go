@@ -24,16 +24,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// onBoth runs a test on both releases of OVN.
-func onBoth(t *testing.T, test func(t *testing.T, ovn string)) {
-	newer, err := lab.OVN25()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Run("23.03", func(t *testing.T) { test(t, "") })
-	t.Run("25.03", func(t *testing.T) { test(t, newer) })
-}
-
 // port returns the name of the machine's logical port.
 func (v *vm) port() string { return podnet.PortName("default/lan", "default", v.pod.Name) }
 

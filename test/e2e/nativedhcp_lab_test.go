@@ -36,11 +36,7 @@ type answering struct {
 // TestNativeDHCP has OVN answer guests. They must get what the site's server has leased to their nodes, even
 // while that server is down. None of their DHCP messages may reach the physical network.
 func TestNativeDHCP(t *testing.T) {
-	ovn25, err := lab.OVN25()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, ovn := range map[string]string{"OVN 23.03": "", "OVN 25.03": ovn25} {
+	for name, ovn := range ovnVersions(t) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()

@@ -30,12 +30,8 @@ func TestPath(t *testing.T) {
 	t.Run("directory", func(t *testing.T) {
 		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}}).path()
 	})
-	t.Run("OVN 25.03 with VLAN", func(t *testing.T) {
-		ovn, err := lab.OVN25()
-		if err != nil {
-			t.Fatal(err)
-		}
-		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, OVN: ovn, VLAN: 100}}).path()
+	t.Run("newer OVN with VLAN", func(t *testing.T) {
+		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, OVN: newerOVN(t), VLAN: 100}}).path()
 	})
 	t.Run("Kubernetes", func(t *testing.T) {
 		newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2}}).path()

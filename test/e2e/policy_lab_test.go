@@ -114,15 +114,11 @@ func (w *world) check(step string, stations map[string]*station, want map[string
 // on two nodes, and one of them is a virtual machine's.
 func TestPolicies(t *testing.T) {
 	t.Parallel()
-	t.Run("system's OVN", func(t *testing.T) {
+	t.Run("default OVN", func(t *testing.T) {
 		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}}).policies()
 	})
-	t.Run("OVN 25.03 with VLAN", func(t *testing.T) {
-		ovn, err := lab.OVN25()
-		if err != nil {
-			t.Fatal(err)
-		}
-		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, OVN: ovn, VLAN: 100}}).policies()
+	t.Run("newer OVN with VLAN", func(t *testing.T) {
+		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, OVN: newerOVN(t), VLAN: 100}}).policies()
 	})
 }
 

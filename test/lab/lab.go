@@ -27,7 +27,8 @@ const startTimeout = 3 * time.Minute
 
 // Options describe a lab. The zero value is a lab of one node.
 type Options struct {
-	// OVN is the folder with the OVN and OVS to run, as OVN25 returns it. "" means the system's.
+	// OVN is the folder with the OVN and OVS to run, as OVN25 returns it. "" means the one that
+	// OVNEnv chooses, or else the system's.
 	OVN string
 	// Nodes is the number of nodes, 1 to 100. 0 means 1.
 	Nodes int
@@ -172,7 +173,11 @@ func start(ctx context.Context, o Options) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	release, err := newRelease(o.OVN)
+	ovn, err := chooseOVN(o.OVN)
+	if err != nil {
+		return nil, err
+	}
+	release, err := newRelease(ovn)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,33 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// OVNEnv is the environment variable that chooses the OVN of every lab without Options.OVN. Its value
+// is "25.03", "newest", or the absolute path of a folder that is laid out as test/ovn25.sh says.
+const OVNEnv = "LAB_OVN"
+
+// OVN26 is like OVN25 for the newest OVN that Debian has, 26.03 or later. test/ovn26.sh fetches it.
+func OVN26() (string, error) { return cached("test/ovn26.sh", "ovn-newest") }
+
+// chooseOVN returns the folder of a lab's OVN, given its Options.OVN. "" means the system's.
+func chooseOVN(option string) (string, error) {
+	value := os.Getenv(OVNEnv)
+	switch {
+	case option != "" || value == "":
+		return option, nil
+	case value == "25.03":
+		return OVN25()
+	case value == "newest":
+		return OVN26()
+	case filepath.IsAbs(value):
+		return value, nil
+	}
+	return "", fmt.Errorf("%s: %q is not 25.03, newest or the absolute path of a folder", OVNEnv, value)
+}
