@@ -40,6 +40,7 @@ busybox busybox
 isc-dhcp-client dhclient
 dhcpcd-base dhcpcd
 isc-dhcp-server dhcpd
+isc-dhcp-relay dhcrelay
 bind9 named
 kea-dhcp-ddns-server kea-dhcp-ddns
 systemd /lib/systemd/systemd-networkd
