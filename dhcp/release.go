@@ -146,16 +146,6 @@ func (i *inquiry) ask(ctx context.Context) error {
 	return nil
 }
 
-// nextHop returns the station to which to send a datagram for the server: the server
-// itself if it is on the subnet, or else the gateway. Without a gateway it is the
-// server too, which may be on the link after all: it has answered a broadcast.
-func nextHop(lease Lease) netip.Addr {
-	if !lease.Addr.Contains(lease.Server) && lease.Gateway.IsValid() {
-		return lease.Gateway
-	}
-	return lease.Server
-}
-
 // releaseFrame builds a RELEASE without requested address, lease time and
 // parameter request list, as RFC 2131, table 5, requires.
 func releaseFrame(lease Lease, hopHW net.HardwareAddr) []byte {
