@@ -6,6 +6,7 @@ package lab
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"os/exec"
 	"path/filepath"
@@ -54,7 +55,9 @@ func (l *Lab) newPhysNetwork() error {
 		return err
 	}
 	defer h.Close()
-	if err := h.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: l.Phys.Bridge}}); err != nil {
+	// Without an address of its own a bridge takes the lowest of its ports, so a new port could change the gateway's.
+	gateway := net.HardwareAddr{0x02, 0x67, 0x77, 0, 0, 1}
+	if err := h.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: l.Phys.Bridge, HardwareAddr: gateway}}); err != nil {
 		return fmt.Errorf("add %s: %w", l.Phys.Bridge, err)
 	}
 	return nil
