@@ -125,8 +125,8 @@ test-unit: ## run the tests that need no root and no OVN
 lint: ## check the format, go vet, staticcheck, the release workflow, generated code
 	@echo "checking the code ..."
 	@unformatted="$$(gofmt -l $$(git ls-files '*.go'))"; test -z "$$unformatted" || { echo "not formatted: $$unformatted"; exit 1; }
-	go vet -race ./... && go vet -race -tags lab,guest,cluster,interop ./... && go vet -C deploy/image . && go vet -C test/embed -race -tags lab ./...
-	go run -exec 'env GOFLAGS=-race' $(STATICCHECK) -tags lab,guest,cluster,interop ./...
+	go vet -race ./... && go vet -race -tags lab,guest,cluster,interop,sites ./... && go vet -C deploy/image . && go vet -C test/embed -race -tags lab ./...
+	go run -exec 'env GOFLAGS=-race' $(STATICCHECK) -tags lab,guest,cluster,interop,sites ./...
 	go run $(ACTIONLINT)
 	@echo "checking that the generated files are up to date ..."
 	@$(MAKE) --no-print-directory --silent generate && git diff --exit-code --stat models api deploy/crds nbdb/hostclient/ovnkube
@@ -161,8 +161,8 @@ vfio: root packages qemu ## hand a virtual function of an emulated machine over,
 	go test -tags lab -count 1 -v ./test/vfio
 
 .PHONY: sites
-sites: root packages ## compare guests with machines on a plain port, for each DHCP client and server
-	SITE_CASES=all go test -race -vet off -tags lab -timeout 30m -parallel 4 -count 1 -v -run '^TestSites' ./test/e2e
+sites: root packages ovn25 tools ## run the slow cases of real sites: each DHCP client and server, relays, failover pairs, policed ports, full nodes
+	SITE_CASES=all go test -race -vet off -tags lab,sites -timeout 40m -parallel 8 -count 1 -v -run '^TestSite' ./test/e2e
 
 .PHONY: soak
 soak: root packages tools ## end the node daemon by kill -9 a hundred times and more (KILLS)
