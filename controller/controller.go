@@ -151,7 +151,7 @@ func New(cfg Config) (*Controller, error) {
 	c := &Controller{cfg: cfg, pending: p, loop: newLoop(cfg, p)}
 	var err error
 	if cfg.Database == nil {
-		if c.nb, err = nbdb.New(nbdb.Config{Server: server, Fence: cfg.fence(), Host: cfg.NBClient}); err != nil {
+		if c.nb, err = nbdb.New(nbdb.Config{Server: server, Fence: cfg.fence(), Host: cfg.NBClient, CallerRecomputes: cfg.SB != ""}); err != nil {
 			return nil, fmt.Errorf("controller: %w", err)
 		}
 	}

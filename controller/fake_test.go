@@ -149,6 +149,7 @@ type rowStore struct {
 	made         func() // called after each transaction of the loop
 	transactions int    // made by the loop
 	refused      int
+	recomputes   int
 	changed      func(owner string)
 	watch        sync.Once
 }

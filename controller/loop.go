@@ -41,6 +41,7 @@ type loop struct {
 	retries       workqueue.TypedRateLimiter[rowgroup.Key] // of what could not be written
 	changed       map[object.Ref]bool                      // policies and QoS that have changed in this round
 	learning      learning
+	flood         floodRepairs
 	writingFormer map[derive.DHCPClient]bool // clients whose former address is being written
 }
 
@@ -68,6 +69,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		retries:       workqueue.NewTypedItemExponentialFailureRateLimiter[rowgroup.Key](minRetry, maxRetry),
 		changed:       map[object.Ref]bool{},
 		learning:      newLearning(cfg.AnnotatePod),
+		flood:         newFloodRepairs(),
 		writingFormer: map[derive.DHCPClient]bool{},
 	}
 }
@@ -119,6 +121,9 @@ func (l *loop) alarm() <-chan time.Time {
 	if at, ok := l.ownership.NextCheck(); ok {
 		waits = append(waits, time.Until(at))
 	}
+	if len(l.flood.missing) > 0 {
+		waits = append(waits, time.Until(l.flood.next))
+	}
 	if len(waits) == 0 {
 		return nil
 	}
@@ -169,6 +174,9 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 		if err := l.sync(ctx, db, batch); err != nil {
 			return err
 		}
+	}
+	if err := l.repairFlooding(ctx, db); err != nil {
+		return err
 	}
 	l.metrics.ended(began, events.first, l.wrote)
 	l.problems.Flush(ctx)

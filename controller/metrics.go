@@ -16,6 +16,7 @@ type loopMetrics struct {
 	rounds, delays prometheus.Histogram
 	reported       *prometheus.CounterVec
 	problems       *prometheus.GaugeVec
+	floodRepairs   prometheus.Counter
 }
 
 func newLoopMetrics() loopMetrics {
@@ -29,6 +30,10 @@ func newLoopMetrics() loopMetrics {
 			Name:    "ovn_dhcp_ipam_controller_event_duration_seconds",
 			Help:    "Time from the first event of a round until the northbound database is up to date.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
+		}),
+		floodRepairs: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "ovn_dhcp_ipam_controller_flood_repairs_total",
+			Help: "Times that the controller made ovn-northd recompute because a port received no broadcasts.",
 		}),
 		reported: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "ovn_dhcp_ipam_controller_problems_total",
@@ -44,7 +49,7 @@ func newLoopMetrics() loopMetrics {
 // register registers the controller's metrics; with may be nil.
 func (c *Controller) register(with prometheus.Registerer) error {
 	m := c.loop.metrics
-	return metrics.Register(with, m.rounds, m.delays, m.reported, m.problems, c.loop.state.Metrics(),
+	return metrics.Register(with, m.rounds, m.delays, m.reported, m.problems, m.floodRepairs, c.loop.state.Metrics(),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_controller_leading",
 			Help: "Whether this process keeps the northbound database in step: 1 or 0.",

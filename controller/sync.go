@@ -120,6 +120,7 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired derive.Outcome) (s step
 		l.writeFormerAddress(k, *s.outcome.Former)
 	}
 	l.problems.Set(k.String(), slices.Concat(s.outcome.Problems, l.bindingProblems(time.Now(), k, s.outcome.Rows)))
+	l.checkFlooding(time.Now(), k, s.outcome.Rows)
 	if s.want, act = l.target(k, s.outcome); !act {
 		l.retries.Forget(k)
 		return s, false

@@ -19,6 +19,9 @@ type Config struct {
 	Fence *Fence
 	// Host takes the place of Endpoint and of the connection to it. It may be nil.
 	Host HostClient
+	// CallerRecomputes says that the caller watches for ports that miss broadcasts, and calls Session.Recompute.
+	// Otherwise each change of ACLs causes a recompute.
+	CallerRecomputes bool
 }
 
 // Server says where a database is.
@@ -30,6 +33,8 @@ type Client struct {
 	host  *ovsdb.Host // nil unless it takes the place of cfg
 	fence *Fence
 	lost  atomic.Pointer[error] // for Err
+
+	callerRecomputes bool
 }
 
 // New checks cfg, including its files. It doesn't connect before Run.
@@ -37,7 +42,7 @@ func New(cfg Config) (*Client, error) {
 	if f := cfg.Fence; f != nil && (f.Leader == "" || f.Elected == nil) {
 		return nil, errors.New("northbound database: a fence needs Leader and Elected")
 	}
-	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: northbound()}, fence: cfg.Fence}
+	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: northbound()}, fence: cfg.Fence, callerRecomputes: cfg.CallerRecomputes}
 	c.cfg.OnState = func(err error) { c.lost.Store(&err) }
 	var err error
 	switch {
@@ -74,7 +79,7 @@ func (c *Client) Run(ctx context.Context, serve func(ctx context.Context, s *Ses
 				return err
 			}
 		}
-		return serve(ctx, &Session{session: s, held: held})
+		return serve(ctx, &Session{session: s, held: held, callerRecomputes: c.callerRecomputes})
 	})
 	return context.Cause(ctx)
 }

@@ -5,6 +5,7 @@ package nbdb
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/google/uuid"
@@ -12,20 +13,32 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
-// recomputeKey is the key in a switch's external_ids that gets a new value with each change of ACLs.
+// recomputeKey is the key in a switch's external_ids that gets a new value to make ovn-northd recompute.
 const recomputeKey = "ovn-dhcp-ipam/recompute"
 
-// recompute makes ovn-northd compute everything anew when ACLs change. It changes a switch, which
-// ovn-northd never handles incrementally. OVN 25.03 needs that: if ovn-northd hears of a new port
-// and a changed ACL at once, even from two transactions, it leaves the port out of its switch's
-// multicast groups. Then no broadcast reaches the port.
-func (s *Session) recompute(changes []Change) []operation {
-	rules := func(c Change) bool { return c.touches(aclTable) }
-	switches := func(c Change) bool { return c.touches(switchTable) }
-	if !slices.ContainsFunc(changes, rules) || slices.ContainsFunc(changes, switches) {
+// Recompute makes ovn-northd compute everything anew, by a change to the switch of a group that it never
+// handles incrementally. OVN 25.03 and 26.03 need that: if ovn-northd hears of a new port and, say, a changed
+// ACL at once, even from two writers, it leaves the port out of its switch's multicast groups. Then no
+// broadcast reaches the port. The errors are those of Apply.
+func (s *Session) Recompute(ctx context.Context, key string) error {
+	ops := touch(s.switchOf([]Change{{Key: key}}))
+	if len(ops) == 0 {
 		return nil
 	}
-	sw := s.switchOf(changes)
+	return s.transact(ctx, slices.Concat(s.held, ops))
+}
+
+// precaution is Recompute within a transaction that changes ACLs, for callers that can't see when it is needed.
+func (s *Session) precaution(changes []Change) []operation {
+	rules := func(c Change) bool { return c.touches(aclTable) }
+	switches := func(c Change) bool { return c.touches(switchTable) }
+	if s.callerRecomputes || !slices.ContainsFunc(changes, rules) || slices.ContainsFunc(changes, switches) {
+		return nil
+	}
+	return touch(s.switchOf(changes))
+}
+
+func touch(sw *nb.LogicalSwitch) []operation {
 	if sw == nil {
 		return nil
 	}

@@ -23,6 +23,8 @@ type Session struct {
 	session connection
 	held    []operation // checks that the fence is held, if there is one
 
+	callerRecomputes bool // as in Config
+
 	mirrors sync.Mutex // guards the Members of the session's rows
 	missing missing
 }
@@ -83,7 +85,7 @@ func (s *Session) Apply(ctx context.Context, changes ...Change) error {
 	if len(ops) == 0 {
 		return nil
 	}
-	if err := s.transact(ctx, slices.Concat(s.held, ops, s.recompute(changes))); err != nil {
+	if err := s.transact(ctx, slices.Concat(s.held, ops, s.precaution(changes))); err != nil {
 		return err
 	}
 	return s.refresh(changes)

@@ -15,6 +15,8 @@ type Binding struct {
 	// Chassis and Hostname are those of the chassis that has bound the port, or "" if none has. A
 	// port can be up without a chassis, so the column up doesn't matter here.
 	Chassis, Hostname string
+	// MissesBroadcasts says that the port is not in the flood group of its switch. That is right for a disabled port.
+	MissesBroadcasts bool
 }
 
 // Bound reports whether a chassis has the port.
@@ -32,7 +34,7 @@ func bindingTables(key, value string) []ovsdb.Table {
 	pair := libovsdb.OvsMap{GoMap: map[any]any{key: value}}
 	return []ovsdb.Table{
 		{
-			Name: sb.PortBindingTable, Row: &sb.PortBinding{}, Columns: []string{"logical_port", "chassis", "external_ids"},
+			Name: sb.PortBindingTable, Row: &sb.PortBinding{}, Columns: []string{"logical_port", "datapath", "chassis", "external_ids"},
 			Where: []libovsdb.Condition{libovsdb.NewCondition("external_ids", libovsdb.ConditionIncludes, pair)},
 			Keys:  func(row any) []string { return []string{row.(*sb.PortBinding).LogicalPort} },
 		},
@@ -55,6 +57,7 @@ func (v *View) Binding(port string) (b Binding, known bool) {
 			}
 			b = Binding{Chassis: c.Name, Hostname: c.Hostname}
 		}
+		b.MissesBroadcasts = missesBroadcasts(s, row.(*sb.PortBinding))
 		known = true
 	}
 	return b, known

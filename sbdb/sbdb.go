@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package sbdb is a view of OVN's southbound database: where the logical ports of our networks are
-// bound (tables Port_Binding and Chassis), and what the learners have observed (table MAC_Binding).
+// bound (tables Port_Binding and Chassis), whether they get broadcasts (table Multicast_Group), and what
+// the learners have observed (table MAC_Binding).
 // The server sends only those rows, so other networks cost nothing. The package writes nothing,
 // except that it deletes rows of MAC_Binding that a learner no longer needs.
 package sbdb
@@ -14,6 +15,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/sb"
@@ -42,7 +45,7 @@ func New(cfg Config) (*View, error) {
 	if cfg.PortKey == "" || cfg.PortValue == "" || cfg.Log == nil {
 		return nil, errors.New("southbound database: PortKey, PortValue and Log must be set")
 	}
-	tables := append(bindingTables(cfg.PortKey, cfg.PortValue), ovsdb.Table{
+	tables := append(bindingTables(cfg.PortKey, cfg.PortValue), floodTable(), ovsdb.Table{
 		Name: sb.MACBindingTable, Row: &sb.MACBinding{}, Columns: []string{"logical_port", "ip", "mac", "timestamp"},
 		Where: observedBy(nil),
 		Keys:  func(row any) []string { return []string{row.(*sb.MACBinding).MAC} },
@@ -63,7 +66,7 @@ func (v *View) Reach(ctx context.Context) error { return v.cfg.Reach(ctx) }
 //   - synced is called at the start of each session. Changes between sessions are not reported, so
 //     the caller has to look at all ports.
 //   - bound is called after that, with the external_ids of each port whose binding is new, has
-//     changed or is gone.
+//     changed or is gone, or that begins to miss broadcasts.
 //   - observed is called with a learner's router port and a MAC address that it has heard: for all
 //     rows that exist, and for each that is new, has changed or is gone.
 //
@@ -83,7 +86,10 @@ func (v *View) Run(ctx context.Context, synced func(), bound func(externalIDs ma
 		v.session.Store(s)
 		defer v.session.Store(nil)
 		synced()
-		return v.watchLearners(ctx, s)
+		g, ctx := errgroup.WithContext(ctx)
+		g.Go(func() error { return v.watchLearners(ctx, s) })
+		g.Go(func() error { return watchFloodGroups(ctx, s, bound) })
+		return g.Wait()
 	})
 }
 

@@ -13,9 +13,10 @@ import (
 // FullDatabaseModel returns the DatabaseModel object to be used in libovsdb
 func FullDatabaseModel() (model.ClientDBModel, error) {
 	return model.NewClientDBModel("OVN_Southbound", map[string]model.Model{
-		"Chassis":      &Chassis{},
-		"MAC_Binding":  &MACBinding{},
-		"Port_Binding": &PortBinding{},
+		"Chassis":         &Chassis{},
+		"MAC_Binding":     &MACBinding{},
+		"Multicast_Group": &MulticastGroup{},
+		"Port_Binding":    &PortBinding{},
 	})
 }
 
