@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -28,6 +29,8 @@ type DHCPServer struct {
 	leaseFile string
 	pidFile   string
 	logFile   string
+	// command returns a command that runs in the server's network namespace.
+	command func(ctx context.Context, name string, args ...string) *exec.Cmd
 
 	mu     sync.Mutex
 	daemon *daemon // nil while it is stopped
@@ -47,7 +50,16 @@ func (l *Lab) newDHCPServer(o Options) error {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
 	}
+	pool := fmt.Sprintf("--dhcp-range=%v,%v,%v,%d", o.RangeFirst, o.RangeLast,
+		net.IP(net.CIDRMask(l.Phys.Subnet.Bits(), 32)), int(o.LeaseTime.Seconds()))
+	l.DHCP = l.newDnsmasq(dir, l.Phys.Bridge, append([]string{pool}, o.DNSMasqArgs...))
+	return nil
+}
+
+// newDnsmasq prepares a server that listens on a device and has its files in dir.
+func (l *Lab) newDnsmasq(dir, device string, args []string) *DHCPServer {
 	s := &DHCPServer{
+		command:   l.InPhys,
 		lab:       l,
 		dir:       dir,
 		leaseFile: filepath.Join(dir, "leases"),
@@ -56,16 +68,13 @@ func (l *Lab) newDHCPServer(o Options) error {
 	}
 	s.args = append([]string{
 		"--keep-in-foreground", "--conf-file=/dev/null", "--user=root", "--port=0",
-		"--interface=" + l.Phys.Bridge, "--bind-dynamic",
-		fmt.Sprintf("--dhcp-range=%v,%v,%v,%d", o.RangeFirst, o.RangeLast,
-			net.IP(net.CIDRMask(l.Phys.Subnet.Bits(), 32)), int(o.LeaseTime.Seconds())),
+		"--interface=" + device, "--bind-dynamic",
 		"--dhcp-authoritative",
 		"--no-ping", // otherwise an offer takes three seconds
 		"--log-dhcp", "--log-facility=" + s.logFile,
 		"--dhcp-leasefile=" + s.leaseFile, "--pid-file=" + s.pidFile,
-	}, o.DNSMasqArgs...)
-	l.DHCP = s
-	return nil
+	}, args...)
+	return s
 }
 
 // Start starts the server with the leases that it had when it was stopped, and returns when it
@@ -78,7 +87,7 @@ func (s *DHCPServer) Start(ctx context.Context) error {
 	if s.daemon != nil {
 		return errors.New("start dnsmasq: it is running")
 	}
-	d, err := s.lab.spawn(s.dir, "dnsmasq", s.lab.phys.command(context.Background(), "dnsmasq", s.args...))
+	d, err := s.lab.spawn(s.dir, "dnsmasq", s.command(context.Background(), "dnsmasq", s.args...))
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,145 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"syscall"
+	"text/template"
+	"time"
+)
+
+// PairConfig describes a Pair. Its pool is .100 to .200 of the physical network.
+type PairConfig struct {
+	// Kind is ServerDhcpd for a failover pair, or ServerKea for a hot standby.
+	Kind      string
+	LeaseTime time.Duration
+	// MCLT is dhcpd's maximum client lead time, which limits a lease that the partner doesn't know of.
+	MCLT time.Duration
+}
+
+// A Pair is two DHCP servers behind a Relay that share their leases. Server 0 is the primary, and serves all
+// clients while it runs.
+type Pair struct {
+	servers [2]*SiteServer
+}
+
+// StartPair starts a server on each machine, and returns when both are in their normal state.
+func (r *Relay) StartPair(ctx context.Context, config PairConfig) (*Pair, error) {
+	program, ok := pairPrograms[config.Kind]
+	if !ok {
+		return nil, fmt.Errorf("kind: %q is neither %q nor %q", config.Kind, ServerDhcpd, ServerKea)
+	}
+	ctx, cancel := r.lab.bounded(ctx)
+	defer cancel()
+	p := &Pair{}
+	for i := range p.servers {
+		s, err := r.startPartner(i, program, config)
+		if err != nil {
+			return nil, err
+		}
+		p.servers[i] = s
+	}
+	for _, s := range p.servers {
+		if err := s.daemons[0].awaitLogged(ctx, program.ready); err != nil {
+			return nil, err
+		}
+	}
+	return p, nil
+}
+
+func (r *Relay) startPartner(i int, p siteProgram, config PairConfig) (*SiteServer, error) {
+	values := struct {
+		PairConfig
+		Phys
+		Relay      *Relay
+		Device     string
+		Self, Peer int
+	}{config, r.lab.Phys, r, serverDevice, i, 1 - i}
+	var file bytes.Buffer
+	if err := template.Must(template.New(p.name).Parse(p.config)).Execute(&file, values); err != nil {
+		return nil, err
+	}
+	name := serverName(i)
+	dir := filepath.Join(r.lab.Dir, name)
+	if err := os.WriteFile(filepath.Join(dir, p.name+".conf"), file.Bytes(), 0o644); err != nil {
+		return nil, err
+	}
+	d, err := r.lab.spawn(dir, p.name, r.lab.InNetns(context.Background(), name, "unshare", confined(dir, name, p.command)...))
+	if err != nil {
+		return nil, err
+	}
+	return &SiteServer{lab: r.lab, config: SiteConfig{Kind: config.Kind}, dir: dir, daemons: []*daemon{d}}, nil
+}
+
+// Kill ends server 0 or 1 with SIGKILL.
+func (p *Pair) Kill(i int) error {
+	d := p.servers[i].daemons[0]
+	d.signal(syscall.SIGKILL)
+	return d.wait()
+}
+
+// Leases returns the addresses that server 0 or 1 knows to be leased to a MAC address.
+func (p *Pair) Leases(i int, mac net.HardwareAddr) ([]string, error) { return p.servers[i].Leases(mac) }
+
+var pairPrograms = map[string]siteProgram{ServerDhcpd: dhcpdFailoverProgram, ServerKea: keaHAProgram}
+
+var dhcpdFailoverProgram = siteProgram{
+	name:    "dhcpd",
+	command: dhcpdProgram.command,
+	ready:   "Both servers normal",
+	config: `authoritative;
+default-lease-time {{printf "%.0f" .LeaseTime.Seconds}};
+max-lease-time {{printf "%.0f" .LeaseTime.Seconds}};
+failover peer "pair" {
+	{{if eq .Self 0}}primary; mclt {{.MCLT.Seconds}}; split 256;{{else}}secondary;{{end}}
+	address {{index .Relay.Servers .Self}}; port 647;
+	peer address {{index .Relay.Servers .Peer}}; peer port 647;
+	max-response-delay 30;
+	max-unacked-updates 10;
+	load balance max seconds 3;
+}
+subnet {{.Relay.Subnet.Addr}} netmask 255.255.255.0 { }
+subnet {{.Subnet.Addr}} netmask 255.255.255.0 {
+	option routers {{.Gateway}};
+	pool { failover peer "pair"; range {{.Host 100}} {{.Host 200}}; }
+}
+`,
+}
+
+// With multi-threading the partners talk to each other without kea-ctrl-agent.
+var keaHAProgram = siteProgram{
+	name:    "kea",
+	command: "sed -i \"s|HOOKS|$(echo /usr/lib/*/kea/hooks)|\" kea.conf\n" + keaProgram.command,
+	ready:   "to HOT-STANDBY state",
+	config: `{"Dhcp4": {
+"interfaces-config": {"interfaces": ["{{.Device}}"], "dhcp-socket-type": "udp", "service-sockets-max-retries": 200, "service-sockets-retry-wait-time": 20},
+"lease-database": {"type": "memfile", "name": "/var/lib/leases", "lfc-interval": 0},
+"valid-lifetime": {{printf "%.0f" .LeaseTime.Seconds}},
+"multi-threading": {"enable-multi-threading": true, "thread-pool-size": 1},
+"hooks-libraries": [
+	{"library": "HOOKS/libdhcp_lease_cmds.so"},
+	{"library": "HOOKS/libdhcp_ha.so", "parameters": {"high-availability": [{
+		"this-server-name": "server{{.Self}}", "mode": "hot-standby",
+		"heartbeat-delay": 1000, "max-response-delay": 10000, "max-unacked-clients": 0,
+		"multi-threading": {"enable-multi-threading": true, "http-dedicated-listener": true, "http-listener-threads": 1, "http-client-threads": 1},
+		"peers": [
+			{"name": "server0", "role": "primary", "url": "http://{{index .Relay.Servers 0}}:8000/"},
+			{"name": "server1", "role": "standby", "url": "http://{{index .Relay.Servers 1}}:8000/"}
+		]
+	}]}}
+],
+"subnet4": [{
+	"id": 1, "subnet": "{{.Subnet}}",
+	"option-data": [{"name": "routers", "data": "{{.Gateway}}"}],
+	"pools": [{"pool": "{{.Host 100}} - {{.Host 200}}"}]
+}],
+"loggers": [{"name": "kea-dhcp4", "severity": "INFO", "output_options": [{"output": "stderr"}]}]
+}}`,
+}
