@@ -203,8 +203,12 @@ func (s *Site) fault() Operation {
 	return o
 }
 
-// DHCPServer is the DHCP server's name as a target.
-const DHCPServer = "phys/dnsmasq"
+// The targets that serve DHCP: the server on the physical network, a relay, and the server behind that.
+const (
+	DHCPServer    = "phys/dnsmasq"
+	DHCPRelay     = "phys/dhcrelay"
+	RelayedServer = "server1/dnsmasq"
+)
 
 // LosesFrames reports whether a frame to the DHCP server may have been lost, or have come seconds late. That
 // matters for a RELEASE: DHCP has no reply to it, so nobody notices that the server keeps the lease until it
@@ -212,7 +216,7 @@ const DHCPServer = "phys/dnsmasq"
 func (r Round) LosesFrames() bool {
 	return slices.ContainsFunc(r.Faults, func(o Operation) bool {
 		_, daemon, _ := strings.Cut(o.Target, "/")
-		return o.Kind.OfNetwork() || o.Target == DHCPServer || daemon == "ovs-vswitchd" || daemon == "db"
+		return o.Kind.OfNetwork() || slices.Contains([]string{"dnsmasq", "dhcrelay", "ovs-vswitchd", "db"}, daemon)
 	})
 }
 

@@ -51,7 +51,7 @@ func (c *chaosRun) interfaces(got chaos.Facts) (all []chaos.Interface, err error
 	if err := c.releases.heed(existing); err != nil {
 		return nil, err
 	}
-	leases, err := c.Lab.DHCP.Leases()
+	leases, err := c.server4.Leases()
 	if err != nil {
 		return nil, err
 	}

@@ -38,25 +38,54 @@ const (
 const (
 	apiServer        = "kube-apiserver"
 	northboundLeader = "leader of the northbound database"
+	southboundLeader = "leader of the southbound database"
 )
+
+// chaosSetup says what a site consists of.
+type chaosSetup struct {
+	api       bool // the objects are in the Kubernetes API, not in a directory
+	relay     bool // the DHCPv4 server is behind a relay
+	sbServers int
+}
+
+// String returns the variables of "make chaos" that choose the setup.
+func (s chaosSetup) String() string {
+	text := fmt.Sprint("SB=", max(s.sbServers, 1))
+	if s.api {
+		text += " KUBE=1"
+	}
+	if s.relay {
+		text += " RELAY=1"
+	}
+	return text
+}
 
 // chaosFaults returns what can fail: the product's daemons, and what they depend on. The API server is among
 // them only if the pods are in its API.
-func chaosFaults(api bool) chaos.Faults {
+func chaosFaults(setup chaosSetup) chaos.Faults {
+	southbound := "central/ovnsb_db"
+	if setup.sbServers > 1 {
+		southbound = southboundLeader
+	}
 	f := chaos.Faults{
 		chaos.Kill: {
-			"node1", "node2", "controller", northboundLeader, "central/ovnsb_db", "central/ovn-northd",
+			"node1", "node2", "controller", northboundLeader, southbound, "central/ovn-northd",
 			"node1/db", "node2/ovn-controller", "node1/ovs-vswitchd", chaos.DHCPServer,
 		},
 		chaos.Restart: {"node1", "node2", "controller"},
 		chaos.Suspend: {"node1", "node2"}, chaos.Ahead: {"node1", "node2"}, chaos.Back: {"node1", "node2"},
 		chaos.Freeze: {
-			"node1", "node2", "controller", northboundLeader, "central/ovnsb_db", "central/ovn-northd",
+			"node1", "node2", "controller", northboundLeader, southbound, "central/ovn-northd",
 			"node2/db", "node1/ovn-controller", "node2/ovs-vswitchd", chaos.DHCPServer,
 		},
 		chaos.Loss: {"node1", "node2"}, chaos.Slow: {"node1", "node2"}, chaos.Unplugs: {"node1", "node2"},
 	}
-	if api {
+	if setup.relay {
+		for _, kind := range []chaos.Kind{chaos.Kill, chaos.Freeze} {
+			f[kind] = append(f[kind], chaos.DHCPRelay, chaos.RelayedServer)
+		}
+	}
+	if setup.api {
 		for _, kind := range []chaos.Kind{chaos.Kill, chaos.Restart, chaos.Freeze} {
 			f[kind] = append(f[kind], apiServer)
 		}
@@ -67,22 +96,24 @@ func chaosFaults(api bool) chaos.Faults {
 // TestChaos creates, deletes and moves pods while daemons, servers and networks fail. After each round, all
 // must agree on which pods and leases there are. The environment variables SEED, N and SITES set the seed, the
 // number of operations, and the number of sites that run side by side, each with the next seed. With KUBE set,
-// the pods are in the Kubernetes API. Without SEED, N and SITES, there is a site of each kind.
+// the pods are in the Kubernetes API. RELAY=1 puts the DHCPv4 server behind a relay, and SB is the number of
+// southbound servers. Without any of these but KUBE, there is one site with a directory and one with the API.
 func TestChaos(t *testing.T) {
 	t.Parallel()
-	if os.Getenv("SEED")+os.Getenv("N")+os.Getenv("SITES") == "" {
+	if os.Getenv("SEED")+os.Getenv("N")+os.Getenv("SITES")+os.Getenv("RELAY")+os.Getenv("SB") == "" {
 		t.Run("directory", func(t *testing.T) {
 			t.Parallel()
-			newChaos(t, false).run(1, 150)
+			newChaos(t, chaosSetup{}).run(1, 150)
 		})
 		t.Run("Kubernetes", func(t *testing.T) {
 			t.Parallel()
-			newChaos(t, true).run(rand.Uint64N(1e9), 50)
+			newChaos(t, chaosSetup{api: true}).run(rand.Uint64N(1e9), 50)
 		})
 		return
 	}
 	seed, n, sites := rand.Uint64N(1e9), 1000, 1
-	for name, value := range map[string]any{"SEED": &seed, "N": &n, "SITES": &sites} {
+	setup := chaosSetup{api: os.Getenv("KUBE") != "", relay: os.Getenv("RELAY") != ""}
+	for name, value := range map[string]any{"SEED": &seed, "N": &n, "SITES": &sites, "SB": &setup.sbServers} {
 		if text := os.Getenv(name); text != "" {
 			if _, err := fmt.Sscan(text, value); err != nil {
 				t.Fatalf("%s=%s: %v", name, text, err)
@@ -92,7 +123,7 @@ func TestChaos(t *testing.T) {
 	for i := range uint64(sites) {
 		t.Run(fmt.Sprint("seed ", seed+i), func(t *testing.T) {
 			t.Parallel()
-			newChaos(t, os.Getenv("KUBE") != "").run(seed+i, n/sites)
+			newChaos(t, setup).run(seed+i, n/sites)
 		})
 	}
 }
@@ -103,6 +134,8 @@ var chaosRouter = netip.MustParsePrefix("2001:db8:1::1/64")
 // chaosRun carries out what the package chaos chooses.
 type chaosRun struct {
 	kubeWorld // api is nil if the objects are in a directory
+	setup     chaosSetup
+	server4   *lab.DHCPServer // Lab.DHCP, or the one behind the relay
 	faults    chaos.Faults
 	pods      []*workload
 	outages   outages
@@ -115,19 +148,26 @@ type chaosRun struct {
 // dualStack has the site's router announce its prefix, and lease addresses of it.
 var dualStack = []string{"--enable-ra", "--dhcp-range=::100,::1ff,constructor:br0,slaac,64,12h", "--ra-param=br0,4,1800"}
 
-// newChaos creates a site, whose objects are in the Kubernetes API or in a directory.
-func newChaos(t *testing.T, inAPI bool) *chaosRun {
+// newChaos creates a site.
+func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 	var w kubeWorld
-	options := site.Options{Lab: lab.Options{Nodes: chaosNodes, NBServers: 3, DNSMasqArgs: slices.Concat(renewing, dualStack)}}
-	if inAPI {
+	options := site.Options{Lab: lab.Options{Nodes: chaosNodes, NBServers: 3, SBServers: setup.sbServers, DNSMasqArgs: slices.Concat(renewing, dualStack)}}
+	if setup.api {
 		options.ControllerArgs = []string{"--leader-elect-lease-duration", "3s"}
 		w = newKubeWorld(t, options)
 	} else {
 		w.world = newWorld(t, options)
 	}
-	faults := chaosFaults(w.api != nil)
+	faults := chaosFaults(setup)
 	story := new(story)
-	c := &chaosRun{kubeWorld: w, faults: faults, before: map[string][]string{}, story: story, outages: newOutages(w, faults, story)}
+	c := &chaosRun{kubeWorld: w, setup: setup, server4: w.Lab.DHCP, faults: faults, before: map[string][]string{}, story: story, outages: newOutages(w, faults, story)}
+	if setup.relay {
+		relay, err := c.Lab.StartRelay(t.Context())
+		c.must(err)
+		c.server4, err = relay.StartDnsmasq(t.Context(), renewing...)
+		c.must(err)
+		c.must(c.Lab.DHCP.Start(t.Context())) // for IPv6
+	}
 	c.physAddr("add", chaosRouter)
 	c.lan = c.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6Auto}})
 	c.must(c.PutNetwork(c.lan))
@@ -167,10 +207,7 @@ func (c *chaosRun) run(seed uint64, n int) {
 		left -= r.Operations()
 		started := time.Now()
 		if err := c.round(s, r); err != nil {
-			again := fmt.Sprintf("make chaos SEED=%d N=%d", seed, n)
-			if c.api != nil {
-				again += " KUBE=1"
-			}
+			again := fmt.Sprintf("make chaos SEED=%d N=%d %v", seed, n, c.setup)
 			c.t.Log(c.evidence())
 			c.t.Fatalf("seed %d, operation %d of %d: %v\n%s makes it again. The round was\n%v", seed, n-left, n, err, again, c.story)
 		}

@@ -78,7 +78,7 @@ func (r *releases) heed(existing []string) error {
 // wait for an hour. The daemons are killed first: one that had no answer to a renewal would ask again only after half
 // of the time that remains (RFC 2131, 4.4.5).
 func (c *chaosRun) renewed(ctx context.Context) error {
-	before, err := c.Lab.DHCP.Leases()
+	before, err := c.server4.Leases()
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (c *chaosRun) renewed(ctx context.Context) error {
 		}
 	}
 	return c.insist(ctx, func() error {
-		now, err := c.Lab.DHCP.Leases()
+		now, err := c.server4.Leases()
 		if err != nil {
 			return err
 		}

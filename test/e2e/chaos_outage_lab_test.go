@@ -84,19 +84,30 @@ func (o outages) begin(ctx context.Context, op chaos.Operation) (end func() erro
 	case apiServer:
 		return o.api(ctx, op.Kind)
 	}
-	target := op.Target
-	if target == northboundLeader {
-		leader, err := w.Lab.NBLeader(ctx)
-		if err != nil {
-			return nil, err
-		}
-		target = fmt.Sprint("central/ovnnb_db", leader+1)
+	target, err := o.daemonOf(ctx, op.Target)
+	if err != nil {
+		return nil, err
+	}
+	if target != op.Target {
 		o.story.add("the %s is %s", op.Target, target)
 	}
 	if op.Kind == chaos.Freeze {
 		return w.Lab.Freeze(target)
 	}
 	return w.Lab.Kill(target)
+}
+
+// daemonOf returns the name of the lab's daemon that a target stands for now.
+func (o outages) daemonOf(ctx context.Context, target string) (string, error) {
+	switch target {
+	case northboundLeader:
+		leader, err := o.world.Lab.NBLeader(ctx)
+		return fmt.Sprint("central/ovnnb_db", leader+1), err
+	case southboundLeader:
+		leader, err := o.world.Lab.SBLeader(ctx)
+		return fmt.Sprint("central/ovnsb_db", leader+1), err
+	}
+	return target, nil
 }
 
 // node makes a node's daemon fail.
