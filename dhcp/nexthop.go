@@ -3,14 +3,26 @@
 
 package dhcp
 
-import "net/netip"
+import (
+	"cmp"
+	"net/netip"
+)
 
-// nextHop returns the station to which to send a datagram for the server: the server
-// itself if it is on the subnet, or else the gateway. Without a gateway it is the
-// server too, which may be on the link after all: it has answered a broadcast.
+// nextHop returns the station to which to send a datagram for the server. Without a route
+// it is the server itself, which may be on the link after all: it has answered a broadcast.
 func nextHop(lease Lease) netip.Addr {
-	if !lease.Addr.Contains(lease.Server) && lease.Gateway.IsValid() {
-		return lease.Gateway
+	return cmp.Or(routedHop(lease), lease.Server)
+}
+
+// routedHop returns the next hop of the lease's most specific route to the server; the zero Addr if
+// there is no route. The subnet wins over a static route of the same length.
+func routedHop(lease Lease) netip.Addr {
+	hop, bits := lease.Gateway, -1
+	for _, r := range append([]Route{{Dst: lease.Addr}}, lease.Routes...) {
+		if r.Dst.Contains(lease.Server) && r.Dst.Bits() > bits {
+			hop = cmp.Or(r.Gateway, lease.Server)
+			bits = r.Dst.Bits()
+		}
 	}
-	return lease.Server
+	return hop
 }

@@ -36,7 +36,7 @@ var ErrSilent = errors.New("next hop does not answer ARP")
 // doesn't answer a request without a sender address either, so that its silence says nothing.
 func Reach(ctx context.Context, link *Link, lease Lease) (hop netip.Addr, hw net.HardwareAddr, err error) {
 	hop, own := nextHop(lease), lease.Addr.Addr()
-	if !hop.IsValid() || !lease.Addr.Contains(hop) && hop != lease.Gateway {
+	if !routedHop(lease).IsValid() {
 		return hop, nil, fmt.Errorf("%w: no gateway or DHCP server is known on the subnet", ErrSilent)
 	}
 	soon, cancel := context.WithTimeout(ctx, reachTime)
