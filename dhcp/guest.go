@@ -51,18 +51,6 @@ func (k *Keeper) speakFor(c *claim, exchange func(conn) (Lease, error)) (lease L
 	return lease, err
 }
 
-// confirm asks for more time for a lease, as prolong does, but gets a broadcast answer. A
-// server answers a message with ciaddr to that address, which is where the client itself
-// is. So confirm sends the REQUEST of a client in INIT-REBOOT (RFC 2131, 4.3.2). All
-// servers hear it. Answers from servers other than the lease's count only in REBINDING.
-func confirm(ctx context.Context, c conn, cfg Config, lease Lease, rebinding bool) (Lease, error) {
-	q := question{requested: true, addr: lease.Addr.Addr(), held: lease.Addr, moves: true}
-	if !rebinding {
-		q.server = lease.Server
-	}
-	return newExchange(c, cfg).ask(ctx, q, rebootTries)
-}
-
 // Decline gives up the lease of a client with Guest set, after the client has
 // found that another station uses the address. It tells the server, and the Keeper
 // then looks for another lease. It does nothing if the key has another address.

@@ -62,7 +62,7 @@ const (
 // next returns what to do for a record, and when. A time in the past means now;
 // idle has no time. The result depends on the arguments alone.
 func next(now time.Time, r record, p progress) (action, time.Time) {
-	what, at := r.State.next(now, r.Lease, p)
+	what, at := r.next(now, p)
 	what, at = p.refresh.sooner(r.State, what, at, p.spread)
 	if r.notified() && !p.unwarned {
 		return what, at
@@ -74,7 +74,8 @@ func next(now time.Time, r record, p progress) (action, time.Time) {
 	return what, at
 }
 
-func (s state) next(now time.Time, lease *Lease, p progress) (action, time.Time) {
+func (r record) next(now time.Time, p progress) (action, time.Time) {
+	s, lease := r.State, r.Lease
 	switch {
 	case s == lost && p.refused:
 		return startOver, wait(p.asked, p.failures, firstRestart, longestRefused, p.spread)
@@ -82,6 +83,8 @@ func (s state) next(now time.Time, lease *Lease, p progress) (action, time.Time)
 		return startOver, wait(p.asked, p.failures, firstRestart, longestRestart, p.spread)
 	case lease == nil:
 		return drop, now
+	case s == bound && r.Client.Guest:
+		return lease.nextForGuest(now, p)
 	case s == bound:
 		return lease.next(now, p)
 	case lease.expired(now):
