@@ -52,9 +52,10 @@ var domainName = regexp.MustCompile(`^([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-
 const answerMargin = 30 * time.Second
 
 // End returns when OVN is to stop answering a guest, so that the guest's lease ends before the
-// node's, which ends at expires.
+// node's, which ends at expires. A short lease has a smaller margin, which leaves the node time to renew.
 func (a *Answer) End(expires time.Time) time.Time {
-	return expires.Add(-time.Duration(a.LeaseTime)*time.Second - answerMargin)
+	lease := time.Duration(a.LeaseTime) * time.Second
+	return expires.Add(-lease - min(answerMargin, lease/4))
 }
 
 // Equal reports whether two answers say the same. Either may be nil, which equals only nil.

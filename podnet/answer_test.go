@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 )
 
 // TestAnswer checks that invalid options for OVN's DHCP answers are refused. Whoever may edit the pod can write them.
@@ -75,6 +76,17 @@ func TestAnswerEqual(t *testing.T) {
 	for _, test := range tests {
 		if test.a.Equal(test.b) != test.want || test.b.Equal(test.a) != test.want {
 			t.Errorf("%s: want %v", test.name, test.want)
+		}
+	}
+}
+
+// TestAnswerEnd: OVN answers beyond the middle of the node's lease, which is four times the guest's.
+func TestAnswerEnd(t *testing.T) {
+	var acquired time.Time
+	for lease, want := range map[int]float64{60: 41.25, 300: 206.25, 600: 420, 3600: 2670} {
+		a := Answer{LeaseTime: lease / 4}
+		if got := a.End(acquired.Add(time.Duration(lease) * time.Second)).Sub(acquired).Seconds(); got != want {
+			t.Errorf("lease of %d s: OVN answers for %v s, want %v", lease, got, want)
 		}
 	}
 }

@@ -48,8 +48,8 @@ func TestNativeDHCP(t *testing.T) {
 			w.lan = w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "answer": "ovn"}})
 			w.must(w.PutNetwork(w.lan))
 			w.serve("192.0.2.53", "")
-			w.shortLease()
 			w.life()
+			w.shortLease()
 		})
 	}
 }
@@ -68,16 +68,13 @@ func (w *answering) serve(dns, hosts string) {
 	w.logged(file, read+1)
 }
 
-// shortLease checks that an ADD fails if the server's lease is too short for OVN to answer from it.
+// shortLease checks that a machine starts on a lease as short as a failover pair's first one, with an Event.
 func (w *answering) shortLease() {
 	w.t.Helper()
 	mac := podnet.DeriveVMMAC("site", "default", "short", "default/lan")
 	w.serve("192.0.2.53", mac.String()+",5m\n")
-	pod := w.launcher(w.machineOnLAN("short"), 0)
-	w.refused(0, w.Attach("ADD", pod, w.lan, w.netns("short")), 7, `ipam.answer: "ovn" needs leases of at least 10m0s`, "5m0s")
-	if l := w.lease(mac.String()); l != nil {
-		w.t.Errorf("an ADD that was refused has left lease %+v", l)
-	}
+	v := w.newVM("short", 0)
+	w.told(v.pod, "DHCPLeaseShort", "5m0s")
 }
 
 // life follows a guest from its ADD to its DEL.

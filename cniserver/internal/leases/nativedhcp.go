@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
@@ -24,7 +25,12 @@ import (
 
 const (
 	// shortestLease is the least lease time that leaves a guest enough time to renew.
-	shortestLease = 10 * time.Minute
+	shortestLease = time.Minute
+	// advisedLease is the least that bridges a short outage. Less is no reason to refuse a machine: a failover
+	// pair grants only its MCLT at first, and for as long as one partner is down.
+	advisedLease = 10 * time.Minute
+	// reasonLeaseShort is the reason of the Event about a start on less than advisedLease.
+	reasonLeaseShort = "DHCPLeaseShort"
 	// optionNTP is requested for a guest, in addition to what a pod needs (RFC 2132, 8.3).
 	optionNTP = 42
 )
@@ -64,6 +70,11 @@ func (m *Manager) keepForGuest(ctx context.Context, a *state.Add) error {
 	}
 	if a.Lease, err = m.keeper.Acquire(ctx, a.Key(), answeredClient(a.Attachment, cfg)); err != nil {
 		return fmt.Errorf("DHCP for virtual machine %s on %s: %w", a.VM, a.Segment(), err)
+	}
+	if period := a.Lease.Expires.Sub(a.Lease.Acquired); !a.Lease.Expires.IsZero() && period < advisedLease {
+		m.pods.Event(ctx, a.Attachment, corev1.EventTypeNormal, reasonLeaseShort, fmt.Sprintf(
+			"network %s: DHCP server %s granted a lease of only %v; a failover pair extends it at the first renewal, otherwise raise the lease time to at least %v",
+			a.Network, a.Lease.Server, period, advisedLease))
 	}
 	return nil
 }
