@@ -37,7 +37,7 @@ func (n Network) DefaultDeny(namespace string, d Direction) nbdb.Rows {
 	if n.IPv6 {
 		dhcp = either([]string{"(" + dhcp + ")", "(" + dhcpv6 + ")"})
 	}
-	return nbdb.Rows{
+	rows := nbdb.Rows{
 		PortGroups: []nbdb.PortGroup{group},
 		ACLs: []nbdb.ACL{
 			entry("defaultDeny", priorityDeny, of, actionDrop),
@@ -47,4 +47,6 @@ func (n Network) DefaultDeny(namespace string, d Direction) nbdb.Rows {
 			entry("dhcpAllow", priorityAllow, and(of, dhcp), actionAllowRelated),
 		},
 	}
+	rows.ACLs = append(rows.ACLs, n.untrackedDHCP(namespace, d)...)
+	return rows
 }
