@@ -54,7 +54,8 @@ type learning struct {
 	networks map[string]string // by the router port of their learner
 	accepted map[rowgroup.Key]acceptance
 	recalls  map[observedMAC]recall
-	unbound  map[rowgroup.Key]time.Time // since when ports have not been bound
+	expiries map[observedMAC]*time.Timer // see ageMACBindings
+	unbound  map[rowgroup.Key]time.Time  // since when ports have not been bound
 }
 
 // recall says when to look again at what was heard of a MAC address, because it was
@@ -72,6 +73,7 @@ func newLearning(annotate AnnotatePod) learning {
 		networks: map[string]string{},
 		accepted: map[rowgroup.Key]acceptance{},
 		recalls:  map[observedMAC]recall{},
+		expiries: map[observedMAC]*time.Timer{},
 		unbound:  map[rowgroup.Key]time.Time{},
 	}
 }
@@ -106,10 +108,14 @@ func (l *loop) reconcileMACBindings(now time.Time, all map[observedMAC]bool) {
 	useless := map[observedMAC][]sbdb.MACBinding{}
 	for h := range all {
 		var c derive.Decision
+		var bindings []sbdb.MACBinding
 		network, ok := l.learning.networks[h.routerPort]
 		if ok {
-			c = l.state.Learner().Decide(now, network, h.mac, l.learning.sb.MACBindings(h.routerPort, h.mac))
+			bindings = l.learning.sb.MACBindings(h.routerPort, h.mac)
+			c = l.state.Learner().Decide(now, network, h.mac, bindings)
 		}
+		// Expired bindings have counted once more: their chassis' clock may be slow.
+		c.Useless = append(c.Useless, l.ageMACBindings(now, h, bindings)...)
 		if before := l.learning.recalls[h].port; before != c.Port && before != (rowgroup.Key{}) {
 			l.problems.Set(observedOf(before), nil)
 			delete(l.learning.accepted, before)

@@ -26,6 +26,7 @@ type MACBinding struct {
 	MAC string
 	IP  netip.Addr
 	// Time is when OVN recorded the row, by the clock of the chassis. It is zero if OVN recorded no time.
+	// Newer OVN refreshes it once the row has reached a part of its router's mac_binding_age_threshold.
 	Time time.Time
 }
 

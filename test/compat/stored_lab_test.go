@@ -31,6 +31,8 @@ var migrated = []*regexp.Regexp{
 	// A NetworkQoS has its own address sets for destinations now: see checkQoS.
 	regexp.MustCompile(`^Address_Set (bf07a774|72dd2e97|3d1eec9f|cf057029)-`),
 	regexp.MustCompile(`^QoS \S+ match: .*a4308595440719051227`),
+	// The controller ages MAC bindings now, and OVN does it later.
+	regexp.MustCompile(`^Logical_Router \S+ options: \[mac_binding_age_threshold 300\]`),
 	// These have ovn-dhcp-ipam/sandbox now: see TestOVNKubeCleanUps.
 	regexp.MustCompile(`^(Interface|QoS) \S+ external_ids: \[sandbox pod-(web|static)\]`),
 }

@@ -256,6 +256,22 @@ func TestStaticGuest(t *testing.T) {
 	})
 }
 
+// awaitAnnouncements waits until a restarted ovn-controller has announced a VM's address. Releases from 24.09
+// on know the port's option disable_garp_rarp, so there it waits only for the flows.
+func (w *world) awaitAnnouncements(v *vm) {
+	w.t.Helper()
+	if version := strings.Fields(w.nbctl("--version"))[1]; version >= "24.09" {
+		w.nbctl("--wait=hv", "sync")
+		return
+	}
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+	defer cancel()
+	announced := fmt.Sprintf("arp and ether src %s and arp src host %s", v.mac, v.addr.Addr())
+	if out, err := w.Lab.InPhys(ctx, "tcpdump", "-n", "-c2", "-i", w.Lab.Phys.Bridge, announced).CombinedOutput(); err != nil {
+		w.t.Fatalf("OVN has not announced the address: %v: %s", err, out)
+	}
+}
+
 // TestSilentGuest has a guest that sends nothing. Its port must not be pinned by what OVN announces in its
 // name, nor by forged ARP from the physical network.
 func TestSilentGuest(t *testing.T) {
@@ -267,12 +283,7 @@ func TestSilentGuest(t *testing.T) {
 	w.follows(v, podnet.StateOpen, v.addr)
 	w.must(w.Lab.Nodes[0].StopController())
 	w.must(w.Lab.Nodes[0].StartController())
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	announced := fmt.Sprintf("arp and ether src %s and arp src host %s", v.mac, v.addr.Addr())
-	if out, err := w.Lab.InPhys(ctx, "tcpdump", "-n", "-c2", "-i", w.Lab.Phys.Bridge, announced).CombinedOutput(); err != nil {
-		t.Fatalf("OVN has not announced the address: %v: %s", err, out)
-	}
+	w.awaitAnnouncements(v)
 
 	forged := w.addr(99)
 	for _, args := range [][]string{

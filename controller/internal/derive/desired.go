@@ -37,6 +37,8 @@ const (
 	optionNetworkName = "network_name"
 	// optionNoAnnouncement is set on the ports of guests.
 	optionNoAnnouncement = "disable_garp_rarp"
+	// optionNoARPResponder is set on open ports. OVN knows it since 24.03.
+	optionNoARPResponder = "disable_arp_nd_rsp"
 )
 
 // EntryEdit changes a port's entry in its pod's annotation. It may be called more than once, and on any goroutine.

@@ -23,13 +23,13 @@ import (
 const (
 	// learnerNetwork is the address that the router port must have. No site uses it.
 	learnerNetwork = "0.0.0.1/0"
-	// learnerMemory is how long OVN remembers a MAC binding.
-	learnerMemory = 5 * time.Minute
 
 	// Priorities of the ACLs that limit what the learner hears. They apply only to frames that
 	// leave the switch for the learner.
 	learnerIgnores = 2000
 	learnerIP      = 1999
+	// learnerSilence is the priority of the ACL that drops what the learner sends. It is above all guards.
+	learnerSilence = 2006
 )
 
 // Learner has what the learners of all networks need, and decides about what they hear.
@@ -100,7 +100,7 @@ func (l *Learner) rowsFor(network string) nbdb.Rows {
 	rows := nbdb.Rows{
 		Routers: []nbdb.Router{{
 			Name:        router,
-			Options:     map[string]string{"mac_binding_age_threshold": strconv.Itoa(int(learnerMemory.Seconds()))},
+			Options:     map[string]string{"mac_binding_age_threshold": strconv.Itoa(int(ovnAgeThreshold.Seconds()))},
 			ExternalIDs: ids,
 		}},
 		RouterPorts: []nbdb.RouterPort{{
@@ -127,6 +127,16 @@ func (l *Learner) rowsFor(network string) nbdb.Rows {
 			ExternalIDs: ids,
 		}},
 	}
+	// Newer OVN probes aging MAC bindings by ARP. The site would see learnerNetwork's address, and one MAC
+	// address behind all nodes.
+	rows.ACLs = []nbdb.ACL{{
+		On:          podnet.SwitchName(network),
+		Direction:   "from-lport",
+		Priority:    learnerSilence,
+		Match:       fmt.Sprintf("inport == %q", onSwitch),
+		Action:      "drop",
+		ExternalIDs: map[string]string{nbdb.OwnIDKey: router + ":silence"},
+	}}
 	ignore := func(name string, priority int, match string) {
 		rows.ACLs = append(rows.ACLs, nbdb.ACL{
 			On:          podnet.SwitchName(network),

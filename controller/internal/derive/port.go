@@ -146,6 +146,11 @@ func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs []netip.Addr, n
 		// lost it. (OVN 23.03 doesn't know the option, and announces an address only once.)
 		rows.Ports[0].Options[optionNoAnnouncement] = "true"
 	}
+	if p.open(e) {
+		// The lease may be released or expired, and the address another host's. Newer OVN would answer
+		// even the physical network's ARP for it, and so divert that host's traffic.
+		rows.Ports[0].Options[optionNoARPResponder] = "true"
+	}
 	switch guard, on := st.networks.compiler(network), podnet.SwitchName(network); {
 	case security != anyAddress:
 	case p.vm != "":
