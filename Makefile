@@ -161,7 +161,7 @@ vfio: root packages qemu ## hand a virtual function of an emulated machine over,
 	go test -tags lab -count 1 -v ./test/vfio
 
 .PHONY: sites
-sites: root packages ovn25 tools ## run the slow cases of real sites: each DHCP client and server, relays, failover pairs, policed ports, full nodes
+sites: root packages ovn25 ovn26 tools ## run the slow cases of real sites: each DHCP client and server, relays, failover pairs, policed ports, full nodes
 	SITE_CASES=all go test -race -vet off -tags lab,sites -timeout 40m -parallel 8 -count 1 -v -run '^TestSite' ./test/e2e
 
 .PHONY: soak
