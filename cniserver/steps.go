@@ -103,6 +103,7 @@ func (s *attacher) configure(ctx context.Context, a *state.Add, netns *podif.Net
 		s.pods.WarnOmittedRoutes(ctx, a.Attachment, omitted)
 	}
 	s.pods.WarnLargeMTU(ctx, a.Attachment, dhcp.Lease{}, a.Lease)
+	s.pods.WarnIgnoredOptions(ctx, a.Attachment, dhcp.Lease{}, a.Lease)
 	s.pods.WarnOmittedOptions(ctx, a.Attachment, dhcp.Lease{}, a.Lease)
 	return s.vswitch.WriteRecord(ctx, a.Attachment, a.Lease.Addr)
 }

@@ -240,7 +240,7 @@ func (q question6) parseReply(frame []byte) (Lease, error) {
 	if !ok {
 		return Lease{}, notDHCP
 	}
-	m, err := dhcpv6.MessageFromBytes(payload)
+	m, err := decode6(payload)
 	if err != nil {
 		return Lease{}, discard("malformed")
 	}
@@ -283,7 +283,9 @@ func (q question6) parseReply(frame []byte) (Lease, error) {
 	}
 	complete := func(lease Lease) Lease {
 		lease.Server, lease.ServerHW, lease.ServerID = from, fromHW, bytes.Clone(server.ToBytes())
-		lease.DNS, lease.Search = resolver(m)
+		var ignored []string
+		lease.DNS, lease.Search, ignored = resolver(m)
+		lease.Ignored = append(lease.Ignored, ignored...)
 		return lease
 	}
 	if q.kind == dhcpv6.MessageTypeInformationRequest {
@@ -308,7 +310,7 @@ func (q question6) parseReply(frame []byte) (Lease, error) {
 // preference returns how much a server wants to be chosen (RFC 8415, 18.2.1 and 21.8).
 func preference(frame []byte) int {
 	payload, _, _, _ := dhcpPayload(frame, dhcpv6.DefaultClientPort)
-	m, err := dhcpv6.MessageFromBytes(payload)
+	m, err := decode6(payload)
 	if err != nil {
 		return 0
 	}

@@ -280,7 +280,7 @@ func TestAcquireSilence(t *testing.T) {
 		"nothing":  {want: "no lease on net1 in 2s: sent 6 DISCOVER and 0 REQUEST, received nothing at all: context deadline exceeded"},
 		"traffic":  {received: 7, want: "no lease on net1 in 2s: sent 6 DISCOVER and 0 REQUEST, no DHCP reply among 7 frames received: context deadline exceeded"},
 		"down":     {failure: unix.ENETDOWN, want: "no lease on net1 in 2s: sent 6 DISCOVER and 0 REQUEST, received nothing at all, sending failed: network is down: context deadline exceeded"},
-		"no reply": {received: 7, script: func(s sent) [][]byte { return honest(s, option(dhcpv4.OptionServerIdentifier)) }, want: "no lease on net1 in 2s: sent 6 DISCOVER and 0 REQUEST, discarded DHCP messages: 6 without server identifier: context deadline exceeded"},
+		"no reply": {received: 7, script: func(s sent) [][]byte { return honest(s, yiaddr("127.0.0.1")) }, want: "no lease on net1 in 2s: sent 6 DISCOVER and 0 REQUEST, discarded DHCP messages: 6 with an address that no host can have: context deadline exceeded"},
 		"ARP": {received: 6, script: func(sent) [][]byte {
 			return [][]byte{ether.ARPFrame(ether.ARPOpReply, clientHW, serverHW, serverIP, clientHW, leasedIP)}
 		}, want: "no lease on net1 in 2s: sent 6 DISCOVER and 0 REQUEST, no DHCP reply among 6 frames received: context deadline exceeded"},

@@ -5,6 +5,7 @@ package dhcp
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"net/netip"
 	"time"
@@ -37,16 +38,13 @@ func information(ctx context.Context, c conn, cfg Config) (Lease, error) {
 // information returns what a message says to a client without an address.
 func (q question6) information(m *dhcpv6.Message) Lease {
 	sent := q.sent.Round(0).UTC()
-	valid := max(m.Options.InformationRefreshTime(informationTime), leastInformationTime)
-	return Lease{HardwareAddr: q.client.HardwareAddr, ClientID: q.client.ClientID, Acquired: sent, Renew: sent.Add(valid)}
-}
-
-// resolver returns the DNS servers and the search list in a message, without what can't be valid.
-func resolver(m *dhcpv6.Message) (servers []netip.Addr, search []string) {
-	for _, dns := range m.Options.DNS() {
-		if a, ok := netip.AddrFromSlice(dns); ok && a.Is6() && !a.IsUnspecified() && !a.IsMulticast() {
-			servers = append(servers, a)
-		}
+	lease := Lease{HardwareAddr: q.client.HardwareAddr, ClientID: q.client.ClientID, Acquired: sent, Renew: sent.Add(informationTime)}
+	switch value := optionValue6(m, dhcpv6.OptionInformationRefreshTime); {
+	case len(value) >= 4:
+		valid := time.Duration(binary.BigEndian.Uint32(value)) * time.Second
+		lease.Renew = sent.Add(max(valid, leastInformationTime))
+	case len(value) > 0:
+		lease.Ignored = []string{describeOption(int(dhcpv6.OptionInformationRefreshTime), value, "is too short")}
 	}
-	return servers, validNames(m.Options.DomainSearchList())
+	return lease
 }

@@ -363,6 +363,7 @@ func (k *Keeper) acquire(claim *claim, c Client, netnsID string, then state) (Le
 	if err != nil {
 		return Lease{}, err
 	}
+	k.logIgnored(claim.key, r.Notified, lease)
 	r.State, r.Lease = then, &lease
 	r.Notified = r.usable()
 	claim.entry.succeeded()

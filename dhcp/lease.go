@@ -36,6 +36,8 @@ type Lease struct {
 	NTP []netip.Addr `json:"ntp,omitempty"`
 	// MTU is option 26, in bytes; 0 if the server did not say.
 	MTU int `json:"mtu,omitempty"`
+	// Ignored describes, for people, the server's options that are unusable in whole or in part.
+	Ignored []string `json:"ignored,omitempty"`
 
 	// Server is the server's identifier (option 54): its address, which can be
 	// on another subnet.

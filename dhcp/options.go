@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
-	"github.com/insomniacslk/dhcp/rfc1035label"
 )
 
 // optionClasslessRoutesMS is Microsoft's private number for option 121.
@@ -120,21 +119,31 @@ func classfulRoutes(b []byte) []Route {
 	return out
 }
 
-// validNames returns a search list without what can't be a domain name; none if there is no list.
-func validNames(list *rfc1035label.Labels) []string {
-	if list == nil {
-		return nil
+// domainNames decodes option 15; none if it is malformed. Some servers end it with a NUL, some with a
+// dot. Some sites list several names in it, which dhclient takes as the search list.
+func domainNames(b []byte) []string {
+	var names []string
+	for name := range strings.FieldsSeq(strings.TrimRight(string(b), "\x00")) {
+		name = strings.TrimSuffix(name, ".")
+		if !validName(name) {
+			return nil
+		}
+		names = append(names, name)
 	}
-	return slices.DeleteFunc(list.Labels, func(name string) bool { return !validName(name) })
+	return names
 }
 
-// domainName decodes option 15. Some servers end it with a NUL, some with a dot.
-func domainName(b []byte) string {
-	name := strings.TrimSuffix(strings.TrimRight(string(b), "\x00"), ".")
-	if !validName(name) {
-		return ""
+// domains returns the client's domain and its search list.
+func domains(o dhcpv4.Options) (domain string, search []string) {
+	search, _ = searchList(o.Get(dhcpv4.OptionDNSDomainSearchList))
+	names := domainNames(o.Get(dhcpv4.OptionDomainName))
+	if len(names) == 0 {
+		return "", search
 	}
-	return name
+	if len(names) > 1 && len(search) == 0 {
+		return names[0], names
+	}
+	return names[0], search
 }
 
 // validName reports whether s is a domain name that is safe in a file or a log:

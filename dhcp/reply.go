@@ -5,6 +5,7 @@ package dhcp
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"net"
@@ -61,14 +62,14 @@ func (r *refusal) Error() string {
 // parseReply interprets one received frame. It returns the lease that the frame offers or grants,
 // or else a *refusal or a discard.
 //
-// An OFFER has to pass the same checks as an ACK, so that the client requests no lease that it
+// An OFFER has to pass the address checks of an ACK, so that the client requests no lease that it
 // can't use. The client takes the address in an ACK even if it is not the one offered, because
 // that is what the server has recorded. The same goes for a renewal: servers should not change
 // the address then, but some do. In INIT-REBOOT, however, an ACK with an address other than held
 // is a refusal of held. The client has only asked for held to be confirmed (RFC 2131, 4.3.2), and
 // a new address must first be on disk as an offer, so that it can be given back whatever happens.
 func (q question) parseReply(frame []byte) (Lease, error) {
-	payload, _, from, ok := dhcpPayload(frame, dhcpv4.ClientPort)
+	payload, sender, from, ok := dhcpPayload(frame, dhcpv4.ClientPort)
 	if !ok {
 		return Lease{}, notDHCP
 	}
@@ -84,10 +85,12 @@ func (q question) parseReply(frame []byte) (Lease, error) {
 		return Lease{}, discard("for another transaction")
 	}
 	server, ok := ServerID(m)
+	if !ok { // RFC 2131, table 3 requires it, but dhclient does without
+		server = cmp.Or(q.server, sender)
+	}
 	kind := m.MessageType()
 	switch {
-	case !ok:
-		// RFC 2131, table 3: required in each reply.
+	case !IsHost(server):
 		return Lease{}, discard("without server identifier")
 	case !q.requested && kind == dhcpv4.MessageTypeOffer:
 	case q.server.IsValid() && server != q.server:
@@ -110,20 +113,21 @@ func (q question) parseReply(frame []byte) (Lease, error) {
 		return Lease{}, &refusal{server: server, text: "granted " + lease.Addr.Addr().String() + " instead"}
 	}
 	lease.Server, lease.ServerHW = server, from
+	lease.Ignored = IgnoredOptions(payload)
 	return lease, nil
 }
 
-// lease returns the lease in an OFFER or ACK. It leaves out malformed options that only
-// add to an address. A wrong address, mask or lease time spoils the whole message.
+// assumedOfferTime is how long an OFFER without a lease time is taken to last. The ACK tells the real time.
+const assumedOfferTime = time.Hour
+
+// lease returns the lease in an OFFER or ACK. It leaves out malformed options. Only a wrong
+// address, or an ACK without a lease time, spoils the whole message.
 func (q question) lease(m *dhcpv4.DHCPv4) (Lease, error) {
 	own, _ := netip.AddrFromSlice(m.YourIPAddr)
 	if !IsHost(own) {
 		return Lease{}, discard("with an address that no host can have")
 	}
-	length, ok := PrefixLength(m.Options, q.held)
-	if !ok {
-		return Lease{}, discard("with a malformed subnet mask")
-	}
+	length, _ := PrefixLength(m.Options, q.held)
 	all := uint32(1)<<(32-length) - 1 // the bits of the host
 	if host := binary.BigEndian.Uint32(own.AsSlice()) & all; length < 31 && (host == 0 || host == all) {
 		return Lease{}, discard("with the network or broadcast address of the subnet")
@@ -131,8 +135,6 @@ func (q question) lease(m *dhcpv4.DHCPv4) (Lease, error) {
 	lease := Lease{
 		Addr:         netip.PrefixFrom(own, length),
 		DNS:          hosts(m.Options.Get(dhcpv4.OptionDomainNameServer)),
-		Domain:       domainName(m.Options.Get(dhcpv4.OptionDomainName)),
-		Search:       validNames(m.DomainSearch()),
 		NTP:          hosts(m.Options.Get(dhcpv4.OptionNTPServers)),
 		MTU:          interfaceMTU(m.Options.Get(dhcpv4.OptionInterfaceMTU)),
 		HardwareAddr: q.client.HardwareAddr,
@@ -140,9 +142,14 @@ func (q question) lease(m *dhcpv4.DHCPv4) (Lease, error) {
 		HostName:     q.client.HostName,
 		Acquired:     q.sent.Round(0).UTC(), // without the monotonic clock, which means nothing to another process
 	}
+	lease.Domain, lease.Search = domains(m.Options)
 	lease.Gateway, lease.Routes, lease.Unusable = routing(m.Options, own)
 
-	switch period := m.IPAddressLeaseTime(0); period {
+	period := m.IPAddressLeaseTime(0)
+	if period == 0 && m.MessageType() == dhcpv4.MessageTypeOffer {
+		period = assumedOfferTime
+	}
+	switch period {
 	case 0:
 		return Lease{}, discard("without lease time")
 	case dhcpv4.MaxLeaseTime: // infinity, RFC 2131, 3.3
@@ -152,20 +159,19 @@ func (q question) lease(m *dhcpv4.DHCPv4) (Lease, error) {
 	return lease, nil
 }
 
-// PrefixLength decodes the subnet mask; false if it is malformed. Without a mask, it returns the
+// PrefixLength decodes the subnet mask; false if it is malformed. Without a usable mask, it returns the
 // prefix length of held, the address that the client has. If the client has none, it returns 32:
 // only the address itself is known to be on the link, because classes say nothing about subnets
 // any more (RFC 4632). Everything else then goes through the gateway, which works.
 func PrefixLength(o dhcpv4.Options, held netip.Prefix) (int, bool) {
 	b := o.Get(dhcpv4.OptionSubnetMask)
-	if b == nil {
-		if held.IsValid() {
-			return held.Bits(), true
-		}
-		return 32, true
+	if n, size := net.IPMask(b).Size(); size == 32 && n >= shortestPrefix {
+		return n, true
 	}
-	n, size := net.IPMask(b).Size()
-	return n, size == 32 && n >= shortestPrefix
+	if held.IsValid() {
+		return held.Bits(), b == nil
+	}
+	return 32, b == nil
 }
 
 // shortestPrefix is the prefix length of the largest subnet that is accepted. No larger
@@ -179,25 +185,4 @@ func ServerID(m *dhcpv4.DHCPv4) (netip.Addr, bool) {
 		return netip.Addr{}, false
 	}
 	return id[0], true
-}
-
-// Decode decodes a DHCP message. That includes the options that the server has put into the
-// fields file and sname, because the options field had no room for them (RFC 2131, 4.1).
-func Decode(payload []byte) (*dhcpv4.DHCPv4, error) {
-	m, err := dhcpv4.FromBytes(payload)
-	if err != nil {
-		return nil, err
-	}
-	overload := m.Options.Get(dhcpv4.OptionOptionOverload)
-	if len(overload) != 1 {
-		return m, nil
-	}
-	const inFile, inSname = 1, 2
-	if overload[0]&inFile != 0 {
-		err = m.Options.FromBytes(payload[108:236])
-	}
-	if overload[0]&inSname != 0 && err == nil {
-		err = m.Options.FromBytes(payload[44:108])
-	}
-	return m, err
 }

@@ -91,26 +91,13 @@ func TestJudgeDiscards(t *testing.T) {
 		"chaddr short": {[]edit{func(m *dhcpv4.DHCPv4) { m.ClientHWAddr = clientHW[:5] }}, "for another client"},
 		"xid":          {[]edit{func(m *dhcpv4.DHCPv4) { m.TransactionID[3]++ }}, "for another transaction"},
 
-		"server id missing":   {[]edit{option(dhcpv4.OptionServerIdentifier)}, "without server identifier"},
-		"server id zero":      {[]edit{option(dhcpv4.OptionServerIdentifier, 0, 0, 0, 0)}, "without server identifier"},
-		"server id broadcast": {[]edit{option(dhcpv4.OptionServerIdentifier, 255, 255, 255, 255)}, "without server identifier"},
-		"server id long":      {[]edit{option(dhcpv4.OptionServerIdentifier, 192, 0, 2, 1, 192, 0, 2, 1)}, "without server identifier"},
-
-		"unspecified":    {[]edit{yiaddr("0.0.0.0")}, "with an address that no host can have"},
-		"this network":   {[]edit{yiaddr("0.1.2.3")}, "with an address that no host can have"},
-		"multicast":      {[]edit{yiaddr("224.0.0.1")}, "with an address that no host can have"},
-		"broadcast":      {[]edit{yiaddr("255.255.255.255")}, "with an address that no host can have"},
-		"loopback":       {[]edit{yiaddr("127.0.0.53")}, "with an address that no host can have"},
-		"net's own":      {[]edit{yiaddr("192.0.2.0")}, "with the network or broadcast address of the subnet"},
-		"net's bcast":    {[]edit{yiaddr("192.0.2.255")}, "with the network or broadcast address of the subnet"},
-		"mask odd":       {[]edit{option(dhcpv4.OptionSubnetMask, 255, 0, 255, 0)}, "with a malformed subnet mask"},
-		"mask short":     {[]edit{option(dhcpv4.OptionSubnetMask, 255, 255)}, "with a malformed subnet mask"},
-		"mask zero":      {[]edit{option(dhcpv4.OptionSubnetMask, 0, 0, 0, 0)}, "with a malformed subnet mask"},
-		"mask /7":        {[]edit{option(dhcpv4.OptionSubnetMask, 254, 0, 0, 0)}, "with a malformed subnet mask"},
-		"lease missing":  {[]edit{option(dhcpv4.OptionIPAddressLeaseTime)}, "without lease time"},
-		"lease zero":     {[]edit{option(dhcpv4.OptionIPAddressLeaseTime, 0, 0, 0, 0)}, "without lease time"},
-		"lease short":    {[]edit{option(dhcpv4.OptionIPAddressLeaseTime, 1, 0)}, "without lease time"},
-		"overload short": {[]edit{option(dhcpv4.OptionOptionOverload, 1), func(m *dhcpv4.DHCPv4) { m.BootFileName = "\x06\xff" }}, "malformed"},
+		"unspecified":  {[]edit{yiaddr("0.0.0.0")}, "with an address that no host can have"},
+		"this network": {[]edit{yiaddr("0.1.2.3")}, "with an address that no host can have"},
+		"multicast":    {[]edit{yiaddr("224.0.0.1")}, "with an address that no host can have"},
+		"broadcast":    {[]edit{yiaddr("255.255.255.255")}, "with an address that no host can have"},
+		"loopback":     {[]edit{yiaddr("127.0.0.53")}, "with an address that no host can have"},
+		"net's own":    {[]edit{yiaddr("192.0.2.0")}, "with the network or broadcast address of the subnet"},
+		"net's bcast":  {[]edit{yiaddr("192.0.2.255")}, "with the network or broadcast address of the subnet"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for state, q := range map[string]question{"offer": selecting(), "ack": requesting()} {
@@ -144,6 +131,11 @@ func TestJudgeTurn(t *testing.T) {
 		"ack":                             {q: requesting(), kind: dhcpv4.MessageTypeAck},
 		"ack, another address":            {q: requesting(), kind: dhcpv4.MessageTypeAck, edits: []edit{yiaddr("192.0.2.78")}},
 		"ack, another server":             {q: requesting(), kind: dhcpv4.MessageTypeAck, edits: []edit{other}, want: discard("from another server")},
+		"offer without lease time":        {q: selecting(), kind: dhcpv4.MessageTypeOffer, edits: []edit{option(dhcpv4.OptionIPAddressLeaseTime)}},
+		"offer without server":            {q: selecting(), kind: dhcpv4.MessageTypeOffer, edits: []edit{option(dhcpv4.OptionServerIdentifier)}},
+		"ack, lease time missing":         {q: requesting(), kind: dhcpv4.MessageTypeAck, edits: []edit{option(dhcpv4.OptionIPAddressLeaseTime)}, want: discard("without lease time")},
+		"ack, lease time zero":            {q: requesting(), kind: dhcpv4.MessageTypeAck, edits: []edit{option(dhcpv4.OptionIPAddressLeaseTime, 0, 0, 0, 0)}, want: discard("without lease time")},
+		"ack, lease time short":           {q: requesting(), kind: dhcpv4.MessageTypeAck, edits: []edit{option(dhcpv4.OptionIPAddressLeaseTime, 1, 0)}, want: discard("without lease time")},
 		"offer repeated":                  {q: requesting(), kind: dhcpv4.MessageTypeOffer, want: discard("of unexpected type OFFER")},
 		"nak":                             {q: requesting(), kind: dhcpv4.MessageTypeNak, edits: []edit{yiaddr("0.0.0.0"), option(dhcpv4.OptionMessage, []byte("no\n")...)}, want: &refusal{serverIP, "no\n"}},
 		"renewing, ack":                   {q: renewing(), kind: dhcpv4.MessageTypeAck},
@@ -173,7 +165,7 @@ func TestJudgeTurn(t *testing.T) {
 	}
 }
 
-// TestJudgeTruncated: an ACK that is cut off anywhere gives no lease.
+// TestJudgeTruncated: an ACK that is cut off before its lease time and type gives no lease, nor does a cut frame.
 func TestJudgeTruncated(t *testing.T) {
 	m := answer(testXID, dhcpv4.MessageTypeAck, option(dhcpv4.OptionHostName, []byte(strings.Repeat("x", 200))...))
 	payload := m.ToBytes()
@@ -181,7 +173,8 @@ func TestJudgeTruncated(t *testing.T) {
 	if _, err := requesting().parseReply(payloadFrame(payload)); err != nil {
 		t.Fatalf("whole message: %v", err)
 	}
-	for n := range payload {
+	const ackType = "\x35\x01\x05"
+	for n := range strings.Index(string(payload), ackType) + len(ackType) {
 		if _, err := requesting().parseReply(payloadFrame(payload[:n])); err == nil {
 			t.Errorf("message of %d bytes cut to %d is a lease", len(payload), n)
 		}
@@ -244,7 +237,7 @@ func TestJudgeLease(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(granted(test.want), got, compareAddrs); diff != "" {
+			if diff := cmp.Diff(granted(test.want), got, compareAddrs, cmpopts.IgnoreFields(Lease{}, "Ignored")); diff != "" {
 				t.Errorf("lease (-want +got):\n%s", diff)
 			}
 		})
@@ -329,8 +322,11 @@ func FuzzJudge(f *testing.F) {
 	f.Add(serverFrame(answer(testXID, dhcpv4.MessageTypeAck)))
 	nak, _ := hex.DecodeString("020106000102030400000000")
 	f.Add(nak)
+	for name := range dhcpdReplies {
+		f.Add(dhcpdReply(f, name))
+	}
 	f.Fuzz(func(t *testing.T, input []byte) {
-		if len(input) > 1400 {
+		if len(input) > 1472 {
 			return
 		}
 		for _, frame := range [][]byte{input, payloadFrame(input)} {

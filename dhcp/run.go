@@ -252,6 +252,7 @@ func (k *Keeper) deny(c *claim, r record, asked time.Time) {
 // keep records a lease that a server has granted.
 func (k *Keeper) keep(c *claim, r record, lease Lease) {
 	c.entry.succeeded()
+	k.logIgnored(c.key, r.Notified, lease)
 	r.State, r.Lease = bound, &lease
 	k.put(c.entry, r)
 }

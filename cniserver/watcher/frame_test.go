@@ -158,6 +158,10 @@ func TestHearServer(t *testing.T) {
 		}
 		return Ack{lease}
 	}
+	noMask := func(l *dhcp.Lease) { l.Addr = netip.PrefixFrom(l.Addr.Addr(), 32) }
+	ignored := func(text string) func(*dhcp.Lease) {
+		return func(l *dhcp.Lease) { l.Ignored = []string{text} }
+	}
 	const ack, nak = dhcpv4.MessageTypeAck, dhcpv4.MessageTypeNak
 	request := toServer(dhcpv4.MessageTypeRequest, 7, option(dhcpv4.OptionRequestedIPAddress, 192, 0, 2, 10))
 	toOther := toServer(dhcpv4.MessageTypeRequest, 7, option(dhcpv4.OptionRequestedIPAddress, 192, 0, 2, 10), option(dhcpv4.OptionServerIdentifier, 192, 0, 2, 3))
@@ -199,14 +203,14 @@ func TestHearServer(t *testing.T) {
 		{"ACK for no time", request, fromServer(ack, 7, option(dhcpv4.OptionIPAddressLeaseTime, 0, 0, 0, 0)), 0, nil},
 		{"ACK without address", request, fromServer(ack, 7, func(m *dhcpv4.DHCPv4) { m.YourIPAddr = net.IPv4zero }), 0, nil},
 		{"ACK of a group", request, fromServer(ack, 7, func(m *dhcpv4.DHCPv4) { m.YourIPAddr = net.IP{224, 0, 0, 1} }), 0, nil},
-		{"ACK with a wrong mask", request, fromServer(ack, 7, option(dhcpv4.OptionSubnetMask, 255, 0, 255, 0)), 0, nil},
-		{"ACK with half a mask", request, fromServer(ack, 7, option(dhcpv4.OptionSubnetMask, 255, 0)), 0, nil},
-		{"ACK with everything on the link", request, fromServer(ack, 7, option(dhcpv4.OptionSubnetMask, 0, 0, 0, 0)), 0, nil},
-		{"ACK without mask", request, fromServer(ack, 7, without(dhcpv4.OptionSubnetMask)), 0, granted(func(l *dhcp.Lease) { l.Addr = netip.PrefixFrom(l.Addr.Addr(), 32) })},
+		{"ACK with a wrong mask", request, fromServer(ack, 7, option(dhcpv4.OptionSubnetMask, 255, 0, 255, 0)), 0, granted(noMask, ignored("option 1 is not a subnet mask of at least 8 bits (0xff00ff00)"))},
+		{"ACK with half a mask", request, fromServer(ack, 7, option(dhcpv4.OptionSubnetMask, 255, 0)), 0, granted(noMask, ignored("option 1 is too short (0xff00)"))},
+		{"ACK with everything on the link", request, fromServer(ack, 7, option(dhcpv4.OptionSubnetMask, 0, 0, 0, 0)), 0, granted(noMask, ignored("option 1 is not a subnet mask of at least 8 bits (0x00000000)"))},
+		{"ACK without mask", request, fromServer(ack, 7, without(dhcpv4.OptionSubnetMask)), 0, granted(noMask)},
 		{"ACK with the mask elsewhere", request, overloaded, 0, granted()},
 		{"ACK without router", request, fromServer(ack, 7, without(dhcpv4.OptionRouter)), 0, granted(func(l *dhcp.Lease) { l.Gateway = netip.Addr{} })},
 		{"ACK with routes", request, fromServer(ack, 7, option(dhcpv4.OptionClasslessStaticRoute, 8, 10, 192, 0, 2, 8, 0, 192, 0, 2, 7)), 0, granted(func(l *dhcp.Lease) { l.Gateway = addr("192.0.2.7") })},
-		{"ACK with broken routes", request, fromServer(ack, 7, option(dhcpv4.OptionClasslessStaticRoute, 99, 10)), 0, granted()},
+		{"ACK with broken routes", request, fromServer(ack, 7, option(dhcpv4.OptionClasslessStaticRoute, 99, 10)), 0, granted(ignored("option 121 is not a list of routes (0x630a)"))},
 		{"ACK for ever", request, fromServer(ack, 7, option(dhcpv4.OptionIPAddressLeaseTime, 255, 255, 255, 255)), 0, granted(func(l *dhcp.Lease) { l.Expires = time.Time{} })},
 		{"ACK of another server", toServer(dhcpv4.MessageTypeRequest, 7, option(dhcpv4.OptionServerIdentifier, 192, 0, 2, 3)), fromServer(ack, 7), 0, nil},
 		{"ACK to a DUID", toServer(dhcpv4.MessageTypeRequest, 7, option(dhcpv4.OptionClientIdentifier, 255, 1, 2, 3)), fromServer(ack, 7), 0, granted(func(l *dhcp.Lease) { l.ClientID = []byte{255, 1, 2, 3} })},
@@ -340,6 +344,7 @@ func TestFilter(t *testing.T) {
 // FuzzHear checks that no frame causes a panic, and that a lease
 // is learned only from a frame to the guest, for its MAC address.
 func FuzzHear(f *testing.F) {
+	f.Add(overloadedExchange(f))
 	f.Add(toServer(dhcpv4.MessageTypeRequest, 7), fromServer(dhcpv4.MessageTypeAck, 7))
 	f.Add(arpFrame(guestMAC(), guestMAC(), "192.0.2.10", "192.0.2.1"), fromServer(dhcpv4.MessageTypeNak, 7, option(dhcpv4.OptionOptionOverload, 3)))
 	f.Add(solicits(guestMAC(), "::", "2001:db8::7"), announces(serverMAC(), "2001:db8::7"))

@@ -77,6 +77,7 @@ func (l *listener) reply(now time.Time, payload []byte, source net.HardwareAddr,
 		return nil
 	}
 	lease.Server, lease.ServerHW, lease.HardwareAddr = server, slices.Clone(source), l.mac
+	lease.Ignored = dhcp.IgnoredOptions(payload)
 	l.requests.remove(r.xid)
 	return Ack{lease}
 }
@@ -106,8 +107,8 @@ func decodeLease(m *dhcpv4.DHCPv4, r request) (dhcp.Lease, bool) {
 	if m.MessageType() == bootp {
 		period = m.IPAddressLeaseTime(dhcpv4.MaxLeaseTime)
 	}
-	bits, ok := dhcp.PrefixLength(m.Options, netip.Prefix{})
-	if !ok || !dhcp.IsHost(addr) || period == 0 {
+	bits, _ := dhcp.PrefixLength(m.Options, netip.Prefix{})
+	if !dhcp.IsHost(addr) || period == 0 {
 		return dhcp.Lease{}, false
 	}
 	lease := dhcp.Lease{Addr: netip.PrefixFrom(addr, bits), Gateway: dhcp.Gateway(m.Options, addr), ClientID: r.clientID, Acquired: wall(r.at)}

@@ -199,6 +199,7 @@ func (g *Tracker) record(ctx context.Context, key string, t task) (a state.Attac
 		return a, true, nil
 	}
 	g.pods.WarnLargeMTU(ctx, a, a.Watched.State.Lease, t.state.Lease)
+	g.pods.WarnIgnoredOptions(ctx, a, a.Watched.State.Lease, t.state.Lease)
 	arriving := a.AwaitsMigration()
 	if arriving && a.IPv6 != nil { // it has brought its addresses along
 		a.IPv6 = g.ipv6.Current(a, g.keeper.Now())

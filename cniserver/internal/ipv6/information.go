@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 )
@@ -20,6 +21,7 @@ import (
 // memory alone: a new daemon asks again.
 type information struct {
 	attachments *state.Store
+	pods        *podapi.Writer
 	// changed is called with an attachment's key when there is an answer.
 	changed func(key string)
 	log     *slog.Logger
@@ -34,9 +36,9 @@ const (
 	firstInformation, longestInformation = time.Second, time.Hour
 )
 
-func newInformation(a *state.Store, changed func(key string), log *slog.Logger) *information {
+func newInformation(a *state.Store, pods *podapi.Writer, changed func(key string), log *slog.Logger) *information {
 	again := workqueue.NewTypedItemExponentialFailureRateLimiter[string](firstInformation, longestInformation)
-	return &information{attachments: a, changed: changed, log: log, asking: workqueue.NewTypedRateLimitingQueue(again)}
+	return &information{attachments: a, pods: pods, changed: changed, log: log, asking: workqueue.NewTypedRateLimitingQueue(again)}
 }
 
 // of returns the last answer for a pod. The first call has the servers asked, from then on and until forget. Until one
@@ -76,4 +78,5 @@ func (i *information) ask(ctx context.Context, key string) {
 	i.asking.AddAfter(key, time.Until(answer.Renew))
 	i.answers.CompareAndSwap(key, last, &answer) // unless it was forgotten meanwhile
 	i.changed(key)
+	i.pods.WarnIgnoredOptions(ctx, a, *last.(*dhcp.Lease), answer)
 }

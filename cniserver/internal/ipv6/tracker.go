@@ -87,7 +87,7 @@ func NewTracker(a *state.Store, p *podapi.Writer, v *vswitch.Switch, l *leases.M
 		changed: workqueue.NewTypedDelayingQueue[string](), noted: map[string]*ipv6Notes{},
 	}
 	i.events = newAddressEvents(i.heard, log)
-	i.information = newInformation(a, func(key string) { i.changed.AddAfter(key, ipv6Delay) }, log)
+	i.information = newInformation(a, p, func(key string) { i.changed.AddAfter(key, ipv6Delay) }, log)
 	i.guests = &Guests{attachments: a, look: i.changed.AddAfter, refused: i.heard, guests: map[string]*guestAddresses{}}
 	return i
 }
@@ -141,12 +141,13 @@ func (t *Tracker) seek(ctx context.Context, a state.Attachment) error {
 
 // OnLeaseChange replaces the address of the lease old by that of now on the pod's interface. Either can be
 // the zero Lease. The change is published later.
-func (t *Tracker) OnLeaseChange(_ context.Context, key string, old, now dhcp.Lease) error {
+func (t *Tracker) OnLeaseChange(ctx context.Context, key string, old, now dhcp.Lease) error {
 	a, ok, err := t.attachments.GetLive(key)
 	if !ok || err != nil {
 		return err
 	}
 	defer t.changed.AddAfter(key, ipv6Delay)
+	t.pods.WarnIgnoredOptions(ctx, a, old, now)
 	flushed := a.IPv6 != nil && !slices.Contains(a.IPv6.Addrs, now.Addr) && !slices.Contains(a.IPv6.Duplicates, now.Addr.Addr())
 	if old.Addr == now.Addr && !flushed && !old.Acquired.IsZero() { // otherwise an earlier call may have removed the address
 		return nil

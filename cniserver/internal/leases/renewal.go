@@ -51,6 +51,7 @@ func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease)
 	if old.Acquired.IsZero() {
 		had = dhcp.Lease{} // OnLost may have taken it away already, and failed then
 	}
+	u.pods.WarnIgnoredOptions(ctx, a, old, now)
 	reason, message := change(a.Network, a.Answered, had, now)
 	if reason == "" && !a.Answered {
 		return u.extend(ctx, a, old, now)
