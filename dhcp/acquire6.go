@@ -49,7 +49,7 @@ func acquire6(ctx context.Context, c conn, cfg Config) (Lease, error) {
 	lease, err := Lease{}, errUnanswered
 	if former := x.cfg.former; former.IsValid() {
 		x.cfg.RequestedAddr = former.Addr()
-		lease, err = x.ask6(ctx, question6{kind: dhcpv6.MessageTypeRebind, addr: former.Addr()}, rebootTries6)
+		lease, err = x.ask6(ctx, question6{kind: dhcpv6.MessageTypeRebind, addr: former.Addr(), held: true}, rebootTries6)
 	}
 	if errors.Is(err, errUnanswered) {
 		lease, err = x.solicit(ctx)
@@ -80,17 +80,6 @@ func (x *exchange) solicit(ctx context.Context) (Lease, error) {
 		}
 	}
 	return x.ask6(ctx, question6{kind: dhcpv6.MessageTypeRequest, addr: offer.Addr.Addr(), server: offer.ServerID}, requestTries6)
-}
-
-// prolong6 is prolong for IPv6.
-func prolong6(ctx context.Context, c conn, cfg Config, lease Lease, rebinding bool, wait time.Duration) (Lease, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, wait, errUnanswered)
-	defer cancel()
-	q := question6{kind: dhcpv6.MessageTypeRenew, addr: lease.Addr.Addr(), server: lease.ServerID}
-	if rebinding {
-		q.kind, q.server = dhcpv6.MessageTypeRebind, nil
-	}
-	return newExchange(c, cfg).ask6(ctx, q, 1)
 }
 
 // release6 gives a lease back. asker is the hardware address to send from, which may not be the client's own.
@@ -147,6 +136,8 @@ type question6 struct {
 	xid  dhcpv6.TransactionID
 	// addr is the address that the message is about; the zero Addr for any.
 	addr netip.Addr
+	// held tells that the client has addr, and wants no other address.
+	held bool
 	// server is the DUID of the server that the message is for; nil for all servers.
 	server []byte
 	iaid   [4]byte
@@ -176,6 +167,9 @@ func (x *exchange) ask6(ctx context.Context, q question6, tries int) (Lease, err
 			}
 			if p := preference(frame); q.kind != dhcpv6.MessageTypeSolicit || p > preferred {
 				lease, answer, preferred = found, reason, p
+			}
+			if _, unknown := errors.AsType[*noBinding](reason); unknown {
+				return q.server != nil // otherwise another server may know the lease
 			}
 			if q.kind == dhcpv6.MessageTypeConfirm {
 				return reason == nil // one server that says yes outweighs all others (RFC 8415, 18.2.10.3)
@@ -233,8 +227,9 @@ func (q question6) plain() bool {
 	return q.kind == dhcpv6.MessageTypeConfirm || q.kind == dhcpv6.MessageTypeRelease || q.kind == dhcpv6.MessageTypeDecline
 }
 
-// parseReply interprets one received frame. It returns the lease that the frame offers or grants, or else a *refusal
-// or a discard. That lease has no address for an INFORMATION-REQUEST, and is the zero Lease if the question is plain.
+// parseReply interprets one received frame. It returns the lease that the frame offers or grants, or else a *refusal,
+// a *noBinding or a discard. That lease has no address for an INFORMATION-REQUEST,
+// and is the zero Lease if the question is plain.
 func (q question6) parseReply(frame []byte) (Lease, error) {
 	payload, from, fromHW, ok := dhcpPayload(frame, dhcpv6.DefaultClientPort)
 	if !ok {
@@ -268,8 +263,10 @@ func (q question6) parseReply(frame []byte) (Lease, error) {
 		switch {
 		case q.kind == dhcpv6.MessageTypeSolicit:
 			return discard("without an address to offer")
-		case q.kind == dhcpv6.MessageTypeRebind && status.StatusCode == iana.StatusNoBinding:
-			return discard("from a server that doesn't know the lease") // another server may
+		case q.held && status.StatusCode == iana.StatusNoBinding && q.kind != dhcpv6.MessageTypeRequest:
+			return &noBinding{server: bytes.Clone(server.ToBytes())}
+		case q.held && status.StatusCode == iana.StatusUnspecFail:
+			return discard("from a server that has failed") // which says nothing about the lease
 		case q.kind == dhcpv6.MessageTypeConfirm && status.StatusCode != iana.StatusNotOnLink:
 			return discard("without saying whether the lease fits the link")
 		}
@@ -322,10 +319,9 @@ func preference(frame []byte) int {
 
 // lease returns the lease in an IA_NA. It has the first usable address or, in a renewal, the client's own.
 func (q question6) lease(ia *dhcpv6.OptIANA) (Lease, error) {
-	held := q.kind == dhcpv6.MessageTypeRenew || q.kind == dhcpv6.MessageTypeRebind
 	for _, option := range ia.Options.Addresses() {
 		addr, ok := netip.AddrFromSlice(option.IPv6Addr)
-		if !ok || !isHost6(addr) || option.ValidLifetime == 0 || held && addr != q.addr {
+		if !ok || !isHost6(addr) || option.ValidLifetime == 0 || q.held && addr != q.addr {
 			continue
 		}
 		lease := Lease{
@@ -338,7 +334,7 @@ func (q question6) lease(ia *dhcpv6.OptIANA) (Lease, error) {
 		}
 		return lease, nil
 	}
-	if held {
+	if q.held {
 		return Lease{}, &refusal{text: q.addr.String() + " was not renewed"}
 	}
 	return Lease{}, discard("without a usable address")

@@ -182,7 +182,7 @@ func TestKeeperProlongs6(t *testing.T) {
 	})
 }
 
-// TestKeeperRefused6: the Keeper gives up its address if the server no longer knows it, or grants another one.
+// TestKeeperRefused6: the Keeper gives up its address if the server refuses even a REQUEST for it, or grants another one.
 func TestKeeperRefused6(t *testing.T) {
 	for name, change := range map[string]func(*server6){
 		"no binding":      func(s *server6) { s.refuse = iana.StatusNoBinding },
@@ -299,7 +299,9 @@ func TestForgotten6(t *testing.T) {
 
 // FuzzReply6: whatever a frame contains, parseReply returns an error or a valid lease.
 func FuzzReply6(f *testing.F) {
-	q := question6{kind: dhcpv6.MessageTypeRequest, client: Config{HardwareAddr: clientHW, IPv6: true}.withDefaults(), iaid: iaid(clientHW), sent: time.Unix(1e9, 0)}
+	q := wideQuestion(dhcpv6.MessageTypeRequest)
+	f.Add(readCapture(f, "dhcp6s-nobinding"), byte(dhcpv6.MessageTypeRenew))
+	f.Add(readCapture(f, "dhcp6s-reply"), byte(dhcpv6.MessageTypeRequest))
 	s := &server6{addr: leased6}
 	m := q.message(0)
 	f.Add(s.reply(m), byte(dhcpv6.MessageTypeRequest))
@@ -308,6 +310,7 @@ func FuzzReply6(f *testing.F) {
 	f.Fuzz(func(t *testing.T, frame []byte, kind byte) {
 		q := q
 		q.kind, q.addr = dhcpv6.MessageType(kind), leased6
+		q.held = q.kind == dhcpv6.MessageTypeRenew || q.kind == dhcpv6.MessageTypeRebind
 		ether.ParseNeighbor(frame)
 		if wish := preference(frame); wish < 0 || wish > math.MaxUint8 {
 			t.Errorf("preference %d", wish)
