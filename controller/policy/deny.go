@@ -11,9 +11,10 @@ const (
 	matchNeighbour  = "(arp || nd)"
 	matchDHCPServer = "udp.src==67 && udp.dst==68" // RFC 2131, 4.1
 	matchDHCPClient = "udp.src==68 && udp.dst==67"
-	// RFC 8415, 7.2.
-	matchDHCPv6Server = "udp.src==547 && udp.dst==546"
-	matchDHCPv6Client = "udp.src==546 && udp.dst==547"
+	// RFC 8415, 7.2 fixes only the destination ports. Clients ask from a link-local address, which
+	// no host beyond the link can reach. So only there is any source port let in.
+	matchDHCPv6Server = "ip6 && udp.dst==546 && (udp.src==547 || ip6.dst == fe80::/64)"
+	matchDHCPv6Client = "ip6 && udp.src==546 && udp.dst==547"
 )
 
 // DenyGroup returns the port group of all pods of a namespace that some policy isolates in a
@@ -34,9 +35,6 @@ func (n Network) DefaultDeny(namespace string, d Direction) nbdb.Rows {
 	if d == Egress {
 		dhcp, dhcpv6 = matchDHCPClient, matchDHCPv6Client
 	}
-	if n.IPv6 {
-		dhcp = either([]string{"(" + dhcp + ")", "(" + dhcpv6 + ")"})
-	}
 	rows := nbdb.Rows{
 		PortGroups: []nbdb.PortGroup{group},
 		ACLs: []nbdb.ACL{
@@ -48,5 +46,9 @@ func (n Network) DefaultDeny(namespace string, d Direction) nbdb.Rows {
 		},
 	}
 	rows.ACLs = append(rows.ACLs, n.untrackedDHCP(namespace, d)...)
+	if n.IPv6 {
+		// A tracked connection would let the pod send back to whichever port a datagram came from.
+		rows.ACLs = append(rows.ACLs, entry("dhcpv6Allow", priorityAllow, and(of, dhcpv6), actionAllowStateless))
+	}
 	return rows
 }

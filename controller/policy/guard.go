@@ -12,14 +12,14 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// matchServing matches what only a DHCP server sends to clients. Open vSwitch doesn't show the UDP
-// ports of fragments. So every broadcast fragment is taken to be from a server.
-const matchServing = "((" + matchDHCPServer + ") || (ip4.dst == 255.255.255.255 && ip.is_frag))"
+// matchServing matches what only a DHCP server sends to clients, which accept any source port. Open vSwitch
+// doesn't show the UDP ports of fragments. So every broadcast fragment is taken to be from a server.
+const matchServing = "(udp.dst==68 || (ip4.dst == 255.255.255.255 && ip.is_frag))"
 
 // matchConfiguring matches what only a DHCPv6 server sends to clients, and what only a router
 // sends: router advertisements and redirects (RFC 4861). Where OVN tracks connections, it lets
 // router advertisements pass before any ACL. So the node stops them, too.
-const matchConfiguring = "(" + matchDHCPv6Server + ") || icmp6.type == {134, 137}"
+const matchConfiguring = "(ip6 && udp.dst==546) || icmp6.type == {134, 137}"
 
 // serving returns a match for packets that only DHCP servers and, with IPv6, routers send.
 func (n Network) serving() string {

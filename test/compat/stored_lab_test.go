@@ -28,6 +28,8 @@ var migrated = []*regexp.Regexp{
 	regexp.MustCompile(`port_security: [0-9a-f:]{17}$`),
 	regexp.MustCompile(`1fdc76be-1990-5276-a6b0-5696d05e3f35`),
 	regexp.MustCompile(`^ACL (45004c6b|732cf05d)\S+ priority: 2000$`),
+	// The guards against DHCP servers cover every source port now.
+	regexp.MustCompile(`^ACL \S+ match: .*\(\(udp.src==67 && udp.dst==68\) \|\| \(ip4.dst == 255`),
 	// A NetworkQoS has its own address sets for destinations now: see checkQoS.
 	regexp.MustCompile(`^Address_Set (bf07a774|72dd2e97|3d1eec9f|cf057029)-`),
 	regexp.MustCompile(`^QoS \S+ match: .*a4308595440719051227`),
