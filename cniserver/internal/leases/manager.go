@@ -77,7 +77,7 @@ func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
 	if a.RequiredAddr.IsValid() {
 		return m.acquireRequired(ctx, a)
 	}
-	return m.acquire(ctx, a)
+	return explainMissingIPv4(a, m.acquire(ctx, a))
 }
 
 func (m *Manager) acquire(ctx context.Context, a *state.Add) error {

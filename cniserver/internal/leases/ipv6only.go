@@ -1,0 +1,21 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+// explainMissingIPv4 adds a likely cause to the error of an ADD with IPv6 that has heard no DHCPv4 server.
+func explainMissingIPv4(a *state.Add, err error) error {
+	silence, ok := errors.AsType[*dhcp.SilenceError](err)
+	if !ok || a.IPv6 == nil || silence.Requests > 0 || len(silence.Discarded) > 0 {
+		return err
+	}
+	return fmt.Errorf("%w (the network needs a DHCPv4 server even with ipam.ipv6: IPv6-only networks are not supported)", err)
+}
