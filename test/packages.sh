@@ -40,6 +40,7 @@ busybox busybox
 isc-dhcp-client dhclient
 dhcpcd-base dhcpcd
 isc-dhcp-server dhcpd
+wide-dhcpv6-server dhcp6s
 isc-dhcp-relay dhcrelay
 bind9 named
 kea-dhcp-ddns-server kea-dhcp-ddns
