@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"github.com/insomniacslk/dhcp/dhcpv6"
 )
@@ -100,7 +101,7 @@ func TestFaultyOptions(t *testing.T) {
 			want := granted(test.change)
 			want.Gateway = netip.MustParseAddr("192.0.2.1")
 			want.Ignored = got.Ignored
-			if diff := cmp.Diff(want, got, compareAddrs); diff != "" {
+			if diff := cmp.Diff(want, got, compareAddrs, cmpopts.EquateEmpty()); diff != "" {
 				t.Errorf("lease (-want +got):\n%s", diff)
 			}
 		})

@@ -62,7 +62,7 @@ func (r *refusal) Error() string {
 // parseReply interprets one received frame. It returns the lease that the frame offers or grants,
 // or else a *refusal or a discard.
 //
-// An OFFER has to pass the address checks of an ACK, so that the client requests no lease that it
+// An OFFER has to pass the same checks as an ACK, so that the client requests no lease that it
 // can't use. The client takes the address in an ACK even if it is not the one offered, because
 // that is what the server has recorded. The same goes for a renewal: servers should not change
 // the address then, but some do. In INIT-REBOOT, however, an ACK with an address other than held
@@ -117,11 +117,8 @@ func (q question) parseReply(frame []byte) (Lease, error) {
 	return lease, nil
 }
 
-// assumedOfferTime is how long an OFFER without a lease time is taken to last. The ACK tells the real time.
-const assumedOfferTime = time.Hour
-
 // lease returns the lease in an OFFER or ACK. It leaves out malformed options. Only a wrong
-// address, or an ACK without a lease time, spoils the whole message.
+// address or lease time spoils the whole message.
 func (q question) lease(m *dhcpv4.DHCPv4) (Lease, error) {
 	own, _ := netip.AddrFromSlice(m.YourIPAddr)
 	if !IsHost(own) {
@@ -145,11 +142,7 @@ func (q question) lease(m *dhcpv4.DHCPv4) (Lease, error) {
 	lease.Domain, lease.Search = domains(m.Options)
 	lease.Gateway, lease.Routes, lease.Unusable = routing(m.Options, own)
 
-	period := m.IPAddressLeaseTime(0)
-	if period == 0 && m.MessageType() == dhcpv4.MessageTypeOffer {
-		period = assumedOfferTime
-	}
-	switch period {
+	switch period := m.IPAddressLeaseTime(0); period {
 	case 0:
 		return Lease{}, discard("without lease time")
 	case dhcpv4.MaxLeaseTime: // infinity, RFC 2131, 3.3

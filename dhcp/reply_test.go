@@ -131,7 +131,7 @@ func TestJudgeTurn(t *testing.T) {
 		"ack":                             {q: requesting(), kind: dhcpv4.MessageTypeAck},
 		"ack, another address":            {q: requesting(), kind: dhcpv4.MessageTypeAck, edits: []edit{yiaddr("192.0.2.78")}},
 		"ack, another server":             {q: requesting(), kind: dhcpv4.MessageTypeAck, edits: []edit{other}, want: discard("from another server")},
-		"offer without lease time":        {q: selecting(), kind: dhcpv4.MessageTypeOffer, edits: []edit{option(dhcpv4.OptionIPAddressLeaseTime)}},
+		"offer without lease time":        {q: selecting(), kind: dhcpv4.MessageTypeOffer, edits: []edit{option(dhcpv4.OptionIPAddressLeaseTime)}, want: discard("without lease time")},
 		"offer without server":            {q: selecting(), kind: dhcpv4.MessageTypeOffer, edits: []edit{option(dhcpv4.OptionServerIdentifier)}},
 		"ack, lease time missing":         {q: requesting(), kind: dhcpv4.MessageTypeAck, edits: []edit{option(dhcpv4.OptionIPAddressLeaseTime)}, want: discard("without lease time")},
 		"ack, lease time zero":            {q: requesting(), kind: dhcpv4.MessageTypeAck, edits: []edit{option(dhcpv4.OptionIPAddressLeaseTime, 0, 0, 0, 0)}, want: discard("without lease time")},
