@@ -1,0 +1,96 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab && sites
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// callAtOnce makes concurrent CNI calls on the first node.
+func (w *world) callAtOnce(command string, calls []site.Call) {
+	w.t.Helper()
+	var group errgroup.Group
+	for _, call := range calls {
+		call.Command = command
+		group.Go(func() error {
+			_, err := w.CNI(w.t.Context(), 0, call)
+			return err
+		})
+	}
+	w.must(group.Wait())
+}
+
+func (w *world) callsOfNewPods(n int) []site.Call {
+	w.t.Helper()
+	var calls []site.Call
+	for i := range n {
+		pod, netns := w.newPod(fmt.Sprint("web", i), 0)
+		calls = append(calls, w.Attach("ADD", pod, w.lan, netns))
+	}
+	return calls
+}
+
+// TestSitePolicedStart starts six pods against dhcpd, which pings each address for a second before it offers it.
+func TestSitePolicedStart(t *testing.T) {
+	t.Parallel()
+	w := newSiteWorld(t)
+	w.police(0)
+	w.serve(lab.SiteConfig{Kind: lab.ServerDhcpd})
+	w.callAtOnce("ADD", w.callsOfNewPods(6))
+}
+
+// TestSitePolicedMigration migrates a guest to a port without a binding for it, so that no announcement is answered.
+func TestSitePolicedMigration(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
+	port := w.police(1)
+	v := w.newVM("vm1", 0)
+	g := w.guest(v)
+	w.bound(g, v.addr, "bound", 1)
+	target := home{w, 1}.target(v, "target")
+	m, err := g.PrepareMigration(t.Context(), w.Lab, target.netns, target.call.IfName)
+	w.must(err)
+	announced, err := m.Move()
+	w.must(err)
+	<-announced
+	w.eventually(func() string {
+		log, err := os.ReadFile(filepath.Join(w.Lab.Nodes[1].Dir, "node.log"))
+		w.must(err)
+		if !strings.Contains(string(log), "a migrated guest's new location") {
+			return "the node still announces the guest"
+		}
+		return ""
+	})
+	if port.Counters().DroppedARP == 0 {
+		t.Error("no announcement has reached the port")
+	}
+}
+
+// TestSitePolicedCap starts and deletes so many pods that first transmissions alone would exceed the cap.
+func TestSitePolicedCap(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{NodeArgs: append([]string{"--max-frame-rate=10"}, measured...)})
+	port := w.police(0)
+	calls := w.callsOfNewPods(12)
+	w.callAtOnce("ADD", calls)
+	w.callAtOnce("DEL", calls)
+	w.eventually(func() string {
+		if leases, err := w.Lab.DHCP.Leases(); err != nil || len(leases) > 0 {
+			return fmt.Sprintf("leases are left: %v (%v)", leases, err)
+		}
+		return ""
+	})
+	w.moved(`ovn_dhcp_ipam_frames_total{result="delayed"}`)
+}
