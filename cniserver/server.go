@@ -24,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
@@ -73,7 +74,7 @@ type Pods interface {
 }
 
 // Config is what a Server needs. All fields but AnnotationKey, ExternalDHCP, Probe, Learn, Representors,
-// Allotted, Sysfs, Proc, PluginDir and Metrics are required.
+// MaxFrameRate, Allotted, Sysfs, Proc, PluginDir and Metrics are required.
 type Config struct {
 	// Socket is the path of the Unix socket to listen on. Its directory is created if need be, for root only.
 	Socket string
@@ -97,6 +98,9 @@ type Config struct {
 	// Probe makes the server's own DHCP client ask by ARP whether a pod's address is free before
 	// the pod uses it: see dhcp.Config.
 	Probe bool
+	// MaxFrameRate caps the frames a second that the server sends to each physical network. It is
+	// at least 5, or 0 to limit only retransmissions.
+	MaxFrameRate int
 	// Learn says how the addresses of virtual machines are learned on networks whose configuration
 	// doesn't say that. It is one of podnet's Learn constants; empty for LearnAuto.
 	Learn string
@@ -152,6 +156,7 @@ type Server struct {
 	retries   *retries
 	evidence  *diag.Collector
 	handoffs  *vfio.Handoffs
+	frames    *framebudget.Budget
 	// keeper has the DHCPv4 leases, and keeper6 the DHCPv6 leases.
 	keeper, keeper6 *dhcp.Keeper
 	updater         *leases.Updater
@@ -193,6 +198,7 @@ func New(cfg Config) (*Server, error) {
 func (s *Server) Run(ctx context.Context) error {
 	defer s.stateLock.Close()
 	defer s.ovn.closing.Wait()
+	ctx = framebudget.NewContext(ctx, s.frames)
 	if err := s.handoffs.Recover(ctx); err != nil {
 		// The next hand-off of a device tries again. Other pods don't need that.
 		s.log.Error("can't undo an interrupted hand-off of a device; the next hand-off will retry", "err", err)

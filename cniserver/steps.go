@@ -118,6 +118,7 @@ func (s *attacher) closeRecord(_ context.Context, a *state.Add) error {
 
 // do takes all steps. If one fails, do undoes that one and all before it.
 func (s *attacher) do(ctx context.Context, a *state.Add, netns *podif.Netns) error {
+	ctx = a.Charge(ctx)
 	steps := s.steps(netns)
 	for i, step := range steps {
 		s.recent.BeginStep(a, step.name)

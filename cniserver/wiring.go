@@ -18,12 +18,17 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
 )
 
 // open reads the records of attachments, leases and hand-offs, and creates the parts, each after those that it uses.
 func (s *Server) open() (err error) {
 	cfg := s.cfg
+	s.frames, err = framebudget.New(cfg.MaxFrameRate, cfg.Metrics)
+	if err != nil {
+		return err
+	}
 	s.attachments, err = state.Open(filepath.Join(cfg.StateDir, "attachments"), cfg.Log)
 	if err != nil {
 		return err
@@ -97,6 +102,10 @@ func (s *Server) openKeepers(releaser *leases.Releaser) (err error) {
 		},
 		OnUnwritten: func(ctx context.Context, key string, lease dhcp.Lease, err error) {
 			s.updater.OnUnwritten(ctx, key, lease, err)
+		},
+		KeyContext: func(ctx context.Context, key string) context.Context {
+			a, _ := s.attachments.Get(key) // leases without a record share a budget
+			return a.Charge(ctx)
 		},
 		Successors:  releaser.Successors,
 		SendRelease: releaser.SendRelease,

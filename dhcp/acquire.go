@@ -91,6 +91,8 @@ type exchange struct {
 	conn  conn
 	cfg   Config // with defaults
 	began time.Time
+	// messages is the series of the present question.
+	messages series
 
 	// The other fields are for DHCPv4.
 	xid dhcpv4.TransactionID
@@ -255,13 +257,13 @@ func (x *exchange) ask(ctx context.Context, q question, tries int) (Lease, error
 	// The server may answer the first message, so the lease's times count from that one.
 	q.client, q.xid, q.sent = x.cfg, x.xid, x.cfg.now()
 	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
+	if q.requested || x.seen.NAKs == 0 { // a DISCOVER after a NAK counts as a retransmission
+		x.messages = series{}
+	}
 	for try := 0; tries == 0 || try < tries; try++ {
 		kind := dhcpv4.MessageTypeRequest
-		if q.requested {
-			x.seen.Requests++
-		} else {
+		if !q.requested {
 			kind = dhcpv4.MessageTypeDiscover
-			x.seen.Discovers++
 			x.secs = uint16(min(time.Since(x.began)/time.Second, 0xffff))
 		}
 		m := x.message(kind)
@@ -289,13 +291,21 @@ func allServers() netip.AddrPort {
 
 // try sends a frame and returns the first answer to q. The error is errUnanswered if none comes within wait.
 func (x *exchange) try(ctx context.Context, q question, frame []byte, wait time.Duration) (Lease, error) {
-	err := x.conn.send(frame)
-	if linkGone(err) {
-		return Lease{}, fmt.Errorf("sending: %w", err)
+	send := func() error {
+		if q.requested {
+			x.seen.Requests++
+		} else {
+			x.seen.Discovers++
+		}
+		err := x.conn.send(frame)
+		if linkGone(err) {
+			return fmt.Errorf("sending: %w", err)
+		}
+		x.seen.SendErr = err // any other error is treated like a lost frame
+		return nil
 	}
-	x.seen.SendErr = err // any other error is treated like a lost frame
 	lease, answer := Lease{}, error(nil)
-	err = await(ctx, x.conn, wait, func(frame []byte) bool {
+	err := x.messages.transmit(ctx, x.conn, send, wait, func(frame []byte) bool {
 		lease, answer = q.parseReply(frame)
 		reason, discarded := errors.AsType[discard](answer)
 		if discarded && reason != notDHCP {

@@ -86,7 +86,8 @@ func (x *exchange) solicit(ctx context.Context) (Lease, error) {
 func release6(ctx context.Context, c conn, lease Lease, asker []byte) error {
 	x := newExchange(c, Config{IPv6: true, HardwareAddr: asker, ClientID: lease.ClientID})
 	q := question6{kind: dhcpv6.MessageTypeRelease, addr: lease.Addr.Addr(), server: lease.ServerID, iaid: iaid(lease.HardwareAddr)}
-	for range releaseTries {
+	for try := range releaseTries {
+		q.repeated = try > 0
 		wait, cancel := context.WithTimeoutCause(ctx, releaseWait6, errUnanswered)
 		_, err := x.ask6(wait, q, 1)
 		cancel()
@@ -103,7 +104,7 @@ func release6(ctx context.Context, c conn, lease Lease, asker []byte) error {
 // probe6 asks whether another station uses the leased address. If so, it declines the lease.
 func (x *exchange) probe6(ctx context.Context, lease Lease) error {
 	addr := lease.Addr.Addr()
-	if err := x.conn.send(ether.SolicitationFrame(x.cfg.HardwareAddr, ether.LinkLocal(x.cfg.HardwareAddr), addr)); linkGone(err) {
+	if err := sendOnce(ctx, x.conn, ether.SolicitationFrame(x.cfg.HardwareAddr, ether.LinkLocal(x.cfg.HardwareAddr), addr)); linkGone(err) {
 		return fmt.Errorf("probing %s: %w", addr, err)
 	}
 	var user []byte
@@ -144,6 +145,8 @@ type question6 struct {
 	client Config // with defaults
 	// sent is when the message was first sent.
 	sent time.Time
+	// repeated says that the exchange has just asked the same, so that this is a retransmission.
+	repeated bool
 }
 
 // ask6 sends a message up to tries times (0: until ctx ends), and returns the answer.
@@ -153,14 +156,14 @@ func (x *exchange) ask6(ctx context.Context, q question6, tries int) (Lease, err
 	if q.iaid == [4]byte{} {
 		q.iaid = iaid(x.cfg.HardwareAddr)
 	}
+	if !q.repeated {
+		x.messages = series{}
+	}
 	for try := 0; (tries == 0 || try < tries) && ctx.Err() == nil; try++ {
-		err := x.conn.send(toServers6(x.cfg.HardwareAddr, q.message(time.Since(x.began)).ToBytes()))
-		if linkGone(err) {
-			return Lease{}, fmt.Errorf("sending: %w", err)
-		}
+		send := bestEffort(x.conn, toServers6(x.cfg.HardwareAddr, q.message(time.Since(x.began)).ToBytes()))
 		lease, answer, preferred := Lease{}, error(nil), -1
-		err = await(ctx, x.conn, backoff(firstWait6, try), func(frame []byte) bool {
-			x.answerSolicitation(frame)
+		err := x.messages.transmit(ctx, x.conn, send, backoff(firstWait6, try), func(frame []byte) bool {
+			x.answerSolicitation(ctx, frame)
 			found, reason := q.parseReply(frame)
 			if _, discarded := errors.AsType[discard](reason); discarded {
 				return false
@@ -192,10 +195,10 @@ func (x *exchange) ask6(ctx context.Context, q question6, tries int) (Lease, err
 
 // answerSolicitation answers a server's neighbor solicitation for the client's link-local
 // address. The kernel does not do that while the interface doesn't have the address.
-func (x *exchange) answerSolicitation(frame []byte) {
+func (x *exchange) answerSolicitation(ctx context.Context, frame []byte) {
 	own := ether.LinkLocal(x.cfg.HardwareAddr)
 	if kind, target, from, fromHW, ok := ether.ParseNeighbor(frame); ok && kind == ether.NeighborSolicitation && target == own && !from.IsUnspecified() {
-		_ = x.conn.send(ether.AdvertisementFrame(x.cfg.HardwareAddr, fromHW, own, from)) // if this fails, the server asks again
+		_ = sendOnce(ctx, x.conn, ether.AdvertisementFrame(x.cfg.HardwareAddr, fromHW, own, from)) // if this fails, the server asks again
 	}
 }
 

@@ -122,6 +122,9 @@ func (k *Keeper) take(ctx context.Context, e *entry, rank rank) *claim {
 		heap.Remove(e.queue, e.position)
 	}
 	c := &claim{key: e.key, entry: e, rank: rank, keeper: k, done: make(chan struct{})}
+	if k.cfg.KeyContext != nil {
+		ctx = k.cfg.KeyContext(ctx, e.key)
+	}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	e.holder = c
 	k.working.Add(1)

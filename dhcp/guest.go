@@ -69,7 +69,7 @@ func (k *Keeper) Decline(ctx context.Context, key string, addr netip.Addr) error
 	claim.entry.failed(k.Now().Add(declineWait))
 	k.put(claim.entry, r)
 	_, err = k.speak(claim, r, netip.Addr{}, func(p conn) (Lease, error) {
-		return Lease{}, newExchange(p, k.config(r)).decline(declined)
+		return Lease{}, newExchange(p, k.config(r)).decline(claim.ctx, declined)
 	})
 	if err != nil {
 		return fmt.Errorf("declining %s: %w", declined.Addr, err)

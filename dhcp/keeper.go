@@ -63,6 +63,9 @@ type KeeperConfig struct {
 	// Speak calls do with a Link that reaches the servers of a client with Guest
 	// set. It is not the client's own interface. Required for such clients.
 	Speak func(ctx context.Context, key string, do func(*Link) error) error
+	// KeyContext derives the context of the exchanges and callbacks for a key. It must not
+	// block, and may call no method of the Keeper but Data. Optional.
+	KeyContext func(ctx context.Context, key string) context.Context
 	// Metrics is where the Keeper's metrics are registered; nil for nowhere.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger

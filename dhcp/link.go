@@ -26,8 +26,9 @@ import (
 // Link is an Ethernet interface that a client speaks from, maybe in another network namespace. The
 // namespace lives at least until the Link is closed. A Link serves one Acquire or Release at a time.
 type Link struct {
-	name string
-	hw   net.HardwareAddr
+	name  string
+	hw    net.HardwareAddr
+	index int
 	// inode identifies the namespace in which the Link was opened; empty for that of the caller.
 	inode netnsInode
 	// socket is a packet socket that is bound to the interface. It keeps the
@@ -97,6 +98,7 @@ func (l *Link) bind(fd int, filter []bpf.Instruction) error {
 		return errors.New("not an Ethernet interface")
 	}
 	l.hw = bytes.Clone(addr.Addr[:6])
+	l.index = addr.Ifindex
 	return nil
 }
 

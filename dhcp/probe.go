@@ -38,21 +38,19 @@ func (c *conflict) Error() string { return fmt.Sprintf("%s is in use by %s", c.a
 // own. If another station has it, probe declines the lease and returns a *conflict.
 func (x *exchange) probe(ctx context.Context, lease Lease) error {
 	nobody, addr := netip.IPv4Unspecified(), lease.Addr.Addr()
+	send := bestEffort(x.conn, ether.ARPRequest(x.cfg.HardwareAddr, nobody, addr))
+	var requests series
 	for range probes {
-		err := x.conn.send(ether.ARPRequest(x.cfg.HardwareAddr, nobody, addr))
-		if linkGone(err) {
-			return fmt.Errorf("probing %s: %w", addr, err)
-		}
 		var user net.HardwareAddr
-		err = await(ctx, x.conn, probeWait, func(frame []byte) (ok bool) {
+		err := requests.transmit(ctx, x.conn, send, probeWait, func(frame []byte) (ok bool) {
 			user, ok = ether.ParseARPReply(frame, nobody, addr)
 			return ok && !bytes.Equal(user, x.cfg.HardwareAddr)
 		})
 		switch {
 		case err == nil:
-			return errors.Join(&conflict{addr, user}, x.decline(lease))
+			return errors.Join(&conflict{addr, user}, x.decline(ctx, lease))
 		case !errors.Is(err, errUnanswered):
-			return err
+			return fmt.Errorf("probing %s: %w", addr, err)
 		}
 	}
 	return nil
@@ -60,11 +58,11 @@ func (x *exchange) probe(ctx context.Context, lease Lease) error {
 
 // decline tells the server that the address is not free. It broadcasts that from
 // 0.0.0.0, because the client must not use the address (RFC 2131, table 5).
-func (x *exchange) decline(lease Lease) error {
+func (x *exchange) decline(ctx context.Context, lease Lease) error {
 	x.cfg.metrics.declined()
 	m := clientMessage(dhcpv4.MessageTypeDecline, x.xid, x.cfg.HardwareAddr, x.cfg.ClientID)
 	m.Options[dhcpv4.OptionRequestedIPAddress.Code()] = lease.Addr.Addr().AsSlice()
 	m.Options[dhcpv4.OptionServerIdentifier.Code()] = lease.Server.AsSlice()
 	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
-	return x.conn.send(ether.UDPFrame(x.cfg.HardwareAddr, ether.Broadcast(), from, allServers(), m.ToBytes()))
+	return sendOnce(ctx, x.conn, ether.UDPFrame(x.cfg.HardwareAddr, ether.Broadcast(), from, allServers(), m.ToBytes()))
 }

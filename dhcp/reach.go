@@ -39,16 +39,19 @@ func Reach(ctx context.Context, link *Link, lease Lease) (hop netip.Addr, hw net
 	if !routedHop(lease).IsValid() {
 		return hop, nil, fmt.Errorf("%w: no gateway or DHCP server is known on the subnet", ErrSilent)
 	}
+	poll := inquiry{conn: link, asker: link.hw, own: own, target: hop}
+	stop := poll.exemptWhileDropped(ctx)
+	defer stop()
 	soon, cancel := context.WithTimeout(ctx, reachTime)
 	defer cancel()
-	hw, err = askUntilAnswered(soon, link, own, hop)
+	hw, err = askUntilAnswered(soon, &poll)
 	if err == nil || soon.Err() == nil || ctx.Err() != nil {
 		return hop, hw, err
 	}
 	if _, err := Resolve(ctx, link, link.hw, hop); err != nil {
 		return hop, nil, err
 	}
-	hw, err = askUntilAnswered(ctx, link, own, hop)
+	hw, err = askUntilAnswered(ctx, &poll)
 	return hop, hw, err
 }
 
@@ -62,9 +65,12 @@ func Announce(ctx context.Context, link *Link, lease Lease, own netip.Addr) erro
 	if !hop.IsValid() {
 		hop = lease.Addr.Addr() // no station answers that, but all switches see it
 	}
+	poll := inquiry{conn: link, asker: lease.HardwareAddr, own: own, target: hop}
+	stop := poll.exemptWhileDropped(ctx)
+	defer stop()
 	wait := announceSoon
 	for began := time.Now(); ; {
-		_, err := askOnce(ctx, link, lease.HardwareAddr, own, hop, wait)
+		err := poll.ask(ctx, wait)
 		if err == nil {
 			break
 		}
@@ -79,19 +85,18 @@ func Announce(ctx context.Context, link *Link, lease Lease, own netip.Addr) erro
 		if pause(ctx, announceLate); ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if _, err := askOnce(ctx, link, lease.HardwareAddr, own, hop, announceLate); err != nil && !errors.Is(err, errUnanswered) {
+		if err := poll.ask(ctx, announceLate); err != nil && !errors.Is(err, errUnanswered) {
 			return err
 		}
 	}
 	return nil
 }
 
-// askUntilAnswered asks for target by ARP, from the address own, until target answers.
-func askUntilAnswered(ctx context.Context, c *Link, own, target netip.Addr) (net.HardwareAddr, error) {
+// askUntilAnswered asks until the target answers.
+func askUntilAnswered(ctx context.Context, poll *inquiry) (net.HardwareAddr, error) {
 	for wait := firstReach; ; wait = min(2*wait, longestReach) {
-		hw, err := askOnce(ctx, c, c.hw, own, target, wait)
-		if !errors.Is(err, errUnanswered) {
-			return hw, err
+		if err := poll.ask(ctx, wait); !errors.Is(err, errUnanswered) {
+			return poll.hw, err
 		}
 	}
 }
@@ -106,19 +111,6 @@ func Resolve(ctx context.Context, link *Link, asker net.HardwareAddr, target net
 		return nil, fmt.Errorf("%w: %s", ErrSilent, target)
 	}
 	return ask.hw, err
-}
-
-// askOnce sends one ARP request and returns the answer. The error is
-// errUnanswered if none comes within wait.
-func askOnce(ctx context.Context, c conn, asker net.HardwareAddr, own, target netip.Addr, wait time.Duration) (hw net.HardwareAddr, err error) {
-	if err := c.send(ether.ARPRequest(asker, own, target)); err != nil {
-		return nil, fmt.Errorf("sending an ARP request for %s: %w", target, err)
-	}
-	err = await(ctx, c, wait, func(frame []byte) (ok bool) {
-		hw, ok = ether.ParseARPReply(frame, own, target)
-		return ok
-	})
-	return hw, err
 }
 
 // Solicit asks whether an IPv6 address is free (RFC 4862, 5.4.2), from the hardware

@@ -4,7 +4,6 @@
 package dhcp
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -12,43 +11,58 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 )
 
 const (
-	// releaseTime limits a Release, which gives up after that.
-	releaseTime = time.Second
-	// arpWait is how long to wait for one ARP reply, and arpTries how often to ask.
-	// releaseTries is how often to send a RELEASE while nothing shows that it has left.
-	arpWait      = 100 * time.Millisecond
-	arpTries     = 4
+	// releaseTries is how often to send a DHCPv6 RELEASE.
 	releaseTries = 3
+	// confirmTries is how often to ask the next hop after a RELEASE.
+	confirmTries = 5
 )
 
 // ErrUnconfirmed reports that a RELEASE was sent, but that nothing shows that it has left the link.
 var ErrUnconfirmed = errors.New("RELEASE was sent, but may not have arrived")
 
 // Release gives a lease back (RFC 2131, 4.4.6). It sends a RELEASE by unicast to the server, from the
-// leased address, whether or not the interface has that address. A RELEASE has no answer, so Release then
-// asks the next hop by ARP once more. Frames leave in order: when the ARP reply arrives, the RELEASE has
-// left the link, and the caller may take the interface down at once. Release takes a second at most.
+// leased address, whether or not the interface has that address. It sends nothing from that address afterwards.
+// A RELEASE has no answer, so Release waits until another device of this machine transmits it, or until the next hop
+// answers a later ARP probe. The caller may then take the interface down at once. Release takes a second at most.
 //
 // The client may be elsewhere on the network by now, and ARP replies to its hardware address would go there. So
-// Release asks the next hop from the address of link's interface. The next hop then takes that for the last owner
-// of the lease. The RELEASE itself comes from the client's own address.
+// Release asks the next hop from the hardware address of link's interface. The RELEASE itself comes from the client's.
 //
 // If the next hop does not answer ARP, the RELEASE is sent to where the lease's ACK came from, and the
 // error is ErrUnconfirmed. After any error, the server may still hold the lease.
-func Release(ctx context.Context, link *Link, lease Lease) (err error) {
+func Release(ctx context.Context, link *Link, lease Lease) error {
+	return releaser{asker: link.hw, own: lease.Addr.Addr()}.releaseOn(ctx, link, lease)
+}
+
+// ReleaseUnlessTaken is like Release, but calls successors just before it sends the RELEASE: one may
+// have got the lease during the wait for the next hop. It sends none unless Releasable agrees.
+// successors may be nil. All its ARP requests are probes, because the address may be released already, or a successor's.
+func ReleaseUnlessTaken(ctx context.Context, link *Link, lease Lease, successors func() (Successors, error)) error {
+	return releaser{asker: link.hw, own: netip.IPv4Unspecified(), successors: successors}.releaseOn(ctx, link, lease)
+}
+
+// releaser says how to give a lease back.
+type releaser struct {
+	// asker and own are the addresses from which to look for the next hop.
+	asker      net.HardwareAddr
+	own        netip.Addr
+	successors func() (Successors, error) // nil for none
+}
+
+func (r releaser) releaseOn(ctx context.Context, link *Link, lease Lease) (err error) {
 	if lease.Addr.Addr().Is6() {
 		err = link.hear(clientFrames6())
 	}
 	if err == nil {
-		err = release(ctx, link, lease, link.hw)
+		err = r.release(ctx, link, lease)
 	}
 	if err != nil {
 		return fmt.Errorf("releasing %s on %s: %w", lease.Addr, link.name, err)
@@ -56,8 +70,8 @@ func Release(ctx context.Context, link *Link, lease Lease) (err error) {
 	return nil
 }
 
-// AwaitHop waits until the next hop to the server of an IPv4 lease answers ARP, for as long as Release would. Whoever
-// has to know at the last moment whether to send a RELEASE waits for that first.
+// AwaitHop waits until the next hop to the server of an IPv4 lease answers ARP, for as long as Release would.
+// To decide at the last moment whether to send a RELEASE, use ReleaseUnlessTaken, which also works if it never answers.
 func AwaitHop(ctx context.Context, link *Link, lease Lease) error {
 	ask := inquiry{conn: link, asker: link.hw, own: lease.Addr.Addr(), target: nextHop(lease)}
 	if err := ask.find(ctx); err != nil {
@@ -68,82 +82,97 @@ func AwaitHop(ctx context.Context, link *Link, lease Lease) error {
 
 // release gives a lease back. It sends its ARP requests from the hardware address asker.
 func release(ctx context.Context, c conn, lease Lease, asker net.HardwareAddr) error {
+	return releaser{asker: asker, own: lease.Addr.Addr()}.release(ctx, c, lease)
+}
+
+func (r releaser) release(ctx context.Context, c conn, lease Lease) error {
 	if lease.Addr.Addr().Is6() {
-		return release6(ctx, c, lease, asker)
+		if taken, err := isTaken(lease, r.successors); taken || err != nil {
+			return err
+		}
+		return release6(ctx, c, lease, r.asker)
 	}
 	if !IsHost(lease.Addr.Addr()) || !IsHost(lease.Server) || len(lease.HardwareAddr) != 6 {
 		return errors.New("lease without address, server or hardware address")
 	}
-	ctx, cancel := context.WithTimeout(ctx, releaseTime)
-	defer cancel()
-
-	ask := inquiry{conn: c, asker: asker, own: lease.Addr.Addr(), target: nextHop(lease)}
-	err := ask.find(ctx)
-	switch {
-	case err == nil:
-		return sendRelease(ctx, &ask, lease)
-	case errors.Is(err, errUnanswered) && len(lease.ServerHW) == 6:
-		if err := c.send(releaseFrame(lease, lease.ServerHW)); err != nil {
-			return err
-		}
-		return fmt.Errorf("%w: next hop %s does not answer", ErrUnconfirmed, ask.target)
-	default:
-		return fmt.Errorf("resolving next hop %s: %w", ask.target, err)
+	hop := inquiry{conn: c, asker: r.asker, own: r.own, target: nextHop(lease)}
+	err := hop.find(ctx)
+	silent := errors.Is(err, errUnanswered) && len(lease.ServerHW) == 6
+	if err != nil && !silent {
+		return fmt.Errorf("resolving next hop %s: %w", hop.target, err)
 	}
-}
-
-// sendRelease sends the RELEASE through the next hop, until that answers an ARP request sent after it.
-func sendRelease(ctx context.Context, hop *inquiry, lease Lease) error {
-	frame, before := releaseFrame(lease, hop.hw), hop.asked
-	for range releaseTries {
-		if err := hop.conn.send(frame); err != nil {
-			return err
-		}
-		err := hop.ask(ctx)
-		for err == nil && hop.answered <= before {
-			err = hop.ask(ctx)
-		}
-		if !errors.Is(err, errUnanswered) {
-			return err
-		}
-	}
-	return fmt.Errorf("RELEASE was sent, but next hop %s no longer answers", hop.target)
-}
-
-// inquiry asks target for its hardware address by ARP, from the address own. The replies go to asker.
-// A reply doesn't say which request it answers, but a station answers each request once. So once there
-// are more replies than there were requests at some moment, one of them answers a later request.
-type inquiry struct {
-	conn            conn
-	asker           net.HardwareAddr
-	own, target     netip.Addr
-	hw              net.HardwareAddr // nil until it has answered
-	asked, answered int
-}
-
-// find asks up to arpTries times, until there is an answer. The error is errUnanswered if there is none.
-func (i *inquiry) find(ctx context.Context) error {
-	err := i.ask(ctx)
-	for errors.Is(err, errUnanswered) && i.asked < arpTries {
-		err = i.ask(ctx)
-	}
-	return err
-}
-
-// ask asks once, and waits for an answer to this question or an earlier one.
-func (i *inquiry) ask(ctx context.Context) error {
-	i.asked++
-	hw, err := askOnce(ctx, i.conn, i.asker, i.own, i.target, arpWait)
-	if err != nil {
+	if err := framebudget.Wait(ctx); err != nil {
 		return err
 	}
-	if i.hw == nil {
-		i.hw = hw
+	if taken, err := isTaken(lease, r.successors); taken || err != nil {
+		return err
 	}
-	if bytes.Equal(hw, i.hw) { // otherwise another station answers for it too
-		i.answered++
+	if !silent {
+		return sendRelease(ctx, &hop, releaseFrame(lease, hop.hw))
 	}
+	if err := sendAndLinger(ctx, c, releaseFrame(lease, lease.ServerHW)); err != nil {
+		return err
+	}
+	// Even if the RELEASE has left, the network may be down.
+	return fmt.Errorf("%w: next hop %s does not answer", ErrUnconfirmed, hop.target)
+}
+
+// sendAndLinger sends a frame, and gives it time to leave before the caller deletes the interface.
+func sendAndLinger(ctx context.Context, c conn, frame []byte) error {
+	egress := watchEgress(ctx, c, frame)
+	if egress == nil {
+		return c.send(frame)
+	}
+	defer egress.stop()
+	if err := c.send(frame); err != nil {
+		return err
+	}
+	pause(egress.ctx, confirmTries*arpWait)
 	return nil
+}
+
+// isTaken reports whether a successor has the lease. successors may be nil.
+func isTaken(lease Lease, successors func() (Successors, error)) (bool, error) {
+	if successors == nil {
+		return false, nil
+	}
+	by, err := successors()
+	return !Releasable(lease.Acquired, lease, by), err
+}
+
+// sendRelease sends a RELEASE once, and waits for a sign that it has left. Either sign may be the only one:
+// port security and ARP inspection drop probes, and an egressWatch doesn't see every uplink.
+func sendRelease(ctx context.Context, hop *inquiry, frame []byte) error {
+	if egress := watchEgress(ctx, hop.conn, frame); egress != nil {
+		defer egress.stop()
+		ctx = egress.ctx
+	}
+	if err := hop.conn.send(frame); err != nil {
+		return err
+	}
+	err := probeAfterRelease(ctx, hop)
+	if err == nil || errors.Is(context.Cause(ctx), errLeft) {
+		return nil
+	}
+	return fmt.Errorf("%w: next hop %s: %w", ErrUnconfirmed, hop.target, err)
+}
+
+// probeAfterRelease waits until the next hop answers a new ARP probe. Frames leave in order.
+func probeAfterRelease(ctx context.Context, hop *inquiry) error {
+	probe := inquiry{conn: hop.conn, asker: hop.asker, own: netip.IPv4Unspecified(), target: hop.target, hw: hop.hw}
+	late := 0 // answers to earlier probes that may still come
+	if hop.own == probe.own {
+		late = hop.requests.sent - hop.answered
+	}
+	for range confirmTries {
+		if err := probe.ask(ctx, arpWait); err != nil && !errors.Is(err, errUnanswered) {
+			return err
+		}
+		if probe.answered > late {
+			return nil
+		}
+	}
+	return errUnanswered
 }
 
 // releaseFrame builds a RELEASE without requested address, lease time and

@@ -61,7 +61,7 @@ func TestReleaseMessage(t *testing.T) {
 			t.Fatalf("sent %q in %v", got, time.Since(w.began))
 		}
 		ask := w.sent[0].frame
-		if !bytes.Equal(ask, ether.ARPRequest(clientHW, leasedIP, serverIP)) || !bytes.Equal(ask, w.sent[2].frame) {
+		if !bytes.Equal(ask, ether.ARPRequest(clientHW, leasedIP, serverIP)) || !bytes.Equal(w.sent[2].frame, ether.ARPRequest(clientHW, netip.IPv4Unspecified(), serverIP)) {
 			t.Errorf("ARP request % x", ask)
 		}
 		f, m := w.sent[1].frame, w.sent[1].dhcp
@@ -137,9 +137,9 @@ func TestRelease(t *testing.T) {
 		want   string // part of the error
 		within time.Duration
 	}{
-		"first ARP lost":    {script: answering(2, 4, 5, 6), kinds: "aaaRaaa", within: 250 * time.Millisecond},
-		"RELEASE lost":      {script: answering(0, 4), kinds: "aRaRa", within: 150 * time.Millisecond},
-		"hop falls silent":  {script: answering(0), kinds: "aRaRaRa", want: "no longer answers", within: 350 * time.Millisecond},
+		"first ARP lost":    {script: answering(2, 4, 5, 6), kinds: "aaaRa", within: 250 * time.Millisecond},
+		"probe lost":        {script: answering(0, 3), kinds: "aRaa", within: 150 * time.Millisecond},
+		"hop falls silent":  {script: answering(0), kinds: "aRaaaaa", want: ErrUnconfirmed.Error(), within: 550 * time.Millisecond},
 		"silent, with hint": {script: answering(), kinds: "aaaaR", want: ErrUnconfirmed.Error(), within: 450 * time.Millisecond},
 		"silent, no hint":   {script: answering(), change: func(l *Lease) { l.ServerHW = nil }, kinds: "aaaa", want: "resolving next hop 192.0.2.1: no answer", within: 450 * time.Millisecond},
 		"interface down":    {script: answering(0), fail: unix.ENETDOWN, kinds: "a", want: "network is down"},
@@ -201,6 +201,22 @@ func TestReleaseSlow(t *testing.T) {
 				}
 				time.Sleep(time.Second) // until the last answers have arrived
 			})
+		})
+	}
+}
+
+// TestReleaseAsksLast has a next hop that never answers, and a successor that may come during the wait for it.
+func TestReleaseAsksLast(t *testing.T) {
+	for _, comes := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWire(t, func(sent) [][]byte { return nil })
+			r := releaser{asker: hopHW, own: netip.IPv4Unspecified(), successors: func() (Successors, error) {
+				return Successors{Client: comes && len(w.sent) == arpTries}, nil
+			}}
+			err := r.release(t.Context(), w, granted(nil))
+			if strings.Contains(w.kinds(), "R") == comes || (err == nil) != comes {
+				t.Errorf("successor %v: sent %q, error %v", comes, w.kinds(), err)
+			}
 		})
 	}
 }

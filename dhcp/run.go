@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 )
 
 const (
@@ -219,11 +221,12 @@ func (k *Keeper) prolong(c *claim, r record, rebinding bool) error {
 		again := retransmission(progress{asked: asked, spread: 0.5}, r.Lease.Acquired, start, end)
 		patience = min(patience, again.Sub(asked))
 	}
+	ctx := framebudget.Urgent(c.ctx)
 	lease, err := k.speak(c, r, r.Lease.Addr.Addr(), func(p conn) (Lease, error) {
 		if r.Client.Guest {
-			return confirm(c.ctx, p, k.config(r), *r.Lease, rebinding)
+			return confirm(ctx, p, k.config(r), *r.Lease, rebinding)
 		}
-		return prolong(c.ctx, p, k.config(r), *r.Lease, rebinding, patience)
+		return prolong(ctx, p, k.config(r), *r.Lease, rebinding, patience)
 	})
 	if err == nil || c.ctx.Err() == nil {
 		k.metrics.renewed(err)
@@ -381,6 +384,9 @@ func (k *Keeper) sendRelease(ctx context.Context, c *claim, r record) error {
 				return errors.Join(err, other)
 			}
 			return nil
+		}
+		if errors.Is(err, ErrUnconfirmed) {
+			return nil // another try would ask from the released address
 		}
 	}
 	if err := send(*r.Lease); !errors.Is(err, ErrUnconfirmed) {

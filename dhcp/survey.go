@@ -76,16 +76,14 @@ func survey(ctx context.Context, c conn, client net.HardwareAddr) ([]ServerAnswe
 	return slices.SortedFunc(maps.Values(answers), func(a, b ServerAnswer) int { return a.Server.Compare(b.Server) }), nil
 }
 
-// repeat sends frames again and again until ctx ends, which is not an error. It
+// repeat sends frames in turn until ctx ends, which is not an error. It
 // passes each frame that arrives meanwhile to listen.
 func repeat(ctx context.Context, c conn, frames [][]byte, listen func(frame []byte)) error {
+	var all series
 	for try := 0; ctx.Err() == nil; try++ {
-		for _, frame := range frames {
-			if err := c.send(frame); linkGone(err) {
-				return fmt.Errorf("sending: %w", err)
-			}
-		}
-		err := await(ctx, c, backoff(4*firstWait, try), func(frame []byte) bool {
+		send := bestEffort(c, frames[all.sent%len(frames)])
+		wait := backoff(4*firstWait, try/len(frames)) / time.Duration(len(frames))
+		err := all.transmit(ctx, c, send, wait, func(frame []byte) bool {
 			listen(frame)
 			return false
 		})

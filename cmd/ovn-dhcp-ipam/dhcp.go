@@ -30,6 +30,7 @@ func runDHCP(ctx context.Context, args []string) error {
 	flags.set.StringVar(&cfg.HostPrefix, "host-prefix", "", "`directory` where the host's root filesystem is mounted; prepended to the paths of the socket and of network namespaces")
 	flags.set.StringVar(&cfg.StateDir, "state-dir", "/var/lib/ovn-dhcp-ipam/dhcp", "`directory` that stores leases")
 	flags.set.DurationVar(&cfg.Timeout, "timeout", 45*time.Second, "timeout for a CNI ADD")
+	flags.addMaxFrameRate(&cfg.MaxFrameRate)
 	flags.set.BoolVar(&cfg.Probe, "probe", false, probeUsage)
 	metrics := flags.addMetrics()
 	cfg.Metrics = metrics.registry

@@ -66,6 +66,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 		}
 		return nil
 	})
+	flags.addMaxFrameRate(&cfg.MaxFrameRate)
 	flags.set.BoolVar(&cfg.Probe, "probe", false, probeUsage+"; applies to pods, not to virtual machines")
 	cfg.Representors = map[string]string{}
 	flags.set.Func("representor", "map a virtual function's PCI address to its representor, as `PCI=IFNAME`, if the daemon can't detect it; you can repeat this flag", func(value string) error {

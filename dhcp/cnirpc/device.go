@@ -36,6 +36,8 @@ type podInterface struct {
 	Via string `json:"via,omitempty"`
 	// Port says that Via is a bridge, and that the interface was one of its ports.
 	Port bool `json:"port,omitempty"`
+	// Namespace is the pod's Kubernetes namespace, if the runtime has named it.
+	Namespace string `json:"namespace,omitempty"`
 }
 
 // podInterface returns the interface of an attachment that the Keeper has a record of.

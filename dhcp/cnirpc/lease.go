@@ -53,7 +53,7 @@ func (s *Server) allocate(ctx context.Context, args *skel.CmdArgs) (*types100.Re
 	if err != nil {
 		return nil, err
 	}
-	lease, err := s.keeper.Acquire(ctx, a.key, client)
+	lease, err := s.keeper.Acquire(charge(ctx, client.Data), a.key, client)
 	if err != nil {
 		if cause := context.Cause(ctx); cause == errDeleted {
 			err = fmt.Errorf("%w: %w", cause, err)
@@ -73,6 +73,7 @@ func (s *Server) client(a call, has bool) (c dhcp.Client, err error) {
 		return c, fmt.Errorf("network namespace %q is not an absolute path", a.netns)
 	}
 	at := podInterface{Netns: a.netns, IfName: a.ifname, Priority: a.conf.IPAM.Priority}
+	at.Namespace = parseArgs(a.args)["K8S_POD_NAMESPACE"]
 	c.Netns, c.IfName = at.Netns, at.IfName
 	if c.Config, err = a.client(); err != nil {
 		return c, err
@@ -185,7 +186,7 @@ func (s *Server) releaseElsewhere(ctx context.Context, key string, lease dhcp.Le
 	if err != nil {
 		return err
 	}
-	err = dhcp.Release(ctx, link, lease)
+	err = dhcp.ReleaseUnlessTaken(ctx, link, lease, nil)
 	if errors.Is(err, dhcp.ErrUnconfirmed) {
 		err = nil // a server on this very device never answers
 	}

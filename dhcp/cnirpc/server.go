@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 )
 
@@ -36,6 +37,9 @@ type Config struct {
 	Timeout time.Duration
 	// Probe makes the client ask by ARP whether an address is free before it uses it: see dhcp.Config.
 	Probe bool
+	// MaxFrameRate caps the frames a second that the server sends. It is
+	// at least 5, or 0 to limit only retransmissions.
+	MaxFrameRate int
 	// Metrics is where the Keeper's metrics are registered; nil for nowhere.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
@@ -45,6 +49,7 @@ type Config struct {
 type Server struct {
 	cfg    Config
 	keeper *dhcp.Keeper
+	frames *framebudget.Budget
 	calls  keylock.Locks // by attachment
 	// idle returns unused memory to the machine when there has been no call for
 	// quietTime. Pods come in bursts. The Go runtime would keep what a burst
@@ -63,6 +68,10 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{cfg: cfg, idle: time.AfterFunc(quietTime, debug.FreeOSMemory)}
 	var err error
+	s.frames, err = framebudget.New(cfg.MaxFrameRate, cfg.Metrics)
+	if err != nil {
+		return nil, err
+	}
 	s.keeper, err = dhcp.NewKeeper(dhcp.KeeperConfig{
 		Dir:         filepath.Join(cfg.StateDir, "leases"),
 		Root:        cfg.HostPrefix,
@@ -71,6 +80,9 @@ func New(cfg Config) (*Server, error) {
 		SendRelease: s.releaseElsewhere,
 		Metrics:     cfg.Metrics,
 		Log:         cfg.Log,
+		KeyContext: func(ctx context.Context, key string) context.Context {
+			return charge(ctx, s.keeper.Data(key))
+		},
 	})
 	return s, err
 }
@@ -81,6 +93,7 @@ func New(cfg Config) (*Server, error) {
 func (s *Server) Run(ctx context.Context, listener *net.UnixListener) error {
 	defer s.closing.Wait()
 	defer s.idle.Stop()
+	ctx = framebudget.NewContext(ctx, s.frames)
 	// A call that is ended gives back its lease, so the Keeper has to outlive the calls.
 	keeping, endKeeping := context.WithCancel(context.WithoutCancel(ctx))
 	defer endKeeping()

@@ -92,5 +92,8 @@ func TestSitePolicedCap(t *testing.T) {
 		}
 		return ""
 	})
+	if got := port.Counters().PeakDHCP; got > 10 { // the pods' kernels may add ARP replies
+		t.Errorf("%d DHCP frames in a second, want at most 10", got)
+	}
 	w.moved(`ovn_dhcp_ipam_frames_total{result="delayed"}`)
 }

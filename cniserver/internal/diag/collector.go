@@ -170,7 +170,7 @@ func askGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trac
 	if err != nil {
 		return &trace.Reply{Error: err.Error()}
 	}
-	ctx, cancel := context.WithTimeout(ctx, gatewayTimeout)
+	ctx, cancel := context.WithTimeout(a.Charge(ctx), gatewayTimeout)
 	defer cancel()
 	hop, mac, err := dhcp.Reach(ctx, link, lease)
 	if errors.Is(err, context.DeadlineExceeded) {

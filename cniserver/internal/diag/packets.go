@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -31,7 +32,7 @@ const (
 
 // inform asks the DHCP servers for parameters, as the pod would.
 func inform(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trace.Reply {
-	ctx, cancel := context.WithTimeout(ctx, informTimeout)
+	ctx, cancel := context.WithTimeout(a.Charge(ctx), informTimeout)
 	defer cancel()
 	servers, err := dhcp.Inform(ctx, a.Netns, a.IfName, lease)
 	if err == nil && len(servers) == 0 {
@@ -57,6 +58,9 @@ func echo(ctx context.Context, a state.Attachment, lease dhcp.Lease, hop netip.A
 	}
 	defer conn.Close()
 	for try := range echoTries {
+		if err := framebudget.Wait(a.Charge(ctx)); err != nil {
+			return &trace.Reply{Error: err.Error()}
+		}
 		err = echoOnce(conn, hop, try)
 		switch {
 		case err == nil:

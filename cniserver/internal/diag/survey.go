@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
@@ -49,7 +50,7 @@ func (s *surveys) on(ctx context.Context, on state.Segment) trace.Servers {
 	var found trace.Servers
 	own := podnet.DeriveMAC(s.clusterID, s.node, on.PhysicalNetwork, fmt.Sprint("survey of ", on.VLAN))
 	err = s.vswitch.WithInternalPort(ctx, on, own, func(link *dhcp.Link) error {
-		ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+		ctx, cancel := context.WithTimeout(framebudget.For(ctx, on.PhysicalNetwork, ""), surveyTimeout)
 		defer cancel()
 		answers, err := dhcp.Survey(ctx, link, own)
 		for _, a := range answers {

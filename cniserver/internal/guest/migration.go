@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -97,7 +98,7 @@ func (g *Tracker) announce(ctx context.Context, key string, port watcher.State) 
 	if !port.Lease.Addr.IsValid() && a.SourceVM != "" && !a.Answered {
 		return nil // it had no lease in the source either, and QEMU announces its MAC address
 	}
-	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	ctx, cancel := context.WithTimeout(framebudget.Urgent(a.Charge(ctx)), announceTimeout)
 	defer cancel()
 	link, err := podif.OpenPodEnd(a)
 	if err != nil {
@@ -145,7 +146,7 @@ func findLease(ctx context.Context, link *dhcp.Link, client dhcp.Config, host st
 	}
 	defer toGuest.Close()
 	client.Selected = func(offer dhcp.Lease) error {
-		_, err := dhcp.Resolve(ctx, toGuest, toGuest.HardwareAddr(), offer.Addr.Addr())
+		_, err := dhcp.Resolve(framebudget.Local(ctx), toGuest, toGuest.HardwareAddr(), offer.Addr.Addr())
 		if errors.Is(err, dhcp.ErrSilent) {
 			return errNotGuests
 		}

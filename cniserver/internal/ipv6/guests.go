@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -110,7 +111,7 @@ func (g *Guests) Current(a state.Attachment, at time.Time) *state.IPv6 {
 
 // solicit asks in a guest's name whether its new addresses are free. It asks by the guest's port, where the
 // watcher hears the questions as the guest's. If it fails, an address is forgotten until the guest uses it again.
-func (g *Guests) solicit(a state.Attachment) error {
+func (g *Guests) solicit(ctx context.Context, a state.Attachment) error {
 	g.mu.Lock()
 	known := g.guests[a.Key()]
 	if known == nil || len(known.asks) == 0 {
@@ -126,6 +127,9 @@ func (g *Guests) solicit(a state.Attachment) error {
 	}
 	defer link.Close()
 	for _, addr := range addrs {
+		if err := framebudget.Wait(a.Charge(ctx)); err != nil {
+			return err
+		}
 		if err := dhcp.Solicit(link, a.HardwareAddr(), addr); err != nil {
 			return fmt.Errorf("ask whether %s is free: %w", addr, err)
 		}
@@ -143,5 +147,5 @@ func (t *Tracker) lookAtGuest(ctx context.Context, a state.Attachment) error {
 	if t.isNews(a, now) {
 		err = t.publish(ctx, a, now)
 	}
-	return errors.Join(err, t.guests.solicit(a))
+	return errors.Join(err, t.guests.solicit(ctx, a))
 }

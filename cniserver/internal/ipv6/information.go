@@ -66,7 +66,7 @@ func (i *information) ask(ctx context.Context, key string) {
 		i.asking.Forget(key)
 		return
 	}
-	answer, err := dhcp.Information(ctx, a.Netns, a.IfName)
+	answer, err := dhcp.Information(a.Charge(ctx), a.Netns, a.IfName)
 	if err != nil {
 		if i.asking.NumRequeues(key) == 0 && ctx.Err() == nil {
 			i.log.Warn("no DHCPv6 server tells a pod its DNS servers, though a router says so; will retry", "key", key, "err", err)

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 
@@ -69,7 +68,7 @@ func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease d
 		return by, err
 	}
 	for _, p := range pods {
-		e, ok := takesOverMAC(p, r.pods.Annotation(), a, lease.HardwareAddr)
+		e, ok := takesOverMAC(p, r.pods.Annotation(), a, lease)
 		switch {
 		case !ok:
 		case unused && e.Leased().IsValid() && e.Leased() == by.Instead.Addr: // the machine's other pod doesn't use it either
@@ -87,9 +86,9 @@ func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease d
 // the lease, which nobody would release then. The keeper knows whether an attachment of this node has it.
 var errMayGetIt = errors.New("a newer sandbox is the same DHCPv6 client, and may still get the lease")
 
-// takesOverMAC returns the entry with this MAC address on the attachment's link, if pod is another pod than the
-// attachment's and has not completed.
-func takesOverMAC(pod *corev1.Pod, annotation podnet.AnnotationKey, a state.Attachment, mac net.HardwareAddr) (e podnet.Entry, ok bool) {
+// takesOverMAC returns the entry with the lease's MAC address that may be on the attachment's link, if pod is another
+// pod than the attachment's and has not completed.
+func takesOverMAC(pod *corev1.Pod, annotation podnet.AnnotationKey, a state.Attachment, lease dhcp.Lease) (e podnet.Entry, ok bool) {
 	if podnet.UID(pod) == a.UID || pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
 		return e, false
 	}
@@ -99,12 +98,25 @@ func takesOverMAC(pod *corev1.Pod, annotation podnet.AnnotationKey, a state.Atta
 	}
 	for _, key := range networks.Keys() {
 		e, _, err := networks.Entry(key)
-		sameLink := podnet.NADName(key) == podnet.NADName(a.NADKey) || e.NIC.SameLink(a.NIC())
-		if err == nil && sameLink && e.MAC.String() == mac.String() {
+		if err == nil && e.MAC.String() == lease.HardwareAddr.String() && mayShareLink(key, e, a, lease) {
 			return e, true
 		}
 	}
 	return e, false
+}
+
+// mayShareLink reports whether the entry with a NAD key may be on the attachment's link. A network has a NAD in each of its
+// namespaces, and only a machine's entry names the network. For a pod, only another IPv4 address shows that
+// it doesn't have the lease. A lease that is kept by mistake just expires.
+func mayShareLink(key string, e podnet.Entry, a state.Attachment, lease dhcp.Lease) bool {
+	if podnet.NADName(key) == podnet.NADName(a.NADKey) {
+		return true
+	}
+	if e.NIC.Network != "" {
+		return e.NIC.SameLink(podnet.NIC{Network: a.Network, PhysicalNetwork: a.PhysicalNetwork, VLAN: a.VLAN})
+	}
+	hasOther := lease.Addr.Addr().Is4() && e.Leased().IsValid() && e.Leased().Addr() != lease.Addr.Addr()
+	return e.IPAMMode == podnet.IPAMTypeDHCP && !hasOther
 }
 
 // SendRelease is ReleaseFromBridge for the keepers.
@@ -119,16 +131,9 @@ func (r *Releaser) SendRelease(ctx context.Context, key string, lease dhcp.Lease
 // with the key, as SuccessorsOf is to see it.
 func (r *Releaser) ReleaseFromBridge(ctx context.Context, key string, a state.Attachment, lease dhcp.Lease) error {
 	return r.WithBridgeLink(ctx, key, func(link *dhcp.Link) error {
-		if lease.Addr.Addr().Is4() {
-			if err := dhcp.AwaitHop(ctx, link, lease); err != nil {
-				return err
-			}
-		}
-		by, err := r.SuccessorsOf(ctx, a, lease)
-		if err != nil || !dhcp.Releasable(lease.Acquired, lease, by) {
-			return err
-		}
-		return dhcp.Release(ctx, link, lease)
+		return dhcp.ReleaseUnlessTaken(a.Charge(ctx), link, lease, func() (dhcp.Successors, error) {
+			return r.SuccessorsOf(ctx, a, lease)
+		})
 	})
 }
 

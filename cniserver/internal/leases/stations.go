@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -102,6 +103,8 @@ func (s *MACChecker) Check(ctx context.Context, a *state.Add) error {
 // and those that the node has on that network. If there is no new lease yet, find asks the DHCP
 // server for an offer, and doesn't take it. If all that names none, the leases of other nodes' pods count.
 func (s *MACChecker) find(ctx context.Context, on state.Segment, lease dhcp.Lease) (c stationsAt, err error) {
+	// A tenant that uses up the budget must not make the gateway look silent.
+	ctx = framebudget.Persistent(framebudget.For(ctx, on.PhysicalNetwork, ""))
 	own := podnet.DeriveMAC(s.pods.ClusterID(), s.node, on.PhysicalNetwork, fmt.Sprint(on.VLAN))
 	err = s.vswitch.WithInternalPort(ctx, on, own, func(link *dhcp.Link) error {
 		leases := append(s.leases.OnSegment(on), lease)

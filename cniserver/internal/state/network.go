@@ -4,10 +4,12 @@
 package state
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 )
 
 // Segment is a network outside of the node: a VLAN of a physical network.
@@ -37,6 +39,11 @@ func PodMTU(network, lease int) int {
 		return network
 	}
 	return min(network, lease)
+}
+
+// Charge returns a context whose frames count against the budget of the attachment's physical network.
+func (a Attachment) Charge(ctx context.Context) context.Context {
+	return framebudget.For(ctx, a.PhysicalNetwork, a.Namespace)
 }
 
 // Segment returns the VLAN and physical network that the attachment is on.

@@ -1,0 +1,87 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dhcp
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"net"
+
+	"github.com/mdlayher/packet"
+	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
+)
+
+// errLeft is the cause with which an egressWatch ends when it has seen its frame.
+var errLeft = errors.New("frame has left")
+
+// egressWatch notices when a device of this process's network namespace, such as the node's uplink, transmits a
+// frame that was sent on a Link. The virtual switch has let it pass then. Devices that bypass the kernel are not seen.
+type egressWatch struct {
+	// ctx ends with errLeft, with its parent, or by stop.
+	ctx  context.Context
+	stop func()
+}
+
+// watchEgress watches for an ARP or DHCP frame that is about to be sent on c. It returns nil if it can't.
+func watchEgress(ctx context.Context, c conn, frame []byte) *egressWatch {
+	link, ok := c.(*Link)
+	if !ok {
+		return nil
+	}
+	filter, err := bpf.Assemble(egressFilter(frame, link.hostIndex()))
+	if err != nil {
+		return nil
+	}
+	allDevices := &net.Interface{}
+	socket, err := packet.Listen(allDevices, packet.Raw, unix.ETH_P_ALL, &packet.Config{Filter: filter})
+	if err != nil {
+		return nil
+	}
+	ctx, end := context.WithCancelCause(ctx)
+	context.AfterFunc(ctx, func() { _ = socket.Close() }) // in the background: see Link.Close
+	go func() {
+		if _, _, err := socket.ReadFrom(make([]byte, 1)); err == nil {
+			end(errLeft)
+		}
+	}()
+	return &egressWatch{ctx: ctx, stop: func() { end(nil) }}
+}
+
+func (w *egressWatch) hasLeft() bool { return errors.Is(context.Cause(w.ctx), errLeft) }
+
+// hostIndex returns the interface's index in this process's network namespace; 0 if it is in another.
+func (l *Link) hostIndex() int {
+	if l.inode != "" {
+		return 0
+	}
+	return l.index
+}
+
+// egressFilter passes outgoing copies of a frame, except on the device with the index skip. It compares the source
+// address and two words. In ARP these are the sender and the target. In DHCP they include the UDP checksum.
+func egressFilter(frame []byte, skip int) []bpf.Instruction {
+	const vlanTagLen = 4
+	var filter []bpf.Instruction
+	require := func(load bpf.Instruction, cond bpf.JumpTest, value uint32) {
+		filter = append(filter, load, bpf.JumpIf{Cond: cond, Val: value, SkipTrue: 1}, bpf.RetConstant{})
+	}
+	require(bpf.LoadAbsolute{Off: 8, Size: 4}, bpf.JumpEqual, binary.BigEndian.Uint32(frame[8:]))
+	require(bpf.LoadAbsolute{Off: 6, Size: 2}, bpf.JumpEqual, uint32(binary.BigEndian.Uint16(frame[6:])))
+	require(bpf.LoadExtension{Num: bpf.ExtType}, bpf.JumpEqual, unix.PACKET_OUTGOING)
+	require(bpf.LoadExtension{Num: bpf.ExtInterfaceIndex}, bpf.JumpNotEqual, uint32(skip))
+	filter = append(filter,
+		bpf.LoadConstant{Dst: bpf.RegX, Val: 0},
+		bpf.LoadAbsolute{Off: 12, Size: 2},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.ETH_P_8021Q, SkipTrue: 1},
+		bpf.LoadConstant{Dst: bpf.RegX, Val: vlanTagLen},
+	)
+	for _, offset := range []uint32{ether.HeaderLen + 14, ether.HeaderLen + 24} {
+		require(bpf.LoadIndirect{Off: offset, Size: 4}, bpf.JumpEqual, binary.BigEndian.Uint32(frame[offset:]))
+	}
+	return append(filter, bpf.RetConstant{Val: 1})
+}

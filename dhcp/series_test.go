@@ -1,0 +1,127 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dhcp
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
+)
+
+func budgeted(t *testing.T, limit int) context.Context {
+	t.Helper()
+	b, err := framebudget.New(limit, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return framebudget.For(framebudget.NewContext(t.Context(), b), "physnet", "default")
+}
+
+// peakRate returns the most frames that the wires have sent within one second.
+func peakRate(wires []*wire) (peak int) {
+	var times []time.Duration
+	for _, w := range wires {
+		for _, s := range w.sent {
+			times = append(times, s.after)
+		}
+	}
+	slices.Sort(times)
+	for i, at := range times {
+		end, _ := slices.BinarySearch(times, at+time.Second+1)
+		peak = max(peak, end-i)
+	}
+	return peak
+}
+
+func TestAcquireWithinBudget(t *testing.T) {
+	for name, test := range map[string]struct {
+		clients, limit, peak int
+		offerAfter, within   time.Duration
+	}{
+		"ping check":           {clients: 6, offerAfter: time.Second, peak: 19, within: time.Second},
+		"a burst is no slower": {clients: 100, offerAfter: 200 * time.Millisecond, peak: 203, within: 200 * time.Millisecond},
+		"cap":                  {clients: 30, limit: 10, offerAfter: time.Second, peak: 10, within: 8 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx := budgeted(t, test.limit)
+				var wires []*wire
+				var clients sync.WaitGroup
+				for range test.clients {
+					w := newWire(t, nil)
+					w.script = func(s sent) [][]byte {
+						if s.dhcp.MessageType() == dhcpv4.MessageTypeRequest {
+							return honest(s)
+						}
+						w.later(test.offerAfter, honest(s)...)
+						return nil
+					}
+					wires = append(wires, w)
+					clients.Go(func() {
+						_, err := acquire(ctx, w, Config{HardwareAddr: clientHW})
+						if took := time.Since(w.began); err != nil || took > test.within {
+							t.Errorf("acquire = %v after %v, want a lease within %v", err, took, test.within)
+						}
+					})
+				}
+				clients.Wait()
+				if got := peakRate(wires); got > test.peak {
+					t.Errorf("%d frames in a second, want at most %d", got, test.peak)
+				}
+			})
+		})
+	}
+}
+
+func TestRetransmissionsWithoutBudget(t *testing.T) {
+	for persistent, want := range map[bool]int{false: 1, true: arpTries} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx := budgeted(t, 0)
+			for range 20 {
+				framebudget.From(ctx).Request(time.Now(), func() {})
+			}
+			if persistent {
+				ctx = framebudget.Persistent(ctx)
+			}
+			w := newWire(t, func(sent) [][]byte { return nil })
+			hop := inquiry{conn: w, asker: clientHW, own: leasedIP, target: serverIP}
+			if err := hop.find(ctx); !errors.Is(err, errUnanswered) || len(w.sent) != want {
+				t.Errorf("persistent %v: find = %v after %d requests, want %d", persistent, err, len(w.sent), want)
+			}
+		})
+	}
+}
+
+// TestDroppedFramesAreFree polls every 10 ms at a port that opens after a second.
+func TestDroppedFramesAreFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx := budgeted(t, 0)
+		watch, end := context.WithCancelCause(ctx)
+		defer end(nil)
+		w := newWire(t, func(s sent) [][]byte {
+			if s.after >= time.Second {
+				end(errLeft)
+			}
+			return nil
+		})
+		poll := inquiry{conn: w, asker: clientHW, own: leasedIP, target: serverIP, requests: series{egress: &egressWatch{ctx: watch}}}
+		for time.Since(w.began) < 2*time.Second {
+			if err := poll.ask(ctx, announceSoon); !errors.Is(err, errUnanswered) {
+				t.Fatal(err)
+			}
+		}
+		dropped := slices.IndexFunc(w.sent, func(s sent) bool { return s.after >= time.Second })
+		if passed := len(w.sent) - dropped; dropped != 100 || passed > 8 {
+			t.Errorf("%d requests were dropped and %d passed, want 100 and at most 8", dropped, passed)
+		}
+	})
+}

@@ -1,0 +1,111 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package framebudget limits the rate at which a daemon sends frames to each physical network. Switches with
+// DHCP snooping or ARP inspection shut a port down when it sends too many.
+//
+// Retransmissions share a fixed rate. First transmissions wait only if there is a cap on all frames.
+//
+// Like a deadline, the budget of an operation travels in its context. A daemon puts its [Budget] into its root
+// context, and [For] says whom to charge. Other contexts send without limit.
+package framebudget
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
+)
+
+// leastCap lets one ADD or DEL pass without waiting for its own frames.
+const leastCap = 5
+
+// Budget has the schedules of a node's physical networks.
+type Budget struct {
+	limit                       int
+	immediate, delayed, skipped prometheus.Counter
+
+	mu       sync.Mutex
+	networks map[string]*network
+}
+
+type network struct {
+	schedule
+	timer *time.Timer // for the next waiting frame
+}
+
+// CheckCap returns an error if limit is no valid cap, in frames a second.
+func CheckCap(limit int) error {
+	if limit != 0 && limit < leastCap {
+		return fmt.Errorf("%d: must be at least %d, or 0 for no cap", limit, leastCap)
+	}
+	return nil
+}
+
+// New returns a Budget that caps all frames at limit a second, unless that is 0. registry may be nil.
+func New(limit int, registry prometheus.Registerer) (*Budget, error) {
+	if err := CheckCap(limit); err != nil {
+		return nil, fmt.Errorf("field MaxFrameRate: %w", err)
+	}
+	frames := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "ovn_dhcp_ipam_frames_total",
+		Help: "Frames for physical networks, by what the rate limit did with them: immediate, delayed or skipped.",
+	}, []string{"result"})
+	b := &Budget{
+		limit:     limit,
+		immediate: frames.WithLabelValues("immediate"),
+		delayed:   frames.WithLabelValues("delayed"),
+		skipped:   frames.WithLabelValues("skipped"),
+		networks:  map[string]*network{},
+	}
+	return b, metrics.Register(registry, frames)
+}
+
+func (b *Budget) enqueue(name string, r *request) (withdraw func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	n := b.networks[name]
+	if n == nil {
+		n = &network{schedule: schedule{limit: b.limit, lastTurn: map[flow]time.Time{}}}
+		b.networks[name] = n
+	}
+	n.waiting = append(n.waiting, r)
+	b.dispatch(n, r)
+	return func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if n.remove(r) {
+			b.skipped.Inc()
+		}
+	}
+}
+
+// dispatch grants the requests that are due. fresh is one that hasn't waited, or nil. The caller holds b.mu.
+func (b *Budget) dispatch(n *network, fresh *request) {
+	if n.timer != nil {
+		n.timer.Stop()
+	}
+	for len(n.waiting) > 0 {
+		now := time.Now()
+		r, due := n.next(now)
+		if due.After(now) {
+			n.timer = time.AfterFunc(due.Sub(now), func() {
+				b.mu.Lock()
+				defer b.mu.Unlock()
+				b.dispatch(n, nil)
+			})
+			return
+		}
+		n.remove(r)
+		n.charge(now, r)
+		if r == fresh {
+			b.immediate.Inc()
+		} else {
+			b.delayed.Inc()
+		}
+		r.grant()
+	}
+}

@@ -1,0 +1,94 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package framebudget
+
+import (
+	"context"
+	"time"
+)
+
+// Account says whom an operation's frames are charged to. The zero Account has no limit.
+type Account struct {
+	flow
+	budget     *Budget
+	network    string
+	charged    bool
+	persistent bool
+}
+
+type accountKey struct{}
+
+// From returns the Account of a context.
+func From(ctx context.Context) Account {
+	a, _ := ctx.Value(accountKey{}).(Account)
+	return a
+}
+
+// NewContext returns a context in which For charges b.
+func NewContext(ctx context.Context, b *Budget) context.Context {
+	return context.WithValue(ctx, accountKey{}, Account{budget: b})
+}
+
+// For charges frames to a Kubernetes namespace on a physical network. The namespace "" is the node itself.
+func For(ctx context.Context, network, namespace string) context.Context {
+	a := From(ctx)
+	a.network = network
+	a.namespace = namespace
+	a.charged = a.budget != nil
+	return context.WithValue(ctx, accountKey{}, a)
+}
+
+// Local is for frames that stay on the node, and so cost nothing.
+func Local(ctx context.Context) context.Context {
+	return NewContext(ctx, From(ctx).budget)
+}
+
+// Urgent lets frames go first, because a running workload depends on them.
+func Urgent(ctx context.Context) context.Context {
+	a := From(ctx)
+	a.urgent = true
+	return context.WithValue(ctx, accountKey{}, a)
+}
+
+// Persistent asks senders to skip no retransmission, because it would be unsafe to mistake that for silence.
+func Persistent(ctx context.Context) context.Context {
+	a := From(ctx)
+	a.persistent = true
+	return context.WithValue(ctx, accountKey{}, a)
+}
+
+// IsPersistent reports whether the Account is from Persistent.
+func (a Account) IsPersistent() bool { return a.persistent }
+
+// IsCharged reports whether retransmissions may have to wait.
+func (a Account) IsCharged() bool { return a.charged }
+
+// IsCapped reports whether first transmissions may have to wait, too.
+func (a Account) IsCapped() bool { return a.charged && a.budget.limit > 0 }
+
+// Request calls grant when a frame may be sent, possibly before it returns. grant must not block. previous is
+// when the frame was last sent; the zero Time for a first transmission. withdraw ends the wait.
+func (a Account) Request(previous time.Time, grant func()) (withdraw func()) {
+	if !a.charged {
+		grant()
+		return func() {}
+	}
+	return a.budget.enqueue(a.network, &request{flow: a.flow, previous: previous, grant: grant})
+}
+
+// Wait waits for the turn of a first transmission. If ctx ends meanwhile, the error is its cause.
+func Wait(ctx context.Context) error {
+	granted, grant := context.WithCancel(context.Background())
+	defer grant()
+	withdraw := From(ctx).Request(time.Time{}, grant)
+	defer withdraw()
+	select {
+	case <-granted.Done():
+	case <-ctx.Done():
+	}
+	if granted.Err() == nil {
+		return context.Cause(ctx)
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package framebudget
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// Retransmissions get a burst, and then one turn in each interval: at most 7 in any second. With
+	// the DISCOVER and REQUEST of six clients that is less than 20.
+	retryBurst    = 3
+	retryInterval = 250 * time.Millisecond
+	// capWindow is longer than a second, because frames take different times to reach the switch.
+	capWindow = 1100 * time.Millisecond
+	// urgentStreak is how many urgent frames in a row may overtake others.
+	urgentStreak = 3
+	// flowMemory is how long the last turn of a flow counts.
+	flowMemory = time.Minute
+)
+
+// flow is a group of frames that takes turns with other groups.
+type flow struct {
+	namespace string
+	urgent    bool
+}
+
+// request is a frame that waits for its turn.
+type request struct {
+	flow
+	// previous is when the frame was last sent; the zero Time for a first transmission.
+	previous time.Time
+	grant    func()
+}
+
+func (r *request) isRetry() bool { return !r.previous.IsZero() }
+
+// schedule decides when the frames of one physical network are sent. It has no clock and does no I/O.
+type schedule struct {
+	limit   int // of all frames in capWindow; 0 for none
+	waiting []*request
+	sent    []time.Time // of the last limit frames
+	// refilled is when the whole burst of retransmissions is available again.
+	refilled time.Time
+	lastTurn map[flow]time.Time
+	streak   int // urgent frames since the last other one
+}
+
+// earliest returns when the limits allow a frame.
+func (s *schedule) earliest(r *request) time.Time {
+	var capped, paced time.Time
+	if s.limit > 0 && len(s.sent) == s.limit {
+		capped = s.sent[0].Add(capWindow)
+	}
+	if r.isRetry() {
+		paced = s.refilled.Add(-(retryBurst - 1) * retryInterval)
+	}
+	return later(capped, paced)
+}
+
+// next returns the waiting frame to send next, and when. At least one must be waiting.
+func (s *schedule) next(now time.Time) (*request, time.Time) {
+	due := func(r *request) time.Time { return later(now, s.earliest(r)) }
+	first := slices.MinFunc(s.waiting, func(a, b *request) int {
+		return cmp.Or(
+			due(a).Compare(due(b)),
+			cmp.Compare(s.rank(a), s.rank(b)),
+			s.lastTurn[a.flow].Compare(s.lastTurn[b.flow]),
+			a.previous.Compare(b.previous),
+		)
+	})
+	return first, due(first)
+}
+
+// rank puts urgent frames first, except after a streak of them.
+func (s *schedule) rank(r *request) int {
+	if r.urgent == (s.streak < urgentStreak) {
+		return 0
+	}
+	return 1
+}
+
+// charge notes that a frame is sent.
+func (s *schedule) charge(now time.Time, r *request) {
+	if s.limit == 0 && !r.isRetry() {
+		return
+	}
+	s.sent = append(s.sent, now)
+	s.sent = s.sent[max(len(s.sent)-s.limit, 0):]
+	if r.isRetry() {
+		s.refilled = later(s.refilled, now).Add(retryInterval)
+	}
+	s.streak++
+	if !r.urgent {
+		s.streak = 0
+	}
+	maps.DeleteFunc(s.lastTurn, func(_ flow, at time.Time) bool { return now.Sub(at) > flowMemory })
+	// Several turns at one instant keep their order.
+	for _, at := range s.lastTurn {
+		now = later(now, at.Add(time.Nanosecond))
+	}
+	s.lastTurn[r.flow] = now
+}
+
+// remove ends a frame's wait, and reports whether it was waiting.
+func (s *schedule) remove(r *request) bool {
+	i := slices.Index(s.waiting, r)
+	if i < 0 {
+		return false
+	}
+	s.waiting = slices.Delete(s.waiting, i, i+1)
+	return true
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
