@@ -63,6 +63,10 @@ type Config struct {
 	// an old one. So later tries ask for a broadcast, as all tries do without Unicast.
 	Unicast bool
 
+	// Lenient makes the client accept what the CNI dhcp daemon accepts: any HostName of up to
+	// 255 bytes, and a lease without a lease time, which then lasts an hour.
+	Lenient bool
+
 	// Denied, if set, is called when the server has refused what was requested last, or another station
 	// uses the address. An error ends the Acquire. A Keeper doesn't call it.
 	//
@@ -90,7 +94,7 @@ func (c Config) Check() error {
 	if n := len(c.ClientID); n == 1 || n > 255 {
 		return fmt.Errorf("client id has %d bytes, not 2 to 255", n)
 	}
-	if c.HostName != "" && !validName(c.HostName) {
+	if c.HostName != "" && !c.sendsHostName() {
 		return fmt.Errorf("host name %q is not a domain name", c.HostName)
 	}
 	if a := c.RequestedAddr; a.IsValid() && (c.IPv6 && !isHost6(a) || !c.IPv6 && !IsHost(a)) {

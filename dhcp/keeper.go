@@ -97,6 +97,9 @@ type Client struct {
 	// An Acquire or Discover uses it until it returns, and the caller closes
 	// it. If Link is nil, the Keeper opens the interface when it needs to.
 	Link *Link
+	// LinkID is the interface's Link.ID. With it and Netns, the client follows when the interface gets
+	// another hardware address. Otherwise the interface then counts as gone. Optional.
+	LinkID string
 	// Data is what the caller wants to know about the client later: see
 	// Keeper.Data. It is stored in the record. Optional.
 	Data json.RawMessage
@@ -477,6 +480,7 @@ func (k *Keeper) Release(ctx context.Context, key string) error {
 	if !ok {
 		return nil
 	}
+	r = k.followHardwareAddr(claim, r)
 	if r.Lease != nil {
 		r.State, r.Notified = releasing, nil
 		k.put(claim.entry, r)

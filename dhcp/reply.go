@@ -142,7 +142,7 @@ func (q question) lease(m *dhcpv4.DHCPv4) (Lease, error) {
 	lease.Domain, lease.Search = domains(m.Options)
 	lease.Gateway, lease.Routes, lease.Unusable = routing(m.Options, own)
 
-	switch period := m.IPAddressLeaseTime(0); period {
+	switch period := m.IPAddressLeaseTime(q.client.defaultLeaseTime()); period {
 	case 0:
 		return Lease{}, discard("without lease time")
 	case dhcpv4.MaxLeaseTime: // infinity, RFC 2131, 3.3

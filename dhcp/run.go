@@ -146,7 +146,7 @@ func (k *Keeper) work(c *claim) error {
 	if what == idle || at.After(now) {
 		return nil
 	}
-	err := k.act(c, what, r)
+	err := k.act(c, what, k.followHardwareAddr(c, r))
 	if n := c.entry.progress.failures; what == startOver && n&(n-1) != 0 {
 		return err // this can go on for days: log the first, second, fourth, eighth failure
 	}

@@ -1,0 +1,92 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dhcp
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net"
+
+	"golang.org/x/sys/unix"
+)
+
+// ID identifies the Link's interface until the machine restarts, whatever its hardware address: see Client.LinkID.
+func (l *Link) ID() (id string, err error) {
+	closed := l.raw.Control(func(fd uintptr) { id, err = interfaceID(int(fd), l.name) })
+	return id, errors.Join(closed, err)
+}
+
+// interfaceID combines the index of an interface in a socket's network namespace with the namespace's
+// cookie, which unlike its inode is never used again. Before Linux 5.14 there is only the index.
+func interfaceID(socket int, ifname string) (string, error) {
+	cookie, err := unix.GetsockoptUint64(socket, unix.SOL_SOCKET, unix.SO_NETNS_COOKIE)
+	if err != nil && !errors.Is(err, unix.ENOPROTOOPT) {
+		return "", fmt.Errorf("get netns cookie: %w", err)
+	}
+	ifreq, err := unix.NewIfreq(ifname)
+	if err == nil {
+		err = unix.IoctlIfreq(socket, unix.SIOCGIFINDEX, ifreq)
+	}
+	if err != nil {
+		return "", fmt.Errorf("get index of interface %s: %w", ifname, err)
+	}
+	return fmt.Sprintf("%d/%d", cookie, ifreq.Uint32()), nil
+}
+
+// hardwareAddrOf returns the hardware address of a client's interface. It must run in the client's network namespace.
+func hardwareAddrOf(client identity) (net.HardwareAddr, error) {
+	socket, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0) // a packet socket is slow to close
+	if err != nil {
+		return nil, err
+	}
+	defer unix.Close(socket)
+	id, err := interfaceID(socket, client.IfName)
+	if err != nil {
+		return nil, err
+	}
+	if id != client.LinkID {
+		return nil, errGone
+	}
+	link, err := net.InterfaceByName(client.IfName)
+	if err != nil {
+		return nil, err
+	}
+	return link.HardwareAddr, nil
+}
+
+// followHardwareAddr updates the record of a client with a LinkID whose interface has a new hardware address.
+// The lease stays the client's, since servers go by the client identifier (RFC 2131, 4.2).
+func (k *Keeper) followHardwareAddr(c *claim, r record) record {
+	if r.Client.LinkID == "" || !k.exists(r) {
+		return r
+	}
+	var hw net.HardwareAddr
+	path, err := InRoot(k.cfg.Root, r.Client.Netns)
+	if err == nil {
+		_, err = inNetns(path, "", func() (err error) {
+			hw, err = hardwareAddrOf(r.Client)
+			return err
+		})
+	}
+	if err != nil || len(hw) != 6 || bytes.Equal(hw, r.Client.HardwareAddr) {
+		return r // whoever opens the interface next reports what is wrong with it
+	}
+	k.cfg.Log.Info("DHCP client has a new MAC address", "key", c.key, "ifname", r.Client.IfName, "mac", hw.String())
+	r.Client.HardwareAddr = hexBytes(hw)
+	r.Lease = withHardwareAddr(r.Lease, hw)
+	r.Notified = withHardwareAddr(r.Notified, hw)
+	r.Attempted = withHardwareAddr(r.Attempted, hw)
+	k.put(c.entry, r)
+	return r
+}
+
+func withHardwareAddr(lease *Lease, hw net.HardwareAddr) *Lease {
+	if lease == nil {
+		return nil
+	}
+	changed := *lease
+	changed.HardwareAddr = hw
+	return &changed
+}
