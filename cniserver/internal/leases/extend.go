@@ -31,7 +31,7 @@ const (
 func (u *Updater) extend(ctx context.Context, a state.Attachment, old, now dhcp.Lease) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
-	restored, err := podif.RestoreAddress(a, now)
+	restored, err := podif.RestoreAddress(a, now, u.attachments.SnapshotSaver(ctx, a.Key()))
 	if restored {
 		u.pods.Event(ctx, a, corev1.EventTypeNormal, reasonAddressRestored,
 			fmt.Sprintf("address %s on network %s was missing from interface %s, and has been restored", now.Addr, a.Network, a.IfName))

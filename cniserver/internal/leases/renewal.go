@@ -60,7 +60,7 @@ func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease)
 	var omitted []string
 	if a.Answered {
 		u.guard.UpdateSourceFilter(a) // for a moment there may have been no lease
-	} else if routes, omitted, err = podif.Reconfigure(a, old, now); err != nil {
+	} else if routes, omitted, err = podif.Reconfigure(a, old, now, u.attachments.SnapshotSaver(ctx, key)); err != nil {
 		return err
 	}
 	if had.Addr != now.Addr {
@@ -91,7 +91,7 @@ func (u *Updater) OnLost(ctx context.Context, key string, lease dhcp.Lease) erro
 	if a.Answered {
 		u.guard.UpdateSourceFilter(a)
 	} else {
-		_, _, err = podif.Reconfigure(a, lease, dhcp.Lease{})
+		_, _, err = podif.Reconfigure(a, lease, dhcp.Lease{}, u.attachments.SnapshotSaver(ctx, key))
 	}
 	err = errors.Join(err, u.vswitch.SyncAddresses(ctx, u.attachments, a, netip.Prefix{}), u.pods.UpdateEntry(ctx, a, podapi.StateEntry(a, podnet.StateLost)))
 	if err != nil {

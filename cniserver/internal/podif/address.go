@@ -129,11 +129,6 @@ func (p *Netns) Configure(a state.Attachment, lease dhcp.Lease, routes []dhcp.Ro
 			return fmt.Errorf("set MTU %d on %s: %w", mtu, a.IfName, err)
 		}
 	}
-	return p.setAddress(a, link, lease, routes)
-}
-
-// setAddress is Configure without the MTU.
-func (p *Netns) setAddress(a state.Attachment, link netlink.Link, lease dhcp.Lease, routes []dhcp.Route) error {
 	if err := p.AddrReplace(link, &netlink.Addr{IPNet: netdev.IPNet(lease.Addr)}); err != nil {
 		return fmt.Errorf("set address %s on %s: %w", lease.Addr, a.IfName, err)
 	}
@@ -156,20 +151,6 @@ func (p *Netns) SetNeighbor(ifname string, addr netip.Addr, hw net.HardwareAddr)
 	n := &netlink.Neigh{LinkIndex: link.Attrs().Index, State: netlink.NUD_REACHABLE, IP: addr.AsSlice(), HardwareAddr: hw}
 	if err := p.NeighSet(n); err != nil {
 		return fmt.Errorf("set neighbor %s of %s: %w", addr, ifname, err)
-	}
-	return nil
-}
-
-// removeRoutes removes routes from an attachment's interface. Routes that are gone already are no error.
-func (p *Netns) removeRoutes(a state.Attachment, routes []dhcp.Route) error {
-	link, err := p.LinkByName(a.IfName)
-	if err != nil {
-		return fmt.Errorf("interface %s: %w", a.IfName, err)
-	}
-	for _, r := range routes {
-		if err := p.RouteDel(kernelRoute(link, r, a.RouteMetric)); err != nil && !errors.Is(err, unix.ESRCH) {
-			return fmt.Errorf("interface %s: remove route %s: %w", a.IfName, r, err)
-		}
 	}
 	return nil
 }
@@ -211,39 +192,6 @@ func (p *Netns) otherRoutes(ifname string) (map[netip.Prefix]bool, error) {
 		}
 	}
 	return out, nil
-}
-
-// Reconfigure replaces one lease by another on the pod's interface. The new address and routes are there before
-// the old ones go. It returns the new routes, and those that stay out if they are not the same as before. now is
-// the zero Lease if the old one has ended. Its routes are removed then, too: they would stay if the interface had
-// another address.
-func Reconfigure(a state.Attachment, old, now dhcp.Lease) (routes []dhcp.Route, omitted []string, err error) {
-	netns, err := OpenNetns(a.Netns)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer netns.Close()
-	before, formerly, err := netns.RoutesFor(a, old)
-	if err == nil {
-		routes, omitted, err = netns.RoutesFor(a, now)
-	}
-	if err == nil && now.Addr.IsValid() {
-		err = netns.Configure(a, now, routes)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	err = netns.removeRoutes(a, slices.DeleteFunc(before, func(r dhcp.Route) bool { return slices.Contains(routes, r) }))
-	if old.Addr.IsValid() && old.Addr != now.Addr {
-		err = errors.Join(err, netns.RemoveAddr(a.IfName, old))
-		if err == nil && now.Addr.IsValid() {
-			err = netns.Configure(a, now, routes) // routes that preferred the old address as source went with it
-		}
-	}
-	if slices.Equal(omitted, formerly) {
-		omitted = nil
-	}
-	return routes, omitted, err
 }
 
 // RemoveAddr removes a lease's address from an interface. It succeeds if the address is gone already.

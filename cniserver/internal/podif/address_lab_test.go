@@ -17,6 +17,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ifconfig"
 )
 
 // leaseOf returns a lease with these routes, each in the form "DST GATEWAY".
@@ -42,6 +43,10 @@ func TestReconfigure(t *testing.T) {
 
 func testReconfigure(t *testing.T, metric int) {
 	a := cnitest.EnterPod(t, 1400, metric)
+	save := func(s *ifconfig.Snapshot) error {
+		a.Snapshot = s
+		return nil
+	}
 	none := dhcp.Lease{}
 	first := leaseOf("10.1.0.5/24", "10.1.0.1", 1300, "10.9.0.0/16 10.1.0.2", "10.8.0.0/16 10.1.0.2")
 	wide := leaseOf("10.1.0.5/16", "10.1.0.1", 1200, "10.9.0.0/16 10.1.0.2", "10.8.0.0/16 10.1.0.2")
@@ -93,7 +98,7 @@ func testReconfigure(t *testing.T, metric int) {
 		}
 		if step.now.Addr.IsValid() {
 			seen := watchAddrs(t)
-			routes, _, err := Reconfigure(a, step.old, step.now)
+			routes, _, err := Reconfigure(a, step.old, step.now, save)
 			if err != nil {
 				t.Fatalf("%s: %v", step.name, err)
 			}
@@ -101,7 +106,7 @@ func testReconfigure(t *testing.T, metric int) {
 				t.Errorf("%s: reconfigure names the routes %v", step.name, routes)
 			}
 			wantOrder(t, step.name, seen(), step.old.Addr, step.now.Addr)
-		} else if _, _, err := Reconfigure(a, step.old, step.now); err != nil {
+		} else if _, _, err := Reconfigure(a, step.old, step.now, save); err != nil {
 			t.Fatalf("%s: %v", step.name, err)
 		}
 		want := slices.Clone(step.foreign)

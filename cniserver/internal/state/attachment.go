@@ -11,6 +11,7 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ifconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -89,6 +90,8 @@ type Addressing struct {
 	// RouteMetric is the metric of the lease's routes in the pod. Later changes of the network's
 	// configuration don't affect it.
 	RouteMetric int `json:"route_metric,omitempty"`
+	// Snapshot has the pod's routes, if they differ from those of the lease, or the lease is lost.
+	Snapshot *ifconfig.Snapshot `json:"snapshot,omitempty"`
 	// ReleasePending says that all is undone, except that the lease still has to be released.
 	ReleasePending bool `json:"owing,omitempty"`
 	// IPv6 is set if the pod has IPv6 on the network. Router says that the pod may announce itself as a router.

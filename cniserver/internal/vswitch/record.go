@@ -22,6 +22,7 @@ func (v *Switch) WriteRecord(ctx context.Context, a state.Attachment, addr netip
 	if err != nil {
 		return err
 	}
+	a.Snapshot = nil // it can be large, and would be outdated here
 	record, err := json.Marshal(a)
 	if err != nil {
 		return err
