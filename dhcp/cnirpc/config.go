@@ -85,7 +85,7 @@ func (c call) client() (dhcp.Config, error) {
 		ClientID: append([]byte{0}, c.id[:min(len(c.id), maxClientID)]...), // type 0: not a hardware address
 		Unicast:  true,
 	}
-	err := cfg.Configure(c.conf.IPAM.Provide, c.conf.IPAM.Request, parseArgs(c.args))
+	err := c.conf.IPAM.configure(&cfg, parseArgs(c.args))
 	return cfg, err
 }
 

@@ -45,7 +45,10 @@ func TestClient(t *testing.T) {
 		{"more to ask for", `{"request":[{"option":"42"},{"option":"routers"}]}`, dhcp.Config{Unicast: true, ClientID: id, Request: append(dhcp.DefaultRequest(), 42)}},
 		{"only what is asked for", `{"request":[{"skipDefault":true},{"option":"subnet-mask"},{"option":"routers"}]}`,
 			dhcp.Config{Unicast: true, ClientID: id, Request: []uint8{1, 3}}},
-		{"nothing to ask for", `{"request":[{"skipDefault":true}]}`, dhcp.Config{Unicast: true, ClientID: id, Request: []uint8{}}},
+		{"the protocol's own options", `{"provide":[{"option":"0","value":"x"},{"option":"53","value":"x"},{"option":"55","value":"y"}],
+			"request":[{"option":"255","skipDefault":true}]}`,
+			dhcp.Config{Unicast: true, ClientID: id, Request: []uint8{'y'}, Options: map[uint8][]byte{}}},
+		{"nothing to ask for", `{"request":[{"skipDefault":true}]}`, dhcp.Config{Unicast: true, ClientID: id, Request: []uint8{1, 3, 15, 6}}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c, err := parseCall(cmdArgs(test.ipam))

@@ -38,6 +38,8 @@ type podInterface struct {
 	Port bool `json:"port,omitempty"`
 	// Namespace is the pod's Kubernetes namespace, if the runtime has named it.
 	Namespace string `json:"namespace,omitempty"`
+	// LinkID is the interface's dhcp.Link.ID; empty in the records of older versions.
+	LinkID string `json:"link_id,omitempty"`
 }
 
 // podInterface returns the interface of an attachment that the Keeper has a record of.

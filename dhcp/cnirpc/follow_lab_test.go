@@ -31,6 +31,7 @@ func ip(t *testing.T, args ...string) string {
 func TestFollow(t *testing.T) {
 	name, at := newPods(t).netns()
 	at.Priority = 50
+	s := newServer(t)
 	ip(t, "-n", name, "link", "add", "net1", "type", "veth", "peer", "name", "other")
 	ip(t, "-n", name, "link", "set", "other", "up")
 	ip(t, "-n", name, "link", "set", "net1", "up")
@@ -59,36 +60,30 @@ func TestFollow(t *testing.T) {
 		name       string
 		before     []string // arguments for ip(8), which runs first
 		old, now   dhcp.Lease
-		withdrawn  bool
 		addrs      string
 		wantRoutes []string
 	}{
-		{"first lease", nil, none, first, false, "10.1.0.5/24",
+		{"first lease", nil, none, first, "10.1.0.5/24",
 			[]string{"default via 10.1.0.1 metric 50", "10.8.0.0/16 via 10.1.0.2 metric 50", "10.9.0.0/16 via 10.1.0.2 metric 50"}},
-		{"other times only", []string{"route", "del", "10.8.0.0/16"}, first, first, false, "10.1.0.5/24",
+		{"other times only", []string{"route", "del", "10.8.0.0/16"}, first, first, "10.1.0.5/24",
 			[]string{"default via 10.1.0.1 metric 50", "10.9.0.0/16 via 10.1.0.2 metric 50"}},
-		{"another address of the subnet, and other routers", []string{"addr", "add", "198.51.100.5/24", "dev", "net1"}, first, second, false, "10.1.0.6/24 198.51.100.5/24",
+		{"another address of the subnet, and other routers", []string{"addr", "add", "198.51.100.5/24", "dev", "net1"}, first, second, "10.1.0.6/24 198.51.100.5/24",
 			[]string{"default via 10.1.0.3 metric 50", "10.7.0.0/16 via 10.1.0.4 metric 50", "10.9.0.0/16 via 10.1.0.4 metric 50"}},
-		{"the same again, after it was cut off", []string{"addr", "add", "10.1.0.5/24", "dev", "net1"}, first, second, false, "10.1.0.6/24 198.51.100.5/24",
+		{"the same again, after it was cut off", []string{"addr", "add", "10.1.0.5/24", "dev", "net1"}, first, second, "10.1.0.6/24 198.51.100.5/24",
 			[]string{"default via 10.1.0.3 metric 50", "10.7.0.0/16 via 10.1.0.4 metric 50", "10.9.0.0/16 via 10.1.0.4 metric 50"}},
-		{"a gateway off the subnet", nil, second, single, false, "10.2.0.5/32 198.51.100.5/24",
+		{"a gateway off the subnet", nil, second, single, "10.2.0.5/32 198.51.100.5/24",
 			[]string{"default via 10.3.0.1 metric 50", "10.3.0.1 scope link metric 50"}},
-		{"lease lost", nil, single, none, true, "198.51.100.5/24", nil},
-		{"lost again", nil, single, none, true, "198.51.100.5/24", nil},
-		{"lease again, and a default route of somebody else", []string{"route", "add", "default", "via", "198.51.100.1", "metric", "50"}, none, first, false, "10.1.0.5/24 198.51.100.5/24",
+		{"lease lost", nil, single, none, "198.51.100.5/24", nil},
+		{"lost again", nil, single, none, "198.51.100.5/24", nil},
+		{"lease again, and a default route of somebody else", []string{"route", "add", "default", "via", "198.51.100.1", "metric", "50"}, none, first, "10.1.0.5/24 198.51.100.5/24",
 			[]string{"default via 198.51.100.1 metric 50", "10.8.0.0/16 via 10.1.0.2 metric 50", "10.9.0.0/16 via 10.1.0.2 metric 50"}},
-		{"routes that the plugin has left out", nil, lease("10.1.0.5/24", "", "10.6.0.0/16 10.1.0.1"), lease("10.1.0.6/24", "", "10.6.0.0/16 10.1.0.1"), false, "10.1.0.6/24 198.51.100.5/24",
+		{"routes that the plugin has left out", nil, lease("10.1.0.5/24", "", "10.6.0.0/16 10.1.0.1"), lease("10.1.0.6/24", "", "10.6.0.0/16 10.1.0.1"), "10.1.0.6/24 198.51.100.5/24",
 			[]string{"default via 198.51.100.1 metric 50", "10.8.0.0/16 via 10.1.0.2 metric 50", "10.9.0.0/16 via 10.1.0.2 metric 50"}},
 	} {
 		if step.before != nil {
 			ip(t, append([]string{"-n", name}, step.before...)...)
 		}
-		if step.withdrawn {
-			err = d.withdraw(step.old)
-		} else {
-			err = d.follow(step.old, step.now, at.Priority)
-		}
-		if err != nil {
+		if err := s.change("k", d, at.Priority, step.old, step.now); err != nil {
 			t.Fatalf("%s: %v", step.name, err)
 		}
 		var addrs, routes []string

@@ -26,6 +26,9 @@ const releaseTime = 30 * time.Second
 // errDeleted ends an Allocate when a DEL of the attachment comes.
 var errDeleted = errors.New("ended by a DEL of the attachment")
 
+// errReplaced says that an attachment's record is of an earlier interface, for which no DEL came.
+var errReplaced = errors.New("the interface was replaced")
+
 // allocate gets a lease, or returns the existing one. If it fails, it gives
 // back what it has got, unless the attachment already had a record.
 func (s *Server) allocate(ctx context.Context, args *skel.CmdArgs) (*types100.Result, error) {
@@ -43,12 +46,14 @@ func (s *Server) allocate(ctx context.Context, args *skel.CmdArgs) (*types100.Re
 
 	has := s.keeper.Holds(a.key)
 	client, err := s.client(a, has)
-	if client.Link != nil {
-		defer s.closing.Go(func() { // in the background, so that nobody waits for it
-			if err := client.Link.Close(); err != nil {
-				s.cfg.Log.Warn("can't close the socket of a DHCP client", "key", a.key, "err", err)
-			}
-		})
+	defer s.closeLink(a.key, client.Link)
+	if errors.Is(err, errReplaced) {
+		if err := s.giveBack(ctx, a.key); err != nil {
+			return nil, err
+		}
+		has = false
+		client, err = s.client(a, has)
+		defer s.closeLink(a.key, client.Link)
 	}
 	if err != nil {
 		return nil, err
@@ -64,6 +69,18 @@ func (s *Server) allocate(ctx context.Context, args *skel.CmdArgs) (*types100.Re
 		return nil, err
 	}
 	return resultOf(lease, a.conf.IPAM.Priority), nil
+}
+
+// closeLink closes a Link, if there is one. It does so in the background, so that nobody waits for it.
+func (s *Server) closeLink(key string, link *dhcp.Link) {
+	if link == nil {
+		return
+	}
+	s.closing.Go(func() {
+		if err := link.Close(); err != nil {
+			s.cfg.Log.Warn("can't close the socket of a DHCP client", "key", key, "err", err)
+		}
+	})
 }
 
 // client returns the client of an attachment; has says whether the Keeper has a record of
@@ -86,6 +103,11 @@ func (s *Server) client(a call, has bool) (c dhcp.Client, err error) {
 		return c, err
 	}
 	c.Config.HardwareAddr, c.Config.Probe = c.Link.HardwareAddr(), s.cfg.Probe
+	c.Config.Lenient = true
+	if c.LinkID, err = c.Link.ID(); err != nil {
+		return c, err
+	}
+	at.LinkID = c.LinkID
 	if has {
 		err = s.recall(a.key, c.Config.HardwareAddr, &at)
 	} else {
@@ -104,14 +126,17 @@ func (s *Server) client(a call, has bool) (c dhcp.Client, err error) {
 // daemon), it returns an error. A new lease would be of no use: nobody would put it on the
 // interface after a CHECK, and a DEL comes before another ADD.
 func (s *Server) recall(key string, hw net.HardwareAddr, at *podInterface) error {
+	known, err := s.podInterface(key)
+	if known.LinkID != "" && known.LinkID != at.LinkID {
+		return errReplaced
+	}
 	lease, ok := s.keeper.Lease(key)
 	if !ok {
 		return errors.New("the interface has no lease now: the lease was lost, or the ADD was interrupted")
 	}
-	if !bytes.Equal(lease.HardwareAddr, hw) {
+	if known.LinkID == "" && !bytes.Equal(lease.HardwareAddr, hw) {
 		return fmt.Errorf("the interface had hardware address %s when it got its lease, but has %s now", lease.HardwareAddr, hw)
 	}
-	known, err := s.podInterface(key)
 	at.Via, at.Port = known.Via, known.Port
 	return err
 }
@@ -136,6 +161,7 @@ func (s *Server) giveBack(ctx context.Context, key string) error {
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
 	defer cancel()
 	err := s.keeper.Release(ctx, key)
+	s.saveSnapshot(key, nil)
 	if errors.Is(err, dhcp.ErrPending) {
 		s.cfg.Log.Warn("can't release a DHCP lease yet; trying again later", "key", key, "err", err)
 		return nil
@@ -143,14 +169,11 @@ func (s *Server) giveBack(ctx context.Context, key string) error {
 	return err
 }
 
-// follow puts a lease that has changed on the interface. It is the Keeper's OnChange.
-func (s *Server) follow(_ context.Context, key string, old, now dhcp.Lease) error {
-	return s.configure(key, now, func(d *device, at podInterface) error { return d.follow(old, now, at.Priority) })
-}
-
-// withdraw takes a lease that has ended off the interface. It is the Keeper's OnLost.
-func (s *Server) withdraw(_ context.Context, key string, lease dhcp.Lease) error {
-	return s.configure(key, lease, func(d *device, _ podInterface) error { return d.withdraw(lease) })
+// releaseGone gives back the lease of an interface that went without a DEL. It is the Keeper's OnGone.
+func (s *Server) releaseGone(ctx context.Context, key string, _ dhcp.Lease) {
+	if err := s.giveBack(ctx, key); err != nil && ctx.Err() == nil {
+		s.cfg.Log.Warn("can't release the lease of a removed interface", "key", key, "err", err)
+	}
 }
 
 // configure calls work with the interface on which an attachment has a lease.

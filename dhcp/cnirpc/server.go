@@ -20,7 +20,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ifconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
 )
 
 // DefaultSocket is where the plugin looks for the daemon.
@@ -51,6 +53,8 @@ type Server struct {
 	keeper *dhcp.Keeper
 	frames *framebudget.Budget
 	calls  keylock.Locks // by attachment
+	// snapshots have the routes that attachments get back with their next lease.
+	snapshots *store.Store[*ifconfig.Snapshot]
 	// idle returns unused memory to the machine when there has been no call for
 	// quietTime. Pods come in bursts. The Go runtime would keep what a burst
 	// has used, many times what the leases need, until the next burst.
@@ -77,6 +81,7 @@ func New(cfg Config) (*Server, error) {
 		Root:        cfg.HostPrefix,
 		OnChange:    s.follow,
 		OnLost:      s.withdraw,
+		OnGone:      s.releaseGone,
 		SendRelease: s.releaseElsewhere,
 		Metrics:     cfg.Metrics,
 		Log:         cfg.Log,
@@ -84,7 +89,15 @@ func New(cfg Config) (*Server, error) {
 			return charge(ctx, s.keeper.Data(key))
 		},
 	})
-	return s, err
+	if err != nil {
+		return nil, err
+	}
+	s.snapshots, err = store.Open[*ifconfig.Snapshot](filepath.Join(cfg.StateDir, "routes"), cfg.Log)
+	if err != nil {
+		return nil, err
+	}
+	s.pruneSnapshots()
+	return s, nil
 }
 
 // Run keeps the leases and answers calls until ctx ends. Then it closes the
@@ -107,6 +120,10 @@ func (s *Server) Run(ctx context.Context, listener *net.UnixListener) error {
 	g.Go(func() error {
 		defer endKeeping()
 		return s.serve(ctx, listener)
+	})
+	g.Go(func() error {
+		_ = s.snapshots.SyncLater(keeping) // it ends only with its context
+		return nil
 	})
 	kept, pending := s.keeper.Keys()
 	s.cfg.Log.Info("serving the CNI dhcp plugin", "socket", listener.Addr(), "leases", len(kept), "pending", len(pending))

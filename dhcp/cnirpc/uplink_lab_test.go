@@ -126,7 +126,7 @@ func TestClientOf(t *testing.T) {
 	if got := c.Config.HardwareAddr.String(); got != "02:00:00:00:00:07" || !c.Config.Probe {
 		t.Errorf("hardware address %s, probe %v", got, c.Config.Probe)
 	}
-	if want := `{"netns":"` + at.Netns + `","ifname":"net1","priority":7,"via":"br7","port":true}`; string(c.Data) != want {
+	if want := `{"netns":"` + at.Netns + `","ifname":"net1","priority":7,"via":"br7","port":true,"link_id":"` + c.LinkID + `"}`; string(c.Data) != want {
 		t.Errorf("data %s, want %s", c.Data, want)
 	}
 	if got := ip(t, "-n", name, "link", "show", at.IfName); !strings.Contains(got, ",UP") {
@@ -147,7 +147,7 @@ func TestAnotherInterface(t *testing.T) {
 		mac, want string
 	}{{"02:00:00:00:00:08", ""}, {"02:00:00:00:00:07", "10.1.0.5/24"}} {
 		ip(t, "-n", name, "link", "set", at.IfName, "address", test.mac)
-		err := at.configure("", held, func(d *device, _ podInterface) error { return d.follow(dhcp.Lease{}, held, 0) })
+		err := at.configure("", held, func(d *device, _ podInterface) error { return newServer(t).change("k", d, 0, dhcp.Lease{}, held) })
 		if err != nil {
 			t.Fatal(err)
 		}
