@@ -39,6 +39,8 @@ const (
 	ReasonFlood = problem.ReasonFlood // "TooManyAddresses"
 	// ReasonNotBound: OVN has not bound a pod's port on the pod's node.
 	ReasonNotBound = problem.ReasonNotBound // "PortNotBound"
+	// ReasonTunnelKeysExhausted: the network's switch has more ports than OVN can number.
+	ReasonTunnelKeysExhausted = problem.ReasonTunnelKeysExhausted // "TunnelKeysExhausted"
 	// ReasonInvalidPolicy: a MultiNetworkPolicy is invalid. The message says what is enforced.
 	ReasonInvalidPolicy = problem.ReasonInvalidPolicy // "InvalidPolicy"
 	// ReasonInvalidQoS: a NetworkQoS is invalid and has no effect.

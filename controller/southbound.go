@@ -38,6 +38,7 @@ const (
 // southbound is what the loop needs of OVN's southbound database.
 type southbound interface {
 	Binding(port string) (b sbdb.Binding, known bool)
+	HasVXLAN() (has, known bool)
 	MACBindings(routerPort, mac string) []sbdb.MACBinding
 	SetLearners(routerPorts []string)
 	RemoveMACBindings(ctx context.Context, observed ...sbdb.MACBinding) error
@@ -243,7 +244,10 @@ func (l *loop) bindingProblems(now time.Time, k rowgroup.Key, want nbdb.Rows) []
 	port := want.Ports[0]
 	chassis := port.Options["requested-chassis"]
 	b, known := l.learning.sb.Binding(port.Name)
-	if !known || b.On(chassis) {
+	if !known {
+		return l.tunnelKeyProblems(now, k)
+	}
+	if b.On(chassis) {
 		delete(l.learning.unbound, k)
 		return nil
 	}
@@ -253,13 +257,21 @@ func (l *loop) bindingProblems(now time.Time, k rowgroup.Key, want nbdb.Rows) []
 	if b.Bound() {
 		return trouble("is bound on chassis %s (%s)", b.Chassis, b.Hostname)
 	}
+	unbound := l.unboundFor(now, k)
+	if unbound < bindWithin {
+		return nil
+	}
+	return trouble("is still unbound after %v", unbound.Round(time.Second))
+}
+
+// unboundFor returns how long a port has been unbound. It has the loop look again when that reaches bindWithin.
+func (l *loop) unboundFor(now time.Time, k rowgroup.Key) time.Duration {
 	if l.learning.unbound[k].IsZero() {
 		l.learning.unbound[k] = now
 	}
 	since := l.learning.unbound[k]
 	if wait := bindWithin - now.Sub(since); wait > 0 {
 		l.state.DueAt(k, now.Add(wait))
-		return nil
 	}
-	return trouble("is still unbound after %v", now.Sub(since).Round(time.Second))
+	return now.Sub(since)
 }

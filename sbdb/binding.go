@@ -29,7 +29,7 @@ func (b Binding) On(chassis string) bool {
 }
 
 // bindingTables returns the tables to monitor: the ports with this pair in their external_ids, and
-// all chassis.
+// all chassis with their VXLAN endpoints.
 func bindingTables(key, value string) []ovsdb.Table {
 	pair := libovsdb.OvsMap{GoMap: map[any]any{key: value}}
 	return []ovsdb.Table{
@@ -39,6 +39,7 @@ func bindingTables(key, value string) []ovsdb.Table {
 			Keys:  func(row any) []string { return []string{row.(*sb.PortBinding).LogicalPort} },
 		},
 		{Name: sb.ChassisTable, Row: &sb.Chassis{}, Columns: []string{"name", "hostname"}},
+		vxlanTable(),
 	}
 }
 

@@ -33,7 +33,7 @@ var databases = []database{
 	},
 	{
 		schemaFile: "sb/ovn-sb.ovsschema",
-		tables:     []string{"Chassis", "MAC_Binding", "Multicast_Group", "Port_Binding"},
+		tables:     []string{"Chassis", "Encap", "MAC_Binding", "Multicast_Group", "Port_Binding"},
 		// sb.Chassis was released as a comparable type, so it can't gain a map or a slice.
 		onlyColumns: map[string][]string{"Chassis": {"name", "hostname"}},
 	},

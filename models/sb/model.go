@@ -14,6 +14,7 @@ import (
 func FullDatabaseModel() (model.ClientDBModel, error) {
 	return model.NewClientDBModel("OVN_Southbound", map[string]model.Model{
 		"Chassis":         &Chassis{},
+		"Encap":           &Encap{},
 		"MAC_Binding":     &MACBinding{},
 		"Multicast_Group": &MulticastGroup{},
 		"Port_Binding":    &PortBinding{},

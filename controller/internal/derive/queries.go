@@ -19,6 +19,15 @@ func (st *State) Exists(k rowgroup.Key) bool { return st.rows.Get(k).present }
 // HasPorts reports whether the database has ports of pods on a network.
 func (st *State) HasPorts(network string) bool { return st.rows.byNetwork.Has(network) }
 
+// PortsOnSwitch returns how many ports of pods a port's switch has once that port is written.
+func (st *State) PortsOnSwitch(k rowgroup.Key) int {
+	h := st.rows.Get(k)
+	if !h.present {
+		return st.rows.byNetwork.PeekLen(st.networks.of(k)) + 1
+	}
+	return st.rows.byNetwork.PeekLen(h.network)
+}
+
 // HasSwitch reports whether a network's switch, as last observed, was written under our plugin type.
 func (st *State) HasSwitch(network string) bool {
 	return st.rows.Peek(rowgroup.Network(network)).plugin == st.plugin

@@ -46,5 +46,11 @@ func (x Index[E, K]) Has(value string) bool {
 	return x.elements.Peek(value).n > 0
 }
 
+// PeekLen returns the number of elements under a value. The running derivation doesn't depend on it.
+func (x Index[E, K]) PeekLen(value string) int {
+	elements := x.elements.Peek(value)
+	return min(elements.n, 1) + len(elements.others)
+}
+
 // DependOn records that the running derivation reads the elements under a value.
 func (x Index[E, K]) DependOn(value string) { x.elements.DependOn(value) }
