@@ -53,6 +53,7 @@ func (s *Server) add(ctx context.Context, c call, deliver func(json.RawMessage) 
 		return err
 	}
 	defer netns.Close()
+	defer s.ports.Release(a.Attachment)
 	defer func() {
 		if left, ok := s.attachments.Get(a.Key()); ok && left.State != state.Live {
 			s.retries.soon() // the ADD has failed, and could not be undone completely

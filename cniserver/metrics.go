@@ -46,7 +46,7 @@ func newServerMetrics() serverMetrics {
 // register registers the server's metrics, and those that are read from its parts. Leases are counted
 // by physical network: administrators define these, while tenants can create any number of networks.
 func (s *Server) register(with prometheus.Registerer) error {
-	return metrics.Register(with, s.metrics.calls, s.metrics.steps, s.metrics.events,
+	return metrics.Register(with, s.metrics.calls, s.metrics.steps, s.metrics.events, s.ports,
 		metrics.NewCensus("ovn_dhcp_ipam_node_attachments", "Attachments of the node's pods, by state: adding, live or leaving.",
 			[]string{"state"}, func(one func(...string)) {
 				for _, a := range s.attachments.All() {

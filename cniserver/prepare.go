@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
@@ -37,9 +38,11 @@ type preparer struct {
 	devices     *podif.Devices
 	vswitch     *vswitch.Switch
 	stations    *leases.MACChecker
+	ports       *portlimit.Gate
 }
 
-// prepare checks everything that can be checked before the first side effect. The caller closes the namespace.
+// prepare checks everything that can be checked before the first side effect. The caller closes the namespace,
+// and releases the reservation of the port.
 func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config) (*state.Add, *podif.Netns, error) {
 	conf := config.Conf
 	pod, err := p.findPod(ctx, c)
@@ -120,6 +123,9 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 	if err != nil {
 		return nil, nil, err
 	}
+	if err := p.reservePort(ctx, a.Attachment); err != nil {
+		return nil, nil, errors.Join(err, netns.Close())
+	}
 	if g.VM != "" && request.MAC == nil && c.ifname == defaultInterface && !g.Migrating {
 		p.reportAssumedMAC(ctx, a.Attachment)
 	}
@@ -127,6 +133,20 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 		p.reportUnchecked(ctx, a, unchecked)
 	}
 	return a, netns, nil
+}
+
+const reasonManyPorts = "ManyPortsOnNode"
+
+// reservePort refuses an attachment whose port would cut the node's other pods off from broadcasts.
+func (p *preparer) reservePort(ctx context.Context, a state.Attachment) error {
+	warning, err := p.ports.Reserve(ctx, a)
+	if err != nil {
+		return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("reserve a port on network %s: %w", a.Network, err))
+	}
+	if warning != "" {
+		p.pods.Event(ctx, a, corev1.EventTypeWarning, reasonManyPorts, fmt.Sprintf("network %s: %s", a.Network, warning))
+	}
+	return nil
 }
 
 // ErrOwnerUnchecked is what Config.Allotted wraps if there is nobody to ask. The pod then gets the

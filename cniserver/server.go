@@ -20,6 +20,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
@@ -74,7 +75,7 @@ type Pods interface {
 }
 
 // Config is what a Server needs. All fields but AnnotationKey, ExternalDHCP, Probe, Learn, Representors,
-// MaxFrameRate, Allotted, Sysfs, Proc, PluginDir and Metrics are required.
+// MaxFrameRate, Allotted, Sysfs, Proc, PluginDir, MaxPorts, OVNRunDir and Metrics are required.
 type Config struct {
 	// Socket is the path of the Unix socket to listen on. Its directory is created if need be, for root only.
 	Socket string
@@ -90,6 +91,11 @@ type Config struct {
 	AnnotationKey podnet.AnnotationKey
 	// OVSDB is the endpoint of the node's Open_vSwitch database.
 	OVSDB string
+	// MaxPorts is how many ports the node may have on one VLAN of a bridge. 0 stands for the limit that was
+	// measured for the node's OVN, and -1 for no limit.
+	MaxPorts int
+	// OVNRunDir has ovn-controller's control socket. If it is empty, the server looks near the socket of OVSDB.
+	OVNRunDir string
 	// AddTimeout bounds an ADD. InstallTimeout bounds each wait for OVN within it, as for a new port.
 	AddTimeout, InstallTimeout time.Duration
 	// ExternalDHCP is the path of the CNI dhcp plugin, which then gets the leases, and whose daemon
@@ -136,6 +142,9 @@ func (c Config) check() error {
 	if c.Learn != "" && !podnet.ValidLearn(c.Learn) {
 		return fmt.Errorf("CNI server: Learn: %q is not off, auto or all", c.Learn)
 	}
+	if c.MaxPorts < -1 {
+		return fmt.Errorf("CNI server: MaxPorts: %d must be -1 or more", c.MaxPorts)
+	}
 	if c.InstallTimeout <= 0 || c.AddTimeout <= c.InstallTimeout {
 		return fmt.Errorf("CNI server: AddTimeout %v must be greater than InstallTimeout %v, and both greater than 0", c.AddTimeout, c.InstallTimeout)
 	}
@@ -152,6 +161,7 @@ type Server struct {
 	adds      *queues
 	postponed wire.Postponed
 	preparer  *preparer
+	ports     *portlimit.Gate
 	comparer  *comparer
 	retries   *retries
 	evidence  *diag.Collector
@@ -223,6 +233,7 @@ func (s *Server) Run(ctx context.Context) error {
 		})
 	}
 	start(s.vswitch.Run)
+	start(s.ports.Run)
 	if err := s.retries.recaller.recall(ctx); err != nil {
 		s.log.Warn("can't restore lost records of attachments; will retry", "err", err)
 	}

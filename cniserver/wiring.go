@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
@@ -58,9 +59,12 @@ func (s *Server) open() (err error) {
 		Attachments: s.attachments, Pods: s.pods, Switch: s.vswitch, Keeper: s.keeper,
 		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Log: cfg.Log,
 	})
+	s.ports = portlimit.New(portlimit.Config{
+		MaxPorts: cfg.MaxPorts, OVNRunDir: cfg.OVNRunDir, OVSDB: cfg.OVSDB, Switch: s.vswitch, Attachments: s.attachments, Log: cfg.Log,
+	})
 	s.evidence = diag.NewCollector(diag.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, Unprivileged: checkPrivilege(s.missing),
-		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType,
+		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType, Ports: s.ports,
 		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace,
 	})
 
@@ -81,7 +85,7 @@ func (s *Server) open() (err error) {
 		undo:     func(ctx context.Context, a state.Attachment) error { return s.undo(ctx, a, s.steps(nil)) },
 		remove:   s.remove,
 	}
-	s.preparer = &preparer{cfg: cfg, missing: s.missing, attachments: s.attachments, pods: s.pods, devices: devices, vswitch: s.vswitch, stations: s.macChecker}
+	s.preparer = &preparer{cfg: cfg, missing: s.missing, attachments: s.attachments, pods: s.pods, devices: devices, vswitch: s.vswitch, stations: s.macChecker, ports: s.ports}
 	s.comparer = &comparer{leases: s.leases, devices: devices, vswitch: s.vswitch, pods: s.pods, restorer: s.restorer, log: cfg.Log}
 	return nil
 }

@@ -47,6 +47,7 @@ func places() []place {
 		{"node daemon", lookAtDaemon},
 		{"Open vSwitch", lookAtVSwitch},
 		{"bridge mapping", lookAtMapping},
+		{"port limit", lookAtPortLimit},
 		{placeCall, lookAtCall},
 		{"interface", lookAtInterface},
 		{"controller", lookAtController},

@@ -46,7 +46,7 @@ func healthy() *Evidence {
 		PluginType: "ovn-k8s-cni-overlay",
 		NADConfig:  lan,
 		Node: &Node{
-			Name: "node1", Bridge: "br-ex", Attached: true, Check: &Check{}, Address: netip.MustParsePrefix("10.1.192.142/24"),
+			Name: "node1", Bridge: "br-ex", Attached: true, Check: &Check{}, Ports: &PortUsage{Count: 1}, Address: netip.MustParsePrefix("10.1.192.142/24"),
 			Add: &Add{UID: "u1", Began: now.Add(-time.Hour), Ended: now.Add(-time.Hour), Step: StepLast, Leased: time.Millisecond}, Gateway: &Reply{},
 			Servers: Servers{Servers: []Server{server("10.1.192.1", "10.1.192.150/24")}},
 		},

@@ -65,6 +65,8 @@ type Node struct {
 	VSwitchError string `json:"vswitchError,omitempty"`
 	MappingError string `json:"mappingError,omitempty"`
 	Bridge       string `json:"bridge,omitempty"`
+	// Ports says how full the network's VLAN is on the node; nil if the daemon doesn't say.
+	Ports *PortUsage `json:"ports,omitempty"`
 	// Attached says that an ADD has succeeded, and that no DEL has come since.
 	Attached bool `json:"attached,omitempty"`
 	// PhysicalNetwork and VLAN are those that the NAD had at that ADD.
@@ -158,6 +160,8 @@ type Add struct {
 	// ReportedOnPod says whether Error quotes problems that the controller has reported on the pod. It is nil
 	// if no step has ended the ADD, or if the daemon is of a version that doesn't say.
 	ReportedOnPod *bool `json:"reportedOnPod,omitempty"`
+	// NodeFull says that the ADD was refused because of the node's port limit.
+	NodeFull bool `json:"nodeFull,omitempty"`
 	// Leased is how long it took to get the lease, 0 if there is none.
 	Leased time.Duration `json:"leased,omitempty"`
 	// DHCP is the last exchange in which no server gave a lease, even if it was that of an earlier ADD.

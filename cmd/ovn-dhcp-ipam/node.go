@@ -51,6 +51,8 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	flags.set.StringVar(&cfg.NodeName, "node-name", "", "`name` of this node in Kubernetes (default: the hostname)")
 	flags.set.StringVar(&cfg.ClusterID, "cluster-id", "", "cluster `ID` used to derive MAC addresses (default: the UID of the kube-system namespace, or the machine ID with --objects)")
 	flags.set.StringVar(&cfg.OVSDB, "ovs-db", "unix:/var/run/openvswitch/db.sock", "`endpoint` of the Open_vSwitch database")
+	flags.set.IntVar(&cfg.MaxPorts, "max-ports", 0, "maximum `number` of ports on one VLAN of this node, or -1 for no limit (default: the limit measured for the node's OVN version; other versions only get a warning)")
+	flags.set.StringVar(&cfg.OVNRunDir, "ovn-run-dir", "", "`directory` of ovn-controller's control socket, used to read OVN's version (default: the directory of --ovs-db, then ovn and ovn-ic next to it)")
 	flags.set.DurationVar(&cfg.AddTimeout, "add-timeout", 45*time.Second, "timeout for a CNI ADD; must be longer than --install-timeout")
 	flags.set.DurationVar(&cfg.InstallTimeout, "install-timeout", 20*time.Second, "how long an ADD waits for OVN to install the port")
 	flags.set.Func("dhcp", "DHCP `client` for pods: internal (the default), external (the CNI dhcp plugin with its daemon), or the path of such a plugin", func(value string) error {
@@ -106,6 +108,9 @@ func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from s
 	cfg.AnnotationKey = flags.annotationKey
 	if cfg.InstallTimeout <= 0 || cfg.AddTimeout <= cfg.InstallTimeout {
 		return nil, fmt.Errorf("flag --add-timeout: %v: must be more than --install-timeout (%v), which must be more than 0", cfg.AddTimeout, cfg.InstallTimeout)
+	}
+	if cfg.MaxPorts < -1 {
+		return nil, fmt.Errorf("flag --max-ports: %d: must be a positive number, 0 for the measured limit, or -1 for no limit", cfg.MaxPorts)
 	}
 	if cfg.Probe && cfg.ExternalDHCP != "" {
 		return nil, errors.New("flag --probe needs --dhcp internal: the CNI dhcp plugin does not probe")

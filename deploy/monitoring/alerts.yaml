@@ -113,3 +113,17 @@ groups:
     annotations:
       summary: '{{ $value }} NetworkAttachmentDefinitions are refused: {{ $labels.reason }}.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/monitoring.md#ovndhcpnetworkrefused
+  - alert: OVNDHCPPortLimit
+    expr: 'ovn_dhcp_ipam_node_segment_ports >= ignoring (physical_network, enforced) group_left () (0.9 * ovn_dhcp_ipam_node_segment_port_limit{enforced="true"} or ovn_dhcp_ipam_node_segment_port_limit{enforced="false"})'
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Node {{ $labels.instance }} has {{ $value }} ports on one VLAN of {{ $labels.physical_network }}, which is near or above its limit.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/monitoring.md#ovndhcpportlimit
+  - alert: OVNDHCPTunnelKeysExhausted
+    expr: 'sum(increase(ovn_dhcp_ipam_controller_problems_total{reason="TunnelKeysExhausted"}[10m])) > 0 or sum(ovn_dhcp_ipam_controller_problems{reason="TunnelKeysExhausted"}) > 0'
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: 'A network has more ports than OVN has tunnel keys, so new pods fail to start.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/monitoring.md#ovndhcptunnelkeysexhausted

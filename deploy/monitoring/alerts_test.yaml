@@ -337,3 +337,67 @@ tests:
   - eval_time: 18m
     alertname: OVNDHCPNetworkRefused
     exp_alerts: []
+- name: OVNDHCPPortLimit fires
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_segment_ports{physical_network="physnet",instance="a"}', values: '190x20'}
+  - {series: 'ovn_dhcp_ipam_node_segment_port_limit{enforced="true",instance="a"}', values: '211x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPPortLimit
+    exp_alerts:
+    - exp_labels: {severity: warning, instance: a, physical_network: physnet}
+      exp_annotations:
+        summary: 'Node a has 190 ports on one VLAN of physnet, which is near or above its limit.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/monitoring.md#ovndhcpportlimit
+- name: OVNDHCPPortLimit is quiet
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_segment_ports{physical_network="physnet",instance="a"}', values: '189x20'}
+  - {series: 'ovn_dhcp_ipam_node_segment_port_limit{enforced="true",instance="a"}', values: '211x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPPortLimit
+    exp_alerts: []
+- name: OVNDHCPPortLimit fires on an unmeasured version
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_segment_ports{physical_network="physnet",instance="a"}', values: '200x20'}
+  - {series: 'ovn_dhcp_ipam_node_segment_port_limit{enforced="false",instance="a"}', values: '200x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPPortLimit
+    exp_alerts:
+    - exp_labels: {severity: warning, instance: a, physical_network: physnet}
+      exp_annotations:
+        summary: 'Node a has 200 ports on one VLAN of physnet, which is near or above its limit.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/monitoring.md#ovndhcpportlimit
+- name: OVNDHCPPortLimit is quiet on an unmeasured version
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_segment_ports{physical_network="physnet",instance="a"}', values: '199x20'}
+  - {series: 'ovn_dhcp_ipam_node_segment_port_limit{enforced="false",instance="a"}', values: '200x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPPortLimit
+    exp_alerts: []
+- name: OVNDHCPTunnelKeysExhausted fires
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_problems_total{reason="TunnelKeysExhausted"}', values: '1+1x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPTunnelKeysExhausted
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: 'A network has more ports than OVN has tunnel keys, so new pods fail to start.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/monitoring.md#ovndhcptunnelkeysexhausted
+- name: OVNDHCPTunnelKeysExhausted is quiet
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_problems_total{reason="TunnelKeysExhausted"}', values: '3x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPTunnelKeysExhausted
+    exp_alerts: []

@@ -45,10 +45,11 @@ var allowed = map[string][]string{
 	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "vfio", "internal/selection", "internal/framebudget"},
 	cni + "ipv6":         {cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet", "internal/framebudget"},
 	cni + "guest":        {"internal/ether", cni + "ipv6", cni + "leases", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet", "internal/framebudget"},
-	cni + "diag":         {cni + "leases", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace", "internal/framebudget"},
+	cni + "portlimit":    {cni + "state", cni + "vswitch", "podnet", "trace"},
+	cni + "diag":         {cni + "portlimit", cni + "leases", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace", "internal/framebudget"},
 	cni + "cnitest":      {cni + "state", "dhcp", "podnet", "vfio"},
 	"cniserver": {
-		cni + "cnierr", cni + "cniresult", cni + "diag", cni + "fault", cni + "guest", cni + "ipv6",
+		cni + "cnierr", cni + "cniresult", cni + "diag", cni + "portlimit", cni + "fault", cni + "guest", cni + "ipv6",
 		cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch",
 		"cniserver/wire", "dhcp", "internal/framebudget", "internal/metrics", "internal/nadconfig", "internal/podevent", "internal/selection", "internal/store", "internal/unixsocket", "podnet", "trace", "vfio",
 	},

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -41,6 +42,7 @@ type Collector struct {
 	vswitch     *vswitch.Switch
 	leases      *leases.Manager
 	surveys     *surveys
+	ports       *portlimit.Gate
 	check       func(context.Context, state.Attachment) *trace.Check
 }
 
@@ -55,6 +57,7 @@ type Config struct {
 	Attachments           *state.Store
 	Switch                *vswitch.Switch
 	Leases                *leases.Manager
+	Ports                 *portlimit.Gate
 	// Check runs a CNI CHECK.
 	Check func(context.Context, state.Attachment) *trace.Check
 }
@@ -68,6 +71,7 @@ func NewCollector(cfg Config) *Collector {
 		attachments:  cfg.Attachments,
 		vswitch:      cfg.Switch,
 		leases:       cfg.Leases,
+		ports:        cfg.Ports,
 		check:        cfg.Check,
 		surveys:      &surveys{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
 	}
@@ -126,6 +130,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 		return n
 	}
 	here := state.Segment{PhysicalNetwork: q.PhysicalNetwork, VLAN: q.VLAN}
+	n.Ports = c.ports.Usage(ctx, here)
 	if n.Servers = c.surveys.on(ctx, here); len(n.Servers.Servers) == 0 && n.Servers.Error == "" {
 		n.Elsewhere = c.surveys.elsewhere(ctx, here, c.attachments.All())
 	}

@@ -12,6 +12,7 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -48,6 +49,7 @@ func (r *RecentAdds) Begin(args map[string]string, ifname string, conf *podnet.N
 	}
 	if err != nil {
 		add.Ended, add.Error = now, err.Error()
+		add.NodeFull = errors.Is(err, portlimit.ErrFull)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

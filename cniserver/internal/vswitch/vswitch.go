@@ -80,10 +80,7 @@ func (v *Switch) PhysicalBridge(ctx context.Context, physicalNetwork string) (st
 	if err != nil {
 		return "", err
 	}
-	var mappings string
-	for _, root := range s.Rows(ovs.OpenvSwitchTable) { // the table has one row
-		mappings = root.(*ovs.OpenvSwitch).ExternalIDs["ovn-bridge-mappings"]
-	}
+	mappings := bridgeMappings(s)
 	bridge, ok := mappedBridge(mappings, physicalNetwork)
 	if !ok {
 		return "", fmt.Errorf("physicalNetworkName: Invalid value: %q: no bridge is mapped to it in external_ids:ovn-bridge-mappings=%q of this node's Open_vSwitch table", physicalNetwork, mappings)
@@ -92,6 +89,14 @@ func (v *Switch) PhysicalBridge(ctx context.Context, physicalNetwork string) (st
 		return "", fmt.Errorf("physicalNetworkName: Invalid value: %q: external_ids:ovn-bridge-mappings=%q: %w", physicalNetwork, mappings, err)
 	}
 	return bridge, nil
+}
+
+func bridgeMappings(s *ovsdb.Session) string {
+	var mappings string
+	for _, root := range s.Rows(ovs.OpenvSwitchTable) { // the table has one row
+		mappings = root.(*ovs.OpenvSwitch).ExternalIDs["ovn-bridge-mappings"]
+	}
+	return mappings
 }
 
 // mappedBridge returns the bridge of a physical network in ovn-bridge-mappings, a comma-separated

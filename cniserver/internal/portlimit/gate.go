@@ -1,0 +1,144 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package portlimit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+)
+
+// ErrFull marks the refusal of an ADD.
+var ErrFull = errors.New("the node has no room for another port")
+
+// Config is what a Gate needs.
+type Config struct {
+	// MaxPorts, OVNRunDir and OVSDB are as in cniserver.Config.
+	MaxPorts         int
+	OVNRunDir, OVSDB string
+	Switch           *vswitch.Switch
+	Attachments      *state.Store
+	Log              *slog.Logger
+}
+
+// Gate admits ADDs while there is room for their ports. It is safe for concurrent use.
+type Gate struct {
+	cfg   Config
+	limit atomic.Pointer[limit]
+	asked chan struct{} // closed after the first attempt to read OVN's version
+
+	mu       sync.Mutex
+	reserved map[string]reservation // by attachment key
+}
+
+// reservation is the port of an ADD that is under way.
+type reservation struct {
+	network, port string
+	on            state.Segment
+}
+
+// New returns a Gate. It needs Run.
+func New(cfg Config) *Gate {
+	g := &Gate{cfg: cfg, asked: make(chan struct{}), reserved: map[string]reservation{}}
+	g.limit.Store(new(limitFor(cfg.MaxPorts, "")))
+	return g
+}
+
+// Reserve holds a place for an attachment's port until Release. warning is for the pod's owner; "" for none.
+func (g *Gate) Reserve(ctx context.Context, a state.Attachment) (warning string, err error) {
+	warning, err = g.reserve(ctx, a)
+	if warning == "" {
+		return "", err
+	}
+	// Only with this many ports is OVN's version worth waiting for, after a start of the daemon.
+	g.Release(a)
+	select {
+	case <-g.asked:
+		return g.reserve(ctx, a)
+	case <-ctx.Done():
+		return "", fmt.Errorf("wait for ovn-controller's version: %w", ctx.Err())
+	}
+}
+
+func (g *Gate) reserve(ctx context.Context, a state.Attachment) (warning string, err error) {
+	inventory, err := g.cfg.Switch.Inventory(ctx)
+	if err != nil {
+		return "", err
+	}
+	r := reservation{network: a.Network, port: podnet.PortName(a.NADKey, a.Namespace, a.Pod), on: a.Segment()}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	segments := g.segments()
+	segments[r.network] = r.on
+	warning, err = g.limit.Load().admit(g.networks(inventory, segments), r.network, r.port)
+	if err == nil {
+		g.reserved[a.Key()] = r
+	}
+	return warning, err
+}
+
+// Release ends a reservation. By then the port is in Open vSwitch, or its ADD has failed.
+func (g *Gate) Release(a state.Attachment) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.reserved, a.Key())
+}
+
+// segments returns where the daemon's networks are, which Open vSwitch doesn't say. The caller holds mu.
+func (g *Gate) segments() map[string]state.Segment {
+	segments := map[string]state.Segment{}
+	for _, a := range g.cfg.Attachments.All() {
+		segments[a.Network] = a.Segment()
+	}
+	for _, r := range g.reserved {
+		segments[r.network] = r.on
+	}
+	return segments
+}
+
+// networks returns the networks of segments, with their plugged and reserved ports. The caller holds mu.
+func (g *Gate) networks(inventory vswitch.Inventory, segments map[string]state.Segment) map[string]network {
+	networks := map[string]network{}
+	for name, on := range segments {
+		networks[name] = network{segmentOf(inventory, on), on.PhysicalNetwork, map[string]bool{}}
+	}
+	for name, port := range inventory.LogicalPorts() {
+		if n, ok := networks[name]; ok {
+			n.ports[port] = true
+		}
+	}
+	for _, r := range g.reserved {
+		networks[r.network].ports[r.port] = true
+	}
+	return networks
+}
+
+func segmentOf(inventory vswitch.Inventory, on state.Segment) segment {
+	return segment{inventory.Bridge(on.PhysicalNetwork), on.VLAN}
+}
+
+func (g *Gate) snapshot(inventory vswitch.Inventory) map[string]network {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.networks(inventory, g.segments())
+}
+
+// Usage returns how full a segment is; nil if Open vSwitch doesn't answer.
+func (g *Gate) Usage(ctx context.Context, on state.Segment) *trace.PortUsage {
+	inventory, err := g.cfg.Switch.Inventory(ctx)
+	if err != nil {
+		return nil
+	}
+	l := g.limit.Load()
+	counts := l.counts(g.snapshot(inventory))
+	return &trace.PortUsage{Count: counts[segmentOf(inventory, on)], Limit: l.ports, Enforced: l.enforced, Origin: l.origin}
+}

@@ -1,0 +1,125 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package portlimit keeps a node from having more ports than a broadcast can reach.
+//
+// Open vSwitch gives up on a frame if its way through the flow tables takes more than 4,096 resubmits.
+// OVN spends some on each local port of a switch. The physical bridge floods a frame to all networks on its VLAN
+// within the same budget. So the limit is that of a segment: one VLAN of one bridge.
+package portlimit
+
+import "fmt"
+
+// limit says how many ports a segment may have. The zero value allows any number.
+type limit struct {
+	ports int
+	// enforced is false if reaching ports only causes a warning.
+	enforced bool
+	// batch is how many ports of one network OVN serves before it starts on a new budget; 0 for all.
+	batch int
+	// origin says where the number comes from.
+	origin string
+}
+
+// measured has the limits by OVN's version. Patch releases differ. TestSitePortLimit checks these numbers and
+// the costs below.
+var measured = map[string]limit{
+	"23.03.1": {ports: 310},
+	"25.03.0": {ports: 251, batch: 103},
+	"26.03.1": {ports: 211},
+	"26.03.2": {ports: 211},
+}
+
+const (
+	// warnFrom applies to all other versions. It is below every measured limit.
+	warnFrom = 200
+	// networkCost is what each further network on a segment costs, in ports.
+	networkCost = 5
+	// A network on another VLAN of the bridge costs one resubmit. A full segment has at least spareResubmits left,
+	// and a port costs at least portResubmits.
+	spareResubmits = 6
+	portResubmits  = 13
+)
+
+// limitFor returns the limit for Config.MaxPorts and OVN's version, which is "" if it isn't known.
+func limitFor(maxPorts int, version string) limit {
+	l, ok := measured[version]
+	switch {
+	case maxPorts < 0:
+		return limit{origin: "turned off by --max-ports"}
+	case maxPorts > 0:
+		return limit{ports: maxPorts, enforced: true, origin: "set by --max-ports"}
+	case version == "":
+		return limit{ports: warnFrom, origin: "ovn-controller has not reported its version; check --ovn-run-dir"}
+	case !ok:
+		return limit{ports: warnFrom, origin: fmt.Sprintf("OVN %s has not been measured", version)}
+	}
+	l.enforced = true
+	l.origin = "measured for OVN " + version
+	return l
+}
+
+// segment is a broadcast domain on the node.
+type segment struct {
+	bridge string
+	vlan   int
+}
+
+func (s segment) String() string {
+	if s.vlan == 0 {
+		return fmt.Sprintf("bridge %s (untagged)", s.bridge)
+	}
+	return fmt.Sprintf("bridge %s (VLAN %d)", s.bridge, s.vlan)
+}
+
+// network is what the node has of one logical switch.
+type network struct {
+	segment
+	physicalNetwork string
+	ports           map[string]bool
+}
+
+// counts returns what a broadcast costs on each segment, in ports.
+func (l limit) counts(networks map[string]network) map[segment]int {
+	counts := map[segment]int{}
+	onSegment := map[segment]int{}
+	onBridge := map[string]int{}
+	for _, n := range networks {
+		ports := len(n.ports)
+		if ports == 0 {
+			continue
+		}
+		if l.batch > 0 {
+			ports = min(ports, l.batch)
+		}
+		counts[n.segment] += ports
+		onSegment[n.segment]++
+		onBridge[n.bridge]++
+	}
+	for s, sharing := range onSegment {
+		counts[s] += (sharing - 1) * networkCost
+		excess := onBridge[s.bridge] - sharing - spareResubmits
+		counts[s] += (excess + portResubmits - 1) / portResubmits
+	}
+	return counts
+}
+
+// admit adds a port to one of the networks. It returns an error if that takes any segment beyond an enforced limit.
+// A port that the network already has costs nothing.
+func (l limit) admit(networks map[string]network, name, port string) (warning string, err error) {
+	before := l.counts(networks)
+	networks[name].ports[port] = true
+	after := l.counts(networks)
+	for s, count := range after {
+		if l.enforced && count > l.ports && count > before[s] {
+			return "", fmt.Errorf("%w: its attachments on %s count as %d ports, and the limit is %d (%s); with %d, Open vSwitch could drop broadcasts for all of them; "+
+				"run the pod on another node, or change the node daemon's --max-ports", ErrFull, s, before[s], l.ports, l.origin, count)
+		}
+	}
+	s := networks[name].segment
+	if l.enforced || l.ports == 0 || after[s] < l.ports {
+		return "", nil
+	}
+	return fmt.Sprintf("the node's attachments on %s count as %d ports, and the limit is unknown (%s); above the limit, Open vSwitch drops broadcasts for all of them; "+
+		"spread the pods over more nodes, or set the node daemon's --max-ports", s, after[s], l.origin), nil
+}

@@ -1,0 +1,62 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package portlimit
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func networkOf(bridge string, vlan, ports int) network {
+	n := network{segment: segment{bridge, vlan}, ports: map[string]bool{}}
+	for i := range ports {
+		n.ports[fmt.Sprint(i)] = true
+	}
+	return n
+}
+
+func TestAdmit(t *testing.T) {
+	crowded := []network{networkOf("br-ex", 100, 310)}
+	for vlan := 1; vlan <= spareResubmits; vlan++ {
+		crowded = append(crowded, networkOf("br-ex", vlan, 1))
+	}
+	for name, test := range map[string]struct {
+		version, port    string
+		maxPorts, ports  int
+		others           []network
+		refusal, warning string
+	}{
+		"last port":            {version: "23.03.1", ports: 309},
+		"full":                 {version: "23.03.1", ports: 310, refusal: "310 ports, and the limit is 310 (measured for OVN 23.03.1)"},
+		"replaced port":        {version: "23.03.1", ports: 320, port: "7"},
+		"same VLAN":            {version: "23.03.1", ports: 5, others: []network{networkOf("br-ex", 0, 300)}, refusal: "310 ports"},
+		"other bridge":         {version: "23.03.1", others: []network{networkOf("br-2", 0, 310)}},
+		"other VLANs":          {version: "23.03.1", others: crowded[:spareResubmits]},
+		"one VLAN too many":    {version: "23.03.1", others: crowded, refusal: "VLAN 100"},
+		"batches":              {version: "25.03.0", ports: 499},
+		"batches on one VLAN":  {version: "25.03.0", ports: 81, others: []network{networkOf("br-ex", 0, 80), networkOf("br-ex", 0, 80)}, refusal: "251 ports"},
+		"unmeasured, few":      {version: "23.03.2", ports: 198},
+		"unmeasured, 200th":    {version: "23.03.2", ports: 199, warning: "OVN 23.03.2 has not been measured"},
+		"unknown version":      {ports: 900, warning: "901 ports"},
+		"raised by the flag":   {version: "23.03.1", maxPorts: 312, ports: 311},
+		"enforced by the flag": {maxPorts: 10, ports: 10, refusal: "set by --max-ports"},
+		"turned off":           {version: "23.03.1", maxPorts: -1, ports: 900},
+	} {
+		t.Run(name, func(t *testing.T) {
+			networks := map[string]network{"lan": networkOf("br-ex", 0, test.ports)}
+			for i, n := range test.others {
+				networks[fmt.Sprint(i)] = n
+			}
+			warning, err := limitFor(test.maxPorts, test.version).admit(networks, "lan", test.port)
+			if errors.Is(err, ErrFull) != (test.refusal != "") || !strings.Contains(fmt.Sprint(err), test.refusal) {
+				t.Errorf("error = %v, want %q", err, test.refusal)
+			}
+			if (warning == "") != (test.warning == "") || !strings.Contains(warning, test.warning) {
+				t.Errorf("warning = %q, want %q", warning, test.warning)
+			}
+		})
+	}
+}

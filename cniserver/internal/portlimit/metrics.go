@@ -1,0 +1,52 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package portlimit
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Tenants can choose networks and VLANs, so neither is a label.
+var (
+	portsDesc = prometheus.NewDesc("ovn_dhcp_ipam_node_segment_ports",
+		"Ports that count toward the node's port limit, on the fullest VLAN of each physical network.", []string{"physical_network"}, nil)
+	limitDesc = prometheus.NewDesc("ovn_dhcp_ipam_node_segment_port_limit",
+		"The node's port limit per VLAN. If enforced is false, the daemon only warns. Absent if the limit is turned off.", []string{"enforced"}, nil)
+)
+
+// collectTimeout is how long a scrape waits for a session with Open vSwitch.
+const collectTimeout = 200 * time.Millisecond
+
+// Describe implements prometheus.Collector.
+func (g *Gate) Describe(to chan<- *prometheus.Desc) {
+	to <- portsDesc
+	to <- limitDesc
+}
+
+// Collect implements prometheus.Collector.
+func (g *Gate) Collect(to chan<- prometheus.Metric) {
+	l := g.limit.Load()
+	if l.ports > 0 {
+		to <- prometheus.MustNewConstMetric(limitDesc, prometheus.GaugeValue, float64(l.ports), strconv.FormatBool(l.enforced))
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
+	defer cancel()
+	inventory, err := g.cfg.Switch.Inventory(ctx)
+	if err != nil {
+		return // the session has a metric of its own
+	}
+	networks := g.snapshot(inventory)
+	counts := l.counts(networks)
+	fullest := map[string]int{}
+	for _, n := range networks {
+		fullest[n.physicalNetwork] = max(fullest[n.physicalNetwork], counts[n.segment])
+	}
+	for physicalNetwork, count := range fullest {
+		to <- prometheus.MustNewConstMetric(portsDesc, prometheus.GaugeValue, float64(count), physicalNetwork)
+	}
+}

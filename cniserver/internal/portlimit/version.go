@@ -1,0 +1,116 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package portlimit
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+const (
+	askTimeout    = 20 * time.Second // ovn-controller doesn't answer while it computes flows
+	askInterval   = 30 * time.Second // OVN can be upgraded while the daemon runs
+	retryInterval = time.Second
+	maxReply      = 4 << 10
+)
+
+// Run follows the version of ovn-controller until ctx ends. While that doesn't answer, its last version counts.
+// ovn-controller writes its version to no table of Open vSwitch, so Run asks on its control socket.
+func (g *Gate) Run(ctx context.Context) error {
+	if g.cfg.MaxPorts != 0 {
+		close(g.asked)
+		return nil
+	}
+	err := g.updateVersion(ctx)
+	close(g.asked)
+	if err != nil && ctx.Err() == nil {
+		g.cfg.Log.Warn("can't read OVN's version, so no port limit is enforced; will retry; check --ovn-run-dir, or set --max-ports", "err", err)
+	}
+	for {
+		interval := askInterval
+		if err != nil {
+			interval = retryInterval
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(interval):
+		}
+		err = g.updateVersion(ctx)
+	}
+}
+
+func (g *Gate) updateVersion(ctx context.Context) error {
+	version, err := findVersion(ctx, runDirs(g.cfg.OVNRunDir, g.cfg.OVSDB))
+	if err != nil {
+		return err
+	}
+	l := limitFor(g.cfg.MaxPorts, version)
+	if old := g.limit.Swap(&l); *old != l {
+		g.cfg.Log.Info("port limit chosen", "ovn", version, "ports", l.ports, "enforced", l.enforced)
+	}
+	return nil
+}
+
+// runDirs returns where to look for the control socket. OVN-Kubernetes puts it in /var/run/openvswitch, OVN's
+// packages in /var/run/ovn, and OpenShift in /var/run/ovn-ic.
+func runDirs(configured, ovsdb string) []string {
+	if configured != "" {
+		return []string{configured}
+	}
+	socket, ok := strings.CutPrefix(ovsdb, "unix:")
+	if !ok {
+		return nil
+	}
+	dir := filepath.Dir(socket)
+	return []string{dir, filepath.Join(dir, "../ovn"), filepath.Join(dir, "../ovn-ic")}
+}
+
+// findVersion returns the first answer. A killed ovn-controller leaves its socket behind.
+func findVersion(ctx context.Context, dirs []string) (string, error) {
+	errs := []error{fmt.Errorf("no ovn-controller answers in the directories %q", dirs)}
+	for _, dir := range dirs {
+		sockets, err := filepath.Glob(filepath.Join(dir, "ovn-controller.*ctl"))
+		errs = append(errs, err)
+		for _, socket := range sockets {
+			version, err := askVersion(ctx, socket)
+			if err == nil {
+				return version, nil
+			}
+			errs = append(errs, err)
+		}
+	}
+	return "", errors.Join(errs...)
+}
+
+// askVersion does what "ovn-appctl -t SOCKET version" does.
+func askVersion(ctx context.Context, socket string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var dialer net.Dialer
+	conn, err := dialer.DialContext(ctx, "unix", socket)
+	if err != nil {
+		return "", err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	if _, err := io.WriteString(conn, `{"id":0,"method":"version","params":[]}`); err != nil {
+		return "", err
+	}
+	var reply struct{ Result string }
+	if err := json.NewDecoder(io.LimitReader(conn, maxReply)).Decode(&reply); err != nil {
+		return "", fmt.Errorf("read the reply from %s: %w", socket, err)
+	}
+	var version string
+	if _, err := fmt.Sscanf(reply.Result, "ovn-controller %s", &version); err != nil {
+		return "", fmt.Errorf("parse the reply %q from %s: %w", reply.Result, socket, err)
+	}
+	return version, nil
+}

@@ -1,0 +1,44 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package vswitch
+
+import (
+	"context"
+	"iter"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/ovs"
+)
+
+// Inventory reads the daemon's current copy of the database. Its methods never wait for the server.
+type Inventory struct{ session *ovsdb.Session }
+
+// Inventory waits until the copy has all ports that the daemon has added.
+func (v *Switch) Inventory(ctx context.Context) (Inventory, error) {
+	s, err := v.session(ctx)
+	if err != nil {
+		return Inventory{}, err
+	}
+	return Inventory{s}, s.CatchUp(ctx)
+}
+
+// LogicalPorts returns the network and the logical port of each interface that OVN has bound or can bind.
+func (in Inventory) LogicalPorts() iter.Seq2[string, string] {
+	return func(yield func(network, port string) bool) {
+		for _, row := range in.session.Rows(ovs.InterfaceTable) {
+			i := row.(*ovs.Interface)
+			port := ifaceID(i.ExternalIDs)
+			deviceGone := i.Ofport != nil && !isOpen(i)
+			if port != "" && !deviceGone && !yield(i.ExternalIDs[idNetwork], port) {
+				return
+			}
+		}
+	}
+}
+
+// Bridge returns the bridge that is mapped to a physical network; "" for none.
+func (in Inventory) Bridge(physicalNetwork string) string {
+	bridge, _ := mappedBridge(bridgeMappings(in.session), physicalNetwork)
+	return bridge
+}

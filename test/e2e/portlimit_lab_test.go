@@ -1,0 +1,89 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/containernetworking/cni/pkg/types"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// TestPortLimit checks that concurrent ADDs stop at the limit, and that a full node says so.
+func TestPortLimit(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{NodeArgs: append([]string{"--max-ports", "3"}, measured...)})
+	// Ports of which the daemon has no record count, unless their device is gone.
+	w.vsctl(0, "add-port", "br-int", "foreign", "--", "set", "Interface", "foreign", "type=internal",
+		"external_ids:iface-id=foreign", "external_ids:k8s.ovn.org/network=lan")
+	w.vsctl(0, "--no-wait", "add-port", "br-int", "gone", "--", "set", "Interface", "gone",
+		"external_ids:iface-id=gone", "external_ids:k8s.ovn.org/network=lan")
+	w.vsctl(0, "wait-until", "Interface", "gone", "ofport=-1")
+
+	var pods []*corev1.Pod
+	var calls []site.Call
+	for i := range 6 {
+		name := fmt.Sprint("p", i)
+		pod := w.Pod("default", name, 0, "uid-"+name)
+		pod.Annotations = map[string]string{podnet.SelectionAnnotation: "lan"}
+		w.must(w.PutPod(pod))
+		pods = append(pods, pod)
+		calls = append(calls, w.Attach("ADD", pod, w.lan, w.netns(name)))
+	}
+	errs := make([]error, len(calls))
+	var adds sync.WaitGroup
+	for i, call := range calls {
+		adds.Go(func() { _, errs[i] = w.CNI(t.Context(), 0, call) })
+	}
+	adds.Wait()
+	const full = "count as 3 ports, and the limit is 3"
+	var admitted, refused []int
+	for i, err := range errs {
+		if err == nil {
+			admitted = append(admitted, i)
+		} else if strings.Contains(err.Error(), full) {
+			refused = append(refused, i)
+		}
+	}
+	if len(admitted) != 2 || len(refused) != 4 {
+		t.Fatalf("ADDs returned %v, want 2 successes and 4 times %q", errs, full)
+	}
+
+	w.must(w.StopNode(0, syscall.SIGTERM))
+	w.must(w.StartNode(t.Context(), 0))
+	w.refused(0, calls[refused[0]], types.ErrTryAgainLater, full, "--max-ports")
+	w.reports(0, w.traceArgs(pods[refused[0]], 0), "FAILED   port limit", full)
+	metrics := w.onDaemon("/metrics")
+	for _, want := range []string{`ovn_dhcp_ipam_node_segment_ports{physical_network="physnet"} 3`, `ovn_dhcp_ipam_node_segment_port_limit{enforced="true"} 3`} {
+		if !slices.Contains(strings.Split(metrics, "\n"), want) {
+			t.Errorf("the metrics lack %s", want)
+		}
+	}
+	if strings.Contains(metrics, `action="do"`) {
+		t.Error("the refused ADD has taken a step")
+	}
+
+	twin := w.lanWith(map[string]any{"name": "twin"})
+	twin.Name = "twin"
+	w.must(w.PutNetwork(twin))
+	pod, netns := w.newPod("twin", 0)
+	w.refused(0, w.Attach("ADD", pod, twin, netns), types.ErrTryAgainLater, "the limit is 3")
+
+	// A pod's new sandbox replaces its port, and a DEL makes room.
+	w.cni(0, w.Attach("ADD", pods[admitted[0]], w.lan, w.netns("again")))
+	del := calls[admitted[1]]
+	del.Command = "DEL"
+	w.cni(0, del)
+	w.cni(0, calls[refused[0]])
+}
