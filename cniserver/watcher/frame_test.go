@@ -344,7 +344,8 @@ func TestFilter(t *testing.T) {
 // FuzzHear checks that no frame causes a panic, and that a lease
 // is learned only from a frame to the guest, for its MAC address.
 func FuzzHear(f *testing.F) {
-	f.Add(overloadedExchange(f))
+	request, ack := overloadedExchange(f)
+	f.Add(request, ack)
 	f.Add(toServer(dhcpv4.MessageTypeRequest, 7), fromServer(dhcpv4.MessageTypeAck, 7))
 	f.Add(arpFrame(guestMAC(), guestMAC(), "192.0.2.10", "192.0.2.1"), fromServer(dhcpv4.MessageTypeNak, 7, option(dhcpv4.OptionOptionOverload, 3)))
 	f.Add(solicits(guestMAC(), "::", "2001:db8::7"), announces(serverMAC(), "2001:db8::7"))
