@@ -752,22 +752,9 @@ func TestBindings(t *testing.T) {
 
 	c.must(here.StopController())
 	c.must(here.StartController())
-	deadline := time.Now().Add(patience)
-	for {
-		frame := c.receive(c.uplinks[0], deadline)
-		if frame == nil {
-			t.Fatal("OVN does not announce the address of the silent guest")
-		}
-		if len(frame) >= 42 && bytes.Equal(frame[6:14], append(slices.Clone(alice.mac), 0x08, 0x06)) && bytes.Equal(frame[28:32], alice.addr.AsSlice()) {
-			break
-		}
+	if c.announcesGuests() {
+		c.awaitLearnedAnnouncement(alice)
 	}
-	c.eventually(func() string {
-		if !slices.Contains(c.known(alice.mac), alice.addr.String()) {
-			return "the learner has not heard the announcement"
-		}
-		return ""
-	})
 	for n, m := range others {
 		c.claims(m, c.host(150+byte(n)))
 		c.has(m, c.host(150+byte(n)), true)
@@ -784,4 +771,24 @@ func TestBindings(t *testing.T) {
 	_, err = c.Lab.Sbctl(t.Context(), "set", "Port_Binding", port, "chassis="+strings.TrimSpace(chassis))
 	c.must(err)
 	c.complaint(pod, "PortNotBound", "should be bound on chassis "+away.Name+", but is bound on chassis "+here.Chassis)
+}
+
+// awaitLearnedAnnouncement waits until OVN has announced a guest of the first node, and the learner has heard it.
+func (c *class) awaitLearnedAnnouncement(m *machine) {
+	deadline := time.Now().Add(patience)
+	for {
+		frame := c.receive(c.uplinks[0], deadline)
+		if frame == nil {
+			c.t.Fatal("OVN does not announce the address of the silent guest")
+		}
+		if len(frame) >= 42 && bytes.Equal(frame[6:14], append(slices.Clone(m.mac), 0x08, 0x06)) && bytes.Equal(frame[28:32], m.addr.AsSlice()) {
+			break
+		}
+	}
+	c.eventually(func() string {
+		if !slices.Contains(c.known(m.mac), m.addr.String()) {
+			return "the learner has not heard the announcement"
+		}
+		return ""
+	})
 }

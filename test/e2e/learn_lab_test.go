@@ -256,11 +256,11 @@ func TestStaticGuest(t *testing.T) {
 	})
 }
 
-// awaitAnnouncements waits until a restarted ovn-controller has announced a VM's address. Releases from 24.09
-// on know the port's option disable_garp_rarp, so there it waits only for the flows.
+// awaitAnnouncements waits until a restarted ovn-controller has announced a VM's address. If this OVN
+// announces no guests, it waits only for the flows.
 func (w *world) awaitAnnouncements(v *vm) {
 	w.t.Helper()
-	if version := strings.Fields(w.nbctl("--version"))[1]; version >= "24.09" {
+	if !w.announcesGuests() {
 		w.nbctl("--wait=hv", "sync")
 		return
 	}

@@ -8,6 +8,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -41,4 +42,11 @@ func onBoth(t *testing.T, test func(t *testing.T, ovn string)) {
 	for name, ovn := range ovnVersions(t) {
 		t.Run(name, func(t *testing.T) { test(t, ovn) })
 	}
+}
+
+// announcesGuests reports whether the lab's OVN announces the addresses of guests. From 24.09 on it obeys
+// their ports' option disable_garp_rarp.
+func (w *world) announcesGuests() bool {
+	version := strings.Fields(w.nbctl("--version"))[1]
+	return version < "24.09"
 }
