@@ -53,6 +53,9 @@ type Lease struct {
 	HardwareAddr net.HardwareAddr `json:"hardware_addr"`
 	ClientID     []byte           `json:"client_id"`
 	HostName     string           `json:"host_name,omitempty"`
+	// GrantedTo is the hardware address that the server has on record, if HardwareAddr has
+	// followed the interface since the last ACK: see Client.LinkID. Otherwise it is nil.
+	GrantedTo net.HardwareAddr `json:"granted_to,omitempty"`
 
 	// Acquired is when the client sent the request that was granted. The lease's times
 	// count from then (RFC 2131, 4.4.1). All four times are UTC. They are by the wall
@@ -116,12 +119,13 @@ type (
 		ServerHW     macText  `json:"server_hw,omitempty"`
 		HardwareAddr macText  `json:"hardware_addr"`
 		ClientID     hexBytes `json:"client_id"`
+		GrantedTo    macText  `json:"granted_to,omitempty"`
 	}
 )
 
 // MarshalJSON implements json.Marshaler.
 func (l Lease) MarshalJSON() ([]byte, error) {
-	return json.Marshal(leaseText{plainLease(l), l.ServerID, macText(l.ServerHW), macText(l.HardwareAddr), l.ClientID})
+	return json.Marshal(leaseText{plainLease(l), l.ServerID, macText(l.ServerHW), macText(l.HardwareAddr), l.ClientID, macText(l.GrantedTo)})
 }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -136,6 +140,7 @@ func (l *Lease) UnmarshalJSON(b []byte) error {
 	*l = Lease(t.plainLease)
 	l.ServerID, l.ServerHW = t.ServerID, net.HardwareAddr(t.ServerHW)
 	l.HardwareAddr, l.ClientID = net.HardwareAddr(t.HardwareAddr), t.ClientID
+	l.GrantedTo = net.HardwareAddr(t.GrantedTo)
 	return nil
 }
 

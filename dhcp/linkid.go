@@ -87,6 +87,16 @@ func withHardwareAddr(lease *Lease, hw net.HardwareAddr) *Lease {
 		return nil
 	}
 	changed := *lease
+	changed.GrantedTo = lease.grantee()
 	changed.HardwareAddr = hw
 	return &changed
+}
+
+// grantee returns the hardware address of the last ACK. ISC dhcpd ignores a RELEASE for any other,
+// whatever its client identifier.
+func (l Lease) grantee() net.HardwareAddr {
+	if l.GrantedTo != nil {
+		return l.GrantedTo
+	}
+	return l.HardwareAddr
 }

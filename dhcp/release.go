@@ -180,7 +180,7 @@ func probeAfterRelease(ctx context.Context, hop *inquiry) error {
 func releaseFrame(lease Lease, hopHW net.HardwareAddr) []byte {
 	var xid dhcpv4.TransactionID
 	binary.NativeEndian.PutUint32(xid[:], rand.Uint32())
-	m := clientMessage(dhcpv4.MessageTypeRelease, xid, lease.HardwareAddr, lease.ClientID)
+	m := clientMessage(dhcpv4.MessageTypeRelease, xid, lease.grantee(), lease.ClientID)
 	m.ClientIPAddr = lease.Addr.Addr().AsSlice()
 	m.Options[dhcpv4.OptionServerIdentifier.Code()] = lease.Server.AsSlice()
 	return ether.UDPFrame(lease.HardwareAddr, hopHW,
