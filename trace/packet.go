@@ -70,8 +70,35 @@ func Packets(e Evidence) []Packet {
 	return packets
 }
 
-// nextHop returns the gateway, or else the DHCP server if it is in the subnet; the zero Addr for neither.
+// staticHop returns the next hop of the most specific static route to a DHCP server outside the subnet; the
+// zero Addr if there is none.
+func staticHop(e podnet.Entry) netip.Addr {
+	server := e.DHCP.Server
+	if e.Leased().Contains(server) {
+		return netip.Addr{}
+	}
+	routes := e.Routes
+	if e.DHCP.Answer != nil {
+		routes = slices.Concat(routes, e.DHCP.Answer.Routes)
+	}
+	var best podnet.Route
+	for _, r := range routes {
+		if r.Dest.Contains(server) && r.Dest.Bits() > best.Dest.Bits() {
+			best = r
+		}
+	}
+	if best.NextHop.IsUnspecified() { // on the link
+		return server
+	}
+	return best.NextHop
+}
+
+// nextHop returns the staticHop, or else the gateway, or else the DHCP server if it is in the subnet; the
+// zero Addr for none.
 func (a *attachment) nextHop() netip.Addr {
+	if hop := staticHop(a.entry); hop.IsValid() {
+		return hop
+	}
 	if i := slices.IndexFunc(a.entry.Gateways, netip.Addr.Is4); i >= 0 {
 		return a.entry.Gateways[i]
 	}

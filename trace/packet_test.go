@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Output of ovn-trace, shortened.
@@ -126,4 +128,32 @@ func FuzzWay(f *testing.F) {
 			t.Errorf("%+v", w)
 		}
 	})
+}
+
+func TestNextHopFollowsRoutes(t *testing.T) {
+	addr, prefix := netip.MustParseAddr, netip.MustParsePrefix
+	gateway, router, server := addr("192.0.2.254"), addr("192.0.2.253"), addr("203.0.113.67")
+	narrow := podnet.Route{Dest: prefix("203.0.113.0/24"), NextHop: router}
+	wide := podnet.Route{Dest: prefix("203.0.0.0/8"), NextHop: gateway}
+	for name, test := range map[string]struct {
+		gateways         []netip.Addr
+		routes, answered []podnet.Route
+		want             netip.Addr
+	}{
+		"no route":           {routes: []podnet.Route{{Dest: prefix("10.0.0.0/8"), NextHop: router}}},
+		"longest prefix":     {routes: []podnet.Route{wide, narrow, wide}, want: router},
+		"before the default": {gateways: []netip.Addr{gateway}, routes: []podnet.Route{narrow}, want: router},
+		"OVN answers":        {answered: []podnet.Route{narrow}, want: router},
+		"on the link":        {answered: []podnet.Route{{Dest: narrow.Dest, NextHop: netip.IPv4Unspecified()}}, want: server},
+	} {
+		a := attachment{entry: podnet.Entry{
+			Addrs:    []netip.Prefix{prefix("192.0.2.10/24")},
+			Gateways: test.gateways,
+			Routes:   test.routes,
+			DHCP:     podnet.DHCPStatus{Server: server, Answer: &podnet.Answer{Routes: test.answered}},
+		}}
+		if got := a.nextHop(); got != test.want {
+			t.Errorf("%s: nextHop() = %v, want %v", name, got, test.want)
+		}
+	}
 }
