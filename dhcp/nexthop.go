@@ -15,14 +15,28 @@ func nextHop(lease Lease) netip.Addr {
 }
 
 // routedHop returns the next hop of the lease's most specific route to the server; the zero Addr if
-// there is no route. The subnet wins over a static route of the same length.
+// there is no route.
 func routedHop(lease Lease) netip.Addr {
-	hop, bits := lease.Gateway, -1
-	for _, r := range append([]Route{{Dst: lease.Addr}}, lease.Routes...) {
-		if r.Dst.Contains(lease.Server) && r.Dst.Bits() > bits {
-			hop = cmp.Or(r.Gateway, lease.Server)
-			bits = r.Dst.Bits()
+	if r := lease.ServerRoute(); r.Dst.IsValid() {
+		return cmp.Or(r.Gateway, lease.Server)
+	}
+	if lease.Addr.Contains(lease.Server) {
+		return lease.Server
+	}
+	return lease.Gateway
+}
+
+// ServerRoute returns the most specific static route to the server. It is the zero Route if there
+// is none, or if the server is in the subnet and that is at least as specific.
+func (l Lease) ServerRoute() Route {
+	var best Route
+	for _, r := range l.Routes {
+		if r.Dst.Contains(l.Server) && r.Dst.Bits() > best.Dst.Bits() {
+			best = r
 		}
 	}
-	return hop
+	if l.Addr.Contains(l.Server) && l.Addr.Bits() >= best.Dst.Bits() {
+		return Route{}
+	}
+	return best
 }

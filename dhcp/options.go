@@ -78,6 +78,12 @@ func Gateway(o dhcpv4.Options, own netip.Addr) netip.Addr {
 	return gateway
 }
 
+// StaticRoutes returns Lease.Routes for a client with the address own.
+func StaticRoutes(o dhcpv4.Options, own netip.Addr) []Route {
+	_, routes, _ := routing(o, own)
+	return routes
+}
+
 // classlessRoutes decodes option 121 (RFC 3442); false if it is absent or malformed.
 func classlessRoutes(b []byte) ([]Route, bool) {
 	var decoded dhcpv4.Routes

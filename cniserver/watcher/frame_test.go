@@ -209,7 +209,10 @@ func TestHearServer(t *testing.T) {
 		{"ACK without mask", request, fromServer(ack, 7, without(dhcpv4.OptionSubnetMask)), 0, granted(noMask)},
 		{"ACK with the mask elsewhere", request, overloaded, 0, granted()},
 		{"ACK without router", request, fromServer(ack, 7, without(dhcpv4.OptionRouter)), 0, granted(func(l *dhcp.Lease) { l.Gateway = netip.Addr{} })},
-		{"ACK with routes", request, fromServer(ack, 7, option(dhcpv4.OptionClasslessStaticRoute, 8, 10, 192, 0, 2, 8, 0, 192, 0, 2, 7)), 0, granted(func(l *dhcp.Lease) { l.Gateway = addr("192.0.2.7") })},
+		{"ACK with routes", request, fromServer(ack, 7, option(dhcpv4.OptionClasslessStaticRoute, 8, 10, 192, 0, 2, 8, 0, 192, 0, 2, 7)), 0, granted(func(l *dhcp.Lease) {
+			l.Gateway = addr("192.0.2.7")
+			l.Routes = []dhcp.Route{{Dst: netip.MustParsePrefix("10.0.0.0/8"), Gateway: addr("192.0.2.8")}}
+		})},
 		{"ACK with broken routes", request, fromServer(ack, 7, option(dhcpv4.OptionClasslessStaticRoute, 99, 10)), 0, granted(ignored("option 121 is not a list of routes (0x630a)"))},
 		{"ACK for ever", request, fromServer(ack, 7, option(dhcpv4.OptionIPAddressLeaseTime, 255, 255, 255, 255)), 0, granted(func(l *dhcp.Lease) { l.Expires = time.Time{} })},
 		{"ACK of another server", toServer(dhcpv4.MessageTypeRequest, 7, option(dhcpv4.OptionServerIdentifier, 192, 0, 2, 3)), fromServer(ack, 7), 0, nil},

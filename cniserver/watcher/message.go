@@ -112,6 +112,7 @@ func decodeLease(m *dhcpv4.DHCPv4, r request) (dhcp.Lease, bool) {
 		return dhcp.Lease{}, false
 	}
 	lease := dhcp.Lease{Addr: netip.PrefixFrom(addr, bits), Gateway: dhcp.Gateway(m.Options, addr), ClientID: r.clientID, Acquired: wall(r.at)}
+	lease.Routes = dhcp.StaticRoutes(m.Options, addr)
 	if mtu, err := dhcpv4.GetUint16(dhcpv4.OptionInterfaceMTU, m.Options); err == nil {
 		lease.MTU = int(mtu)
 	}

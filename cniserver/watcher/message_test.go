@@ -5,9 +5,12 @@ package watcher
 
 import (
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 )
 
 // overloadedExchange returns a REQUEST, and a captured ACK of dhcpd with option 52 and without End.
@@ -28,5 +31,23 @@ func TestHearOverloadedReply(t *testing.T) {
 	got, ok := l.hear(start(), reply, true).(Ack)
 	if !ok || got.Lease.Addr.String() != "192.0.2.77/24" || got.Lease.Ignored != nil {
 		t.Errorf("hear(ACK) = %+v, want a lease of 192.0.2.77/24", got)
+	}
+}
+
+func TestGuestLeaseHasRoutes(t *testing.T) {
+	request, reply := overloadedExchange(t)
+	l := listener{mac: guestMAC()}
+	l.hear(start(), request, false)
+	ack, _ := l.hear(start(), reply, true).(Ack)
+	if len(ack.Lease.Routes) == 0 {
+		t.Fatalf("hear(ACK) = %+v, want static routes", ack)
+	}
+	renewal := dhcp.Lease{Addr: ack.Lease.Addr}
+	if got := completed(renewal, ack.Lease).Routes; !slices.Equal(got, ack.Lease.Routes) {
+		t.Errorf("routes after a renewal without routing options = %v, want the old ones", got)
+	}
+	renewal.Gateway = addr("192.0.2.1")
+	if got := completed(renewal, ack.Lease).Routes; got != nil {
+		t.Errorf("routes after a renewal with only a router = %v, want none", got)
 	}
 }

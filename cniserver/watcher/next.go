@@ -212,11 +212,14 @@ func (n *next) secondAddress(second netip.Addr) {
 	n.claimed(second, fmt.Sprintf("guest has %s beside %s: port security drops what it sends from a second address", second, n.Lease.Addr.Addr()))
 }
 
-// completed returns a lease that renews old. Subnet and gateway come from old if the
+// completed returns a lease that renews old. Subnet, gateway and routes come from old if the
 // server has left them out, as it may if the guest did not ask for them.
 func completed(lease, old dhcp.Lease) dhcp.Lease {
 	if lease.Addr.Bits() == 32 {
 		lease.Addr = old.Addr
+	}
+	if !lease.Gateway.IsValid() && len(lease.Routes) == 0 {
+		lease.Routes = old.Routes
 	}
 	if !lease.Gateway.IsValid() {
 		lease.Gateway = old.Gateway

@@ -95,6 +95,8 @@ type Publication struct {
 	Addr    netip.Prefix `json:"addr,omitzero"`
 	Gateway netip.Addr   `json:"gateway,omitzero"`
 	Server  netip.Addr   `json:"server,omitzero"`
+	// ServerRoute is the static route to Server, if one applies. The target of a migration needs it.
+	ServerRoute dhcp.Route `json:"server_route,omitzero"`
 	// ClientID is the client identifier of the lease, in hexadecimal; empty if none was sent.
 	ClientID string `json:"client_id,omitempty"`
 	// Expires is zero for a lease without end.
@@ -104,7 +106,15 @@ type Publication struct {
 // Publication returns what is true now. It can be newer than what was published, since
 // the number of writes is limited.
 func (s State) Publication() Publication {
-	return Publication{State: s.Phase, Addr: s.Lease.Addr, Gateway: s.Lease.Gateway, Server: s.Lease.Server, ClientID: hex.EncodeToString(s.Lease.ClientID), Expires: s.Lease.Expires}
+	return Publication{
+		State:       s.Phase,
+		Addr:        s.Lease.Addr,
+		Gateway:     s.Lease.Gateway,
+		Server:      s.Lease.Server,
+		ServerRoute: s.Lease.ServerRoute(),
+		ClientID:    hex.EncodeToString(s.Lease.ClientID),
+		Expires:     s.Lease.Expires,
+	}
 }
 
 func (p Publication) equal(q Publication) bool {

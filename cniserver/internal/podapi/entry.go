@@ -81,7 +81,7 @@ func GuestEntry(a state.Attachment, p watcher.Publication) podnet.Entry {
 	if p.Addr.IsValid() {
 		lease = dhcp.Lease{Addr: p.Addr, Gateway: p.Gateway, Server: p.Server, Expires: p.Expires}
 	}
-	e := entryOf(a, p.State, lease, nil)
+	e := entryOf(a, p.State, lease, []dhcp.Route{p.ServerRoute})
 	if a.Watched != nil && a.Device != nil && !lease.Expires.IsZero() {
 		e.DHCP.Renews = a.Watched.State.Opened.UTC().Truncate(time.Second) // in the past: it may renew unseen at any time
 	}
