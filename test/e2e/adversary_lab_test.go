@@ -756,8 +756,11 @@ func TestBindings(t *testing.T) {
 		c.awaitLearnedAnnouncement(alice)
 	}
 	for n, m := range others {
-		c.claims(m, c.host(150+byte(n)))
-		c.has(m, c.host(150+byte(n)), true)
+		addr := c.host(150 + byte(n))
+		c.eventually(func() string {
+			c.claims(m, addr) // lost until the restarted ovn-controller receives packets
+			return c.differs(m, addr, true)
+		})
 	}
 	if diff := c.differs(alice, alice.addr, false); diff != "" {
 		t.Errorf("after OVN's own announcement:\n%s", diff)
