@@ -19,11 +19,7 @@ import (
 // leaves the port out of the flood group. The DHCP server's answers are broadcasts.
 func TestNewPortGetsBroadcasts(t *testing.T) {
 	t.Parallel()
-	ovn, err := lab.OVN25()
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: ovn}})
+	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newerOVN(t)}})
 	w.nbctl("--wait=sb", "ls-add", "other")
 	switchIDs := func() string { return w.nbctl("get", "Logical_Switch", podnet.SwitchName("lan"), "external_ids") }
 	for i := range 2 { // the first port of a switch is also the reason to watch its group
