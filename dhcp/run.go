@@ -210,6 +210,15 @@ func (k *Keeper) config(r record) Config {
 	return cfg
 }
 
+// attempt returns the context of an exchange. After a failed one it counts as a retransmission, or all
+// clients of a dead server would try again at once.
+func (c *claim) attempt() context.Context {
+	if c.entry.progress.failures == 0 {
+		return c.ctx
+	}
+	return framebudget.Repeated(c.ctx)
+}
+
 // prolong asks for more time for a lease.
 func (k *Keeper) prolong(c *claim, r record, rebinding bool) error {
 	asked := k.Now()
@@ -221,7 +230,12 @@ func (k *Keeper) prolong(c *claim, r record, rebinding bool) error {
 		again := retransmission(progress{asked: asked, spread: 0.5}, r.Lease.Acquired, start, end)
 		patience = min(patience, again.Sub(asked))
 	}
-	ctx := framebudget.Urgent(c.ctx)
+	ctx := framebudget.Urgent(c.attempt())
+	if !r.Lease.Expires.IsZero() { // the wait for a turn must not outlast the lease
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, r.Lease.Expires.Sub(asked))
+		defer cancel()
+	}
 	lease, err := k.speak(c, r, r.Lease.Addr.Addr(), func(p conn) (Lease, error) {
 		if r.Client.Guest {
 			return confirm(ctx, p, k.config(r), *r.Lease, rebinding)
@@ -286,7 +300,7 @@ func (k *Keeper) exists(r record) bool {
 // startOver looks for a new lease.
 func (k *Keeper) startOver(c *claim, r record) error {
 	asked := k.Now()
-	ctx, cancel := context.WithTimeout(c.ctx, restartTime)
+	ctx, cancel := context.WithTimeout(c.attempt(), restartTime)
 	defer cancel()
 	asking := record{Lease: r.unexpired(asked)}
 	cfg := asking.askingFor(k.config(r), r.Lease)

@@ -125,3 +125,24 @@ func TestDroppedFramesAreFree(t *testing.T) {
 		}
 	})
 }
+
+func TestRepeatedExchangesWithinBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		failed := &claim{ctx: budgeted(t, 0), entry: &entry{progress: progress{failures: 1}}}
+		var wires []*wire
+		var clients sync.WaitGroup
+		for range exchanges {
+			w := newWire(t, func(s sent) [][]byte { return honest(s) })
+			wires = append(wires, w)
+			clients.Go(func() {
+				if _, err := acquire(failed.attempt(), w, Config{HardwareAddr: clientHW}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		clients.Wait()
+		if got := peakRate(wires); got >= 20 {
+			t.Errorf("%d frames in a second, want fewer than 20", got)
+		}
+	})
+}

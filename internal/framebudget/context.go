@@ -5,6 +5,7 @@ package framebudget
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,6 +16,8 @@ type Account struct {
 	network    string
 	charged    bool
 	persistent bool
+	// repeats is true until the first frame of a repeated operation has asked for its turn.
+	repeats *atomic.Bool
 }
 
 type accountKey struct{}
@@ -58,6 +61,14 @@ func Persistent(ctx context.Context) context.Context {
 	return context.WithValue(ctx, accountKey{}, a)
 }
 
+// Repeated is for an operation that has failed before. Its first frame is charged as a retransmission.
+func Repeated(ctx context.Context) context.Context {
+	a := From(ctx)
+	a.repeats = new(atomic.Bool)
+	a.repeats.Store(true)
+	return context.WithValue(ctx, accountKey{}, a)
+}
+
 // IsPersistent reports whether the Account is from Persistent.
 func (a Account) IsPersistent() bool { return a.persistent }
 
@@ -73,6 +84,9 @@ func (a Account) Request(previous time.Time, grant func()) (withdraw func()) {
 	if !a.charged {
 		grant()
 		return func() {}
+	}
+	if a.repeats != nil && a.repeats.Swap(false) {
+		previous = time.Now()
 	}
 	return a.budget.enqueue(a.network, &request{flow: a.flow, previous: previous, grant: grant})
 }
