@@ -149,24 +149,25 @@ func New(cfg Config) (*Controller, error) {
 	server.PrivateKey, server.Certificate, server.CACert = cfg.PrivateKey, cfg.Certificate, cfg.CACert
 	p := newPending()
 	c := &Controller{cfg: cfg, pending: p, loop: newLoop(cfg, p)}
+	northbound := nbdb.Config{Server: server, Fence: cfg.fence(), Host: cfg.NBClient}
 	var err error
+	if cfg.SB != "" {
+		server.Endpoint = cfg.SB
+		c.sb, err = sbdb.New(sbdb.Config{Server: server, PortKey: derive.PluginKey, PortValue: cfg.PluginType})
+		if err != nil {
+			return nil, fmt.Errorf("controller: %w", err)
+		}
+		c.loop.learning.sb = c.sb
+		northbound.Southbound = c.sb
+	}
 	if cfg.Database == nil {
-		if c.nb, err = nbdb.New(nbdb.Config{Server: server, Fence: cfg.fence(), Host: cfg.NBClient, CallerRecomputes: cfg.SB != ""}); err != nil {
+		if c.nb, err = nbdb.New(northbound); err != nil {
 			return nil, fmt.Errorf("controller: %w", err)
 		}
 	}
 	if err := c.register(cfg.Metrics); err != nil {
 		return nil, fmt.Errorf("controller: %w", err)
 	}
-	if cfg.SB == "" {
-		return c, nil
-	}
-	server.Endpoint = cfg.SB
-	c.sb, err = sbdb.New(sbdb.Config{Server: server, PortKey: derive.PluginKey, PortValue: cfg.PluginType})
-	if err != nil {
-		return nil, fmt.Errorf("controller: %w", err)
-	}
-	c.loop.learning.sb = c.sb
 	return c, nil
 }
 

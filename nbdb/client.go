@@ -19,9 +19,14 @@ type Config struct {
 	Fence *Fence
 	// Host takes the place of Endpoint and of the connection to it. It may be nil.
 	Host HostClient
-	// CallerRecomputes says that the caller watches for ports that miss broadcasts, and calls Session.Recompute.
-	// Otherwise each change of ACLs causes a recompute.
-	CallerRecomputes bool
+	// Southbound is set if the caller watches there for ports that miss broadcasts, and calls Session.Recompute.
+	// While it is nil or not connected, each change of ACLs causes a recompute.
+	Southbound Southbound
+}
+
+// Southbound is a view of the southbound database, such as an sbdb.View.
+type Southbound interface {
+	Connected() bool
 }
 
 // Server says where a database is.
@@ -34,7 +39,7 @@ type Client struct {
 	fence *Fence
 	lost  atomic.Pointer[error] // for Err
 
-	callerRecomputes bool
+	southbound Southbound
 }
 
 // New checks cfg, including its files. It doesn't connect before Run.
@@ -42,7 +47,7 @@ func New(cfg Config) (*Client, error) {
 	if f := cfg.Fence; f != nil && (f.Leader == "" || f.Elected == nil) {
 		return nil, errors.New("northbound database: a fence needs Leader and Elected")
 	}
-	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: northbound()}, fence: cfg.Fence, callerRecomputes: cfg.CallerRecomputes}
+	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: northbound()}, fence: cfg.Fence, southbound: cfg.Southbound}
 	c.cfg.OnState = func(err error) { c.lost.Store(&err) }
 	var err error
 	switch {
@@ -79,7 +84,7 @@ func (c *Client) Run(ctx context.Context, serve func(ctx context.Context, s *Ses
 				return err
 			}
 		}
-		return serve(ctx, &Session{session: s, held: held, callerRecomputes: c.callerRecomputes})
+		return serve(ctx, &Session{session: s, held: held, southbound: c.southbound})
 	})
 	return context.Cause(ctx)
 }

@@ -30,9 +30,12 @@ func (s *Session) Recompute(ctx context.Context, key string) error {
 
 // precaution is Recompute within a transaction that changes ACLs, for callers that can't see when it is needed.
 func (s *Session) precaution(changes []Change) []operation {
+	if s.southbound != nil && s.southbound.Connected() {
+		return nil
+	}
 	rules := func(c Change) bool { return c.touches(aclTable) }
 	switches := func(c Change) bool { return c.touches(switchTable) }
-	if s.callerRecomputes || !slices.ContainsFunc(changes, rules) || slices.ContainsFunc(changes, switches) {
+	if !slices.ContainsFunc(changes, rules) || slices.ContainsFunc(changes, switches) {
 		return nil
 	}
 	return touch(s.switchOf(changes))

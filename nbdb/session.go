@@ -23,7 +23,7 @@ type Session struct {
 	session connection
 	held    []operation // checks that the fence is held, if there is one
 
-	callerRecomputes bool // as in Config
+	southbound Southbound // as in Config
 
 	mirrors sync.Mutex // guards the Members of the session's rows
 	missing missing

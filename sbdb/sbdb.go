@@ -61,6 +61,9 @@ func New(cfg Config) (*View, error) {
 // Reach returns nil if the database answers now, whatever state the sessions of Run are in.
 func (v *View) Reach(ctx context.Context) error { return v.cfg.Reach(ctx) }
 
+// Connected reports whether Run has a session.
+func (v *View) Connected() bool { return v.session.Load() != nil }
+
 // Run keeps the view in step until ctx ends, and returns ctx's error.
 //
 //   - synced is called at the start of each session. Changes between sessions are not reported, so
