@@ -35,20 +35,28 @@ var ErrSilent = errors.New("next hop does not answer ARP")
 // next hop's addresses. The error is ctx's if ctx ends first. It is ErrSilent if the next hop
 // doesn't answer a request without a sender address either, so that its silence says nothing.
 func Reach(ctx context.Context, link *Link, lease Lease) (hop netip.Addr, hw net.HardwareAddr, err error) {
+	return reach(ctx, link, link.hw, lease)
+}
+
+func reach(ctx context.Context, c conn, asker net.HardwareAddr, lease Lease) (hop netip.Addr, hw net.HardwareAddr, err error) {
 	hop, own := nextHop(lease), lease.Addr.Addr()
 	if !routedHop(lease).IsValid() {
 		return hop, nil, fmt.Errorf("%w: no gateway or DHCP server is known on the subnet", ErrSilent)
 	}
-	poll := inquiry{conn: link, asker: link.hw, own: own, target: hop}
+	poll := inquiry{conn: c, asker: asker, own: own, target: hop}
 	stop := poll.exemptWhileDropped(ctx)
 	defer stop()
+	// Under a cap the first request waits for its turn, which must not count as silence.
+	if err := poll.ask(ctx, firstReach); !errors.Is(err, errUnanswered) {
+		return hop, poll.hw, err
+	}
 	soon, cancel := context.WithTimeout(ctx, reachTime)
 	defer cancel()
 	hw, err = askUntilAnswered(soon, &poll)
 	if err == nil || soon.Err() == nil || ctx.Err() != nil {
 		return hop, hw, err
 	}
-	if _, err := Resolve(ctx, link, link.hw, hop); err != nil {
+	if _, err := resolve(ctx, c, asker, hop); err != nil {
 		return hop, nil, err
 	}
 	hw, err = askUntilAnswered(ctx, &poll)
@@ -94,7 +102,7 @@ func Announce(ctx context.Context, link *Link, lease Lease, own netip.Addr) erro
 
 // askUntilAnswered asks until the target answers.
 func askUntilAnswered(ctx context.Context, poll *inquiry) (net.HardwareAddr, error) {
-	for wait := firstReach; ; wait = min(2*wait, longestReach) {
+	for wait := 2 * firstReach; ; wait = min(2*wait, longestReach) {
 		if err := poll.ask(ctx, wait); !errors.Is(err, errUnanswered) {
 			return poll.hw, err
 		}
@@ -105,7 +113,11 @@ func askUntilAnswered(ctx context.Context, poll *inquiry) (net.HardwareAddr, err
 // from the hardware address asker, but without an IP address, so that no station
 // takes note of it (RFC 5227). The error is ErrSilent if there is no answer.
 func Resolve(ctx context.Context, link *Link, asker net.HardwareAddr, target netip.Addr) (net.HardwareAddr, error) {
-	ask := inquiry{conn: link, asker: asker, own: netip.IPv4Unspecified(), target: target}
+	return resolve(ctx, link, asker, target)
+}
+
+func resolve(ctx context.Context, c conn, asker net.HardwareAddr, target netip.Addr) (net.HardwareAddr, error) {
+	ask := inquiry{conn: c, asker: asker, own: netip.IPv4Unspecified(), target: target}
 	err := ask.find(ctx)
 	if errors.Is(err, errUnanswered) {
 		return nil, fmt.Errorf("%w: %s", ErrSilent, target)

@@ -6,6 +6,7 @@ package dhcp
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 )
 
@@ -143,6 +145,22 @@ func TestRepeatedExchangesWithinBudget(t *testing.T) {
 		clients.Wait()
 		if got := peakRate(wires); got >= 20 {
 			t.Errorf("%d frames in a second, want fewer than 20", got)
+		}
+	})
+}
+
+func TestReachWaitsForItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx := budgeted(t, 5)
+		for range 10 {
+			framebudget.From(ctx).Request(time.Time{}, func() {})
+		}
+		lease := Lease{Addr: netip.MustParsePrefix("192.0.2.7/24"), Server: netip.MustParseAddr("192.0.2.1")}
+		w := newWire(t, func(sent) [][]byte { return nil })
+		_, _, err := reach(ctx, w, clientHW, lease)
+		want := ether.ARPRequest(clientHW, lease.Addr.Addr(), lease.Server)
+		if !slices.Equal(w.sent[0].frame, want) {
+			t.Errorf("reach = %v, without a request from the leased address", err)
 		}
 	})
 }

@@ -28,7 +28,8 @@ const (
 	sessionTimeout = time.Second
 	// gatewayTimeout is how long the next hop may take to answer the pod. After one second
 	// without an answer, dhcp.Reach finds out whether the next hop answers anybody.
-	gatewayTimeout = 2 * time.Second
+	// Under a cap, the request may first have to wait for its turn.
+	gatewayTimeout = 4 * time.Second
 )
 
 // Collector answers the questions of trace.

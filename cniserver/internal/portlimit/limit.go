@@ -112,7 +112,7 @@ func (l limit) admit(networks map[string]network, name, port string) (warning st
 	after := l.counts(networks)
 	for s, count := range after {
 		if l.enforced && count > l.ports && count > before[s] {
-			return "", fmt.Errorf("%w: its attachments on %s count as %d ports, and the limit is %d (%s); with %d, Open vSwitch could drop broadcasts for all of them; "+
+			return "", fmt.Errorf("%w: its attachments on %s count as %d ports, and the limit is %d (%s); this one would make %d, and with too many Open vSwitch drops broadcasts for all of them; "+
 				"run the pod on another node, or change the node daemon's --max-ports", ErrFull, s, before[s], l.ports, l.origin, count)
 		}
 	}
