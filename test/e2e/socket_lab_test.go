@@ -74,6 +74,7 @@ func (w *world) waitingADDs() {
 		pod := w.Pod("default", fmt.Sprint("busy-", i), 0, fmt.Sprint("uid-busy-", i))
 		w.must(w.PutPod(pod))
 		call := w.Attach("ADD", pod, w.lan, netns)
+		call.ContainerID = pod.Name
 		call.IfName = fmt.Sprint("net", i)
 		calls = append(calls, call)
 	}
