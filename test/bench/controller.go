@@ -54,7 +54,7 @@ func (b *bench) controller(ctx context.Context) error {
 // latency measures only how long single changes take.
 func (b *bench) latency(ctx context.Context) error {
 	one := []func(*system, context.Context) error{(*system).latency}
-	return b.growing(ctx, []size{{1000, one}, {5000, one}})
+	return b.growing(ctx, []size{{b.sized(1000, 200), one}, {b.sized(5000, 400), one}})
 }
 
 // growing measures the controller at each size.

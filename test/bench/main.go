@@ -40,6 +40,15 @@ func main() {
 type bench struct {
 	bin   string // folder with the product's commands
 	hello string // program
+	tiny  bool   // whether the parts only show that they work
+}
+
+// sized returns a number of pods, ports or samples: the one that is measured, or the tiny one.
+func (b *bench) sized(full, tiny int) int {
+	if b.tiny {
+		return tiny
+	}
+	return full
 }
 
 // parts returns the measurements. Each prints a table of its own.
@@ -70,10 +79,13 @@ func run(args []string) error {
 			return err
 		}
 	}
+	b := &bench{}
+	if len(args) > 0 && args[0] == "-tiny" {
+		b.tiny, args = true, args[1:]
+	}
 	if len(args) < 2 {
 		return errors.New("usage: bench [-against BASE] BIN HELLO [shim] [add] [learn] [boot] [migration] [controller] [policies] [enforce] [status] [trace] [pod] [latency]")
 	}
-	b := &bench{}
 	chosen, err := session.Choose(b.parts(), args[2:])
 	if err != nil {
 		return err
