@@ -47,7 +47,7 @@ func (s *system) burst(ctx context.Context, n int) error {
 		ratio:     times.Ratio(last.Sub(began), created),
 	}
 	if len(s.pods) == 0 {
-		r = r.against("≥ 300 pods/s", "300 pods/s")
+		r.goal = "≥ 300 pods/s"
 	}
 	s.table.add(r)
 	s.pods = append(s.pods, fresh...)

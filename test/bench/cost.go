@@ -40,11 +40,11 @@ func (s *system) cost(ctx context.Context) error {
 	r := row{figure: fmt.Sprintf("CPU for a pod deleted and created, %d ports", len(s.pods)), got: fmt.Sprintf("%.2f ms", each)}
 	if s.first.cost == 0 {
 		s.first.cost = each
-		s.table.add(r.against("", "5 ms at 1000"))
+		s.table.add(r)
 		return nil
 	}
 	r.yardstick, r.ratio = fmt.Sprintf("at the first size %.2f ms", s.first.cost), each/s.first.cost
-	s.table.add(r.against("ratio about 1", "8 ms at 3000"))
+	s.table.add(r.withGoal("ratio about 1"))
 	return nil
 }
 

@@ -55,15 +55,15 @@ func (s *system) latency(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	goal, upstream := "≤ 1.00 ms", "1.0–1.4 ms"
+	goal := "≤ 1.00 ms"
 	if at := s.first.announced; at > 0 {
-		goal, upstream = fmt.Sprintf("≤ 1.5 × %.2f ms", at), "2–3 ms"
+		goal = fmt.Sprintf("≤ 1.5 × %.2f ms", at)
 	} else {
 		s.first.announced = times.Milliseconds(announced.seen.Median())
 	}
 	at := fmt.Sprintf(", %d ports", len(s.pods))
 	s.table.add(
-		latency("annotation seen → port made"+at, announced.seen, "bare port made", insert).against(goal, upstream),
+		latency("annotation seen → port made"+at, announced.seen, "bare port made", insert).withGoal(goal),
 		latency("the same, but another annotation seen → bare port made"+at, floor, "bare port made", insert),
 		latency("annotation seen → address in the port"+at, leased.seen, "bare port changed", update),
 		latency("patch returned → port made"+at, announced.returned, "the patch itself", announced.call),

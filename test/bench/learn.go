@@ -61,8 +61,8 @@ func (b *bench) learnWith(ctx context.Context, guests int) (err error) {
 	}
 	t := table{title: "Guests that change their address: the Kubernetes API, one node, OVN, a DHCP server"}
 	t.add(
-		latency("ACK → address in the port", l.got, "bare port changed", l.bare).against("≤ 150 ms", ""),
-		latency("gratuitous ARP → address in the port", l.heard, "bare port changed", l.bare).against("≤ 150 ms", ""),
+		latency("ACK → address in the port", l.got, "bare port changed", l.bare).withGoal("≤ 150 ms"),
+		latency("gratuitous ARP → address in the port", l.heard, "bare port changed", l.bare).withGoal("≤ 150 ms"),
 	)
 	return t.print()
 }

@@ -98,9 +98,9 @@ func (b *bench) migrationIn(ctx context.Context, zones int, t *table) (err error
 	}
 	t.add(
 		latency(fmt.Sprintf("zones: %d, longest time without an answer to a ping", zones), ours.gaps, "on a Linux bridge", bridged.gaps).
-			against(goal("≤ 100 ms", ours.gaps, 100*time.Millisecond), ""),
+			withGoal(goal("≤ 100 ms", ours.gaps, 100*time.Millisecond)),
 		row{figure: fmt.Sprintf("zones: %d, pings of full size lost in each migration, of one every 10 ms", zones), got: list(ours.lost), yardstick: "on a Linux bridge " + list(bridged.lost)}.
-			against(goal("≤ 10", ours.lost, 10), ""),
+			withGoal(goal("≤ 10", ours.lost, 10)),
 	)
 	return nil
 }

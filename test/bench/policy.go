@@ -121,11 +121,9 @@ func (s *system) relabel(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	upstream := map[int]string{100: "7 ms", 1000: "21 ms", 3000: "58 ms"}[n]
-	ofCPU := map[int]string{1000: "26 ms", 3000: "77 ms"}[n]
 	s.table.add(
-		latency(fmt.Sprintf("pod's label seen → address set changed, %d pods", n), seen, "bare set changed", byHand).against("≤ 5 ms", upstream),
-		row{figure: fmt.Sprintf("CPU for a pod's label, %d pods", n), got: fmt.Sprintf("%.2f ms", times.Milliseconds(cpu)), goal: "flat", upstream: ofCPU},
+		latency(fmt.Sprintf("pod's label seen → address set changed, %d pods", n), seen, "bare set changed", byHand).withGoal("≤ 5 ms"),
+		row{figure: fmt.Sprintf("CPU for a pod's label, %d pods", n), got: fmt.Sprintf("%.2f ms", times.Milliseconds(cpu)), goal: "flat"},
 	)
 	return nil
 }

@@ -102,8 +102,7 @@ func (s *system) tellRestart(took, reading time.Duration, transactions int) erro
 	peak := row{figure: name("peak memory"), got: fmt.Sprintf("%d MiB", memory), goal: "≤ 120 MiB"}
 	used := row{figure: name("CPU"), got: fmt.Sprintf("%.2f s", cpu.Seconds())}
 	if len(s.pods) == 1000 {
-		inStep = inStep.against("≤ 0.5 s", "1.0 s")
-		wrote.upstream, peak.upstream = "1003", "250 MiB"
+		inStep.goal = "≤ 0.5 s"
 	}
 	s.table.add(inStep, wrote, peak, used)
 	return nil

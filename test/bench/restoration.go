@@ -34,6 +34,6 @@ func (s *system) restoration(ctx context.Context) error {
 		return err
 	}
 	r := latency(fmt.Sprintf("row removed by hand → there again, %d ports", len(s.pods)), restored, "bare port made", insert)
-	s.table.add(r.against("≤ 1000 ms", "not in 26 s"))
+	s.table.add(r.withGoal("≤ 1000 ms"))
 	return nil
 }

@@ -37,7 +37,7 @@ func (b *bench) shim(ctx context.Context) error {
 		}
 	}
 	t := table{title: "The CNI plugin"}
-	t.add(latency("VERSION", shim, "hello-world program", hello).against("ratio ≤ 3", ""))
+	t.add(latency("VERSION", shim, "hello-world program", hello).withGoal("ratio ≤ 3"))
 	size, err := os.Stat(plugin)
 	if err != nil {
 		return err

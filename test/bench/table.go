@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -21,9 +20,8 @@ type row struct {
 	// yardstick is what got is compared with; "" for nothing. ratio is got divided by it.
 	yardstick string
 	ratio     float64
-	// goal is the intended figure. upstream is OVN-Kubernetes' figure, measured on a machine of
-	// this kind at another time.
-	goal, upstream string
+	// goal is the intended figure.
+	goal string
 	// work is how long a fixed piece of work took meanwhile: see speed.
 	work time.Duration
 }
@@ -33,9 +31,9 @@ func latency(figure string, got times.Times, name string, yardstick times.Times)
 	return row{figure: figure, got: percentiles(got), yardstick: name + " " + percentiles(yardstick), ratio: times.Ratio(got.Median(), yardstick.Median())}
 }
 
-// against adds the goal and OVN-Kubernetes' figure.
-func (r row) against(goal, upstream string) row {
-	r.goal, r.upstream = goal, upstream
+// withGoal adds the goal.
+func (r row) withGoal(goal string) row {
+	r.goal = goal
 	return r
 }
 
@@ -97,7 +95,6 @@ func (t *table) print() error {
 			return fmt.Sprintf("%.2f", r.ratio)
 		}},
 		{"goal", func(r row) string { return r.goal }},
-		{"OVN-Kubernetes*", func(r row) string { return r.upstream }},
 	}
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(os.Stdout, "\n%s\n\n", t.title)
@@ -116,9 +113,6 @@ func (t *table) print() error {
 	}
 	for _, line := range lines {
 		fmt.Fprintln(w, strings.Join(line, "\t"))
-	}
-	if slices.ContainsFunc(t.rows, func(r row) bool { return r.upstream != "" }) {
-		fmt.Fprintln(w, "\n* measured at another time, on a machine of this kind with 2 processors")
 	}
 	return w.Flush()
 }

@@ -24,19 +24,18 @@ const (
 // bursts measures many leases at a time.
 func (b *bench) bursts(ctx context.Context) error {
 	for _, w := range []struct {
-		how       string
-		entrants  entrants
-		up        int // number of links that are up before
-		goal      string
-		ratio     float64
-		atMost    time.Duration
-		elsewhere string
+		how      string
+		entrants entrants
+		up       int // number of links that are up before
+		goal     string
+		ratio    float64
+		atMost   time.Duration
 	}{
-		{"links up, by call", b.byCall(), burstLeases, "≤ 1.2 × bare", 1.2, 0, "331 ms"},
-		{"links up, in one process", b.inProcess(), burstLeases, "≤ 1.2 × bare", 1.2, 0, "bare 139–235 ms"},
-		{"links down before, by call", b.byCall(), 0, "≤ 1 s", 0, time.Second, "3.2 s"},
+		{"links up, by call", b.byCall(), burstLeases, "≤ 1.2 × bare", 1.2, 0},
+		{"links up, in one process", b.inProcess(), burstLeases, "≤ 1.2 × bare", 1.2, 0},
+		{"links down before, by call", b.byCall(), 0, "≤ 1 s", 0, time.Second},
 	} {
-		r := row{figure: fmt.Sprintf("%d leases, %d at a time, %s", burstLeases, burstParallel, w.how), goal: w.goal, elsewhere: w.elsewhere}
+		r := row{figure: fmt.Sprintf("%d leases, %d at a time, %s", burstLeases, burstParallel, w.how), goal: w.goal}
 		progress("%s", r.figure)
 		took, err := b.contest(ctx, w.entrants, w.up, func(c client, t *times.Times) error {
 			began := time.Now()
@@ -67,14 +66,13 @@ func acquireAll(ctx context.Context, c client, pods []*pod) error {
 // single measures one lease at a time.
 func (b *bench) single(ctx context.Context) error {
 	for _, w := range []struct {
-		how       string
-		entrants  entrants
-		elsewhere string
+		how      string
+		entrants entrants
 	}{
-		{"by call", b.byCall(), "16 / 20 ms"},
-		{"in one process", b.inProcess(), "bare 1 ms"},
+		{"by call", b.byCall()},
+		{"in one process", b.inProcess()},
 	} {
-		r := row{figure: "one lease, p50 / p95, " + w.how, goal: "p50 ≤ 3 ms", elsewhere: w.elsewhere}
+		r := row{figure: "one lease, p50 / p95, " + w.how, goal: "p50 ≤ 3 ms"}
 		progress("%s, of %d leases", r.figure, singleLeases)
 		took, err := b.contest(ctx, w.entrants, singleLeases, func(c client, t *times.Times) error {
 			for _, p := range b.network.pods[:singleLeases] {

@@ -48,16 +48,16 @@ func (b *bench) held(ctx context.Context) error {
 		return float64(of(many[i])-of(few[i])) / (podCount - fewLeases)
 	}
 	for _, f := range []struct {
-		figure, unit    string
-		of              func(usage) int
-		goal, elsewhere string
-		most            float64
+		figure, unit string
+		of           func(usage) int
+		goal         string
+		most         float64
 	}{
-		{"OS threads", "", func(u usage) int { return u.threads }, "constant", "1", threadsConstant},
-		{"file descriptors", "", func(u usage) int { return u.descriptors }, "", "3", 0},
-		{"private memory", " KiB", func(u usage) int { return u.memory }, "≤ 8 KiB", "80 KB", 8},
+		{"OS threads", "", func(u usage) int { return u.threads }, "constant", threadsConstant},
+		{"file descriptors", "", func(u usage) int { return u.descriptors }, "", 0},
+		{"private memory", " KiB", func(u usage) int { return u.memory }, "≤ 8 KiB", 8},
 	} {
-		r := row{figure: fmt.Sprintf("%s for a lease (at %d, %d)", f.figure, fewLeases, podCount), goal: f.goal, elsewhere: f.elsewhere}
+		r := row{figure: fmt.Sprintf("%s for a lease (at %d, %d)", f.figure, fewLeases, podCount), goal: f.goal}
 		for i := range few {
 			r.got[i] = fmt.Sprintf("%.2f%s (%d, %d)", slope(i, f.of), f.unit, f.of(few[i]), f.of(many[i]))
 		}

@@ -59,7 +59,7 @@ func (b *bench) renewals(ctx context.Context) error {
 	}
 	mine := all[product]
 	b.table.add(row{
-		figure: "frames of a renewal", got: [contestants]string{mine.String(), all[1].String()}, goal: "2 and ARP", elsewhere: "7",
+		figure: "frames of a renewal", got: [contestants]string{mine.String(), all[1].String()}, goal: "2 and ARP",
 		met: mine.dhcp == 2*renewals && mine.other == 0,
 	})
 	return nil

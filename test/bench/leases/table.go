@@ -29,8 +29,6 @@ type row struct {
 	ratio  float64 // our figure divided by the bare socket's, in the middle round; 0 for none
 	goal   string  // "" for none
 	met    bool
-	// elsewhere is the other daemon's figure on another machine.
-	elsewhere string
 }
 
 // fill sets the figures of those that took part in a contest.
@@ -52,9 +50,9 @@ func (t *table) add(r row) { t.rows = append(t.rows, r) }
 
 func (t *table) print() error {
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(os.Stdout, "\nLeases, by the calls of the CNI plugin dhcp, or of the engine in the process that measures; %s. The goals are this project's own; elsewhere is another machine's figure for the other daemon, or for the bare socket where it says so.\n\n", t.note)
+	fmt.Fprintf(os.Stdout, "\nLeases, by the calls of the CNI plugin dhcp, or of the engine in the process that measures; %s.\n\n", t.note)
 	names := columns()
-	fmt.Fprintln(w, strings.Join(slices.Concat([]string{"figure"}, names[:], []string{"ours by bare, in the middle round", "goal", "met", "elsewhere"}), "\t"))
+	fmt.Fprintln(w, strings.Join(slices.Concat([]string{"figure"}, names[:], []string{"ours by bare, in the middle round", "goal", "met"}), "\t"))
 	for _, r := range t.rows {
 		by, met := "", ""
 		if r.ratio > 0 {
@@ -63,7 +61,7 @@ func (t *table) print() error {
 		if r.goal != "" {
 			met = map[bool]string{true: "yes", false: "no"}[r.met]
 		}
-		fmt.Fprintln(w, strings.Join(slices.Concat([]string{r.figure}, r.got[:], []string{by, r.goal, met, r.elsewhere}), "\t"))
+		fmt.Fprintln(w, strings.Join(slices.Concat([]string{r.figure}, r.got[:], []string{by, r.goal, met}), "\t"))
 	}
 	return w.Flush()
 }
