@@ -68,7 +68,7 @@ interop: ovnkube root packages ovn25 tools ## run beside your own binaries of OV
 	OVNKUBE="$$(realpath "$(OVNKUBE)")" go test -race -vet off -tags lab,interop -count 1 -timeout 30m -v ./test/interop
 
 ovnkube:
-	@test -d "$(OVNKUBE)" || { echo "OVNKUBE=\"$(OVNKUBE)\" is not a directory: run \"make interop OVNKUBE=DIR\" with OVN-Kubernetes' binaries in DIR" >&2; exit 1; }
+	@test -d "$(OVNKUBE)" || { echo "OVNKUBE=\"$(OVNKUBE)\" is not a directory: run \"make $(MAKECMDGOALS) OVNKUBE=DIR\" with OVN-Kubernetes' binaries in DIR" >&2; exit 1; }
 
 .PHONY: image
 image: ## build the container image for amd64 and arm64 into bin/image/, with its SBOM (IMAGE, ARCHES)
@@ -140,10 +140,13 @@ size: build
 		test $$size -lt $${limit#*:}000000 || exit; \
 	done
 
-.PHONY: bench bench-leases
-bench: root packages tools build $(if $(BASE),bench-base,bench-leases) ## measure, each figure beside a yardstick of the same run (PARTS=shim add pod controller latency ...; BASE=REVISION compares)
-	$(GO_BUILD) -o $(BIN)/bench/ ./test/bench ./test/bench/hello
-	@$(BIN)/bench/bench $(if $(BASE),-against $(BIN)/base) $(BIN) $(BIN)/bench/hello $(PARTS)
+.PHONY: bench bench-leases bench-programs
+bench: $(if $(OVNKUBE),ovnkube) root packages ovn25 tools bench-programs $(if $(BASE),bench-base) ## measure, each figure beside a yardstick of the same run (PARTS="add controller", SAVE=FILE, OVNKUBE=DIR, BASE=REVISION)
+	@$(BIN)/bench/bench -logs $(BIN)/bench/logs $(if $(SAVE),-save "$(SAVE)") $(if $(OVNKUBE),-ovnkube "$(OVNKUBE)") \
+		$(if $(BASE),-against $(BIN)/base) $(BIN) $(BIN)/bench/hello $(PARTS)
+
+bench-programs: build
+	$(GO_BUILD) -o $(BIN)/bench/ ./test/bench ./test/bench/hello ./test/bench/leases
 
 # The commands of another revision, which are built in a worktree of their own.
 .PHONY: bench-base
@@ -152,9 +155,8 @@ bench-base:
 	@tree=$$(mktemp -d) && trap 'git worktree remove --force '"$$tree" EXIT && git worktree add --quiet --detach "$$tree" $(BASE) && \
 	$(MAKE) --no-print-directory -C "$$tree" build BIN="$(abspath $(BIN))/base"
 
-bench-leases: root packages tools build ## measure the DHCP engine beside the CNI dhcp plugin's daemon
-	$(GO_BUILD) -o $(BIN)/bench/ ./test/bench/leases
-	@$(BIN)/bench/leases $(BIN)
+bench-leases: root packages tools bench-programs ## measure the DHCP engine beside the CNI dhcp plugin's daemon
+	@$(BIN)/bench/leases -logs $(BIN)/bench/logs $(BIN)
 
 .PHONY: vfio
 vfio: root packages qemu ## hand a virtual function of an emulated machine over, and print how long it takes

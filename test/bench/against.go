@@ -4,36 +4,29 @@
 package main
 
 import (
-	"bytes"
-	"encoding/json"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
-	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/figures"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/session"
 )
 
 // rounds is how often each of two builds is measured, by turns.
 const rounds = 7
 
-// figure is what a run prints of a row of a table.
-type figure struct {
-	Name, Got string
-	// Work is how long a fixed piece of work took meanwhile.
-	Work time.Duration
-}
-
 // number is the beginning of a figure.
-var number = regexp.MustCompile(`^[0-9.]+`)
+var number = regexp.MustCompile(`^[-+]?[0-9.]+`)
 
 // value returns the number, and what it would be on a machine on which the fixed piece of work takes a millisecond.
-func (f figure) value() (measured, even float64, err error) {
+func value(f figures.Figure) (measured, even float64, err error) {
 	measured, err = strconv.ParseFloat(number.FindString(f.Got), 64)
 	slowness := f.Work.Seconds() * 1000
 	switch {
@@ -53,49 +46,46 @@ type comparison struct {
 	measured, even map[string][2][]float64
 }
 
-// against measures parts with the builds in two folders, the older one first. It prints the
+// against measures parts with the older build in the folder base, and with b's. It prints the
 // medians of their figures side by side.
-func against(base, bin, hello string, parts []string) error {
+func (b *bench) against(s *session.Session, base string, parts []string) error {
 	if len(parts) == 0 {
 		return errors.New("to compare two builds, name the parts")
 	}
-	self, err := os.Executable()
-	if err != nil {
+	if _, err := session.Choose(b.parts(), parts); err != nil {
 		return err
 	}
-	builds := []string{base, bin}
+	ctx, stop := session.Interruptible()
+	defer stop()
+	var errs []error
 	for _, part := range parts {
-		c := comparison{measured: map[string][2][]float64{}, even: map[string][2][]float64{}}
-		for turn := range 2 * rounds {
-			which := (turn + turn/2) % 2 // the build that was first is second next time
-			progress("%s: measuring %s", part, builds[which])
-			cmd := exec.Command(self, "-json", builds[which], hello, part)
-			cmd.Stderr = os.Stderr
-			out, err := cmd.Output()
-			if err != nil {
-				return fmt.Errorf("%s with the commands in %s: %w\n%s", part, builds[which], err, out)
-			}
-			if err := c.add(which, out); err != nil {
-				return err
-			}
+		errs = append(errs, b.compareBuilds(ctx, s, base, part))
+	}
+	return errors.Join(errs...)
+}
+
+func (b *bench) compareBuilds(ctx context.Context, s *session.Session, base, part string) error {
+	builds := []string{base, b.bin}
+	c := comparison{measured: map[string][2][]float64{}, even: map[string][2][]float64{}}
+	for turn := range 2 * rounds {
+		which := (turn + turn/2) % 2 // the build that was first is second next time
+		progress("%s: measuring %s", part, builds[which])
+		args := []string{"-speed", fmt.Sprintf("-tiny=%t", s.Tiny), "-limit", s.Limit.String(), builds[which], b.hello}
+		result := s.Measure(ctx, part, args, io.Discard)
+		if result.Failure != "" {
+			return fmt.Errorf("with the commands in %s, %s", builds[which], session.Explain(result))
 		}
-		if err := c.print(part); err != nil {
+		if err := c.add(which, result.Figures); err != nil {
 			return err
 		}
 	}
-	return nil
+	return c.print(part)
 }
 
-// add reads the figures that a run has printed.
-func (c *comparison) add(which int, printed []byte) error {
-	for from := json.NewDecoder(bytes.NewReader(printed)); ; {
-		var f figure
-		if err := from.Decode(&f); err == io.EOF {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		measured, even, err := f.value()
+// add adds the figures of a run.
+func (c *comparison) add(which int, all []figures.Figure) error {
+	for _, f := range all {
+		measured, even, err := value(f)
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.Name, err)
 		}
@@ -105,6 +95,7 @@ func (c *comparison) add(which int, printed []byte) error {
 		put(c.measured, f.Name, which, measured)
 		put(c.even, f.Name, which, even)
 	}
+	return nil
 }
 
 func put(to map[string][2][]float64, name string, which int, value float64) {

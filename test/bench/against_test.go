@@ -6,6 +6,8 @@ package main
 import (
 	"testing"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/figures"
 )
 
 // TestFigure checks that times and rates are compared as on a machine of even speed, and nothing else is.
@@ -20,12 +22,12 @@ func TestFigure(t *testing.T) {
 		"53 ms, CPU 40 ms":  {53, 26.5},
 		"4 writes, 8 bytes": {4, 4},
 	} {
-		measured, even, err := figure{Name: "x", Got: got, Work: 2 * time.Millisecond}.value()
+		measured, even, err := value(figures.Figure{Name: "x", Got: got, Work: 2 * time.Millisecond})
 		if err != nil || measured != want[0] || even != want[1] {
 			t.Errorf("%s: %v, %v, error %v, want %v", got, measured, even, err, want)
 		}
 	}
-	if _, _, err := (figure{Name: "x", Got: "none"}).value(); err == nil {
+	if _, _, err := value(figures.Figure{Name: "x", Got: "none"}); err == nil {
 		t.Error("a text without a number was accepted")
 	}
 }

@@ -15,9 +15,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// bootGuests is how many guests are started on each network.
-const bootGuests = 15
-
 // boot measures how long a guest's DHCP client takes to get an address, if OVN answers it and
 // if the site's DHCP server does.
 func (b *bench) boot(ctx context.Context) (err error) {
@@ -36,9 +33,10 @@ func (b *bench) boot(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	progress("%d guests on each of two networks", bootGuests)
+	guests := b.sized(15, 1)
+	progress("%d guests on each of two networks", guests)
 	var byServer, byOVN times.Times
-	for i := range bootGuests {
+	for i := range guests {
 		for on, took := range map[*learning]*times.Times{asking: &byServer, answered: &byOVN} {
 			t, err := on.start(ctx, fmt.Sprint(on.network.Name, i))
 			if err != nil {

@@ -48,13 +48,17 @@ type size struct {
 // controller measures the controller on one network that grows.
 func (b *bench) controller(ctx context.Context) error {
 	all := []func(*system, context.Context) error{(*system).latency, (*system).cost, (*system).restart, (*system).restoration}
-	return b.growing(ctx, []size{{1000, all}, {3000, []func(*system, context.Context) error{(*system).cost}}, {5000, all}})
+	return b.growing(ctx, []size{
+		{b.sized(1000, 5), all},
+		{b.sized(3000, 10), []func(*system, context.Context) error{(*system).cost}},
+		{b.sized(5000, 15), all},
+	})
 }
 
 // latency measures only how long single changes take.
 func (b *bench) latency(ctx context.Context) error {
 	one := []func(*system, context.Context) error{(*system).latency}
-	return b.growing(ctx, []size{{b.sized(1000, 200), one}, {b.sized(5000, 400), one}})
+	return b.growing(ctx, []size{{b.sized(1000, 5), one}, {b.sized(5000, 10), one}})
 }
 
 // growing measures the controller at each size.
@@ -92,6 +96,9 @@ func (b *bench) growing(ctx context.Context, sizes []size) (err error) {
 	}
 	return s.table.print()
 }
+
+// samples returns the pods for a measurement that takes at most so many.
+func (s *system) samples(most int) []attachment { return s.pods[:min(most, len(s.pods))] }
 
 // start starts the controller. If that fails, running stays as it was.
 func (s *system) start() error {

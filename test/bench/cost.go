@@ -10,19 +10,20 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 )
 
-// costSamples is how many pods are deleted and created again.
+// float64(len(samples)) is how many pods are deleted and created again.
 const costSamples = 200
 
 // cost measures the processor time that the controller takes for a pod that is
 // deleted and created.
 func (s *system) cost(ctx context.Context) error {
 	progress("controller: processor time at %d ports", len(s.pods))
+	samples := s.samples(costSamples)
 	before, err := s.running.cpu()
 	if err != nil {
 		return err
 	}
 	err = s.guarded(ctx, func(ctx context.Context) error {
-		for _, a := range s.pods[:costSamples] {
+		for _, a := range samples {
 			if err := s.recreate(ctx, a); err != nil {
 				return err
 			}
@@ -36,7 +37,7 @@ func (s *system) cost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	each := times.Milliseconds(after-before) / costSamples
+	each := times.Milliseconds(after-before) / float64(len(samples))
 	r := row{figure: fmt.Sprintf("CPU for a pod deleted and created, %d ports", len(s.pods)), got: fmt.Sprintf("%.2f ms", each)}
 	if s.first.cost == 0 {
 		s.first.cost = each

@@ -26,8 +26,6 @@ import (
 )
 
 const (
-	// enforcements is how often the address is changed by the controller, and then by hand.
-	enforcements = 20
 	// pace is the time between packets, and so the precision of the figures.
 	pace = time.Millisecond
 	// silence is the time without a packet from an address after which no more are expected.
@@ -44,6 +42,8 @@ type enforcement struct {
 	nb        *northbound
 	web, peer *end
 	arrivals  *arrivals
+	// samples is how often the address is changed by the controller, and then by hand.
+	samples int
 }
 
 // end is a pod's interface.
@@ -70,7 +70,7 @@ func (b *bench) enforce(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, nb.close()) }()
-	e := &enforcement{installation: s, cluster: &cluster{plane: s.plane, client: client, api: client.CoreV1().Pods(namespace)}, nb: nb}
+	e := &enforcement{installation: s, cluster: &cluster{plane: s.plane, client: client, api: client.CoreV1().Pods(namespace)}, nb: nb, samples: b.sized(20, 1)}
 	defer func() { err = errors.Join(err, e.close()) }()
 	t := table{title: "Policies in the datapath: the Kubernetes API, two nodes, OVN; packets every " + pace.String()}
 	if err := e.measure(ctx, &t); err != nil {
@@ -105,7 +105,7 @@ func (e *enforcement) measure(ctx context.Context, t *table) (err error) {
 		return err
 	}
 	return e.sending(ctx, func(ctx context.Context) error {
-		progress("%d changes of an address, and as many by hand", enforcements)
+		progress("%d changes of an address, and as many by hand", e.samples)
 		var allowed, refused, allowedByHand, refusedByHand times.Times
 		if err := e.changes(ctx, e.annotate, &allowed, &refused); err != nil {
 			return err
@@ -206,7 +206,7 @@ func (e *enforcement) send(ctx context.Context) error {
 // changes changes the sender's address repeatedly. It records how long it takes until packets
 // from the new address arrive, and until those from the old one no longer do.
 func (e *enforcement) changes(ctx context.Context, change func(ctx context.Context, from, to netip.Addr) error, allowed, refused *times.Times) error {
-	for n := range enforcements + 1 {
+	for n := range e.samples + 1 {
 		from, to := e.host(n+1), e.host(n)
 		began := time.Now()
 		if err := change(ctx, from, to); err != nil {

@@ -38,7 +38,7 @@ func (s *system) latency(ctx context.Context) error {
 	var announced, leased latencies
 	var insert, update, floor times.Times
 	err := s.guarded(ctx, func(ctx context.Context) error {
-		for i := range latencySamples {
+		for i := range s.samples(latencySamples) {
 			a := attachmentOf(firstSample + len(s.pods) + i)
 			if err := s.follow(ctx, a, &announced, &leased); err != nil {
 				return err

@@ -24,11 +24,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-const (
-	// A guest's address may change six times a minute.
-	learnGuests  = 10
-	learnChanges = 5
-)
+// learnChanges is how often each guest changes its address, which it may do six times a minute.
+const learnChanges = 5
 
 // learning is an installation that learns its guests' addresses.
 type learning struct {
@@ -41,9 +38,7 @@ type learning struct {
 }
 
 // learn measures how long OVN's database takes to follow a guest.
-func (b *bench) learn(ctx context.Context) error { return b.learnWith(ctx, learnGuests) }
-
-func (b *bench) learnWith(ctx context.Context, guests int) (err error) {
+func (b *bench) learn(ctx context.Context) (err error) {
 	progress("starting etcd, kube-apiserver, OVN, a node and a DHCP server")
 	s, err := b.install(ctx, 1)
 	if err != nil {
@@ -56,7 +51,7 @@ func (b *bench) learnWith(ctx context.Context, guests int) (err error) {
 	}
 	defer func() { err = errors.Join(err, nb.close()) }()
 	l := &learning{installation: s, nb: nb, network: s.LAN()}
-	if err := l.measure(ctx, guests); err != nil {
+	if err := l.measure(ctx, b.sized(10, 1)); err != nil {
 		return fmt.Errorf("%w\n%s", err, s.Logs())
 	}
 	t := table{title: "Guests that change their address: the Kubernetes API, one node, OVN, a DHCP server"}

@@ -5,29 +5,22 @@
 // from the same run: what the same thing costs without the product. Only their ratio can be
 // compared between machines.
 //
-//	bench [-against BASE] BIN HELLO [PART...]
+//	bench [FLAG...] BIN HELLO [PART...]
 //
 // BIN is the folder with the product's commands. HELLO is the program of test/bench/hello, built
-// like them. The parts are shim, add, learn, boot, migration, controller, policies, enforce, status,
-// trace and pod; all if none is named. latency measures only the single changes of the part controller.
-// With BASE, the folder of another build, the named parts are measured with both builds in turns,
-// and printed side by side. Run it as root, in the module's root folder.
+// like them, and that of test/bench/leases is beside it. docs/performance.md describes the parts,
+// and "bench -h" the flags. Run it as root, in the module's root folder.
 package main
 
 import (
-	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
-	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/session"
 )
-
-// timeLimit limits all parts together. On two busy processors they take 11 minutes.
-const timeLimit = 30 * time.Minute
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
@@ -54,6 +47,7 @@ func (b *bench) sized(full, tiny int) int {
 // parts returns the measurements. Each prints a table of its own.
 func (b *bench) parts() []session.Part {
 	return []session.Part{
+		{Name: "leases", Measure: b.leases},
 		{Name: "shim", Measure: b.shim},
 		{Name: "add", Measure: b.add},
 		{Name: "learn", Measure: b.learn},
@@ -69,58 +63,34 @@ func (b *bench) parts() []session.Part {
 	}
 }
 
-func run(args []string) error {
-	if len(args) > 3 && args[0] == "-against" {
-		return against(args[1], args[2], args[3], args[4:])
+func run(args []string) (err error) {
+	b := &bench{}
+	s := &session.Session{Versions: b.versions}
+	flags := flag.NewFlagSet("bench", flag.ExitOnError)
+	s.AddFlags(flags)
+	base := flags.String("against", "", "measure the named parts by turns with the commands in this `folder` too, and compare")
+	timeWork := flags.Bool("speed", false, "time a fixed piece of work beside the measurements, as -against does")
+	flags.Parse(args) // exits with an error
+	if flags.NArg() < 2 {
+		return errors.New("usage: bench [FLAG...] BIN HELLO [PART...]; the parts are " + session.Names(b.parts()))
 	}
-	if len(args) > 0 && args[0] == "-json" {
-		asJSON, args = true, args[1:]
+	b.tiny = s.Tiny
+	if b.bin, err = filepath.Abs(flags.Arg(0)); err != nil {
+		return err
+	}
+	if b.hello, err = filepath.Abs(flags.Arg(1)); err != nil {
+		return err
+	}
+	names := flags.Args()[2:]
+	if *base != "" {
+		return b.against(s, *base, names)
+	}
+	if *timeWork {
 		if err := machine.start(); err != nil {
 			return err
 		}
 	}
-	b := &bench{}
-	if len(args) > 0 && args[0] == "-tiny" {
-		b.tiny, args = true, args[1:]
-	}
-	if len(args) < 2 {
-		return errors.New("usage: bench [-against BASE] BIN HELLO [shim] [add] [learn] [boot] [migration] [controller] [policies] [enforce] [status] [trace] [pod] [latency]")
-	}
-	chosen, err := session.Choose(b.parts(), args[2:])
-	if err != nil {
-		return err
-	}
-	ctx, stop, err := session.Start(timeLimit)
-	if err != nil {
-		return err
-	}
-	defer stop()
-	if b.bin, err = filepath.Abs(args[0]); err != nil {
-		return err
-	}
-	if b.hello, err = filepath.Abs(args[1]); err != nil {
-		return err
-	}
-	return b.run(ctx, chosen)
-}
-
-func (b *bench) run(ctx context.Context, chosen []session.Part) error {
-	load, err := os.ReadFile("/proc/loadavg")
-	if err != nil {
-		return err
-	}
-	if !asJSON {
-		fmt.Printf("%d processors, load average before: %s", runtime.NumCPU(), load)
-	}
-	for _, p := range chosen {
-		if err := p.Measure(ctx); err != nil {
-			if ctx.Err() != nil {
-				err = errors.Join(context.Cause(ctx), err)
-			}
-			return fmt.Errorf("%s: %w", p.Name, err)
-		}
-	}
-	return nil
+	return s.Run(b.parts(), names)
 }
 
 // program returns the path of one of the product's commands.

@@ -24,9 +24,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// migrations is how often a guest migrates, by turns there and back.
-const migrations = 10
-
 // place is a node of a site.
 type place struct {
 	*site.Site
@@ -39,6 +36,8 @@ type migrating struct {
 	network site.Network
 	machine *kubevirt.Machine
 	pods    []*corev1.Pod
+	// migrations is how often the guest migrates, by turns there and back.
+	migrations int
 }
 
 // traveler is a guest with a connection that stays open.
@@ -56,16 +55,17 @@ type traveler struct {
 // migration measures what a guest's connections miss while it migrates, with one northbound
 // database and with one for each zone.
 func (b *bench) migration(ctx context.Context) error {
+	migrations := b.sized(10, 1)
 	t := table{title: fmt.Sprintf("A guest that migrates %d times, under traffic: the Kubernetes API, two nodes, OVN, a DHCP server", migrations)}
 	for _, zones := range []int{1, 2} {
-		if err := b.migrationIn(ctx, zones, &t); err != nil {
+		if err := b.migrationIn(ctx, zones, migrations, &t); err != nil {
 			return err
 		}
 	}
 	return t.print()
 }
 
-func (b *bench) migrationIn(ctx context.Context, zones int, t *table) (err error) {
+func (b *bench) migrationIn(ctx context.Context, zones, migrations int, t *table) (err error) {
 	progress("starting etcd, kube-apiserver, OVN, two nodes and a DHCP server; zones: %d", zones)
 	var s *installation
 	if zones == 1 {
@@ -77,7 +77,7 @@ func (b *bench) migrationIn(ctx context.Context, zones int, t *table) (err error
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Stop()) }()
-	m := &migrating{places: [2]place{{s.Site, 0}, {s.Site, 1}}, network: s.LAN(), machine: kubevirt.New("default", "vm", "lan")}
+	m := &migrating{places: [2]place{{s.Site, 0}, {s.Site, 1}}, network: s.LAN(), machine: kubevirt.New("default", "vm", "lan"), migrations: migrations}
 	if zones == 2 {
 		other, err := site.Start(ctx, site.Options{Bin: b.bin, AnyVersion: true, Beside: s.Site, ControllerArgs: []string{"--zone", "b"}})
 		if err != nil {
@@ -127,7 +127,7 @@ func (m *migrating) measure(ctx context.Context) (ours, bridged *traveler, err e
 	if err := m.places[0].PutNetwork(m.network); err != nil {
 		return nil, nil, err
 	}
-	progress("%d migrations by OVN, and as many on a Linux bridge", migrations)
+	progress("%d migrations by OVN, and as many on a Linux bridge", m.migrations)
 	first, mac, err := m.pod(ctx, 0)
 	if err != nil {
 		return nil, nil, err
@@ -141,7 +141,7 @@ func (m *migrating) measure(ctx context.Context) (ours, bridged *traveler, err e
 	if bridged, err = m.guest(ctx, "host0", podnet.DeriveMAC("bench", "bridge", "", "")); err != nil {
 		return nil, nil, err
 	}
-	for i := range migrations {
+	for i := range m.migrations {
 		target, _, err := m.pod(ctx, i+1)
 		if err != nil {
 			return nil, nil, err
@@ -159,7 +159,7 @@ func (m *migrating) measure(ctx context.Context) (ours, bridged *traveler, err e
 		if err := bridged.migrate(ctx, bridged.lab, host); err != nil {
 			return nil, nil, err
 		}
-		if i == migrations/2 {
+		if i == m.migrations/2 {
 			if err := ours.renew(ctx); err != nil {
 				return nil, nil, err
 			}

@@ -16,21 +16,24 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-const (
-	// countedPods is the number of pods by which a count is divided.
-	countedPods = 20
-	// renewAfter is the time after which a lease is renewed, in seconds. All ADDs are over by then.
-	renewAfter = 30
-	// calm is how long to wait after a call until everything that follows from it is done.
-	calm = 2 * time.Second
-)
+// counting is the size of a count.
+type counting struct {
+	// pods is the number of pods by which a count is divided.
+	pods int
+	// renewAfter is the time after which a lease is renewed. All ADDs are over by then.
+	renewAfter time.Duration
+}
+
+// calm is how long to wait after a call until everything that follows from it is done.
+const calm = 2 * time.Second
 
 // onePod counts what a healthy pod costs: frames, writes and memory.
 func (b *bench) onePod(ctx context.Context) (err error) {
+	n := counting{pods: b.sized(20, 1), renewAfter: time.Duration(b.sized(30, 5)) * time.Second}
 	progress("starting OVN, a node and a DHCP server")
 	s, err := site.Start(ctx, site.Options{
 		Bin: b.bin, AnyVersion: true,
-		Lab: lab.Options{DNSMasqArgs: []string{fmt.Sprintf("--dhcp-option=option:T1,%d", renewAfter), "--dhcp-option=option:T2,100"}},
+		Lab: lab.Options{DNSMasqArgs: []string{fmt.Sprintf("--dhcp-option=option:T1,%.0f", n.renewAfter.Seconds()), "--dhcp-option=option:T2,100"}},
 	})
 	if err != nil {
 		return err
@@ -40,19 +43,19 @@ func (b *bench) onePod(ctx context.Context) (err error) {
 	if err := s.PutNetwork(c.network); err != nil {
 		return err
 	}
-	t := table{title: fmt.Sprintf("What one of %d pods costs: a directory of objects, one node, OVN, a DHCP server", countedPods)}
-	if err := c.count(ctx, &t); err != nil {
+	t := table{title: fmt.Sprintf("What one of %d pods costs: a directory of objects, one node, OVN, a DHCP server", n.pods)}
+	if err := c.count(ctx, n, &t); err != nil {
 		return fmt.Errorf("%w\n%s", err, s.Logs())
 	}
 	return t.print()
 }
 
-func (c *containers) count(ctx context.Context, t *table) error {
+func (c *containers) count(ctx context.Context, n counting, t *table) error {
 	// The first pod isn't counted, since it finds nothing ready.
 	if _, _, err := c.live(ctx, "first", 1, 1, nil); err != nil {
 		return err
 	}
-	pods, err := c.come("counted", countedPods)
+	pods, err := c.come("counted", n.pods)
 	if err != nil {
 		return err
 	}
@@ -70,10 +73,10 @@ func (c *containers) count(ctx context.Context, t *table) error {
 		do   func() error
 	}{
 		{"ADD and first packet", func() error { return c.attach(ctx, pods) }},
-		{"renewal", func() error { return errors.Join(sleep(ctx, renewAfter*time.Second), c.memory(t)) }},
+		{"renewal", func() error { return errors.Join(sleep(ctx, n.renewAfter), c.memory(n.pods, t)) }},
 		{"DEL", func() error { _, err := c.call(ctx, "DEL", pods, 1); return err }},
 	} {
-		progress("%d pods: %s", countedPods, phase.name)
+		progress("%d pods: %s", n.pods, phase.name)
 		if err := phase.do(); err != nil {
 			return err
 		}
@@ -82,7 +85,7 @@ func (c *containers) count(ctx context.Context, t *table) error {
 			return err
 		}
 		for i, counter := range all {
-			t.add(row{figure: phase.name + ": " + counter.name, got: fmt.Sprintf("%.2f", float64(now[i]-before[i])/countedPods)})
+			t.add(row{figure: phase.name + ": " + counter.name, got: fmt.Sprintf("%.2f", float64(now[i]-before[i])/float64(n.pods))})
 		}
 		before = now
 	}
@@ -103,13 +106,13 @@ func (c *containers) attach(ctx context.Context, pods []pod) error {
 }
 
 // memory adds the node daemon's memory with all the pods to the table.
-func (c *containers) memory(t *table) error {
+func (c *containers) memory(pods int, t *table) error {
 	pid, err := os.ReadFile(filepath.Join(c.Lab.Nodes[0].Dir, "node.pid"))
 	if err != nil {
 		return err
 	}
 	kib, err := memory(strings.TrimSpace(string(pid)), "RssAnon:") // without the program itself
-	t.add(row{figure: fmt.Sprintf("node daemon with %d pods: memory of its own", countedPods), got: fmt.Sprintf("%.1f MiB", float64(kib)/1024)})
+	t.add(row{figure: fmt.Sprintf("node daemon with %d pods: memory of its own", pods), got: fmt.Sprintf("%.1f MiB", float64(kib)/1024)})
 	return err
 }
 

@@ -31,7 +31,7 @@ const (
 	group  = "group"
 	groups = 20
 
-	// policySamples is the number of single changes.
+	// time.Duration(len(followed.seen)) is the number of single changes.
 	policySamples = 100
 )
 
@@ -48,11 +48,11 @@ func (b *bench) policies(ctx context.Context) error {
 		return func(s *system, ctx context.Context) error { return s.readdressUnder(ctx, n) }
 	}
 	return b.growing(ctx, []size{
-		{100, measures{(*system).relabel}},
-		{500, measures{many(20)}},
-		{1000, measures{(*system).relabel, (*system).relabelNamespace}},
-		{3000, measures{(*system).relabel}},
-		{5000, measures{many(200), (*system).restart}},
+		{b.sized(100, 4), measures{(*system).relabel}},
+		{b.sized(500, 6), measures{many(b.sized(20, 2))}},
+		{b.sized(1000, 8), measures{(*system).relabel, (*system).relabelNamespace}},
+		{b.sized(3000, 10), measures{(*system).relabel}},
+		{b.sized(5000, 12), measures{many(b.sized(200, 4)), (*system).restart}},
 	})
 }
 
@@ -90,7 +90,7 @@ func (s *system) relabel(ctx context.Context) error {
 	progress("policies: labels at %d pods", len(s.pods))
 	var seen, byHand times.Times
 	var cpu time.Duration
-	n := len(s.pods)
+	n, samples := len(s.pods), s.samples(policySamples)
 	err := s.guarded(ctx, func(ctx context.Context) error {
 		exists := map[string]any{"podSelector": map[string]any{"matchExpressions": []any{map[string]any{"key": out, "operator": "DoesNotExist"}}}}
 		if err := s.addPolicy(ctx, "all", map[string]any{}, exists); err != nil {
@@ -103,8 +103,8 @@ func (s *system) relabel(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		for i := range policySamples {
-			if err := s.leave(ctx, s.pods[i%n].pod, n, &seen); err != nil {
+		for _, a := range samples {
+			if err := s.leave(ctx, a.pod, n, &seen); err != nil {
 				return err
 			}
 		}
@@ -112,8 +112,8 @@ func (s *system) relabel(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		cpu = (after - before) / (2 * policySamples)
-		if byHand, err = s.nb.bareSet(ctx, n, policySamples); err != nil {
+		cpu = (after - before) / time.Duration(len(seen))
+		if byHand, err = s.nb.bareSet(ctx, n, len(samples)); err != nil {
 			return err
 		}
 		return s.removePolicy(ctx, "all", setOfAll)
@@ -244,15 +244,15 @@ func (s *system) readdressUnder(ctx context.Context, policies int) error {
 		if err != nil {
 			return err
 		}
-		for i := range policySamples {
+		for i := range s.samples(policySamples) {
 			a := &s.pods[i]
-			a.addr = fmt.Sprintf("10.201.%d.%d", len(s.pods)/100, i+1)
+			a.addr = fmt.Sprintf("10.201.%d.%d", policies, i+1)
 			if err := s.change(ctx, *a, a.leased(), a.pinned, &followed); err != nil {
 				return err
 			}
 		}
 		after, err := s.running.cpu()
-		cpu = (after - before) / policySamples
+		cpu = (after - before) / time.Duration(len(followed.seen))
 		return err
 	})
 	if err != nil {

@@ -18,7 +18,7 @@ func (s *system) restoration(ctx context.Context) error {
 	progress("controller: removed rows at %d ports", len(s.pods))
 	var restored, insert, update times.Times
 	err := s.guarded(ctx, func(ctx context.Context) error {
-		for _, a := range s.pods[:restorationSamples] {
+		for _, a := range s.samples(restorationSamples) {
 			took, err := s.nb.remove(ctx, a.port(), a.pinned)
 			if err != nil {
 				return err

@@ -15,15 +15,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 )
 
-// shimRuns is how often each program is started.
-const shimRuns = 300
-
 // shim measures what it costs to start the CNI plugin: its VERSION does nothing else.
 func (b *bench) shim(ctx context.Context) error {
-	progress("starting the shim and a hello-world program %d times each", shimRuns)
+	runs := b.sized(300, 3)
+	progress("starting the shim and a hello-world program %d times each", runs)
 	plugin := b.program("ovn-k8s-cni-overlay")
 	var shim, hello times.Times
-	for i := range shimRuns + 10 {
+	for i := range runs + 10 {
 		s, err := versionOf(exec.CommandContext(ctx, plugin))
 		if err != nil {
 			return err

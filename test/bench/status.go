@@ -35,7 +35,7 @@ func (b *bench) status(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, stop()) }()
 	t := &table{title: "status: the list of all attachments, from the Kubernetes API"}
 	made, least := 0, 0 // least is the peak memory for the fewest pods, in MiB
-	for _, pods := range []int{500, 5000} {
+	for _, pods := range []int{b.sized(500, 5), b.sized(5000, 10)} {
 		progress("status: %d pods", pods)
 		g, gctx := errgroup.WithContext(ctx)
 		g.SetLimit(16)
@@ -53,7 +53,7 @@ func (b *bench) status(ctx context.Context) (err error) {
 		}
 		var listing, reading times.Times
 		var memory int
-		for range 5 {
+		for range b.sized(5, 1) {
 			began := time.Now()
 			out, peak, err := watched(exec.CommandContext(ctx, b.program("ovn-dhcp-ipam"), "status", "-A", "--kubeconfig", c.kubeconfig))
 			if lines := bytes.Count(out, []byte("\n")); err != nil || lines != pods+1 {

@@ -4,13 +4,14 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/figures"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/session"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 )
 
@@ -22,6 +23,8 @@ type row struct {
 	ratio     float64
 	// goal is the intended figure.
 	goal string
+	// chart is a short label, with which test/bench/chart draws the ratio; "" for none.
+	chart string
 	// work is how long a fixed piece of work took meanwhile: see speed.
 	work time.Duration
 }
@@ -34,6 +37,12 @@ func latency(figure string, got times.Times, name string, yardstick times.Times)
 // withGoal adds the goal.
 func (r row) withGoal(goal string) row {
 	r.goal = goal
+	return r
+}
+
+// charted adds the label for the chart.
+func (r row) charted(label string) row {
+	r.chart = label
 	return r
 }
 
@@ -68,18 +77,15 @@ func (t *table) add(rows ...row) {
 	}
 }
 
-// asJSON makes tables print figures, for against.
-var asJSON bool
-
-// print prints the table without columns that no row uses.
+// print records the figures, and prints the table without columns that no row uses.
 func (t *table) print() error {
-	if asJSON {
-		for _, r := range t.rows {
-			if err := json.NewEncoder(os.Stdout).Encode(figure{r.figure, r.got, r.work}); err != nil {
-				return err
-			}
+	for _, r := range t.rows {
+		err := session.Record(figures.Figure{
+			Table: t.title, Name: r.figure, Got: r.got, Yardstick: r.yardstick, Ratio: r.ratio, Goal: r.goal, Chart: r.chart, Work: r.work,
+		})
+		if err != nil {
+			return err
 		}
-		return nil
 	}
 	columns := []struct {
 		head string
@@ -96,8 +102,10 @@ func (t *table) print() error {
 		}},
 		{"goal", func(r row) string { return r.goal }},
 	}
-	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(os.Stdout, "\n%s\n\n", t.title)
+	// One write, since parts may run side by side.
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(&text, "\n%s\n\n", t.title)
 	lines := make([][]string, len(t.rows)+1)
 	for _, c := range columns {
 		cells, used := []string{c.head}, false
@@ -114,5 +122,9 @@ func (t *table) print() error {
 	for _, line := range lines {
 		fmt.Fprintln(w, strings.Join(line, "\t"))
 	}
-	return w.Flush()
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	_, err := fmt.Print(text.String())
+	return err
 }

@@ -14,9 +14,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 )
 
-// traces is how often a pod is traced.
-const traces = 20
-
 // trace measures the command "trace" for a healthy pod. It asks the daemons by their sockets: without a
 // kubelet there is no exec in their pods.
 func (b *bench) trace(ctx context.Context) (err error) {
@@ -35,6 +32,7 @@ func (b *bench) trace(ctx context.Context) (err error) {
 		return err
 	}
 	node := s.Lab.Nodes[0]
+	traces := b.sized(20, 1)
 	var took times.Times
 	if _, _, err := c.live(ctx, "healthy", 1, 1, func(pods []pod) error {
 		progress("trace: %d traces", traces)

@@ -59,7 +59,7 @@ func (l *Lab) spawn(dir, name string, cmd *exec.Cmd) (*daemon, error) {
 
 // run starts the daemon's process.
 func (d *daemon) run(cmd *exec.Cmd) error {
-	log, err := os.OpenFile(d.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	log, err := openLog(d.log)
 	if err != nil {
 		return fmt.Errorf("open log: %w", err)
 	}

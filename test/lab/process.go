@@ -22,7 +22,7 @@ type Process struct {
 
 // StartProcess starts a command and appends its output to a file.
 func StartProcess(cmd *exec.Cmd, log string) (*Process, error) {
-	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	out, err := openLog(log)
 	if err != nil {
 		return nil, err
 	}

@@ -13,16 +13,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 )
 
-const (
-	// burstLeases leases are acquired, burstParallel at a time.
-	burstLeases   = 200
-	burstParallel = 16
-	// singleLeases are acquired one by one.
-	singleLeases = 100
-)
+// burstParallel is the number of leases that are acquired at a time.
+const burstParallel = 16
 
 // bursts measures many leases at a time.
 func (b *bench) bursts(ctx context.Context) error {
+	pods := b.network.pods
 	for _, w := range []struct {
 		how      string
 		entrants entrants
@@ -31,15 +27,15 @@ func (b *bench) bursts(ctx context.Context) error {
 		ratio    float64
 		atMost   time.Duration
 	}{
-		{"links up, by call", b.byCall(), burstLeases, "≤ 1.2 × bare", 1.2, 0},
-		{"links up, in one process", b.inProcess(), burstLeases, "≤ 1.2 × bare", 1.2, 0},
+		{"links up, by call", b.byCall(), len(pods), "≤ 1.2 × bare", 1.2, 0},
+		{"links up, in one process", b.inProcess(), len(pods), "≤ 1.2 × bare", 1.2, 0},
 		{"links down before, by call", b.byCall(), 0, "≤ 1 s", 0, time.Second},
 	} {
-		r := row{figure: fmt.Sprintf("%d leases, %d at a time, %s", burstLeases, burstParallel, w.how), goal: w.goal}
+		r := row{figure: fmt.Sprintf("%d leases, %d at a time, %s", len(pods), burstParallel, w.how), goal: w.goal}
 		progress("%s", r.figure)
 		took, err := b.contest(ctx, w.entrants, w.up, func(c client, t *times.Times) error {
 			began := time.Now()
-			err := acquireAll(ctx, c, b.network.pods[:burstLeases])
+			err := acquireAll(ctx, c, pods)
 			*t = append(*t, time.Since(began))
 			return err
 		})
@@ -65,6 +61,7 @@ func acquireAll(ctx context.Context, c client, pods []*pod) error {
 
 // single measures one lease at a time.
 func (b *bench) single(ctx context.Context) error {
+	pods := b.network.pods
 	for _, w := range []struct {
 		how      string
 		entrants entrants
@@ -73,9 +70,9 @@ func (b *bench) single(ctx context.Context) error {
 		{"in one process", b.inProcess()},
 	} {
 		r := row{figure: "one lease, p50 / p95, " + w.how, goal: "p50 ≤ 3 ms"}
-		progress("%s, of %d leases", r.figure, singleLeases)
-		took, err := b.contest(ctx, w.entrants, singleLeases, func(c client, t *times.Times) error {
-			for _, p := range b.network.pods[:singleLeases] {
+		progress("%s, of %d leases", r.figure, len(pods))
+		took, err := b.contest(ctx, w.entrants, len(pods), func(c client, t *times.Times) error {
+			for _, p := range pods {
 				began := time.Now()
 				if err := c.acquire(ctx, p); err != nil {
 					return err

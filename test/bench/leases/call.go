@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/rpc"
+	"os"
 	"os/exec"
 
 	"github.com/containernetworking/cni/pkg/skel"
@@ -28,7 +29,7 @@ func servedBare(self string) program {
 
 // serveBare answers calls on a socket until the process is killed.
 func serveBare(socket string) error {
-	pods, err := findPods(podCount)
+	pods, err := findPods()
 	if err != nil {
 		return err
 	}
@@ -67,9 +68,13 @@ func (s *bareService) Allocate(args *skel.CmdArgs, result *types100.Result) erro
 	return nil
 }
 
-// findPods finds pods that another process has made.
-func findPods(n int) (pods []*pod, err error) {
-	for i := range n {
+// findPods finds the pods that another process has made.
+func findPods() (pods []*pod, err error) {
+	made, err := os.ReadDir(netnsDir)
+	if err != nil {
+		return nil, err
+	}
+	for i := range made {
 		p := newPod(i)
 		space, err := netns.GetFromPath(p.netns)
 		if err != nil {

@@ -41,16 +41,16 @@ func (b *bench) inProcess() entrants {
 }
 
 // turns are the times of each contestant, by round.
-type turns [contestants][rounds]times.Times
+type turns [contestants][]times.Times
 
 // all returns a contestant's times of all rounds.
-func (t *turns) all(column int) times.Times { return slices.Concat(t[column][:]...) }
+func (t *turns) all(column int) times.Times { return slices.Concat(t[column]...) }
 
 // ratio returns the product's median divided by the bound's. It compares within each round,
 // whose turns follow each other at once, and returns the middle one of these ratios.
 func (t *turns) ratio() float64 {
 	var ratios []float64
-	for i := range rounds {
+	for i := range t[product] {
 		ratios = append(ratios, times.Ratio(t[product][i].Median(), t[bound][i].Median()))
 	}
 	slices.Sort(ratios)
@@ -60,7 +60,7 @@ func (t *turns) ratio() float64 {
 // contest makes the same measurement with all contestants, by turns. Before each, links is the
 // number of pods whose link is up.
 func (b *bench) contest(ctx context.Context, all entrants, links int, measure func(client, *times.Times) error) (took turns, err error) {
-	for round := range rounds {
+	for range b.sized(rounds, 1) {
 		for column, begin := range all {
 			if begin == nil {
 				continue
@@ -75,9 +75,11 @@ func (b *bench) contest(ctx context.Context, all entrants, links int, measure fu
 			if err != nil {
 				return took, err
 			}
-			if err := errors.Join(measure(c, &took[column][round]), c.close()); err != nil {
+			var turn times.Times
+			if err := errors.Join(measure(c, &turn), c.close()); err != nil {
 				return took, err
 			}
+			took[column] = append(took[column], turn)
 		}
 	}
 	return took, nil

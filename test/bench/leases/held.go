@@ -13,10 +13,6 @@ import (
 )
 
 const (
-	// podCount is the larger number of held leases.
-	podCount  = 500
-	fewLeases = 100
-	heldRuns  = 3
 	// threadsConstant is the growth per lease that still counts as constant. A runtime keeps as
 	// many idle threads as there once were concurrent system calls.
 	threadsConstant = 0.05
@@ -30,22 +26,23 @@ const (
 // the one with the median growth counts.
 func (b *bench) held(ctx context.Context) error {
 	var few, many [2]usage
+	fewLeases, manyLeases := b.fewLeases(), len(b.network.pods)
 	for column, p := range []program{b.ours, b.upstream} {
-		progress("%s: %d leases held, and then %d", columns()[column], fewLeases, podCount)
-		var runs [heldRuns][2]usage
+		progress("%s: %d leases held, and then %d", columns()[column], fewLeases, manyLeases)
+		runs := make([][2]usage, b.sized(3, 1))
 		for i := range runs {
 			var err error
 			if runs[i][0], runs[i][1], err = b.holdAnew(ctx, p); err != nil {
 				return err
 			}
 		}
-		slices.SortFunc(runs[:], func(a, b [2]usage) int {
+		slices.SortFunc(runs, func(a, b [2]usage) int {
 			return cmp.Compare(a[1].memory-a[0].memory, b[1].memory-b[0].memory)
 		})
-		few[column], many[column] = runs[heldRuns/2][0], runs[heldRuns/2][1]
+		few[column], many[column] = runs[len(runs)/2][0], runs[len(runs)/2][1]
 	}
 	slope := func(i int, of func(usage) int) float64 {
-		return float64(of(many[i])-of(few[i])) / (podCount - fewLeases)
+		return float64(of(many[i])-of(few[i])) / float64(manyLeases-fewLeases)
 	}
 	for _, f := range []struct {
 		figure, unit string
@@ -57,7 +54,7 @@ func (b *bench) held(ctx context.Context) error {
 		{"file descriptors", "", func(u usage) int { return u.descriptors }, "", 0},
 		{"private memory", " KiB", func(u usage) int { return u.memory }, "≤ 8 KiB", 8},
 	} {
-		r := row{figure: fmt.Sprintf("%s for a lease (at %d, %d)", f.figure, fewLeases, podCount), goal: f.goal}
+		r := row{figure: fmt.Sprintf("%s for a lease (at %d, %d)", f.figure, fewLeases, manyLeases), goal: f.goal}
 		for i := range few {
 			r.got[i] = fmt.Sprintf("%.2f%s (%d, %d)", slope(i, f.of), f.unit, f.of(few[i]), f.of(many[i]))
 		}
@@ -67,9 +64,12 @@ func (b *bench) held(ctx context.Context) error {
 	return nil
 }
 
+// fewLeases returns the smaller number of held leases.
+func (b *bench) fewLeases() int { return len(b.network.pods) / 5 }
+
 // holdAnew has a new daemon hold leases.
 func (b *bench) holdAnew(ctx context.Context, p program) (few, many usage, err error) {
-	if err := b.network.setLinks(ctx, podCount); err != nil {
+	if err := b.network.setLinks(ctx, len(b.network.pods)); err != nil {
 		return few, many, err
 	}
 	if err := b.server.restart(ctx); err != nil {
@@ -85,13 +85,13 @@ func (b *bench) holdAnew(ctx context.Context, p program) (few, many usage, err e
 
 // hold has a daemon get leases, and returns its usage with a few and with many.
 func (b *bench) hold(ctx context.Context, d *daemon) (few, many usage, err error) {
-	if err := acquireAll(ctx, d, b.network.pods[:fewLeases]); err != nil {
+	if err := acquireAll(ctx, d, b.network.pods[:b.fewLeases()]); err != nil {
 		return few, many, err
 	}
 	if few, err = d.settled(ctx); err != nil {
 		return few, many, err
 	}
-	if err := acquireAll(ctx, d, b.network.pods[fewLeases:]); err != nil {
+	if err := acquireAll(ctx, d, b.network.pods[b.fewLeases():]); err != nil {
 		return few, many, err
 	}
 	many, err = d.settled(ctx)

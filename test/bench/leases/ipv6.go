@@ -38,14 +38,13 @@ const (
 // ipv6 measures leases of IPv6 addresses. All are started at once, since each takes at least askingTime. That time
 // doesn't count: it is the same for all.
 func (b *bench) ipv6(ctx context.Context) error {
-	pods := b.network.pods[:burstLeases]
+	pods := b.network.pods
 	if err := serveIPv6(pods); err != nil {
 		return err
 	}
 	b.server.more = []string{"--dhcp-range=fd00:66::1:0,fd00:66::1:ffff,64,3600"}
-	defer func() { b.server.more = nil }()
 	r := row{
-		figure: fmt.Sprintf("%d leases by DHCPv6 at a time, without the %v in which others may object", burstLeases, askingTime),
+		figure: fmt.Sprintf("%d leases by DHCPv6 at a time, without the %v in which others may object", len(pods), askingTime),
 		goal:   "≤ 1.2 × bare",
 	}
 	progress("%s", r.figure)
@@ -57,7 +56,7 @@ func (b *bench) ipv6(ctx context.Context) error {
 		return engine6{c.(*engine)}, nil
 	}
 	all := entrants{engine, nil, func(context.Context) (client, error) { return &bare6{}, nil }}
-	took, err := b.contest(ctx, all, burstLeases, func(c client, t *times.Times) error {
+	took, err := b.contest(ctx, all, len(pods), func(c client, t *times.Times) error {
 		began := time.Now()
 		g, ctx := errgroup.WithContext(ctx)
 		for _, p := range pods {

@@ -10,26 +10,23 @@
 // messages. So the daemons are compared with the bare socket behind the same call. The product's
 // engine, the dhcp.Keeper of its daemon, is compared with the bare socket in one process.
 //
-//	leases BIN [PART...]
+//	leases [FLAG...] BIN [PART...]
 //
 // BIN is the folder with the product's commands. test/tools/build.sh builds the other daemon.
-// The parts are burst, single, held, renewal and ipv6; all if none is named.
+// The parts are burst, single, held, renewal and ipv6; all if none is named. "leases -h" lists the flags.
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/session"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 )
-
-// timeLimit limits the whole run.
-const timeLimit = 5 * time.Minute
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
@@ -38,40 +35,25 @@ func main() {
 	}
 }
 
-func run(args []string) (err error) {
+func run(args []string) error {
 	if len(args) == 2 && args[0] == bareCommand {
 		return serveBare(args[1])
 	}
-	if len(args) < 1 {
-		return errors.New("usage: leases BIN [burst] [single] [held] [renewal] [ipv6]")
+	var s session.Session
+	flags := flag.NewFlagSet("leases", flag.ExitOnError)
+	s.AddFlags(flags)
+	flags.Parse(args) // exits with an error
+	b := &bench{bin: flags.Arg(0), tiny: s.Tiny, table: &table{}}
+	if flags.NArg() < 1 {
+		return errors.New("usage: leases [FLAG...] BIN [PART...]; the parts are " + session.Names(b.parts()))
 	}
-	b := &bench{table: &table{}}
-	chosen, err := session.Choose(b.parts(), args[1:])
-	if err != nil {
-		return err
-	}
-	ctx, stop, err := session.Start(timeLimit)
-	if err != nil {
-		return err
-	}
-	defer stop()
-	if b.dir, err = newDisk(ctx); err != nil {
-		return err
-	}
-	if err := b.find(ctx, args[0]); err != nil {
-		return err
-	}
-	if err := b.measure(ctx, chosen); err != nil {
-		if ctx.Err() != nil {
-			err = errors.Join(context.Cause(ctx), err)
-		}
-		return err
-	}
-	return b.table.print()
+	return s.Run(b.parts(), flags.Args()[1:])
 }
 
 // bench has what every measurement needs.
 type bench struct {
+	bin                  string // folder with the product's commands
+	tiny                 bool   // whether the parts only show that they work
 	dir                  string // on a disk
 	ours, upstream, bare program
 	network              *network
@@ -79,9 +61,17 @@ type bench struct {
 	table                *table
 }
 
+// sized returns a number of pods or rounds: the one that is measured, or the tiny one.
+func (b *bench) sized(full, tiny int) int {
+	if b.tiny {
+		return tiny
+	}
+	return full
+}
+
 // find finds the programs to measure.
-func (b *bench) find(ctx context.Context, bin string) error {
-	bin, err := filepath.Abs(bin)
+func (b *bench) find(ctx context.Context) error {
+	bin, err := filepath.Abs(b.bin)
 	if err != nil {
 		return err
 	}
@@ -104,31 +94,38 @@ func (b *bench) find(ctx context.Context, bin string) error {
 	return fmt.Errorf("there is no dhcp in %s", tools)
 }
 
-// parts returns the measurements. Each adds its rows to the table.
+// parts returns the measurements. Each gets a lease for every pod of its network.
 func (b *bench) parts() []session.Part {
+	part := func(name string, pods int, measure func(context.Context) error) session.Part {
+		return session.Part{Name: name, Measure: func(ctx context.Context) error { return b.measure(ctx, pods, measure) }}
+	}
 	return []session.Part{
-		{Name: "burst", Measure: b.bursts},
-		{Name: "single", Measure: b.single},
-		{Name: "held", Measure: b.held},
-		{Name: "renewal", Measure: b.renewals},
-		{Name: "ipv6", Measure: b.ipv6},
+		part("burst", b.sized(200, 4), b.bursts),
+		part("single", b.sized(100, 2), b.single),
+		part("held", b.sized(500, 5), b.held),
+		part("renewal", 1, b.renewals),
+		part("ipv6", b.sized(200, 2), b.ipv6),
 	}
 }
 
-func (b *bench) measure(ctx context.Context, chosen []session.Part) (err error) {
+// measure makes a disk and a network, has a part add its rows to the table, and prints that.
+func (b *bench) measure(ctx context.Context, pods int, part func(context.Context) error) (err error) {
+	if b.dir, err = newDisk(ctx); err != nil {
+		return err
+	}
+	if err := b.find(ctx); err != nil {
+		return err
+	}
 	if err := b.disk(); err != nil {
 		return err
 	}
-	progress("making %d pods on a bridge", podCount)
-	if b.network, err = newNetwork(podCount); err != nil {
+	progress("making %d pods on a bridge", pods)
+	if b.network, err = newNetwork(pods); err != nil {
 		return err
 	}
 	b.server = &server{}
-	defer func() { err = errors.Join(err, b.server.stop()) }()
-	for _, p := range chosen {
-		if err := p.Measure(ctx); err != nil {
-			return fmt.Errorf("%s: %w", p.Name, err)
-		}
+	if err := errors.Join(part(ctx), b.server.stop()); err != nil {
+		return err
 	}
-	return nil
+	return b.table.print()
 }

@@ -25,7 +25,7 @@ const (
 	podDevice  = "eth0"
 	netnsDir   = "/run/netns"
 	// changeTime is how long links may take to go up or down.
-	changeTime = 10 * time.Second
+	changeTime = time.Minute
 )
 
 // network is a bridge in this network namespace, with all pods on it.

@@ -19,25 +19,26 @@ import (
 )
 
 const (
-	renewals = 3
 	// renewSeconds is T1. The lease itself is longer, since dnsmasq grants none below two minutes.
 	renewSeconds = 3
 	// lateTime is how long after a renewal a frame still counts as part of it. It is less than T1.
 	lateTime = 2 * time.Second
 	// renewTime limits the wait for a renewal.
-	renewTime = 3 * renewSeconds * time.Second
+	renewTime = time.Minute
 )
 
 // frames counts the frames on a pod's wire, in both directions.
-type frames struct{ dhcp, arp, other int }
+type frames struct{ renewals, dhcp, arp, other int }
 
 func (f frames) String() string {
-	return fmt.Sprintf("%.1f DHCP, %.1f ARP, %.1f other", float64(f.dhcp)/renewals, float64(f.arp)/renewals, float64(f.other)/renewals)
+	n := float64(f.renewals)
+	return fmt.Sprintf("%.1f DHCP, %.1f ARP, %.1f other", float64(f.dhcp)/n, float64(f.arp)/n, float64(f.other)/n)
 }
 
 // renewals counts the frames of renewals.
 func (b *bench) renewals(ctx context.Context) error {
 	var all [2]frames
+	renewals := b.sized(3, 1)
 	for column, p := range []program{b.ours, b.upstream} {
 		progress("%s: the frames of %d renewals", columns()[column], renewals)
 		if err := b.network.setLinks(ctx, 1); err != nil {
@@ -52,7 +53,7 @@ func (b *bench) renewals(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		all[column], err = b.watch(ctx, d, b.network.pods[0])
+		all[column], err = b.watch(ctx, d, b.network.pods[0], renewals)
 		if err := errors.Join(err, d.close()); err != nil {
 			return err
 		}
@@ -66,7 +67,7 @@ func (b *bench) renewals(ctx context.Context) error {
 }
 
 // watch has a pod use a lease, and counts the frames on its wire until some renewals are done.
-func (b *bench) watch(ctx context.Context, d *daemon, p *pod) (frames, error) {
+func (b *bench) watch(ctx context.Context, d *daemon, p *pod, renewals int) (frames, error) {
 	addr, err := d.allocate(ctx, p)
 	if err != nil {
 		return frames{}, err
@@ -83,7 +84,7 @@ func (b *bench) watch(ctx context.Context, d *daemon, p *pod) (frames, error) {
 		return frames{}, err
 	}
 	defer tap.Close()
-	var seen frames
+	seen := frames{renewals: renewals}
 	until := time.Now().Add(renewTime)
 	buf := make([]byte, 2048)
 	for answers := 0; ; {

@@ -15,7 +15,7 @@ import (
 )
 
 // startTime is how long a server or daemon may take until it listens.
-const startTime = 10 * time.Second
+const startTime = time.Minute
 
 // server is the network's dnsmasq. Its files are in memory, so that the disk doesn't slow it down.
 type server struct {

@@ -10,12 +10,15 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/figures"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/session"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 )
 
 // The contestants' columns.
 const (
 	product     = 0
+	stock       = 1
 	bound       = 2
 	contestants = 3
 )
@@ -48,9 +51,29 @@ type table struct {
 
 func (t *table) add(r row) { t.rows = append(t.rows, r) }
 
+// saved returns the row for a run's file.
+func (r row) saved(title string) figures.Figure {
+	var others []string
+	for _, column := range []int{bound, stock} {
+		if r.got[column] != "" {
+			others = append(others, columns()[column]+" "+r.got[column])
+		}
+	}
+	return figures.Figure{Table: title, Name: r.figure, Got: r.got[product], Yardstick: strings.Join(others, "; "), Ratio: r.ratio, Goal: r.goal}
+}
+
+// print records the figures, and prints them.
 func (t *table) print() error {
-	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(os.Stdout, "\nLeases, by the calls of the CNI plugin dhcp, or of the engine in the process that measures; %s.\n\n", t.note)
+	title := "Leases, by the calls of the CNI plugin dhcp, or of the engine in the process that measures; " + t.note
+	for _, r := range t.rows {
+		if err := session.Record(r.saved(title)); err != nil {
+			return err
+		}
+	}
+	// One write, since parts may run side by side.
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(&text, "\n%s\n\n", title)
 	names := columns()
 	fmt.Fprintln(w, strings.Join(slices.Concat([]string{"figure"}, names[:], []string{"ours by bare, in the middle round", "goal", "met"}), "\t"))
 	for _, r := range t.rows {
@@ -63,7 +86,11 @@ func (t *table) print() error {
 		}
 		fmt.Fprintln(w, strings.Join(slices.Concat([]string{r.figure}, r.got[:], []string{by, r.goal, met}), "\t"))
 	}
-	return w.Flush()
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	_, err := fmt.Print(text.String())
+	return err
 }
 
 // progress prints what is being measured.

@@ -7,14 +7,24 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Part is a part of a benchmark.
 type Part struct {
 	Name    string
 	Measure func(context.Context) error
-	// OnlyNamed leaves the part out unless it is named, since another part measures the same.
+	// OnlyNamed leaves the part out unless it is named.
 	OnlyNamed bool
+}
+
+// Names returns the parts' names as a list for people.
+func Names(parts []Part) string {
+	var names []string
+	for _, p := range parts {
+		names = append(names, p.Name)
+	}
+	return strings.Join(names, ", ")
 }
 
 // Choose returns the parts that are named, in the order of the names. Without any names it
@@ -32,7 +42,7 @@ func Choose(parts []Part, names []string) ([]Part, error) {
 	for _, name := range names {
 		i := slices.IndexFunc(parts, func(p Part) bool { return p.Name == name })
 		if i < 0 {
-			return nil, fmt.Errorf("there is no part %q", name)
+			return nil, fmt.Errorf("there is no part %q; the parts are %s", name, Names(parts))
 		}
 		chosen = append(chosen, parts[i])
 	}

@@ -30,8 +30,8 @@ func TestChoose(t *testing.T) {
 }
 
 func TestChooseUnknown(t *testing.T) {
-	chosen, err := Choose([]Part{{Name: "a"}}, []string{"a", "d"})
-	if err == nil || !strings.Contains(err.Error(), `"d"`) {
-		t.Errorf("chose %v with error %v, want one that has the name", chosen, err)
+	chosen, err := Choose([]Part{{Name: "a"}, {Name: "b", OnlyNamed: true}}, []string{"a", "d"})
+	if err == nil || !strings.Contains(err.Error(), `"d"; the parts are a, b`) {
+		t.Errorf("chose %v with error %v, want one that has the name and the parts", chosen, err)
 	}
 }
