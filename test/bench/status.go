@@ -56,8 +56,12 @@ func (b *bench) status(ctx context.Context) (err error) {
 		for range b.sized(5, 1) {
 			began := time.Now()
 			out, peak, err := watched(exec.CommandContext(ctx, b.program("ovn-dhcp-ipam"), "status", "-A", "--kubeconfig", c.kubeconfig))
-			if lines := bytes.Count(out, []byte("\n")); err != nil || lines != pods+1 {
-				return fmt.Errorf("status prints %d lines for %d pods: %w: %.200s", lines, pods, err, out)
+			if err != nil {
+				return fmt.Errorf("status: %w\n%s", err, out)
+			}
+			// There is also a line which says that the daemons' pods are missing.
+			if listed := bytes.Count(out, []byte("\n"+namespace+" ")); listed != pods {
+				return fmt.Errorf("status lists %d of %d pods:\n%s", listed, pods, out)
 			}
 			listing, memory = append(listing, time.Since(began)), max(memory, peak)
 			began = time.Now()
