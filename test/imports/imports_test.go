@@ -82,7 +82,7 @@ var allowed = map[string][]string{
 	"internal/selection":      {"podnet", "internal/spelling"},
 	"internal/store":          {"internal/keylock"},
 	"test":                    {"test/image", "test/lab", "test/site", "test/kube", "test/kubevirt", "test/kubelet"},
-	"test/bench":              {"test/bench/figures", "test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "test/kubevirt", "dhcp", "podnet"}, // it acts as a guest
+	"test/bench":              {"test/bench/figures", "test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "test/kubevirt", "test/ovnkube", "dhcp", "podnet"}, // it acts as a guest
 	"test/vfio":               {"test/vfio/card"},
 	"cmd/ovn-k8s-cni-overlay": {"cniserver/wire"},
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/ovnkube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -33,25 +34,18 @@ type cluster struct {
 	api        *kube.ControlPlane
 	admin      string // kubeconfig
 	bin        string
-	ovnkubeDir string
+	build      ovnkube.Build
+	theirs     *ovnkube.Installation
 	processes  map[string]*lab.Process // of OVN-Kubernetes
 	controller int                     // number of our controller in the site
 }
 
 // newCluster returns a cluster in which neither side runs yet.
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, bin: t.TempDir(), ovnkubeDir: os.Getenv("OVNKUBE"), processes: map[string]*lab.Process{}}
-	for _, name := range []string{"ovnkube", "ovnkube-identity", "crds"} {
-		if _, err := os.Stat(filepath.Join(c.ovnkubeDir, name)); err != nil {
-			t.Fatalf("OVNKUBE=%q: %v; docs/ovn-kubernetes.md says what the directory must have", c.ovnkubeDir, err)
-		}
-	}
-	ovn := filepath.Join(c.ovnkubeDir, "ovn")
-	if _, err := os.Stat(ovn); err != nil {
-		t.Logf("%v: using OVN 25.03, which may be too old for this ovnkube", err)
-		ovn, err = lab.OVN25()
-		c.must(err)
-	}
+	c := &cluster{t: t, bin: t.TempDir(), build: ovnkube.Build(os.Getenv("OVNKUBE")), processes: map[string]*lab.Process{}}
+	c.must(c.build.Check("ovnkube-identity"))
+	ovn, err := c.build.OVN()
+	c.must(err)
 	tools, err := kube.Tools(t.Context())
 	c.must(err)
 	t.Setenv("PATH", tools+":"+os.Getenv("PATH"))
