@@ -1,0 +1,50 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package main
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/figures"
+)
+
+// TestEveryPart runs each part at its tiny size, and doesn't judge its times.
+func TestEveryPart(t *testing.T) {
+	t.Chdir("../..")
+	bin := t.TempDir()
+	// "make test" compiles the packages with these flags anyway, for "make size".
+	if out, err := exec.CommandContext(t.Context(), "make", "bench-programs", "BIN="+bin).CombinedOutput(); err != nil {
+		t.Fatalf("build: %v\n%s", err, out)
+	}
+	saved := filepath.Join(bin, "figures.json")
+	args := []string{"-tiny", "-parallel", "4", "-limit", "8m", "-save", saved, bin, filepath.Join(bin, "bench/hello")}
+	parts := new(bench).parts()
+	for _, p := range parts {
+		args = append(args, p.Name)
+	}
+	out, err := exec.CommandContext(t.Context(), filepath.Join(bin, "bench/bench"), args...).CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil {
+		t.Errorf("bench: %v", err)
+	}
+	run, err := figures.Load(saved)
+	if err != nil || len(run.Parts) != len(parts) {
+		t.Fatalf("%d of %d parts are saved, error %v", len(run.Parts), len(parts), err)
+	}
+	for _, p := range run.Parts {
+		if len(p.Figures) == 0 {
+			t.Errorf("%s has no figures", p.Name)
+		}
+		for _, f := range p.Figures {
+			if !strings.ContainsAny(f.Got, "0123456789") || !strings.Contains(string(out), f.Name) {
+				t.Errorf("%s: this figure has no number, or wasn't printed: %+v", p.Name, f)
+			}
+		}
+	}
+}
