@@ -74,27 +74,31 @@ func (b *bench) growing(ctx context.Context, sizes []size) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
-	nb, err := dialNorthbound(ctx, l.NB)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, nb.close()) }()
 	s := &system{
-		cluster: c, nb: nb, log: filepath.Join(l.Dir, "controller.log"),
+		cluster: c, log: filepath.Join(l.Dir, "controller.log"),
 		command: func() *exec.Cmd {
 			return exec.Command(b.program("ovn-dhcp-ipam"), "controller", "--nb", l.NB,
 				"--kubeconfig", c.kubeconfig, "--leader-elect-resource-namespace", namespace)
 		},
 		table: table{title: "The controller: pods of the Kubernetes API on one network, a northbound database without ovn-northd"},
 	}
+	if err := s.measure(ctx, l.NB, sizes); err != nil {
+		return err
+	}
+	return s.table.print()
+}
+
+// measure runs the controller, and fills the table at each size.
+func (s *system) measure(ctx context.Context, endpoint string, sizes []size) (err error) {
+	if s.nb, err = dialNorthbound(ctx, endpoint); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.nb.close()) }()
 	if err := s.start(); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.running.stop()) }()
-	if err := s.grown(ctx, sizes); err != nil {
-		return err
-	}
-	return s.table.print()
+	return s.grown(ctx, sizes)
 }
 
 // samples returns the pods for a measurement that takes at most so many.

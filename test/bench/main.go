@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/session"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/ovnkube"
 )
 
 func main() {
@@ -34,6 +35,8 @@ type bench struct {
 	bin   string // folder with the product's commands
 	hello string // program
 	tiny  bool   // whether the parts only show that they work
+	// ovnkube is the build of OVN-Kubernetes that is measured too; "" for none.
+	ovnkube ovnkube.Build
 }
 
 // sized returns a number of pods, ports or samples: the one that is measured, or the tiny one.
@@ -59,6 +62,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "status", Measure: b.status},
 		{Name: "trace", Measure: b.trace},
 		{Name: "pod", Measure: b.onePod},
+		{Name: "ovnkube", Measure: b.besideOVNKube, OnlyNamed: b.ovnkube == ""},
 		{Name: "latency", Measure: b.latency, OnlyNamed: true},
 	}
 }
@@ -70,6 +74,7 @@ func run(args []string) (err error) {
 	s.AddFlags(flags)
 	base := flags.String("against", "", "measure the named parts by turns with the commands in this `folder` too, and compare")
 	timeWork := flags.Bool("speed", false, "time a fixed piece of work beside the measurements, as -against does")
+	flags.Func("ovnkube", "also measure the build of OVN-Kubernetes in this `folder`", b.setOVNKube)
 	flags.Parse(args) // exits with an error
 	if flags.NArg() < 2 {
 		return errors.New("usage: bench [FLAG...] BIN HELLO [PART...]; the parts are " + session.Names(b.parts()))
@@ -91,6 +96,15 @@ func run(args []string) (err error) {
 		}
 	}
 	return s.Run(b.parts(), names)
+}
+
+func (b *bench) setOVNKube(folder string) error {
+	folder, err := filepath.Abs(folder)
+	if err != nil {
+		return err
+	}
+	b.ovnkube = ovnkube.Build(folder)
+	return b.ovnkube.Check()
 }
 
 // program returns the path of one of the product's commands.
