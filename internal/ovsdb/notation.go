@@ -4,66 +4,196 @@
 package ovsdb
 
 import (
+	"bytes"
 	"fmt"
+	"hash/maphash"
+	"strconv"
 
+	"github.com/go-json-experiment/json/jsontext"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 )
 
-// parseValue turns a <value> (RFC 7047, 5.1) that encoding/json has read into libovsdb's types.
-// libovsdb's Row.UnmarshalJSON panics at malformed values, and parses each nested one twice more.
-func parseValue(value any) (any, error) {
-	tagged, _ := value.([]any)
-	if len(tagged) != 2 {
-		return parseAtom(value)
-	}
-	elements, isList := tagged[1].([]any)
-	switch {
-	case isList && tagged[0] == "set":
-		return parseSet(elements)
-	case isList && tagged[0] == "map":
-		return parseMap(elements)
-	}
-	return parseAtom(value)
+// parser reads OVSDB's notation (RFC 7047, 5.1) into libovsdb's types, token by token. libovsdb's own
+// Row.UnmarshalJSON panics at malformed values, and parses each nested one twice more.
+type parser struct {
+	*jsontext.Decoder
+	recent *recentStrings // may be nil
 }
 
-func parseSet(elements []any) (libovsdb.OvsSet, error) {
-	for i, element := range elements {
-		atom, err := parseAtom(element)
+func newParser(text []byte, recent *recentStrings) parser {
+	return parser{jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowInvalidUTF8(true)), recent}
+}
+
+// recentStrings lets rows share the strings that most of them have, such as the keys of external_ids.
+type recentStrings struct {
+	seed   maphash.Seed
+	byHash [1024]string
+}
+
+func newRecentStrings() *recentStrings { return &recentStrings{seed: maphash.MakeSeed()} }
+
+func (r *recentStrings) get(text []byte) string {
+	if r == nil {
+		return string(text)
+	}
+	slot := &r.byHash[maphash.Bytes(r.seed, text)%uint64(len(r.byHash))]
+	if *slot != string(text) {
+		*slot = string(text)
+	}
+	return *slot
+}
+
+// expect reads a token of one kind.
+func (p parser) expect(kind jsontext.Kind) error {
+	token, err := p.ReadToken()
+	if err == nil && token.Kind() != kind {
+		return fmt.Errorf("%v stands in place of %v", token.Kind(), kind)
+	}
+	return err
+}
+
+// object calls member with the name of each member of an object. member has to read the value.
+func (p parser) object(member func(name string) error) error {
+	if err := p.expect('{'); err != nil {
+		return err
+	}
+	for p.PeekKind() != '}' {
+		name, err := p.string()
 		if err != nil {
-			return libovsdb.OvsSet{}, err
+			return err
 		}
-		elements[i] = atom
+		if err := member(name); err != nil {
+			return err
+		}
 	}
-	return libovsdb.OvsSet{GoSet: elements}, nil
+	return p.expect('}')
 }
 
-func parseMap(pairs []any) (libovsdb.OvsMap, error) {
-	parsed := libovsdb.OvsMap{GoMap: make(map[any]any, len(pairs))}
-	for _, element := range pairs {
-		pair, _ := element.([]any)
-		if len(pair) != 2 {
-			return parsed, fmt.Errorf("%v is not a pair", element)
+// array calls element to read each element of an array.
+func (p parser) array(element func() error) error {
+	if err := p.expect('['); err != nil {
+		return err
+	}
+	for p.PeekKind() != ']' {
+		if err := element(); err != nil {
+			return err
 		}
-		atoms, err := parseSet(pair)
+	}
+	return p.expect(']')
+}
+
+func (p parser) string() (string, error) {
+	quoted, err := p.ReadValue()
+	if err != nil {
+		return "", err
+	}
+	if quoted.Kind() != '"' {
+		return "", fmt.Errorf("%.100s is not a string", quoted)
+	}
+	if !bytes.ContainsRune(quoted, '\\') {
+		return p.recent.get(quoted[1 : len(quoted)-1]), nil
+	}
+	text, _ := jsontext.AppendUnquote(nil, quoted) // it only objects to invalid UTF-8, which it replaces
+	return p.recent.get(text), nil
+}
+
+// value reads a <value>.
+func (p parser) value() (any, error) {
+	if p.PeekKind() != '[' {
+		return p.scalar()
+	}
+	tag, err := p.tag()
+	if err != nil {
+		return nil, err
+	}
+	var value any
+	switch tag {
+	case "set":
+		value, err = p.set()
+	case "map":
+		value, err = p.pairs()
+	default:
+		value, err = p.uuid(tag)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return value, p.expect(']')
+}
+
+// atom reads an <atom>.
+func (p parser) atom() (any, error) {
+	if p.PeekKind() != '[' {
+		return p.scalar()
+	}
+	tag, err := p.tag()
+	if err != nil {
+		return nil, err
+	}
+	uuid, err := p.uuid(tag)
+	if err != nil {
+		return nil, err
+	}
+	return uuid, p.expect(']')
+}
+
+// tag reads the beginning of an array whose first element says what the second is.
+func (p parser) tag() (string, error) {
+	if err := p.expect('['); err != nil {
+		return "", err
+	}
+	return p.string()
+}
+
+func (p parser) scalar() (any, error) {
+	if p.PeekKind() == '"' {
+		return p.string()
+	}
+	text, err := p.ReadValue()
+	if err != nil {
+		return nil, err
+	}
+	switch text.Kind() {
+	case 't', 'f':
+		return text.Kind() == 't', nil
+	case '0':
+		return strconv.ParseFloat(string(text), 64)
+	}
+	return nil, fmt.Errorf("%.100s is not an atom", text)
+}
+
+func (p parser) uuid(tag string) (libovsdb.UUID, error) {
+	if tag != "uuid" {
+		return libovsdb.UUID{}, fmt.Errorf("a %.100q is not an atom", tag)
+	}
+	uuid, err := p.string()
+	return libovsdb.UUID{GoUUID: uuid}, err
+}
+
+func (p parser) set() (libovsdb.OvsSet, error) {
+	elements := []any{}
+	err := p.array(func() error {
+		element, err := p.atom()
+		elements = append(elements, element)
+		return err
+	})
+	return libovsdb.OvsSet{GoSet: elements}, err
+}
+
+func (p parser) pairs() (libovsdb.OvsMap, error) {
+	pairs := map[any]any{}
+	err := p.array(func() error {
+		if err := p.expect('['); err != nil {
+			return err
+		}
+		key, err := p.atom()
 		if err != nil {
-			return parsed, err
+			return err
 		}
-		parsed.GoMap[atoms.GoSet[0]] = atoms.GoSet[1]
-	}
-	return parsed, nil
-}
-
-func parseAtom(value any) (any, error) {
-	switch v := value.(type) {
-	case string, float64, bool:
-		return value, nil
-	case []any:
-		if len(v) != 2 || v[0] != "uuid" {
-			break
+		if pairs[key], err = p.atom(); err != nil {
+			return err
 		}
-		if uuid, ok := v[1].(string); ok {
-			return libovsdb.UUID{GoUUID: uuid}, nil
-		}
-	}
-	return nil, fmt.Errorf("%v is not an atom", value)
+		return p.expect(']')
+	})
+	return libovsdb.OvsMap{GoMap: pairs}, err
 }

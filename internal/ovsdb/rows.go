@@ -16,7 +16,8 @@ type rows struct {
 	mu        sync.RWMutex
 	tables    map[string]*table
 	followers []func(table string, before, after any)
-	changed   chan struct{} // closed and replaced at every change
+	changed   chan struct{}  // closed and replaced at every change
+	recent    *recentStrings // only for take
 }
 
 type table struct {
@@ -28,7 +29,9 @@ type table struct {
 	found map[string][]string // UUIDs by key
 }
 
-func newRows() *rows { return &rows{tables: map[string]*table{}, changed: make(chan struct{})} }
+func newRows() *rows {
+	return &rows{tables: map[string]*table{}, changed: make(chan struct{}), recent: newRecentStrings()}
+}
 
 // Copy is a copy of tables for callers that learn of changes other than by a Session.
 type Copy struct{ *rows }

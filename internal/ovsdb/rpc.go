@@ -13,6 +13,8 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // rpc speaks JSON-RPC 1.0 over one stream, as OVSDB servers do (RFC 7047, 4). The first error ends it.
@@ -35,11 +37,11 @@ type rpc struct {
 
 // message is any message from a server: a reply, a request or a notification.
 type message struct {
-	Method string          `json:"method"`
-	Params json.RawMessage `json:"params"`
-	ID     json.RawMessage `json:"id"`
-	Result json.RawMessage `json:"result"`
-	Error  json.RawMessage `json:"error"`
+	Method string
+	Params json.RawMessage
+	ID     json.RawMessage
+	Result json.RawMessage
+	Error  json.RawMessage
 }
 
 // newRPC starts an rpc on a stream. It runs until close or the first error.
@@ -123,20 +125,40 @@ func (r *rpc) write(stream io.Writer) error {
 
 // read returns when the stream ends or has an unexpected message.
 func (r *rpc) read(stream io.Reader) error {
-	for messages := json.NewDecoder(stream); ; {
-		var m message
-		err := messages.Decode(&m)
-		if err == nil {
-			err = r.take(m)
-		}
+	for messages := newMessageDecoder(stream); ; {
+		m, err := readMessage(messages)
 		if err != nil {
 			return fmt.Errorf("read from the server: %w", err)
 		}
 		if len(m.Result)+len(m.Params) > 1<<20 { // a decoder's buffer never shrinks
-			stream = io.MultiReader(messages.Buffered(), stream)
-			messages = json.NewDecoder(stream)
+			stream = io.MultiReader(bytes.NewReader(bytes.Clone(messages.UnreadBuffer())), stream)
+			messages = newMessageDecoder(stream)
+		}
+		if err := r.take(m); err != nil {
+			return fmt.Errorf("read from the server: %w", err)
 		}
 	}
+}
+
+func newMessageDecoder(stream io.Reader) *jsontext.Decoder {
+	return jsontext.NewDecoder(stream, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
+}
+
+func readMessage(from *jsontext.Decoder) (message, error) {
+	var m message
+	var method json.RawMessage
+	members := map[string]*json.RawMessage{"method": &method, "params": &m.Params, "id": &m.ID, "result": &m.Result, "error": &m.Error}
+	err := parser{from, nil}.object(func(name string) error {
+		value, err := from.ReadValue()
+		if member := members[name]; member != nil {
+			*member = bytes.Clone(value)
+		}
+		return err
+	})
+	if err == nil && method != nil {
+		err = json.Unmarshal(method, &m.Method)
+	}
+	return m, err
 }
 
 func (r *rpc) take(m message) error {

@@ -5,118 +5,128 @@ package ovsdb
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
+	"github.com/ovn-org/libovsdb/model"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 	"github.com/ovn-org/libovsdb/updates"
 )
 
-// rowUpdate is <row-update2> (ovsdb-server(7), 4.1.14): what happens to a row, with the columns for that.
-type rowUpdate map[string]map[string]any
-
 // take applies <table-updates2>. Calls must not overlap.
 func (r *rows) take(text json.RawMessage) error {
-	var tables map[string]map[string]rowUpdate
-	if err := json.Unmarshal(text, &tables); err != nil {
-		return fmt.Errorf("update: %w", err)
-	}
-	changes, err := r.decode(tables)
+	changes, err := r.decode(newParser(text, r.recent))
 	if err != nil {
-		return err
+		return fmt.Errorf("update: %w", err)
 	}
 	r.apply(changes)
 	return nil
 }
 
-func (r *rows) decode(tables map[string]map[string]rowUpdate) ([]rowChange, error) {
+// decode makes a model of one row before it reads the next, since the first message has all of them.
+func (r *rows) decode(p parser) (changes []rowChange, err error) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	var changes []rowChange
-	for name, rows := range tables {
+	err = p.object(func(name string) error {
 		t := r.tables[name]
 		if t == nil {
-			return nil, fmt.Errorf("update of table %s, which is not monitored", name)
+			return fmt.Errorf("table %s is not monitored", name)
 		}
-		for uuid, update := range rows {
-			change, err := t.decode(uuid, update)
+		return p.object(func(uuid string) error {
+			change, err := t.decode(p, uuid)
 			if err != nil {
-				return nil, fmt.Errorf("update of %s %s: %w", name, uuid, err)
+				return fmt.Errorf("%s %s: %w", name, uuid, err)
 			}
 			changes = append(changes, change)
-			delete(rows, uuid) // the first message has all rows, which needn't be in memory twice
-		}
-	}
-	return changes, nil
+			return nil
+		})
+	})
+	return changes, err
 }
 
-// decode returns what an update makes of a row.
-func (t *table) decode(uuid string, update rowUpdate) (rowChange, error) {
+// decode reads a <row-update2> (ovsdb-server(7), 4.1.14), and returns what it makes of a row.
+func (t *table) decode(p parser, uuid string) (rowChange, error) {
 	change := rowChange{table: t, uuid: uuid, before: t.rows[uuid]}
-	kind, ok := update.kind(change.before != nil)
-	if !ok {
-		return change, fmt.Errorf("unexpected change %v of row %v", slices.Sorted(maps.Keys(update)), change.before)
+	if err := p.expect('{'); err != nil {
+		return change, err
 	}
-	if kind == "delete" {
-		return change, nil
-	}
-	row, toggled, err := t.parseColumns(update[kind])
+	kind, err := p.string()
 	if err != nil {
 		return change, err
 	}
-	parsed := libovsdb.RowUpdate2{Insert: &row}
-	if kind == "modify" {
-		parsed = libovsdb.RowUpdate2{Modify: &row}
+	switch exists := change.before != nil; {
+	case !exists && (kind == "initial" || kind == "insert"):
+		err = change.insert(p)
+	case exists && kind == "modify":
+		err = change.modify(p)
+	case exists && kind == "delete":
+		err = p.SkipValue()
+	default:
+		err = fmt.Errorf("unexpected change %q of row %v", kind, change.before)
+	}
+	if err != nil {
+		return change, err
+	}
+	return change, p.expect('}')
+}
+
+func (c *rowChange) insert(p parser) error {
+	row, err := c.readColumns(p)
+	if err != nil {
+		return err
+	}
+	c.after, err = model.CreateModel(c.table.db.Model, c.table.Name, &row, c.uuid)
+	return err
+}
+
+func (c *rowChange) modify(p parser) error {
+	row, err := c.readColumns(p)
+	if err != nil {
+		return err
 	}
 	var result updates.ModelUpdates
-	if err := result.AddRowUpdate2(t.db.Model, t.Name, uuid, change.before, parsed); err != nil {
-		return change, err
+	if err := result.AddRowUpdate2(c.table.db.Model, c.table.Name, c.uuid, c.before, libovsdb.RowUpdate2{Modify: &row}); err != nil {
+		return err
 	}
-	change.toggled = toggled
-	change.after = result.GetModel(t.Name, uuid)
-	if change.after == nil { // only the large set has changed
-		change.after = change.before
+	c.after = result.GetModel(c.table.Name, c.uuid)
+	if c.after == nil { // only the large set has changed
+		c.after = c.before
 	}
-	return change, nil
+	return nil
 }
 
-// kind returns the update's only member, and whether that is possible for a row that exists or doesn't.
-func (u rowUpdate) kind(exists bool) (string, bool) {
-	if len(u) != 1 {
-		return "", false
-	}
-	for kind := range u {
-		switch kind {
-		case "initial", "insert":
-			return kind, !exists
-		case "modify", "delete":
-			return kind, exists
+// readColumns returns the columns for the model. It keeps the elements of the large set.
+func (c *rowChange) readColumns(p parser) (libovsdb.Row, error) {
+	row := libovsdb.Row{}
+	err := p.object(func(column string) error {
+		if err := c.readColumn(p, column, row); err != nil {
+			return fmt.Errorf("column %s: %w", column, err)
 		}
-	}
-	return "", false
+		return nil
+	})
+	return row, err
 }
 
-// parseColumns returns the columns for the model, and the elements of the large set. It reuses columns.
-func (t *table) parseColumns(columns map[string]any) (row libovsdb.Row, toggled []string, err error) {
-	for column, value := range columns {
-		if !slices.Contains(t.Columns, column) {
-			return nil, nil, fmt.Errorf("column %s is not monitored", column)
-		}
-		if columns[column], err = parseValue(value); err != nil {
-			return nil, nil, fmt.Errorf("column %s: %w", column, err)
-		}
+func (c *rowChange) readColumn(p parser, column string, row libovsdb.Row) error {
+	t := c.table
+	if !slices.Contains(t.Columns, column) {
+		return errors.New("it is not monitored")
 	}
-	value, ok := columns[t.LargeSet]
-	if !ok {
-		return columns, nil, nil
+	value, err := p.value()
+	if err != nil {
+		return err
 	}
-	delete(columns, t.LargeSet)
+	if column != t.LargeSet {
+		row[column] = value
+		return nil
+	}
 	elements, err := libovsdb.OvsToNative(t.largeSetSchema(), value)
 	if err != nil {
-		return nil, nil, fmt.Errorf("column %s: %w", t.LargeSet, err)
+		return err
 	}
-	return columns, elements.([]string), nil
+	c.toggled = elements.([]string)
+	return nil
 }
 
 func (t *table) largeSetSchema() *libovsdb.ColumnSchema {
