@@ -149,7 +149,7 @@ func New(cfg Config) (*Controller, error) {
 	server.PrivateKey, server.Certificate, server.CACert = cfg.PrivateKey, cfg.Certificate, cfg.CACert
 	p := newPending()
 	c := &Controller{cfg: cfg, pending: p, loop: newLoop(cfg, p)}
-	northbound := nbdb.Config{Server: server, Fence: cfg.fence(), Host: cfg.NBClient}
+	northbound := nbdb.Config{Server: server, Fence: cfg.fence(), Host: cfg.NBClient, Topology: podnet.TopologyLocalnet}
 	var err error
 	if cfg.SB != "" {
 		server.Endpoint = cfg.SB

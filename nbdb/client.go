@@ -22,6 +22,10 @@ type Config struct {
 	// Southbound is set if the caller watches there for ports that miss broadcasts, and calls Session.Recompute.
 	// While it is nil or not connected, each change of ACLs causes a recompute.
 	Southbound Southbound
+	// Topology, if it is set, is the value of k8s.ovn.org/topology in the external_ids of all wanted ports, but for those
+	// of the types localnet and router. Other ports then take no memory. If one of them turns out to matter, the session
+	// ends, and later ones have all ports. With a Host it has no effect.
+	Topology string
 }
 
 // Southbound is a view of the southbound database, such as an sbdb.View.
@@ -40,6 +44,9 @@ type Client struct {
 	lost  atomic.Pointer[error] // for Err
 
 	southbound Southbound
+
+	topology      string
+	needsAllPorts atomic.Bool
 }
 
 // New checks cfg, including its files. It doesn't connect before Run.
@@ -47,7 +54,8 @@ func New(cfg Config) (*Client, error) {
 	if f := cfg.Fence; f != nil && (f.Leader == "" || f.Elected == nil) {
 		return nil, errors.New("northbound database: a fence needs Leader and Elected")
 	}
-	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: northbound()}, fence: cfg.Fence, southbound: cfg.Southbound}
+	database := northbound().Where(portTable, portsOfTopology(cfg.Topology))
+	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: database}, fence: cfg.Fence, southbound: cfg.Southbound, topology: cfg.Topology}
 	c.cfg.OnState = func(err error) { c.lost.Store(&err) }
 	var err error
 	switch {
@@ -73,7 +81,7 @@ func (c *Client) Run(ctx context.Context, serve func(ctx context.Context, s *Ses
 	defer stop(nil)
 	// The fence is taken once, and kept across sessions. So a leader that has lost it doesn't take it back.
 	var held []operation
-	c.runSessions(ctx, func(ctx context.Context, s connection) (err error) {
+	c.runSessions(ctx, func(ctx context.Context, s connection, scope *scope) (err error) {
 		defer func() {
 			if errors.Is(err, ErrSuperseded) {
 				stop(err)
@@ -84,17 +92,19 @@ func (c *Client) Run(ctx context.Context, serve func(ctx context.Context, s *Ses
 				return err
 			}
 		}
-		return serve(ctx, &Session{session: s, held: held, southbound: c.southbound})
+		return serve(ctx, &Session{session: s, held: held, southbound: c.southbound, scope: scope})
 	})
 	return context.Cause(ctx)
 }
 
-func (c *Client) runSessions(ctx context.Context, serve func(context.Context, connection) error) {
+type serveFunc func(context.Context, connection, *scope) error
+
+func (c *Client) runSessions(ctx context.Context, serve serveFunc) {
 	if c.host != nil {
-		c.host.Run(ctx, func(ctx context.Context, s *ovsdb.HostSession) error { return serve(ctx, s) })
+		c.host.Run(ctx, func(ctx context.Context, s *ovsdb.HostSession) error { return serve(ctx, s, nil) })
 		return
 	}
-	ovsdb.Run(ctx, c.cfg, func(ctx context.Context, s *ovsdb.Session) error { return serve(ctx, s) })
+	ovsdb.Run(ctx, c.cfg, func(ctx context.Context, s *ovsdb.Session) error { return c.serveInScope(ctx, s, serve) })
 }
 
 // Err returns why Run has no session. It is nil during a session, and until the first attempt has failed.

@@ -3,7 +3,10 @@
 
 package nbdb
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // mirror makes the Members of a session's row an ovsdb.Set, so that a change costs only what
 // changes. It notes what the server reports. The Members take that in when somebody looks.
@@ -51,12 +54,11 @@ func (m *Members) applyPending() {
 }
 
 // applyPendingByName is like applyPending, for elements that have another name in the Members. An element is not there
-// until it has a name.
-func (m *Members) applyPendingByName(name func(element string) (string, bool)) {
+// until it has a name. Those that have none are returned.
+func (m *Members) applyPendingByName(name func(element string) (string, bool)) (unnamed []string) {
 	if m.names == nil {
 		m.names = map[string]string{}
 	}
-	var unnamed []string
 	for e := range m.take() {
 		if called, ok := m.names[e]; ok {
 			delete(m.names, e)
@@ -69,4 +71,10 @@ func (m *Members) applyPendingByName(name func(element string) (string, bool)) {
 		}
 	}
 	m.Toggle(unnamed)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.DeleteFunc(unnamed, func(e string) bool {
+		_, pending := m.toggled[e]
+		return !pending // it has gone meanwhile, and its name with it
+	})
 }

@@ -23,6 +23,7 @@ func (s *Session) Rows(key string, want Rows) Rows {
 			s.read(&have, t, found.(rowModel))
 		}
 	}
+	s.scope.checkSwitches(have.Switches)
 	return have
 }
 
@@ -37,7 +38,7 @@ func (s *Session) read(rows *Rows, t *table, m rowModel) {
 	case !ok: // the row was deleted just now, which Watch reports
 		members = &Members{}
 	case t.membersArePorts:
-		members.applyPendingByName(s.portName)
+		s.scope.checkUnknownPorts(added.name, members.applyPendingByName(s.portName))
 	default:
 		members.applyPending()
 	}

@@ -24,6 +24,7 @@ type Session struct {
 	held    []operation // checks that the fence is held, if there is one
 
 	southbound Southbound // as in Config
+	scope      *scope
 
 	mirrors sync.Mutex // guards the Members of the session's rows
 	missing missing
@@ -103,6 +104,9 @@ func (s *Session) operations(changes []Change) []operation {
 }
 
 func (s *Session) transact(ctx context.Context, ops []operation) error {
+	if err := s.scope.err(); err != nil {
+		return err
+	}
 	plain := make([]libovsdb.Operation, len(ops))
 	for i, op := range ops {
 		plain[i] = op.Operation
@@ -113,6 +117,10 @@ func (s *Session) transact(ctx context.Context, ops []operation) error {
 		if err != nil {
 			err = fmt.Errorf("write to OVN's northbound database: %w", err)
 		}
+		return err
+	}
+	s.scope.checkRefusal(refusal, ops)
+	if err := s.scope.err(); err != nil {
 		return err
 	}
 	what := "transaction"

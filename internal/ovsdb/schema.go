@@ -79,6 +79,17 @@ func newDatabase(schema libovsdb.DatabaseSchema, tables []Table) (*Database, err
 	return &Database{Model: bound, tables: tables}, nil
 }
 
+// Where returns the database with another Table.Where for one table.
+func (db *Database) Where(table string, where []libovsdb.Condition) *Database {
+	tables := slices.Clone(db.tables)
+	for i := range tables {
+		if tables[i].Name == table {
+			tables[i].Where = where
+		}
+	}
+	return &Database{Model: db.Model, tables: tables}
+}
+
 func (db *Database) name() string { return db.Model.Schema.Name }
 
 // monitorRequests returns the <monitor-cond-requests> for a database (ovsdb-server(7), 4.1.12), without
