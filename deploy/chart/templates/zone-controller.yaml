@@ -32,6 +32,8 @@ spec:
         - --plugin-type=ovn-dhcp
         - --networks=false
         - --zone=$(NODE_NAME)
+        # The DaemonSet ends a node's pod before it starts the next.
+        - --leader-elect=false
         - --leader-elect-resource-namespace=$(NAMESPACE)
         - --metrics-bind-address=:9410
         - --nb=unix:{{ $ovnInRun | default "/host/ovn" }}/ovnnb_db.sock

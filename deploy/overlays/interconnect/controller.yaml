@@ -25,6 +25,8 @@ spec:
         - --plugin-type=ovn-dhcp
         - --networks=false
         - --zone=$(NODE_NAME)
+        # The DaemonSet ends a node's pod before it starts the next.
+        - --leader-elect=false
         - --leader-elect-resource-namespace=$(NAMESPACE)
         - --metrics-bind-address=:9410
         # OVN-Kubernetes has OVN's sockets in this folder of the host.
