@@ -60,6 +60,16 @@ rules:
   - list
   - watch
 - apiGroups:
+  - apiextensions.k8s.io
+  resourceNames:
+  - multi-networkpolicies.k8s.cni.cncf.io
+  - networkqoses.k8s.ovn.org
+  resources:
+  - customresourcedefinitions
+  verbs:
+  - list
+  - watch
+- apiGroups:
   - k8s.cni.cncf.io
   resources:
   - multi-networkpolicies/status

@@ -158,8 +158,10 @@ func (c *common) source(component string, log *slog.Logger) (source, error) {
 		return source{}, fmt.Errorf("no access to the Kubernetes API; set --kubeconfig, or --objects to use a directory: %w", err)
 	}
 	return source{
-		pods:    client,
-		follow:  func(zone string) controller.Source { return client.NewSource(zone).ForPlugin(c.pluginType) },
+		pods: client,
+		follow: func(zone string) controller.Source {
+			return client.NewSource(zone).ForPlugin(c.pluginType).ForAnnotation(c.annotationKey)
+		},
 		cluster: client.ClusterID,
 		kube:    client,
 	}, nil

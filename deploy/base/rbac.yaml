@@ -70,6 +70,11 @@ rules:
 - apiGroups: [k8s.ovn.org]
   resources: [networkqoses]
   verbs: [list, watch]
+# Whether the cluster has policies and QoS. Without this right, the controller polls the API's discovery.
+- apiGroups: [apiextensions.k8s.io]
+  resources: [customresourcedefinitions]
+  resourceNames: [multi-networkpolicies.k8s.cni.cncf.io, networkqoses.k8s.ovn.org]
+  verbs: [list, watch]
 # Whether a policy or QoS is applied, in its conditions.
 - apiGroups: [k8s.cni.cncf.io]
   resources: [multi-networkpolicies/status]

@@ -32,38 +32,61 @@ func optional() map[string][]schema.GroupVersionResource {
 	}
 }
 
-// discoveryInterval is the time between checks of what the API serves.
-const discoveryInterval = 10 * time.Second
-
 // followOptional follows the objects of a kind while the API serves one of the resources. While it
 // serves none, there are no such objects.
 func (c *Client) followOptional(ctx context.Context, kind string, resources []schema.GroupVersionResource, s *store) error {
-	var f following
+	var current *schema.GroupVersionResource
 	stop := func() {}
 	defer func() { stop() }()
+	follow := func(served schema.GroupVersionResource) {
+		if current != nil && *current == served {
+			return
+		}
+		current = &served
+		stop()
+		stop = c.startFollowing(ctx, kind, served, s)
+	}
+	err := c.watchDefinition(ctx, resources, follow)
+	if !isUnavailable(err) {
+		return err
+	}
+	c.log.Info("can't watch the CustomResourceDefinition of a kind; polling the API's discovery instead", "kind", kind, "err", err)
+	return c.pollDiscovery(ctx, kind, resources, follow)
+}
+
+// startFollowing keeps s in step with a resource, which may be the zero value, until ctx ends or stop is called.
+func (c *Client) startFollowing(ctx context.Context, kind string, r schema.GroupVersionResource, s *store) (stop func()) {
+	if r.Empty() {
+		c.log.Info("the Kubernetes API doesn't serve a kind of object", "kind", kind)
+		_ = s.Replace(nil, "") // only an object can be invalid
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var ended sync.WaitGroup
+	ended.Go(func() { _ = c.reflect(ctx, kind, &unstructured.Unstructured{}, c.objects(r), s) })
+	return func() {
+		cancel()
+		ended.Wait()
+	}
+}
+
+// discoveryInterval is the time between checks of what the API serves.
+const discoveryInterval = 10 * time.Second
+
+// pollDiscovery is like watchDefinition, and needs no rights.
+func (c *Client) pollDiscovery(ctx context.Context, kind string, resources []schema.GroupVersionResource, served func(schema.GroupVersionResource)) error {
+	var f following
 	for {
 		wait := discoveryInterval
-		served, err := c.firstServed(ctx, resources)
+		resource, err := c.firstServed(ctx, resources)
 		switch {
 		case err != nil:
 			if ctx.Err() == nil {
 				c.log.Warn("can't find out whether the Kubernetes API serves a kind of object", "kind", kind, "err", err)
 			}
 			wait = retryInterval
-		case f.see(served):
-			stop()
-			stop = func() {}
-			if served.Empty() {
-				c.log.Info("the Kubernetes API doesn't serve a kind of object", "kind", kind)
-				if err := s.Replace(nil, ""); err != nil {
-					return err
-				}
-				break
-			}
-			reflecting, cancel := context.WithCancel(ctx)
-			var ended sync.WaitGroup
-			ended.Go(func() { _ = c.reflect(reflecting, kind, &unstructured.Unstructured{}, c.objects(served), s) })
-			stop = func() { cancel(); ended.Wait() }
+		case f.see(resource):
+			served(resource)
 		case f.missed:
 			wait = retryInterval
 		}

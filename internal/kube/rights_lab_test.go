@@ -281,6 +281,7 @@ func usesOf() map[string]map[string]use {
 			"list network-attachment-definitions": follow, "watch network-attachment-definitions": follow,
 			"list multi-networkpolicies": follow, "watch multi-networkpolicies": follow,
 			"list networkqoses": follow, "watch networkqoses": follow,
+			"list customresourcedefinitions": follow, "watch customresourcedefinitions": follow,
 			"patch multi-networkpolicies/status": condition("MultiNetworkPolicy"),
 			"patch networkqoses/status":          condition("NetworkQoS"),
 			"create events":                      report, "patch events": report,

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes/scheme"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/cache"
@@ -88,6 +89,7 @@ func (c *Client) NewSource(zone string) *Source {
 	}
 	for kind, resources := range optional() {
 		objects := newStore()
+		objects.trim = s.trimConditions
 		s.followed[kind] = followed{store: objects, run: func(ctx context.Context) error { return c.followOptional(ctx, kind, resources, objects) }}
 	}
 	s.recorder = s.events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: controllerComponent})
@@ -116,10 +118,21 @@ func (c *Client) reflect(ctx context.Context, kind string, example runtime.Objec
 
 // objects lists and watches the objects of any resource.
 func (c *Client) objects(r schema.GroupVersionResource) cache.ListerWatcher {
+	return c.selected(r, fields.Everything())
+}
+
+// selected lists and watches some objects of any resource.
+func (c *Client) selected(r schema.GroupVersionResource, by fields.Selector) *cache.ListWatch {
 	all := c.dynamic.Resource(r)
 	return &cache.ListWatch{
-		ListWithContextFunc:  func(ctx context.Context, opts metav1.ListOptions) (runtime.Object, error) { return all.List(ctx, opts) },
-		WatchFuncWithContext: all.Watch,
+		ListWithContextFunc: func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
+			options.FieldSelector = by.String()
+			return all.List(ctx, options)
+		},
+		WatchFuncWithContext: func(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
+			options.FieldSelector = by.String()
+			return all.Watch(ctx, options)
+		},
 	}
 }
 

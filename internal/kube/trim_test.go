@@ -1,0 +1,127 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// podStore returns a Source for an annotation, its store of pods, and the names that this has reported.
+func podStore(key podnet.AnnotationKey) (*Source, *store, *[]string) {
+	pods := newStore()
+	source := &Source{followed: map[string]followed{"Pod": {store: pods}}}
+	source.ForAnnotation(key)
+	var changed []string
+	pods.changed = func(_, name string) { changed = append(changed, name) }
+	pods.filled = func() {}
+	return source, pods, &changed
+}
+
+func podWith(labels, annotations map[string]string) *corev1.Pod {
+	return &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web", Labels: labels, Annotations: annotations}}
+}
+
+func TestSourceLeavesOutPodsOfOthers(t *testing.T) {
+	shared := func(value string) *corev1.Pod { return podWith(nil, map[string]string{podnet.Annotation: value}) }
+	for name, tt := range map[string]struct {
+		key  podnet.AnnotationKey
+		pod  *corev1.Pod
+		kept bool
+	}{
+		"no annotation":            {"", podWith(nil, nil), false},
+		"only the default network": {"", shared(`{"default":{}}`), false},
+		"a secondary network, too": {"", shared(`{"default":{},"shop/lan":{}}`), true},
+		"only a secondary network": {"", shared(`{"shop/lan":{}}`), true},
+		"unreadable":               {"", shared(`{"default":`), true},
+		"the other key":            {podnet.OwnAnnotation, shared(`{"default":{},"shop/lan":{}}`), false},
+		"the own key":              {podnet.OwnAnnotation, podWith(nil, map[string]string{podnet.OwnAnnotation: `{"shop/lan":{}}`}), true},
+		"a virtual machine":        {"", podWith(map[string]string{"kubevirt.io": "virt-launcher"}, nil), true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for how, put := range map[string]func(*store) error{
+				"Add":     func(s *store) error { return s.Add(tt.pod) },
+				"Replace": func(s *store) error { return s.Replace([]any{tt.pod}, "") },
+				"Replace after Transformer": func(s *store) error {
+					trimmed, _ := s.Transformer()(tt.pod)
+					return s.Replace([]any{trimmed}, "")
+				},
+			} {
+				source, pods, changed := podStore(tt.key)
+				if err := put(pods); err != nil {
+					t.Fatal(err)
+				}
+				if kept := source.Pod("shop", "web") != nil; kept != tt.kept || (len(*changed) > 0) != tt.kept {
+					t.Errorf("%s: kept = %v, changed = %v, want kept = %v", how, kept, *changed, tt.kept)
+				}
+			}
+		})
+	}
+}
+
+// TestSourceKeepsPodAfterItsEntry checks that a pod can't get its port out of the policies by losing its annotation.
+func TestSourceKeepsPodAfterItsEntry(t *testing.T) {
+	source, pods, changed := podStore("")
+	labels := map[string]string{"app": "web"}
+	bare := podWith(labels, nil)
+	for _, err := range []error{
+		pods.Add(podWith(labels, map[string]string{podnet.Annotation: `{"shop/lan":{}}`})),
+		pods.Update(bare),
+		pods.Replace([]any{bare}, ""),
+	} {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if pod := source.Pod("shop", "web"); pod == nil || !maps.Equal(pod.Labels, labels) || len(pod.Annotations) > 0 {
+		t.Fatalf("the pod is %v", pod)
+	}
+	if err := pods.Delete(bare); err != nil {
+		t.Fatal(err)
+	}
+	if pod := source.Pod("shop", "web"); pod != nil || len(*changed) != 4 {
+		t.Errorf("after %d reports the pod is %v, want 4 and none", len(*changed), pod)
+	}
+}
+
+func TestSourceKeepsAnnotationsThatAreRead(t *testing.T) {
+	read := map[string]string{
+		podnet.Annotation:                              `{"shop/lan":{}}`,
+		podnet.SelectionAnnotation:                     "lan",
+		"v1.multus-cni.io/default-network":             "lan",
+		corev1.MirrorPodAnnotationKey:                  "static",
+		"kubevirt.io/domain":                           "vm1",
+		"kubevirt.io/migration-target-ready-timestamp": "now",
+	}
+	all := maps.Clone(read)
+	all[corev1.LastAppliedConfigAnnotation] = "{}"
+	got := metadataForController(podWith(nil, all), "").Annotations
+	if d := cmp.Diff(read, got); d != "" {
+		t.Errorf("(-want +got):\n%s", d)
+	}
+}
+
+func TestSourceDropsConditionsOfOtherZones(t *testing.T) {
+	source := &Source{author: author{zone: "node2", plugin: "ovn-dhcp"}}
+	types := []string{"Ready-In-Zone-node1", "Ready-In-Zone-node2", "ovn-dhcp-Ready-In-Zone-node1", "ovn-dhcp-Ready-In-Zone-node2"}
+	var conditions []any
+	for _, name := range types {
+		conditions = append(conditions, map[string]any{"type": name})
+	}
+	want := slices.Clone(conditions)
+	want[0], want[2] = nil, nil
+	qos := &unstructured.Unstructured{Object: map[string]any{"kind": kindQoS, "status": map[string]any{"conditions": conditions}}}
+	got, _, _ := unstructured.NestedFieldNoCopy(source.trimConditions(qos).(*unstructured.Unstructured).Object, "status", "conditions")
+	if d := cmp.Diff(any(want), got); d != "" {
+		t.Errorf("(-want +got):\n%s", d)
+	}
+}
