@@ -34,6 +34,8 @@ type Options struct {
 	Bin string
 	// Log gets a line for each thing that is started. nil means none.
 	Log *slog.Logger
+	// Audit records the requests, for Requests.
+	Audit bool
 }
 
 // A ControlPlane is a running control plane. Its methods may be called concurrently, except for
@@ -54,6 +56,7 @@ type ControlPlane struct {
 
 	log       *slog.Logger
 	bin       string
+	audit     bool
 	address   netip.Addr
 	authority *authority
 	etcd      *process
@@ -106,7 +109,7 @@ func begin(ctx context.Context, o Options) (*ControlPlane, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("not done within %v", startTimeout))
 	defer cancel()
 
-	c := &ControlPlane{log: o.Log, bin: o.Bin}
+	c := &ControlPlane{log: o.Log, bin: o.Bin, audit: o.Audit}
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
 	}

@@ -78,7 +78,11 @@ func (c *ControlPlane) StartAPIServer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.apiserver, err = start(c.file("kube-apiserver.log"), path,
+	flags, err := c.auditFlags()
+	if err != nil {
+		return err
+	}
+	flags = append(flags,
 		"--etcd-servers="+c.etcdURL(etcdPort),
 		"--bind-address="+c.address.String(), "--advertise-address="+c.address.String(), fmt.Sprintf("--secure-port=%d", apiPort),
 		"--tls-cert-file="+c.file("server.crt"), "--tls-private-key-file="+c.file("server.key"),
@@ -93,6 +97,7 @@ func (c *ControlPlane) StartAPIServer(ctx context.Context) error {
 		// This plugin would refuse pods, since nothing makes the service account of a namespace.
 		"--disable-admission-plugins=ServiceAccount",
 	)
+	c.apiserver, err = start(c.file("kube-apiserver.log"), path, flags...)
 	if err != nil {
 		return fmt.Errorf("start kube-apiserver: %w", err)
 	}

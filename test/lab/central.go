@@ -12,13 +12,19 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
+func (l *Lab) startDatabases(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return l.northbound.start(ctx, l.release.schemaNB()) })
+	if l.southbound != nil {
+		g.Go(func() error { return l.southbound.start(ctx, l.release.schemaSB()) })
+	}
+	return g.Wait()
+}
+
 // startCentral starts the databases and ovn-northd, and returns when ovn-northd has written to
 // the southbound database.
 func (l *Lab) startCentral(ctx context.Context) error {
-	g, gctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return l.northbound.start(gctx, l.release.schemaNB()) })
-	g.Go(func() error { return l.southbound.start(gctx, l.release.schemaSB()) })
-	if err := g.Wait(); err != nil {
+	if err := l.startDatabases(ctx); err != nil {
 		return err
 	}
 	if _, err := l.spawn(l.centralDir(), "ovn-northd", l.centralCommand(context.Background(), l.release.program("ovn-northd"),

@@ -45,6 +45,8 @@ type Options struct {
 	// NBOnly leaves out all but the northbound database: there is no
 	// ovn-northd, no southbound database, no node and no physical network.
 	NBOnly bool
+	// BareSB adds an empty southbound database to such a lab.
+	BareSB bool
 	// VLAN is the tag, 1 to 4094, with which alone nodes reach the physical network's gateway
 	// and DHCP server. 0 means untagged frames.
 	VLAN int
@@ -202,6 +204,8 @@ func start(ctx context.Context, o Options) (*Lab, error) {
 	l.NB = l.northbound.endpoints()
 	if !o.NBOnly {
 		l.Phys = phys
+	}
+	if !o.NBOnly || o.BareSB {
 		l.southbound = l.newCluster("OVN_Southbound", "ovnsb_db", o.SBServers)
 		l.SB = l.southbound.endpoints()
 	}
@@ -239,7 +243,7 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 	}
 	var err error
 	if o.NBOnly {
-		err = l.northbound.start(ctx, l.release.schemaNB())
+		err = l.startDatabases(ctx)
 	} else {
 		err = l.upSite(ctx, o)
 	}

@@ -185,6 +185,12 @@ func (s *Site) SignalController(i int, sig syscall.Signal) error {
 	return s.controllers[i].Cmd.Process.Signal(sig)
 }
 
+// ControllerPID returns the process ID of a running controller.
+func (s *Site) ControllerPID(i int) int { return s.controllers[i].Cmd.Process.Pid }
+
+// NodePID returns the process ID of the i-th node's running daemon.
+func (s *Site) NodePID(i int) int { return s.nodes[i].Cmd.Process.Pid }
+
 // ControllerRuns reports whether a controller has not ended yet.
 func (s *Site) ControllerRuns(i int) bool {
 	select {

@@ -1,0 +1,177 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// population is a large cluster's objects in a real API server. Its nodes and pods exist only there.
+type population struct {
+	plane *kube.ControlPlane
+	// Each network has a namespace of the same name.
+	nodes, networks int
+	// template is what all pods are like, as the API server has completed it.
+	template *corev1.Pod
+	// attached and others count the pods with and without an attachment to one of the networks.
+	attached, others int
+}
+
+// populate creates nodes and networks. Pods will be like the one given.
+func populate(ctx context.Context, plane *kube.ControlPlane, nodes, networks int, like *corev1.Pod) (*population, error) {
+	p := &population{plane: plane, nodes: nodes, networks: networks}
+	for i := range nodes {
+		simulated := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: p.node(i)}}
+		if _, err := plane.Client.CoreV1().Nodes().Create(ctx, simulated, metav1.CreateOptions{}); err != nil {
+			return nil, err
+		}
+	}
+	for i := range networks {
+		if err := p.createNetwork(ctx, i); err != nil {
+			return nil, err
+		}
+	}
+	var err error
+	p.template, err = plane.Client.CoreV1().Pods(namespace).Create(ctx, like, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// node, tenant and port name the node, the namespace and the logical port of the i-th pod.
+func (p *population) node(i int) string   { return fmt.Sprintf("worker-%d", i%p.nodes) }
+func (p *population) tenant(i int) string { return fmt.Sprintf("tenant%d", i/p.nodes%p.networks) }
+func (p *population) port(i int) string {
+	return podnet.PortName(p.tenant(i)+"/"+network, p.tenant(i), attachmentOf(i).pod)
+}
+
+func (p *population) createNetwork(ctx context.Context, i int) error {
+	tenant := p.tenant(i * p.nodes)
+	created := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: tenant}}
+	if _, err := p.plane.Client.CoreV1().Namespaces().Create(ctx, created, metav1.CreateOptions{}); err != nil {
+		return err
+	}
+	conf := site.Network{Namespace: tenant, Name: network, Config: map[string]any{
+		"name": tenant, "topology": "localnet", "role": "secondary", "physicalNetworkName": "physnet", "vlanID": 100 + i,
+		"ipam": map[string]any{"type": "dhcp"},
+	}}.Conf()
+	nads := schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"}
+	_, err := p.plane.Dynamic.Resource(nads).Namespace(tenant).Create(ctx, &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "k8s.cni.cncf.io/v1", "kind": "NetworkAttachmentDefinition",
+		"metadata": map[string]any{"name": network},
+		"spec":     map[string]any{"config": string(conf)},
+	}}, metav1.CreateOptions{})
+	return err
+}
+
+// grow adds pods until there are so many with and without an attachment.
+func (p *population) grow(ctx context.Context, attached, others int) error {
+	const batch = 2000
+	for p.attached < attached || p.others < others {
+		var pods []*corev1.Pod
+		for ; p.attached < attached && len(pods) < batch; p.attached++ {
+			pods = append(pods, p.attachedPod(p.attached))
+		}
+		for ; p.others < others && len(pods) < batch; p.others++ {
+			pods = append(pods, p.otherPod(p.others))
+		}
+		if err := p.plane.SeedPods(ctx, pods); err != nil {
+			return err
+		}
+		if err := p.plane.AwaitSeeded(ctx, pods[len(pods)-1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *population) pod(i int, name string) *corev1.Pod {
+	pod := p.template.DeepCopy()
+	pod.Namespace = p.tenant(i)
+	pod.Name = name
+	pod.UID = types.UID(uuid.NewString())
+	pod.Spec.NodeName = p.node(i)
+	return pod
+}
+
+func (p *population) attachedPod(i int) *corev1.Pod {
+	a := attachmentOf(i)
+	pod := p.pod(i, a.pod)
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, podnet.SelectionAnnotation, network)
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, annotation, p.leased(i, a))
+	return pod
+}
+
+// otherPod returns a pod that has only OVN-Kubernetes' default network.
+func (p *population) otherPod(i int) *corev1.Pod {
+	a := attachmentOf(i)
+	pod := p.pod(i, "other-"+a.pod)
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, annotation, fmt.Sprintf(
+		`{"default":{"ip_addresses":["%[1]s/24"],"mac_address":%[2]q,"gateway_ips":["10.244.0.1"],"routes":[`+
+			`{"dest":"10.244.0.0/16","nextHop":"10.244.0.1"},{"dest":"10.96.0.0/16","nextHop":"10.244.0.1"},`+
+			`{"dest":"100.64.0.0/16","nextHop":"10.244.0.1"}],"ip_address":"%[1]s/24","gateway_ip":"10.244.0.1","role":"primary"}}`, a.addr, a.mac))
+	return pod
+}
+
+// leased returns the annotation of the i-th pod, as a node daemon writes it.
+func (p *population) leased(i int, a attachment) string {
+	return fmt.Sprintf(`{"%s/%s":{"ip_addresses":["%[3]s/8"],"mac_address":%[4]q,"gateway_ips":["10.255.255.254"],`+
+		`"ip_address":"%[3]s/8","gateway_ip":"10.255.255.254","role":"secondary","ipam_mode":"dhcp",`+
+		`"dhcp":{"state":"bound","expires":"2100-01-01T00:00:00Z","server":"10.255.255.253"}}}`, p.tenant(i), network, a.addr, a.mac)
+}
+
+// readdress writes another address into the annotation of the i-th pod.
+func (p *population) readdress(ctx context.Context, i int, a attachment) error {
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, annotation, p.leased(i, a))
+	_, err := p.plane.Client.CoreV1().Pods(p.tenant(i)).Patch(ctx, a.pod, types.MergePatchType, patch, metav1.PatchOptions{})
+	return err
+}
+
+// smallPod returns a pod with no more than is required, and a label.
+func smallPod() *corev1.Pod {
+	return &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "template", Labels: map[string]string{"app": "web"}},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "main", Image: "none"}}},
+	}
+}
+
+// applicationPod returns a pod like that of a Deployment.
+func applicationPod() *corev1.Pod {
+	pod := smallPod()
+	pod.Labels = map[string]string{
+		"app.kubernetes.io/name":      "web",
+		"app.kubernetes.io/instance":  "web-production",
+		"app.kubernetes.io/component": "frontend",
+		"pod-template-hash":           "7d9c6b5f48",
+	}
+	pod.Annotations = map[string]string{
+		"k8s.v1.cni.cncf.io/network-status": `[{"name":"ovn-kubernetes","interface":"eth0","ips":["10.244.0.5"],"mac":"0a:58:0a:f4:00:05","default":true,"dns":{}}]`,
+		"prometheus.io/scrape":              "true",
+	}
+	pod.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "web-7d9c6b5f48", UID: types.UID(uuid.NewString()), Controller: new(true)}}
+	container := &pod.Spec.Containers[0]
+	container.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("128Mi")}
+	for i := range 20 {
+		container.Env = append(container.Env, corev1.EnvVar{Name: fmt.Sprint("WEB_SETTING_", i), Value: uuid.NewString()})
+	}
+	for _, name := range []string{"configuration", "certificates", "cache"} {
+		pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: name})
+		container.VolumeMounts = append(container.VolumeMounts, corev1.VolumeMount{Name: name, MountPath: "/var/lib/web/" + name})
+	}
+	return pod
+}

@@ -1,0 +1,82 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"time"
+)
+
+// auditPolicy records each request once, at its end; a watch also at its start.
+const auditPolicy = `
+apiVersion: audit.k8s.io/v1
+kind: Policy
+omitStages: [RequestReceived]
+rules:
+- {level: None, userGroups: ["system:masters"]}
+- {level: Metadata}
+`
+
+const auditLog = "audit.jsonl"
+
+// auditFlags writes the audit policy, and returns the flags that make kube-apiserver follow it.
+func (c *ControlPlane) auditFlags() ([]string, error) {
+	if !c.audit {
+		return nil, nil
+	}
+	policy := c.file("audit-policy.yaml")
+	flags := []string{"--audit-policy-file=" + policy, "--audit-log-path=" + c.file(auditLog)}
+	return flags, os.WriteFile(policy, []byte(auditPolicy), 0o600)
+}
+
+// Request is a request that the API server has answered.
+type Request struct {
+	User string
+	// Verb is as in RBAC's rules.
+	Verb string
+	URI  string
+	// Received is when the request came. Took is how long the answer took, or for a watch its first bytes.
+	Received time.Time
+	Took     time.Duration
+}
+
+// auditEvent is an Event of audit.k8s.io/v1.
+type auditEvent struct {
+	Stage, Verb, RequestURI                  string
+	User                                     struct{ Username string }
+	RequestReceivedTimestamp, StageTimestamp time.Time
+}
+
+// Requests returns the requests that have come since a time, except those of administrators. It needs Options.Audit.
+func (c *ControlPlane) Requests(since time.Time) ([]Request, error) {
+	log, err := os.ReadFile(c.file(auditLog))
+	if err != nil {
+		return nil, err
+	}
+	var requests []Request
+	for line := range bytes.Lines(log) {
+		if !bytes.HasSuffix(line, []byte("\n")) {
+			break // it is being written
+		}
+		var e auditEvent
+		if err := json.Unmarshal(line, &e); err != nil {
+			return nil, fmt.Errorf("read the audit log: %w", err)
+		}
+		endOfWatch := e.Verb == "watch" && e.Stage == "ResponseComplete"
+		if endOfWatch || e.RequestReceivedTimestamp.Before(since) {
+			continue
+		}
+		requests = append(requests, Request{
+			User:     e.User.Username,
+			Verb:     e.Verb,
+			URI:      e.RequestURI,
+			Received: e.RequestReceivedTimestamp,
+			Took:     e.StageTimestamp.Sub(e.RequestReceivedTimestamp),
+		})
+	}
+	return requests, nil
+}

@@ -1,0 +1,83 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+	"k8s.io/client-go/kubernetes/scheme"
+)
+
+// maxPuts is etcd's limit for the operations of a transaction.
+const maxPuts = 128
+
+// etcdOperation is a RequestOp of etcd's JSON gateway.
+type etcdOperation struct {
+	Put etcdPut `json:"requestPut"`
+}
+
+type etcdPut struct {
+	Key   []byte `json:"key"`
+	Value []byte `json:"value"`
+}
+
+// SeedPods stores pods in etcd as kube-apiserver would, which is many times faster than creating them. Nothing is
+// validated or filled in, so a pod needs a UID and a creation time. The API server hears of them soon afterwards.
+func (c *ControlPlane) SeedPods(ctx context.Context, pods []*corev1.Pod) error {
+	encoder := scheme.Codecs.EncoderForVersion(protobuf.NewSerializer(scheme.Scheme, scheme.Scheme), corev1.SchemeGroupVersion)
+	for some := range slices.Chunk(pods, maxPuts) {
+		var operations []etcdOperation
+		for _, pod := range some {
+			value, err := runtime.Encode(encoder, pod)
+			if err != nil {
+				return fmt.Errorf("encode pod %s/%s: %w", pod.Namespace, pod.Name, err)
+			}
+			key := fmt.Appendf(nil, "/registry/pods/%s/%s", pod.Namespace, pod.Name)
+			operations = append(operations, etcdOperation{etcdPut{key, value}})
+		}
+		if err := c.transact(ctx, operations); err != nil {
+			return fmt.Errorf("store pods in etcd: %w", err)
+		}
+	}
+	return nil
+}
+
+func (c *ControlPlane) transact(ctx context.Context, operations []etcdOperation) error {
+	body, err := json.Marshal(map[string]any{"success": operations})
+	if err != nil {
+		return err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.etcdURL(etcdPort)+"/v3/kv/txn", bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	answer, err := io.ReadAll(response.Body)
+	if err == nil && response.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", response.Status, answer)
+	}
+	return err
+}
+
+// AwaitSeeded returns when the API server's cache has a pod, and so all that were seeded before it.
+func (c *ControlPlane) AwaitSeeded(ctx context.Context, pod *corev1.Pod) error {
+	return c.apiserver.await(ctx, func(ctx context.Context) error {
+		_, err := c.Client.CoreV1().Pods(pod.Namespace).Get(ctx, pod.Name, metav1.GetOptions{ResourceVersion: "0"})
+		return err
+	})
+}
