@@ -621,6 +621,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.namespace
+        - name: NODE_NAME
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
         image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.1.0
         name: install
         securityContext:

@@ -24,8 +24,8 @@ func (c *common) addInstallation() {
 	c.set.StringVar(&c.namespace, "namespace", cmp.Or(os.Getenv("NAMESPACE"), defaultNamespace), "`namespace` of the installation, used with --form; $NAMESPACE sets the default")
 }
 
-// checkForm returns the cluster if --form fits it.
-func (c *common) checkForm(ctx context.Context, from source, log *slog.Logger) (*installation.Cluster, error) {
+// checkForm returns the cluster if --form fits it. node is as in installation.Cluster.CheckForm.
+func (c *common) checkForm(ctx context.Context, from source, node string, log *slog.Logger) (*installation.Cluster, error) {
 	if from.kube == nil {
 		return nil, errors.New("flags --form and --objects can't be used together")
 	}
@@ -33,7 +33,7 @@ func (c *common) checkForm(ctx context.Context, from source, log *slog.Logger) (
 	if err != nil {
 		return nil, fmt.Errorf("create the Kubernetes client: %w", err)
 	}
-	return cluster, cluster.CheckForm(ctx, c.form)
+	return cluster, cluster.CheckForm(ctx, c.form, node)
 }
 
 // setUpController checks --form, and creates what no manifest can have: the CRDs, or the record of the annotation's key.
@@ -41,7 +41,7 @@ func (c *common) setUpController(ctx context.Context, from source, log *slog.Log
 	if c.form == "" {
 		return nil
 	}
-	cluster, err := c.checkForm(ctx, from, log)
+	cluster, err := c.checkForm(ctx, from, "", log)
 	if err != nil {
 		return err
 	}
@@ -53,11 +53,11 @@ func (c *common) setUpController(ctx context.Context, from source, log *slog.Log
 }
 
 // setUpNode checks --form, and finds out the annotation's key.
-func (c *common) setUpNode(ctx context.Context, from source, log *slog.Logger) error {
+func (c *common) setUpNode(ctx context.Context, from source, node string, log *slog.Logger) error {
 	if c.form == "" {
 		return nil
 	}
-	cluster, err := c.checkForm(ctx, from, log)
+	cluster, err := c.checkForm(ctx, from, node, log)
 	if err != nil {
 		return err
 	}

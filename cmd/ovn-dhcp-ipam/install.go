@@ -20,7 +20,8 @@ func runInstall(ctx context.Context, args []string) error {
 	flags := newFlags("install", "Copy the CNI plugin from this program's directory to the container runtime's plugin directory.\nThe command never overwrites another project's plugin.")
 	flags.addPluginType()
 	flags.addInstallation()
-	var folder string
+	var folder, node string
+	flags.set.StringVar(&node, "node-name", os.Getenv("NODE_NAME"), "`name` of this node in Kubernetes; with it, --form searches only this node's pods for OVN-Kubernetes; $NODE_NAME sets the default")
 	flags.set.StringVar(&folder, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins")
 	log, err := flags.parse(args)
 	if err != nil {
@@ -31,7 +32,7 @@ func runInstall(ctx context.Context, args []string) error {
 		if err != nil {
 			return err
 		}
-		if _, err := flags.checkForm(ctx, from, log); err != nil {
+		if _, err := flags.checkForm(ctx, from, node, log); err != nil {
 			return err
 		}
 	}

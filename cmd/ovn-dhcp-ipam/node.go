@@ -33,7 +33,7 @@ func runNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := flags.setUpNode(ctx, from, log); err != nil {
+	if err := flags.setUpNode(ctx, from, cfg.NodeName, log); err != nil {
 		return err
 	}
 	server, err := newServer(ctx, cfg, flags, from, metrics, log)

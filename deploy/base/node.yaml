@@ -31,6 +31,8 @@ spec:
         - {name: INSTALLATION_FORM, value: in-place}
         - name: NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+        - name: NODE_NAME
+          valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
         securityContext:
           runAsUser: 0
           readOnlyRootFilesystem: true

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
@@ -57,10 +58,11 @@ func NewCluster(config *rest.Config, namespace string, log *slog.Logger) (*Clust
 }
 
 // CheckForm returns an error that names the right form if f is wrong for the cluster. It waits for the API.
-func (c *Cluster) CheckForm(ctx context.Context, f Form) error {
+// A process that can harm only its own node names it, and then only that node's pods count as evidence.
+func (c *Cluster) CheckForm(ctx context.Context, f Form, node string) error {
 	var found OVNKubernetes
 	err := c.retry(ctx, "look for OVN-Kubernetes", func() (err error) {
-		found, err = c.OVNKubernetes(ctx, nodeSample)
+		found, err = c.findOVNKubernetes(ctx, nodeSample, node)
 		return err
 	})
 	if err != nil {
@@ -71,13 +73,18 @@ func (c *Cluster) CheckForm(ctx context.Context, f Form) error {
 
 // OVNKubernetes looks for OVN-Kubernetes. It reads at most limit nodes; 0 stands for all.
 func (c *Cluster) OVNKubernetes(ctx context.Context, limit int64) (OVNKubernetes, error) {
+	return c.findOVNKubernetes(ctx, limit, "")
+}
+
+// findOVNKubernetes looks at the pods of one node, or at all if node is "".
+func (c *Cluster) findOVNKubernetes(ctx context.Context, limit int64, node string) (OVNKubernetes, error) {
 	list, err := c.metadata.Resource(corev1.SchemeGroupVersion.WithResource("nodes")).List(ctx, metav1.ListOptions{Limit: limit})
 	if err != nil {
 		return OVNKubernetes{}, fmt.Errorf("list nodes: %w", err)
 	}
 	var nodes []metav1.ObjectMeta
-	for _, node := range list.Items {
-		nodes = append(nodes, node.ObjectMeta)
+	for _, item := range list.Items {
+		nodes = append(nodes, item.ObjectMeta)
 	}
 	settings, err := c.settings(ctx)
 	if err != nil {
@@ -88,7 +95,12 @@ func (c *Cluster) OVNKubernetes(ctx context.Context, limit int64) (OVNKubernetes
 		return found, nil
 	}
 	// From the API server's cache: otherwise it may read all pods from etcd to find none.
-	pods, err := c.typed.CoreV1().Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{LabelSelector: NodePodSelector, ResourceVersion: "0"})
+	options := metav1.ListOptions{LabelSelector: NodePodSelector, ResourceVersion: "0"}
+	if node != "" {
+		// The cache has an index for this field, but none for labels.
+		options.FieldSelector = fields.OneTermEqualSelector("spec.nodeName", node).String()
+	}
+	pods, err := c.typed.CoreV1().Pods(metav1.NamespaceAll).List(ctx, options)
 	if err != nil {
 		return OVNKubernetes{}, fmt.Errorf("list pods: %w", err)
 	}

@@ -33,7 +33,7 @@ func installationUse(name string, do func(context.Context, *installation.Cluster
 }
 
 var checkForm = installationUse("check the form", func(ctx context.Context, c *installation.Cluster) error {
-	return c.CheckForm(ctx, installation.InPlace)
+	return c.CheckForm(ctx, installation.InPlace, "")
 })
 
 var chooseKey = installationUse("choose and change the annotation's key", func(ctx context.Context, c *installation.Cluster) error {

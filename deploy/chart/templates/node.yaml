@@ -44,6 +44,8 @@ spec:
         terminationMessagePolicy: FallbackToLogsOnError
         env:
         {{- include "ovn-dhcp-ipam.env" . | nindent 8 }}
+        - name: NODE_NAME
+          valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
         securityContext:
           runAsUser: 0
           readOnlyRootFilesystem: true
