@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// addSamples is the number of pods that are attached one by one, and then again addParallel at a time.
-	addSamples  = 50
 	addParallel = 8
+	// addGoal is the most that an ADD should take of the time of OVN's tools and udhcpc, at p50 and at p95.
+	addGoal = 0.5
 )
 
 // add measures the calls of the CNI plugin on a node with OVN and a DHCP server.
@@ -27,7 +27,7 @@ func (b *bench) add(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Stop()) }()
-	c := &containers{installation: s, network: s.LAN()}
+	c := &containers{installation: s, network: s.LAN(), samples: b.sized(50, 2), toolSamples: b.sized(20, 1)}
 	if err := s.PutNetwork(c.network); err != nil {
 		return err
 	}
@@ -43,9 +43,9 @@ func (c *containers) measure(ctx context.Context, plugin string, t *table) error
 	if _, _, err := c.live(ctx, "first", 1, 1, nil); err != nil {
 		return err
 	}
-	progress("%d ADDs and DELs one by one, and the same with other tools", addSamples)
+	progress("%d ADDs and DELs one by one, and the same with other tools", c.samples)
 	var y yardsticks
-	adds, dels, err := c.live(ctx, "one", addSamples, 1, func(pods []pod) (err error) {
+	adds, dels, err := c.live(ctx, "one", c.samples, 1, func(pods []pod) (err error) {
 		y, err = c.yardsticks(ctx, pods, plugin)
 		return err
 	})
@@ -56,17 +56,17 @@ func (c *containers) measure(ctx context.Context, plugin string, t *table) error
 	if err != nil {
 		return err
 	}
-	progress("%d ADDs and DELs, %d at a time", addSamples, addParallel)
-	manyAdds, manyDels, err := c.live(ctx, "many", addSamples, addParallel, nil)
+	progress("%d ADDs and DELs, %d at a time", c.samples, addParallel)
+	manyAdds, manyDels, err := c.live(ctx, "many", c.samples, addParallel, nil)
 	if err != nil {
 		return err
 	}
-	progress("%d ADDs with IPv6, which the site doesn't have", addSamples)
+	progress("%d ADDs with IPv6, which the site doesn't have", c.samples)
 	withIPv6, err := c.withIPv6(ctx)
 	if err != nil {
 		return err
 	}
-	t.add(latency("ADD", adds.times(), "OVN's tools and udhcpc", y.tools.all))
+	t.add(addRows(adds.times(), y.tools.all)...)
 	for _, s := range steps {
 		t.add(y.row(s))
 	}
@@ -80,6 +80,25 @@ func (c *containers) measure(ctx context.Context, plugin string, t *table) error
 	return nil
 }
 
+// addRows compares ADDs with attachments by other tools, at p50 and at p95.
+func addRows(adds, tools times.Times) []row {
+	compare := func(figure string, quantile float64) row {
+		got, yardstick := adds.Quantile(quantile), tools.Quantile(quantile)
+		r := row{
+			figure:    figure,
+			got:       fmt.Sprintf("%.2f ms", times.Milliseconds(got)),
+			yardstick: fmt.Sprintf("OVN's tools and udhcpc %.2f ms", times.Milliseconds(yardstick)),
+			ratio:     times.Ratio(got, yardstick),
+			goal:      fmt.Sprintf("≤ %v ×", addGoal),
+		}
+		if r.ratio > addGoal {
+			r.goal += ", MISSED"
+		}
+		return r
+	}
+	return []row{compare("ADD, p50", 0.5), compare("ADD, p95", 0.95)}
+}
+
 // withIPv6 times ADDs on the same network with ipam.ipv6.
 func (c *containers) withIPv6(ctx context.Context) (adds calls, err error) {
 	without := c.network
@@ -89,7 +108,7 @@ func (c *containers) withIPv6(ctx context.Context) (adds calls, err error) {
 	if err := c.PutNetwork(c.network); err != nil {
 		return nil, err
 	}
-	if adds, _, err = c.live(ctx, "dual", addSamples, 1, nil); err != nil {
+	if adds, _, err = c.live(ctx, "dual", c.samples, 1, nil); err != nil {
 		return nil, err
 	}
 	return adds, c.PutNetwork(without)

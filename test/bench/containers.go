@@ -21,6 +21,8 @@ import (
 type containers struct {
 	*installation
 	network site.Network
+	// samples is the number of pods in each series of calls, and toolSamples that of the attachments by other tools.
+	samples, toolSamples int
 }
 
 // pod has a network namespace of the same name, which is also its sandbox.
@@ -130,7 +132,7 @@ func (c *containers) patch(ctx context.Context, pods []pod) (times.Times, error)
 // version returns how long the plugin's VERSION takes, run like the other calls.
 func (c *containers) version(ctx context.Context, plugin string) (times.Times, error) {
 	var t times.Times
-	for range addSamples {
+	for range c.samples {
 		took, err := versionOf(c.Lab.Nodes[0].Command(ctx, plugin))
 		if err != nil {
 			return nil, err

@@ -12,9 +12,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 )
 
-// toolSamples is the number of attachments that are made with other tools.
-const toolSamples = 20
-
 // toolTimes are the times of attachments that are made and removed with OVN's command line
 // tools and busybox.
 type toolTimes struct {
@@ -27,7 +24,7 @@ type toolTimes struct {
 // attachByTools makes attachments to the network, one by one.
 func (c *containers) attachByTools(ctx context.Context) (toolTimes, error) {
 	var t toolTimes
-	for i := range toolSamples {
+	for i := range c.toolSamples {
 		name, mac := fmt.Sprintf("bare%d", i), fmt.Sprintf("0a:58:ff:00:00:%02x", i)
 		began := time.Now()
 		if err := c.portByTools(ctx, name, mac); err != nil {
