@@ -37,6 +37,7 @@ func (o *ovn) awaitPort(ctx context.Context, a *state.Add) error {
 	wait, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	err := o.vswitch.AwaitInstalled(wait, a.Attachment)
+	a.Installed = time.Now()
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -61,6 +62,10 @@ func (o *ovn) awaitAddress(ctx context.Context, a *state.Add, netns *podif.Netns
 	defer o.closing.Go(func() { _ = link.Close() }) // closing takes the kernel longer than all else here
 	wait, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
+	select {
+	case <-time.After(headStart(a.Installed.Sub(a.Started))):
+	case <-wait.Done():
+	}
 	hop, hw, err := dhcp.Reach(wait, link, a.Lease)
 	if err == nil {
 		return netns.SetNeighbor(a.IfName, hop, hw)
@@ -75,6 +80,14 @@ func (o *ovn) awaitAddress(ctx context.Context, a *state.Add, netns *podif.Netns
 	o.log.Warn("can't confirm that OVN lets the pod use its address; continuing", "pod", a.Namespace+"/"+a.Pod, "address", a.Lease.Addr, "problems", problems, "err", errors.Join(err, problemsErr))
 	return nil
 }
+
+// longestHeadStart is about as long as Open vSwitch takes to revalidate the flows of a busy node.
+const longestHeadStart = 25 * time.Millisecond
+
+// headStart returns how long OVN gets to pin a port before the first ARP request, given how long it took to install
+// the port. A request that comes too early makes the wait longer: Open vSwitch caches the decision to drop it, and
+// goes on dropping until it has revalidated its flows. Pinning takes the same way through OVN, with less to do.
+func headStart(install time.Duration) time.Duration { return min(install/3, longestHeadStart) }
 
 // reasonAddressInUse is the reason that the controller reports for a pod whose address another pod has.
 const reasonAddressInUse = "AddressInUse"

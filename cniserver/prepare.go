@@ -85,6 +85,7 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 	mac := p.pods.MACFor(pod, request, g)
 	a := &state.Add{
 		Started:    time.Now(),
+		ReadPod:    pod,
 		Attachment: newAttachment(c, conf, pod, request, mac, g),
 		CNIConfig:  c.config, CNIArgs: c.cniArgs, Args: c.args,
 		Conf: conf, HWAddr: mac, Bandwidth: limits, HostName: leases.HostName(pod, g.VM), Source: address, Guest: g,

@@ -54,6 +54,17 @@ const (
 // VirtualMachineInstance or VirtualMachineInstanceMigration of kubevirt.io/v1 and returns the API's errors:
 //
 //	GetKubeVirtObject(ctx context.Context, kind, namespace, name string) (*unstructured.Unstructured, error)
+//
+// Before a RELEASE the server may have to search a namespace, or the whole cluster, for a pod with the same MAC
+// address. It uses ListPods for that, unless there is this method, which returns the pods as they are now, or false if
+// there are more than limit. The lease is then left to expire.
+//
+//	ListPodsUpTo(ctx context.Context, namespace string, limit int) (pods []*corev1.Pod, ok bool, err error)
+//
+// An ADD saves two reads of its pod if there is this method. It is like AnnotatePod for a pod that GetPod has returned,
+// and that may have changed since:
+//
+//	AnnotateReadPod(ctx context.Context, pod *corev1.Pod, annotation string, change func(old string) (string, error)) error
 type Pods interface {
 	// GetPod returns a pod as it is now. If there is none, apierrors.IsNotFound holds for the error.
 	GetPod(ctx context.Context, namespace, name string) (*corev1.Pod, error)

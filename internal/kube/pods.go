@@ -77,12 +77,7 @@ func (c *Client) AnnotatePod(ctx context.Context, namespace, name string, uid ty
 		if err != nil || value == old {
 			return err
 		}
-		patch, err := json.Marshal(annotationPatch(pod, annotation, value))
-		if err != nil {
-			return fmt.Errorf("annotate pod %s/%s: %w", namespace, name, err)
-		}
-		// A node may write only a pod's status. That includes the annotations.
-		_, err = c.typed.CoreV1().Pods(namespace).Patch(ctx, name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
+		err = c.patchAnnotation(ctx, pod, annotation, value)
 		// The server calls a patch invalid if a test in it fails. It does the same for refusals
 		// that another try doesn't change, such as by a policy of the cluster.
 		switch {
@@ -97,6 +92,28 @@ func (c *Client) AnnotatePod(ctx context.Context, namespace, name string, uid ty
 		case <-time.After(conflictPause + rand.N(conflictPause)):
 		}
 	}
+}
+
+// AnnotateReadPod is the optional method of cniserver.Pods. Only a patch that the server accepts shows that
+// pod is still current, so in all other cases it starts over like AnnotatePod.
+func (c *Client) AnnotateReadPod(ctx context.Context, pod *corev1.Pod, annotation string, change func(old string) (string, error)) error {
+	old := pod.Annotations[annotation]
+	value, err := change(old)
+	if err == nil && value != old && c.patchAnnotation(ctx, pod, annotation, value) == nil {
+		return nil
+	}
+	return c.AnnotatePod(ctx, pod.Namespace, pod.Name, podnet.UID(pod), annotation, change)
+}
+
+// patchAnnotation sends annotationPatch.
+func (c *Client) patchAnnotation(ctx context.Context, pod *corev1.Pod, annotation, value string) error {
+	patch, err := json.Marshal(annotationPatch(pod, annotation, value))
+	if err != nil {
+		return fmt.Errorf("annotate pod %s/%s: %w", pod.Namespace, pod.Name, err)
+	}
+	// A node may write only a pod's status. That includes the annotations.
+	_, err = c.typed.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
+	return err
 }
 
 // conflictPause is the shortest pause before another try to write an annotation that others write, too.
@@ -132,11 +149,32 @@ func (c *Client) ListPods(ctx context.Context, namespace string, having map[stri
 	if err != nil {
 		return nil, fmt.Errorf("list pods: %w", err)
 	}
+	return podsOf(list), nil
+}
+
+// ListPodsUpTo is the optional method of cniserver.Pods. To learn that there are too many pods, it reads only one.
+func (c *Client) ListPodsUpTo(ctx context.Context, namespace string, limit int) (pods []*corev1.Pod, ok bool, err error) {
+	for _, size := range []int{1, limit} {
+		list, err := c.typed.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{Limit: int64(size)})
+		if err != nil {
+			return nil, false, fmt.Errorf("list pods: %w", err)
+		}
+		if list.Continue == "" {
+			return podsOf(list), true, nil
+		}
+		if rest := list.RemainingItemCount; rest != nil && len(list.Items)+int(*rest) > limit {
+			break
+		}
+	}
+	return nil, false, nil
+}
+
+func podsOf(list *corev1.PodList) []*corev1.Pod {
 	pods := make([]*corev1.Pod, len(list.Items))
 	for i := range list.Items {
 		pods[i] = &list.Items[i]
 	}
-	return pods, nil
+	return pods
 }
 
 // Event creates an Event on the pod with this UID, and on the virtual machine that runs in it. It

@@ -41,7 +41,7 @@ var allowed = map[string][]string{
 	cni + "cniresult":    {cni + "cnierr", cni + "netdev", cni + "state", "dhcp", "podnet"},
 	cni + "podapi":       {cni + "cnierr", cni + "state", "cniserver/watcher", "dhcp", "podnet", "internal/podevent", "internal/podnic", "internal/selection"},
 	cni + "vswitch":      {cni + "cnierr", cni + "netdev", cni + "state", "cniserver/wire", "dhcp", "internal/keylock", "internal/ovsdb", "models/ovs", "podnet"},
-	cni + "podif":        {cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio", "internal/ifconfig"},
+	cni + "podif":        {cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio", "internal/ifconfig", "internal/ether"},
 	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "vfio", "internal/selection", "internal/framebudget"},
 	cni + "ipv6":         {cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet", "internal/framebudget"},
 	cni + "guest":        {"internal/ether", cni + "ipv6", cni + "leases", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet", "internal/framebudget"},

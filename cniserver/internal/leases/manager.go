@@ -39,6 +39,7 @@ type Manager struct {
 	plugin *dhcpPlugin
 	// probe is Config.Probe.
 	probe bool
+	log   *slog.Logger
 }
 
 // Config is what a Manager needs.
@@ -68,6 +69,7 @@ func NewManager(cfg Config) *Manager {
 		devices:     cfg.Handoffs,
 		plugin:      &dhcpPlugin{path: cfg.ExternalDHCP, attachments: cfg.Attachments, log: cfg.Log},
 		probe:       cfg.Probe,
+		log:         cfg.Log,
 	}
 }
 
@@ -104,6 +106,11 @@ func (m *Manager) acquire(ctx context.Context, a *state.Add) error {
 		cfg.RequestedAddr = m.fromController(ctx, a).Former
 	}
 	cfg.Selected = func(offer dhcp.Lease) error { return checkOffer(a, offer) }
+	if stop, err := podif.CopyReplies(a.Attachment, m.attachments.All()); err != nil {
+		m.log.Debug("can't copy DHCP replies from another port; the client may have to ask again", "pod", a.Namespace+"/"+a.Pod, "err", err)
+	} else {
+		defer stop()
+	}
 	a.Lease, err = m.keeper.Acquire(ctx, a.Key(), dhcp.Client{Netns: a.Netns, IfName: a.IfName, Config: cfg})
 	if err != nil {
 		return fmt.Errorf("DHCP on %s: %w", a.Segment(), err)
@@ -118,6 +125,7 @@ func (m *Manager) fromController(ctx context.Context, a *state.Add) podnet.DHCPS
 	if err != nil {
 		return podnet.DHCPStatus{} // any address will do
 	}
+	a.ReadPod = pod
 	e, _, _ := m.pods.Annotation().Entry(pod, a.NADKey) // an unreadable entry counts as none
 	if !dhcp.IsHost(e.DHCP.Former) {
 		return podnet.DHCPStatus{}

@@ -64,6 +64,10 @@ func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease d
 		return by, nil
 	}
 	pods, err := r.pods.MACCandidates(ctx, a)
+	if errors.Is(err, podapi.ErrTooManyCandidates) {
+		by.Client = true // any of them may have it, and a lease that is kept by mistake just expires
+		return by, nil
+	}
 	if err != nil {
 		return by, err
 	}

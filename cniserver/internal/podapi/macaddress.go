@@ -4,11 +4,9 @@
 package podapi
 
 import (
-	"context"
 	"net"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podnic"
@@ -45,21 +43,4 @@ func (r *Reader) HasDerivedMAC(a state.Attachment) bool {
 		return a.MAC == podnet.DeriveVMMAC(r.clusterID, a.Namespace, a.VM, a.NADKey).String()
 	}
 	return a.MAC == podnet.DeriveMAC(r.clusterID, a.Namespace, a.Pod, a.NADKey).String()
-}
-
-// MACCandidates returns the pods that can have an attachment's MAC address. If
-// the address was asked for, that is any pod. If it derives from a name,
-// only the pod of that name or the pods of that virtual machine can have it, unless the guest has left the machine.
-func (r *Reader) MACCandidates(ctx context.Context, a state.Attachment) ([]*corev1.Pod, error) {
-	switch {
-	case !r.HasDerivedMAC(a), a.Answered && r.mayHaveSentGuest(ctx, a):
-		return r.api.ListPods(ctx, corev1.NamespaceAll, nil)
-	case a.VM != "":
-		return r.api.ListPods(ctx, a.Namespace, nil)
-	}
-	pod, err := r.api.GetPod(ctx, a.Namespace, a.Pod)
-	if apierrors.IsNotFound(err) {
-		return nil, nil
-	}
-	return []*corev1.Pod{pod}, err
 }

@@ -35,3 +35,14 @@ func TestPodsWithMAC(t *testing.T) {
 		}
 	}
 }
+
+// TestPodsWithMACOfRunningGuest checks that only a guest's namespace is searched while the guest has the MAC address.
+func TestPodsWithMACOfRunningGuest(t *testing.T) {
+	elsewhere := cnitest.Launcher("elsewhere", 0, "")
+	elsewhere.Namespace = "other"
+	macs := NewReader(cnitest.Pods{cnitest.Launcher("pod", 0, ""), elsewhere}, podnet.Annotation, "cluster")
+	a := state.Attachment{State: state.Live, Namespace: "ns", Pod: "pod", OnNetwork: state.OnNetwork{NADKey: "ns/lan", MAC: "02:00:00:00:00:09"}, Endpoint: state.Endpoint{VM: "vm1"}}
+	if pods, err := macs.MACCandidates(t.Context(), a); err != nil || len(pods) != 1 {
+		t.Errorf("%d pods, want 1; error %v", len(pods), err)
+	}
+}

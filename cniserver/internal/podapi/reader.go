@@ -7,6 +7,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -32,6 +33,7 @@ type Reader struct {
 	api        API
 	annotation podnet.AnnotationKey
 	clusterID  string
+	crowded    sync.Map // namespace to the time when it had more than maxCandidates pods
 }
 
 // NewReader returns a Reader of the pods in api.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -44,12 +45,12 @@ func (w *Writer) Annotate(ctx context.Context, a state.Attachment, change func(o
 // port. If the attachment has taken over a lease, its address stays in the entry. Any other address is removed.
 func (w *Writer) PublishMAC(ctx context.Context, a *state.Add) error {
 	if w.open && a.Source == state.SourcePodLease {
-		return w.writeEntry(ctx, a.Attachment, StateEntry(a.Attachment, podnet.StateOpen))
+		return w.publish(ctx, a, StateEntry(a.Attachment, podnet.StateOpen))
 	}
 	if (a.VM == "" || a.Source == state.SourceOVN) && a.Lease.Addr.IsValid() {
-		return w.writeEntry(ctx, a.Attachment, LeasedEntry(a.Attachment, a.Lease, nil))
+		return w.publish(ctx, a, LeasedEntry(a.Attachment, a.Lease, nil))
 	}
-	return w.writeEntry(ctx, a.Attachment, StateEntry(a.Attachment, ""))
+	return w.publish(ctx, a, StateEntry(a.Attachment, ""))
 }
 
 // PublishAddress writes the lease's address into the pod's annotation. The controller then pins the
@@ -60,15 +61,36 @@ func (w *Writer) PublishAddress(ctx context.Context, a *state.Add) error {
 		if a.Answered && a.Guest.SourcePod != "" {
 			e.FollowLease(a.Guest.Entry)
 		}
+		return w.publish(ctx, a, e)
+	}
+	return w.publish(ctx, a, LeasedEntry(a.Attachment, a.Lease, a.Routes))
+}
+
+// readPodAnnotator is an optional method of cniserver.Pods.
+type readPodAnnotator interface {
+	AnnotateReadPod(ctx context.Context, pod *corev1.Pod, annotation string, change func(old string) (string, error)) error
+}
+
+// publish is writeEntry for an ADD, which needn't read its pod again if it has just done so.
+func (w *Writer) publish(ctx context.Context, a *state.Add, e podnet.Entry) error {
+	pod := a.ReadPod
+	a.ReadPod = nil
+	api, ok := w.api.(readPodAnnotator)
+	if !ok || pod == nil || podnet.UID(pod) != a.UID {
 		return w.writeEntry(ctx, a.Attachment, e)
 	}
-	return w.writeEntry(ctx, a.Attachment, LeasedEntry(a.Attachment, a.Lease, a.Routes))
+	return api.AnnotateReadPod(ctx, pod, w.annotation.String(), w.setEntry(a.Attachment, e))
 }
 
 // writeEntry writes the attachment's entry into the pod's annotation. If a newer attachment has
 // that entry by then, the error is state.ErrSuperseded.
 func (w *Writer) writeEntry(ctx context.Context, a state.Attachment, e podnet.Entry) error {
-	return w.Annotate(ctx, a, func(old string) (string, error) {
+	return w.Annotate(ctx, a, w.setEntry(a, e))
+}
+
+// setEntry returns the change of the annotation that writeEntry makes.
+func (w *Writer) setEntry(a state.Attachment, e podnet.Entry) func(old string) (string, error) {
+	return func(old string) (string, error) {
 		if w.attachments.IsReplaced(a) {
 			return "", state.ErrSuperseded
 		}
@@ -76,7 +98,7 @@ func (w *Writer) writeEntry(ctx context.Context, a state.Attachment, e podnet.En
 			e = now.WithIPv6(e)
 		}
 		return w.annotation.WithEntry(old, a.NADKey, w.WithWallClock(e))
-	})
+	}
 }
 
 // UpdateIPv6 updates the IPv6 addresses and gateways in the attachment's entry, if there is one, and leaves the rest.

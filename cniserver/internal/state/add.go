@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -18,6 +20,10 @@ type Add struct {
 	Attachment
 	// Started is a time before the first step. Problems that the controller reports from then on are the ADD's.
 	Started time.Time
+	// Installed is when the wait for OVN to install the port ended.
+	Installed time.Time
+	// ReadPod is the pod as the ADD has last read it; nil once the ADD has written to it.
+	ReadPod *corev1.Pod
 	// CNIConfig and CNIArgs are the network configuration and CNI_ARGS as the runtime has sent them.
 	CNIConfig []byte
 	CNIArgs   string
