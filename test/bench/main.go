@@ -59,6 +59,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "controller", Measure: b.controller},
 		{Name: "policies", Measure: b.policies},
 		{Name: "enforce", Measure: b.enforce},
+		{Name: "ovn", Measure: b.ovn},
 		{Name: "status", Measure: b.status},
 		{Name: "trace", Measure: b.trace},
 		{Name: "restart", Measure: b.largeRestart},
