@@ -4,30 +4,172 @@
 package controller
 
 import (
+	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
+
+// guard makes the rows of fixture.NAD's network.
+var guard = policy.Network{Name: "net", IDPrefix: "k8s.ovn.org/"}
+
+// guards reports whether a MAC address is guarded as that of an open port, once everything has settled.
+func (b *bench) guards(mac string) bool {
+	synctest.Wait()
+	return slices.ContainsFunc(b.db.All().AddressSets, func(s nbdb.AddressSet) bool {
+		return s.Name == guard.OpenGuests().Name && s.Addresses.Has(mac)
+	})
+}
+
+// slots returns the addresses that each MAC address has in its slot.
+func (b *bench) slots() map[string]string {
+	synctest.Wait()
+	members := map[string]string{}
+	for _, s := range b.db.All().AddressSets {
+		members[s.Name] = strings.Join(slices.Sorted(s.Addresses.All()), " ")
+	}
+	slots := map[string]string{}
+	sets := guard.GuestSlots("", make([]policy.Slot, 64)).AddressSets
+	for pair := range slices.Chunk(sets, 2) {
+		if macs, addresses := members[pair[0].Name], members[pair[1].Name]; macs+addresses != "" {
+			slots[macs] = addresses
+		}
+	}
+	return slots
+}
+
+// rules returns the rows whose change costs ovn-northd a full recompute.
+func (b *bench) rules() string {
+	synctest.Wait()
+	all := b.db.All()
+	return nbdb.Rows{ACLs: all.ACLs, PortGroups: all.PortGroups}.String()
+}
+
+// TestGuestStartChangesNoRule checks that only address sets follow a port that opens and closes.
+func TestGuestStartChangesNoRule(t *testing.T) {
+	for _, nad := range []string{fixture.NAD, fixture.LearningNAD} {
+		startBench(t, func(b *bench) {
+			before := b.rules()
+			for _, step := range []struct{ address, state string }{
+				{"", ""}, {"192.0.2.1/24", podnet.StateOpen}, {"192.0.2.1/24", podnet.StateBound}, {"192.0.2.1/24", podnet.StateLost},
+			} {
+				b.change(fixture.VM("p1", mac1, step.address, step.state))
+				if d := cmp.Diff(before, b.rules()); d != "" {
+					t.Errorf("%+v: rules (-before +now):\n%s", step, d)
+				}
+				if got := b.guards(mac1); got != (step.state != podnet.StateBound) {
+					t.Errorf("%+v: guarded: %v", step, got)
+				}
+			}
+		}, nad, fixture.VM("p2", mac2, "192.0.2.2/24", podnet.StateBound))
+	}
+}
+
+// TestSlots checks that each of many open ports has a slot with its own address alone, and that the stock shrinks again.
+func TestSlots(t *testing.T) {
+	startBench(t, func(b *bench) {
+		few, want := b.rules(), map[string]string{}
+		set := func(n int, state string) {
+			mac, address := fmt.Sprintf("0a:00:00:00:01:%02x", n), fmt.Sprint("192.0.2.", 100+n)
+			b.change(fixture.VM(fmt.Sprint("vm", n), mac, address+"/24", state))
+			if want[mac] = address; state == podnet.StateBound {
+				delete(want, mac)
+			}
+			if d := cmp.Diff(want, b.slots()); d != "" {
+				t.Errorf("guest %d is %s: slots (-want +got):\n%s", n, state, d)
+			}
+			before := b.db.transactions
+			b.stop()
+			b.start()
+			b.wantTransactions(before)
+		}
+		for _, state := range []string{podnet.StateOpen, podnet.StateBound} {
+			for n := 9; n > 0; n-- { // not in the order of a new controller
+				set(n, state)
+			}
+		}
+		if d := cmp.Diff(few, b.rules()); d != "" {
+			t.Errorf("rules (-before +afterwards):\n%s", d)
+		}
+	}, fixture.NAD, fixture.VM("p2", mac2, "192.0.2.2/24", podnet.StateBound))
+}
+
+// TestRefusedMACIsNotGuarded checks that a guest can't cut another pod off by asking for its MAC address.
+func TestRefusedMACIsNotGuarded(t *testing.T) {
+	startBench(t, func(b *bench) {
+		b.change(fixture.VM("p2", mac1, "192.0.2.2/24", podnet.StateOpen))
+		b.wantProblem("two have the MAC address", ReasonMACInUse)
+		if b.guards(mac1) || len(b.slots()) > 0 {
+			t.Errorf("the pinned port is guarded: %v, slots: %v", b.guards(mac1), b.slots())
+		}
+	}, fixture.NAD, fixture.Pod("p1", mac1, "192.0.2.1/24"))
+}
+
+// TestFormerMACStaysGuarded checks the guard of an open port whose new MAC address the database refuses.
+func TestFormerMACStaysGuarded(t *testing.T) {
+	startBench(t, func(b *bench) {
+		b.db.refuseGroup(rowgroup.KindPort)
+		b.change(fixture.VM("p1", mac2, "192.0.2.1/24", podnet.StateOpen))
+		if !b.guards(mac1) {
+			t.Error("the open port is not guarded")
+		}
+		b.db.refuseGroup("")
+		time.Sleep(2 * maxRetry)
+		if b.guards(mac1) || !b.guards(mac2) {
+			t.Errorf("afterwards: former guarded: %v, present guarded: %v", b.guards(mac1), b.guards(mac2))
+		}
+	}, fixture.NAD, fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateOpen))
+}
+
+// TestGuardOfEarlierVersion checks that the port group of open ports and each one's ACL are replaced in one transaction.
+func TestGuardOfEarlierVersion(t *testing.T) {
+	startBench(t, func(b *bench) {
+		want := b.db.String()
+		b.stop()
+		network, port := rowgroup.Network("net").String(), rowgroup.Port("ns/net", "ns", "p1").String()
+		rows, on := b.derivedRows(), podnet.SwitchName("net")
+		//lint:ignore SA1019 these are the rows of b0298c7
+		earlier := guard.OpenPortGuard()
+		earlier.PortGroups[0].Ports = nbdb.NewMembers(port1)
+		earlier.ACLs = append(earlier.ACLs, guard.PodGuard(on, podnet.LocalnetPortName("net"), false)...)
+		earlier.Switches, earlier.Ports = rows[network].Switches, rows[network].Ports
+		//lint:ignore SA1019 these are the rows of b0298c7
+		own := guard.OpenPortAddresses(on, port1, []netip.Addr{netip.MustParseAddr("192.0.2.1")}, false)
+		for key, rows := range map[string]nbdb.Rows{network: earlier, port: {Ports: rows[port].Ports, ACLs: own}, rowgroup.Slots("net").String(): {}} {
+			change, err := nbdb.Diff(key, b.db.Rows(key, rows), rows)
+			if err == nil {
+				err = b.db.Apply(t.Context(), change)
+			}
+			if err != nil || change.Empty() {
+				t.Fatalf("write the earlier rows of %s: %v: %v", key, change, err)
+			}
+		}
+		before := b.db.transactions
+		b.start()
+		b.wantTransactions(before + 1)
+		if d := cmp.Diff(want, b.db.String()); d != "" {
+			t.Errorf("rows (-new +migrated):\n%s", d)
+		}
+	}, fixture.NAD, fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateOpen))
+}
 
 // TestDeniedAddressIsGuarded checks that a guest whose leased address belongs to another port is guarded like an open
 // port. Port security can't hold it to an address.
 func TestDeniedAddressIsGuarded(t *testing.T) {
 	startBench(t, func(b *bench) {
-		guarded := func() (found bool) {
-			synctest.Wait()
-			b.db.do(func() {
-				for _, g := range b.db.rows.PortGroups {
-					found = found || g.ExternalIDs["k8s.ovn.org/name"] == "openPorts" && g.Ports.Has(port1)
-				}
-			})
-			return found
-		}
+		guarded := func() bool { return b.guards(mac1) }
 		b.m.set(t, fixture.VM("p1", mac1, "192.0.2.2/24", podnet.StateBound))
 		b.wantProblem("two have the address", ReasonAddressInUse)
 		if !guarded() {
@@ -63,16 +205,17 @@ func TestKeptPortIsGuarded(t *testing.T) {
 								t.Errorf("%s: %s: no port", state, when)
 							}
 							open, taken := false, false
-							for _, g := range b.db.rows.PortGroups {
-								open = open || g.Ports.Has(port)
-							}
 							for _, a := range b.db.rows.AddressSets {
+								open = open || a.Name == guard.OpenGuests().Name && a.Addresses.Has(mac1)
 								taken = taken || a.Addresses.Has(want)
 							}
 							if open != (want == "") || taken != (want != "") {
 								t.Errorf("%s: %s: guarded: %v, its address: %v", state, when, open, taken)
 							}
 						})
+						if hasSlot := b.slots()[mac1] == "192.0.2.2"; hasSlot != (want == "") {
+							t.Errorf("%s: %s: slots %v", state, when, b.slots())
+						}
 					}
 					check("without")
 					before := b.db.transactions

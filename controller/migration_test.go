@@ -358,8 +358,12 @@ func TestMigrationKeepsSets(t *testing.T) {
 				made := z.db.made
 				z.db.made = func() {
 					made()
-					sets := z.db.All().AddressSets
-					if len(sets) != 2 { // of the policy, and of all pinned addresses
+					rows := z.db.All()
+					sets := slices.DeleteFunc(rows.AddressSets, func(s nbdb.AddressSet) bool {
+						return s.ExternalIDs["k8s.ovn.org/owner-type"] == "Cluster" && s.Name != guard.PinnedAddresses().Name
+					})
+					// A zone with a port of the guest has the set of the policy, and that of all pinned addresses.
+					if len(sets) != 2*min(1, len(rows.Ports)-1) {
 						t.Errorf("zones %v: zone %q has address sets %v", zones, z.name, sets)
 					}
 					for _, s := range sets {

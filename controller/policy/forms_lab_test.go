@@ -28,6 +28,7 @@ func TestForms(t *testing.T) {
 		}
 		s.fill("192.0.2.1", "192.0.2.2")
 		s.fill("2001:db8::1")
+		s.fillFamily(familyMAC, mac1, mac2)
 		if complaints := s.complaints(); len(complaints) > 0 {
 			t.Errorf("of matches with sets:\n%s", strings.Join(complaints, "\n"))
 		}
@@ -53,14 +54,18 @@ func allRows(t *testing.T) []nbdb.Rows {
 		}
 		out = append(out, c.Rows)
 	}
+	for _, rows := range networkRows() {
+		for _, s := range rows.AddressSets {
+			sets[s.Name] = s
+		}
+		rows.AddressSets = nil
+		out = append(out, rows)
+	}
 	shared := nbdb.Rows{}
 	for _, s := range sets {
 		shared.AddressSets = append(shared.AddressSets, s)
 	}
 	out = append(out, shared)
-	for _, rows := range networkRows() {
-		out = append(out, rows)
-	}
 	// OVN merges identical flows, so each row gets a priority of its own.
 	next := 0
 	for _, rows := range out {

@@ -5,11 +5,8 @@ package policy
 
 import (
 	"fmt"
-	"net/netip"
-	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // matchServing matches what only a DHCP server sends to clients, which accept any source port. Open vSwitch
@@ -32,8 +29,11 @@ func (n Network) serving() string {
 // matchNobody matches IPv4 packets from a host without an address (RFC 1122, 3.2.1.3).
 const matchNobody = "ip4.src == 0.0.0.0"
 
+// matchProbe matches the ARP with which a host asks whether an address is free (RFC 5227).
+const matchProbe = "arp.spa == 0.0.0.0"
+
 // matchAsking matches what a host sends to get an address: DHCP, and ARP probes.
-const matchAsking = "(arp.spa == 0.0.0.0 || (" + matchDHCPClient + "))"
+const matchAsking = "(" + matchProbe + " || (" + matchDHCPClient + "))"
 
 // asking returns matchAsking. With IPv6 it also matches all IPv6, which port security limits to the
 // port's own addresses.
@@ -42,15 +42,6 @@ func (n Network) asking() string {
 		return "(" + matchAsking + " || ip6)"
 	}
 	return matchAsking
-}
-
-// taken returns a match for packets from the addresses of a set, and for all IPv6 on a network without it.
-func (n Network) taken(set string) string {
-	match := fmt.Sprintf("arp.spa == {$%[1]s} || ip4.src == {$%[1]s}", set)
-	if !n.IPv6 {
-		match += " || ip6"
-	}
-	return "(" + match + ")"
 }
 
 // Priorities of guards, above those of all policies.
@@ -82,11 +73,6 @@ func (n Network) PodGuard(switchName, localnetPort string, servers bool) []nbdb.
 	return acls
 }
 
-// OpenPorts returns the port group of the ports that are not pinned to an address.
-func (n Network) OpenPorts() nbdb.PortGroup {
-	return n.portGroup(ownerCluster, id{idName, "openPorts"})
-}
-
 // AnsweredPorts returns the port group of the ports whose guests get their DHCP answers from OVN.
 func (n Network) AnsweredPorts() nbdb.PortGroup {
 	return n.portGroup(ownerCluster, id{idName, "answeredPorts"})
@@ -101,54 +87,13 @@ func (n Network) AnsweredPortGuard(localnetPort string) nbdb.ACL {
 	return acl(group.Name, Ingress, priorityPhysical, match, actionDrop, ids)
 }
 
-// PinnedAddresses returns the address set of the addresses that open ports must not send from.
-func (n Network) PinnedAddresses() nbdb.AddressSet {
-	return n.addressSet(familyIPv4, ownerCluster, id{idName, "pinnedAddresses"})
-}
-
-// OpenPortGuard returns the ACLs of OpenPorts, with the port group and the address set. An open
-// port may ask a DHCP server for an address, ask by ARP whether that is free (RFC 5227), and send
-// what OpenPortAddresses allows. It must never send from PinnedAddresses: those of the network's
-// gateways and DHCP servers, and those that other ports are pinned to.
-func (n Network) OpenPortGuard() nbdb.Rows {
-	group, taken := n.OpenPorts(), n.PinnedAddresses()
-	of := Egress.of(group.Name)
-	guard := func(kind string, priority int, match, action string) nbdb.ACL {
-		return n.guard(group.Name, group.ExternalIDs[idName], kind, priority, match, action)
-	}
-	return nbdb.Rows{
-		PortGroups:  []nbdb.PortGroup{group},
-		AddressSets: []nbdb.AddressSet{taken},
-		ACLs: []nbdb.ACL{
-			guard("openPortGuard", priorityTaken, and(of, n.taken(taken.Name)), actionDrop),
-			guard("openPortAllow", priorityOwn, and(of, n.asking()), actionAllow),
-			guard("openPortDeny", priorityOpen, of, actionDrop),
-		},
-	}
-}
-
-// AskingPort returns the ACLs of OpenPortGuard for a single port that has no address to send from.
+// AskingPort returns the ACLs for the open port of a plain pod, which may only ask for an address.
 func (n Network) AskingPort(switchName, port string) []nbdb.ACL {
 	of := fmt.Sprintf("inport == %q", port)
 	return []nbdb.ACL{
 		n.guard(switchName, port, "openPortAllow", priorityOwn, and(of, n.asking()), actionAllow),
 		n.guard(switchName, port, "openPortDeny", priorityOpen, of, actionDrop),
 	}
-}
-
-// OpenPortAddresses returns the ACL that lets one port of OpenPorts send from addrs. If the port
-// chooses its address itself, it may send from any that is not somebody else's.
-func (n Network) OpenPortAddresses(switchName, port string, addrs []netip.Addr, chooses bool) []nbdb.ACL {
-	match := fmt.Sprintf("inport == %q", port)
-	switch {
-	case chooses:
-	case len(addrs) == 0:
-		return nil
-	default:
-		own := podnet.Texts(addrs)
-		match = and(match, "(arp.spa == {"+strings.Join(own, ", ")+"} || "+addresses{familyIPv4: own}.match(source)+")")
-	}
-	return []nbdb.ACL{n.guard(switchName, port, "openPortAddresses", priorityOwn, match, actionAllow)}
 }
 
 // guard returns an ACL, on a port group or a switch, that takes precedence over all ACLs of

@@ -4,8 +4,8 @@
 // Package policy compiles MultiNetworkPolicy and NetworkQoS objects, and the guards of a DHCP network, into
 // rows of OVN's northbound database. Everything here is pure, and what it returns never changes.
 //
-// The rows have no members: Ports of port groups and Addresses of address sets are nil. A Selector says
-// which pods belong to them.
+// Except for those of GuestSlots, the rows have no members: Ports of port groups and Addresses of address sets
+// are nil. A Selector says which pods belong to them.
 //
 // Names and external_ids are those that OVN-Kubernetes gives to the same rows.
 //
@@ -65,6 +65,8 @@ type family string
 const (
 	familyIPv4 family = "v4"
 	familyIPv6 family = "v6"
+	// familyMAC is that of the address sets that have MAC addresses.
+	familyMAC family = "mac"
 )
 
 func familyOf(a netip.Addr) family {

@@ -46,6 +46,9 @@ type site struct {
 
 var pods = []string{"pod1", "pod2"}
 
+// The MAC addresses of the pods.
+const mac1, mac2 = "0a:00:00:00:00:01", "0a:00:00:00:00:02"
+
 func (s site) nbctl(args ...string) string {
 	s.t.Helper()
 	out, err := s.Nbctl(s.t.Context(), args...)
@@ -157,12 +160,23 @@ func (s site) write(all []nbdb.Rows) map[string]string {
 // fill sets the addresses of all address sets of the same family.
 func (s site) fill(addresses ...string) {
 	s.t.Helper()
+	s.fillFamily(familyOf(netip.MustParseAddr(addresses[0])), addresses...)
+}
+
+func (s site) fillFamily(f family, addresses ...string) {
+	s.t.Helper()
 	args := []string{"--wait=hv"}
-	of := "external_ids:" + idFamily + "=" + string(familyOf(netip.MustParseAddr(addresses[0])))
+	of := "external_ids:" + idFamily + "=" + string(f)
 	for _, uuid := range strings.Fields(s.nbctl("--bare", "--columns=_uuid", "find", "Address_Set", of)) {
 		args = append(args, "--", "set", "Address_Set", uuid, `addresses="`+strings.Join(addresses, `","`)+`"`)
 	}
 	s.nbctl(args...)
+}
+
+// change adds members to an address set, or removes them. verb is ovn-nbctl's.
+func (s site) change(verb string, set nbdb.AddressSet, members ...string) {
+	s.t.Helper()
+	s.nbctl("--wait=hv", verb, "Address_Set", set.Name, "addresses", `"`+strings.Join(members, `","`)+`"`)
 }
 
 type listed struct {

@@ -54,8 +54,10 @@ func TestGuards(t *testing.T) {
 			return netip.AddrFrom4(host).String()
 		}
 		pinned, free, leased := other(30), other(31), other(50)
-		s.write([]nbdb.Rows{networkRows()["guard-pods"], testNetwork.OpenPortGuard(), networkRows()["guard-open-chooses"]})
-		s.fill(pinned)
+		s.write([]nbdb.Rows{networkRows()["guard-pods"], networkRows()["guard-guests"]})
+		s.change("add", testNetwork.PinnedAddresses(), pinned)
+		s.change("add", testNetwork.OpenGuests(), mac1, mac2)
+		s.change("add", testNetwork.ChoosingGuests(), mac2)
 		gateway := s.Phys.Gateway.String()
 		address := func(do, address string) {
 			s.run(s.InNetns(t.Context(), "pod2", "ip", "address", do, address+prefix, "dev", "eth0"))
@@ -78,7 +80,7 @@ func TestGuards(t *testing.T) {
 		if got := s.acquire("pod1", 5); got != "" {
 			t.Errorf("a pod has given another the address %s", got)
 		}
-		s.nbctl("--wait=hv", "--all", "destroy", "Port_Group", "--", "acl-del", podnet.SwitchName(testNetwork.Name))
+		s.nbctl("--wait=hv", "acl-del", podnet.SwitchName(testNetwork.Name))
 		if got := s.acquire("pod1", 60); got != leased {
 			t.Errorf("without a guard a pod has got %q, want %s", got, leased)
 		}

@@ -35,6 +35,11 @@ var migrated = []*regexp.Regexp{
 	regexp.MustCompile(`^QoS \S+ match: .*a4308595440719051227`),
 	// The controller ages MAC bindings now, and OVN does it later.
 	regexp.MustCompile(`^Logical_Router \S+ options: \[mac_binding_age_threshold 300\]`),
+	// The guard of open ports knows them by MAC address, and a slot has replaced each one's ACL: see checkGuard.
+	regexp.MustCompile(`^Port_Group d91e5a04-|^ACL 1530ac3f-|^Logical_Switch \S+ acls: \[uuid 1530ac3f-`),
+	regexp.MustCompile(`^ACL \S+ (match: inport == @|external_ids: \[ovn-dhcp-ipam/on )a12136211789813470124`),
+	// A network whose guests OVN answers has no open ports, and so no guard.
+	regexp.MustCompile(`^(Port_Group e5d41679|Address_Set 13c0d6bd|ACL (2e3ae932|0fb73e89|436fc9db))-`),
 	// These have ovn-dhcp-ipam/sandbox now: see TestOVNKubeCleanUps.
 	regexp.MustCompile(`^(Interface|QoS) \S+ external_ids: \[sandbox pod-(web|static)\]`),
 }
@@ -54,6 +59,7 @@ func TestStoredData(t *testing.T) {
 		s.checkRenewal(sandboxes)
 		s.checkKept(stored, s.facts(sandboxes))
 		s.checkTraffic(sandboxes)
+		s.checkGuard(sandboxes)
 		s.checkQoS(sandboxes)
 		s.checkRelease(sandboxes)
 		s.checkDerivedMACs(sandboxes)
@@ -158,6 +164,18 @@ func (s testSite) checkTraffic(sandboxes []sandbox) {
 	s.eventually(func() error { return s.ping(sandboxPrefix+"web", db.Leased) })
 	if s.ping(sandboxPrefix+"other", db.Leased) == nil {
 		s.t.Error("pod other reaches pod db, against the policy")
+	}
+}
+
+// checkGuard checks that the open port of the virtual machine passes its own address, but no pinned one.
+func (s testSite) checkGuard(sandboxes []sandbox) {
+	vm := sandboxOf(sandboxes, "vm")
+	for source, want := range map[string]bool{vm.Leased: true, sandboxOf(sandboxes, "web").Leased: false, s.Lab.Phys.Gateway.String(): false} {
+		frame := fmt.Sprintf("in_port=%s,arp,dl_src=%s,dl_dst=02:00:00:00:00:09,arp_op=2,arp_sha=%[2]s,arp_spa=%s", vm.HostIfName, vm.MAC, source)
+		way := string(output(s.t, s.Lab.Nodes[0].Command(s.t.Context(), "ovs-appctl", "ofproto/trace", "br-int", frame)))
+		if got := !strings.Contains(way, "Datapath actions: drop"); got != want {
+			s.t.Errorf("the open port passes %s: %v, want %v\n%s", source, got, want, way)
+		}
 	}
 }
 

@@ -106,7 +106,6 @@ func TestDecide(t *testing.T) {
 // TestConsent checks that an open port passes addresses that nobody has leased to it only if the NAD allows that.
 // Neither a device for the guest nor what the pod's annotation says of it is enough.
 func TestConsent(t *testing.T) {
-	const found = `arp.spa == {192.0.2.1}`
 	for learn, any := range map[string]bool{"": false, podnet.LearnOff: false, podnet.LearnAuto: false, podnet.LearnAll: true} {
 		m := source{}
 		nad := strings.Replace(fixture.NAD, "name: net}", "name: net, annotations: {k8s.v1.cni.cncf.io/resourceName: example.com/vf}}", 1)
@@ -116,9 +115,10 @@ func TestConsent(t *testing.T) {
 		m.set(t, nad)
 		m.set(t, strings.Replace(fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateOpen), `"dhcp":{`, `"dhcp":{"unseen":true,`, 1))
 		st := load(m, DefaultPluginType, "")
-		acls := st.desired(rowgroup.Port("ns/net", "ns", "p1")).Rows.ACLs
-		if len(acls) != 1 || strings.Contains(acls[0].Match, found) == any {
-			t.Errorf("learn %q: the port passes %+v, want any address: %v", learn, acls, any)
+		chooses := st.members.row(st.networks.compiler("net").ChoosingGuests().Name).Has(mac1)
+		own := st.desired(rowgroup.Slots("net")).Rows.AddressSets[1].Addresses.Has("192.0.2.1")
+		if chooses != any || own == any {
+			t.Errorf("learn %q: the port passes any address: %v, only its own: %v", learn, chooses, own)
 		}
 		if st.learner.learns("net") != any {
 			t.Errorf("learn %q: the network has a learner: %v", learn, !any)

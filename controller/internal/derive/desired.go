@@ -60,6 +60,9 @@ type Outcome struct {
 
 // desired returns the rows that a group should have. It depends on the State alone.
 func (st *State) desired(k rowgroup.Key) (out Outcome) {
+	if k.IsSlots() {
+		return st.desiredSlots(k) // with their members
+	}
 	switch k.Kind {
 	case rowgroup.KindNetwork:
 		out = st.desiredNetwork(k)

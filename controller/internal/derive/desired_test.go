@@ -39,6 +39,10 @@ func dump(st *State) string {
 	}
 	for k := range st.Keys() {
 		d := st.desired(k)
+		if k.IsSlots() { // package policy has their rows
+			lines = append(lines, slotLines(k, d.Rows)...)
+			continue
+		}
 		for i := range d.Rows.Switches {
 			d.Rows.Switches[i].Owner = k.String()
 		}
@@ -64,6 +68,16 @@ func dump(st *State) string {
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "") + rows.String()
+}
+
+// slotLines returns a line for each slot that isn't free.
+func slotLines(k rowgroup.Key, rows nbdb.Rows) (lines []string) {
+	for sets := range slices.Chunk(rows.AddressSets, 2) {
+		if macs := slices.Sorted(sets[0].Addresses.All()); len(macs) > 0 {
+			lines = append(lines, fmt.Sprintf("%s: %v may use %v\n", k, macs, slices.Sorted(sets[1].Addresses.All())))
+		}
+	}
+	return lines
 }
 
 func TestDesired(t *testing.T) {

@@ -7,22 +7,24 @@ import (
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// vmsOn names the membership of all ports of virtual machines on a network. No row has this name.
-// The membership only tells whether the network needs the guard of open ports.
-func vmsOn(network string) string { return "virtual machines on " + network }
+// guestsOn names the membership of the zone's ports on a network that can become open: those of guests that OVN doesn't
+// answer. No row has this name. It tells whether the network needs the guard of open ports, and keeps such a port from
+// being created without it.
+func guestsOn(network string) string { return "guests on " + network }
 
-func (st *State) hasVMs(network string) bool { return st.members.has(vmsOn(network)) }
+func (st *State) hasGuests(network string) bool { return st.members.has(guestsOn(network)) }
 
 // guardRows returns the rows that keep the network's ports from harming others.
 func (st *State) guardRows(n *nad) nbdb.Rows {
 	on, physical, guard := podnet.SwitchName(n.conf.Name), podnet.LocalnetPortName(n.conf.Name), st.networks.compiler(n.conf.Name)
 	var rows nbdb.Rows
-	if st.hasVMs(n.conf.Name) {
-		rows = guard.OpenPortGuard()
+	if st.hasGuests(n.conf.Name) {
+		rows = guard.GuestGuard(on, physical)
 	}
 	if group := guard.AnsweredPorts(); st.members.has(group.Name) {
 		rows.PortGroups = append(rows.PortGroups, group)
@@ -32,40 +34,66 @@ func (st *State) guardRows(n *nad) nbdb.Rows {
 	return rows
 }
 
-// guardMemberships returns the memberships by which the guard of open ports knows a port. An
-// open port is in OpenPorts. The addresses of all others are in PinnedAddresses, which open
-// ports may not use; so are those of gateways and DHCP servers. A port whose guest has another
-// port's address counts as open. That happens when the guest sends another guest's client
-// identifier, and so gets its lease. known is false if too little is known about the port. If its row
-// therefore stays as it is, the memberships follow from that row.
-func (st *State) guardMemberships(k rowgroup.Key, p *pod, e entry, network string, known bool) []membership {
-	if !st.hasVMs(network) {
+// guestMemberships returns the memberships by which the guard knows the port of a guest in this zone.
+//
+// They follow from the port's row and not from its entry, since they name the port by its MAC address: a pod that is
+// refused another port's MAC address must not get that port guarded. A port whose guest has another port's address is
+// open, too. That happens when the guest sends another guest's client identifier, and so gets its lease.
+func (st *State) guestMemberships(k rowgroup.Key, network string) []membership {
+	group, guard := rowgroup.Network(network), st.networks.compiler(network)
+	open := guard.OpenGuests().Name
+	st.derivations.Begin(rowgroup.Slots(network))
+	out := []membership{{group, guestsOn(network), k.PortName()}}
+	for _, mac := range policy.OpenGuestsPadding() {
+		out = append(out, membership{group, open, mac})
+	}
+	now := st.rows.Get(k)
+	next := now
+	if desired := st.desiredPort(k); !desired.Keep {
+		next = st.heldIn(k, desired.Rows)
+	}
+	if now.guarded() && now.mac != next.mac { // until the row has changed
+		out = append(out, membership{group, open, now.mac})
+	}
+	if !next.guarded() {
+		return out
+	}
+	out = append(out, membership{group, open, next.mac})
+	if st.learner.learnsAbout(k) {
+		return append(out, membership{group, guard.ChoosingGuests().Name, next.mac})
+	}
+	for _, a := range next.leased() {
+		out = append(out, slotMembership(network, next.mac, a.String()))
+	}
+	return out
+}
+
+// guarded reports whether the MAC address of a guest's port belongs to the open ones. That of a disabled port doesn't:
+// it is in use on the port that has the guest.
+func (h held) guarded() bool { return h.needsGuard && h.open && !h.disabled }
+
+// pinnedMemberships returns the memberships in PinnedAddresses, which open ports may not use. It has the addresses of
+// the ports of all zones that aren't open, and those of gateways and DHCP servers. known is false if too little is known
+// about the port. If its row therefore stays as it is, the memberships follow from that row.
+func (st *State) pinnedMemberships(k rowgroup.Key, p *pod, e entry, network string, known bool) []membership {
+	if !st.hasGuests(network) {
 		return nil
 	}
-	var open bool
 	var taken []netip.Addr
 	if known {
-		addrs, _, _ := st.rights.addresses(k, e, network)
-		open = p.asks(e) && securityOf(p, e, addrs) == anyAddress && st.objects.placeOf(p) == here
 		if !p.open(e) {
-			taken = append(taken, addrs...)
+			taken, _, _ = st.rights.addresses(k, e, network)
 		}
 		taken = append(taken, e.gateways...)
 		taken = append(taken, e.Server)
-	} else if h := st.rows.Get(k); st.desiredPort(k).Keep {
-		open = p.vm != "" && h.needsGuard
-		if !h.open {
-			taken = h.leased()
-		}
+	} else if h := st.rows.Get(k); st.desiredPort(k).Keep && !h.open {
+		taken = h.leased()
 	}
 	var out []membership
-	guard := st.networks.compiler(network)
-	if open {
-		out = append(out, membership{rowgroup.Network(network), guard.OpenPorts().Name, k.PortName()})
-	}
+	pinned := st.networks.compiler(network).PinnedAddresses().Name
 	for _, a := range taken {
 		if a.Is4() {
-			out = append(out, membership{rowgroup.Network(network), guard.PinnedAddresses().Name, a.String()})
+			out = append(out, membership{rowgroup.Network(network), pinned, a.String()})
 		}
 	}
 	return out
@@ -74,18 +102,19 @@ func (st *State) guardMemberships(k rowgroup.Key, p *pod, e entry, network strin
 func (st *State) membershipsOf(k rowgroup.Key) []membership {
 	out := st.policyMemberships(k)
 	p, e, ok := st.objects.entryOf(k)
-	network, known := st.rows.Get(k).network, false
+	h := st.rows.Get(k)
+	network, known := h.network, false
 	if r := st.networks.nads.Get(k.NAD()); ok && r.conf != nil && st.objects.placeOf(p) != unknown {
 		network, known = r.network, true
 	}
 	if p == nil || network == "" {
 		return out
 	}
-	if p.vm != "" {
-		out = append(out, membership{rowgroup.Network(network), vmsOn(network), k.PortName()})
+	if p.asks(e) && st.objects.placeOf(p) == here || p.vm != "" && h.guarded() {
+		out = append(out, st.guestMemberships(k, network)...)
 	}
 	if ok {
 		out = append(out, st.answerMemberships(k, p, e, network)...)
 	}
-	return append(out, st.guardMemberships(k, p, e, network, known)...)
+	return append(out, st.pinnedMemberships(k, p, e, network, known)...)
 }

@@ -112,7 +112,7 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 	return Outcome{Rows: rows, Problems: problems, Migration: migration.note, addrs: addrs}
 }
 
-// portRows returns the port of an attachment, and the ACLs for what it may send while it is open.
+// portRows returns the port of an attachment, and the ACLs for what a plain pod may send while it is open.
 func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs []netip.Addr, network string) nbdb.Rows {
 	name, security := k.PortName(), securityOf(p, e, addrs)
 	ipv6 := ""
@@ -151,12 +151,8 @@ func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs []netip.Addr, n
 		// even the physical network's ARP for it, and so divert that host's traffic.
 		rows.Ports[0].Options[optionNoARPResponder] = "true"
 	}
-	switch guard, on := st.networks.compiler(network), podnet.SwitchName(network); {
-	case security != anyAddress:
-	case p.vm != "":
-		rows.ACLs = guard.OpenPortAddresses(on, name, leased(addrs), st.learner.learnsAbout(k))
-	default:
-		rows.ACLs = guard.AskingPort(on, name) // the CNI dhcp plugin gets its lease
+	if security == anyAddress && p.vm == "" { // the CNI dhcp plugin gets its lease
+		rows.ACLs = st.networks.compiler(network).AskingPort(podnet.SwitchName(network), name)
 	}
 	return rows
 }

@@ -19,7 +19,7 @@ const (
 	// noAddress lets DHCP requests and ARP probes pass (RFC 5227).
 	noAddress = "0.0.0.0"
 	// anyAddress lets all IPv4 pass in both directions, since a DHCP server may send its answer to
-	// the address that it offers. OpenPortGuard limits what such a port may send.
+	// the address that it offers. A guard limits what such a port may send.
 	anyAddress = "0.0.0.0/0"
 )
 

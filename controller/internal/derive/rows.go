@@ -45,7 +45,7 @@ type held struct {
 type portTraits struct {
 	// sendsRelease means that a DHCP RELEASE may have to pass the port after its pod has ended.
 	sendsRelease bool
-	// needsGuard means that the port, if it is a guest's, belongs to the group of open ports.
+	// needsGuard means that the port, if it is a guest's, belongs to the open ports.
 	needsGuard bool
 	// unaddressed means that the pod may use addresses that are not known.
 	unaddressed bool
@@ -107,13 +107,17 @@ func newExistingRows(d *graph) *existingRows {
 }
 
 // SetRows records which rows of a group the database has.
-func (st *State) SetRows(k rowgroup.Key, owned nbdb.Rows) { st.hold(k, st.heldIn(k, owned)) }
+func (st *State) SetRows(k rowgroup.Key, owned nbdb.Rows) {
+	st.hold(k, st.heldIn(k, owned))
+	st.holdSlots(k, owned)
+}
 
 // RecordWrite records what was written for a group. A write doesn't change whether OVN has bound a port.
 func (st *State) RecordWrite(k rowgroup.Key, rows nbdb.Rows) {
 	now := st.heldIn(k, rows)
 	now.bound = now.present && st.rows.Peek(k).bound
 	st.hold(k, now)
+	st.holdSlots(k, rows)
 }
 
 func (st *State) hold(k rowgroup.Key, now held) {

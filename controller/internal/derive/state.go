@@ -53,6 +53,8 @@ type State struct {
 	policyObjects *policyObjects
 	learner       *Learner
 	former        *formerAddresses
+	// slots has, by network, the slot that each MAC address has in the database.
+	slots *factMap[string, map[string]int]
 }
 
 // New returns a State without objects and rows.
@@ -68,6 +70,7 @@ func New(o Options) *State {
 		rows:         newExistingRows(d),
 		ports:        newPortIndexes(d),
 		members:      newMemberships(d),
+		slots:        facts.NewMap[string, map[string]int](d, maps.Equal),
 	}
 	st.networks = newNetworks(st)
 	if o.PluginType == DefaultPluginType {

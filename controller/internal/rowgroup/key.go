@@ -77,6 +77,13 @@ func Deny(network, namespace string, d policy.Direction) Key {
 // AddressSet returns the key of the address set with the name row.
 func AddressSet(network, row string) Key { return Key{Kind: KindSet, Network: network, Name: row} }
 
+// Slots returns the key of the address sets and ACLs by which a network's open ports may use their own addresses. It is
+// that of a set, so that after a rollback a version without slots removes them.
+func Slots(network string) Key { return AddressSet(network, "openPortSlots") }
+
+// IsSlots reports whether Slots has made the key.
+func (k Key) IsSlots() bool { return k == Slots(k.Network) }
+
 // DHCPOptions returns the key of the DHCP_Options with the ID row.
 func DHCPOptions(network, row string) Key {
 	return Key{Kind: KindOptions, Network: network, Name: row}

@@ -1,0 +1,109 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package policy
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+)
+
+// A guest's port opens and closes at each start, so that must change nothing but the members of address sets. All else
+// is dear in OVN 25.03:
+//
+//   - ovn-northd makes all logical flows anew when any ACL changes, and when a port group gets its first port or loses
+//     its last.
+//   - When a port group changes, ovn-controller makes all flows of its ACLs anew, which includes two for each pinned
+//     address. For an address set it makes only those of the difference.
+//
+// So the guard knows an open port by its MAC address, to which port security holds it. ovn-controller follows
+// the difference only if each ACL that refers to the set makes one flow for each member, and matches a second field. That
+// is why some rules are two ACLs. TestGuestGuardIsIncremental checks it.
+
+// OpenGuests returns the address set of the MAC addresses of guests whose ports are not pinned to an address. It
+// should also have those of OpenGuestsPadding.
+func (n Network) OpenGuests() nbdb.AddressSet {
+	return n.addressSet(familyMAC, ownerCluster, id{idName, "openPorts"})
+}
+
+// OpenGuestsPadding returns two group addresses, from which OVN accepts no frame. ovn-controller follows only the
+// difference of a set if that has at least two members, before and after the change.
+func OpenGuestsPadding() []string { return []string{"01:00:00:00:00:00", "ff:ff:ff:ff:ff:ff"} }
+
+// ChoosingGuests returns the address set of those OpenGuests that may send from any address that is not somebody else's.
+func (n Network) ChoosingGuests() nbdb.AddressSet {
+	return n.addressSet(familyMAC, ownerCluster, id{idName, "choosingPorts"})
+}
+
+// PinnedAddresses returns the address set of the addresses that open ports must not send from.
+func (n Network) PinnedAddresses() nbdb.AddressSet {
+	return n.addressSet(familyIPv4, ownerCluster, id{idName, "pinnedAddresses"})
+}
+
+// GuestGuard returns the ACLs for OpenGuests, and their address sets. An open port may ask a DHCP server for an
+// address, ask by ARP whether that is free (RFC 5227), and send what GuestSlots or ChoosingGuests allow. It must never
+// send from PinnedAddresses: those of the network's gateways and DHCP servers, and those that other ports are pinned
+// to. What comes from the physical network is not from an open port, whatever its MAC address.
+func (n Network) GuestGuard(switchName, localnetPort string) nbdb.Rows {
+	open, choosing, pinned := n.OpenGuests(), n.ChoosingGuests(), n.PinnedAddresses()
+	guard := func(kind string, priority int, match, action string) nbdb.ACL {
+		return n.guard(switchName, open.ExternalIDs[idName], kind, priority, match, action)
+	}
+	from := func(field string, set nbdb.AddressSet) string { return fmt.Sprintf("%s == {$%s}", field, set.Name) }
+	of := from("eth.src", open)
+	acls := []nbdb.ACL{
+		guard("openPortPhysical", priorityPhysical, and(fmt.Sprintf("inport == %q", localnetPort), of), actionAllow),
+		guard("openPortGuard", priorityTaken, and(of, from("ip4.src", pinned)), actionDrop),
+		guard("openPortGuardARP", priorityTaken, and(of, from("arp.spa", pinned)), actionDrop),
+		guard("openPortAllow", priorityOwn, and(of, "ip4", matchDHCPClient), actionAllow),
+		guard("openPortAllowARP", priorityOwn, and(of, matchProbe), actionAllow),
+		guard("openPortChooses", priorityOwn, from("eth.src", choosing), actionAllow),
+		guard("openPortDeny", priorityOpen, and(of, "!eth.mcast"), actionDrop),
+		guard("openPortDenyMulticast", priorityOpen, and(of, "eth.mcast"), actionDrop),
+	}
+	ipv6 := guard("openPortIPv6", priorityTaken, and(of, "ip6"), actionDrop)
+	if n.IPv6 {
+		ipv6.Action = actionAllow // port security limits it to the port's own addresses
+	}
+	return nbdb.Rows{AddressSets: []nbdb.AddressSet{open, choosing, pinned}, ACLs: append(acls, ipv6)}
+}
+
+// Slot lets one of OpenGuests send from its own IPv4 addresses. The zero Slot is free.
+type Slot struct {
+	MAC       string
+	Addresses []string
+}
+
+// GuestSlots returns an ACL and two address sets for each slot. The sets have their members.
+func (n Network) GuestSlots(switchName string, slots []Slot) nbdb.Rows {
+	var rows nbdb.Rows
+	for i, slot := range slots {
+		name, index := id{idName, "openPortSlot"}, id{idRule, strconv.Itoa(i)}
+		guest, own := n.addressSet(familyMAC, ownerCluster, name, index), n.addressSet(familyIPv4, ownerCluster, name, index)
+		guest.Addresses, own.Addresses = nbdb.NewMembers(), nbdb.NewMembers(slot.Addresses...)
+		if slot.MAC != "" {
+			guest.Addresses.Add(slot.MAC)
+		}
+		match := fmt.Sprintf("eth.src == {$%s} && (arp.spa == {$%[2]s} || ip4.src == {$%[2]s})", guest.Name, own.Name)
+		rows.AddressSets = append(rows.AddressSets, guest, own)
+		rows.ACLs = append(rows.ACLs, acl(switchName, Egress, priorityOwn, match, actionAllow, n.externalIDs(ownerCluster, name, index)))
+	}
+	return rows
+}
+
+// SlotsIn returns the number of each MAC address's slot in rows of GuestSlots.
+func SlotsIn(rows nbdb.Rows) map[string]int {
+	slots := map[string]int{}
+	for _, set := range rows.AddressSets {
+		index, err := strconv.Atoi(set.ExternalIDs[idRule])
+		if err != nil || set.ExternalIDs[idFamily] != string(familyMAC) {
+			continue
+		}
+		for mac := range set.Addresses.All() {
+			slots[mac] = index
+		}
+	}
+	return slots
+}
