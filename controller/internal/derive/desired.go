@@ -69,7 +69,7 @@ func (st *State) desired(k rowgroup.Key) (out Outcome) {
 	case rowgroup.KindPort:
 		out = st.desiredPort(k)
 	case rowgroup.KindPolicy:
-		out.Rows = st.policyObjects.compiled.Get(k).compiled.Rows
+		out.Rows = st.policyObjects.compiled.Get(k).rows()
 		out.Problems = st.policyObjects.incompleteSets(k)
 	case rowgroup.KindDeny:
 		out = st.policyObjects.desiredDeny(k)

@@ -77,6 +77,8 @@ type compiledPolicy struct {
 	object   *policyObject
 	network  policy.Network
 	compiled policy.Compiled
+	// idle means that it selects no port of this zone: see isIdle.
+	idle bool
 }
 
 // policy returns the MultiNetworkPolicy; nil for a QoS or none.
@@ -206,7 +208,7 @@ func (ps *policyObjects) usersOf(k rowgroup.Key) []object.Ref {
 	}
 	var users []object.Ref
 	for user, c := range ps.compiled.All() {
-		if slices.ContainsFunc(c.compiled.Sets, func(s policy.Set) bool { return s.Row.Name == k.Name }) {
+		if slices.ContainsFunc(c.sets(), func(s policy.Set) bool { return s.Row.Name == k.Name }) {
 			users = append(users, user.PolicyObject())
 		}
 	}
@@ -224,8 +226,14 @@ func (ps *policyObjects) compile(o object.Ref) {
 	}
 	for network := range networks {
 		n := ps.networks.compiler(network)
-		if old := ps.compiled.Peek(rowgroup.Policy(o, network)); old.object != r || old.network != n {
-			ps.exchange(o, network, compiledPolicy{r, n, r.compile(n)})
+		now := ps.compiled.Peek(rowgroup.Policy(o, network))
+		stale := now.object != r || now.network != n
+		if stale {
+			now = compiledPolicy{object: r, network: n, compiled: r.compile(n)}
+		}
+		if idle := ps.isIdle(now); stale || idle != now.idle {
+			now.idle = idle
+			ps.exchange(o, network, now)
 		}
 	}
 	if ps.on[o] = networks; len(networks) == 0 {
@@ -303,8 +311,8 @@ func (ps *policyObjects) count(o object.Ref, network string, c compiledPolicy, n
 		}
 		ps.at.ChangedFor(podsOf(network, p.Pods).locality, ps.selects(p.Pods))
 	}
-	for _, s := range c.compiled.Sets {
-		ps.countUser(network, s, n)
+	for _, s := range c.sets() {
+		ps.countUser(network, s, c.isSource(s), n)
 	}
 }
 

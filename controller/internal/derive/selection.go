@@ -18,7 +18,15 @@ type presence struct {
 	addrs   []string
 	// unaddressed means that the pod may use addresses that are not known.
 	unaddressed bool
+	// attaching means that the port is a plain pod's that has yet to get its first address.
+	attaching bool
 }
+
+// awaitedBy names the membership of the attaching ports that a policy selects. No row has this name.
+//
+// Such a port is isolated at once, but joins the policy's port group only with its address: until then it can't use what
+// the policy allows. Each change of a member makes ovn-controller build the flows for all of the policy's peers anew.
+func awaitedBy(group string) string { return "awaited by " + group }
 
 // presence returns the presence of an active pod's port, as it is or is about to be. A
 // port that must go loses its addresses at once, but stays in its port groups, and so
@@ -37,6 +45,8 @@ func (st *State) presence(k rowgroup.Key) presence {
 	case len(d.Rows.Ports) > 0:
 		row := d.Rows.Ports[0]
 		out = presence{network: row.ExternalIDs[st.networks.idPrefix+"network"], port: row.Name, addrs: podnet.Texts(d.addrs)}
+		e, _ := p.entry(k)
+		out.attaching = p.vm == "" && p.attaches(e)
 	case d.Keep && held.present:
 		out.addrs = strings.Fields(held.addrs)
 		out.unaddressed = held.unaddressed
@@ -80,7 +90,11 @@ func (ps *policyObjects) selection(k rowgroup.Key, port presence, labels map[str
 			if !p.policy().Pods.Matches(k.Namespace, namespaceLabels, labels) {
 				continue
 			}
-			out = append(out, membership{rowgroup.Policy(o, port.network), p.compiled.Rows.PortGroups[0].Name, port.port})
+			group := p.compiled.Rows.PortGroups[0].Name
+			if port.attaching {
+				group = awaitedBy(group)
+			}
+			out = append(out, membership{rowgroup.Policy(o, port.network), group, port.port})
 			for _, d := range policy.Directions() {
 				isolated[d] = isolated[d] || p.policy().Isolates(d)
 			}
@@ -97,7 +111,7 @@ func (ps *policyObjects) selection(k rowgroup.Key, port presence, labels map[str
 	}
 	for _, namespace := range []string{k.Namespace, ""} {
 		for name, s := range thatCanSelect(ps, ps.setsAt, locality{port.network, namespace}, labels) {
-			if !s.Selector.Matches(k.Namespace, namespaceLabels, labels) {
+			if s.local && port.port == "" || !s.Selector.Matches(k.Namespace, namespaceLabels, labels) {
 				continue
 			}
 			if port.unaddressed {

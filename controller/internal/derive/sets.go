@@ -17,11 +17,13 @@ import (
 type sharedSet struct {
 	policy.Set
 	users int
+	// local means that it has only the addresses of this zone's ports.
+	local bool
 }
 
 // countUser adds a user of a set if n is 1, and removes one if n is -1. The set exists while it has users. The set of a
 // QoS keeps its name when its selector changes.
-func (ps *policyObjects) countUser(network string, s policy.Set, n int) {
+func (ps *policyObjects) countUser(network string, s policy.Set, local bool, n int) {
 	name := s.Row.Name
 	shared := ps.sets.Peek(name)
 	if n > 0 && (shared == nil || shared.Selector.Key() != s.Selector.Key()) {
@@ -30,7 +32,7 @@ func (ps *policyObjects) countUser(network string, s policy.Set, n int) {
 			users = shared.users
 			ps.unlist(network, shared)
 		}
-		shared = &sharedSet{s, users}
+		shared = &sharedSet{s, users, local}
 		ps.sets.Set(name, shared, true)
 		ps.derivations.Begin(rowgroup.AddressSet(network, name))
 		pods := podsOf(network, s.Selector)
@@ -65,7 +67,7 @@ func missingFrom(set string) string { return "missing from " + set }
 // incompleteSets returns a problem if the rules of a policy or QoS miss pods that they select. It
 // names no pod, since that may be of another namespace.
 func (ps *policyObjects) incompleteSets(k rowgroup.Key) []problem.Problem {
-	for _, s := range ps.compiled.Get(k).compiled.Sets {
+	for _, s := range ps.compiled.Get(k).sets() {
 		if ps.members.has(missingFrom(s.Row.Name)) {
 			return []problem.Problem{problem.New(k.PolicyObject(), problem.ReasonInvalidAnnotation, fmt.Sprintf(
 				"its rules select pods that were attached to network %q without IPAM: no rule matches their addresses until these pods are created again", k.Network))}
