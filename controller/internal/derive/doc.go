@@ -45,6 +45,9 @@
 // pod that waits for a lease from the CNI dhcp plugin: with --dhcp external, or if ovnkube-node wrote its entry. Where
 // guests may choose their address, a guest's open port also passes any address that nobody else has.
 //
+// A guest's port opens and closes without a change to any ACL or port group, which would be dear for OVN. The guard has
+// its MAC address in an address set (guard.go), and its own address passes by one of a stock of ACLs (slots.go).
+//
 // On a network without IPv6, port security has no IPv6 address. This also stops neighbour discovery and router
 // advertisements, which OVN lets past every ACL. With IPv6 it has the port's own addresses, and the link-local one that
 // follows from its MAC address.
@@ -55,7 +58,7 @@
 // nothing. One whose NAD is deleted stays while the network has ports.
 //
 // Each port says which port groups and address sets it belongs to (membershipsOf), and only the difference from before
-// is applied to these. So a change costs the same at any size of a set, and a port is in its groups in the transaction
+// is applied to these. So a change costs the same at any size of a set, and a port is isolated in the transaction
 // that creates it. Three more things save time where a namespace has thousands of pods:
 //
 //   - The policies and QoS of a port are derived apart from its row (rowgroup.Selection), so a namespace's new label
@@ -69,6 +72,10 @@
 // and the ports of the pods on the zone's nodes. It knows the pods of all zones, so that no MAC address is given twice.
 // A pod in another zone counts as the owner of its MAC address once it has an IP address. Of two that come at the same
 // moment, the older one wins.
+//
+// A zone has the addresses of other zones only where its own rules need them: as the peers of a policy or QoS that
+// selects one of its ports (idle.go), and as pinned addresses while one of its ports can become open (guard.go). Stored
+// leases are the exception (storedlease.go).
 //
 // # Virtual machines
 //

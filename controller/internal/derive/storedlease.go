@@ -16,7 +16,11 @@ import (
 // Each start of a virtual machine is a new pod, maybe on another node. So that it can start while the
 // DHCP server is down, its lease is stored where it outlasts pods and controllers, and where no tenant can
 // write: in a row of DHCP_Options that no port refers to, and that therefore never reaches the southbound
-// database. Each zone stores the leases of all zones.
+// database.
+//
+// Each zone stores the leases of all zones, since the next pod can be in any. It can't wait with that until a pod ends,
+// which may happen while no controller runs. Nor can it skip renewals: a client renews when half of its lease is left,
+// so a row that has missed one renewal expires at the next.
 //
 // The row follows the machine's entry while there is one, and stays afterwards. It goes when the lease
 // expires, when another port gets the address, and with its network. So there is at most one for each address.
