@@ -68,6 +68,9 @@ func TestAnyEvents(t *testing.T) {
 						t.Fatalf("rows (-derived +stored):\n%s\nafter the events:\n%s", d, strings.Join(events, "\n---\n"))
 					}
 					b.wantKeysRemovable(derived, removable)
+					if port := b.misguardedPort(derived); port != "" {
+						t.Fatalf("the guard is wrong about port %s:\n%s\nafter the events:\n%s", port, rows, strings.Join(events, "\n---\n"))
+					}
 					b.start()
 					time.Sleep(unboundAfter + maxRetry)
 					synctest.Wait()

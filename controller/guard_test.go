@@ -50,6 +50,25 @@ func (b *bench) slots() map[string]string {
 	return slots
 }
 
+// misguardedPort returns a derived port that is a guest's and open but not guarded, or pinned but guarded; "" for none.
+func (b *bench) misguardedPort(derived map[string]nbdb.Rows) string {
+	sets := b.db.All().AddressSets
+	for _, rows := range derived {
+		for _, p := range rows.Ports {
+			if len(p.PortSecurity) == 0 || p.Enabled != nil {
+				continue
+			}
+			name := policy.Network{Name: p.ExternalIDs[nbdb.NetworkKey]}.OpenGuests().Name
+			security := strings.Fields(p.PortSecurity[0])
+			guarded := slices.ContainsFunc(sets, func(s nbdb.AddressSet) bool { return s.Name == name && s.Addresses.Has(security[0]) })
+			if guarded != (security[1] == "0.0.0.0/0" && len(rows.ACLs) == 0) {
+				return p.Name
+			}
+		}
+	}
+	return ""
+}
+
 // rules returns the rows whose change costs ovn-northd a full recompute.
 func (b *bench) rules() string {
 	synctest.Wait()
