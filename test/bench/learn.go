@@ -51,7 +51,7 @@ func (b *bench) learn(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, nb.close()) }()
 	l := &learning{installation: s, nb: nb, network: s.LAN()}
-	if err := l.measure(ctx, b.sized(10, 1)); err != nil {
+	if err := l.measure(ctx, b.sized(4, 1)); err != nil {
 		return fmt.Errorf("%w\n%s", err, s.Logs())
 	}
 	t := table{title: "Guests that change their address: the Kubernetes API, one node, OVN, a DHCP server"}
@@ -180,6 +180,7 @@ func (l *learning) choose(ctx context.Context, g benchGuest, i int) error {
 		return err
 	}
 	defer conn.Close()
+	// Each change takes the node two seconds, most of them before the port is open.
 	for n := range learnChanges {
 		chosen := l.Lab.Phys.Host(byte(2 + i*learnChanges + n))
 		if n > 0 {

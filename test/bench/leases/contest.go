@@ -12,8 +12,8 @@ import (
 )
 
 // rounds is how often each contestant has its turn. The speed of a virtual machine can change
-// by half within a minute; so many rounds even that out.
-const rounds = 9
+// by half within a minute; several rounds even that out.
+const rounds = 5
 
 // client gets leases for pods.
 type client interface {

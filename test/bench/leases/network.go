@@ -45,12 +45,12 @@ type pod struct {
 // newNetwork makes a bridge and n pods whose interfaces are down. All of it ends with the
 // process, which lab.Isolate has isolated.
 func newNetwork(n int) (*network, error) {
-	// Only what is measured may be on the wires.
+	// Only what is measured may be on the wires: no IPv6, and no IGMP of a bridge that snoops.
 	if err := withoutIPv6(); err != nil {
 		return nil, err
 	}
 	for _, args := range [][]string{
-		{"link", "add", bridgeName, "up", "type", "bridge"},
+		{"link", "add", bridgeName, "up", "type", "bridge", "mcast_snooping", "0"},
 		{"addr", "add", bridgeAddr + "/16", "dev", bridgeName},
 	} {
 		if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil {
