@@ -18,7 +18,7 @@ const costSamples = 200
 func (s *system) cost(ctx context.Context) error {
 	progress("controller: processor time at %d ports", len(s.pods))
 	samples := s.samples(costSamples)
-	before, err := s.running.cpu()
+	before, err := s.running.idle(ctx)
 	if err != nil {
 		return err
 	}

@@ -119,15 +119,15 @@ func (b *bench) contend(ctx context.Context, ovn string, prepare contender) (_ [
 func sideBySide(ours, theirs []row) ([]row, error) {
 	var rows []row
 	for _, compared := range []struct{ figure, chart string }{
-		{"CPU for a pod deleted and created", "CPU for a pod"},
-		{"annotation seen → port made", "Annotation to port"},
+		{"CPU for a pod deleted and created", "Beside OVN-Kubernetes: CPU for a pod"},
+		{"annotation seen → port made", "Beside OVN-Kubernetes: annotation to port"},
 		{"annotation seen → address in the port", ""},
-		{"pod's label seen → address set changed", "Label to address set"},
+		{"pod's label seen → address set changed", "Beside OVN-Kubernetes: label to address set"},
 		{"CPU for a pod's label", ""},
-		{"in step: time", "Restart time"},
+		{"in step: time", "Beside OVN-Kubernetes: restart"},
 		{"in step: CPU", ""},
 		{"in step: transactions", ""},
-		{"in step: peak memory", "Peak memory after a restart"},
+		{"in step: peak memory", "Beside OVN-Kubernetes: peak memory of a restart"},
 	} {
 		i := slices.IndexFunc(ours, func(r row) bool { return strings.Contains(r.figure, compared.figure) })
 		if i < 0 {

@@ -99,7 +99,7 @@ func (s *system) relabel(ctx context.Context) error {
 		if _, err := s.nb.sets.await(ctx, setOfAll, ofSize(n)); err != nil {
 			return err
 		}
-		before, err := s.running.cpu()
+		before, err := s.running.idle(ctx)
 		if err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -62,6 +63,26 @@ func (p *process) cpu() (time.Duration, error) {
 		ticks += n
 	}
 	return time.Duration(ticks) * 10 * time.Millisecond, nil
+}
+
+// idleTime is how long a process has to take next to no processor time to count as idle.
+const idleTime = 500 * time.Millisecond
+
+// idle waits until the process is idle, and returns the processor time that it has used by then.
+func (p *process) idle(ctx context.Context) (time.Duration, error) {
+	for {
+		before, err := p.cpu()
+		if err != nil {
+			return 0, err
+		}
+		if err := sleep(ctx, idleTime); err != nil {
+			return 0, fmt.Errorf("wait until the process is idle: %w", err)
+		}
+		after, err := p.cpu()
+		if err != nil || after-before <= 10*time.Millisecond {
+			return after, err
+		}
+	}
 }
 
 // peakMemory returns the process's peak memory in MiB.

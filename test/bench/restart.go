@@ -44,11 +44,14 @@ func (s *system) restart(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		// Whatever the start has left to do comes before this change.
+		// Whatever our start has left to do comes before this change. OVN-Kubernetes works on several pods at a time.
 		if err := s.readdress(ctx, 2); err != nil {
 			return err
 		}
-		_, err = s.nb.ports.await(ctx, s.pods[0].port(), s.pods[0].pinned)
+		if _, err := s.nb.ports.await(ctx, s.pods[0].port(), s.pods[0].pinned); err != nil {
+			return err
+		}
+		_, err = s.running.idle(ctx)
 		return err
 	})
 	if err != nil {
