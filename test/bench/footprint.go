@@ -23,7 +23,7 @@ func (b *bench) largeRestart(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			t.add(took.withGoal("ratio ≤ 2.5"), peak.withGoal("≤ 400 MiB"), cpu)
+			t.add(took.withGoal("ratio ≤ 2.5").charted("Restart with 50,000 ports"), peak.withGoal("≤ 400 MiB"), cpu)
 			return t.print()
 		})
 	})
@@ -103,7 +103,7 @@ func (b *bench) zone(ctx context.Context) error {
 			}
 			t := table{title: fmt.Sprintf("A controller on each node: %d nodes, %d pods of which %d are ours", p.nodes, pods, attached)}
 			t.add(
-				ownMemory("a node's controller: peak memory of its own", cost, "with one pod", alone).withGoal("≤ 40 MiB"),
+				ownMemory("a node's controller: peak memory of its own", cost, "with one pod", alone).withGoal("≤ 40 MiB").charted("Memory of a node's controller among 20,000 pods"),
 				row{figure: "a node's controller: peak memory with the program", got: mebibytes(cost.peak)},
 				row{figure: "a node's controller: start", got: seconds(cost.took)},
 			)
@@ -140,7 +140,7 @@ func (b *bench) foreign(ctx context.Context) error {
 			name := fmt.Sprintf("%d northbound ports of others: ", ports)
 			t := table{title: fmt.Sprintf("The controller of %d pods, in a northbound database that it shares", s.attached)}
 			t.add(
-				ownMemory(name+"peak memory of its own", with, "without them", without),
+				ownMemory(name+"peak memory of its own", with, "without them", without).charted("Memory beside 20,000 ports of others"),
 				row{figure: name + "more memory", got: mebibytes(max(0, with.own-without.own)), goal: "≤ 5 MB"},
 			)
 			return t.print()

@@ -167,7 +167,8 @@ func (large costsAtSize) beside(small costsAtSize) []row {
 		return r.withGoal("no growth")
 	}
 	return []row{
-		latency(fmt.Sprintf("one change at %d ports: request to port", large.ports), large.change, atSmall, small.change).withGoal("no growth"),
+		latency(fmt.Sprintf("one change at %d ports: request to port", large.ports), large.change, atSmall, small.change).
+			withGoal("no growth").charted("One change among 100,000 ports"),
 		compare(fmt.Sprintf("one change at %d ports: CPU", large.ports), "%.2f ms", func(c costsAtSize) float64 {
 			return times.Milliseconds(c.changeCPU)
 		}),
