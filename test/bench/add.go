@@ -90,6 +90,7 @@ func addRows(adds, tools times.Times) []row {
 			yardstick: fmt.Sprintf("OVN's tools and udhcpc %.2f ms", times.Milliseconds(yardstick)),
 			ratio:     times.Ratio(got, yardstick),
 			goal:      fmt.Sprintf("≤ %v ×", addGoal),
+			chart:     figure,
 		}
 		if r.ratio > addGoal {
 			r.goal += ", MISSED"

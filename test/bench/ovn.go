@@ -124,6 +124,7 @@ func (c ovnCosts) beside(figure, name string, yardstick ovnCosts, goal float64) 
 		r := latency(engine.daemon+": "+figure, c[i].cpu, name, yardstick[i].cpu)
 		if goal > 0 {
 			r.goal = goalOfOVN(fmt.Sprintf("≤ %v ×", goal), r.ratio <= goal)
+			r.chart = "CPU of " + engine.daemon + " for " + figure
 		}
 		rows = append(rows, r)
 	}
