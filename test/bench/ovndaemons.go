@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -82,11 +83,19 @@ func (d *ovnDaemons) settle(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if now != last {
+		if now != last || d.runnable() {
 			last, rested = now, 0
 		}
 	}
 	return nil
+}
+
+// runnable reports whether a daemon has work. On a busy machine it may wait for a processor for longer than quiet.
+func (d *ovnDaemons) runnable() bool {
+	return slices.ContainsFunc(d.pids[:], func(pid string) bool {
+		status, _ := os.ReadFile("/proc/" + pid + "/status") // cpu reports a daemon that has ended
+		return strings.Contains(string(status), "State:\tR")
+	})
 }
 
 // cpu returns the time that all threads of each daemon have run so far, in the scheduler's nanoseconds.
