@@ -40,7 +40,7 @@ func (s *store) pod(namespace, name string) *corev1.Pod {
 	if !ok {
 		return nil
 	}
-	return &corev1.Pod{ObjectMeta: p.ObjectMeta, Spec: corev1.PodSpec{NodeName: p.node}, Status: corev1.PodStatus{Phase: p.phase}}
+	return p.pod()
 }
 
 func (s *store) Add(object any) error    { return s.put(object, s.trim(object)) }

@@ -4,6 +4,7 @@
 package kube
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -16,13 +17,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// keptPod is what is kept of a pod. An empty PodSpec and PodStatus alone would take a kilobyte.
-type keptPod struct {
-	metav1.ObjectMeta
-	node  string
-	phase corev1.PodPhase
-}
-
 // trim removes the parts of an object that nobody reads, before it is kept. In a large cluster,
 // these would take most of the memory.
 func trim(object any) any {
@@ -31,7 +25,7 @@ func trim(object any) any {
 	}
 	switch o := object.(type) {
 	case *corev1.Pod:
-		return &keptPod{o.ObjectMeta, o.Spec.NodeName, o.Status.Phase}
+		return keep(o)
 	case *unstructured.Unstructured:
 		if o.GetKind() == "Namespace" {
 			delete(o.Object, "spec")
@@ -47,18 +41,28 @@ func trim(object any) any {
 // ForAnnotation has s leave out what a controller with this annotation doesn't read, and returns s. Pods that have
 // never had an entry for a secondary network, and run no virtual machine, then seem not to exist. Call it before Run.
 func (s *Source) ForAnnotation(key podnet.AnnotationKey) *Source {
-	pods := s.followed["Pod"].store
+	pods := newStore()
+	trimPod := func(pod *corev1.Pod) *keptPod {
+		// A port outlasts its entry for a moment, and its pod's labels keep it under the policies.
+		if !mayHavePorts(pod, key) && pods.object(pod.Namespace, pod.Name) == nil {
+			return nil
+		}
+		return keepForController(pod, key)
+	}
 	pods.trim = func(object any) any {
 		pod, ok := object.(*corev1.Pod)
 		if !ok {
 			return object
 		}
-		// A port outlasts its entry for a moment, and its pod's labels keep it under the policies.
-		if !mayHavePorts(pod, key) && pods.object(pod.Namespace, pod.Name) == nil {
-			return nil
+		if kept := trimPod(pod); kept != nil {
+			return kept
 		}
-		return &keptPod{metadataForController(pod, key), pod.Spec.NodeName, pod.Status.Phase}
+		return nil
 	}
+	run := func(ctx context.Context) error {
+		return s.client.reflect(ctx, "Pod", &corev1.Pod{}, s.client.allPods(trimPod), pods)
+	}
+	s.followed["Pod"] = followed{store: pods, run: run}
 	return s
 }
 
@@ -75,25 +79,24 @@ func mayHavePorts(pod *corev1.Pod, key podnet.AnnotationKey) bool {
 	return err != nil || len(networks.Keys()) > 1
 }
 
-func metadataForController(pod *corev1.Pod, key podnet.AnnotationKey) metav1.ObjectMeta {
-	kept := metav1.ObjectMeta{
+func keepForController(pod *corev1.Pod, key podnet.AnnotationKey) *keptPod {
+	kept := &keptPod{node: pod.Spec.NodeName, phase: pod.Status.Phase, ObjectMeta: metav1.ObjectMeta{
 		Namespace:         pod.Namespace,
 		Name:              pod.Name,
 		UID:               pod.UID,
 		CreationTimestamp: pod.CreationTimestamp,
 		DeletionTimestamp: pod.DeletionTimestamp,
 		Labels:            pod.Labels,
-		Annotations:       map[string]string{},
-	}
+	}}
 	if virtualMachineOf(pod) != nil {
 		kept.OwnerReferences = pod.OwnerReferences
 	}
 	read := []string{key.String(), podnet.SelectionAnnotation, selection.DefaultNetworkAnnotation, corev1.MirrorPodAnnotationKey}
 	for name, value := range pod.Annotations {
 		if i := slices.Index(read, name); i >= 0 {
-			kept.Annotations[read[i]] = value
+			kept.annotations = append(kept.annotations, annotation{read[i], value})
 		} else if strings.HasPrefix(name, "kubevirt.io/") {
-			kept.Annotations[name] = value
+			kept.annotations = append(kept.annotations, annotation{name, value})
 		}
 	}
 	return kept

@@ -18,9 +18,8 @@ import (
 
 // podStore returns a Source for an annotation, its store of pods, and the names that this has reported.
 func podStore(key podnet.AnnotationKey) (*Source, *store, *[]string) {
-	pods := newStore()
-	source := &Source{followed: map[string]followed{"Pod": {store: pods}}}
-	source.ForAnnotation(key)
+	source := (&Source{followed: map[string]followed{}}).ForAnnotation(key)
+	pods := source.followed["Pod"].store
 	var changed []string
 	pods.changed = func(_, name string) { changed = append(changed, name) }
 	pods.filled = func() {}
@@ -104,7 +103,7 @@ func TestSourceKeepsAnnotationsThatAreRead(t *testing.T) {
 	}
 	all := maps.Clone(read)
 	all[corev1.LastAppliedConfigAnnotation] = "{}"
-	got := metadataForController(podWith(nil, all), "").Annotations
+	got := keepForController(podWith(nil, all), "").pod().Annotations
 	if d := cmp.Diff(read, got); d != "" {
 		t.Errorf("(-want +got):\n%s", d)
 	}

@@ -1,0 +1,138 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/tools/cache"
+)
+
+// allPods lists and watches the pods of the cluster. It trims each pod of a list as it arrives, where client-go
+// would first decode all of them. A streaming list does the same, but takes the API server several times as
+// long, and older servers have none.
+type allPods struct{ *cache.ListWatch }
+
+// IsWatchListSemanticsUnSupported keeps a reflector from asking for a streaming list.
+func (allPods) IsWatchListSemanticsUnSupported() bool { return true }
+
+func (c *Client) allPods(trim func(*corev1.Pod) *keptPod) allPods {
+	core := c.typed.CoreV1().RESTClient()
+	list := func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
+		body, err := core.Get().Resource("pods").VersionedParams(&options, scheme.ParameterCodec).
+			SetHeader("Accept", runtime.ContentTypeProtobuf).Stream(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer body.Close()
+		return readPodList(bufio.NewReader(body), trim)
+	}
+	watch := cache.NewListWatchFromClient(core, "pods", "", fields.Everything()).WatchFuncWithContext
+	return allPods{&cache.ListWatch{ListWithContextFunc: list, WatchFuncWithContext: watch}}
+}
+
+// Kubernetes' Protobuf encoding is a prefix and a runtime.Unknown, which has the list in one field.
+const (
+	protobufPrefix = "k8s\x00"
+	unknownRaw     = 2
+	listMetadata   = 1
+	listItem       = 2
+)
+
+// readPodList reads a PodList, and returns the pods for which trim doesn't return nil.
+func readPodList(from *bufio.Reader, trim func(*corev1.Pod) *keptPod) (*metav1.List, error) {
+	left, err := skipToList(from)
+	if err != nil {
+		return nil, fmt.Errorf("read a list of pods: %w", err)
+	}
+	list := &metav1.List{}
+	from = bufio.NewReader(left)
+	for {
+		field, value, err := readField(from)
+		if err == io.EOF && left.N == 0 {
+			return list, nil
+		}
+		if err == nil {
+			err = addField(list, field, value, trim)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read a list of pods: %w", err)
+		}
+	}
+}
+
+func addField(list *metav1.List, field uint64, value *io.LimitedReader, trim func(*corev1.Pod) *keptPod) error {
+	const largestPod = 64 << 20
+	if value.N > largestPod {
+		return fmt.Errorf("field %d has %d bytes", field, value.N)
+	}
+	data := make([]byte, value.N)
+	if _, err := io.ReadFull(value, data); err != nil {
+		return err
+	}
+	switch field {
+	case listMetadata:
+		return list.ListMeta.Unmarshal(data)
+	case listItem:
+		var pod corev1.Pod
+		if err := pod.Unmarshal(data); err != nil {
+			return err
+		}
+		if kept := trim(&pod); kept != nil {
+			list.Items = append(list.Items, runtime.RawExtension{Object: kept})
+		}
+	}
+	return nil
+}
+
+// skipToList returns the bytes of the list in its envelope.
+func skipToList(from *bufio.Reader) (*io.LimitedReader, error) {
+	prefix := make([]byte, len(protobufPrefix))
+	if _, err := io.ReadFull(from, prefix); err != nil {
+		return nil, err
+	}
+	if string(prefix) != protobufPrefix {
+		return nil, errors.New("it is not in Kubernetes' Protobuf encoding")
+	}
+	for {
+		field, value, err := readField(from)
+		if err != nil || field == unknownRaw {
+			return value, err
+		}
+		if _, err := io.Copy(io.Discard, value); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// readField reads the beginning of a field that has a length, as all in a list and its envelope do. The error is
+// io.EOF only if no field begins.
+func readField(from *bufio.Reader) (field uint64, value *io.LimitedReader, err error) {
+	const hasLength = 2
+	tag, err := binary.ReadUvarint(from)
+	if err != nil {
+		return 0, nil, err
+	}
+	length, err := binary.ReadUvarint(from)
+	if err == io.EOF {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		return 0, nil, err
+	}
+	if tag&7 != hasLength || int64(length) < 0 {
+		return 0, nil, fmt.Errorf("field %d has wire type %d and length %d", tag>>3, tag&7, length)
+	}
+	return tag >> 3, &io.LimitedReader{R: from, N: int64(length)}, nil
+}

@@ -1,0 +1,74 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"bufio"
+	"bytes"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+	"k8s.io/client-go/kubernetes/scheme"
+)
+
+// encodedPods returns a page of a list as the API server sends it, and the length of what follows the list.
+func encodedPods(t testing.TB) (data []byte, trailer int) {
+	list := &corev1.PodList{ListMeta: metav1.ListMeta{ResourceVersion: "7", Continue: "next"}}
+	for _, name := range []string{"a", "skipped", "b"} {
+		list.Items = append(list.Items, corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PodSpec{NodeName: "node-" + name}})
+	}
+	encoder := scheme.Codecs.EncoderForVersion(protobuf.NewSerializer(scheme.Scheme, scheme.Scheme), corev1.SchemeGroupVersion)
+	data, err := runtime.Encode(encoder, list)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data, 4 // the empty contentEncoding and contentType
+}
+
+func readPods(data []byte) (*metav1.List, error) {
+	return readPodList(bufio.NewReader(bytes.NewReader(data)), func(pod *corev1.Pod) *keptPod {
+		if pod.Name == "skipped" {
+			return nil
+		}
+		return keep(pod)
+	})
+}
+
+func TestReadPodList(t *testing.T) {
+	data, _ := encodedPods(t)
+	list, err := readPods(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if list.ResourceVersion != "7" || list.Continue != "next" || len(list.Items) != 2 {
+		t.Fatalf("the list is %+v", list)
+	}
+	if pod := list.Items[1].Object.(*keptPod); pod.Name != "b" || pod.node != "node-b" {
+		t.Errorf("the last pod is %+v", pod)
+	}
+}
+
+// TestReadCutPodList checks that no beginning of a list passes for the list: the missing pods would lose their ports.
+func TestReadCutPodList(t *testing.T) {
+	data, trailer := encodedPods(t)
+	for n := range len(data) - trailer {
+		if list, err := readPods(data[:n]); err == nil {
+			t.Fatalf("%d of %d bytes are a list of %d pods", n, len(data), len(list.Items))
+		}
+	}
+}
+
+func FuzzPodList(f *testing.F) {
+	data, _ := encodedPods(f)
+	f.Add(data)
+	f.Add([]byte(`{"kind":"PodList"}`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if list, err := readPods(data); (list == nil) == (err == nil) {
+			t.Errorf("list %v, error %v", list, err)
+		}
+	})
+}
