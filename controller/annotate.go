@@ -32,18 +32,18 @@ func (l *loop) annotatePod(k rowgroup.Key, limit time.Duration, edit derive.Entr
 	l.learning.tasks.add(k.String(), func(ctx context.Context) {
 		writing, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		done(ctx, l.learning.annotate(writing, k.Namespace, k.Pod, uid, l.annotation.String(), change))
+		done(ctx, l.learning.annotate(writing, k.Namespace(), k.Pod(), uid, l.annotation.String(), change))
 	})
 }
 
 // withEntry returns the value of an annotation after an edit of a port's entry, if there is one.
 func withEntry(annotation podnet.AnnotationKey, value string, k rowgroup.Key, edit derive.EntryEdit) (string, error) {
-	e, ok, err := annotation.EntryIn(value, k.NADKey)
+	e, ok, err := annotation.EntryIn(value, k.NADKey())
 	if err != nil || !ok {
 		return value, err
 	}
 	edit(&e)
-	return annotation.WithEntry(value, k.NADKey, e)
+	return annotation.WithEntry(value, k.NADKey(), e)
 }
 
 // writeFormerAddress writes the former address of a port's client into the pod's annotation. Then the port
@@ -55,7 +55,7 @@ func (l *loop) writeFormerAddress(k rowgroup.Key, f derive.FormerAddress) {
 	l.writingFormer[f.Client] = true
 	l.annotatePod(k, formerTimeout, f.Edit, func(_ context.Context, err error) {
 		if err != nil {
-			l.log.Warn("can't write the pod's former address into its annotation; it may get another one", "pod", k.PodName(), "nad", k.NADKey, "address", f.Addr, "err", err)
+			l.log.Warn("can't write the pod's former address into its annotation; it may get another one", "pod", k.PodName(), "nad", k.NADKey(), "address", f.Addr, "err", err)
 		}
 		l.pending.call(func(Database) {
 			delete(l.writingFormer, f.Client)
@@ -79,7 +79,7 @@ func (l *loop) noteMigration(k rowgroup.Key, note derive.EntryEdit) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		l.log.Warn("can't write the state of a virtual machine's migration into the pod's annotation; trying again", "pod", k.PodName(), "nad", k.NADKey, "err", err)
+		l.log.Warn("can't write the state of a virtual machine's migration into the pod's annotation; trying again", "pod", k.PodName(), "nad", k.NADKey(), "err", err)
 		l.pending.call(func(Database) { l.state.DueAt(k, time.Now().Add(minRetry)) })
 	})
 }

@@ -162,7 +162,7 @@ func (l *loop) act(now time.Time, h observedMAC, c derive.Decision) {
 	from := observedOf(c.Port)
 	if c.Refused != "" {
 		l.learning.recalls[h] = recall{now.Add(recallAfter), c.Port}
-		l.problems.Set(from, []problem.Problem{problem.New(object.Pod(c.Port.PodName()), ReasonAddressRefused, fmt.Sprintf("attachment %s: %s", c.Port.NADKey, c.Refused))})
+		l.problems.Set(from, []problem.Problem{problem.New(object.Pod(c.Port.PodName()), ReasonAddressRefused, fmt.Sprintf("attachment %s: %s", c.Port.NADKey(), c.Refused))})
 		return
 	}
 	l.problems.Set(from, nil)
@@ -182,7 +182,7 @@ func (l *loop) act(now time.Time, h observedMAC, c derive.Decision) {
 	}
 	maps.DeleteFunc(l.learning.accepted, func(_ rowgroup.Key, a acceptance) bool { return now.Sub(a.at) >= derive.ChangeWindow })
 	l.learning.accepted[c.Port] = acceptance{addr: c.Accept.Addr(), at: now}
-	l.log.Info("address learned", "pod", c.Port.PodName(), "nad", c.Port.NADKey, "address", c.Accept)
+	l.log.Info("address learned", "pod", c.Port.PodName(), "nad", c.Port.NADKey(), "address", c.Accept)
 	l.annotatePod(c.Port, writeTimeout, c.Edit, func(ctx context.Context, err error) {
 		if err != nil {
 			l.unwritten(ctx, fmt.Errorf("write the learned address of pod %s: %w", c.Port.PodName(), err), c.Port, h)
@@ -252,7 +252,7 @@ func (l *loop) bindingProblems(now time.Time, k rowgroup.Key, want nbdb.Rows) []
 		return nil
 	}
 	trouble := func(format string, args ...any) []problem.Problem {
-		return []problem.Problem{problem.New(object.Pod(k.PodName()), ReasonNotBound, fmt.Sprintf("port %s of attachment %s should be bound on chassis %s, but ", port.Name, k.NADKey, chassis)+fmt.Sprintf(format, args...))}
+		return []problem.Problem{problem.New(object.Pod(k.PodName()), ReasonNotBound, fmt.Sprintf("port %s of attachment %s should be bound on chassis %s, but ", port.Name, k.NADKey(), chassis)+fmt.Sprintf(format, args...))}
 	}
 	if b.Bound() {
 		return trouble("is bound on chassis %s (%s)", b.Chassis, b.Hostname)

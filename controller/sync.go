@@ -221,7 +221,7 @@ func (l *loop) target(k rowgroup.Key, d derive.Outcome) (want nbdb.Rows, act boo
 		return d.Rows, !d.Rows.Empty()
 	}
 	if k.Kind == rowgroup.KindNetwork {
-		return nbdb.Rows{}, !l.state.HasPorts(k.Network)
+		return nbdb.Rows{}, !l.state.HasPorts(k.Network())
 	}
 	if !k.IsPort() {
 		return nbdb.Rows{}, true

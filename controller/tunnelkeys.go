@@ -32,7 +32,7 @@ func (l *loop) tunnelKeyProblems(now time.Time, k rowgroup.Key) []problem.Proble
 	if l.unboundFor(now, k) < bindWithin || !l.state.Exists(k) {
 		return nil
 	}
-	message := fmt.Sprintf("OVN has no tunnel key left for port %s of attachment %s: %s", k.PortName(), k.NADKey, shortage)
+	message := fmt.Sprintf("OVN has no tunnel key left for port %s of attachment %s: %s", k.PortName(), k.NADKey(), shortage)
 	return []problem.Problem{problem.New(object.Pod(k.PodName()), ReasonTunnelKeysExhausted, message)}
 }
 

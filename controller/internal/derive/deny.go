@@ -14,5 +14,5 @@ func (ps *policyObjects) desiredDeny(k rowgroup.Key) Outcome {
 	if !ps.isolating.Has(k.String()) {
 		return Outcome{}
 	}
-	return Outcome{Rows: ps.networks.compiler(k.Network).DefaultDeny(k.Namespace, policy.Direction(k.Name))}
+	return Outcome{Rows: ps.networks.compiler(k.Network()).DefaultDeny(k.Namespace(), policy.Direction(k.Name()))}
 }

@@ -43,7 +43,7 @@ func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
 				keys[k] = true
 			}
 			if k.IsPort() || k.Kind == rowgroup.KindSelection && d.Has(k) {
-				st.deriveMemberships(rowgroup.Port(k.NADKey, k.Namespace, k.Pod), keys)
+				st.deriveMemberships(k.Port(), keys)
 			}
 		}
 	}

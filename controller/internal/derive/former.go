@@ -89,7 +89,7 @@ func (f *formerAddresses) rememberPod(old, now *pod) {
 			}
 		}
 		if network := f.networks.of(e.key); network != "" && e.last().IsValid() {
-			f.remember(DHCPClient{network, e.key.Namespace, e.mac}, e.last())
+			f.remember(DHCPClient{network, e.key.Namespace(), e.mac}, e.last())
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (f *formerAddresses) rememberRow(k rowgroup.Key, row held) {
 	}
 	for _, a := range row.leased() {
 		if !a.IsUnspecified() {
-			f.remember(DHCPClient{row.network, k.Namespace, row.mac}, a)
+			f.remember(DHCPClient{row.network, k.Namespace(), row.mac}, a)
 			return
 		}
 	}
@@ -121,9 +121,9 @@ func (st *State) formerAddress(k rowgroup.Key, p *pod, e entry, network string) 
 	if !st.former.enabled || p.launcher.Awaited() || e.State != "" || len(e.addrs) > 0 || e.Stored != nil {
 		return nil
 	}
-	c := DHCPClient{network, k.Namespace, e.mac}
+	c := DHCPClient{network, k.Namespace(), e.mac}
 	if p.vm != "" && !st.former.told.Get(k) {
-		if lease := st.storedLease(rowgroup.Lease(network, k.Namespace, e.mac)); lease != nil {
+		if lease := st.storedLease(rowgroup.Lease(network, k.Namespace(), e.mac)); lease != nil {
 			return &FormerAddress{Client: c, Addr: lease.Addr.Addr(), Lease: lease}
 		}
 	}

@@ -129,7 +129,7 @@ func yielding(to types.UID) EntryEdit {
 // following copies the state of a guest's lease from the pod in which the guest runs to the entry of
 // the pod that it is to migrate to. k is the former's port, and must have a valid entry.
 func (st *State) following(k rowgroup.Key, guest *pod) EntryEdit {
-	from, _, _ := st.annotation.EntryIn(guest.annotation, k.NADKey)
+	from, _, _ := st.annotation.EntryIn(guest.annotation, k.NADKey())
 	return func(e *podnet.Entry) {
 		if e.Migration == nil || !e.Migration.Arrived { // else its own node knows better
 			e.FollowLease(from)

@@ -119,13 +119,13 @@ func (st *State) answeredBy(p *pod, e entry, addrs []netip.Addr, network string)
 // desiredOptions returns a row of DHCP options. It is made from any port that needs it, since all
 // of them need the same. The row stays until no port refers to it.
 func (st *State) desiredOptions(k rowgroup.Key) Outcome {
-	for port := range st.members.row(k.Name).All() {
+	for port := range st.members.row(k.Name()).All() {
 		of, _ := rowgroup.Parse(port)
 		if _, e, ok := st.objects.entryOf(of); ok && e.Answer != nil && len(e.addrs) > 0 {
-			if row := e.dhcpOptions(k.Network); row.ExternalIDs[nbdb.OwnIDKey] == k.Name {
+			if row := e.dhcpOptions(k.Network()); row.ExternalIDs[nbdb.OwnIDKey] == k.Name() {
 				return Outcome{Rows: nbdb.Rows{DHCPOptions: []nbdb.DHCPOptions{row}}}
 			}
 		}
 	}
-	return Outcome{Keep: st.rows.byOptions.Has(nbdb.DHCPOptionsUUID(k.Name))}
+	return Outcome{Keep: st.rows.byOptions.Has(nbdb.DHCPOptionsUUID(k.Name()))}
 }

@@ -15,11 +15,11 @@ import (
 
 // desiredNetwork returns the rows of a network while a NAD defines it.
 func (st *State) desiredNetwork(k rowgroup.Key) Outcome {
-	nads := st.networks.served.Get(k.Network)
+	nads := st.networks.served.Get(k.Network())
 	if len(nads) == 0 {
 		return Outcome{Keep: nads != nil}
 	}
-	st.rows.networksBySwitch.DependOn(podnet.SwitchName(k.Network)) // another network may block the name until it is gone
+	st.rows.networksBySwitch.DependOn(podnet.SwitchName(k.Network())) // another network may block the name until it is gone
 	return Outcome{Rows: st.networkRows(nads[0])}
 }
 
@@ -92,7 +92,7 @@ func (nets *networks) of(k rowgroup.Key) string {
 func NetworkOfRows(k rowgroup.Key, rows nbdb.Rows) string {
 	switch {
 	case !k.IsPort():
-		return k.Network
+		return k.Network()
 	case len(rows.Ports) > 0:
 		return NetworkIn(rows.Ports[0].ExternalIDs)
 	case len(rows.ACLs) > 0:

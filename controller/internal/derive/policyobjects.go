@@ -208,7 +208,7 @@ func (ps *policyObjects) usersOf(k rowgroup.Key) []object.Ref {
 	}
 	var users []object.Ref
 	for user, c := range ps.compiled.All() {
-		if slices.ContainsFunc(c.sets(), func(s policy.Set) bool { return s.Row.Name == k.Name }) {
+		if slices.ContainsFunc(c.sets(), func(s policy.Set) bool { return s.Row.Name == k.Name() }) {
 			users = append(users, user.PolicyObject())
 		}
 	}
@@ -321,6 +321,6 @@ func (ps *policyObjects) count(o object.Ref, network string, c compiledPolicy, n
 func (ps *policyObjects) selects(s *policy.Selector) func(rowgroup.Key) bool {
 	return func(k rowgroup.Key) bool {
 		p := ps.objects.pods.Peek(k.PodName())
-		return k.Pod == "" || p != nil && s.Matches(p.namespace, ps.objects.labelsOf(p.namespace), p.labels)
+		return k.Pod() == "" || p != nil && s.Matches(p.namespace, ps.objects.labelsOf(p.namespace), p.labels)
 	}
 }

@@ -79,11 +79,11 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 	}
 	st.rows.DependOn(rowgroup.Network(r.network)) // the port can be created once its switch is there
 	if twin, ok := st.twin(p, k); ok {
-		return trouble(false, problem.ReasonNameCollision, "attachment %s gets no port, since the port of attachment %s has the same name", k.NADKey, twin.NADKey)
+		return trouble(false, problem.ReasonNameCollision, "attachment %s gets no port, since the port of attachment %s has the same name", k.NADKey(), twin.NADKey())
 	}
 	if holder, ok := st.rights.macHolder(k, e.mac, r.network); ok {
 		return trouble(false, problem.ReasonMACInUse, "MAC address %s is in use on network %q by pod %s (attachment %s)",
-			e.mac, r.network, holder.PodName(), holder.NADKey)
+			e.mac, r.network, holder.PodName(), holder.NADKey())
 	}
 	addrs, problems, clientTaken := st.rights.addresses(k, e, r.network)
 	if clientTaken {
@@ -98,7 +98,7 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 	if st.learner.ignores(k) {
 		problems = append(problems, problem.New(object.Pod(k.PodName()), problem.ReasonFlood, fmt.Sprintf(
 			"the guest on attachment %s uses more than %d addresses: its ARP is ignored for %v",
-			k.NADKey, FloodLimit, FloodPause)))
+			k.NADKey(), FloodLimit, FloodPause)))
 	}
 	problems = append(problems, st.unservedFields(k, p, n)...)
 	rows := st.portRows(k, p, e, addrs, r.network)
@@ -129,10 +129,10 @@ func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs []netip.Addr, n
 			"requested-chassis": st.objects.chassis(p.node),
 		},
 		ExternalIDs: map[string]string{
-			"namespace":                      k.Namespace,
+			"namespace":                      k.Namespace(),
 			"pod":                            "true",
 			st.networks.idPrefix + "network": network,
-			NADKey:                           k.NADKey,
+			NADKey:                           k.NADKey(),
 			PluginKey:                        st.plugin,
 			TopologyKey:                      podnet.TopologyLocalnet,
 		},
@@ -161,17 +161,17 @@ func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs []netip.Addr, n
 // The n-th further attachment of NAD x has the same port name as the first one of NAD x-n.
 func (st *State) twin(p *pod, k rowgroup.Key) (rowgroup.Key, bool) {
 	for other := range st.ports.byPod.Get(k.PodName()) {
-		if other != k && podnet.Prefix(other.NADKey) == podnet.Prefix(k.NADKey) {
+		if other != k && podnet.Prefix(other.NADKey()) == podnet.Prefix(k.NADKey()) {
 			st.rows.DependOn(other) // its row may block the name until it is gone
 		}
 	}
 	for _, e := range p.entries {
 		other := e.key
 		n := st.objects.nads.Get(other.NAD())
-		if other == k || n == nil || !n.ours || podnet.Prefix(other.NADKey) != podnet.Prefix(k.NADKey) {
+		if other == k || n == nil || !n.ours || podnet.Prefix(other.NADKey()) != podnet.Prefix(k.NADKey()) {
 			continue
 		}
-		if has := st.rows.Get(other).present; has || !st.rows.Get(k).present && other.NADKey < k.NADKey {
+		if has := st.rows.Get(other).present; has || !st.rows.Get(k).present && other.NADKey() < k.NADKey() {
 			return other, true
 		}
 	}

@@ -62,7 +62,7 @@ func (st *State) Policies(k rowgroup.Key) (out []trace.Policy) {
 		if p.policy() == nil {
 			continue
 		}
-		said := trace.Policy{Name: m.row.group.Namespace + "/" + m.row.group.Name}
+		said := trace.Policy{Name: m.row.group.Namespace() + "/" + m.row.group.Name()}
 		for _, d := range policy.Directions() {
 			if p.policy().Isolates(d) {
 				said.Isolates = append(said.Isolates, string(d))
@@ -86,7 +86,7 @@ func (st *State) AffectedObjects(k rowgroup.Key) []object.Ref {
 		return append(objects, o)
 	}
 	objects = append(objects, st.policyObjects.usersOf(k)...)
-	for _, nad := range st.networks.served.Get(k.Network) {
+	for _, nad := range st.networks.served.Get(k.Network()) {
 		objects = append(objects, object.NAD(nad.name))
 	}
 	return objects

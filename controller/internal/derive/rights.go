@@ -69,7 +69,7 @@ func (r *rights) addresses(k rowgroup.Key, e entry, network string) (addrs []net
 	if holder, ok := r.clientHolder(k, e, network); ok {
 		id, _ := hex.DecodeString(e.clientID()) // shown only as far as it can be decoded
 		return nil, []problem.Problem{problem.New(object.Pod(k.PodName()), problem.ReasonClientIDInUse, fmt.Sprintf(
-				"DHCP client identifier %q is in use on network %q by pod %s (attachment %s): the server gives both the same lease", id, network, holder.PodName(), holder.NADKey))},
+				"DHCP client identifier %q is in use on network %q by pod %s (attachment %s): the server gives both the same lease", id, network, holder.PodName(), holder.NADKey()))},
 			true
 	}
 	ipv6 := r.networks.hasIPv6(e, network)
@@ -81,7 +81,7 @@ func (r *rights) addresses(k rowgroup.Key, e entry, network string) (addrs []net
 		claims := func(k rowgroup.Key) claim { return r.claimOfIP(k, a) }
 		note := func(reason, format string, other rowgroup.Key) {
 			problems = append(problems, problem.New(object.Pod(k.PodName()), reason,
-				fmt.Sprintf("address %s on network %q "+format, a, network, other.PodName(), other.NADKey)))
+				fmt.Sprintf("address %s on network %q "+format, a, network, other.PodName(), other.NADKey())))
 		}
 		if holder, ok := r.holder(k, network, r.ports.byIP.Get(a.String()), claims); ok {
 			note(problem.ReasonAddressInUse, "is in use by pod %s (attachment %s): OVN doesn't let this pod use it", holder)

@@ -147,9 +147,9 @@ func (st *State) countHeld(k rowgroup.Key, h held, n int) {
 	all, rows := st.ports, st.rows
 	switch k.Kind {
 	case rowgroup.KindNetwork:
-		rows.networksBySwitch.Add(podnet.SwitchName(k.Network), k.Network, n)
+		rows.networksBySwitch.Add(podnet.SwitchName(k.Network()), k.Network(), n)
 	case rowgroup.KindPolicy:
-		rows.networksByPolicy.Add(k.PolicyObject().String(), k.Network, n)
+		rows.networksByPolicy.Add(k.PolicyObject().String(), k.Network(), n)
 	}
 	if !k.IsPort() {
 		return

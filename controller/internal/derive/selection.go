@@ -83,11 +83,11 @@ func (st *State) policyMemberships(k rowgroup.Key) (out []membership) {
 
 // selection returns memberships in the port groups of policies that select a port's pod, and in address sets.
 func (ps *policyObjects) selection(k rowgroup.Key, port presence, labels map[string]string) (out []membership) {
-	namespaceLabels := ps.objects.labelsOf(k.Namespace)
+	namespaceLabels := ps.objects.labelsOf(k.Namespace())
 	if port.port != "" {
 		isolated := map[policy.Direction]bool{}
-		for o, p := range thatCanSelect(ps, ps.policies, locality{port.network, k.Namespace}, labels) {
-			if !p.policy().Pods.Matches(k.Namespace, namespaceLabels, labels) {
+		for o, p := range thatCanSelect(ps, ps.policies, locality{port.network, k.Namespace()}, labels) {
+			if !p.policy().Pods.Matches(k.Namespace(), namespaceLabels, labels) {
 				continue
 			}
 			group := p.compiled.Rows.PortGroups[0].Name
@@ -101,17 +101,17 @@ func (ps *policyObjects) selection(k rowgroup.Key, port presence, labels map[str
 		}
 		for d, yes := range isolated {
 			if yes {
-				deny := ps.networks.compiler(port.network).DenyGroup(k.Namespace, d)
-				out = append(out, membership{rowgroup.Deny(port.network, k.Namespace, d), deny.Name, port.port})
+				deny := ps.networks.compiler(port.network).DenyGroup(k.Namespace(), d)
+				out = append(out, membership{rowgroup.Deny(port.network, k.Namespace(), d), deny.Name, port.port})
 			}
 		}
 	}
 	if len(port.addrs) == 0 && !port.unaddressed {
 		return out
 	}
-	for _, namespace := range []string{k.Namespace, ""} {
+	for _, namespace := range []string{k.Namespace(), ""} {
 		for name, s := range thatCanSelect(ps, ps.setsAt, locality{port.network, namespace}, labels) {
-			if s.local && port.port == "" || !s.Selector.Matches(k.Namespace, namespaceLabels, labels) {
+			if s.local && port.port == "" || !s.Selector.Matches(k.Namespace(), namespaceLabels, labels) {
 				continue
 			}
 			if port.unaddressed {

@@ -53,7 +53,7 @@ func (ps *policyObjects) unlist(network string, shared *sharedSet) {
 }
 
 func (ps *policyObjects) desiredSet(k rowgroup.Key) Outcome {
-	shared := ps.sets.Get(k.Name)
+	shared := ps.sets.Get(k.Name())
 	if shared == nil {
 		return Outcome{}
 	}
@@ -70,7 +70,7 @@ func (ps *policyObjects) incompleteSets(k rowgroup.Key) []problem.Problem {
 	for _, s := range ps.compiled.Get(k).sets() {
 		if ps.members.has(missingFrom(s.Row.Name)) {
 			return []problem.Problem{problem.New(k.PolicyObject(), problem.ReasonInvalidAnnotation, fmt.Sprintf(
-				"its rules select pods that were attached to network %q without IPAM: no rule matches their addresses until these pods are created again", k.Network))}
+				"its rules select pods that were attached to network %q without IPAM: no rule matches their addresses until these pods are created again", k.Network()))}
 
 		}
 	}

@@ -34,29 +34,29 @@ func slotsOn(network string) string { return "slots on " + network }
 // holdSlots records who has which slot, if the rows are those of slots.
 func (st *State) holdSlots(k rowgroup.Key, rows nbdb.Rows) {
 	if k.IsSlots() {
-		st.slots.Set(k.Network, policy.SlotsIn(rows), !rows.Empty())
+		st.slots.Set(k.Network(), policy.SlotsIn(rows), !rows.Empty())
 	}
 }
 
 // desiredSlots returns the slots of a network. They come, stay and go like the guard in the network's own rows.
 func (st *State) desiredSlots(k rowgroup.Key) Outcome {
-	hasSwitch := st.rows.Get(rowgroup.Network(k.Network)).present
-	if len(st.networks.served.Get(k.Network)) == 0 {
+	hasSwitch := st.rows.Get(rowgroup.Network(k.Network())).present
+	if len(st.networks.served.Get(k.Network())) == 0 {
 		return Outcome{Keep: hasSwitch && st.rows.Get(k).present}
 	}
-	if !st.hasGuests(k.Network) {
+	if !st.hasGuests(k.Network()) {
 		return Outcome{}
 	}
 	addresses := map[string][]string{}
-	for member := range st.members.row(slotsOn(k.Network)).All() {
+	for member := range st.members.row(slotsOn(k.Network())).All() {
 		mac, address, _ := strings.Cut(member, " ")
 		addresses[mac] = append(addresses[mac], address)
 	}
 	var slots []policy.Slot
-	for _, mac := range assignSlots(slices.Sorted(maps.Keys(addresses)), st.slots.Get(k.Network)) {
+	for _, mac := range assignSlots(slices.Sorted(maps.Keys(addresses)), st.slots.Get(k.Network())) {
 		slots = append(slots, policy.Slot{MAC: mac, Addresses: addresses[mac]})
 	}
-	return Outcome{Rows: st.networks.compiler(k.Network).GuestSlots(podnet.SwitchName(k.Network), slots)}
+	return Outcome{Rows: st.networks.compiler(k.Network()).GuestSlots(podnet.SwitchName(k.Network()), slots)}
 }
 
 // assignSlots returns the MAC address of each slot; "" for a free one. Those that have a slot keep it, and the others

@@ -42,14 +42,14 @@ func (st *State) beginLease(port rowgroup.Key) {
 		return
 	}
 	if network := st.networks.of(port); network != "" {
-		st.derivations.Begin(rowgroup.Lease(network, port.Namespace, e.mac))
+		st.derivations.Begin(rowgroup.Lease(network, port.Namespace(), e.mac))
 	}
 }
 
 func (st *State) desiredLease(k rowgroup.Key) Outcome {
-	nads := st.networks.served.Get(k.Network)
+	nads := st.networks.served.Get(k.Network())
 	if len(nads) == 0 {
-		return Outcome{Keep: st.rows.Get(rowgroup.Network(k.Network)).present && st.rows.Get(k).present}
+		return Outcome{Keep: st.rows.Get(rowgroup.Network(k.Network())).present && st.rows.Get(k).present}
 	}
 	lease := st.storedLease(k)
 	if lease == nil {
@@ -65,7 +65,7 @@ func (st *State) desiredLease(k rowgroup.Key) Outcome {
 
 // storedLease returns the lease that a group should have; nil for none.
 func (st *State) storedLease(k rowgroup.Key) *podnet.StoredLease {
-	nads := st.networks.served.Get(k.Network)
+	nads := st.networks.served.Get(k.Network())
 	if len(nads) == 0 {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (st *State) storedLease(k rowgroup.Key) *podnet.StoredLease {
 	if lease == nil || !lease.Expires.IsZero() && st.derivations.Passed(lease.Expires) {
 		return nil
 	}
-	if !reported && st.isClaimed(k.Network, lease.Addr.Addr()) {
+	if !reported && st.isClaimed(k.Network(), lease.Addr.Addr()) {
 		return nil
 	}
 	return lease
@@ -87,9 +87,9 @@ func (st *State) storedLease(k rowgroup.Key) *podnet.StoredLease {
 func (st *State) reportedLease(k rowgroup.Key, conf *podnet.NetConf) (lease *podnet.StoredLease, reported bool) {
 	var newest *pod
 	var its entry
-	for _, port := range slices.SortedFunc(st.ports.byMAC.Get(k.Name), rowgroup.Key.Compare) {
+	for _, port := range slices.SortedFunc(st.ports.byMAC.Get(k.Name()), rowgroup.Key.Compare) {
 		p, e, ok := st.objects.entryOf(port)
-		if !ok || port.Namespace != k.Namespace || e.mac != k.Name || e.State == "" || st.networks.of(port) != k.Network {
+		if !ok || port.Namespace() != k.Namespace() || e.mac != k.Name() || e.State == "" || st.networks.of(port) != k.Network() {
 			continue
 		}
 		if newest == nil || p.created.After(newest.created) {
@@ -99,7 +99,7 @@ func (st *State) reportedLease(k rowgroup.Key, conf *podnet.NetConf) (lease *pod
 	if newest == nil {
 		return nil, false
 	}
-	addrs, _, _ := st.rights.addresses(its.key, its, k.Network)
+	addrs, _, _ := st.rights.addresses(its.key, its, k.Network())
 	if newest.vm == "" || !slices.Contains(addrs, its.leased().Addr()) || !its.leaseOutlastsPod(st.learner.chooses(conf)) {
 		return nil, true
 	}

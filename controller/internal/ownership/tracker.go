@@ -99,7 +99,7 @@ func (t *Tracker) takeStale(now time.Time, keys map[rowgroup.Key]bool) sets.Set[
 	t.stale = sets.New[string]()
 	for k := range keys {
 		if k.Kind == rowgroup.KindNetwork {
-			stale.Insert(k.Network)
+			stale.Insert(k.Network())
 		}
 	}
 	if !now.Before(t.recheckAt) {

@@ -42,25 +42,93 @@ const (
 	KindSelection     = "selection"
 )
 
-// Key names a group of rows.
+// Key names a group of rows. The controller has a dozen copies of each port's, so it is small: its parts are
+// cut from one text when they are asked for.
 type Key struct {
-	Kind    string
-	Network string // for all groups of rows but ports
+	Kind string
+	// owner is the kind and the parts, with a slash before each. Only the first part can have slashes of its own.
+	owner string
+}
 
-	NADKey, Pod string // for ports
-	// Namespace is the namespace of a port's pod, of a policy or QoS, or of the pods of KindDeny.
-	Namespace string
-	// Name is the name of a policy or QoS, or of the row of a set or of DHCP options. For
-	// KindDeny it is the direction, and for KindLease the MAC address.
-	Name string
+func newKey(kind string, parts ...string) Key {
+	return Key{kind, kind + "/" + strings.Join(parts, "/")}
+}
+
+// parts returns the network or NAD key, the namespace and the name, as far as a key of this kind has them.
+func (k Key) parts() (first, namespace, name string) {
+	_, first, _ = strings.Cut(k.owner, "/")
+	switch k.Kind {
+	case KindNetwork:
+		return first, "", ""
+	case KindSet, KindOptions:
+		first, name = cutLast(first)
+		return first, "", name
+	}
+	first, name = cutLast(first)
+	first, namespace = cutLast(first)
+	return first, namespace, name
+}
+
+func cutLast(path string) (before, last string) {
+	i := strings.LastIndexByte(path, '/')
+	return path[:max(i, 0)], path[i+1:]
+}
+
+func (k Key) ofPod() bool { return k.Kind == KindPort || k.Kind == KindSelection }
+
+// Network returns the network of a group of rows; "" for a port.
+func (k Key) Network() string {
+	if k.ofPod() {
+		return ""
+	}
+	network, _, _ := k.parts()
+	return network
+}
+
+// NADKey returns the attachment of a port; "" for other groups.
+func (k Key) NADKey() string {
+	if !k.ofPod() {
+		return ""
+	}
+	nadKey, _, _ := k.parts()
+	return nadKey
+}
+
+// Namespace returns the namespace of a port's pod, of a policy or QoS, or of the pods of KindDeny.
+func (k Key) Namespace() string {
+	_, namespace, _ := k.parts()
+	return namespace
+}
+
+// Pod returns the name of a port's pod; "" for other groups.
+func (k Key) Pod() string {
+	if !k.ofPod() {
+		return ""
+	}
+	_, pod := cutLast(k.owner)
+	return pod
+}
+
+// Name returns the name of a policy or QoS, or of the row of a set or of DHCP options. For
+// KindDeny it is the direction, and for KindLease the MAC address.
+func (k Key) Name() string {
+	if k.ofPod() {
+		return ""
+	}
+	_, _, name := k.parts()
+	return name
 }
 
 // Network returns the key of a network's own rows.
-func Network(name string) Key { return Key{Kind: KindNetwork, Network: name} }
+func Network(name string) Key { return Key{KindNetwork, KindNetwork + "/" + name} }
 
 // Port returns the key of the port of a pod's attachment.
-func Port(nadKey, namespace, pod string) Key {
-	return Key{Kind: KindPort, NADKey: nadKey, Namespace: namespace, Pod: pod}
+func Port(nadKey, namespace, pod string) Key { return newKey(KindPort, nadKey, namespace, pod) }
+
+// Port returns the key of the port that Selection was given, or a port's key itself.
+func (k Key) Port() Key {
+	k.Kind = KindPort
+	return k
 }
 
 // Selection returns the key of the policies and QoS that apply to a port. They can change while its rows don't.
@@ -71,27 +139,27 @@ func Selection(port Key) Key {
 
 // Deny returns the key of a namespace's default deny in one direction.
 func Deny(network, namespace string, d policy.Direction) Key {
-	return Key{Kind: KindDeny, Network: network, Namespace: namespace, Name: string(d)}
+	return newKey(KindDeny, network, namespace, string(d))
 }
 
 // AddressSet returns the key of the address set with the name row.
-func AddressSet(network, row string) Key { return Key{Kind: KindSet, Network: network, Name: row} }
+func AddressSet(network, row string) Key { return newKey(KindSet, network, row) }
 
 // Slots returns the key of the address sets and ACLs by which a network's open ports may use their own addresses. It is
 // that of a set, so that after a rollback a version without slots removes them.
 func Slots(network string) Key { return AddressSet(network, "openPortSlots") }
 
 // IsSlots reports whether Slots has made the key.
-func (k Key) IsSlots() bool { return k == Slots(k.Network) }
+func (k Key) IsSlots() bool { return k == Slots(k.Network()) }
 
 // DHCPOptions returns the key of the DHCP_Options with the ID row.
 func DHCPOptions(network, row string) Key {
-	return Key{Kind: KindOptions, Network: network, Name: row}
+	return newKey(KindOptions, network, row)
 }
 
 // Lease returns the key of the stored lease of a MAC address, as a namespace's virtual machines use it.
 func Lease(network, namespace, mac string) Key {
-	return Key{Kind: KindLease, Network: network, Namespace: namespace, Name: mac}
+	return newKey(KindLease, network, namespace, mac)
 }
 
 // Policy returns the key of the rows of a policy or QoS on a network.
@@ -100,7 +168,7 @@ func Policy(o object.Ref, network string) Key {
 	if o.Kind == object.KindQoS {
 		group = KindQoS
 	}
-	return Key{Kind: group, Network: network, Namespace: o.Namespace, Name: o.Name}
+	return newKey(group, network, o.Namespace, o.Name)
 }
 
 // PolicyObject returns the object of a key that Policy or Compile has made.
@@ -109,7 +177,7 @@ func (k Key) PolicyObject() object.Ref {
 	if k.Kind == KindQoS || k.Kind == kindCompileQoS {
 		kind = object.KindQoS
 	}
-	return object.Ref{Kind: kind, Namespace: k.Namespace, Name: k.Name}
+	return object.Ref{Kind: kind, Namespace: k.Namespace(), Name: k.Name()}
 }
 
 // NADStatus returns the key of the decision which NADs are served.
@@ -117,11 +185,11 @@ func NADStatus() Key { return Key{Kind: kindNADs} }
 
 // Compile returns the key of the decision which networks a policy or QoS applies to.
 func Compile(o object.Ref) Key {
-	k := Key{Kind: kindCompilePolicy, Namespace: o.Namespace, Name: o.Name}
+	kind := kindCompilePolicy
 	if o.Kind == object.KindQoS {
-		k.Kind = kindCompileQoS
+		kind = kindCompileQoS
 	}
-	return k
+	return newKey(kind, "", o.Namespace, o.Name)
 }
 
 // HasRows reports whether groups of this kind have rows in the database.
@@ -136,50 +204,47 @@ func (k Key) IsCompile() bool { return k.Kind == kindCompilePolicy || k.Kind == 
 func (k Key) IsPort() bool { return k.Kind == KindPort }
 
 // NAD returns the "namespace/name" of a port's NetworkAttachmentDefinition.
-func (k Key) NAD() string { return podnet.NADName(k.NADKey) }
+func (k Key) NAD() string { return podnet.NADName(k.NADKey()) }
 
 // PodName returns the "namespace/name" of a port's pod.
-func (k Key) PodName() string { return k.Namespace + "/" + k.Pod }
+func (k Key) PodName() string {
+	if !k.ofPod() {
+		return ""
+	}
+	_, namespace, pod := k.parts()
+	return k.owner[len(k.owner)-len(namespace)-len("/")-len(pod):]
+}
 
 // PortName returns the name of a port's Logical_Switch_Port.
-func (k Key) PortName() string { return podnet.PortName(k.NADKey, k.Namespace, k.Pod) }
+func (k Key) PortName() string { return podnet.PortName(k.parts()) }
 
 // Compare orders ports by pod, then by attachment.
 func (k Key) Compare(other Key) int {
-	return cmp.Or(strings.Compare(k.PodName(), other.PodName()), strings.Compare(k.NADKey, other.NADKey))
+	return cmp.Or(strings.Compare(k.PodName(), other.PodName()), strings.Compare(k.NADKey(), other.NADKey()))
 }
 
 // String returns the owner that the group's rows name in their external_ids.
-func (k Key) String() string {
-	owner := k.Kind + "/" + k.Network
-	switch k.Kind {
-	case KindPort:
-		return KindPort + "/" + k.NADKey + "/" + k.PodName()
-	case KindSet, KindOptions:
-		return owner + "/" + k.Name
-	case KindPolicy, KindDeny, KindQoS, KindLease:
-		return owner + "/" + k.Namespace + "/" + k.Name
-	}
-	return owner
-}
+func (k Key) String() string { return k.owner }
 
 // Parse parses what String returns. It returns false for an owner that
 // this version doesn't know.
 func Parse(owner string) (Key, bool) {
-	group, rest, _ := strings.Cut(owner, "/")
-	parts := strings.Split(rest, "/")
-	n := len(parts)
-	switch {
-	case group == KindNetwork && rest != "":
-		return Network(rest), true
-	case group == KindPort && n > 2 && ValidNADKey(strings.Join(parts[:n-2], "/")):
-		return Port(strings.Join(parts[:n-2], "/"), parts[n-2], parts[n-1]), true
-	case (group == KindSet || group == KindOptions) && n > 1 && parts[0] != "":
-		return Key{Kind: group, Network: strings.Join(parts[:n-1], "/"), Name: parts[n-1]}, true
-	case (group == KindPolicy || group == KindDeny || group == KindQoS || group == KindLease) && n > 2 && parts[0] != "":
-		return Key{Kind: group, Network: strings.Join(parts[:n-2], "/"), Namespace: parts[n-2], Name: parts[n-1]}, true
+	kind, _, _ := strings.Cut(owner, "/")
+	k := Key{kind, owner}
+	first, _, _ := k.parts()
+	valid := false
+	switch kind {
+	case KindNetwork:
+		valid = first != ""
+	case KindPort:
+		valid = ValidNADKey(first)
+	case KindSet, KindOptions, KindPolicy, KindDeny, KindQoS, KindLease:
+		valid = first != "" && first[0] != '/'
 	}
-	return Key{}, false
+	if !valid {
+		return Key{}, false
+	}
+	return k, true
 }
 
 // ValidNADKey reports whether s is namespace/name or namespace/name/n, n ≥ 1.

@@ -10,6 +10,25 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 )
 
+func TestKeyParts(t *testing.T) {
+	qos := object.Ref{Kind: object.KindQoS, Namespace: "ns", Name: "q"}
+	// Network, NADKey, Namespace, Pod, Name, PodName
+	for k, want := range map[Key][6]string{
+		{}:                                 {},
+		NADStatus():                        {},
+		Network("a/b"):                     {"a/b"},
+		Port("ns/n/2", "other", "p"):       {"", "ns/n/2", "other", "p", "", "other/p"},
+		Selection(Port("ns/n", "ns", "p")): {"", "ns/n", "ns", "p", "", "ns/p"},
+		AddressSet("a/b", "a1"):            {"a/b", "", "", "", "a1"},
+		Policy(qos, "a/b"):                 {"a/b", "", "ns", "", "q"},
+		Compile(qos):                       {"", "", "ns", "", "q"},
+	} {
+		if got := [6]string{k.Network(), k.NADKey(), k.Namespace(), k.Pod(), k.Name(), k.PodName()}; got != want {
+			t.Errorf("the parts of %s are %q, want %q", k, got, want)
+		}
+	}
+}
+
 func TestKey(t *testing.T) {
 	for _, k := range []Key{
 		Network("net-1"),
