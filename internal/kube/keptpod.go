@@ -4,57 +4,80 @@
 package kube
 
 import (
-	"slices"
-
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 )
 
-// keptPod is what is kept of a pod. An empty PodSpec and PodStatus alone would take a kilobyte.
+// keptPod is what is kept of a pod. An empty Pod alone would take more than a kilobyte.
 type keptPod struct {
-	metav1.ObjectMeta
-	// annotations take the place of those in ObjectMeta, since the smallest map has room for eight.
+	namespace, name string
+	uid             types.UID
+	created         metav1.Time
+	deleted         *metav1.Time
+	labels          map[string]string
+	// annotations are no map, since the smallest one has room for eight.
 	annotations []annotation
-	node        string
-	phase       corev1.PodPhase
+	// owners are set only for a virtual machine's pod.
+	owners []metav1.OwnerReference
+	node   string
+	phase  corev1.PodPhase
 }
 
 type annotation struct{ name, value string }
 
-func keep(pod *corev1.Pod) *keptPod {
-	kept := &keptPod{ObjectMeta: pod.ObjectMeta, node: pod.Spec.NodeName, phase: pod.Status.Phase}
-	kept.ManagedFields = nil
-	kept.Annotations = nil
+// keep returns what is kept of a pod, with the annotations that are wanted.
+func keep(pod *corev1.Pod, wanted func(annotation string) bool) *keptPod {
+	kept := &keptPod{
+		namespace: pod.Namespace,
+		name:      pod.Name,
+		uid:       pod.UID,
+		created:   pod.CreationTimestamp,
+		deleted:   pod.DeletionTimestamp,
+		labels:    pod.Labels,
+		node:      pod.Spec.NodeName,
+		phase:     pod.Status.Phase,
+	}
+	if virtualMachineOf(pod) != nil {
+		kept.owners = pod.OwnerReferences
+	}
 	for name, value := range pod.Annotations {
-		kept.annotations = append(kept.annotations, annotation{name, value})
+		if wanted(name) {
+			kept.annotations = append(kept.annotations, annotation{name, value})
+		}
 	}
 	return kept
 }
 
-func (p *keptPod) pod() *corev1.Pod {
-	pod := &corev1.Pod{ObjectMeta: p.ObjectMeta, Spec: corev1.PodSpec{NodeName: p.node}, Status: corev1.PodStatus{Phase: p.phase}}
-	pod.Annotations = p.GetAnnotations()
-	return pod
+func anyAnnotation(string) bool { return true }
+
+func (p *keptPod) metadata() metav1.ObjectMeta {
+	m := metav1.ObjectMeta{
+		Namespace:         p.namespace,
+		Name:              p.name,
+		UID:               p.uid,
+		CreationTimestamp: p.created,
+		DeletionTimestamp: p.deleted,
+		Labels:            p.labels,
+		OwnerReferences:   p.owners,
+	}
+	for _, a := range p.annotations {
+		metav1.SetMetaDataAnnotation(&m, a.name, a.value)
+	}
+	return m
 }
 
-// GetAnnotations implements metav1.Object.
-func (p *keptPod) GetAnnotations() map[string]string {
-	if len(p.annotations) == 0 {
-		return nil
-	}
-	annotations := make(map[string]string, len(p.annotations))
-	for _, a := range p.annotations {
-		annotations[a.name] = a.value
-	}
-	return annotations
+func (p *keptPod) pod() *corev1.Pod {
+	return &corev1.Pod{ObjectMeta: p.metadata(), Spec: corev1.PodSpec{NodeName: p.node}, Status: corev1.PodStatus{Phase: p.phase}}
 }
+
+// GetObjectMeta implements metav1.ObjectMetaAccessor. It returns a copy.
+func (p *keptPod) GetObjectMeta() metav1.Object { return new(p.metadata()) }
 
 // GetObjectKind implements runtime.Object.
 func (p *keptPod) GetObjectKind() schema.ObjectKind { return schema.EmptyObjectKind }
 
 // DeepCopyObject implements runtime.Object.
-func (p *keptPod) DeepCopyObject() runtime.Object {
-	return &keptPod{*p.ObjectMeta.DeepCopy(), slices.Clone(p.annotations), p.node, p.phase}
-}
+func (p *keptPod) DeepCopyObject() runtime.Object { return keep(p.pod().DeepCopy(), anyAnnotation) }

@@ -34,7 +34,7 @@ func readPods(data []byte) (*metav1.List, error) {
 		if pod.Name == "skipped" {
 			return nil
 		}
-		return keep(pod)
+		return keep(pod, anyAnnotation)
 	})
 }
 
@@ -47,7 +47,7 @@ func TestReadPodList(t *testing.T) {
 	if list.ResourceVersion != "7" || list.Continue != "next" || len(list.Items) != 2 {
 		t.Fatalf("the list is %+v", list)
 	}
-	if pod := list.Items[1].Object.(*keptPod); pod.Name != "b" || pod.node != "node-b" {
+	if pod := list.Items[1].Object.(*keptPod); pod.name != "b" || pod.node != "node-b" {
 		t.Errorf("the last pod is %+v", pod)
 	}
 }

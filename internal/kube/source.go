@@ -173,8 +173,7 @@ func (s *Source) get(kind, namespace, name string) any {
 	return f.object(namespace, name)
 }
 
-// Pod returns a pod, or nil if there is none. Its spec has only the node's name, and its status
-// only the phase.
+// Pod returns a pod, or nil if there is none. It has only the fields of a keptPod.
 func (s *Source) Pod(namespace, name string) *corev1.Pod {
 	return s.followed["Pod"].pod(namespace, name)
 }
@@ -202,6 +201,9 @@ func (s *Source) Report(_ context.Context, kind, namespace, name string, problem
 	o := objectName{kind, cache.NewObjectName(namespace, name)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(problems) == 0 && s.reported[o] == nil && kind == "Pod" {
+		return nil // as for nearly all pods after a start
+	}
 	tell := s.teller(o)
 	if tell == nil {
 		delete(s.reported, o)

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -20,12 +19,12 @@ import (
 // trim removes the parts of an object that nobody reads, before it is kept. In a large cluster,
 // these would take most of the memory.
 func trim(object any) any {
-	if m, err := meta.Accessor(object); err == nil {
+	if m, ok := object.(metav1.Object); ok {
 		m.SetManagedFields(nil)
 	}
 	switch o := object.(type) {
 	case *corev1.Pod:
-		return keep(o)
+		return keep(o, anyAnnotation)
 	case *unstructured.Unstructured:
 		if o.GetKind() == "Namespace" {
 			delete(o.Object, "spec")
@@ -80,26 +79,13 @@ func mayHavePorts(pod *corev1.Pod, key podnet.AnnotationKey) bool {
 }
 
 func keepForController(pod *corev1.Pod, key podnet.AnnotationKey) *keptPod {
-	kept := &keptPod{node: pod.Spec.NodeName, phase: pod.Status.Phase, ObjectMeta: metav1.ObjectMeta{
-		Namespace:         pod.Namespace,
-		Name:              pod.Name,
-		UID:               pod.UID,
-		CreationTimestamp: pod.CreationTimestamp,
-		DeletionTimestamp: pod.DeletionTimestamp,
-		Labels:            pod.Labels,
-	}}
-	if virtualMachineOf(pod) != nil {
-		kept.OwnerReferences = pod.OwnerReferences
-	}
-	read := []string{key.String(), podnet.SelectionAnnotation, selection.DefaultNetworkAnnotation, corev1.MirrorPodAnnotationKey}
-	for name, value := range pod.Annotations {
-		if i := slices.Index(read, name); i >= 0 {
-			kept.annotations = append(kept.annotations, annotation{read[i], value})
-		} else if strings.HasPrefix(name, "kubevirt.io/") {
-			kept.annotations = append(kept.annotations, annotation{name, value})
+	return keep(pod, func(annotation string) bool {
+		switch annotation {
+		case key.String(), podnet.SelectionAnnotation, selection.DefaultNetworkAnnotation, corev1.MirrorPodAnnotationKey:
+			return true
 		}
-	}
-	return kept
+		return strings.HasPrefix(annotation, "kubevirt.io/")
+	})
 }
 
 // trimConditions is trim for a policy or QoS, which has a condition of each zone. Those of other
