@@ -97,6 +97,13 @@ func (p parser) string() (string, error) {
 	return p.recent.get(text), nil
 }
 
+// raw reads a JSON value, and returns its part of the parser's text.
+func (p parser) raw(text []byte) ([]byte, error) {
+	value, err := p.ReadValue()
+	end := int(p.InputOffset())
+	return text[end-len(value) : end], err
+}
+
 // value reads a <value>.
 func (p parser) value() (any, error) {
 	if p.PeekKind() != '[' {

@@ -35,7 +35,8 @@ type rpc struct {
 	waiting sync.Map      // by request id: a func(message) for the reply
 }
 
-// message is any message from a server: a reply, a request or a notification.
+// message is any message from a server: a reply, a request or a notification. Its fields are valid only
+// while it is handled.
 type message struct {
 	Method string
 	Params json.RawMessage
@@ -126,16 +127,16 @@ func (r *rpc) write(stream io.Writer) error {
 // read returns when the stream ends or has an unexpected message.
 func (r *rpc) read(stream io.Reader) error {
 	for messages := newMessageDecoder(stream); ; {
-		m, err := readMessage(messages)
+		text, err := messages.ReadValue()
+		if err == nil {
+			err = r.takeText(text)
+		}
 		if err != nil {
 			return fmt.Errorf("read from the server: %w", err)
 		}
-		if len(m.Result)+len(m.Params) > 1<<20 { // a decoder's buffer never shrinks
+		if len(text) > 1<<20 { // a decoder's buffer never shrinks
 			stream = io.MultiReader(bytes.NewReader(bytes.Clone(messages.UnreadBuffer())), stream)
 			messages = newMessageDecoder(stream)
-		}
-		if err := r.take(m); err != nil {
-			return fmt.Errorf("read from the server: %w", err)
 		}
 	}
 }
@@ -144,21 +145,31 @@ func newMessageDecoder(stream io.Reader) *jsontext.Decoder {
 	return jsontext.NewDecoder(stream, jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true))
 }
 
-func readMessage(from *jsontext.Decoder) (message, error) {
+// takeText handles a message without copying it.
+func (r *rpc) takeText(text []byte) error {
 	var m message
-	var method json.RawMessage
-	members := map[string]*json.RawMessage{"method": &method, "params": &m.Params, "id": &m.ID, "result": &m.Result, "error": &m.Error}
-	err := parser{from, nil}.object(func(name string) error {
-		value, err := from.ReadValue()
-		if member := members[name]; member != nil {
-			*member = bytes.Clone(value)
+	p := parser{Decoder: newMessageDecoder(bytes.NewBuffer(text))}
+	err := p.object(func(name string) (err error) {
+		switch name {
+		case "method":
+			m.Method, err = p.string()
+		case "params":
+			m.Params, err = p.raw(text)
+		case "id":
+			m.ID, err = p.raw(text)
+		case "result":
+			m.Result, err = p.raw(text)
+		case "error":
+			m.Error, err = p.raw(text)
+		default:
+			err = p.SkipValue()
 		}
 		return err
 	})
-	if err == nil && method != nil {
-		err = json.Unmarshal(method, &m.Method)
+	if err != nil {
+		return err
 	}
-	return m, err
+	return r.take(m)
 }
 
 func (r *rpc) take(m message) error {
