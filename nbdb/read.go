@@ -18,8 +18,13 @@ func (s *Session) Rows(key string, want Rows) Rows {
 		}
 	}
 	var have Rows
+	group := []string{ownedBy(key)}
 	for _, t := range allTables {
-		for _, found := range s.session.Find(t.name, append(names[t.name], ownedBy(key))...) {
+		handles := group
+		if len(names[t.name]) > 0 {
+			handles = append(names[t.name], group...)
+		}
+		for _, found := range s.session.Find(t.name, handles...) {
 			s.read(&have, t, found.(rowModel))
 		}
 	}

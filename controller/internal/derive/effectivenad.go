@@ -36,7 +36,7 @@ func (nets *networks) effectiveNADs() []*nad {
 func (nets *networks) settingsDespiteMistake(n *nad) settings {
 	existing := nets.rows.Get(rowgroup.Network(n.conf.Name))
 	if existing.present || n.meant == nil {
-		return existing.settings
+		return existing.settings()
 	}
 	return settingsOf(n.meant)
 }

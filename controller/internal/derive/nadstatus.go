@@ -172,7 +172,7 @@ func (d *decisions) add(n candidate) nadStatus {
 // a NAD can't move the pods of another one, even while that is gone, for example because it is
 // being replaced. A refused NAD has no ports, and so no say.
 func (nets *networks) agreed(network string, nads []*nad) (s settings, inUse bool) {
-	s = nets.rows.Get(rowgroup.Network(network)).settings
+	s = nets.rows.Get(rowgroup.Network(network)).settings()
 	if !slices.ContainsFunc(nads, func(n *nad) bool { return n.settings() != s }) {
 		return s, false // nobody wants anything else
 	}

@@ -115,7 +115,7 @@ func (nets *networks) ipv6(network string) bool {
 	if nads := nets.served.Get(network); len(nads) > 0 {
 		return nads[0].conf.DHCP.HasIPv6()
 	}
-	return nets.rows.Get(rowgroup.Network(network)).settings.IPv6 != ""
+	return nets.rows.Get(rowgroup.Network(network)).settings().IPv6 != ""
 }
 
 // hasIPv6 reports whether the port of an attachment has IPv6.

@@ -95,7 +95,7 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 	if former := st.formerAddress(k, p, e, r.network); former != nil {
 		return Outcome{Keep: true, Problems: problems, Former: former}
 	}
-	if st.learner.ignores(k) {
+	if p.vm != "" && st.learner.ignores(k) {
 		problems = append(problems, problem.New(object.Pod(k.PodName()), problem.ReasonFlood, fmt.Sprintf(
 			"the guest on attachment %s uses more than %d addresses: its ARP is ignored for %v",
 			k.NADKey(), FloodLimit, FloodPause)))

@@ -30,6 +30,9 @@ type rights struct {
 // macHolder returns the port that keeps k from getting a MAC address on a network. It looks first
 // at ports that have the address. So if many want it, each of the others reads only the holder.
 func (r *rights) macHolder(k rowgroup.Key, mac, network string) (rowgroup.Key, bool) {
+	if r.ports.byMAC.HasOnly(mac, k) {
+		return rowgroup.Key{}, false
+	}
 	claims := func(k rowgroup.Key) claim { return r.claimOfMAC(k, mac) }
 	if holder, ok := r.holder(k, network, r.rows.byMAC.Get(mac), claims); ok {
 		return holder, true
@@ -40,23 +43,27 @@ func (r *rights) macHolder(k rowgroup.Key, mac, network string) (rowgroup.Key, b
 // clientHolder returns the port that keeps k from using its DHCP client identifier on a network.
 // The server gives everybody who sends the same identifier the same lease.
 func (r *rights) clientHolder(k rowgroup.Key, e entry, network string) (rowgroup.Key, bool) {
-	claims := func(k rowgroup.Key) claim { return r.claimOfClient(k, e.clientID()) }
-	if holder, ok := r.holder(k, network, sameClient(e, r.rows.byClient, r.rows.byMAC), claims); ok {
+	id := e.clientID()
+	if e.ClientID == "" && !r.ports.byClient.Has(id) {
+		return rowgroup.Key{}, false
+	}
+	claims := func(k rowgroup.Key) claim { return r.claimOfClient(k, id) }
+	if holder, ok := r.holder(k, network, sameClient(id, e.ClientID, r.rows.byClient, r.rows.byMAC), claims); ok {
 		return holder, true
 	}
-	return r.holder(k, network, sameClient(e, r.ports.byClient, r.ports.byMAC), claims)
+	return r.holder(k, network, sameClient(id, e.ClientID, r.ports.byClient, r.ports.byMAC), claims)
 }
 
 // sameClient returns the ports that may have the client identifier of an entry: those that name it
-// and, if the entry names one in the form of the default, those with the MAC address in it.
-func sameClient(e entry, byClient, byMAC index[rowgroup.Key]) iter.Seq[rowgroup.Key] {
+// and, if the entry has named one in the form of the default, those with the MAC address in it.
+func sameClient(clientID, named string, byClient, byMAC index[rowgroup.Key]) iter.Seq[rowgroup.Key] {
 	return func(yield func(rowgroup.Key) bool) {
-		for k := range byClient.Get(e.clientID()) {
+		for k := range byClient.Get(clientID) {
 			if !yield(k) {
 				return
 			}
 		}
-		if id, err := hex.DecodeString(e.ClientID); err == nil && len(id) == 7 && id[0] == 1 {
+		if id, err := hex.DecodeString(named); err == nil && len(id) == 7 && id[0] == 1 {
 			byMAC.Get(net.HardwareAddr(id[1:]).String())(yield)
 		}
 	}
@@ -76,6 +83,10 @@ func (r *rights) addresses(k rowgroup.Key, e entry, network string) (addrs []net
 	for _, p := range e.addrs {
 		a := p.Addr()
 		if a.Is6() && !ipv6 {
+			continue
+		}
+		if r.ports.byIP.HasOnly(a.String(), k) {
+			addrs = append(addrs, a)
 			continue
 		}
 		claims := func(k rowgroup.Key) claim { return r.claimOfIP(k, a) }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unique"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -35,8 +36,8 @@ type held struct {
 	bound bool
 	// plugin is the plugin type that has written a switch or port.
 	plugin string
-	// settings are those of a network.
-	settings settings
+	// networkSettings is for the method settings. It takes a port's held far less room than they would.
+	networkSettings unique.Handle[settings]
 	// lease is the leaseRecord of a stored lease, as JSON.
 	lease string
 }
@@ -61,6 +62,14 @@ func traitsOf(h held, guest bool) portTraits {
 		return portTraits{unaddressed: h.addrs == "", outlivesNAD: true}
 	}
 	return portTraits{sendsRelease: !guest, needsGuard: h.open || h.addrs == ""}
+}
+
+// settings returns those of a network.
+func (h held) settings() settings {
+	if h.networkSettings == (unique.Handle[settings]{}) {
+		return settings{}
+	}
+	return h.networkSettings.Value()
 }
 
 func (h held) hasAddr(a netip.Addr) bool {
@@ -177,7 +186,7 @@ func (st *State) countHeld(k rowgroup.Key, h held, n int) {
 func (st *State) heldIn(k rowgroup.Key, owned nbdb.Rows) held {
 	h := held{present: !owned.Empty()}
 	for _, s := range owned.Switches {
-		h.settings = parseSettings(s.ExternalIDs[settingsKey])
+		h.networkSettings = unique.Make(parseSettings(s.ExternalIDs[settingsKey]))
 		h.plugin = s.ExternalIDs[PluginKey]
 	}
 	for _, row := range owned.DHCPOptions {

@@ -46,6 +46,12 @@ func (x Index[E, K]) Has(value string) bool {
 	return x.elements.Peek(value).n > 0
 }
 
+// HasOnly reports whether an element is the only one under a value, and records a read like Get.
+func (x Index[E, K]) HasOnly(value string, e E) bool {
+	elements := x.elements.Get(value)
+	return len(elements.others) == 0 && elements.count(e) > 0
+}
+
 // PeekLen returns the number of elements under a value. The running derivation doesn't depend on it.
 func (x Index[E, K]) PeekLen(value string) int {
 	elements := x.elements.Peek(value)

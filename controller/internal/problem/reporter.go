@@ -87,15 +87,17 @@ func (r *Reporter) Pending() bool { return len(r.dirty) > 0 }
 // Flush reports the objects whose problems have changed. If a report fails,
 // the next Flush tries again.
 func (r *Reporter) Flush(ctx context.Context) {
-	for o := range r.dirty {
+	dirty := r.dirty
+	r.dirty = map[object.Ref]bool{} // a map that had all objects once is slow to range over
+	for o := range dirty {
 		now := r.Messages(o)
 		before, known := r.reported[o]
 		if known && maps.Equal(now, before) {
-			delete(r.dirty, o)
 			continue
 		}
 		if err := r.sink.Report(ctx, o.Kind, o.Namespace, o.Name, now); err != nil {
 			r.log.Warn("can't report the problems of an object; trying again", "object", o.String(), "problems", now, "err", err)
+			r.dirty[o] = true
 			continue
 		}
 		if len(now) > 0 || len(before) > 0 {
@@ -107,7 +109,6 @@ func (r *Reporter) Flush(ctx context.Context) {
 			}
 		}
 		r.remember(o, now)
-		delete(r.dirty, o)
 	}
 }
 
@@ -118,6 +119,9 @@ func (r *Reporter) remember(o object.Ref, now map[string]string) {
 	}
 	for reason := range now {
 		r.current.WithLabelValues(o.Kind, reason).Inc()
+	}
+	if len(now) == 0 {
+		now = nil
 	}
 	r.reported[o] = now
 }

@@ -249,13 +249,14 @@ func Parse(owner string) (Key, bool) {
 
 // ValidNADKey reports whether s is namespace/name or namespace/name/n, n ≥ 1.
 func ValidNADKey(s string) bool {
-	parts := strings.Split(s, "/")
-	if len(parts) < 2 || len(parts) > 3 || parts[0] == "" || parts[1] == "" {
+	namespace, rest, _ := strings.Cut(s, "/")
+	name, number, numbered := strings.Cut(rest, "/")
+	if namespace == "" || name == "" {
 		return false
 	}
-	if len(parts) == 2 {
+	if !numbered {
 		return true
 	}
-	n, err := strconv.Atoi(parts[2])
-	return err == nil && n > 0 && strconv.Itoa(n) == parts[2]
+	n, err := strconv.Atoi(number)
+	return err == nil && n > 0 && strconv.Itoa(n) == number
 }
