@@ -214,6 +214,7 @@ func (c *Controller) Run(ctx context.Context) error {
 		}
 		return c.nb.Run(ctx, func(ctx context.Context, s *nbdb.Session) error { return c.reconcile(ctx, s) })
 	})
+	g.Go(func() error { return c.loop.prepare(ctx) })
 	g.Go(func() error { return c.loop.learning.tasks.run(ctx) })
 	g.Go(func() error { return c.serveQuestions(ctx) })
 	if c.sb != nil {

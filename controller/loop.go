@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/workqueue"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/ownership"
@@ -23,12 +22,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// loop keeps the rows in step. It runs in the goroutine of run, except where a method says otherwise.
+// loop keeps the rows in step. It runs in the goroutine of prepare and then in that of run, except where a method says otherwise.
 type loop struct {
 	source     Source
 	annotation podnet.AnnotationKey
 	log        *slog.Logger
 	pending    *pending
+	prepared   chan struct{} // closed when prepare has returned
 	state      *derive.State
 	problems   *problem.Reporter
 	metrics    loopMetrics
@@ -60,6 +60,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		annotation:    cfg.AnnotationKey,
 		log:           cfg.Log,
 		pending:       p,
+		prepared:      make(chan struct{}),
 		state:         state,
 		problems:      problem.NewReporter(cfg.Source, cfg.Log, m.reported, m.problems),
 		metrics:       m,
@@ -74,13 +75,26 @@ func newLoop(cfg Config, p *pending) *loop {
 	}
 }
 
+// prepare reads all objects as soon as the source has them, which needs no database. Sessions wait for it.
+func (l *loop) prepare(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-l.pending.synced:
+	}
+	l.state.BeginRound(time.Now())
+	l.lookAtAll(l.pending.takeObjects())
+	close(l.prepared)
+	return nil
+}
+
 // run works on one session with the database until ctx ends or the session fails.
 // It begins with all groups.
 func (l *loop) run(ctx context.Context, db Database) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-l.pending.synced:
+	case <-l.prepared:
 	}
 	for _, owner := range db.Keys() {
 		l.pending.addOwner(owner)
@@ -139,19 +153,11 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 		call(db)
 	}
 	l.wrote = false
-	objects, keys := events.objects, events.keys
-	// Nodes come first: what a pod gets depends on its node.
-	for o := range objects {
-		if o.Kind == object.KindNode {
-			l.lookAtNode(o.Name)
-		}
-	}
+	keys := events.keys
+	l.lookAtAll(events.objects)
 	if l.zone.update(l.log) {
 		events.all = true
 		l.ownership.Invalidate()
-	}
-	for o := range objects {
-		l.look(o)
 	}
 	// The status of NADs depends on the existing rows.
 	mayTakeOver := l.zone.err() == nil
@@ -165,12 +171,7 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	l.state.DeriveDue(keys)
 	l.reportNADs()
 	l.reportPolicyObjects()
-	// New networks come first, since all other rows need them. The rest is one transaction, so that
-	// a port is never without its port groups.
-	first, rest := collections.Partition(slices.Collect(maps.Keys(keys)), func(k rowgroup.Key) bool {
-		return k.Kind == rowgroup.KindNetwork && !l.state.Exists(k)
-	})
-	for _, batch := range [][]rowgroup.Key{first, rest} {
+	for _, batch := range batches(keys, l.state.Exists) {
 		if err := l.sync(ctx, db, batch); err != nil {
 			return err
 		}
@@ -180,12 +181,24 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	}
 	l.metrics.ended(began, events.first, l.wrote)
 	l.problems.Flush(ctx)
-	for o := range objects {
+	for o := range events.objects {
 		if l.gone(o) {
 			l.problems.Forget(o)
 		}
 	}
 	return nil
+}
+
+// lookAtAll reads objects from the source again. Nodes come first: what a pod gets depends on its node.
+func (l *loop) lookAtAll(objects map[object.Ref]bool) {
+	for o := range objects {
+		if o.Kind == object.KindNode {
+			l.lookAtNode(o.Name)
+		}
+	}
+	for o := range objects {
+		l.look(o)
+	}
 }
 
 // look reads an object from the source again.

@@ -79,6 +79,7 @@ func (b *bench) start() {
 	}
 	done := make(chan struct{})
 	go b.m.Run(ctx, p.addObject, p.setSynced)
+	go l.prepare(ctx)
 	go l.learning.tasks.run(ctx)
 	go func() {
 		defer close(done)

@@ -106,6 +106,7 @@ func (v *moving) start(z *zoneLoop) {
 	v.m.mu.Unlock()
 	p.setSynced()
 	var running sync.WaitGroup
+	running.Go(func() { _ = l.prepare(ctx) })
 	running.Go(func() { _ = l.learning.tasks.run(ctx) })
 	running.Go(func() {
 		if err := l.run(ctx, z.db); ctx.Err() == nil {

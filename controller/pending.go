@@ -78,6 +78,15 @@ func (p *pending) add(note func(e *events)) {
 	}
 }
 
+// takeObjects is take for the objects alone.
+func (p *pending) takeObjects() map[object.Ref]bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	objects := p.events.objects
+	p.events.objects = map[object.Ref]bool{}
+	return objects
+}
+
 func (p *pending) take() events {
 	p.mu.Lock()
 	defer p.mu.Unlock()

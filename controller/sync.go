@@ -27,6 +27,29 @@ const (
 	maxRetry = 30 * time.Second
 )
 
+// maxNewPorts limits the ports that one transaction creates. All ports of a large cluster would take the
+// server longer than a transaction may, and several times the memory that the controller needs otherwise.
+const maxNewPorts = 1000
+
+// batches divides groups among transactions. New networks come first, since all other rows need them. The rest is
+// one transaction, unless there are too many new ports. Each of these is created together with its port groups.
+func batches(keys map[rowgroup.Key]bool, exists func(rowgroup.Key) bool) [][]rowgroup.Key {
+	var networks, ports, rest []rowgroup.Key
+	for k := range keys {
+		switch {
+		case k.Kind == rowgroup.KindNetwork && !exists(k):
+			networks = append(networks, k)
+		case k.IsPort() && !exists(k):
+			ports = append(ports, k)
+		default:
+			rest = append(rest, k)
+		}
+	}
+	first := min(len(ports), maxNewPorts)
+	all := [][]rowgroup.Key{networks, append(rest, ports[:first]...)}
+	return slices.AppendSeq(all, slices.Chunk(ports[first:], maxNewPorts))
+}
+
 // sync reconciles some groups of rows, in one transaction unless the database refuses it.
 func (l *loop) sync(ctx context.Context, db Database, keys []rowgroup.Key) error {
 	steps := l.steps(db, keys)
