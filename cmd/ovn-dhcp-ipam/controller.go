@@ -37,6 +37,7 @@ func runController(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	limitGarbage()
 	from, err := flags.source("ovn-dhcp-ipam-controller", log)
 	if err != nil {
 		return err
