@@ -30,6 +30,9 @@ func (allPods) IsWatchListSemanticsUnSupported() bool { return true }
 func (c *Client) allPods(trim func(*corev1.Pod) *keptPod) allPods {
 	core := c.typed.CoreV1().RESTClient()
 	list := func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
+		if options.ResourceVersion == "0" {
+			options.ResourceVersion = "" // a list that is out of date would remove the ports of new pods
+		}
 		body, err := core.Get().Resource("pods").VersionedParams(&options, scheme.ParameterCodec).
 			SetHeader("Accept", runtime.ContentTypeProtobuf).Stream(ctx)
 		if err != nil {
