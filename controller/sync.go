@@ -97,6 +97,7 @@ func (l *loop) divide(ctx context.Context, db Database, refusal error, keys []ro
 // exist without them: if one of them can't be written, the port waits. It also adds the other ports
 // of a virtual machine, since only one may have its addresses.
 func (l *loop) steps(db Database, keys []rowgroup.Key) []step {
+	l.state.UpdateMemberships(keys)
 	var steps []step
 	looked := map[rowgroup.Key]bool{}
 	for work := slices.Clone(keys); len(work) > 0; work = work[1:] {
@@ -111,7 +112,9 @@ func (l *loop) steps(db Database, keys []rowgroup.Key) []step {
 		}
 		steps = append(steps, s)
 		if k.IsPort() {
-			work = append(work, l.state.SiblingPorts(k)...)
+			siblings := l.state.SiblingPorts(k)
+			l.state.UpdateMemberships(siblings)
+			work = append(work, siblings...)
 		}
 		if s.makesPort() {
 			groups := l.state.PortGroups(k)

@@ -7,9 +7,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 func TestBatchesLimitNewPorts(t *testing.T) {
@@ -45,4 +51,54 @@ func TestBatchesLimitNewPorts(t *testing.T) {
 	if len(left) > 0 {
 		t.Errorf("no batch has %v", left)
 	}
+}
+
+// TestLaterBatchesKeepMemberships checks that a port is guarded and isolated from the start, even if an earlier
+// transaction of the same round has only just freed its MAC address.
+func TestLaterBatchesKeepMemberships(t *testing.T) {
+	const (
+		guests = 20 // so many that some are in the second batch
+		deny   = `
+apiVersion: k8s.cni.cncf.io/v1beta1
+kind: MultiNetworkPolicy
+metadata: {namespace: ns, name: deny, annotations: {k8s.v1.cni.cncf.io/policy-for: net}}
+spec: {podSelector: {}, policyTypes: [Ingress]}
+`
+	)
+	mac := func(n int) string { return fmt.Sprintf("0a:00:00:00:%02x:%02x", n/256, n%256) }
+	has := func(rows nbdb.Rows, set nbdb.AddressSet, member string) bool {
+		return slices.ContainsFunc(rows.AddressSets, func(s nbdb.AddressSet) bool { return s.Name == set.Name && s.Addresses.Has(member) })
+	}
+	objects := []string{fixture.NAD, deny, zonedNode("n1", "z1", "True"), zonedNode("n2", "z2", "True")}
+	for n := range guests {
+		objects = append(objects, fixture.VM(fmt.Sprint("old", n), mac(n), fmt.Sprintf("192.0.2.%d/24", n+1), podnet.StateBound))
+	}
+	startBenchInZone(t, "z1", func(b *bench) {
+		b.stop()
+		for n := range guests {
+			b.m.remove(object.KindPod, fmt.Sprint("ns/old", n))
+			b.m.set(t, fixture.VM(fmt.Sprint("new", n), mac(n), "", ""))
+		}
+		for n := range 2 * maxNewPorts {
+			b.m.set(t, strings.Replace(fixture.Pod(fmt.Sprint("far", n), mac(guests+n), ""), "n1", "n2", 1))
+		}
+		isolated := guard.DenyGroup("ns", policy.Ingress).Name
+		b.db.made = func() {
+			for _, p := range b.db.rows.Ports {
+				if !strings.Contains(p.Name, "_new") {
+					continue
+				}
+				if !has(b.db.rows, guard.OpenGuests(), p.Addresses[0]) {
+					t.Errorf("port %s is open without the guard", p.Name)
+				}
+				if !slices.ContainsFunc(b.db.rows.PortGroups, func(g nbdb.PortGroup) bool { return g.Name == isolated && g.Ports.Has(p.Name) }) {
+					t.Errorf("port %s is not isolated", p.Name)
+				}
+			}
+		}
+		b.start()
+		for n := range guests {
+			b.port("in the end", fmt.Sprint("ns.net_ns_new", n))
+		}
+	}, objects...)
 }

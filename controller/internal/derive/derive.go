@@ -55,6 +55,20 @@ func (st *State) deriveMemberships(port rowgroup.Key, keys map[rowgroup.Key]bool
 	if st.derivations.IsDue(port) || !st.rows.Get(port).present {
 		keys[port] = true
 	}
+	st.setMemberships(port)
+}
+
+// UpdateMemberships derives anew what those ports belong to that have become due since DeriveDue. An earlier transaction
+// of the round may have freed an address for them. It must precede Derive, after which a port is no longer due.
+func (st *State) UpdateMemberships(keys []rowgroup.Key) {
+	for _, k := range keys {
+		if k.IsPort() && st.derivations.IsDue(k) {
+			st.setMemberships(k)
+		}
+	}
+}
+
+func (st *State) setMemberships(port rowgroup.Key) {
 	st.derivations.Run(port, func() {
 		st.members.set(port, st.membershipsOf(port))
 		st.beginLease(port)
