@@ -15,6 +15,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -205,6 +207,12 @@ func TestHandBackCommands(t *testing.T) {
 	}
 	s := newRecordedDatabase(t, "nb-after-handback.json")
 	const guards = "lan-network-controller:Cluster:"
+	// The recording has no slots.
+	for _, set := range (policy.Network{Name: "cluster_udn_lan", IDPrefix: "k8s.ovn.org/"}).GuestSlots("", make([]policy.Slot, 1)).AddressSets {
+		s.nbctl("create", "Address_Set", "name="+set.Name,
+			fmt.Sprintf("external_ids:k8s.ovn.org/id=%q", set.ExternalIDs["k8s.ovn.org/id"]),
+			fmt.Sprintf("external_ids:%s=%q", nbdb.OwnerKey, rowgroup.Slots("cluster_udn_lan")))
+	}
 	defer s.unchanged("", guards+"|lan_ovn_localnet_switch,")()
 	cmd := exec.Command("sh", "-ec", regexp.MustCompile("(?m)^network=[^`]*").FindString(string(page)))
 	cmd.Env = append(os.Environ(), "OVN_NB_DB="+s.NB)
