@@ -33,6 +33,8 @@ func (c *Client) allPods(trim func(*corev1.Pod) *keptPod) allPods {
 		if options.ResourceVersion == "0" {
 			options.ResourceVersion = "" // a list that is out of date would remove the ports of new pods
 		}
+		// With a limit, the server would answer a later list at exactly its resource version, which has expired for a watch.
+		options.Limit = 0
 		body, err := core.Get().Resource("pods").VersionedParams(&options, scheme.ParameterCodec).
 			SetHeader("Accept", runtime.ContentTypeProtobuf).Stream(ctx)
 		if err != nil {
