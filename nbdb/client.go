@@ -45,8 +45,7 @@ type Client struct {
 
 	southbound Southbound
 
-	topology      string
-	needsAllPorts atomic.Bool
+	topology string
 }
 
 // New checks cfg, including its files. It doesn't connect before Run.
@@ -54,8 +53,7 @@ func New(cfg Config) (*Client, error) {
 	if f := cfg.Fence; f != nil && (f.Leader == "" || f.Elected == nil) {
 		return nil, errors.New("northbound database: a fence needs Leader and Elected")
 	}
-	database := northbound().Where(portTable, portsOfTopology(cfg.Topology))
-	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: database}, fence: cfg.Fence, southbound: cfg.Southbound, topology: cfg.Topology}
+	c := &Client{cfg: ovsdb.Config{Server: cfg.Server, Database: northbound()}, fence: cfg.Fence, southbound: cfg.Southbound, topology: cfg.Topology}
 	c.cfg.OnState = func(err error) { c.lost.Store(&err) }
 	var err error
 	switch {
@@ -104,7 +102,10 @@ func (c *Client) runSessions(ctx context.Context, serve serveFunc) {
 		c.host.Run(ctx, func(ctx context.Context, s *ovsdb.HostSession) error { return serve(ctx, s, nil) })
 		return
 	}
-	ovsdb.Run(ctx, c.cfg, func(ctx context.Context, s *ovsdb.Session) error { return c.serveInScope(ctx, s, serve) })
+	if c.topology != "" {
+		c.runInScope(ctx, serve)
+	}
+	ovsdb.Run(ctx, c.cfg, func(ctx context.Context, s *ovsdb.Session) error { return serve(ctx, s, nil) })
 }
 
 // Err returns why Run has no session. It is nil during a session, and until the first attempt has failed.

@@ -6,8 +6,8 @@ package nbdb
 import (
 	"context"
 	"fmt"
+	"slices"
 
-	"github.com/google/uuid"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
@@ -16,7 +16,7 @@ import (
 // In a database that is shared with OVN-Kubernetes, most ports are its own. With Config.Topology the server doesn't
 // send these. That is right as long as none of them matters, and a session notices when one may:
 //
-//   - The server refuses a new port as a duplicate.
+//   - The server refuses a new port as a duplicate, or the deletion of a switch because it has ports.
 //   - A port group that is read has a port that the copy lacks.
 //   - A switch that is read belongs to no group, and is of another topology.
 //
@@ -27,9 +27,6 @@ const topologyKey = "k8s.ovn.org/topology"
 
 // portsOfTopology returns the conditions for Config.Topology.
 func portsOfTopology(topology string) []libovsdb.Condition {
-	if topology == "" {
-		return nil
-	}
 	return []libovsdb.Condition{
 		libovsdb.NewCondition(externalIDs, libovsdb.ConditionIncludes, ovsMap(map[string]string{topologyKey: topology})),
 		libovsdb.NewCondition("type", libovsdb.ConditionEqual, "localnet"),
@@ -45,32 +42,22 @@ type scope struct {
 	cause func() error
 }
 
-// serveInScope calls serve with the scope of a new session.
-func (c *Client) serveInScope(ctx context.Context, s *ovsdb.Session, serve serveFunc) error {
-	if c.topology == "" {
-		return serve(ctx, s, nil)
-	}
-	if c.needsAllPorts.Load() {
-		all := libovsdb.NewCondition("_uuid", libovsdb.ConditionNotEqual, uuidAtom(uuid.Nil.String()))
-		if err := s.Restrict(ctx, portTable, []libovsdb.Condition{all}); err != nil {
-			return fmt.Errorf("read all ports: %w", err)
-		}
-		return serve(ctx, s, nil)
-	}
+// runInScope runs sessions without the ports of others, until ctx ends or one of these ports may matter. It doesn't widen
+// a session by monitor_cond_change, which ovsdb-server gets wrong for a condition on a column that isn't monitored.
+func (c *Client) runInScope(ctx context.Context, serve serveFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	err := serve(ctx, s, &scope{
+	sc := &scope{
 		topology: c.topology,
 		cause:    func() error { return context.Cause(ctx) },
 		end: func(why error) {
-			c.needsAllPorts.Store(true)
-			cancel(fmt.Errorf("the ports of others are read from now on, since %w", why))
+			c.cfg.Log.Info("reading the northbound ports of others too from now on", "reason", why)
+			cancel(why)
 		},
-	})
-	if c.needsAllPorts.Load() {
-		return context.Cause(ctx)
 	}
-	return err
+	cfg := c.cfg
+	cfg.Database = cfg.Database.Where(portTable, portsOfTopology(c.topology))
+	ovsdb.Run(ctx, cfg, func(ctx context.Context, s *ovsdb.Session) error { return serve(ctx, s, sc) })
 }
 
 // err returns an error once the session has ended. What was derived from its copy must not be written then.
@@ -83,16 +70,25 @@ func (sc *scope) err() error {
 
 // checkRefusal ends the session if a port that it doesn't have may be in the way of these operations.
 func (sc *scope) checkRefusal(refusal *ovsdb.Refusal, ops []operation) {
-	duplicate := refusal.Reason == "duplicate uuid" || refusal.Reason == "constraint violation" && refusal.Operation >= len(ops)
-	if sc == nil || !duplicate {
-		return
+	if sc != nil && mayBeAboutPort(refusal, ops) {
+		sc.end(fmt.Errorf("an unknown port may be in the way: %s: %s", refusal.Reason, refusal.Details))
 	}
-	for _, op := range ops {
-		if op.Table == portTable && (op.Op == libovsdb.OperationInsert || op.Row["name"] != nil) {
-			sc.end(fmt.Errorf("a new port may exist already: %s", refusal.Details))
-			return
-		}
+}
+
+func mayBeAboutPort(refusal *ovsdb.Refusal, ops []operation) bool {
+	if refusal.Operation >= len(ops) { // at the commit, where names have to be unique
+		return refusal.Reason == "constraint violation" && slices.ContainsFunc(ops, func(op operation) bool {
+			return op.Table == portTable && op.Row["name"] != nil
+		})
 	}
+	op := ops[refusal.Operation]
+	switch op.Table {
+	case portTable:
+		return refusal.Reason == "duplicate uuid"
+	case switchTable:
+		return op.Op == libovsdb.OperationWait && slices.Contains(op.Columns, "ports")
+	}
+	return false
 }
 
 // checkUnknownPorts ends the session if a port group has ports that the copy lacks.

@@ -95,3 +95,17 @@ func TestScopeWidensForAnotherTopology(t *testing.T) {
 		t.Errorf("the next session has the rows\n%s", rows)
 	}
 }
+
+// TestScopeWidensForSwitch checks that a port which has lost its topology is found when it keeps its switch from going.
+func TestScopeWidensForSwitch(t *testing.T) {
+	srv, r, s := scoped(t)
+	mustApply(t, s, "pod", localnetPod("ours"))
+	srv.nbctl(t, "remove", "Logical_Switch_Port", "ours", "external_ids", `"`+topologyKey+`"`)
+	catchUp(t, s)
+	if _, err := apply(t, s, "network", Rows{}); err == nil || errors.Is(err, ErrRefused) {
+		t.Fatalf("deleting the switch: error %v, want the end of the session", err)
+	}
+	if rows := r.successor(t, s).Rows("pod", Rows{}); len(rows.Ports) != 1 {
+		t.Errorf("the next session has the rows\n%s", rows)
+	}
+}
