@@ -71,6 +71,7 @@ var allowed = map[string][]string{
 	"podnet":                  {"internal/ipamoption", "internal/jsonerr", "internal/spelling"},
 	"internal/nadconfig":      {"podnet", "internal/jsonerr", "internal/spelling"},
 	"informersource":          {"controller", "internal/kube"},
+	"internal/kube":           {"internal/selection", "podnet"},
 	"trace":                   {"internal/nadconfig", "podnet", "internal/leaseend"},
 	"status":                  {"podnet", "internal/leaseend", "internal/podevent", "internal/podnic"},
 	"models":                  {},

@@ -75,7 +75,8 @@ func TestValuesTakeEffect(t *testing.T) {
 			{"PrometheusRule ovn-dhcp-ipam/ovn-dhcp-ipam", ".metadata.labels.release", "prometheus"},
 		},
 		custom + "--set overlay=interconnect": {
-			{zone, "..args[6:]", "--nb=unix:/host/ovn/ovnnb_db.sock --sb=unix:/host/ovn/ovnsb_db.sock --annotation-key=k8s.ovn.org/pod-networks"},
+			{zone, "..args[7:]", "--nb=unix:/host/ovn/ovnnb_db.sock --sb=unix:/host/ovn/ovnsb_db.sock --annotation-key=k8s.ovn.org/pod-networks"},
+			{zone, "..args[4]", "--leader-elect=false"},
 			{zone, "..hostPath.path", "/srv/ovn"},
 			{zone, "..mountPath", "/host/ovn"},
 			{zone, "..nodeSelector.lan", "true"},
@@ -101,7 +102,7 @@ func TestValuesTakeEffect(t *testing.T) {
 			{node, cniBin, "/var/lib/rancher/k3s/data/cni"},
 		},
 		"-f chart/values-ovn-kubernetes.yaml": {
-			{zone, "..args[6]", "--nb=unix:/var/run/openvswitch/ovnnb_db.sock"},
+			{zone, "..args[7]", "--nb=unix:/var/run/openvswitch/ovnnb_db.sock"},
 			{node, "..containers[0].args[2]", "--metrics-bind-address=127.0.0.1:9413"},
 			{node, "..httpGet.port", "9413"},
 		},
@@ -110,7 +111,7 @@ func TestValuesTakeEffect(t *testing.T) {
 			{node, "..seLinuxOptions.type", "spc_t"},
 			{node, "..capabilities.add[-1]", "DAC_OVERRIDE"},
 			{zone, "..seLinuxOptions.type", "spc_t"},
-			{zone, "..args[6]", "--nb=unix:/var/run/ovn-ic/ovnnb_db.sock"},
+			{zone, "..args[7]", "--nb=unix:/var/run/ovn-ic/ovnnb_db.sock"},
 			{"Role ovn-dhcp-ipam/ovn-dhcp-ipam-node-scc", "..resourceNames[*]", "privileged"},
 			{"Role ovn-dhcp-ipam/ovn-dhcp-ipam-controller-scc", "..resourceNames[*]", "privileged"},
 		},
