@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -101,6 +102,13 @@ func (b *bench) atSize(ctx context.Context, s *simulation, c *containers, ports 
 
 // drain starts pods that ask for a MAC address. It returns the node's requests while they run, and while they end.
 func (c *containers) drain(ctx context.Context, n int, idleTime time.Duration) (idle, drain requests, err error) {
+	// A daemon remembers for a while that the cluster has many pods, and would save a request.
+	if err := c.StopNode(0, syscall.SIGTERM); err != nil {
+		return nil, nil, err
+	}
+	if err := c.StartNode(ctx, 0); err != nil {
+		return nil, nil, err
+	}
 	pods := make([]pod, n)
 	for i := range pods {
 		name := fmt.Sprint("drained-", i)
