@@ -82,7 +82,9 @@ func (b *bench) atSize(ctx context.Context, s *simulation, c *containers, ports 
 	}
 	t.add(took, peak, cpu)
 	costs = costsAtSize{ports: ports, idleTime: time.Duration(b.sized(20, 1)) * time.Second, drained: b.sized(20, 2)}
-	if costs.change, costs.changeCPU, err = s.oneChange(ctx, b.sized(1000, 100)); err != nil {
+	// The larger the heap, the more changes it takes to see the average cost of collecting garbage.
+	changes := b.sized(max(1000, ports/5), 100)
+	if costs.change, costs.changeCPU, err = s.oneChange(ctx, changes); err != nil {
 		return costs, err
 	}
 	if err := s.stop(); err != nil {
