@@ -39,7 +39,7 @@ spec:
           {{- with .Values.node.resources }}
           {{- toYaml . | nindent 10 }}
           {{- else }}
-          requests: {cpu: 10m, memory: 30Mi}
+          requests: {cpu: 10m, memory: 45Mi}
           {{- end }}
         securityContext:
           runAsUser: 0

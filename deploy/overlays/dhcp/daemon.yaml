@@ -32,7 +32,7 @@ spec:
         image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.1.0
         args: [dhcp, --socket=/var/run/cni/dhcp.sock]
         resources:
-          requests: {cpu: 10m, memory: 30Mi}
+          requests: {cpu: 10m, memory: 45Mi}
         securityContext:
           runAsUser: 0
           readOnlyRootFilesystem: true
