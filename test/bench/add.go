@@ -89,12 +89,9 @@ func addRows(adds, tools times.Times) []row {
 			got:       fmt.Sprintf("%.2f ms", times.Milliseconds(got)),
 			yardstick: fmt.Sprintf("OVN's tools and udhcpc %.2f ms", times.Milliseconds(yardstick)),
 			ratio:     times.Ratio(got, yardstick),
-			goal:      fmt.Sprintf("≤ %v ×", addGoal),
 			chart:     figure,
 		}
-		if r.ratio > addGoal {
-			r.goal += ", MISSED"
-		}
+		r.goal = judged(fmt.Sprintf("≤ %v ×", addGoal), r.ratio <= addGoal)
 		return r
 	}
 	return []row{compare("ADD, p50", 0.5), compare("ADD, p95", 0.95)}

@@ -19,11 +19,14 @@ func (b *bench) largeRestart(ctx context.Context) error {
 			if err := s.fill(ctx, b.sized(50_000, 50), &t); err != nil {
 				return err
 			}
-			took, peak, cpu, err := s.restartRows(ctx, b.sized(3, 1))
+			cost, reading, err := s.restartsAndReads(ctx, b.sized(3, 1))
 			if err != nil {
 				return err
 			}
-			t.add(took.withGoal("ratio ≤ 2.5").charted("Restart with 50,000 ports"), peak.withGoal("≤ 400 MiB"), cpu)
+			took, peak, cpu := cost.rows(s.attached, reading)
+			took.goal = judged("≤ 2.5 ×", took.ratio <= 2.5)
+			peak.goal = judged("≤ 400 MiB", cost.peak <= 400)
+			t.add(took.charted("Restart with 50,000 ports"), peak, cpu)
 			return t.print()
 		})
 	})
@@ -56,8 +59,8 @@ func (s *simulation) fill(ctx context.Context, ports int, t *table) error {
 	return nil
 }
 
-// restartRows measures n restarts, by turns with their yardstick.
-func (s *simulation) restartRows(ctx context.Context, n int) (took, peak, cpu row, err error) {
+// restartsAndReads measures n restarts, by turns with their yardstick.
+func (s *simulation) restartsAndReads(ctx context.Context, n int) (startup, time.Duration, error) {
 	progress("restarts at %d ports", s.attached)
 	var reading times.Times
 	cost, err := s.restarts(ctx, n, func() error {
@@ -69,16 +72,21 @@ func (s *simulation) restartRows(ctx context.Context, n int) (took, peak, cpu ro
 		return err
 	})
 	if err != nil {
-		return row{}, row{}, row{}, err
+		return startup{}, 0, err
 	}
-	name := fmt.Sprintf("restart at %d ports: ", s.attached)
+	return cost, reading.Median(), nil
+}
+
+// rows returns the figures of a restart with so many ports.
+func (cost startup) rows(ports int, reading time.Duration) (took, peak, cpu row) {
+	name := fmt.Sprintf("restart at %d ports: ", ports)
 	took = row{
 		figure:    name + "time",
 		got:       seconds(cost.took),
-		yardstick: "reading pods and rows " + seconds(reading.Median()),
-		ratio:     times.Ratio(cost.took, reading.Median()),
+		yardstick: "reading pods and rows " + seconds(reading),
+		ratio:     times.Ratio(cost.took, reading),
 	}
-	return took, row{figure: name + "peak memory", got: mebibytes(cost.peak)}, row{figure: name + "CPU", got: seconds(cost.cpu)}, nil
+	return took, row{figure: name + "peak memory", got: mebibytes(cost.peak)}, row{figure: name + "CPU", got: seconds(cost.cpu)}
 }
 
 // zone measures the controller of one node in a cluster where most pods are not ours.
@@ -103,7 +111,7 @@ func (b *bench) zone(ctx context.Context) error {
 			}
 			t := table{title: fmt.Sprintf("A controller on each node: %d nodes, %d pods of which %d are ours", p.nodes, pods, attached)}
 			t.add(
-				ownMemory("a node's controller: peak memory of its own", cost, "with one pod", alone).withGoal("≤ 40 MiB").charted("Memory of a node's controller among 20,000 pods"),
+				ownMemory("a node's controller: peak memory of its own", cost, "with one pod", alone).withGoal(judged("≤ 40 MiB", cost.own <= 40)).charted("Memory of a node's controller among 20,000 pods"),
 				row{figure: "a node's controller: peak memory with the program", got: mebibytes(cost.peak)},
 				row{figure: "a node's controller: start", got: seconds(cost.took)},
 			)
@@ -141,7 +149,7 @@ func (b *bench) foreign(ctx context.Context) error {
 			t := table{title: fmt.Sprintf("The controller of %d pods, in a northbound database that it shares", s.attached)}
 			t.add(
 				ownMemory(name+"peak memory of its own", with, "without them", without).charted("Memory beside 20,000 ports of others"),
-				row{figure: name + "more memory", got: mebibytes(max(0, with.own-without.own)), goal: "≤ 5 MB"},
+				row{figure: name + "more memory", got: mebibytes(max(0, with.own-without.own)), goal: judged("≤ 4.8 MiB", with.own-without.own <= 4.8)},
 			)
 			return t.print()
 		})

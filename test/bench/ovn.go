@@ -123,7 +123,7 @@ func (c ovnCosts) beside(figure, name string, yardstick ovnCosts, goal float64) 
 	for i, engine := range ovnEngines {
 		r := latency(engine.daemon+": "+figure, c[i].cpu, name, yardstick[i].cpu)
 		if goal > 0 {
-			r.goal = goalOfOVN(fmt.Sprintf("≤ %v ×", goal), r.ratio <= goal)
+			r.goal = judged(fmt.Sprintf("≤ %v ×", goal), r.ratio <= goal)
 			r.chart = "CPU of " + engine.daemon + " for " + figure
 		}
 		rows = append(rows, r)
@@ -138,15 +138,8 @@ func (c ovnCosts) recomputeRows(figure, name string, yardstick ovnCosts) (rows [
 			figure:    engine.daemon + ": full recomputes for " + figure,
 			got:       fmt.Sprintf("%d in %d starts", c[i].recomputes, len(c[i].cpu)),
 			yardstick: fmt.Sprintf("%s %d", name, yardstick[i].recomputes),
-			goal:      goalOfOVN("none", c[i].recomputes == 0),
+			goal:      judged("none", c[i].recomputes == 0),
 		})
 	}
 	return rows
-}
-
-func goalOfOVN(goal string, met bool) string {
-	if met {
-		return goal
-	}
-	return goal + ", MISSED"
 }

@@ -76,11 +76,11 @@ func (b *bench) atSize(ctx context.Context, s *simulation, c *containers, ports 
 	if err := s.bindPorts(ctx); err != nil {
 		return costs, err
 	}
-	took, peak, cpu, err := s.restartRows(ctx, 1)
+	restart, reading, err := s.restartsAndReads(ctx, 1)
 	if err != nil {
 		return costs, err
 	}
-	t.add(took, peak, cpu)
+	t.add(restart.rows(ports, reading))
 	costs = costsAtSize{ports: ports, idleTime: time.Duration(b.sized(20, 1)) * time.Second, drained: b.sized(20, 2)}
 	// The larger the heap, the more changes it takes to see the average cost of collecting garbage.
 	changes := b.sized(max(1000, ports/5), 100)

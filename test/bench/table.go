@@ -48,10 +48,15 @@ func (r row) charted(label string) row {
 
 // within adds a limit for the median as the goal, and says if it is missed.
 func (r row) within(limit time.Duration, got times.Times) row {
-	if r.goal = fmt.Sprintf("≤ %v", limit); got.Median() > limit {
-		r.goal += ", MISSED"
+	return r.withGoal(judged(fmt.Sprintf("≤ %v", limit), got.Median() <= limit))
+}
+
+// judged returns a goal with a mark if it is not met.
+func judged(goal string, met bool) string {
+	if met {
+		return goal
 	}
-	return r
+	return goal + ", MISSED"
 }
 
 // percentiles returns the median and the 95th percentile.

@@ -7,6 +7,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -69,12 +70,15 @@ func (s *Session) Run(parts []Part, names []string) error {
 		run.Versions = s.Versions(ctx)
 	}
 	// A file that can't be written shouldn't cost a whole run.
-	if err := s.save(run); err != nil {
+	if err := s.checkSave(); err != nil {
 		return err
 	}
 	fmt.Printf("%v; load average %s\n", run.Machine, run.Machine.Load)
 	run.Parts = s.measureAll(ctx, chosen)
 	failed := summarize(os.Stdout, run.Parts)
+	if ctx.Err() != nil && len(failed) == len(chosen) {
+		return errors.New("interrupted before a part had ended; nothing is saved")
+	}
 	if err := s.save(run); err != nil {
 		return err
 	}
@@ -87,6 +91,18 @@ func (s *Session) Run(parts []Part, names []string) error {
 // Interruptible returns a context that ends with SIGINT or SIGTERM.
 func Interruptible() (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+}
+
+// checkSave leaves the figures that the file has.
+func (s *Session) checkSave() error {
+	if s.Save == "" {
+		return nil
+	}
+	file, err := os.OpenFile(s.Save, os.O_WRONLY|os.O_CREATE, 0o644)
+	if err != nil {
+		return fmt.Errorf("-save: %w", err)
+	}
+	return file.Close()
 }
 
 func (s *Session) save(run figures.Run) error {
