@@ -93,9 +93,6 @@ func (p *population) grow(ctx context.Context, attached, others int) error {
 		if err := p.plane.SeedPods(ctx, pods); err != nil {
 			return err
 		}
-		if err := p.plane.AwaitSeeded(ctx, pods[len(pods)-1]); err != nil {
-			return err
-		}
 	}
 	return nil
 }

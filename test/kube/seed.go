@@ -33,7 +33,8 @@ type etcdPut struct {
 }
 
 // SeedPods stores pods in etcd as kube-apiserver would, which is many times faster than creating them. Nothing is
-// validated or filled in, so a pod needs a UID and a creation time. The API server hears of them soon afterwards.
+// validated or filled in, so a pod needs a UID and a creation time. It returns when the API server's cache has them:
+// many pods share a resource version, so an earlier list could have the version without all of its pods.
 func (c *ControlPlane) SeedPods(ctx context.Context, pods []*corev1.Pod) error {
 	encoder := scheme.Codecs.EncoderForVersion(protobuf.NewSerializer(scheme.Scheme, scheme.Scheme), corev1.SchemeGroupVersion)
 	for some := range slices.Chunk(pods, maxPuts) {
@@ -50,7 +51,14 @@ func (c *ControlPlane) SeedPods(ctx context.Context, pods []*corev1.Pod) error {
 			return fmt.Errorf("store pods in etcd: %w", err)
 		}
 	}
-	return nil
+	if len(pods) == 0 {
+		return nil
+	}
+	last := pods[len(pods)-1]
+	return c.apiserver.await(ctx, func(ctx context.Context) error {
+		_, err := c.Client.CoreV1().Pods(last.Namespace).Get(ctx, last.Name, metav1.GetOptions{ResourceVersion: "0"})
+		return err
+	})
 }
 
 func (c *ControlPlane) transact(ctx context.Context, operations []etcdOperation) error {
@@ -72,12 +80,4 @@ func (c *ControlPlane) transact(ctx context.Context, operations []etcdOperation)
 		return fmt.Errorf("%s: %s", response.Status, answer)
 	}
 	return err
-}
-
-// AwaitSeeded returns when the API server's cache has a pod, and so all that were seeded before it.
-func (c *ControlPlane) AwaitSeeded(ctx context.Context, pod *corev1.Pod) error {
-	return c.apiserver.await(ctx, func(ctx context.Context) error {
-		_, err := c.Client.CoreV1().Pods(pod.Namespace).Get(ctx, pod.Name, metav1.GetOptions{ResourceVersion: "0"})
-		return err
-	})
 }
