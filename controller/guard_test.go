@@ -51,19 +51,29 @@ func (b *bench) slots() map[string]string {
 }
 
 // misguardedPort returns a derived port that is a guest's and open but not guarded, or pinned but guarded; "" for none.
+//
+// The guard knows ports by their MAC address, which two former pods of one machine can both have. It then has to hold if
+// either is open.
 func (b *bench) misguardedPort(derived map[string]nbdb.Rows) string {
-	sets := b.db.All().AddressSets
+	type member struct{ set, mac string }
+	ports := map[member]string{}
+	open := map[member]bool{}
 	for _, rows := range derived {
 		for _, p := range rows.Ports {
 			if len(p.PortSecurity) == 0 || p.Enabled != nil {
 				continue
 			}
-			name := policy.Network{Name: p.ExternalIDs[nbdb.NetworkKey]}.OpenGuests().Name
 			security := strings.Fields(p.PortSecurity[0])
-			guarded := slices.ContainsFunc(sets, func(s nbdb.AddressSet) bool { return s.Name == name && s.Addresses.Has(security[0]) })
-			if guarded != (security[1] == "0.0.0.0/0" && len(rows.ACLs) == 0) {
-				return p.Name
-			}
+			m := member{policy.Network{Name: p.ExternalIDs[nbdb.NetworkKey]}.OpenGuests().Name, security[0]}
+			ports[m] = p.Name
+			open[m] = open[m] || security[1] == "0.0.0.0/0" && len(rows.ACLs) == 0
+		}
+	}
+	sets := b.db.All().AddressSets
+	for m, port := range ports {
+		guarded := slices.ContainsFunc(sets, func(s nbdb.AddressSet) bool { return s.Name == m.set && s.Addresses.Has(m.mac) })
+		if guarded != open[m] {
+			return port
 		}
 	}
 	return ""
