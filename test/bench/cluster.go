@@ -92,15 +92,19 @@ func (c *cluster) setUp(ctx context.Context, physicalNetwork string) (err error)
 }
 
 func (c *cluster) createNAD(ctx context.Context, physicalNetwork string) error {
-	conf := site.Network{Namespace: namespace, Name: network, Config: map[string]any{
+	nad := site.Network{Namespace: namespace, Name: network, Config: map[string]any{
 		"name": network, "topology": "localnet", "role": "secondary", "physicalNetworkName": physicalNetwork,
 		"ipam": map[string]any{"type": "dhcp"},
-	}}.Conf()
+	}}
+	return createNAD(ctx, c.plane, nad)
+}
+
+func createNAD(ctx context.Context, plane *kube.ControlPlane, nad site.Network) error {
 	resource := schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"}
-	_, err := c.plane.Dynamic.Resource(resource).Namespace(namespace).Create(ctx, &unstructured.Unstructured{Object: map[string]any{
+	_, err := plane.Dynamic.Resource(resource).Namespace(nad.Namespace).Create(ctx, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "k8s.cni.cncf.io/v1", "kind": "NetworkAttachmentDefinition",
-		"metadata": map[string]any{"namespace": namespace, "name": network},
-		"spec":     map[string]any{"config": string(conf)},
+		"metadata": map[string]any{"namespace": nad.Namespace, "name": nad.Name},
+		"spec":     map[string]any{"config": string(nad.Conf())},
 	}}, metav1.CreateOptions{})
 	return err
 }

@@ -11,8 +11,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -66,17 +64,10 @@ func (p *population) createNetwork(ctx context.Context, i int) error {
 	if _, err := p.plane.Client.CoreV1().Namespaces().Create(ctx, created, metav1.CreateOptions{}); err != nil {
 		return err
 	}
-	conf := site.Network{Namespace: tenant, Name: network, Config: map[string]any{
+	return createNAD(ctx, p.plane, site.Network{Namespace: tenant, Name: network, Config: map[string]any{
 		"name": tenant, "topology": "localnet", "role": "secondary", "physicalNetworkName": "physnet", "vlanID": 100 + i,
 		"ipam": map[string]any{"type": "dhcp"},
-	}}.Conf()
-	nads := schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"}
-	_, err := p.plane.Dynamic.Resource(nads).Namespace(tenant).Create(ctx, &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "k8s.cni.cncf.io/v1", "kind": "NetworkAttachmentDefinition",
-		"metadata": map[string]any{"name": network},
-		"spec":     map[string]any{"config": string(conf)},
-	}}, metav1.CreateOptions{})
-	return err
+	}})
 }
 
 // grow adds pods until there are so many with and without an attachment.

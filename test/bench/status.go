@@ -74,8 +74,9 @@ func (b *bench) status(ctx context.Context) (err error) {
 		peak := row{figure: name("peak memory"), got: fmt.Sprintf("%d MiB", memory)}
 		if least == 0 {
 			least = memory
-		} else if peak.goal = fmt.Sprintf("≤ %d MiB", least+keptProblems); memory > least+keptProblems {
-			peak.goal += ", MISSED"
+		} else {
+			limit := least + keptProblems
+			peak.goal = judged(fmt.Sprintf("≤ %d MiB", limit), memory <= limit)
 		}
 		t.add(latency(name("time"), listing, "reading the pods", reading).within(2*time.Second, listing), peak)
 	}
