@@ -92,12 +92,15 @@ func (r *ACL) toModel(ids map[string]string) rowModel {
 		Tier:        r.Tier,
 		Action:      r.Action,
 		Options:     r.Options,
+		Log:         r.Log,
+		Severity:    optional(r.Severity),
+		Meter:       optional(r.Meter),
 		ExternalIDs: ids,
 	}
 }
 
 func aclFromModel(m *nb.TieredACL) ACL {
-	return ACL{
+	acl := ACL{
 		Name:      valueOf(m.Name),
 		Direction: m.Direction,
 		Priority:  m.Priority,
@@ -105,7 +108,13 @@ func aclFromModel(m *nb.TieredACL) ACL {
 		Tier:      m.Tier,
 		Action:    m.Action,
 		Options:   m.Options,
+		Log:       m.Log,
 	}
+	if m.Log { // OVN-Kubernetes names its meter in all ACLs, which is no reason to rewrite them
+		acl.Severity = valueOf(m.Severity)
+		acl.Meter = valueOf(m.Meter)
+	}
+	return acl
 }
 
 func (r *QoS) header() header {
@@ -199,6 +208,30 @@ func (r *DHCPOptions) toModel(ids map[string]string) rowModel {
 
 func dhcpOptionsFromModel(m *nb.DHCPOptions) DHCPOptions {
 	return DHCPOptions{CIDR: m.Cidr, Options: m.Options}
+}
+
+func (r *Meter) header() header {
+	return header{name: r.Name, uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs}
+}
+
+func (r *Meter) toModel(ids map[string]string) rowModel {
+	return &nb.Meter{Name: r.Name, Unit: r.Unit, Fair: optional(r.Fair), ExternalIDs: ids}
+}
+
+func meterFromModel(m *nb.Meter) Meter {
+	return Meter{Name: m.Name, Unit: m.Unit, Fair: valueOf(m.Fair)}
+}
+
+func (r *MeterBand) header() header {
+	return header{name: idOf(r.ExternalIDs), uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs, parentName: &r.Meter}
+}
+
+func (r *MeterBand) toModel(ids map[string]string) rowModel {
+	return &nb.MeterBand{Action: r.Action, Rate: r.Rate, BurstSize: r.BurstSize, ExternalIDs: ids}
+}
+
+func meterBandFromModel(m *nb.MeterBand) MeterBand {
+	return MeterBand{Action: m.Action, Rate: m.Rate, BurstSize: m.BurstSize}
 }
 
 // optional returns the value of an optional column, which has none for the zero value.

@@ -10,9 +10,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // randomRows returns rows that a group may want. The server refuses some of them.
@@ -64,6 +67,20 @@ func randomRows(r *rand.Rand) Rows {
 			Bandwidth: map[string]int{some("rate", "rate", "x"): number(10, 10, 0)}, ExternalIDs: id("q1", "q2"),
 		}}
 	}
+	for i := range rows.ACLs {
+		if acl := &rows.ACLs[i]; r.IntN(3) == 0 {
+			acl.Log, acl.Severity, acl.Meter = true, some("", "alert", "info", "loud"), some("", "m1")
+		}
+	}
+	if r.IntN(4) == 0 {
+		meter := some("m1", "m2", "m3")
+		rows.Meters = []Meter{{Name: meter, Unit: some("pktps", "pktps", "kbps", "x"), Fair: r.IntN(2) == 0}}
+		for _, band := range []string{"b1", "b2"}[:number(0, 1, 1, 2)] {
+			rows.MeterBands = append(rows.MeterBands, MeterBand{
+				Meter: meter, Action: "drop", Rate: number(0, 20, 20, 1<<31-1), BurstSize: number(0, 5), ExternalIDs: id(meter + band),
+			})
+		}
+	}
 	return rows
 }
 
@@ -77,7 +94,7 @@ func testFakeIsTrue(t *testing.T, via connectionKind) {
 	keys := []string{"a", "b", "c", "d", "e", "f"}
 	recompute := regexp.MustCompile("(?m)^.*" + recomputeKey + ".*\n")
 	dump := func(rows fmt.Stringer) string { return recompute.ReplaceAllString(rows.String(), "") }
-	refused, made := 0, 0
+	refused, made, metered := 0, 0, 0
 	for seed := range uint64(1000) {
 		var real, fake []Change
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -101,6 +118,9 @@ func testFakeIsTrue(t *testing.T, via connectionKind) {
 			refused++
 		} else if len(real) > 0 {
 			made++
+			if slices.ContainsFunc(real, func(c Change) bool { return c.touches(nb.MeterBandTable) }) {
+				metered++
+			}
 		}
 		// The server may send the consequences of a change later, but before its next answer.
 		catchUp(t, s)
@@ -110,8 +130,8 @@ func testFakeIsTrue(t *testing.T, via connectionKind) {
 			}
 		}
 	}
-	if refused < 100 || made < 100 {
-		t.Errorf("%d changes refused, %d made: that compares little", refused, made)
+	if refused < 100 || made < 100 || metered < 10 {
+		t.Errorf("%d changes refused, %d made, %d of them to meters: that compares little", refused, made, metered)
 	}
-	t.Logf("%d changes refused, %d made", refused, made)
+	t.Logf("%d changes refused, %d made, %d of them to meters", refused, made, metered)
 }

@@ -139,10 +139,11 @@ func (f fakeTables) write(op libovsdb.Operation, uuid string, columns fakeRow) e
 
 // fakeDefaults returns the columns of a row in which nothing was set.
 func fakeDefaults(table string) fakeRow {
+	zero := map[string]any{"string": "", "integer": 0, "boolean": false, "uuid": fakeUUID("00000000-0000-0000-0000-000000000000")}
 	columns := fakeRow{}
 	for name, schema := range fakeSchema().Tables[table].Columns {
 		if schema.TypeObj.Min() > 0 {
-			columns[name] = fakeValue{map[string]any{"string": "", "integer": 0, "boolean": false}[schema.TypeObj.Key.Type]: nil}
+			columns[name] = fakeValue{zero[schema.TypeObj.Key.Type]: nil}
 		}
 	}
 	return columns

@@ -34,7 +34,7 @@ type HostClient interface {
 
 // refresh has a session on a host's client read the rows that changes have written, since the client's
 // events come later. Other sessions have these rows already.
-func (s *Session) refresh(changes []Change) error {
+func (s *Session) refresh(ctx context.Context, changes []Change) error {
 	host, ok := s.session.(*ovsdb.HostSession)
 	if !ok {
 		return nil
@@ -46,7 +46,7 @@ func (s *Session) refresh(changes []Change) error {
 			written = append(written, ovsdb.RowID{Table: r.table.name, UUID: *r.uuid})
 		}
 	}
-	if err := host.Refresh(written); err != nil {
+	if err := host.Refresh(ctx, written); err != nil {
 		return fmt.Errorf("read OVN's northbound database: %w", err)
 	}
 	return nil

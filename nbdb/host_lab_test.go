@@ -70,7 +70,7 @@ func catchUp(t testing.TB, s *Session) {
 	t.Helper()
 	check(t, s.session.Commit(t.Context()))
 	if host, ok := s.session.(*ovsdb.HostSession); ok {
-		check(t, host.Resync())
+		check(t, host.Resync(t.Context()))
 	}
 }
 

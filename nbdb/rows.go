@@ -24,8 +24,8 @@ import (
 const (
 	// OwnerKey is on every row of ours. Its value is the key of the row's group.
 	OwnerKey = "ovn-dhcp-ipam/owner"
-	// IDKey and OwnIDKey identify rows that have no unique name: ACLs, QoS rules, router policies
-	// and DHCP options. A wanted row has one of these keys. OwnIDKey is for rows that
+	// IDKey and OwnIDKey identify rows that have no unique name: ACLs, QoS rules, router policies,
+	// DHCP options and meter bands. A wanted row has one of these keys. OwnIDKey is for rows that
 	// OVN-Kubernetes must not take for its own.
 	IDKey    = "k8s.ovn.org/id"
 	OwnIDKey = "ovn-dhcp-ipam/id"
@@ -51,6 +51,8 @@ type Rows struct {
 	RouterPorts    []RouterPort
 	RouterPolicies []RouterPolicy
 	DHCPOptions    []DHCPOptions
+	Meters         []Meter
+	MeterBands     []MeterBand
 }
 
 // Switch is a row of table Logical_Switch. Its ports column is not read, since it grows with the
@@ -126,6 +128,10 @@ type ACL struct {
 	Action      string
 	Options     map[string]string
 	ExternalIDs map[string]string // has IDKey or OwnIDKey
+	// Log has ovn-controller log the packets that the ACL decides on, with a Severity such as "alert". Meter is the name
+	// of the Meter that limits the lines; if there is no such row, nothing does. Without Log, neither is read.
+	Log             bool
+	Severity, Meter string
 }
 
 // QoS is a row of table QoS.
@@ -191,6 +197,31 @@ type DHCPOptions struct {
 	// Options are in the notation of OVN's logical flows (ovn-nb(5), DHCP_Options).
 	Options     map[string]string
 	ExternalIDs map[string]string // has IDKey or OwnIDKey
+}
+
+// Meter is a row of table Meter. It needs at least one band. Its bands column is not read. Instead, a wanted
+// MeterBand names its meter.
+type Meter struct {
+	UUID  string
+	Name  string
+	Owner string
+	// Unit is that of the bands' rates: "pktps" or "kbps".
+	Unit string
+	// Fair gives each ACL that names the meter the whole rate. Otherwise they share it.
+	Fair        bool
+	ExternalIDs map[string]string
+}
+
+// MeterBand is a row of table Meter_Band.
+type MeterBand struct {
+	UUID  string
+	Owner string
+	// Meter is the name of the meter that has the band.
+	Meter string
+	// Action is "drop". It applies to what exceeds Rate.
+	Action          string
+	Rate, BurstSize int
+	ExternalIDs     map[string]string // has IDKey or OwnIDKey
 }
 
 // DHCPOptionsUUID returns the UUID of the row with an id, the value of IDKey or OwnIDKey.

@@ -89,7 +89,7 @@ func (s *Session) Apply(ctx context.Context, changes ...Change) error {
 	if err := s.transact(ctx, slices.Concat(s.held, ops, s.precaution(changes))); err != nil {
 		return err
 	}
-	return s.refresh(changes)
+	return s.refresh(ctx, changes)
 }
 
 // operations returns the operations that make the changes. It notes which ports are missing.

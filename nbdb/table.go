@@ -31,6 +31,8 @@ type table struct {
 	// storesParent is set if a row has its parent's name under placeKey. A port doesn't: it is on the
 	// switch of its network.
 	storesParent bool
+	// selected is set if a HostClient need not have the table: see ovsdb.Table.Selected.
+	selected bool
 }
 
 // rowModel is a pointer to a model of package nb.
@@ -92,7 +94,7 @@ var northbound = sync.OnceValue(func() *ovsdb.Database {
 	var monitored []ovsdb.Table
 	for _, t := range allTables {
 		monitored = append(monitored, ovsdb.Table{
-			Name: t.name, Row: t.rows.empty, Columns: t.columns, Optional: t.optional, Keys: handles,
+			Name: t.name, Row: t.rows.empty, Columns: t.columns, Optional: t.optional, Keys: handles, Selected: t.selected,
 			LargeSet: t.members, NewSet: func() ovsdb.Set { return &Members{} },
 		})
 	}

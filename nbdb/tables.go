@@ -46,7 +46,7 @@ var allTables = []*table{
 	{
 		name:         aclTable,
 		rows:         rowsOf(func(r *Rows) *[]ACL { return &r.ACLs }, aclFromModel),
-		columns:      []string{"name", "direction", "priority", "match", "tier", "action", "options", externalIDs},
+		columns:      []string{"name", "direction", "priority", "match", "tier", "action", "options", externalIDs, "log", "severity", "meter"},
 		optional:     []string{"tier"},
 		parents:      []reference{{nb.PortGroupTable, "acls"}, {switchTable, "acls"}},
 		storesParent: true,
@@ -81,5 +81,19 @@ var allTables = []*table{
 		name:    nb.DHCPOptionsTable,
 		rows:    rowsOf(func(r *Rows) *[]DHCPOptions { return &r.DHCPOptions }, dhcpOptionsFromModel),
 		columns: []string{"cidr", "options", externalIDs},
+	},
+	{
+		name:     nb.MeterTable,
+		rows:     rowsOf(func(r *Rows) *[]Meter { return &r.Meters }, meterFromModel),
+		columns:  []string{"name", "unit", "fair", externalIDs},
+		selected: true,
+	},
+	{
+		name:         nb.MeterBandTable,
+		rows:         rowsOf(func(r *Rows) *[]MeterBand { return &r.MeterBands }, meterBandFromModel),
+		columns:      []string{"action", "rate", "burst_size", externalIDs},
+		parents:      []reference{{nb.MeterTable, "bands"}},
+		storesParent: true,
+		selected:     true,
 	},
 }

@@ -57,7 +57,7 @@ func (h *Host) Run(ctx context.Context, serve func(ctx context.Context, s *HostS
 			s.followEvents,
 			every(probeInterval, s.probe),
 			every(resyncInterval, h.Reach),
-			every(resyncInterval, func(context.Context) error { return s.Resync() }),
+			every(resyncInterval, s.Resync),
 		)
 	})
 }

@@ -50,11 +50,14 @@ func newHostSession(h *Host) *HostSession {
 
 func (s *HostSession) load(ctx context.Context) error {
 	for _, t := range s.host.cfg.Database.tables {
+		if t.Selected {
+			continue
+		}
 		if err := s.host.checkMonitored(ctx, t.Name); err != nil {
 			return err
 		}
 	}
-	return s.Resync()
+	return s.Resync(ctx)
 }
 
 // Commit is like Session.Commit, but the copy has the changes only soon afterwards, or after Refresh.
@@ -66,7 +69,7 @@ func (s *HostSession) Commit(ctx context.Context, ops ...libovsdb.Operation) err
 		return err
 	}
 	for _, op := range ops {
-		if op.Op == libovsdb.OperationInsert && s.host.client.Row(op.Table, op.UUID) == nil {
+		if op.Op == libovsdb.OperationInsert && !s.isSelected(op.Table) && s.host.client.Row(op.Table, op.UUID) == nil {
 			return s.host.checkMonitored(ctx, op.Table)
 		}
 	}
@@ -114,38 +117,52 @@ func (s *HostSession) followEvents(ctx context.Context) error {
 		queue := s.queue
 		s.queue = map[RowID]struct{}{}
 		s.queueMu.Unlock()
-		if err := s.Refresh(slices.Collect(maps.Keys(queue))); err != nil {
+		if err := s.Refresh(ctx, slices.Collect(maps.Keys(queue))); err != nil {
 			return err
 		}
 	}
 }
 
-// Refresh reads rows from the host's cache.
-func (s *HostSession) Refresh(ids []RowID) error {
+// Refresh reads rows from the host's cache, and those of selected tables from the server.
+func (s *HostSession) Refresh(ctx context.Context, ids []RowID) error {
 	s.readMu.Lock()
 	defer s.readMu.Unlock()
-	return s.update(ids, func(id RowID) any { return s.host.client.Row(id.Table, id.UUID) })
+	selected, err := s.selectRows(ctx, ids)
+	if err != nil {
+		return err
+	}
+	return s.update(ids, func(id RowID) any {
+		if s.isSelected(id.Table) {
+			return selected[id.Table][id.UUID]
+		}
+		return s.host.client.Row(id.Table, id.UUID)
+	})
 }
 
-// Resync reads all rows from the host's cache.
-func (s *HostSession) Resync() error {
+// Resync is Refresh for all rows.
+func (s *HostSession) Resync(ctx context.Context) error {
 	s.readMu.Lock()
 	defer s.readMu.Unlock()
+	listed, err := s.selectTables(ctx)
+	if err != nil {
+		return err
+	}
 	var ids []RowID
-	cached := map[string]map[string]any{}
 	for name, t := range s.tables {
-		cached[name] = s.host.client.Rows(name)
-		for uuid := range cached[name] {
+		if !t.Selected {
+			listed[name] = s.host.client.Rows(name)
+		}
+		for uuid := range listed[name] {
 			ids = append(ids, RowID{name, uuid})
 		}
 		for uuid := range t.rows {
-			if cached[name][uuid] == nil {
+			if listed[name][uuid] == nil {
 				ids = append(ids, RowID{name, uuid})
 			}
 		}
 	}
 	return s.update(ids, func(id RowID) any {
-		if row := cached[id.Table][id.UUID]; row != nil {
+		if row := listed[id.Table][id.UUID]; row != nil || s.isSelected(id.Table) {
 			return row
 		}
 		return s.host.client.Row(id.Table, id.UUID) // it may be newer than the list of its table

@@ -31,6 +31,9 @@ type Table struct {
 	Where []libovsdb.Condition
 	// Keys returns the keys by which Find finds a row. It may be nil.
 	Keys func(row any) []string
+	// Selected has a HostSession ask the server for the rows, so the host's client needs neither a model nor a monitor
+	// of the table. Without a monitor, what others change is noticed only by Resync.
+	Selected bool
 }
 
 // Set holds a Table.LargeSet. Toggle is called with the elements that were added or removed.

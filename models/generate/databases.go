@@ -27,7 +27,7 @@ var databases = []database{
 		schemaFile: "nb/ovn-nb.ovsschema",
 		tables: []string{
 			"ACL", "Address_Set", "DHCP_Options", "Logical_Router", "Logical_Router_Policy", "Logical_Router_Port",
-			"Logical_Switch", "Logical_Switch_Port", "Port_Group", "QoS",
+			"Logical_Switch", "Logical_Switch_Port", "Meter", "Meter_Band", "Port_Group", "QoS",
 		},
 		variants: []variant{{name: "Tiered_ACL", table: "ACL", added: map[string]*ovsdb.ColumnSchema{"tier": {Type: ovsdb.TypeInteger}}}},
 	},

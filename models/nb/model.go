@@ -21,6 +21,8 @@ func FullDatabaseModel() (model.ClientDBModel, error) {
 		"Logical_Router_Port":   &LogicalRouterPort{},
 		"Logical_Switch":        &LogicalSwitch{},
 		"Logical_Switch_Port":   &LogicalSwitchPort{},
+		"Meter":                 &Meter{},
+		"Meter_Band":            &MeterBand{},
 		"Port_Group":            &PortGroup{},
 		"QoS":                   &QoS{},
 	})
