@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/acllog"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -24,6 +25,9 @@ import (
 
 // DefaultPluginType is the CNI plugin of OVN-Kubernetes.
 const DefaultPluginType = derive.DefaultPluginType // "ovn-k8s-cni-overlay"
+
+// DefaultACLLoggingRateLimit is the default of Config.ACLLoggingRateLimit, as in OVN-Kubernetes.
+const DefaultACLLoggingRateLimit = acllog.DefaultRate // 20
 
 // Source provides the objects: from Kubernetes, a directory, or the embedding program. All other
 // methods are called concurrently with Run.
@@ -98,6 +102,9 @@ type Config struct {
 	// enough, since the process may have been suspended. It is called before the first transaction.
 	// It must be set if Leader is, and only then.
 	Elected func(ctx context.Context) (bool, error)
+	// ACLLoggingRateLimit is how many lines per second one ACL of a policy may log on one node, if the policy's
+	// namespace has the annotation k8s.ovn.org/acl-logging. 0 means DefaultACLLoggingRateLimit.
+	ACLLoggingRateLimit int
 	// Socket is the unix socket on which a running controller answers why a pod has no address
 	// (package trace). A name that begins with @ is abstract (unix(7)). Only root and the process's
 	// own user get answers. Empty means no socket.
@@ -140,6 +147,8 @@ func New(cfg Config) (*Controller, error) {
 		return nil, errors.New("controller: Learn: \"all\" needs the southbound database, SB")
 	case cfg.SB != "" && cfg.AnnotatePod == nil:
 		return nil, errors.New("controller: AnnotatePod must be set if SB is")
+	case cfg.ACLLoggingRateLimit < 0 || cfg.ACLLoggingRateLimit > acllog.MaxRate:
+		return nil, fmt.Errorf("controller: ACLLoggingRateLimit: %d is not between 1 and %d", cfg.ACLLoggingRateLimit, acllog.MaxRate)
 	}
 	if err := cfg.AnnotationKey.Validate(); err != nil {
 		return nil, fmt.Errorf("controller: AnnotationKey: %w", err)

@@ -24,7 +24,7 @@ import (
 
 var sequences = flag.Int("sequences", 100, "how many random sequences of events TestAnyEvents goes through")
 
-// TestAnyEvents changes addresses, MAC addresses, client identifiers, nodes, zones, labels, NADs, policies, port
+// TestAnyEvents changes addresses, MAC addresses, client identifiers, nodes, zones, labels, NADs, policies, their logging, port
 // bindings and what OVN hears from guests at random, and has the database refuse some rows for a while. The rows must
 // always be those that a new controller would make: it writes nothing. Half of the sequences check that after each
 // step, the others only at the end, so that one controller sees them all.
@@ -43,6 +43,7 @@ func TestAnyEvents(t *testing.T) {
 			(&bench{zone: oneOf(random, "", "z1", "z1"), configure: configure, prepare: sb.use}).run(t, func(b *bench) {
 				var events []string
 				w := world{random, sb, map[string][]string{}, map[string][]any{}}
+				b.checkMetering()
 				const steps = 12
 				for step := range steps {
 					for range 1 + random.IntN(3) {
@@ -123,7 +124,7 @@ func zonedNode(name, zone, ready string) string {
 func (w world) event(b *bench) string {
 	pick, random := w.pick, w.random
 	name := pick("p1", "p2", "p3")
-	switch kind := pick("node", "node", "node", "node", "NAD", "removal", "any", "binding", "ARP", "ARP", "ARP", "refusal"); {
+	switch kind := pick("node", "node", "node", "node", "NAD", "removal", "any", "binding", "ARP", "ARP", "ARP", "refusal", "logging"); {
 	case random.IntN(5) < 2: // a pod
 	case kind == "NAD":
 		return randomNetwork(random, pick("red", "blue"))
@@ -133,6 +134,9 @@ func (w world) event(b *bench) string {
 		return zonedNode(pick("n1", "n2"), oneOf(random, "z1", "z2"), oneOf(random, "True", "Unknown"))
 	case kind == "any":
 		return randomChange(random)
+	case kind == "logging":
+		annotation := oneOf(random, logBoth, logBoth, `{"deny": "info"}`, `{"allow": "debug", "deny": "x"}`, "")
+		return loggingNamespace("a", annotation) + "\n---\n" + loggingNamespace("b", annotation)
 	case kind == "binding":
 		up := random.IntN(2) == 0
 		b.db.do(func() {

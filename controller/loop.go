@@ -54,6 +54,8 @@ func newLoop(cfg Config, p *pending) *loop {
 		AnnotationKey:   cfg.AnnotationKey,
 		NoSouthbound:    cfg.SB == "",
 		FormerAddresses: cfg.AnnotatePod != nil,
+
+		ACLLoggingRateLimit: cfg.ACLLoggingRateLimit,
 	})
 	return &loop{
 		source:        cfg.Source,
@@ -218,7 +220,8 @@ func (l *loop) look(o object.Ref) {
 			l.problems.Track(o)
 		}
 	case object.KindNamespace:
-		l.state.SetNamespace(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name))
+		l.problems.Set(o.String(), l.state.SetNamespace(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name)))
+		l.problems.Track(o)
 	case object.KindPolicy, object.KindQoS:
 		if l.state.SetPolicy(o, l.source.Object(o.Kind, o.Namespace, o.Name)) {
 			l.changed[o] = true

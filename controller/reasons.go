@@ -45,6 +45,9 @@ const (
 	ReasonInvalidPolicy = problem.ReasonInvalidPolicy // "InvalidPolicy"
 	// ReasonInvalidQoS: a NetworkQoS is invalid and has no effect.
 	ReasonInvalidQoS = problem.ReasonInvalidQoS // "InvalidNetworkQoS"
+	// ReasonInvalidLogging: a namespace's annotation k8s.ovn.org/acl-logging has a mistake. The message says
+	// what is not logged.
+	ReasonInvalidLogging = problem.ReasonInvalidLogging // "InvalidACLLogging"
 	// ReasonRefused: the northbound database refused the rows, or has others of the same name.
 	// The controller tries again.
 	ReasonRefused = problem.ReasonRefused // "NorthboundRefused"

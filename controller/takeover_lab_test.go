@@ -213,9 +213,14 @@ func TestHandBackCommands(t *testing.T) {
 			fmt.Sprintf("external_ids:k8s.ovn.org/id=%q", set.ExternalIDs["k8s.ovn.org/id"]),
 			fmt.Sprintf("external_ids:%s=%q", nbdb.OwnerKey, rowgroup.Slots("cluster_udn_lan")))
 	}
+	s.nbctl("meter-add", "ovn-dhcp-ipam-unused", "drop", "20", "pktps", "--", "meter-add", "ovn-dhcp-ipam-used", "drop", "20", "pktps")
+	s.nbctl("ls-add", "other", "--", "--meter=ovn-dhcp-ipam-used", "acl-add", "other", "to-lport", "1", "ip", "drop")
 	defer s.unchanged("", guards+"|lan_ovn_localnet_switch,")()
 	cmd := exec.Command("sh", "-ec", regexp.MustCompile("(?m)^network=[^`]*").FindString(string(page)))
 	cmd.Env = append(os.Environ(), "OVN_NB_DB="+s.NB)
 	s.run(cmd)
 	s.wantNoRows(guards, "")
+	if meters := s.nbctl("meter-list"); strings.Contains(meters, "-unused") || !strings.Contains(meters, "-used") {
+		t.Errorf("meters, of which only the unused one should be gone:\n%s", meters)
+	}
 }

@@ -97,7 +97,8 @@ func together(run ...func(context.Context) error) func(context.Context) error {
 }
 
 func addControllerFlags(flags *common) *controller.Config {
-	cfg := &controller.Config{}
+	cfg := &controller.Config{ACLLoggingRateLimit: controller.DefaultACLLoggingRateLimit}
+	flags.set.Var((*lineRate)(&cfg.ACLLoggingRateLimit), "acl-logging-rate-limit", "how many `lines` per second each ACL of a policy may log on each node, in namespaces with the annotation k8s.ovn.org/acl-logging")
 	flags.set.StringVar(&cfg.NB, "nb", cmp.Or(os.Getenv("OVN_NB_DB"), "unix:/var/run/ovn/ovnnb_db.sock"), "comma-separated `endpoints` of the northbound database: unix:PATH, tcp:HOST:PORT or ssl:HOST:PORT; add cid:UUID to accept only servers of that cluster; $OVN_NB_DB sets the default")
 	flags.set.StringVar(&cfg.SB, "sb", os.Getenv("OVN_SB_DB"), "`endpoints` of the southbound database, in the same format as --nb; if empty, the controller doesn't learn addresses from ARP or check port bindings; $OVN_SB_DB sets the default")
 	flags.set.StringVar(&cfg.Socket, "socket", cli.ControllerSocket, "Unix `socket` for queries from \"ovn-dhcp-ipam trace\"; start it with @ for an abstract socket, or leave empty to disable")

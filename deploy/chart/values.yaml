@@ -70,6 +70,8 @@ controller:
   resources: {}
   # If it is empty, system-cluster-critical; with interconnect, system-node-critical.
   priorityClassName: ""
+  # Lines per second that each ACL of a policy may log on each node: see docs/policy-logging.md.
+  # aclLoggingRateLimit: 20
   # Not with interconnect, where a controller runs beside each node daemon:
   # replicas: 2
   # nodeSelector: {}

@@ -243,6 +243,9 @@ func (s *Source) teller(o objectName) func(eventType, reason, message string) {
 	if u := s.Object(o.kind, o.Namespace, o.Name); u != nil {
 		ref.APIVersion = u.GetAPIVersion()
 	}
+	if o.kind == "Namespace" {
+		ref.Namespace = o.Name // else the Event would be in the namespace "default"
+	}
 	machine := virtualMachineOf(object)
 	return func(eventType, reason, message string) {
 		message = cut(message, maxEventMessage)

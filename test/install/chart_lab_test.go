@@ -134,6 +134,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"vfio.enable=true":                           "'enable'",
 		"node.replicas=2":                            "replicas",
 		"node.tolerations[0].name=lan":               "/node/tolerations/0",
+		"controller.aclLoggingRateLimit=0":           "/controller/aclLoggingRateLimit",
 		"controller.replicas=-1":                     "/controller/replicas",
 		"imagePullSecrets={registry}":                "/imagePullSecrets/0",
 		"annotationKey=example.com/pods":             "/annotationKey",

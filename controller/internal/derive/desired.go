@@ -83,6 +83,7 @@ func (st *State) desired(k rowgroup.Key) (out Outcome) {
 	case rowgroup.KindLease:
 		out = st.desiredLease(k)
 	}
+	out.Rows = st.logging.apply(k, out.Rows)
 	st.members.fill(&out.Rows)
 	return out
 }

@@ -77,14 +77,15 @@ func (st *State) SetNode(name string, from *corev1.Node) (pods []object.Ref) {
 	return pods
 }
 
-// SetNamespace stores a namespace; nil means that it is gone.
-func (st *State) SetNamespace(name string, from *unstructured.Unstructured) {
+// SetNamespace stores a namespace, and returns its problems. nil means that it is gone.
+func (st *State) SetNamespace(name string, from *unstructured.Unstructured) []problem.Problem {
 	var labels map[string]string
 	if from != nil {
 		labels = map[string]string{corev1.LabelMetadataName: name}
 		maps.Copy(labels, from.GetLabels())
 	}
 	st.objects.namespaces.Set(name, labels, labels != nil)
+	return st.logging.set(name, from)
 }
 
 // SetPolicy stores a MultiNetworkPolicy or a NetworkQoS, and reports whether it has changed. nil means that it is gone.

@@ -25,6 +25,8 @@ type Options struct {
 	NoSouthbound bool
 	// FormerAddresses means that the caller writes Outcome.Former into annotations.
 	FormerAddresses bool
+	// ACLLoggingRateLimit is as in controller.Config.
+	ACLLoggingRateLimit int
 }
 
 // Each derivation has the key of its group.
@@ -51,6 +53,7 @@ type State struct {
 	rights        *rights
 	members       *memberships
 	policyObjects *policyObjects
+	logging       *policyLogging
 	learner       *Learner
 	former        *formerAddresses
 	// slots has, by network, the slot that each MAC address has in the database.
@@ -79,6 +82,7 @@ func New(o Options) *State {
 	}
 	st.rights = &rights{st.networks, st.ports}
 	st.policyObjects = newPolicyObjects(st)
+	st.logging = newPolicyLogging(d, o.ACLLoggingRateLimit)
 	st.learner = newLearner(st, o)
 	st.former = newFormerAddresses(st, o.FormerAddresses)
 	d.Begin(rowgroup.NADStatus())

@@ -39,5 +39,6 @@ const (
 	ReasonTunnelKeysExhausted = "TunnelKeysExhausted"
 	ReasonInvalidPolicy       = "InvalidPolicy"
 	ReasonInvalidQoS          = "InvalidNetworkQoS"
+	ReasonInvalidLogging      = "InvalidACLLogging"
 	ReasonRefused             = "NorthboundRefused"
 )

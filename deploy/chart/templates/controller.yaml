@@ -71,6 +71,9 @@ spec:
         {{- with .Values.annotationKey }}
         - --annotation-key={{ . }}
         {{- end }}
+        {{- with .Values.controller.aclLoggingRateLimit }}
+        - --acl-logging-rate-limit={{ int . }}
+        {{- end }}
         {{- with .Values.controller.args }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

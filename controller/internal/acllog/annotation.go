@@ -1,0 +1,65 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package acllog makes the ACLs of policies log, as a namespace's annotation asks.
+//
+// Each group of rows that logs has a meter of its own. So the meter comes and goes in the same transaction as the ACLs'
+// logging, and belongs to whoever holds the network. That matters, since OVN logs without limit if an ACL names a meter
+// that doesn't exist. The meters are fair: ovn-northd copies one for each ACL, so a shared one would limit no differently.
+package acllog
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Annotation is the key of the annotation of a namespace.
+const Annotation = "k8s.ovn.org/acl-logging"
+
+// Severities has those of the lines for allowed and for dropped packets; "" means no lines.
+type Severities struct{ Allow, Deny string }
+
+var validSeverities = []string{"alert", "warning", "notice", "info", "debug"}
+
+// Parse returns the same severities for a value of the annotation as OVN-Kubernetes does, and what is wrong with it.
+// A wrong severity turns off only its own lines. The case of keys doesn't matter.
+func Parse(value string) (s Severities, mistakes []string) {
+	if value == "" {
+		return Severities{}, nil
+	}
+	var fields struct {
+		Severities
+		Pass string // for admin network policies
+	}
+	if err := json.Unmarshal([]byte(value), &fields); err != nil {
+		return Severities{}, []string{fmt.Sprintf(`nothing is logged: %.200q is not a JSON object of strings, such as {"deny": "alert", "allow": "notice"}`, value)}
+	}
+	checked := func(key, severity, packets string) string {
+		if severity == "" || slices.Contains(validSeverities, severity) {
+			return severity
+		}
+		mistakes = append(mistakes, fmt.Sprintf("%s packets are not logged: %s: %.64q is not one of %s", packets, key, severity, strings.Join(validSeverities, ", ")))
+		return ""
+	}
+	s.Deny = checked("deny", fields.Deny, "dropped")
+	s.Allow = checked("allow", fields.Allow, "allowed")
+	if unknown := unknownKeys(value); len(unknown) > 0 {
+		mistakes = append(mistakes, fmt.Sprintf("keys other than deny and allow have no effect: %.64q", unknown))
+	}
+	return s, mistakes
+}
+
+// unknownKeys returns the first few keys of a JSON object that OVN-Kubernetes ignores.
+func unknownKeys(value string) []string {
+	var object map[string]json.RawMessage
+	if json.Unmarshal([]byte(value), &object) != nil {
+		return nil
+	}
+	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(object)), func(key string) bool {
+		return slices.Contains([]string{"allow", "deny", "pass"}, strings.ToLower(key))
+	})
+	return unknown[:min(len(unknown), 5)]
+}

@@ -1,0 +1,56 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"cmp"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/acllog"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+)
+
+// policyLogging has what namespaces want logged. These are facts apart from the namespaces' labels, so that only the
+// rows of a namespace's own policies and default denies read them.
+type policyLogging struct {
+	rate       int
+	severities *factMap[string, acllog.Severities] // by namespace
+}
+
+func newPolicyLogging(d *graph, rate int) *policyLogging {
+	same := func(a, b acllog.Severities) bool { return a == b }
+	return &policyLogging{rate: cmp.Or(rate, acllog.DefaultRate), severities: facts.NewMap[string](d, same)}
+}
+
+// set stores what a namespace asks for, and returns what is wrong with that; nil means that it is gone.
+func (l *policyLogging) set(name string, from *unstructured.Unstructured) []problem.Problem {
+	var value string
+	if from != nil {
+		value, _, _ = unstructured.NestedString(from.Object, "metadata", "annotations", acllog.Annotation)
+	}
+	severities, mistakes := acllog.Parse(value)
+	l.severities.Set(name, severities, severities != acllog.Severities{})
+	if len(mistakes) == 0 {
+		return nil
+	}
+	namespace := object.Ref{Kind: object.KindNamespace, Name: name}
+	return []problem.Problem{problem.New(namespace, problem.ReasonInvalidLogging, "annotation "+acllog.Annotation+": "+strings.Join(mistakes, "; "))}
+}
+
+// apply returns the rows of a group with the logging that its namespace asks for.
+func (l *policyLogging) apply(k rowgroup.Key, rows nbdb.Rows) nbdb.Rows {
+	switch k.Kind {
+	case rowgroup.KindPolicy:
+		return l.severities.Get(k.Namespace()).Allowed(rows, l.rate)
+	case rowgroup.KindDeny:
+		return l.severities.Get(k.Namespace()).Denied(rows, l.rate)
+	}
+	return rows
+}
