@@ -29,11 +29,15 @@ type machine struct {
 
 // command returns the command that runs QEMU. It never uses KVM: the tests must be the same
 // everywhere, and a machine can have /dev/kvm that doesn't work.
+//
+// The guest's clocks count instructions, at 2 ns each, and skip idle time. So no timeout in the guest
+// ends because the host is busy.
 func (m machine) command(ctx context.Context) *exec.Cmd {
 	root := filepath.Join(m.qemu, "root/usr")
 	cmd := exec.CommandContext(ctx, filepath.Join(m.qemu, "bin/qemu-system-x86_64"),
 		"-L", root+"/share/qemu", "-L", root+"/share/seabios",
 		"-nodefaults", "-no-user-config", "-no-reboot", "-display", "none", "-serial", "stdio",
+		"-icount", "shift=1,sleep=off",
 		"-machine", "q35", "-accel", "tcg", "-cpu", "max", "-smp", "1", "-m", "1280",
 		"-device", "intel-iommu,intremap=on",
 		"-netdev", "hubport,id=nic,hubid=0", "-netdev", "hubport,id=far,hubid=0",

@@ -13,12 +13,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/image"
 )
+
+// testMessage matches the first line of a message from a test, which the daemons' logs would bury.
+var testMessage = regexp.MustCompile(`(?m)^ +\w+_test\.go:\d+: .*$`)
 
 func TestEmulatedMachine(t *testing.T) {
 	dir := t.TempDir()
@@ -40,7 +44,7 @@ func TestEmulatedMachine(t *testing.T) {
 	began := time.Now()
 	log, err := m.run(ctx, filepath.Join(dir, "console"))
 	if err != nil {
-		t.Fatalf("%v; its console:\n%s", err, log)
+		t.Fatalf("%v; its console:\n%s\nwhat its tests have said:\n%s", err, log, strings.Join(testMessage.FindAllString(log, -1), "\n"))
 	}
 	t.Logf("the machine ran for %v; its console:\n%s", time.Since(began).Round(time.Millisecond), log)
 	// A test binary without tests also passes.
