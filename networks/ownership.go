@@ -10,7 +10,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -53,7 +52,7 @@ func ownershipOf(nad *podnet.NetworkAttachmentDefinition, network types.UID, plu
 		return owned
 	}
 	config := fixedConfigOf(nad)
-	rendered := config.Name == cudn.NamePrefix+nad.Name
+	rendered := config.Name == podnet.ClusterNetworkName(nad.Name)
 	if rendered && (config.Type != pluginType || config.IPAM.Type != podnet.IPAMTypeDHCP) {
 		return foreign // OVN-Kubernetes uses the same label, finalizer and kind of owner
 	}

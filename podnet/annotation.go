@@ -57,6 +57,8 @@ type Entry struct {
 	Migration *Migration
 	// NIC is the zero value for a plain pod, and in entries of older versions.
 	NIC NIC
+	// Static is nil unless the attachment asks for static addresses or virtual IPs.
+	Static *Static
 }
 
 // FollowLease copies what another entry says about the lease and its address. Both
@@ -165,6 +167,7 @@ type wireEntry struct {
 
 	Migration *Migration `json:"migration,omitempty"`
 	NIC       NIC        `json:"nic,omitzero"`
+	Static    *Static    `json:"static,omitempty"`
 }
 
 // maxEntries limits the logical ports that a pod can get through its annotation, since
@@ -239,7 +242,7 @@ func parseEntry(raw json.RawMessage) (Entry, error) {
 	if err := json.Unmarshal(raw, &w); err != nil {
 		return Entry{}, err
 	}
-	e := Entry{Routes: w.Routes, Role: w.Role, IPAMMode: w.IPAMMode, DHCP: w.DHCP, Migration: w.Migration, NIC: w.NIC}
+	e := Entry{Routes: w.Routes, Role: w.Role, IPAMMode: w.IPAMMode, DHCP: w.DHCP, Migration: w.Migration, NIC: w.NIC, Static: w.Static}
 	if _, err := hex.DecodeString(w.DHCP.ClientID); err != nil {
 		return Entry{}, fmt.Errorf("field dhcp.client_id: %q: %w", w.DHCP.ClientID, err)
 	}
@@ -248,6 +251,9 @@ func parseEntry(raw json.RawMessage) (Entry, error) {
 	}
 	if err := w.DHCP.Stored.Validate(); err != nil {
 		return Entry{}, fmt.Errorf("field dhcp.stored_lease.%w", err)
+	}
+	if err := w.Static.Validate(); err != nil {
+		return Entry{}, fmt.Errorf("field static: %w", err)
 	}
 	var err error
 	if e.MAC, err = ParseMAC(w.MAC); err != nil {
@@ -286,7 +292,7 @@ func usable(a netip.Addr) bool {
 }
 
 // With returns n with the entry of a NAD key set. The entry keeps those fields that this version doesn't know, since
-// a newer one may have written them. So do the objects dhcp, dhcp.answer, migration and nic in it.
+// a newer one may have written them. So do the objects dhcp, dhcp.answer, migration, nic and static in it.
 func (n Networks) With(key string, entry Entry) (Networks, error) {
 	old := n.entries[key]
 	if entry.Migration == nil {
@@ -317,7 +323,7 @@ func withUnknown(object, old json.RawMessage, known any) (json.RawMessage, error
 		return nil, err
 	}
 	_ = json.Unmarshal(old, &before)
-	for name, inner := range map[string]any{"dhcp": &DHCPStatus{}, "answer": &Answer{}, "migration": &Migration{}, "nic": &NIC{}} {
+	for name, inner := range map[string]any{"dhcp": &DHCPStatus{}, "answer": &Answer{}, "migration": &Migration{}, "nic": &NIC{}, "static": &Static{}} {
 		if value, ok := fields[name]; ok {
 			merged, err := withUnknown(value, before[name], inner)
 			if err != nil {
@@ -366,7 +372,7 @@ func (n Networks) Without(key string) Networks {
 func (e *Entry) wire() wireEntry {
 	w := wireEntry{
 		IPs: Texts(e.Addrs), MAC: e.MAC.String(), Gateways: Texts(e.Gateways), Routes: e.Routes,
-		Role: e.Role, IPAMMode: e.IPAMMode, DHCP: e.DHCP, Migration: e.Migration, NIC: e.NIC,
+		Role: e.Role, IPAMMode: e.IPAMMode, DHCP: e.DHCP, Migration: e.Migration, NIC: e.NIC, Static: e.Static,
 	}
 	if len(w.IPs) == 1 {
 		w.IP = w.IPs[0]

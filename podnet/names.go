@@ -29,6 +29,9 @@ func Prefix(name string) string {
 	return separators.Replace(name) + "_"
 }
 
+// ClusterNetworkName returns the name of the network that a ClusterUserDefinedNetwork defines.
+func ClusterNetworkName(name string) string { return "cluster_udn_" + name }
+
 // SwitchName returns the name of a localnet network's Logical_Switch.
 func SwitchName(network string) string {
 	return Prefix(network) + "ovn_localnet_switch"

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -34,8 +35,6 @@ const (
 	Kind = "ClusterUserDefinedNetwork"
 	// ReservedPrefix begins the annotations that programs write, and users don't.
 	ReservedPrefix = "k8s.ovn.org"
-	// NamePrefix begins the name in the CNI configuration.
-	NamePrefix = "cluster_udn_"
 )
 
 // Served reports whether we serve a network: topology Localnet with ipam.mode DHCP. Neither can change.
@@ -60,6 +59,9 @@ func Check(network *v1.ClusterUserDefinedNetwork) error {
 		if value := network.Annotations[a.key]; value != "" && !slices.Contains(a.values, value) {
 			return fmt.Errorf("annotation %s: Invalid value: %q: must be one of %s", a.key, value, strings.Join(a.values, ", "))
 		}
+	}
+	if _, err := staticrange.Parse(network.Annotations[staticrange.Annotation]); err != nil {
+		return fmt.Errorf("annotation %s: %w", staticrange.Annotation, err)
 	}
 	_, err := podnet.ParseNetConf([]byte(Render(network, "any", "any").Spec.Config))
 	return err
@@ -88,7 +90,7 @@ func Render(network *v1.ClusterUserDefinedNetwork, namespace, pluginType string)
 	config := map[string]any{
 		"cniVersion":          "1.1.0",
 		"type":                pluginType,
-		"name":                NamePrefix + network.Name,
+		"name":                podnet.ClusterNetworkName(network.Name),
 		"netAttachDefName":    namespace + "/" + network.Name,
 		"topology":            podnet.TopologyLocalnet,
 		"role":                podnet.RoleSecondary,

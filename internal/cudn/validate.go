@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 )
 
 // Validate is Check for a network that no API server has held against the CRD.
@@ -52,7 +53,7 @@ func Validate(network *v1.ClusterUserDefinedNetwork) error {
 
 // Warnings names the annotations of a network that have our prefix but no meaning.
 func Warnings(network *v1.ClusterUserDefinedNetwork) []string {
-	known := []string{AnnotationAnswer, AnnotationGuestClientID, AnnotationIPv6, AnnotationLearn, AnnotationRelease, AnnotationStartWithoutLease}
+	known := []string{AnnotationAnswer, AnnotationGuestClientID, AnnotationIPv6, AnnotationLearn, AnnotationRelease, AnnotationStartWithoutLease, staticrange.Annotation}
 	var warnings []string
 	for _, key := range slices.Sorted(maps.Keys(network.Annotations)) {
 		if strings.HasPrefix(key, "ovn-dhcp-ipam/") && !slices.Contains(known, key) {

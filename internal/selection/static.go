@@ -1,0 +1,122 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package selection
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/spelling"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Annotations by which a pod asks for addresses from a network's static ranges. Each is a JSON object with one address
+// or a list of them for each NAD: "name", "namespace/name", or "namespace/name/n" for its n-th further attachment.
+const (
+	StaticAnnotation  = annotationPrefix + "static-addresses"
+	VirtualAnnotation = annotationPrefix + "virtual-ips"
+
+	annotationPrefix = "ovn-dhcp-ipam/"
+)
+
+// StaticRequest returns what a pod's annotations ask for on the attachment with a NAD key; nil for nothing. A mistake
+// in them is an error on every attachment, since the pod would otherwise start with addresses that it doesn't expect.
+func StaticRequest(annotations map[string]string, namespace, nadKey string) (*podnet.Static, error) {
+	if err := checkSpelling(annotations); err != nil {
+		return nil, err
+	}
+	attachments := []string{nadKey}
+	selections, _ := podnet.ParseSelections(annotations[podnet.SelectionAnnotation], namespace) // the ADD has read it
+	for _, s := range selections {
+		attachments = append(attachments, s.NADKey)
+	}
+	slices.Sort(attachments)
+	attachments = slices.Compact(attachments)
+	own, err := addressesByNAD(annotations[StaticAnnotation], namespace, attachments)
+	if err != nil {
+		return nil, fmt.Errorf("annotation %s: %w", StaticAnnotation, err)
+	}
+	virtual, err := addressesByNAD(annotations[VirtualAnnotation], namespace, attachments)
+	if err != nil {
+		return nil, fmt.Errorf("annotation %s: %w", VirtualAnnotation, err)
+	}
+	request := &podnet.Static{Addrs: own[nadKey], Virtual: virtual[nadKey]}
+	if len(request.All()) == 0 {
+		return nil, nil
+	}
+	if err := request.Validate(); err != nil {
+		return nil, fmt.Errorf("annotations %s and %s: %s: %w", StaticAnnotation, VirtualAnnotation, nadKey, err)
+	}
+	return request, nil
+}
+
+// checkSpelling returns an error for an annotation of ours that is nearly one of the two.
+func checkSpelling(annotations map[string]string) error {
+	known := []string{strings.TrimPrefix(StaticAnnotation, annotationPrefix), strings.TrimPrefix(VirtualAnnotation, annotationPrefix)}
+	for key := range annotations {
+		name, ours := strings.CutPrefix(key, annotationPrefix)
+		if !ours || slices.Contains(known, name) {
+			continue
+		}
+		if meant, ok := spelling.Nearest(name, known); ok {
+			return fmt.Errorf("unknown annotation %q (did you mean %q?)", key, annotationPrefix+meant)
+		}
+		if strings.HasPrefix(name, "static") || strings.HasPrefix(name, "virtual") {
+			return fmt.Errorf("unknown annotation %q (a pod can have %s and %s)", key, StaticAnnotation, VirtualAnnotation)
+		}
+	}
+	return nil
+}
+
+// addressesByNAD parses the value of an annotation. attachments are the NAD keys that it may name.
+func addressesByNAD(value, namespace string, attachments []string) (map[string][]netip.Addr, error) {
+	if strings.TrimSpace(value) == "" {
+		return nil, nil
+	}
+	var written map[string]json.RawMessage
+	if json.Unmarshal([]byte(value), &written) != nil {
+		return nil, fmt.Errorf(`invalid value %.200q: must be a JSON object such as {"lan": ["192.0.2.10"]}`, value)
+	}
+	out := map[string][]netip.Addr{}
+	for _, name := range slices.Sorted(maps.Keys(written)) {
+		key := name
+		if !strings.Contains(name, "/") {
+			key = namespace + "/" + name
+		}
+		if !slices.Contains(attachments, key) {
+			return nil, fmt.Errorf("key %.200q: the pod doesn't select this network, only %q", name, attachments)
+		}
+		addrs, err := parseAddresses(written[name])
+		if err != nil {
+			return nil, fmt.Errorf("key %q: %w", name, err)
+		}
+		out[key] = append(out[key], addrs...)
+		slices.SortFunc(out[key], netip.Addr.Compare)
+	}
+	return out, nil
+}
+
+// parseAddresses parses a JSON string or list of strings.
+func parseAddresses(value json.RawMessage) ([]netip.Addr, error) {
+	texts := []string{""}
+	if json.Unmarshal(value, &texts[0]) != nil && json.Unmarshal(value, &texts) != nil {
+		return nil, fmt.Errorf("invalid value %.200q: must be an address or a list of addresses", string(value))
+	}
+	var addrs []netip.Addr
+	for _, text := range texts {
+		if p, err := netip.ParsePrefix(text); err == nil {
+			return nil, fmt.Errorf("invalid value %q: write %s, since the network's range sets the prefix length", text, p.Addr())
+		}
+		a, err := netip.ParseAddr(text)
+		if err != nil {
+			return nil, fmt.Errorf("invalid value %.200q: must be an IP address", text)
+		}
+		addrs = append(addrs, a)
+	}
+	return addrs, nil
+}

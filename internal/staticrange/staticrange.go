@@ -1,0 +1,124 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package staticrange reads the ranges from which a cluster administrator lets namespaces take static addresses and
+// virtual IPs, and decides what they allow.
+package staticrange
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Annotation is the annotation of a ClusterUserDefinedNetwork that has its ranges. Its copy on a NAD counts for
+// nothing, since tenants may be able to write NADs.
+const Annotation = "ovn-dhcp-ipam/static-ranges"
+
+// Range is the addresses from First to Last, their settings, and who may use them.
+type Range struct {
+	First, Last netip.Addr
+	podnet.Grant
+	Namespaces []string
+}
+
+// Contains reports whether an address is in the range.
+func (r Range) Contains(a netip.Addr) bool {
+	return r.First.Compare(a) <= 0 && a.Compare(r.Last) <= 0
+}
+
+// String returns the range as it is written.
+func (r Range) String() string {
+	if r.First == r.Last {
+		return r.First.String()
+	}
+	return r.First.String() + "-" + r.Last.String()
+}
+
+// Prefixes returns the fewest prefixes that together are the range.
+func (r Range) Prefixes() []netip.Prefix {
+	var out []netip.Prefix
+	for from := r.First; from.IsValid() && r.Contains(from); {
+		p := netip.PrefixFrom(from, 0)
+		for p.Masked().Addr() != from || !r.Contains(last(p)) {
+			p = netip.PrefixFrom(from, p.Bits()+1)
+		}
+		out = append(out, p)
+		from = last(p).Next()
+	}
+	return out
+}
+
+// last returns the highest address of a prefix.
+func last(p netip.Prefix) netip.Addr {
+	bytes := p.Addr().AsSlice()
+	for bit := p.Bits(); bit < p.Addr().BitLen(); bit++ {
+		bytes[bit/8] |= 0x80 >> (bit % 8)
+	}
+	a, _ := netip.AddrFromSlice(bytes) // it has the length of an address
+	return a
+}
+
+// role returns what an address of the range is if no pod can have it; "" if one can.
+func (r Range) role(a netip.Addr) string {
+	switch {
+	case a == r.Gateway:
+		return "the gateway's address"
+	case r.Subnet.Bits() >= a.BitLen()-1: // RFC 3021
+		return ""
+	case a == r.Subnet.Addr():
+		return "the address of the subnet " + r.Subnet.String()
+	case a.Is4() && a == last(r.Subnet):
+		return "the broadcast address of " + r.Subnet.String()
+	}
+	return ""
+}
+
+// Ranges are those of one network. They may overlap, so that namespaces share some addresses and not others.
+type Ranges []Range
+
+// Contains reports whether an address is in any of the ranges.
+func (all Ranges) Contains(a netip.Addr) bool {
+	return slices.ContainsFunc(all, func(r Range) bool { return r.Contains(a) })
+}
+
+// Grant returns the grant for a request from a namespace, or why the ranges don't allow it.
+func (all Ranges) Grant(namespace string, request *podnet.Static) (*podnet.Grant, error) {
+	grant := &podnet.Grant{}
+	for _, a := range request.All() {
+		r, err := all.find(namespace, a)
+		if err != nil {
+			return nil, err
+		}
+		if a == request.IPv4() {
+			grant = &r.Grant
+		}
+	}
+	return grant, nil
+}
+
+// find returns the first range from which a namespace may take an address.
+func (all Ranges) find(namespace string, a netip.Addr) (Range, error) {
+	for _, r := range all {
+		if role := r.role(a); role != "" && r.Contains(a) {
+			return Range{}, fmt.Errorf("%s is %s", a, role)
+		}
+	}
+	var usable []string
+	for _, r := range all {
+		if !slices.Contains(r.Namespaces, namespace) {
+			continue
+		}
+		if r.Contains(a) {
+			return r, nil
+		}
+		usable = append(usable, r.String())
+	}
+	if len(usable) == 0 {
+		return Range{}, fmt.Errorf("namespace %s may not use %s: no static range names the namespace; a cluster administrator can grant one (docs/static-addresses.md)", namespace, a)
+	}
+	return Range{}, fmt.Errorf("%s is outside the static ranges of namespace %s: %s", a, namespace, strings.Join(usable, ", "))
+}

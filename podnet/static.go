@@ -1,0 +1,119 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podnet
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+)
+
+// Limits of a Static.
+const (
+	// MaxVirtualIPs is the greatest number of virtual IPs of an attachment.
+	MaxVirtualIPs = 16
+	// StaticIPv6Bits is the prefix length of a static IPv6 address.
+	StaticIPv6Bits = 64
+)
+
+// Static is an attachment's request for addresses from the network's static ranges, and the answer. The node daemon
+// writes the request at the ADD. The controller, which alone knows the ranges, sets Grant or Refusal. A grant lasts
+// as long as the attachment.
+type Static struct {
+	// Addrs are to be the attachment's own: at most one of each family. They become addresses of the entry once
+	// they are granted, and the node has found no other station with them.
+	Addrs []netip.Addr `json:"addresses,omitempty"`
+	// Virtual are shared with other pods of the namespace. They never become addresses of the entry.
+	Virtual []netip.Addr `json:"virtual_ips,omitempty"`
+	Grant   *Grant       `json:"grant,omitempty"`
+	// Refusal says why the request is not granted.
+	Refusal string `json:"refusal,omitempty"`
+}
+
+// Grant allows all addresses of a request. Its fields are the settings of the attachment's own IPv4 address, if
+// it asks for one.
+type Grant struct {
+	Subnet  netip.Prefix `json:"subnet,omitzero"`
+	Gateway netip.Addr   `json:"gateway,omitzero"`
+	DNS     []netip.Addr `json:"dns,omitempty"`
+}
+
+// The methods of Static accept nil, which asks for nothing.
+
+// Request returns s without its answer.
+func (s *Static) Request() *Static {
+	if s == nil {
+		return nil
+	}
+	return &Static{Addrs: s.Addrs, Virtual: s.Virtual}
+}
+
+// SameRequest reports whether both ask for the same addresses.
+func (s *Static) SameRequest(other *Static) bool {
+	if s == nil || other == nil {
+		return s == other
+	}
+	return slices.Equal(s.Addrs, other.Addrs) && slices.Equal(s.Virtual, other.Virtual)
+}
+
+// Granted reports whether the controller has granted the request.
+func (s *Static) Granted() bool { return s != nil && s.Grant != nil }
+
+// All returns all requested addresses, the attachment's own first.
+func (s *Static) All() []netip.Addr {
+	if s == nil {
+		return nil
+	}
+	return slices.Concat(s.Addrs, s.Virtual)
+}
+
+// VirtualIPs returns the virtual IPs, if they are granted.
+func (s *Static) VirtualIPs() []netip.Addr {
+	if !s.Granted() {
+		return nil
+	}
+	return s.Virtual
+}
+
+// IPv4 returns the requested own IPv4 address; the zero Addr if the attachment leases one.
+func (s *Static) IPv4() netip.Addr { return s.own(netip.Addr.Is4) }
+
+// IPv6 returns the requested own IPv6 address; the zero Addr for none.
+func (s *Static) IPv6() netip.Addr { return s.own(netip.Addr.Is6) }
+
+func (s *Static) own(ofFamily func(netip.Addr) bool) netip.Addr {
+	if s == nil {
+		return netip.Addr{}
+	}
+	if i := slices.IndexFunc(s.Addrs, ofFamily); i >= 0 {
+		return s.Addrs[i]
+	}
+	return netip.Addr{}
+}
+
+// Validate returns an error if no attachment can have s.
+func (s *Static) Validate() error {
+	if s == nil {
+		return nil
+	}
+	if len(s.Virtual) > MaxVirtualIPs {
+		return fmt.Errorf("%d virtual IPs: an interface can have at most %d", len(s.Virtual), MaxVirtualIPs)
+	}
+	all := s.All()
+	for i, a := range all {
+		if !a.IsGlobalUnicast() || a.Is4In6() || a.Zone() != "" {
+			return fmt.Errorf("%q is not the address of a host", a)
+		}
+		if slices.Contains(all[:i], a) {
+			return fmt.Errorf("%s is listed twice", a)
+		}
+	}
+	if len(s.Addrs) > 2 || len(s.Addrs) == 2 && s.Addrs[0].Is4() == s.Addrs[1].Is4() {
+		return fmt.Errorf("static addresses %v: an interface has at most one of IPv4 and one of IPv6", s.Addrs)
+	}
+	if s.Granted() && s.IPv4().IsValid() && !s.Grant.Subnet.Contains(s.IPv4()) {
+		return fmt.Errorf("granted subnet %q doesn't contain %s", s.Grant.Subnet, s.IPv4())
+	}
+	return nil
+}
