@@ -69,17 +69,17 @@ func (l *loop) writeFormerAddress(k rowgroup.Key, f derive.FormerAddress) {
 	})
 }
 
-// noteMigration writes the note of a port's migration. It tries again until the note is
-// written or there is another one.
-func (l *loop) noteMigration(k rowgroup.Key, note derive.EntryEdit) {
-	if note == nil || l.learning.annotate == nil {
+// editEntry writes the state of a migration, or the answer to a request for static addresses, into a port's entry.
+// It tries again until the edit is written or there is another one.
+func (l *loop) editEntry(k rowgroup.Key, edit derive.EntryEdit) {
+	if edit == nil || l.learning.annotate == nil {
 		return
 	}
-	l.annotatePod(k, writeTimeout, note, func(ctx context.Context, err error) {
+	l.annotatePod(k, writeTimeout, edit, func(ctx context.Context, err error) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		l.log.Warn("can't write the state of a virtual machine's migration into the pod's annotation; trying again", "pod", k.PodName(), "nad", k.NADKey(), "err", err)
+		l.log.Warn("can't write a migration's state or a grant of static addresses into the pod's annotation; trying again", "pod", k.PodName(), "nad", k.NADKey(), "err", err)
 		l.pending.call(func(Database) { l.state.DueAt(k, time.Now().Add(minRetry)) })
 	})
 }

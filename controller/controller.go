@@ -18,6 +18,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/acllog"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
@@ -34,8 +35,9 @@ const DefaultACLLoggingRateLimit = acllog.DefaultRate // 20
 type Source interface {
 	// Run reads the source until ctx ends. It calls changed for each existing object, then synced
 	// once, then changed for each object that is created, changed or deleted. kind is "Pod",
-	// "NetworkAttachmentDefinition", "MultiNetworkPolicy", "NetworkQoS", "Namespace" or "Node"; the
-	// last two have no namespace. The other methods must return the new state of an object before
+	// "NetworkAttachmentDefinition", "MultiNetworkPolicy", "NetworkQoS", "Namespace", "Node" or
+	// "ClusterUserDefinedNetwork"; the last three have no namespace. The last is needed only for the
+	// static ranges in its annotation. The other methods must return the new state of an object before
 	// changed is called for it.
 	Run(ctx context.Context, changed func(kind, namespace, name string), synced func()) error
 	// Pod returns a pod, or nil if there is none. The caller doesn't modify it.
@@ -76,8 +78,11 @@ type Config struct {
 	// Learn says how to learn the addresses of virtual machines if the NAD doesn't: "off", "auto"
 	// or "all". Empty means "auto".
 	Learn string
-	// AnnotatePod writes learned addresses, former addresses and the state of migrations into the
-	// annotations of pods. It must be set if SB is.
+	// StaticRanges are the addresses that namespaces may take without a lease, in the YAML or JSON of the
+	// flag --static-ranges (docs/static-addresses.md). Only a cluster administrator may have a say in them.
+	StaticRanges string
+	// AnnotatePod writes learned addresses, former addresses, grants and the state of migrations into the
+	// annotations of pods. It must be set if SB or StaticRanges is.
 	AnnotatePod AnnotatePod
 	// AnnotationKey is the pod annotation from which ports are made. It must be that of the node daemons.
 	AnnotationKey podnet.AnnotationKey
@@ -149,6 +154,11 @@ func New(cfg Config) (*Controller, error) {
 		return nil, errors.New("controller: AnnotatePod must be set if SB is")
 	case cfg.ACLLoggingRateLimit < 0 || cfg.ACLLoggingRateLimit > acllog.MaxRate:
 		return nil, fmt.Errorf("controller: ACLLoggingRateLimit: %d is not between 1 and %d", cfg.ACLLoggingRateLimit, acllog.MaxRate)
+	case cfg.StaticRanges != "" && cfg.AnnotatePod == nil:
+		return nil, errors.New("controller: AnnotatePod must be set if StaticRanges is")
+	}
+	if _, err := staticrange.ParseByNetwork(cfg.StaticRanges); err != nil {
+		return nil, fmt.Errorf("controller: StaticRanges: %w", err)
 	}
 	if err := cfg.AnnotationKey.Validate(); err != nil {
 		return nil, fmt.Errorf("controller: AnnotationKey: %w", err)

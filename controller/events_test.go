@@ -24,10 +24,10 @@ import (
 
 var sequences = flag.Int("sequences", 100, "how many random sequences of events TestAnyEvents goes through")
 
-// TestAnyEvents changes addresses, MAC addresses, client identifiers, nodes, zones, labels, NADs, policies, their logging, port
-// bindings and what OVN hears from guests at random, and has the database refuse some rows for a while. The rows must
-// always be those that a new controller would make: it writes nothing. Half of the sequences check that after each
-// step, the others only at the end, so that one controller sees them all.
+// TestAnyEvents changes leased, static and virtual addresses, MAC addresses, client identifiers, nodes, zones, labels, NADs,
+// policies, their logging, port bindings and what OVN hears from guests at random, and has the database refuse some rows
+// for a while. The rows must always be those that a new controller would make: it writes nothing. Half of the sequences
+// check that after each step, the others only at the end, so that one controller sees them all.
 //
 // A new controller overlooks whatever nbdb.Diff overlooks. So the rows are also compared with the derived ones directly.
 func TestAnyEvents(t *testing.T) {
@@ -39,6 +39,8 @@ func TestAnyEvents(t *testing.T) {
 			configure := func(cfg *Config, m *memory) {
 				cfg.Learn = podnet.LearnAll
 				cfg.AnnotatePod = m.annotatePod
+				cfg.StaticRanges = `[{network: red, range: 192.0.2.2-192.0.2.3, subnet: 192.0.2.0/24, namespaces: [a]},
+{network: blue, range: "2001:db8::1", subnet: "2001:db8::/64", namespaces: [a]}]`
 			}
 			(&bench{zone: oneOf(random, "", "z1", "z1"), configure: configure, prepare: sb.use}).run(t, func(b *bench) {
 				var events []string
@@ -71,6 +73,9 @@ func TestAnyEvents(t *testing.T) {
 					b.wantKeysRemovable(derived, removable)
 					if port := b.misguardedPort(derived); port != "" {
 						t.Fatalf("the guard is wrong about port %s:\n%s\nafter the events:\n%s", port, rows, strings.Join(events, "\n---\n"))
+					}
+					if addr := b.ownAndVirtual(derived); addr != "" {
+						t.Fatalf("%s is one port's own and another's virtual IP:\n%s\nafter the events:\n%s", addr, rows, strings.Join(events, "\n---\n"))
 					}
 					b.start()
 					time.Sleep(unboundAfter + maxRetry)
@@ -172,7 +177,7 @@ metadata:
   uid: uid-%[1]s
   creationTimestamp: "2026-01-01T00:00:0%[2]sZ"%[3]s
   labels: {team: %[4]s%[5]s}
-  annotations: {k8s.ovn.org/pod-networks: '{"a/%[6]s":{"mac_address":"0a:00:00:00:00:0%[7]s","ip_addresses":%[8]s,"ipam_mode":"dhcp","dhcp":{"state":"%[9]s"%[10]s%[11]s%[12]s%[13]s}}}'}
+  annotations: {k8s.ovn.org/pod-networks: '{"a/%[6]s":{"mac_address":"0a:00:00:00:00:0%[7]s","ip_addresses":%[8]s,"ipam_mode":"dhcp","dhcp":{"state":"%[9]s"%[10]s%[11]s%[12]s%[13]s}%[16]s}}'}
 spec: {nodeName: %[14]s}
 status: {phase: %[15]s}
 `, w.pods[name]...)
@@ -214,5 +219,9 @@ func podFields() [][]string {
 		{"", "", `,"expires":"2000-01-01T00:20:00Z"`, `,"expires":"2000-01-01T00:40:00Z"`}, // a sequence takes an hour from 2000 on
 		{"n1", "n2"},
 		{"Running", "Running", "Running", "Succeeded"},
+		{
+			"", "", "", `,"static":{"addresses":["192.0.2.2"]}`, `,"static":{"virtual_ips":["192.0.2.2"]}`,
+			`,"static":{"addresses":["192.0.2.1"],"grant":{"subnet":"192.0.2.0/24"}}`, `,"static":{"virtual_ips":["192.0.2.1","2001:db8::1"],"grant":{}}`,
+		},
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/ownership"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -47,15 +48,16 @@ type loop struct {
 
 func newLoop(cfg Config, p *pending) *loop {
 	m := newLoopMetrics()
+	ranges, _ := staticrange.ParseByNetwork(cfg.StaticRanges) // New has checked them
 	state := derive.New(derive.Options{
-		PluginType:      cfg.PluginType,
-		Zone:            cfg.Zone,
-		Learn:           cfg.Learn,
-		AnnotationKey:   cfg.AnnotationKey,
-		NoSouthbound:    cfg.SB == "",
-		FormerAddresses: cfg.AnnotatePod != nil,
-
+		PluginType:          cfg.PluginType,
+		Zone:                cfg.Zone,
+		Learn:               cfg.Learn,
+		AnnotationKey:       cfg.AnnotationKey,
+		NoSouthbound:        cfg.SB == "",
+		FormerAddresses:     cfg.AnnotatePod != nil,
 		ACLLoggingRateLimit: cfg.ACLLoggingRateLimit,
+		StaticRanges:        ranges,
 	})
 	return &loop{
 		source:        cfg.Source,
@@ -222,6 +224,8 @@ func (l *loop) look(o object.Ref) {
 	case object.KindNamespace:
 		l.problems.Set(o.String(), l.state.SetNamespace(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name)))
 		l.problems.Track(o)
+	case object.KindClusterNetwork:
+		l.state.SetClusterNetwork(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name))
 	case object.KindPolicy, object.KindQoS:
 		if l.state.SetPolicy(o, l.source.Object(o.Kind, o.Namespace, o.Name)) {
 			l.changed[o] = true

@@ -34,6 +34,9 @@ const (
 	// ReasonAddressRefused: a virtual machine's guest uses an address that
 	// is not accepted as its own.
 	ReasonAddressRefused = problem.ReasonAddressRefused // "AddressRefused"
+	// ReasonStaticRange: a pod has an address from a static range without a grant, or a grant that the
+	// ranges no longer allow. It keeps the address.
+	ReasonStaticRange = problem.ReasonStaticRange // "StaticRangeMismatch"
 	// ReasonFlood: a virtual machine's guest uses so many addresses that
 	// OVN ignores it for a while.
 	ReasonFlood = problem.ReasonFlood // "TooManyAddresses"

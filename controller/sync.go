@@ -158,7 +158,7 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired derive.Outcome) (s step
 	}
 	if s.change.Empty() {
 		l.retries.Forget(k)
-		l.noteMigration(k, s.outcome.Migration)
+		l.editEntry(k, s.outcome.Edit)
 		return s, false
 	}
 	return s, true
@@ -222,7 +222,7 @@ func (l *loop) transact(ctx context.Context, db Database, steps []step) (refusal
 		l.log.Debug("rows written", "key", s.change.Key, "change", s.change)
 		l.retries.Forget(s.key)
 		l.state.RecordWrite(s.key, s.want)
-		l.noteMigration(s.key, s.outcome.Migration)
+		l.editEntry(s.key, s.outcome.Edit)
 	}
 	return nil, nil
 }

@@ -5,7 +5,9 @@ package policy
 
 import (
 	"fmt"
+	"net/netip"
 	"strconv"
+	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
@@ -68,6 +70,27 @@ func (n Network) GuestGuard(switchName, localnetPort string) nbdb.Rows {
 		ipv6.Action = actionAllow // port security limits it to the port's own addresses
 	}
 	return nbdb.Rows{AddressSets: []nbdb.AddressSet{open, choosing, pinned}, ACLs: append(acls, ipv6)}
+}
+
+// StaticRangeGuard returns the ACL that keeps ChoosingGuests from sending from a network's static IPv4 ranges.
+func (n Network) StaticRangeGuard(switchName string, ranges []netip.Prefix) nbdb.ACL {
+	match := and(fmt.Sprintf("eth.src == {$%s}", n.ChoosingGuests().Name), sentFrom(ranges))
+	return n.guard(switchName, "staticRanges", "staticRangeGuard", priorityTaken, match, actionDrop)
+}
+
+// SharingGuest returns the ACL that lets a guest send from its virtual IPv4 addresses while its port is open, although
+// they are PinnedAddresses.
+func (n Network) SharingGuest(switchName, port string, virtual []netip.Addr) nbdb.ACL {
+	return n.guard(switchName, port, "virtualIPAllow", priorityAsking, and(fmt.Sprintf("inport == %q", port), sentFrom(virtual)), actionAllow)
+}
+
+// sentFrom returns a match for ARP and IPv4 from any of some addresses or prefixes.
+func sentFrom[T netip.Addr | netip.Prefix](sources []T) string {
+	var texts []string
+	for _, source := range sources {
+		texts = append(texts, fmt.Sprint(source))
+	}
+	return fmt.Sprintf("(arp.spa == {%s} || ip4.src == {%[1]s})", strings.Join(texts, ", "))
 }
 
 // Slot lets one of OpenGuests send from its own IPv4 addresses. The zero Slot is free.

@@ -35,6 +35,10 @@ clusterID: ""
 # k8s.ovn.org/pod-networks or ovn-dhcp-ipam/pod-networks. If it is empty, the installation chooses.
 annotationKey: ""
 
+# The addresses that namespaces may take without a lease, as static addresses or virtual IPs:
+# - {network: lan, range: 192.0.2.10-192.0.2.49, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [default]}
+staticRanges: []
+
 # Gives the node daemon what it needs for virtual functions on vfio-pci.
 vfio:
   enabled: false

@@ -51,7 +51,7 @@ func (l *Learner) Decide(now time.Time, network, mac string, observed []sbdb.MAC
 	}
 	p, e, _ := l.objects.entryOf(k)
 	c := Decision{Port: k, Flood: len(observed) > FloodLimit, Useless: useless}
-	_, heard := collections.Partition(observed, func(b sbdb.MACBinding) bool { return e.hasAddr(b.IP) })
+	_, heard := collections.Partition(observed, func(b sbdb.MACBinding) bool { return e.uses(b.IP) })
 	if c.Flood || !p.open(e) {
 		// A pinned port can only have used these addresses before it was pinned.
 		c.Useless = append(c.Useless, heard...)
@@ -106,7 +106,7 @@ func (l *Learner) learnsAbout(k rowgroup.Key) bool {
 
 // addressCheck returns what is known about a port for which a learner has heard ip.
 func (l *Learner) addressCheck(k rowgroup.Key, e entry, network string, ip netip.Addr) addressCheck {
-	s := addressCheck{gateways: e.gateways, server: e.Server, changes: l.changes[k]}
+	s := addressCheck{gateways: e.gateways, server: e.Server, static: l.ranges.of(network), changes: l.changes[k]}
 	for _, p := range e.addrs {
 		s.own = append(s.own, p.Addr())
 	}

@@ -28,6 +28,10 @@ const OwnNetworkKey = "ovn-dhcp-ipam/network"
 // clientIDKey has the DHCP client identifier of a port that doesn't use the default one.
 const clientIDKey = "ovn-dhcp-ipam/dhcp-client-id"
 
+// virtualKey has the virtual IPs of a port, separated by spaces. They are not in its column addresses: OVN would
+// answer ARP for them, instead of the pod that has them at the moment.
+const virtualKey = "ovn-dhcp-ipam/virtual-ips"
+
 // settingsKey has the settings of a network, on its switch.
 const settingsKey = "ovn-dhcp-ipam/settings"
 
@@ -44,6 +48,20 @@ const (
 // EntryEdit changes a port's entry in its pod's annotation. It may be called more than once, and on any goroutine.
 type EntryEdit func(*podnet.Entry)
 
+// then returns an edit that makes both. Either may be nil.
+func (first EntryEdit) then(second EntryEdit) EntryEdit {
+	if first == nil {
+		return second
+	}
+	if second == nil {
+		return first
+	}
+	return func(e *podnet.Entry) {
+		first(e)
+		second(e)
+	}
+}
+
 // Outcome is what was derived for a group: the rows that it should have, and the problems found.
 type Outcome struct {
 	Rows nbdb.Rows
@@ -52,10 +70,10 @@ type Outcome struct {
 	Problems []problem.Problem
 	// Former is the address that the pod's node must be told before the port is created; nil for none.
 	Former *FormerAddress
-	// Migration is to be made in the pod's annotation once the port's row is written; nil for no edit.
-	Migration EntryEdit
-	// addrs are the addresses of a port by which policies know it.
-	addrs []netip.Addr
+	// Edit is to be made in the pod's annotation once the port's row is written; nil for none.
+	Edit EntryEdit
+	// addrs are a port's own addresses, and virtual its virtual IPs. Policies know it by both.
+	addrs, virtual []netip.Addr
 }
 
 // desired returns the rows that a group should have. It depends on the State alone.

@@ -11,6 +11,7 @@
 // it needs, and it runs again when any of that changes. Each part of a State knows only the parts that it reads:
 //
 //	networks         nad.go            which NADs are served
+//	staticRanges     staticranges.go   which addresses only a grant gives
 //	rights           rights.go         who may have an address
 //	memberships      members.go        what is in port groups and address sets
 //	policyObjects    policyobjects.go  where policies and QoS apply
@@ -51,6 +52,9 @@
 // On a network without IPv6, port security has no IPv6 address. This also stops neighbour discovery and router
 // advertisements, which OVN lets past every ACL. With IPv6 it has the port's own addresses, and the link-local one that
 // follows from its MAC address.
+//
+// Virtual IPs are in the port security of every pod that shares them, but in no port's addresses. So OVN doesn't answer
+// ARP for them, and the pod that does gets the traffic, in any zone. static.go has how they are granted.
 //
 // # Policies and QoS
 //

@@ -25,6 +25,9 @@ func (st *State) guardRows(n *nad) nbdb.Rows {
 	var rows nbdb.Rows
 	if st.hasGuests(n.conf.Name) {
 		rows = guard.GuestGuard(on, physical)
+		if ranges := st.ranges.ipv4Prefixes(n.conf.Name); len(ranges) > 0 {
+			rows.ACLs = append(rows.ACLs, guard.StaticRangeGuard(on, ranges))
+		}
 	}
 	if group := guard.AnsweredPorts(); st.members.has(group.Name) {
 		rows.PortGroups = append(rows.PortGroups, group)
@@ -73,8 +76,8 @@ func (st *State) guestMemberships(k rowgroup.Key, network string) []membership {
 func (h held) guarded() bool { return h.needsGuard && h.open && !h.disabled }
 
 // pinnedMemberships returns the memberships in PinnedAddresses, which open ports may not use. It has the addresses of
-// the ports of all zones that aren't open, and those of gateways and DHCP servers. known is false if too little is known
-// about the port. If its row therefore stays as it is, the memberships follow from that row.
+// the ports of all zones that aren't open, virtual IPs, and those of gateways and DHCP servers. known is false if too little
+// is known about the port. If its row therefore stays as it is, the memberships follow from that row.
 func (st *State) pinnedMemberships(k rowgroup.Key, p *pod, e entry, network string, known bool) []membership {
 	if !st.hasGuests(network) {
 		return nil
@@ -84,10 +87,14 @@ func (st *State) pinnedMemberships(k rowgroup.Key, p *pod, e entry, network stri
 		if !p.open(e) {
 			taken, _, _ = st.rights.addresses(k, e, network)
 		}
+		taken = append(taken, e.static.VirtualIPs()...)
 		taken = append(taken, e.gateways...)
 		taken = append(taken, e.Server)
-	} else if h := st.rows.Get(k); st.desiredPort(k).Keep && !h.open {
-		taken = h.leased()
+	} else if h := st.rows.Get(k); st.desiredPort(k).Keep {
+		taken = ipv4In(h.virtual)
+		if !h.open {
+			taken = append(taken, h.leased()...)
+		}
 	}
 	var out []membership
 	pinned := st.networks.compiler(network).PinnedAddresses().Name

@@ -114,6 +114,7 @@ func prepared(rows nbdb.Rows, mac string) nbdb.Rows {
 	for i := range rows.Ports {
 		p := &rows.Ports[i]
 		p.Addresses, p.PortSecurity, p.Enabled, p.DHCPv4Options = nil, []string{mac}, new(bool), ""
+		delete(p.ExternalIDs, virtualKey)
 	}
 	return rows
 }

@@ -56,6 +56,7 @@ type entry struct {
 	// yieldedTo is the UID of the pod in favor of whose port this one was disabled; "" for none.
 	yieldedTo string
 	nic       podnet.NIC
+	static    *podnet.Static
 	// err is why the entry can't be used; the other fields, except key, are unset then.
 	err error
 }
@@ -106,7 +107,7 @@ func parseEntry(annotation podnet.AnnotationKey, networks podnet.Networks, nadKe
 	if err != nil {
 		return entry{err: err}
 	}
-	out := entry{mac: e.MAC.String(), gateways: e.Gateways, DHCPStatus: e.DHCP, nic: e.NIC}
+	out := entry{mac: e.MAC.String(), gateways: e.Gateways, DHCPStatus: e.DHCP, nic: e.NIC, static: e.Static}
 	for _, prefix := range e.Addrs {
 		if !out.hasAddr(prefix.Addr()) {
 			out.addrs = append(out.addrs, prefix)
@@ -139,6 +140,11 @@ func (e entry) leased() netip.Prefix {
 
 func (e entry) hasAddr(a netip.Addr) bool {
 	return slices.ContainsFunc(e.addrs, func(p netip.Prefix) bool { return p.Addr() == a })
+}
+
+// uses reports whether an address is one of the entry's own, or a virtual IP that it was granted.
+func (e entry) uses(a netip.Addr) bool {
+	return e.hasAddr(a) || slices.Contains(e.static.VirtualIPs(), a)
 }
 
 // open reports whether the port's address is unconfirmed. A plain pod has an address on

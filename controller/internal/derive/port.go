@@ -6,6 +6,7 @@ package derive
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
@@ -101,19 +102,24 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 			k.NADKey(), FloodLimit, FloodPause)))
 	}
 	problems = append(problems, st.unservedFields(k, p, n)...)
-	rows := st.portRows(k, p, e, addrs, r.network)
+	virtual, contested := st.rights.virtualIPs(k, e, r.network)
 	migration := st.migration(k, p, e)
-	if migration.disabled {
-		rows = prepared(rows, e.mac)
-		if !migration.arrived {
-			addrs = nil
-		}
+	out := Outcome{
+		Rows:     st.portRows(k, p, e, addrs, virtual, r.network),
+		Problems: slices.Concat(problems, contested, st.rights.rangeProblems(k, p, e, r.network)),
+		Edit:     migration.note.then(st.rights.answerRequest(k, p, e, r.network)),
 	}
-	return Outcome{Rows: rows, Problems: problems, Migration: migration.note, addrs: addrs}
+	if migration.disabled {
+		out.Rows = prepared(out.Rows, e.mac)
+	}
+	if !migration.disabled || migration.arrived {
+		out.addrs, out.virtual = addrs, virtual
+	}
+	return out
 }
 
-// portRows returns the port of an attachment, and the ACLs for what a plain pod may send while it is open.
-func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs []netip.Addr, network string) nbdb.Rows {
+// portRows returns the port of an attachment, and the ACLs for what it may send while it is open.
+func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs, virtual []netip.Addr, network string) nbdb.Rows {
 	name, security := k.PortName(), securityOf(p, e, addrs)
 	ipv6 := ""
 	if st.networks.hasIPv6(e, network) {
@@ -123,7 +129,7 @@ func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs []netip.Addr, n
 		Name:         name,
 		Switch:       podnet.SwitchName(network),
 		Addresses:    []string{strings.TrimSpace(e.mac + " " + joined(addrs))},
-		PortSecurity: []string{e.mac + " " + security + ipv6},
+		PortSecurity: []string{strings.TrimSpace(e.mac + " " + security + ipv6 + " " + joined(virtual))},
 		Options: map[string]string{
 			"iface-id-ver":      p.uid,
 			"requested-chassis": st.objects.chassis(p.node),
@@ -141,6 +147,9 @@ func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs []netip.Addr, n
 	if e.ClientID != "" {
 		rows.Ports[0].ExternalIDs[clientIDKey] = e.ClientID
 	}
+	if len(virtual) > 0 {
+		rows.Ports[0].ExternalIDs[virtualKey] = joined(virtual)
+	}
 	if p.vm != "" {
 		// Guests announce themselves. OVN would go on announcing an address for a while after the guest has
 		// lost it. (OVN 23.03 doesn't know the option, and announces an address only once.)
@@ -153,6 +162,9 @@ func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs []netip.Addr, n
 	}
 	if security == anyAddress && p.vm == "" { // the CNI dhcp plugin gets its lease
 		rows.ACLs = st.networks.compiler(network).AskingPort(podnet.SwitchName(network), name)
+	}
+	if shared := ipv4In(joined(virtual)); len(shared) > 0 && p.asks(e) { // also while it is pinned, since a new ACL is dear
+		rows.ACLs = []nbdb.ACL{st.networks.compiler(network).SharingGuest(podnet.SwitchName(network), name, shared)}
 	}
 	return rows
 }

@@ -24,7 +24,8 @@ import (
 // rights say who may have an address on a network.
 type rights struct {
 	*networks
-	ports *portIndexes
+	ports  *portIndexes
+	ranges *staticRanges
 }
 
 // macHolder returns the port that keeps k from getting a MAC address on a network. It looks first
@@ -79,9 +80,21 @@ func (r *rights) addresses(k rowgroup.Key, e entry, network string) (addrs []net
 				"DHCP client identifier %q is in use on network %q by pod %s (attachment %s): the server gives both the same lease", id, network, holder.PodName(), holder.NADKey()))},
 			true
 	}
+	p := r.objects.pods.Get(k.PodName())
+	var wanted []netip.Addr
+	for _, prefix := range e.addrs {
+		if a := prefix.Addr(); !r.squats(p, e, a) && !slices.Contains(e.static.VirtualIPs(), a) {
+			wanted = append(wanted, a)
+		}
+	}
+	addrs, problems = r.usable(k, e, network, wanted)
+	return addrs, problems, false
+}
+
+// usable returns those of an entry's addresses to which its port has the best right, and the problems with others.
+func (r *rights) usable(k rowgroup.Key, e entry, network string, wanted []netip.Addr) (addrs []netip.Addr, problems []problem.Problem) {
 	ipv6 := r.networks.hasIPv6(e, network)
-	for _, p := range e.addrs {
-		a := p.Addr()
+	for _, a := range wanted {
 		if a.Is6() && !ipv6 {
 			continue
 		}
@@ -89,21 +102,39 @@ func (r *rights) addresses(k rowgroup.Key, e entry, network string) (addrs []net
 			addrs = append(addrs, a)
 			continue
 		}
-		claims := func(k rowgroup.Key) claim { return r.claimOfIP(k, a) }
 		note := func(reason, format string, other rowgroup.Key) {
 			problems = append(problems, problem.New(object.Pod(k.PodName()), reason,
 				fmt.Sprintf("address %s on network %q "+format, a, network, other.PodName(), other.NADKey())))
 		}
-		if holder, ok := r.holder(k, network, r.ports.byIP.Get(a.String()), claims); ok {
+		if holder, ok := r.addressHolder(k, e, network, a); ok {
 			note(problem.ReasonAddressInUse, "is in use by pod %s (attachment %s): OVN doesn't let this pod use it", holder)
 			continue
 		}
 		addrs = append(addrs, a)
-		if rival, ok := r.first(k, network, r.ports.byIP.Get(a.String()), func(other rowgroup.Key) bool { return claims(other).wants }); ok {
+		if rival, ok := r.first(k, network, r.rivals(e, a), func(other rowgroup.Key) bool { return r.claimOfIP(other, a).wants }); ok {
 			note(problem.ReasonAddressContested, "is also claimed by pod %s (attachment %s): this pod keeps it", rival)
 		}
 	}
-	return addrs, problems, false
+	return addrs, problems
+}
+
+// addressHolder returns the port with a better right to an IP address than k, which wants it.
+func (r *rights) addressHolder(k rowgroup.Key, e entry, network string, a netip.Addr) (rowgroup.Key, bool) {
+	return r.holder(k, network, r.rivals(e, a), func(k rowgroup.Key) claim { return r.claimOfIP(k, a) })
+}
+
+// rivals returns the ports that have or want an IP address, except those that share it with an entry.
+func (r *rights) rivals(e entry, a netip.Addr) iter.Seq[rowgroup.Key] {
+	return func(yield func(rowgroup.Key) bool) {
+		for other := range r.ports.byIP.Get(a.String()) {
+			if _, theirs, ok := r.objects.entryOf(other); ok && e.shares(theirs, a) {
+				continue
+			}
+			if !yield(other) {
+				return
+			}
+		}
+	}
 }
 
 // claim is a port's claim to an address.
@@ -185,20 +216,26 @@ func (r *rights) claimOfClient(k rowgroup.Key, id string) claim {
 
 func (r *rights) claimOfIP(k rowgroup.Key, a netip.Addr) claim {
 	p, e, ok := r.objects.entryOf(k)
-	if ok && e.hasAddr(a) {
-		// While the node lives, the state of the lease says nothing about IPv6 addresses.
-		unconfirmed := a.Is4() && (p.open(e) || e.State == podnet.StateLost || r.usesOthersClientID(k, p, e))
+	if ok && r.wants(p, e, a) {
+		// While the node lives, the state of the lease says nothing about IPv6 addresses and grants.
+		leased := a.Is4() && !slices.Contains(e.granted(), a)
+		unconfirmed := leased && (p.open(e) || e.State == podnet.StateLost || r.usesOthersClientID(k, p, e))
 		return claim{wants: true, has: r.hasIP(p, e, a), weak: unconfirmed || r.lapsed(p, e) || r.objects.givenUp(k)}
 	}
 	// The pod doesn't want the address, but its row may still have it.
 	return claim{has: r.rows.Get(k).hasAddr(a), weak: true}
 }
 
+// wants reports whether an entry has an IP address, or a grant for it.
+func (r *rights) wants(p *pod, e entry, a netip.Addr) bool {
+	return e.hasAddr(a) && !r.squats(p, e, a) || slices.Contains(e.granted(), a)
+}
+
 // hasIP reports whether the port of an active pod has an address that it wants. If a virtual machine has an
 // address in one of its pods, it has it in all. So nobody else gets the address during a migration.
 func (r *rights) hasIP(p *pod, e entry, a netip.Addr) bool {
 	has := func(p *pod, e entry) bool {
-		return e.hasAddr(a) && (r.rows.Get(e.key).hasAddr(a) || r.objects.placeOf(p) != here)
+		return e.uses(a) && (r.rows.Get(e.key).hasAddr(a) || r.objects.placeOf(p) != here)
 	}
 	return has(p, e) || r.anyCounterpart(p, e, has)
 }

@@ -22,8 +22,8 @@ import (
 type held struct {
 	present bool
 	network string
-	// mac is a port's MAC address. addrs are its IP addresses, separated by spaces.
-	mac, addrs string
+	// mac is a port's MAC address. addrs are its own IP addresses and virtual its virtual IPs, separated by spaces.
+	mac, addrs, virtual string
 	// client is a port's DHCP client identifier; "" for the default.
 	client string
 	// open means that port_security allows the port all IPv4 addresses, disabled that
@@ -72,14 +72,20 @@ func (h held) settings() settings {
 	return h.networkSettings.Value()
 }
 
-func (h held) hasAddr(a netip.Addr) bool {
-	return slices.Contains(strings.Fields(h.addrs), a.String())
+// allAddrs returns a port's own addresses and its virtual IPs.
+func (h held) allAddrs() []string {
+	return append(strings.Fields(h.addrs), strings.Fields(h.virtual)...)
 }
 
-// leased returns the IPv4 addresses.
-func (h held) leased() []netip.Addr {
+func (h held) hasAddr(a netip.Addr) bool { return slices.Contains(h.allAddrs(), a.String()) }
+
+// leased returns a port's own IPv4 addresses.
+func (h held) leased() []netip.Addr { return ipv4In(h.addrs) }
+
+// ipv4In returns the IPv4 addresses in a list with spaces.
+func ipv4In(list string) []netip.Addr {
 	var out []netip.Addr
-	for text := range strings.FieldsSeq(h.addrs) {
+	for text := range strings.FieldsSeq(list) {
 		if a, err := netip.ParseAddr(text); err == nil && a.Is4() {
 			out = append(out, a)
 		}
@@ -178,7 +184,7 @@ func (st *State) countHeld(k rowgroup.Key, h held, n int) {
 	if h.options != "" {
 		rows.byOptions.Add(h.options, k, n)
 	}
-	for a := range strings.FieldsSeq(h.addrs) {
+	for _, a := range h.allAddrs() {
 		all.byIP.Add(a, k, n)
 	}
 }
@@ -199,6 +205,7 @@ func (st *State) heldIn(k rowgroup.Key, owned nbdb.Rows) held {
 	for _, p := range owned.Ports {
 		h.network, h.client, h.bound = NetworkIn(p.ExternalIDs), p.ExternalIDs[clientIDKey], p.Up
 		h.plugin = p.ExternalIDs[PluginKey]
+		h.virtual = p.ExternalIDs[virtualKey]
 		h.options = p.DHCPv4Options
 		h.disabled = p.Enabled != nil && !*p.Enabled
 		guest = p.Options[optionNoAnnouncement] == "true"

@@ -4,6 +4,7 @@
 package derive
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -15,7 +16,8 @@ import (
 type presence struct {
 	network string // "" if they don't see the port
 	port    string // the row's name; "" for a port in another zone
-	addrs   []string
+	// addrs are the port's own addresses, and virtual its virtual IPs.
+	addrs, virtual []string
 	// unaddressed means that the pod may use addresses that are not known.
 	unaddressed bool
 	// attaching means that the port is a plain pod's that has yet to get its first address.
@@ -44,30 +46,32 @@ func (st *State) presence(k rowgroup.Key) presence {
 	switch d := st.desiredPort(k); {
 	case len(d.Rows.Ports) > 0:
 		row := d.Rows.Ports[0]
-		out = presence{network: row.ExternalIDs[st.networks.idPrefix+"network"], port: row.Name, addrs: podnet.Texts(d.addrs)}
+		out = presence{network: row.ExternalIDs[st.networks.idPrefix+"network"], port: row.Name, addrs: podnet.Texts(d.addrs), virtual: podnet.Texts(d.virtual)}
 		e, _ := p.entry(k)
 		out.attaching = p.vm == "" && p.attaches(e)
 	case d.Keep && held.present:
-		out.addrs = strings.Fields(held.addrs)
+		out.addrs, out.virtual = strings.Fields(held.addrs), strings.Fields(held.virtual)
 		out.unaddressed = held.unaddressed
 	case st.objects.placeOf(p) != here:
 		if r := st.networks.nads.Get(k.NAD()); r.conf != nil && (!held.present || held.network == r.network) {
-			out.network, out.addrs = r.network, st.addressesElsewhere(k, r.network)
+			out.network = r.network
+			out.addrs, out.virtual = st.addressesElsewhere(k, r.network)
 		}
 	}
 	return out
 }
 
-func (st *State) addressesElsewhere(k rowgroup.Key, network string) []string {
+func (st *State) addressesElsewhere(k rowgroup.Key, network string) (own, virtual []string) {
 	p, e, ok := st.objects.entryOf(k)
 	if !ok {
-		return nil
+		return nil, nil
 	}
 	if s := st.migration(k, p, e); s.disabled && !s.arrived {
-		return nil
+		return nil, nil
 	}
 	addrs, _, _ := st.rights.addresses(k, e, network)
-	return podnet.Texts(addrs)
+	shared, _ := st.rights.virtualIPs(k, e, network)
+	return podnet.Texts(addrs), podnet.Texts(shared)
 }
 
 // policyMemberships returns the memberships of a port by the policies and QoS on its network.
@@ -106,7 +110,8 @@ func (ps *policyObjects) selection(k rowgroup.Key, port presence, labels map[str
 			}
 		}
 	}
-	if len(port.addrs) == 0 && !port.unaddressed {
+	addrs := slices.Concat(port.addrs, port.virtual)
+	if len(addrs) == 0 && !port.unaddressed {
 		return out
 	}
 	for _, namespace := range []string{k.Namespace(), ""} {
@@ -117,7 +122,7 @@ func (ps *policyObjects) selection(k rowgroup.Key, port presence, labels map[str
 			if port.unaddressed {
 				out = append(out, membership{rowgroup.AddressSet(port.network, name), missingFrom(name), k.PodName()})
 			}
-			for _, a := range port.addrs {
+			for _, a := range addrs {
 				if s.Holds(a) {
 					out = append(out, membership{rowgroup.AddressSet(port.network, name), name, a})
 				}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -27,6 +28,8 @@ type Options struct {
 	FormerAddresses bool
 	// ACLLoggingRateLimit is as in controller.Config.
 	ACLLoggingRateLimit int
+	// StaticRanges are those of the installation's settings, by network.
+	StaticRanges map[string]staticrange.Ranges
 }
 
 // Each derivation has the key of its group.
@@ -50,6 +53,7 @@ type State struct {
 	rows          *existingRows
 	ports         *portIndexes
 	networks      *networks
+	ranges        *staticRanges
 	rights        *rights
 	members       *memberships
 	policyObjects *policyObjects
@@ -80,7 +84,8 @@ func New(o Options) *State {
 		st.networks.idPrefix = "k8s.ovn.org/"
 		st.networks.controller = ""
 	}
-	st.rights = &rights{st.networks, st.ports}
+	st.ranges = newStaticRanges(d, o.StaticRanges)
+	st.rights = &rights{st.networks, st.ports, st.ranges}
 	st.policyObjects = newPolicyObjects(st)
 	st.logging = newPolicyLogging(d, o.ACLLoggingRateLimit)
 	st.learner = newLearner(st, o)
@@ -168,6 +173,9 @@ func (st *State) count(name string, p *pod, n int) {
 		}
 		for _, a := range e.addrs {
 			x.byIP.Add(a.Addr().String(), e.key, n)
+		}
+		for _, a := range e.granted() {
+			x.byIP.Add(a.String(), e.key, n)
 		}
 	}
 }

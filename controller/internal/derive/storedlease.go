@@ -113,6 +113,9 @@ func (st *State) reportedLease(k rowgroup.Key, conf *podnet.NetConf) (lease *pod
 // leaseOutlastsPod reports whether a guest's address is from a lease that the DEL won't release. chooses says
 // that guests may choose their address, which then has no expiry, like a lease without end.
 func (e entry) leaseOutlastsPod(chooses bool) bool {
+	if e.static.IPv4().IsValid() {
+		return false // each start needs a grant
+	}
 	if e.Answer != nil {
 		return e.Release == podnet.ReleaseNever
 	}

@@ -8,6 +8,9 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 )
 
 // ChangeWindow is the time within which a port may change its address by ARP at most maxChanges times.
@@ -28,6 +31,8 @@ type addressCheck struct {
 	server   netip.Addr
 	// holder is the pod of another port that has the address; "" for none.
 	holder string
+	// static has the addresses that only a grant gives.
+	static staticrange.Ranges
 	// changes are the times at which the port has changed its address.
 	changes []time.Time
 }
@@ -55,6 +60,8 @@ func (s addressCheck) check(now time.Time, ip netip.Addr) (accept bool, reason s
 		return refuse("it is the DHCP server's")
 	case s.holder != "":
 		return refuse("pod %s has it", s.holder)
+	case s.static.Contains(ip):
+		return refuse("it is in a static range: ask for it with the annotation %s or %s", selection.StaticAnnotation, selection.VirtualAnnotation)
 	case slices.Contains(s.gateways, ip):
 		return refuse("it is the gateway's")
 	case changes >= maxChanges:

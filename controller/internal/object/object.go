@@ -15,9 +15,11 @@ const (
 	KindNamespace = "Namespace"
 	KindPolicy    = "MultiNetworkPolicy"
 	KindQoS       = "NetworkQoS"
+
+	KindClusterNetwork = "ClusterUserDefinedNetwork"
 )
 
-// Ref identifies an object of the source. Nodes and namespaces have no Namespace.
+// Ref identifies an object of the source. Nodes, namespaces and cluster networks have no Namespace.
 type Ref struct{ Kind, Namespace, Name string }
 
 // Pod returns the pod with this "namespace/name".

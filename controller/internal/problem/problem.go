@@ -34,6 +34,7 @@ const (
 	ReasonAddressInUse        = "AddressInUse"
 	ReasonAddressContested    = "AddressContested"
 	ReasonAddressRefused      = "AddressRefused"
+	ReasonStaticRange         = "StaticRangeMismatch"
 	ReasonFlood               = "TooManyAddresses"
 	ReasonNotBound            = "PortNotBound"
 	ReasonTunnelKeysExhausted = "TunnelKeysExhausted"

@@ -44,6 +44,9 @@ spec:
         {{- with .Values.controller.aclLoggingRateLimit }}
         - --acl-logging-rate-limit={{ int . }}
         {{- end }}
+        {{- with .Values.staticRanges }}
+        - {{ printf "--static-ranges=%s" (toJson .) | quote }}
+        {{- end }}
         {{- with .Values.controller.args }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -1,0 +1,164 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// An ADD asks for static addresses and virtual IPs in its entry, and waits until the controller of its zone has written
+// the answer there. From then on the entry is all that counts: a grant is a claim like a lease (rights.go), which all
+// zones see, and which outlasts a change of the ranges. So a mistake in the ranges cuts no running pod off.
+
+// maxGroup is how many pods can share a virtual IP. A change of one has all of them derived again.
+const maxGroup = 32
+
+// answerRequest returns the edit that answers an entry's request; nil if there is nothing to answer.
+func (r *rights) answerRequest(k rowgroup.Key, p *pod, e entry, network string) EntryEdit {
+	if e.static == nil || e.static.Refusal != "" {
+		return nil
+	}
+	if e.static.Granted() {
+		if err := r.checkRace(k, e, network); err != nil {
+			return answering(e.static, nil, err)
+		}
+		return nil
+	}
+	grant, err := r.grantFor(k, p, e, network)
+	if err == nil {
+		err = r.checkFree(k, e, network)
+	}
+	return answering(e.static, grant, err)
+}
+
+func answering(request *podnet.Static, grant *podnet.Grant, refusal error) EntryEdit {
+	answer := request.Request()
+	if refusal != nil {
+		answer.Refusal = refusal.Error()
+	} else {
+		answer.Grant = grant
+	}
+	return func(e *podnet.Entry) {
+		if e.Static.SameRequest(request) { // else a newer sandbox asks
+			e.Static = answer
+		}
+	}
+}
+
+// grantFor returns what the ranges allow a request. A guest that migrates within its namespace keeps what it has.
+func (r *rights) grantFor(k rowgroup.Key, p *pod, e entry, network string) (*podnet.Grant, error) {
+	var kept *podnet.Grant
+	if p.launcher.Awaited() {
+		r.anyCounterpart(p, e, func(source *pod, theirs entry) bool {
+			if source.namespace == p.namespace && theirs.static.SameRequest(e.static) {
+				kept = theirs.static.Grant
+			}
+			return kept != nil
+		})
+	}
+	if kept != nil {
+		return kept, nil
+	}
+	return r.ranges.grant(network, k.Namespace(), e.static)
+}
+
+// checkFree returns an error if another pod has an address that an entry asks for.
+func (r *rights) checkFree(k rowgroup.Key, e entry, network string) error {
+	for _, a := range e.static.All() {
+		group := 0
+		holder, taken := r.first(k, network, r.ports.byIP.Get(a.String()), func(other rowgroup.Key) bool {
+			p, theirs, ok := r.objects.entryOf(other)
+			if !ok || !r.wants(p, theirs, a) || r.lapsed(p, theirs) || r.objects.givenUp(other) {
+				return false
+			}
+			if e.shares(theirs, a) {
+				group++
+				return false
+			}
+			return true
+		})
+		if taken {
+			return inUse(a, holder)
+		}
+		if group >= maxGroup {
+			return fmt.Errorf("%d pods share the virtual IP %s already, which is the limit", group, a)
+		}
+	}
+	return nil
+}
+
+// checkRace returns an error if an own address was granted twice, since two pods asked at the same moment, and the other
+// pod has the better right. The ADD looks at its answer again before it uses the address.
+func (r *rights) checkRace(k rowgroup.Key, e entry, network string) error {
+	for _, a := range e.static.Addrs {
+		if e.hasAddr(a) {
+			continue
+		}
+		if holder, ok := r.addressHolder(k, e, network, a); ok {
+			return inUse(a, holder)
+		}
+	}
+	return nil
+}
+
+func inUse(a netip.Addr, holder rowgroup.Key) error {
+	return fmt.Errorf("%s is in use by pod %s (attachment %s)", a, holder.PodName(), holder.NADKey())
+}
+
+// granted returns the static addresses and virtual IPs that an entry was granted.
+func (e entry) granted() []netip.Addr {
+	if !e.static.Granted() {
+		return nil
+	}
+	return e.static.All()
+}
+
+// shares reports whether two entries are of the same group for a virtual IP.
+func (e entry) shares(other entry, a netip.Addr) bool {
+	isVirtual := func(s *podnet.Static) bool { return s != nil && slices.Contains(s.Virtual, a) }
+	return isVirtual(e.static) && isVirtual(other.static) && e.key.Namespace() == other.key.Namespace()
+}
+
+// squats reports whether an address of an entry is one that a guest has taken from a static range without a grant. The
+// node accepts any IPv6 address of a guest that nobody defends. The learner checks IPv4 addresses before they get there.
+func (r *rights) squats(p *pod, e entry, a netip.Addr) bool {
+	return p.vm != "" && a.Is6() && !slices.Contains(e.granted(), a) && r.ranges.of(r.networks.of(e.key)).Contains(a)
+}
+
+// virtualIPs returns the virtual IPs that the port of an attachment gets, and the problems with others.
+func (r *rights) virtualIPs(k rowgroup.Key, e entry, network string) (addrs []netip.Addr, problems []problem.Problem) {
+	return r.usable(k, e, network, e.static.VirtualIPs())
+}
+
+// rangeProblems returns what is wrong between an entry's addresses and the network's ranges.
+func (r *rights) rangeProblems(k rowgroup.Key, p *pod, e entry, network string) []problem.Problem {
+	var problems []problem.Problem
+	note := func(reason, format string, args ...any) {
+		problems = append(problems, problem.New(object.Pod(k.PodName()), reason, fmt.Sprintf("network %q: ", network)+fmt.Sprintf(format, args...)))
+	}
+	ranges := r.ranges.of(network)
+	for _, prefix := range e.addrs {
+		switch a := prefix.Addr(); {
+		case !ranges.Contains(a), slices.Contains(e.static.All(), a):
+		case r.squats(p, e, a):
+			note(problem.ReasonAddressRefused, "the guest uses %s, which is in a static range and was not granted to it: OVN doesn't let it use the address", a)
+		default:
+			note(problem.ReasonStaticRange, "the pod has %s without a grant, and keeps it; a static range must not overlap the DHCP server's pool", a)
+		}
+	}
+	if !e.static.Granted() {
+		return problems
+	}
+	if _, err := r.ranges.grant(network, k.Namespace(), e.static); err != nil {
+		note(problem.ReasonStaticRange, "the pod keeps its addresses, but its next start will fail: %v", err)
+	}
+	return problems
+}
