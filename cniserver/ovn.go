@@ -75,6 +75,9 @@ func (o *ovn) awaitAddress(ctx context.Context, a *state.Add, netns *podif.Netns
 	}
 	problems, problemsErr := o.pods.Problems(ctx, a)
 	if problem, ok := addressConflict(problems, a.Lease.Addr.Addr()); ok {
+		if a.IsStatic() {
+			return fmt.Errorf("another pod has the static address: %q", problem)
+		}
 		return fmt.Errorf("DHCP server %s has leased an address that another pod has: %q", a.Lease.Server, problem)
 	}
 	o.log.Warn("can't confirm that OVN lets the pod use its address; continuing", "pod", a.Namespace+"/"+a.Pod, "address", a.Lease.Addr, "problems", problems, "err", errors.Join(err, problemsErr))

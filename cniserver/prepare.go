@@ -51,7 +51,7 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 	}
 	request, limits, err := requestOf(pod, conf.NADName, c)
 	if err != nil {
-		return nil, nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))
+		return nil, nil, invalidRequest(pod, err)
 	}
 	request.NADKey = p.attachments.FreeNADKey(c.containerID, c.ifname, request.NADKey)
 	g, err := p.pods.FindGuest(ctx, pod, c.ifname, request, conf)
@@ -73,7 +73,11 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 	if err != nil {
 		return nil, nil, err
 	}
-	g.Answered = g.VM != "" && conf.DHCP.Answer == podnet.AnswerOVN
+	static, err := staticRequest(pod, request.NADKey, g)
+	if err != nil {
+		return nil, nil, invalidRequest(pod, err)
+	}
+	g.Answered = g.VM != "" && (conf.DHCP.Answer == podnet.AnswerOVN || static.IPv4().IsValid())
 	if g.SourcePod != "" {
 		g.Answered = g.Entry.DHCP.Answer != nil // a migration doesn't change that
 	}
@@ -96,6 +100,10 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 	a.SandboxKey = vswitch.SandboxKeyFor(pod, limits)
 	if conf.DHCP.HasIPv6() && (address == state.SourcePodLease && podif.KernelHasIPv6() || a.VM != "" && a.WatchesPort()) {
 		a.IPv6, a.Router = &state.IPv6{Mode: conf.DHCP.IPv6, Addrs: g.Entry.IPv6()}, conf.AllowDHCPServer
+	}
+	a.Static = static
+	if err := checkStatic(a); err != nil {
+		return nil, nil, invalidRequest(pod, err)
 	}
 	if vf != nil {
 		a.Device = podif.NewDevice(vf)
@@ -134,6 +142,11 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 		p.reportUnchecked(ctx, a, unchecked)
 	}
 	return a, netns, nil
+}
+
+// invalidRequest returns the error of an ADD for a mistake in its pod's annotations.
+func invalidRequest(pod *corev1.Pod, err error) error {
+	return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))
 }
 
 const reasonManyPorts = "ManyPortsOnNode"

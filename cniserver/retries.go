@@ -139,10 +139,10 @@ func (r *retries) delPostponed(ctx context.Context, on wire.Attachment) error {
 }
 
 // isDue reports whether an attachment is to be undone: its ADD was cut off,
-// an undo has failed, or the network namespace of its virtual machine went
-// without a DEL. For other pods the keeper notices that: see interfaceGone.
+// an undo has failed, or the network namespace of a virtual machine or of a static
+// address went without a DEL. For other pods the keeper notices that: see interfaceGone.
 func (r *retries) isDue(a state.Attachment) bool {
-	if a.State != state.Live || a.VM == "" {
+	if a.State != state.Live || a.VM == "" && !a.IsStatic() {
 		return a.State != state.Live
 	}
 	if !podif.IsNetnsGone(ns.IsNSorErr(a.Netns)) {
@@ -161,7 +161,7 @@ func (r *retries) retryUndo(ctx context.Context, a state.Attachment) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), delTimeout)
 	defer cancel()
 	if a.State == state.Live {
-		r.log.Warn("a virtual machine's network namespace is gone without a DEL; detaching the pod", "pod", a.Namespace+"/"+a.Pod, "netns", a.Netns, "ifname", a.IfName)
+		r.log.Warn("a pod's network namespace is gone without a DEL; detaching the pod", "pod", a.Namespace+"/"+a.Pod, "netns", a.Netns, "ifname", a.IfName)
 	}
 	if a.ReleasePending {
 		// The keepers retry the RELEASE by themselves. When they are done, the record can go.

@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/static"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 )
@@ -34,6 +35,7 @@ type attacher struct {
 	vswitch     *vswitch.Switch
 	ovn         *ovn
 	leases      *leases.Manager
+	static      *static.Steps
 	macChecker  *leases.MACChecker
 	guests      *guest.Tracker
 	ipv6        *ipv6.Tracker
@@ -62,10 +64,12 @@ func (s *attacher) steps(netns *podif.Netns) []step {
 		// ADD fails before it acquires a lease.
 		{"open record", s.openRecord, s.leases.ReleaseUnlessPending},
 		{"announce MAC", s.pods.PublishMAC, s.pods.RemoveEntry},
+		{"await grant", s.static.AwaitGrant, nil},
 		{"plug", inPod(s.interfaces.Plug), s.interfaces.Unplug},
 		{"guard against router advertisements", inPod(s.guard.Install), s.guard.Remove},
 		{"join OVS", s.vswitch.AddPort, s.vswitch.RemovePort},
 		{"await OVN", s.ovn.awaitPort, nil},
+		{"claim static addresses", s.static.Claim, nil},
 		{"acquire lease", s.leases.Acquire, s.leases.Release},
 		{"check MAC", s.macChecker.Check, nil}, // now that the lease names the network's stations
 		{"watch guest", s.guests.Track, s.guests.Forget},
@@ -84,8 +88,7 @@ func (s *attacher) openRecord(ctx context.Context, a *state.Add) error {
 	if err != nil || older == nil {
 		return err
 	}
-	a.Lease, _ = s.leases.Get(*older)
-	return s.leases.Move(ctx, older.Key(), a.Key())
+	return s.leases.TakeOver(ctx, a, *older)
 }
 
 // configure puts the lease to use on the pod's interface, unless it is a guest's, and writes the

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/static"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
@@ -53,6 +54,7 @@ func (s *Server) open() (err error) {
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Guard: s.guard,
 		Switch: s.vswitch, Handoffs: s.handoffs, ExternalDHCP: cfg.ExternalDHCP, Probe: cfg.Probe, Log: cfg.Log,
 	})
+	s.static = &static.Steps{Attachments: s.attachments, Pods: pods, Switch: s.vswitch, Timeout: cfg.InstallTimeout}
 	s.macChecker = leases.NewMACChecker(pods, s.vswitch, s.leases, cfg.NodeName)
 	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.guard, cfg.Log)
 	s.guests = guest.NewTracker(guest.Config{

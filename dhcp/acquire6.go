@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"time"
 
@@ -101,23 +102,31 @@ func release6(ctx context.Context, c conn, lease Lease, asker []byte) error {
 	return fmt.Errorf("%w: no server answers", ErrUnconfirmed)
 }
 
-// probe6 asks whether another station uses the leased address. If so, it declines the lease.
-func (x *exchange) probe6(ctx context.Context, lease Lease) error {
-	addr := lease.Addr.Addr()
-	if err := sendOnce(ctx, x.conn, ether.SolicitationFrame(x.cfg.HardwareAddr, ether.LinkLocal(x.cfg.HardwareAddr), addr)); linkGone(err) {
-		return fmt.Errorf("probing %s: %w", addr, err)
+// findUser6 asks by neighbor discovery who has an address.
+func findUser6(ctx context.Context, c conn, asker net.HardwareAddr, addr netip.Addr) (user net.HardwareAddr, err error) {
+	if err := sendOnce(ctx, c, ether.SolicitationFrame(asker, ether.LinkLocal(asker), addr)); linkGone(err) {
+		return nil, fmt.Errorf("probing %s: %w", addr, err)
 	}
-	var user []byte
-	err := await(ctx, x.conn, duplicateWait, func(frame []byte) bool {
+	err = await(ctx, c, duplicateWait, func(frame []byte) bool {
 		kind, target, from, fromHW, ok := ether.ParseNeighbor(frame)
 		user = fromHW
-		return ok && target == addr && !bytes.Equal(fromHW, x.cfg.HardwareAddr) &&
+		return ok && target == addr && !bytes.Equal(fromHW, asker) &&
 			(kind == ether.NeighborAdvertisement || kind == ether.NeighborSolicitation && from.IsUnspecified())
 	})
 	if errors.Is(err, errUnanswered) {
-		return nil
+		return nil, nil
 	}
 	if err != nil {
+		return nil, err
+	}
+	return user, nil
+}
+
+// probe6 asks whether another station uses the leased address. If so, it declines the lease.
+func (x *exchange) probe6(ctx context.Context, lease Lease) error {
+	addr := lease.Addr.Addr()
+	user, err := findUser6(ctx, x.conn, x.cfg.HardwareAddr, addr)
+	if user == nil {
 		return err
 	}
 	x.cfg.metrics.declined()

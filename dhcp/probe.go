@@ -34,26 +34,42 @@ type conflict struct {
 
 func (c *conflict) Error() string { return fmt.Sprintf("%s is in use by %s", c.addr, c.user) }
 
-// probe asks by ARP who has the leased address, without giving an address of its
-// own. If another station has it, probe declines the lease and returns a *conflict.
-func (x *exchange) probe(ctx context.Context, lease Lease) error {
-	nobody, addr := netip.IPv4Unspecified(), lease.Addr.Addr()
-	send := bestEffort(x.conn, ether.ARPRequest(x.cfg.HardwareAddr, nobody, addr))
+// Probe returns the hardware address of another station that uses an IPv4 or IPv6 address; nil if none answers. It asks
+// from the hardware address asker, and in a way that claims nothing. That takes up to a second.
+func Probe(ctx context.Context, link *Link, asker net.HardwareAddr, addr netip.Addr) (net.HardwareAddr, error) {
+	if addr.Is6() {
+		return findUser6(ctx, link, asker, addr)
+	}
+	return findUser(ctx, link, asker, addr)
+}
+
+// findUser asks by ARP who has an address, without giving an address of its own.
+func findUser(ctx context.Context, c conn, asker net.HardwareAddr, addr netip.Addr) (user net.HardwareAddr, err error) {
+	nobody := netip.IPv4Unspecified()
+	send := bestEffort(c, ether.ARPRequest(asker, nobody, addr))
 	var requests series
 	for range probes {
-		var user net.HardwareAddr
-		err := requests.transmit(ctx, x.conn, send, probeWait, func(frame []byte) (ok bool) {
+		err := requests.transmit(ctx, c, send, probeWait, func(frame []byte) (ok bool) {
 			user, ok = ether.ParseARPReply(frame, nobody, addr)
-			return ok && !bytes.Equal(user, x.cfg.HardwareAddr)
+			return ok && !bytes.Equal(user, asker)
 		})
 		switch {
 		case err == nil:
-			return errors.Join(&conflict{addr, user}, x.decline(ctx, lease))
+			return user, nil
 		case !errors.Is(err, errUnanswered):
-			return fmt.Errorf("probing %s: %w", addr, err)
+			return nil, fmt.Errorf("probing %s: %w", addr, err)
 		}
 	}
-	return nil
+	return nil, nil
+}
+
+// probe declines a lease whose address another station has, and returns a *conflict then.
+func (x *exchange) probe(ctx context.Context, lease Lease) error {
+	user, err := findUser(ctx, x.conn, x.cfg.HardwareAddr, lease.Addr.Addr())
+	if user == nil {
+		return err
+	}
+	return errors.Join(&conflict{lease.Addr.Addr(), user}, x.decline(ctx, lease))
 }
 
 // decline tells the server that the address is not free. It broadcasts that from

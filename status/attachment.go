@@ -31,9 +31,13 @@ type Attachment struct {
 	// Address includes the length of its subnet. It is empty while there is none.
 	Address string `json:"address,omitempty"`
 	// IPv6 are the IPv6 addresses, in the same form.
-	IPv6    []string `json:"ipv6,omitempty"`
-	Gateway string   `json:"gateway,omitempty"`
-	Server  string   `json:"server,omitempty"`
+	IPv6 []string `json:"ipv6,omitempty"`
+	// Static are those of the addresses that are from a static range and not leased, without a length.
+	Static []string `json:"static,omitempty"`
+	// VirtualIPs are shared with other pods.
+	VirtualIPs []string `json:"virtualIPs,omitempty"`
+	Gateway    string   `json:"gateway,omitempty"`
+	Server     string   `json:"server,omitempty"`
 	// IPv6DNS and IPv6Search are the DNS servers and the search list that a DHCPv6 server names.
 	IPv6DNS    []string `json:"ipv6DNS,omitempty"`
 	IPv6Search []string `json:"ipv6Search,omitempty"`
@@ -146,6 +150,9 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 	}
 	if i := slices.IndexFunc(e.Gateways, netip.Addr.Is4); i >= 0 {
 		a.Gateway = e.Gateways[i].String()
+	}
+	if e.Static.Granted() {
+		a.Static, a.VirtualIPs = podnet.Texts(e.Static.Addrs), podnet.Texts(e.Static.Virtual)
 	}
 	if e.DHCP.Server.IsValid() {
 		a.Server = e.DHCP.Server.String()

@@ -134,7 +134,14 @@ func timeLeft(a Attachment, now time.Time) string {
 
 func (t *table) row(a Attachment) []string {
 	addresses := slices.DeleteFunc(append([]string{a.Address}, a.IPv6...), func(s string) bool { return s == "" })
-	row := []string{a.Namespace, a.Pod, a.Node, a.Network, a.MAC, strings.Join(addresses, ","), a.Lease, timeLeft(a, t.now()), a.PortSecurity}
+	for _, virtual := range a.VirtualIPs {
+		addresses = append(addresses, "+"+virtual)
+	}
+	lease := a.Lease
+	if own, _, _ := strings.Cut(a.Address, "/"); slices.Contains(a.Static, own) {
+		lease = "static"
+	}
+	row := []string{a.Namespace, a.Pod, a.Node, a.Network, a.MAC, strings.Join(addresses, ","), lease, timeLeft(a, t.now()), a.PortSecurity}
 	if t.wide {
 		row = append(row, a.Binding, a.Gateway, a.Server, a.Port)
 	}

@@ -21,6 +21,9 @@ const forwardingDelay = 10 * time.Second
 
 // lookAtServers looks at which DHCP servers answer on the network, no matter who asks.
 func lookAtServers(a *attachment) Finding {
+	if a.isStatic() {
+		return ok("none is asked")
+	}
 	f := a.servers()
 	if f.Verdict == Failed && a.entry.DHCP.State == podnet.StateLost && !a.awaitsFirstLease() {
 		f.Evidence = "the lease is lost: " + f.Evidence
@@ -102,6 +105,9 @@ func (a *attachment) onStoredLease() bool {
 
 // lookAtLease looks at the result of the pod's own requests.
 func lookAtLease(a *attachment) Finding {
+	if a.isStatic() {
+		return a.staticLease()
+	}
 	const answers = "look for the pod's MAC address in the DHCP server's log"
 	switch {
 	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Mismatch != "":
@@ -181,6 +187,9 @@ func lookAtAddress(a *attachment) Finding {
 		return warning("check that the guest runs a DHCP client; its port stays open until its address is confirmed (docs/virtual-machines.md)", "%s is leased for the guest, but the guest was not yet seen to use it", a.entry.Leased().Addr())
 	case a.Node != nil && a.Node.Address.IsValid() && a.Node.Address != a.entry.Leased():
 		return warning("nothing: the node daemon corrects the annotation within seconds", "the pod has %s, but its annotation says %s", a.Node.Address, a.entry.Leased())
+	}
+	if mismatch := a.problems(func(reason string) bool { return reason == staticMismatch }); len(mismatch) > 0 {
+		return warning("correct the network's static ranges: see docs/static-addresses.md", "%s", list(mismatch))
 	}
 	return ok("nobody else claims it")
 }

@@ -183,6 +183,8 @@ type Exchange struct {
 
 // Steps of an ADD that a diagnosis depends on.
 const (
+	StepAwaitGrant   = "await grant"
+	StepClaimStatic  = "claim static addresses"
 	StepAwaitOVN     = "await OVN"
 	StepAcquireLease = "acquire lease"
 	StepCheckMAC     = "check MAC"

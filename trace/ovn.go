@@ -58,7 +58,10 @@ func aboutAddresses(reason string) bool {
 	return slices.Contains([]string{"AddressInUse", "AddressContested", "AddressRefused", "TooManyAddresses"}, reason)
 }
 
-const notBound = "PortNotBound"
+const (
+	notBound       = "PortNotBound"
+	staticMismatch = "StaticRangeMismatch"
+)
 
 // problems returns the controller's problems with the pod that have such a reason.
 func (a *attachment) problems(about func(reason string) bool) map[string]string {
@@ -88,7 +91,9 @@ func (a *Add) quotesProblems() bool {
 
 func lookAtPort(a *attachment) Finding {
 	const remedy = "docs/troubleshooting.md explains the reasons"
-	refused := a.problems(func(reason string) bool { return !aboutAddresses(reason) && reason != notBound })
+	refused := a.problems(func(reason string) bool {
+		return !aboutAddresses(reason) && reason != notBound && reason != staticMismatch
+	})
 	name := podnet.PortName(a.NADKey, a.Namespace, a.Pod)
 	switch {
 	case len(refused) > 0:
@@ -149,7 +154,7 @@ func lookAtPortSecurity(a *attachment) Finding {
 	}):
 		return failed("see the controller's log, and the pod's Events", "the annotation has %s, but the port still has %q", a.entry.Leased().Addr(), c.Port.Addresses)
 	case a.Node != nil && a.Node.Dropped != nil:
-		return warning("remove the address from the guest, or give the virtual machine another interface for it: a port has one IPv4 address",
+		return warning("remove the address from the guest, make it a virtual IP (docs/virtual-ips.md), or give the virtual machine another interface for it",
 			"the guest also used %s at %s, which port security drops; the port may send from %q", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), c.Port.PortSecurity)
 	default:
 		return ok("the port may send from %q", c.Port.PortSecurity)

@@ -35,6 +35,8 @@ func Of(e podnet.Entry, guest bool) End {
 	switch {
 	case !e.Leased().IsValid():
 		return End{}
+	case e.Static.IPv4().IsValid():
+		return End{Kind: Never}
 	case d.Expires.IsZero() && d.Server.IsValid() && (!guest || d.Answer != nil):
 		return End{Kind: Never}
 	case d.Expires.IsZero(): // another program has the lease, or the guest may have chosen the address

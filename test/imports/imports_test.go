@@ -23,9 +23,9 @@ const cni = "cniserver/internal/"
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.
 var allowed = map[string][]string{
-	"controller":                    {"controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/selection"},
+	"controller":                    {"controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/selection", "internal/staticrange"},
 	"controller/internal/ownership": {"controller/internal/derive", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
-	"controller/internal/derive":    {"controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/nadconfig", "internal/spelling", "internal/selection"},
+	"controller/internal/derive":    {"controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/nadconfig", "internal/spelling", "internal/selection", "internal/staticrange"},
 	"controller/internal/problem":   {"controller/internal/object", "controller/internal/collections"},
 	"controller/internal/rowgroup":  {"controller/internal/object", "controller/policy", "podnet"},
 	"controller/internal/fixture":   {"controller/internal/object", "sbdb"},
@@ -43,15 +43,16 @@ var allowed = map[string][]string{
 	cni + "podapi":       {cni + "cnierr", cni + "state", "cniserver/watcher", "dhcp", "podnet", "internal/podevent", "internal/podnic", "internal/selection"},
 	cni + "vswitch":      {cni + "cnierr", cni + "netdev", cni + "state", "cniserver/wire", "dhcp", "internal/keylock", "internal/ovsdb", "models/ovs", "podnet"},
 	cni + "podif":        {cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio", "internal/ifconfig", "internal/ether"},
-	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "vfio", "internal/selection", "internal/framebudget"},
+	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "internal/keylock", "podnet", "vfio", "internal/selection", "internal/framebudget"},
 	cni + "ipv6":         {cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet", "internal/framebudget"},
 	cni + "guest":        {"internal/ether", cni + "ipv6", cni + "leases", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet", "internal/framebudget"},
+	cni + "static":       {cni + "cnierr", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "podnet"},
 	cni + "portlimit":    {cni + "state", cni + "vswitch", "podnet", "trace"},
 	cni + "diag":         {cni + "portlimit", cni + "leases", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace", "internal/framebudget"},
 	cni + "cnitest":      {cni + "state", "dhcp", "podnet", "vfio"},
 	"cniserver": {
 		cni + "cnierr", cni + "cniresult", cni + "diag", cni + "portlimit", cni + "fault", cni + "guest", cni + "ipv6",
-		cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch",
+		cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "static", cni + "vswitch",
 		"cniserver/wire", "dhcp", "internal/framebudget", "internal/metrics", "internal/nadconfig", "internal/podevent", "internal/selection", "internal/store", "internal/unixsocket", "podnet", "trace", "vfio",
 	},
 
@@ -59,7 +60,8 @@ var allowed = map[string][]string{
 	"cniserver/wire":          {},
 	"api":                     {},
 	"networks":                {"api/v1", "podnet", "internal/cudn"},
-	"internal/cudn":           {"api/v1", "podnet"},
+	"internal/cudn":           {"api/v1", "podnet", "internal/staticrange"},
+	"internal/staticrange":    {"podnet", "internal/spelling"},
 	"internal/objects":        {"api/v1", "podnet", "internal/cudn", "internal/nadconfig", "controller/policy"},
 	"nbdb":                    {"models/nb", "internal/ovsdb"},
 	"nbdb/hostclient":         {},

@@ -19,14 +19,14 @@ import (
 // has, since OVN answers only who speaks from the port's present address, or from none.
 func (g *Tracker) heed(ctx context.Context, key string, said watcher.Sighting) error {
 	a, ok := g.attachments.Get(key)
-	if !ok || a.State != state.Live || !a.Answered || !g.keeper.Holds(key) {
+	if !ok || a.State != state.Live || !a.Answered || !a.IsStatic() && !g.keeper.Holds(key) {
 		return nil
 	}
-	if declined, ok := said.(watcher.Decline); ok {
+	if declined, ok := said.(watcher.Decline); ok && !a.IsStatic() {
 		return g.keeper.Decline(ctx, key, declined.Addr)
 	}
 	asked, ok := said.(watcher.Request)
-	lease, leased := g.keeper.Lease(key)
+	lease, leased := g.leases.Get(a)
 	if !ok || !asked.Addr.IsValid() || leased && lease.Addr.Addr() == asked.Addr {
 		return nil
 	}

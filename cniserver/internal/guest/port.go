@@ -62,7 +62,9 @@ type guestPort struct {
 	enabling bool
 	// serves says that the guest may be a DHCP server.
 	serves bool
-	todo   task
+	// virtual are the guest's virtual IPs. ARP from them is no claim to an address of its own.
+	virtual []netip.Addr
+	todo    task
 	// claim waits for its check, which begins no earlier than settled and nextCheck; nil for none.
 	claim              *claim
 	settled, nextCheck time.Time
@@ -81,6 +83,9 @@ func (p *guestPort) see(now time.Time, seen watcher.Sighting) bool {
 		return watcher.Announces(seen) && p.arrive()
 	}
 	if _, serves := seen.(watcher.ServerTraffic); serves && p.serves {
+		return false
+	}
+	if arp, ok := seen.(watcher.ARP); ok && slices.Contains(p.virtual, arp.Sender) {
 		return false
 	}
 	switch seen.(type) {

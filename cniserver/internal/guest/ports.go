@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -57,8 +58,8 @@ func newGuestPorts(log *slog.Logger, now func() time.Time, follow func(context.C
 }
 
 // watch begins to watch a port, with the state from its record.
-func (g *guestPorts) watch(p watcher.Port, w state.GuestPort) error {
-	port := &guestPort{state: w.State, awaited: w.Awaited, serves: w.AllowDHCPServer, todo: task{publish: w.Unpublished, unused: w.Unused}}
+func (g *guestPorts) watch(p watcher.Port, w state.GuestPort, virtual ...netip.Addr) error {
+	port := &guestPort{state: w.State, awaited: w.Awaited, serves: w.AllowDHCPServer, virtual: virtual, todo: task{publish: w.Unpublished, unused: w.Unused}}
 	g.mu.Lock()
 	g.ports[p.Key] = port
 	g.mu.Unlock()

@@ -113,7 +113,7 @@ func (g *Tracker) Forget(_ context.Context, a state.Attachment) error {
 func (g *Tracker) Resume(a state.Attachment) error {
 	w := *a.Watched
 	w.State.Unseen = a.Device != nil
-	return g.ports.watch(watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), IPv6: a.IPv6 != nil}, w)
+	return g.ports.watch(watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), IPv6: a.IPv6 != nil}, w, a.Static.VirtualIPs()...)
 }
 
 // ResumeAll goes on watching the ports that a former daemon watched.

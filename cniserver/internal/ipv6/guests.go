@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -62,7 +63,7 @@ func addrsOf(prefixes []netip.Prefix) (addrs []netip.Addr) {
 // Observe takes in what is seen of IPv6 at the port of a guest that runs here.
 func (g *Guests) Observe(o watcher.Observation) {
 	a, ok := g.attachments.Get(o.Key)
-	if !ok || a.IPv6 == nil || a.State == state.Leaving {
+	if !ok || a.IPv6 == nil || a.State == state.Leaving || isAboutVirtualIP(a, o.Seen) {
 		return
 	}
 	g.mu.Lock()
@@ -79,6 +80,13 @@ func (g *Guests) Observe(o watcher.Observation) {
 	case !v.Look.IsZero():
 		g.look(o.Key, v.Look.Sub(o.At))
 	}
+}
+
+// isAboutVirtualIP reports whether a sighting tells who has one of the attachment's virtual IPs. That changes with each
+// failover. To ask for such an address in the guest's name would disturb the member that has it.
+func isAboutVirtualIP(a state.Attachment, seen watcher.Sighting) bool {
+	neighbor, ok := seen.(watcher.Neighbor)
+	return ok && a.IsVirtualIP(neighbor.Addr)
 }
 
 // Inherit gives the addresses of an entry to a guest that has migrated to an attachment.
@@ -100,6 +108,10 @@ func (g *Guests) Current(a state.Attachment, at time.Time) *state.IPv6 {
 	addrs, next := g.of(a).Own(at)
 	g.mu.Unlock()
 	now := &state.IPv6{Mode: a.IPv6.Mode}
+	if static := a.Static.IPv6(); static.IsValid() && !slices.Contains(addrs, static) {
+		addrs = append(addrs, static)
+		slices.SortFunc(addrs, netip.Addr.Compare)
+	}
 	for _, addr := range addrs {
 		now.Addrs = append(now.Addrs, netip.PrefixFrom(addr, guestPrefix))
 	}

@@ -318,6 +318,10 @@ func (t *Tracker) read(ctx context.Context, a state.Attachment, netns *podif.Net
 	}
 	managed := a.IPv6.Mode == podnet.IPv6DHCP || flags&podif.RAManaged != 0
 	lease, _ := t.keeper6.Lease(a.Key())
+	static := a.StaticIPv6()
+	if static.IsValid() { // it takes the place of a lease
+		lease, managed = dhcp.Lease{Addr: static}, false
+	}
 	around := lease.Addr.Addr()
 	if !around.IsValid() && !managed {
 		around = netip.IPv6Unspecified() // nothing is leased, and no route contains this
@@ -332,7 +336,7 @@ func (t *Tracker) read(ctx context.Context, a state.Attachment, netns *podif.Net
 	if lease.Addr.IsValid() && !slices.Contains(now.Addrs, lease.Addr) && netns.IsUp(a.IfName) {
 		t.keeper6.Confirm(a.Key())
 		wrong = errors.Join(wrong, netns.AddLeasedAddr(a.IfName, lease.Addr))
-		if newer, _ := t.keeper6.Lease(a.Key()); newer.Addr != lease.Addr { // the lease has changed meanwhile
+		if newer, _ := t.keeper6.Lease(a.Key()); newer.Addr != lease.Addr && !static.IsValid() { // the lease has changed meanwhile
 			wrong = errors.Join(wrong, netns.RemoveAddr(a.IfName, lease))
 		}
 		if now, err = netns.ReadIPv6(a, link, lease.Addr); err != nil {

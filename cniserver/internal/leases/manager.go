@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
@@ -76,10 +77,25 @@ func NewManager(cfg Config) *Manager {
 // Acquire gets a lease for the pod's interface, which the keeper then keeps. For a guest it may
 // only find out the guest's address: see state.AddressSource.
 func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
+	if a.IsStatic() {
+		return m.takeStatic(ctx, a)
+	}
 	if a.RequiredAddr.IsValid() {
 		return m.acquireRequired(ctx, a)
 	}
 	return explainMissingIPv4(a, m.acquire(ctx, a))
+}
+
+// takeStatic makes the granted address the ADD's lease. No keeper has it.
+func (m *Manager) takeStatic(ctx context.Context, a *state.Add) error {
+	a.Lease, _ = a.StaticLease()
+	if a.Source == state.SourceMigration {
+		a.MigratedState = watcher.Migrated(m.Now(), podnet.StateBound, a.Lease)
+	}
+	if a.IsPassthrough() {
+		return m.devices.Assign(ctx, a.Device.PCI, a.HWAddr)
+	}
+	return nil
 }
 
 func (m *Manager) acquire(ctx context.Context, a *state.Add) error {
@@ -174,9 +190,19 @@ func (m *Manager) ReleaseUnlessPending(ctx context.Context, a state.Attachment) 
 	return m.Release(ctx, a)
 }
 
-// Move hands the leases of one attachment to another.
-func (m *Manager) Move(ctx context.Context, from, to string) error {
-	return errors.Join(m.keeper.Move(ctx, from, to), m.keeper6.Move(ctx, from, to))
+// TakeOver hands the leases of an older attachment to an ADD. A static address is not handed over, since it needs a
+// new grant. A lease that a static address replaces is left to expire: no RELEASE could pass the port.
+func (m *Manager) TakeOver(ctx context.Context, a *state.Add, older state.Attachment) error {
+	if !a.IsStatic() && !older.IsStatic() {
+		a.Lease, _ = m.Get(older)
+	}
+	hand := func(keeper *dhcp.Keeper, static netip.Addr) error {
+		if static.IsValid() {
+			return keeper.Forget(ctx, older.Key())
+		}
+		return keeper.Move(ctx, older.Key(), a.Key())
+	}
+	return errors.Join(hand(m.keeper, a.Static.IPv4()), hand(m.keeper6, a.Static.IPv6()))
 }
 
 // Forget drops the leases of an attachment without a RELEASE: somebody else has them now.
@@ -194,6 +220,9 @@ const releaseTimeout = 5 * time.Second
 
 // Get returns the lease that an attachment has now.
 func (m *Manager) Get(a state.Attachment) (dhcp.Lease, bool) {
+	if a.IsStatic() {
+		return a.StaticLease()
+	}
 	if a.External != nil {
 		return a.External.Lease, a.External.Lease.Addr.IsValid()
 	}
@@ -225,7 +254,7 @@ func (m *Manager) OnSegment(on state.Segment) (leases []dhcp.Lease) {
 // IsOrphaned reports whether a pod has a lease that nobody renews, because the keeper's record could
 // not be read. The server would give the address to others.
 func (m *Manager) IsOrphaned(a state.Attachment) bool {
-	return a.State == state.Live && (a.VM == "" || a.Answered && !a.AwaitsMigration()) && a.External == nil && !m.keeper.Holds(a.Key())
+	return a.State == state.Live && a.NeedsKeeper() && !m.keeper.Holds(a.Key())
 }
 
 // Resume takes up an orphaned lease again, from the pod's interface, its annotation and the attachment's record.

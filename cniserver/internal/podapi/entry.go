@@ -24,6 +24,7 @@ func entryOf(a state.Attachment, state string, lease dhcp.Lease, routes []dhcp.R
 		State: state, ClientID: a.ClientID, IPv6: a.IPv6 != nil, Server: lease.Server, Expires: lease.Expires.UTC().Truncate(time.Second),
 	}}
 	e.NIC = a.NIC()
+	e.Static = a.Static
 	e.DHCP.Broadcast = state == "" && a.VM == ""
 	if lease.Addr.IsValid() {
 		e.Addrs = []netip.Prefix{lease.Addr}
@@ -31,7 +32,7 @@ func entryOf(a state.Attachment, state string, lease dhcp.Lease, routes []dhcp.R
 	if lease.Gateway.IsValid() {
 		e.Gateways = []netip.Addr{lease.Gateway}
 	}
-	if a.Answered && a.IPAM != nil {
+	if a.Answered && a.IPAM != nil && !a.IsStatic() {
 		e.DHCP.Release = a.IPAM.Release
 	}
 	switch {
@@ -93,7 +94,8 @@ func SameEntry(e, want podnet.Entry) bool {
 	is, wanted := e.DHCP, want.DHCP
 	return e.MAC.String() == want.MAC.String() && e.IPAMMode == want.IPAMMode && slices.Equal(e.Addrs, want.Addrs) &&
 		slices.Equal(e.Gateways, want.Gateways) && is.State == wanted.State &&
-		is.ClientID == wanted.ClientID && is.IPv6 == wanted.IPv6 && is.Answer.Equal(wanted.Answer)
+		is.ClientID == wanted.ClientID && is.IPv6 == wanted.IPv6 && is.Answer.Equal(wanted.Answer) &&
+		e.Static.SameRequest(want.Static) && e.Static.Granted() == want.Static.Granted()
 }
 
 // LeaseFromEntry returns the lease that an entry describes; it has no address if the

@@ -118,7 +118,7 @@ func RoutesInPod(a state.Attachment, lease dhcp.Lease) ([]dhcp.Route, error) {
 	return routes, err
 }
 
-// Configure puts a lease's address and MTU, and the given routes, on an attachment's interface.
+// Configure puts a lease's address and MTU, the given routes, and a static IPv6 address on an attachment's interface.
 func (p *Netns) Configure(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) error {
 	link, err := p.LinkByName(a.IfName)
 	if err != nil {
@@ -131,6 +131,11 @@ func (p *Netns) Configure(a state.Attachment, lease dhcp.Lease, routes []dhcp.Ro
 	}
 	if err := p.AddrReplace(link, &netlink.Addr{IPNet: netdev.IPNet(lease.Addr)}); err != nil {
 		return fmt.Errorf("set address %s on %s: %w", lease.Addr, a.IfName, err)
+	}
+	if static := a.StaticIPv6(); static.IsValid() {
+		if err := p.AddLeasedAddr(a.IfName, static); err != nil {
+			return err
+		}
 	}
 	for _, r := range routes {
 		// No other interface has a route to the same addresses, except for a default route. That

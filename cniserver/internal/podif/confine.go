@@ -6,6 +6,7 @@ package podif
 import (
 	"encoding/binary"
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
@@ -23,7 +24,8 @@ const confinement = "-ipv4"
 // dhcpServerPort is the port to which DHCP clients send.
 const dhcpServerPort = 67
 
-// confine keeps a guest that OVN answers from using any IPv4 address but that of the node's present lease.
+// confine keeps a guest that OVN answers from using any IPv4 address but that of the node's present lease, and
+// its virtual IPs.
 func (g *Guard) confine(a state.Attachment, netns *Netns) error {
 	if !a.Answered || !g.keeper.Holds(a.Key()) {
 		return nil // the guest is elsewhere
@@ -31,7 +33,7 @@ func (g *Guard) confine(a state.Attachment, netns *Netns) error {
 	g.confining.Lock()
 	defer g.confining.Unlock()
 	lease, _ := g.keeper.Lease(a.Key())
-	return restrict(a, netns, confinement, sourceRules(lease.Addr.Addr()))
+	return restrict(a, netns, confinement, sourceRules(lease.Addr.Addr(), a.Static.VirtualIPs()...))
 }
 
 // UpdateSourceFilter restricts a guest that OVN answers to the address of its present lease. It logs a failure.
@@ -46,11 +48,14 @@ func (g *Guard) UpdateSourceFilter(a state.Attachment) {
 	}
 }
 
-// sourceRules returns the rules that drop ARP and IPv4 from all addresses but own and 0.0.0.0. DHCP
-// passes, so that a guest which renews the old address is told that it has lost it.
-func sourceRules(own netip.Addr) [][]expr.Any {
-	if !own.IsValid() {
-		own = netip.IPv4Unspecified()
+// sourceRules returns the rules that drop ARP and IPv4 from all addresses but 0.0.0.0, own and virtual.
+// DHCP passes, so that a guest which renews the old address is told that it has lost it.
+func sourceRules(own netip.Addr, virtual ...netip.Addr) [][]expr.Any {
+	var foreign []expr.Any
+	for _, allowed := range append([]netip.Addr{netip.IPv4Unspecified(), own}, virtual...) {
+		if allowed.Is4() {
+			foreign = append(foreign, is(expr.CmpOpNeq, allowed.AsSlice()...))
+		}
 	}
 	load := func(from expr.PayloadBase, offset, length uint32) expr.Any {
 		return &expr.Payload{DestRegister: 1, Base: from, Offset: offset, Len: length}
@@ -62,11 +67,9 @@ func sourceRules(own netip.Addr) [][]expr.Any {
 		&expr.Verdict{Kind: expr.VerdictAccept},
 	}}
 	for protocol, source := range map[uint16]uint32{unix.ETH_P_ARP: 14, unix.ETH_P_IP: 12} {
-		rules = append(rules, []expr.Any{
-			load(expr.PayloadBaseLLHeader, 12, 2), is(expr.CmpOpEq, be.AppendUint16(nil, protocol)...),
-			load(expr.PayloadBaseNetworkHeader, source, 4), is(expr.CmpOpNeq, 0, 0, 0, 0), is(expr.CmpOpNeq, own.AsSlice()...),
-			&expr.Verdict{Kind: expr.VerdictDrop},
-		})
+		ofProtocol := []expr.Any{load(expr.PayloadBaseLLHeader, 12, 2), is(expr.CmpOpEq, be.AppendUint16(nil, protocol)...)}
+		loadSource := []expr.Any{load(expr.PayloadBaseNetworkHeader, source, 4)}
+		rules = append(rules, slices.Concat(ofProtocol, loadSource, foreign, []expr.Any{&expr.Verdict{Kind: expr.VerdictDrop}}))
 	}
 	return rules
 }

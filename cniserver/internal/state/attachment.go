@@ -85,6 +85,8 @@ type Endpoint struct {
 type Addressing struct {
 	// RequiredAddr is the only IPv4 address that the node leases for the attachment; the zero Addr for any.
 	RequiredAddr netip.Addr `json:"required_addr,omitzero"`
+	// Static is the request for static addresses and virtual IPs, with its grant once that is there; nil for none.
+	Static *podnet.Static `json:"static,omitempty"`
 	// DefaultRoute says that the pod takes its default route from the lease.
 	DefaultRoute bool `json:"default_route,omitempty"`
 	// RouteMetric is the metric of the lease's routes in the pod. Later changes of the network's
@@ -103,6 +105,14 @@ type Addressing struct {
 
 // Key identifies the attachment as CNI does, by container and interface.
 func (a Attachment) Key() string { return Key(a.ContainerID, a.IfName) }
+
+// NeedsKeeper reports whether this node's keeper is to have an IPv4 lease for the attachment.
+func (a Attachment) NeedsKeeper() bool {
+	if a.IsStatic() || a.External != nil {
+		return false
+	}
+	return a.VM == "" || a.Answered && !a.AwaitsMigration()
+}
 
 // HardwareAddr returns the attachment's MAC address; zeros if somebody has spoilt the record.
 func (a Attachment) HardwareAddr() net.HardwareAddr {

@@ -1,0 +1,39 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// IsStatic reports whether the attachment's IPv4 address is a static one, so that no DHCP server is asked.
+func (a Attachment) IsStatic() bool { return a.Static.IPv4().IsValid() }
+
+// StaticLease returns the static IPv4 address as a lease without server and end. ok is false until it is granted.
+func (a Attachment) StaticLease() (lease dhcp.Lease, ok bool) {
+	if !a.IsStatic() || !a.Static.Granted() {
+		return dhcp.Lease{}, false
+	}
+	grant := a.Static.Grant
+	return dhcp.Lease{
+		Addr:         netip.PrefixFrom(a.Static.IPv4(), grant.Subnet.Bits()),
+		Gateway:      grant.Gateway,
+		DNS:          grant.DNS,
+		HardwareAddr: a.HardwareAddr(),
+	}, true
+}
+
+// StaticIPv6 returns the static IPv6 address; an invalid Prefix for none.
+func (a Attachment) StaticIPv6() netip.Prefix {
+	return netip.PrefixFrom(a.Static.IPv6(), podnet.StaticIPv6Bits)
+}
+
+// IsVirtualIP reports whether an address is one of the attachment's virtual IPs.
+func (a Attachment) IsVirtualIP(addr netip.Addr) bool {
+	return slices.Contains(a.Static.VirtualIPs(), addr)
+}

@@ -1,0 +1,170 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package static has the steps of an ADD that asks for static addresses or virtual IPs.
+//
+// The node doesn't know the network's ranges, and the NAD is no authority on them. So the ADD puts its request into the
+// pod's entry, and the controller answers there. Before the pod gets a granted address of its own, the node asks the
+// network whether another station uses it. Virtual IPs are not probed: one of the group is meant to answer.
+package static
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/containernetworking/cni/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const (
+	// An ADD reads its pod after firstRead, and then at intervals that grow to longestRead.
+	firstRead, longestRead = 10 * time.Millisecond, time.Second
+	// A station has to answer in each of probeRounds to count, with probePause between them. OVN answers for the
+	// address's former pod until the controller has changed that pod's port.
+	probeRounds = 3
+	probePause  = time.Second
+)
+
+// Steps takes the steps. They do nothing for an attachment without a request.
+type Steps struct {
+	Attachments *state.Store
+	Pods        *podapi.Reader
+	Switch      *vswitch.Switch
+	// Timeout is how long the controller has to answer.
+	Timeout time.Duration
+}
+
+// AwaitGrant waits for the controller's answer, and fails unless that is a grant.
+func (s *Steps) AwaitGrant(ctx context.Context, a *state.Add) error {
+	if a.Static == nil {
+		return nil
+	}
+	deadline := time.Now().Add(s.Timeout)
+	for interval := firstRead; ; interval = min(2*interval, longestRead) {
+		if err := sleep(ctx, interval); err != nil {
+			return err
+		}
+		answer, err := s.readAnswer(ctx, a)
+		switch {
+		case answer.Granted():
+			a.Static = answer
+			return nil
+		case answer != nil:
+			return refused(answer)
+		case time.Now().After(deadline):
+			return errors.Join(s.unanswered(ctx, a), err)
+		}
+	}
+}
+
+// readAnswer returns the request with its grant or refusal; nil if there is neither.
+func (s *Steps) readAnswer(ctx context.Context, a *state.Add) (*podnet.Static, error) {
+	pod, err := s.Pods.PodOf(ctx, a.Attachment)
+	if pod == nil {
+		return nil, err
+	}
+	a.ReadPod = pod
+	e, _, err := s.Pods.Annotation().Entry(pod, a.NADKey)
+	if !e.Static.SameRequest(a.Static) || !e.Static.Granted() && e.Static.Refusal == "" {
+		return nil, err
+	}
+	return e.Static, nil
+}
+
+func refused(answer *podnet.Static) error {
+	return cnierr.WithCode(types.ErrInvalidNetworkConfig, errors.New(podnet.Printable(answer.Refusal)))
+}
+
+func (s *Steps) unanswered(ctx context.Context, a *state.Add) error {
+	silence := fmt.Sprintf("the controller has not answered the request for %v within %v", a.Static.All(), s.Timeout)
+	problems, err := s.Pods.Problems(ctx, a)
+	if len(problems) > 0 {
+		return fmt.Errorf("%s; it has reported on the pod: %q", silence, problems)
+	}
+	return errors.Join(fmt.Errorf("%s: check that it runs, and that it is not older than the node daemon", silence), err)
+}
+
+// Claim makes sure that nobody else uses the attachment's own addresses, and records the grant. The guest of a
+// migration's target has them already.
+func (s *Steps) Claim(ctx context.Context, a *state.Add) error {
+	if a.Static == nil {
+		return nil
+	}
+	if len(a.Static.Addrs) > 0 && a.Source != state.SourceMigration {
+		if err := s.withLink(ctx, a, func(link *dhcp.Link) error { return probe(ctx, link, a) }); err != nil {
+			return err
+		}
+		// Another pod may have asked at the same moment. If the API fails now, the controller still lets only one have it.
+		if answer, _ := s.readAnswer(ctx, a); answer != nil && !answer.Granted() {
+			return refused(answer)
+		}
+	}
+	if own := a.StaticIPv6(); own.IsValid() && a.IPv6 != nil && !slices.Contains(a.IPv6.Addrs, own) {
+		a.IPv6 = &state.IPv6{Mode: a.IPv6.Mode, Addrs: append([]netip.Prefix{own}, a.IPv6.Addrs...)}
+	}
+	return s.Attachments.Put(a.Key(), a.Attachment)
+}
+
+// withLink runs do with a link to the attachment's network: the pod's interface, unless a guest has the device.
+func (s *Steps) withLink(ctx context.Context, a *state.Add, do func(*dhcp.Link) error) error {
+	if a.IsPassthrough() {
+		return s.Switch.WithInternalPort(ctx, a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), do)
+	}
+	link, err := dhcp.OpenLink(a.Netns, a.IfName)
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	return do(link)
+}
+
+// probe returns an error if another station uses one of the attachment's own addresses.
+func probe(ctx context.Context, link *dhcp.Link, a *state.Add) error {
+	// A new port may not forward at once. The gateway's answer shows that it does, and its silence takes time too.
+	if gateway := a.Static.Grant.Gateway; gateway.IsValid() {
+		if _, err := dhcp.Resolve(ctx, link, link.HardwareAddr(), gateway); err != nil && !errors.Is(err, dhcp.ErrSilent) {
+			return err
+		}
+	}
+	for _, addr := range a.Static.Addrs {
+		if err := probeOne(ctx, link, a, addr); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func probeOne(ctx context.Context, link *dhcp.Link, a *state.Add, addr netip.Addr) error {
+	for round := 1; ; round++ {
+		user, err := dhcp.Probe(ctx, link, link.HardwareAddr(), addr)
+		if user == nil || user.String() == a.MAC {
+			return err
+		}
+		if round == probeRounds {
+			return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("static address %s is in use on %s by the station with MAC address %s", addr, a.Segment(), user))
+		}
+		if err := sleep(ctx, probePause); err != nil {
+			return err
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

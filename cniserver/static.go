@@ -1,0 +1,41 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// staticRequest returns the static addresses and virtual IPs that an attachment asks for; nil for none. A guest that
+// migrates keeps those that it has, whatever the annotations say by now. No mistake in them holds up a migration.
+func staticRequest(pod *corev1.Pod, nadKey string, g state.Guest) (*podnet.Static, error) {
+	if g.SourcePod != "" {
+		return g.Entry.Static.Request(), nil
+	}
+	request, err := selection.StaticRequest(pod.Annotations, pod.Namespace, nadKey)
+	if err != nil && g.Target {
+		return nil, nil
+	}
+	return request, err
+}
+
+// checkStatic returns an error if an ADD's request contradicts its other settings.
+func checkStatic(a *state.Add) error {
+	all := a.Static.All()
+	if i := slices.IndexFunc(all, netip.Addr.Is6); i >= 0 && a.IPv6 == nil && !a.IsMigrationTarget() {
+		return fmt.Errorf("%s needs IPv6 on the network: set ipam.ipv6, and for a virtual machine don't set learn to off", all[i])
+	}
+	if own := a.Static.IPv4(); own.IsValid() && a.RequiredAddr.IsValid() && !a.IsMigrationTarget() {
+		return fmt.Errorf("annotation %s asks for %s, and ips in the network selection asks the DHCP server for %s: remove one", selection.StaticAnnotation, own, a.RequiredAddr)
+	}
+	return nil
+}

@@ -1,0 +1,38 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package trace
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// isStatic reports whether the attachment asks for a static IPv4 address, and so needs no DHCP server. After a failed
+// ADD only its step shows that, and then no server was asked.
+func (a *attachment) isStatic() bool {
+	return a.entry.Static.IPv4().IsValid() || a.stuckAt(StepAwaitGrant) || a.stuckAt(StepClaimStatic)
+}
+
+// staticLease is lookAtLease for an attachment that isStatic.
+func (a *attachment) staticLease() Finding {
+	switch {
+	case a.stuckAt(StepAwaitGrant):
+		return failed("ask for a free address of a range that names the pod's namespace: see docs/static-addresses.md",
+			"%s", cmp.Or(a.add.Error, "the ADD is waiting for the controller's grant"))
+	case a.stuckAt(StepClaimStatic) && a.add.Error != "":
+		return failed("choose another address, or take it from the station that uses it", "%s", a.add.Error)
+	case !a.entry.Leased().IsValid():
+		return pending("the pod doesn't have its static address yet")
+	}
+	text := a.entry.Leased().String() + " is static"
+	if a.entry.DHCP.Answer != nil {
+		text += "; OVN answers the guest"
+	}
+	if ipv6 := a.entry.IPv6(); len(ipv6) > 0 {
+		text += "; IPv6: " + strings.Join(podnet.Texts(ipv6), ", ")
+	}
+	return ok("%s", text)
+}
