@@ -25,6 +25,9 @@ type Interface struct {
 	MAC, Addr, Addr6 string
 	// Own is the address that follows from MAC and the network's IPv6 prefix, and LinkLocal the link-local one.
 	Own, LinkLocal string
+	// Static means that Addr is a static address instead. Virtual are the virtual IPs, separated by spaces.
+	Static  bool
+	Virtual string
 	// Guest means that a virtual machine's guest has the address.
 	Guest bool
 }
@@ -50,17 +53,24 @@ func Expected(interfaces []Interface) Facts {
 	for _, i := range interfaces {
 		key := i.Sandbox + ":" + i.Name
 		addrs := Set(i.Addr, i.Addr6, i.Own)
-		f[Lease+i.Addr] = i.MAC
+		if !i.Static {
+			f[Lease+i.Addr] = i.MAC
+		}
 		f[Annotation+i.Entry] = Set(i.MAC, addrs)
 		f[Northbound+i.Port] = Set(i.MAC, addrs)
-		f[Security+i.Port] = Set(i.MAC, addrs, i.LinkLocal)
+		f[Security+i.Port] = Set(i.MAC, addrs, i.LinkLocal, i.Virtual)
+		if i.Guest && i.Static { // OVN answers the guest, which may probe for its address
+			f[Security+i.Port] = Set(f[Security+i.Port], "0.0.0.0")
+		}
 		f[Southbound+i.Port] = i.Node
 		f[i.Node+Attachment+key] = ""
 		f[i.Node+Vswitch+i.Port] = i.Host + " " + i.Addr
 		f[i.Node+Device+i.Host] = ""
+		if !i.Guest && !i.Static {
+			f[i.Node+LeaseKept+key] = ""
+		}
 		if !i.Guest {
 			f[Lease+i.Addr6] = i.MAC
-			f[i.Node+LeaseKept+key] = ""
 			f[i.Node+LeaseKept6+key] = ""
 			f[Netns+key] = addrs
 		}

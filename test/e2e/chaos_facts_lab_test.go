@@ -88,6 +88,9 @@ func (c *chaosRun) interfaces(got chaos.Facts) (all []chaos.Interface, err error
 				return nil, err
 			}
 			i.Own, i.LinkLocal = podnet.FromMAC(chaosRouter, mac).String(), podnet.LinkLocal(mac).String()
+			if ifname == p.firstInterface() {
+				i.Addr, i.Static, i.Virtual = cmp.Or(p.static, i.Addr), p.static != "", strings.Join(p.virtual, " ")
+			}
 			if p.machine {
 				events, err := p.now.guest.Events()
 				if err != nil {

@@ -27,7 +27,7 @@ import (
 
 // Size and times of the chaos.
 const (
-	chaosNodes, chaosPods, chaosMachines = 2, 7, 2
+	chaosNodes, chaosPods, chaosMachines = 2, 8, 3
 	// calmTimeout is how long a site may take to reach the expected state once nothing fails any more. The
 	// daemons retry at least every half minute.
 	calmTimeout = 3 * time.Minute
@@ -152,8 +152,9 @@ var dualStack = []string{"--enable-ra", "--dhcp-range=::100,::1ff,constructor:br
 func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 	var w kubeWorld
 	options := site.Options{Lab: lab.Options{Nodes: chaosNodes, NBServers: 3, SBServers: setup.sbServers, DNSMasqArgs: slices.Concat(renewing, dualStack)}}
+	options.ControllerArgs = []string{"--static-ranges", lanRanges}
 	if setup.api {
-		options.ControllerArgs = []string{"--leader-elect-lease-duration", "3s"}
+		options.ControllerArgs = append(options.ControllerArgs, "--leader-elect-lease-duration", "3s")
 		w = newKubeWorld(t, options)
 	} else {
 		w.world = newWorld(t, options)
@@ -190,6 +191,12 @@ func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 	}
 	for i := range chaosPods {
 		c.pods = append(c.pods, &workload{run: c, number: i, name: fmt.Sprintf("pod%d", i), machine: i >= chaosPods-chaosMachines})
+	}
+	// A plain pod and a machine have static addresses. They share virtual IPs with one of each that leases its address.
+	c.pods[0].static = "10.1.192.20"
+	c.pods[chaosPods-1].static = "10.1.192.21"
+	for _, i := range []int{0, 1, chaosPods - 2, chaosPods - 1} {
+		c.pods[i].virtual = []string{"10.1.192.30", "2001:db8:1::30"}
 	}
 	return c
 }

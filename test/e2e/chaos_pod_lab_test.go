@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 	corev1 "k8s.io/api/core/v1"
@@ -27,6 +28,9 @@ type workload struct {
 	number  int
 	name    string
 	machine bool
+	// static and virtual are what the first interface asks for.
+	static  string
+	virtual []string
 	podName string   // of the latest pod
 	made    int      // number of pods and sandboxes so far
 	now     *sandbox // nil while there is none
@@ -106,6 +110,7 @@ func (p *workload) put(ctx context.Context, node int) (*corev1.Pod, error) {
 	} else {
 		pod.Annotations = map[string]string{podnet.SelectionAnnotation: "lan, lan"}
 	}
+	askFor(pod.Annotations, strings.Fields(p.static), p.virtual)
 	p.podName = pod.Name
 	return pod, p.run.insist(ctx, func() error {
 		err := p.run.PutPod(pod)

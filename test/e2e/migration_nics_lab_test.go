@@ -189,9 +189,13 @@ func twoNodes(t *testing.T) (home, home) {
 	return home{w, 0}, home{w, 1}
 }
 
-func twoZones(t *testing.T) (home, home) {
-	a := newWorld(t, site.Options{ControllerArgs: []string{"--zone", "a"}})
-	b := newWorld(t, site.Options{ControllerArgs: []string{"--zone", "b"}, Beside: a.Site})
+func twoZones(t *testing.T) (home, home) { return twoZonesWith(t, site.Options{}) }
+
+// twoZonesWith starts two zones with one node each. o.Lab is that of the first, which has the physical network.
+func twoZonesWith(t *testing.T, o site.Options) (home, home) {
+	inZone := func(zone string) []string { return append([]string{"--zone", zone}, o.ControllerArgs...) }
+	a := newWorld(t, site.Options{ControllerArgs: inZone("a"), Lab: o.Lab})
+	b := newWorld(t, site.Options{ControllerArgs: inZone("b"), Beside: a.Site})
 	for zone, w := range map[string]*world{"a": a, "b": b} {
 		w.apply(fmt.Sprintf("{apiVersion: v1, kind: Node, metadata: {name: %s, annotations: {k8s.ovn.org/zone-name: %s}}}", w.Lab.Nodes[0].Name, zone))
 	}

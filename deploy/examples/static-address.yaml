@@ -1,0 +1,33 @@
+# The network "lan" with a range outside the DHCP server's pool, and a pod with a static address from it.
+apiVersion: k8s.ovn.org/v1
+kind: ClusterUserDefinedNetwork
+metadata:
+  name: lan
+  annotations:
+    ovn-dhcp-ipam/static-ranges: |
+      - range: 10.1.192.10-10.1.192.49
+        subnet: 10.1.192.0/24
+        gateway: 10.1.192.1
+        dns: [10.1.192.1]
+        namespaces: [default]
+spec:
+  namespaceSelector:
+    matchLabels: {kubernetes.io/metadata.name: default}
+  network:
+    topology: Localnet
+    localnet:
+      role: Secondary
+      physicalNetworkName: physnet
+      ipam: {mode: DHCP}
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  name: db
+  namespace: default
+  annotations:
+    k8s.v1.cni.cncf.io/networks: lan
+    ovn-dhcp-ipam/static-addresses: '{"lan": "10.1.192.20"}'
+spec:
+  containers:
+  - {name: app, image: "busybox:1", command: [sleep, infinity]}

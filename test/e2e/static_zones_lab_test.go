@@ -1,0 +1,175 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package e2e
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/containernetworking/cni/pkg/types"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// TestStaticAcrossZones has pods and machines with static addresses and virtual IPs in two zones.
+func TestStaticAcrossZones(t *testing.T) {
+	dualStackZones := func(t *testing.T) (home, home) {
+		a, b := twoZonesWith(t, site.Options{Lab: lab.Options{DNSMasqArgs: announcing}, ControllerArgs: []string{"--static-ranges", lanRanges}})
+		a.lan = a.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6Auto}})
+		b.lan = a.lan
+		a.must(a.PutNetwork(a.lan))
+		a.physAddr("add", chaosRouter)
+		return a, b
+	}
+	runCases(t, dualStackZones, map[string]func(a, b home){
+		"pod":         staticPod,
+		"new sandbox": staticThenLeased,
+		"refusals":    staticRefusals,
+		"machine":     staticMachine,
+		"virtual IP":  sharedAddress,
+	})
+}
+
+// answers waits until an address answers the physical network.
+func (w *world) answers(addr string) {
+	w.t.Helper()
+	w.eventually(func() string {
+		if out, err := w.Lab.InPhys(w.t.Context(), "ping", "-c1", "-w1", addr).CombinedOutput(); err != nil {
+			return fmt.Sprintf("%s is not reached: %v: %s", addr, err, out)
+		}
+		return ""
+	})
+}
+
+func staticPod(a, b home) {
+	pod := a.asking("default", "db", 0, "10.1.192.20 2001:db8:1::20", "")
+	call := a.firstCall(pod, a.lan)
+	result := a.cni(0, call)
+	if len(result.IPs) != 2 {
+		a.t.Fatalf("the ADD gives %v", result.IPs)
+	}
+	got := fmt.Sprint(&result.IPs[0].Address, result.IPs[0].Gateway, &result.IPs[1].Address, result.DNS.Nameservers)
+	if want := "10.1.192.20/24 10.1.192.1 2001:db8:1::20/64 [10.1.192.1]"; got != want {
+		a.t.Errorf("the ADD gives %s, want %s", got, want)
+	}
+	a.answers("10.1.192.20")
+	a.answers("2001:db8:1::20")
+	a.reports(0, []string{"status", "--objects", a.Objects}, "10.1.192.20/24,2001:db8:1::20/64", " static ")
+	b.refused(0, b.firstCall(b.asking("default", "second-db", 0, "10.1.192.20", ""), b.lan), types.ErrInvalidNetworkConfig, "10.1.192.20 is in use by pod default/db")
+
+	// A new daemon doesn't take the address for a lease whose record is lost.
+	a.must(a.StopNode(0, syscall.SIGKILL))
+	a.must(a.StartNode(a.t.Context(), 0))
+	a.reports(0, a.traceArgs(pod, 0), "10.1.192.20/24 is static", "all in order")
+	e, _ := a.entry(pod, "default/lan")
+	a.neverAsked(e.MAC)
+
+	// The address is free as soon as its pod has gone.
+	call.Command = "DEL"
+	a.cni(0, call)
+	a.must(a.Delete("pod", "default", "db"))
+	next := b.firstCall(b.asking("default", "next-db", 0, "10.1.192.20", ""), b.lan)
+	b.must(b.insist(next))
+	b.in(next.ContainerID, "ping", "-c1", "-w5", a.Lab.Phys.Gateway.String())
+}
+
+// staticThenLeased gives a pod new sandboxes, whose DELs come late, after its annotation has changed.
+func staticThenLeased(a, _ home) {
+	pod := a.asking("default", "changing", 0, "", "")
+	_, leased := address(a.t, a.cni(0, a.firstCall(pod, a.lan)))
+	for i, static := range []string{`{"lan": "10.1.192.22"}`, ""} {
+		a.must(a.ChangePod("default", pod.Name, func(p *corev1.Pod) { p.Annotations[selection.StaticAnnotation] = static }))
+		call := a.Attach("ADD", pod, a.lan, a.netns(fmt.Sprint("changing-", i)))
+		a.addGets(0, call, []netip.Prefix{a.addr(22), leased}[i])
+		a.in(call.ContainerID, "ping", "-c1", "-w5", a.Lab.Phys.Gateway.String())
+	}
+}
+
+func staticRefusals(a, _ home) {
+	a.physAddr("add", a.addr(23))
+	before := a.snapshot(0)
+	pod := a.asking("default", "duplicate", 0, "10.1.192.23", "")
+	a.refused(0, a.firstCall(pod, a.lan), types.ErrTryAgainLater, "static address 10.1.192.23 is in use on physical network")
+	a.reports(0, a.traceArgs(pod, 0), "choose another address")
+	pod = a.asking("default", "outside", 0, "10.1.192.50", "")
+	a.refused(0, a.firstCall(pod, a.lan), types.ErrInvalidNetworkConfig, "10.1.192.50 is outside the static ranges of namespace default: 10.1.192.10-10.1.192.49")
+	a.reports(0, a.traceArgs(pod, 0), "ask for a free address")
+	delete(before, "NB ports") // those of earlier cases may still go
+	a.nothingLeft(0, before)
+}
+
+// staticMachine has OVN tell a guest its static address, which it keeps in a migration, like its virtual IP.
+func staticMachine(a, b home) {
+	m := a.machineOnLAN("erp")
+	m.Annotations = map[string]string{}
+	askFor(m.Annotations, []string{"10.1.192.21"}, []string{"10.1.192.31"})
+	source := a.launch(m, m.Start(a.name()))
+	if got := source.nics["nic1"].addr; got != a.addr(21) {
+		a.t.Fatalf("the ADD gives %s", got)
+	}
+	g := source.boot("nic1")
+	a.in(g.Netns, "ip", "addr", "add", "10.1.192.31/32", "dev", "eth0")
+	a.answers("10.1.192.31")
+	m.Annotations = nil // that is for its next start
+	there := source.handOver(g, "nic1", source.targetAt(b))
+	a.answers("10.1.192.21")
+	a.answers("10.1.192.31")
+	a.must(g.Renew())
+	b.bound(g, a.addr(21), "renew", 1)
+	if got := there.attachments()[0]; got.Expiry != "never" || len(got.Static) != 1 || len(got.VirtualIPs) != 1 || got.PortSecurity != "address" {
+		a.t.Errorf("status after the migration: %+v", got)
+	}
+	a.neverAsked(g.MAC)
+}
+
+// sharedAddress moves virtual IPs from a pod to a guest in another zone. A policy and a QoS that select them cover the addresses.
+func sharedAddress(a, b home) {
+	const v4, v6 = "10.1.192.30", "2001:db8:1::30"
+	pod := a.asking("default", "primary", 0, "", v4+" "+v6)
+	pod.Labels["group"] = "pair"
+	call := a.firstCall(pod, a.lan)
+	mac, _ := address(a.t, a.cni(0, call))
+	m := b.machineOnLAN("standby")
+	m.Labels = map[string]string{"group": "pair"}
+	m.Annotations = map[string]string{}
+	askFor(m.Annotations, nil, []string{v4, v6})
+	standby := b.launch(m, m.Start(b.name()))
+	g := standby.boot("nic1")
+	client := b.join("default", "client", 0, map[string]string{"app": "client"})
+	other := b.join("default", "other", 0, nil)
+	a.apply(policy("from-pair", "{podSelector: {matchLabels: {app: client}}, ingress: [{from: [{podSelector: {matchLabels: {group: pair}}}]}]}"))
+	a.qos("group: pair", "{dscp: 46}")
+	defer a.unapply("MultiNetworkPolicy", "default", "from-pair")
+	defer a.unapply("NetworkQoS", "default", "q")
+
+	take := func(h home, netns, ifname string) {
+		h.in(netns, "ip", "addr", "add", v4+"/32", "dev", ifname)
+		h.in(netns, "ip", "addr", "add", v6+"/64", "dev", ifname, "nodad")
+		h.in(netns, "ping", "-c1", "-w5", "-I", v4, client.addr.String())
+		h.in(netns, "ping", "-c1", "-w5", "-I", v6, chaosRouter.Addr().String())
+	}
+	take(a, call.ContainerID, "net1")
+	virtual := a.station(call.ContainerID, "net1", mac, netip.MustParseAddr(v4))
+	stations := map[string]*station{"virtual": virtual, "client": client.station, "other": other.station}
+	b.check("with the policy", stations, map[string]bool{"virtual>client udp/53": true, "other>client udp/53": false})
+	b.eventually(func() string { return b.marked(virtual, client.station, 46<<2) })
+
+	a.in(call.ContainerID, "ip", "addr", "del", v4+"/32", "dev", "net1")
+	a.in(call.ContainerID, "ip", "addr", "del", v6+"/64", "dev", "net1")
+	take(b, g.Netns, "eth0")
+	e, _ := b.entry(standby.pod, "default/lan")
+	if own := strings.Join(podnet.Texts(e.Addrs), " "); e.Leased() != standby.nics["nic1"].addr || strings.Contains(own, v6+"/") {
+		a.t.Errorf("the guest's own addresses have become %s", own)
+	}
+	b.hasNoEvent(standby.pod, "PortSecurityDropped")
+}
