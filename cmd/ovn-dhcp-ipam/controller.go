@@ -54,11 +54,9 @@ func runController(ctx context.Context, args []string) error {
 	}
 	ofZone := election
 	if elect = elect && from.kube != nil; elect {
-		host, err := os.Hostname()
-		if err != nil {
-			return fmt.Errorf("get the host's name: %w", err)
+		if election.Identity, err = newIdentity(); err != nil {
+			return err
 		}
-		election.Identity = host + "_" + uuid.NewString()
 		if ofZone = election; cfg.Zone != "" {
 			ofZone.Name += "-" + cfg.Zone
 		}
@@ -88,6 +86,15 @@ func runController(ctx context.Context, args []string) error {
 	}
 	// NADs are made by only one process of the cluster, even if there are zones.
 	return metrics.run(ctx, together(lead(ofZone, c.Run), lead(election, n.Run)))
+}
+
+// newIdentity returns a name for this run of this process in an election.
+func newIdentity() (string, error) {
+	host, err := os.Hostname()
+	if err != nil {
+		return "", fmt.Errorf("get the host's name: %w", err)
+	}
+	return host + "_" + uuid.NewString(), nil
 }
 
 // together returns a function that runs all of these at the same time. The first that fails ends the others.

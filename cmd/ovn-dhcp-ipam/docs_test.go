@@ -55,7 +55,7 @@ func isWritten(t *testing.T, path, after, want, before string) {
 // TestFlags checks that the documentation shows the flags of each command as its help does.
 func TestFlags(t *testing.T) {
 	var want strings.Builder
-	for _, name := range []string{"node", "dhcp", "controller", "install", "standalone", "preflight", "status", "trace", "ask"} {
+	for _, name := range []string{"node", "dhcp", "controller", "services", "install", "standalone", "preflight", "status", "trace", "ask"} {
 		own, _ := helpOf(t, name)
 		fmt.Fprintf(&want, "### %s\n\n```\n%s```\n\n", name, own)
 	}

@@ -82,13 +82,17 @@ func newFlags(name, about string) *common {
 func (c *common) addSource(kubernetes bool) {
 	c.addPluginType()
 	c.set.StringVar(&c.learn, "learn", podnet.LearnAuto, "`mode` for learning the addresses of running virtual machines, unless the NAD sets it: off, auto (from the guests' DHCP messages) or all (also from ARP); use the same value for node daemons and controllers")
-	c.set.StringVar((*string)(&c.annotationKey), "annotation-key", "", "`key` of the pod annotation that stores the addresses: k8s.ovn.org/pod-networks or ovn-dhcp-ipam/pod-networks; use the same value for node daemons and controllers (default: ovn-dhcp-ipam/pod-networks in new installations beside OVN-Kubernetes, otherwise k8s.ovn.org/pod-networks)")
+	c.addAnnotationKey()
 	if !kubernetes {
 		c.set.StringVar(&c.objects, "objects", "", "`directory` of Kubernetes manifests to read (required)")
 		return
 	}
 	c.set.StringVar(&c.objects, "objects", "", "`directory` of Kubernetes manifests to read instead of the Kubernetes API")
 	c.addInstallation()
+}
+
+func (c *common) addAnnotationKey() {
+	c.set.StringVar((*string)(&c.annotationKey), "annotation-key", "", "`key` of the pod annotation that stores the addresses: k8s.ovn.org/pod-networks or ovn-dhcp-ipam/pod-networks; use the same value for node daemons and controllers (default: ovn-dhcp-ipam/pod-networks in new installations beside OVN-Kubernetes, otherwise k8s.ovn.org/pod-networks)")
 }
 
 func (c *common) addPluginType() {
@@ -100,7 +104,7 @@ func (c *common) parse(args []string) (*slog.Logger, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.set.Lookup("plugin-type") != nil && (c.pluginType == "" || c.pluginType != filepath.Base(c.pluginType)) {
+	if f := c.set.Lookup("plugin-type"); f != nil && c.pluginType != f.DefValue && c.pluginType != filepath.Base(c.pluginType) {
 		return nil, fmt.Errorf("flag --plugin-type: %q is not a file name", c.pluginType)
 	}
 	if len(arguments) > 0 {

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command ovn-dhcp-ipam contains the daemons. node runs on each node, and controller beside OVN's
-// databases. standalone is both in one. dhcp replaces the CNI dhcp plugin's daemon. install copies
-// the CNI plugin to its place. preflight, status and trace are for people, also as "kubectl ovn-dhcp".
+// databases. standalone is both in one. dhcp replaces the CNI dhcp plugin's daemon. services keeps EndpointSlices.
+// install copies the CNI plugin to its place. preflight, status and trace are for people, also as "kubectl ovn-dhcp".
 package main
 
 import (
@@ -27,6 +27,7 @@ func daemons() []*cobra.Command {
 		daemon("node", "Run the node daemon, which handles the CNI plugin's calls", runNode),
 		daemon("dhcp", "Run a daemon for the CNI dhcp plugin, for networks of other plugins", runDHCP),
 		daemon("controller", "Run the controller, which syncs OVN's northbound database with the pods", runController),
+		daemon("services", "Run the writer of EndpointSlices, for Services on DHCP networks", runServices),
 		daemon("install", "Install the CNI plugin on this node", runInstall),
 		daemon("standalone", "Run the node daemon and the controller without Kubernetes", runStandalone),
 	}

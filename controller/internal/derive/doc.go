@@ -81,6 +81,8 @@
 // selects one of its ports (idle.go), and as pinned addresses while one of its ports can become open (guard.go). Stored
 // leases are the exception (storedlease.go).
 //
+// An [Observer] is in no zone and sees no rows. It says which addresses pods have for certain (observer.go).
+//
 // # Virtual machines
 //
 // Of a machine's pods, only the one in which the guest runs has a port with the addresses (migration.go). Between zones

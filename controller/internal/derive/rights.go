@@ -177,6 +177,8 @@ func (r *rights) precedes(a rowgroup.Key, ofA claim, b rowgroup.Key, ofB claim) 
 		return ofA.has
 	case !ofA.wants:
 		return false
+	case r.objects.seesNoRows():
+		return true // either may have it
 	}
 	pa, pb := r.objects.pods.Get(a.PodName()), r.objects.pods.Get(b.PodName())
 	return cmp.Or(pa.created.Compare(pb.created), a.Compare(b)) < 0
@@ -245,8 +247,8 @@ func (r *rights) usesOthersClientID(k rowgroup.Key, p *pod, e entry) bool {
 	if p.vm == "" || e.ClientID == "" {
 		return false
 	}
-	_, ok := r.clientHolder(k, e, r.networks.of(k))
-	return ok
+	holder, ok := r.clientHolder(k, e, r.networks.of(k))
+	return ok && !r.mayLackClientID(holder)
 }
 
 // vmWaitsForMAC reports whether a virtual machine's pod waits for the MAC address of a port that is no

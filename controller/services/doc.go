@@ -1,0 +1,16 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package services keeps the EndpointSlices of Services that name a DHCP network and a pod selector in annotations.
+// docs/services.md is the user's view.
+//
+// One Writer runs in a cluster, also if that has zones. It reads only the Kubernetes API. A derive.Observer says which
+// addresses pods have, by the controller's own rules. The rest has three steps:
+//
+//	inventory.go  which Services a change concerns, and which pods each selects
+//	endpoints.go  the endpoints that a Service should have
+//	slices.go     the fewest writes that lead there
+//
+// k8s.io/endpointslice doesn't fit: it knows an endpoint by its pod, and has one address for each pod and family. Here
+// an endpoint is known by its address, so that a migration changes it in place, in one write.
+package services

@@ -1,0 +1,97 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package services
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+// Annotations of a Service.
+const (
+	// NetworkAnnotation names a NetworkAttachmentDefinition: "namespace/name", or a name in the Service's namespace.
+	NetworkAnnotation = "ovn-dhcp-ipam/network"
+	// SelectorAnnotation selects pods of the Service's namespace, in the syntax of "kubectl get --selector".
+	SelectorAnnotation = "ovn-dhcp-ipam/selector"
+)
+
+// Reasons of Events on a Service.
+const (
+	reasonInvalid         = "InvalidService"
+	reasonNetworkUnusable = "NetworkUnusable"
+	reasonNotWritten      = "EndpointsNotWritten"
+)
+
+// service is a Service with at least one of the annotations. It is immutable.
+type service struct {
+	*corev1.Service
+	// nad is the "namespace/name" of the network. It is "" if the annotations are invalid: the Service then keeps those of
+	// its addresses that are still their pods', and selector selects all pods.
+	nad      string
+	selector labels.Selector
+	err      error
+}
+
+func isAnnotated(s *corev1.Service) bool {
+	_, network := s.Annotations[NetworkAnnotation]
+	_, selector := s.Annotations[SelectorAnnotation]
+	return network || selector
+}
+
+func parseService(s *corev1.Service) *service {
+	if err := checkSpec(s.Spec); err != nil {
+		return &service{Service: s, selector: labels.Nothing(), err: err}
+	}
+	nad, nadErr := parseNetwork(s.Annotations[NetworkAnnotation], s.Namespace)
+	selector, selectorErr := parseSelector(s.Annotations[SelectorAnnotation])
+	if err := cmp.Or(nadErr, selectorErr); err != nil {
+		return &service{Service: s, selector: labels.Everything(), err: err}
+	}
+	return &service{Service: s, nad: nad, selector: selector}
+}
+
+// checkSpec refuses Services whose endpoints come from elsewhere.
+func checkSpec(spec corev1.ServiceSpec) error {
+	if len(spec.Selector) > 0 {
+		return fmt.Errorf("field spec.selector: %q: remove it, or Kubernetes lists the pods' addresses on the cluster's network", labels.Set(spec.Selector))
+	}
+	if spec.Type == corev1.ServiceTypeExternalName {
+		return errors.New(`field spec.type: "ExternalName": such a Service has no endpoints`)
+	}
+	return nil
+}
+
+func parseNetwork(value, ownNamespace string) (string, error) {
+	namespace, name, qualified := strings.Cut(value, "/")
+	if !qualified {
+		namespace, name = ownNamespace, value
+	}
+	if len(validation.IsDNS1123Label(namespace)) > 0 || len(validation.IsDNS1123Subdomain(name)) > 0 {
+		return "", fmt.Errorf("annotation %s: %.320q: must be the name or namespace/name of a NetworkAttachmentDefinition", NetworkAnnotation, value)
+	}
+	return namespace + "/" + name, nil
+}
+
+// maxSelector limits the time that a tenant's selector takes for each changed pod.
+const maxSelector = 4096
+
+func parseSelector(value string) (labels.Selector, error) {
+	if len(value) > maxSelector {
+		return nil, fmt.Errorf("annotation %s: %.320q: has %d bytes, but the limit is %d", SelectorAnnotation, value, len(value), maxSelector)
+	}
+	selector, err := labels.Parse(value)
+	if err != nil {
+		return nil, fmt.Errorf("annotation %s: %.320q: %w", SelectorAnnotation, value, err)
+	}
+	if selector.Empty() {
+		return nil, fmt.Errorf("annotation %s: %q: must be a label selector, such as app=db", SelectorAnnotation, value)
+	}
+	return selector, nil
+}
