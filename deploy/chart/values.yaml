@@ -81,3 +81,11 @@ controller:
   # nodeSelector: {}
   # tolerations: []    if it is not set, control-plane nodes are tolerated
   # affinity: {}       if it is not set, control-plane nodes are preferred
+
+# The writer of EndpointSlices, for Services that name a DHCP network.
+services:
+  enabled: false
+  args: []
+  resources: {}
+  # As for the controller, but with interconnect too:
+  # replicas, nodeSelector, tolerations, affinity, priorityClassName

@@ -37,7 +37,9 @@ func TestAdmission(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tool(t, "kubectl", "--kubeconfig", admin, "apply", "-f", "install.yaml")
+	tool(t, "kubectl", "--kubeconfig", admin, "apply", "-f", "install.yaml",
+		"-f", "components/services/rbac.yaml", "-f", "components/services/admission.yaml")
+	t.Run("services", func(t *testing.T) { testServicesAdmission(t, plane) })
 	pods := map[string]*corev1.Pod{}
 	for _, p := range []struct{ namespace, name, node, account string }{
 		{"default", "near", "n1", ""}, {"default", "far", "n2", ""},

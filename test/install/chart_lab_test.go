@@ -53,6 +53,7 @@ func TestValuesTakeEffect(t *testing.T) {
 		dhcp       = "DaemonSet ovn-dhcp-ipam/ovn-dhcp-ipam-dhcp"
 		zone       = "DaemonSet ovn-dhcp-ipam/ovn-dhcp-ipam-controller"
 		controller = "Deployment ovn-dhcp-ipam/ovn-dhcp-ipam-controller"
+		services   = "Deployment ovn-dhcp-ipam/ovn-dhcp-ipam-services"
 		budget     = "PodDisruptionBudget ovn-dhcp-ipam/ovn-dhcp-ipam-controller"
 		cniBin     = `..volumes[?(@.name=="cni-bin")].hostPath.path`
 		custom     = "-f ../test/install/testdata/custom-values.yaml "
@@ -93,6 +94,13 @@ func TestValuesTakeEffect(t *testing.T) {
 			{controller, "..tolerations", "[]"},
 			{controller, "..affinity", "{}"},
 			{budget, ".kind", "no object"},
+		},
+		`-f chart/values-openshift.yaml --set annotationKey=k8s.ovn.org/pod-networks --set-json services={"enabled":true,"replicas":1,"args":["--pprof"],"resources":{"limits":{"memory":"1Gi"}}}`: {
+			{services, "..replicas", "1"},
+			{services, "..args[2:]", "--annotation-key=k8s.ovn.org/pod-networks --pprof"},
+			{services, "..resources", `{"limits":{"memory":"1Gi"}}`},
+			{services, "..env[0].value", "interconnect"},
+			{"Role ovn-dhcp-ipam/ovn-dhcp-ipam-services-scc", "..resourceNames[*]", "nonroot-v2"},
 		},
 		"--set paths.ovsRun=/run/ovs/": {
 			{node, "..containers[0].args[-1]", "--ovs-db=unix:/var/run/ovs/db.sock"},
@@ -140,6 +148,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"annotationKey=example.com/pods":             "/annotationKey",
 		"image.repository=registry.test/ipam:v1":     "belongs in image.tag",
 		"overlay=dhcp,vfio.enabled=true":             "vfio.enabled",
+		"overlay=dhcp,services.enabled=true":         "services.enabled",
 		"overlay=interconnect,controller.replicas=3": "controller.replicas",
 	} {
 		out, err := toolCommand(t, "helm", "template", "chart", "--set", values).CombinedOutput()
@@ -193,7 +202,7 @@ func TestChartIsAccepted(t *testing.T) {
 	for _, file := range []string{
 		"chart/values-k3s.yaml", "chart/values-ovn-kubernetes.yaml", "chart/values-openshift.yaml", "../test/install/testdata/custom-values.yaml",
 	} {
-		helm("upgrade", "ipam", "chart", "--reuse-values", "--values", file, "--set", "vfio.enabled=true")
+		helm("upgrade", "ipam", "chart", "--reuse-values", "--values", file, "--set", "vfio.enabled=true,services.enabled=true")
 	}
 	node := tool(t, "kubectl", "--kubeconfig", kubeconfig, "--namespace", "network", "get", "daemonset/ovn-dhcp-ipam-node",
 		"-o", "jsonpath={..hostPID} {..containers[0].image}")

@@ -14,27 +14,27 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// makeKustomization runs that target with variables, which are separated by spaces.
-func makeKustomization(bin, variables string) ([]byte, error) {
-	args := append([]string{"-C", "../..", "kustomization", "BIN=" + bin}, strings.Fields(variables)...)
+// makeKustomization runs that target with variables.
+func makeKustomization(bin string, variables ...string) ([]byte, error) {
+	args := append([]string{"-C", "../..", "kustomization", "BIN=" + bin}, variables...)
 	return exec.Command("make", args...).CombinedOutput()
 }
 
-// TestKustomizationMatchesChart gives both the user's image, a pull secret and VFIO.
+// TestKustomizationMatchesChart gives both the user's image, a pull secret and all components.
 func TestKustomizationMatchesChart(t *testing.T) {
 	t.Parallel()
 	const repository = "registry.test:5000/net/ipam"
 	tag := "1.10@sha256:" + strings.Repeat("a", 64)
 	image := repository + ":" + tag
 	for _, overlay := range overlayNames {
-		variables := "PULL_SECRET=registry IMAGE=" + image + " OVERLAY=" + overlay
+		variables := []string{"PULL_SECRET=registry", "IMAGE=" + image, "OVERLAY=" + overlay}
 		flags := "--set imagePullSecrets[0].name=registry,image.repository=" + repository + ",image.tag=" + tag + ",overlay=" + overlay
 		if overlay != "dhcp" {
-			variables += " COMPONENTS=vfio"
-			flags += ",vfio.enabled=true"
+			variables = append(variables, "COMPONENTS=services vfio")
+			flags += ",vfio.enabled=true,services.enabled=true"
 		}
 		bin := t.TempDir()
-		if out, err := makeKustomization(bin, variables); err != nil {
+		if out, err := makeKustomization(bin, variables...); err != nil {
 			t.Fatalf("%s: %v\n%s", variables, err, out)
 		}
 		got := objects(t, tool(t, "kubectl", "kustomize", filepath.Join(bin, "install")))
@@ -58,11 +58,11 @@ func TestBadKustomizationIsRefused(t *testing.T) {
 	for variables, want := range map[string]string{
 		"IMAGE=registry.test:5000/ipam OVERLAY=dhcp": `IMAGE "registry.test:5000/ipam" is not`,
 		image: `OVERLAY "" is not one of: beside-ovn-kubernetes`,
-		image + "OVERLAY=in-place COMPONENTS=sriov": `COMPONENTS "sriov" is not one of: vfio`,
-		image + "OVERLAY=dhcp COMPONENTS=vfio":      "is for the node daemon",
+		image + "OVERLAY=in-place COMPONENTS=sriov": `COMPONENTS "sriov" is not one of: services vfio`,
+		image + "OVERLAY=dhcp COMPONENTS=vfio":      "needs the node daemon",
 		image + "OVERLAY=dhcp PULL_SECRET=a,b":      `PULL_SECRET "a,b"`,
 	} {
-		out, err := makeKustomization(t.TempDir(), variables)
+		out, err := makeKustomization(t.TempDir(), strings.Fields(variables)...)
 		if err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: %v, want an error with %q:\n%s", variables, err, want, out)
 		}

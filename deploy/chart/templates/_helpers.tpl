@@ -60,7 +60,12 @@ The path of a host's directory in the volume "run"; empty if it is elsewhere, an
 
 {{- /* The fields that the containers of both kinds of controller share. */}}
 {{- define "ovn-dhcp-ipam.controllerContainer" -}}
-{{ include "ovn-dhcp-ipam.image" . }}
+{{ include "ovn-dhcp-ipam.container" (list . .Values.controller.resources) }}
+{{- end }}
+
+{{- /* The same for any container with a controller's port, given the context and the user's resources. */}}
+{{- define "ovn-dhcp-ipam.container" -}}
+{{ include "ovn-dhcp-ipam.image" (first .) }}
 terminationMessagePolicy: FallbackToLogsOnError
 ports:
 - {name: metrics, containerPort: 9410}
@@ -72,7 +77,7 @@ livenessProbe:
   periodSeconds: 10
   failureThreshold: 6
 resources:
-  {{- with .Values.controller.resources }}
+  {{- with last . }}
   {{- toYaml . | nindent 2 }}
   {{- else }}
   requests: {cpu: 10m, memory: 60Mi}

@@ -5,6 +5,9 @@
 {{- else if ne .Values.overlay "dhcp" }}
 {{- $_ := set $constraints "ovn-dhcp-ipam-controller" "nonroot-v2" }}
 {{- end }}
+{{- if (.Values.services | default dict).enabled }}
+{{- $_ := set $constraints "ovn-dhcp-ipam-services" "nonroot-v2" }}
+{{- end }}
 {{- range $account, $constraint := $constraints }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

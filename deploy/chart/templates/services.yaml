@@ -1,0 +1,71 @@
+{{- $services := .Values.services | default dict }}
+{{- if $services.enabled }}
+{{- if eq .Values.overlay "dhcp" }}
+{{- fail "services.enabled needs the node daemon's annotations, which the overlay dhcp doesn't have" }}
+{{- end }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: ovn-dhcp-ipam-services
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  replicas: {{ dig "replicas" 2 $services | int }}
+  selector:
+    matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-services}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: ovn-dhcp-ipam-services}
+    spec:
+      serviceAccountName: ovn-dhcp-ipam-services
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      priorityClassName: {{ $services.priorityClassName | default "system-cluster-critical" | quote }}
+      nodeSelector: {{ include "ovn-dhcp-ipam.nodeSelector" $services.nodeSelector }}
+      tolerations:
+        {{- if hasKey $services "tolerations" }}
+        {{- toYaml $services.tolerations | nindent 8 }}
+        {{- else }}
+        - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+        {{- end }}
+      affinity:
+        {{- if hasKey $services "affinity" }}
+        {{- toYaml $services.affinity | nindent 8 }}
+        {{- else }}
+        nodeAffinity:
+          # Who has its node has its rights.
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            preference:
+              matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
+        {{- end }}
+      topologySpreadConstraints:
+      - maxSkew: 1
+        topologyKey: kubernetes.io/hostname
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector:
+          matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-services}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+      - name: services
+        {{- include "ovn-dhcp-ipam.container" (list . $services.resources) | nindent 8 }}
+        args:
+        - services
+        - --metrics-bind-address=:9410
+        {{- with .Values.annotationKey }}
+        - --annotation-key={{ . }}
+        {{- end }}
+        {{- with $services.args }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        env:
+        {{- include "ovn-dhcp-ipam.env" . | nindent 8 }}
+        securityContext:
+          readOnlyRootFilesystem: true
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL]}
+{{- end }}

@@ -1,0 +1,26 @@
+# RBAC can't keep the writer from the EndpointSlices of others; this does.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: ovn-dhcp-ipam-services
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - {apiGroups: [discovery.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE, DELETE], resources: [endpointslices]}
+  matchConditions:
+  - name: writer
+    expression: request.userInfo.username == "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-services"
+  validations:
+  - expression: >-
+      [object, oldObject].all(slice, slice == null ||
+      slice.metadata.?labels[?"endpointslice.kubernetes.io/managed-by"].orValue("") == "ovn-dhcp-ipam")
+    message: ovn-dhcp-ipam writes only EndpointSlices with the label endpointslice.kubernetes.io/managed-by=ovn-dhcp-ipam
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: ovn-dhcp-ipam-services
+spec:
+  policyName: ovn-dhcp-ipam-services
+  validationActions: [Deny]

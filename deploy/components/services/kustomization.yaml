@@ -1,0 +1,12 @@
+# Keeps the EndpointSlices of Services that name a DHCP network: see docs/services.md.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources:
+- rbac.yaml
+- admission.yaml
+- deployment.yaml
+replacements:
+- source: {kind: DaemonSet, name: ovn-dhcp-ipam-node, fieldPath: 'spec.template.spec.containers.0.env.[name=INSTALLATION_FORM].value'}
+  targets:
+  - select: {kind: Deployment, name: ovn-dhcp-ipam-services}
+    fieldPaths: ['spec.template.spec.containers.0.env.[name=INSTALLATION_FORM].value']

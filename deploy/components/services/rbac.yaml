@@ -1,0 +1,61 @@
+# Who writes EndpointSlices can divert the traffic of any Service. So no other daemon has this account.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: ovn-dhcp-ipam-services
+  namespace: ovn-dhcp-ipam
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: ovn-dhcp-ipam-services
+rules:
+- apiGroups: [""]
+  resources: [services, pods, nodes]
+  verbs: [list, watch]
+- apiGroups: [k8s.cni.cncf.io]
+  resources: [network-attachment-definitions]
+  verbs: [list, watch]
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [list, watch, create, update, delete]
+# What is wrong with a Service.
+- apiGroups: [""]
+  resources: [events]
+  verbs: [create, patch]
+---
+# In the installation's namespace: the leader election, and the record of the annotation's key.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: ovn-dhcp-ipam-services
+  namespace: ovn-dhcp-ipam
+rules:
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [create]
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  resourceNames: [ovn-dhcp-ipam-services]
+  verbs: [get, update]
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [ovn-dhcp-ipam-installation]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: ovn-dhcp-ipam-services
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-services}
+subjects:
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-services, namespace: ovn-dhcp-ipam}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: ovn-dhcp-ipam-services
+  namespace: ovn-dhcp-ipam
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ovn-dhcp-ipam-services}
+subjects:
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-services, namespace: ovn-dhcp-ipam}

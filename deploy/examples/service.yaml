@@ -1,0 +1,14 @@
+# The DNS name db.default.svc.cluster.local, for the addresses that the pods and virtual machines
+# with the label app=db have on the network "lan". It needs the component "services".
+apiVersion: v1
+kind: Service
+metadata:
+  name: db
+  namespace: default
+  annotations:
+    ovn-dhcp-ipam/network: lan
+    ovn-dhcp-ipam/selector: app=db
+spec:
+  clusterIP: None
+  ports:
+  - {name: postgres, port: 5432}
