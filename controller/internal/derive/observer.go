@@ -157,6 +157,10 @@ func (st *State) unclaimed(k rowgroup.Key, e entry) (addrs []netip.Addr) {
 // seesNoRows reports whether this is the State of an Observer.
 func (s *sourceObjects) seesNoRows() bool { return s.zone == noZone }
 
+// hadLease reports whether an entry shows that its port has existed. An Observer lets no other plain pod without an
+// address contest a MAC address or client identifier, since any tenant can ask for one.
+func (e entry) hadLease() bool { return e.State == podnet.StateBound || e.State == podnet.StateLost }
+
 // mayLackClientID reports whether an Observer can't be sure that a port has its client identifier.
 func (r *rights) mayLackClientID(k rowgroup.Key) bool {
 	if !r.objects.seesNoRows() {

@@ -197,7 +197,7 @@ func (r *rights) claimOfMAC(k rowgroup.Key, mac string) claim {
 // address or a guest's state in the annotation shows that there is one.
 func (r *rights) nicHas(p *pod, e entry, inRow func(held) bool) bool {
 	has := func(p *pod, e entry) bool {
-		attached := len(e.addrs) > 0 || p.vm != "" && e.State != ""
+		attached := len(e.addrs) > 0 || p.vm != "" && e.State != "" || r.objects.seesNoRows() && e.hadLease()
 		return inRow(r.rows.Get(e.key)) || attached && r.objects.placeOf(p) != here
 	}
 	return has(p, e) || r.anyCounterpart(p, e, has)
