@@ -26,11 +26,14 @@ const (
 	reportAgain = 20 * time.Minute
 	// syncLimit bounds the writes for one Service.
 	syncLimit = time.Minute
+	// cacheLimit is how long a write is awaited in the cache. After a restore of etcd, it may never get there.
+	cacheLimit = time.Minute
 )
 
 // history is what one sync of a Service leaves for the next.
 type history struct {
 	written    string // the resource version of the last write
+	writtenAt  time.Time
 	handovers  handovers
 	reported   problem
 	reportedAt time.Time
@@ -48,7 +51,10 @@ func (w *Writer) sync(ctx context.Context, name cache.ObjectName) error {
 	h := w.histories[name]
 	w.mu.Unlock()
 
-	existing, err := w.slicesOf(name, h.written)
+	if now.Sub(h.writtenAt) < cacheLimit && w.cacheLacks(h.written) {
+		return errCacheBehind
+	}
+	existing, err := w.slicesOf(name)
 	if err != nil {
 		return err
 	}
@@ -79,11 +85,13 @@ func (w *Writer) forget(name cache.ObjectName) {
 	delete(w.histories, name)
 }
 
-// slicesOf returns the slices of a Service, if the cache has come to a resource version.
-func (w *Writer) slicesOf(name cache.ObjectName, version string) ([]*discoveryv1.EndpointSlice, error) {
-	if order, err := resourceversion.CompareResourceVersion(w.slices.LastStoreSyncResourceVersion(), version); err == nil && order < 0 {
-		return nil, errCacheBehind
-	}
+// cacheLacks reports whether the cache of slices has yet to come to a resource version.
+func (w *Writer) cacheLacks(version string) bool {
+	order, err := resourceversion.CompareResourceVersion(w.slices.LastStoreSyncResourceVersion(), version)
+	return err == nil && order < 0
+}
+
+func (w *Writer) slicesOf(name cache.ObjectName) ([]*discoveryv1.EndpointSlice, error) {
 	objects, err := w.slices.ByIndex(byService, name.String())
 	var all []*discoveryv1.EndpointSlice
 	for _, object := range objects {
@@ -111,13 +119,13 @@ func (w *Writer) write(ctx context.Context, p plan, h *history) error {
 	for _, slice := range p.create {
 		written, err := api.EndpointSlices(slice.Namespace).Create(limited, slice, metav1.CreateOptions{})
 		if note("create", slice, err); err == nil {
-			h.written = written.ResourceVersion
+			h.written, h.writtenAt = written.ResourceVersion, time.Now()
 		}
 	}
 	for _, slice := range p.update {
 		written, err := api.EndpointSlices(slice.Namespace).Update(limited, slice, metav1.UpdateOptions{})
 		if note("update", slice, err); err == nil {
-			h.written = written.ResourceVersion
+			h.written, h.writtenAt = written.ResourceVersion, time.Now()
 		}
 	}
 	for _, slice := range p.remove {

@@ -88,9 +88,12 @@ func TestServices(t *testing.T) {
 	}
 	w.event("Service", "db", "InvalidService", `ovn-dhcp-ipam/selector: "app in db"`)
 
-	t.Log("the other writer takes over, and restores deleted slices")
+	t.Log("the other writer takes over, and restores deleted slices once a quota lets it")
 	w.stopWriter(first)
+	w.forbidSlices()
 	w.must(api.Client.DiscoveryV1().EndpointSlices("default").DeleteCollection(t.Context(), metav1.DeleteOptions{}, ofService))
+	w.event("Service", "db", "EndpointsNotWritten", "exceeded quota")
+	w.must(api.Client.CoreV1().ResourceQuotas("default").Delete(t.Context(), "slices", metav1.DeleteOptions{}))
 	w.listed(changed)
 	w.must(w.Delete("pod", "default", "db"))
 	w.listed()
@@ -135,6 +138,22 @@ func (w kubeWorld) migratesListed() {
 		}
 	}
 	w.t.Fatal("the watch has ended")
+}
+
+// forbidSlices creates a quota, and gives it the status that kube-controller-manager would.
+func (w kubeWorld) forbidSlices() {
+	const none = `{"count/endpointslices.discovery.k8s.io": "0"}`
+	w.applyObject("v1", "resourcequotas", "{apiVersion: v1, kind: ResourceQuota, metadata: {namespace: default, name: slices}, spec: {hard: "+none+"}}")
+	status := []byte(`{"status": {"hard": ` + none + `, "used": ` + none + `}}`)
+	_, err := w.api.Client.CoreV1().ResourceQuotas("default").Patch(w.t.Context(), "slices", types.MergePatchType, status, metav1.PatchOptions{}, "status")
+	w.must(err)
+	w.eventually(func() string {
+		probe := &discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{Name: "probe"}, AddressType: discoveryv1.AddressTypeIPv4}
+		if _, err := w.api.Client.DiscoveryV1().EndpointSlices("default").Create(w.t.Context(), probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}); err == nil {
+			return "the quota has no effect yet"
+		}
+		return ""
+	})
 }
 
 var ofService = metav1.ListOptions{LabelSelector: discoveryv1.LabelServiceName + "=db"}
