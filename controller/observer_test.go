@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -33,13 +34,19 @@ kind: NetworkAttachmentDefinition
 metadata: {namespace: a, name: %[1]s}
 spec: {config: '{"name":"red","type":"ovn-k8s-cni-overlay","netAttachDefName":"a/%[1]s","topology":"localnet","ipam":{"type":"dhcp","ipv6":"auto"}}'}
 `
+	const ranges = `[{network: red, range: 192.0.2.2, subnet: 192.0.2.0/24, namespaces: [a]}, {network: red, range: "2001:db8::1", subnet: "2001:db8::/64", namespaces: [a]}]`
+	parsed, err := staticrange.ParseByNetwork(ranges)
+	if err != nil {
+		t.Fatal(err)
+	}
+	options := derive.Options{PluginType: DefaultPluginType, StaticRanges: parsed}
 	checked := 0
 	for seed := range uint64(*sequences / 3) {
 		sb := &southboundFake{}
-		configure := func(cfg *Config, m *memory) { cfg.AnnotatePod = m.annotatePod }
+		configure := func(cfg *Config, m *memory) { cfg.AnnotatePod, cfg.StaticRanges = m.annotatePod, ranges }
 		(&bench{configure: configure, prepare: sb.use}).run(t, func(b *bench) {
 			w := world{rand.New(rand.NewPCG(seed, 2)), sb, map[string][]string{}, map[string][]any{}}
-			following := derive.NewObserver(DefaultPluginType, "")
+			following := derive.NewObserver(options)
 			var events []string
 			for range 40 {
 				event := w.event(b)
@@ -53,7 +60,7 @@ spec: {config: '{"name":"red","type":"ovn-k8s-cni-overlay","netAttachDefName":"a
 				b.change(event)
 				time.Sleep(time.Minute + time.Millisecond)
 				synctest.Wait()
-				fresh := derive.NewObserver(DefaultPluginType, "")
+				fresh := derive.NewObserver(options)
 				b.show(following)
 				b.show(fresh)
 				for _, pod := range []string{"p1", "p2", "p3"} {

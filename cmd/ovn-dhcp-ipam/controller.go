@@ -114,18 +114,22 @@ func addControllerFlags(flags *common) *controller.Config {
 	flags.set.StringVar(&cfg.NB, "nb", cmp.Or(os.Getenv("OVN_NB_DB"), "unix:/var/run/ovn/ovnnb_db.sock"), "comma-separated `endpoints` of the northbound database: unix:PATH, tcp:HOST:PORT or ssl:HOST:PORT; add cid:UUID to accept only servers of that cluster; $OVN_NB_DB sets the default")
 	flags.set.StringVar(&cfg.SB, "sb", os.Getenv("OVN_SB_DB"), "`endpoints` of the southbound database, in the same format as --nb; if empty, the controller doesn't learn addresses from ARP or check port bindings; $OVN_SB_DB sets the default")
 	flags.set.StringVar(&cfg.Socket, "socket", cli.ControllerSocket, "Unix `socket` for queries from \"ovn-dhcp-ipam trace\"; start it with @ for an abstract socket, or leave empty to disable")
-	flags.set.Func("static-ranges", "`list`, in YAML or JSON, of the ranges from which namespaces may take static addresses and virtual IPs: [{network: lan, range: 192.0.2.10-192.0.2.49, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [default]}]", func(text string) error {
-		if cfg.StaticRanges != "" {
-			return errors.New("give all ranges in one list")
-		}
-		cfg.StaticRanges = text
-		_, err := staticrange.ParseByNetwork(text)
-		return err
-	})
+	flags.addStaticRanges(&cfg.StaticRanges)
 	flags.set.StringVar(&cfg.PrivateKey, "nb-client-privkey", "", "PEM `file` with the private key for ssl endpoints of both databases")
 	flags.set.StringVar(&cfg.Certificate, "nb-client-cert", "", "PEM `file` with the certificate for ssl endpoints of both databases")
 	flags.set.StringVar(&cfg.CACert, "nb-client-cacert", "", "PEM `file` with the CA certificate that verifies the servers of both databases")
 	return cfg
+}
+
+func (c *common) addStaticRanges(ranges *string) {
+	c.set.Func("static-ranges", "`list`, in YAML or JSON, of the ranges from which namespaces may take static addresses and virtual IPs: [{network: lan, range: 192.0.2.10-192.0.2.49, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [default]}]", func(text string) error {
+		if *ranges != "" {
+			return errors.New("give all ranges in one list")
+		}
+		*ranges = text
+		_, err := staticrange.ParseByNetwork(text)
+		return err
+	})
 }
 
 // completeController sets what the controller's own flags don't.

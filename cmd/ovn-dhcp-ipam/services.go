@@ -21,6 +21,8 @@ func runServices(ctx context.Context, args []string) error {
 	flags.set.StringVar(&flags.pluginType, "plugin-type", "", "CNI plugin `type` of the networks (default: ovn-dhcp if --form is beside-ovn-kubernetes or interconnect, otherwise ovn-k8s-cni-overlay)")
 	flags.addAnnotationKey()
 	flags.addInstallation()
+	var cfg services.Config
+	flags.addStaticRanges(&cfg.StaticRanges)
 	metrics := flags.addMetrics()
 	election := kube.Election{Name: servicesName}
 	flags.set.DurationVar(&election.Duration, "leader-elect-lease-duration", 15*time.Second, "how long to wait before replacing an unresponsive leader; the Lease is in --namespace")
@@ -38,7 +40,9 @@ func runServices(ctx context.Context, args []string) error {
 	if err := flags.setUpNode(ctx, source{kube: client}, "", log); err != nil {
 		return err
 	}
-	writer, err := services.New(services.Config{Kubernetes: client.RESTConfig(), PluginType: flags.pluginType, AnnotationKey: flags.annotationKey, Log: log})
+	cfg.Kubernetes, cfg.Log = client.RESTConfig(), log
+	cfg.PluginType, cfg.AnnotationKey = flags.pluginType, flags.annotationKey
+	writer, err := services.New(cfg)
 	if err != nil {
 		return err
 	}

@@ -98,6 +98,10 @@ func (inv *inventory) setNode(name cache.ObjectName, node *corev1.Node) {
 	inv.observer.SetNode(name.Name, node)
 }
 
+func (inv *inventory) setClusterNetwork(name cache.ObjectName, network *unstructured.Unstructured) {
+	inv.observer.SetClusterNetwork(name.Name, network)
+}
+
 // update finds the Services that the changes concern by way of addresses and networks.
 func (inv *inventory) update(now time.Time) {
 	for _, key := range inv.observer.Update(now) {

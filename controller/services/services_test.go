@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/tools/cache"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 )
@@ -28,6 +30,8 @@ import (
 var (
 	dbName  = cache.NewObjectName("ns", "db")
 	nadName = cache.NewObjectName("ns", "net")
+
+	nadWithIPv6 = strings.Replace(fixture.NAD, `"type":"dhcp"`, `"type":"dhcp","ipv6":"auto"`, 1)
 )
 
 // bench has the Service ns/db, and takes it through the steps of a sync whenever the inventory asks for that.
@@ -45,7 +49,7 @@ type bench struct {
 
 func newBench(t *testing.T) *bench {
 	b := &bench{T: t, now: time.Now(), due: map[cache.ObjectName]bool{}}
-	b.inventory = newInventory(derive.NewObserver(derive.DefaultPluginType, ""), func(s cache.ObjectName) { b.due[s] = true })
+	b.inventory = newInventory(derive.NewObserver(derive.Options{PluginType: derive.DefaultPluginType}), func(s cache.ObjectName) { b.due[s] = true })
 	b.putNAD()
 	b.service = &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "db", Annotations: map[string]string{NetworkAnnotation: "net", SelectorAnnotation: "app=db"}},
@@ -56,7 +60,7 @@ func newBench(t *testing.T) *bench {
 }
 
 func (b *bench) putNAD() {
-	for _, nad := range fixture.Objects(b, strings.Replace(fixture.NAD, `"type":"dhcp"`, `"type":"dhcp","ipv6":"auto"`, 1)) {
+	for _, nad := range fixture.Objects(b, nadWithIPv6) {
 		b.setNAD(nadName, nad)
 	}
 }
@@ -246,6 +250,24 @@ func TestContests(t *testing.T) {
 		b.setPod(cache.MetaObjectToName(c.rival), nil)
 		b.want("after "+name, holder...)
 	}
+}
+
+// TestStaticAddresses has a guest take another pod's static address, and a free one of the range.
+func TestStaticAddresses(t *testing.T) {
+	b := newBench(t)
+	for _, nad := range fixture.Objects(t, strings.Replace(nadWithIPv6, `"name":"net"`, `"name":"`+podnet.ClusterNetworkName("net")+`"`, 1)) {
+		b.setNAD(nadName, nad)
+	}
+	network := &unstructured.Unstructured{}
+	network.SetAnnotations(map[string]string{staticrange.Annotation: `[{range: "2001:db8::1-2001:db8::9", subnet: "2001:db8::/64", namespaces: [ns]}]`})
+	b.setClusterNetwork(cache.NewObjectName("", "net"), network)
+	pod := newPod("p", 1, "2001:db8::1/64")
+	const static = `"static":{"addresses":["2001:db8::1"],"virtual_ips":["2001:db8::2"],"grant":{}},"dhcp":`
+	pod.Annotations[podnet.Annotation] = strings.Replace(pod.Annotations[podnet.Annotation], `"dhcp":`, static, 1)
+	b.put(pod)
+	guest := launcher(kubevirt.New("ns", "vm").Start("n2"), "guest", podnet.StateBound)
+	b.put(attach(guest, 2, podnet.StateBound, "2001:db8::1/64", "2001:db8::3/64", "2001:db8::99/64"))
+	b.want("with the range", "2001:db8::1 p ready serving", "2001:db8::99 guest")
 }
 
 func TestLeaseEndsOnDeadNode(t *testing.T) {

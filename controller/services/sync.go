@@ -109,7 +109,7 @@ func (w *Writer) write(ctx context.Context, p plan, h *history) error {
 	var first error
 	note := func(verb string, slice *discoveryv1.EndpointSlice, err error) {
 		if err != nil && !isPassing(ctx, err) {
-			w.cfg.Log.Warn("can't "+verb+" an EndpointSlice; trying again", "service", serviceOf(slice).String(), "err", err)
+			w.log.Warn("can't "+verb+" an EndpointSlice; trying again", "service", serviceOf(slice).String(), "err", err)
 		}
 		if err != nil && first == nil {
 			first = fmt.Errorf("%s an EndpointSlice: %w", verb, err)

@@ -5,11 +5,14 @@ package services
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -21,37 +24,67 @@ import (
 // byService is the index of slices by the "namespace/name" of their Service.
 const byService = "service"
 
+var (
+	nadResource            = schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"}
+	clusterNetworkResource = schema.GroupVersionResource{Group: "k8s.ovn.org", Version: "v1", Resource: "clusteruserdefinednetworks"}
+)
+
+// watched is one kind of object.
+type watched struct {
+	informer cache.SharedIndexInformer
+	handler  cache.ResourceEventHandler
+	// optional means that a cluster may lack the kind.
+	optional bool
+}
+
 // watch starts the informers, and returns when their handlers have had all objects that exist.
 func (w *Writer) watch(ctx context.Context, running *sync.WaitGroup) error {
-	core := func(resource string, example runtime.Object) cache.SharedIndexInformer {
-		from := cache.NewListWatchFromClient(w.typed.CoreV1().RESTClient(), resource, "", fields.Everything())
-		return cache.NewSharedIndexInformer(from, example, 0, nil)
-	}
-	nadResource := schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"}
-	nads := dynamicinformer.NewFilteredDynamicInformer(w.dynamic, nadResource, "", 0, nil, nil).Informer()
 	slices := w.sliceInformer()
 	w.slices = slices.GetIndexer()
-	handlers := map[cache.SharedIndexInformer]cache.ResourceEventHandler{
-		core("pods", &corev1.Pod{}):         storing(w, w.inventory.setPod),
-		core("nodes", &corev1.Node{}):       storing(w, w.inventory.setNode),
-		core("services", &corev1.Service{}): storing(w, w.inventory.setService),
-		nads:                                storing(w, w.inventory.setNAD),
-		slices:                              w.sliceHandler(),
-	}
 	var synced []cache.InformerSynced
-	for informer, handler := range handlers {
-		if err := informer.SetTransform(trimmer(w.cfg.AnnotationKey)); err != nil {
-			return fmt.Errorf("services: %w", err)
-		}
-		registration, err := informer.AddEventHandler(handler)
+	for _, kind := range []watched{
+		{informer: w.coreInformer("pods", &corev1.Pod{}), handler: storing(w, w.inventory.setPod)},
+		{informer: w.coreInformer("nodes", &corev1.Node{}), handler: storing(w, w.inventory.setNode)},
+		{informer: w.coreInformer("services", &corev1.Service{}), handler: storing(w, w.inventory.setService)},
+		{informer: w.customInformer(nadResource), handler: storing(w, w.inventory.setNAD)},
+		{informer: w.customInformer(clusterNetworkResource), handler: storing(w, w.inventory.setClusterNetwork), optional: true},
+		{informer: slices, handler: w.sliceHandler()},
+	} {
+		hasSynced, err := kind.prepare(trimmer(w.options.AnnotationKey))
 		if err != nil {
 			return fmt.Errorf("services: %w", err)
 		}
-		synced = append(synced, registration.HasSynced)
-		running.Go(func() { informer.RunWithContext(ctx) })
+		synced = append(synced, hasSynced)
+		running.Go(func() { kind.informer.RunWithContext(ctx) })
 	}
 	cache.WaitForCacheSync(ctx.Done(), synced...)
 	return ctx.Err()
+}
+
+// prepare sets the informer up. One of an optional kind counts as synced if the API lacks the kind, and keeps trying.
+func (k watched) prepare(trim cache.TransformFunc) (cache.InformerSynced, error) {
+	var missing atomic.Bool
+	failed := func(ctx context.Context, r *cache.Reflector, err error) {
+		if k.optional && apierrors.IsNotFound(err) {
+			missing.Store(true)
+			return
+		}
+		cache.DefaultWatchErrorHandler(ctx, r, err)
+	}
+	registration, err := k.informer.AddEventHandler(k.handler)
+	if err := errors.Join(err, k.informer.SetTransform(trim), k.informer.SetWatchErrorHandlerWithContext(failed)); err != nil {
+		return nil, err
+	}
+	return func() bool { return registration.HasSynced() || missing.Load() }, nil
+}
+
+func (w *Writer) coreInformer(resource string, example runtime.Object) cache.SharedIndexInformer {
+	from := cache.NewListWatchFromClient(w.typed.CoreV1().RESTClient(), resource, "", fields.Everything())
+	return cache.NewSharedIndexInformer(from, example, 0, nil)
+}
+
+func (w *Writer) customInformer(resource schema.GroupVersionResource) cache.SharedIndexInformer {
+	return dynamicinformer.NewFilteredDynamicInformer(w.dynamic, resource, "", 0, nil, nil).Informer()
 }
 
 // storing returns a handler that passes objects to set: nil for those that are gone, or trimmed to their identity.

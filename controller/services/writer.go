@@ -28,6 +28,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -35,16 +36,18 @@ import (
 type Config struct {
 	// Kubernetes must have the rights in deploy/components/services/rbac.yaml.
 	Kubernetes *rest.Config
-	// PluginType and AnnotationKey must be as in the controllers' Config.
+	// PluginType, AnnotationKey and StaticRanges must be as in the controllers' Config.
 	PluginType    string
 	AnnotationKey podnet.AnnotationKey
+	StaticRanges  string
 	// Log must be set.
 	Log *slog.Logger
 }
 
 // Writer keeps the EndpointSlices of a cluster's annotated Services.
 type Writer struct {
-	cfg      Config
+	options  derive.Options
+	log      *slog.Logger
 	typed    kubernetes.Interface
 	dynamic  dynamic.Interface
 	slices   cache.Indexer // only ours
@@ -72,7 +75,11 @@ func New(cfg Config) (*Writer, error) {
 	if err := cfg.AnnotationKey.Validate(); err != nil {
 		return nil, fmt.Errorf("services: AnnotationKey: %w", err)
 	}
-	cfg.PluginType = cmp.Or(cfg.PluginType, derive.DefaultPluginType)
+	ranges, err := staticrange.ParseByNetwork(cfg.StaticRanges)
+	if err != nil {
+		return nil, fmt.Errorf("services: StaticRanges: %w", err)
+	}
+	options := derive.Options{PluginType: cmp.Or(cfg.PluginType, derive.DefaultPluginType), AnnotationKey: cfg.AnnotationKey, StaticRanges: ranges}
 	protobuf := rest.CopyConfig(cfg.Kubernetes)
 	protobuf.ContentType = runtime.ContentTypeProtobuf
 	typed, err := kubernetes.NewForConfig(protobuf)
@@ -80,7 +87,7 @@ func New(cfg Config) (*Writer, error) {
 	if err := cmp.Or(err, otherErr); err != nil {
 		return nil, fmt.Errorf("services: create the Kubernetes client: %w", err)
 	}
-	return &Writer{cfg: cfg, typed: typed, dynamic: others, histories: map[cache.ObjectName]history{}}, nil
+	return &Writer{options: options, log: cfg.Log, typed: typed, dynamic: others, histories: map[cache.ObjectName]history{}}, nil
 }
 
 // Ready returns an error while Run is active, but has not read all objects. A process that waits for its election is ready.
@@ -97,7 +104,7 @@ func (w *Writer) Run(ctx context.Context) error {
 	defer w.reading.Store(false)
 	var running sync.WaitGroup
 	defer running.Wait()
-	ctx, cancel := context.WithCancel(klog.NewContext(ctx, logr.FromSlogHandler(w.cfg.Log.Handler())))
+	ctx, cancel := context.WithCancel(klog.NewContext(ctx, logr.FromSlogHandler(w.log.Handler())))
 	defer cancel()
 
 	events := record.NewBroadcaster(record.WithContext(ctx))
@@ -106,7 +113,7 @@ func (w *Writer) Run(ctx context.Context) error {
 	w.recorder = events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "ovn-dhcp-ipam-services"})
 	w.queue = workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[cache.ObjectName](minRetry, maxRetry))
 	defer w.queue.ShutDown()
-	w.inventory = newInventory(derive.NewObserver(w.cfg.PluginType, w.cfg.AnnotationKey), w.queue.Add)
+	w.inventory = newInventory(derive.NewObserver(w.options), w.queue.Add)
 
 	if err := w.watch(ctx, &running); err != nil {
 		return err

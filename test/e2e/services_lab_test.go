@@ -21,6 +21,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/utils/ptr"
@@ -89,6 +90,8 @@ func TestServices(t *testing.T) {
 	w.event("Service", "db", "InvalidService", `ovn-dhcp-ipam/selector: "app in db"`)
 
 	t.Log("the other writer takes over, and restores deleted slices once a quota lets it")
+	crds := schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
+	w.must(api.Dynamic.Resource(crds).Delete(t.Context(), "clusteruserdefinednetworks.k8s.ovn.org", metav1.DeleteOptions{})) // it needs none
 	w.stopWriter(first)
 	w.forbidSlices()
 	w.must(api.Client.DiscoveryV1().EndpointSlices("default").DeleteCollection(t.Context(), metav1.DeleteOptions{}, ofService))

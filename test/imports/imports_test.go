@@ -32,7 +32,7 @@ var allowed = map[string][]string{
 	"controller/internal":           {}, // facts, object, collections
 	"controller/internal/acllog":    {"nbdb"},
 	"controller/policy":             {"nbdb", "podnet"},
-	"controller/services":           {"controller/internal/derive", "controller/internal/collections", "podnet"},
+	"controller/services":           {"controller/internal/derive", "controller/internal/collections", "podnet", "internal/staticrange"},
 
 	// The layers of the node daemon, lowest first. A new package there needs a rule of its own.
 	"cniserver/internal": {},

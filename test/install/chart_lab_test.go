@@ -102,6 +102,9 @@ func TestValuesTakeEffect(t *testing.T) {
 			{services, "..env[0].value", "interconnect"},
 			{"Role ovn-dhcp-ipam/ovn-dhcp-ipam-services-scc", "..resourceNames[*]", "nonroot-v2"},
 		},
+		`--set services.enabled=true --set-json staticRanges=[{"namespaces":["a"],"network":"lan","range":"192.0.2.9","subnet":"192.0.2.0/24"}]`: {
+			{services, "..args[-1]", `--static-ranges=[{"namespaces":["a"],"network":"lan","range":"192.0.2.9","subnet":"192.0.2.0/24"}]`},
+		},
 		"--set paths.ovsRun=/run/ovs/": {
 			{node, "..containers[0].args[-1]", "--ovs-db=unix:/var/run/ovs/db.sock"},
 			{node, `..volumes[?(@.name=="ovs")]`, ""},

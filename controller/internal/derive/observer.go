@@ -42,10 +42,10 @@ func (a Attachment) same(other Attachment) bool {
 	return a.Migrated == other.Migrated && a.Doubtful == other.Doubtful && slices.Equal(a.Addrs, other.Addrs)
 }
 
-// NewObserver returns an Observer without objects. The arguments are as in Options.
-func NewObserver(pluginType string, key podnet.AnnotationKey) *Observer {
-	st := New(Options{PluginType: pluginType, AnnotationKey: key, Zone: noZone, NoSouthbound: true})
-	return &Observer{st: st, byPod: map[string]map[rowgroup.Key]Attachment{}}
+// NewObserver returns an Observer without objects. Only PluginType, AnnotationKey and StaticRanges count.
+func NewObserver(o Options) *Observer {
+	o.Zone = noZone
+	return &Observer{st: New(o), byPod: map[string]map[rowgroup.Key]Attachment{}}
 }
 
 // SetPod stores the pod with a "namespace/name"; nil means that it is gone.
@@ -58,6 +58,11 @@ func (o *Observer) SetNAD(name string, nad *unstructured.Unstructured) {
 
 // SetNode stores a node; nil means that it is gone.
 func (o *Observer) SetNode(name string, node *corev1.Node) { o.st.SetNode(name, node) }
+
+// SetClusterNetwork stores a ClusterUserDefinedNetwork; nil means that it is gone.
+func (o *Observer) SetClusterNetwork(name string, network *unstructured.Unstructured) {
+	o.st.SetClusterNetwork(name, network)
+}
 
 // Update derives what has become due, and returns the pods whose attachments have changed, maybe more than once.
 func (o *Observer) Update(now time.Time) (changed []string) {
@@ -147,8 +152,9 @@ func (st *State) observe(k rowgroup.Key) Attachment {
 func (st *State) unclaimed(k rowgroup.Key, e entry) (addrs []netip.Addr) {
 	isRival := func(other rowgroup.Key) bool { return other != k && !st.objects.sameVM(other, k) }
 	for _, p := range e.addrs {
-		if !slices.ContainsFunc(slices.Collect(st.ports.byIP.Get(p.Addr().String())), isRival) {
-			addrs = append(addrs, p.Addr())
+		a := p.Addr()
+		if !slices.ContainsFunc(slices.Collect(st.ports.byIP.Get(a.String())), isRival) {
+			addrs = append(addrs, a)
 		}
 	}
 	return addrs

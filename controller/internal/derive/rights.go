@@ -236,6 +236,9 @@ func (r *rights) wants(p *pod, e entry, a netip.Addr) bool {
 // hasIP reports whether the port of an active pod has an address that it wants. If a virtual machine has an
 // address in one of its pods, it has it in all. So nobody else gets the address during a migration.
 func (r *rights) hasIP(p *pod, e entry, a netip.Addr) bool {
+	if r.objects.seesNoRows() {
+		return true // or it has a grant, which may have come first
+	}
 	has := func(p *pod, e entry) bool {
 		return e.uses(a) && (r.rows.Get(e.key).hasAddr(a) || r.objects.placeOf(p) != here)
 	}

@@ -59,6 +59,9 @@ spec:
         {{- with .Values.annotationKey }}
         - --annotation-key={{ . }}
         {{- end }}
+        {{- with .Values.staticRanges }}
+        - {{ printf "--static-ranges=%s" (toJson .) | quote }}
+        {{- end }}
         {{- with $services.args }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

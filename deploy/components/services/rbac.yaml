@@ -16,6 +16,10 @@ rules:
 - apiGroups: [k8s.cni.cncf.io]
   resources: [network-attachment-definitions]
   verbs: [list, watch]
+# Their static ranges, from which the controller refuses addresses without a grant.
+- apiGroups: [k8s.ovn.org]
+  resources: [clusteruserdefinednetworks]
+  verbs: [list, watch]
 - apiGroups: [discovery.k8s.io]
   resources: [endpointslices]
   verbs: [list, watch, create, update, delete]
