@@ -32,6 +32,7 @@ func TestAttach(t *testing.T) {
 	t.Run("failed after loan", func(t *testing.T) { testCutOff(n.forTest(t), "launcher4", "vm4", "error after do acquire lease") })
 	t.Run("device of another's machine", func(t *testing.T) { testInUse(n.forTest(t)) })
 	t.Run("migration target", func(t *testing.T) { testMigrationTarget(n.forTest(t)) })
+	t.Run("static address", func(t *testing.T) { testStaticAddress(n.forTest(t)) })
 	t.Run("pod with device of a virtual machine", func(t *testing.T) { testPodRefused(n.forTest(t)) })
 	t.Run("pod with interface", func(t *testing.T) { testPod(n.forTest(t)) })
 }
@@ -206,6 +207,26 @@ func testMigrationTarget(n *node) {
 	n.must(card.Pin(device, "vfio-pci"))
 	n.del(pod, call)
 	n.must(n.Delete("pod", source.Namespace, source.Name))
+}
+
+// testStaticAddress attaches a virtual machine with a static address. The daemon probes from the bridge, and
+// prepares the device without borrowing it.
+func testStaticAddress(n *node) {
+	device := n.vfs[0]
+	machine := kubevirt.New("default", "vm7", nadKey)
+	machine.Annotations = map[string]string{"ovn-dhcp-ipam/static-addresses": `{"lan": "10.1.192.20"}`}
+	pod := machine.Start(n.Lab.Nodes[0].Name)
+	call := n.attachPod(pod, "launcher7", device)
+	result := n.cni(call)
+	mac := result.Interfaces[1].Mac
+	if len(result.IPs) != 1 || result.IPs[0].Address.String() != "10.1.192.20/24" || strings.Contains(n.Lab.DHCP.Log(), mac) {
+		n.t.Errorf("addresses of the result: %v; the DHCP server's log:\n%s", result.IPs, n.Lab.DHCP.Log())
+	}
+	if pf := n.pf(); !strings.Contains(pf, mac) {
+		n.t.Errorf("no virtual function has the machine's MAC address: %s", pf)
+	}
+	n.mustBelongToVFIO(device)
+	n.del(pod, call)
 }
 
 // testPodRefused gives a plain pod a device for virtual machines. The ADD has to fail and change nothing.

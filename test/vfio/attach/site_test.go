@@ -51,10 +51,11 @@ func newNode(t *testing.T) *node {
 		t.Fatal(err)
 	}
 	o := site.Options{
-		Bin:         "/product",
-		Lab:         lab.Options{NodeNetns: card.Netns},
-		NodeWrapper: []string{"/container", "/node-pod.json"},
-		NodeArgs:    []string{"--metrics-bind-address", "127.0.0.1:9411"},
+		Bin:            "/product",
+		Lab:            lab.Options{NodeNetns: card.Netns},
+		NodeWrapper:    []string{"/container", "/node-pod.json"},
+		NodeArgs:       []string{"--metrics-bind-address", "127.0.0.1:9411"},
+		ControllerArgs: []string{"--static-ranges", "[{network: lan, range: 10.1.192.20, subnet: 10.1.192.0/24, namespaces: [default]}]"},
 	}
 	for _, vf := range vfs {
 		o.NodeArgs = append(o.NodeArgs, "--representor", vf+"="+card.Far)
