@@ -137,10 +137,41 @@ func TestStaticRequests(t *testing.T) {
 }
 
 func TestStaticRequestsAtTheSameMoment(t *testing.T) {
+	grantedTwice := `"ip_addresses":[],` + grantedOwn
+	for _, requests := range [][2]string{
+		{asksOwn, asksOwn}, {asksVirtual, asksVirtual}, {asksOwn, asksVirtual}, {asksVirtual, asksOwn},
+		{grantedTwice, grantedTwice}, {hasVirtual, hasVirtual},
+	} {
+		withRanges(t, testRanges, func(b *bench) {
+			b.wantAnswer("ns", "p1", "granted")
+			b.wantAnswer("peer", "p2", "is in use by pod ns/p1")
+		}, fixture.NAD, entryPod("stranger", 0, asksOwn), entryPod("ns", 1, requests[0]), entryPod("peer", 2, requests[1]))
+	}
+}
+
+// TestRefusedRivalKeepsNobodyOut has an older pod lease an address that is in use, from a pool that overlaps the range.
+func TestRefusedRivalKeepsNobodyOut(t *testing.T) {
 	withRanges(t, testRanges, func(b *bench) {
+		b.m.set(t, entryPod("stranger", 0, hasLease))
+		b.m.set(t, entryPod("ns", 1, asksVirtual))
 		b.wantAnswer("ns", "p1", "granted")
-		b.wantAnswer("peer", "p2", "is in use by pod ns/p1")
-	}, fixture.NAD, entryPod("ns", 1, asksOwn), entryPod("peer", 2, asksOwn))
+		b.wantPort("of a new member", mac1, mac1+" 0.0.0.0 192.0.2.10")
+	}, fixture.NAD, entryPod("ns", 2, hasVirtual))
+	withRanges(t, testRanges, func(b *bench) {
+		b.m.set(t, entryPod("stranger", 0, hasLease))
+		b.m.set(t, migrationTarget())
+		b.wantAnswer("ns", "p2", "granted")
+	}, fixture.NAD, staticGuest())
+}
+
+func staticGuest() string {
+	return asGuest(entryPod("ns", 1, `"dhcp":{"state":"bound","answer":{}},`+hasOwn), "")
+}
+
+// migrationTarget returns the pod to which staticGuest migrates.
+func migrationTarget() string {
+	target := asGuest(entryPod("ns", 2, asksOwn), ", kubevirt.io/migrationJobUID: job")
+	return strings.Replace(target, "0a:00:00:00:00:02", mac1, 1)
 }
 
 func TestVirtualIPGroupIsLimited(t *testing.T) {
@@ -173,7 +204,6 @@ func TestRangesOfClusterNetwork(t *testing.T) {
 		return fmt.Sprintf("kind: ClusterUserDefinedNetwork\nmetadata: {name: net, annotations: {ovn-dhcp-ipam/static-ranges: %q}}",
 			"[{range: 192.0.2.10, subnet: 192.0.2.0/24, namespaces: "+namespaces+"}]")
 	}
-	source := asGuest(entryPod("ns", 1, `"dhcp":{"state":"bound","answer":{}},`+hasOwn), "")
 	withRanges(t, "", func(b *bench) {
 		b.wantProblem("at first", "")
 		rows := b.port("at first", port1)
@@ -185,15 +215,14 @@ func TestRangesOfClusterNetwork(t *testing.T) {
 			change()
 			b.wantProblem("after a change of the ranges", want)
 			b.wantPort("after a change of the ranges", rows.Addresses[0], rows.PortSecurity[0])
-			target := asGuest(entryPod("ns", 2, asksOwn), ", kubevirt.io/migrationJobUID: job")
-			b.m.set(t, strings.Replace(target, "0a:00:00:00:00:02", mac1, 1))
+			b.m.set(t, migrationTarget())
 			b.wantAnswer("ns", "p2", "granted")
 			b.m.remove(object.KindPod, "ns/p2")
 			b.m.set(t, entryPod("ns", 3, asksOwn))
 			b.wantAnswer("ns", "p3", want)
 			b.m.remove(object.KindPod, "ns/p3")
 		}
-	}, nad, network("[ns]"), source)
+	}, nad, network("[ns]"), staticGuest())
 }
 
 func TestLeaseInStaticRangeStays(t *testing.T) {

@@ -105,10 +105,10 @@ func (s *Steps) Claim(ctx context.Context, a *state.Add) error {
 		if err := s.withLink(ctx, a, func(link *dhcp.Link) error { return probe(ctx, link, a) }); err != nil {
 			return err
 		}
-		// Another pod may have asked at the same moment. If the API fails now, the controller still lets only one have it.
-		if answer, _ := s.readAnswer(ctx, a); answer != nil && !answer.Granted() {
-			return refused(answer)
-		}
+	}
+	// Another pod may have asked at the same moment. If the API fails now, the controller still lets only one have it.
+	if answer, _ := s.readAnswer(ctx, a); answer != nil && !answer.Granted() {
+		return refused(answer)
 	}
 	if own := a.StaticIPv6(); own.IsValid() && a.IPv6 != nil && !slices.Contains(a.IPv6.Addrs, own) {
 		a.IPv6 = &state.IPv6{Mode: a.IPv6.Mode, Addrs: append([]netip.Prefix{own}, a.IPv6.Addrs...)}

@@ -239,10 +239,17 @@ func (r *rights) hasIP(p *pod, e entry, a netip.Addr) bool {
 	if r.objects.seesNoRows() {
 		return true // or it has a grant, which may have come first
 	}
-	has := func(p *pod, e entry) bool {
-		return e.uses(a) && (r.rows.Get(e.key).hasAddr(a) || r.objects.placeOf(p) != here)
+	has := func(p *pod, e entry) bool { return r.portHas(p, e, a) }
+	return has(p, e) || r.anyCounterpart(p, e, has) || r.groupHas(e, a)
+}
+
+// portHas reports whether an entry's own port has an address. Ports in other zones can't be seen, but an address in the
+// entry shows that there is one. A grant alone doesn't: two zones may have given one at the same moment.
+func (r *rights) portHas(p *pod, e entry, a netip.Addr) bool {
+	if !e.uses(a) {
+		return false
 	}
-	return has(p, e) || r.anyCounterpart(p, e, has)
+	return r.rows.Get(e.key).hasAddr(a) || r.objects.placeOf(p) != here && (e.hasAddr(a) || e.State != "")
 }
 
 // usesOthersClientID reports whether a guest got its address with the client identifier of another port.

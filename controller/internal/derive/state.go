@@ -123,16 +123,18 @@ func newSourceObjects(d *graph, zone string) *sourceObjects {
 type portIndexes struct {
 	byMAC, byIP  index[rowgroup.Key]
 	byClient     index[rowgroup.Key] // by DHCP client identifier, unless it is the default one
+	byRequest    index[rowgroup.Key] // by the addresses of requests without an answer
 	byPod, byNAD index[rowgroup.Key]
 }
 
 func newPortIndexes(d *graph) *portIndexes {
 	return &portIndexes{
-		byMAC:    facts.NewIndex[rowgroup.Key](d),
-		byIP:     facts.NewIndex[rowgroup.Key](d),
-		byClient: facts.NewIndex[rowgroup.Key](d),
-		byPod:    facts.NewIndex[rowgroup.Key](d),
-		byNAD:    facts.NewIndex[rowgroup.Key](d),
+		byMAC:     facts.NewIndex[rowgroup.Key](d),
+		byIP:      facts.NewIndex[rowgroup.Key](d),
+		byClient:  facts.NewIndex[rowgroup.Key](d),
+		byRequest: facts.NewIndex[rowgroup.Key](d),
+		byPod:     facts.NewIndex[rowgroup.Key](d),
+		byNAD:     facts.NewIndex[rowgroup.Key](d),
 	}
 }
 
@@ -173,6 +175,9 @@ func (st *State) count(name string, p *pod, n int) {
 		}
 		for _, a := range e.addrs {
 			x.byIP.Add(a.Addr().String(), e.key, n)
+		}
+		for _, a := range e.asked() {
+			x.byRequest.Add(a.String(), e.key, n)
 		}
 		for _, a := range e.granted() {
 			x.byIP.Add(a.String(), e.key, n)

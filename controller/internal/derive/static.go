@@ -4,6 +4,7 @@
 package derive
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -32,9 +33,12 @@ func (r *rights) answerRequest(k rowgroup.Key, p *pod, e entry, network string) 
 		}
 		return nil
 	}
-	grant, err := r.grantFor(k, p, e, network)
-	if err == nil {
-		err = r.checkFree(k, e, network)
+	if grant := r.grantOfSource(p, e); grant != nil {
+		return answering(e.static, grant, nil)
+	}
+	grant, err := r.ranges.grant(network, k.Namespace(), e.static)
+	for _, a := range e.static.All() {
+		err = cmp.Or(err, r.checkFree(k, e, network, a))
 	}
 	return answering(e.static, grant, err)
 }
@@ -53,55 +57,54 @@ func answering(request *podnet.Static, grant *podnet.Grant, refusal error) Entry
 	}
 }
 
-// grantFor returns what the ranges allow a request. A guest that migrates within its namespace keeps what it has.
-func (r *rights) grantFor(k rowgroup.Key, p *pod, e entry, network string) (*podnet.Grant, error) {
-	var kept *podnet.Grant
-	if p.launcher.Awaited() {
-		r.anyCounterpart(p, e, func(source *pod, theirs entry) bool {
-			if source.namespace == p.namespace && theirs.static.SameRequest(e.static) {
-				kept = theirs.static.Grant
-			}
-			return kept != nil
-		})
+// grantOfSource returns the grant of a guest that is to migrate to a pod of the same namespace; nil for none.
+func (r *rights) grantOfSource(p *pod, e entry) (grant *podnet.Grant) {
+	if !p.launcher.Awaited() {
+		return nil
 	}
-	if kept != nil {
-		return kept, nil
-	}
-	return r.ranges.grant(network, k.Namespace(), e.static)
+	r.anyCounterpart(p, e, func(source *pod, theirs entry) bool {
+		if source.namespace == p.namespace && theirs.static.SameRequest(e.static) {
+			grant = theirs.static.Grant
+		}
+		return grant != nil
+	})
+	return grant
 }
 
-// checkFree returns an error if another pod has an address that an entry asks for.
-func (r *rights) checkFree(k rowgroup.Key, e entry, network string) error {
-	for _, a := range e.static.All() {
-		group := 0
-		holder, taken := r.first(k, network, r.ports.byIP.Get(a.String()), func(other rowgroup.Key) bool {
-			p, theirs, ok := r.objects.entryOf(other)
-			if !ok || !r.wants(p, theirs, a) || r.lapsed(p, theirs) || r.objects.givenUp(other) {
-				return false
-			}
-			if e.shares(theirs, a) {
-				group++
-				return false
-			}
-			return true
-		})
-		if taken {
-			return inUse(a, holder)
-		}
-		if group >= maxGroup {
-			return fmt.Errorf("%d pods share the virtual IP %s already, which is the limit", group, a)
-		}
+// checkFree returns an error if another pod has an address that an entry asks for, or is about to get it.
+func (r *rights) checkFree(k rowgroup.Key, e entry, network string, a netip.Addr) error {
+	group := r.group(e, a)
+	if len(group) >= maxGroup {
+		return fmt.Errorf("%d pods share the virtual IP %s already, which is the limit", len(group), a)
+	}
+	if r.groupHas(e, a) {
+		return nil // whoever else wants it is refused
+	}
+	holder, taken := r.first(k, network, r.rivals(e, a), func(other rowgroup.Key) bool {
+		rival, theirs, ok := r.objects.entryOf(other)
+		return ok && r.wants(rival, theirs, a) && !r.lapsed(rival, theirs) && !r.objects.givenUp(other)
+	})
+	if taken {
+		return inUse(a, holder)
+	}
+	holder, taken = r.first(k, network, r.ports.byRequest.Get(a.String()), func(other rowgroup.Key) bool {
+		rival, theirs, _ := r.objects.entryOf(other)
+		_, err := r.ranges.grant(network, other.Namespace(), theirs.static)
+		return err == nil && !e.shares(theirs, a) && !r.objects.onDeadNode(rival) && r.precedes(other, claim{wants: true}, k, claim{wants: true})
+	})
+	if taken {
+		return inUse(a, holder)
 	}
 	return nil
 }
 
-// checkRace returns an error if an own address was granted twice, since two pods asked at the same moment, and the other
-// pod has the better right. The ADD looks at its answer again before it uses the address.
+// checkRace returns an error if an address was granted twice, since two pods asked at the same moment, and the other
+// pod has the better right. The ADD looks at its answer again before it gets an address, and not afterwards.
 func (r *rights) checkRace(k rowgroup.Key, e entry, network string) error {
-	for _, a := range e.static.Addrs {
-		if e.hasAddr(a) {
-			continue
-		}
+	if e.State != "" {
+		return nil
+	}
+	for _, a := range e.static.All() {
 		if holder, ok := r.addressHolder(k, e, network, a); ok {
 			return inUse(a, holder)
 		}
@@ -109,8 +112,38 @@ func (r *rights) checkRace(k rowgroup.Key, e entry, network string) error {
 	return nil
 }
 
+// group returns the other ports of an entry's network that were granted a virtual IP which it shares.
+func (r *rights) group(e entry, a netip.Addr) (members []rowgroup.Key) {
+	if !e.shares(e, a) {
+		return nil
+	}
+	for other := range r.ports.byIP.Get(a.String()) {
+		_, theirs, ok := r.objects.entryOf(other)
+		if ok && other != e.key && theirs.static.Granted() && e.shares(theirs, a) && r.networks.of(other) == r.networks.of(e.key) {
+			members = append(members, other)
+		}
+	}
+	return members
+}
+
+// groupHas reports whether another member of an entry's group has a virtual IP. Then all members have it.
+func (r *rights) groupHas(e entry, a netip.Addr) bool {
+	return slices.ContainsFunc(r.group(e, a), func(member rowgroup.Key) bool {
+		p, theirs, _ := r.objects.entryOf(member)
+		return r.portHas(p, theirs, a) && !r.objects.givenUp(member)
+	})
+}
+
 func inUse(a netip.Addr, holder rowgroup.Key) error {
 	return fmt.Errorf("%s is in use by pod %s (attachment %s)", a, holder.PodName(), holder.NADKey())
+}
+
+// asked returns the addresses of a request that has no answer yet.
+func (e entry) asked() []netip.Addr {
+	if e.static == nil || e.static.Granted() || e.static.Refusal != "" {
+		return nil
+	}
+	return e.static.All()
 }
 
 // granted returns the static addresses and virtual IPs that an entry was granted.
@@ -129,8 +162,12 @@ func (e entry) shares(other entry, a netip.Addr) bool {
 
 // squats reports whether an address of an entry is one that a guest has taken from a static range without a grant. The
 // node accepts any IPv6 address of a guest that nobody defends. The learner checks IPv4 addresses before they get there.
+// An address that is made from the guest's MAC address is its own in any range.
 func (r *rights) squats(p *pod, e entry, a netip.Addr) bool {
-	return p.vm != "" && a.Is6() && !slices.Contains(e.granted(), a) && r.ranges.of(r.networks.of(e.key)).Contains(a)
+	if p.vm == "" || !a.Is6() || slices.Contains(e.granted(), a) || podnet.MACOf(a).String() == e.mac {
+		return false
+	}
+	return r.ranges.of(r.networks.of(e.key)).Contains(a)
 }
 
 // virtualIPs returns the virtual IPs that the port of an attachment gets, and the problems with others.
