@@ -102,8 +102,9 @@ func release6(ctx context.Context, c conn, lease Lease, asker []byte) error {
 	return fmt.Errorf("%w: no server answers", ErrUnconfirmed)
 }
 
-// findUser6 asks by neighbor discovery who has an address.
-func findUser6(ctx context.Context, c conn, asker net.HardwareAddr, addr netip.Addr) (user net.HardwareAddr, err error) {
+// findUser6 asks by neighbor discovery who has an address. With yield, a station that only probes for the address
+// counts too (RFC 4862, 5.4.3). Port security lets any port send such probes, for any address.
+func findUser6(ctx context.Context, c conn, asker net.HardwareAddr, addr netip.Addr, yield bool) (user net.HardwareAddr, err error) {
 	if err := sendOnce(ctx, c, ether.SolicitationFrame(asker, ether.LinkLocal(asker), addr)); linkGone(err) {
 		return nil, fmt.Errorf("probing %s: %w", addr, err)
 	}
@@ -111,7 +112,7 @@ func findUser6(ctx context.Context, c conn, asker net.HardwareAddr, addr netip.A
 		kind, target, from, fromHW, ok := ether.ParseNeighbor(frame)
 		user = fromHW
 		return ok && target == addr && !bytes.Equal(fromHW, asker) &&
-			(kind == ether.NeighborAdvertisement || kind == ether.NeighborSolicitation && from.IsUnspecified())
+			(kind == ether.NeighborAdvertisement || yield && kind == ether.NeighborSolicitation && from.IsUnspecified())
 	})
 	if errors.Is(err, errUnanswered) {
 		return nil, nil
@@ -125,7 +126,7 @@ func findUser6(ctx context.Context, c conn, asker net.HardwareAddr, addr netip.A
 // probe6 asks whether another station uses the leased address. If so, it declines the lease.
 func (x *exchange) probe6(ctx context.Context, lease Lease) error {
 	addr := lease.Addr.Addr()
-	user, err := findUser6(ctx, x.conn, x.cfg.HardwareAddr, addr)
+	user, err := findUser6(ctx, x.conn, x.cfg.HardwareAddr, addr, true)
 	if user == nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func (c *conflict) Error() string { return fmt.Sprintf("%s is in use by %s", c.a
 // from the hardware address asker, and in a way that claims nothing. That takes up to a second.
 func Probe(ctx context.Context, link *Link, asker net.HardwareAddr, addr netip.Addr) (net.HardwareAddr, error) {
 	if addr.Is6() {
-		return findUser6(ctx, link, asker, addr)
+		return findUser6(ctx, link, asker, addr, false)
 	}
 	return findUser(ctx, link, asker, addr)
 }

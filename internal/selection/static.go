@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"path"
 	"slices"
 	"strings"
 
@@ -22,6 +23,7 @@ const (
 	VirtualAnnotation = annotationPrefix + "virtual-ips"
 
 	annotationPrefix = "ovn-dhcp-ipam/"
+	anyNamespace     = "*"
 )
 
 // StaticRequest returns what a pod's annotations ask for on the attachment with a NAD key; nil for nothing. A mistake
@@ -34,6 +36,14 @@ func StaticRequest(annotations map[string]string, namespace, nadKey string) (*po
 	selections, _ := podnet.ParseSelections(annotations[podnet.SelectionAnnotation], namespace) // the ADD has read it
 	for _, s := range selections {
 		attachments = append(attachments, s.NADKey)
+	}
+	// Multus looks for a default network without a namespace in one of its own configuration, so only its name counts.
+	defaults, _ := podnet.ParseSelections(annotations[DefaultNetworkAnnotation], namespace)
+	for _, s := range defaults {
+		attachments = append(attachments, s.NADKey)
+		if !strings.Contains(annotations[DefaultNetworkAnnotation], "/") {
+			attachments = append(attachments, anyNamespace+"/"+s.Name)
+		}
 	}
 	slices.Sort(attachments)
 	attachments = slices.Compact(attachments)
@@ -88,7 +98,7 @@ func addressesByNAD(value, namespace string, attachments []string) (map[string][
 		if !strings.Contains(name, "/") {
 			key = namespace + "/" + name
 		}
-		if !slices.Contains(attachments, key) {
+		if !slices.Contains(attachments, key) && !slices.Contains(attachments, anyNamespace+"/"+path.Base(key)) {
 			return nil, fmt.Errorf("key %.200q: the pod doesn't select this network, only %q", name, attachments)
 		}
 		addrs, err := parseAddresses(written[name])

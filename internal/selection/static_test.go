@@ -18,6 +18,7 @@ func TestStaticRequest(t *testing.T) {
 		{StaticAnnotation, `{"ns/lan": ["2001:DB8::1", "192.0.2.1"]}`, "&{[192.0.2.1 2001:db8::1] [] <nil> } <nil>"},
 		{StaticAnnotation, `{"ns/lan/1": "192.0.2.1", "other/dmz": "192.0.2.2"}`, "<nil> <nil>"},
 		{VirtualAnnotation, `{"lan": ["192.0.2.2", "192.0.2.1"]}`, "&{[] [192.0.2.1 192.0.2.2] <nil> } <nil>"},
+		{StaticAnnotation, `{"kube-system/primary": "192.0.2.1"}`, "<nil> <nil>"},
 		{StaticAnnotation, "192.0.2.1", `invalid value "192.0.2.1": must be a JSON object`},
 		{StaticAnnotation, `{"dmz": "192.0.2.1"}`, `key "dmz": the pod doesn't select this network`},
 		{StaticAnnotation, `{"lan": "192.0.2.1/24"}`, "write 192.0.2.1, since"},
@@ -31,7 +32,7 @@ func TestStaticRequest(t *testing.T) {
 		{"ovn-dhcp-ipam/static-ip", "{}", `unknown annotation "ovn-dhcp-ipam/static-ip"`},
 		{"ovn-dhcp-ipam/pod-networks", "{}", "<nil> <nil>"},
 	} {
-		annotations := map[string]string{podnet.SelectionAnnotation: "lan, lan, other/dmz", c.key: c.value}
+		annotations := map[string]string{podnet.SelectionAnnotation: "lan, lan, other/dmz", DefaultNetworkAnnotation: "primary", c.key: c.value}
 		request, err := StaticRequest(annotations, "ns", "ns/lan")
 		if got := fmt.Sprint(request, " ", err); !strings.Contains(got, c.want) {
 			t.Errorf("%s: %s: got %s, want %s", c.key, c.value, got, c.want)

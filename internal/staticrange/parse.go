@@ -146,6 +146,9 @@ func (w written) stations(subnet netip.Prefix) (gateway netip.Addr, dns []netip.
 	return gateway, dns, nil
 }
 
+// widestIPv6 is the length of the shortest prefix that an IPv6 range can be.
+const widestIPv6 = 96
+
 // parseAddresses parses FIRST-LAST, a prefix, or one address.
 func parseAddresses(text string) (first, end netip.Addr, err error) {
 	if p, err := netip.ParsePrefix(text); err == nil {
@@ -167,6 +170,8 @@ func parseAddresses(text string) (first, end netip.Addr, err error) {
 		return first, end, errors.New("must go from a lower to a higher address of the same family")
 	case !first.IsGlobalUnicast() || !end.IsGlobalUnicast() || first.Is4In6():
 		return first, end, errors.New("must be addresses of hosts")
+	case first.Is6() && !netip.PrefixFrom(first, widestIPv6).Contains(end):
+		return first, end, fmt.Errorf("must be within a /%d, or it would have addresses that hosts make by SLAAC", widestIPv6)
 	}
 	return first, end, nil
 }

@@ -62,7 +62,7 @@ func last(p netip.Prefix) netip.Addr {
 	return a
 }
 
-// role returns what an address of the range is if no pod can have it; "" if one can.
+// role returns what an address of the range's subnet is if no pod can have it; "" if one can.
 func (r Range) role(a netip.Addr) string {
 	switch {
 	case a == r.Gateway:
@@ -103,7 +103,7 @@ func (all Ranges) Grant(namespace string, request *podnet.Static) (*podnet.Grant
 // find returns the first range from which a namespace may take an address.
 func (all Ranges) find(namespace string, a netip.Addr) (Range, error) {
 	for _, r := range all {
-		if role := r.role(a); role != "" && r.Contains(a) {
+		if role := r.role(a); role != "" {
 			return Range{}, fmt.Errorf("%s is %s", a, role)
 		}
 	}

@@ -31,6 +31,7 @@ func TestGrant(t *testing.T) {
 		{"c", "192.0.2.30", "namespace c may not use 192.0.2.30"},
 		{"a", "192.0.2.0", "is the address of the subnet"},
 		{"a", "192.0.2.1", "is the gateway's address"},
+		{"b", "192.0.2.1", "is the gateway's address"},
 		{"a", "192.0.2.255", "is the broadcast address"},
 	} {
 		grant, err := ranges.Grant(c.namespace, &podnet.Static{Addrs: []netip.Addr{netip.MustParseAddr(c.addr)}})
@@ -57,6 +58,7 @@ func TestMistakes(t *testing.T) {
 		{"192.0.2.49", "49", `range: invalid value "192.0.2.10-49"`},
 		{"192.0.2.49", "192.0.2.9", "from a lower to a higher"},
 		{"192.0.2.10-192.0.2.49", "192.0.2.10/24", "write 192.0.2.0/24 for the whole prefix, or 192.0.2.10"},
+		{"192.0.2.10-192.0.2.49", `"2001:db8::/64"`, "must be within a /96"},
 		{"192.0.2.49", "192.0.3.1", `subnet: invalid value "192.0.2.0/24": must contain`},
 		{"0/24", "0", `subnet: invalid value "192.0.2.0"`},
 		{"gateway: 192.0.2.1", "gateway: 192.0.3.1", `gateway: invalid value "192.0.3.1"`},

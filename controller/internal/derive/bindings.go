@@ -106,7 +106,8 @@ func (l *Learner) learnsAbout(k rowgroup.Key) bool {
 
 // addressCheck returns what is known about a port for which a learner has heard ip.
 func (l *Learner) addressCheck(k rowgroup.Key, e entry, network string, ip netip.Addr) addressCheck {
-	s := addressCheck{gateways: e.gateways, server: e.Server, static: l.ranges.of(network), changes: l.changes[k]}
+	s := addressCheck{gateways: e.gateways, server: e.Server, changes: l.changes[k]}
+	s.static, s.staticErr = l.ranges.of(network), l.ranges.mistake(network)
 	for _, p := range e.addrs {
 		s.own = append(s.own, p.Addr())
 	}

@@ -52,9 +52,12 @@ func (s *staticRanges) of(network string) staticrange.Ranges {
 	return slices.Concat(s.configured[network], s.annotated.Get(network).ranges)
 }
 
+// mistake returns why a network's ranges are not known for certain; nil if they are.
+func (s *staticRanges) mistake(network string) error { return s.annotated.Get(network).err }
+
 // grant returns the grant for a request, or why a network's ranges don't allow it.
 func (s *staticRanges) grant(network, namespace string, request *podnet.Static) (*podnet.Grant, error) {
-	if err := s.annotated.Get(network).err; err != nil {
+	if err := s.mistake(network); err != nil {
 		return nil, err
 	}
 	return s.of(network).Grant(namespace, request)

@@ -33,6 +33,8 @@ type addressCheck struct {
 	holder string
 	// static has the addresses that only a grant gives.
 	static staticrange.Ranges
+	// staticErr is why static may lack some.
+	staticErr error
 	// changes are the times at which the port has changed its address.
 	changes []time.Time
 }
@@ -62,6 +64,8 @@ func (s addressCheck) check(now time.Time, ip netip.Addr) (accept bool, reason s
 		return refuse("pod %s has it", s.holder)
 	case s.static.Contains(ip):
 		return refuse("it is in a static range: ask for it with the annotation %s or %s", selection.StaticAnnotation, selection.VirtualAnnotation)
+	case s.staticErr != nil:
+		return refuse("it may be in a static range: %v", s.staticErr)
 	case slices.Contains(s.gateways, ip):
 		return refuse("it is the gateway's")
 	case changes >= maxChanges:
