@@ -36,6 +36,7 @@ util-linux nsenter
 ethtool ethtool
 iputils-ping ping
 tcpdump tcpdump
+keepalived keepalived
 busybox busybox
 isc-dhcp-client dhclient
 dhcpcd-base dhcpcd
