@@ -49,9 +49,5 @@ func (r *recaller) remember(a state.Attachment) error {
 		return err
 	}
 	r.shielder.enqueue(a)
-	err := r.ipv6.Resync(a)
-	if a.Watched != nil {
-		err = errors.Join(err, r.guests.Resume(a))
-	}
-	return err
+	return errors.Join(r.ipv6.Resync(a), r.guests.Resume(a))
 }

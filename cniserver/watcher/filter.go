@@ -32,13 +32,15 @@ const (
 	neighbors
 	// announcements are advertisements to everybody, in which other stations say which addresses they have.
 	announcements
+	// virtualMACs are the guest's frames from virtual MAC addresses of VRRP, which can send a hundred in a second.
+	virtualMACs
 
-	everything = replies | messages | noise | neighbors | announcements
+	everything = replies | messages | noise | neighbors | announcements | virtualMACs
 )
 
 func (c class) String() string {
 	var out []string
-	for i, name := range []string{"replies to DHCP clients", "DHCP messages", "ARP or forged frames", "neighbor discovery", "advertisements from other stations"} {
+	for i, name := range []string{"replies to DHCP clients", "DHCP messages", "ARP or forged frames", "neighbor discovery", "advertisements from other stations", "frames from a virtual MAC address"} {
 		if c&(1<<i) != 0 {
 			out = append(out, name)
 		}
@@ -78,6 +80,7 @@ func fromGuest(mac net.HardwareAddr, heard class) []bpf.Instruction {
 		return require(bpf.JumpEqual, val)
 	}
 	out := slices.Concat(
+		fromVirtualMAC(mac, heard),
 		[]bpf.Instruction{bpf.LoadAbsolute{Off: 6, Size: 4}},
 		isOwn(binary.BigEndian.Uint32(mac)),
 		[]bpf.Instruction{bpf.LoadAbsolute{Off: 10, Size: 2}},

@@ -34,6 +34,8 @@ func (l *listener) class(frame []byte, toGuest bool) class {
 		return announcements
 	case toGuest:
 		return replies
+	case kind != 0 && isVirtualMAC(frame[6:12]) && !isVirtualMAC(l.mac):
+		return virtualMACs
 	case own && kind == unix.ETH_P_IP:
 		return messages
 	case own && kind == unix.ETH_P_IPV6:
@@ -60,7 +62,7 @@ func (l *listener) hear(now time.Time, frame []byte, toGuest bool) Sighting {
 		return l.reply(now, d.Payload, source, address(frame[ether.HeaderLen:][12:16]))
 	}
 	if !bytes.Equal(source, l.mac) {
-		if group := frame[0]&1 != 0 && !bytes.Equal(frame[:6], ether.Broadcast()); group {
+		if group := frame[0]&1 != 0 && !bytes.Equal(frame[:6], ether.Broadcast()); group && !isVirtualMAC(source) {
 			// A hypervisor that puts the pod's interface on a bridge gives it another MAC address.
 			// The pod's kernel joins multicast groups from there (RFC 3376, RFC 3810).
 			return nil

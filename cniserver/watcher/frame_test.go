@@ -306,6 +306,7 @@ func TestFilter(t *testing.T) {
 		{"another's solicitation", true, solicits(other, "::", "2001:db8::7"), 0},
 		{"forged", false, etherFrame(other, unix.ETH_P_IPV6, make([]byte, 60)), noise},
 		{"forged in the first byte", false, etherFrame([]byte{0x0b, 0x58, 0, 0, 0, 7}, unix.ETH_P_IPV6, nil), noise},
+		{"from a virtual MAC address", false, advertisement([]byte{0, 0, 0x5e, 0, 1, 51}), virtualMACs},
 		{"ACK", true, fromServer(dhcpv4.MessageTypeAck, 7), replies},
 		{"ACK with IPv4 options", true, options, replies},
 		{"ACK for another", true, fromServer(dhcpv4.MessageTypeAck, 7, func(m *dhcpv4.DHCPv4) { m.ClientHWAddr = other }), 0},
@@ -331,7 +332,7 @@ func TestFilter(t *testing.T) {
 			if c.class&heard != 0 {
 				want = whole
 			}
-			if c.class&heard == noise {
+			if c.class&heard&(noise|virtualMACs) != 0 {
 				want = head
 			}
 			if kept != want {

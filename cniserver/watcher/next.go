@@ -82,7 +82,7 @@ func (n *next) decide(seen Sighting) {
 func (n *next) incident(seen Sighting) {
 	switch e := seen.(type) {
 	case ForeignMAC:
-		n.notice(ReasonForeignMAC, fmt.Sprintf("guest sends frames from MAC address %s, which is not its own: port security drops them", e.MAC))
+		n.foreignMAC(e.MAC)
 	case ServerTraffic:
 		n.notice(ReasonServerTraffic, "guest acts as a DHCP server: its answers to clients are dropped")
 	case Overrun:

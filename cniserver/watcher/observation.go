@@ -100,7 +100,8 @@ type (
 	Taken struct{ Addr netip.Addr }
 
 	// ForeignMAC is a frame from the guest, of any protocol, whose Ethernet or ARP
-	// sender is not the port's MAC address. Frames for a multicast group don't count.
+	// sender is not the port's MAC address. Frames for a multicast group count only
+	// if they are from a virtual MAC address of VRRP.
 	ForeignMAC struct{ MAC net.HardwareAddr }
 
 	// ServerTraffic is a message from the guest that only a DHCP server sends.

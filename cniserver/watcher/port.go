@@ -29,6 +29,8 @@ type Port struct {
 	MAC net.HardwareAddr
 	// IPv6 says that the guest may have IPv6. Other stations' advertisements are then watched, too.
 	IPv6 bool
+	// OnlyVirtualMAC says that nothing is of interest but frames from virtual MAC addresses of VRRP.
+	OnlyVirtualMAC bool
 }
 
 func (p Port) check() error {
@@ -79,6 +81,9 @@ func openTap(p Port) (*tap, error) {
 	heard := everything
 	if !p.IPv6 {
 		heard &^= announcements
+	}
+	if p.OnlyVirtualMAC {
+		heard = virtualMACs
 	}
 	fd, err := openSocket(p.Interface, filter(p.MAC, heard))
 	if err != nil {
@@ -168,6 +173,9 @@ func (t *tap) tend(now time.Time, report func(Sighting)) (there bool, err error)
 		}
 		delete(t.muted, c)
 		t.heard |= c
+		if c == virtualMACs {
+			continue // the first of them has told all
+		}
 		lost := overflowed(t.fd)
 		if lost > 0 || c == announcements {
 			t.miss(now, report)

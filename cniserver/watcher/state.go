@@ -153,6 +153,7 @@ const (
 	ReasonPortOpen        = "PortSecurityOpen"
 	ReasonClaimDropped    = "PortSecurityDropped"
 	ReasonForeignMAC      = "ForeignMACDropped"
+	ReasonVirtualMAC      = "VirtualMACDropped"
 	ReasonServerTraffic   = "DHCPServerBlocked"
 	ReasonOverrun         = "GuestFloods"
 )

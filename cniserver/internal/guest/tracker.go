@@ -78,7 +78,7 @@ func (g *Tracker) Run(ctx context.Context) error {
 // there, in the guest's name. A guest that is to migrate here is followed once it has.
 func (g *Tracker) Track(ctx context.Context, a *state.Add) error {
 	if a.Source == state.SourcePodLease || !a.WatchesPort() {
-		return nil
+		return g.watchVirtualMAC(a.Attachment)
 	}
 	now := g.keeper.Now()
 	w := &state.GuestPort{State: watcher.NewState(now), AllowDHCPServer: a.Conf.AllowDHCPServer}
@@ -109,8 +109,11 @@ func (g *Tracker) Forget(_ context.Context, a state.Attachment) error {
 	return nil
 }
 
-// Resume watches an attachment's port, from the state in a.Watched.
+// Resume watches an attachment's port, from the state in a.Watched if it has one.
 func (g *Tracker) Resume(a state.Attachment) error {
+	if a.Watched == nil {
+		return g.watchVirtualMAC(a)
+	}
 	w := *a.Watched
 	w.State.Unseen = a.Device != nil
 	return g.ports.watch(watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), IPv6: a.IPv6 != nil}, w, a.Static.VirtualIPs()...)
@@ -119,7 +122,7 @@ func (g *Tracker) Resume(a state.Attachment) error {
 // ResumeAll goes on watching the ports that a former daemon watched.
 func (g *Tracker) ResumeAll() {
 	for key, a := range g.attachments.All() {
-		if a.State != state.Live || a.Watched == nil {
+		if a.State != state.Live {
 			continue
 		}
 		if err := g.Resume(a); err != nil {
@@ -192,10 +195,10 @@ func (g *Tracker) record(ctx context.Context, key string, t task) (a state.Attac
 	if err := ctx.Err(); err != nil {
 		return a, false, err // the record may be that of a new ADD by now
 	}
-	if a, ok = g.attachments.Get(key); !ok || a.State != state.Live || a.Watched == nil {
+	if a, ok = g.attachments.Get(key); !ok || a.State != state.Live {
 		return a, false, nil
 	}
-	if !t.changed && !t.urgent() {
+	if a.Watched == nil || !t.changed && !t.urgent() {
 		return a, true, nil
 	}
 	g.pods.WarnLargeMTU(ctx, a, a.Watched.State.Lease, t.state.Lease)

@@ -1,0 +1,21 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guest
+
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+)
+
+// watchVirtualMAC listens for VRRP's virtual MAC addresses at a port that has virtual IPs and is not watched otherwise,
+// such as that of a plain pod. Only Events follow from that, so the attachment's record has nothing of it.
+func (g *Tracker) watchVirtualMAC(a state.Attachment) error {
+	if len(a.Static.VirtualIPs()) == 0 {
+		return nil
+	}
+	incidentsOnly := watcher.NewState(g.keeper.Now())
+	incidentsOnly.Answered = true
+	port := watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), OnlyVirtualMAC: true}
+	return g.ports.watch(port, state.GuestPort{State: incidentsOnly})
+}

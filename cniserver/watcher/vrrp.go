@@ -1,0 +1,54 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package watcher
+
+import (
+	"encoding/binary"
+	"fmt"
+	"net"
+	"slices"
+
+	"golang.org/x/net/bpf"
+)
+
+// A virtual MAC address of VRRP has virtualPrefix, a byte for the address family, and the router's ID (RFC 5798, 7.3).
+const (
+	virtualPrefix            = 0x00005e00
+	virtualIPv4, virtualIPv6 = 1, 2
+)
+
+func isVirtualMAC(mac net.HardwareAddr) bool {
+	return len(mac) == 6 && binary.BigEndian.Uint32(mac) == virtualPrefix && (mac[4] == virtualIPv4 || mac[4] == virtualIPv6)
+}
+
+// fromVirtualMAC accepts the frames from a virtual MAC address if their class is heard, and else drops them. Other
+// frames fall through, and so do all frames of a port that has such an address as its own.
+func fromVirtualMAC(own net.HardwareAddr, heard class) []bpf.Instruction {
+	if isVirtualMAC(own) {
+		return nil
+	}
+	var keep uint32
+	if heard&virtualMACs != 0 {
+		keep = head
+	}
+	ofFamily := slices.Concat(
+		[]bpf.Instruction{bpf.LoadAbsolute{Off: 10, Size: 1}},
+		accept(bpf.JumpEqual, virtualIPv4, keep),
+		accept(bpf.JumpEqual, virtualIPv6, keep),
+	)
+	return append([]bpf.Instruction{
+		bpf.LoadAbsolute{Off: 6, Size: 4},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: virtualPrefix, SkipTrue: uint8(len(ofFamily))},
+	}, ofFamily...)
+}
+
+// foreignMAC reports frames from a MAC address that is not the port's.
+func (n *next) foreignMAC(mac net.HardwareAddr) {
+	if isVirtualMAC(mac) {
+		n.notice(ReasonVirtualMAC, fmt.Sprintf("port security drops the frames from %s, a virtual MAC address of VRRP: "+
+			"remove use_vmac, use_vmac_addr and vmac_xmit_base from keepalived.conf, so that keepalived uses the interface's own MAC address", mac))
+		return
+	}
+	n.notice(ReasonForeignMAC, fmt.Sprintf("guest sends frames from MAC address %s, which is not its own: port security drops them", mac))
+}
