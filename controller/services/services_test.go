@@ -252,6 +252,29 @@ func TestContests(t *testing.T) {
 	}
 }
 
+// TestConflictingNAD has an older NAD of another namespace changed so that it conflicts with the Service's. The
+// controller refuses that one, since the network is in use.
+func TestConflictingNAD(t *testing.T) {
+	for conflict, change := range map[string][]string{
+		"other settings":  {`"topology"`, `"vlanID":77,"topology"`},
+		"the same switch": {`"name":"n.et"`, `"name":"n-et"`},
+	} {
+		b := newBench(t)
+		own := strings.Replace(nadWithIPv6, `"name":"net"`, `"name":"n.et"`, 1)
+		for _, nad := range fixture.Objects(t, own) {
+			nad.SetCreationTimestamp(metav1.Now())
+			b.setNAD(nadName, nad)
+		}
+		rival := strings.NewReplacer("namespace: ns", "namespace: other", "ns/net", "other/net", `,"ipv6":"auto"`, "", change[0], change[1])
+		for _, nad := range fixture.Objects(t, rival.Replace(own)) {
+			b.setNAD(cache.MetaObjectToName(nad), nad)
+		}
+		b.put(newPod("p", 1, "192.0.2.1/24", "2001:db8::1/64"))
+		b.want(conflict, "192.0.2.1 p ready serving", "2001:db8::1 p ready serving")
+		b.wantProblem("", "")
+	}
+}
+
 // TestStaticAddresses has a guest take another pod's static address, and a free one of the range.
 func TestStaticAddresses(t *testing.T) {
 	b := newBench(t)

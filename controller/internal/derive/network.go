@@ -118,5 +118,11 @@ func (nets *networks) ipv6(network string) bool {
 	return nets.rows.Get(rowgroup.Network(network)).settings().IPv6 != ""
 }
 
-// hasIPv6 reports whether the port of an attachment has IPv6.
-func (nets *networks) hasIPv6(e entry, network string) bool { return e.IPv6 && nets.ipv6(network) }
+// hasIPv6 reports whether the port of an attachment has IPv6. An Observer goes by the attachment's own NAD.
+func (nets *networks) hasIPv6(e entry, network string) bool {
+	if nets.objects.seesNoRows() {
+		conf := nets.nads.Get(e.key.NAD()).conf
+		return e.IPv6 && conf != nil && conf.DHCP.HasIPv6()
+	}
+	return e.IPv6 && nets.ipv6(network)
+}

@@ -70,7 +70,7 @@ func (o *Observer) Update(now time.Time) (changed []string) {
 	o.st.BeginRound(now)
 	for d.HasDue() {
 		if d.IsDue(rowgroup.NADStatus()) {
-			d.Run(rowgroup.NADStatus(), o.st.networks.decideNADs)
+			d.Run(rowgroup.NADStatus(), o.st.networks.acceptValidNADs)
 			continue
 		}
 		for k := range d.TakeDue() {
@@ -82,6 +82,18 @@ func (o *Observer) Update(now time.Time) (changed []string) {
 		}
 	}
 	return changed
+}
+
+// acceptValidNADs is decideNADs for an Observer. Only the rows say which of two conflicting NADs is refused, and a wrong
+// guess would let one namespace empty the Services of another. A new pod on the refused one gets no address anyway.
+func (nets *networks) acceptValidNADs() {
+	all := map[string]nadStatus{}
+	for _, n := range nets.effectiveNADs() {
+		if n.conf != nil {
+			all[n.name] = nadStatus{network: n.conf.Name, conf: n.conf}
+		}
+	}
+	nets.nads.SetAll(all)
 }
 
 func (o *Observer) updatePort(k rowgroup.Key) (changed bool) {
@@ -115,7 +127,7 @@ func (o *Observer) Unusable(nad string) string {
 	case !n.ours:
 		return "is not a DHCP network of plugin type " + o.st.plugin
 	case status.conf == nil:
-		return "is refused: see its Events"
+		return "is invalid: see its Events"
 	}
 	return ""
 }
