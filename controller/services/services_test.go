@@ -411,6 +411,18 @@ func TestOwnSelector(t *testing.T) {
 	b.wantProblem(reasonInvalid, `spec.selector: "app=db"`)
 }
 
+// TestServiceBeingDeleted has the garbage collector delete a slice, as it does first in a foreground deletion.
+func TestServiceBeingDeleted(t *testing.T) {
+	b := newBench(t)
+	b.put(newPod("p", 1, "192.0.2.1/24"))
+	b.sync()
+	b.edit(func(s *corev1.Service) { s.DeletionTimestamp = new(metav1.Now()) })
+	b.put(newPod("p", 1, "192.0.2.2/24"))
+	b.want("while a finalizer holds the Service", "192.0.2.2 p ready serving")
+	b.slices, b.due[dbName] = nil, true
+	b.want("after the garbage collector")
+}
+
 // TestOneChangeIsOneWrite also checks that a copy of a slice, as two leaders may make, goes again.
 func TestOneChangeIsOneWrite(t *testing.T) {
 	b := newBench(t)

@@ -43,7 +43,10 @@ func planSlices(s *corev1.Service, wanted map[string]endpoint, existing []*disco
 		}
 		all[i].Endpoints = append(all[i].Endpoints, e.Endpoint)
 	}
-	p := plan{create: all[len(existing):]}
+	var p plan
+	if s.DeletionTimestamp == nil { // else the garbage collector may be deleting the slices
+		p.create = all[len(existing):]
+	}
 	for i, old := range existing {
 		if len(all[i].Endpoints) == 0 {
 			p.remove = append(p.remove, old)
