@@ -146,7 +146,7 @@ func (w *Writer) report(s *corev1.Service, p problem, h *history, now time.Time)
 	if h.reported.reason != "" && h.reported.reason != p.reason {
 		w.recorder.Event(s, corev1.EventTypeNormal, h.reported.reason, "this problem is over")
 	}
-	if p.reason != "" && (p != h.reported || now.Sub(h.reportedAt) >= reportAgain) {
+	if p.reason != "" && (!p.repeats(h.reported) || now.Sub(h.reportedAt) >= reportAgain) {
 		w.recorder.Eventf(s, corev1.EventTypeWarning, p.reason, "%.1000s", podnet.Printable(p.message))
 		h.reportedAt = now
 	}
@@ -154,4 +154,9 @@ func (w *Writer) report(s *corev1.Service, p problem, h *history, now time.Time)
 		w.queue.AddAfter(cache.MetaObjectToName(s), h.reportedAt.Add(reportAgain).Sub(now))
 	}
 	h.reported = p
+}
+
+// repeats reports whether a problem is no news after another. The message of a refused slice has a new name each time.
+func (p problem) repeats(last problem) bool {
+	return p == last || p.reason == reasonNotWritten && last.reason == reasonNotWritten
 }
