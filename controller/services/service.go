@@ -60,7 +60,7 @@ func parseService(s *corev1.Service) *service {
 // checkSpec refuses Services whose endpoints come from elsewhere.
 func checkSpec(spec corev1.ServiceSpec) error {
 	if len(spec.Selector) > 0 {
-		return fmt.Errorf("field spec.selector: %q: remove it, or Kubernetes lists the pods' addresses on the cluster's network", labels.Set(spec.Selector))
+		return fmt.Errorf("field spec.selector: %q: delete the Service and create it without this field, or Kubernetes goes on listing the pods' addresses on the cluster's network", labels.Set(spec.Selector))
 	}
 	if spec.Type == corev1.ServiceTypeExternalName {
 		return errors.New(`field spec.type: "ExternalName": such a Service has no endpoints`)

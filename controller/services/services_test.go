@@ -408,7 +408,7 @@ func TestOwnSelector(t *testing.T) {
 	b.sync()
 	b.edit(func(s *corev1.Service) { s.Spec.Selector = map[string]string{"app": "db"} })
 	b.want("with spec.selector")
-	b.wantProblem(reasonInvalid, `spec.selector: "app=db"`)
+	b.wantProblem(reasonInvalid, `spec.selector: "app=db": delete the Service and create it without`)
 }
 
 // TestServiceBeingDeleted has the garbage collector delete a slice, as it does first in a foreground deletion.
