@@ -1,0 +1,162 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab && sites
+
+package e2e
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// leasedExample returns the example with two guests that lease their addresses.
+func (w *world) leasedExample() vrrpExample {
+	e := w.vrrpExample()
+	for _, m := range e.machines {
+		delete(m.Annotations, selection.StaticAnnotation)
+	}
+	return e
+}
+
+// TestSiteKeepalived runs variants of TestKeepalived's example, each on a site of its own.
+func TestSiteKeepalived(t *testing.T) {
+	t.Parallel()
+	for name, run := range map[string]func(a, b home){
+		"open ports":       vrrpOnOpenPorts,
+		"OVN answers":      vrrpAnswered,
+		"learn all":        vrrpLearning,
+		"unicast":          vrrpByUnicast,
+		"VRRP over IPv6":   vrrpOverIPv6,
+		"no rule for VRRP": vrrpDenied,
+		"no daemons":       vrrpWithoutDaemons,
+		"vmac_xmit_base":   vrrpFromBase,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, vrrpOptions(2))
+			run(home{w, 0}, home{w, 1})
+		})
+	}
+	t.Run("zones", func(t *testing.T) {
+		t.Parallel()
+		a, b := twoZonesWith(t, vrrpOptions(1))
+		a.withIPv6(nil)
+		b.lan = a.lan
+		bootGroup(a.vrrpExample(), a, b).failsOver(10)
+	})
+}
+
+// vrrpOnOpenPorts has no IPv6, which guests don't get with learn: off.
+func vrrpOnOpenPorts(a, b home) {
+	a.lan = a.lanWith(map[string]any{"learn": podnet.LearnOff})
+	a.must(a.PutNetwork(a.lan))
+	e := a.leasedExample()
+	e.virtual = e.virtual[:1]
+	e.config = strings.Replace(e.config, "2001:db8:1::30/128", "", 1)
+	for _, m := range e.machines {
+		askFor(m.Annotations, nil, podnet.Texts(e.virtual))
+	}
+	g := bootGroup(e, a, b)
+	g.failsOver(10)
+	if entry, _ := a.entry(g.master.pod, "default/lan"); entry.DHCP.State != podnet.StateOpen {
+		a.t.Errorf("the port's state is %q", entry.DHCP.State)
+	}
+	g.useVirtualMAC()
+}
+
+func vrrpAnswered(a, b home) {
+	a.withIPv6(map[string]any{"ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6Auto, "answer": "ovn"}})
+	g := bootGroup(a.leasedExample(), a, b)
+	g.failsOver(10)
+	g.useVirtualMAC()
+}
+
+func vrrpLearning(a, b home) {
+	a.withIPv6(map[string]any{"learn": podnet.LearnAll})
+	bootGroup(a.leasedExample(), a, b).failsOver(10)
+}
+
+func vrrpWithoutDaemons(a, b home) {
+	a.withIPv6(nil)
+	g := bootGroup(a.vrrpExample(), a, b)
+	g.start()
+	g.awaitAnswers()
+	g.failOver(false)
+	a.must(a.StopController(0, syscall.SIGKILL))
+	a.must(a.StopNode(a.node, syscall.SIGKILL))
+	a.must(a.StopNode(b.node, syscall.SIGKILL))
+	g.failOver(false)
+	g.failOver(true)
+}
+
+// vrrpByUnicast needs an egress rule for the other members, and none for the multicast group.
+func vrrpByUnicast(a, b home) {
+	a.withIPv6(nil)
+	e := a.vrrpExample()
+	e.policy = strings.Replace(e.policy, "ipBlock: {cidr: 224.0.0.18/32}", "podSelector: {matchLabels: {app: proxy}}", 1)
+	g := bootGroup(e, a, b)
+	g.master.config = withSettings(e.config, "unicast_peer {", g.backup.own.Addr().String(), "}")
+	g.backup.config = withSettings(e.config, "unicast_peer {", g.master.own.Addr().String(), "}")
+	g.failsOver(10)
+}
+
+// vrrpOverIPv6 advertises from link-local addresses, which no selector matches.
+func vrrpOverIPv6(a, b home) {
+	a.withIPv6(nil)
+	e := a.vrrpExample()
+	e.virtual = e.virtual[1:]
+	e.config = strings.NewReplacer("10.1.192.30/32", "2001:db8:1::30/128", "2001:db8:1::30/128", "").Replace(e.config)
+	e.policy = strings.Replace(e.policy, "224.0.0.18/32", `"ff02::12/128"`, 1)
+	g := bootGroup(e, a, b)
+	g.startTwoMasters()
+	e.policy = strings.Replace(e.policy, "- from: # the clients\n", "- from:\n    - ipBlock: {cidr: \"fe80::/64\"}\n", 1)
+	a.apply(e.policy)
+	g.awaitHolders(g.master)
+	for i := range 10 {
+		g.failOver(i%3 == 2)
+	}
+}
+
+// startTwoMasters starts keepalived in both guests, and waits until the backup has taken over since it hears no master.
+func (g *vrrpGroup) startTwoMasters() {
+	g.t.Helper()
+	g.priority++
+	g.startKeepalived(g.master.keepalived, g.master.withPriority(g.priority))
+	g.awaitHolders(g.master)
+	g.startKeepalived(g.backup.keepalived, g.backup.config)
+	g.awaitHolders(g.master, g.backup)
+}
+
+// vrrpDenied shows that each of the example's two rules for VRRP is needed.
+func vrrpDenied(a, b home) {
+	a.withIPv6(nil)
+	e := a.vrrpExample()
+	g := bootGroup(e, a, b)
+	g.start()
+	for rule, other := range map[string]string{"224.0.0.18/32": "224.0.0.19/32", "        matchLabels: {app: proxy}": "        matchLabels: {app: nobody}"} {
+		a.apply(strings.Replace(e.policy, rule, other, 1))
+		g.awaitHolders(g.master, g.backup)
+		a.apply(e.policy)
+		g.awaitHolders(g.master)
+	}
+}
+
+// vrrpFromBase has VRRP itself pass, while the master's ARP is from the virtual MAC address.
+func vrrpFromBase(a, b home) {
+	a.withIPv6(nil)
+	e := a.vrrpExample()
+	e.virtual = e.virtual[:1]
+	e.config = withSettings(e.config, "use_vmac", "vmac_xmit_base")
+	g := bootGroup(e, a, b)
+	g.start()
+	a.told(g.master.pod, "VirtualMACDropped", "vmac_xmit_base")
+	if out, err := a.Lab.InPhys(a.t.Context(), "ping", "-c1", "-w2", e.virtual[0].String()).CombinedOutput(); err == nil {
+		a.t.Errorf("the virtual IP answers: %s", out)
+	}
+	g.awaitHolders(g.master)
+}
