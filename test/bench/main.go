@@ -56,6 +56,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "learn", Measure: b.learn},
 		{Name: "boot", Measure: b.boot},
 		{Name: "migration", Measure: b.migration},
+		{Name: "failover", Measure: b.failover},
 		{Name: "controller", Measure: b.controller},
 		{Name: "policies", Measure: b.policies},
 		{Name: "enforce", Measure: b.enforce},
