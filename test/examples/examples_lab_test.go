@@ -67,6 +67,8 @@ func testMistakes(t *testing.T, c *checker) {
 		{"docs/ipv6.md", "ipam/ipv6", "ipam/ip6", "ip6"},
 		{"docs/image.md", "repository:", "repo:", "repo"},
 		{"docs/fixed-address.md", "hostname:", "hostName:", "hostName"},
+		{"docs/virtual-ips.md", "10.1.192.30", "10.1.192.300", "10.1.192.300"},
+		{"deploy/examples/static-address.yaml", "subnet:", "subnets:", "subnets"},
 		{"docs/troubleshooting.md", `"expires"`, `"expiry"`, "expiry"},
 		{"deploy/examples/multi-network-policy.yaml", "policy-for", "policyfor", "policy-for"},
 		{"deploy/examples/network-qos.yaml", "dscp:", "DSCP:", "DSCP"},

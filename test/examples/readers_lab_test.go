@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"strings"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -74,6 +76,9 @@ func readNetwork(network *v1.ClusterUserDefinedNetwork) error {
 		return err
 	}
 	for key := range network.Annotations {
+		if key == staticrange.Annotation {
+			continue // the controller reads it on the network, and Check has parsed it
+		}
 		without := network.DeepCopy()
 		delete(without.Annotations, key)
 		if strings.HasPrefix(key, "ovn-dhcp-ipam/") && render(without) == render(network) {
@@ -94,10 +99,14 @@ func readPod(data []byte) error {
 	if err := decodeStrict([]byte(minimal), &network); err != nil {
 		return err
 	}
-	network.Annotations = pod.Annotations
+	network.Annotations = maps.Clone(pod.Annotations)
+	delete(network.Annotations, selection.StaticAnnotation)
+	delete(network.Annotations, selection.VirtualAnnotation)
+	_, staticErr := selection.StaticRequest(pod.Annotations, cmp.Or(pod.Namespace, "default"), "")
 	_, err := podnet.ParseBandwidth(pod.Annotations)
 	return errors.Join(
 		err,
+		staticErr,
 		readSelection(pod.Annotations[podnet.SelectionAnnotation]),
 		readSelection(pod.Annotations[selection.DefaultNetworkAnnotation]),
 		readNetwork(&network),
