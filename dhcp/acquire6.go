@@ -104,11 +104,11 @@ func release6(ctx context.Context, c conn, lease Lease, asker []byte) error {
 
 // findUser6 asks by neighbor discovery who has an address. With yield, a station that only probes for the address
 // counts too (RFC 4862, 5.4.3). Port security lets any port send such probes, for any address.
-func findUser6(ctx context.Context, c conn, asker net.HardwareAddr, addr netip.Addr, yield bool) (user net.HardwareAddr, err error) {
+func findUser6(ctx context.Context, c conn, asker net.HardwareAddr, addr netip.Addr, wait time.Duration, yield bool) (user net.HardwareAddr, err error) {
 	if err := sendOnce(ctx, c, ether.SolicitationFrame(asker, ether.LinkLocal(asker), addr)); linkGone(err) {
 		return nil, fmt.Errorf("probing %s: %w", addr, err)
 	}
-	err = await(ctx, c, duplicateWait, func(frame []byte) bool {
+	err = await(ctx, c, wait, func(frame []byte) bool {
 		kind, target, from, fromHW, ok := ether.ParseNeighbor(frame)
 		user = fromHW
 		return ok && target == addr && !bytes.Equal(fromHW, asker) &&
@@ -126,7 +126,7 @@ func findUser6(ctx context.Context, c conn, asker net.HardwareAddr, addr netip.A
 // probe6 asks whether another station uses the leased address. If so, it declines the lease.
 func (x *exchange) probe6(ctx context.Context, lease Lease) error {
 	addr := lease.Addr.Addr()
-	user, err := findUser6(ctx, x.conn, x.cfg.HardwareAddr, addr, true)
+	user, err := findUser6(ctx, x.conn, x.cfg.HardwareAddr, addr, duplicateWait, true)
 	if user == nil {
 		return err
 	}

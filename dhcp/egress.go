@@ -27,7 +27,7 @@ type egressWatch struct {
 	stop func()
 }
 
-// watchEgress watches for an ARP or DHCP frame that is about to be sent on c. It returns nil if it can't.
+// watchEgress watches for a frame that is about to be sent on c. It returns nil if it can't.
 func watchEgress(ctx context.Context, c conn, frame []byte) *egressWatch {
 	link, ok := c.(*Link)
 	if !ok {
@@ -63,7 +63,8 @@ func (l *Link) hostIndex() int {
 }
 
 // egressFilter passes outgoing copies of a frame, except on the device with the index skip. It compares the source
-// address and two words. In ARP these are the sender and the target. In DHCP they include the UDP checksum.
+// address and two words. In ARP these are the sender and the target. In DHCP they include the UDP checksum,
+// and in IPv6 they are parts of source and destination.
 func egressFilter(frame []byte, skip int) []bpf.Instruction {
 	const vlanTagLen = 4
 	var filter []bpf.Instruction

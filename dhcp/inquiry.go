@@ -22,7 +22,8 @@ const (
 	arpTries = 4
 )
 
-// inquiry asks target for its hardware address by ARP, from the address own. The replies go to asker.
+// inquiry asks target for its hardware address by ARP or neighbor discovery, from the address own. If target is
+// the address of all IPv6 routers, it asks for an advertisement. The replies go to asker.
 // A reply doesn't say which request it answers, but a station answers each request once. So once there
 // are more replies than there were requests at some moment, one of them answers a later request.
 type inquiry struct {
@@ -50,14 +51,37 @@ func (i *inquiry) ask(ctx context.Context, wait time.Duration) error {
 }
 
 func (i *inquiry) send() error {
-	if err := i.conn.send(ether.ARPRequest(i.asker, i.own, i.target)); err != nil {
-		return fmt.Errorf("sending an ARP request for %s: %w", i.target, err)
+	if err := i.conn.send(i.request()); err != nil {
+		return fmt.Errorf("asking for the hardware address of %s: %w", i.target, err)
 	}
 	return nil
 }
 
+func (i *inquiry) request() []byte {
+	switch {
+	case i.target == netip.IPv6LinkLocalAllRouters():
+		return ether.RouterSolicitationFrame(i.asker, i.own)
+	case i.target.Is6():
+		return ether.SolicitationFrame(i.asker, i.own, i.target)
+	}
+	return ether.ARPRequest(i.asker, i.own, i.target)
+}
+
+// parseReply returns the target's hardware address, if a frame answers the request.
+func (i *inquiry) parseReply(frame []byte) (net.HardwareAddr, bool) {
+	switch {
+	case i.target == netip.IPv6LinkLocalAllRouters():
+		_, hw, ok := ether.ParseRouterAdvertisement(frame)
+		return hw, ok
+	case i.target.Is6():
+		kind, target, from, hw, ok := ether.ParseNeighbor(frame)
+		return hw, ok && from.Is6() && kind == ether.NeighborAdvertisement && target == i.target && ether.Destination6(frame) == i.own
+	}
+	return ether.ParseARPReply(frame, i.own, i.target)
+}
+
 func (i *inquiry) take(frame []byte) bool {
-	hw, ok := ether.ParseARPReply(frame, i.own, i.target)
+	hw, ok := i.parseReply(frame)
 	if !ok {
 		return false
 	}
@@ -74,7 +98,7 @@ func (i *inquiry) take(frame []byte) bool {
 // a port to open is quick. Under a cap all of them count, because the watch doesn't see every uplink.
 func (i *inquiry) exemptWhileDropped(ctx context.Context) (stop func()) {
 	if account := framebudget.From(ctx); account.IsCharged() && !account.IsCapped() {
-		i.requests.egress = watchEgress(ctx, i.conn, ether.ARPRequest(i.asker, i.own, i.target))
+		i.requests.egress = watchEgress(ctx, i.conn, i.request())
 	}
 	if i.requests.egress == nil {
 		return func() {}

@@ -108,6 +108,14 @@ func (l *Link) hear(filter []bpf.Instruction) (err error) {
 	return errors.Join(closed, err)
 }
 
+// hearFamilyOf has the Link receive what a client of an address's family needs, until the next call.
+func (l *Link) hearFamilyOf(addr netip.Addr) error {
+	if addr.Is6() {
+		return l.hear(clientFrames6())
+	}
+	return l.hear(clientFrames())
+}
+
 // occupy binds a socket, which nobody reads, to the client port of an address of the interface. A
 // server answers a renewing client by unicast. Without a socket on that port, the kernel would tell the
 // server that the port is unreachable: it does not count packet sockets. If the address can't be bound,

@@ -37,10 +37,18 @@ func (c *conflict) Error() string { return fmt.Sprintf("%s is in use by %s", c.a
 // Probe returns the hardware address of another station that uses an IPv4 or IPv6 address; nil if none answers. It asks
 // from the hardware address asker, and in a way that claims nothing. That takes up to a second.
 func Probe(ctx context.Context, link *Link, asker net.HardwareAddr, addr netip.Addr) (net.HardwareAddr, error) {
-	if addr.Is6() {
-		return findUser6(ctx, link, asker, addr, false)
+	if err := link.hearFamilyOf(addr); err != nil {
+		return nil, err
 	}
-	return findUser(ctx, link, asker, addr)
+	if addr.Is4() {
+		return findUser(ctx, link, asker, addr)
+	}
+	for range probes { // a new port may not forward at once
+		if user, err := findUser6(ctx, link, asker, addr, duplicateWait/probes, false); user != nil || err != nil {
+			return user, err
+		}
+	}
+	return nil, nil
 }
 
 // findUser asks by ARP who has an address, without giving an address of its own.

@@ -34,7 +34,11 @@ var ErrSilent = errors.New("next hop does not answer ARP")
 // leased address, for the next hop to the DHCP server until that answers, and returns the
 // next hop's addresses. The error is ctx's if ctx ends first. It is ErrSilent if the next hop
 // doesn't answer a request without a sender address either, so that its silence says nothing.
+// From an IPv6 address it asks by neighbor discovery, for the lease's Gateway.
 func Reach(ctx context.Context, link *Link, lease Lease) (hop netip.Addr, hw net.HardwareAddr, err error) {
+	if err := link.hearFamilyOf(lease.Addr.Addr()); err != nil {
+		return hop, nil, err
+	}
 	return reach(ctx, link, link.hw, lease)
 }
 
@@ -73,7 +77,19 @@ func Announce(ctx context.Context, link *Link, lease Lease, own netip.Addr) erro
 	if !hop.IsValid() {
 		hop = lease.Addr.Addr() // no station answers that, but all switches see it
 	}
-	poll := inquiry{conn: link, asker: lease.HardwareAddr, own: own, target: hop}
+	return announce(ctx, link, inquiry{conn: link, asker: lease.HardwareAddr, own: own, target: hop})
+}
+
+// Announce6 is Announce for a network without IPv4. It solicits routers, from the link-local address that follows from
+// the client's hardware address.
+func Announce6(ctx context.Context, link *Link, client net.HardwareAddr) error {
+	return announce(ctx, link, inquiry{conn: link, asker: client, own: ether.LinkLocal(client), target: netip.IPv6LinkLocalAllRouters()})
+}
+
+func announce(ctx context.Context, link *Link, poll inquiry) error {
+	if err := link.hearFamilyOf(poll.target); err != nil {
+		return err
+	}
 	stop := poll.exemptWhileDropped(ctx)
 	defer stop()
 	wait := announceSoon
@@ -113,11 +129,17 @@ func askUntilAnswered(ctx context.Context, poll *inquiry) (net.HardwareAddr, err
 // from the hardware address asker, but without an IP address, so that no station
 // takes note of it (RFC 5227). The error is ErrSilent if there is no answer.
 func Resolve(ctx context.Context, link *Link, asker net.HardwareAddr, target netip.Addr) (net.HardwareAddr, error) {
+	if err := link.hearFamilyOf(target); err != nil {
+		return nil, err
+	}
 	return resolve(ctx, link, asker, target)
 }
 
 func resolve(ctx context.Context, c conn, asker net.HardwareAddr, target netip.Addr) (net.HardwareAddr, error) {
 	ask := inquiry{conn: c, asker: asker, own: netip.IPv4Unspecified(), target: target}
+	if target.Is6() {
+		ask.own = ether.LinkLocal(asker) // a question from :: would be a claim to the target
+	}
 	err := ask.find(ctx)
 	if errors.Is(err, errUnanswered) {
 		return nil, fmt.Errorf("%w: %s", ErrSilent, target)

@@ -23,7 +23,10 @@ const resumeTime = 5 * time.Minute
 // lease. If no server answers, the lease ends at Expires, but not within the next five
 // minutes. Until then, Lease and Acquire return the resumed lease.
 func (k *Keeper) Resume(ctx context.Context, key string, c Client, lease Lease) error {
-	if !IsHost(lease.Addr.Addr()) {
+	if c.Config.IPv6 && !isHost6(lease.Addr.Addr()) {
+		return fmt.Errorf("resuming lease on %s: %s is not a host's IPv6 address", c.IfName, lease.Addr)
+	}
+	if !c.Config.IPv6 && !IsHost(lease.Addr.Addr()) {
 		return fmt.Errorf("resuming lease on %s: %s is not a host's IPv4 address", c.IfName, lease.Addr)
 	}
 	if err := store.CheckKey(key); err != nil {

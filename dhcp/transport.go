@@ -29,19 +29,20 @@ func toServers6(hw net.HardwareAddr, message []byte) []byte {
 	return ether.UDPFrame(hw, ether.MulticastMAC(all.Addr()), netip.AddrPortFrom(ether.LinkLocal(hw), dhcpv6.DefaultClientPort), all, message)
 }
 
-// clientFrames6 is clientFrames for DHCPv6. It passes datagrams to the client port and neighbor
-// advertisements. Of the neighbor solicitations, it passes those for a link-local address, and those of
+// clientFrames6 is clientFrames for DHCPv6. It passes datagrams to the client port, and advertisements of routers and
+// neighbors. Of the neighbor solicitations, it passes those for a link-local address, and those of
 // a station that wants an address for itself. The others would be too many where many clients probe.
 func clientFrames6() []bpf.Instruction {
 	return []bpf.Instruction{
 		bpf.LoadAbsolute{Off: 12, Size: 2},
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.TypeIPv6, SkipTrue: 12},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.TypeIPv6, SkipTrue: 13},
 		bpf.LoadAbsolute{Off: ether.HeaderLen + 6, Size: 1}, // next header
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: ether.ProtocolICMPv6, SkipTrue: 3},
-		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.ProtocolUDP, SkipTrue: 9},
+		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.ProtocolUDP, SkipTrue: 10},
 		bpf.LoadAbsolute{Off: ether.HeaderLen + ether.IPv6HeaderLen + 2, Size: 2},
-		bpf.JumpIf{Cond: bpf.JumpEqual, Val: dhcpv6.DefaultClientPort, SkipTrue: 8, SkipFalse: 7},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: dhcpv6.DefaultClientPort, SkipTrue: 9, SkipFalse: 8},
 		bpf.LoadAbsolute{Off: ether.HeaderLen + ether.IPv6HeaderLen, Size: 1},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: ether.RouterAdvertisement, SkipTrue: 7},
 		bpf.JumpIf{Cond: bpf.JumpEqual, Val: ether.NeighborAdvertisement, SkipTrue: 6},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ether.NeighborSolicitation, SkipTrue: 4},
 		bpf.LoadAbsolute{Off: ether.HeaderLen + ether.IPv6HeaderLen + 8, Size: 2}, // the target

@@ -93,7 +93,8 @@ func TestClientFrames6(t *testing.T) {
 		"asks for a link-local address": {ether.SolicitationFrame(serverHW, ether.LinkLocal(serverHW), ether.LinkLocal(clientHW)), true},
 		"asks for another address":      {asksFor, false},
 		"wants an address for itself":   {change(asksFor, 22, make([]byte, 16)...), true},
-		"router advertisement":          {change(asksFor, 54, 134), false},
+		"router advertisement":          {change(asksFor, 54, 134), true},
+		"router solicitation":           {change(asksFor, 54, 133), false},
 		"short":                         {asksFor[:60], false},
 	} {
 		n, err := vm.Run(test.frame)

@@ -19,6 +19,14 @@ const (
 	NeighborSolicitation  = 135
 	NeighborAdvertisement = 136
 	neighborLen           = 24
+
+	// Messages of router discovery (RFC 4861, 4.1 and 4.2), and the length of an advertisement without options.
+	RouterSolicitation  = 133
+	RouterAdvertisement = 134
+	routerLen           = 16
+
+	// sourceLinkLayer is the option with the sender's hardware address (RFC 4861, 4.6.1).
+	sourceLinkLayer = 1
 )
 
 // LinkLocal returns the link-local address that follows from a hardware address (RFC 4291, appendix A).
@@ -45,7 +53,7 @@ func SolicitationFrame(hw net.HardwareAddr, from, target netip.Addr) []byte {
 	group := SolicitedNode(target)
 	message := append([]byte{NeighborSolicitation, 0, 0, 0, 0, 0, 0, 0}, target.AsSlice()...)
 	if !from.IsUnspecified() {
-		message = append(append(message, 1, 1), hw...)
+		message = append(append(message, sourceLinkLayer, 1), hw...)
 	}
 	return IPFrame(hw, MulticastMAC(group), from, group, ProtocolICMPv6, 255, message, 2)
 }
@@ -64,4 +72,35 @@ func ParseNeighbor(frame []byte) (kind byte, target, from netip.Addr, fromHW net
 		return 0, target, from, nil, false
 	}
 	return m[0], netip.AddrFrom16([16]byte(m[8:24])), from, bytes.Clone(frame[6:12]), true
+}
+
+// Destination6 returns the destination of a frame that IPPayload has accepted as IPv6.
+func Destination6(frame []byte) netip.Addr {
+	return netip.AddrFrom16([16]byte(frame[HeaderLen+24:]))
+}
+
+// RouterSolicitationFrame builds a frame that asks all routers for an advertisement.
+func RouterSolicitationFrame(hw net.HardwareAddr, from netip.Addr) []byte {
+	message := append([]byte{RouterSolicitation, 0, 0, 0, 0, 0, 0, 0, sourceLinkLayer, 1}, hw...)
+	group := netip.IPv6LinkLocalAllRouters()
+	return IPFrame(hw, MulticastMAC(group), from, group, ProtocolICMPv6, 255, message, 2)
+}
+
+// ParseRouterAdvertisement returns a router's address, and the hardware address to which hosts send their packets for
+// it. With a virtual router, that may not be the frame's source.
+func ParseRouterAdvertisement(frame []byte) (router netip.Addr, hw net.HardwareAddr, ok bool) {
+	m, router, ok := IPPayload(frame, ProtocolICMPv6)
+	if !ok || len(m) < routerLen || m[0] != RouterAdvertisement || frame[HeaderLen+7] != 255 || !router.Is6() || !router.IsLinkLocalUnicast() {
+		return netip.Addr{}, nil, false
+	}
+	const unit = 8 // of an option's length
+	for options := m[routerLen:]; len(options) >= unit; options = options[unit*int(options[1]):] {
+		if options[1] == 0 || unit*int(options[1]) > len(options) {
+			return netip.Addr{}, nil, false
+		}
+		if options[0] == sourceLinkLayer {
+			return router, bytes.Clone(options[2:unit]), true
+		}
+	}
+	return router, bytes.Clone(frame[6:12]), true
 }
