@@ -89,6 +89,9 @@ func (s *Server) repeatResult(a state.Attachment, conf *podnet.NetConf) (json.Ra
 	if !ok {
 		return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("pod %s/%s has no lease on network %s at this moment", a.Namespace, a.Pod, a.Network))
 	}
+	if a.LacksIPv6() {
+		return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("pod %s/%s has no IPv6 address on network %s at this moment", a.Namespace, a.Pod, a.Network))
+	}
 	routes, err := podif.RoutesInPod(a, lease)
 	if err != nil {
 		return nil, err

@@ -50,10 +50,14 @@ func (o *ovn) awaitPort(ctx context.Context, a *state.Add) error {
 
 // awaitAddress waits until OVN lets the pod send from its address, so that the network works when
 // the pod starts. It fails if the controller reports that another pod has the address. If nobody
-// answers ARP, or OVN takes longer, it only logs that, and the pod starts.
+// answers, or OVN takes longer, it only logs that, and the pod starts.
 func (o *ovn) awaitAddress(ctx context.Context, a *state.Add, netns *podif.Netns) error {
 	if a.Source != state.SourcePodLease {
 		return nil // the address is for the guest to use
+	}
+	way, err := netns.WayOut(a.Attachment, a.Lease)
+	if err != nil {
+		return err
 	}
 	link, err := dhcp.OpenLink(a.Netns, a.IfName)
 	if err != nil {
@@ -66,7 +70,10 @@ func (o *ovn) awaitAddress(ctx context.Context, a *state.Add, netns *podif.Netns
 	case <-time.After(headStart(a.Installed.Sub(a.Started))):
 	case <-wait.Done():
 	}
-	hop, hw, err := dhcp.Reach(wait, link, a.Lease)
+	hop, hw, err := dhcp.Reach(wait, link, way)
+	if err == nil && hop.Is6() {
+		return nil // the kernel has the router's MAC address from its advertisement
+	}
 	if err == nil {
 		return netns.SetNeighbor(a.IfName, hop, hw)
 	}
@@ -74,13 +81,13 @@ func (o *ovn) awaitAddress(ctx context.Context, a *state.Add, netns *podif.Netns
 		return err
 	}
 	problems, problemsErr := o.pods.Problems(ctx, a)
-	if problem, ok := addressConflict(problems, a.Lease.Addr.Addr()); ok {
-		if a.IsStatic() {
-			return fmt.Errorf("another pod has the static address: %q", problem)
+	if problem, ok := addressConflict(problems, way.Addr.Addr()); ok {
+		if !a.LeasesIPv4() {
+			return fmt.Errorf("another pod has the address: %q", problem)
 		}
 		return fmt.Errorf("DHCP server %s has leased an address that another pod has: %q", a.Lease.Server, problem)
 	}
-	o.log.Warn("can't confirm that OVN lets the pod use its address; continuing", "pod", a.Namespace+"/"+a.Pod, "address", a.Lease.Addr, "problems", problems, "err", errors.Join(err, problemsErr))
+	o.log.Warn("can't confirm that OVN lets the pod use its address; continuing", "pod", a.Namespace+"/"+a.Pod, "address", way.Addr, "problems", problems, "err", errors.Join(err, problemsErr))
 	return nil
 }
 

@@ -73,7 +73,11 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 	if err != nil {
 		return nil, nil, err
 	}
-	static, err := staticRequest(pod, request.NADKey, g)
+	ipv6Only := conf.DHCP.IPv6Only()
+	if g.SourcePod != "" {
+		ipv6Only = g.Entry.DHCP.IPv6Only // a migration doesn't change that
+	}
+	static, err := staticRequest(pod, request.NADKey, g, ipv6Only)
 	if err != nil {
 		return nil, nil, invalidRequest(pod, err)
 	}
@@ -94,12 +98,16 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 		CNIConfig:  c.config, CNIArgs: c.cniArgs, Args: c.args,
 		Conf: conf, HWAddr: mac, Bandwidth: limits, HostName: leases.HostName(pod, g.VM), Source: address, Guest: g,
 	}
+	a.IPv6Only = ipv6Only
 	if err := p.applySelection(ctx, a, pod); err != nil {
 		return nil, nil, err
 	}
 	a.SandboxKey = vswitch.SandboxKeyFor(pod, limits)
 	if conf.DHCP.HasIPv6() && (address == state.SourcePodLease && podif.KernelHasIPv6() || a.VM != "" && a.WatchesPort()) {
 		a.IPv6, a.Router = &state.IPv6{Mode: conf.DHCP.IPv6, Addrs: g.Entry.IPv6()}, conf.AllowDHCPServer
+	}
+	if a.IPv6Only && a.IPv6 == nil && a.VM == "" {
+		return nil, nil, cnierr.WithCode(types.ErrUnsupportedField, fmt.Errorf("network %s has only IPv6 (ipam.ipv4 is off), but the kernel of node %s has no IPv6", a.Network, p.cfg.NodeName))
 	}
 	a.Static = static
 	if err := checkStatic(a); err != nil {

@@ -139,10 +139,10 @@ func (r *retries) delPostponed(ctx context.Context, on wire.Attachment) error {
 }
 
 // isDue reports whether an attachment is to be undone: its ADD was cut off,
-// an undo has failed, or the network namespace of a virtual machine or of a static
-// address went without a DEL. For other pods the keeper notices that: see interfaceGone.
+// an undo has failed, or the network namespace of a virtual machine or of a pod without
+// an IPv4 lease went without a DEL. For other pods the keeper notices that: see interfaceGone.
 func (r *retries) isDue(a state.Attachment) bool {
-	if a.State != state.Live || a.VM == "" && !a.IsStatic() {
+	if a.State != state.Live || a.VM == "" && a.LeasesIPv4() {
 		return a.State != state.Live
 	}
 	if !podif.IsNetnsGone(ns.IsNSorErr(a.Netns)) {

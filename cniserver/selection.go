@@ -26,6 +26,9 @@ func (p *preparer) applySelection(ctx context.Context, a *state.Add, pod *corev1
 	if address.Addr.IsValid() && a.Source == state.SourcePodLease && p.cfg.ExternalDHCP != "" {
 		addressErr = fmt.Errorf("field ips: this node gets leases from the CNI dhcp plugin (--dhcp), which can't request %s: remove ips, and reserve the address on the DHCP server", address.Addr)
 	}
+	if address.Addr.IsValid() && a.IPv6Only {
+		addressErr = fmt.Errorf("field ips: it asks for %s, but the network has no IPv4: ipam.ipv4 is off", address.Addr)
+	}
 	if err := cmp.Or(fieldErr, addressErr); err != nil {
 		if !a.IsMigrationTarget() {
 			return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: network selection of %s: %w", a.Namespace, a.Pod, a.Conf.NADName, err))

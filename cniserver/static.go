@@ -17,11 +17,14 @@ import (
 
 // staticRequest returns the static addresses and virtual IPs that an attachment asks for; nil for none. A guest that
 // migrates keeps those that it has, whatever the annotations say by now. No mistake in them holds up a migration.
-func staticRequest(pod *corev1.Pod, nadKey string, g state.Guest) (*podnet.Static, error) {
+func staticRequest(pod *corev1.Pod, nadKey string, g state.Guest, ipv6Only bool) (*podnet.Static, error) {
 	if g.SourcePod != "" {
 		return g.Entry.Static.Request(), nil
 	}
 	request, err := selection.StaticRequest(pod.Annotations, pod.Namespace, nadKey)
+	if i := slices.IndexFunc(request.All(), netip.Addr.Is4); i >= 0 && ipv6Only {
+		err = fmt.Errorf("it asks for %s, but the network has no IPv4: ipam.ipv4 is off", request.All()[i])
+	}
 	if err != nil && g.Target {
 		return nil, nil
 	}

@@ -74,6 +74,7 @@ func (s *attacher) steps(netns *podif.Netns) []step {
 		{"check MAC", s.macChecker.Check, nil}, // now that the lease names the network's stations
 		{"watch guest", s.guests.Track, s.guests.Forget},
 		{"configure", inPod(s.configure), nil},
+		{"acquire IPv6 address", inPod(s.ipv6.Acquire), nil}, // the undo of "acquire lease" releases it
 		{"publish address", s.pods.PublishAddress, nil},
 		{"await address", inPod(s.ovn.awaitAddress), nil},
 		{"follow IPv6 addresses", inPod(s.ipv6.Track), s.ipv6.Forget},

@@ -97,7 +97,7 @@ kind: NetworkAttachmentDefinition
 metadata: {namespace: a, name: %[1]s, creationTimestamp: "2026-01-01T00:00:0%[2]dZ", labels: {team: %[3]s}}
 spec: {config: '{"name":"%[4]s","type":"ovn-k8s-cni-overlay","netAttachDefName":"a/%[1]s","topology":"localnet",%[5]s"ipam":{"type":"%[6]s"%[7]s}}'}
 `, name, random.IntN(2), pick("s", "t"), pick(name, name, name, "red"), pick("", "", "", `"vlanID":7,`, `"allowDHCPServer":true,`, `"learn":"off",`), pick("dhcp", "dhcp", "dhcp", "dhcp", ""),
-		pick("", "", `,"ipv6":"auto"`, `,"answer":"ovn"`, `,"ipv6":"dhcp","answer":"ovn"`))
+		pick("", "", `,"ipv6":"auto"`, `,"answer":"ovn"`, `,"ipv6":"dhcp","answer":"ovn"`, `,"ipv6":"auto","ipv4":"off"`))
 }
 
 // world has the choices for one sequence of events. It reduces about half of the lists of choices, so that objects
@@ -214,7 +214,7 @@ func podFields() [][]string {
 		{"null", `["192.0.2.1/24"]`, `["192.0.2.1/24"]`, `["192.0.2.2/24"]`, `["192.0.2.1/24","2001:db8::1/64"]`, `["2001:db8::1/64"]`},
 		{"", "open", "open", "bound", "bound", "lost"},
 		{"", "", "", `,"client_id":"010a0000000001"`, `,"client_id":"616263"`},
-		{"", "", `,"ipv6":true`},
+		{"", "", `,"ipv6":true`, `,"ipv6":true,"ipv6_only":true`},
 		{"", "", `,"answer":{}`, `,"answer":{"lease_time":900}`, `,"answer":{"lease_time":600}`},
 		{"", "", `,"expires":"2000-01-01T00:20:00Z"`, `,"expires":"2000-01-01T00:40:00Z"`}, // a sequence takes an hour from 2000 on
 		{"n1", "n2"},

@@ -20,6 +20,8 @@ const (
 	AnnotationAnswer = cudn.AnnotationAnswer
 	// AnnotationGuestClientID on a network becomes ipam.guestClientID of its NADs.
 	AnnotationGuestClientID = cudn.AnnotationGuestClientID
+	// AnnotationIPv4 on a network becomes ipam.ipv4 of its NADs.
+	AnnotationIPv4 = cudn.AnnotationIPv4
 	// AnnotationIPv6 on a network becomes ipam.ipv6 of its NADs. The network's spec has no field for it.
 	AnnotationIPv6 = cudn.AnnotationIPv6
 	// AnnotationLearn on a network becomes learn of its NADs. The network's spec has no field for it.

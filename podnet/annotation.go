@@ -64,7 +64,8 @@ type Entry struct {
 // FollowLease copies what another entry says about the lease and its address. Both
 // entries are of the same DHCP client.
 func (e *Entry) FollowLease(other Entry) {
-	other.DHCP.IPv6 = e.DHCP.IPv6 // the attachment keeps its own
+	other.DHCP.IPv6 = e.DHCP.IPv6 // the attachment keeps its own families
+	other.DHCP.IPv6Only = e.DHCP.IPv6Only
 	e.Addrs, e.Gateways, e.Routes, e.DHCP = other.Addrs, other.Gateways, other.Routes, other.DHCP
 }
 
@@ -122,6 +123,8 @@ type DHCPStatus struct {
 	ClientID string `json:"client_id,omitempty"`
 	// IPv6 says that the pod has IPv6 on the network, even if it has no address yet.
 	IPv6 bool `json:"ipv6,omitempty"`
+	// IPv6Only says that the attachment has no IPv4. State is then StateBound from the end of its ADD on.
+	IPv6Only bool `json:"ipv6_only,omitempty"`
 	// Resolver is the DNS configuration that DHCPv6 servers give; nil if there is none. It is there to be read: a
 	// running pod's own configuration stays as it is.
 	Resolver *Resolver `json:"ipv6_resolver,omitempty"`

@@ -101,6 +101,8 @@ type IPAM struct {
 	Priority int `json:"priority,omitempty"`
 	// IPv6 says where pods get IPv6 addresses from: one of the IPv6 constants, or empty for IPv6Off.
 	IPv6 string `json:"ipv6,omitempty"`
+	// IPv4 is IPv4Off on a network that has IPv6 alone, and otherwise IPv4DHCP or empty.
+	IPv4 string `json:"ipv4,omitempty"`
 }
 
 // Where pods get IPv6 addresses from.
@@ -241,6 +243,7 @@ func (c *NetConf) validate() field.ErrorList {
 	if err := utils.ValidateNetworkName(c.Name); err != nil {
 		errs = append(errs, field.Invalid(field.NewPath("name"), c.Name, err.Details))
 	}
+	errs = append(errs, c.validateIPv4()...)
 	return append(errs, c.DHCP.validate(field.NewPath("ipam"))...)
 }
 

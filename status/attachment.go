@@ -32,6 +32,8 @@ type Attachment struct {
 	Address string `json:"address,omitempty"`
 	// IPv6 are the IPv6 addresses, in the same form.
 	IPv6 []string `json:"ipv6,omitempty"`
+	// IPv6Only says that the attachment has no IPv4. Lease then says whether it has an IPv6 address.
+	IPv6Only bool `json:"ipv6Only,omitempty"`
 	// Static are those of the addresses that are from a static range and not leased, without a length.
 	Static []string `json:"static,omitempty"`
 	// VirtualIPs are shared with other pods.
@@ -151,6 +153,9 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 	if i := slices.IndexFunc(e.Gateways, netip.Addr.Is4); i >= 0 {
 		a.Gateway = e.Gateways[i].String()
 	}
+	if e.DHCP.IPv6Only {
+		a.setIPv6Only(e)
+	}
 	if e.Static.Granted() {
 		a.Static, a.VirtualIPs = podnet.Texts(e.Static.Addrs), podnet.Texts(e.Static.Virtual)
 	}
@@ -174,9 +179,29 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 		}
 	}
 	if a.Lease == podnet.StateLost && len(a.Problems) == 0 {
-		a.Problems = []Problem{{Reason: "DHCPLeaseLost", Message: "the lease was lost, and no DHCP server has granted a new one"}}
+		message := "the lease was lost, and no DHCP server has granted a new one"
+		if a.IPv6Only {
+			message = "the pod has lost its IPv6 addresses, and no router or DHCPv6 server has provided a new one"
+		}
+		a.Problems = []Problem{{Reason: "DHCPLeaseLost", Message: message}}
 	}
 	return a
+}
+
+// setIPv6Only describes an attachment without IPv4 by its IPv6 addresses.
+func (a *Attachment) setIPv6Only(e podnet.Entry) {
+	a.IPv6Only = true
+	if len(e.Gateways) > 0 {
+		a.Gateway = e.Gateways[0].String()
+	}
+	switch {
+	case len(a.IPv6) > 0:
+		a.PortSecurity = SecurityAddress
+	case a.VM != "": // its guest has yet to take an address
+		a.Lease = LeasePending
+	case a.Lease == podnet.StateBound:
+		a.Lease = podnet.StateLost
+	}
 }
 
 const startedWithoutLease = "StartedWithoutLease"

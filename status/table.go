@@ -138,7 +138,7 @@ func (t *table) row(a Attachment) []string {
 		addresses = append(addresses, "+"+virtual)
 	}
 	lease := a.Lease
-	if own, _, _ := strings.Cut(a.Address, "/"); slices.Contains(a.Static, own) {
+	if own, _, _ := strings.Cut(a.Address, "/"); slices.Contains(a.Static, own) || a.IPv6Only && len(a.Static) > 0 && lease == podnet.StateBound {
 		lease = "static"
 	}
 	row := []string{a.Namespace, a.Pod, a.Node, a.Network, a.MAC, strings.Join(addresses, ","), lease, timeLeft(a, t.now()), a.PortSecurity}

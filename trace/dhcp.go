@@ -24,6 +24,9 @@ func lookAtServers(a *attachment) Finding {
 	if a.isStatic() {
 		return ok("none is asked")
 	}
+	if a.isIPv6Only() {
+		return ok("the network has no IPv4, so no DHCPv4 server is asked")
+	}
 	f := a.servers()
 	if f.Verdict == Failed && a.entry.DHCP.State == podnet.StateLost && !a.awaitsFirstLease() {
 		f.Evidence = "the lease is lost: " + f.Evidence
@@ -108,6 +111,9 @@ func lookAtLease(a *attachment) Finding {
 	if a.isStatic() {
 		return a.staticLease()
 	}
+	if a.isIPv6Only() {
+		return a.ipv6Lease()
+	}
 	const answers = "look for the pod's MAC address in the DHCP server's log"
 	switch {
 	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Mismatch != "":
@@ -181,7 +187,7 @@ func lookAtAddress(a *attachment) Finding {
 		return failed(remedy, "%s", a.add.Error)
 	case a.stuckAt(StepCheckMAC):
 		return failed("remove the MAC address from the workload's manifest, or choose a free one; then "+a.recreate(), "%s", a.add.Error)
-	case !a.entry.Leased().IsValid():
+	case !a.address().IsValid():
 		return pending("there is no address yet")
 	case a.entry.DHCP.State == podnet.StateOpen:
 		return warning("check that the guest runs a DHCP client; its port stays open until its address is confirmed (docs/virtual-machines.md)", "%s is leased for the guest, but the guest was not yet seen to use it", a.entry.Leased().Addr())
@@ -199,9 +205,13 @@ func lookAtGateway(a *attachment) Finding {
 	case a.Node == nil:
 		return unknown(notAsked)
 	case a.Node.Gateway == nil:
-		return pending("not tested: the pod itself has no address, or its lease names no gateway")
+		return pending("not tested: the pod itself has no address, or knows no gateway")
 	case a.Node.Gateway.Error != "":
-		return failed("check the way from the node's bridge to the gateway, and whether others can reach the gateway", "an ARP request from the pod's address failed: %s", a.Node.Gateway.Error)
+		request := "an ARP request"
+		if a.isIPv6Only() {
+			request = "a neighbor solicitation"
+		}
+		return failed("check the way from the node's bridge to the gateway, and whether others can reach the gateway", "%s from the pod's address failed: %s", request, a.Node.Gateway.Error)
 	}
 	return ok("answers the pod")
 }

@@ -33,6 +33,8 @@ type Question struct {
 	// PhysicalNetwork is empty, the daemon doesn't look there.
 	PhysicalNetwork string `json:"physicalNetwork,omitempty"`
 	VLAN            int    `json:"vlan,omitempty"`
+	// IPv6Only says that the network has no IPv4, so that the daemon doesn't look for DHCPv4 servers.
+	IPv6Only bool `json:"ipv6Only,omitempty"`
 	// Packet makes the node send a DHCPINFORM and an ICMP echo request from the pod's interface.
 	Packet bool `json:"packet,omitempty"`
 }
@@ -188,6 +190,7 @@ const (
 	StepAwaitOVN     = "await OVN"
 	StepAcquireLease = "acquire lease"
 	StepCheckMAC     = "check MAC"
+	StepAcquireIPv6  = "acquire IPv6 address"
 	StepAwaitAddress = "await address"
 	StepLast         = "close record"
 )

@@ -115,7 +115,7 @@ func lookAtPort(a *attachment) Finding {
 func lookAtBinding(a *attachment) Finding {
 	remedy := fmt.Sprintf("check ovn-controller on node %s: that it is running, its log, and that its system-id is the node's name or that in the node's annotation k8s.ovn.org/node-chassis-id", a.Subject.Spec.NodeName)
 	check, _ := a.check()
-	if check == nil && a.entry.Leased().IsValid() {
+	if check == nil && a.address().IsValid() {
 		remedy = "if the pod's port is missing from br-int (ovs-vsctl show), " + a.recreate() + "; otherwise " + remedy
 	}
 	if check != nil && check.Part == PartPort {
@@ -145,14 +145,14 @@ func lookAtBinding(a *attachment) Finding {
 
 func lookAtPortSecurity(a *attachment) Finding {
 	switch c := a.Controller; {
-	case !a.entry.Leased().IsValid():
+	case !a.address().IsValid():
 		return pending("there is no address")
 	case c == nil || c.Port == nil:
 		return unknown("no information from the controller")
 	case !slices.ContainsFunc(c.Port.Addresses, func(addresses string) bool {
-		return slices.Contains(strings.Fields(addresses), a.entry.Leased().Addr().String())
+		return slices.Contains(strings.Fields(addresses), a.address().String())
 	}):
-		return failed("see the controller's log, and the pod's Events", "the annotation has %s, but the port still has %q", a.entry.Leased().Addr(), c.Port.Addresses)
+		return failed("see the controller's log, and the pod's Events", "the annotation has %s, but the port still has %q", a.address(), c.Port.Addresses)
 	case a.Node != nil && a.Node.Dropped != nil:
 		return warning("remove the address from the guest, make it a virtual IP (docs/virtual-ips.md), or give the virtual machine another interface for it",
 			"the guest also used %s at %s, which port security drops; the port may send from %q", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), c.Port.PortSecurity)

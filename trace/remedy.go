@@ -17,6 +17,7 @@ var cudnAnnotations = map[string]string{
 	"learn":                  "ovn-dhcp-ipam/learn",
 	"ipam.answer":            "ovn-dhcp-ipam/answer",
 	"ipam.guestClientID":     "ovn-dhcp-ipam/guest-client-id",
+	"ipam.ipv4":              "ovn-dhcp-ipam/ipv4",
 	"ipam.ipv6":              "ovn-dhcp-ipam/ipv6",
 	"ipam.release":           "ovn-dhcp-ipam/release",
 	"ipam.startWithoutLease": "ovn-dhcp-ipam/start-without-lease",

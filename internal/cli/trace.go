@@ -162,6 +162,7 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 	e.PluginType = config.PluginType
 	if config.Conf != nil {
 		e.PhysicalNetwork, e.VLAN = config.Conf.PhysicalNetworkName, config.Conf.VLANID
+		e.IPv6Only = config.Conf.DHCP.IPv6Only()
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -25,6 +25,7 @@ const (
 	Finalizer                   = "k8s.ovn.org/user-defined-network-protection"
 	AnnotationAnswer            = "ovn-dhcp-ipam/answer"
 	AnnotationGuestClientID     = "ovn-dhcp-ipam/guest-client-id"
+	AnnotationIPv4              = "ovn-dhcp-ipam/ipv4"
 	AnnotationIPv6              = "ovn-dhcp-ipam/ipv6"
 	AnnotationLearn             = "ovn-dhcp-ipam/learn"
 	AnnotationRelease           = "ovn-dhcp-ipam/release"
@@ -52,6 +53,7 @@ func Check(network *v1.ClusterUserDefinedNetwork) error {
 		{AnnotationAnswer, []string{podnet.AnswerOVN}},
 		{AnnotationGuestClientID, []string{podnet.GuestClientIDNone, podnet.GuestClientIDMAC}},
 		{AnnotationLearn, []string{podnet.LearnOff, podnet.LearnAuto, podnet.LearnAll}},
+		{AnnotationIPv4, []string{podnet.IPv4DHCP, podnet.IPv4Off}},
 		{AnnotationIPv6, podnet.IPv6Modes()},
 		{AnnotationRelease, []string{podnet.ReleaseNever}},
 		{AnnotationStartWithoutLease, []string{"true", "false"}},
@@ -77,6 +79,9 @@ func Render(network *v1.ClusterUserDefinedNetwork, namespace, pluginType string)
 	}
 	if id, ok := network.Annotations[AnnotationGuestClientID]; ok {
 		ipam["guestClientID"] = id
+	}
+	if mode := network.Annotations[AnnotationIPv4]; mode != "" {
+		ipam["ipv4"] = mode
 	}
 	if mode := network.Annotations[AnnotationIPv6]; mode != "" {
 		ipam["ipv6"] = mode

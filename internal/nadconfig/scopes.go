@@ -51,7 +51,7 @@ var (
 	}
 	ipamScope = &scope{
 		path:     "ipam.",
-		keys:     []string{"type", "provide", "request", "release", "answer", "startWithoutLease", "guestClientID", "priority", "ipv6"},
+		keys:     []string{"type", "provide", "request", "release", "answer", "startWithoutLease", "guestClientID", "priority", "ipv4", "ipv6"},
 		accepted: []string{"daemonSocketPath"}, // of the CNI dhcp plugin
 	}
 	provideScope = &scope{path: "ipam.provide[].", keys: []string{"option", "value", "hex", "fromArg"}}
@@ -62,7 +62,7 @@ var (
 )
 
 // commonKeys are keys of ours that mean something to other plugins too.
-var commonKeys = []string{"name", "type", "role", "mtu", "deviceID", "ipam", "priority", "ipv6"}
+var commonKeys = []string{"name", "type", "role", "mtu", "deviceID", "ipam", "priority", "ipv4", "ipv6"}
 
 // has ignores case, as encoding/json does.
 func has(keys []string, key string) bool {

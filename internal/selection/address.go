@@ -91,7 +91,7 @@ func parseAddress(text string) (Address, error) {
 	case err != nil:
 		return Address{}, errors.New("must be an IP address with an optional prefix length")
 	case a.Addr.Is6():
-		return Address{}, errors.New("you can't request an IPv6 address: it comes from SLAAC or DHCPv6 after the pod has started")
+		return Address{}, errors.New("you can't request an IPv6 address: it comes from SLAAC or DHCPv6, or from a static range")
 	case a.Addr.As4()[0] == 0, !a.Addr.IsGlobalUnicast() && !a.Addr.IsLinkLocalUnicast():
 		return Address{}, errors.New("must be the address of a host")
 	}

@@ -157,7 +157,7 @@ func TestSiteWithoutIPv4(t *testing.T) {
 	pod.Annotations = map[string]string{podnet.SelectionAnnotation: "lan"}
 	w.must(w.PutPod(pod))
 	_, err := w.CNI(t.Context(), 0, w.Attach("ADD", pod, w.lan, w.netns("sandbox")))
-	if err == nil || !strings.Contains(err.Error(), "IPv6-only networks are not supported") {
+	if err == nil || !strings.Contains(err.Error(), "set ipam.ipv4 to off") {
 		t.Errorf("ADD: %v, want an error about IPv6-only networks", err)
 	}
 }

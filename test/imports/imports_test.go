@@ -49,7 +49,7 @@ var allowed = map[string][]string{
 	cni + "guest":        {"internal/ether", cni + "ipv6", cni + "leases", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet", "internal/framebudget"},
 	cni + "static":       {cni + "cnierr", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "podnet"},
 	cni + "portlimit":    {cni + "state", cni + "vswitch", "podnet", "trace"},
-	cni + "diag":         {cni + "portlimit", cni + "leases", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace", "internal/framebudget"},
+	cni + "diag":         {cni + "portlimit", cni + "leases", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace", "internal/framebudget"},
 	cni + "cnitest":      {cni + "state", "dhcp", "podnet", "vfio"},
 	"cniserver": {
 		cni + "cnierr", cni + "cniresult", cni + "diag", cni + "portlimit", cni + "fault", cni + "guest", cni + "ipv6",

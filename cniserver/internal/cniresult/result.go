@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	cni "github.com/containernetworking/cni/pkg/types"
@@ -114,9 +115,12 @@ func result(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) *types100
 	if lease.Addr.IsValid() { // the address of a guest from another cluster isn't known yet
 		r.IPs = []*types100.IPConfig{{Interface: &podInterface, Address: *netdev.IPNet(lease.Addr), Gateway: lease.Gateway.AsSlice()}}
 	}
-	if a.IPv6 != nil && a.VM == "" { // only a repeated ADD finds any: the kernel makes them later
+	if a.IPv6 != nil && a.VM == "" { // with IPv4, a first ADD finds only a static one: the kernel makes the others later
 		for _, addr := range a.IPv6.Addrs {
 			r.IPs = append(r.IPs, &types100.IPConfig{Interface: &podInterface, Address: *netdev.IPNet(addr)})
+		}
+		if a.IPv6Only {
+			addIPv6Settings(r, a)
 		}
 	}
 	for _, server := range lease.DNS {
@@ -130,4 +134,18 @@ func result(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) *types100
 		r.Routes = append(r.Routes, n)
 	}
 	return r
+}
+
+// addIPv6Settings adds gateway, default route and DNS configuration to a result that has only IPv6 addresses.
+func addIPv6Settings(r *types100.Result, a state.Attachment) {
+	r.DNS = cni.DNS{Nameservers: podnet.Texts(a.IPv6.DNS), Search: a.IPv6.Search}
+	if len(a.IPv6.Gateways) == 0 {
+		return
+	}
+	gateway := a.IPv6.Gateways[0].AsSlice()
+	for _, ip := range r.IPs {
+		ip.Gateway = gateway
+	}
+	everywhere := netip.PrefixFrom(netip.IPv6Unspecified(), 0)
+	r.Routes = append(r.Routes, &cni.Route{Dst: *netdev.IPNet(everywhere), GW: gateway, Priority: a.RouteMetric})
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
@@ -111,15 +112,16 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 		n.Address = lease.Addr
 		// Don't ask in a guest's name: the answer would
 		// reach the guest, which would take it for its own.
+		packet := q.Packet && lease.Addr.IsValid()
 		if a.VM == "" {
 			all.Go(func() {
 				n.Gateway = askGateway(ctx, a, lease)
-				if q.Packet && n.Gateway != nil && n.Gateway.Error == "" {
+				if packet && n.Gateway != nil && n.Gateway.Error == "" {
 					n.Echo = echo(ctx, a, lease, n.Gateway.From[0])
 				}
 			})
 		}
-		if a.VM == "" && q.Packet {
+		if a.VM == "" && packet {
 			all.Go(func() { n.Inform = inform(ctx, a, lease) })
 		}
 	}
@@ -132,6 +134,9 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	}
 	here := state.Segment{PhysicalNetwork: q.PhysicalNetwork, VLAN: q.VLAN}
 	n.Ports = c.ports.Usage(ctx, here)
+	if q.IPv6Only {
+		return n
+	}
 	if n.Servers = c.surveys.on(ctx, here); len(n.Servers.Servers) == 0 && n.Servers.Error == "" {
 		n.Elsewhere = c.surveys.elsewhere(ctx, here, c.attachments.All())
 	}
@@ -167,8 +172,16 @@ func (c *Collector) pluginError() string {
 	return errorText(err)
 }
 
-// askGateway asks for the next hop by ARP, as the pod would. It returns nil if the lease names none.
+// askGateway asks for the next hop as the pod would. It returns nil if none is known.
 func askGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trace.Reply {
+	netns, err := podif.OpenNetns(a.Netns)
+	if err != nil {
+		return &trace.Reply{Error: err.Error()}
+	}
+	defer netns.Close()
+	if lease, err = netns.WayOut(a, lease); err != nil {
+		return &trace.Reply{Error: err.Error()}
+	}
 	if !lease.Gateway.IsValid() && !lease.Addr.Contains(lease.Server) {
 		return nil
 	}

@@ -81,7 +81,7 @@ func (g *Tracker) tellArrived(ctx context.Context, key string) error {
 		return fmt.Errorf("record that virtual machine %s has migrated to pod %s/%s: %w", a.VM, a.Namespace, a.Pod, err)
 	}
 	port := podapi.MigratedState(g.keeper.Now(), a.HardwareAddr(), entry, g.keeper.FromWallClock)
-	port.Chooses, port.Answered, port.Unseen = a.Watched.State.Chooses, a.Answered, a.Device != nil
+	port.Chooses, port.Answered, port.Unseen = a.Watched.State.Chooses, !a.GuestAsks(), a.Device != nil
 	g.ipv6.Inherit(a, entry)
 	g.ports.resume(key, port)
 	return nil
@@ -95,7 +95,7 @@ func (g *Tracker) announce(ctx context.Context, key string, port watcher.State) 
 	if !ok || a.State == state.Leaving || a.Device != nil {
 		return nil // a guest with a device announces itself
 	}
-	if !port.Lease.Addr.IsValid() && a.SourceVM != "" && !a.Answered {
+	if !port.Lease.Addr.IsValid() && a.SourceVM != "" && a.GuestAsks() {
 		return nil // it had no lease in the source either, and QEMU announces its MAC address
 	}
 	ctx, cancel := context.WithTimeout(framebudget.Urgent(a.Charge(ctx)), announceTimeout)
@@ -105,6 +105,9 @@ func (g *Tracker) announce(ctx context.Context, key string, port watcher.State) 
 		return err
 	}
 	defer link.Close()
+	if a.IPv6Only {
+		return dhcp.Announce6(ctx, link, a.HardwareAddr())
+	}
 	if !port.Lease.Addr.IsValid() {
 		client, err := leases.NewClientConfig(port.Lease.HardwareAddr, g.hostName(ctx, a), a.IPAM)
 		if err == nil && a.Answered {

@@ -83,6 +83,10 @@ func (g *Tracker) Track(ctx context.Context, a *state.Add) error {
 	now := g.keeper.Now()
 	w := &state.GuestPort{State: watcher.NewState(now), AllowDHCPServer: a.Conf.AllowDHCPServer}
 	switch {
+	case a.IPv6Only: // the port never opens, whatever the guest says by DHCPv4 or ARP
+		w.State = watcher.Migrated(now, podnet.StateBound, a.Lease)
+		w.State.Answered = true
+		w.Awaited = a.Source == state.SourceMigration
 	case a.Source == state.SourceMigration:
 		w.State, w.Awaited = a.MigratedState, true
 		w.State.Chooses = a.Conf.Learn == podnet.LearnAll
@@ -151,7 +155,7 @@ func (g *Tracker) follow(ctx context.Context, key string, t task) (left task, er
 		}
 	}
 	if t.announce {
-		if err := g.announce(ctx, key, t.state); err != nil && !t.state.Lease.Addr.IsValid() {
+		if err := g.announce(ctx, key, t.state); err != nil && !t.state.Lease.Addr.IsValid() && !g.isIPv6Only(key) {
 			return t, err // without an address the guest can't speak
 		} else if err != nil {
 			g.log.Warn("can't confirm that the physical network knows a migrated guest's new location", "key", key, "err", err)
@@ -181,6 +185,11 @@ func (g *Tracker) follow(ctx context.Context, key string, t task) (left task, er
 		left.unused = nil
 	}
 	return left, nil
+}
+
+func (g *Tracker) isIPv6Only(key string) bool {
+	a, _ := g.attachments.Get(key)
+	return a.IPv6Only
 }
 
 // record writes a task's state into the attachment's record, and returns

@@ -9,8 +9,9 @@
 // needs a goroutine. An event only queues the attachment. The [Tracker] then reads what the interface has,
 // removes routes that don't belong there, and publishes the difference.
 //
-// DHCPv6 leases have a Keeper of their own, in the directory leases-ipv6. No ADD waits for one:
-// [dhcp.Keeper.Seek] looks for it in the background. [Tracker.OnLeaseChange] puts the address on the interface,
+// DHCPv6 leases have a Keeper of their own, in the directory leases-ipv6. Only on a network without IPv4 does an
+// ADD wait for an address ([Tracker.Acquire]). Otherwise [dhcp.Keeper.Seek] looks for a lease in the background.
+// [Tracker.OnLeaseChange] puts the address on the interface,
 // where it is found like any other. When the link may have changed, the Tracker has the Keeper ask a server
 // about the lease. information.go asks for the DNS configuration of pods that lease no IPv6 address.
 //

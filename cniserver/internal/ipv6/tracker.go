@@ -133,39 +133,6 @@ func (t *Tracker) Track(_ context.Context, a *state.Add, netns *podif.Netns) err
 	return t.watch(a.Attachment, netns)
 }
 
-// seek has the keeper look for a DHCPv6 lease and keep it. The keeper then calls OnLeaseChange. A pod that
-// is created again is the same DHCP client.
-func (t *Tracker) seek(ctx context.Context, a state.Attachment) error {
-	return t.keeper6.Seek(ctx, a.Key(), dhcp.Client{Netns: a.Netns, IfName: a.IfName, Config: dhcp.Config{HardwareAddr: a.HardwareAddr(), IPv6: true}})
-}
-
-// OnLeaseChange replaces the address of the lease old by that of now on the pod's interface. Either can be
-// the zero Lease. The change is published later.
-func (t *Tracker) OnLeaseChange(ctx context.Context, key string, old, now dhcp.Lease) error {
-	a, ok, err := t.attachments.GetLive(key)
-	if !ok || err != nil {
-		return err
-	}
-	defer t.changed.AddAfter(key, ipv6Delay)
-	t.pods.WarnIgnoredOptions(ctx, a, old, now)
-	flushed := a.IPv6 != nil && !slices.Contains(a.IPv6.Addrs, now.Addr) && !slices.Contains(a.IPv6.Duplicates, now.Addr.Addr())
-	if old.Addr == now.Addr && !flushed && !old.Acquired.IsZero() { // otherwise an earlier call may have removed the address
-		return nil
-	}
-	netns, err := podif.OpenNetns(a.Netns)
-	if err != nil {
-		return err
-	}
-	defer netns.Close()
-	if now.Addr.IsValid() {
-		err = netns.AddLeasedAddr(a.IfName, now.Addr)
-	}
-	if err == nil && old.Addr.IsValid() && old.Addr != now.Addr {
-		err = netns.RemoveAddr(a.IfName, old)
-	}
-	return err
-}
-
 // Forget stops following an attachment's addresses.
 func (t *Tracker) Forget(_ context.Context, a state.Attachment) error {
 	t.events.forget(a.Key())
@@ -310,18 +277,14 @@ func (t *Tracker) read(ctx context.Context, a state.Attachment, netns *podif.Net
 	if link == nil {
 		return &state.IPv6{Mode: a.IPv6.Mode}, nil
 	}
-	var flags uint32
-	if a.IPv6.Mode == podnet.IPv6Auto {
-		if flags, err = netns.RouterFlags(link); err != nil {
-			return nil, err
-		}
+	managed, other, err := dhcpFlags(a, netns, link)
+	if err != nil {
+		return nil, err
 	}
-	managed := a.IPv6.Mode == podnet.IPv6DHCP || flags&podif.RAManaged != 0
-	lease, _ := t.keeper6.Lease(a.Key())
-	static := a.StaticIPv6()
-	if static.IsValid() { // it takes the place of a lease
-		lease, managed = dhcp.Lease{Addr: static}, false
+	if err := t.resume(ctx, a); err != nil {
+		return nil, err
 	}
+	lease := t.ownLease(a)
 	around := lease.Addr.Addr()
 	if !around.IsValid() && !managed {
 		around = netip.IPv6Unspecified() // nothing is leased, and no route contains this
@@ -336,14 +299,14 @@ func (t *Tracker) read(ctx context.Context, a state.Attachment, netns *podif.Net
 	if lease.Addr.IsValid() && !slices.Contains(now.Addrs, lease.Addr) && netns.IsUp(a.IfName) {
 		t.keeper6.Confirm(a.Key())
 		wrong = errors.Join(wrong, netns.AddLeasedAddr(a.IfName, lease.Addr))
-		if newer, _ := t.keeper6.Lease(a.Key()); newer.Addr != lease.Addr && !static.IsValid() { // the lease has changed meanwhile
+		if t.ownLease(a).Addr != lease.Addr { // the lease has changed meanwhile
 			wrong = errors.Join(wrong, netns.RemoveAddr(a.IfName, lease))
 		}
 		if now, err = netns.ReadIPv6(a, link, lease.Addr); err != nil {
 			return nil, err
 		}
 	}
-	if now.SetDNS(lease); !managed && flags&podif.RAOther != 0 {
+	if now.SetDNS(lease); other {
 		now.SetDNS(t.information.of(a))
 	}
 	if wrong != nil {

@@ -17,5 +17,5 @@ func explainMissingIPv4(a *state.Add, err error) error {
 	if !ok || a.IPv6 == nil || silence.Requests > 0 || len(silence.Discarded) > 0 {
 		return err
 	}
-	return fmt.Errorf("%w (the network needs a DHCPv4 server even with ipam.ipv6: IPv6-only networks are not supported)", err)
+	return fmt.Errorf("%w (if the network has only IPv6, set ipam.ipv4 to off, or annotate its ClusterUserDefinedNetwork with ovn-dhcp-ipam/ipv4=off)", err)
 }

@@ -77,8 +77,8 @@ func NewManager(cfg Config) *Manager {
 // Acquire gets a lease for the pod's interface, which the keeper then keeps. For a guest it may
 // only find out the guest's address: see state.AddressSource.
 func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
-	if a.IsStatic() {
-		return m.takeStatic(ctx, a)
+	if !a.LeasesIPv4() {
+		return m.takeFixed(ctx, a)
 	}
 	if a.RequiredAddr.IsValid() {
 		return m.acquireRequired(ctx, a)
@@ -86,9 +86,9 @@ func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
 	return explainMissingIPv4(a, m.acquire(ctx, a))
 }
 
-// takeStatic makes the granted address the ADD's lease. No keeper has it.
-func (m *Manager) takeStatic(ctx context.Context, a *state.Add) error {
-	a.Lease, _ = a.StaticLease()
+// takeFixed gives the ADD its fixed lease. No keeper has it.
+func (m *Manager) takeFixed(ctx context.Context, a *state.Add) error {
+	a.Lease, _ = a.FixedLease()
 	if a.Source == state.SourceMigration {
 		a.MigratedState = watcher.Migrated(m.Now(), podnet.StateBound, a.Lease)
 	}
@@ -191,18 +191,18 @@ func (m *Manager) ReleaseUnlessPending(ctx context.Context, a state.Attachment) 
 }
 
 // TakeOver hands the leases of an older attachment to an ADD. A static address is not handed over, since it needs a
-// new grant. A lease that a static address replaces is left to expire: no RELEASE could pass the port.
+// new grant. A lease of a kind that the ADD doesn't use is left to expire: no RELEASE could pass the port.
 func (m *Manager) TakeOver(ctx context.Context, a *state.Add, older state.Attachment) error {
-	if !a.IsStatic() && !older.IsStatic() {
+	if a.LeasesIPv4() && older.LeasesIPv4() {
 		a.Lease, _ = m.Get(older)
 	}
-	hand := func(keeper *dhcp.Keeper, static netip.Addr) error {
-		if static.IsValid() {
+	hand := func(keeper *dhcp.Keeper, leases bool) error {
+		if !leases {
 			return keeper.Forget(ctx, older.Key())
 		}
 		return keeper.Move(ctx, older.Key(), a.Key())
 	}
-	return errors.Join(hand(m.keeper, a.Static.IPv4()), hand(m.keeper6, a.Static.IPv6()))
+	return errors.Join(hand(m.keeper, a.LeasesIPv4()), hand(m.keeper6, !a.Static.IPv6().IsValid()))
 }
 
 // Forget drops the leases of an attachment without a RELEASE: somebody else has them now.
@@ -220,8 +220,8 @@ const releaseTimeout = 5 * time.Second
 
 // Get returns the lease that an attachment has now.
 func (m *Manager) Get(a state.Attachment) (dhcp.Lease, bool) {
-	if a.IsStatic() {
-		return a.StaticLease()
+	if !a.LeasesIPv4() {
+		return a.FixedLease()
 	}
 	if a.External != nil {
 		return a.External.Lease, a.External.Lease.Addr.IsValid()

@@ -86,7 +86,7 @@ func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease d
 	return by, err
 }
 
-// errMayGetIt postpones the RELEASE of a DHCPv6 lease. An ADD doesn't wait for DHCPv6, so its pod can end without
+// errMayGetIt postpones the RELEASE of a DHCPv6 lease. An ADD with IPv4 doesn't wait for DHCPv6, so its pod can end without
 // the lease, which nobody would release then. The keeper knows whether an attachment of this node has it.
 var errMayGetIt = errors.New("a newer sandbox is the same DHCPv6 client, and may still get the lease")
 

@@ -50,12 +50,18 @@ type MACChecker struct {
 	leases  *Manager
 	node    string
 	locks   keylock.Locks // by network
-	known   sync.Map      // segment to stationsAt
+	known   sync.Map      // by search, stationsAt
 }
 
 // NewMACChecker returns a MACChecker that asks from the bridges of the named node.
 func NewMACChecker(pods *podapi.Reader, vswitch *vswitch.Switch, leases *Manager, node string) *MACChecker {
 	return &MACChecker{pods: pods, vswitch: vswitch, leases: leases, node: node}
+}
+
+// search is where and by which protocol stations are looked for.
+type search struct {
+	on   state.Segment
+	ipv6 bool
 }
 
 // stationsAt are the stations that were on a network at a time.
@@ -75,21 +81,22 @@ func (s *MACChecker) Check(ctx context.Context, a *state.Add) error {
 		return nil
 	}
 	on := a.Segment()
+	where := search{on: on, ipv6: a.IPv6Only}
 	unlock, err := s.locks.Lock(ctx, on.String(), nil)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	known, _ := s.known.Load(on)
+	known, _ := s.known.Load(where)
 	there, _ := known.(stationsAt)
 	hasMAC := func(x station) bool { return bytes.Equal(x.mac, a.HWAddr) }
 	// If the address is taken, ask again: the station may be this very pod, before it was created again. On
 	// a network whose server offers nothing to strangers, the pod's own lease is the first to name all stations.
 	if slices.ContainsFunc(there.who, hasMAC) || time.Since(there.at) >= stationsLast || there.partial && a.Lease.Addr.IsValid() {
-		if there, err = s.find(ctx, on, a.Lease); err != nil {
+		if there, err = s.find(ctx, where, a.Lease); err != nil {
 			return fmt.Errorf("look for the gateway and the servers on %s: %w", on, err)
 		}
-		s.known.Store(on, there)
+		s.known.Store(where, there)
 	}
 	if i := slices.IndexFunc(there.who, hasMAC); i >= 0 {
 		x := there.who[i]
@@ -99,38 +106,63 @@ func (s *MACChecker) Check(ctx context.Context, a *state.Add) error {
 	return nil
 }
 
-// find asks the stations that leases name for their MAC addresses. These are the pod's new lease
-// and those that the node has on that network. If there is no new lease yet, find asks the DHCP
-// server for an offer, and doesn't take it. If all that names none, the leases of other nodes' pods count.
-func (s *MACChecker) find(ctx context.Context, on state.Segment, lease dhcp.Lease) (c stationsAt, err error) {
+// find looks for stations from the bridge of their physical network. lease is the pod's new one, if it has one yet.
+func (s *MACChecker) find(ctx context.Context, where search, lease dhcp.Lease) (c stationsAt, err error) {
+	on := where.on
 	// A tenant that uses up the budget must not make the gateway look silent.
 	ctx = framebudget.Persistent(framebudget.For(ctx, on.PhysicalNetwork, ""))
 	own := podnet.DeriveMAC(s.pods.ClusterID(), s.node, on.PhysicalNetwork, fmt.Sprint(on.VLAN))
-	err = s.vswitch.WithInternalPort(ctx, on, own, func(link *dhcp.Link) error {
-		leases := append(s.leases.OnSegment(on), lease)
-		if !lease.Addr.IsValid() {
-			leases = append(leases, offer(ctx, link, own))
+	err = s.vswitch.WithInternalPort(ctx, on, own, func(link *dhcp.Link) (err error) {
+		if where.ipv6 {
+			c.who, err = findIPv6(ctx, link)
+		} else {
+			c, err = s.findIPv4(ctx, link, on, lease)
 		}
-		who := named(leases)
-		if c.partial = len(who) == 0; c.partial {
-			if leases, err = s.elsewhere(ctx); err != nil {
-				return err
-			}
-			who = named(leases)
-		}
-		for _, x := range who {
-			x.mac, err = dhcp.Resolve(ctx, link, own, x.addr)
-			switch {
-			case err == nil:
-				c.who = append(c.who, x)
-			case !errors.Is(err, dhcp.ErrSilent):
-				return err
-			}
-		}
-		return nil
+		return err
 	})
 	c.at = time.Now()
 	return c, err
+}
+
+// findIPv4 asks the stations that leases name for their MAC addresses. These are the pod's new lease
+// and those that the node has on that network. If there is no new lease yet, it asks the DHCP
+// server for an offer, and doesn't take it. If all that names none, the leases of other nodes' pods count.
+func (s *MACChecker) findIPv4(ctx context.Context, link *dhcp.Link, on state.Segment, lease dhcp.Lease) (c stationsAt, err error) {
+	own := link.HardwareAddr()
+	leases := append(s.leases.OnSegment(on), lease)
+	if !lease.Addr.IsValid() {
+		leases = append(leases, offer(ctx, link, own))
+	}
+	who := named(leases)
+	if c.partial = len(who) == 0; c.partial {
+		if leases, err = s.elsewhere(ctx); err != nil {
+			return c, err
+		}
+		who = named(leases)
+	}
+	for _, x := range who {
+		x.mac, err = dhcp.Resolve(ctx, link, own, x.addr)
+		switch {
+		case err == nil:
+			c.who = append(c.who, x)
+		case !errors.Is(err, dhcp.ErrSilent):
+			return c, err
+		}
+	}
+	return c, nil
+}
+
+// findIPv6 returns the routers and the DHCPv6 server.
+func findIPv6(ctx context.Context, link *dhcp.Link) (who []station, err error) {
+	found, err := dhcp.Survey6(ctx, link)
+	for _, x := range found {
+		role := "DHCPv6 server"
+		if x.Router {
+			role = "router"
+		}
+		who = append(who, station{role: role, addr: x.Addr, mac: x.HardwareAddr})
+	}
+	return who, err
 }
 
 // elsewhere returns the leases of all pods in the cluster. The annotations don't say on which physical

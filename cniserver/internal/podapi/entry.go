@@ -23,6 +23,7 @@ func entryOf(a state.Attachment, state string, lease dhcp.Lease, routes []dhcp.R
 	e := podnet.Entry{MAC: a.HardwareAddr(), Role: podnet.RoleSecondary, IPAMMode: podnet.IPAMTypeDHCP, DHCP: podnet.DHCPStatus{
 		State: state, ClientID: a.ClientID, IPv6: a.IPv6 != nil, Server: lease.Server, Expires: lease.Expires.UTC().Truncate(time.Second),
 	}}
+	e.DHCP.IPv6Only = a.IPv6Only
 	e.NIC = a.NIC()
 	e.Static = a.Static
 	e.DHCP.Broadcast = state == "" && a.VM == ""
@@ -59,7 +60,7 @@ func StateEntry(a state.Attachment, state string) podnet.Entry {
 func LeasedEntry(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) podnet.Entry {
 	state := podnet.StateBound
 	switch {
-	case a.VM != "" && !a.Answered:
+	case a.VM != "" && a.GuestAsks():
 		state = podnet.StateOpen
 	case a.Answered && !lease.Addr.IsValid(): // it has started without a lease
 		state = podnet.StateLost
@@ -94,7 +95,7 @@ func SameEntry(e, want podnet.Entry) bool {
 	is, wanted := e.DHCP, want.DHCP
 	return e.MAC.String() == want.MAC.String() && e.IPAMMode == want.IPAMMode && slices.Equal(e.Addrs, want.Addrs) &&
 		slices.Equal(e.Gateways, want.Gateways) && is.State == wanted.State &&
-		is.ClientID == wanted.ClientID && is.IPv6 == wanted.IPv6 && is.Answer.Equal(wanted.Answer) &&
+		is.ClientID == wanted.ClientID && is.IPv6 == wanted.IPv6 && is.IPv6Only == wanted.IPv6Only && is.Answer.Equal(wanted.Answer) &&
 		e.Static.SameRequest(want.Static) && e.Static.Granted() == want.Static.Granted()
 }
 

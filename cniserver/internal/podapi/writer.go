@@ -44,7 +44,7 @@ func (w *Writer) Annotate(ctx context.Context, a state.Attachment, change func(o
 // PublishMAC writes the attachment's MAC address into the pod's annotation, and the controller then creates the logical
 // port. If the attachment has taken over a lease, its address stays in the entry. Any other address is removed.
 func (w *Writer) PublishMAC(ctx context.Context, a *state.Add) error {
-	if w.open && a.Source == state.SourcePodLease && !a.IsStatic() {
+	if w.open && a.Source == state.SourcePodLease && a.LeasesIPv4() {
 		return w.publish(ctx, a, StateEntry(a.Attachment, podnet.StateOpen))
 	}
 	if (a.VM == "" || a.Source == state.SourceOVN) && a.Lease.Addr.IsValid() {
@@ -56,7 +56,7 @@ func (w *Writer) PublishMAC(ctx context.Context, a *state.Add) error {
 // PublishAddress writes the lease's address into the pod's annotation. The controller then pins the
 // logical port to it, except for a guest that OVN doesn't answer.
 func (w *Writer) PublishAddress(ctx context.Context, a *state.Add) error {
-	if a.Source == state.SourceMigration && !a.IsStatic() {
+	if a.Source == state.SourceMigration && a.LeasesIPv4() {
 		e := GuestEntry(a.Attachment, a.MigratedState.Published)
 		if a.Answered && a.Guest.SourcePod != "" {
 			e.FollowLease(a.Guest.Entry)

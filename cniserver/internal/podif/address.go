@@ -129,8 +129,10 @@ func (p *Netns) Configure(a state.Attachment, lease dhcp.Lease, routes []dhcp.Ro
 			return fmt.Errorf("set MTU %d on %s: %w", mtu, a.IfName, err)
 		}
 	}
-	if err := p.AddrReplace(link, &netlink.Addr{IPNet: netdev.IPNet(lease.Addr)}); err != nil {
-		return fmt.Errorf("set address %s on %s: %w", lease.Addr, a.IfName, err)
+	if lease.Addr.IsValid() {
+		if err := p.AddrReplace(link, &netlink.Addr{IPNet: netdev.IPNet(lease.Addr)}); err != nil {
+			return fmt.Errorf("set address %s on %s: %w", lease.Addr, a.IfName, err)
+		}
 	}
 	if static := a.StaticIPv6(); static.IsValid() {
 		if err := p.AddLeasedAddr(a.IfName, static); err != nil {

@@ -10,7 +10,9 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -84,6 +86,9 @@ func CheckInPod(a state.Attachment, lease dhcp.Lease) error {
 	if err != nil {
 		return err
 	}
+	if a.IPv6Only {
+		return netns.checkIPv6(a, link)
+	}
 	if err := cnierr.Expect("address"+on, lease.Addr.String(), podnet.Texts(addrs)...); err != nil {
 		return MissingAddressError{err}
 	}
@@ -91,6 +96,21 @@ func CheckInPod(a state.Attachment, lease dhcp.Lease) error {
 		err = cmp.Or(err, cnierr.Expect("route"+on, r.String(), there...))
 	}
 	return err
+}
+
+// checkIPv6 returns an error unless the interface has one of the attachment's IPv6 addresses. The others come and go.
+func (p *Netns) checkIPv6(a state.Attachment, link netlink.Link) error {
+	addrs, err := p.AddrList(link, netlink.FAMILY_V6)
+	if err != nil {
+		return fmt.Errorf("IPv6 addresses of interface %s: %w", a.IfName, err)
+	}
+	for _, found := range addrs {
+		if addr, _ := netdev.PrefixFrom(*found.IPNet); slices.Contains(a.IPv6.Addrs, addr) {
+			return nil
+		}
+	}
+	want := cmp.Or(strings.Join(podnet.Texts(a.IPv6.Addrs), " or "), "one")
+	return MissingAddressError{cnierr.Expect("IPv6 address of interface "+a.IfName, want)}
 }
 
 // routesOf returns an interface's IPv4 routes in all tables, since the CNI sbr plugin moves them to other tables.

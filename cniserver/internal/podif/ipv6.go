@@ -27,19 +27,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// sysctls returns the path at which /proc/sys/net can be written. A container can only read its
-// own. The manifests mount the node's for it.
-func sysctls() string {
-	const mounted = "/host/proc/sys/net"
-	if _, err := os.Stat(mounted); err == nil {
-		return mounted
-	}
-	return "/proc/sys/net"
-}
-
 // KernelHasIPv6 reports whether the node's kernel has IPv6.
 func KernelHasIPv6() bool {
-	_, err := os.Stat(filepath.Join(sysctls(), "ipv6"))
+	_, err := os.Stat(filepath.Join(netdev.Sysctls(), "ipv6"))
 	return err == nil
 }
 
@@ -88,7 +78,7 @@ func ipv6Settings(a state.Attachment) []sysctl {
 func (p *Netns) configureIPv6(a state.Attachment) error {
 	return p.Do(func(ns.NetNS) error {
 		for _, s := range ipv6Settings(a) {
-			err := os.WriteFile(filepath.Join(sysctls(), "ipv6/conf", a.IfName, s.name), []byte(s.value), 0)
+			err := os.WriteFile(filepath.Join(netdev.Sysctls(), "ipv6/conf", a.IfName, s.name), []byte(s.value), 0)
 			if s.optional && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.EROFS)) {
 				continue
 			}

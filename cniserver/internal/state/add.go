@@ -53,7 +53,7 @@ type Add struct {
 }
 
 // WatchesPort reports whether the network's configuration has the daemon listen at a guest's port.
-func (a *Add) WatchesPort() bool { return a.Conf.Learn != podnet.LearnOff || a.Answered }
+func (a *Add) WatchesPort() bool { return a.Conf.Learn != podnet.LearnOff || !a.GuestAsks() }
 
 // IsMigrationTarget reports whether a running guest is to migrate to the pod, with or without this NIC.
 func (a *Add) IsMigrationTarget() bool { return a.Guest.Target || a.Guest.Migrating }

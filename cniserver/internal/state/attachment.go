@@ -99,6 +99,8 @@ type Addressing struct {
 	// IPv6 is set if the pod has IPv6 on the network. Router says that the pod may announce itself as a router.
 	IPv6   *IPv6 `json:"ipv6,omitempty"`
 	Router bool  `json:"router,omitempty"`
+	// IPv6Only says that the attachment has no IPv4.
+	IPv6Only bool `json:"ipv6_only,omitempty"`
 	// External is set if the CNI dhcp plugin has got the lease, and not the keeper.
 	External *ExternalLease `json:"external,omitempty"`
 }
@@ -106,9 +108,21 @@ type Addressing struct {
 // Key identifies the attachment as CNI does, by container and interface.
 func (a Attachment) Key() string { return Key(a.ContainerID, a.IfName) }
 
+// LeasesIPv4 reports whether a DHCPv4 server gives the attachment an address. Otherwise it has a FixedLease.
+func (a Attachment) LeasesIPv4() bool { return !a.IPv6Only && !a.IsStatic() }
+
+// FixedLease returns what stands in for the IPv4 lease unless the attachment LeasesIPv4. It has no server and no end,
+// and without IPv4 no address either. ok is false while a static address is not granted.
+func (a Attachment) FixedLease() (lease dhcp.Lease, ok bool) {
+	if a.IPv6Only {
+		return dhcp.Lease{HardwareAddr: a.HardwareAddr()}, true
+	}
+	return a.StaticLease()
+}
+
 // NeedsKeeper reports whether this node's keeper is to have an IPv4 lease for the attachment.
 func (a Attachment) NeedsKeeper() bool {
-	if a.IsStatic() || a.External != nil {
+	if !a.LeasesIPv4() || a.External != nil {
 		return false
 	}
 	return a.VM == "" || a.Answered && !a.AwaitsMigration()

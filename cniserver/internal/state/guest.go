@@ -23,10 +23,13 @@ type GuestPort struct {
 	AllowDHCPServer bool `json:"allow_dhcp_server,omitempty"`
 }
 
+// GuestAsks reports whether a guest's own DHCPv4 client decides on its address. Its port is open until that is seen.
+func (a Attachment) GuestAsks() bool { return !a.Answered && !a.IPv6Only }
+
 // MayLearnAddress reports whether the controller may have learned an address of the guest
 // that the node has not seen, for example because nobody watches the guest here.
 func (a Attachment) MayLearnAddress() bool {
-	if a.Answered {
+	if !a.GuestAsks() {
 		return false
 	}
 	if a.Watched == nil {

@@ -63,6 +63,7 @@ func (v *Switch) WithInternalPort(ctx context.Context, on state.Segment, own net
 	}); err != nil {
 		return fmt.Errorf("wait for internal port %s on bridge %s: %w", port, name, err)
 	}
+	netdev.IgnoreRouters(port)
 	if err := netdev.SetUp(&netlink.Handle{}, port); err != nil {
 		return fmt.Errorf("internal port on bridge %s: %w", name, err)
 	}

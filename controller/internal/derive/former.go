@@ -67,9 +67,12 @@ func (f *formerAddresses) forget(c DHCPClient) {
 	}
 }
 
+// leasesIPv4 reports whether the entry has a DHCPv4 client.
+func (e entry) leasesIPv4() bool { return !e.IPv6Only && !e.static.IPv4().IsValid() }
+
 // last returns the leased address that the entry's client has, else the one that it had; the zero Addr for neither.
 func (e entry) last() netip.Addr {
-	if e.static.IPv4().IsValid() {
+	if !e.leasesIPv4() {
 		return netip.Addr{}
 	}
 	if p := e.leased(); p.IsValid() {
@@ -121,7 +124,7 @@ type FormerAddress struct {
 
 // formerAddress returns nil if the port has or had an address, or if there is nothing to tell its node.
 func (st *State) formerAddress(k rowgroup.Key, p *pod, e entry, network string) *FormerAddress {
-	if !st.former.enabled || p.launcher.Awaited() || e.State != "" || len(e.addrs) > 0 || e.Stored != nil || e.static.IPv4().IsValid() {
+	if !st.former.enabled || p.launcher.Awaited() || e.State != "" || len(e.addrs) > 0 || e.Stored != nil || !e.leasesIPv4() {
 		return nil
 	}
 	c := DHCPClient{network, k.Namespace(), e.mac}

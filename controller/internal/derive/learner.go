@@ -83,9 +83,9 @@ func (l *Learner) learns(network string) bool {
 	})
 }
 
-// chooses reports whether the guests of a NAD may choose their addresses.
+// chooses reports whether the guests of a NAD may choose their IPv4 addresses.
 func (l *Learner) chooses(conf *podnet.NetConf) bool {
-	return cmp.Or(conf.Learn, l.standard) == podnet.LearnAll
+	return cmp.Or(conf.Learn, l.standard) == podnet.LearnAll && !conf.DHCP.IPv6Only()
 }
 
 // ignores reports whether a network's learner ignores a port, since the port has flooded it.

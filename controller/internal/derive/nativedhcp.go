@@ -24,8 +24,8 @@ import (
 // longestRenewal is the longest time until a guest renews its lease, and so hears of changes.
 const longestRenewal = 5 * time.Minute
 
-// asks reports whether a port's guest talks to the site's DHCP server itself.
-func (p *pod) asks(e entry) bool { return p.vm != "" && e.Answer == nil }
+// asks reports whether a port's guest talks to the site's DHCPv4 server itself.
+func (p *pod) asks(e entry) bool { return p.vm != "" && e.Answer == nil && !e.IPv6Only }
 
 // answers reports whether OVN should answer a port's guest now. The node's lease must last longer
 // than the one that the guest would get.

@@ -126,3 +126,20 @@ func (nets *networks) hasIPv6(e entry, network string) bool {
 	}
 	return e.IPv6 && nets.ipv6(network)
 }
+
+// ipv4 reports whether a network has IPv4. A network whose NADs are gone stays as it is.
+func (nets *networks) ipv4(network string) bool {
+	if nads := nets.served.Get(network); len(nads) > 0 {
+		return !nads[0].conf.DHCP.IPv6Only()
+	}
+	return nets.rows.Get(rowgroup.Network(network)).settings().IPv4 != podnet.IPv4Off
+}
+
+// hasIPv4 reports whether the port of an attachment has IPv4. An Observer goes by the attachment's own NAD.
+func (nets *networks) hasIPv4(e entry, network string) bool {
+	if nets.objects.seesNoRows() {
+		conf := nets.nads.Get(e.key.NAD()).conf
+		return !e.IPv6Only && (conf == nil || !conf.DHCP.IPv6Only())
+	}
+	return !e.IPv6Only && nets.ipv4(network)
+}

@@ -158,7 +158,7 @@ func (p *pod) attaches(e entry) bool {
 	if len(e.addrs) > 0 {
 		return false
 	}
-	if p.vm == "" {
+	if p.vm == "" && !e.IPv6Only {
 		return e.State != podnet.StateLost
 	}
 	return e.State == "" && !p.launcher.Awaited()

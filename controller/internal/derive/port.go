@@ -120,16 +120,12 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 
 // portRows returns the port of an attachment, and the ACLs for what it may send while it is open.
 func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs, virtual []netip.Addr, network string) nbdb.Rows {
-	name, security := k.PortName(), securityOf(p, e, addrs)
-	ipv6 := ""
-	if st.networks.hasIPv6(e, network) {
-		ipv6 = " " + securityOfIPv6(e.mac, addrs)
-	}
+	name, security := k.PortName(), st.networks.security(p, e, addrs, network)
 	rows := nbdb.Rows{Ports: []nbdb.Port{{
 		Name:         name,
 		Switch:       podnet.SwitchName(network),
 		Addresses:    []string{strings.TrimSpace(e.mac + " " + joined(addrs))},
-		PortSecurity: []string{strings.TrimSpace(e.mac + " " + security + ipv6 + " " + joined(virtual))},
+		PortSecurity: []string{strings.TrimSpace(e.mac + " " + strings.Join(security, " ") + " " + joined(virtual))},
 		Options: map[string]string{
 			"iface-id-ver":      p.uid,
 			"requested-chassis": st.objects.chassis(p.node),
@@ -160,7 +156,7 @@ func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs, virtual []neti
 		// even the physical network's ARP for it, and so divert that host's traffic.
 		rows.Ports[0].Options[optionNoARPResponder] = "true"
 	}
-	if security == anyAddress && p.vm == "" { // the CNI dhcp plugin gets its lease
+	if security[0] == anyAddress && p.vm == "" { // the CNI dhcp plugin gets its lease
 		rows.ACLs = st.networks.compiler(network).AskingPort(podnet.SwitchName(network), name)
 	}
 	if shared := ipv4In(joined(virtual)); len(shared) > 0 && p.asks(e) { // also while it is pinned, since a new ACL is dear

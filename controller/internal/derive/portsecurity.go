@@ -23,6 +23,22 @@ const (
 	anyAddress = "0.0.0.0/0"
 )
 
+// security returns the parts of port_security, one for each of a port's address families. If it lists IPv6 addresses
+// alone, OVN lets the port send neither IPv4 nor ARP. There is always a part, since a bare MAC address allows everything.
+func (nets *networks) security(p *pod, e entry, addrs []netip.Addr, network string) []string {
+	var parts []string
+	if nets.hasIPv4(e, network) {
+		parts = append(parts, securityOf(p, e, addrs))
+	}
+	if nets.hasIPv6(e, network) {
+		parts = append(parts, securityOfIPv6(e.mac, addrs))
+	}
+	if len(parts) == 0 { // the network has changed its family since the ADD
+		return []string{noAddress}
+	}
+	return parts
+}
+
 // securityOf returns the IPv4 part of port_security for a port with these addresses. It doesn't
 // limit the port to an unconfirmed address, which may not be the guest's.
 func securityOf(p *pod, e entry, addrs []netip.Addr) string {

@@ -93,9 +93,9 @@ func (r *rights) addresses(k rowgroup.Key, e entry, network string) (addrs []net
 
 // usable returns those of an entry's addresses to which its port has the best right, and the problems with others.
 func (r *rights) usable(k rowgroup.Key, e entry, network string, wanted []netip.Addr) (addrs []netip.Addr, problems []problem.Problem) {
-	ipv6 := r.networks.hasIPv6(e, network)
+	ipv4, ipv6 := r.networks.hasIPv4(e, network), r.networks.hasIPv6(e, network)
 	for _, a := range wanted {
-		if a.Is6() && !ipv6 {
+		if a.Is4() && !ipv4 || a.Is6() && !ipv6 {
 			continue
 		}
 		if r.ports.byIP.HasOnly(a.String(), k) {

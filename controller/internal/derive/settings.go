@@ -20,6 +20,7 @@ type settings struct {
 	Learn               string `json:"learn,omitempty"`
 	AllowDHCPServer     bool   `json:"allowDHCPServer,omitempty"`
 	Answer              string `json:"answer,omitempty"`
+	IPv4                string `json:"ipv4,omitempty"` // empty for dhcp
 	IPv6                string `json:"ipv6,omitempty"` // empty for off
 	StartWithoutLease   bool   `json:"startWithoutLease,omitempty"`
 }
@@ -31,6 +32,9 @@ func settingsOf(c *podnet.NetConf) settings {
 	}
 	if c.DHCP.HasIPv6() {
 		s.IPv6 = c.DHCP.IPv6
+	}
+	if c.DHCP.IPv6Only() {
+		s.IPv4 = podnet.IPv4Off
 	}
 	return s
 }
@@ -46,6 +50,7 @@ func (s settings) applyTo(c podnet.NetConf) *podnet.NetConf {
 	c.Learn = s.Learn
 	c.AllowDHCPServer = s.AllowDHCPServer
 	c.DHCP.Answer = s.Answer
+	c.DHCP.IPv4 = s.IPv4
 	c.DHCP.IPv6 = s.IPv6
 	c.DHCP.StartWithoutLease = s.StartWithoutLease
 	return &c
@@ -80,6 +85,7 @@ func disagreement(here, there settings) string {
 		{"allowDHCPServer", here.AllowDHCPServer, there.AllowDHCPServer},
 		{"ipam.answer", here.Answer, there.Answer},
 		{"ipam.startWithoutLease", here.StartWithoutLease, there.StartWithoutLease},
+		{"ipam.ipv4", cmp.Or(here.IPv4, podnet.IPv4DHCP), cmp.Or(there.IPv4, podnet.IPv4DHCP)},
 		{"ipam.ipv6", cmp.Or(here.IPv6, podnet.IPv6Off), cmp.Or(there.IPv6, podnet.IPv6Off)},
 	} {
 		if s.here != s.there {

@@ -1,0 +1,128 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ipv6
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const (
+	// pollInterval is the time between two looks at the interface of an ADD. The kernel takes seconds for an address.
+	pollInterval = 50 * time.Millisecond
+	// routerWait is how long after OVN has installed its port a pod with a leased or static address waits for a router,
+	// from which its routes come. Its kernel solicits one within two seconds (RFC 4861, 6.3.7).
+	routerWait = 4 * time.Second
+	// leaseWait bounds one attempt to get a DHCPv6 lease. After it, an address from SLAAC will do.
+	leaseWait = 8 * time.Second
+	// leasePause is the least time between the starts of two attempts.
+	leasePause = 3 * time.Second
+)
+
+// progress is how far the ADD of a pod has come towards an IPv6 address.
+type progress struct {
+	now *state.IPv6
+	// router is the zero Addr until one has advertised.
+	router netip.Addr
+	// managed and other are from dhcpFlags.
+	managed, other bool
+	// asked is when the last attempt to get a lease began, and leaseErr why the last one that ran its course has failed.
+	asked    time.Time
+	leaseErr error
+}
+
+// Acquire waits until a plain pod without IPv4 has an IPv6 address that no other station has, and records it. The
+// Tracker finds further addresses after the ADD.
+func (t *Tracker) Acquire(ctx context.Context, a *state.Add, netns *podif.Netns) error {
+	if !a.IPv6Only || a.VM != "" {
+		return nil
+	}
+	var p progress
+	for {
+		if err := t.advance(ctx, a.Attachment, netns, &p); err != nil {
+			return err
+		}
+		if len(p.now.Addrs) > 0 && (p.router.IsValid() || time.Since(a.Installed) > routerWait) {
+			break
+		}
+		select {
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+			return fmt.Errorf("no IPv6 address on %s from %s: %s: %w", a.IfName, a.Segment(), p.obstacle(), ctx.Err())
+		}
+	}
+	if p.other {
+		answer, _ := dhcp.Information(ctx, a.Netns, a.IfName) // the pod starts without, and the Tracker asks again
+		p.now.SetDNS(answer)
+	}
+	a.IPv6 = p.now
+	if err := t.attachments.Put(a.Key(), a.Attachment); err != nil {
+		return err
+	}
+	return t.vswitch.WriteRecord(ctx, a.Attachment, netip.Prefix{})
+}
+
+// advance tries to get a DHCPv6 lease if the pod lacks one, and reads what its interface has.
+func (t *Tracker) advance(ctx context.Context, a state.Attachment, netns *podif.Netns, p *progress) error {
+	link, err := netns.LinkByName(a.IfName)
+	if err != nil {
+		return fmt.Errorf("interface %s: %w", a.IfName, err)
+	}
+	if p.router, err = netns.Router(a.IfName); err != nil {
+		return err
+	}
+	if p.managed, p.other, err = dhcpFlags(a, netns, link); err != nil {
+		return err
+	}
+	lease := t.ownLease(a)
+	if p.managed && !lease.Addr.IsValid() && time.Since(p.asked) >= leasePause {
+		if lease = t.tryLease(ctx, a, p); lease.Addr.IsValid() {
+			if err := netns.AddLeasedAddr(a.IfName, lease.Addr); err != nil {
+				return err
+			}
+			t.pods.WarnIgnoredOptions(ctx, a, dhcp.Lease{}, lease)
+		}
+	}
+	if p.now, err = netns.ReadIPv6(a, link, lease.Addr); err != nil {
+		return err
+	}
+	p.now.SetDNS(lease)
+	return nil
+}
+
+// tryLease returns a new DHCPv6 lease, which the keeper keeps from then on; the zero Lease if the attempt fails.
+func (t *Tracker) tryLease(ctx context.Context, a state.Attachment, p *progress) dhcp.Lease {
+	attempt, cancel := context.WithTimeout(ctx, leaseWait)
+	defer cancel()
+	p.asked = time.Now()
+	lease, err := t.keeper6.Acquire(attempt, a.Key(), clientOf(a))
+	if attempt.Err() == nil {
+		p.leaseErr = err
+	}
+	return lease
+}
+
+// obstacle says why the pod has no address.
+func (p progress) obstacle() string {
+	switch {
+	case len(p.now.Duplicates) > 0:
+		return fmt.Sprintf("another station has %s, and probably the pod's MAC address", p.now.Duplicates[0])
+	case p.leaseErr != nil:
+		return p.leaseErr.Error()
+	case p.managed:
+		return "no DHCPv6 server offers an address"
+	case !p.router.IsValid():
+		return "no router advertisement has arrived"
+	case p.now.Mode == podnet.IPv6Auto:
+		return fmt.Sprintf("router %s advertises neither DHCPv6 (the M flag) nor a /64 prefix for SLAAC (the A flag), or another station has the pod's address", p.router)
+	}
+	return fmt.Sprintf("router %s advertises no /64 prefix for SLAAC (the A flag), or another station has the pod's address", p.router)
+}

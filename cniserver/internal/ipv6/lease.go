@@ -1,0 +1,84 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ipv6
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// seek has the keeper look for a DHCPv6 lease and keep it. The keeper then calls OnLeaseChange. A pod that
+// is created again is the same DHCP client.
+func (t *Tracker) seek(ctx context.Context, a state.Attachment) error {
+	return t.keeper6.Seek(ctx, a.Key(), clientOf(a))
+}
+
+func clientOf(a state.Attachment) dhcp.Client {
+	return dhcp.Client{Netns: a.Netns, IfName: a.IfName, Config: dhcp.Config{HardwareAddr: a.HardwareAddr(), IPv6: true}}
+}
+
+// resume has the keeper take up a pod's DHCPv6 lease if the keeper's record was lost. The pod keeps the address
+// until a server has answered. Only a leased address has no prefix.
+func (t *Tracker) resume(ctx context.Context, a state.Attachment) error {
+	i := slices.IndexFunc(a.IPv6.Addrs, netip.Prefix.IsSingleIP)
+	if i < 0 || t.keeper6.Holds(a.Key()) {
+		return nil
+	}
+	return t.keeper6.Resume(ctx, a.Key(), clientOf(a), dhcp.Lease{Addr: a.IPv6.Addrs[i], DNS: a.IPv6.DNS, Search: a.IPv6.Search})
+}
+
+// dhcpFlags returns whether a pod is to get an address from DHCPv6 servers, or else only its DNS configuration.
+func dhcpFlags(a state.Attachment, netns *podif.Netns, link netlink.Link) (managed, other bool, err error) {
+	var flags uint32
+	if a.IPv6.Mode == podnet.IPv6Auto {
+		flags, err = netns.RouterFlags(link)
+	}
+	managed = a.IPv6.Mode == podnet.IPv6DHCP || flags&podif.RAManaged != 0
+	managed = managed && !a.StaticIPv6().IsValid()
+	return managed, !managed && flags&podif.RAOther != 0, err
+}
+
+// ownLease returns a pod's DHCPv6 lease, or the static address that takes its place; the zero Lease for neither.
+func (t *Tracker) ownLease(a state.Attachment) dhcp.Lease {
+	if static := a.StaticIPv6(); static.IsValid() {
+		return dhcp.Lease{Addr: static}
+	}
+	lease, _ := t.keeper6.Lease(a.Key())
+	return lease
+}
+
+// OnLeaseChange replaces the address of the lease old by that of now on the pod's interface. Either can be
+// the zero Lease. The change is published later.
+func (t *Tracker) OnLeaseChange(ctx context.Context, key string, old, now dhcp.Lease) error {
+	a, ok, err := t.attachments.GetLive(key)
+	if !ok || err != nil {
+		return err
+	}
+	defer t.changed.AddAfter(key, ipv6Delay)
+	t.pods.WarnIgnoredOptions(ctx, a, old, now)
+	flushed := a.IPv6 != nil && !slices.Contains(a.IPv6.Addrs, now.Addr) && !slices.Contains(a.IPv6.Duplicates, now.Addr.Addr())
+	if old.Addr == now.Addr && !flushed && !old.Acquired.IsZero() { // otherwise an earlier call may have removed the address
+		return nil
+	}
+	netns, err := podif.OpenNetns(a.Netns)
+	if err != nil {
+		return err
+	}
+	defer netns.Close()
+	if now.Addr.IsValid() {
+		err = netns.AddLeasedAddr(a.IfName, now.Addr)
+	}
+	if err == nil && old.Addr.IsValid() && old.Addr != now.Addr {
+		err = netns.RemoveAddr(a.IfName, old)
+	}
+	return err
+}

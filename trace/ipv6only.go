@@ -1,0 +1,49 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package trace
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// isIPv6Only reports whether the attachment has no IPv4, or will have none.
+func (a *attachment) isIPv6Only() bool {
+	return a.entry.DHCP.IPv6Only || a.conf != nil && a.conf.DHCP.IPv6Only()
+}
+
+// address returns the address that the attachment needs in order to work: that of IPv4, or without IPv4 its first one
+// beyond the link. It returns the zero Addr for none.
+func (a *attachment) address() netip.Addr {
+	if !a.isIPv6Only() {
+		return a.entry.Leased().Addr()
+	}
+	addrs := a.entry.IPv6()
+	if i := slices.IndexFunc(addrs, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() }); i >= 0 {
+		return addrs[i].Addr()
+	}
+	return netip.Addr{}
+}
+
+// ipv6Lease is lookAtLease for an attachment that isIPv6Only.
+func (a *attachment) ipv6Lease() Finding {
+	const source = "check that a router on the network advertises a prefix for SLAAC, or that a DHCPv6 server answers, and that the node's switch port has the VLAN (docs/ipv6.md)"
+	switch {
+	case a.stuckAt(StepAcquireIPv6):
+		return failed(source, "%s", cmp.Or(a.add.Error, "the ADD is waiting for a router or a DHCPv6 server"))
+	case a.entry.DHCP.State == "":
+		return pending("there is no address yet")
+	case !a.entry.DHCP.IPv6Only:
+		return warning(a.recreate(), "the pod was attached while the network had IPv4, which OVN now drops")
+	case a.address().IsValid():
+		return ok("IPv6 only: %s", strings.Join(podnet.Texts(a.entry.IPv6()), ", "))
+	case podnet.VMName(a.Subject) != "":
+		return warning("check that the guest has IPv6 enabled; "+source, "the guest was not yet seen to have an IPv6 address beyond the link")
+	}
+	return failed(source, "the pod has lost its IPv6 addresses")
+}
