@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // serverMetrics are the metrics of CNI calls, their steps, and Events.
@@ -57,7 +58,7 @@ func (s *Server) register(with prometheus.Registerer) error {
 			[]string{"physical_network", "state"}, func(one func(...string)) {
 				for _, a := range s.attachments.All() {
 					if a.State == state.Live {
-						one(a.PhysicalNetwork, s.restorer.entryWithoutRoutes(a).DHCP.State)
+						one(a.PhysicalNetwork, s.leaseState(a))
 					}
 				}
 			}),
@@ -65,6 +66,14 @@ func (s *Server) register(with prometheus.Registerer) error {
 			Name: "ovn_dhcp_ipam_node_waiting_adds",
 			Help: "ADDs that wait for their turn.",
 		}, func() float64 { return float64(s.adds.length()) }))
+}
+
+// leaseState returns the state of a live attachment's lease. A pod without IPv4 has lost it with its last IPv6 address.
+func (s *Server) leaseState(a state.Attachment) string {
+	if a.LacksIPv6() {
+		return podnet.StateLost
+	}
+	return s.restorer.entryWithoutRoutes(a).DHCP.State
 }
 
 // called records a CNI call that has ended.
