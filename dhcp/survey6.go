@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 )
 
 const (
@@ -46,6 +47,16 @@ func Survey6(ctx context.Context, link *Link) ([]Station, error) {
 		found = append(found, Station{Addr: answer.Server, HardwareAddr: answer.ServerHW})
 	}
 	return found, ctx.Err()
+}
+
+// SolicitRouters asks the routers on a link to advertise. It does not wait for an answer. A frame that can't be sent
+// counts as lost, unless the link is gone.
+func SolicitRouters(ctx context.Context, link *Link) error {
+	if err := framebudget.Wait(ctx); err != nil {
+		return err
+	}
+	send := bestEffort(link, ether.RouterSolicitationFrame(link.hw, ether.LinkLocal(link.hw)))
+	return send()
 }
 
 func findRouters(ctx context.Context, c conn, asker net.HardwareAddr) ([]Station, error) {

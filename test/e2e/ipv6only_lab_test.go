@@ -194,9 +194,13 @@ spec: {podSelector: {matchLabels: {isolated: "yes"}}, policyTypes: [Ingress, Egr
 	auto := &pod6{pod: example, nad: "default/lan", call: w.firstCall(example, w.lan)}
 	slaac, leased := w.onOwnNetwork("slaac", podnet.IPv6SLAAC, 0, 0), w.onOwnNetwork("dhcp", podnet.IPv6DHCP, 0, 0)
 	pods := []*pod6{auto, slaac, leased}
-	w.startADDs(pods...)()
+	unheard := w.withLostSolicitations()
+	w.startADDs(auto, slaac, leased, unheard)()
 	for _, p := range pods {
 		w.must(p.err)
+	}
+	if unheard.err != nil {
+		w.t.Errorf("ADD of a pod whose kernel's solicitations are lost: %v", unheard.err)
 	}
 	for _, p := range []*pod6{slaac, leased} {
 		w.must(w.Lab.InNetns(w.t.Context(), p.call.ContainerID, "ping", "-c1", "-W10", router6).Run()) // the first packet passes
@@ -227,6 +231,18 @@ spec: {podSelector: {matchLabels: {isolated: "yes"}}, policyTypes: [Ingress, Egr
 		w.t.Errorf("the gateway has heard a pod's ARP: %s", heard)
 	}
 	return pods
+}
+
+// withLostSolicitations returns a pod whose kernel reaches no router, as while OVN is slow to install its port. It hears
+// no periodic advertisement either, as with a router that sends them minutes apart.
+func (w *world) withLostSolicitations() *pod6 {
+	w.t.Helper()
+	p := w.onOwnNetwork("unheard", podnet.IPv6SLAAC, 1, 0)
+	w.in(p.call.ContainerID, "nft", `table ip6 lossy {
+		chain out { type filter hook output priority 0; icmpv6 type nd-router-solicit drop; }
+		chain in { type filter hook input priority 0; ip6 daddr ff02::1 icmpv6 type nd-router-advert drop; }
+	}`)
+	return p
 }
 
 // ipOnSite runs ip on the physical network's router.

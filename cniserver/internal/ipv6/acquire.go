@@ -19,8 +19,12 @@ const (
 	// pollInterval is the time between two looks at the interface of an ADD. The kernel takes seconds for an address.
 	pollInterval = 50 * time.Millisecond
 	// routerWait is how long after OVN has installed its port a pod with a leased or static address waits for a router,
-	// from which its routes come. Its kernel solicits one within two seconds (RFC 4861, 6.3.7).
+	// from which its routes come.
 	routerWait = 4 * time.Second
+	// solicitPause is the time from the start of an ADD to the node's first router solicitation, and between two of them.
+	// The pod's kernel sends its own within two seconds, but that is lost unless OVN has installed the port by then, and it
+	// doubles the time between further ones (RFC 7559).
+	solicitPause = 3 * time.Second
 	// leaseWait bounds one attempt to get a DHCPv6 lease. After it, an address from SLAAC will do.
 	leaseWait = 8 * time.Second
 	// leasePause is the least time between the starts of two attempts.
@@ -32,6 +36,8 @@ type progress struct {
 	now *state.IPv6
 	// router is the zero Addr until one has advertised.
 	router netip.Addr
+	// solicited is when the node last solicited routers, or else when the ADD began.
+	solicited time.Time
 	// managed and other are from dhcpFlags.
 	managed, other bool
 	// asked is when the last attempt to get a lease began, and leaseErr why the last one that ran its course has failed.
@@ -45,7 +51,7 @@ func (t *Tracker) Acquire(ctx context.Context, a *state.Add, netns *podif.Netns)
 	if !a.IPv6Only || a.VM != "" {
 		return nil
 	}
-	var p progress
+	p := progress{solicited: a.Started}
 	for {
 		if err := t.advance(ctx, a.Attachment, netns, &p); err != nil {
 			return err
@@ -70,7 +76,7 @@ func (t *Tracker) Acquire(ctx context.Context, a *state.Add, netns *podif.Netns)
 	return t.vswitch.WriteRecord(ctx, a.Attachment, netip.Prefix{})
 }
 
-// advance tries to get a DHCPv6 lease if the pod lacks one, and reads what its interface has.
+// advance asks for a router and a DHCPv6 lease if the pod lacks them, and reads what its interface has.
 func (t *Tracker) advance(ctx context.Context, a state.Attachment, netns *podif.Netns, p *progress) error {
 	link, err := netns.LinkByName(a.IfName)
 	if err != nil {
@@ -78,6 +84,12 @@ func (t *Tracker) advance(ctx context.Context, a state.Attachment, netns *podif.
 	}
 	if p.router, err = netns.Router(a.IfName); err != nil {
 		return err
+	}
+	if !p.router.IsValid() && time.Since(p.solicited) >= solicitPause {
+		p.solicited = time.Now()
+		if err := solicitRouters(ctx, a); err != nil && ctx.Err() == nil {
+			return fmt.Errorf("solicit routers on %s: %w", a.IfName, err)
+		}
 	}
 	if p.managed, p.other, err = dhcpFlags(a, netns, link); err != nil {
 		return err
@@ -96,6 +108,16 @@ func (t *Tracker) advance(ctx context.Context, a state.Attachment, netns *podif.
 	}
 	p.now.SetDNS(lease)
 	return nil
+}
+
+// solicitRouters asks for an advertisement in a pod's name. The pod's kernel gets the answer.
+func solicitRouters(ctx context.Context, a state.Attachment) error {
+	link, err := dhcp.OpenLink(a.Netns, a.IfName)
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	return dhcp.SolicitRouters(ctx, link)
 }
 
 // tryLease returns a new DHCPv6 lease, which the keeper keeps from then on; the zero Lease if the attempt fails.
