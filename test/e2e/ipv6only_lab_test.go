@@ -370,10 +370,15 @@ func (w kubeWorld) guest6() {
 	source := w.sandboxOf(machine, w.launcher(machine, 0), 0)
 	attach(source)
 	g := w.guest(source)
-	own := podnet.FromMAC(netip.MustParsePrefix(prefix6), source.mac)
+	own := []string{podnet.FromMAC(netip.MustParsePrefix(prefix6), source.mac).String()}
 	pinned := func(v *vm) {
 		w.eventually(func() string {
-			return cmp.Diff(fmt.Sprint(v.mac, " ", own, " ", podnet.LinkLocal(v.mac)), w.nbctl("lsp-get-port-security", v.port()))
+			return cmp.Diff(fmt.Sprint(v.mac, " ", strings.Join(own, " "), " ", podnet.LinkLocal(v.mac)), w.nbctl("lsp-get-port-security", v.port()))
+		})
+		host := w.vsctl(v.node, "--bare", "--columns=name", "find", "Interface", "external_ids:iface-id="+v.port())
+		w.eventually(func() string {
+			noted := w.vsctl(v.node, "--if-exists", "get", "Interface", host, "external_ids:ip_addresses")
+			return cmp.Diff(strings.Join(own, "/64,")+"/64", strings.Trim(noted, `"`))
 		})
 		w.in(g.Netns, "ping", "-c1", "-W1", router6)
 		if e, _ := w.entry(v.pod, "default/lan"); e.DHCP.State != podnet.StateBound {
@@ -388,6 +393,16 @@ func (w kubeWorld) guest6() {
 	early := to.neverBehind(source.mac)
 	target := w.sandboxOf(machine, pod, 1)
 	attach(target)
+	const late = "2001:db8:1::abcd" // the target's ADD hasn't seen it
+	w.in(g.Netns, "ip", "addr", "add", late+"/64", "dev", "eth0")
+	own = slices.Insert(own, 0, late)
+	pinned(source)
+	w.eventually(func() string {
+		if e, _ := w.entry(target.pod, "default/lan"); len(e.Addrs) != len(own) {
+			return fmt.Sprint("the target's entry has ", e.Addrs)
+		}
+		return ""
+	})
 	m, err := g.PrepareMigration(w.t.Context(), w.Lab, target.netns, target.call.IfName)
 	w.must(err)
 	early()

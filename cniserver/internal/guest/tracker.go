@@ -168,6 +168,11 @@ func (g *Tracker) follow(ctx context.Context, key string, t task) (left task, er
 	if !ok {
 		return task{}, nil
 	}
+	if t.announce && !a.LeasesIPv4() { // no change of a lease will replace what the ADD has written
+		if err := g.vswitch.SyncAddresses(ctx, g.attachments, a, g.leases.PublishedAddr(a)); err != nil {
+			return t, err
+		}
+	}
 	for _, event := range t.events {
 		g.tell(ctx, a, event)
 	}
