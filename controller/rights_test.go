@@ -265,6 +265,26 @@ func TestNetworkIsWhatItsPodsUse(t *testing.T) {
 	}, fixture.NAD, nad("other", ""), fixture.Pod("p1", mac1, "192.0.2.1/24"), second)
 }
 
+// TestSwitchIPv4Off has the owners of two NADs of a network switch IPv4 off, one after the other, while their pods run.
+func TestSwitchIPv4Off(t *testing.T) {
+	inOther := strings.NewReplacer("namespace: ns", "namespace: other", "ns/net", "other/net").Replace
+	off := strings.Replace(fixture.NAD, `"type":"dhcp"`, `"type":"dhcp","ipv4":"off","ipv6":"auto"`, 1)
+	startBench(t, func(b *bench) {
+		b.db.setUp(t, port1, true)
+		before := b.db.String()
+		b.m.set(t, off)
+		b.wantProblem("until they agree", "NetworkAttachmentDefinition ns/net: "+ReasonConflictingConfig)
+		if got := b.db.String(); got != before || !strings.Contains(got, "192.0.2.2") {
+			t.Errorf("one of two NADs has changed the rows:\n%s", got)
+		}
+		b.m.set(t, inOther(off))
+		b.wantProblem("when they agree", "")
+		if got := b.db.String(); strings.Contains(got, "192.0.2.") {
+			t.Errorf("a port has kept its IPv4 address:\n%s", got)
+		}
+	}, fixture.NAD, inOther(fixture.NAD), fixture.Pod("p1", mac1, "192.0.2.1/24"), inOther(fixture.Pod("p2", "0a:00:00:00:00:02", "192.0.2.2/24")))
+}
+
 // TestListOfPlugins checks that a NAD with a list of plugins is served.
 func TestListOfPlugins(t *testing.T) {
 	list := `
