@@ -252,9 +252,9 @@ func (m *Manager) OnSegment(on state.Segment) (leases []dhcp.Lease) {
 }
 
 // IsOrphaned reports whether a pod has a lease that nobody renews, because the keeper's record could
-// not be read. The server would give the address to others.
+// not be read. The server would give the address to others. A replaced sandbox has no claim to a lease.
 func (m *Manager) IsOrphaned(a state.Attachment) bool {
-	return a.State == state.Live && a.NeedsKeeper() && !m.keeper.Holds(a.Key())
+	return a.State == state.Live && a.NeedsKeeper() && !m.keeper.Holds(a.Key()) && !m.attachments.IsReplaced(a)
 }
 
 // Resume takes up an orphaned lease again, from the pod's interface, its annotation and the attachment's record.

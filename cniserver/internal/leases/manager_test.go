@@ -5,6 +5,7 @@ package leases
 
 import (
 	"errors"
+	"log/slog"
 	"net"
 	"net/netip"
 	"testing"
@@ -20,6 +21,34 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
+
+// A new sandbox takes the lease away from the old one, whose DEL may come late. The old one must not ask for it again.
+func TestReplacedIsNotOrphaned(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	keeper, err := dhcp.NewKeeper(dhcp.KeeperConfig{Dir: t.TempDir(), Log: log})
+	if err != nil {
+		t.Fatal(err)
+	}
+	attachments, err := state.Open(t.TempDir(), log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &Manager{keeper: keeper, attachments: attachments}
+	old := state.Attachment{State: state.Live, Sequence: 1, ContainerID: "old", IfName: "net1", Namespace: "ns", Pod: "p"}
+	next := old
+	next.Sequence, next.ContainerID = 2, "next"
+	for _, a := range []state.Attachment{old, next} {
+		if err := attachments.Put(a.Key(), a); err != nil {
+			t.Fatal(err)
+		}
+		if !m.IsOrphaned(a) {
+			t.Errorf("sandbox %s is the newest and has no lease, but is not orphaned", a.ContainerID)
+		}
+	}
+	if m.IsOrphaned(old) {
+		t.Error("the replaced sandbox is orphaned")
+	}
+}
 
 func TestInherit(t *testing.T) {
 	mac := net.HardwareAddr{2, 0, 0, 0, 0, 1}
