@@ -147,6 +147,7 @@ func (inv *inventory) lookUp(name cache.ObjectName) (s *service, p problem, back
 		p = problem{reasonInvalid, s.err.Error()}
 	} else if why := inv.unusable[name]; why != "" {
 		p = problem{reasonNetworkUnusable, fmt.Sprintf("annotation %s: NetworkAttachmentDefinition %s %s", NetworkAnnotation, s.nad, why)}
+		s = &service{Service: s.Service, selector: s.selector} // the name may be mistyped
 	}
 	for _, pod := range slices.Sorted(maps.Keys(inv.selected[name])) {
 		for _, a := range inv.observer.Attachments(name.Namespace + "/" + pod) {

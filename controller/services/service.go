@@ -32,17 +32,31 @@ const (
 // service is a Service with at least one of the annotations. It is immutable.
 type service struct {
 	*corev1.Service
-	// nad is the "namespace/name" of the network. It is "" if the annotations are invalid: the Service then keeps those of
-	// its addresses that are still their pods', and selector selects all pods.
+	// nad is the "namespace/name" of the network. It is "" if that is not known for certain: the Service then keeps those of
+	// its addresses that are still their pods'. With invalid annotations, selector selects all pods.
 	nad      string
 	selector labels.Selector
 	err      error
 }
 
+// isAnnotated reports whether a Service has an annotation that is meant for us, even a misspelt one.
 func isAnnotated(s *corev1.Service) bool {
-	_, network := s.Annotations[NetworkAnnotation]
-	_, selector := s.Annotations[SelectorAnnotation]
-	return network || selector
+	for key := range s.Annotations {
+		if strings.HasPrefix(key, "ovn-dhcp") {
+			return true
+		}
+	}
+	return false
+}
+
+// checkKeys returns an error if one of the annotations is missing.
+func checkKeys(annotations map[string]string) error {
+	for _, key := range []string{NetworkAnnotation, SelectorAnnotation} {
+		if _, ok := annotations[key]; !ok {
+			return fmt.Errorf("annotation %s is missing: check its spelling", key)
+		}
+	}
+	return nil
 }
 
 func parseService(s *corev1.Service) *service {
@@ -51,7 +65,7 @@ func parseService(s *corev1.Service) *service {
 	}
 	nad, nadErr := parseNetwork(s.Annotations[NetworkAnnotation], s.Namespace)
 	selector, selectorErr := parseSelector(s.Annotations[SelectorAnnotation])
-	if err := cmp.Or(nadErr, selectorErr); err != nil {
+	if err := cmp.Or(checkKeys(s.Annotations), nadErr, selectorErr); err != nil {
 		return &service{Service: s, selector: labels.Everything(), err: err}
 	}
 	return &service{Service: s, nad: nad, selector: selector}
@@ -88,7 +102,7 @@ func parseSelector(value string) (labels.Selector, error) {
 	}
 	selector, err := labels.Parse(value)
 	if err != nil {
-		return nil, fmt.Errorf("annotation %s: %.320q: %w", SelectorAnnotation, value, err)
+		return nil, fmt.Errorf("annotation %s: %.320q: must be a label selector, such as app=db: %w", SelectorAnnotation, value, err)
 	}
 	if selector.Empty() {
 		return nil, fmt.Errorf("annotation %s: %q: must be a label selector, such as app=db", SelectorAnnotation, value)

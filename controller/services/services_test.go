@@ -194,6 +194,9 @@ func TestSelection(t *testing.T) {
 	b.want("another label")
 	b.edit(func(s *corev1.Service) { s.Annotations[SelectorAnnotation] = "app in (web,db)" })
 	b.want("another selector", "2001:db8::1 p ready serving")
+	for _, nad := range fixture.Objects(b, strings.ReplaceAll(nadWithIPv6, "ns", "other")) {
+		b.setNAD(cache.NewObjectName("other", "net"), nad)
+	}
 	b.edit(func(s *corev1.Service) { s.Annotations[NetworkAnnotation] = "other/net" })
 	b.want("another network")
 }
@@ -382,6 +385,10 @@ func TestMistakes(t *testing.T) {
 		{annotate(SelectorAnnotation, strings.Repeat("a,", maxSelector)), reasonInvalid, "8192 bytes"},
 		{annotate(NetworkAnnotation, "ns/net/1"), reasonInvalid, `ovn-dhcp-ipam/network: "ns/net/1"`},
 		{annotate(NetworkAnnotation, ""), reasonInvalid, `ovn-dhcp-ipam/network: ""`},
+		{annotate(NetworkAnnotation, "nte"), reasonNetworkUnusable, "ns/nte does not exist"},
+		{func(b *bench) {
+			b.edit(func(s *corev1.Service) { s.Annotations = map[string]string{NetworkAnnotation + "s": "net"} })
+		}, reasonInvalid, "ovn-dhcp-ipam/network is missing"},
 		{func(b *bench) { b.setNAD(nadName, nil) }, reasonNetworkUnusable, "ns/net does not exist"},
 	} {
 		b := newBench(t)
