@@ -35,7 +35,7 @@ func staticRequest(pod *corev1.Pod, nadKey string, g state.Guest, ipv6Only bool)
 func checkStatic(a *state.Add) error {
 	all := a.Static.All()
 	if i := slices.IndexFunc(all, netip.Addr.Is6); i >= 0 && a.IPv6 == nil && !a.IsMigrationTarget() {
-		return fmt.Errorf("%s needs IPv6 on the network: set ipam.ipv6, and for a virtual machine don't set learn to off", all[i])
+		return fmt.Errorf("%s needs IPv6 on the network: set ipam.ipv6 or the network's annotation ovn-dhcp-ipam/ipv6, and for a virtual machine don't set learn to off", all[i])
 	}
 	if own := a.Static.IPv4(); own.IsValid() && a.RequiredAddr.IsValid() && !a.IsMigrationTarget() {
 		return fmt.Errorf("annotation %s asks for %s, and ips in the network selection asks the DHCP server for %s: remove one", selection.StaticAnnotation, own, a.RequiredAddr)

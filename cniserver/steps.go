@@ -71,6 +71,7 @@ func (s *attacher) steps(netns *podif.Netns) []step {
 		{"await OVN", s.ovn.awaitPort, nil},
 		{"claim static addresses", s.static.Claim, nil},
 		{"acquire lease", s.leases.Acquire, s.leases.Release},
+		{"check virtual IPs", s.static.CheckLease, nil},
 		{"check MAC", s.macChecker.Check, nil}, // now that the lease names the network's stations
 		{"watch guest", s.guests.Track, s.guests.Forget},
 		{"configure", inPod(s.configure), nil},

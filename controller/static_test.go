@@ -210,7 +210,7 @@ func TestRangesOfClusterNetwork(t *testing.T) {
 		for want, change := range map[string]func(){
 			"namespace ns may not use":  func() { b.m.set(t, network("[peer]")) },
 			"namespaces: invalid value": func() { b.m.set(t, network("ns")) },
-			"no static range names":     func() { b.m.remove(object.KindClusterNetwork, "/net") },
+			"has no static ranges":      func() { b.m.remove(object.KindClusterNetwork, "/net") },
 		} {
 			change()
 			b.wantProblem("after a change of the ranges", want)

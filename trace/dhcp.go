@@ -197,6 +197,9 @@ func lookAtAddress(a *attachment) Finding {
 	if mismatch := a.problems(func(reason string) bool { return reason == staticMismatch }); len(mismatch) > 0 {
 		return warning("correct the network's static ranges: see docs/static-addresses.md", "%s", list(mismatch))
 	}
+	if a.requestChanged() {
+		return warning("to apply it, "+a.recreate(), "the request for static addresses or virtual IPs has changed since the pod started")
+	}
 	return ok("nobody else claims it")
 }
 

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -14,6 +15,12 @@ import (
 // ADD only its step shows that, and then no server was asked.
 func (a *attachment) isStatic() bool {
 	return a.entry.Static.IPv4().IsValid() || a.stuckAt(StepAwaitGrant) || a.stuckAt(StepClaimStatic)
+}
+
+// requestChanged reports whether the pod's annotations ask for other static addresses or virtual IPs than its ADD did.
+func (a *attachment) requestChanged() bool {
+	request, err := selection.StaticRequest(a.Subject.Annotations, a.Subject.Namespace, a.NADKey)
+	return a.hasEntry && (err != nil || !request.SameRequest(a.entry.Static))
 }
 
 // staticLease is lookAtLease for an attachment that isStatic.

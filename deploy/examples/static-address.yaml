@@ -25,6 +25,7 @@ kind: Pod
 metadata:
   name: db
   namespace: default
+  labels: {app: db}
   annotations:
     k8s.v1.cni.cncf.io/networks: lan
     ovn-dhcp-ipam/static-addresses: '{"lan": "10.1.192.20"}'

@@ -88,6 +88,6 @@ spec:
         matchLabels: {app: client}
     - ipBlock: {cidr: 10.1.192.1/32}
     - ipBlock: {cidr: "2001:db8:1::1/128"}
-  egress:
+  egress: # add a rule for what else the machines must reach, such as backends and DNS
   - to: # VRRP
     - ipBlock: {cidr: 224.0.0.18/32}

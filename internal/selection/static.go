@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	kjson "sigs.k8s.io/json"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -69,8 +71,8 @@ func StaticRequest(annotations map[string]string, namespace, nadKey string) (*po
 func checkSpelling(annotations map[string]string) error {
 	known := []string{strings.TrimPrefix(StaticAnnotation, annotationPrefix), strings.TrimPrefix(VirtualAnnotation, annotationPrefix)}
 	for key := range annotations {
-		name, ours := strings.CutPrefix(key, annotationPrefix)
-		if !ours || slices.Contains(known, name) {
+		prefix, name, _ := strings.Cut(key, "/")
+		if !strings.HasPrefix(prefix, "ovn-dhcp") || key == StaticAnnotation || key == VirtualAnnotation {
 			continue
 		}
 		if meant, ok := spelling.Nearest(name, known); ok {
@@ -89,8 +91,12 @@ func addressesByNAD(value, namespace string, attachments []string) (map[string][
 		return nil, nil
 	}
 	var written map[string]json.RawMessage
-	if json.Unmarshal([]byte(value), &written) != nil {
+	duplicates, err := kjson.UnmarshalStrict([]byte(value), &written, kjson.DisallowDuplicateFields)
+	if err != nil {
 		return nil, fmt.Errorf(`invalid value %.200q: must be a JSON object such as {"lan": ["192.0.2.10"]}`, value)
+	}
+	if len(duplicates) > 0 {
+		return nil, fmt.Errorf("invalid value %.200q: %w", value, duplicates[0])
 	}
 	out := map[string][]netip.Addr{}
 	for _, name := range slices.Sorted(maps.Keys(written)) {

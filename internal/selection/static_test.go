@@ -29,6 +29,8 @@ func TestStaticRequest(t *testing.T) {
 		{VirtualAnnotation, `{"lan": "224.0.0.18"}`, "is not the address of a host"},
 		{VirtualAnnotation, `{"lan": "2001:db8::1%x\" || 1"}`, "is not the address of a host"},
 		{"ovn-dhcp-ipam/static-address", "{}", `did you mean "ovn-dhcp-ipam/static-addresses"`},
+		{StaticAnnotation, `{"lan": "192.0.2.1", "lan": "192.0.2.2"}`, `duplicate field "lan"`},
+		{"ovn-dhcp-ipam.io/static-addresses", "{}", `did you mean "ovn-dhcp-ipam/static-addresses"`},
 		{"ovn-dhcp-ipam/static-ip", "{}", `unknown annotation "ovn-dhcp-ipam/static-ip"`},
 		{"ovn-dhcp-ipam/pod-networks", "{}", "<nil> <nil>"},
 	} {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,6 +26,9 @@ type written struct {
 	dns, namespaces                     []string
 }
 
+// separator matches the start of a second YAML document, which would be ignored.
+var separator = regexp.MustCompile(`(?m)^[^#\n].*\n(?:.*\n)*---(\s|$)`)
+
 // Parse reads the value of Annotation: a list in YAML or JSON. An empty text has no ranges.
 func Parse(text string) (Ranges, error) {
 	byNetwork, err := parse(text, false)
@@ -35,6 +39,9 @@ func Parse(text string) (Ranges, error) {
 func ParseByNetwork(text string) (map[string]Ranges, error) { return parse(text, true) }
 
 func parse(text string, named bool) (map[string]Ranges, error) {
+	if separator.MatchString(strings.TrimSpace(text)) {
+		return nil, errors.New(`must be one list: remove "---"`)
+	}
 	data, err := yaml.YAMLToJSONStrict([]byte(text))
 	if err != nil {
 		return nil, err
@@ -52,6 +59,9 @@ func parse(text string, named bool) (map[string]Ranges, error) {
 		r, err := w.parse()
 		if err != nil {
 			return nil, fmt.Errorf("[%d].%w", i, err)
+		}
+		if j := slices.IndexFunc(byNetwork[w.network], r.contradicts); j >= 0 {
+			return nil, fmt.Errorf("[%d].%w", i, invalid("range", w.addresses, "overlaps "+byNetwork[w.network][j].String()+", which has another subnet or gateway"))
 		}
 		byNetwork[w.network] = append(byNetwork[w.network], r)
 	}
@@ -153,7 +163,7 @@ const widestIPv6 = 96
 func parseAddresses(text string) (first, end netip.Addr, err error) {
 	if p, err := netip.ParsePrefix(text); err == nil {
 		if p != p.Masked() {
-			return first, end, fmt.Errorf("write %s for the whole prefix, or %s for one address", p.Masked(), p.Addr())
+			return first, end, fmt.Errorf("write %s for one address, or FIRST-LAST; a prefix must begin with its first address", p.Addr())
 		}
 		text = p.Addr().String() + "-" + last(p).String()
 	}

@@ -62,6 +62,13 @@ func last(p netip.Prefix) netip.Addr {
 	return a
 }
 
+// contradicts reports whether two ranges give an address different settings.
+func (r Range) contradicts(other Range) bool {
+	overlap := r.Contains(other.First) || other.Contains(r.First)
+	otherGateway := r.Gateway.IsValid() && other.Gateway.IsValid() && r.Gateway != other.Gateway
+	return overlap && (r.Subnet != other.Subnet || otherGateway)
+}
+
 // role returns what an address of the range's subnet is if no pod can have it; "" if one can.
 func (r Range) role(a netip.Addr) string {
 	switch {

@@ -23,18 +23,21 @@ import (
 
 // TestStaticAcrossZones has pods and machines with static addresses and virtual IPs in two zones.
 func TestStaticAcrossZones(t *testing.T) {
+	// A range that has the gateway's address, and doesn't name it as such.
+	const careless = "\n- {network: careless, range: 10.1.192.1, subnet: 10.1.192.0/24, namespaces: [default]}"
 	dualStackZones := func(t *testing.T) (home, home) {
-		a, b := twoZonesWith(t, site.Options{Lab: lab.Options{DNSMasqArgs: announcing}, ControllerArgs: []string{"--static-ranges", lanRanges}})
+		a, b := twoZonesWith(t, site.Options{Lab: lab.Options{DNSMasqArgs: announcing}, ControllerArgs: []string{"--static-ranges", lanRanges + careless}})
 		a.lan = a.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6Auto}})
 		b.lan = a.lan
 		a.must(a.PutNetwork(a.lan))
 		a.physAddr("add", chaosRouter)
+		// This case compares the node before and after, so no other may have left work on it.
+		t.Run("refusals", func(t *testing.T) { staticRefusals(a.during(t)) })
 		return a, b
 	}
 	runCases(t, dualStackZones, map[string]func(a, b home){
 		"pod":         staticPod,
 		"new sandbox": staticThenLeased,
-		"refusals":    staticRefusals,
 		"machine":     staticMachine,
 		"virtual IP":  sharedAddress,
 	})
@@ -89,13 +92,14 @@ func staticThenLeased(a, _ home) {
 	_, leased := address(a.t, a.cni(0, a.firstCall(pod, a.lan)))
 	for i, static := range []string{`{"lan": "10.1.192.22"}`, ""} {
 		a.must(a.ChangePod("default", pod.Name, func(p *corev1.Pod) { p.Annotations[selection.StaticAnnotation] = static }))
+		a.reports(0, a.traceArgs(pod, 0), "has changed since the pod started")
 		call := a.Attach("ADD", pod, a.lan, a.netns(fmt.Sprint("changing-", i)))
 		a.addGets(0, call, []netip.Prefix{a.addr(22), leased}[i])
 		a.in(call.ContainerID, "ping", "-c1", "-w5", a.Lab.Phys.Gateway.String())
 	}
 }
 
-func staticRefusals(a, _ home) {
+func staticRefusals(a home) {
 	a.physAddr("add", a.addr(23))
 	before := a.snapshot(0)
 	pod := a.asking("default", "duplicate", 0, "10.1.192.23", "")
@@ -104,7 +108,11 @@ func staticRefusals(a, _ home) {
 	pod = a.asking("default", "outside", 0, "10.1.192.50", "")
 	a.refused(0, a.firstCall(pod, a.lan), types.ErrInvalidNetworkConfig, "10.1.192.50 is outside the static ranges of namespace default: 10.1.192.10-10.1.192.49")
 	a.reports(0, a.traceArgs(pod, 0), "ask for a free address")
-	delete(before, "NB ports") // those of earlier cases may still go
+	careless := a.furtherNAD("default", "careless", map[string]any{"name": "careless"})
+	pod = a.asking("default", "router", 0, "", "")
+	pod.Annotations = map[string]string{podnet.SelectionAnnotation: "careless", selection.VirtualAnnotation: `{"careless": "10.1.192.1"}`}
+	a.refused(0, a.firstCall(pod, careless), types.ErrInvalidNetworkConfig, "virtual IP 10.1.192.1 is the address of the gateway")
+	delete(before, "NB ports") // each network gets a localnet port
 	a.nothingLeft(0, before)
 }
 

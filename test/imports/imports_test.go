@@ -76,7 +76,7 @@ var allowed = map[string][]string{
 	"internal/nadconfig":      {"podnet", "internal/jsonerr", "internal/spelling"},
 	"informersource":          {"controller", "internal/kube"},
 	"internal/kube":           {"internal/selection", "podnet"},
-	"trace":                   {"internal/nadconfig", "podnet", "internal/leaseend"},
+	"trace":                   {"internal/nadconfig", "podnet", "internal/leaseend", "internal/selection"},
 	"status":                  {"podnet", "internal/leaseend", "internal/podevent", "internal/podnic"},
 	"models":                  {},
 	"internal":                {"podnet", "internal/metrics"},

@@ -116,6 +116,17 @@ func (s *Steps) Claim(ctx context.Context, a *state.Add) error {
 	return s.Attachments.Put(a.Key(), a.Attachment)
 }
 
+// CheckLease refuses a virtual IP that the attachment's lease shows to be the gateway's or the DHCP server's address. A
+// range that names no gateway may contain that.
+func (s *Steps) CheckLease(_ context.Context, a *state.Add) error {
+	for _, station := range []netip.Addr{a.Lease.Gateway, a.Lease.Server} {
+		if a.IsVirtualIP(station) {
+			return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("virtual IP %s is the address of the gateway or the DHCP server: it must not be in a static range", station))
+		}
+	}
+	return nil
+}
+
 // withLink runs do with a link to the attachment's network: the pod's interface, unless a guest has the device.
 func (s *Steps) withLink(ctx context.Context, a *state.Add, do func(*dhcp.Link) error) error {
 	if a.IsPassthrough() {

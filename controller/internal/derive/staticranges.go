@@ -60,7 +60,11 @@ func (s *staticRanges) grant(network, namespace string, request *podnet.Static) 
 	if err := s.mistake(network); err != nil {
 		return nil, err
 	}
-	return s.of(network).Grant(namespace, request)
+	ranges := s.of(network)
+	if len(ranges) == 0 {
+		return nil, fmt.Errorf("network %q has no static ranges: a cluster administrator can grant them on its ClusterUserDefinedNetwork or in the controller's settings, but not on a NAD (docs/static-addresses.md)", network)
+	}
+	return ranges.Grant(namespace, request)
 }
 
 // ipv4Prefixes returns the IPv4 ranges of a network.
