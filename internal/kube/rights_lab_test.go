@@ -159,10 +159,13 @@ func usesOf() map[string]map[string]use {
 		return c.AnnotatePod(ctx, pod.Namespace, pod.Name, podnet.UID(pod), "a", func(string) (string, error) { return "b", nil })
 	}}
 	follow := use{"follow the objects", func(ctx context.Context, w *rightsWorld, c *Client) error {
-		return w.follow(ctx, c, func(context.Context, *Source, string) error { return nil })
+		return w.follow(ctx, c.NewSource(""), func(context.Context, *Source, string) error { return nil })
+	}}
+	followRanges := use{"follow the networks' static ranges too", func(ctx context.Context, w *rightsWorld, c *Client) error {
+		return w.follow(ctx, c.NewSource("").WithClusterNetworks(), func(context.Context, *Source, string) error { return nil })
 	}}
 	report := use{"report a problem again", func(ctx context.Context, w *rightsWorld, c *Client) error {
-		return w.follow(ctx, c, func(ctx context.Context, s *Source, name string) error {
+		return w.follow(ctx, c.NewSource(""), func(ctx context.Context, s *Source, name string) error {
 			problem := map[string]string{"Wrong": "it is"}
 			for _, problems := range []map[string]string{problem, nil, problem} {
 				if err := s.Report(ctx, "Pod", "default", name, problems); err != nil {
@@ -180,7 +183,7 @@ func usesOf() map[string]map[string]use {
 	}}
 	condition := func(kind string) use {
 		return use{"write a condition of a " + kind, func(ctx context.Context, w *rightsWorld, c *Client) error {
-			return w.follow(ctx, c, func(ctx context.Context, s *Source, name string) error {
+			return w.follow(ctx, c.NewSource(""), func(ctx context.Context, s *Source, name string) error {
 				if err := s.Report(ctx, kind, "default", name, nil); err != nil {
 					return err
 				}
@@ -293,6 +296,7 @@ func usesOf() map[string]map[string]use {
 			"get network-attachment-definitions": network, "create network-attachment-definitions": network,
 			"update network-attachment-definitions": network, "delete network-attachment-definitions": network,
 			"list userdefinednetworks": unserved, "watch userdefinednetworks": unserved, "patch userdefinednetworks/status": unserved,
+			"list customresourcedefinitions": followRanges, "watch customresourcedefinitions": followRanges,
 			"get customresourcedefinitions": createCRDs, "create customresourcedefinitions": createCRDs, "patch customresourcedefinitions": createCRDs,
 		},
 		"ovn-dhcp-ipam-controller-leader": {
@@ -462,9 +466,9 @@ func (w *rightsWorld) Write(line []byte) (int, error) {
 }
 
 // follow runs a Source, and creates an object of each kind. When the Source has them, it calls do with their name.
-func (w *rightsWorld) follow(ctx context.Context, c *Client, do func(ctx context.Context, s *Source, name string) error) error {
+func (w *rightsWorld) follow(ctx context.Context, source *Source, do func(ctx context.Context, s *Source, name string) error) error {
 	ctx, cancel := context.WithCancel(ctx)
-	source, seen, synced := c.NewSource(""), make(chan string, 10000), make(chan string, 1)
+	seen, synced := make(chan string, 10000), make(chan string, 1)
 	done := make(chan error, 1)
 	go func() {
 		done <- source.Run(ctx, func(kind, _, name string) { seen <- kind + " " + name }, func() { synced <- "synced" })
