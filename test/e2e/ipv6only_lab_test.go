@@ -21,7 +21,6 @@ import (
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
@@ -52,7 +51,7 @@ func TestIPv6Only(t *testing.T) {
 	// Otherwise the router's neighbor advertisements say that it is none.
 	all.must(all.Lab.InPhys(t.Context(), "sysctl", "-qw", "net.ipv6.conf.br0.forwarding=1").Run())
 	all.physAddr("add", netip.MustParsePrefix(router6+"/64"))
-	example := all.applyIPv6Only()
+	example := all.applyNetworkExample("ipv6-only.yaml", map[string]any{"name": "cluster_udn_lan", "ipam": ipam6(podnet.IPv6Auto)})
 	run := func(name string, test func(kubeWorld)) {
 		t.Run(name, func(t *testing.T) {
 			w, own := all, *all.world
@@ -82,27 +81,6 @@ func TestIPv6Only(t *testing.T) {
 	if routers := all.nbctl("lr-list"); routers != "" {
 		t.Errorf("a network without IPv4 has a learner: %s", routers)
 	}
-}
-
-// applyIPv6Only makes the example's network the world's, and returns the example's pod.
-func (w kubeWorld) applyIPv6Only() *corev1.Pod {
-	w.t.Helper()
-	example, err := os.ReadFile("../../deploy/examples/ipv6-only.yaml")
-	w.must(err)
-	network, podText, _ := strings.Cut(string(example), "\n---\n")
-	w.must(w.Delete("nad", "default", "lan"))
-	w.applyObject("k8s.ovn.org/v1", "clusteruserdefinednetworks", network)
-	w.lan = w.lanWith(map[string]any{"name": "cluster_udn_lan", "ipam": ipam6(podnet.IPv6Auto)})
-	w.eventually(func() string {
-		if w.nbctl("--bare", "--columns=name", "find", "Logical_Switch", "name=cluster_udn_lan_ovn_localnet_switch") == "" {
-			return "the network has no switch"
-		}
-		return ""
-	})
-	pod := &corev1.Pod{}
-	w.must(yaml.UnmarshalStrict([]byte(podText), pod))
-	pod.Spec.NodeName = w.Lab.Nodes[0].Name
-	return pod
 }
 
 func ipam6(mode string) map[string]any {

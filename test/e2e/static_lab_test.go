@@ -66,26 +66,34 @@ func (w *world) neverAsked(mac fmt.Stringer) {
 	}
 }
 
-// TestStaticAddresses applies the example to a real API server, and has a tenant of another namespace try to take
-// its addresses.
-func TestStaticAddresses(t *testing.T) {
-	t.Parallel()
-	w := newKubeWorld(t, site.Options{ControllerArgs: []string{"--learn", "all"}, NodeArgs: []string{"--learn", "all"}})
-	example, err := os.ReadFile("../../deploy/examples/static-address.yaml")
+// applyNetworkExample makes an example's network the world's, and returns the example's pod. config has the fields in
+// which that network's configuration differs.
+func (w kubeWorld) applyNetworkExample(file string, config map[string]any) *corev1.Pod {
+	w.t.Helper()
+	example, err := os.ReadFile("../../deploy/examples/" + file)
 	w.must(err)
 	network, podText, _ := strings.Cut(string(example), "\n---\n")
 	w.must(w.Delete("nad", "default", "lan"))
 	w.applyObject("k8s.ovn.org/v1", "clusteruserdefinednetworks", network)
-	w.lan = w.lanWith(map[string]any{"name": "cluster_udn_lan"})
+	w.lan = w.lanWith(config)
 	w.eventually(func() string {
 		if w.nbctl("--bare", "--columns=name", "find", "Logical_Switch", "name=cluster_udn_lan_ovn_localnet_switch") == "" {
 			return "the network has no switch"
 		}
 		return ""
 	})
-	db := &corev1.Pod{}
-	w.must(yaml.UnmarshalStrict([]byte(podText), db))
-	db.Spec.NodeName = w.Lab.Nodes[0].Name
+	pod := &corev1.Pod{}
+	w.must(yaml.UnmarshalStrict([]byte(podText), pod))
+	pod.Spec.NodeName = w.Lab.Nodes[0].Name
+	return pod
+}
+
+// TestStaticAddresses applies the example to a real API server, and has a tenant of another namespace try to take
+// its addresses.
+func TestStaticAddresses(t *testing.T) {
+	t.Parallel()
+	w := newKubeWorld(t, site.Options{ControllerArgs: []string{"--learn", "all"}, NodeArgs: []string{"--learn", "all"}})
+	db := w.applyNetworkExample("static-address.yaml", map[string]any{"name": "cluster_udn_lan"})
 	call := w.firstCall(db, w.lan)
 	mac, addr := address(t, w.cni(0, call))
 	if addr != w.addr(20) {
