@@ -50,10 +50,13 @@ func (r *restorer) look(pod *corev1.Pod) {
 			continue
 		}
 		if annotation := r.pods.Annotation().Value(pod); r.isWrong(a, annotation) || r.pods.LacksNIC(a, annotation) {
-			r.changed.AddAfter(key, restoreInterval)
+			r.enqueue(key)
 		}
 	}
 }
+
+// enqueue has the entry of an attachment checked soon.
+func (r *restorer) enqueue(key string) { r.changed.AddAfter(key, restoreInterval) }
 
 // restore writes an attachment's entry again if it is still wrong.
 func (r *restorer) restore(ctx context.Context, a state.Attachment) error {

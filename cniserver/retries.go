@@ -25,6 +25,7 @@ type retries struct {
 	leases      *leases.Manager
 	interfaces  *podif.Interfaces
 	recaller    *recaller
+	restorer    *restorer
 	// undo undoes an attachment, and remove does a DEL, for a caller that has the attachment's lock.
 	undo   func(context.Context, state.Attachment) error
 	remove func(context.Context, wire.Attachment) error
@@ -181,6 +182,7 @@ func (r *retries) resumeLease(ctx context.Context, a state.Attachment) error {
 	ctx, cancel := context.WithTimeout(ctx, resumeTimeout)
 	defer cancel()
 	r.log.Warn("a lease has no record; requesting it again", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName)
+	defer r.restorer.enqueue(a.Key()) // it has left the entry alone while the lease was unknown
 	return r.leases.Resume(ctx, a)
 }
 

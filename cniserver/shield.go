@@ -80,5 +80,5 @@ func (s *shielder) shield(ctx context.Context, a state.Attachment, limits podnet
 			return err
 		}
 	}
-	return s.vswitch.ShieldPort(ctx, a, limits, s.leases.PublishedAddr)
+	return s.vswitch.ShieldPort(ctx, a, limits, s.leases.SyncPort)
 }

@@ -81,7 +81,7 @@ func (s *Server) open() (err error) {
 		queue: workqueue.NewTypedDelayingQueue[string](),
 	}
 	s.retries = &retries{
-		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, log: cfg.Log,
+		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, restorer: s.restorer, log: cfg.Log,
 		again:    workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](firstUndoRetry, state.RetryInterval)),
 		recaller: &recaller{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, ipv6: s.ipv6, shielder: s.shielder, log: cfg.Log},
 		undo:     func(ctx context.Context, a state.Attachment) error { return s.undo(ctx, a, s.steps(nil)) },

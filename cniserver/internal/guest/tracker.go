@@ -169,7 +169,7 @@ func (g *Tracker) follow(ctx context.Context, key string, t task) (left task, er
 		return task{}, nil
 	}
 	if t.announce && !a.LeasesIPv4() { // no change of a lease will replace what the ADD has written
-		if err := g.vswitch.SyncAddresses(ctx, g.attachments, a, g.leases.PublishedAddr(a)); err != nil {
+		if err := g.leases.SyncPort(ctx, a); err != nil {
 			return t, err
 		}
 	}

@@ -339,7 +339,7 @@ func (t *Tracker) publish(ctx context.Context, a state.Attachment, now *state.IP
 	now.Unpublished = true
 	t.keep(a)
 	t.tell(ctx, a, before)
-	if err := errors.Join(t.vswitch.WriteRecord(ctx, a, t.leases.PublishedAddr(a)), t.pods.UpdateIPv6(ctx, a)); err != nil {
+	if err := errors.Join(t.leases.SyncPort(ctx, a), t.pods.UpdateIPv6(ctx, a)); err != nil {
 		return err
 	}
 	done := *now

@@ -289,10 +289,14 @@ func (m *Manager) Resume(ctx context.Context, a state.Attachment) error {
 	if a.Answered && !ok {
 		return m.Reacquire(ctx, a, client)
 	}
+	resumed := dhcp.Client{Netns: a.Netns, IfName: a.IfName, Config: client}
 	if a.Answered {
-		return m.keeper.Resume(ctx, a.Key(), answeredClient(a, client), lease)
+		resumed = answeredClient(a, client)
 	}
-	return m.keeper.Resume(ctx, a.Key(), dhcp.Client{Netns: a.Netns, IfName: a.IfName, Config: client}, lease)
+	if err := m.keeper.Resume(ctx, a.Key(), resumed, lease); err != nil {
+		return err
+	}
+	return m.SyncPort(ctx, a) // the keeper reports only later changes
 }
 
 // remembered returns what is known of a lease from the addresses of the pod's interface and from
@@ -312,12 +316,3 @@ func (m *Manager) Now() time.Time { return m.keeper.Now() }
 
 // WallClock converts a time of that clock to the wall clock.
 func (m *Manager) WallClock(t time.Time) time.Time { return m.keeper.WallClock(t) }
-
-// PublishedAddr returns the IPv4 address that is published for an attachment; the zero Prefix for none.
-func (m *Manager) PublishedAddr(a state.Attachment) netip.Prefix {
-	if a.FollowsGuest() {
-		return a.Watched.State.Published.Addr
-	}
-	lease, _ := m.Get(a)
-	return lease.Addr
-}

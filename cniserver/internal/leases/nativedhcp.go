@@ -5,6 +5,7 @@ package leases
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -87,5 +88,5 @@ func (m *Manager) Reacquire(ctx context.Context, a state.Attachment, client dhcp
 		return err
 	}
 	m.guard.UpdateSourceFilter(a)
-	return m.pods.UpdateEntry(ctx, a, podapi.LeasedEntry(a, lease, nil))
+	return errors.Join(m.pods.UpdateEntry(ctx, a, podapi.LeasedEntry(a, lease, nil)), m.SyncPort(ctx, a))
 }

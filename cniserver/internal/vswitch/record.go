@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
@@ -35,6 +36,27 @@ func (v *Switch) WriteRecord(ctx context.Context, a state.Attachment, addr netip
 		return fmt.Errorf("set external_ids of OVS interface %s: %w", a.HostIfName, err)
 	}
 	return nil
+}
+
+// PortIPv4 returns the IPv4 address that was last written to an attachment's interface; the zero Prefix for none.
+func (v *Switch) PortIPv4(ctx context.Context, a state.Attachment) (netip.Prefix, error) {
+	s, err := v.session(ctx)
+	if err != nil {
+		return netip.Prefix{}, err
+	}
+	if err := s.CatchUp(ctx); err != nil {
+		return netip.Prefix{}, err
+	}
+	iface := findInterface(s, a.HostIfName)
+	if iface == nil {
+		return netip.Prefix{}, nil
+	}
+	for text := range strings.SplitSeq(iface.ExternalIDs[idAddresses], ",") {
+		if addr, err := netip.ParsePrefix(text); err == nil && addr.Addr().Is4() {
+			return addr, nil
+		}
+	}
+	return netip.Prefix{}, nil
 }
 
 // RecoverRecords calls restore with each record that an interface has a copy of and that records lacks. It holds

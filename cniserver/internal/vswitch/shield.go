@@ -6,7 +6,6 @@ package vswitch
 import (
 	"context"
 	"fmt"
-	"net/netip"
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 	corev1 "k8s.io/api/core/v1"
@@ -36,8 +35,8 @@ func SandboxKeyFor(pod *corev1.Pod, limits podnet.Bandwidth) string {
 }
 
 // ShieldPort moves an existing port to a.SandboxKey, and restores its ingress limit and its copy of the record.
-// address returns the attachment's present IPv4 address. ShieldPort can be repeated after any error.
-func (v *Switch) ShieldPort(ctx context.Context, a state.Attachment, limits podnet.Bandwidth, address func(state.Attachment) netip.Prefix) error {
+// writeRecord writes that copy. ShieldPort can be repeated after any error.
+func (v *Switch) ShieldPort(ctx context.Context, a state.Attachment, limits podnet.Bandwidth, writeRecord func(context.Context, state.Attachment) error) error {
 	session, err := v.session(ctx)
 	if err != nil {
 		return err
@@ -59,7 +58,7 @@ func (v *Switch) ShieldPort(ctx context.Context, a state.Attachment, limits podn
 	if iface.ExternalIDs[v.idRecord] != "" {
 		return nil
 	}
-	return v.WriteRecord(ctx, a, address(a))
+	return writeRecord(ctx, a)
 }
 
 // shieldOperations returns the transaction of ShieldPort. A QoS that still exists keeps the rate of the ADD.
