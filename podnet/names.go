@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package podnet describes a pod's attachment to a localnet network, in the forms that
+// Package podnet describes a pod's attachment to a network, in the forms that
 // the node daemon and the controller share: the network's configuration in the NAD, the
 // pod's selection of networks, the pod-networks annotation, and the names that follow
 // from them. Everything here is pure and safe for concurrent use.
@@ -12,9 +12,10 @@ import (
 	"strings"
 )
 
-// Topology, role and IPAM type of the networks that this product serves.
+// Topologies, role and IPAM type of the networks that this product serves.
 const (
 	TopologyLocalnet = "localnet"
+	TopologyLayer2   = "layer2"
 	RoleSecondary    = "secondary"
 	IPAMTypeDHCP     = "dhcp"
 )

@@ -20,7 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/jsonerr"
 )
 
-// DefaultMTU is the MTU of a network whose configuration has none.
+// DefaultMTU is the MTU of a localnet network whose configuration has none.
 const DefaultMTU = 1500
 
 // minMTU is the least MTU with which every IPv4 host can be reached (RFC 791). It is
@@ -50,7 +50,7 @@ type NetConf struct {
 	Topology string `json:"topology"`
 	Role     string `json:"role,omitempty"`
 	// PhysicalNetworkName is the name of the physical network in the bridge mappings;
-	// empty stands for the network's own name.
+	// empty stands for the network's own name. On layer2, it and VLANID are those of the router's uplink.
 	PhysicalNetworkName string `json:"physicalNetworkName,omitempty"`
 	// VLANID is the tag on the physical network; 0 is untagged.
 	VLANID             int    `json:"vlanID,omitempty"`
@@ -103,6 +103,8 @@ type IPAM struct {
 	IPv6 string `json:"ipv6,omitempty"`
 	// IPv4 is IPv4Off on a network that has IPv6 alone, and otherwise IPv4DHCP or empty.
 	IPv4 string `json:"ipv4,omitempty"`
+	// Relay is set on a layer2 network, and only there.
+	Relay *Relay `json:"relay,omitempty"`
 }
 
 // Where pods get IPv6 addresses from.
@@ -148,7 +150,7 @@ type (
 // maxOptionLen is the greatest length of one DHCP option's value (RFC 2132, 2).
 const maxOptionLen = 255
 
-// ParseNetConf decodes and validates the configuration of a localnet network with
+// ParseNetConf decodes and validates the configuration of a network with
 // ipam.type dhcp. Its error names each wrong field and the field's value. Unknown
 // fields are ignored.
 func ParseNetConf(config []byte) (*NetConf, error) {
@@ -156,7 +158,7 @@ func ParseNetConf(config []byte) (*NetConf, error) {
 	if err := json.Unmarshal(config, conf); err != nil {
 		return nil, fmt.Errorf("network configuration: %w", jsonerr.Explain(config, err))
 	}
-	conf.MTU = cmp.Or(conf.MTU, DefaultMTU)
+	conf.MTU = cmp.Or(conf.MTU, defaultMTU(conf.Topology))
 	conf.PhysicalNetworkName = cmp.Or(conf.PhysicalNetworkName, conf.Name)
 	if err := conf.validate().ToAggregate(); err != nil {
 		return nil, fmt.Errorf("network configuration: %w", err)
@@ -209,10 +211,11 @@ func IsDHCP(config []byte) bool {
 	return json.Unmarshal(config, &c) == nil && c.IPAM.Type == IPAMTypeDHCP && c.Topology != ""
 }
 
+const fromServer = "must be empty with ipam.type dhcp: addresses come from the DHCP server"
+
 func (c *NetConf) validate() field.ErrorList {
-	const fromServer = "must be empty with ipam.type dhcp: addresses come from the DHCP server"
 	namespace, nad, _ := strings.Cut(c.NADName, "/")
-	var errs field.ErrorList
+	errs := c.validateTopology()
 	for _, f := range []struct {
 		name  string
 		value any
@@ -220,10 +223,8 @@ func (c *NetConf) validate() field.ErrorList {
 		why   string
 	}{
 		{"netAttachDefName", c.NADName, namespace != "" && nad != "" && !strings.Contains(nad, "/"), "must be namespace/name of the NetworkAttachmentDefinition"},
-		{"topology", c.Topology, c.Topology == TopologyLocalnet, "ipam.type dhcp is for topology localnet only"},
 		{"role", c.Role, c.Role == "" || c.Role == RoleSecondary, "ipam.type dhcp is for role secondary only"},
 		{"ipam.type", c.DHCP.Type, c.DHCP.Type == IPAMTypeDHCP, "this plugin serves ipam.type dhcp only"},
-		{"subnets", c.Subnets, c.Subnets == "", fromServer},
 		{"excludeSubnets", c.ExcludeSubnets, c.ExcludeSubnets == "", fromServer},
 		{"allowPersistentIPs", true, !c.AllowPersistentIPs, "can't be combined with ipam.type dhcp: the DHCP server assigns the addresses"},
 		{"deviceID", c.DeviceID, c.DeviceID == "" || IsPCIAddress(c.DeviceID), "must be the PCI address of a VF, such as 0000:3b:10.2"},

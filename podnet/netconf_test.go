@@ -80,7 +80,7 @@ func TestParseNetConfRefuses(t *testing.T) {
 		{"no ipam", strings.Replace(string(config("")), `{"type":"dhcp"}`, `{}`, 1), `ipam.type: Invalid value: ""`},
 		{"subnets", string(config(`"subnets":"10.0.0.0/24"`)), `subnets: Invalid value: "10.0.0.0/24"`},
 		{"excludeSubnets", string(config(`"excludeSubnets":"10.0.0.0/30"`)), `excludeSubnets: Invalid value: "10.0.0.0/30"`},
-		{"topology", string(config(`"topology":"layer2"`)), `topology: Invalid value: "layer2"`},
+		{"topology", string(config(`"topology":"layer3"`)), `topology: Invalid value: "layer3"`},
 		{"learn", string(config(`"learn":"some"`)), `learn: Invalid value: "some"`},
 		{"role", string(config(`"role":"primary"`)), `role: Invalid value: "primary"`},
 		{"persistent", string(config(`"allowPersistentIPs":true`)), "allowPersistentIPs: Invalid value: true"},

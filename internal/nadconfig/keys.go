@@ -105,6 +105,8 @@ func (c *keyChecker) accept(m member, path string) {
 	switch m.key {
 	case "ipam":
 		c.check(objectOf(m.value), path+".", ipamScope)
+	case "relay":
+		c.check(objectOf(m.value), path+".", relayScope)
 	case "provide":
 		c.checkElements(m.value, path, provideScope)
 	case "request":
@@ -155,6 +157,8 @@ func corrected(plugin object, mistakes []Mistake) object {
 			plugin = append(plugin, m.right)
 		case ipamScope:
 			ipam = append(ipam, m.right)
+		case relayScope:
+			ipam = ipam.with("relay", object{m.right}.encode())
 		}
 	}
 	return plugin.with("ipam", ipam.encode()) // encoding/json merges it with the one before

@@ -51,8 +51,14 @@ var (
 	}
 	ipamScope = &scope{
 		path:     "ipam.",
-		keys:     []string{"type", "provide", "request", "release", "answer", "startWithoutLease", "guestClientID", "priority", "ipv4", "ipv6"},
+		keys:     []string{"type", "provide", "request", "release", "answer", "startWithoutLease", "guestClientID", "priority", "ipv4", "ipv6", "relay"},
 		accepted: []string{"daemonSocketPath"}, // of the CNI dhcp plugin
+	}
+	// relayScope is not one of ourScopes: other plugins have keys such as "address" too.
+	relayScope = &scope{
+		path:    "ipam.relay.",
+		keys:    []string{"server", "address", "nextHop", "nodes"},
+		aliases: map[string]string{"gateway": "nextHop", "gatewaynodes": "nodes", "dhcpserver": "server"},
 	}
 	provideScope = &scope{path: "ipam.provide[].", keys: []string{"option", "value", "hex", "fromArg"}}
 	requestScope = &scope{path: "ipam.request[].", keys: []string{"option", "skipDefault"}}

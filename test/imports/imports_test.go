@@ -20,6 +20,9 @@ const module = "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/"
 // cni starts the paths of the internal packages of cniserver.
 const cni = "cniserver/internal/"
 
+// topology is the internal part of podnet: who may import that may import it too.
+const topology = "internal/topology"
+
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.
 var allowed = map[string][]string{
@@ -124,6 +127,9 @@ func TestImports(t *testing.T) {
 		seen[rule] = true
 		for _, path := range p.Imports {
 			imported, ours := strings.CutPrefix(path, module)
+			if imported == topology {
+				imported = "podnet"
+			}
 			if ours && imported != name && !slices.Contains(allowed[rule], imported) {
 				t.Errorf("%s imports %s", name, imported)
 			}

@@ -1,0 +1,88 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package topology
+
+import (
+	"net"
+	"net/netip"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Layer2 is the name of a layer2 network. The names and MAC addresses that follow from it are stored data.
+type Layer2 string
+
+func (l Layer2) name(part string) string { return podnet.Prefix(string(l)) + "ovn_layer2_" + part }
+
+// Switch returns the name of the Logical_Switch of the pods.
+func (l Layer2) Switch() string { return l.name("switch") }
+
+// Uplink returns the name of the Logical_Switch between the router and the physical network.
+func (l Layer2) Uplink() string { return l.name("uplink") }
+
+// Router returns the name of the Logical_Router, and of its DHCP_Relay.
+func (l Layer2) Router() string { return l.name("router") }
+
+// RouterToSwitch returns the name of the Logical_Router_Port that is the pods' gateway.
+func (l Layer2) RouterToSwitch() string { return l.name("router_to_switch") }
+
+// SwitchToRouter returns the name of the peer of RouterToSwitch.
+func (l Layer2) SwitchToRouter() string { return l.name("switch_to_router") }
+
+// RouterToUplink returns the name of the Logical_Router_Port that is on one of the gateway nodes.
+func (l Layer2) RouterToUplink() string { return l.name("router_to_uplink") }
+
+// UplinkToRouter returns the name of the peer of RouterToUplink.
+func (l Layer2) UplinkToRouter() string { return l.name("uplink_to_router") }
+
+// LocalnetPort returns the name of the port that joins Uplink to the physical network.
+func (l Layer2) LocalnetPort() string { return l.name("uplink_to_site") }
+
+// NodePort returns the name of the Logical_Switch_Port by which a node's daemon speaks on the network without a pod.
+func (l Layer2) NodePort(node string) string { return l.name("node_" + node) }
+
+// NodePortMAC returns the only MAC address that may send at NodePort.
+func (l Layer2) NodePortMAC(node string) net.HardwareAddr {
+	return podnet.DeriveMAC("node port", "", node, string(l))
+}
+
+// Router has the addresses of a layer2 network's router.
+type Router struct {
+	// Gateway is its address on the network, the first of the subnet. The server knows the scope by it (giaddr).
+	Gateway netip.Prefix
+	// Uplink is its address on the physical network, where NextHop is its own gateway.
+	Uplink  netip.Prefix
+	NextHop netip.Addr
+	// Server is where it relays DHCP to.
+	Server netip.Addr
+}
+
+// RouterOf returns the router of a valid configuration. ok is false if the network has none.
+func RouterOf(conf *podnet.NetConf) (r Router, ok bool) {
+	relay := conf.DHCP.Relay
+	if relay == nil {
+		return Router{}, false
+	}
+	subnet, _ := netip.ParsePrefix(strings.TrimSpace(conf.Subnets))
+	r.Gateway = netip.PrefixFrom(subnet.Addr().Next(), subnet.Bits())
+	r.Uplink, _ = netip.ParsePrefix(relay.Address)
+	r.NextHop, _ = netip.ParseAddr(relay.NextHop)
+	r.Server, _ = netip.ParseAddr(string(relay.Server))
+	return r, true
+}
+
+// Subnet returns the subnet of the pods.
+func (r Router) Subnet() netip.Prefix { return r.Gateway.Masked() }
+
+// GatewayMAC returns the router's MAC address on the network.
+func (r Router) GatewayMAC() net.HardwareAddr { return macOf(r.Gateway.Addr()) }
+
+// UplinkMAC returns the router's MAC address on the physical network.
+func (r Router) UplinkMAC() net.HardwareAddr { return macOf(r.Uplink.Addr()) }
+
+// macOf makes a MAC address of an IPv4 address, as OVN-Kubernetes does. It is as unique in a site as that is.
+func macOf(a netip.Addr) net.HardwareAddr {
+	return append(net.HardwareAddr{0x0a, 0x58}, a.AsSlice()...)
+}
