@@ -21,7 +21,10 @@ import (
 	"time"
 )
 
-// A DHCPServer is the physical network's dnsmasq. It listens at the gateway's address.
+// A commander returns a command that runs in a server's network namespace.
+type commander func(ctx context.Context, name string, args ...string) *exec.Cmd
+
+// A DHCPServer is a dnsmasq. That of the physical network listens at the gateway's address.
 type DHCPServer struct {
 	lab       *Lab
 	dir       string
@@ -29,8 +32,7 @@ type DHCPServer struct {
 	leaseFile string
 	pidFile   string
 	logFile   string
-	// command returns a command that runs in the server's network namespace.
-	command func(ctx context.Context, name string, args ...string) *exec.Cmd
+	command   commander
 
 	mu     sync.Mutex
 	daemon *daemon // nil while it is stopped

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -20,6 +21,8 @@ import (
 // Kea is another DHCP server for the physical network. Unlike dnsmasq it can grant leases of a few seconds.
 type Kea struct {
 	lab     *Lab
+	machine commander
+	device  string
 	program string
 	dir     string
 	daemon  *daemon
@@ -56,13 +59,19 @@ func (l *Lab) StartKea6(ctx context.Context, prefix netip.Prefix, lease time.Dur
 
 // startKea starts Kea's server for IP version 4 or 6. config is its part of the configuration.
 func (l *Lab) startKea(ctx context.Context, version int, config map[string]any) (*Kea, error) {
-	k := &Kea{lab: l, program: fmt.Sprintf("kea-dhcp%d", version)}
-	k.dir = filepath.Join(l.physDir(), k.program)
+	k := &Kea{lab: l, machine: l.InPhys, device: l.Phys.Bridge}
+	return k, k.configure(ctx, version, config)
+}
+
+// configure writes the server's configuration, and starts it for the first time.
+func (k *Kea) configure(ctx context.Context, version int, config map[string]any) error {
+	k.program = fmt.Sprintf("kea-dhcp%d", version)
+	k.dir = filepath.Join(k.lab.physDir(), k.program)
 	if err := os.Mkdir(k.dir, 0o755); err != nil {
-		return nil, err
+		return err
 	}
 	interfaces := map[string]any{
-		"interfaces": []string{l.Phys.Bridge},
+		"interfaces": []string{k.device},
 		// In a lab that has just started the bridge may not have a carrier yet.
 		"service-sockets-max-retries": 200, "service-sockets-retry-wait-time": 20,
 	}
@@ -76,21 +85,31 @@ func (l *Lab) startKea(ctx context.Context, version int, config map[string]any) 
 	config["loggers"] = []any{map[string]any{"name": k.program, "severity": "INFO", "output_options": []any{map[string]any{"output": k.logFile()}}}}
 	data, err := json.Marshal(map[string]any{fmt.Sprintf("Dhcp%d", version): config})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := os.WriteFile(k.configFile(), data, 0o644); err != nil {
-		return nil, err
+		return err
 	}
-	return k, k.Start(ctx)
+	return k.Start(ctx)
 }
 
 // SetLeaseTime restarts the DHCPv4 server with another duration of leases.
 func (k *Kea) SetLeaseTime(ctx context.Context, lease time.Duration) error {
+	return k.restartWith(ctx, `"valid-lifetime":\d+`, fmt.Sprintf(`"valid-lifetime":%.0f`, lease.Seconds()))
+}
+
+// Reserve restarts the server of an Overlay with an address for a MAC address, in place of an earlier reservation.
+func (k *Kea) Reserve(ctx context.Context, mac net.HardwareAddr, addr netip.Addr) error {
+	return k.restartWith(ctx, `"reservations":\[.*?\]`, fmt.Sprintf(`"reservations":[{"hw-address":"%s","ip-address":"%s"}]`, mac, addr))
+}
+
+// restartWith replaces what matches a regular expression in the configuration, and restarts the server.
+func (k *Kea) restartWith(ctx context.Context, pattern, replacement string) error {
 	data, err := os.ReadFile(k.configFile())
 	if err != nil {
 		return err
 	}
-	data = regexp.MustCompile(`"valid-lifetime":\d+`).ReplaceAll(data, fmt.Appendf(nil, `"valid-lifetime":%.0f`, lease.Seconds()))
+	data = regexp.MustCompile(pattern).ReplaceAllLiteral(data, []byte(replacement))
 	if err := os.WriteFile(k.configFile(), data, 0o644); err != nil {
 		return err
 	}
@@ -104,7 +123,7 @@ func (k *Kea) SetLeaseTime(ctx context.Context, lease time.Duration) error {
 func (k *Kea) Start(ctx context.Context) (err error) {
 	started := strings.ToUpper(strings.TrimPrefix(k.program, "kea-")) + "_STARTED"
 	before := strings.Count(k.Log(), started)
-	cmd := k.lab.phys.command(context.WithoutCancel(ctx), k.program, "-c", k.configFile())
+	cmd := k.machine(context.WithoutCancel(ctx), k.program, "-c", k.configFile())
 	cmd.Env = append(os.Environ(), "KEA_PIDFILE_DIR="+k.dir, "KEA_LOCKFILE_DIR=none", "KEA_DHCP_DATA_DIR="+k.dir)
 	if k.daemon, err = k.lab.spawn(k.dir, "console", cmd); err != nil {
 		return err

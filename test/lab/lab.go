@@ -50,6 +50,9 @@ type Options struct {
 	// VLAN is the tag, 1 to 4094, with which alone nodes reach the physical network's gateway
 	// and DHCP server. 0 means untagged frames.
 	VLAN int
+	// OverlayGateways gives the lab an Overlay, of which that many nodes, the first ones, are the gateway nodes.
+	// 0 means no overlay. OVN relays DHCP from 24.09 on.
+	OverlayGateways int
 	// Dir has databases, sockets and logs, and nothing else. Stop removes it. If a lab was
 	// killed, the next Start empties it. Sockets in Dir can be used from outside the
 	// namespaces, unless it is below /run. "" means a private directory.
@@ -96,6 +99,10 @@ func (o Options) withDefaults(p Phys) (Options, error) {
 		return o, fmt.Errorf("southbound servers: %d is not between 1 and 9", o.SBServers)
 	case o.NodeNetns != "" && o.Nodes != 1:
 		return o, fmt.Errorf("nodes: %d can't have one network namespace", o.Nodes)
+	case o.OverlayGateways < 0 || o.OverlayGateways > o.Nodes:
+		return o, fmt.Errorf("overlay gateways: %d is not between 0 and %d, the number of nodes", o.OverlayGateways, o.Nodes)
+	case o.OverlayGateways > 0 && o.Beside != nil:
+		return o, errors.New("beside another lab: there is no overlay")
 	case o.VLAN < 0 || o.VLAN > 4094:
 		return o, fmt.Errorf("vlan: %d is not between 1 and 4094", o.VLAN)
 	case !p.Subnet.Contains(o.RangeFirst) || !p.Subnet.Contains(o.RangeLast) || o.RangeLast.Less(o.RangeFirst):
@@ -116,7 +123,10 @@ type Lab struct {
 	// Nodes are named "node1", "node2", and so on.
 	Nodes []*Node
 	Phys  Phys
-	DHCP  *DHCPServer
+	// DHCP serves the physical network, or the overlay if there is one.
+	DHCP *DHCPServer
+	// Overlay is nil without Options.OverlayGateways.
+	Overlay *Overlay
 
 	log        *slog.Logger
 	release    release
@@ -264,12 +274,20 @@ func (l *Lab) upSite(ctx context.Context, o Options) error {
 	} else if err := l.newDHCPServer(o); err != nil {
 		return fmt.Errorf("dhcp server: %w", err)
 	}
+	if o.OverlayGateways > 0 {
+		if err := l.newOverlay(ctx, o); err != nil {
+			return fmt.Errorf("overlay: %w", err)
+		}
+	}
 	for i := range o.Nodes {
-		n, err := l.newNode(first+i, o.NodeNetns)
+		n, err := l.newNode(first+i, o.NodeNetns, i < o.OverlayGateways)
 		if err != nil {
 			return fmt.Errorf("node%d: %w", first+i, err)
 		}
 		l.Nodes = append(l.Nodes, n)
+	}
+	if l.Overlay != nil {
+		l.Overlay.Gateways = l.Nodes[:o.OverlayGateways]
 	}
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return l.startCentral(gctx) })

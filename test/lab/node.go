@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -33,7 +32,8 @@ var nodeRunDirs = []string{cniServerDir, besideDir, cniDir, ovsRunDir}
 const uplink = "phys0"
 
 // A Node is a machine of the cluster, in its own network and mount namespace. It has Open
-// vSwitch with the bridges br-int and br-ex, and ovn-controller.
+// vSwitch with the bridges br-int and br-ex, and ovn-controller. In a lab with an Overlay it has br-underlay too,
+// and only a gateway node has br-ex.
 type Node struct {
 	// Name is also the node's host name in OVS.
 	Name string
@@ -45,17 +45,18 @@ type Node struct {
 	// Chassis is the name of the node's row in the southbound database.
 	Chassis string
 
-	lab   *Lab
-	ns    *namespace
-	ovs   *vswitch
-	encap netip.Prefix
+	lab    *Lab
+	ns     *namespace
+	ovs    *vswitch
+	encap  netip.Prefix
+	wiring wiring
 
 	controller *daemon
 }
 
 // newNode makes the i-th node's namespaces and attaches it to the physical network. netns is
-// the path of an existing network namespace to use; "" means a new one.
-func (l *Lab) newNode(i int, netns string) (_ *Node, err error) {
+// the path of an existing network namespace to use; "" means a new one. gateway matters only with an Overlay.
+func (l *Lab) newNode(i int, netns string, gateway bool) (_ *Node, err error) {
 	name := fmt.Sprintf("node%d", i)
 	dir := filepath.Join(l.Dir, name)
 	n := &Node{
@@ -64,6 +65,7 @@ func (l *Lab) newNode(i int, netns string) (_ *Node, err error) {
 		Chassis: name,
 		lab:     l,
 		encap:   netip.PrefixFrom(netip.AddrFrom4([4]byte{172, 31, 0, byte(i)}), 24),
+		wiring:  l.wiringOf(name, gateway),
 	}
 	binds := [][2]string{{dir, ovsRunDir}}
 	for _, target := range []string{cniServerDir, besideDir, cniDir} {
@@ -78,78 +80,53 @@ func (l *Lab) newNode(i int, netns string) (_ *Node, err error) {
 	}
 	n.ovs = l.newVswitch(n.ns, dir)
 	n.OVSDB = n.ovs.db.endpoint()
-	if err := n.plug(); err != nil {
-		n.ns.close()
-		return nil, err
+	for _, c := range n.wiring.cables {
+		if err := n.plug(c); err != nil {
+			n.ns.close()
+			return nil, err
+		}
 	}
 	return n, nil
 }
 
-// plug connects the node to the physical network.
-func (n *Node) plug() error {
-	phys, err := n.lab.phys.links()
-	if err != nil {
-		return err
-	}
-	defer phys.Close()
-	attrs := netlink.LinkAttrs{Name: n.Name, Flags: net.FlagUp}
-	if n.lab.Phys.VLAN == 0 {
-		bridge, err := phys.LinkByName(n.lab.Phys.Bridge)
-		if err != nil {
-			return fmt.Errorf("find %s: %w", n.lab.Phys.Bridge, err)
-		}
-		attrs.MasterIndex = bridge.Attrs().Index
-	}
-	veth := &netlink.Veth{
-		LinkAttrs:     attrs,
-		PeerName:      uplink,
-		PeerNamespace: netlink.NsFd(n.ns.net.Fd()),
-	}
-	if err := phys.LinkAdd(veth); err != nil {
-		return fmt.Errorf("add a veth to the physical network: %w", err)
-	}
-	inside, err := n.ns.links()
-	if err != nil {
-		return err
-	}
-	defer inside.Close()
-	peer, err := inside.LinkByName(uplink)
-	if err == nil {
-		err = inside.LinkSetUp(peer)
-	}
-	if err != nil {
-		return fmt.Errorf("set %s up: %w", uplink, err)
-	}
-	return nil
-}
-
 // startOVS starts Open vSwitch and configures it for OVN.
 func (n *Node) startOVS(ctx context.Context) error {
-	if err := n.lab.phys.checksumInSoftware(ctx, n.Name); err != nil {
-		return err
-	}
-	if err := n.ns.checksumInSoftware(ctx, uplink); err != nil {
-		return err
-	}
-	if err := n.ovs.start(ctx, []string{"br-ex", "br-int"},
+	bridges := []string{"br-int"}
+	config := []string{
 		"set", "Open_vSwitch", ".",
-		"external_ids:system-id="+n.Chassis,
-		"external_ids:hostname="+n.Name,
-		"external_ids:ovn-remote="+n.lab.SB,
+		"external_ids:system-id=" + n.Chassis,
+		"external_ids:hostname=" + n.Name,
+		"external_ids:ovn-remote=" + n.lab.SB,
 		"external_ids:ovn-encap-type=geneve",
-		"external_ids:ovn-encap-ip="+n.encap.Addr().String(),
+		"external_ids:ovn-encap-ip=" + n.encap.Addr().String(),
 		"external_ids:ovn-bridge-datapath-type=netdev",
-		"external_ids:ovn-bridge-mappings="+n.lab.Phys.Network+":br-ex",
 		"external_ids:ovn-monitor-all=true",
-		"--", "add-br", "br-ex",
-		"--", "set", "Bridge", "br-ex", "datapath_type=netdev",
-		"--", "add-port", "br-ex", uplink,
+	}
+	if n.wiring.mapped {
+		config = append(config, "external_ids:ovn-bridge-mappings="+n.lab.Phys.Network+":br-ex")
+	}
+	for _, c := range n.wiring.cables {
+		if err := n.lab.phys.checksumInSoftware(ctx, c.port); err != nil {
+			return err
+		}
+		if err := n.ns.checksumInSoftware(ctx, c.device); err != nil {
+			return err
+		}
+		bridges = append(bridges, c.bridge)
+		config = append(config,
+			"--", "add-br", c.bridge,
+			"--", "set", "Bridge", c.bridge, "datapath_type=netdev",
+			"--", "add-port", c.bridge, c.device,
+		)
+	}
+	config = append(config,
 		"--", "add-br", "br-int",
 		"--", "set", "Bridge", "br-int", "datapath_type=netdev", "fail_mode=secure", "other_config:disable-in-band=true",
-	); err != nil {
+	)
+	if err := n.ovs.start(ctx, bridges, config...); err != nil {
 		return err
 	}
-	return n.ns.addAddr("br-ex", n.encap)
+	return n.ns.addAddr(n.wiring.cables[0].bridge, n.encap)
 }
 
 // StartController starts ovn-controller. The southbound database and both bridges must be listening,

@@ -76,6 +76,11 @@ func (l *Lab) startPhys(ctx context.Context) error {
 	if err := l.phys.checksumInSoftware(ctx, l.Phys.Bridge); err != nil {
 		return err
 	}
+	if l.Overlay != nil {
+		if err := l.Overlay.route(ctx); err != nil {
+			return err
+		}
+	}
 	return l.DHCP.Start(ctx)
 }
 
@@ -90,7 +95,9 @@ func (l *Lab) startPhysSwitch(ctx context.Context) error {
 		"--", "set", "Interface", l.Phys.Bridge, "type=internal",
 	}
 	for _, n := range l.Nodes {
-		config = append(config, "--", "add-port", bridge, n.Name, "vlan_mode=trunk")
+		if n.wiring.mapped {
+			config = append(config, "--", "add-port", bridge, n.Name, "vlan_mode=trunk")
+		}
 	}
 	return l.newVswitch(l.phys, l.physDir()).start(ctx, []string{bridge}, config...)
 }

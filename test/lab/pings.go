@@ -16,6 +16,9 @@ import (
 	"time"
 )
 
+// echoHeaders is the length of the IPv4 and ICMP headers of a ping.
+const echoHeaders = 28
+
 // Pings is a ping(8) that runs until Stop. It sends 100 packets of full size a second, which must not be fragmented.
 type Pings struct {
 	cmd   *exec.Cmd
@@ -45,7 +48,7 @@ func (r PingResult) String() string {
 
 // StartPings pings an address from a network namespace of AddNetns, or from the physical network if netns is empty.
 func (l *Lab) StartPings(ctx context.Context, netns string, to netip.Addr) (*Pings, error) {
-	args := []string{"-i0.01", "-s1472", "-Mdo", to.String()}
+	args := []string{"-i0.01", fmt.Sprint("-s", l.mtu()-echoHeaders), "-Mdo", to.String()}
 	p := &Pings{cmd: l.InPhys(ctx, "ping", args...), ended: make(chan struct{})}
 	if netns != "" {
 		p.cmd = l.InNetns(ctx, netns, "ping", args...)

@@ -75,7 +75,7 @@ func (l *Lab) startSingleServer(ctx context.Context, program siteProgram) (*Site
 	}
 	ctx, cancel := l.bounded(ctx)
 	defer cancel()
-	s := &SiteServer{lab: l, config: SiteConfig{Kind: program.name}, dir: dir}
+	s := &SiteServer{lab: l, machine: l.InPhys, config: SiteConfig{Kind: program.name}, dir: dir}
 	if err := s.start(ctx, program); err != nil {
 		return nil, fmt.Errorf("start %s: %w\n%s", program.name, err, s.Log())
 	}

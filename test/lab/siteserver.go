@@ -43,9 +43,10 @@ type Reservation struct {
 	ByClientID bool
 }
 
-// A SiteServer is a DHCP server with dynamic DNS on the physical network.
+// A SiteServer is a DHCP server with dynamic DNS on the physical network, or one of Overlay.StartConfigured.
 type SiteServer struct {
 	lab     *Lab
+	machine commander
 	config  SiteConfig
 	dir     string
 	daemons []*daemon
@@ -66,7 +67,7 @@ func (l *Lab) StartSiteServer(ctx context.Context, config SiteConfig) (*SiteServ
 	}
 	ctx, cancel := l.bounded(ctx)
 	defer cancel()
-	s := &SiteServer{lab: l, config: config, dir: dir}
+	s := &SiteServer{lab: l, machine: l.InPhys, config: config, dir: dir}
 	for _, p := range programs {
 		if err := s.start(ctx, p); err != nil {
 			return nil, fmt.Errorf("start %s: %w\n%s", p.name, err, s.Log())
@@ -85,10 +86,15 @@ func (s *SiteServer) start(ctx context.Context, p siteProgram) error {
 	if err := template.Must(template.New(p.name).Parse(p.config)).Execute(&config, values); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(s.dir, p.name+".conf"), config.Bytes(), 0o644); err != nil {
+	return s.run(ctx, p, config.Bytes())
+}
+
+// run starts a daemon with the text of its configuration, and waits until it serves.
+func (s *SiteServer) run(ctx context.Context, p siteProgram, config []byte) error {
+	if err := os.WriteFile(filepath.Join(s.dir, p.name+".conf"), config, 0o644); err != nil {
 		return err
 	}
-	d, err := s.lab.spawn(s.dir, p.name, s.lab.InPhys(context.Background(), "unshare", confined(s.dir, "server", p.command)...))
+	d, err := s.lab.spawn(s.dir, p.name, s.machine(context.Background(), "unshare", confined(s.dir, "server", p.command)...))
 	if err != nil {
 		return err
 	}
@@ -109,7 +115,7 @@ func (s *SiteServer) Stop(ctx context.Context) error {
 	ctx, cancel := s.lab.bounded(ctx)
 	defer cancel()
 	errs = append(errs, await(ctx, "the server's sockets to close", func() bool {
-		sockets, err := output(s.lab.InPhys(ctx, "ss", "-Hlntu"))
+		sockets, err := output(s.machine(ctx, "ss", "-Hlntu"))
 		return err == nil && sockets == ""
 	}))
 	return errors.Join(errs...)

@@ -61,6 +61,20 @@ func (s *Site) LAN() Network {
 	return Network{Namespace: "default", Name: "lan", Config: config}
 }
 
+// Overlay returns a layer2 network in the namespace default, on the lab's overlay. name is that of the NAD too.
+func (s *Site) Overlay(name string) Network {
+	o := s.Lab.Overlay
+	n := s.LAN()
+	n.Name = name
+	n.Config["name"] = name
+	n.Config["topology"] = "layer2"
+	n.Config["subnets"] = o.Subnet.String()
+	n.Config["ipam"] = map[string]any{"type": "dhcp", "relay": map[string]any{
+		"server": o.Server.String(), "address": o.Uplink.String(), "nextHop": s.Lab.Phys.Gateway.String(), "nodes": o.GatewayNames(),
+	}}
+	return n
+}
+
 // PutNetwork creates or replaces a NAD.
 func (s *Site) PutNetwork(n Network) error {
 	return s.objects.putNetwork(n.Namespace, n.Name, string(n.Conf()))
