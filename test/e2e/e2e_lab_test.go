@@ -64,7 +64,23 @@ type world struct {
 	probed, marks uint16
 }
 
+// newWorld starts a site whose network is the lab's physical network.
 func newWorld(t *testing.T, o site.Options) *world {
+	t.Helper()
+	w := startWorld(t, o)
+	w.lan = w.LAN()
+	w.must(w.PutNetwork(w.lan))
+	w.eventually(func() string {
+		if w.nbctl("--bare", "--columns=name", "find", "Logical_Switch", "name=lan_ovn_localnet_switch") == "" {
+			return "the controller has not made the network's switch"
+		}
+		return ""
+	})
+	return w
+}
+
+// startWorld starts a site without a network.
+func startWorld(t *testing.T, o site.Options) *world {
 	t.Helper()
 	bin, err := binaries()
 	if err != nil {
@@ -75,7 +91,6 @@ func newWorld(t *testing.T, o site.Options) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{Site: s, t: t, lan: s.LAN()}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(s.Logs())
@@ -84,14 +99,7 @@ func newWorld(t *testing.T, o site.Options) *world {
 			t.Error(err)
 		}
 	})
-	w.must(s.PutNetwork(w.lan))
-	w.eventually(func() string {
-		if w.nbctl("--bare", "--columns=name", "find", "Logical_Switch", "name=lan_ovn_localnet_switch") == "" {
-			return "the controller has not made the network's switch"
-		}
-		return ""
-	})
-	return w
+	return &world{Site: s, t: t}
 }
 
 func (w *world) must(err error) {
@@ -132,6 +140,11 @@ func (w *world) newPod(name string, node int) (*corev1.Pod, string) {
 	}
 	w.must(w.PutPod(pod))
 	return pod, w.netns("sandbox-" + name)
+}
+
+// nodeOf returns the number of a pod's node.
+func (w *world) nodeOf(pod *corev1.Pod) int {
+	return slices.IndexFunc(w.Lab.Nodes, func(n *lab.Node) bool { return n.Name == pod.Spec.NodeName })
 }
 
 // lanWith returns the network with some of its configuration changed.

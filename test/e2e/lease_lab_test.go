@@ -194,12 +194,13 @@ func (w *world) has(pod *corev1.Pod, netns string, addr netip.Prefix) {
 func (w *world) misses(pod *corev1.Pod, netns string, addr netip.Prefix) string {
 	w.t.Helper()
 	port := podnet.PortName("default/lan", pod.Namespace, pod.Name)
-	vif := w.vsctl(0, "--bare", "--columns=name", "find", "Interface", "external_ids:iface-id="+port)
+	node := w.nodeOf(pod)
+	vif := w.vsctl(node, "--bare", "--columns=name", "find", "Interface", "external_ids:iface-id="+port)
 	e, _ := w.entry(pod, "default/lan")
 	got := map[string]string{
 		"link":       strings.Fields(w.in(netns, "ip", "-br", "link", "show", "net1"))[1],
 		"interface":  fmt.Sprint(w.addrs(netns)),
-		"vSwitch":    w.vsctl(0, "--if-exists", "get", "Interface", vif, "external_ids:ip_addresses"),
+		"vSwitch":    w.vsctl(node, "--if-exists", "get", "Interface", vif, "external_ids:ip_addresses"),
 		"annotation": fmt.Sprint(e.Addrs),
 		"OVN":        w.nbctl("--bare", "--columns=addresses", "find", "Logical_Switch_Port", "name="+port),
 		"state":      e.DHCP.State,
