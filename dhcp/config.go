@@ -63,6 +63,10 @@ type Config struct {
 	// an old one. So later tries ask for a broadcast, as all tries do without Unicast.
 	Unicast bool
 
+	// OVNRelay says that an OVN router relays the client's broadcasts to the server (DHCP_Relay). That relays only
+	// what comes from 0.0.0.0, so a Keeper rebinds from there. It has no effect on DHCPv6.
+	OVNRelay bool
+
 	// Lenient makes the client accept what the CNI dhcp daemon accepts: any HostName of up to
 	// 255 bytes, and a lease without a lease time, which then lasts an hour.
 	Lenient bool

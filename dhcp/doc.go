@@ -21,6 +21,7 @@
 //     unicast OFFER of another one.
 //   - A RELEASE leaves from the leased address, to the MAC address of the next hop. A second ARP exchange after
 //     it shows that it has left before the interface goes.
+//   - Behind OVN's relay (Config.OVNRelay) all broadcasts are sent from 0.0.0.0, and ask for a broadcast reply.
 //   - The error of a failed exchange says what was sent and what was seen.
 //
 // # The Keeper

@@ -208,6 +208,8 @@ func (f timed) kind() string {
 		}
 	case dhcpv4.MessageTypeRequest:
 		switch {
+		case broadcast && !asked && !named && ciaddr && m.IsBroadcast() && bytes.Equal(f.frame[26:30], make([]byte, 4)):
+			return "rebind from nowhere"
 		case !fromOwn:
 		case broadcast && asked && named && !ciaddr && m.IsBroadcast():
 			return "select"

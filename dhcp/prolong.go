@@ -23,6 +23,9 @@ import (
 // The message is sent from the leased address. In RENEWING it goes to the lease's server, and only that
 // server's answer counts. In REBINDING it goes to all servers. Any of them may answer, and is the lease's
 // server from then on. Servers answer to the leased address, so the message needs no broadcast flag.
+//
+// OVN's relay ignores a broadcast from the leased address, so behind it a client rebinds from 0.0.0.0. The relay sends
+// the answer to yiaddr unless it has the broadcast flag, and port security would drop a NAK or another address.
 func prolong(ctx context.Context, c conn, cfg Config, lease Lease, rebinding bool, wait time.Duration) (Lease, error) {
 	if cfg.IPv6 {
 		return prolong6(ctx, c, cfg, lease, rebinding, wait)
@@ -35,6 +38,10 @@ func prolong(ctx context.Context, c conn, cfg Config, lease Lease, rebinding boo
 	from := netip.AddrPortFrom(lease.Addr.Addr(), dhcpv4.ClientPort)
 	to, hopHW := allServers(), ether.Broadcast()
 	q := question{client: x.cfg, xid: x.xid, requested: true, held: lease.Addr, moves: !cfg.Probe}
+	if rebinding && cfg.OVNRelay {
+		from = netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
+		m.SetBroadcast()
+	}
 	if !rebinding {
 		q.server, to = lease.Server, netip.AddrPortFrom(lease.Server, dhcpv4.ServerPort)
 		hop := inquiry{conn: c, asker: lease.HardwareAddr, own: lease.Addr.Addr(), target: nextHop(lease)}

@@ -124,6 +124,7 @@ type identity struct {
 	IPv6         bool               `json:"ipv6,omitempty"`
 	RequiredAddr netip.Addr         `json:"required_addr,omitzero"`
 	Lenient      bool               `json:"lenient,omitempty"`
+	OVNRelay     bool               `json:"ovn_relay,omitempty"`
 	LinkID       string             `json:"link_id,omitempty"`
 	// Data is Client.Data.
 	Data json.RawMessage `json:"data,omitempty"`
@@ -135,7 +136,7 @@ func newIdentity(c Client, netnsID string) identity {
 		Netns: c.Netns, NetnsID: netnsID, IfName: c.IfName,
 		HardwareAddr: hexBytes(cfg.HardwareAddr), ClientID: cfg.ClientID, HostName: cfg.HostName,
 		Options: map[uint8]hexBytes{}, Request: cfg.Request, Probe: cfg.Probe, Guest: c.Guest, IPv6: cfg.IPv6, Data: c.Data,
-		RequiredAddr: cfg.RequiredAddr, Lenient: cfg.Lenient, LinkID: c.LinkID,
+		RequiredAddr: cfg.RequiredAddr, Lenient: cfg.Lenient, OVNRelay: cfg.OVNRelay, LinkID: c.LinkID,
 	}
 	for code, value := range cfg.Options {
 		id.Options[code] = value
@@ -147,7 +148,7 @@ func (id identity) config() Config {
 	cfg := Config{
 		HardwareAddr: []byte(id.HardwareAddr), ClientID: id.ClientID, HostName: id.HostName,
 		Options: map[uint8][]byte{}, Request: id.Request, Probe: id.Probe, IPv6: id.IPv6,
-		RequiredAddr: id.RequiredAddr, Lenient: id.Lenient,
+		RequiredAddr: id.RequiredAddr, Lenient: id.Lenient, OVNRelay: id.OVNRelay,
 	}
 	for code, value := range id.Options {
 		cfg.Options[code] = value

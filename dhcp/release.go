@@ -55,6 +55,9 @@ type releaser struct {
 	asker      net.HardwareAddr
 	own        netip.Addr
 	successors func() (Successors, error) // nil for none
+	// ovnRouter says that the next hop is an OVN router. No egressWatch sees what it forwards, and a pinned port
+	// drops probes. So it is asked from own after the RELEASE too: OVN answers that on the node, and floods nothing.
+	ovnRouter bool
 }
 
 func (r releaser) releaseOn(ctx context.Context, link *Link, lease Lease) (err error) {
@@ -80,9 +83,9 @@ func AwaitHop(ctx context.Context, link *Link, lease Lease) error {
 	return nil
 }
 
-// release gives a lease back. It sends its ARP requests from the hardware address asker.
-func release(ctx context.Context, c conn, lease Lease, asker net.HardwareAddr) error {
-	return releaser{asker: asker, own: lease.Addr.Addr()}.release(ctx, c, lease)
+// release gives the lease of a client back, from the client's own interface.
+func (id identity) release(ctx context.Context, c conn, lease Lease) error {
+	return releaser{asker: lease.HardwareAddr, own: lease.Addr.Addr(), ovnRouter: id.OVNRelay}.release(ctx, c, lease)
 }
 
 func (r releaser) release(ctx context.Context, c conn, lease Lease) error {
@@ -108,7 +111,7 @@ func (r releaser) release(ctx context.Context, c conn, lease Lease) error {
 		return err
 	}
 	if !silent {
-		return sendRelease(ctx, &hop, releaseFrame(lease, hop.hw))
+		return r.send(ctx, &hop, releaseFrame(lease, hop.hw))
 	}
 	if err := sendAndLinger(ctx, c, releaseFrame(lease, lease.ServerHW)); err != nil {
 		return err
@@ -140,9 +143,9 @@ func isTaken(lease Lease, successors func() (Successors, error)) (bool, error) {
 	return !Releasable(lease.Acquired, lease, by), err
 }
 
-// sendRelease sends a RELEASE once, and waits for a sign that it has left. Either sign may be the only one:
+// send sends a RELEASE once, and waits for a sign that it has left. Either sign may be the only one:
 // port security and ARP inspection drop probes, and an egressWatch doesn't see every uplink.
-func sendRelease(ctx context.Context, hop *inquiry, frame []byte) error {
+func (r releaser) send(ctx context.Context, hop *inquiry, frame []byte) error {
 	if egress := watchEgress(ctx, hop.conn, frame); egress != nil {
 		defer egress.stop()
 		ctx = egress.ctx
@@ -150,16 +153,20 @@ func sendRelease(ctx context.Context, hop *inquiry, frame []byte) error {
 	if err := hop.conn.send(frame); err != nil {
 		return err
 	}
-	err := probeAfterRelease(ctx, hop)
+	from := netip.IPv4Unspecified()
+	if r.ovnRouter {
+		from = r.own
+	}
+	err := probeAfterRelease(ctx, hop, from)
 	if err == nil || errors.Is(context.Cause(ctx), errLeft) {
 		return nil
 	}
 	return fmt.Errorf("%w: next hop %s: %w", ErrUnconfirmed, hop.target, err)
 }
 
-// probeAfterRelease waits until the next hop answers a new ARP probe. Frames leave in order.
-func probeAfterRelease(ctx context.Context, hop *inquiry) error {
-	probe := inquiry{conn: hop.conn, asker: hop.asker, own: netip.IPv4Unspecified(), target: hop.target, hw: hop.hw}
+// probeAfterRelease waits until the next hop answers a new ARP request from an address. Frames leave in order.
+func probeAfterRelease(ctx context.Context, hop *inquiry, from netip.Addr) error {
+	probe := inquiry{conn: hop.conn, asker: hop.asker, own: from, target: hop.target, hw: hop.hw}
 	late := 0 // answers to earlier probes that may still come
 	if hop.own == probe.own {
 		late = hop.requests.sent - hop.answered

@@ -24,6 +24,11 @@ import (
 
 var hopHW = net.HardwareAddr{0x02, 0, 0, 0, 0, 0x09}
 
+// release gives a lease back. It sends its ARP requests from the hardware address asker.
+func release(ctx context.Context, c conn, lease Lease, asker net.HardwareAddr) error {
+	return releaser{asker: asker, own: lease.Addr.Addr()}.release(ctx, c, lease)
+}
+
 // arp answers an ARP request for any of the given addresses.
 func arp(s sent, owned ...netip.Addr) [][]byte {
 	if s.dhcp != nil {

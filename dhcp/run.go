@@ -380,7 +380,7 @@ func (k *Keeper) releasable(ctx context.Context, key string, lease *Lease, now t
 // if there is no other way does it accept a RELEASE that nothing shows to have left.
 func (k *Keeper) sendRelease(ctx context.Context, c *claim, r record) error {
 	send := func(lease Lease) error {
-		_, err := k.speak(c, r, netip.Addr{}, func(p conn) (Lease, error) { return Lease{}, release(ctx, p, lease, lease.HardwareAddr) })
+		_, err := k.speak(c, r, netip.Addr{}, func(p conn) (Lease, error) { return Lease{}, r.Client.release(ctx, p, lease) })
 		return err
 	}
 	if k.cfg.SendRelease != nil {
