@@ -21,6 +21,7 @@ import (
 type containers struct {
 	*installation
 	network site.Network
+	node    int
 	// samples is the number of pods in each series of calls, and toolSamples that of the attachments by other tools.
 	samples, toolSamples int
 }
@@ -65,7 +66,7 @@ func (c *containers) come(prefix string, n int) ([]pod, error) {
 	pods := make([]pod, n)
 	for i := range pods {
 		name := fmt.Sprintf("%s-%d", prefix, i)
-		pods[i] = c.Pod("default", name, 0, name) // the Kubernetes API gives it another UID
+		pods[i] = c.Pod("default", name, c.node, name) // the Kubernetes API gives it another UID
 		if err := c.PutPod(pods[i]); err != nil {
 			return nil, err
 		}
@@ -96,7 +97,7 @@ func (c *containers) call(ctx context.Context, command string, pods []pod, paral
 	for i, p := range pods {
 		g.Go(func() error {
 			began := time.Now()
-			_, err := c.CNI(ctx, 0, c.Attach(command, p, c.network, p.Name))
+			_, err := c.CNI(ctx, c.node, c.Attach(command, p, c.network, p.Name))
 			took[i] = time.Since(began)
 			if err != nil {
 				return fmt.Errorf("%s of pod %s: %w", command, p.Name, err)
@@ -133,7 +134,7 @@ func (c *containers) patch(ctx context.Context, pods []pod) (times.Times, error)
 func (c *containers) version(ctx context.Context, plugin string) (times.Times, error) {
 	var t times.Times
 	for range c.samples {
-		took, err := versionOf(c.Lab.Nodes[0].Command(ctx, plugin))
+		took, err := versionOf(c.Lab.Nodes[c.node].Command(ctx, plugin))
 		if err != nil {
 			return nil, err
 		}

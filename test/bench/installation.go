@@ -21,11 +21,16 @@ type installation struct {
 
 // install starts an installation with that many nodes. The caller has to stop it.
 func (b *bench) install(ctx context.Context, nodes int, controllerArgs ...string) (*installation, error) {
+	return b.installIn(ctx, lab.Options{Nodes: nodes}, controllerArgs...)
+}
+
+// installIn is install for any lab.
+func (b *bench) installIn(ctx context.Context, o lab.Options, controllerArgs ...string) (*installation, error) {
 	plane, err := kube.Start(ctx, kube.Options{})
 	if err != nil {
 		return nil, err
 	}
-	s, err := site.Start(ctx, site.Options{Bin: b.bin, AnyVersion: true, Kube: plane, RBAC: "deploy/base/rbac.yaml", ControllerArgs: controllerArgs, Lab: lab.Options{Nodes: nodes}})
+	s, err := site.Start(ctx, site.Options{Bin: b.bin, AnyVersion: true, Kube: plane, RBAC: "deploy/base/rbac.yaml", ControllerArgs: controllerArgs, Lab: o})
 	if err != nil {
 		return nil, errors.Join(err, plane.Stop())
 	}

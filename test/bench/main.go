@@ -53,6 +53,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "leases", Measure: b.leases},
 		{Name: "shim", Measure: b.shim},
 		{Name: "add", Measure: b.add},
+		{Name: "overlay", Measure: b.overlay},
 		{Name: "learn", Measure: b.learn},
 		{Name: "boot", Measure: b.boot},
 		{Name: "migration", Measure: b.migration},

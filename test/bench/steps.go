@@ -23,7 +23,7 @@ type step struct {
 
 // steps returns the steps of some ADDs, from the node daemon's log.
 func (c *containers) steps(adds calls) (steps []step, rest times.Times, err error) {
-	log, err := os.ReadFile(filepath.Join(c.Lab.Nodes[0].Dir, "node.log"))
+	log, err := os.ReadFile(filepath.Join(c.Lab.Nodes[c.node].Dir, "node.log"))
 	if err != nil {
 		return nil, nil, err
 	}
