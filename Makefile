@@ -175,8 +175,8 @@ cycles: root packages tools ## attach and detach pods a thousand times (CYCLES),
 	CYCLES=$(or $(CYCLES),1000) go test -tags lab -timeout 60m -count 1 -v -run 'TestCycles$$' ./test/e2e
 
 .PHONY: chaos
-chaos: root packages $(if $(KUBE),tools) ## have pods come and go while daemons, servers and networks fail (SEED, N operations, SITES side by side, KUBE=1 with the Kubernetes API, RELAY=1 behind a DHCP relay, SB southbound servers)
-	SEED=$(SEED) N=$(or $(N),1000) SITES=$(SITES) KUBE=$(KUBE) RELAY=$(RELAY) SB=$(SB) go test -tags lab -timeout 0 -parallel $(or $(SITES),1) -count 1 -v -run 'TestChaos$$' ./test/e2e
+chaos: root packages $(if $(KUBE),tools) $(if $(TOPOLOGY),ovn25) ## have pods come and go while daemons, servers and networks fail (SEED, N operations, SITES side by side, KUBE=1 with the Kubernetes API, RELAY=1 behind a DHCP relay, SB southbound servers, TOPOLOGY=layer2)
+	SEED=$(SEED) N=$(or $(N),1000) SITES=$(SITES) KUBE=$(KUBE) RELAY=$(RELAY) SB=$(SB) TOPOLOGY=$(TOPOLOGY) go test -tags lab -timeout 0 -parallel $(or $(SITES),1) -count 1 -v -run 'TestChaos$$' ./test/e2e
 
 # Coverage guides the fuzz targets if go test compiles them for that, which takes minutes the first time. A
 # target also fails if the time ends at the wrong moment. It then says "context deadline exceeded" and nothing else,

@@ -24,6 +24,7 @@ type Interface struct {
 	// no Addr6.
 	MAC, Addr, Addr6 string
 	// Own is the address that follows from MAC and the network's IPv6 prefix, and LinkLocal the link-local one.
+	// Both are empty on a network without IPv6.
 	Own, LinkLocal string
 	// Static means that Addr is a static address instead. Virtual are the virtual IPs, separated by spaces.
 	Static  bool
@@ -44,6 +45,7 @@ const (
 	LeaseKept6 = ": record of a DHCPv6 lease: "
 	Vswitch    = ": Open vSwitch interface of "
 	Device     = ": device "
+	Rows       = "rows of table "
 	Netns      = "addresses of "
 )
 
@@ -70,12 +72,19 @@ func Expected(interfaces []Interface) Facts {
 			f[i.Node+LeaseKept+key] = ""
 		}
 		if !i.Guest {
+			f[Netns+key] = addrs
+		}
+		if !i.Guest && i.Own != "" {
 			f[Lease+i.Addr6] = i.MAC
 			f[i.Node+LeaseKept6+key] = ""
-			f[Netns+key] = addrs
 		}
 	}
 	return f
+}
+
+// AddPort adds a northbound port with its addresses and its port security.
+func (f Facts) AddPort(name, addresses, security string) {
+	f[Northbound+name], f[Security+name] = Set(addresses), Set(security)
 }
 
 // Set returns the words of some texts, sorted.

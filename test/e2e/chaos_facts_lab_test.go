@@ -37,7 +37,8 @@ func (c *chaosRun) facts(ctx context.Context) (want, got chaos.Facts, err error)
 			return nil, nil, err
 		}
 	}
-	return chaos.Expected(interfaces), got, nil
+	want = chaos.Expected(interfaces)
+	return want, got, c.topology.ownFacts(c, ctx, want, got)
 }
 
 // interfaces returns the interfaces that must exist, with the addresses that the DHCP server has leased to them
@@ -87,7 +88,9 @@ func (c *chaosRun) interfaces(got chaos.Facts) (all []chaos.Interface, err error
 			if err != nil {
 				return nil, err
 			}
-			i.Own, i.LinkLocal = podnet.FromMAC(chaosRouter, mac).String(), podnet.LinkLocal(mac).String()
+			if router := c.topology.router6; router.IsValid() {
+				i.Own, i.LinkLocal = podnet.FromMAC(router, mac).String(), podnet.LinkLocal(mac).String()
+			}
 			if ifname == p.firstInterface() {
 				i.Addr, i.Static, i.Virtual = cmp.Or(p.static, i.Addr), p.static != "", strings.Join(p.virtual, " ")
 			}
@@ -151,9 +154,7 @@ func addrsOf(prefixes []netip.Prefix) string {
 func (c *chaosRun) northbound(ctx context.Context, got chaos.Facts) error {
 	rows, err := list(ctx, c.Lab.Nbctl, "name,addresses,port_security", "Logical_Switch_Port")
 	for _, row := range rows {
-		if !strings.HasSuffix(row[0], "_localnet_port") {
-			got[chaos.Northbound+row[0]], got[chaos.Security+row[0]] = chaos.Set(row[1]), chaos.Set(row[2])
-		}
+		got.AddPort(row[0], row[1], row[2])
 	}
 	return err
 }
@@ -253,7 +254,9 @@ func (c *chaosRun) reach(ctx context.Context) error {
 		default:
 			for ifname := range p.now.results {
 				ping(p.now.netns, ifname, c.Lab.Phys.Gateway)
-				ping(p.now.netns, ifname, chaosRouter.Addr())
+				if router := c.topology.router6; router.IsValid() {
+					ping(p.now.netns, ifname, router.Addr())
+				}
 			}
 		}
 	}

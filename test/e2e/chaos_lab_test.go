@@ -6,14 +6,15 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/netip"
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -46,6 +47,22 @@ type chaosSetup struct {
 	api       bool // the objects are in the Kubernetes API, not in a directory
 	relay     bool // the DHCPv4 server is behind a relay
 	sbServers int
+	topology  string // of the network; "" means localnet
+}
+
+func (s chaosSetup) chosen() chaosTopology {
+	return chaosTopologies[cmp.Or(s.topology, podnet.TopologyLocalnet)]
+}
+
+// check returns an error for a setup that can't be made.
+func (s chaosSetup) check() error {
+	if s.chosen().prepare == nil {
+		return fmt.Errorf("TOPOLOGY=%s is neither localnet nor layer2", s.topology)
+	}
+	if s.relay && s.topology == podnet.TopologyLayer2 {
+		return errors.New("RELAY=1 is for localnet: on layer2 OVN is the relay")
+	}
+	return nil
 }
 
 // String returns the variables of "make chaos" that choose the setup.
@@ -57,6 +74,9 @@ func (s chaosSetup) String() string {
 	if s.relay {
 		text += " RELAY=1"
 	}
+	if s.topology != "" {
+		text += " TOPOLOGY=" + s.topology
+	}
 	return text
 }
 
@@ -67,18 +87,19 @@ func chaosFaults(setup chaosSetup) chaos.Faults {
 	if setup.sbServers > 1 {
 		southbound = southboundLeader
 	}
+	server, links := setup.chosen().server, setup.chosen().links
 	f := chaos.Faults{
 		chaos.Kill: {
 			"node1", "node2", "controller", northboundLeader, southbound, "central/ovn-northd",
-			"node1/db", "node2/ovn-controller", "node1/ovs-vswitchd", chaos.DHCPServer,
+			"node1/db", "node2/ovn-controller", "node1/ovs-vswitchd", server,
 		},
 		chaos.Restart: {"node1", "node2", "controller"},
 		chaos.Suspend: {"node1", "node2"}, chaos.Ahead: {"node1", "node2"}, chaos.Back: {"node1", "node2"},
 		chaos.Freeze: {
 			"node1", "node2", "controller", northboundLeader, southbound, "central/ovn-northd",
-			"node2/db", "node1/ovn-controller", "node2/ovs-vswitchd", chaos.DHCPServer,
+			"node2/db", "node1/ovn-controller", "node2/ovs-vswitchd", server,
 		},
-		chaos.Loss: {"node1", "node2"}, chaos.Slow: {"node1", "node2"}, chaos.Unplugs: {"node1", "node2"},
+		chaos.Loss: links, chaos.Slow: links, chaos.Unplugs: links,
 	}
 	if setup.relay {
 		for _, kind := range []chaos.Kind{chaos.Kill, chaos.Freeze} {
@@ -97,10 +118,11 @@ func chaosFaults(setup chaosSetup) chaos.Faults {
 // must agree on which pods and leases there are. The environment variables SEED, N and SITES set the seed, the
 // number of operations, and the number of sites that run side by side, each with the next seed. With KUBE set,
 // the pods are in the Kubernetes API. RELAY=1 puts the DHCPv4 server behind a relay, and SB is the number of
-// southbound servers. Without any of these but KUBE, there is one site with a directory and one with the API.
+// southbound servers. TOPOLOGY=layer2 makes the network an overlay. Without any of these but KUBE, there is one
+// site with a directory and one with the API.
 func TestChaos(t *testing.T) {
 	t.Parallel()
-	if os.Getenv("SEED")+os.Getenv("N")+os.Getenv("SITES")+os.Getenv("RELAY")+os.Getenv("SB") == "" {
+	if os.Getenv("SEED")+os.Getenv("N")+os.Getenv("SITES")+os.Getenv("RELAY")+os.Getenv("SB")+os.Getenv("TOPOLOGY") == "" {
 		t.Run("directory", func(t *testing.T) {
 			t.Parallel()
 			newChaos(t, chaosSetup{}).run(1, 150)
@@ -112,7 +134,10 @@ func TestChaos(t *testing.T) {
 		return
 	}
 	seed, n, sites := rand.Uint64N(1e9), 1000, 1
-	setup := chaosSetup{api: os.Getenv("KUBE") != "", relay: os.Getenv("RELAY") != ""}
+	setup := chaosSetup{api: os.Getenv("KUBE") != "", relay: os.Getenv("RELAY") != "", topology: os.Getenv("TOPOLOGY")}
+	if err := setup.check(); err != nil {
+		t.Fatal(err)
+	}
 	for name, value := range map[string]any{"SEED": &seed, "N": &n, "SITES": &sites, "SB": &setup.sbServers} {
 		if text := os.Getenv(name); text != "" {
 			if _, err := fmt.Sscan(text, value); err != nil {
@@ -128,14 +153,13 @@ func TestChaos(t *testing.T) {
 	}
 }
 
-// chaosRouter is the address of the site's router. Pods and guests have addresses of its prefix.
-var chaosRouter = netip.MustParsePrefix("2001:db8:1::1/64")
-
 // chaosRun carries out what the package chaos chooses.
 type chaosRun struct {
 	kubeWorld // api is nil if the objects are in a directory
 	setup     chaosSetup
-	server4   *lab.DHCPServer // Lab.DHCP, or the one behind the relay
+	topology  chaosTopology
+	used      [chaosNodes]atomic.Bool // whether a node has had a pod
+	server4   *lab.DHCPServer         // Lab.DHCP, or the one behind the relay
 	faults    chaos.Faults
 	pods      []*workload
 	outages   outages
@@ -145,14 +169,12 @@ type chaosRun struct {
 	story     *story
 }
 
-// dualStack has the site's router announce its prefix, and lease addresses of it.
-var dualStack = []string{"--enable-ra", "--dhcp-range=::100,::1ff,constructor:br0,slaac,64,12h", "--ra-param=br0,4,1800"}
-
 // newChaos creates a site.
 func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
+	topology := setup.chosen()
+	options := site.Options{Lab: lab.Options{Nodes: chaosNodes, NBServers: 3, SBServers: setup.sbServers, DNSMasqArgs: renewing}}
+	topology.prepare(t, &options)
 	var w kubeWorld
-	options := site.Options{Lab: lab.Options{Nodes: chaosNodes, NBServers: 3, SBServers: setup.sbServers, DNSMasqArgs: slices.Concat(renewing, dualStack)}}
-	options.ControllerArgs = []string{"--static-ranges", lanRanges}
 	if setup.api {
 		options.ControllerArgs = append(options.ControllerArgs, "--leader-elect-lease-duration", "3s")
 		w = newKubeWorld(t, options)
@@ -161,7 +183,7 @@ func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 	}
 	faults := chaosFaults(setup)
 	story := new(story)
-	c := &chaosRun{kubeWorld: w, setup: setup, server4: w.Lab.DHCP, faults: faults, before: map[string][]string{}, story: story, outages: newOutages(w, faults, story)}
+	c := &chaosRun{kubeWorld: w, setup: setup, topology: topology, server4: w.Lab.DHCP, faults: faults, before: map[string][]string{}, story: story, outages: newOutages(w, faults, story)}
 	if setup.relay {
 		relay, err := c.Lab.StartRelay(t.Context())
 		c.must(err)
@@ -169,9 +191,11 @@ func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 		c.must(err)
 		c.must(c.Lab.DHCP.Start(t.Context())) // for IPv6
 	}
-	c.physAddr("add", chaosRouter)
-	c.lan = c.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6Auto}})
-	c.must(c.PutNetwork(c.lan))
+	if topology.router6.IsValid() {
+		c.physAddr("add", topology.router6)
+		c.lan = c.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6Auto}})
+		c.must(c.PutNetwork(c.lan))
+	}
 	c.releases = c.captureReleases()
 	ctx, stop := context.WithCancel(t.Context())
 	revived := make(chan error)
@@ -192,11 +216,12 @@ func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 	for i := range chaosPods {
 		c.pods = append(c.pods, &workload{run: c, number: i, name: fmt.Sprintf("pod%d", i), machine: i >= chaosPods-chaosMachines})
 	}
-	// A plain pod and a machine have static addresses. They share virtual IPs with one of each that leases its address.
-	c.pods[0].static = "10.1.192.20"
-	c.pods[chaosPods-1].static = "10.1.192.21"
+	// The pods that may have static addresses share virtual IPs with a plain pod and a machine that lease theirs.
+	for i, addr := range topology.static {
+		c.pods[i].static = addr
+	}
 	for _, i := range []int{0, 1, chaosPods - 2, chaosPods - 1} {
-		c.pods[i].virtual = []string{"10.1.192.30", "2001:db8:1::30"}
+		c.pods[i].virtual = topology.virtual
 	}
 	return c
 }
@@ -345,8 +370,10 @@ func (c *chaosRun) renewGuests(ctx context.Context) error {
 			if err := p.now.guest.Renew(); err != nil {
 				return err
 			}
-			// OVN drops this if the address is new to the daemon.
-			_ = c.Lab.InNetns(ctx, p.now.guest.Netns, "ping", "-c1", "-w1", chaosRouter.Addr().String()).Run()
+			if router := c.topology.router6; router.IsValid() {
+				// OVN drops this if the address is new to the daemon.
+				_ = c.Lab.InNetns(ctx, p.now.guest.Netns, "ping", "-c1", "-w1", router.Addr().String()).Run()
+			}
 		}
 	}
 	return nil

@@ -33,10 +33,14 @@ type releases struct {
 // captured is how tcpdump prints a RELEASE.
 var captured = regexp.MustCompile(`IP ([0-9.]+)\.68 > .* Request from ([0-9a-f:]+)`)
 
+// releaseFilter matches a RELEASE, also in a tunnel: UDP, Geneve with OVN's option, Ethernet and IPv4 take 58 bytes.
+const releaseFilter = "(udp dst port 67 and udp[248:2] = 0x3501 and udp[250] = 7) or " +
+	"(udp dst port 6081 and udp[58+2:2] = 67 and udp[58+248:2] = 0x3501 and udp[58+250] = 7)"
+
 // captureReleases starts to capture the RELEASEs that leave the nodes.
 func (c *chaosRun) captureReleases() releases {
 	c.t.Helper()
-	cmd := c.Lab.InPhys(c.t.Context(), "tcpdump", "-l", "-nn", "-i", "any", "--immediate-mode", "udp dst port 67 and udp[248:2] = 0x3501 and udp[250] = 7")
+	cmd := c.Lab.InPhys(c.t.Context(), "tcpdump", "-l", "-nn", "-i", "any", "--immediate-mode", releaseFilter)
 	p, err := lab.StartProcess(cmd, filepath.Join(c.Lab.Dir, "phys", "releases.log"))
 	c.must(err)
 	c.eventually(func() string {

@@ -108,7 +108,7 @@ func (p *workload) put(ctx context.Context, node int) (*corev1.Pod, error) {
 	if p.machine {
 		pod = p.run.machineOnLAN(p.name).Start(pod.Spec.NodeName)
 	} else {
-		pod.Annotations = map[string]string{podnet.SelectionAnnotation: "lan, lan"}
+		pod.Annotations = map[string]string{podnet.SelectionAnnotation: p.run.topology.selection}
 	}
 	askFor(pod.Annotations, strings.Fields(p.static), p.virtual)
 	p.podName = pod.Name
@@ -167,6 +167,7 @@ func (p *workload) add(ctx context.Context, ifname string) error {
 	r, err := p.run.CNI(ctx, p.now.node, p.callOf("ADD", p.now, ifname))
 	if err == nil {
 		p.now.results[ifname] = r
+		p.run.used[p.now.node].Store(true)
 	}
 	return err
 }

@@ -64,23 +64,8 @@ type world struct {
 	probed, marks uint16
 }
 
-// newWorld starts a site whose network is the lab's physical network.
+// newWorld starts a site. Its network is the lab's overlay if there is one, and else the physical network.
 func newWorld(t *testing.T, o site.Options) *world {
-	t.Helper()
-	w := startWorld(t, o)
-	w.lan = w.LAN()
-	w.must(w.PutNetwork(w.lan))
-	w.eventually(func() string {
-		if w.nbctl("--bare", "--columns=name", "find", "Logical_Switch", "name=lan_ovn_localnet_switch") == "" {
-			return "the controller has not made the network's switch"
-		}
-		return ""
-	})
-	return w
-}
-
-// startWorld starts a site without a network.
-func startWorld(t *testing.T, o site.Options) *world {
 	t.Helper()
 	bin, err := binaries()
 	if err != nil {
@@ -99,7 +84,26 @@ func startWorld(t *testing.T, o site.Options) *world {
 			t.Error(err)
 		}
 	})
-	return &world{Site: s, t: t}
+	w := &world{Site: s, t: t}
+	if s.Lab.Overlay != nil {
+		w.joinOverlay()
+	} else {
+		w.joinLAN()
+	}
+	return w
+}
+
+// joinLAN makes the lab's physical network the world's network.
+func (w *world) joinLAN() {
+	w.t.Helper()
+	w.lan = w.LAN()
+	w.must(w.PutNetwork(w.lan))
+	w.eventually(func() string {
+		if w.nbctl("--bare", "--columns=name", "find", "Logical_Switch", "name=lan_ovn_localnet_switch") == "" {
+			return "the controller has not made the network's switch"
+		}
+		return ""
+	})
 }
 
 func (w *world) must(err error) {

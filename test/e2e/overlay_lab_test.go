@@ -34,13 +34,23 @@ const overlayRanges = `[{network: lan, range: 10.50.0.10-10.50.0.49, subnet: 10.
 // newOverlay starts a site whose network is a layer2 network. o must have gateway nodes.
 func newOverlay(t *testing.T, o site.Options) *world {
 	t.Helper()
+	overlayOptions(t, &o)
+	return newWorld(t, o)
+}
+
+// overlayOptions adds an OVN that relays DHCP, and the overlay's static ranges.
+func overlayOptions(t *testing.T, o *site.Options) {
+	t.Helper()
 	o.Lab.OVN = newerOVN(t)
 	o.ControllerArgs = append(o.ControllerArgs, "--static-ranges", overlayRanges)
-	w := startWorld(t, o)
+}
+
+// joinOverlay makes the lab's overlay the world's network.
+func (w *world) joinOverlay() {
+	w.t.Helper()
 	w.lan = w.Overlay("lan")
 	w.must(w.PutNetwork(w.lan))
 	w.awaitGateway(w.Lab.Overlay.Gateways[0])
-	return w
 }
 
 // awaitGateway waits until the router's uplink is on a node.

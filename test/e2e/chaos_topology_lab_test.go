@@ -1,0 +1,124 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// chaosTopology is what depends on the topology of the chaos' network.
+type chaosTopology struct {
+	// prepare completes the site's options.
+	prepare func(t *testing.T, o *site.Options)
+	// links are the devices of the physical network that fail. server is the name of the DHCP server's daemon.
+	links  []string
+	server string
+	// router6 is the address of the site's IPv6 router; invalid without IPv6.
+	router6 netip.Prefix
+	// selection is the network selection of a plain pod.
+	selection string
+	// static has the static addresses by the pod's number.
+	static  map[int]string
+	virtual []string
+	// ownFacts adds to want what the network has without any pod, and to got its rows that are not ports.
+	ownFacts func(c *chaosRun, ctx context.Context, want, got chaos.Facts) error
+}
+
+var chaosTopologies = map[string]chaosTopology{
+	podnet.TopologyLocalnet: {
+		prepare: func(_ *testing.T, o *site.Options) {
+			o.Lab.DNSMasqArgs = slices.Concat(o.Lab.DNSMasqArgs, dualStack)
+			o.ControllerArgs = append(o.ControllerArgs, "--static-ranges", lanRanges)
+		},
+		links:     []string{"node1", "node2"},
+		server:    chaos.DHCPServer,
+		router6:   chaosRouter,
+		selection: "lan, lan",
+		static:    map[int]string{0: "10.1.192.20", chaosPods - 1: "10.1.192.21"},
+		virtual:   []string{"10.1.192.30", "2001:db8:1::30"},
+		ownFacts:  (*chaosRun).localnetFacts,
+	},
+	// It has no IPv6. No machine has a static address, since OVN can't answer its guest.
+	podnet.TopologyLayer2: {
+		prepare: func(t *testing.T, o *site.Options) {
+			o.Lab.OverlayGateways = 1
+			overlayOptions(t, o)
+		},
+		links:     []string{"node1", lab.UnderlayPort("node1"), lab.UnderlayPort("node2")},
+		server:    chaos.RelayedServer,
+		selection: `[{"name": "lan", "default-route": ["10.50.0.1"]}, {"name": "lan"}]`,
+		static:    map[int]string{0: "10.50.0.20"},
+		virtual:   []string{"10.50.0.30"},
+		ownFacts:  (*chaosRun).layer2Facts,
+	},
+}
+
+// chaosRouter is the address of the site's router. Pods and guests have addresses of its prefix.
+var chaosRouter = netip.MustParsePrefix("2001:db8:1::1/64")
+
+// dualStack has the site's router announce its prefix, and lease addresses of it.
+var dualStack = []string{"--enable-ra", "--dhcp-range=::100,::1ff,constructor:br0,slaac,64,12h", "--ra-param=br0,4,1800"}
+
+func (c *chaosRun) localnetFacts(_ context.Context, want, _ chaos.Facts) error {
+	want.AddPort(podnet.LocalnetPortName("lan"), "unknown", "")
+	return nil
+}
+
+// layer2Facts wants the router with its uplink on the gateway node, and an unbound node port for each node that has had a pod.
+func (c *chaosRun) layer2Facts(ctx context.Context, want, got chaos.Facts) error {
+	o, names := c.Lab.Overlay, topology.Layer2("lan")
+	want.AddPort(names.LocalnetPort(), "unknown", "")
+	want.AddPort(names.SwitchToRouter(), "router", "")
+	want.AddPort(names.UplinkToRouter(), "router", "")
+	for i, n := range c.Lab.Nodes {
+		if c.used[i].Load() {
+			port, mac := names.NodePort(n.Name), names.NodePortMAC(n.Name).String()
+			want.AddPort(port, mac, mac)
+			want[chaos.Southbound+port] = ""
+		}
+	}
+	gateway := o.Gateways[0].Chassis
+	for _, table := range []struct {
+		run           ctl
+		name, columns string
+		rows          []string
+	}{
+		{c.Lab.Nbctl, "Logical_Switch", "name", []string{names.Switch(), names.Uplink()}},
+		{c.Lab.Nbctl, "Logical_Router", "name", []string{names.Router()}},
+		{c.Lab.Nbctl, "Logical_Router_Port", "name,networks", []string{
+			fmt.Sprint(names.RouterToSwitch(), " ", netip.PrefixFrom(o.Router, o.Subnet.Bits())),
+			fmt.Sprint(names.RouterToUplink(), " ", o.Uplink),
+		}},
+		{c.Lab.Nbctl, "Logical_Router_Static_Route", "ip_prefix,nexthop", []string{"0.0.0.0/0 " + c.Lab.Phys.Gateway.String()}},
+		{c.Lab.Nbctl, "DHCP_Relay", "servers", []string{o.Server.String()}},
+		{c.Lab.Sbctl, "HA_Chassis", "chassis", []string{gateway}},
+	} {
+		rows, err := list(ctx, table.run, table.columns, table.name)
+		if err != nil {
+			return err
+		}
+		var found []string
+		for _, row := range rows {
+			found = append(found, cmp.Or(c.chassis[row[0]], strings.Join(row, " ")))
+		}
+		slices.Sort(found)
+		slices.Sort(table.rows)
+		want[chaos.Rows+table.name], got[chaos.Rows+table.name] = strings.Join(table.rows, ", "), strings.Join(found, ", ")
+	}
+	return nil
+}
