@@ -64,7 +64,8 @@ type Config struct {
 	Unicast bool
 
 	// OVNRelay says that an OVN router relays the client's broadcasts to the server (DHCP_Relay). That relays only
-	// what comes from 0.0.0.0, so a Keeper rebinds from there. It has no effect on DHCPv6.
+	// what comes from 0.0.0.0, so a Keeper rebinds from there. Before a RELEASE it asks by a DHCPINFORM whether
+	// the server can be reached. It has no effect on DHCPv6.
 	OVNRelay bool
 
 	// Lenient makes the client accept what the CNI dhcp daemon accepts: any HostName of up to

@@ -5,6 +5,9 @@ package dhcp
 
 import (
 	"bytes"
+	"errors"
+	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"testing"
@@ -12,6 +15,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/insomniacslk/dhcp/dhcpv4"
 )
 
 func relayedClient() Client {
@@ -63,18 +67,61 @@ func TestOVNRelayRefusesResumed(t *testing.T) {
 	})
 }
 
-// TestOVNRelayRelease: the port is pinned, and drops ARP probes. The RELEASE is confirmed at once.
+// TestOVNRelayRelease: the router always answers ARP, except for a pinned port's probes. Only the server's
+// answer confirms a RELEASE.
 func TestOVNRelayRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWire(t, func(f sent) [][]byte {
-			if !bytes.Equal(f.frame[28:32], leasedIP.AsSlice()) {
+	nodeHW := net.HardwareAddr{2, 0, 0, 0, 0, 0x0a}
+	answers := func(to, with dhcpv4.MessageType) func(sent) [][]byte {
+		return func(f sent) [][]byte {
+			if f.dhcp.MessageType() != to {
 				return nil
 			}
-			return arp(f, serverIP)
-		})
-		err := newIdentity(relayedClient(), "").release(t.Context(), w, granted(nil))
-		if got := w.kinds(); err != nil || got != "aRa" || time.Since(w.began) != 0 {
-			t.Errorf("sent %q in %v: %v", got, time.Since(w.began), err)
+			return [][]byte{serverFrame(answer(f.dhcp.TransactionID, with, func(m *dhcpv4.DHCPv4) { m.ClientHWAddr = f.dhcp.ClientHWAddr }))}
 		}
-	})
+	}
+	for name, test := range map[string]struct {
+		from   net.HardwareAddr
+		server func(sent) [][]byte
+		sent   []string
+		err    error
+	}{
+		"client":                  {clientHW, answers(dhcpv4.MessageTypeInform, dhcpv4.MessageTypeAck), []string{"INFORM", "RELEASE"}, nil},
+		"client in an outage":     {clientHW, silent, []string{"INFORM", "RELEASE"}, ErrUnconfirmed},
+		"node, refused":           {nodeHW, answers(dhcpv4.MessageTypeRequest, dhcpv4.MessageTypeNak), []string{"RELEASE", "REQUEST"}, nil},
+		"node, not authoritative": {nodeHW, answers(dhcpv4.MessageTypeDiscover, dhcpv4.MessageTypeOffer), []string{"DISCOVER", "RELEASE", "REQUEST"}, nil},
+		"node in an outage":       {nodeHW, silent, []string{"DISCOVER", "RELEASE", "REQUEST"}, ErrUnconfirmed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				isClient := bytes.Equal(test.from, clientHW)
+				kinds := map[string]bool{}
+				w := newWire(t, func(f sent) [][]byte {
+					if !bytes.Equal(f.frame[6:12], test.from) {
+						t.Errorf("port security drops a frame from % x", f.frame[6:12])
+					}
+					if f.dhcp != nil {
+						kinds[f.dhcp.MessageType().String()] = true
+						if isRelease := f.dhcp.MessageType() == dhcpv4.MessageTypeRelease; bytes.Equal(f.dhcp.ClientHWAddr, clientHW) != (isClient || isRelease) {
+							t.Errorf("%v is in the name of %v", f.dhcp.MessageType(), f.dhcp.ClientHWAddr)
+						}
+						return test.server(f)
+					}
+					if isClient && !bytes.Equal(f.frame[28:32], leasedIP.AsSlice()) {
+						return nil
+					}
+					return arp(f, serverIP)
+				})
+				var err error
+				if isClient {
+					err = newIdentity(relayedClient(), "").release(t.Context(), w, granted(nil))
+				} else {
+					r, lease := strangerReleaser(test.from, granted(nil))
+					err = r.release(t.Context(), w, lease)
+				}
+				if got := slices.Sorted(maps.Keys(kinds)); !errors.Is(err, test.err) || !slices.Equal(got, test.sent) {
+					t.Errorf("sent %v, error %v", got, err)
+				}
+			})
+		})
+	}
 }

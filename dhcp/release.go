@@ -55,9 +55,9 @@ type releaser struct {
 	asker      net.HardwareAddr
 	own        netip.Addr
 	successors func() (Successors, error) // nil for none
-	// ovnRouter says that the next hop is an OVN router. No egressWatch sees what it forwards, and a pinned port
-	// drops probes. So it is asked from own after the RELEASE too: OVN answers that on the node, and floods nothing.
-	ovnRouter bool
+	// awaitServer is set if the next hop is an OVN router: see ovnrelay.go. No egressWatch sees what that forwards, and
+	// a pinned port drops probes. So it is asked from own after the RELEASE too, which OVN answers and doesn't flood.
+	awaitServer func(ctx context.Context, hop *inquiry, lease Lease) error
 }
 
 func (r releaser) releaseOn(ctx context.Context, link *Link, lease Lease) (err error) {
@@ -85,7 +85,11 @@ func AwaitHop(ctx context.Context, link *Link, lease Lease) error {
 
 // release gives the lease of a client back, from the client's own interface.
 func (id identity) release(ctx context.Context, c conn, lease Lease) error {
-	return releaser{asker: lease.HardwareAddr, own: lease.Addr.Addr(), ovnRouter: id.OVNRelay}.release(ctx, c, lease)
+	r := releaser{asker: lease.HardwareAddr, own: lease.Addr.Addr()}
+	if id.OVNRelay {
+		r.awaitServer = awaitInformed
+	}
+	return r.release(ctx, c, lease)
 }
 
 func (r releaser) release(ctx context.Context, c conn, lease Lease) error {
@@ -100,9 +104,14 @@ func (r releaser) release(ctx context.Context, c conn, lease Lease) error {
 	}
 	hop := inquiry{conn: c, asker: r.asker, own: r.own, target: nextHop(lease)}
 	err := hop.find(ctx)
+	asked := "next hop " + hop.target.String()
+	if err == nil && r.awaitServer != nil {
+		asked = "server " + lease.Server.String()
+		err = r.awaitServer(ctx, &hop, lease)
+	}
 	silent := errors.Is(err, errUnanswered) && len(lease.ServerHW) == 6
 	if err != nil && !silent {
-		return fmt.Errorf("resolving next hop %s: %w", hop.target, err)
+		return fmt.Errorf("reaching %s: %w", asked, err)
 	}
 	if err := framebudget.Wait(ctx); err != nil {
 		return err
@@ -117,7 +126,7 @@ func (r releaser) release(ctx context.Context, c conn, lease Lease) error {
 		return err
 	}
 	// Even if the RELEASE has left, the network may be down.
-	return fmt.Errorf("%w: next hop %s does not answer", ErrUnconfirmed, hop.target)
+	return fmt.Errorf("%w: %s does not answer", ErrUnconfirmed, asked)
 }
 
 // sendAndLinger sends a frame, and gives it time to leave before the caller deletes the interface.
@@ -154,7 +163,7 @@ func (r releaser) send(ctx context.Context, hop *inquiry, frame []byte) error {
 		return err
 	}
 	from := netip.IPv4Unspecified()
-	if r.ovnRouter {
+	if r.awaitServer != nil {
 		from = r.own
 	}
 	err := probeAfterRelease(ctx, hop, from)

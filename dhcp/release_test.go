@@ -146,7 +146,7 @@ func TestRelease(t *testing.T) {
 		"probe lost":        {script: answering(0, 3), kinds: "aRaa", within: 150 * time.Millisecond},
 		"hop falls silent":  {script: answering(0), kinds: "aRaaaaa", want: ErrUnconfirmed.Error(), within: 550 * time.Millisecond},
 		"silent, with hint": {script: answering(), kinds: "aaaaR", want: ErrUnconfirmed.Error(), within: 450 * time.Millisecond},
-		"silent, no hint":   {script: answering(), change: func(l *Lease) { l.ServerHW = nil }, kinds: "aaaa", want: "resolving next hop 192.0.2.1: no answer", within: 450 * time.Millisecond},
+		"silent, no hint":   {script: answering(), change: func(l *Lease) { l.ServerHW = nil }, kinds: "aaaa", want: "reaching next hop 192.0.2.1: no answer", within: 450 * time.Millisecond},
 		"interface down":    {script: answering(0), fail: unix.ENETDOWN, kinds: "a", want: "network is down"},
 		"no address":        {change: func(l *Lease) { l.Addr = netip.Prefix{} }, want: "without address"},
 		"no server":         {change: func(l *Lease) { l.Server = netip.Addr{} }, want: "without address"},

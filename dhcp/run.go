@@ -379,8 +379,12 @@ func (k *Keeper) releasable(ctx context.Context, key string, lease *Lease, now t
 // it tries the caller's SendRelease: OVN may not let the port send from the leased address. Only
 // if there is no other way does it accept a RELEASE that nothing shows to have left.
 func (k *Keeper) sendRelease(ctx context.Context, c *claim, r record) error {
+	var own netip.Addr
+	if r.Client.OVNRelay {
+		own = r.Lease.Addr.Addr() // the server answers a DHCPINFORM there
+	}
 	send := func(lease Lease) error {
-		_, err := k.speak(c, r, netip.Addr{}, func(p conn) (Lease, error) { return Lease{}, r.Client.release(ctx, p, lease) })
+		_, err := k.speak(c, r, own, func(p conn) (Lease, error) { return Lease{}, r.Client.release(ctx, p, lease) })
 		return err
 	}
 	if k.cfg.SendRelease != nil {

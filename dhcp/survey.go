@@ -43,37 +43,59 @@ func Survey(ctx context.Context, link *Link, client net.HardwareAddr) ([]ServerA
 }
 
 func survey(ctx context.Context, c conn, client net.HardwareAddr) ([]ServerAnswer, error) {
-	x := newExchange(c, Config{HardwareAddr: client})
-	discover := question{client: x.cfg, xid: x.xid, sent: time.Now()}
-	reboot := question{client: x.cfg, requested: true, sent: time.Now()}
-	binary.NativeEndian.PutUint32(reboot.xid[:], rand.Uint32())
-	offer, request := x.message(dhcpv4.MessageTypeDiscover), x.message(dhcpv4.MessageTypeRequest)
-	request.TransactionID = reboot.xid
-	request.Options[dhcpv4.OptionRequestedIPAddress.Code()] = []byte{192, 0, 2, 1} // on no network (RFC 5737)
-
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
+	s := newStranger(c, client)
 	answers := map[netip.Addr]ServerAnswer{}
-	listen := func(frame []byte) {
-		if lease, err := discover.parseReply(frame); err == nil {
-			answers[lease.Server] = ServerAnswer{lease.Server, lease.Addr}
+	err := repeat(ctx, c, [][]byte{s.discoverFrame, s.requestFrame}, func(frame []byte) {
+		switch answer, ok := s.answerIn(frame); {
+		case answer.Offer.IsValid():
+			answers[answer.Server] = answer
 			time.AfterFunc(surveyTime, enough)
+		case ok && !answers[answer.Server].Server.IsValid():
+			answers[answer.Server] = answer
 		}
-		_, err := reboot.parseReply(frame)
-		if no, ok := errors.AsType[*refusal](err); ok && !answers[no.server].Server.IsValid() {
-			answers[no.server] = ServerAnswer{Server: no.server}
-		}
-	}
-	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
-	var frames [][]byte
-	for _, m := range []*dhcpv4.DHCPv4{offer, request} {
-		m.SetBroadcast()
-		frames = append(frames, ether.UDPFrame(client, ether.Broadcast(), from, allServers(), m.ToBytes()))
-	}
-	if err := repeat(ctx, c, frames, listen); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
 	return slices.SortedFunc(maps.Values(answers), func(a, b ServerAnswer) int { return a.Server.Compare(b.Server) }), nil
+}
+
+// stranger is a client that only wants to hear from servers. It sends a DISCOVER, and a REQUEST that must be refused.
+type stranger struct {
+	discover, request           question
+	discoverFrame, requestFrame []byte
+}
+
+func newStranger(c conn, client net.HardwareAddr) stranger {
+	x := newExchange(c, Config{HardwareAddr: client})
+	s := stranger{
+		discover: question{client: x.cfg, xid: x.xid, sent: time.Now()},
+		request:  question{client: x.cfg, requested: true, sent: time.Now()},
+	}
+	binary.NativeEndian.PutUint32(s.request.xid[:], rand.Uint32())
+	frameOf := func(m *dhcpv4.DHCPv4) []byte {
+		m.SetBroadcast()
+		return ether.UDPFrame(client, ether.Broadcast(), netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort), allServers(), m.ToBytes())
+	}
+	request := x.message(dhcpv4.MessageTypeRequest)
+	request.TransactionID = s.request.xid
+	request.Options[dhcpv4.OptionRequestedIPAddress.Code()] = []byte{192, 0, 2, 1} // on no network (RFC 5737)
+	s.discoverFrame, s.requestFrame = frameOf(x.message(dhcpv4.MessageTypeDiscover)), frameOf(request)
+	return s
+}
+
+// answerIn returns the OFFER or the NAK in a frame.
+func (s stranger) answerIn(frame []byte) (ServerAnswer, bool) {
+	if lease, err := s.discover.parseReply(frame); err == nil {
+		return ServerAnswer{lease.Server, lease.Addr}, true
+	}
+	_, err := s.request.parseReply(frame)
+	if no, ok := errors.AsType[*refusal](err); ok {
+		return ServerAnswer{Server: no.server}, true
+	}
+	return ServerAnswer{}, false
 }
 
 // repeat sends frames in turn until ctx ends, which is not an error. It
