@@ -8,8 +8,9 @@ package podnet
 type NIC struct {
 	// Interface is the name of the pod's interface.
 	Interface string `json:"interface,omitempty"`
-	// Network, PhysicalNetwork and VLAN are from the NAD, as it was at the ADD.
+	// Network, Topology, PhysicalNetwork and VLAN are from the NAD, as it was at the ADD. Topology is empty for localnet.
 	Network         string `json:"network,omitempty"`
+	Topology        string `json:"topology,omitempty"`
 	PhysicalNetwork string `json:"physical_network,omitempty"`
 	VLAN            int    `json:"vlan,omitempty"`
 	// Origin is the "namespace/name" of another machine of this cluster that sends its guest to the pod. The node
@@ -17,10 +18,21 @@ type NIC struct {
 	Origin string `json:"origin,omitempty"`
 }
 
+// Link returns the fields of a NIC that say where the network is.
+func (c *NetConf) Link() NIC {
+	link := NIC{Network: c.Name, PhysicalNetwork: c.PhysicalNetworkName, VLAN: c.VLANID}
+	if c.Topology != TopologyLocalnet {
+		link.Topology = c.Topology
+	}
+	return link
+}
+
 // SameLink reports whether two NICs are known to be in one broadcast domain, so that a lease is valid on both.
+// An overlay is one by itself, whatever else is on its uplink.
 func (n NIC) SameLink(other NIC) bool {
-	if n.Network == "" || other.Network == "" {
+	if n.Network == "" || other.Network == "" || n.Topology != other.Topology {
 		return false
 	}
-	return n.Network == other.Network || n.PhysicalNetwork == other.PhysicalNetwork && n.VLAN == other.VLAN
+	sameVLAN := n.Topology == "" && n.PhysicalNetwork == other.PhysicalNetwork && n.VLAN == other.VLAN
+	return n.Network == other.Network || sameVLAN
 }

@@ -85,7 +85,9 @@ func (nets *networks) linkOf(e entry) podnet.NIC {
 	if r.conf == nil {
 		return podnet.NIC{}
 	}
-	return podnet.NIC{Network: r.network, PhysicalNetwork: r.conf.PhysicalNetworkName, VLAN: r.conf.VLANID}
+	link := r.conf.Link()
+	link.Network = r.network
+	return link
 }
 
 // anyCounterpart reports whether test holds for e's NIC in another active pod of p's guest, on the same network.
