@@ -58,7 +58,7 @@ func (s *Server) register(with prometheus.Registerer) error {
 			[]string{"physical_network", "state"}, func(one func(...string)) {
 				for _, a := range s.attachments.All() {
 					if a.State == state.Live {
-						one(a.PhysicalNetwork, s.leaseState(a))
+						one(a.Segment().Label(), s.leaseState(a))
 					}
 				}
 			}),

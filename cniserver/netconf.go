@@ -32,8 +32,8 @@ func (c call) netConf(pluginType string) (nadconfig.Config, error) {
 
 // admit returns the settings for a new attachment. A mistaken key refuses all but the target of a migration, which
 // must stay on the guest's link. That is the link that was meant if the mistake was made while the guest ran.
-// mapped reports whether the node has a physical network.
-func admit(config nadconfig.Config, g state.Guest, mapped func(string) bool) (*podnet.NetConf, error) {
+// onNode reports whether the node can attach to a segment.
+func admit(config nadconfig.Config, g state.Guest, onNode func(state.Segment) bool) (*podnet.NetConf, error) {
 	if err := config.Refusal(); err != nil && !g.Target {
 		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
 	}
@@ -41,10 +41,11 @@ func admit(config nadconfig.Config, g state.Guest, mapped func(string) bool) (*p
 		return config.Conf, nil
 	}
 	onLink := func(conf *podnet.NetConf) bool {
+		on := state.SegmentOf(conf.Link())
 		if g.Entry.NIC.PhysicalNetwork == "" { // the source is of an older version, or in another cluster
-			return mapped(conf.PhysicalNetworkName)
+			return onNode(on)
 		}
-		return conf.PhysicalNetworkName == g.Entry.NIC.PhysicalNetwork && conf.VLANID == g.Entry.NIC.VLAN
+		return on == state.SegmentOf(g.Entry.NIC)
 	}
 	if onLink(config.Meant) && !onLink(config.Conf) {
 		return config.Meant, nil

@@ -58,10 +58,7 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 	if err != nil {
 		return nil, nil, err
 	}
-	conf, err = admit(config, g, func(physicalNetwork string) bool {
-		_, err := p.vswitch.PhysicalBridge(ctx, physicalNetwork)
-		return err == nil
-	})
+	conf, err = admit(config, g, func(on state.Segment) bool { return p.vswitch.Access(on).Check(ctx) == nil })
 	if err != nil {
 		return nil, nil, err
 	}
@@ -130,7 +127,7 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 		return nil, nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
 	}
 	a.ClientID, a.IPAM = hex.EncodeToString(client.ClientID), leases.ResolveIPAM(conf.DHCP, c.args)
-	if _, err := p.vswitch.PhysicalBridge(ctx, conf.PhysicalNetworkName); err != nil {
+	if err := p.vswitch.Access(a.Segment()).Check(ctx); err != nil {
 		return nil, nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
 	}
 	if err := p.stations.Check(ctx, a); err != nil {
@@ -203,9 +200,12 @@ func newAttachment(c call, conf *podnet.NetConf, pod *corev1.Pod, request podnet
 		Namespace:   pod.Namespace,
 		Pod:         pod.Name,
 		UID:         podnet.UID(pod),
-		OnNetwork:   state.OnNetwork{Network: conf.Name, NADKey: request.NADKey, MAC: mac.String(), PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID, MTU: conf.MTU},
-		Endpoint:    state.Endpoint{VM: g.VM, SourceVM: g.SourceVM, Answered: g.Answered},
-		Addressing:  state.Addressing{DefaultRoute: request.DefaultRoute, RouteMetric: conf.DHCP.Priority},
+		OnNetwork: state.OnNetwork{
+			Network: conf.Name, NADKey: request.NADKey, MAC: mac.String(),
+			Topology: conf.Link().Topology, PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID, MTU: conf.MTU,
+		},
+		Endpoint:   state.Endpoint{VM: g.VM, SourceVM: g.SourceVM, Answered: g.Answered},
+		Addressing: state.Addressing{DefaultRoute: request.DefaultRoute, RouteMetric: conf.DHCP.Priority},
 	}
 }
 

@@ -192,7 +192,7 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	vs, err := vswitch.New(cfg.OVSDB, cfg.PluginType, cfg.Metrics, cfg.Log)
+	vs, err := vswitch.New(cfg.OVSDB, cfg.NodeName, cfg.PluginType, cfg.Metrics, cfg.Log)
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ const errLimited = 51
 const statusTimeout = 2 * time.Second
 
 // status returns an error if an ADD on the network can't be served. It checks the configuration,
-// the daemon's capabilities, Open vSwitch, and the bridge of the physical network.
+// the daemon's capabilities, Open vSwitch, and the bridge of the physical network if the node needs one.
 func (s *Server) status(ctx context.Context, c call) error {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -29,16 +29,16 @@ func (s *Server) status(ctx context.Context, c call) error {
 	if err != nil {
 		return err
 	}
-	conf := config.Conf
+	on := state.SegmentOf(config.Conf.Link())
 	if err := checkPrivilege(s.missing); err != nil {
 		return cnierr.WithCode(wire.ErrNotAvailable, err)
 	}
 	if err = s.vswitch.Ping(ctx); err == nil {
-		_, err = s.vswitch.PhysicalBridge(ctx, conf.PhysicalNetworkName)
+		err = s.vswitch.Access(on).Check(ctx)
 	}
 	if err != nil {
 		code := uint(wire.ErrNotAvailable)
-		if len(s.leases.OnSegment(state.Segment{PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID})) > 0 {
+		if len(s.leases.OnSegment(on)) > 0 {
 			code = errLimited // existing attachments need the same
 		}
 		return cnierr.WithCode(code, err)

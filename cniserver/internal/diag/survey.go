@@ -49,7 +49,7 @@ func (s *surveys) on(ctx context.Context, on state.Segment) trace.Servers {
 	}
 	var found trace.Servers
 	own := podnet.DeriveMAC(s.clusterID, s.node, on.PhysicalNetwork, fmt.Sprint("survey of ", on.VLAN))
-	err = s.vswitch.WithInternalPort(ctx, on, own, func(link *dhcp.Link) error {
+	err = s.vswitch.Access(on).WithLink(ctx, own, func(link *dhcp.Link) error {
 		ctx, cancel := context.WithTimeout(framebudget.For(ctx, on.PhysicalNetwork, ""), surveyTimeout)
 		defer cancel()
 		answers, err := dhcp.Survey(ctx, link, own)

@@ -33,7 +33,7 @@ func TestOrphanedLease(t *testing.T) {
 	ctx := t.Context()
 	log := slog.New(slog.DiscardHandler)
 	db := cnitest.StartSwitchDatabase(t)
-	sw, err := vswitch.New(string(db), "plugin", nil, log)
+	sw, err := vswitch.New(string(db), "node", "plugin", nil, log)
 	must(err)
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)

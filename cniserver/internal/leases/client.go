@@ -5,7 +5,9 @@ package leases
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
+	"maps"
 	"net"
 	"strings"
 
@@ -23,7 +25,30 @@ import (
 // ipam.provide can change both and add options; an argument in CNI_ARGS takes precedence
 // over a configured value. ipam.request adds to the requested options, or replaces them.
 func ClientConfig(a *state.Add) (dhcp.Config, error) {
-	return NewClientConfig(a.HWAddr, a.HostName, ResolveIPAM(a.Conf.DHCP, a.Args))
+	cfg, err := NewClientConfig(a.HWAddr, a.HostName, ResolveIPAM(a.Conf.DHCP, a.Args))
+	return onSegmentOf(a.Attachment, cfg), err
+}
+
+const (
+	// optionMaxMessage is the size of the largest reply, with its IP header (RFC 2132, 9.10).
+	optionMaxMessage = 57
+	// leastMaxMessage is its least value, and usualMaxMessage what the client sends by default.
+	leastMaxMessage, usualMaxMessage = 576, 1400
+)
+
+// onSegmentOf fits a client to an attachment's segment. OVN relays no fragments, and the server can't know an
+// overlay's MTU.
+func onSegmentOf(a state.Attachment, cfg dhcp.Config) dhcp.Config {
+	if !a.Segment().IsRouted() {
+		return cfg
+	}
+	cfg.OVNRelay = true
+	if a.MTU < usualMaxMessage {
+		options := map[uint8][]byte{optionMaxMessage: binary.BigEndian.AppendUint16(nil, uint16(max(a.MTU, leastMaxMessage)))}
+		maps.Copy(options, cfg.Options)
+		cfg.Options = options
+	}
+	return cfg
 }
 
 // ResolveIPAM returns a network's ipam object for one attachment: with the call's arguments

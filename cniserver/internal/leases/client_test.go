@@ -119,3 +119,25 @@ func TestHostName(t *testing.T) {
 		}
 	}
 }
+
+func TestClientOnSegment(t *testing.T) {
+	for _, test := range []struct {
+		topology       string
+		mtu            int
+		provided, want []byte
+	}{
+		{topology: "", mtu: 1280},
+		{topology: podnet.TopologyLayer2, mtu: 1400},
+		{topology: podnet.TopologyLayer2, mtu: 1280, want: []byte{5, 0}},
+		{topology: podnet.TopologyLayer2, mtu: 1280, provided: []byte{4, 0}, want: []byte{4, 0}},
+	} {
+		var cfg dhcp.Config
+		if test.provided != nil {
+			cfg.Options = map[uint8][]byte{optionMaxMessage: test.provided}
+		}
+		cfg = onSegmentOf(state.Attachment{OnNetwork: state.OnNetwork{Network: "n", Topology: test.topology, MTU: test.mtu}}, cfg)
+		if cfg.OVNRelay != (test.topology != "") || !cmp.Equal(cfg.Options[optionMaxMessage], test.want) {
+			t.Errorf("%+v: got %+v", test, cfg)
+		}
+	}
+}

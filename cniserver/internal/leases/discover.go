@@ -24,6 +24,7 @@ func (m *Manager) discover(ctx context.Context, a *state.Add) error {
 	if err != nil {
 		return err
 	}
+	cfg = onSegmentOf(a.Attachment, cfg)
 	cfg.RequestedAddr = a.Former
 	cfg.RequiredAddr = a.RequiredAddr
 	var offered netip.Addr

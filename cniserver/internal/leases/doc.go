@@ -7,8 +7,8 @@
 //   - [Manager] acquires and releases leases. If the Keeper's record of a lease can't be read, it resumes the
 //     lease from the interface, the annotation and the attachment's record.
 //   - [Updater] applies a changed or lost lease to the pod, its annotation and Open vSwitch.
-//   - [Releaser] tells the Keeper who else may have a lease by now, and sends the RELEASE from the physical
-//     network's bridge if the pod's interface can't be used.
+//   - [Releaser] tells the Keeper who else may have a lease by now, and sends the RELEASE by the node's own
+//     access to the network (vswitch.Access) if the pod's interface can't be used.
 //   - [MACChecker] refuses a pod the MAC address of the gateway, the DHCP server or another station that a
 //     lease names. It asks these by ARP from the bridge, before the first step of an ADD, and relies on the
 //     answers for a minute. It checks again once the pod has its lease.

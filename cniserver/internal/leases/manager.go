@@ -238,7 +238,7 @@ func (m *Manager) Get(a state.Attachment) (dhcp.Lease, bool) {
 	return m.keeper.Lease(a.Key())
 }
 
-// OnSegment returns the leases that this node's attachments have on a physical network.
+// OnSegment returns the leases that this node's attachments have on a segment.
 func (m *Manager) OnSegment(on state.Segment) (leases []dhcp.Lease) {
 	for _, a := range m.attachments.All() {
 		if a.State != state.Live || a.Segment() != on {
@@ -284,6 +284,7 @@ func (m *Manager) Resume(ctx context.Context, a state.Attachment) error {
 	if err != nil {
 		return err
 	}
+	client = onSegmentOf(a, client)
 	client.RequiredAddr = a.RequiredAddr
 	client.Probe = m.probe && !a.Answered
 	if a.Answered && !ok {

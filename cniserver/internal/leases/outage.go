@@ -124,7 +124,7 @@ func (m *Manager) checkStored(ctx context.Context, a *state.Add, lease dhcp.Leas
 	if !lease.Expires.IsZero() && lease.Expires.Sub(m.Now()) <= least {
 		return fmt.Errorf("it ends within %v", least)
 	}
-	return m.vswitch.WithInternalPort(ctx, a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), func(link *dhcp.Link) error {
+	return m.vswitch.Access(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), func(link *dhcp.Link) error {
 		// A new port may not forward at once, so the first round may go unheard.
 		for range 3 {
 			user, err := dhcp.Resolve(ctx, link, link.HardwareAddr(), lease.Addr.Addr())

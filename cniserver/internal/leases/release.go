@@ -117,7 +117,7 @@ func mayShareLink(key string, e podnet.Entry, a state.Attachment, lease dhcp.Lea
 		return true
 	}
 	if e.NIC.Network != "" {
-		return e.NIC.SameLink(podnet.NIC{Network: a.Network, PhysicalNetwork: a.PhysicalNetwork, VLAN: a.VLAN})
+		return e.NIC.SameLink(a.Link())
 	}
 	hasOther := lease.Addr.Addr().Is4() && e.Leased().IsValid() && e.Leased().Addr() != lease.Addr.Addr()
 	return e.IPAMMode == podnet.IPAMTypeDHCP && !hasOther
@@ -129,23 +129,28 @@ func (r *Releaser) SendRelease(ctx context.Context, key string, lease dhcp.Lease
 	return r.ReleaseFromBridge(ctx, key, a, lease)
 }
 
-// ReleaseFromBridge sends a RELEASE from the bridge of the physical network. This is for a lease whose
+// ReleaseFromBridge sends a RELEASE by the node's own access to the network. This is for a lease whose
 // interface is gone, or belongs to a guest that has another lease. Until the next hop answers, a successor may
 // turn up and get the lease. So ReleaseFromBridge looks for one just before it sends the RELEASE. a is the attachment
 // with the key, as SuccessorsOf is to see it.
 func (r *Releaser) ReleaseFromBridge(ctx context.Context, key string, a state.Attachment, lease dhcp.Lease) error {
-	return r.WithBridgeLink(ctx, key, func(link *dhcp.Link) error {
-		return dhcp.ReleaseUnlessTaken(a.Charge(ctx), link, lease, func() (dhcp.Successors, error) {
-			return r.SuccessorsOf(ctx, a, lease)
-		})
+	if _, ok := r.attachments.Get(key); !ok {
+		return unknownNetwork(key)
+	}
+	return r.vswitch.Access(a.Segment()).Release(a.Charge(ctx), podif.HostMAC(a.ContainerID, a.IfName), lease, func() (dhcp.Successors, error) {
+		return r.SuccessorsOf(ctx, a, lease)
 	})
 }
 
-// WithBridgeLink runs do with a link on the bridge of an attachment's physical network.
+func unknownNetwork(key string) error {
+	return fmt.Errorf("%w: attachment %s has no record, so its network is unknown", dhcp.ErrNoOtherWay, key)
+}
+
+// WithBridgeLink runs do with the node's own link to an attachment's network.
 func (r *Releaser) WithBridgeLink(ctx context.Context, key string, do func(*dhcp.Link) error) error {
 	a, ok := r.attachments.Get(key)
 	if !ok {
-		return fmt.Errorf("%w: attachment %s has no record, so its network is unknown", dhcp.ErrNoOtherWay, key)
+		return unknownNetwork(key)
 	}
-	return r.vswitch.WithInternalPort(ctx, a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), do)
+	return r.vswitch.Access(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), do)
 }

@@ -75,12 +75,13 @@ type stationsAt struct {
 // Check refuses a MAC address that the gateway, the DHCP server or another station of the
 // physical network has: with the pod's first frame all others would lose that station. An address
 // that derives from the pod's name is nobody else's, and needs no check. Nor does that of a guest
-// which migrates from a pod in this cluster: it was checked there.
+// which migrates from a pod in this cluster: it was checked there. On a routed segment the
+// controller knows all stations, and refuses their addresses.
 func (s *MACChecker) Check(ctx context.Context, a *state.Add) error {
-	if a.Guest.SourcePod != "" || s.pods.HasDerivedMAC(a.Attachment) {
+	on := a.Segment()
+	if on.IsRouted() || a.Guest.SourcePod != "" || s.pods.HasDerivedMAC(a.Attachment) {
 		return nil
 	}
-	on := a.Segment()
 	where := search{on: on, ipv6: a.IPv6Only}
 	unlock, err := s.locks.Lock(ctx, on.String(), nil)
 	if err != nil {
@@ -112,7 +113,7 @@ func (s *MACChecker) find(ctx context.Context, where search, lease dhcp.Lease) (
 	// A tenant that uses up the budget must not make the gateway look silent.
 	ctx = framebudget.Persistent(framebudget.For(ctx, on.PhysicalNetwork, ""))
 	own := podnet.DeriveMAC(s.pods.ClusterID(), s.node, on.PhysicalNetwork, fmt.Sprint(on.VLAN))
-	err = s.vswitch.WithInternalPort(ctx, on, own, func(link *dhcp.Link) (err error) {
+	err = s.vswitch.Access(on).WithLink(ctx, own, func(link *dhcp.Link) (err error) {
 		if where.ipv6 {
 			c.who, err = findIPv6(ctx, link)
 		} else {

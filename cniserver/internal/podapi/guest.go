@@ -57,9 +57,8 @@ func (r *Reader) FindGuest(ctx context.Context, pod *corev1.Pod, ifname string, 
 // is only the MAC address, and the ADD is that of a new NIC.
 func continueNIC(g state.Guest, sourcePod string, nic podnic.NIC, conf *podnet.NetConf) state.Guest {
 	g.MAC = nic.Entry.MAC
-	link := podnet.NIC{Network: conf.Name, PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID}
 	switch {
-	case podnet.NADName(nic.Key) == conf.NADName, nic.Entry.NIC.SameLink(link):
+	case podnet.NADName(nic.Key) == conf.NADName, nic.Entry.NIC.SameLink(conf.Link()):
 		g.Migrating = true
 		g.Entry = nic.Entry
 		g.SourcePod = sourcePod

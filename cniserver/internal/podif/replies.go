@@ -28,10 +28,11 @@ import (
 // has sent to that port count: they have passed the network's ACLs, and no pod can forge them.
 
 // CopyReplies gives a new pod the broadcast DHCP replies for its MAC address that another pod of its network gets, until
-// stop is called. others are the node's attachments. If none of them is such a pod, it does nothing.
+// stop is called. others are the node's attachments. If none of them is such a pod, it does nothing. Nor does it on a
+// routed segment, where no reply is flooded.
 func CopyReplies(a state.Attachment, others map[string]state.Attachment) (stop func(), err error) {
 	neighbor, ok := oldestNeighbor(a, others)
-	if !ok || a.Device != nil {
+	if !ok || a.Device != nil || a.Segment().IsRouted() {
 		return func() {}, nil
 	}
 	from, err := listenOnHostVeth(neighbor, repliesTo(a.HardwareAddr()))

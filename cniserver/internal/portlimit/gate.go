@@ -108,8 +108,10 @@ func (g *Gate) segments() map[string]state.Segment {
 // networks returns the networks of segments, with their plugged and reserved ports. The caller holds mu.
 func (g *Gate) networks(inventory vswitch.Inventory, segments map[string]state.Segment) map[string]network {
 	networks := map[string]network{}
+	uplinks := inventory.Uplinks()
 	for name, on := range segments {
-		networks[name] = network{segmentOf(inventory, on), on.PhysicalNetwork, map[string]bool{}}
+		s := segmentOf(inventory, on)
+		networks[name] = network{segment: s, label: on.Label(), ports: map[string]bool{}, uplinks: uplinks[s.bridge]}
 	}
 	for name, port := range inventory.LogicalPorts() {
 		if n, ok := networks[name]; ok {
@@ -123,7 +125,7 @@ func (g *Gate) networks(inventory vswitch.Inventory, segments map[string]state.S
 }
 
 func segmentOf(inventory vswitch.Inventory, on state.Segment) segment {
-	return segment{inventory.Bridge(on.PhysicalNetwork), on.VLAN}
+	return segment{bridge: inventory.Bridge(on.PhysicalNetwork), vlan: on.VLAN, overlay: on.Overlay}
 }
 
 func (g *Gate) snapshot(inventory vswitch.Inventory) map[string]network {

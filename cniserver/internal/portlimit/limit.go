@@ -6,6 +6,9 @@
 // Open vSwitch gives up on a frame if its way through the flow tables takes more than 4,096 resubmits.
 // OVN spends some on each local port of a switch. The physical bridge floods a frame to all networks on its VLAN
 // within the same budget. So the limit is that of a segment: one VLAN of one bridge.
+//
+// An overlay is a segment by itself: each node floods to its own ports of that switch, and the sender's also to the
+// router and the tunnels. A broadcast on the overlay's uplink ends in the router.
 package portlimit
 
 import "fmt"
@@ -35,6 +38,8 @@ const (
 	warnFrom = 200
 	// networkCost is what each further network on a segment costs, in ports.
 	networkCost = 5
+	// overlayCost is what an overlay's router and node port cost, in ports.
+	overlayCost = 5
 	// A network on another VLAN of the bridge costs one resubmit. A full segment has at least spareResubmits left,
 	// and a port costs at least portResubmits.
 	spareResubmits = 6
@@ -63,9 +68,14 @@ func limitFor(maxPorts int, version string) limit {
 type segment struct {
 	bridge string
 	vlan   int
+	// overlay is the name of a layer2 network, which has no bridge.
+	overlay string
 }
 
 func (s segment) String() string {
+	if s.overlay != "" {
+		return fmt.Sprintf("layer2 network %q", s.overlay)
+	}
 	if s.vlan == 0 {
 		return fmt.Sprintf("bridge %s (untagged)", s.bridge)
 	}
@@ -75,8 +85,11 @@ func (s segment) String() string {
 // network is what the node has of one logical switch.
 type network struct {
 	segment
-	physicalNetwork string
-	ports           map[string]bool
+	// label is state.Segment.Label.
+	label string
+	ports map[string]bool
+	// uplinks is how many uplinks of overlays its bridge has. Open vSwitch's database doesn't have their VLANs.
+	uplinks int
 }
 
 // counts returns what a broadcast costs on each segment, in ports.
@@ -84,6 +97,7 @@ func (l limit) counts(networks map[string]network) map[segment]int {
 	counts := map[segment]int{}
 	onSegment := map[segment]int{}
 	onBridge := map[string]int{}
+	uplinks := map[string]int{}
 	for _, n := range networks {
 		ports := len(n.ports)
 		if ports == 0 {
@@ -93,11 +107,16 @@ func (l limit) counts(networks map[string]network) map[segment]int {
 			ports = min(ports, l.batch)
 		}
 		counts[n.segment] += ports
+		if n.overlay != "" {
+			counts[n.segment] += overlayCost
+			continue
+		}
 		onSegment[n.segment]++
 		onBridge[n.bridge]++
+		uplinks[n.bridge] = n.uplinks
 	}
 	for s, sharing := range onSegment {
-		counts[s] += (sharing - 1) * networkCost
+		counts[s] += (sharing - 1 + uplinks[s.bridge]) * networkCost
 		excess := onBridge[s.bridge] - sharing - spareResubmits
 		counts[s] += (excess + portResubmits - 1) / portResubmits
 	}

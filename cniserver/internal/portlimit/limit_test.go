@@ -11,7 +11,7 @@ import (
 )
 
 func networkOf(bridge string, vlan, ports int) network {
-	n := network{segment: segment{bridge, vlan}, ports: map[string]bool{}}
+	n := network{segment: segment{bridge: bridge, vlan: vlan}, ports: map[string]bool{}}
 	for i := range ports {
 		n.ports[fmt.Sprint(i)] = true
 	}
@@ -58,5 +58,25 @@ func TestAdmit(t *testing.T) {
 				t.Errorf("warning = %q, want %q", warning, test.warning)
 			}
 		})
+	}
+}
+
+func TestAdmitOnOverlay(t *testing.T) {
+	overlay := func(name string, ports int) network {
+		n := networkOf("", 0, ports)
+		n.overlay = name
+		return n
+	}
+	gateway := networkOf("br-ex", 0, 200)
+	gateway.uplinks = 2
+	networks := map[string]network{"blue": overlay("blue", 210-overlayCost), "red": overlay("red", 200), "lan": gateway}
+	l := limitFor(0, "26.03.1")
+	for name, refusal := range map[string]string{"blue": `layer2 network "blue" count as 211 ports`, "lan": "br-ex (untagged) count as 211 ports"} {
+		if _, err := l.admit(networks, name, "last"); err != nil {
+			t.Errorf("the last port of %s: %v", name, err)
+		}
+		if _, err := l.admit(networks, name, "extra"); !errors.Is(err, ErrFull) || !strings.Contains(err.Error(), refusal) {
+			t.Errorf("one more port of %s: got %v, want %q", name, err, refusal)
+		}
 	}
 }

@@ -44,7 +44,7 @@ func (g *Gate) Collect(to chan<- prometheus.Metric) {
 	counts := l.counts(networks)
 	fullest := map[string]int{}
 	for _, n := range networks {
-		fullest[n.physicalNetwork] = max(fullest[n.physicalNetwork], counts[n.segment])
+		fullest[n.label] = max(fullest[n.label], counts[n.segment])
 	}
 	for physicalNetwork, count := range fullest {
 		to <- prometheus.MustNewConstMetric(portsDesc, prometheus.GaugeValue, float64(count), physicalNetwork)

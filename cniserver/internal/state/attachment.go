@@ -54,7 +54,9 @@ type OnNetwork struct {
 	ClientID string `json:"client_id,omitempty"`
 	// IPAM is what the network's configuration says about the DHCP client, with CNI_ARGS filled in.
 	IPAM *podnet.IPAM `json:"ipam,omitempty"`
-	// PhysicalNetwork and VLAN say where the network is outside of this node. MTU is the network's.
+	// Topology is empty for localnet.
+	Topology string `json:"topology,omitempty"`
+	// PhysicalNetwork and VLAN say where the network, or an overlay's uplink, is outside of OVN. MTU is the network's.
 	PhysicalNetwork string `json:"physical_network"`
 	VLAN            int    `json:"vlan,omitempty"`
 	MTU             int    `json:"mtu"`

@@ -5,12 +5,18 @@ package state
 
 import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 
+// Link returns the link of the attachment, as podnet.NetConf.Link did at its ADD.
+func (a Attachment) Link() podnet.NIC {
+	return podnet.NIC{Network: a.Network, Topology: a.Topology, PhysicalNetwork: a.PhysicalNetwork, VLAN: a.VLAN}
+}
+
 // NIC returns what identifies a virtual machine's attachment in the annotation; the zero NIC for a plain pod.
 func (a Attachment) NIC() podnet.NIC {
 	if a.VM == "" {
 		return podnet.NIC{}
 	}
-	nic := podnet.NIC{Interface: a.IfName, Network: a.Network, PhysicalNetwork: a.PhysicalNetwork, VLAN: a.VLAN}
+	nic := a.Link()
+	nic.Interface = a.IfName
 	if a.SourceVM != a.Namespace+"/"+a.VM {
 		nic.Origin = a.SourceVM
 	}

@@ -130,7 +130,7 @@ func (s *Steps) CheckLease(_ context.Context, a *state.Add) error {
 // withLink runs do with a link to the attachment's network: the pod's interface, unless a guest has the device.
 func (s *Steps) withLink(ctx context.Context, a *state.Add, do func(*dhcp.Link) error) error {
 	if a.IsPassthrough() {
-		return s.Switch.WithInternalPort(ctx, a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), do)
+		return s.Switch.Access(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), do)
 	}
 	link, err := dhcp.OpenLink(a.Netns, a.IfName)
 	if err != nil {

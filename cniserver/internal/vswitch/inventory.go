@@ -6,9 +6,13 @@ package vswitch
 import (
 	"context"
 	"iter"
+	"slices"
+	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/ovs"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Inventory reads the daemon's current copy of the database. Its methods never wait for the server.
@@ -41,4 +45,17 @@ func (in Inventory) LogicalPorts() iter.Seq2[string, string] {
 func (in Inventory) Bridge(physicalNetwork string) string {
 	bridge, _ := mappedBridge(bridgeMappings(in.session), physicalNetwork)
 	return bridge
+}
+
+// Uplinks returns how many uplinks of overlays each physical bridge has. A gateway node has an uplink even without a pod
+// on the overlay.
+func (in Inventory) Uplinks() map[string]int {
+	suffix := strings.TrimPrefix(topology.Layer2("").LocalnetPort(), podnet.Prefix("")) + "-to-" + integrationBridge
+	uplinks := map[string]int{}
+	for _, port := range ovsdb.Select(in.session, ovs.PortTable, func(p *ovs.Port) bool { return strings.HasSuffix(p.Name, suffix) }) {
+		for _, bridge := range ovsdb.Select(in.session, ovs.BridgeTable, func(b *ovs.Bridge) bool { return slices.Contains(b.Ports, port.UUID) }) {
+			uplinks[bridge.Name]++
+		}
+	}
+	return uplinks
 }

@@ -25,25 +25,33 @@ type Switch struct {
 	// idRecord is the key of an attachment's record in the external_ids of its interface. It names
 	// the plugin, since each plugin has a daemon of its own.
 	idRecord string
-	// internalPorts are the locks of the internal ports on the bridges of physical networks.
+	// node is the node's name in the API.
+	node string
+	// internalPorts are the locks of the internal ports.
 	internalPorts keylock.Locks
+	nodePortUsers userCounts
+	// unbound has the node ports that OVN has not installed, and unanswered those whose DHCP server was silent.
+	unbound, unanswered failures
 	// current has the present session, if there is one. Whoever takes it out puts it back at once.
 	current chan *ovsdb.Session
 }
 
-// New returns a Switch for the database at endpoint. plugin is the CNI plugin's type. Run connects.
-func New(endpoint, plugin string, with prometheus.Registerer, log *slog.Logger) (*Switch, error) {
+// New returns a Switch for the database of a node at endpoint. plugin is the CNI plugin's type. Run connects.
+func New(endpoint, node, plugin string, with prometheus.Registerer, log *slog.Logger) (*Switch, error) {
 	cfg, err := ovsdb.Config{
 		Server: ovsdb.Server{Endpoint: endpoint, Metrics: with, Log: log},
 		Database: ovsdb.MustDatabase(ovs.Schema(),
 			ovsdb.Table{Name: ovs.OpenvSwitchTable, Row: &ovs.OpenvSwitch{}, Columns: []string{"external_ids"}},
-			ovsdb.Table{Name: ovs.BridgeTable, Row: &ovs.Bridge{}, Columns: []string{"name", "datapath_type", "external_ids"}},
+			ovsdb.Table{Name: ovs.BridgeTable, Row: &ovs.Bridge{}, Columns: []string{"name", "datapath_type", "external_ids", "ports"}},
 			ovsdb.Table{Name: ovs.PortTable, Row: &ovs.Port{}, Columns: []string{"name", "interfaces"}},
 			ovsdb.Table{Name: ovs.InterfaceTable, Row: &ovs.Interface{}, Columns: []string{"name", "external_ids", "error", "ofport"}},
 			ovsdb.Table{Name: ovs.QoSTable, Row: &ovs.QoS{}, Columns: []string{"external_ids"}},
 		),
 	}.Checked()
-	return &Switch{cfg: cfg, idRecord: "ovn-dhcp-ipam/" + plugin, current: make(chan *ovsdb.Session, 1)}, err
+	return &Switch{
+		cfg: cfg, node: node, idRecord: "ovn-dhcp-ipam/" + plugin,
+		nodePortUsers: userCounts{counts: map[string]int{}}, current: make(chan *ovsdb.Session, 1),
+	}, err
 }
 
 // Run keeps a session with the database until ctx ends.

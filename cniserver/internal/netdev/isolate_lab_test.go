@@ -1,0 +1,112 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package netdev_test
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/mdlayher/packet"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestIsolate has a node with an address on its loopback, and a port whose far end is in the same namespace.
+func TestIsolate(t *testing.T) {
+	cnitest.EnterPod(t, 1500, 0)
+	node := netip.MustParseAddrPort("192.0.2.1:7000")
+	cnitest.IP(t, "link set lo up")
+	cnitest.IP(t, "addr add", node.Addr(), "dev lo")
+	service, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(node))
+	must(t, err)
+	defer service.Close()
+	addPort := func() {
+		cnitest.IP(t, "link add port type veth peer name far")
+		cnitest.IP(t, "link set far up")
+	}
+	reaches := func() (byARP, byUDP bool) {
+		cnitest.IP(t, "link set port up")
+		cnitest.IP(t, "route replace 198.51.100.0/24 dev port")
+		return answersARP(t, node.Addr()), receives(t, service, node)
+	}
+
+	addPort()
+	if byARP, byUDP := reaches(); !byARP || !byUDP {
+		t.Fatalf("without isolation, the node is reached by ARP: %v, by UDP: %v", byARP, byUDP)
+	}
+	for range 2 { // the second device finds the rules of the first
+		cnitest.IP(t, "link del port")
+		addPort()
+		must(t, netdev.Isolate("port"))
+		if byARP, byUDP := reaches(); byARP || byUDP {
+			t.Errorf("the node is reached by ARP: %v, by UDP: %v", byARP, byUDP)
+		}
+		if addrs := cnitest.IP(t, "-o addr show dev port"); addrs != "" {
+			t.Errorf("the port has addresses: %s", addrs)
+		}
+	}
+	port, err := dhcp.OpenLink("", "port")
+	must(t, err)
+	defer port.Close()
+	if _, err := dhcp.Resolve(t.Context(), port, port.HardwareAddr(), node.Addr()); err != nil {
+		t.Errorf("a packet socket on the port gets no answer from the far end: %v", err)
+	}
+
+	cnitest.IP(t, "link del port")
+	if got := netdev.Isolated(); !slices.Equal(got, []string{"port"}) {
+		t.Errorf("there are rules for %q", got)
+	}
+	must(t, errors.Join(netdev.EndIsolation("port"), netdev.EndIsolation("port")))
+	if got := netdev.Isolated(); len(got) > 0 {
+		t.Errorf("rules are left for %q", got)
+	}
+}
+
+func answersARP(t *testing.T, addr netip.Addr) bool {
+	far, err := dhcp.OpenLink("", "far")
+	must(t, err)
+	defer far.Close()
+	_, err = dhcp.Resolve(t.Context(), far, far.HardwareAddr(), addr)
+	if !errors.Is(err, dhcp.ErrSilent) {
+		must(t, err)
+	}
+	return err == nil
+}
+
+func receives(t *testing.T, service *net.UDPConn, at netip.AddrPort) bool {
+	far, err := net.InterfaceByName("far")
+	must(t, err)
+	port, err := net.InterfaceByName("port")
+	must(t, err)
+	conn, err := packet.Listen(far, packet.Raw, unix.ETH_P_IP, nil)
+	must(t, err)
+	defer conn.Close()
+	frame := ether.UDPFrame(far.HardwareAddr, port.HardwareAddr, netip.MustParseAddrPort("198.51.100.7:7000"), at, []byte("hello"))
+	_, err = conn.WriteTo(frame, &packet.Addr{HardwareAddr: port.HardwareAddr})
+	must(t, err)
+	must(t, service.SetReadDeadline(time.Now().Add(300*time.Millisecond))) // the kernel delivers within the write
+	_, err = service.Read(make([]byte, 16))
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		must(t, err)
+	}
+	return err == nil
+}

@@ -1,0 +1,148 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package vswitch
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/ovs"
+)
+
+// internalPort is a port by which the daemon itself sends.
+type internalPort struct {
+	mac net.HardwareAddr
+	// vlan is its tag on a physical bridge, and logical its logical switch port on the integration bridge.
+	vlan    int
+	logical string
+}
+
+// withLinkOf sets an internal port's interface up, and calls do with its link.
+func withLinkOf(name string, do func(*dhcp.Link) error) error {
+	if err := netdev.SetUp(&netlink.Handle{}, name); err != nil {
+		return err
+	}
+	link, err := dhcp.OpenLink("", name)
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	return do(link)
+}
+
+const (
+	portTimeout    = 2 * time.Second // for ovs-vswitchd to create or delete an internal port
+	deviceInterval = 5 * time.Millisecond
+)
+
+// idPurpose marks the interfaces of internal ports in external_ids, with the value purposeDHCP.
+const (
+	idPurpose   = "ovn-dhcp-ipam/purpose"
+	purposeDHCP = "dhcp"
+)
+
+// removeInternalPorts removes the internal ports that a daemon left behind when it was killed.
+func removeInternalPorts(ctx context.Context, s *ovsdb.Session) error {
+	_, err := removePorts(ctx, s, func(_ string, ids map[string]string) bool { return ids[idPurpose] == purposeDHCP })
+	return err
+}
+
+// removeDevices removes the devices of such ports, as far as ovs-vswitchd has left them, and their nftables
+// rules. An error is logged.
+func (v *Switch) removeDevices(ctx context.Context, s *ovsdb.Session) {
+	links, err := netdev.Dump(netlink.LinkList)
+	removeUnused := func(name string, remove func(context.Context, *ovsdb.Session, string) error) {
+		if unlock, locked := v.internalPorts.TryLock(name); locked {
+			defer unlock()
+			err = errors.Join(err, remove(ctx, s, name))
+		}
+	}
+	for _, link := range links {
+		name, mac := link.Attrs().Name, link.Attrs().HardwareAddr
+		if len(mac) == 6 && name == internalPortName(mac) {
+			removeUnused(name, removeInternalPort)
+		}
+	}
+	for _, name := range netdev.Isolated() {
+		removeUnused(name, removeIsolatedPort)
+	}
+	if err != nil && ctx.Err() == nil {
+		v.cfg.Log.Warn("can't remove all devices that were made for a RELEASE", "err", err)
+	}
+}
+
+// internalPortName derives the name of an internal port from
+// its MAC address. An interface name has at most 15 characters.
+func internalPortName(own net.HardwareAddr) string { return "dhcp" + hex.EncodeToString(own[1:]) }
+
+func addInternalPort(ctx context.Context, s *ovsdb.Session, bridge *ovs.Bridge, p internalPort) error {
+	name := internalPortName(p.mac)
+	if err := removeInternalPort(ctx, s, name); err != nil {
+		return err
+	}
+	ids := map[string]string{idPurpose: purposeDHCP}
+	if p.logical != "" {
+		ids[idIface] = p.logical
+	}
+	iface := libovsdb.Row{"name": name, "type": "internal", "mac": p.mac.String(), "external_ids": ovsMap(ids)}
+	port := libovsdb.Row{}
+	if p.vlan != 0 {
+		port["tag"] = p.vlan
+	}
+	if err := s.Commit(ctx, append(insertPort(port, iface), mutatePorts(bridge, libovsdb.MutateOperationInsert, newPort))...); err != nil {
+		return fmt.Errorf("add internal port %s: %w", name, err)
+	}
+	return nil
+}
+
+func removeInternalPort(ctx context.Context, s *ovsdb.Session, name string) error {
+	if _, err := removePorts(ctx, s, func(port string, _ map[string]string) bool { return port == name }); err != nil {
+		return err
+	}
+	return awaitNoDevice(ctx, name)
+}
+
+// removeIsolatedPort removes an internal port, and then the rules of netdev.Isolate.
+func removeIsolatedPort(ctx context.Context, s *ovsdb.Session, name string) error {
+	if err := removeInternalPort(ctx, s, name); err != nil {
+		return err
+	}
+	return netdev.EndIsolation(name)
+}
+
+// awaitNoDevice waits until ovs-vswitchd has deleted the device of an internal port that the database no
+// longer has. In the userspace datapath the device is a tap. If ovs-vswitchd ended before it could delete
+// the tap, it doesn't do so later either. awaitNoDevice deletes such a tap itself.
+func awaitNoDevice(ctx context.Context, name string) error {
+	var link netlink.Link
+	err := wait.PollUntilContextTimeout(ctx, deviceInterval, portTimeout, true, func(context.Context) (gone bool, err error) {
+		link, err = netdev.FindLink(netlink.LinkByName, name)
+		return link == nil, err
+	})
+	if link == nil {
+		return err
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("wait until interface %s is gone: %w", name, ctx.Err())
+	}
+	if _, tap := link.(*netlink.Tuntap); !tap {
+		return nil // ovs-vswitchd deletes it from the kernel's datapath when it starts
+	}
+	if err := netlink.LinkDel(link); err != nil && !errors.Is(err, unix.ENODEV) {
+		return fmt.Errorf("delete interface %s: %w", name, err)
+	}
+	return nil
+}

@@ -1,0 +1,172 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package vswitch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/ovs"
+)
+
+const (
+	// bindTimeout is how long OVN has to install a node port. It is less than a DEL waits for its RELEASE.
+	bindTimeout = 4 * time.Second
+	// failureLasts is how long other calls fail at once after one has waited in vain. Otherwise the leases of a
+	// deleted or cut-off network would wait one after the other, and keep all of the keeper's workers busy.
+	failureLasts = 2 * time.Second
+)
+
+// nodePort is the Access to an overlay. The controller keeps a logical switch port there for the node, and the
+// node binds that to an internal port on the integration bridge for as long as it needs it.
+//
+// The interface has neither idSandbox nor iface-id-ver, so ovnkube-node doesn't take it for a stale pod's.
+type nodePort struct {
+	v       *Switch
+	logical string
+	mac     net.HardwareAddr
+}
+
+// Check finds nothing: only the gateway nodes need a bridge mapping, and the tunnels are ovn-controller's.
+func (nodePort) Check(context.Context) error { return nil }
+
+// Release sends from the node port's MAC address, since its port security admits no other.
+func (p nodePort) Release(ctx context.Context, own net.HardwareAddr, lease dhcp.Lease, successors func() (dhcp.Successors, error)) error {
+	return p.WithLink(ctx, own, func(link *dhcp.Link) error {
+		if err := p.v.unanswered.recent(p.logical); err != nil {
+			return err
+		}
+		err := dhcp.ReleaseBehindOVNRelay(ctx, link, lease, successors)
+		if errors.Is(err, dhcp.ErrUnconfirmed) {
+			p.v.unanswered.note(p.logical, fmt.Errorf("DHCP server %s has just been silent", lease.Server))
+		}
+		return err
+	})
+}
+
+// WithLink leaves the port bound for the next caller that waits. After a reboot all of a network's leases are
+// released, and ovn-controller claims one port only twice a second.
+func (p nodePort) WithLink(ctx context.Context, _ net.HardwareAddr, do func(*dhcp.Link) error) (err error) {
+	name := internalPortName(p.mac)
+	p.v.nodePortUsers.add(name, 1)
+	defer func() { err = errors.Join(err, p.leave(ctx, name)) }()
+	unlock, err := p.v.internalPorts.Lock(ctx, name, nil)
+	if err != nil {
+		return fmt.Errorf("wait for internal port %s: %w", name, err)
+	}
+	defer unlock()
+	if err := p.bind(ctx, name); err != nil {
+		return err
+	}
+	return withLinkOf(name, do)
+}
+
+// bind adds the internal port unless it is there, and waits until OVN has installed it.
+func (p nodePort) bind(ctx context.Context, name string) error {
+	if err := p.v.unbound.recent(p.logical); err != nil {
+		return err
+	}
+	session, err := p.v.session(ctx)
+	if err != nil {
+		return err
+	}
+	if err := session.CatchUp(ctx); err != nil {
+		return err
+	}
+	if findInterface(session, name) == nil {
+		bridge, err := findBridge(session, integrationBridge)
+		if err != nil {
+			return err
+		}
+		if err := addInternalPort(ctx, session, bridge, internalPort{mac: p.mac, logical: p.logical}); err != nil {
+			return err
+		}
+	}
+	if err := p.awaitInstalled(ctx, name); err != nil {
+		return err
+	}
+	return netdev.Isolate(name)
+}
+
+func (p nodePort) awaitInstalled(ctx context.Context, name string) error {
+	limited, cancel := context.WithTimeout(ctx, bindTimeout)
+	defer cancel()
+	err := p.v.await(limited, name, func(i *ovs.Interface) bool { return isOpen(i) && i.ExternalIDs[idInstalled] == "true" })
+	if err == nil || limited.Err() == nil || ctx.Err() != nil {
+		return err
+	}
+	err = fmt.Errorf("the node's own port %s was not installed within %v: the network is gone, or the controller or ovn-controller is not running", p.logical, bindTimeout)
+	p.v.unbound.note(p.logical, err)
+	return err
+}
+
+// leave ends a call of WithLink. The last one removes the port, in the background if its caller can't wait.
+func (p nodePort) leave(ctx context.Context, name string) error {
+	if p.v.nodePortUsers.add(name, -1) > 0 {
+		return nil
+	}
+	remove := func() error {
+		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), state.UndoTimeout)
+		defer cancel()
+		return p.removeUnused(undo, name)
+	}
+	if ctx.Err() != nil {
+		go remove() // if it fails, the next session removes the port
+		return nil
+	}
+	return remove()
+}
+
+func (p nodePort) removeUnused(ctx context.Context, name string) error {
+	unlock, ok := p.v.internalPorts.TryLock(name)
+	if !ok {
+		return nil // whoever has the lock removes the port
+	}
+	defer unlock()
+	session, err := p.v.session(ctx)
+	if err != nil {
+		return err
+	}
+	return removeIsolatedPort(ctx, session, name)
+}
+
+// userCounts has the number of calls that use a port or wait for it, by the port's name.
+type userCounts struct {
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+// add changes a port's number, and returns it.
+func (u *userCounts) add(name string, delta int) int {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	n := u.counts[name] + delta
+	u.counts[name] = n
+	if n == 0 {
+		delete(u.counts, name)
+	}
+	return n
+}
+
+// failures has errors for failureLasts, by the name of a logical port.
+type failures struct{ errs sync.Map }
+
+func (f *failures) note(port string, err error) {
+	f.errs.Store(port, err)
+	time.AfterFunc(failureLasts, func() { f.errs.Delete(port) })
+}
+
+// recent returns a port's error; nil if it has none.
+func (f *failures) recent(port string) error {
+	stored, _ := f.errs.Load(port)
+	err, _ := stored.(error)
+	return err
+}
