@@ -63,8 +63,11 @@ func (c *Controller) answer(ctx context.Context, q trace.Question) trace.Control
 	if c.sb != nil {
 		reach(&southbound, c.sb.Reach)
 	}
+	var uplink *trace.Uplink
+	databases.Go(func() { uplink = c.uplink(ctx, q) })
 	out := c.ask(ctx, q)
 	databases.Wait()
+	out.Uplink = uplink
 	out.NorthboundError, out.SouthboundError = northbound, southbound
 	return out
 }

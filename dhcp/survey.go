@@ -29,6 +29,8 @@ type ServerAnswer struct {
 	// Offer is the address that the server offers, with the prefix length of its subnet. It is the
 	// zero Prefix if the server offers nothing, and only refuses an address of another network.
 	Offer netip.Prefix
+	// Gateway is the offer's, as in Lease.
+	Gateway netip.Addr
 }
 
 // Survey finds the DHCP servers on a link, and returns them ordered by address. It takes
@@ -89,7 +91,7 @@ func newStranger(c conn, client net.HardwareAddr) stranger {
 // answerIn returns the OFFER or the NAK in a frame.
 func (s stranger) answerIn(frame []byte) (ServerAnswer, bool) {
 	if lease, err := s.discover.parseReply(frame); err == nil {
-		return ServerAnswer{lease.Server, lease.Addr}, true
+		return ServerAnswer{Server: lease.Server, Offer: lease.Addr, Gateway: lease.Gateway}, true
 	}
 	_, err := s.request.parseReply(frame)
 	if no, ok := errors.AsType[*refusal](err); ok {

@@ -23,8 +23,9 @@ func TestSurvey(t *testing.T) {
 		within time.Duration
 	}{
 		"nobody": {func(sent) [][]byte { return nil }, nil, 3 * time.Second},
-		"one":    {func(s sent) [][]byte { return honest(s) }, []ServerAnswer{{serverIP, offer}}, time.Second},
-		"two":    {func(s sent) [][]byte { return append(honest(s), honest(s, other)...) }, []ServerAnswer{{serverIP, offer}, {netip.MustParseAddr("192.0.2.9"), offer}}, time.Second},
+		"one":    {func(s sent) [][]byte { return honest(s) }, []ServerAnswer{{Server: serverIP, Offer: offer}}, time.Second},
+		"two":    {func(s sent) [][]byte { return append(honest(s), honest(s, other)...) }, []ServerAnswer{{Server: serverIP, Offer: offer}, {Server: netip.MustParseAddr("192.0.2.9"), Offer: offer}}, time.Second},
+		"router": {func(s sent) [][]byte { return honest(s, option(dhcpv4.OptionRouter, serverIP.AsSlice()...)) }, []ServerAnswer{{Server: serverIP, Offer: offer, Gateway: serverIP}}, time.Second},
 		"full pool": {func(s sent) [][]byte {
 			if s.dhcp.MessageType() == dhcpv4.MessageTypeDiscover {
 				return nil

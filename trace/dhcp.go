@@ -27,7 +27,11 @@ func lookAtServers(a *attachment) Finding {
 	if a.isIPv6Only() {
 		return ok("the network has no IPv4, so no DHCPv4 server is asked")
 	}
-	f := a.servers()
+	return a.afterLoss(a.servers())
+}
+
+// afterLoss adds to a failure at the DHCP server that the lease is lost, if it is.
+func (a *attachment) afterLoss(f Finding) Finding {
 	if f.Verdict == Failed && a.entry.DHCP.State == podnet.StateLost && !a.awaitsFirstLease() {
 		f.Evidence = "the lease is lost: " + f.Evidence
 	}
@@ -123,7 +127,7 @@ func lookAtLease(a *attachment) Finding {
 	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Conflict != "":
 		return failed("find out which station uses the address without a lease", "the pod has declined the address from the DHCP server: %s", a.add.DHCP.Conflict)
 	case a.stuckAt(StepAcquireLease) && a.add.Error != "":
-		return failed(answers+". If the next try succeeds, a switch on the way blocks a port for some time after it comes up: make it an edge port (portfast)", "%s", a.add.Error)
+		return failed(answers+". If the next try succeeds, "+a.layout.hints().slowLease, "%s", a.add.Error)
 	case a.stuckAt(StepAcquireLease):
 		return failed(answers, "the pod has been asking for an address for %v", a.now.Sub(a.add.Began).Round(time.Second))
 	case a.awaitsFirstLease():
@@ -137,7 +141,7 @@ func lookAtLease(a *attachment) Finding {
 	case a.onStoredLease():
 		return warning("make sure that the DHCP server answers before the lease ends", "%s; the virtual machine has started on this stored lease, and no DHCP server was seen to confirm it", a.lease())
 	case a.Node != nil && a.Node.Add != nil && a.Node.Add.Leased >= forwardingDelay:
-		return warning("a switch on the way may block a port for some time after it comes up: make it an edge port (portfast)", "%s, but the first lease took %v", a.lease(), a.Node.Add.Leased.Round(time.Second))
+		return warning(a.layout.hints().slowLease, "%s, but the first lease took %v", a.lease(), a.Node.Add.Leased.Round(time.Second))
 	}
 	ipv6 := strings.Join(podnet.Texts(a.entry.IPv6()), ", ")
 	switch d := a.entry.DHCP; {
@@ -214,7 +218,7 @@ func lookAtGateway(a *attachment) Finding {
 		if a.isIPv6Only() {
 			request = "a neighbor solicitation"
 		}
-		return failed("check the way from the node's bridge to the gateway, and whether others can reach the gateway", "%s from the pod's address failed: %s", request, a.Node.Gateway.Error)
+		return failed(a.layout.hints().silentGateway, "%s from the pod's address failed: %s", request, a.Node.Gateway.Error)
 	}
 	return ok("answers the pod")
 }

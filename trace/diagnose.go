@@ -5,6 +5,7 @@ package trace
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -40,13 +41,14 @@ type place struct {
 }
 
 // places returns all places in order. Each needs those before it.
-func places() []place {
-	return []place{
+func places(l layout) []place {
+	before := []place{
 		{"pod", lookAtPod},
 		{"network", lookAtNetwork},
 		{"node daemon", lookAtDaemon},
 		{"Open vSwitch", lookAtVSwitch},
-		{"bridge mapping", lookAtMapping},
+	}
+	toSwitch := []place{
 		{"port limit", lookAtPortLimit},
 		{placeCall, lookAtCall},
 		{"interface", lookAtInterface},
@@ -55,7 +57,8 @@ func places() []place {
 		{"southbound database", lookAtSouthbound},
 		{"logical port", lookAtPort},
 		{"binding", lookAtBinding},
-		{"DHCP server", lookAtServers},
+	}
+	back := []place{
 		{"lease", lookAtLease},
 		{"address", lookAtAddress},
 		{"port security", lookAtPortSecurity},
@@ -63,18 +66,21 @@ func places() []place {
 		{placeGateway, lookAtGateway},
 		{"CNI CHECK", lookAtCheck},
 	}
+	return slices.Concat(before, l.onNode(), toSwitch, l.toServer(), back)
 }
 
 const (
 	placeCall    = "CNI call"
+	placeServer  = "DHCP server"
 	placeGateway = "gateway"
 )
 
 // attachment is the evidence, with what is read from it more than once.
 type attachment struct {
 	*Evidence
-	now  time.Time
-	conf *podnet.NetConf // nil if it can't be read
+	now    time.Time
+	layout layout
+	conf   *podnet.NetConf // nil if it can't be read
 	// entry is the attachment's entry in the pod's annotation, if there is one.
 	entry    podnet.Entry
 	hasEntry bool
@@ -87,7 +93,7 @@ type attachment struct {
 // every place. The attachment stops at the first place that Failed, and later findings
 // can be consequences of that.
 func Diagnose(now time.Time, e Evidence) []Finding {
-	a := &attachment{Evidence: &e, now: now}
+	a := &attachment{Evidence: &e, now: now, layout: layoutOf(&e)}
 	if e.Subject != nil {
 		a.entry, a.hasEntry, a.entryErr = podnet.AnnotationKeyOf(e.Subject).Entry(e.Subject, e.NADKey)
 	}
@@ -95,7 +101,7 @@ func Diagnose(now time.Time, e Evidence) []Finding {
 		a.add = n.Add
 	}
 	var findings []Finding
-	for _, p := range places() {
+	for _, p := range places(a.layout) {
 		f := p.look(a)
 		f.Place = p.name
 		findings = append(findings, f)

@@ -7,6 +7,7 @@
 // report what they know, and the pure function that makes a diagnosis of it.
 //
 // Diagnose goes through places, each of which needs those before it; the first that fails is the answer.
+// The places and packets that depend on the network's topology come from a layout.
 // Packets says how ovn-trace is to follow packets that the node daemon has sent, and reads its output.
 //
 // Both daemons answer on unix sockets, to root and their own user. "ovn-dhcp-ipam ask", run in a
@@ -22,6 +23,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Question asks a daemon about one attachment of a pod.
@@ -33,10 +37,30 @@ type Question struct {
 	// PhysicalNetwork is empty, the daemon doesn't look there.
 	PhysicalNetwork string `json:"physicalNetwork,omitempty"`
 	VLAN            int    `json:"vlan,omitempty"`
+	// Overlay is set for a layer2 network, and then PhysicalNetwork is empty.
+	Overlay *Overlay `json:"overlay,omitempty"`
 	// IPv6Only says that the network has no IPv4, so that the daemon doesn't look for DHCPv4 servers.
 	IPv6Only bool `json:"ipv6Only,omitempty"`
 	// Packet makes the node send a DHCPINFORM and an ICMP echo request from the pod's interface.
 	Packet bool `json:"packet,omitempty"`
+}
+
+// Overlay is what the daemons need to know about a layer2 network.
+type Overlay struct {
+	// Network is its name.
+	Network string `json:"network"`
+	// Hop is the station on the uplink to which its router sends what is for the DHCP server.
+	Hop netip.Addr `json:"hop"`
+}
+
+// Locate sets the fields that say where the network is.
+func (q *Question) Locate(conf *podnet.NetConf) {
+	q.IPv6Only = conf.DHCP.IPv6Only()
+	if router, ok := topology.RouterOf(conf); ok {
+		q.Overlay = &Overlay{Network: conf.Name, Hop: router.FirstHop()}
+		return
+	}
+	q.PhysicalNetwork, q.VLAN = conf.PhysicalNetworkName, conf.VLANID
 }
 
 // Check returns an error if the question is not valid.
@@ -51,6 +75,9 @@ func (q Question) Check() error {
 	}
 	if q.VLAN < 0 || q.VLAN > 4094 {
 		return errors.New("question: field vlan: must be between 0 and 4094")
+	}
+	if o := q.Overlay; o != nil && (o.Network == "" || !o.Hop.Is4()) {
+		return fmt.Errorf("question: field overlay: needs a network and an IPv4 hop, but has %q and %q", o.Network, o.Hop)
 	}
 	return nil
 }
@@ -74,6 +101,8 @@ type Node struct {
 	// PhysicalNetwork and VLAN are those that the NAD had at that ADD.
 	PhysicalNetwork string `json:"physicalNetwork,omitempty"`
 	VLAN            int    `json:"vlan,omitempty"`
+	// Topology is that of the NAD at that ADD; "" for localnet.
+	Topology string `json:"topology,omitempty"`
 	// Address is the current address of the pod or its guest, the zero Prefix for none.
 	Address netip.Prefix `json:"address,omitzero"`
 	// Check is the result of a CNI CHECK, and Lease the current lease. Dropped is another address that a guest has
@@ -147,6 +176,8 @@ type Servers struct {
 type Server struct {
 	Address netip.Addr   `json:"address"`
 	Offer   netip.Prefix `json:"offer,omitzero"`
+	// Gateway is the next hop of the offer's default route; the zero Addr for none.
+	Gateway netip.Addr `json:"gateway,omitzero"`
 }
 
 // Add is an ADD that has failed, has succeeded, or is under way.
@@ -212,6 +243,29 @@ type Controller struct {
 	Port *Port `json:"port,omitempty"`
 	// Policies are the MultiNetworkPolicies that select the pod on this network.
 	Policies []Policy `json:"policies,omitempty"`
+	// Uplink is nil unless the question has an Overlay, and the controller a southbound database. It is known
+	// even if the controller is Busy.
+	Uplink *Uplink `json:"uplink,omitempty"`
+}
+
+// Uplink is what OVN's southbound database has about the way from a layer2 network's router to the site.
+type Uplink struct {
+	// Error says why the fields below are unknown.
+	Error string `json:"error,omitempty"`
+	// Gateways are the gateway nodes that OVN has a chassis for, the preferred one first.
+	Gateways []GatewayNode `json:"gateways,omitempty"`
+	// HopMAC is the MAC address that the router has learned for Overlay.Hop; "" for none.
+	HopMAC string `json:"hopMAC,omitempty"`
+}
+
+// GatewayNode is a node that can have an uplink's port.
+type GatewayNode struct {
+	// Name is the host name of its chassis.
+	Name string `json:"name"`
+	// Active says that it has the port now.
+	Active bool `json:"active,omitempty"`
+	// PhysicalNetworks are those that it has a bridge mapping for.
+	PhysicalNetworks []string `json:"physicalNetworks,omitempty"`
 }
 
 // Port is a row of OVN's table Logical_Switch_Port, and where the port is bound.

@@ -49,14 +49,15 @@ func lookAtNetwork(a *attachment) Finding {
 	if c := a.Controller; c != nil && len(c.NADProblems) > 0 {
 		return failed("see kubectl describe net-attach-def; docs/troubleshooting.md explains the reasons", "NetworkAttachmentDefinition %s is refused: %s", nad, list(c.NADProblems))
 	}
-	if n := a.Node; n != nil && n.PhysicalNetwork != "" && (n.PhysicalNetwork != conf.PhysicalNetworkName || n.VLAN != conf.VLANID) {
-		return failed("undo the change to the network, or "+a.recreate(), "the pod was attached to %s, but its network has moved to %s",
-			segment(n.PhysicalNetwork, n.VLAN), segment(conf.PhysicalNetworkName, conf.VLANID))
+	if a.Node != nil {
+		if moved := a.layout.moved(conf, a.Node); moved != "" {
+			return failed("undo the change to the network, or "+a.recreate(), "%s", moved)
+		}
 	}
 	if unused := config.Warning(); unused != "" {
 		return warning(a.changeNetwork(""), "NetworkAttachmentDefinition %s: %s", nad, unused)
 	}
-	return ok("%s on %s", conf.Name, segment(conf.PhysicalNetworkName, conf.VLANID))
+	return ok("%s on %s", conf.Name, a.layout.describe(conf))
 }
 
 // segment names a network outside the nodes.
@@ -100,9 +101,7 @@ func lookAtMapping(a *attachment) Finding {
 	case a.conf == nil:
 		return pending("the network's configuration is not known")
 	case a.Node.MappingError != "":
-		return failed(fmt.Sprintf("on node %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (if NMState manages the mappings, add it there). If the name is wrong, %s",
-			a.Node.Name, a.conf.PhysicalNetworkName, a.changeNetwork("physicalNetworkName")),
-			"%s", a.Node.MappingError)
+		return failed(a.mapBridge(a.Node.Name, a.conf.PhysicalNetworkName), "%s", a.Node.MappingError)
 	}
 	return ok("physical network %s is on bridge %s", a.conf.PhysicalNetworkName, a.Node.Bridge)
 }

@@ -89,12 +89,14 @@ func (a *Add) quotesProblems() bool {
 	return strings.Contains(a.Error, "reported on the pod") // the fixed text of daemons that predate the field
 }
 
+func (a *attachment) portName() string { return podnet.PortName(a.NADKey, a.Namespace, a.Pod) }
+
 func lookAtPort(a *attachment) Finding {
 	const remedy = "docs/troubleshooting.md explains the reasons"
 	refused := a.problems(func(reason string) bool {
 		return !aboutAddresses(reason) && reason != notBound && reason != staticMismatch
 	})
-	name := podnet.PortName(a.NADKey, a.Namespace, a.Pod)
+	name := a.portName()
 	switch {
 	case len(refused) > 0:
 		return failed(remedy, "%s", list(refused))

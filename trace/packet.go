@@ -5,8 +5,8 @@ package trace
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,53 +21,108 @@ type Packet struct {
 	// Followed is the output of the command, "" if it could not be run.
 	Followed string
 
-	reply        *Reply // nil if it was not sent
-	to           string
-	localnetPort string
+	reply  *Reply // nil if it was not sent
+	to     string
+	course course
 }
 
-// arpRequest is the name of the packet that every station answers.
-const arpRequest = "ARP request"
+// course is the way that a packet is meant to take through OVN.
+type course struct {
+	// ports are the output ports of the switches and routers on the way, in order.
+	ports []string
+	// does and would say that a packet gets to the end: one that was sent, and one that was only followed.
+	does, would string
+	// beyond is the remedy for a packet that gets there, but has no answer.
+	beyond string
+}
 
-// anyMAC stands for the MAC address of a station that has not answered.
-const anyMAC = "02:00:00:00:00:01"
+// leaving returns a course that ends at a localnet port.
+func leaving(ports ...string) course {
+	through := " OVN through " + ports[len(ports)-1]
+	return course{
+		ports: ports, does: "leaves" + through, would: "would leave" + through,
+		beyond: "look beyond OVN: check the VLANs of the network and of the node's switch port, the cabling, and whether any station there answers such packets",
+	}
+}
 
-// Packets returns the packets that test an attachment: an ARP request, an ICMP echo request and a DHCPINFORM.
+const (
+	// arpRequest is the name of the packet that every station answers.
+	arpRequest  = "ARP request"
+	echoRequest = "ICMP echo request"
+)
+
+const (
+	// anyMAC stands for the MAC address of a station that has not answered.
+	anyMAC       = "02:00:00:00:00:01"
+	broadcastMAC = "ff:ff:ff:ff:ff:ff"
+)
+
+// Packets returns the packets that test an attachment: an ARP request, an ICMP echo request, and DHCP.
 // Of these, policies can stop only the echo request. Without an address or a network there are none.
 func Packets(e Evidence) []Packet {
 	if e.Subject == nil {
 		return nil
 	}
-	a := &attachment{Evidence: &e}
+	a := &attachment{Evidence: &e, layout: layoutOf(&e)}
 	a.entry, _, _ = podnet.AnnotationKeyOf(e.Subject).Entry(e.Subject, e.NADKey) // one that can't be read has no address
 	if lookAtNetwork(a); a.conf == nil || !a.entry.Leased().IsValid() {
 		return nil
 	}
+	return a.layout.packets(a)
+}
+
+func (localnet) packets(a *attachment) []Packet {
 	var inform, arp, echo *Reply
 	if a.Node != nil {
 		inform, arp, echo = a.Node.Inform, a.Node.Gateway, a.Node.Echo
 	}
-	own, hop, hopMAC := a.entry.Leased().Addr(), a.nextHop(), anyMAC
-	if arp != nil && len(arp.From) > 0 {
-		hop, hopMAC = arp.From[0], arp.MAC
-	}
-	packet := func(name, to, toMAC string, reply *Reply, format string, args ...any) Packet {
-		flow := fmt.Sprintf(`inport == "%s" && eth.src == %s && eth.dst == %s && `, podnet.PortName(a.NADKey, a.Namespace, a.Pod), a.entry.MAC, toMAC)
+	own := a.entry.Leased().Addr()
+	hop, hopMAC := a.askedHop()
+	packet := func(name, to, toMAC string, reply *Reply, match string) Packet {
 		return Packet{
-			Name: name, to: to, reply: reply, localnetPort: podnet.LocalnetPortName(a.conf.Name),
-			Command: []string{"ovn-trace", "--ct=new", "--ct=new", podnet.SwitchName(a.conf.Name), flow + fmt.Sprintf(format, args...)},
+			Name: name, to: to, reply: reply, course: leaving(podnet.LocalnetPortName(a.conf.Name)),
+			Command: followCommand(podnet.SwitchName(a.conf.Name), a.portName(), a.entry.MAC.String(), toMAC, match),
 		}
 	}
-	const all = "ff:ff:ff:ff:ff:ff"
 	packets := []Packet{
-		packet(arpRequest, hop.String(), all, arp, "arp.op == 1 && arp.sha == %s && arp.spa == %s && arp.tha == 00:00:00:00:00:00 && arp.tpa == %s", a.entry.MAC, own, hop),
-		packet("ICMP echo request", hop.String(), hopMAC, echo, "ip4.src == %s && ip4.dst == %s && ip.ttl == 64 && icmp4.type == 8 && icmp4.code == 0", own, hop),
-		packet("DHCPINFORM", "all DHCP servers", all, inform, "ip4.src == %s && ip4.dst == 255.255.255.255 && ip.ttl == 64 && udp.src == 68 && udp.dst == 67", own),
+		packet(arpRequest, hop.String(), broadcastMAC, arp, arpMatch(a.entry.MAC, own, hop)),
+		packet(echoRequest, hop.String(), hopMAC, echo, echoMatch(own, hop)),
+		packet("DHCPINFORM", "all DHCP servers", broadcastMAC, inform, fmt.Sprintf("ip4.src == %s && ip4.dst == 255.255.255.255 && ip.ttl == 64 && udp.src == 68 && udp.dst == 67", own)),
 	}
 	if !hop.IsValid() {
 		return packets[2:]
 	}
 	return packets
+}
+
+// followCommand returns the command that follows a frame from a port of a switch.
+func followCommand(logicalSwitch, port, fromMAC, toMAC, match string) []string {
+	flow := fmt.Sprintf(`inport == "%s" && eth.src == %s && eth.dst == %s && %s`, port, fromMAC, toMAC, match)
+	return []string{"ovn-trace", "--ct=new", "--ct=new", logicalSwitch, flow}
+}
+
+func arpMatch(mac net.HardwareAddr, own, target netip.Addr) string {
+	return fmt.Sprintf("arp.op == 1 && arp.sha == %s && arp.spa == %s && arp.tha == 00:00:00:00:00:00 && arp.tpa == %s", mac, own, target)
+}
+
+func echoMatch(own, target netip.Addr) string {
+	return fmt.Sprintf("ip4.src == %s && ip4.dst == %s && ip.ttl == 64 && icmp4.type == 8 && icmp4.code == 0", own, target)
+}
+
+// askedHop returns the station that has answered the pod's ARP request, or else the nextHop.
+func (a *attachment) askedHop() (hop netip.Addr, mac string) {
+	if a.Node == nil || a.Node.Gateway == nil || len(a.Node.Gateway.From) == 0 {
+		return a.nextHop(), anyMAC
+	}
+	return a.Node.Gateway.From[0], a.Node.Gateway.MAC
+}
+
+// leasedGateway returns the pod's IPv4 gateway; the zero Addr for none.
+func (a *attachment) leasedGateway() netip.Addr {
+	if i := slices.IndexFunc(a.entry.Gateways, netip.Addr.Is4); i >= 0 {
+		return a.entry.Gateways[i]
+	}
+	return netip.Addr{}
 }
 
 // staticHop returns the next hop of the most specific static route to a DHCP server outside the subnet; the
@@ -99,8 +154,8 @@ func (a *attachment) nextHop() netip.Addr {
 	if hop := staticHop(a.entry); hop.IsValid() {
 		return hop
 	}
-	if i := slices.IndexFunc(a.entry.Gateways, netip.Addr.Is4); i >= 0 {
-		return a.entry.Gateways[i]
+	if gateway := a.leasedGateway(); gateway.IsValid() {
+		return gateway
 	}
 	if server := a.entry.DHCP.Server; a.entry.Leased().Contains(server) {
 		return server
@@ -116,8 +171,8 @@ func (p Packet) Finding() Finding {
 }
 
 func (p Packet) finding() Finding {
-	const beyond = "look beyond OVN: check the VLANs of the network and of the node's switch port, the cabling, and whether any station there answers such packets"
-	way := parseWay(p.Followed, p.localnetPort)
+	course := p.course
+	way := parseWay(p.Followed, course.ports...)
 	said := "not sent"
 	if p.reply != nil {
 		said = fmt.Sprintf("to %s: %s", p.to, p.reply.Error)
@@ -126,17 +181,19 @@ func (p Packet) finding() Finding {
 	case p.reply != nil && p.reply.Error == "":
 		said = "answered by " + p.reply.who()
 		if way.output != "" {
-			said += "; it leaves OVN through " + way.output
+			said += "; it " + course.does
 		}
 		return ok("%s", said)
+	case way.unresolved:
+		return warning("see the check of the next hop", "%s; the router has no MAC address for its next hop, and would send an ARP request instead", said)
 	case way.dropped != "":
 		return failed(way.remedy(), "%s; OVN drops it, in table %s", said, way.dropped)
 	case way.output != "" && p.reply == nil:
-		return ok("%s; it would leave OVN through %s", said, way.output)
+		return ok("%s; it %s", said, course.would)
 	case way.output != "" && p.Name == arpRequest:
-		return failed(beyond, "%s; it leaves OVN through %s", said, way.output)
+		return failed(course.beyond, "%s; it %s", said, course.does)
 	case way.output != "":
-		return warning(beyond, "%s; it leaves OVN through %s", said, way.output)
+		return warning(course.beyond, "%s; it %s", said, course.does)
 	}
 	return Finding{Verdict: Unknown, Evidence: said, Remedy: "to see whether OVN drops it, run this where OVN's tools are: " + shellLine(p.Command)}
 }
@@ -161,48 +218,4 @@ func shellLine(command []string) string {
 		}
 	}
 	return strings.Join(quoted, " ")
-}
-
-// way is what ovn-trace says about a packet.
-type way struct {
-	output  string // the localnet port by which the packet leaves OVN
-	dropped string // the last table of a packet that does not leave, and the match there
-}
-
-// Lines of ovn-trace(8)'s detailed output.
-var (
-	traceTable  = regexp.MustCompile(`^\d+\. (\w+)(?: \([^)]*\))?: (.*)$`)
-	traceEgress = regexp.MustCompile(`^egress\(.*, outport="([^"]*)"\)$`)
-	traceOutput = regexp.MustCompile(`^/\* output to "([^"]+)", type "localnet" \*/$`)
-)
-
-// parseWay finds out where a packet to a localnet port ends. ovn-trace doesn't always
-// say that a table drops the packet, so the last table on the way to that port counts.
-func parseWay(trace, localnetPort string) (w way) {
-	elsewhere := false // on the way to another port, like the copies of a broadcast
-	for line := range strings.Lines(trace) {
-		line = strings.TrimSpace(line)
-		if port := traceEgress.FindStringSubmatch(line); port != nil {
-			elsewhere = port[1] != localnetPort
-		}
-		if port := traceOutput.FindStringSubmatch(line); port != nil {
-			return way{output: port[1]}
-		}
-		// A table "_action" only carries out what the table "_eval" before it has decided.
-		if t := traceTable.FindStringSubmatch(line); t != nil && !elsewhere && !strings.HasSuffix(t[1], "_action") {
-			w.dropped = t[1] + ": " + t[2]
-		}
-	}
-	return w
-}
-
-// remedy returns what to do about a packet that is dropped.
-func (w way) remedy() string {
-	switch {
-	case strings.Contains(w.dropped, "port_sec"):
-		return "check whether the pod uses another IP or MAC address than its lease has; port_security of the port has those that it may use"
-	case strings.Contains(w.dropped, "acl"):
-		return "check the MultiNetworkPolicies that select the pod: kubectl get multi-networkpolicies"
-	}
-	return "check the logical switch port with ovn-nbctl"
 }

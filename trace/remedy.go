@@ -50,6 +50,12 @@ func (a *attachment) changeNetwork(setting string) string {
 	return "correct the ovn-dhcp-ipam/ annotations of " + owner + "; to change its immutable spec.network, delete it and the pods that use it, then create it again" + reverted
 }
 
+// mapBridge returns the remedy for a node without a bridge mapping.
+func (a *attachment) mapBridge(node, physicalNetwork string) string {
+	return fmt.Sprintf("on node %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (if NMState manages the mappings, add it there). If the name is wrong, %s",
+		node, physicalNetwork, a.changeNetwork("physicalNetworkName"))
+}
+
 // recreate returns the remedy that has the container runtime attach the pod again. Restarting a container doesn't.
 func (a *attachment) recreate() string {
 	if podnet.VMName(a.Subject) != "" {

@@ -34,6 +34,18 @@ func PacketsText(findings []Finding) string {
 	return text
 }
 
+// NeedsText returns what the site must provide, for people; "" if there is nothing.
+func NeedsText(needs []string) string {
+	if len(needs) == 0 {
+		return ""
+	}
+	text := "the site must provide\n"
+	for _, need := range needs {
+		text += "  * " + podnet.Printable(need) + "\n"
+	}
+	return text
+}
+
 func (f Finding) text() string {
 	mark := string(f.Verdict)
 	if f.Verdict == Failed {

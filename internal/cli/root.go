@@ -106,7 +106,7 @@ $ preflight`)
 func newProgram() *cobra.Command {
 	return &cobra.Command{
 		Use:  Program,
-		Long: "Give pods and virtual machines on OVN localnet networks addresses from your site's DHCP server.",
+		Long: "Give pods and virtual machines on OVN localnet and layer2 networks addresses from your site's DHCP server.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return errors.Join(cmd.Usage(), errors.New("no command given"))
 		},
@@ -118,8 +118,8 @@ func newPlugin(source *sourceFlags) *cobra.Command {
 	root := newStatus(pluginCommand, source)
 	root.Use = Plugin
 	root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: pluginCommand}
-	root.Long = `Show the DHCP addresses of pods and virtual machines on OVN localnet networks, and trace why an
-address is missing. If you don't specify a command, the plugin runs status.`
+	root.Long = `Show the DHCP addresses of pods and virtual machines on OVN localnet and layer2 networks, and trace
+why an address is missing. If you don't specify a command, the plugin runs status.`
 	root.ValidArgsFunction = nil
 	root.CompletionOptions.DisableDefaultCmd = true // kubectl's own script completes plugins
 	return root

@@ -50,7 +50,7 @@ func traceAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 	var traces []tracedAttachment
 	for _, key := range keys {
 		e := collect(ctx, from, d, pod, key, o.packet)
-		t := tracedAttachment{Pod: pod.Namespace + "/" + pod.Name, Network: key, Findings: trace.Diagnose(time.Now(), e)}
+		t := tracedAttachment{Pod: pod.Namespace + "/" + pod.Name, Network: key, Findings: trace.Diagnose(time.Now(), e), Needs: trace.Needs(e)}
 		if o.packet {
 			t.Packets = o.tools.follow(ctx, trace.Packets(e))
 		}
@@ -65,6 +65,8 @@ type tracedAttachment struct {
 	Network  string          `json:"network"`
 	Findings []trace.Finding `json:"findings"`
 	Packets  []trace.Finding `json:"packets,omitempty"`
+	// Needs is what the site must provide.
+	Needs []string `json:"needs,omitempty"`
 }
 
 // report prints traces. Its error says where the first one stops that does.
@@ -82,6 +84,7 @@ func report(traces []tracedAttachment, output string) (err error) {
 		if len(t.Packets) > 0 {
 			fmt.Print(trace.PacketsText(t.Packets))
 		}
+		fmt.Print(trace.NeedsText(t.Needs))
 	}
 	return err
 }
@@ -161,8 +164,7 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 	d.pluginType = config.PluginType
 	e.PluginType = config.PluginType
 	if config.Conf != nil {
-		e.PhysicalNetwork, e.VLAN = config.Conf.PhysicalNetworkName, config.Conf.VLANID
-		e.IPv6Only = config.Conf.DHCP.IPv6Only()
+		e.Locate(config.Conf)
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -182,7 +184,19 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 		})
 	})
 	all.Wait()
+	if c := e.Controller; c != nil && c.Uplink != nil && c.Uplink.HopMAC == "" {
+		e.Controller.Uplink = uplinkAgain(ctx, d, e)
+	}
 	return e
+}
+
+// uplinkAgain asks the controller once more, since a router may look for its next hop only when the node's survey arrives.
+func uplinkAgain(ctx context.Context, d daemons, e trace.Evidence) *trace.Uplink {
+	c, err := answered[trace.Controller](d.controller(ctx, e.Subject.Spec.NodeName, e.Question))
+	if err != nil {
+		return &trace.Uplink{Error: err.Error()}
+	}
+	return c.Uplink
 }
 
 // answered decodes the answer of a daemon, if there is one.

@@ -25,7 +25,8 @@ func newTrace(program string, source *sourceFlags) *cobra.Command {
 		Use:   "trace (pod/NAME | vm/NAME | pod [NAMESPACE/]NAME | vm [NAMESPACE/]NAME)",
 		Short: "Find out why a pod or virtual machine has no address",
 		Long: `Check each step that a pod or virtual machine needs to get an address. The output shows the first
-check that fails and how to fix it. The exit status is 1 if a check fails.`,
+check that fails and how to fix it. The exit status is 1 if a check fails. For a layer2 network,
+the output also lists what the site must provide.`,
 		Example: examples(program, `
 # Check a pod
 $ trace pod/web -n shop
@@ -49,7 +50,7 @@ $ trace pod/web --packet`),
 	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
 	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Query the node daemon on this Unix `socket` instead of through the API server")
 	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server")
-	flags.BoolVar(&c.packet, "packet", false, "Also send an ARP request, an ICMP echo request and a DHCPINFORM from the pod's interface, and follow them with ovn-trace(8)")
+	flags.BoolVar(&c.packet, "packet", false, "Also send an ARP request, an ICMP echo request and, on localnet, a DHCPINFORM from the pod's interface, and follow packets with ovn-trace(8)")
 	flags.StringVar(&c.tools.pod, "ovn-pod", "", "Run ovn-trace in `NAMESPACE/POD/CONTAINER` (default: on this machine, with the southbound database in $OVN_SB_DB)")
 	completeFlag(cmd, "output", oneOf("json"))
 	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)

@@ -76,6 +76,14 @@ func RouterOf(conf *podnet.NetConf) (r Router, ok bool) {
 // Subnet returns the subnet of the pods.
 func (r Router) Subnet() netip.Prefix { return r.Gateway.Masked() }
 
+// FirstHop returns the station on the uplink to which the router sends what is for the server.
+func (r Router) FirstHop() netip.Addr {
+	if r.Uplink.Contains(r.Server) {
+		return r.Server
+	}
+	return r.NextHop
+}
+
 // GatewayMAC returns the router's MAC address on the network.
 func (r Router) GatewayMAC() net.HardwareAddr { return macOf(r.Gateway.Addr()) }
 

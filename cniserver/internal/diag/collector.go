@@ -90,10 +90,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	n = trace.Node{Name: c.node, Unprivileged: errorText(c.unprivileged), PluginError: c.pluginError(), Add: c.recent.of(q)}
 	a, attached := c.ofPod(q)
 	n.Attached = attached
-	n.PhysicalNetwork, n.VLAN = a.PhysicalNetwork, a.VLAN
-	if q.PhysicalNetwork == "" { // otherwise the NAD counts: the controller applies its changes to running pods
-		q.PhysicalNetwork, q.VLAN = a.PhysicalNetwork, a.VLAN
-	}
+	n.PhysicalNetwork, n.VLAN, n.Topology = a.PhysicalNetwork, a.VLAN, a.Topology
 	connecting, cancel := context.WithTimeout(ctx, sessionTimeout)
 	defer cancel()
 	err := c.vswitch.Ping(connecting)
@@ -121,26 +118,46 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 				}
 			})
 		}
-		if a.VM == "" && packet {
+		if a.VM == "" && packet && !a.Segment().IsRouted() { // OVN relays no broadcast from a leased address
 			all.Go(func() { n.Inform = inform(ctx, a, lease) })
 		}
 	}
-	if q.PhysicalNetwork == "" {
-		return n
+	switch here := segmentOf(q, a); {
+	case here.IsRouted():
+		n.Ports = c.ports.Usage(ctx, here)
+		n.Servers = c.surveys.on(ctx, here)
+	case here.PhysicalNetwork != "":
+		c.lookAtVLAN(ctx, here, q.IPv6Only, &n)
 	}
-	if n.Bridge, err = c.vswitch.PhysicalBridge(ctx, q.PhysicalNetwork); err != nil {
+	return n
+}
+
+// segmentOf returns the segment that a question names, or else the attachment's. The NAD counts, since the
+// controller applies its changes to running pods.
+func segmentOf(q trace.Question, a state.Attachment) state.Segment {
+	switch {
+	case q.Overlay != nil:
+		return state.Segment{Overlay: q.Overlay.Network}
+	case q.PhysicalNetwork != "":
+		return state.Segment{PhysicalNetwork: q.PhysicalNetwork, VLAN: q.VLAN}
+	}
+	return a.Segment()
+}
+
+// lookAtVLAN sets the fields of n that are about a VLAN of a physical network.
+func (c *Collector) lookAtVLAN(ctx context.Context, here state.Segment, ipv6Only bool, n *trace.Node) {
+	var err error
+	if n.Bridge, err = c.vswitch.PhysicalBridge(ctx, here.PhysicalNetwork); err != nil {
 		n.MappingError = err.Error()
-		return n
+		return
 	}
-	here := state.Segment{PhysicalNetwork: q.PhysicalNetwork, VLAN: q.VLAN}
 	n.Ports = c.ports.Usage(ctx, here)
-	if q.IPv6Only {
-		return n
+	if ipv6Only {
+		return
 	}
 	if n.Servers = c.surveys.on(ctx, here); len(n.Servers.Servers) == 0 && n.Servers.Error == "" {
 		n.Elsewhere = c.surveys.elsewhere(ctx, here, c.attachments.All())
 	}
-	return n
 }
 
 func errorText(err error) string {

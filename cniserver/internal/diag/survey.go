@@ -28,7 +28,7 @@ const (
 	maxElsewhere = 8
 )
 
-// surveys finds out which DHCP servers answer on the physical networks.
+// surveys finds out which DHCP servers answer on the segments.
 type surveys struct {
 	clusterID string
 	vswitch   *vswitch.Switch
@@ -37,7 +37,7 @@ type surveys struct {
 	known     sync.Map      // segment to trace.Servers, for surveyLasts
 }
 
-// on returns the DHCP servers that answer on a physical network, asked from the node's bridge.
+// on returns the DHCP servers that answer on a segment, asked by the node's own way to it.
 func (s *surveys) on(ctx context.Context, on state.Segment) trace.Servers {
 	unlock, err := s.locks.Lock(ctx, on.String(), nil)
 	if err != nil {
@@ -50,11 +50,11 @@ func (s *surveys) on(ctx context.Context, on state.Segment) trace.Servers {
 	var found trace.Servers
 	own := podnet.DeriveMAC(s.clusterID, s.node, on.PhysicalNetwork, fmt.Sprint("survey of ", on.VLAN))
 	err = s.vswitch.Access(on).WithLink(ctx, own, func(link *dhcp.Link) error {
-		ctx, cancel := context.WithTimeout(framebudget.For(ctx, on.PhysicalNetwork, ""), surveyTimeout)
+		ctx, cancel := context.WithTimeout(framebudget.For(ctx, on.Label(), ""), surveyTimeout)
 		defer cancel()
-		answers, err := dhcp.Survey(ctx, link, own)
+		answers, err := dhcp.Survey(ctx, link, link.HardwareAddr())
 		for _, a := range answers {
-			found.Servers = append(found.Servers, trace.Server{Address: a.Server, Offer: a.Offer})
+			found.Servers = append(found.Servers, trace.Server{Address: a.Server, Offer: a.Offer, Gateway: a.Gateway})
 		}
 		return err
 	})
@@ -71,8 +71,8 @@ func (s *surveys) on(ctx context.Context, on state.Segment) trace.Servers {
 func (s *surveys) elsewhere(ctx context.Context, but state.Segment, attachments map[string]state.Attachment) map[int]trace.Servers {
 	vlans := map[int]bool{0: true}
 	for _, a := range attachments {
-		if a.PhysicalNetwork == but.PhysicalNetwork && len(vlans) < maxElsewhere {
-			vlans[a.VLAN] = true
+		if on := a.Segment(); on.PhysicalNetwork == but.PhysicalNetwork && len(vlans) < maxElsewhere {
+			vlans[on.VLAN] = true
 		}
 	}
 	delete(vlans, but.VLAN)
