@@ -5,6 +5,7 @@ package preflight
 
 import (
 	"context"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -13,7 +14,9 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // NAD is a NetworkAttachmentDefinition: its "namespace/name" and its spec.config.
@@ -56,5 +59,18 @@ func (a *analysis) networks() {
 		if warning := config.Warning(); warning != "" {
 			a.found("network", "%s: %s", nad.Name, warning)
 		}
+		if config.Conf != nil && config.Conf.DHCP.Relay != nil {
+			a.overlay(nad.Name, config.Conf)
+		}
 	}
+}
+
+// overlay reports what a layer2 network needs beyond a valid configuration.
+func (a *analysis) overlay(nad string, conf *podnet.NetConf) {
+	if a.Form == installation.Interconnect || a.cluster.OVNKubernetes.Zones == installation.MultiNodeZones {
+		a.todo("Change NetworkAttachmentDefinition %s to topology localnet: layer2 doesn't work with zones (docs/overlay.md).", nad)
+		return
+	}
+	a.unknown("layer2 network", "%s needs OVN 24.09 or later, and physical network %s on %s (docs/overlay.md)",
+		nad, conf.PhysicalNetworkName, strings.Join(conf.DHCP.Relay.Nodes, ", "))
 }

@@ -6,6 +6,8 @@ package preflight
 import (
 	"strings"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 )
 
 func TestMistakenNADs(t *testing.T) {
@@ -17,4 +19,16 @@ func TestMistakenNADs(t *testing.T) {
 	if strings.Contains(text, "shop/other") {
 		t.Errorf("the report names another plugin's network:\n%s", text)
 	}
+}
+
+func TestLayer2NADs(t *testing.T) {
+	c := Cluster{NADs: []NAD{{Name: "shop/blue", Config: `{"name":"blue","type":"ovn-dhcp","netAttachDefName":"shop/blue","topology":"layer2","subnets":"10.50.0.0/24",
+		"physicalNetworkName":"physnet","ipam":{"type":"dhcp","relay":{"server":"10.2.0.2","address":"10.1.192.50/24","nextHop":"10.1.192.1","nodes":["gw1","gw2"]}}}`}}}
+	text := Analyze(c, Options{}).Text()
+	contains(t, text, "shop/blue needs OVN 24.09 or later, and physical network physnet on gw1, gw2")
+	if strings.Contains(text, "NetworkAttachmentDefinition shop/blue") {
+		t.Errorf("the report wants a valid network changed:\n%s", text)
+	}
+	c.OVNKubernetes = installation.OVNKubernetes{Evidence: "node gw1", Zones: installation.ZonePerNode}
+	contains(t, Analyze(c, Options{}).Text(), "Change NetworkAttachmentDefinition shop/blue to topology localnet")
 }
