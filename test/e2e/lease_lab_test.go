@@ -68,10 +68,14 @@ func (w *world) awaitLog(message string, n int) {
 	})
 }
 
-// TestRenewals checks that leases are renewed, even after a stop and a crash of the daemon.
+// TestRenewals checks that leases are renewed, even after a stop and a crash of the daemon. A layer2
+// network that the site's OVN is too old for must not disturb that.
 func TestRenewals(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: renewing}})
+	if !w.relaysDHCP() {
+		w.refusesOverlay()
+	}
 	pod, netns := w.newPod("web", 0)
 	call := w.Attach("ADD", pod, w.lan, netns)
 	addr := w.cni(0, call).IPs[0].Address.IP.String()

@@ -46,7 +46,9 @@ func onBoth(t *testing.T, test func(t *testing.T, ovn string)) {
 
 // announcesGuests reports whether the lab's OVN announces the addresses of guests. From 24.09 on it obeys
 // their ports' option disable_garp_rarp.
-func (w *world) announcesGuests() bool {
-	version := strings.Fields(w.nbctl("--version"))[1]
-	return version < "24.09"
-}
+func (w *world) announcesGuests() bool { return w.ovnVersion() < "24.09" }
+
+// relaysDHCP reports whether the lab's OVN has a DHCP relay.
+func (w *world) relaysDHCP() bool { return w.ovnVersion() >= "24.09" }
+
+func (w *world) ovnVersion() string { return strings.Fields(w.nbctl("--version"))[1] }
