@@ -23,8 +23,8 @@ type Config struct {
 	// While it is nil or not connected, each change of ACLs causes a recompute.
 	Southbound Southbound
 	// Topology, if it is set, is the value of k8s.ovn.org/topology in the external_ids of all wanted ports, but for those
-	// of the types localnet and router. Other ports then take no memory. If one of them turns out to matter, the session
-	// ends, and later ones have all ports. With a Host it has no effect.
+	// of the types localnet and router and those with OwnTopologyKey. Other ports then take no memory. If one of them turns
+	// out to matter, the session ends, and later ones have all ports. With a Host it has no effect.
 	Topology string
 }
 

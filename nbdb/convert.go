@@ -13,11 +13,11 @@ func (r *Switch) header() header {
 }
 
 func (r *Switch) toModel(ids map[string]string) rowModel {
-	return &nb.LogicalSwitch{Name: r.Name, ExternalIDs: ids}
+	return &nb.LogicalSwitch{Name: r.Name, OtherConfig: r.OtherConfig, ExternalIDs: ids}
 }
 
 func switchFromModel(m *nb.LogicalSwitch) Switch {
-	return Switch{Name: m.Name}
+	return Switch{Name: m.Name, OtherConfig: m.OtherConfig}
 }
 
 func (r *Port) header() header {
@@ -159,21 +159,23 @@ func (r *RouterPort) header() header {
 }
 
 func (r *RouterPort) toModel(ids map[string]string) rowModel {
-	return &nb.LogicalRouterPort{
+	return &nb.RelayingRouterPort{
 		Name:        r.Name,
 		MAC:         r.MAC,
 		Networks:    r.Networks,
+		DhcpRelay:   optional(r.DHCPRelay),
 		Options:     r.Options,
 		ExternalIDs: ids,
 	}
 }
 
-func routerPortFromModel(m *nb.LogicalRouterPort) RouterPort {
+func routerPortFromModel(m *nb.RelayingRouterPort) RouterPort {
 	return RouterPort{
-		Name:     m.Name,
-		MAC:      m.MAC,
-		Networks: m.Networks,
-		Options:  m.Options,
+		Name:      m.Name,
+		MAC:       m.MAC,
+		Networks:  m.Networks,
+		DHCPRelay: valueOf(m.DhcpRelay),
+		Options:   m.Options,
 	}
 }
 

@@ -92,7 +92,7 @@ func Diff(key string, have, want Rows) (Change, error) {
 		}
 		c.edits = append(c.edits, edits...)
 		for i := range rows {
-			if rows[i].table.parents == nil && *rows[i].owner != "" {
+			if rows[i].table.isParent() && *rows[i].owner != "" {
 				parents = append(parents, &rows[i])
 			}
 		}

@@ -10,12 +10,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // fakeTables has the rows of a Fake, by table and UUID. A row is never changed, but replaced.
@@ -24,13 +22,10 @@ type fakeTables map[string]map[string]fakeRow
 // fakeRow has the values of a row, by column.
 type fakeRow map[string]fakeValue
 
-// fakeSchema returns OVN's schema. It is read only once, since that takes milliseconds.
-var fakeSchema = sync.OnceValue(nb.Schema)
-
 // transact returns the tables as they are after a transaction.
 func (f fakeTables) transact(ops []libovsdb.Operation) (fakeTables, error) {
 	after := fakeTables{}
-	for table := range fakeSchema().Tables {
+	for table := range schema().Tables {
 		after[table] = maps.Clone(f[table])
 		if after[table] == nil {
 			after[table] = map[string]fakeRow{}
@@ -86,7 +81,7 @@ func (t *table) changes(old, row fakeRow) map[string]any {
 		if maps.Equal(was, now) {
 			continue
 		}
-		if of := fakeSchema().Tables[t.name].Columns[column].TypeObj; of.Max() != 1 || of.Value != nil {
+		if of := schema().Tables[t.name].Columns[column].TypeObj; of.Max() != 1 || of.Value != nil {
 			now = now.differ(was)
 		}
 		changes[column] = now.notation()
@@ -125,11 +120,11 @@ func (f fakeTables) write(op libovsdb.Operation, uuid string, columns fakeRow) e
 		columns[m.Column] = columns[m.Column].mutated(m.Mutator, parseFake(m.Value))
 	}
 	for column, value := range columns {
-		schema := fakeSchema().Tables[op.Table].Columns[column]
-		if schema == nil {
+		of := schema().Tables[op.Table].Columns[column]
+		if of == nil {
 			return fmt.Errorf("table %s has no column %s", op.Table, column)
 		}
-		if err := value.check(schema.TypeObj); err != nil {
+		if err := value.check(of.TypeObj); err != nil {
 			return fmt.Errorf("column %s: %w", column, err)
 		}
 	}
@@ -141,7 +136,7 @@ func (f fakeTables) write(op libovsdb.Operation, uuid string, columns fakeRow) e
 func fakeDefaults(table string) fakeRow {
 	zero := map[string]any{"string": "", "integer": 0, "boolean": false, "uuid": fakeUUID("00000000-0000-0000-0000-000000000000")}
 	columns := fakeRow{}
-	for name, schema := range fakeSchema().Tables[table].Columns {
+	for name, schema := range schema().Tables[table].Columns {
 		if schema.TypeObj.Min() > 0 {
 			columns[name] = fakeValue{zero[schema.TypeObj.Key.Type]: nil}
 		}
@@ -183,7 +178,7 @@ func (f fakeTables) wait(op libovsdb.Operation, found []string) error {
 // references calls visit with each reference to another row.
 func (f fakeTables) references(visit func(table, uuid, column string, weak bool, to string, toUUID fakeUUID)) {
 	for table, rows := range f {
-		for column, schema := range fakeSchema().Tables[table].Columns {
+		for column, schema := range schema().Tables[table].Columns {
 			to, err := schema.TypeObj.Key.RefTable()
 			if err != nil || to == "" {
 				continue
@@ -206,7 +201,7 @@ func (f fakeTables) collect() {
 		f.references(func(_, _, _ string, weak bool, _ string, to fakeUUID) { referred[to] = referred[to] || !weak })
 		for table, rows := range f {
 			for uuid := range rows {
-				if !fakeSchema().Tables[table].IsRoot && !referred[fakeUUID(uuid)] {
+				if !schema().Tables[table].IsRoot && !referred[fakeUUID(uuid)] {
 					delete(rows, uuid)
 					gone = true
 				}
@@ -234,7 +229,7 @@ func (f fakeTables) checkReferences() (err error) {
 
 // checkIndexes returns an error if two rows have the same values in columns that must be unique.
 func (f fakeTables) checkIndexes() error {
-	for table, schema := range fakeSchema().Tables {
+	for table, schema := range schema().Tables {
 		for _, index := range schema.Indexes {
 			seen := map[string]bool{}
 			for _, row := range f[table] {

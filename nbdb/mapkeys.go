@@ -38,7 +38,9 @@ var managedKeys = map[reference][]string{
 	{nb.ACLTable, "options"}:                 {"apply-after-lb"},
 	{nb.QoSTable, externalIDs}:               ruleKeys,
 	{nb.LogicalRouterTable, externalIDs}:     {NetworkKey},
-	{nb.LogicalRouterTable, "options"}:       {"mac_binding_age_threshold"},
+	{nb.LogicalRouterTable, "options"}:       {"mac_binding_age_threshold", "always_learn_from_arp_request"},
+	{nb.LogicalRouterPortTable, "options"}:   {"gateway_mtu"},
+	{nb.LogicalSwitchTable, "other_config"}:  {"dhcp_relay_port"},
 	{nb.LogicalRouterPortTable, externalIDs}: {NetworkKey},
 	{nb.DHCPOptionsTable, "options"}: {
 		"server_id", "server_mac", "lease_time", "T1", "T2", "router", "mtu", "dns_server", "ntp_server",

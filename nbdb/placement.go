@@ -40,9 +40,9 @@ type move struct {
 func (c *Change) arrange(parents []*record) error {
 	var there, leaving []*record
 	for _, e := range c.edits {
-		if e.want != nil && e.want.table.parents == nil {
+		if e.want != nil && e.want.table.isParent() {
 			there = append(there, e.want)
-		} else if e.want == nil && e.have.table.parents == nil {
+		} else if e.want == nil && e.have.table.isParent() {
 			leaving = append(leaving, e.have)
 		}
 	}

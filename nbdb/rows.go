@@ -25,12 +25,16 @@ const (
 	// OwnerKey is on every row of ours. Its value is the key of the row's group.
 	OwnerKey = "ovn-dhcp-ipam/owner"
 	// IDKey and OwnIDKey identify rows that have no unique name: ACLs, QoS rules, router policies,
-	// DHCP options and meter bands. A wanted row has one of these keys. OwnIDKey is for rows that
+	// static routes, DHCP options and meter bands. A wanted row has one of these keys. OwnIDKey is for rows that
 	// OVN-Kubernetes must not take for its own.
 	IDKey    = "k8s.ovn.org/id"
 	OwnIDKey = "ovn-dhcp-ipam/id"
 	// NetworkKey is the key under which OVN-Kubernetes names the network of a row.
 	NetworkKey = "k8s.ovn.org/network"
+	// OwnTopologyKey, with the value OwnTopology, is on the rows of our layer2 networks that are read although those of
+	// others are not: static routes, and ports that Config.Topology would leave out.
+	OwnTopologyKey = "ovn-dhcp-ipam/topology"
+	OwnTopology    = "layer2"
 	// ownNetworkKey has the same value, where OVN-Kubernetes must not see it.
 	ownNetworkKey = "ovn-dhcp-ipam/network"
 )
@@ -38,7 +42,7 @@ const (
 // Rows has rows of the northbound database, in no order.
 //
 // A wanted row has no UUID. Its Owner is the value of OwnerKey, which is not in its ExternalIDs.
-// A key in the database that its ExternalIDs or Options lack is removed if it begins with
+// A key in the database that its ExternalIDs, Options or OtherConfig lack is removed if it begins with
 // "ovn-dhcp-ipam/" or is another one that the controller writes there. All other keys stay.
 type Rows struct {
 	Switches       []Switch
@@ -53,6 +57,9 @@ type Rows struct {
 	DHCPOptions    []DHCPOptions
 	Meters         []Meter
 	MeterBands     []MeterBand
+	StaticRoutes   []StaticRoute
+	GatewayChassis []GatewayChassis
+	DHCPRelays     []DHCPRelay
 }
 
 // Switch is a row of table Logical_Switch. Its ports column is not read, since it grows with the
@@ -62,6 +69,7 @@ type Switch struct {
 	Name        string
 	Owner       string
 	ExternalIDs map[string]string
+	OtherConfig map[string]string
 }
 
 // Port is a row of table Logical_Switch_Port.
@@ -151,7 +159,7 @@ type QoS struct {
 	ExternalIDs map[string]string // has IDKey or OwnIDKey
 }
 
-// Router is a row of table Logical_Router. Its ports and policies are not read. Instead, they name
+// Router is a row of table Logical_Router. Its ports, policies and routes are not read. Instead, they name
 // their router.
 type Router struct {
 	UUID        string
@@ -173,6 +181,8 @@ type RouterPort struct {
 	Networks    []string
 	Options     map[string]string
 	ExternalIDs map[string]string
+	// DHCPRelay is the UUID of a row of DHCP_Relay, "" for none.
+	DHCPRelay string
 }
 
 // RouterPolicy is a row of table Logical_Router_Policy.

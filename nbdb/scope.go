@@ -31,7 +31,13 @@ func portsOfTopology(topology string) []libovsdb.Condition {
 		libovsdb.NewCondition(externalIDs, libovsdb.ConditionIncludes, ovsMap(map[string]string{topologyKey: topology})),
 		libovsdb.NewCondition("type", libovsdb.ConditionEqual, "localnet"),
 		libovsdb.NewCondition("type", libovsdb.ConditionEqual, "router"),
+		isMarked(),
 	}
+}
+
+// isMarked returns the condition for rows with OwnTopologyKey.
+func isMarked() libovsdb.Condition {
+	return libovsdb.NewCondition(externalIDs, libovsdb.ConditionIncludes, ovsMap(map[string]string{OwnTopologyKey: OwnTopology}))
 }
 
 // scope is that of a session whose copy lacks ports. A session with all ports has none; the methods accept nil.

@@ -37,6 +37,7 @@ type connection interface {
 	Find(table string, keys ...string) []any
 	Row(table, uuid string) any
 	Rows(table string) []any
+	Serves(table string) bool
 	Set(table, uuid string) ovsdb.Set
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-org/libovsdb/model"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nbschema"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
@@ -33,6 +34,12 @@ type table struct {
 	storesParent bool
 	// selected is set if a HostClient need not have the table: see ovsdb.Table.Selected.
 	selected bool
+	// optionalTable is set if OVN 23.03 lacks the table.
+	optionalTable bool
+	// marked is set if only the rows with OwnTopologyKey are read, since others may have very many.
+	marked bool
+	// refersToRoot is set if a row can keep another one of its group from being deleted.
+	refersToRoot bool
 }
 
 // rowModel is a pointer to a model of package nb.
@@ -96,9 +103,31 @@ var northbound = sync.OnceValue(func() *ovsdb.Database {
 		monitored = append(monitored, ovsdb.Table{
 			Name: t.name, Row: t.rows.empty, Columns: t.columns, Optional: t.optional, Keys: handles, Selected: t.selected,
 			LargeSet: t.members, NewSet: func() ovsdb.Set { return &Members{} },
+			OptionalTable: t.optionalTable, Where: t.where(),
 		})
 	}
-	schema := nb.Schema()
-	schema.Tables[aclTable].Columns["tier"] = &libovsdb.ColumnSchema{Type: libovsdb.TypeInteger} // of nb.TieredACL
-	return ovsdb.MustDatabase(schema, monitored...)
+	return ovsdb.MustDatabase(schema(), monitored...)
+})
+
+// schema returns OVN's schema. It is read only once, since that takes milliseconds.
+var schema = sync.OnceValue(func() libovsdb.DatabaseSchema { return nbschema.Extend(nb.Schema()) })
+
+func (t *table) where() []libovsdb.Condition {
+	if !t.marked {
+		return nil
+	}
+	return []libovsdb.Condition{isMarked()}
+}
+
+// isParent reports whether rows of other tables can exist only as long as one of this table refers to them.
+func (t *table) isParent() bool { return parentTables()[t.name] }
+
+var parentTables = sync.OnceValue(func() map[string]bool {
+	names := map[string]bool{}
+	for _, t := range allTables {
+		for _, in := range t.parents {
+			names[in.table] = true
+		}
+	}
+	return names
 })

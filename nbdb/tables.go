@@ -17,9 +17,10 @@ const (
 // rows are not monitored, so a port that comes or goes changes only one small row.
 var allTables = []*table{
 	{
-		name:    switchTable,
-		rows:    rowsOf(func(r *Rows) *[]Switch { return &r.Switches }, switchFromModel),
-		columns: []string{"name", externalIDs},
+		name:     switchTable,
+		rows:     rowsOf(func(r *Rows) *[]Switch { return &r.Switches }, switchFromModel),
+		columns:  []string{"name", externalIDs, "other_config"},
+		optional: []string{"other_config"}, // for a host's model
 	},
 	{
 		name: portTable,
@@ -66,7 +67,9 @@ var allTables = []*table{
 	{
 		name:         nb.LogicalRouterPortTable,
 		rows:         rowsOf(func(r *Rows) *[]RouterPort { return &r.RouterPorts }, routerPortFromModel),
-		columns:      []string{"name", "mac", "networks", "options", externalIDs},
+		columns:      []string{"name", "mac", "networks", "options", externalIDs, "dhcp_relay"},
+		optional:     []string{"dhcp_relay"},
+		refersToRoot: true,
 		parents:      []reference{{nb.LogicalRouterTable, "ports"}},
 		storesParent: true,
 	},
@@ -76,6 +79,30 @@ var allTables = []*table{
 		columns:      []string{"priority", "match", "action", externalIDs},
 		parents:      []reference{{nb.LogicalRouterTable, "policies"}},
 		storesParent: true,
+	},
+	{
+		name:         nb.LogicalRouterStaticRouteTable,
+		rows:         rowsOf(func(r *Rows) *[]StaticRoute { return &r.StaticRoutes }, staticRouteFromModel),
+		columns:      []string{"ip_prefix", "nexthop", externalIDs},
+		parents:      []reference{{nb.LogicalRouterTable, "static_routes"}},
+		storesParent: true,
+		selected:     true,
+		marked:       true,
+	},
+	{
+		name:         nb.GatewayChassisTable,
+		rows:         rowsOf(func(r *Rows) *[]GatewayChassis { return &r.GatewayChassis }, gatewayChassisFromModel),
+		columns:      []string{"name", "chassis_name", "priority", externalIDs},
+		parents:      []reference{{nb.LogicalRouterPortTable, "gateway_chassis"}},
+		storesParent: true,
+		selected:     true,
+	},
+	{
+		name:          nb.DHCPRelayTable,
+		rows:          rowsOf(func(r *Rows) *[]DHCPRelay { return &r.DHCPRelays }, dhcpRelayFromModel),
+		columns:       []string{"name", "servers", externalIDs},
+		selected:      true,
+		optionalTable: true,
 	},
 	{
 		name:    nb.DHCPOptionsTable,

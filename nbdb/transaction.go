@@ -72,9 +72,10 @@ func (t *table) memberAtoms(elements []string, port func(name string) (uuid stri
 	return found, missing
 }
 
-// remove deletes a row. If nothing but references keeps the row, the server does that itself.
+// remove deletes a row. If nothing but references keeps the row, the server does that itself. But it
+// first refuses to delete what that row refers to.
 func (t *transaction) remove(r *record) {
-	if r.table.parents == nil {
+	if r.table.parents == nil || r.table.refersToRoot {
 		t.removals = append(t.removals, operation{
 			what:      "delete " + r.table.name + " " + r.name,
 			Operation: libovsdb.Operation{Op: libovsdb.OperationDelete, Table: r.table.name, Where: byUUID(*r.uuid)},

@@ -22,11 +22,26 @@ func (s *HostSession) isSelected(table string) bool {
 	return t != nil && t.Selected
 }
 
+// probeTable finds out whether the server has an optional table, which must be a selected one. A host's client doesn't
+// tell the schema, nor why it refuses an operation. So the table counts as missing if the server answers something else.
+func (s *HostSession) probeTable(ctx context.Context, t *table) error {
+	if _, err := s.query(ctx, []libovsdb.Operation{t.selectWhere()}); err == nil {
+		return nil
+	}
+	if err := s.host.Reach(ctx); err != nil {
+		return err
+	}
+	if _, err := s.query(ctx, []libovsdb.Operation{t.selectWhere()}); err != nil { // else the client has just reconnected
+		s.setLacking(t.Name)
+	}
+	return nil
+}
+
 // selectTables returns all rows of the selected tables.
 func (s *HostSession) selectTables(ctx context.Context) (rowsByTable, error) {
 	var ops []libovsdb.Operation
 	for _, t := range s.tables {
-		if t.Selected {
+		if t.Selected && !t.lacking {
 			ops = append(ops, t.selectWhere())
 		}
 	}
@@ -46,7 +61,7 @@ func (s *HostSession) selectRows(ctx context.Context, ids []RowID) (rowsByTable,
 }
 
 func (t *table) selectWhere(where ...libovsdb.Condition) libovsdb.Operation {
-	return libovsdb.Operation{Op: libovsdb.OperationSelect, Table: t.Name, Where: where, Columns: append([]string{"_uuid"}, t.Columns...)}
+	return libovsdb.Operation{Op: libovsdb.OperationSelect, Table: t.Name, Where: append(where, t.Where...), Columns: append([]string{"_uuid"}, t.Columns...)}
 }
 
 // query returns what select operations find. Without operations it doesn't ask the server.

@@ -50,10 +50,14 @@ func newHostSession(h *Host) *HostSession {
 
 func (s *HostSession) load(ctx context.Context) error {
 	for _, t := range s.host.cfg.Database.tables {
-		if t.Selected {
-			continue
+		var err error
+		switch {
+		case t.OptionalTable:
+			err = s.probeTable(ctx, s.tables[t.Name])
+		case !t.Selected:
+			err = s.host.checkMonitored(ctx, t.Name)
 		}
-		if err := s.host.checkMonitored(ctx, t.Name); err != nil {
+		if err != nil {
 			return err
 		}
 	}

@@ -23,6 +23,8 @@ type rows struct {
 type table struct {
 	Table
 	db *Database
+	// lacking is set, before the session is served, if the server lacks the table.
+	lacking bool
 
 	rows  map[string]any      // by UUID
 	sets  map[string]Set      // by UUID, if there is a LargeSet
@@ -53,6 +55,19 @@ func (r *rows) add(db *Database) {
 	for _, t := range db.tables {
 		r.tables[t.Name] = &table{Table: t, db: db, rows: map[string]any{}, sets: map[string]Set{}, found: map[string][]string{}}
 	}
+}
+
+// Serves reports whether the server has a table. Only a Table.OptionalTable can be missing.
+func (r *rows) Serves(table string) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return !r.tables[table].lacking
+}
+
+func (r *rows) setLacking(table string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tables[table].lacking = true
 }
 
 // Row returns the row of a table with this UUID, or nil.

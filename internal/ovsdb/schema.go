@@ -23,11 +23,14 @@ type Table struct {
 	Columns []string
 	// Optional are those of Columns that older servers lack.
 	Optional []string
+	// OptionalTable is set if older servers lack the whole table. It then has no rows: see Serves.
+	OptionalTable bool
 	// LargeSet is the one of Columns, if any, that is too large for a slice, which would be copied
 	// at each change. It is not in the model. Each row has a Set for it, which NewSet makes.
 	LargeSet string
 	NewSet   func() Set
 	// Where selects the rows that meet at least one of these conditions. Without any, all rows are monitored.
+	// A HostSession heeds it only for a Selected table, which can have only one condition.
 	Where []libovsdb.Condition
 	// Keys returns the keys by which Find finds a row. It may be nil.
 	Keys func(row any) []string
@@ -96,12 +99,12 @@ func (db *Database) Where(table string, where []libovsdb.Condition) *Database {
 func (db *Database) name() string { return db.Model.Schema.Name }
 
 // monitorRequests returns the <monitor-cond-requests> for a database (ovsdb-server(7), 4.1.12), without
-// the optional columns that the server lacks.
+// the optional tables and columns that the server lacks.
 func (s *Session) monitorRequests(ctx context.Context, db *Database) (map[string]libovsdb.MonitorRequest, error) {
 	var served struct {
 		Tables map[string]struct{ Columns map[string]json.RawMessage }
 	}
-	if slices.ContainsFunc(db.tables, func(t Table) bool { return len(t.Optional) > 0 }) {
+	if slices.ContainsFunc(db.tables, func(t Table) bool { return len(t.Optional) > 0 || t.OptionalTable }) {
 		decode := func(result json.RawMessage) error { return json.Unmarshal(result, &served) }
 		if err := s.call(ctx, "get_schema", []any{db.name()}, decode); err != nil {
 			return nil, fmt.Errorf("get the schema of database %s: %w", db.name(), err)
@@ -109,6 +112,10 @@ func (s *Session) monitorRequests(ctx context.Context, db *Database) (map[string
 	}
 	requests := map[string]libovsdb.MonitorRequest{}
 	for _, t := range db.tables {
+		if _, ok := served.Tables[t.Name]; !ok && t.OptionalTable {
+			s.setLacking(t.Name)
+			continue
+		}
 		columns := slices.DeleteFunc(slices.Clone(t.Columns), func(column string) bool {
 			return slices.Contains(t.Optional, column) && served.Tables[t.Name].Columns[column] == nil
 		})

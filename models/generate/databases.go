@@ -3,8 +3,6 @@
 
 package main
 
-import "github.com/ovn-org/libovsdb/ovsdb"
-
 // database describes one package of models.
 type database struct {
 	schemaFile string // the models go into its folder
@@ -15,21 +13,22 @@ type database struct {
 	variants    []variant
 }
 
-// variant is a second model of a table, with columns of a later schema. It is not in the client
-// model, since libovsdb's client refuses a server that lacks a column.
-type variant struct {
-	name, table string
-	added       map[string]*ovsdb.ColumnSchema
-}
+// variant is a model of a table as a later schema has it (package nbschema). It is not in the client
+// model, since libovsdb's client refuses a server that lacks a table or a column.
+type variant struct{ name, table string }
 
 var databases = []database{
 	{
 		schemaFile: "nb/ovn-nb.ovsschema",
 		tables: []string{
-			"ACL", "Address_Set", "DHCP_Options", "Logical_Router", "Logical_Router_Policy", "Logical_Router_Port",
-			"Logical_Switch", "Logical_Switch_Port", "Meter", "Meter_Band", "Port_Group", "QoS",
+			"ACL", "Address_Set", "DHCP_Options", "Gateway_Chassis", "Logical_Router", "Logical_Router_Policy", "Logical_Router_Port",
+			"Logical_Router_Static_Route", "Logical_Switch", "Logical_Switch_Port", "Meter", "Meter_Band", "Port_Group", "QoS",
 		},
-		variants: []variant{{name: "Tiered_ACL", table: "ACL", added: map[string]*ovsdb.ColumnSchema{"tier": {Type: ovsdb.TypeInteger}}}},
+		variants: []variant{
+			{name: "Tiered_ACL", table: "ACL"},
+			{name: "Relaying_Router_Port", table: "Logical_Router_Port"},
+			{name: "DHCP_Relay", table: "DHCP_Relay"},
+		},
 	},
 	{
 		schemaFile: "sb/ovn-sb.ovsschema",

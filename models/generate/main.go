@@ -18,6 +18,8 @@ import (
 
 	"github.com/ovn-org/libovsdb/modelgen"
 	"github.com/ovn-org/libovsdb/ovsdb"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nbschema"
 )
 
 func main() {
@@ -50,8 +52,7 @@ func generate(db database) error {
 		}
 	}
 	for _, v := range db.variants {
-		table := ovsdb.TableSchema{Columns: maps.Clone(schema.Tables[v.table].Columns)}
-		maps.Copy(table.Columns, v.added)
+		table := nbschema.Extend(schema).Tables[v.table]
 		data := modelgen.GetTableTemplateData(pkg, v.table, &table)
 		data.WithExtendedGen(true)
 		data["StructName"] = modelgen.StructName(v.name)

@@ -13,18 +13,20 @@ import (
 // FullDatabaseModel returns the DatabaseModel object to be used in libovsdb
 func FullDatabaseModel() (model.ClientDBModel, error) {
 	return model.NewClientDBModel("OVN_Northbound", map[string]model.Model{
-		"ACL":                   &ACL{},
-		"Address_Set":           &AddressSet{},
-		"DHCP_Options":          &DHCPOptions{},
-		"Logical_Router":        &LogicalRouter{},
-		"Logical_Router_Policy": &LogicalRouterPolicy{},
-		"Logical_Router_Port":   &LogicalRouterPort{},
-		"Logical_Switch":        &LogicalSwitch{},
-		"Logical_Switch_Port":   &LogicalSwitchPort{},
-		"Meter":                 &Meter{},
-		"Meter_Band":            &MeterBand{},
-		"Port_Group":            &PortGroup{},
-		"QoS":                   &QoS{},
+		"ACL":                         &ACL{},
+		"Address_Set":                 &AddressSet{},
+		"DHCP_Options":                &DHCPOptions{},
+		"Gateway_Chassis":             &GatewayChassis{},
+		"Logical_Router":              &LogicalRouter{},
+		"Logical_Router_Policy":       &LogicalRouterPolicy{},
+		"Logical_Router_Port":         &LogicalRouterPort{},
+		"Logical_Router_Static_Route": &LogicalRouterStaticRoute{},
+		"Logical_Switch":              &LogicalSwitch{},
+		"Logical_Switch_Port":         &LogicalSwitchPort{},
+		"Meter":                       &Meter{},
+		"Meter_Band":                  &MeterBand{},
+		"Port_Group":                  &PortGroup{},
+		"QoS":                         &QoS{},
 	})
 }
 
