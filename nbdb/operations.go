@@ -37,7 +37,7 @@ func operations(changes []Change, portUUID func(name string) (string, bool)) (op
 	for _, c := range changes {
 		for _, e := range c.edits {
 			if e.want == nil && e.have.table.name == switchTable {
-				t.checks = append(t.checks, waitEmpty(e.have, c.edits))
+				t.checks = append(t.checks, waitEmpty(e.have, c.edits)...)
 			}
 			for _, name := range t.write(e, find) {
 				missing[name] = append(missing[name], c.Key)
@@ -51,15 +51,23 @@ func operations(changes []Change, portUUID func(name string) (string, bool)) (op
 }
 
 // waitEmpty refuses the transaction if the switch has ports that this change doesn't delete. The
-// server would remove them with the switch, whoever owns them.
-func waitEmpty(s *record, edits []edit) operation {
+// server would remove them with the switch, whoever owns them. It first takes the deleted ports off the switch, since
+// some of them can be on another switch of the group.
+func waitEmpty(s *record, edits []edit) []operation {
 	var leaving []string
 	for _, e := range edits {
 		if e.want == nil && e.have.table.name == portTable {
 			leaving = append(leaving, *e.have.uuid)
 		}
 	}
-	return wait("make sure that switch "+s.name+" has no other ports", s.table.name, byUUID(*s.uuid), "ports", uuidSet(leaving...))
+	detach := libovsdb.Operation{
+		Op: libovsdb.OperationMutate, Table: s.table.name, Where: byUUID(*s.uuid),
+		Mutations: []libovsdb.Mutation{*libovsdb.NewMutation("ports", libovsdb.MutateOperationDelete, uuidSet(leaving...))},
+	}
+	return []operation{
+		{what: "detach the ports of switch " + s.name, Operation: detach},
+		wait("make sure that switch "+s.name+" has no other ports", s.table.name, byUUID(*s.uuid), "ports", uuidSet()),
+	}
 }
 
 // wait refuses the transaction unless where finds exactly one row, and that has the value in this column.
