@@ -177,6 +177,7 @@ func New(cfg Config) (*Controller, error) {
 			return nil, fmt.Errorf("controller: %w", err)
 		}
 		c.loop.learning.sb = c.sb
+		c.loop.followChassis(c.sb)
 		northbound.Southbound = c.sb
 	}
 	if cfg.Database == nil {

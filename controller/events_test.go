@@ -25,7 +25,7 @@ import (
 var sequences = flag.Int("sequences", 100, "how many random sequences of events TestAnyEvents goes through")
 
 // TestAnyEvents changes leased, static and virtual addresses, MAC addresses, client identifiers, nodes, zones, labels, NADs,
-// policies, their logging, port bindings and what OVN hears from guests at random, and has the database refuse some rows
+// topologies, policies, their logging, port bindings and what OVN hears from guests at random, and has the database refuse some rows
 // for a while. The rows must always be those that a new controller would make: it writes nothing. Half of the sequences
 // check that after each step, the others only at the end, so that one controller sees them all.
 //
@@ -42,7 +42,7 @@ func TestAnyEvents(t *testing.T) {
 				cfg.StaticRanges = `[{network: red, range: 192.0.2.2-192.0.2.3, subnet: 192.0.2.0/24, namespaces: [a]},
 {network: blue, range: "2001:db8::1", subnet: "2001:db8::/64", namespaces: [a]}]`
 			}
-			(&bench{zone: oneOf(random, "", "z1", "z1"), configure: configure, prepare: sb.use}).run(t, func(b *bench) {
+			(&bench{zone: oneOf(random, "", "z1"), configure: configure, prepare: sb.use}).run(t, func(b *bench) {
 				var events []string
 				w := world{random, sb, map[string][]string{}, map[string][]any{}}
 				b.checkMetering()
@@ -92,12 +92,18 @@ func TestAnyEvents(t *testing.T) {
 // randomNetwork returns a NAD with random settings. It may name the network of the other NAD.
 func randomNetwork(random *rand.Rand, name string) string {
 	pick := func(choices ...string) string { return oneOf(random, choices...) }
+	topology := `"localnet"`
+	ipam := pick("", "", `,"ipv6":"auto"`, `,"answer":"ovn"`, `,"ipv6":"dhcp","answer":"ovn"`, `,"ipv6":"auto","ipv4":"off"`)
+	if random.IntN(3) == 0 {
+		topology = `"layer2","subnets":` + pick(`"192.0.0.0/16"`, `"192.0.0.0/16"`, `"192.0.2.0/24"`)
+		ipam = `,"relay":{"server":"10.2.0.2","address":"10.1.0.50/24","nextHop":"10.1.0.1","nodes":` + pick(`["n1"]`, `["n2","n1"]`) + `}`
+	}
 	return fmt.Sprintf(`
 kind: NetworkAttachmentDefinition
 metadata: {namespace: a, name: %[1]s, creationTimestamp: "2026-01-01T00:00:0%[2]dZ", labels: {team: %[3]s}}
-spec: {config: '{"name":"%[4]s","type":"ovn-k8s-cni-overlay","netAttachDefName":"a/%[1]s","topology":"localnet",%[5]s"ipam":{"type":"%[6]s"%[7]s}}'}
+spec: {config: '{"name":"%[4]s","type":"ovn-k8s-cni-overlay","netAttachDefName":"a/%[1]s","topology":%[8]s,%[5]s"ipam":{"type":"%[6]s"%[7]s}}'}
 `, name, random.IntN(2), pick("s", "t"), pick(name, name, name, "red"), pick("", "", "", `"vlanID":7,`, `"allowDHCPServer":true,`, `"learn":"off",`), pick("dhcp", "dhcp", "dhcp", "dhcp", ""),
-		pick("", "", `,"ipv6":"auto"`, `,"answer":"ovn"`, `,"ipv6":"dhcp","answer":"ovn"`, `,"ipv6":"auto","ipv4":"off"`))
+		ipam, topology)
 }
 
 // world has the choices for one sequence of events. It reduces about half of the lists of choices, so that objects

@@ -60,7 +60,7 @@ func (b *bench) misguardedPort(derived map[string]nbdb.Rows) string {
 	open := map[member]bool{}
 	for _, rows := range derived {
 		for _, p := range rows.Ports {
-			if len(p.PortSecurity) == 0 || p.Enabled != nil {
+			if p.ExternalIDs["pod"] == "" || p.Enabled != nil {
 				continue
 			}
 			security := strings.Fields(p.PortSecurity[0])

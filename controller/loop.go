@@ -100,6 +100,7 @@ func (l *loop) run(ctx context.Context, db Database) error {
 		return ctx.Err()
 	case <-l.prepared:
 	}
+	l.state.SetOverlayObstacle(overlayObstacle(l.zone.name, db))
 	for _, owner := range db.Keys() {
 		l.pending.addOwner(owner)
 	}

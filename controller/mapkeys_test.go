@@ -52,7 +52,7 @@ func editableRows(rows *nbdb.Rows) []reflect.Value {
 // content returns rows as text, without the fields that only stored rows, or only wanted ones, have.
 func content(rows nbdb.Rows) string {
 	for _, row := range editableRows(&rows) {
-		for _, name := range []string{"UUID", "Owner", "Up", "Switch", "Router"} {
+		for _, name := range []string{"UUID", "Owner", "Up", "Switch", "Router", "RouterPort"} {
 			if field := row.FieldByName(name); field.IsValid() {
 				field.SetZero()
 			}

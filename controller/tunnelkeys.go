@@ -16,7 +16,7 @@ const (
 	// The tunnel keys for the ports of one switch: see ovn_port_allocate_key in OVN's northd/northd.c.
 	portKeys      = 1<<15 - 1
 	portKeysVXLAN = 1<<11 - 1
-	// networkPorts is the most ports that a switch has beside those of pods: the localnet port and the learner's.
+	// networkPorts is the most ports that a switch has beside those of pods and nodes: the one to the site and the learner's.
 	networkPorts = 2
 )
 

@@ -32,8 +32,9 @@ type Config struct {
 
 // View is what OVN has bound and learned. It is safe for concurrent use.
 type View struct {
-	cfg     ovsdb.Config
-	session atomic.Pointer[ovsdb.Session] // nil while there is none
+	cfg            ovsdb.Config
+	session        atomic.Pointer[ovsdb.Session] // nil while there is none
+	chassisChanged func()                        // see FollowChassis
 
 	mu       sync.Mutex
 	learners []string      // sorted
@@ -55,7 +56,7 @@ func New(cfg Config) (*View, error) {
 	if err != nil {
 		return nil, fmt.Errorf("southbound database: %w", err)
 	}
-	return &View{cfg: out, changed: make(chan struct{})}, nil
+	return &View{cfg: out, changed: make(chan struct{}), chassisChanged: func() {}}, nil
 }
 
 // Reach returns nil if the database answers now, whatever state the sessions of Run are in.
@@ -81,6 +82,8 @@ func (v *View) Run(ctx context.Context, synced func(), bound func(externalIDs ma
 				switch row := row.(type) {
 				case *sb.PortBinding:
 					bound(row.ExternalIDs)
+				case *sb.Chassis:
+					v.chassisChanged()
 				case *sb.MACBinding:
 					observed(row.LogicalPort, row.MAC)
 				}
@@ -89,6 +92,7 @@ func (v *View) Run(ctx context.Context, synced func(), bound func(externalIDs ma
 		v.session.Store(s)
 		defer v.session.Store(nil)
 		synced()
+		v.chassisChanged()
 		g, ctx := errgroup.WithContext(ctx)
 		g.Go(func() error { return v.watchLearners(ctx, s) })
 		g.Go(func() error { return watchFloodGroups(ctx, s, bound) })

@@ -4,6 +4,7 @@
 package policy
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -152,7 +153,7 @@ func (q *QoS) Compile(n Network) Compiled {
 			to = ends.match(destination)
 		}
 		row := nbdb.QoS{
-			Switch:      podnet.SwitchName(n.Name),
+			Switch:      cmp.Or(n.Switch, podnet.SwitchName(n.Name)),
 			Direction:   "to-lport",
 			Priority:    qosPriorityBase + qosPriorityStep*q.priority + i,
 			Match:       and(references(from).match(source), to, rule.protocols()),

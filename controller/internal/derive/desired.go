@@ -86,6 +86,8 @@ func (st *State) desired(k rowgroup.Key) (out Outcome) {
 		out = st.desiredNetwork(k)
 	case rowgroup.KindPort:
 		out = st.desiredPort(k)
+	case rowgroup.KindNodePort:
+		out = st.desiredNodePort(k)
 	case rowgroup.KindPolicy:
 		out.Rows = st.policyObjects.compiled.Get(k).rows()
 		out.Problems = st.policyObjects.incompleteSets(k)

@@ -9,7 +9,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // guestsOn names the membership of the zone's ports on a network that can become open: those of guests that OVN doesn't
@@ -21,7 +20,8 @@ func (st *State) hasGuests(network string) bool { return st.members.has(guestsOn
 
 // guardRows returns the rows that keep the network's ports from harming others.
 func (st *State) guardRows(n *nad) nbdb.Rows {
-	on, physical, guard := podnet.SwitchName(n.conf.Name), podnet.LocalnetPortName(n.conf.Name), st.networks.compiler(n.conf.Name)
+	names, guard := st.networks.topology(n.conf.Name), st.networks.compiler(n.conf.Name)
+	on, physical := names.Switch, names.SitePort
 	var rows nbdb.Rows
 	if st.hasGuests(n.conf.Name) {
 		rows = guard.GuestGuard(on, physical)
@@ -90,6 +90,7 @@ func (st *State) pinnedMemberships(k rowgroup.Key, p *pod, e entry, network stri
 		taken = append(taken, e.static.VirtualIPs()...)
 		taken = append(taken, e.gateways...)
 		taken = append(taken, e.Server)
+		taken = append(taken, st.networks.layoutFor(k).stations()...)
 	} else if h := st.rows.Get(k); st.desiredPort(k).Keep {
 		taken = ipv4In(h.virtual)
 		if !h.open {
@@ -119,6 +120,9 @@ func (st *State) membershipsOf(k rowgroup.Key) []membership {
 	}
 	if p.asks(e) && st.objects.placeOf(p) == here || p.vm != "" && h.guarded() {
 		out = append(out, st.guestMemberships(k, network)...)
+	}
+	if known {
+		out = append(out, st.nodePortMemberships(k, p, network)...)
 	}
 	if ok {
 		out = append(out, st.answerMemberships(k, p, e, network)...)

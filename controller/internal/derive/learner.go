@@ -95,6 +95,7 @@ func (l *Learner) ignores(k rowgroup.Key) bool { return !l.derivations.Passed(l.
 // at the moment, since they would fill its table.
 func (l *Learner) rowsFor(network string) nbdb.Rows {
 	router, port, onSwitch := podnet.LearnerName(network), podnet.LearnerPortName(network), podnet.LearnerSwitchPortName(network)
+	names := l.networks.topology(network)
 	ids := map[string]string{l.networks.idPrefix + "network": network}
 	to := fmt.Sprintf("outport == %q", onSwitch)
 	rows := nbdb.Rows{
@@ -118,19 +119,12 @@ func (l *Learner) rowsFor(network string) nbdb.Rows {
 			Action:      "drop",
 			ExternalIDs: map[string]string{nbdb.OwnIDKey: router + ":drop"},
 		}},
-		Ports: []nbdb.Port{{
-			Name:        onSwitch,
-			Switch:      podnet.SwitchName(network),
-			Type:        "router",
-			Addresses:   []string{"router"},
-			Options:     map[string]string{"router-port": port},
-			ExternalIDs: ids,
-		}},
+		Ports: []nbdb.Port{routerPeer(onSwitch, names.Switch, port, ids)},
 	}
 	// Newer OVN probes aging MAC bindings by ARP. The site would see learnerNetwork's address, and one MAC
 	// address behind all nodes.
 	rows.ACLs = []nbdb.ACL{{
-		On:          podnet.SwitchName(network),
+		On:          names.Switch,
 		Direction:   "from-lport",
 		Priority:    learnerSilence,
 		Match:       fmt.Sprintf("inport == %q", onSwitch),
@@ -139,7 +133,7 @@ func (l *Learner) rowsFor(network string) nbdb.Rows {
 	}}
 	ignore := func(name string, priority int, match string) {
 		rows.ACLs = append(rows.ACLs, nbdb.ACL{
-			On:          podnet.SwitchName(network),
+			On:          names.Switch,
 			Direction:   "to-lport",
 			Priority:    priority,
 			Match:       to + " && " + match,
@@ -147,7 +141,7 @@ func (l *Learner) rowsFor(network string) nbdb.Rows {
 			ExternalIDs: map[string]string{nbdb.OwnIDKey: router + ":" + name},
 		})
 	}
-	ignore("physical", learnerIgnores, fmt.Sprintf("inport == %q", podnet.LocalnetPortName(network)))
+	ignore("physical", learnerIgnores, fmt.Sprintf("inport == %q", names.SitePort))
 	ignore("ip", learnerIP, "ip")
 	for k := range l.flooding.All() {
 		if l.networks.of(k) == network && l.ignores(k) {

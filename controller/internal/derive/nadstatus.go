@@ -38,6 +38,9 @@ type networks struct {
 	served *factMap[string, served]    // by the network's name
 	// foreign says, by network, who else has its rows (package ownership).
 	foreign *factMap[string, string]
+	// obstacles says, by topology, why this installation can't have such networks.
+	obstacles *factMap[string, string]
+	gateways  *gateways
 	// changed means that the loop has not yet reported the latest decisions.
 	changed bool
 }
@@ -60,6 +63,8 @@ func newNetworks(st *State) *networks {
 		nads:        facts.NewMap[string, nadStatus](st.derivations, nadStatus.same),
 		served:      facts.NewMap[string, served](st.derivations, served.same),
 		foreign:     facts.NewMap[string, string](st.derivations, nil),
+		obstacles:   facts.NewMap[string, string](st.derivations, nil),
+		gateways:    newGateways(st.derivations, st.objects),
 	}
 }
 
@@ -88,12 +93,18 @@ func (nets *networks) decide() decisions {
 	d := decisions{nads: map[string]nadStatus{}, networks: map[string]served{}, byPrefix: map[string]*nad{}, bySwitch: map[string]*nad{}}
 	byNetwork, names := map[string][]*nad{}, map[string]int{}
 	for _, n := range nets.effectiveNADs() {
-		if n.conf != nil {
-			byNetwork[n.conf.Name] = append(byNetwork[n.conf.Name], n)
-			names[podnet.Prefix(n.name)]++
-		} else if n.ours {
-			d.nads[n.name] = nadStatus{reason: problem.ReasonInvalidConfig, message: n.err.Error()}
+		if n.conf == nil {
+			if n.ours {
+				d.nads[n.name] = nadStatus{reason: problem.ReasonInvalidConfig, message: n.err.Error()}
+			}
+			continue
 		}
+		if why := nets.layoutOf(n.conf).obstacle(); why != "" {
+			d.nads[n.name] = nadStatus{reason: problem.ReasonInvalidConfig, message: fmt.Sprintf("topology %q %s", n.conf.Topology, why)}
+			continue
+		}
+		byNetwork[n.conf.Name] = append(byNetwork[n.conf.Name], n)
+		names[podnet.Prefix(n.name)]++
 	}
 	var all []candidate
 	for name, of := range byNetwork {
@@ -106,7 +117,7 @@ func (nets *networks) decide() decisions {
 		}
 		s, inUse := nets.agreed(name, of)
 		for _, n := range of {
-			c := candidate{nad: n, there: s, inUse: inUse}
+			c := candidate{nad: n, there: s, inUse: inUse, otherTopology: nets.rows.hasOtherTopology(n.conf)}
 			if n.mistaken() && !nets.hasPorts(n) {
 				c.rank = -1 // it has no claim against a correct NAD
 			} else if n.settings() == s {
@@ -131,7 +142,9 @@ type candidate struct {
 	*nad
 	there settings
 	inUse bool
-	rank  int // the NAD with the higher one wins: first those that agree with there, then those that have ports
+	// otherTopology means that the network's switch is not of the NAD's topology.
+	otherTopology bool
+	rank          int // the NAD with the higher one wins: first those that agree with there, then those that have ports
 }
 
 func (c candidate) compare(other candidate) int {
@@ -151,6 +164,9 @@ func (d *decisions) add(n candidate) nadStatus {
 	case first != nil && first.conf.Name != name:
 		out.reason = problem.ReasonNameCollision
 		out.message = fmt.Sprintf("network %q would have the same switch as network %q of NetworkAttachmentDefinition %s", name, first.conf.Name, first.name)
+	case n.inUse && n.otherTopology:
+		out.reason = problem.ReasonConflictingConfig
+		out.message = fmt.Sprintf("network %q is in use, and can't change its topology to %q until no pod is left", name, n.conf.Topology)
 	case n.inUse && n.settings() != n.there && n.there != settings{}:
 		out.reason = problem.ReasonConflictingConfig
 		out.message = fmt.Sprintf("network %q is in use with other settings: %s; it keeps them until the NetworkAttachmentDefinitions of its pods agree on others, or no pod is left", name, disagreement(n.settings(), n.there))
@@ -178,7 +194,7 @@ func (nets *networks) agreed(network string, nads []*nad) (s settings, inUse boo
 	}
 	inUse = nets.rows.byNetwork.Has(network)
 	for name := range nets.rows.nadsByNetwork.Get(network) {
-		if n := nets.objects.nads.Get(name); n == nil || n.conf == nil {
+		if n := nets.objects.nads.Get(name); n == nil || n.conf == nil || nets.layoutOf(n.conf).obstacle() != "" {
 			return s, inUse
 		}
 	}
@@ -187,7 +203,8 @@ func (nets *networks) agreed(network string, nads []*nad) (s settings, inUse boo
 		if !nets.hasPorts(n) {
 			continue
 		}
-		if agreed = cmp.Or(agreed, n.settings()); agreed != n.settings() {
+		// No agreement changes the topology, for which the nodes have set the pods up.
+		if agreed = cmp.Or(agreed, n.settings()); agreed != n.settings() || nets.rows.hasOtherTopology(n.conf) {
 			return s, inUse
 		}
 	}

@@ -9,51 +9,51 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// desiredNetwork returns the rows of a network while a NAD defines it.
+// desiredNetwork returns the rows of a network while a NAD defines it. For another topology, the old rows go first.
 func (st *State) desiredNetwork(k rowgroup.Key) Outcome {
 	nads := st.networks.served.Get(k.Network())
 	if len(nads) == 0 {
 		return Outcome{Keep: nads != nil}
 	}
+	if st.rows.hasOtherTopology(nads[0].conf) {
+		return Outcome{}
+	}
 	st.rows.networksBySwitch.DependOn(podnet.SwitchName(k.Network())) // another network may block the name until it is gone
-	return Outcome{Rows: st.networkRows(nads[0])}
+	return st.networkRows(nads[0])
 }
 
-// networkRows returns the rows of a network: a switch, a localnet port that joins it to the
-// physical network, the guards, and a learner if the network needs one.
-func (st *State) networkRows(n *nad) nbdb.Rows {
+// networkRows returns the rows of a network: a switch, what joins it to the site, the guards, and a learner
+// if the network needs one.
+func (st *State) networkRows(n *nad) Outcome {
 	conf := n.conf
-	rows := st.guardRows(n)
-	if st.learner.learns(n.conf.Name) {
-		learner := st.learner.rowsFor(conf.Name)
-		rows.Routers, rows.RouterPorts, rows.RouterPolicies = learner.Routers, learner.RouterPorts, learner.RouterPolicies
-		rows.Ports, rows.ACLs = learner.Ports, append(rows.ACLs, learner.ACLs...)
-	}
-	rows.Switches = []nbdb.Switch{{
-		Name: podnet.SwitchName(conf.Name),
+	out := st.networks.layoutOf(conf).siteRows(nbdb.Switch{
+		Name: topology.Of(conf.Topology, conf.Name).Switch,
 		ExternalIDs: map[string]string{
 			st.networks.idPrefix + "network": conf.Name,
 			st.networks.idPrefix + "role":    podnet.RoleSecondary,
-			TopologyKey:                      podnet.TopologyLocalnet,
+			TopologyKey:                      conf.Topology,
 			PluginKey:                        st.plugin,
 			settingsKey:                      n.settings().String(),
 		},
-	}}
-	protectFromNodeCleanup(rows, conf.Name)
-	rows.Ports = append(rows.Ports, nbdb.Port{
-		Name:       podnet.LocalnetPortName(conf.Name),
-		Switch:     podnet.SwitchName(conf.Name),
-		Type:       typeLocalnet,
-		Addresses:  []string{"unknown"},
-		Options:    map[string]string{optionNetworkName: conf.PhysicalNetworkName},
-		Tag:        conf.VLANID,
-		TagRequest: conf.VLANID,
 	})
-	return rows
+	rows := &out.Rows
+	guards := st.guardRows(n)
+	rows.PortGroups, rows.AddressSets, rows.ACLs = guards.PortGroups, guards.AddressSets, guards.ACLs
+	if st.learner.learns(conf.Name) {
+		learner := st.learner.rowsFor(conf.Name)
+		rows.Routers = append(rows.Routers, learner.Routers...)
+		rows.RouterPorts = append(rows.RouterPorts, learner.RouterPorts...)
+		rows.RouterPolicies = learner.RouterPolicies
+		rows.Ports = append(rows.Ports, learner.Ports...)
+		rows.ACLs = append(rows.ACLs, learner.ACLs...)
+	}
+	protectFromNodeCleanup(out.Rows, conf.Name)
+	return out
 }
 
 // protectFromNodeCleanup names the network on a switch or router that ovnkube-controller would else
@@ -74,7 +74,7 @@ func protectFromNodeCleanup(rows nbdb.Rows, network string) {
 
 // compiler returns the policy.Network that makes the rows of policies and guards on a network.
 func (nets *networks) compiler(network string) policy.Network {
-	return policy.Network{Name: network, IDPrefix: nets.idPrefix, Controller: nets.controller, IPv6: nets.ipv6(network)}
+	return policy.Network{Name: network, IDPrefix: nets.idPrefix, Controller: nets.controller, IPv6: nets.ipv6(network), Switch: nets.topology(network).Switch}
 }
 
 // of returns the network that a port is on, or is to be on; "" if there is none.

@@ -88,6 +88,11 @@ func (s *sourceObjects) placeOf(p *pod) place {
 	return elsewhere
 }
 
+// lacksNode reports whether a node is known not to exist. A directory of objects need not have any nodes.
+func (s *sourceObjects) lacksNode(name string) bool {
+	return s.nodes.Get(name) == nil && s.allNodes.Has("")
+}
+
 func (s *sourceObjects) chassis(name string) string {
 	if n := s.nodes.Get(name); n != nil {
 		return n.chassis

@@ -82,6 +82,9 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 	if twin, ok := st.twin(p, k); ok {
 		return trouble(false, problem.ReasonNameCollision, "attachment %s gets no port, since the port of attachment %s has the same name", k.NADKey(), twin.NADKey())
 	}
+	if err := st.networks.layoutOf(r.conf).checkMAC(e.mac); err != nil {
+		return trouble(false, problem.ReasonMACInUse, "MAC address %s is in use on network %q: %v", e.mac, r.network, err)
+	}
 	if holder, ok := st.rights.macHolder(k, e.mac, r.network); ok {
 		return trouble(false, problem.ReasonMACInUse, "MAC address %s is in use on network %q by pod %s (attachment %s)",
 			e.mac, r.network, holder.PodName(), holder.NADKey())
@@ -121,9 +124,10 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 // portRows returns the port of an attachment, and the ACLs for what it may send while it is open.
 func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs, virtual []netip.Addr, network string) nbdb.Rows {
 	name, security := k.PortName(), st.networks.security(p, e, addrs, network)
+	on := st.networks.topology(network)
 	rows := nbdb.Rows{Ports: []nbdb.Port{{
 		Name:         name,
-		Switch:       podnet.SwitchName(network),
+		Switch:       on.Switch,
 		Addresses:    []string{strings.TrimSpace(e.mac + " " + joined(addrs))},
 		PortSecurity: []string{strings.TrimSpace(e.mac + " " + strings.Join(security, " ") + " " + joined(virtual))},
 		Options: map[string]string{
@@ -136,10 +140,11 @@ func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs, virtual []neti
 			st.networks.idPrefix + "network": network,
 			NADKey:                           k.NADKey(),
 			PluginKey:                        st.plugin,
-			TopologyKey:                      podnet.TopologyLocalnet,
+			TopologyKey:                      on.Name,
 		},
 		DHCPv4Options: st.answeredBy(p, e, addrs, network),
 	}}}
+	st.networks.layoutFor(k).markPort(rows.Ports[0].ExternalIDs)
 	if e.ClientID != "" {
 		rows.Ports[0].ExternalIDs[clientIDKey] = e.ClientID
 	}
@@ -157,10 +162,10 @@ func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs, virtual []neti
 		rows.Ports[0].Options[optionNoARPResponder] = "true"
 	}
 	if security[0] == anyAddress && p.vm == "" { // the CNI dhcp plugin gets its lease
-		rows.ACLs = st.networks.compiler(network).AskingPort(podnet.SwitchName(network), name)
+		rows.ACLs = st.networks.compiler(network).AskingPort(on.Switch, name)
 	}
 	if shared := ipv4In(joined(virtual)); len(shared) > 0 && p.asks(e) { // also while it is pinned, since a new ACL is dear
-		rows.ACLs = []nbdb.ACL{st.networks.compiler(network).SharingGuest(podnet.SwitchName(network), name, shared)}
+		rows.ACLs = []nbdb.ACL{st.networks.compiler(network).SharingGuest(on.Switch, name, shared)}
 	}
 	return rows
 }

@@ -16,16 +16,19 @@ import (
 // Exists reports whether the database has rows of a group.
 func (st *State) Exists(k rowgroup.Key) bool { return st.rows.Get(k).present }
 
-// HasPorts reports whether the database has ports of pods on a network.
-func (st *State) HasPorts(network string) bool { return st.rows.byNetwork.Has(network) }
+// HasPorts reports whether the database has ports of pods or nodes on a network.
+func (st *State) HasPorts(network string) bool {
+	return st.rows.byNetwork.Has(network) || st.rows.nodePortsByNetwork.Has(network)
+}
 
-// PortsOnSwitch returns how many ports of pods a port's switch has once that port is written.
+// PortsOnSwitch returns how many ports of pods and nodes a port's switch has once that port is written.
 func (st *State) PortsOnSwitch(k rowgroup.Key) int {
-	h := st.rows.Get(k)
-	if !h.present {
-		return st.rows.byNetwork.PeekLen(st.networks.of(k)) + 1
+	network := st.networks.of(k)
+	ports := st.rows.byNetwork.PeekLen(network) + st.rows.nodePortsByNetwork.PeekLen(network)
+	if !st.Exists(k) {
+		return ports + 1
 	}
-	return st.rows.byNetwork.PeekLen(h.network)
+	return ports
 }
 
 // HasSwitch reports whether a network's switch, as last observed, was written under our plugin type.

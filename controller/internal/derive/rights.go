@@ -98,6 +98,11 @@ func (r *rights) usable(k rowgroup.Key, e entry, network string, wanted []netip.
 		if a.Is4() && !ipv4 || a.Is6() && !ipv6 {
 			continue
 		}
+		if err := r.networks.layoutFor(k).checkAddress(a); err != nil {
+			problems = append(problems, problem.New(object.Pod(k.PodName()), problem.ReasonAddressRefused,
+				fmt.Sprintf("OVN doesn't let this pod use address %s on network %q: %v", a, network, err)))
+			continue
+		}
 		if r.ports.byIP.HasOnly(a.String(), k) {
 			addrs = append(addrs, a)
 			continue

@@ -102,22 +102,28 @@ type existingRows struct {
 	// These find names.
 	networksByNAD, nadsByNetwork       index[string] // those that have ports
 	networksBySwitch, networksByPolicy index[string]
+	nodePortsByNetwork, nodePortsByMAC index[string] // their nodes
+
+	topologies *factMap[string, string] // by network, if it has a switch
 
 	portGauge *prometheus.GaugeVec // counts the ports, by security
 }
 
 func newExistingRows(d *graph) *existingRows {
 	return &existingRows{
-		factMap:          facts.NewMap[rowgroup.Key, held](d, nil),
-		byMAC:            facts.NewIndex[rowgroup.Key](d),
-		byClient:         facts.NewIndex[rowgroup.Key](d),
-		byNetwork:        facts.NewIndex[rowgroup.Key](d),
-		byOptions:        facts.NewIndex[rowgroup.Key](d),
-		networksByNAD:    facts.NewIndex[string](d),
-		nadsByNetwork:    facts.NewIndex[string](d),
-		networksBySwitch: facts.NewIndex[string](d),
-		networksByPolicy: facts.NewIndex[string](d),
-		portGauge:        newPortGauge(),
+		factMap:            facts.NewMap[rowgroup.Key, held](d, nil),
+		byMAC:              facts.NewIndex[rowgroup.Key](d),
+		byClient:           facts.NewIndex[rowgroup.Key](d),
+		byNetwork:          facts.NewIndex[rowgroup.Key](d),
+		byOptions:          facts.NewIndex[rowgroup.Key](d),
+		networksByNAD:      facts.NewIndex[string](d),
+		nadsByNetwork:      facts.NewIndex[string](d),
+		networksBySwitch:   facts.NewIndex[string](d),
+		networksByPolicy:   facts.NewIndex[string](d),
+		nodePortsByNetwork: facts.NewIndex[string](d),
+		nodePortsByMAC:     facts.NewIndex[string](d),
+		topologies:         facts.NewMap[string, string](d, func(a, b string) bool { return a == b }),
+		portGauge:          newPortGauge(),
 	}
 }
 
@@ -125,6 +131,7 @@ func newExistingRows(d *graph) *existingRows {
 func (st *State) SetRows(k rowgroup.Key, owned nbdb.Rows) {
 	st.hold(k, st.heldIn(k, owned))
 	st.holdSlots(k, owned)
+	st.holdNetwork(k, owned)
 }
 
 // RecordWrite records what was written for a group. A write doesn't change whether OVN has bound a port.
@@ -133,6 +140,15 @@ func (st *State) RecordWrite(k rowgroup.Key, rows nbdb.Rows) {
 	now.bound = now.present && st.rows.Peek(k).bound
 	st.hold(k, now)
 	st.holdSlots(k, rows)
+	st.holdNetwork(k, rows)
+}
+
+// holdNetwork records what only a network's own rows have.
+func (st *State) holdNetwork(k rowgroup.Key, rows nbdb.Rows) {
+	if k.Kind == rowgroup.KindNetwork {
+		st.rows.holdTopology(k.Network(), rows.Switches)
+		st.networks.gateways.hold(k.Network(), rows.GatewayChassis)
+	}
 }
 
 func (st *State) hold(k rowgroup.Key, now held) {
@@ -163,6 +179,8 @@ func (st *State) countHeld(k rowgroup.Key, h held, n int) {
 	switch k.Kind {
 	case rowgroup.KindNetwork:
 		rows.networksBySwitch.Add(podnet.SwitchName(k.Network()), k.Network(), n)
+	case rowgroup.KindNodePort:
+		rows.countNodePort(k, n)
 	case rowgroup.KindPolicy:
 		rows.networksByPolicy.Add(k.PolicyObject().String(), k.Network(), n)
 	}
@@ -192,7 +210,9 @@ func (st *State) countHeld(k rowgroup.Key, h held, n int) {
 func (st *State) heldIn(k rowgroup.Key, owned nbdb.Rows) held {
 	h := held{present: !owned.Empty()}
 	for _, s := range owned.Switches {
-		h.networkSettings = unique.Make(parseSettings(s.ExternalIDs[settingsKey]))
+		if text := s.ExternalIDs[settingsKey]; text != "" { // an uplink has none
+			h.networkSettings = unique.Make(parseSettings(text))
+		}
 		h.plugin = s.ExternalIDs[PluginKey]
 	}
 	for _, row := range owned.DHCPOptions {

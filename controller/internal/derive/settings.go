@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -23,6 +24,25 @@ type settings struct {
 	IPv4                string `json:"ipv4,omitempty"` // empty for dhcp
 	IPv6                string `json:"ipv6,omitempty"` // empty for off
 	StartWithoutLease   bool   `json:"startWithoutLease,omitempty"`
+	Topology            string `json:"topology,omitempty"` // empty for localnet
+	relaySettings
+}
+
+// relaySettings are those of a layer2 network.
+type relaySettings struct {
+	Subnet  string `json:"subnet,omitempty"`
+	Server  string `json:"relayServer,omitempty"`
+	Address string `json:"relayAddress,omitempty"`
+	NextHop string `json:"relayNextHop,omitempty"`
+	Nodes   string `json:"relayNodes,omitempty"` // separated by commas
+}
+
+// relay returns nil for a network without one.
+func (s relaySettings) relay() *podnet.Relay {
+	if s == (relaySettings{}) {
+		return nil
+	}
+	return &podnet.Relay{Server: podnet.RelayServer(s.Server), Address: s.Address, NextHop: s.NextHop, Nodes: strings.Split(s.Nodes, ",")}
 }
 
 func settingsOf(c *podnet.NetConf) settings {
@@ -35,6 +55,10 @@ func settingsOf(c *podnet.NetConf) settings {
 	}
 	if c.DHCP.IPv6Only() {
 		s.IPv4 = podnet.IPv4Off
+	}
+	if r := c.DHCP.Relay; r != nil {
+		s.Topology = c.Topology
+		s.relaySettings = relaySettings{strings.TrimSpace(c.Subnets), string(r.Server), r.Address, r.NextHop, strings.Join(r.Nodes, ",")}
 	}
 	return s
 }
@@ -53,6 +77,9 @@ func (s settings) applyTo(c podnet.NetConf) *podnet.NetConf {
 	c.DHCP.IPv4 = s.IPv4
 	c.DHCP.IPv6 = s.IPv6
 	c.DHCP.StartWithoutLease = s.StartWithoutLease
+	c.Topology = cmp.Or(s.Topology, podnet.TopologyLocalnet)
+	c.Subnets = s.Subnet
+	c.DHCP.Relay = s.relay()
 	return &c
 }
 
@@ -78,6 +105,12 @@ func disagreement(here, there settings) string {
 		name        string
 		here, there any
 	}{
+		{"topology", cmp.Or(here.Topology, podnet.TopologyLocalnet), cmp.Or(there.Topology, podnet.TopologyLocalnet)},
+		{"subnets", here.Subnet, there.Subnet},
+		{"ipam.relay.server", here.Server, there.Server},
+		{"ipam.relay.address", here.Address, there.Address},
+		{"ipam.relay.nextHop", here.NextHop, there.NextHop},
+		{"ipam.relay.nodes", here.Nodes, there.Nodes},
 		{"physicalNetworkName", here.PhysicalNetworkName, there.PhysicalNetworkName},
 		{"vlanID", here.VLANID, there.VLANID},
 		{"mtu", here.MTU, there.MTU},

@@ -11,7 +11,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // An open port may use its own address, but not that of another open port. That takes an ACL for each, and a new ACL
@@ -56,7 +55,7 @@ func (st *State) desiredSlots(k rowgroup.Key) Outcome {
 	for _, mac := range assignSlots(slices.Sorted(maps.Keys(addresses)), st.slots.Get(k.Network())) {
 		slots = append(slots, policy.Slot{MAC: mac, Addresses: addresses[mac]})
 	}
-	return Outcome{Rows: st.networks.compiler(k.Network()).GuestSlots(podnet.SwitchName(k.Network()), slots)}
+	return Outcome{Rows: st.networks.compiler(k.Network()).GuestSlots(st.networks.topology(k.Network()).Switch, slots)}
 }
 
 // assignSlots returns the MAC address of each slot; "" for a free one. Those that have a slot keep it, and the others

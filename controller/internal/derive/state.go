@@ -104,6 +104,7 @@ type sourceObjects struct {
 	namespaces *factMap[string, map[string]string] // labels, by name
 
 	podsByVM, podsByNode index[string]
+	allNodes             index[string] // under ""
 }
 
 func newSourceObjects(d *graph, zone string) *sourceObjects {
@@ -115,6 +116,7 @@ func newSourceObjects(d *graph, zone string) *sourceObjects {
 		namespaces: facts.NewMap[string, map[string]string](d, maps.Equal),
 		podsByVM:   facts.NewIndex[string](d),
 		podsByNode: facts.NewIndex[string](d),
+		allNodes:   facts.NewIndex[string](d),
 	}
 }
 

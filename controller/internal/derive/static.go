@@ -73,6 +73,9 @@ func (r *rights) grantOfSource(p *pod, e entry) (grant *podnet.Grant) {
 
 // checkFree returns an error if another pod has an address that an entry asks for, or is about to get it.
 func (r *rights) checkFree(k rowgroup.Key, e entry, network string, a netip.Addr) error {
+	if err := r.networks.layoutFor(k).checkAddress(a); err != nil {
+		return fmt.Errorf("no pod can have %s: %w", a, err)
+	}
 	group := r.group(e, a)
 	if len(group) >= maxGroup {
 		return fmt.Errorf("%d pods share the virtual IP %s already, which is the limit", len(group), a)

@@ -5,7 +5,8 @@
 //
 // Each row has the key of its group in its external_ids, under ovn-dhcp-ipam/owner. So these forms are stored data:
 //
-//	network/<network>                       switch, localnet port, guards, learner
+//	network/<network>                       switch, what joins it to the site, guards, learner
+//	node/<network>/<node>                   a node's port on a layer2 network
 //	port/<NAD key>/<namespace>/<pod>        a pod's port, and its ACLs while it is open
 //	policy/<network>/<namespace>/<name>     a MultiNetworkPolicy on one network
 //	qos/<network>/<namespace>/<name>        a NetworkQoS on one network

@@ -20,6 +20,8 @@ const (
 	KindNetwork = "network"
 	// KindPort is the port of one attachment of a pod.
 	KindPort = "port"
+	// KindNodePort is the port of a node's daemon on a layer2 network.
+	KindNodePort = "node"
 	// KindPolicy is a policy on a network: the port group of its pods, and its ACLs.
 	KindPolicy = "policy"
 	// KindDeny is the default deny for a namespace on a network in one direction: the port group
@@ -60,7 +62,7 @@ func (k Key) parts() (first, namespace, name string) {
 	switch k.Kind {
 	case KindNetwork:
 		return first, "", ""
-	case KindSet, KindOptions:
+	case KindSet, KindOptions, KindNodePort:
 		first, name = cutLast(first)
 		return first, "", name
 	}
@@ -110,7 +112,7 @@ func (k Key) Pod() string {
 }
 
 // Name returns the name of a policy or QoS, or of the row of a set or of DHCP options. For
-// KindDeny it is the direction, and for KindLease the MAC address.
+// KindDeny it is the direction, for KindLease the MAC address, and for KindNodePort the node.
 func (k Key) Name() string {
 	if k.ofPod() {
 		return ""
@@ -136,6 +138,9 @@ func Selection(port Key) Key {
 	port.Kind = KindSelection
 	return port
 }
+
+// NodePort returns the key of a node's port on a network.
+func NodePort(network, node string) Key { return newKey(KindNodePort, network, node) }
 
 // Deny returns the key of a namespace's default deny in one direction.
 func Deny(network, namespace string, d policy.Direction) Key {
@@ -238,7 +243,7 @@ func Parse(owner string) (Key, bool) {
 		valid = first != ""
 	case KindPort:
 		valid = ValidNADKey(first)
-	case KindSet, KindOptions, KindPolicy, KindDeny, KindQoS, KindLease:
+	case KindSet, KindOptions, KindPolicy, KindDeny, KindQoS, KindLease, KindNodePort:
 		valid = first != "" && first[0] != '/'
 	}
 	if !valid {

@@ -1,0 +1,138 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/topology"
+)
+
+const overlayNAD = `
+kind: NetworkAttachmentDefinition
+metadata: {namespace: ns, name: net}
+spec:
+  config: '{"name":"net","type":"ovn-k8s-cni-overlay","netAttachDefName":"ns/net","topology":"layer2","subnets":"192.0.2.0/24","vlanID":7,
+    "ipam":{"type":"dhcp","relay":{"server":"10.2.0.2","address":"10.1.0.50/24","nextHop":"10.1.0.1","nodes":["n2","n1"]}}}'
+`
+
+const nodePort1 = "net_ovn_layer2_node_n1"
+
+func (b *bench) wantOverlayAnd(when string, ports ...string) {
+	b.t.Helper()
+	for _, part := range []string{"switch", "switch_to_router", "uplink", "uplink_to_router", "uplink_to_site"} {
+		ports = append(ports, "net_ovn_layer2_"+part)
+	}
+	b.wantRows(when, ports...)
+}
+
+// wantGateways compares the gateway chassis, given in the order of their priorities.
+func (b *bench) wantGateways(when string, want ...string) {
+	b.t.Helper()
+	synctest.Wait()
+	rows := b.db.All().GatewayChassis
+	got := make([]string, len(rows))
+	for _, row := range rows {
+		got[100-row.Priority] = row.Chassis
+	}
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		b.t.Errorf("gateway chassis %s: got %v, want %v", when, got, want)
+	}
+}
+
+func TestNodePortOutlastsPods(t *testing.T) {
+	startBench(t, func(b *bench) {
+		b.wantOverlayAnd("without pods")
+		b.m.set(t, fixture.Pod("p1", "0a:00:00:00:00:01", "192.0.2.7/24"))
+		b.wantOverlayAnd("with a pod", port1, nodePort1)
+		b.wantProblem("with a pod", "")
+		b.change("- Pod ns/p1")
+		b.wantOverlayAnd("after the pod", nodePort1)
+		b.stop()
+		b.start()
+		b.wantOverlayAnd("after a restart", nodePort1)
+		b.change("- Node /n1")
+		b.wantOverlayAnd("after the node")
+		b.wantProblem("after the node", `ipam.relay.nodes[1]: there is no node "n1"`)
+	}, overlayNAD, nodeYAML("n1", "True"), nodeYAML("n2", "True"))
+}
+
+func TestOverlayIsRemoved(t *testing.T) {
+	startBench(t, func(b *bench) {
+		b.change("- NetworkAttachmentDefinition ns/net")
+		b.wantOverlayAnd("while a pod is left", port1, nodePort1)
+		b.change("- Pod ns/p1")
+		synctest.Wait()
+		if rows := b.db.String(); rows != "" {
+			t.Errorf("rows are left:\n%s", rows)
+		}
+		b.wantProblem("at the end", "")
+	}, overlayNAD, fixture.Pod("p1", "0a:00:00:00:00:01", "192.0.2.7/24"))
+}
+
+func TestTopologyChangesOnlyWithoutPods(t *testing.T) {
+	pod := fixture.Pod("p1", "0a:00:00:00:00:01", "192.0.2.7/24")
+	startBench(t, func(b *bench) {
+		b.m.set(t, overlayNAD)
+		b.wantNetworkAnd("with a pod", port1)
+		b.wantProblem("with a pod", `can't change its topology to "layer2" until no pod is left`)
+		b.change("- Pod ns/p1")
+		b.wantOverlayAnd("without pods")
+		b.m.set(t, pod)
+		b.wantOverlayAnd("with a new pod", port1, nodePort1)
+		b.m.set(t, fixture.NAD)
+		b.wantOverlayAnd("on the way back", port1, nodePort1)
+		b.change("- Pod ns/p1")
+		b.wantNetworkAnd("at the end")
+		b.wantProblem("at the end", "")
+	}, fixture.NAD, pod)
+}
+
+func TestOverlayReservesAddresses(t *testing.T) {
+	for _, c := range []struct{ mac, address, want string }{
+		{"0a:58:c0:00:02:01", "192.0.2.7/24", `MAC address 0a:58:c0:00:02:01 is in use on network "net": the network's router has it`},
+		{topology.Layer2("net").NodePortMAC("n1").String(), "192.0.2.7/24", "the daemon of node n1 has it"},
+		{"0a:00:00:00:00:01", "192.0.2.1/24", `address 192.0.2.1 on network "net": the network's router has it`},
+		{"0a:00:00:00:00:01", "10.2.0.2/24", "outside the network's subnet, 192.0.2.0/24"},
+	} {
+		startBench(t, func(b *bench) {
+			b.wantProblem("at the start", c.want)
+			address, _, _ := strings.Cut(c.address, "/")
+			for _, p := range b.db.All().Ports {
+				if p.Name == port1 && strings.Contains(fmt.Sprint(p.Addresses, p.PortSecurity), address) {
+					t.Errorf("the pod has got what is reserved: %+v", p)
+				}
+			}
+		}, overlayNAD, fixture.Pod("p1", c.mac, c.address))
+	}
+}
+
+func TestGatewayChassis(t *testing.T) {
+	startBench(t, func(b *bench) {
+		setChassis := func(byHost map[string][]string) {
+			b.pending.call(func(Database) { b.loop.state.SetChassis(byHost) })
+		}
+		b.wantGateways("by the nodes' names", "n2", "n1")
+		setChassis(map[string][]string{"n1": {"one"}, "n2": {"new", "old"}})
+		b.wantGateways("by host names", "new", "old", "one")
+		b.stop()
+		b.start()
+		time.Sleep(time.Minute)
+		b.wantGateways("before the southbound database answers", "new", "old", "one")
+		b.m.set(t, "kind: Node\nmetadata: {name: n2, annotations: {k8s.ovn.org/node-chassis-id: two}}")
+		b.wantGateways("by an annotation", "two", "one")
+	}, overlayNAD)
+}
+
+func TestOverlayIsRefusedInZones(t *testing.T) {
+	startBenchInZone(t, "n1", func(b *bench) {
+		b.wantRows("in a zone")
+		b.wantProblem("in a zone", `topology "layer2" needs one northbound database for all nodes`)
+	}, overlayNAD, nodeYAML("n1", "True"))
+}

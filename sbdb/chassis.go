@@ -1,0 +1,29 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package sbdb
+
+import (
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/sb"
+)
+
+// FollowChassis has Run call changed at the start of each session, and when a chassis comes, goes or is renamed.
+// changed must return quickly. FollowChassis must be called before Run.
+func (v *View) FollowChassis(changed func()) { v.chassisChanged = changed }
+
+// ChassisByHost returns the sorted names of all chassis by their host names. known is false while there is no session.
+func (v *View) ChassisByHost() (byHost map[string][]string, known bool) {
+	s := v.session.Load()
+	if s == nil {
+		return nil, false
+	}
+	byHost = map[string][]string{}
+	for _, row := range s.Rows(sb.ChassisTable) {
+		c := row.(*sb.Chassis)
+		byHost[c.Hostname] = append(byHost[c.Hostname], c.Name)
+		slices.Sort(byHost[c.Hostname])
+	}
+	return byHost, true
+}
