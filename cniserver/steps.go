@@ -107,6 +107,7 @@ func (s *attacher) configure(ctx context.Context, a *state.Add, netns *podif.Net
 		a.Routes = routes
 		s.pods.WarnOmittedRoutes(ctx, a.Attachment, omitted)
 	}
+	s.pods.WarnUnansweredGuest(ctx, a.Attachment)
 	s.pods.WarnLargeMTU(ctx, a.Attachment, dhcp.Lease{}, a.Lease)
 	s.pods.WarnIgnoredOptions(ctx, a.Attachment, dhcp.Lease{}, a.Lease)
 	s.pods.WarnOmittedOptions(ctx, a.Attachment, dhcp.Lease{}, a.Lease)

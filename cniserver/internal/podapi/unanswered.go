@@ -1,0 +1,30 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podapi
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+)
+
+const reasonStaticInGuest = "StaticAddressNotOffered"
+
+// WarnUnansweredGuest makes an Event if the guest can't learn its static address by DHCP.
+func (w *Writer) WarnUnansweredGuest(ctx context.Context, a state.Attachment) {
+	if message := unansweredGuest(a); message != "" {
+		w.Event(ctx, a, corev1.EventTypeNormal, reasonStaticInGuest, message)
+	}
+}
+
+// unansweredGuest returns "" for all but a guest with a static address on a switch with a relay. OVN answers no DHCP there.
+func unansweredGuest(a state.Attachment) string {
+	if a.VM == "" || !a.IsStatic() || !a.Segment().IsRouted() {
+		return ""
+	}
+	return fmt.Sprintf("on %s, the guest's DHCP client gets no answer: configure its static address %s inside the guest", a.Segment(), a.Static.IPv4())
+}
