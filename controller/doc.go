@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package controller keeps OVN's northbound database in step with pods, NetworkAttachmentDefinitions,
-// MultiNetworkPolicies and NetworkQoS. Each DHCP network gets a switch and a localnet port. Each attachment of a pod
-// gets a port with the addresses in the pod's annotation.
+// MultiNetworkPolicies and NetworkQoS. Each DHCP network gets a switch, and a localnet port or a router that relays DHCP.
+// Each attachment of a pod gets a port with the addresses in the pod's annotation.
 //
 // # Rounds
 //

@@ -31,6 +31,12 @@
 // A pod keeps its rows if its annotation can't be read, or if its NAD is deleted or becomes invalid. If the NAD comes to
 // name another network, the port follows.
 //
+// # Topologies
+//
+// A layout (layout.go) has all in which localnet and layer2 differ. A layer2 network has a router (overlay.go) with
+// gateway chassis (gateways.go), and a port for each node's daemon (nodeport.go). The topology changes only while the
+// network has no pods: the old rows then go, and the new ones follow.
+//
 // # Port security
 //
 // Port security, and a few ACLs above those of policies (the guards of package policy), decide what a port may send:
@@ -95,5 +101,5 @@
 // With ipam.answer, OVN answers guests from a row of DHCP_Options for each network and set of options (nativedhcp.go). A
 // port says by a membership that it needs the row, and refers to the row once it exists. It refers to none when less is
 // left of the node's lease than the guest would get, so each renewal has to reach the annotation. OVN would forward what
-// it doesn't answer, such as a RELEASE. An ACL drops that on the way to the localnet port.
+// it doesn't answer, such as a RELEASE. An ACL drops that on the way to the site.
 package derive

@@ -164,7 +164,7 @@ func (st *State) portRows(k rowgroup.Key, p *pod, e entry, addrs, virtual []neti
 	if security[0] == anyAddress && p.vm == "" { // the CNI dhcp plugin gets its lease
 		rows.ACLs = st.networks.compiler(network).AskingPort(on.Switch, name)
 	}
-	if shared := ipv4In(joined(virtual)); len(shared) > 0 && p.asks(e) { // also while it is pinned, since a new ACL is dear
+	if shared := slices.DeleteFunc(slices.Clone(virtual), netip.Addr.Is6); len(shared) > 0 && p.asks(e) { // also while it is pinned, since a new ACL is dear
 		rows.ACLs = []nbdb.ACL{st.networks.compiler(network).SharingGuest(on.Switch, name, shared)}
 	}
 	return rows
