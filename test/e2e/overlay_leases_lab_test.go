@@ -8,6 +8,8 @@ package e2e
 import (
 	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -65,7 +67,7 @@ func (w overlayWorld) leasesAndReleases() {
 			w.t.Errorf("the lease of %s is from %v", p.pod.Name, e.DHCP.Server)
 		}
 		w.remove(p)
-		w.awaitHolder(p.addr, "")
+		w.awaitReleased(p)
 	}
 }
 
@@ -88,10 +90,15 @@ func (w overlayWorld) changesAddress() {
 	w.must(w.server.Reserve(w.t.Context(), p.mac, now))
 	w.has(p.pod, p.netns, netip.PrefixFrom(now, w.Lab.Overlay.Subnet.Bits()))
 	w.told(p.pod, "DHCPAddressChanged", now.String())
-	w.hasNoEvent(p.pod, "DHCPLeaseLost")
+	log, err := os.ReadFile(filepath.Join(w.Lab.Nodes[p.node].Dir, "node.log"))
+	w.must(err)
+	if !strings.Contains(string(log), fmt.Sprint("NAK from ", w.Lab.Overlay.Server)) {
+		w.t.Error("the former lease has expired, but no NAK has arrived")
+	}
 	w.answers(now.String())
 	w.remove(p)
-	w.awaitHolder(now, "")
+	p.addr = now
+	w.awaitReleased(p)
 }
 
 // releasesWithoutPod deletes a pod and its network namespace before the DEL, on the node without uplink.

@@ -8,12 +8,14 @@ package e2e
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -119,6 +121,7 @@ func TestSiteOverlayMigration(t *testing.T) {
 		target := to.target(v, fmt.Sprint("target", i+1))
 		m, err := g.PrepareMigration(t.Context(), w.Lab, target.netns, target.call.IfName)
 		w.must(err)
+		w.awaitBridged(target)
 		announced, err := m.Move()
 		w.must(err)
 		<-announced
@@ -131,4 +134,17 @@ func TestSiteOverlayMigration(t *testing.T) {
 	w.must(g.Renew())
 	w.bound(g, v.addr, "renew", 1)
 	w.onlyPort(v)
+}
+
+// awaitBridged waits until the bridge in a target pod passes frames. The kernel may take a second to notice the carrier,
+// which is less than a guest's memory takes to move.
+func (w *world) awaitBridged(target *vm) {
+	w.t.Helper()
+	links := kubevirt.LinksOf(target.call.IfName)
+	w.eventually(func() string {
+		if got := w.in(target.netns, "ip", "-o", "link", "show", links.Bridge); !strings.Contains(got, "state UP") {
+			return "the target's bridge is not up: " + got
+		}
+		return ""
+	})
 }
