@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -119,6 +120,10 @@ func (f *floodLab) putPod(network string, i int) string {
 		IPAMMode: podnet.IPAMTypeDHCP,
 		DHCP:     podnet.DHCPStatus{State: podnet.StateBound, IPv6: f.setup.guests},
 	}
+	if o := f.Lab.Overlay; o != nil {
+		entry.Addrs = []netip.Prefix{netip.PrefixFrom(o.Host(byte(200+i)), o.Subnet.Bits())}
+		entry.DHCP.IPv6 = false
+	}
 	if f.setup.guests {
 		pod.Labels = map[string]string{"vm.kubevirt.io/name": name}
 		switch i % 3 {
@@ -160,7 +165,8 @@ func (f *floodLab) plug(network string, n int) {
 
 // settle waits until the node has the flows for all rows. The change makes ovn-northd rebuild the flood group.
 func (f *floodLab) settle() {
-	f.nbctl("--wait=hv", "set", "Logical_Switch", podnet.SwitchName("lan"), fmt.Sprint("external_ids:test=", time.Now().UnixNano()))
+	name := topology.Of(fmt.Sprint(f.lan.Config["topology"]), "lan").Switch
+	f.nbctl("--wait=hv", "set", "Logical_Switch", name, fmt.Sprint("external_ids:test=", time.Now().UnixNano()))
 	f.nbctl("--wait=hv", "sync")
 }
 

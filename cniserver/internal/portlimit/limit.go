@@ -38,7 +38,8 @@ const (
 	warnFrom = 200
 	// networkCost is what each further network on a segment costs, in ports.
 	networkCost = 5
-	// overlayCost is what an overlay's router and node port cost, in ports.
+	// overlayCost is what an overlay's router, node port and tunnels cost, in ports. Only the userspace datapath
+	// spends resubmits on a tunnel. TestSitePortLimitOnOverlay checks it.
 	overlayCost = 5
 	// A network on another VLAN of the bridge costs one resubmit. A full segment has at least spareResubmits left,
 	// and a port costs at least portResubmits.

@@ -1,0 +1,138 @@
+//go:build lab && sites
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// TestSiteOverlayNode has what the node daemon does differently on a layer2 network, on the node without uplink.
+func TestSiteOverlayNode(t *testing.T) {
+	t.Parallel()
+	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 2, OverlayGateways: 1, DNSMasqArgs: []string{"--dhcp-option=option:mtu,1500"}}})
+	overlayWorld{w, overlayDnsmasq{DHCPServer: w.Lab.DHCP}}.run([]overlayCase{
+		{"no bridge mapping", overlayWorld.needsNoMapping},
+		{"larger MTU", overlayWorld.keepsMTU},
+		{"lost state", overlayWorld.resumesLease},
+		{"reboot", overlayWorld.releasesMany},
+		{"network gone", overlayWorld.outlastsNetwork},
+	})
+}
+
+// needsNoMapping makes the calls that use the physical bridge on localnet.
+func (w overlayWorld) needsNoMapping() {
+	w.cni(withoutUplink, site.Call{Command: "STATUS", Config: w.conf(map[string]any{"cniVersion": "1.1.0"})})
+	const mac = "02:00:00:00:50:01"
+	pod := w.asking("default", "chosen", withoutUplink, "", "")
+	pod.Annotations[podnet.SelectionAnnotation] = fmt.Sprintf(`[{"name": "lan", "mac": %q}]`, mac)
+	p := w.added(pod)
+	w.awaitHolder(p.addr, mac)
+	w.remove(p)
+	w.awaitReleased(p)
+}
+
+func (w overlayWorld) keepsMTU() {
+	p := w.leased("large", withoutUplink)
+	w.told(p.pod, "DHCPMTUTooLarge", "1500")
+	if link := w.in(p.netns, "ip", "-o", "link", "show", "net1"); !strings.Contains(link, fmt.Sprintf("mtu %d ", w.Lab.Overlay.MTU)) {
+		w.t.Errorf("the pod's interface: %s", link)
+	}
+	w.remove(p)
+}
+
+// resumesLease loses the state directory. The daemon must rebind through the relay long before T1.
+func (w overlayWorld) resumesLease() {
+	p := w.leased("resumed", withoutUplink)
+	w.must(w.StopNode(p.node, syscall.SIGKILL))
+	w.must(os.RemoveAll(w.StateDir(p.node)))
+	before := w.server.Granted(p.addr)
+	w.must(w.StartNode(w.t.Context(), p.node))
+	w.eventually(func() string {
+		if w.server.Granted(p.addr) == before {
+			return "the server has not confirmed the lease"
+		}
+		return ""
+	})
+	w.hasNoEvent(p.pod, "DHCPLeaseLost")
+	w.remove(p)
+	w.awaitReleased(p)
+}
+
+// lose deletes a pod and its network namespace without a DEL.
+func (w overlayWorld) lose(p overlayPod) {
+	w.must(p.conn.Close()) // it would keep the namespace
+	w.must(w.Lab.DelNetns(p.netns))
+	w.must(w.Delete("pod", p.pod.Namespace, p.pod.Name))
+}
+
+// releasesMany has several RELEASEs want the node port at once.
+func (w overlayWorld) releasesMany() {
+	var pods []overlayPod
+	for i := range 6 {
+		pods = append(pods, w.leased(fmt.Sprint("many", i), withoutUplink))
+	}
+	w.must(w.StopNode(withoutUplink, syscall.SIGKILL))
+	for _, p := range pods {
+		w.lose(p)
+	}
+	w.must(w.StartNode(w.t.Context(), withoutUplink))
+	for _, p := range pods {
+		w.awaitReleased(p)
+	}
+	w.awaitNoIsolation()
+}
+
+func (w overlayWorld) awaitNoIsolation() {
+	w.t.Helper()
+	w.eventually(func() string {
+		out, err := w.Lab.Nodes[withoutUplink].Command(w.t.Context(), "nft", "list", "tables").CombinedOutput()
+		w.must(err)
+		if strings.Contains(string(out), "isolate") {
+			return "nftables has " + string(out)
+		}
+		return ""
+	})
+}
+
+// outlastsNetwork has a DEL after the network has gone, and then kills the daemon while that waits for its node
+// port. The next daemon must remove the port, and keep the RELEASE until the network is back.
+func (w overlayWorld) outlastsNetwork() {
+	p := w.leased("last", withoutUplink)
+	w.lose(p)
+	w.must(w.Delete("nad", "default", "lan"))
+	w.eventually(func() string { return w.nbctl("lr-list") })
+	w.nbctl("--wait=hv", "sync")
+	w.cni(p.node, w.Attach("DEL", p.pod, w.lan, p.netns))
+	if w.server.Holder(p.addr) == "" {
+		w.t.Fatal("the lease has ended without a network")
+	}
+
+	var left string
+	w.eventually(func() string {
+		left = w.vsctl(p.node, "--bare", "--columns=_uuid", "find", "Interface", "external_ids:ovn-dhcp-ipam/purpose=dhcp")
+		if left == "" {
+			return "the daemon doesn't try again"
+		}
+		return ""
+	})
+	w.must(w.StopNode(p.node, syscall.SIGKILL))
+	w.must(w.StartNode(w.t.Context(), p.node))
+	w.eventually(func() string { return w.vsctl(p.node, "--if-exists", "get", "Interface", left, "name") })
+
+	w.must(w.PutNetwork(w.lan))
+	w.awaitGateway(w.Lab.Overlay.Gateways[0])
+	w.leased("next", withoutUplink) // the node has its port again
+	w.awaitReleased(p)
+	w.awaitNoIsolation()
+}
