@@ -11,6 +11,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -20,12 +23,13 @@ import (
 // TestSiteOverlayNode has what the node daemon does differently on a layer2 network, on the node without uplink.
 func TestSiteOverlayNode(t *testing.T) {
 	t.Parallel()
-	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 2, OverlayGateways: 1, DNSMasqArgs: []string{"--dhcp-option=option:mtu,1500"}}})
+	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 2, OverlayGateways: 1, LeaseTime: time.Hour, DNSMasqArgs: []string{"--dhcp-option=option:mtu,1500"}}})
 	overlayWorld{w, overlayDnsmasq{DHCPServer: w.Lab.DHCP}}.run([]overlayCase{
 		{"no bridge mapping", overlayWorld.needsNoMapping},
 		{"larger MTU", overlayWorld.keepsMTU},
 		{"lost state", overlayWorld.resumesLease},
 		{"reboot", overlayWorld.releasesMany},
+		{"stored lease", overlayWorld.startsOnStoredLease},
 		{"network gone", overlayWorld.outlastsNetwork},
 	})
 }
@@ -67,6 +71,20 @@ func (w overlayWorld) resumesLease() {
 	w.hasNoEvent(p.pod, "DHCPLeaseLost")
 	w.remove(p)
 	w.awaitReleased(p)
+}
+
+// startsOnStoredLease restarts a machine while the server is down. The ADD probes for the address from the node port.
+func (w overlayWorld) startsOnStoredLease() {
+	first := w.newVM("vm1", withUplink)
+	g := w.guest(first)
+	w.bound(g, first.addr, "bound", 1)
+	w.follows(first, podnet.StateBound, first.addr)
+	w.stopUnseen(first, g)
+	second := w.startVM(first.machine, withoutUplink)
+	w.told(second.pod, "StartedOnStoredLease", first.addr.Addr().String())
+	w.awaitNoIsolation()
+	w.must(w.server.Start(w.t.Context()))
+	home{w.world, second.node}.over(second, corev1.PodSucceeded)
 }
 
 // lose deletes a pod and its network namespace without a DEL.

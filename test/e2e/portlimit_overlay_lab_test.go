@@ -6,7 +6,9 @@
 package e2e
 
 import (
+	"fmt"
 	"net"
+	"sync"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -52,4 +54,19 @@ func TestSitePortLimitOnOverlay(t *testing.T) {
 			t.Errorf("the %s takes %d resubmits on the uplink, want at most those of %d ports", frame.name, counts[i], uplinkCost)
 		}
 	}
+
+	// No server answers on the uplink's VLAN, so this port counts for as long as its ADD waits.
+	vlan := w.LAN()
+	vlan.Name, vlan.Config["name"] = "vlan", "vlan"
+	w.must(w.PutNetwork(vlan))
+	pod, netns := w.newPod("beside", withUplink)
+	var adding sync.WaitGroup
+	t.Cleanup(adding.Wait)
+	adding.Go(func() { _, _ = w.CNI(t.Context(), withUplink, w.Attach("ADD", pod, vlan, netns)) })
+	w.eventually(func() string {
+		if got := f.gauge(`segment_ports{physical_network="physnet"}`); got != 1+uplinkCost {
+			return fmt.Sprintf("one port beside the uplink counts as %d", got)
+		}
+		return ""
+	})
 }
