@@ -98,6 +98,7 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 		Policies:    l.state.Policies(k),
 	}
 	delete(out.NADProblems, ReasonUnknownKey)     // it refuses nothing
+	delete(out.NADProblems, ReasonUnknownGateway) // nor does this; Uplink shows it
 	delete(out.Problems, selection.ReasonIgnored) // trace would report it as a refusal of the port
 	if err := l.zone.err(); err != nil {
 		out.ZoneError = err.Error()

@@ -9,6 +9,8 @@ import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 const (
 	// ReasonInvalidConfig: the configuration in a NAD is invalid.
 	ReasonInvalidConfig = problem.ReasonInvalidConfig // "InvalidNetworkConfig"
+	// ReasonUnknownGateway: a gateway node of a layer2 network doesn't exist. The NAD is served.
+	ReasonUnknownGateway = problem.ReasonUnknownGateway // "UnknownGatewayNode"
 	// ReasonUnknownKey: the configuration in a NAD has keys without effect. The NAD is served.
 	ReasonUnknownKey = problem.ReasonUnknownKey // "UnknownNetworkConfigKey"
 	// ReasonConflictingConfig: a NAD's settings conflict with another NAD's, or with the network in use.

@@ -91,7 +91,7 @@ func (g *gateways) problems(conf *podnet.NetConf) (problems []problem.Problem) {
 	for i, node := range conf.DHCP.Relay.Nodes {
 		if g.objects.lacksNode(node) && len(g.byHost.Get(node)) == 0 {
 			message := fmt.Sprintf("ipam.relay.nodes[%d]: there is no node %q, so it can't carry the network's traffic to the site", i, node)
-			problems = append(problems, problem.New(object.NAD(conf.NADName), problem.ReasonInvalidConfig, message))
+			problems = append(problems, problem.New(object.NAD(conf.NADName), problem.ReasonUnknownGateway, message))
 		}
 	}
 	return problems

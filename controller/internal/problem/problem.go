@@ -24,6 +24,7 @@ func New(o object.Ref, reason, message string) Problem {
 // Reasons of problems. Package controller exports them, and says what each means.
 const (
 	ReasonInvalidConfig       = "InvalidNetworkConfig"
+	ReasonUnknownGateway      = "UnknownGatewayNode"
 	ReasonUnknownKey          = "UnknownNetworkConfigKey"
 	ReasonConflictingConfig   = "ConflictingNetworkConfig"
 	ReasonNameCollision       = "NameCollision"
