@@ -186,11 +186,8 @@ func (l layer2) server(a *attachment) Finding {
 	switch {
 	case s.Offer.IsValid():
 		return ok("%s offers %s through the relay", r.Server, s.Offer)
-	case answers && a.hasAddress():
-		return ok("%s answers through the relay, but offers no address to unknown clients", r.Server)
 	case answers:
-		return failed(fmt.Sprintf("check that it has a scope for %s with free addresses; if it serves only known clients, add the pod's MAC address to them", r.Subnet()),
-			"DHCP server %s answers through the relay, but offers no address", r.Server)
+		return l.withoutOffer(a)
 	}
 	remedy := fmt.Sprintf("look for requests from relay %s in the server's log. If there are none, check that it is running, its address (ipam.relay.server), and the way to UDP port 67. "+
 		"If there are, check its scope for %s, its route there through %s, and that it replies from %s, with that server identifier",
@@ -199,6 +196,17 @@ func (l layer2) server(a *attachment) Finding {
 		return warning(remedy, "no offer comes from %s through the relay now; the pod loses its address unless the lease is renewed", r.Server)
 	}
 	return failed(remedy, "no offer comes from %s through the relay", r.Server)
+}
+
+// withoutOffer is the finding about a server of which only a NAK has come. It may have made an offer that OVN has dropped.
+func (l layer2) withoutOffer(a *attachment) Finding {
+	const evidence = "DHCP server %s answers through the relay, but no offer arrives"
+	r := l.router
+	check := fmt.Sprintf("check that it has a scope for %s with free addresses, and with %s as server identifier", r.Subnet(), r.Server)
+	if a.hasAddress() {
+		return warning("nothing if it serves only known clients; otherwise "+check, evidence, r.Server)
+	}
+	return failed(check+"; if it serves only known clients, add the pod's MAC address to them", evidence, r.Server)
 }
 
 // answer returns how the relay's server has answered the node's survey. OVN relays no other server's replies.
@@ -223,17 +231,21 @@ func (l layer2) lookAtScope(a *attachment) Finding {
 	remedy := fmt.Sprintf("give the server's scope the subnet %s and the router %s; if it sends classless static routes (option 121), these must have the default route too", subnet, router)
 	s, _ := l.answer(a)
 	offer := l.mismatch(s.Offer, s.Gateway)
-	lease := l.mismatch(a.entry.Leased(), a.leasedGateway())
+	var leased netip.Prefix
+	if a.entry.DHCP.Server.IsValid() { // an address that was learned from ARP comes without mask and router
+		leased = a.entry.Leased()
+	}
+	lease := l.mismatch(leased, a.leasedGateway())
 	switch {
 	case lease != "" && s.Offer.IsValid() && offer == "":
 		return failed("the server's offers to new clients are right: check for a reservation with options of its own; then wait for the renewal, or "+a.recreate(), "the pod's lease %s", lease)
 	case lease != "":
 		return failed(remedy, "the pod's lease %s", lease)
 	case offer != "" && a.hasAddress():
-		return warning(remedy, "the pod's lease is right, but the server's offer %s", offer)
+		return warning(remedy, "the pod has an address, but the server's offer to a new client %s", offer)
 	case offer != "":
 		return failed(remedy, "the server's offer %s", offer)
-	case !s.Offer.IsValid() && !a.entry.Leased().IsValid():
+	case !s.Offer.IsValid() && !leased.IsValid():
 		return pending("there is no offer or lease to check")
 	}
 	return ok("has subnet %s and router %s", subnet, router)

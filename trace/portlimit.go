@@ -16,7 +16,7 @@ type PortUsage struct {
 }
 
 func lookAtPortLimit(a *attachment) Finding {
-	const remedy = "move pods on this VLAN to other nodes; docs/limits.md explains the limit and the node daemon's --max-ports"
+	const remedy = "move pods on this VLAN or overlay to other nodes; docs/limits.md explains the limit and the node daemon's --max-ports"
 	switch {
 	case a.Node == nil:
 		return unknown(notAsked)

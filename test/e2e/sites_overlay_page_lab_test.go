@@ -1,0 +1,115 @@
+//go:build lab && sites
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// overlayPageBlock returns the code block of docs/overlay.md in a language.
+func (w *world) overlayPageBlock(language string) string {
+	w.t.Helper()
+	page, err := os.ReadFile("../../docs/overlay.md")
+	w.must(err)
+	_, rest, found := strings.Cut(string(page), "```"+language+"\n")
+	if !found {
+		w.t.Fatalf("docs/overlay.md has no block in %s", language)
+	}
+	block, _, _ := strings.Cut(rest, "```")
+	return block
+}
+
+// overlayPageServers has the language of each server's configuration in docs/overlay.md.
+var overlayPageServers = map[string]string{lab.ServerKea: "json", lab.ServerDnsmasq: "ini"}
+
+// startPageServer runs a server from its configuration in docs/overlay.md, until the test ends. changes are pairs
+// of a text there and its replacement.
+func (w *world) startPageServer(kind string, changes ...string) *lab.SiteServer {
+	w.t.Helper()
+	config := strings.NewReplacer(changes...).Replace(w.overlayPageBlock(overlayPageServers[kind]))
+	server, err := w.Lab.Overlay.StartConfigured(w.t.Context(), kind, config)
+	w.must(err)
+	w.t.Cleanup(func() {
+		if w.t.Failed() {
+			w.t.Log(server.Log())
+		}
+		w.must(server.Stop(context.Background()))
+	})
+	return server
+}
+
+// subtest runs a subtest with a world of its own t.
+func (w *world) subtest(name string, test func(*world)) {
+	w.t.Run(name, func(t *testing.T) {
+		own := *w
+		own.t = t
+		test(&own)
+	})
+}
+
+// applyOverlayExample replaces the world's network by that of the example, and returns the example's pod.
+func (w *world) applyOverlayExample() *corev1.Pod {
+	w.t.Helper()
+	example, err := os.ReadFile("../../deploy/examples/overlay.yaml")
+	w.must(err)
+	nadText, podText, _ := strings.Cut(string(example), "---\n")
+	if !strings.HasSuffix(nadText, w.overlayPageBlock("yaml")) {
+		w.t.Fatal("docs/overlay.md has another network than deploy/examples/overlay.yaml")
+	}
+	w.must(w.Delete("nad", "default", "lan")) // it has the same addresses
+	w.apply(nadText)
+	var nad struct{ Spec struct{ Config string } }
+	w.must(yaml.Unmarshal([]byte(nadText), &nad))
+	w.lan = site.Network{Namespace: "default", Name: "blue"}
+	w.must(json.Unmarshal([]byte(nad.Spec.Config), &w.lan.Config))
+	pod := &corev1.Pod{}
+	w.must(yaml.UnmarshalStrict([]byte(podText), pod))
+	return pod
+}
+
+// TestSiteOverlayPage applies the example, and runs each server from its configuration in docs/overlay.md.
+func TestSiteOverlayPage(t *testing.T) {
+	t.Parallel()
+	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 2, OverlayGateways: 2}})
+	example := w.applyOverlayExample()
+	for kind := range overlayPageServers {
+		w.subtest(kind, func(w *world) {
+			server := w.startPageServer(kind)
+			pod := w.Pod(example.Namespace, example.Name+"-"+strings.ToLower(kind), 1, "uid-"+kind)
+			pod.Annotations = example.Annotations
+			call := w.firstCall(pod, w.lan)
+			mac, addr := address(w.t, w.cni(1, call))
+			awaitLeases := func(want ...string) {
+				w.eventually(func() string {
+					if got, err := server.Leases(mac); !slices.Equal(got, want) {
+						return fmt.Sprintf("the server has leased %q, want %q: %v", got, want, err)
+					}
+					return ""
+				})
+			}
+			awaitLeases(addr.Addr().String())
+			if e, _ := w.entry(pod, "default/blue"); !slices.Contains(e.Gateways, w.Lab.Overlay.Router) {
+				w.t.Errorf("the pod has the gateways %v", e.Gateways)
+			}
+			w.in(call.ContainerID, "ping", "-c1", "-w10", w.Lab.Phys.Gateway.String()) // by the route in option 121
+			call.Command = "DEL"
+			w.cni(1, call)
+			awaitLeases()
+		})
+	}
+}

@@ -1,0 +1,229 @@
+//go:build lab && sites
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+)
+
+// noGateway is the node of TestSiteOverlayTrace that has the pods. The two before it are gateway nodes.
+const noGateway = 2
+
+// TestSiteOverlayTrace takes away one thing after the other that a layer2 network needs. "trace" must name each.
+func TestSiteOverlayTrace(t *testing.T) {
+	t.Parallel()
+	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 3, OverlayGateways: 2}})
+	_, addr := address(t, w.cni(noGateway, w.firstCall(w.asking("default", "web", noGateway, "", ""), w.lan)))
+	w.overlayInOrder()
+	w.reports(noGateway, []string{"status", "--objects", w.Objects}, addr.String(), "bound")
+
+	for _, fault := range []struct {
+		name string
+		test func(*world)
+	}{
+		{"packets", (*world).overlayPackets},
+		{"no server", (*world).withoutServer},
+		{"no scope", (*world).withoutScope},
+		{"no route", (*world).withoutRoute},
+		{"server identifier", (*world).withOtherServerID},
+		{"subnet mask", (*world).withWrongMask},
+		{"router option", (*world).withWrongRouter},
+		{"next hop", (*world).withSilentNextHop},
+		{"bridge mapping", (*world).withoutMapping},
+		{"gateway nodes", (*world).withOtherGateways},
+		{"refused", (*world).withRefusedNetwork},
+	} {
+		w.subtest(fault.name, fault.test)
+		w.must(w.Lab.DHCP.Stop())
+		w.must(w.Lab.DHCP.Start(t.Context()))
+		w.must(w.PutNetwork(w.lan))
+		w.overlayInOrder()
+	}
+}
+
+func (w *world) overlayTrace(pod string, args ...string) *exec.Cmd {
+	args = append([]string{"trace", "pod", "default/" + pod, "--objects", w.Objects, "--controller-socket", w.ControllerSocket(0)}, args...)
+	cmd := w.Lab.Nodes[noGateway].Command(w.t.Context(), w.binary("ovn-dhcp-ipam"), args...)
+	cmd.Env = append(cmd.Environ(), w.Lab.Env()...)
+	return cmd
+}
+
+// overlayInOrder waits until "trace" finds nothing wrong, and lists what the site must provide.
+func (w *world) overlayInOrder() {
+	w.t.Helper()
+	w.eventually(func() string {
+		out, err := w.overlayTrace("web").CombinedOutput()
+		for _, want := range []string{"node1 is active; standby: node2", "all in order\n", "a route to 10.50.0.0/24 through 10.1.192.50"} {
+			if err != nil || !strings.Contains(string(out), want) {
+				return fmt.Sprintf("want %q: %v:\n%s", want, err, out)
+			}
+		}
+		return ""
+	})
+}
+
+// finds waits until "trace" has a finding whose evidence contains want's, with no failure before it.
+func (w *world) finds(pod string, want trace.Finding, args ...string) {
+	w.t.Helper()
+	w.eventually(func() string {
+		data, _ := w.overlayTrace(pod, append(args, "-o", "json")...).Output() // it fails if something is wrong
+		var all []struct{ Findings, Packets []trace.Finding }
+		if err := json.Unmarshal(data, &all); err != nil || len(all) != 1 {
+			return fmt.Sprintf("%v:\n%s", err, data)
+		}
+		for _, list := range [][]trace.Finding{all[0].Findings, all[0].Packets} {
+			i := slices.IndexFunc(list, func(f trace.Finding) bool { return f.Place == want.Place })
+			if i >= 0 && trace.Stop(list[:i]) == nil && list[i].Verdict == want.Verdict && strings.Contains(list[i].Evidence, want.Evidence) {
+				return ""
+			}
+		}
+		return fmt.Sprintf("want %+v:\n%s", want, data)
+	})
+}
+
+func finding(verdict trace.Verdict, place, evidence string) trace.Finding {
+	return trace.Finding{Verdict: verdict, Place: place, Evidence: evidence}
+}
+
+func (w *world) findsNoOffer() {
+	w.t.Helper()
+	w.finds("web", finding(trace.Warning, "DHCP server", "no offer comes from 10.2.0.2 through the relay"))
+}
+
+// overlayPackets has ovn-trace follow packets. A policy that denies everything must stop only the echo request.
+func (w *world) overlayPackets() {
+	const leaves = "would leave OVN through lan_ovn_layer2_uplink_to_site"
+	w.finds("web", finding(trace.OK, "ARP request", "answered by 10.50.0.1 at 0a:58:0a:32:00:01; it is answered by OVN"), "--packet")
+	w.finds("web", finding(trace.OK, "ICMP echo request", "answered by 10.50.0.1; it reaches the router"), "--packet")
+	w.finds("web", finding(trace.OK, "DHCPDISCOVER", leaves), "--packet")
+	w.finds("web", finding(trace.OK, "DHCPOFFER", "would reach the pod"), "--packet")
+	w.finds("web", finding(trace.OK, "renewal", leaves), "--packet")
+
+	w.apply(policy("nothing", "{podSelector: {}, policyTypes: [Ingress, Egress]}"))
+	defer w.unapply("MultiNetworkPolicy", "default", "nothing")
+	w.finds("web", finding(trace.Failed, "ICMP echo request", "OVN drops it, in table ls_in_acl"), "--packet")
+	out, _ := w.overlayTrace("web", "--packet").Output() // it fails
+	if strings.Count(string(out), leaves) != 2 || !strings.Contains(string(out), "would reach the pod") {
+		w.t.Errorf("the policy stops DHCP:\n%s", out)
+	}
+}
+
+// withoutServer has a pod wait for its first lease until the server is back.
+func (w *world) withoutServer() {
+	w.must(w.Lab.DHCP.Stop())
+	call := w.firstCall(w.asking("default", "waiting", noGateway, "", ""), w.lan)
+	added := make(chan error, 1)
+	go func() {
+		_, err := w.CNI(w.t.Context(), noGateway, call)
+		added <- err
+	}()
+	w.finds("waiting", finding(trace.Failed, "DHCP server", "no offer comes from 10.2.0.2 through the relay"))
+	w.must(w.Lab.DHCP.Start(w.t.Context()))
+	w.must(<-added)
+}
+
+func (w *world) withoutScope() {
+	w.startPageServer(lab.ServerDnsmasq, "10.50.0.", "10.51.0.")
+	w.findsNoOffer()
+}
+
+func (w *world) withoutRoute() {
+	route := func(verb string) {
+		o := w.Lab.Overlay
+		w.must(said(w.Lab.InPhys(w.t.Context(), "ip", "route", verb, o.Subnet.String(), "via", o.Uplink.Addr().String())))
+	}
+	route("del")
+	defer route("add")
+	w.findsNoOffer()
+}
+
+func (w *world) withOtherServerID() {
+	w.startPageServer(lab.ServerKea, `{"name": "routers"`, `{"name": "dhcp-server-identifier", "data": "10.2.0.3"}, {"name": "routers"`)
+	w.finds("web", finding(trace.Warning, "DHCP server", "no offer arrives")) // Kea's NAK is of no scope, and has the right one
+	log, err := os.ReadFile(filepath.Join(w.Lab.Nodes[0].Dir, "ovn-controller.log"))
+	w.must(err)
+	if !strings.Contains(string(log), "DHCP_RELAY_RESP: server identifier mismatch") {
+		w.t.Errorf("ovn-controller doesn't log what docs/overlay.md says:\n%s", log)
+	}
+}
+
+// withWrongMask has a pod lease from a scope that is too large.
+func (w *world) withWrongMask() {
+	w.startPageServer(lab.ServerDnsmasq, "255.255.255.0", "255.255.0.0")
+	w.finds("web", finding(trace.Warning, "scope", "new client has the wrong subnet mask"))
+	call := w.firstCall(w.asking("default", "wide", noGateway, "", ""), w.lan)
+	w.cni(noGateway, call)
+	w.finds("wide", finding(trace.Failed, "scope", "lease has the wrong subnet mask"))
+	call.Command = "DEL"
+	w.cni(noGateway, call)
+}
+
+// withWrongRouter has a pod lease from a scope whose router doesn't exist.
+func (w *world) withWrongRouter() {
+	w.startPageServer(lab.ServerDnsmasq, ",10.50.0.1\n", ",10.50.0.254\n", "/0,10.50.0.1,", "/0,10.50.0.254,")
+	call := w.firstCall(w.asking("default", "misled", noGateway, "", ""), w.lan)
+	w.cni(noGateway, call)
+	w.finds("misled", finding(trace.Failed, "scope", "wrong router option: 10.50.0.254 instead of 10.50.0.1"))
+	call.Command = "DEL"
+	w.cni(noGateway, call)
+}
+
+// relayWith returns the world's network with another value in ipam.relay.
+func (w *world) relayWith(key string, value any) site.Network {
+	relay := maps.Clone(w.lan.Config["ipam"].(map[string]any)["relay"].(map[string]any))
+	relay[key] = value
+	return w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "relay": relay}})
+}
+
+func (w *world) withSilentNextHop() {
+	w.must(w.PutNetwork(w.relayWith("nextHop", "10.1.192.9")))
+	w.finds("web", finding(trace.Failed, "next hop", "no answer to ARP from 10.1.192.9"))
+	w.finds("web", finding(trace.Warning, "DHCPDISCOVER", "no MAC address for its next hop"), "--packet")
+}
+
+func (w *world) withoutMapping() {
+	const key = "external_ids:ovn-bridge-mappings"
+	for node, want := range []trace.Finding{
+		finding(trace.Failed, "bridge mapping", "the active gateway node, node1, has no bridge mapping"),
+		finding(trace.Warning, "bridge mapping", "a failover to node2"),
+	} {
+		mappings := w.vsctl(node, "get", "Open_vSwitch", ".", key)
+		w.vsctl(node, "set", "Open_vSwitch", ".", key+"=other:br-ex")
+		w.finds("web", want)
+		w.vsctl(node, "set", "Open_vSwitch", ".", key+"="+mappings)
+	}
+}
+
+func (w *world) withOtherGateways() {
+	w.must(w.PutNetwork(w.relayWith("nodes", []string{"node9", "node2"})))
+	w.finds("web", finding(trace.Warning, "gateway node", "node2 is active; OVN has a chassis for only 1 of the 2"))
+	w.must(w.PutNetwork(w.relayWith("nodes", []string{"node9"})))
+	w.finds("web", finding(trace.Failed, "gateway node", "no gateway node has the uplink's port"))
+}
+
+// withRefusedNetwork has a second NAD that gives the network another server.
+func (w *world) withRefusedNetwork() {
+	other := w.relayWith("server", "10.2.0.3")
+	other.Name = "other"
+	w.must(w.PutNetwork(other))
+	pod := w.asking("default", "refused", noGateway, "", "")
+	pod.Annotations[podnet.SelectionAnnotation] = other.Name
+	w.must(w.PutPod(pod))
+	w.finds("refused", finding(trace.Failed, "network", "ipam.relay.server"))
+}
