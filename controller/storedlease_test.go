@@ -44,6 +44,7 @@ func TestStoredLease(t *testing.T) {
 		"of a plain pod":        {pod: strings.Replace(running(anHour), "vm.kubevirt.io/name", "app", 1)},
 		"given to another pod":  {pod: running(anHour), after: fixture.Pod("p3", "0a:00:00:00:00:03", addr)},
 		"on another VLAN":       {pod: running(anHour), after: strings.Replace(fixture.NAD, `"topology"`, `"vlanID":7,"topology"`, 1)},
+		"on another topology":   {pod: running(anHour), after: strings.Replace(overlayNAD, `"vlanID":7,`, "", 1)},
 		"for another namespace": {pod: running(anHour), namespace: "other"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -31,8 +32,21 @@ const leaseKey = "ovn-dhcp-ipam/lease"
 // leaseRecord is a stored lease, and the segment on which it is valid.
 type leaseRecord struct {
 	podnet.StoredLease
+	leaseSegment
+}
+
+// leaseSegment is a VLAN, or the subnet of an overlay.
+type leaseSegment struct {
 	PhysicalNetwork string `json:"physical_network"`
 	VLAN            int    `json:"vlan,omitempty"`
+	Subnet          string `json:"subnet,omitempty"`
+}
+
+func leaseSegmentOf(conf *podnet.NetConf) leaseSegment {
+	if router, ok := topology.RouterOf(conf); ok {
+		return leaseSegment{Subnet: router.Subnet().String()}
+	}
+	return leaseSegment{PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID}
 }
 
 // beginLease has the stored lease of a virtual machine's port derived.
@@ -55,8 +69,7 @@ func (st *State) desiredLease(k rowgroup.Key) Outcome {
 	if lease == nil {
 		return Outcome{}
 	}
-	conf := nads[0].conf
-	text, _ := json.Marshal(leaseRecord{*lease, conf.PhysicalNetworkName, conf.VLANID}) // it was read from JSON
+	text, _ := json.Marshal(leaseRecord{*lease, leaseSegmentOf(nads[0].conf)}) // it was read from JSON
 	return Outcome{Rows: nbdb.Rows{DHCPOptions: []nbdb.DHCPOptions{{
 		CIDR:        lease.Addr.Masked().String(),
 		ExternalIDs: map[string]string{nbdb.OwnIDKey: k.String(), leaseKey: string(text)},
@@ -138,7 +151,7 @@ func parseLeaseRecord(text string, conf *podnet.NetConf) *podnet.StoredLease {
 	if json.Unmarshal([]byte(text), &r) != nil || r.Validate() != nil {
 		return nil
 	}
-	if r.PhysicalNetwork != conf.PhysicalNetworkName || r.VLAN != conf.VLANID {
+	if r.leaseSegment != leaseSegmentOf(conf) {
 		return nil
 	}
 	return &r.StoredLease
