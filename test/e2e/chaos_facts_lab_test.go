@@ -238,7 +238,7 @@ func (c *chaosRun) addresses(ctx context.Context, got chaos.Facts) error {
 	return nil
 }
 
-// reach checks that all plain pods, by each interface, and all guests reach the physical network.
+// reach checks that all plain pods and all guests reach the physical network, and further interfaces their gateway.
 func (c *chaosRun) reach(ctx context.Context) error {
 	var g errgroup.Group
 	ping := func(netns, device string, to netip.Addr) {
@@ -253,7 +253,11 @@ func (c *chaosRun) reach(ctx context.Context) error {
 			ping(p.now.guest.Netns, "eth0", c.Lab.Phys.Gateway)
 		default:
 			for ifname := range p.now.results {
-				ping(p.now.netns, ifname, c.Lab.Phys.Gateway)
+				to := c.Lab.Phys.Gateway
+				if ifname != p.firstInterface() {
+					to = c.topology.gateway // only one interface of a pod gets the lease's routes
+				}
+				ping(p.now.netns, ifname, to)
 				if router := c.topology.router6; router.IsValid() {
 					ping(p.now.netns, ifname, router.Addr())
 				}

@@ -28,6 +28,8 @@ type chaosTopology struct {
 	// links are the devices of the physical network that fail. server is the name of the DHCP server's daemon.
 	links  []string
 	server string
+	// gateway is on the network itself.
+	gateway netip.Addr
 	// router6 is the address of the site's IPv6 router; invalid without IPv6.
 	router6 netip.Prefix
 	// selection is the network selection of a plain pod.
@@ -47,6 +49,7 @@ var chaosTopologies = map[string]chaosTopology{
 		},
 		links:     []string{"node1", "node2"},
 		server:    chaos.DHCPServer,
+		gateway:   netip.MustParseAddr("10.1.192.1"),
 		router6:   chaosRouter,
 		selection: "lan, lan",
 		static:    map[int]string{0: "10.1.192.20", chaosPods - 1: "10.1.192.21"},
@@ -61,6 +64,7 @@ var chaosTopologies = map[string]chaosTopology{
 		},
 		links:     []string{"node1", lab.UnderlayPort("node1"), lab.UnderlayPort("node2")},
 		server:    chaos.RelayedServer,
+		gateway:   netip.MustParseAddr("10.50.0.1"),
 		selection: `[{"name": "lan", "default-route": ["10.50.0.1"]}, {"name": "lan"}]`,
 		static:    map[int]string{0: "10.50.0.20"},
 		virtual:   []string{"10.50.0.30"},
