@@ -28,25 +28,27 @@ type addSeries struct {
 
 // overlay measures ADDs on a layer2 network beside those on a localnet network of the same site.
 func (b *bench) overlay(ctx context.Context) (err error) {
-	progress("starting OVN 25.03, two nodes and two DHCP servers")
+	progress("starting OVN 25.03, three nodes and two DHCP servers")
 	s, stop, err := b.installOverlay(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
+	// Each series has a node to itself, since an ADD takes longer the more ports its node has.
+	s.Lab.Overlay.Gateways = s.Lab.Nodes[:1]
 	lan, overlay := s.LAN(), s.Overlay("blue")
 	if err := errors.Join(s.Lab.Overlay.LocalDHCP.Start(ctx), s.PutNetwork(lan), s.PutNetwork(overlay)); err != nil {
 		return err
 	}
 	all := []addSeries{
-		{&containers{installation: s, network: lan}, "ADD on localnet", "lan", calls{}},
+		{&containers{installation: s, network: lan, node: 1}, "ADD on localnet", "lan", calls{}},
 		{&containers{installation: s, network: overlay}, "ADD on layer2, gateway node", "gateway", calls{}},
-		{&containers{installation: s, network: overlay, node: 1}, "ADD on layer2, other node", "other", calls{}},
+		{&containers{installation: s, network: overlay, node: 2}, "ADD on layer2, other node", "other", calls{}},
 	}
 	if err := addByTurns(ctx, all, b.sized(45, 1)); err != nil {
 		return fmt.Errorf("%w\n%s", err, s.Logs())
 	}
-	t := table{title: "ADD on layer2 and on localnet: the Kubernetes API, OVN 25.03, two nodes, a dnsmasq for each network"}
+	t := table{title: "ADD on layer2 and on localnet: the Kubernetes API, OVN 25.03, a node for each series, a dnsmasq for each network"}
 	for _, series := range all[1:] {
 		rows, err := series.beside(all[0])
 		if err != nil {
@@ -57,13 +59,14 @@ func (b *bench) overlay(ctx context.Context) (err error) {
 	return t.print()
 }
 
-// installOverlay starts a site of two nodes, of which the first has the uplink. A tiny one saves the time of an API server.
+// installOverlay starts a site of three nodes, of which two are on the physical network. A tiny one saves
+// the time of an API server.
 func (b *bench) installOverlay(ctx context.Context) (s *installation, stop func() error, err error) {
 	release, err := lab.OVN25()
 	if err != nil {
 		return nil, nil, err
 	}
-	options := lab.Options{OVN: release, Nodes: 2, OverlayGateways: 1}
+	options := lab.Options{OVN: release, Nodes: 3, OverlayGateways: 2}
 	if b.tiny {
 		plain, err := site.Start(ctx, site.Options{Bin: b.bin, Lab: options})
 		return &installation{Site: plain}, plain.Stop, err
