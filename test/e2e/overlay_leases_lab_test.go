@@ -114,7 +114,8 @@ func (w overlayWorld) releasesWithoutPod() {
 // awaitReleased waits until a pod's lease has ended by a RELEASE, and until its node has no port left for that.
 func (w overlayWorld) awaitReleased(p overlayPod) {
 	w.t.Helper()
-	release := regexp.MustCompile(`DHCP4?_?RELEASE[ (].* ` + regexp.QuoteMeta(p.addr.String()) + ` `)
+	// Kea may lease an address again at once, so the MAC address counts too.
+	release := regexp.MustCompile(fmt.Sprintf(`DHCPRELEASE\(eth0\) %[1]s %[2]s|DHCP4_RELEASE .*%[2]s.* %[1]s `, regexp.QuoteMeta(p.addr.String()), p.mac))
 	w.eventually(func() string {
 		if !release.MatchString(w.server.Log()) {
 			return fmt.Sprintf("the server has logged no RELEASE of %v", p.addr)

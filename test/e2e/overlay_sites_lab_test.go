@@ -24,7 +24,8 @@ import (
 var slowOverlayCases = []overlayCase{
 	{"guest", overlayWorld.guestLeases},
 	{"RELEASE after a restart", overlayWorld.releasesAfterRestart},
-	{"RELEASE after an outage", overlayWorld.releasesAfterOutage},
+	{"RELEASE when the uplink is back", overlayWorld.releasesAfterUplink},
+	{"RELEASE when the server is back", overlayWorld.releasesAfterServer},
 }
 
 // TestSiteOverlayDnsmasq continues TestOverlay.
@@ -63,18 +64,33 @@ func (w overlayWorld) releasesAfterRestart() {
 	w.awaitReleased(p)
 }
 
-// releasesAfterOutage deletes a pod while the uplink is down. The DEL must succeed, and the RELEASE must follow.
-func (w overlayWorld) releasesAfterOutage() {
+// releasesAfterUplink deletes a pod while the uplink is down. The RELEASE must follow.
+func (w overlayWorld) releasesAfterUplink() {
 	p := w.leased("cut-off", withoutUplink)
 	w.uplink("down")
+	w.removeUnheard(p)
+	w.uplink("up")
+	w.awaitReleased(p)
+}
+
+// releasesAfterServer deletes a pod while the server is stopped. The RELEASE must follow.
+func (w overlayWorld) releasesAfterServer() {
+	p := w.leased("unserved", withoutUplink)
+	w.must(w.server.Stop())
+	w.removeUnheard(p)
+	w.must(w.server.Start(w.t.Context()))
+	w.awaitReleased(p)
+}
+
+// removeUnheard removes a pod and its network namespace while the server can't be reached. The DEL must succeed.
+func (w overlayWorld) removeUnheard(p overlayPod) {
+	w.t.Helper()
 	w.remove(p)
-	w.must(p.conn.Close())
+	w.must(p.conn.Close()) // it would keep the namespace
 	w.must(w.Lab.DelNetns(p.netns))
 	if w.server.Holder(p.addr) == "" {
 		w.t.Error("the lease has ended though the server could not be reached")
 	}
-	w.uplink("up")
-	w.awaitReleased(p)
 }
 
 // TestSiteOverlayGatewayFails has two gateway nodes, of which the active one dies. The pods on the other
