@@ -97,6 +97,7 @@ func randomNetwork(random *rand.Rand, name string) string {
 	if random.IntN(3) == 0 {
 		topology = `"layer2","subnets":` + pick(`"192.0.0.0/16"`, `"192.0.0.0/16"`, `"192.0.2.0/24"`)
 		ipam = `,"relay":{"server":"10.2.0.2","address":"10.1.0.50/24","nextHop":"10.1.0.1","nodes":` + pick(`["n1"]`, `["n2","n1"]`) + `}`
+		topology += pick(``, `,"physicalNetworkName":"shared"`)
 	}
 	return fmt.Sprintf(`
 kind: NetworkAttachmentDefinition

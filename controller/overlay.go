@@ -17,7 +17,7 @@ type relayer interface {
 // overlayObstacle says why there can be no layer2 networks; "" if there can.
 func overlayObstacle(zone string, db Database) string {
 	if zone != "" {
-		return "needs one northbound database for all nodes, but the controller serves only a zone (--zone): use topology localnet"
+		return "needs one northbound database for all nodes, but the controller serves only a zone (--zone): use topology localnet, or leave the flag out if all nodes share this database"
 	}
 	if northbound, ok := db.(relayer); ok && !northbound.HasDHCPRelay() {
 		return "needs OVN 24.09 or later: the northbound database has no table DHCP_Relay"

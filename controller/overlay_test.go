@@ -26,7 +26,7 @@ const nodePort1 = "net_ovn_layer2_node_n1"
 
 func (b *bench) wantOverlayAnd(when string, ports ...string) {
 	b.t.Helper()
-	for _, part := range []string{"switch", "switch_to_router", "uplink", "uplink_to_router", "uplink_to_site"} {
+	for _, part := range []string{"dhcp_switch", "switch_to_router", "uplink", "uplink_to_router", "uplink_to_site"} {
 		ports = append(ports, "net_ovn_layer2_"+part)
 	}
 	b.wantRows(when, ports...)
@@ -135,4 +135,57 @@ func TestOverlayIsRefusedInZones(t *testing.T) {
 		b.wantRows("in a zone")
 		b.wantProblem("in a zone", `topology "layer2" needs one northbound database for all nodes`)
 	}, overlayNAD, nodeYAML("n1", "True"))
+}
+
+func TestDeadGatewayIsLeftOut(t *testing.T) {
+	startBench(t, func(b *bench) {
+		b.m.set(t, nodeYAML("n2", "Unknown"))
+		b.wantGateways("while one is dead", "n1")
+		b.m.set(t, nodeYAML("n1", "Unknown"))
+		b.wantGateways("while all are dead", "n2", "n1")
+		b.m.set(t, nodeYAML("n2", "True"))
+		b.wantGateways("when one is back", "n2")
+	}, overlayNAD, nodeYAML("n1", "True"), nodeYAML("n2", "True"))
+}
+
+// TestRelayAddressIsExclusive has an older network take the address of a running one.
+func TestRelayAddressIsExclusive(t *testing.T) {
+	copied := strings.NewReplacer(`name: net`, `name: copy`, `"net"`, `"copy","physicalNetworkName":"net"`, `ns/net`, `ns/copy`).Replace(overlayNAD)
+	wantRouters := func(b *bench, want int) {
+		t.Helper()
+		if routers := b.db.All().Routers; len(routers) != want {
+			t.Errorf("got routers %+v, want %d", routers, want)
+		}
+	}
+	startBench(t, func(b *bench) {
+		synctest.Wait()
+		b.m.set(t, copied)
+		b.wantProblem("with a copy", `ipam.relay.address: 10.1.0.50 is in use on physical network "net", VLAN 7, by network "net"`)
+		wantRouters(b, 1)
+		b.m.set(t, strings.Replace(copied, `"vlanID":7`, `"vlanID":8`, 1))
+		b.wantProblem("on another VLAN", "")
+		wantRouters(b, 2)
+		b.m.set(t, copied)
+		b.wantProblem("back on the VLAN", `by network "net"`)
+		b.change("- NetworkAttachmentDefinition ns/net")
+		b.wantProblem("when the address is free", "")
+		wantRouters(b, 1)
+	}, overlayNAD)
+}
+
+// TestOverlayBesideOVNKubernetes checks the keys by which ovnkube-controller decides to delete a switch at its start.
+func TestOverlayBesideOVNKubernetes(t *testing.T) {
+	beside := &bench{configure: func(cfg *Config, _ *memory) { cfg.PluginType = "ovn-dhcp" }}
+	beside.run(t, func(b *bench) {
+		b.wantOverlayAnd("at the start")
+		for _, s := range b.db.All().Switches {
+			network := s.ExternalIDs["k8s.ovn.org/network"]
+			if len(s.OtherConfig) > 0 && network == "" {
+				t.Errorf("switch %s would count as that of a deleted node", s.Name)
+			}
+			if network == "net" || s.ExternalIDs["k8s.ovn.org/topology"] != "" {
+				t.Errorf("switch %s would count as that of a stale network: %v", s.Name, s.ExternalIDs)
+			}
+		}
+	}, strings.Replace(overlayNAD, DefaultPluginType, "ovn-dhcp", 1))
 }

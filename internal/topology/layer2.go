@@ -16,8 +16,9 @@ type Layer2 string
 
 func (l Layer2) name(part string) string { return podnet.Prefix(string(l)) + "ovn_layer2_" + part }
 
-// Switch returns the name of the Logical_Switch of the pods.
-func (l Layer2) Switch() string { return l.name("switch") }
+// Switch returns the name of the Logical_Switch of the pods. It is not OVN-Kubernetes' name for a layer2 switch, so
+// that neither program takes the other's for its own.
+func (l Layer2) Switch() string { return l.name("dhcp_switch") }
 
 // Uplink returns the name of the Logical_Switch between the router and the physical network.
 func (l Layer2) Uplink() string { return l.name("uplink") }

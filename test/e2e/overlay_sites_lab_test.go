@@ -107,10 +107,7 @@ func TestSiteOverlayGatewayFails(t *testing.T) {
 	w.awaitUnicastRenewals(pods...)
 	w.awaitGateway(active)
 
-	w.must(active.StopController())
-	for _, port := range active.Ports() {
-		w.must(said(w.Lab.InPhys(t.Context(), "ip", "link", "set", port, "down")))
-	}
+	w.kill(active)
 	w.awaitGateway(standby)
 	for i, p := range pods {
 		w.pinged("to "+p.pod.Name, pings[i], 100)
@@ -119,6 +116,31 @@ func TestSiteOverlayGatewayFails(t *testing.T) {
 	w.answers(w.leased("new", 2).addr.String())
 	for _, p := range pods {
 		w.awaitExtended(p)
+	}
+}
+
+// TestSiteOverlayLastGateway has only two nodes, both gateway nodes. When one dies, OVN takes the other for
+// cut off too. It gets the uplink once Kubernetes reports the failure.
+func TestSiteOverlayLastGateway(t *testing.T) {
+	t.Parallel()
+	w := newOverlayWorld(t, lab.ServerDnsmasq, 2, 2)
+	active, standby := w.Lab.Overlay.Gateways[0], w.Lab.Overlay.Gateways[1]
+	p := w.leased("on-standby", 1)
+	w.awaitUnicastRenewals(p)
+
+	w.kill(active)
+	w.ready(0, corev1.ConditionUnknown)
+	w.awaitGateway(standby)
+	w.answers(p.addr.String())
+	w.awaitExtended(p)
+}
+
+// kill has a node fail at once.
+func (w overlayWorld) kill(n *lab.Node) {
+	w.t.Helper()
+	w.must(n.StopController())
+	for _, port := range n.Ports() {
+		w.must(said(w.Lab.InPhys(w.t.Context(), "ip", "link", "set", port, "down")))
 	}
 }
 
@@ -138,6 +160,7 @@ func TestSiteOverlayMigration(t *testing.T) {
 		m, err := g.PrepareMigration(t.Context(), w.Lab, target.netns, target.call.IfName)
 		w.must(err)
 		w.awaitBridged(target)
+		w.awaitSaneRelayFlows(target)
 		announced, err := m.Move()
 		w.must(err)
 		<-announced
@@ -150,6 +173,21 @@ func TestSiteOverlayMigration(t *testing.T) {
 	w.must(g.Renew())
 	w.bound(g, v.addr, "renew", 1)
 	w.onlyPort(v)
+}
+
+// awaitSaneRelayFlows waits for the relay's flow of a target's disabled port. For a port without addresses, ovn-northd
+// would write stray memory into the match, and fail all its transactions until that happens to be UTF-8.
+func (w *world) awaitSaneRelayFlows(target *vm) {
+	w.t.Helper()
+	want := fmt.Sprintf(`_%s" && eth.src == 00:00:00:00:00:00 && ip4.src == 0.0.0.0`, target.pod.Name)
+	w.eventually(func() string {
+		flows, err := w.Lab.Sbctl(w.t.Context(), "lflow-list")
+		w.must(err)
+		if !strings.Contains(flows, want) {
+			return "there is no logical flow with " + want
+		}
+		return ""
+	})
 }
 
 // awaitBridged waits until the bridge in a target pod passes frames. The kernel may take a second to notice the carrier,

@@ -66,10 +66,23 @@ func (g *gateways) chassisOf(network, node string) []string {
 	return []string{node}
 }
 
+// candidates returns the nodes that aren't dead, or else all. OVN notices a failure sooner, but one of several gateway
+// chassis gives the port up when it has no peer left that answers. A single one keeps it.
+func (g *gateways) candidates(nodes []string) []string {
+	living := slices.DeleteFunc(slices.Clone(nodes), func(name string) bool {
+		n := g.objects.nodes.Get(name)
+		return n != nil && n.dead
+	})
+	if len(living) == 0 {
+		return nodes
+	}
+	return living
+}
+
 // rowsFor returns the gateway chassis of a router's port, with priorities in the order of the configuration's nodes.
 func (g *gateways) rowsFor(conf *podnet.NetConf, port string) (rows []nbdb.GatewayChassis) {
 	const highest = 100
-	for _, node := range conf.DHCP.Relay.Nodes {
+	for _, node := range g.candidates(conf.DHCP.Relay.Nodes) {
 		for _, chassis := range g.chassisOf(conf.Name, node) {
 			if slices.ContainsFunc(rows, func(row nbdb.GatewayChassis) bool { return row.Chassis == chassis }) {
 				continue

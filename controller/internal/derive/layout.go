@@ -21,6 +21,8 @@ type layout interface {
 	siteRows(pods nbdb.Switch) Outcome
 	// markPort adds to the external_ids of a pod's port.
 	markPort(ids map[string]string)
+	// noAddresses returns the column addresses of a disabled port.
+	noAddresses() []string
 	// checkMAC and checkAddress return an error for what no pod can have.
 	checkMAC(mac string) error
 	checkAddress(a netip.Addr) error
@@ -77,6 +79,7 @@ type localnet struct{ conf *podnet.NetConf }
 
 func (localnet) obstacle() string              { return "" }
 func (localnet) markPort(map[string]string)    {}
+func (localnet) noAddresses() []string         { return nil }
 func (localnet) checkMAC(string) error         { return nil }
 func (localnet) checkAddress(netip.Addr) error { return nil }
 func (localnet) stations() []netip.Addr        { return nil }

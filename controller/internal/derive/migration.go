@@ -109,11 +109,11 @@ func (st *State) SiblingPorts(k rowgroup.Key) []rowgroup.Key {
 }
 
 // prepared changes the rows of a port whose pod doesn't have the guest: the port is disabled and
-// has no addresses. Two ports with one address would have conflicting flows.
-func prepared(rows nbdb.Rows, mac string) nbdb.Rows {
+// has none of its addresses. Two ports with one address would have conflicting flows.
+func prepared(rows nbdb.Rows, mac string, placeholder []string) nbdb.Rows {
 	for i := range rows.Ports {
 		p := &rows.Ports[i]
-		p.Addresses, p.PortSecurity, p.Enabled, p.DHCPv4Options = nil, []string{mac}, new(bool), ""
+		p.Addresses, p.PortSecurity, p.Enabled, p.DHCPv4Options = placeholder, []string{mac}, new(bool), ""
 		delete(p.ExternalIDs, virtualKey)
 	}
 	return rows

@@ -85,12 +85,14 @@ type decisions struct {
 	networks map[string]served
 	byPrefix map[string]*nad // served NADs by the prefix of their ports' names
 	bySwitch map[string]*nad // the first served NAD of each switch
+	uplinks  uplinkHolders
 }
 
 // decide decides about all NADs. If two conflict, the one that agrees with the existing network
 // wins, else the one that has ports, else the older one.
 func (nets *networks) decide() decisions {
 	d := decisions{nads: map[string]nadStatus{}, networks: map[string]served{}, byPrefix: map[string]*nad{}, bySwitch: map[string]*nad{}}
+	d.uplinks = nets.uplinksInUse()
 	byNetwork, names := map[string][]*nad{}, map[string]int{}
 	for _, n := range nets.effectiveNADs() {
 		if n.conf == nil {
@@ -173,8 +175,12 @@ func (d *decisions) add(n candidate) nadStatus {
 	case first != nil && n.settings() != first.settings():
 		out.reason = problem.ReasonConflictingConfig
 		out.message = fmt.Sprintf("network %q has other settings in NetworkAttachmentDefinition %s: %s", name, first.name, disagreement(n.settings(), first.settings()))
+	case d.uplinks.conflict(n.nad) != "":
+		out.reason = problem.ReasonConflictingConfig
+		out.message = d.uplinks.conflict(n.nad)
 	default:
 		out.conf = n.conf
+		d.uplinks.take(n.nad)
 		d.byPrefix[prefix] = n.nad
 		d.bySwitch[switchName] = cmp.Or(first, n.nad)
 		d.networks[name] = append(d.networks[name], n.nad)

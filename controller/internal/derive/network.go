@@ -59,10 +59,17 @@ func (st *State) networkRows(n *nad) Outcome {
 // protectFromNodeCleanup names the network on a switch or router that ovnkube-controller would else
 // take, by its name, for the gateway of a deleted node. Without k8s.ovn.org/role beside it, the key
 // doesn't make the row one of a stale network.
+//
+// It also takes any switch with other_config and without that key for a deleted node's. There the key gets a value that
+// no network has, and the topology goes: by these two, some versions find the switches of stale networks.
 func protectFromNodeCleanup(rows nbdb.Rows, network string) {
 	for _, s := range rows.Switches {
 		if strings.HasPrefix(s.Name, "ext_") {
 			s.ExternalIDs[nbdb.NetworkKey] = network
+		}
+		if len(s.OtherConfig) > 0 && s.ExternalIDs[OwnNetworkKey] != "" {
+			s.ExternalIDs[nbdb.NetworkKey] = "ovn-dhcp-ipam/" + network
+			delete(s.ExternalIDs, TopologyKey)
 		}
 	}
 	for _, r := range rows.Routers {

@@ -34,6 +34,13 @@ func (o overlay) obstacle() string { return o.nets.obstacles.Get(podnet.Topology
 
 func (overlay) markPort(ids map[string]string) { ids[nbdb.OwnTopologyKey] = nbdb.OwnTopology }
 
+// nobody is a MAC address that no pod can have.
+const nobody = "00:00:00:00:00:00"
+
+// noAddresses is not empty, since ovn-northd reads the first address of each port on a switch with a relay, whether or
+// not there is one (build_lswitch_dhcp_relay_flows, up to 26.03). What it finds then can stop it for all networks.
+func (overlay) noAddresses() []string { return []string{nobody} }
+
 func (overlay) hasNodePorts() bool { return true }
 
 func (o overlay) stations() []netip.Addr {

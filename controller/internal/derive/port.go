@@ -113,7 +113,7 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 		Edit:     migration.note.then(st.rights.answerRequest(k, p, e, r.network)),
 	}
 	if migration.disabled {
-		out.Rows = prepared(out.Rows, e.mac)
+		out.Rows = prepared(out.Rows, e.mac, st.networks.layoutOf(r.conf).noAddresses())
 	}
 	if !migration.disabled || migration.arrived {
 		out.addrs, out.virtual = addrs, virtual

@@ -229,8 +229,12 @@ func (st *State) heldIn(k rowgroup.Key, owned nbdb.Rows) held {
 		h.options = p.DHCPv4Options
 		h.disabled = p.Enabled != nil && !*p.Enabled
 		guest = p.Options[optionNoAnnouncement] == "true"
+		own := slices.Concat(p.Addresses, p.PortSecurity)
+		if len(own) > 0 && own[0] == nobody {
+			own = own[1:]
+		}
 		// A disabled port has no addresses, but port security has its MAC address.
-		if own := slices.Concat(p.Addresses, p.PortSecurity); len(own) > 0 {
+		if len(own) > 0 {
 			h.mac, h.addrs, _ = strings.Cut(own[0], " ")
 		}
 		h.open = isOpen(p.PortSecurity)
