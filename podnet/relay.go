@@ -88,7 +88,9 @@ func (c *NetConf) validateLayer2() (errs field.ErrorList) {
 		errs = append(errs, field.Required(ipam.Child("relay"), "topology layer2 needs a relay with server, address, nextHop and nodes; a VLAN that all nodes have is topology localnet"))
 	}
 	subnet, err := parseSubnet(c.Subnets)
-	if err != nil {
+	if c.Subnets == "" {
+		errs = append(errs, field.Required(field.NewPath("subnets"), `topology layer2 needs the subnet of the server's scope beside "topology", such as "subnets": "10.50.0.0/24"`))
+	} else if err != nil {
 		errs = append(errs, field.Invalid(field.NewPath("subnets"), c.Subnets, err.Error()))
 	}
 	if c.DHCP.HasIPv6() {
@@ -135,7 +137,13 @@ func isHostIn(subnet netip.Prefix, a netip.Addr) bool {
 
 // validate checks a relay. subnet is the network's, or the zero Prefix if that is invalid.
 func (r *Relay) validate(path *field.Path, subnet netip.Prefix) (errs field.ErrorList) {
-	invalid := func(name, value, why string) { errs = append(errs, field.Invalid(path.Child(name), value, why)) }
+	invalid := func(name, value, why string) {
+		if value == "" {
+			errs = append(errs, field.Required(path.Child(name), why))
+			return
+		}
+		errs = append(errs, field.Invalid(path.Child(name), value, why))
+	}
 	server, _ := netip.ParseAddr(string(r.Server))
 	uplink, _ := netip.ParsePrefix(r.Address)
 	nextHop, _ := netip.ParseAddr(r.NextHop)
@@ -143,7 +151,7 @@ func (r *Relay) validate(path *field.Path, subnet netip.Prefix) (errs field.Erro
 	switch text := string(r.Server); {
 	case strings.ContainsAny(strings.TrimSpace(text), ",; "):
 		invalid("server", text, "must be one address: OVN relays to only one server")
-	case !isHost(server):
+	case !isHost(server), uplink.Contains(server) && !isHostIn(uplink, server):
 		invalid("server", text, "must be the IPv4 address of the DHCP server")
 	case subnet.Contains(server):
 		invalid("server", text, fmt.Sprintf("must be outside the network's own subnet, %s", subnet))
@@ -160,8 +168,10 @@ func (r *Relay) validate(path *field.Path, subnet netip.Prefix) (errs field.Erro
 	switch {
 	case !isHost(nextHop):
 		invalid("nextHop", r.NextHop, "must be the IPv4 address of the site's gateway on the uplink")
-	case hasUplink && (!isHostIn(uplink, nextHop) || nextHop == uplink.Addr()):
-		invalid("nextHop", r.NextHop, fmt.Sprintf("must be another host of the uplink's subnet, %s", uplink.Masked()))
+	case nextHop == uplink.Addr():
+		invalid("nextHop", r.NextHop, "must differ from ipam.relay.address, which is a free address for the network's own router")
+	case hasUplink && !isHostIn(uplink, nextHop):
+		invalid("nextHop", r.NextHop, fmt.Sprintf("must be a host of the uplink's subnet, %s", uplink.Masked()))
 	}
 	return append(errs, validateGatewayNodes(path.Child("nodes"), r.Nodes)...)
 }

@@ -83,7 +83,7 @@ func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
 	if a.RequiredAddr.IsValid() {
 		return m.acquireRequired(ctx, a)
 	}
-	return explainMissingIPv4(a, m.acquire(ctx, a))
+	return explainSilentRelay(a, explainMissingIPv4(a, m.acquire(ctx, a)))
 }
 
 // takeFixed gives the ADD its fixed lease. No keeper has it.

@@ -81,10 +81,13 @@ func satisfies(a *state.Add, lease dhcp.Lease) bool {
 }
 
 // checkOffer ends an exchange before the REQUEST, and so without a lease, if the prefix length is not the
-// requested one. The DHCP client checks the address.
+// requested one, or the address is a relay's. The DHCP client checks a requested address.
 func checkOffer(a *state.Add, offer dhcp.Lease) error {
 	if offer.Addr.Addr() == a.RequiredAddr && !satisfies(a, offer) {
 		return prefixLengthError(a, offer)
+	}
+	if err := checkRelayedOffer(a, offer); err != nil {
+		return err
 	}
 	return fault.Inject("offer selected")
 }
