@@ -148,7 +148,7 @@ func TestDeadGatewayIsLeftOut(t *testing.T) {
 	}, overlayNAD, nodeYAML("n1", "True"), nodeYAML("n2", "True"))
 }
 
-// TestRelayAddressIsExclusive has an older network take the address of a running one.
+// TestRelayAddressIsExclusive has another network ask for the address and subnet of a running one.
 func TestRelayAddressIsExclusive(t *testing.T) {
 	copied := strings.NewReplacer(`name: net`, `name: copy`, `"net"`, `"copy","physicalNetworkName":"net"`, `ns/net`, `ns/copy`).Replace(overlayNAD)
 	wantRouters := func(b *bench, want int) {
@@ -162,6 +162,8 @@ func TestRelayAddressIsExclusive(t *testing.T) {
 		b.m.set(t, copied)
 		b.wantProblem("with a copy", `ipam.relay.address: 10.1.0.50 is in use on physical network "net", VLAN 7, by network "net"`)
 		wantRouters(b, 1)
+		b.m.set(t, strings.Replace(copied, `10.1.0.50`, `10.1.0.51`, 1))
+		b.wantProblem("with the same subnet", `subnets: 192.0.2.0/24 behind 10.1.0.1 is in use`)
 		b.m.set(t, strings.Replace(copied, `"vlanID":7`, `"vlanID":8`, 1))
 		b.wantProblem("on another VLAN", "")
 		wantRouters(b, 2)
@@ -188,4 +190,37 @@ func TestOverlayBesideOVNKubernetes(t *testing.T) {
 			}
 		}
 	}, strings.Replace(overlayNAD, DefaultPluginType, "ovn-dhcp", 1))
+}
+
+func TestSubnetOnlyGrowsWithPods(t *testing.T) {
+	startBench(t, func(b *bench) {
+		synctest.Wait()
+		for _, subnet := range []string{"192.0.3.0/24", "192.0.2.0/25", "192.0.0.0/16"} {
+			b.m.set(t, strings.Replace(overlayNAD, "192.0.2.0/24", subnet, 1))
+			b.wantProblem("with "+subnet, "can't change subnets from 192.0.2.0/24 to "+subnet)
+			b.wantPort("with "+subnet, mac1+" 192.0.2.7", mac1+" 192.0.2.7")
+		}
+		b.m.set(t, strings.Replace(overlayNAD, "192.0.2.0/24", "192.0.2.0/23", 1))
+		b.wantProblem("with a larger subnet", "")
+		b.m.set(t, strings.Replace(overlayNAD, "192.0.2.0/24", "192.0.3.0/24", 1))
+		b.change("- Pod ns/p1")
+		b.wantProblem("without pods", "")
+		if rows := b.db.String(); !strings.Contains(rows, `networks = "192.0.3.1/24"`) {
+			t.Errorf("the router is not in the new subnet:\n%s", rows)
+		}
+	}, overlayNAD, fixture.Pod("p1", mac1, "192.0.2.7/24"))
+}
+
+func TestRelayAddressOfPod(t *testing.T) {
+	blue := strings.NewReplacer(`name: net`, `name: blue`, `"net"`, `"blue","physicalNetworkName":"net"`, `ns/net`, `ns/blue`, `"vlanID":7,`, ``).Replace(overlayNAD)
+	pod := fixture.Pod("p1", mac1, "10.1.0.50/24")
+	startBench(t, func(b *bench) {
+		synctest.Wait()
+		b.m.set(t, blue)
+		b.wantProblem("while a pod has the address", `10.1.0.50 is in use on physical network "net", VLAN 0, by pod ns/p1`)
+		b.change("- Pod ns/p1")
+		b.wantProblem("when it is free", "")
+		b.m.set(t, pod)
+		b.wantProblem("when the router was first", "")
+	}, fixture.NAD, pod)
 }

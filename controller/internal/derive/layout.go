@@ -4,6 +4,7 @@
 package derive
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -72,6 +73,23 @@ func (rows *existingRows) holdTopology(network string, switches []nbdb.Switch) {
 func (rows *existingRows) hasOtherTopology(conf *podnet.NetConf) bool {
 	existing := rows.topologies.Get(conf.Name)
 	return existing != "" && existing != conf.Topology
+}
+
+// disruptiveChange names what a configuration would change of its network, if running pods can't follow; "" if nothing.
+// The nodes have set them up for the topology, and their leases need the subnet and its router. A subnet may grow.
+func (rows *existingRows) disruptiveChange(conf *podnet.NetConf) string {
+	if rows.hasOtherTopology(conf) {
+		return fmt.Sprintf("its topology to %q", conf.Topology)
+	}
+	router, routed := topology.RouterOf(conf)
+	old, err := netip.ParsePrefix(rows.Get(rowgroup.Network(conf.Name)).settings().Subnet)
+	if !routed || err != nil {
+		return ""
+	}
+	if subnet := router.Subnet(); subnet.Addr() != old.Addr() || subnet.Bits() > old.Bits() {
+		return fmt.Sprintf("subnets from %s to %s", old, subnet)
+	}
+	return ""
 }
 
 // localnet is the layout of a switch that every node joins to the physical network.

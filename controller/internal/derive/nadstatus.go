@@ -33,6 +33,7 @@ type networks struct {
 	derivations *graph
 	objects     *sourceObjects
 	rows        *existingRows
+	ports       *portIndexes
 
 	nads   *factMap[string, nadStatus] // by NAD, those of ours only
 	served *factMap[string, served]    // by the network's name
@@ -60,6 +61,7 @@ func newNetworks(st *State) *networks {
 		derivations: st.derivations,
 		objects:     st.objects,
 		rows:        st.rows,
+		ports:       st.ports,
 		nads:        facts.NewMap[string, nadStatus](st.derivations, nadStatus.same),
 		served:      facts.NewMap[string, served](st.derivations, served.same),
 		foreign:     facts.NewMap[string, string](st.derivations, nil),
@@ -85,7 +87,7 @@ type decisions struct {
 	networks map[string]served
 	byPrefix map[string]*nad // served NADs by the prefix of their ports' names
 	bySwitch map[string]*nad // the first served NAD of each switch
-	uplinks  uplinkHolders
+	uplinks  uplinks
 }
 
 // decide decides about all NADs. If two conflict, the one that agrees with the existing network
@@ -119,7 +121,7 @@ func (nets *networks) decide() decisions {
 		}
 		s, inUse := nets.agreed(name, of)
 		for _, n := range of {
-			c := candidate{nad: n, there: s, inUse: inUse, otherTopology: nets.rows.hasOtherTopology(n.conf)}
+			c := candidate{nad: n, there: s, inUse: inUse, disruptive: nets.rows.disruptiveChange(n.conf)}
 			if n.mistaken() && !nets.hasPorts(n) {
 				c.rank = -1 // it has no claim against a correct NAD
 			} else if n.settings() == s {
@@ -144,9 +146,9 @@ type candidate struct {
 	*nad
 	there settings
 	inUse bool
-	// otherTopology means that the network's switch is not of the NAD's topology.
-	otherTopology bool
-	rank          int // the NAD with the higher one wins: first those that agree with there, then those that have ports
+	// disruptive names a change of the network that would cut off its pods; "" for none.
+	disruptive string
+	rank       int // the NAD with the higher one wins: first those that agree with there, then those that have ports
 }
 
 func (c candidate) compare(other candidate) int {
@@ -166,9 +168,9 @@ func (d *decisions) add(n candidate) nadStatus {
 	case first != nil && first.conf.Name != name:
 		out.reason = problem.ReasonNameCollision
 		out.message = fmt.Sprintf("network %q would have the same switch as network %q of NetworkAttachmentDefinition %s", name, first.conf.Name, first.name)
-	case n.inUse && n.otherTopology:
+	case n.inUse && n.disruptive != "":
 		out.reason = problem.ReasonConflictingConfig
-		out.message = fmt.Sprintf("network %q is in use, and can't change its topology to %q until no pod is left", name, n.conf.Topology)
+		out.message = fmt.Sprintf("network %q is in use, and can't change %s until no pod is left", name, n.disruptive)
 	case n.inUse && n.settings() != n.there && n.there != settings{}:
 		out.reason = problem.ReasonConflictingConfig
 		out.message = fmt.Sprintf("network %q is in use with other settings: %s; it keeps them until the NetworkAttachmentDefinitions of its pods agree on others, or no pod is left", name, disagreement(n.settings(), n.there))
@@ -209,8 +211,7 @@ func (nets *networks) agreed(network string, nads []*nad) (s settings, inUse boo
 		if !nets.hasPorts(n) {
 			continue
 		}
-		// No agreement changes the topology, for which the nodes have set the pods up.
-		if agreed = cmp.Or(agreed, n.settings()); agreed != n.settings() || nets.rows.hasOtherTopology(n.conf) {
+		if agreed = cmp.Or(agreed, n.settings()); agreed != n.settings() || nets.rows.disruptiveChange(n.conf) != "" {
 			return s, inUse
 		}
 	}

@@ -24,7 +24,6 @@ import (
 // rights say who may have an address on a network.
 type rights struct {
 	*networks
-	ports  *portIndexes
 	ranges *staticRanges
 }
 

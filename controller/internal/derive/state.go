@@ -85,7 +85,7 @@ func New(o Options) *State {
 		st.networks.controller = ""
 	}
 	st.ranges = newStaticRanges(d, o.StaticRanges)
-	st.rights = &rights{st.networks, st.ports, st.ranges}
+	st.rights = &rights{st.networks, st.ranges}
 	st.policyObjects = newPolicyObjects(st)
 	st.logging = newPolicyLogging(d, o.ACLLoggingRateLimit)
 	st.learner = newLearner(st, o)
