@@ -44,7 +44,7 @@ func (s *story) String() string {
 // DHCP server.
 func (c *chaosRun) evidence() string {
 	var b strings.Builder
-	for _, pattern := range []string{"phys/leases", "phys/releases.log", "phys/dhcrelay.log", "server1/*", "node*/state/*/*.json", "central/*.log", "node*/ov*.log"} {
+	for _, pattern := range []string{"phys/leases", "*/releases.log", "phys/dhcrelay.log", "server1/*", "node*/state/*/*.json", "central/*.log", "node*/ov*.log"} {
 		paths, _ := filepath.Glob(filepath.Join(c.Lab.Dir, pattern)) // the pattern is valid
 		for _, path := range paths {
 			data, err := os.ReadFile(path)

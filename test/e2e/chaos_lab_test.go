@@ -166,6 +166,7 @@ type chaosRun struct {
 	before    map[string][]string // each node's devices at the start
 	chassis   map[string]string   // names of the chassis by UUID
 	releases  releases
+	tunnel    tunnelLosses
 	story     *story
 }
 
@@ -197,6 +198,7 @@ func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 		c.must(c.PutNetwork(c.lan))
 	}
 	c.releases = c.captureReleases()
+	c.tunnel = c.watchTunnel()
 	ctx, stop := context.WithCancel(t.Context())
 	revived := make(chan error)
 	go func() { revived <- c.outages.revive(ctx) }()
@@ -262,6 +264,12 @@ func (c *chaosRun) run(seed uint64, n int) {
 	}
 	c.t.Logf("seed %d: %d operations in %d rounds took %v, the slowest round %v; %d calls had to be repeated",
 		seed, n, rounds, time.Since(began).Round(time.Second), slowest.Round(time.Millisecond), c.repeated())
+	if c.tunnel.count > 0 {
+		c.t.Logf("seed %d: Open vSwitch has dropped %d RELEASEs before a tunnel", seed, c.tunnel.count)
+	}
+	if most := mostTunnelLosses(n); c.tunnel.count > most {
+		c.t.Errorf("that is more than %d\n%s", most, c.evidence())
+	}
 }
 
 func (c *chaosRun) repeated() (n int) {
@@ -276,7 +284,7 @@ func (c *chaosRun) repeated() (n int) {
 func (c *chaosRun) round(s *chaos.Site, r chaos.Round) error {
 	ctx := c.t.Context()
 	c.story.begin()
-	if err := c.releases.begin(r.LosesFrames()); err != nil {
+	if err := errors.Join(c.releases.begin(r.LosesFrames()), c.tunnel.begin()); err != nil {
 		return err
 	}
 	var g errgroup.Group // without a context: if one fails, the others go on
@@ -347,7 +355,7 @@ func (c *chaosRun) calm(ctx context.Context, s *chaos.Site) error {
 	return c.insist(ctx, func() error {
 		if time.Since(renewed) > guestsRenew {
 			renewed = time.Now()
-			if err := c.renewGuests(ctx); err != nil {
+			if err := errors.Join(c.renewGuests(ctx), c.tunnel.excuse(c.releases.lost)); err != nil {
 				return err
 			}
 		}

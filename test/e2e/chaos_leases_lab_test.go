@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -40,8 +41,14 @@ const releaseFilter = "(udp dst port 67 and udp[248:2] = 0x3501 and udp[250] = 7
 // captureReleases starts to capture the RELEASEs that leave the nodes.
 func (c *chaosRun) captureReleases() releases {
 	c.t.Helper()
-	cmd := c.Lab.InPhys(c.t.Context(), "tcpdump", "-l", "-nn", "-i", "any", "--immediate-mode", releaseFilter)
-	p, err := lab.StartProcess(cmd, filepath.Join(c.Lab.Dir, "phys", "releases.log"))
+	return releases{capture: c.capture(c.Lab.InPhys, filepath.Join(c.Lab.Dir, "phys", "releases.log")), lost: map[string]string{}}
+}
+
+// capture starts to write the RELEASEs in a network namespace to a file. in makes a command that runs there.
+func (c *chaosRun) capture(in func(context.Context, string, ...string) *exec.Cmd, file string) *lab.Process {
+	c.t.Helper()
+	cmd := in(c.t.Context(), "tcpdump", "-l", "-nn", "-i", "any", "--immediate-mode", releaseFilter)
+	p, err := lab.StartProcess(cmd, file)
 	c.must(err)
 	c.eventually(func() string {
 		if log, err := os.ReadFile(p.Log); !strings.Contains(string(log), "listening on") {
@@ -49,7 +56,7 @@ func (c *chaosRun) captureReleases() releases {
 		}
 		return ""
 	})
-	return releases{capture: p, lost: map[string]string{}}
+	return p
 }
 
 // begin begins a round.
