@@ -55,11 +55,13 @@ func (w overlayWorld) guestLeases() {
 
 // releasesAfterRestart deletes a pod without a DEL while its node's daemon is down.
 func (w overlayWorld) releasesAfterRestart() {
+	before := w.snapshot(withoutUplink)
 	p := w.leased("abandoned", withoutUplink)
 	w.must(w.StopNode(p.node, syscall.SIGKILL))
 	w.must(p.conn.Close()) // it would keep the namespace
 	w.must(w.Lab.DelNetns(p.netns))
 	w.must(w.Delete("pod", p.pod.Namespace, p.pod.Name))
+	w.nothingLeft(p.node, map[string]string{"links": before["links"]}) // the kernel deletes them a bit later
 	w.must(w.StartNode(w.t.Context(), p.node))
 	w.awaitReleased(p)
 }
