@@ -40,8 +40,8 @@ type cluster struct {
 	controller int                     // number of our controller in the site
 }
 
-// newCluster returns a cluster in which neither side runs yet.
-func newCluster(t *testing.T) *cluster {
+// newCluster returns a cluster in which neither side runs yet. zone is that of our controller; "" for none.
+func newCluster(t *testing.T, zone string) *cluster {
 	c := &cluster{t: t, bin: t.TempDir(), build: ovnkube.Build(os.Getenv("OVNKUBE")), processes: map[string]*lab.Process{}}
 	c.must(c.build.Check("ovnkube-identity"))
 	ovn, err := c.build.OVN()
@@ -57,7 +57,7 @@ func newCluster(t *testing.T) *cluster {
 		Lab: lab.Options{OVN: ovn}, Bin: c.bin, Kube: c.api, RBAC: "../../deploy/base/rbac.yaml", Form: "interconnect",
 		// The last --kubeconfig counts.
 		NodeArgs:       []string{"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-node")},
-		ControllerArgs: []string{"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-controller"), "--zone=node1", "--networks=false", "--leader-elect-lease-duration=1m"},
+		ControllerArgs: []string{"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-controller"), "--zone=" + zone, "--networks=false", "--leader-elect-lease-duration=1m"},
 	})
 	c.must(err)
 	t.Cleanup(func() {

@@ -19,7 +19,7 @@ import (
 )
 
 func TestBesideOVNKubernetes(t *testing.T) {
-	c := newCluster(t)
+	c := newCluster(t, "node1")
 	c.installOVNKubernetes()
 	c.must(c.PutNetwork(c.LAN()))
 	c.kubectl("label", "network-attachment-definitions", "lan", "qos=yes")
@@ -98,6 +98,25 @@ func TestBesideOVNKubernetes(t *testing.T) {
 	c.checkPolicy(dbAddr)
 }
 
+// TestOverlayOutlastsOVNKubernetes has a layer2 network in the one database of a cluster, while OVN-Kubernetes starts.
+func TestOverlayOutlastsOVNKubernetes(t *testing.T) {
+	c := newCluster(t, "")
+	c.installOVNKubernetes()
+	c.must(c.PutNetwork(c.LAN()))
+	c.kubectl("apply", "-f", "testdata/objects.yaml", "-f", "testdata/overlay.yaml")
+	c.kubectl("apply", "-k", "../../deploy/overlays/interconnect")
+	c.startOurs()
+	c.awaitText(func() string { return c.nbctl("ls-list") }, "blue_ovn_layer2_dhcp_switch", "lan_ovn_localnet_switch")
+	c.stopOurs()
+	before, _ := c.rows()
+	c.startOVNKubernetes()
+	c.createPod("web")
+	after, _ := c.rows()
+	if diff := cmp.Diff(before, after); diff != "" {
+		t.Errorf("our rows have changed (-before +after):\n%s", diff)
+	}
+}
+
 // createPod returns when OVN-Kubernetes has given a new pod its ports, which takes both its cluster manager and
 // its controller. They have finished their clean-ups by then.
 func (c *cluster) createPod(name string) *corev1.Pod {
@@ -158,6 +177,7 @@ func (c *cluster) rows() (ours, theirs []string) {
 	for _, table := range []string{
 		"Logical_Switch", "Logical_Switch_Port", "Logical_Router", "Logical_Router_Port", "Logical_Router_Policy", "Logical_Router_Static_Route",
 		"ACL", "Port_Group", "Address_Set", "QoS", "DHCP_Options", "NAT", "Load_Balancer", "Load_Balancer_Group", "Meter", "Copp",
+		"Gateway_Chassis", "DHCP_Relay",
 	} {
 		for _, row := range slices.Sorted(strings.Lines(c.nbctl("--format=csv", "--no-headings", "list", table))) {
 			row = table + " " + strings.TrimSpace(row)

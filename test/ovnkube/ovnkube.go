@@ -81,12 +81,16 @@ func (b Build) Install(ctx context.Context, api *kube.ControlPlane, l *lab.Lab) 
 	if _, err := l.Nbctl(ctx, "--wait=sb", "set", "NB_Global", ".", "name=node1"); err != nil {
 		return nil, err
 	}
-	// ovnkube looks for the databases here. An isolated process has a /run of its own.
+	// ovnkube looks for the databases here. An isolated process has a /run of its own, in which an earlier lab may have left links.
 	if err := os.MkdirAll("/run/ovn", 0o755); err != nil {
 		return nil, err
 	}
 	for name, endpoint := range map[string]string{"ovnnb_db.sock": l.NB, "ovnsb_db.sock": l.SB} {
-		if err := os.Symlink(strings.TrimPrefix(endpoint, "unix:"), filepath.Join("/run/ovn", name)); err != nil {
+		link := filepath.Join("/run/ovn", name)
+		if _, err := os.Readlink(link); err == nil {
+			_ = os.Remove(link) // if that fails, so does Symlink
+		}
+		if err := os.Symlink(strings.TrimPrefix(endpoint, "unix:"), link); err != nil {
 			return nil, err
 		}
 	}
