@@ -113,9 +113,9 @@ func TestLoggingFollowsAnnotation(t *testing.T) {
 func TestMetersArePutRight(t *testing.T) {
 	startBench(t, func(b *bench) {
 		const denied, allowed = "NP:ns:Ingress drop alert ", "NP:ns:peers:Ingress:0 allow-related notice "
-		b.checkMetering()
 		b.db.do(func() { b.db.rows.Meters = nil })
 		b.wantLogging("after somebody has deleted the meters", denied+"20", allowed+"20")
+		b.checkMetering() // not earlier: the loop may restore one meter before it hears of the other
 
 		b.stop()
 		b.configure = func(cfg *Config, _ *memory) { cfg.ACLLoggingRateLimit = 5 }
