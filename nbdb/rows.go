@@ -31,12 +31,12 @@ const (
 	OwnIDKey = "ovn-dhcp-ipam/id"
 	// NetworkKey is the key under which OVN-Kubernetes names the network of a row.
 	NetworkKey = "k8s.ovn.org/network"
+	// ownNetworkKey has the same value, where OVN-Kubernetes must not see it.
+	ownNetworkKey = "ovn-dhcp-ipam/network"
 	// OwnTopologyKey, with the value OwnTopology, is on the rows of our layer2 networks that are read although those of
 	// others are not: static routes, and ports that Config.Topology would leave out.
 	OwnTopologyKey = "ovn-dhcp-ipam/topology"
 	OwnTopology    = "layer2"
-	// ownNetworkKey has the same value, where OVN-Kubernetes must not see it.
-	ownNetworkKey = "ovn-dhcp-ipam/network"
 )
 
 // Rows has rows of the northbound database, in no order.

@@ -33,7 +33,7 @@ type Network struct {
 	// Controller is the rows' k8s.ovn.org/owner-controller. Empty stands for OVN-Kubernetes' controller of the
 	// network, which deletes the rows that it doesn't expect.
 	Controller string
-	// Switch is the name of the pods' switch. Empty stands for that of a localnet network.
+	// Switch is the name of the pods' switch, which has the rows of a QoS. Empty stands for that of a localnet network.
 	Switch string
 }
 

@@ -20,16 +20,13 @@ type Topology struct {
 	Switch string
 	// SitePort is the port of Switch behind which the site and its DHCP server are.
 	SitePort string
-	// LocalnetPort is where frames leave OVN.
-	LocalnetPort string
 }
 
 // Of returns the topology of a network. Stored data names no topology for localnet, so name may be empty.
 func Of(name, network string) Topology {
 	if name == podnet.TopologyLayer2 {
 		names := Layer2(network)
-		return Topology{Name: name, Switch: names.Switch(), SitePort: names.SwitchToRouter(), LocalnetPort: names.LocalnetPort()}
+		return Topology{Name: name, Switch: names.Switch(), SitePort: names.SwitchToRouter()}
 	}
-	port := podnet.LocalnetPortName(network)
-	return Topology{Name: podnet.TopologyLocalnet, Switch: podnet.SwitchName(network), SitePort: port, LocalnetPort: port}
+	return Topology{Name: podnet.TopologyLocalnet, Switch: podnet.SwitchName(network), SitePort: podnet.LocalnetPortName(network)}
 }

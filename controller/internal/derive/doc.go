@@ -34,8 +34,8 @@
 // # Topologies
 //
 // A layout (layout.go) has all in which localnet and layer2 differ. A layer2 network has a router (overlay.go) with
-// gateway chassis (gateways.go), and a port for each node's daemon (nodeport.go). Topology and subnet change only
-// while the network has no pods. For another topology the old rows go, and the new ones follow.
+// gateway chassis (gateways.go), and a port for each node's daemon (nodeport.go). While the network has pods, it keeps
+// its topology, and its subnet can only grow. For another topology the old rows go, and the new ones follow.
 //
 // # Port security
 //

@@ -85,9 +85,7 @@ func (nets *networks) linkOf(e entry) podnet.NIC {
 	if r.conf == nil {
 		return podnet.NIC{}
 	}
-	link := r.conf.Link()
-	link.Network = r.network
-	return link
+	return r.conf.Link()
 }
 
 // anyCounterpart reports whether test holds for e's NIC in another active pod of p's guest, on the same network.

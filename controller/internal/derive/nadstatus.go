@@ -161,6 +161,7 @@ func (d *decisions) add(n candidate) nadStatus {
 	out := nadStatus{network: name}
 	prefix, switchName := podnet.Prefix(n.name), podnet.SwitchName(name)
 	twin, first := d.byPrefix[prefix], d.bySwitch[switchName]
+	uplinkConflict := d.uplinks.conflict(n.nad)
 	switch {
 	case twin != nil:
 		out.reason = problem.ReasonNameCollision
@@ -177,9 +178,9 @@ func (d *decisions) add(n candidate) nadStatus {
 	case first != nil && n.settings() != first.settings():
 		out.reason = problem.ReasonConflictingConfig
 		out.message = fmt.Sprintf("network %q has other settings in NetworkAttachmentDefinition %s: %s", name, first.name, disagreement(n.settings(), first.settings()))
-	case d.uplinks.conflict(n.nad) != "":
+	case uplinkConflict != "":
 		out.reason = problem.ReasonConflictingConfig
-		out.message = d.uplinks.conflict(n.nad)
+		out.message = uplinkConflict
 	default:
 		out.conf = n.conf
 		d.uplinks.take(n.nad)

@@ -81,7 +81,7 @@ func protectFromNodeCleanup(rows nbdb.Rows, network string) {
 
 // compiler returns the policy.Network that makes the rows of policies and guards on a network.
 func (nets *networks) compiler(network string) policy.Network {
-	return policy.Network{Name: network, IDPrefix: nets.idPrefix, Controller: nets.controller, IPv6: nets.ipv6(network), Switch: nets.topology(network).Switch}
+	return policy.Network{Name: network, IDPrefix: nets.idPrefix, Controller: nets.controller, IPv6: nets.ipv6(network)}
 }
 
 // of returns the network that a port is on, or is to be on; "" if there is none.

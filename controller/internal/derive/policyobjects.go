@@ -226,6 +226,7 @@ func (ps *policyObjects) compile(o object.Ref) {
 	}
 	for network := range networks {
 		n := ps.networks.compiler(network)
+		n.Switch = ps.networks.topology(network).Switch
 		now := ps.compiled.Peek(rowgroup.Policy(o, network))
 		stale := now.object != r || now.network != n
 		if stale {

@@ -82,7 +82,8 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 	if twin, ok := st.twin(p, k); ok {
 		return trouble(false, problem.ReasonNameCollision, "attachment %s gets no port, since the port of attachment %s has the same name", k.NADKey(), twin.NADKey())
 	}
-	if err := st.networks.layoutOf(r.conf).checkMAC(e.mac); err != nil {
+	layout := st.networks.layoutOf(r.conf)
+	if err := layout.checkMAC(e.mac); err != nil {
 		return trouble(false, problem.ReasonMACInUse, "MAC address %s is in use on network %q: %v", e.mac, r.network, err)
 	}
 	if holder, ok := st.rights.macHolder(k, e.mac, r.network); ok {
@@ -113,7 +114,7 @@ func (st *State) derivePort(k rowgroup.Key) Outcome {
 		Edit:     migration.note.then(st.rights.answerRequest(k, p, e, r.network)),
 	}
 	if migration.disabled {
-		out.Rows = prepared(out.Rows, e.mac, st.networks.layoutOf(r.conf).noAddresses())
+		out.Rows = prepared(out.Rows, e.mac, layout.noAddresses())
 	}
 	if !migration.disabled || migration.arrived {
 		out.addrs, out.virtual = addrs, virtual
