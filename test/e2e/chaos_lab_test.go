@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -389,19 +390,10 @@ func (c *chaosRun) renewGuests(ctx context.Context) error {
 
 // insist repeats something until it succeeds, as runtimes do. If once is set, it tries only once.
 func (c *chaosRun) insist(ctx context.Context, try func() error, once bool) error {
-	ctx, cancel := context.WithTimeout(ctx, calmTimeout)
-	defer cancel()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := try()
-		if err == nil || once {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("after %v: %w", calmTimeout, err)
-		case <-tick.C:
-		}
+	if once {
+		return try()
 	}
+	ctx, cancel := context.WithTimeoutCause(ctx, calmTimeout, fmt.Errorf("gave up after %v", calmTimeout))
+	defer cancel()
+	return poll.Wait(ctx, try)
 }

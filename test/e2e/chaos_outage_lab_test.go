@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // outages makes daemons and networks fail for a while.
@@ -160,25 +161,24 @@ func (o outages) nextController() error {
 // revive starts another controller when one has exited by itself, as Kubernetes does. A controller exits when
 // it can't reach the API for some time.
 func (o outages) revive(ctx context.Context) error {
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
+	var err error
+	// The wait ends with an error of its own when ctx ends, which is the normal case.
+	_ = poll.Wait(ctx, poll.True("a controller that can't be replaced", func() bool {
+		err = o.replaceExitedController(ctx)
+		return err != nil
+	}))
+	return err
+}
+
+// replaceExitedController starts the next controller if the current one has exited.
+func (o outages) replaceExitedController(ctx context.Context) error {
 	one := o.one["controller"]
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-		one.Lock()
-		var err error
-		if !o.world.ControllerRuns(*o.controller) {
-			err = errors.Join(o.world.ControllerEnded(ctx, *o.controller), o.nextController())
-		}
-		one.Unlock()
-		if err != nil {
-			return err
-		}
+	one.Lock()
+	defer one.Unlock()
+	if o.world.ControllerRuns(*o.controller) {
+		return nil
 	}
+	return errors.Join(o.world.ControllerEnded(ctx, *o.controller), o.nextController())
 }
 
 // api makes the API server fail.

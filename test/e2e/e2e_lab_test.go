@@ -20,7 +20,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
 	types100 "github.com/containernetworking/cni/pkg/types/100"
@@ -28,6 +27,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -114,25 +114,13 @@ func (w *world) must(err error) {
 }
 
 // patience is how long a test waits for a condition. The machine may be busy with other work.
-const patience = 3 * time.Minute
+const patience = poll.Timeout
 
 // eventually waits for a condition. missing returns what is still missing; "" if the condition holds.
+// The pause between two checks grows to a quarter of a second, so the condition has to last longer than that.
 func (w *world) eventually(missing func() string) {
 	w.t.Helper()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(patience)
-	for {
-		why := missing()
-		if why == "" {
-			return
-		}
-		select {
-		case <-deadline:
-			w.t.Fatalf("after %v: %s", patience, why)
-		case <-tick.C:
-		}
-	}
+	poll.Eventually(w.t, poll.Missing(missing))
 }
 
 // newPod creates a pod and its network namespace.

@@ -80,7 +80,6 @@ func (f *floodLab) awaitRow(query ...string) {
 	f.t.Helper()
 	f.eventually(func() string {
 		if f.nbctl(append([]string{"--columns=_uuid", "find"}, query...)...) == "" {
-			time.Sleep(100 * time.Millisecond)
 			return fmt.Sprintf("no row matches %v", query)
 		}
 		return ""

@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -109,16 +110,13 @@ func TestSiteClaimKeepsItsTime(t *testing.T) {
 	w, v := newOpenVM(t)
 	w.claimOwnAddress(v)
 	first := w.claimTime(v)
-	deadline := time.Now().Add(5*time.Minute + patience)
-	for got := first; got != ""; got = w.claimTime(v) {
-		if got != first {
+	poll.Within(t, 5*time.Minute+patience, poll.True("the MAC binding to expire", func() bool {
+		got := w.claimTime(v)
+		if got != "" && got != first {
 			t.Fatalf("the timestamp has changed from %s to %s", first, got)
 		}
-		if time.Now().After(deadline) {
-			t.Fatal("the MAC binding has not expired")
-		}
-		time.Sleep(2 * time.Second)
-	}
+		return got == ""
+	}))
 }
 
 // TestSiteUnconfirmedAddress checks that only the guest answers ARP for the address of an open port. The

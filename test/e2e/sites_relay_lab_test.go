@@ -6,6 +6,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -50,13 +52,17 @@ func (w relayWorld) leaseStatus(v *vm) podnet.DHCPStatus {
 func (w relayWorld) awaitRenewal(v *vm) podnet.DHCPStatus {
 	w.t.Helper()
 	first := w.leaseStatus(v)
-	for ; time.Now().Before(first.Answer.End(first.Expires)); time.Sleep(time.Second) {
-		if now := w.leaseStatus(v); now.Expires.After(first.Expires) {
-			return now
-		}
+	ctx, cancel := context.WithDeadline(w.t.Context(), first.Answer.End(first.Expires))
+	defer cancel()
+	var now podnet.DHCPStatus
+	err := poll.Wait(ctx, poll.True("the renewal", func() bool {
+		now = w.leaseStatus(v)
+		return now.Expires.After(first.Expires)
+	}))
+	if err != nil {
+		w.t.Errorf("OVN has stopped answering before the lease was renewed: %+v", first)
 	}
-	w.t.Errorf("OVN has stopped answering before the lease was renewed: %+v", first)
-	return first
+	return now
 }
 
 // awaitShared waits until the secondary knows of a machine's lease.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
 
@@ -29,7 +28,6 @@ func TestSiteTunnelKeys(t *testing.T) {
 	f.eventually(func() string {
 		out, err := f.Lab.Sbctl(t.Context(), "--bare", "--columns=tunnel_key", "list", "Port_Binding")
 		if n := len(strings.Fields(out)); n != keys {
-			time.Sleep(time.Second)
 			return fmt.Sprintf("%d port bindings, want %d: %v", n, keys, err)
 		}
 		return ""
