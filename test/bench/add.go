@@ -33,7 +33,7 @@ func (b *bench) add(ctx context.Context) (err error) {
 	}
 	t := table{title: "ADD and DEL: the Kubernetes API, one node, OVN, a DHCP server"}
 	if err := c.measure(ctx, b.program("ovn-k8s-cni-overlay"), &t); err != nil {
-		return fmt.Errorf("%w\n%s", err, s.Logs())
+		return err
 	}
 	return t.print()
 }
@@ -52,7 +52,7 @@ func (c *containers) measure(ctx context.Context, plugin string, t *table) error
 	if err != nil {
 		return err
 	}
-	steps, rest, err := c.steps(adds)
+	steps, rest, err := c.steps(ctx, adds)
 	if err != nil {
 		return err
 	}

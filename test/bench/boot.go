@@ -40,7 +40,7 @@ func (b *bench) boot(ctx context.Context) (err error) {
 		for on, took := range map[*learning]*times.Times{asking: &byServer, answered: &byOVN} {
 			t, err := on.start(ctx, fmt.Sprint(on.network.Name, i))
 			if err != nil {
-				return fmt.Errorf("%w\n%s", err, s.Logs())
+				return err
 			}
 			*took = append(*took, t)
 		}

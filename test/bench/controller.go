@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"time"
@@ -141,12 +140,7 @@ func (s *system) guarded(ctx context.Context, do func(context.Context) error) er
 	defer cancel()
 	ctx, end := s.running.Guard(ctx)
 	defer end()
-	err := do(ctx)
-	if err != nil {
-		log, _ := os.ReadFile(s.log)
-		err = fmt.Errorf("%w; the controller's log:\n%s", err, log)
-	}
-	return err
+	return do(ctx)
 }
 
 // join waits until the network's switch exists.

@@ -4,15 +4,12 @@
 package main
 
 import (
-	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 
 	"github.com/containernetworking/plugins/pkg/ns"
@@ -128,19 +125,11 @@ func watchFiles(kind uint32, seen *atomic.Int64, folders ...string) (*os.File, e
 // transactionsOf counts the transactions in a database's file. It skips those of OVN's and Open
 // vSwitch's own daemons: they have a comment, or only say whether a port is up.
 func transactionsOf(endpoint string) (count int, err error) {
-	file := strings.TrimSuffix(strings.TrimPrefix(endpoint, "unix:"), ".sock") + ".db" // a lab keeps it beside the socket
-	data, err := os.ReadFile(file)
+	all, err := readTransactions(endpoint)
 	if err != nil {
 		return 0, err
 	}
-	for line := range bytes.Lines(data) {
-		if bytes.HasPrefix(line, []byte("OVSDB ")) {
-			continue // the record's length
-		}
-		var tables map[string]json.RawMessage
-		if err := json.Unmarshal(line, &tables); err != nil {
-			return 0, fmt.Errorf("read %s: %w", file, err)
-		}
+	for _, tables := range all {
 		var ports map[string]map[string]json.RawMessage
 		_ = json.Unmarshal(tables[portTable], &ports) // other databases have no such table
 		isUp := len(ports) > 0

@@ -74,7 +74,7 @@ func (b *bench) enforce(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, e.close()) }()
 	t := table{title: "Policies in the datapath: the Kubernetes API, two nodes, OVN; packets every " + pace.String()}
 	if err := e.measure(ctx, &t); err != nil {
-		return fmt.Errorf("%w\n%s", err, s.Logs())
+		return err
 	}
 	return t.print()
 }

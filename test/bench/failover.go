@@ -60,13 +60,13 @@ func (b *bench) failover(ctx context.Context) (err error) {
 	}
 	for node := range 2 {
 		if err := errors.Join(ours.addOnNode(ctx, s, node), bridged.addOnBridge(ctx)); err != nil {
-			return fmt.Errorf("%w\n%s", err, s.Logs())
+			return err
 		}
 	}
 	progress("%d failovers by OVN, and as many on a Linux bridge", failovers)
 	for range failovers {
 		if err := errors.Join(ours.failOver(ctx), bridged.failOver(ctx)); err != nil {
-			return fmt.Errorf("%w\n%s", err, s.Logs())
+			return err
 		}
 	}
 	more := ours.downtimes.Median() - bridged.downtimes.Median()

@@ -52,7 +52,7 @@ func (b *bench) learn(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, nb.close()) }()
 	l := &learning{installation: s, nb: nb, network: s.LAN()}
 	if err := l.measure(ctx, b.sized(4, 1)); err != nil {
-		return fmt.Errorf("%w\n%s", err, s.Logs())
+		return err
 	}
 	t := table{title: "Guests that change their address: the Kubernetes API, one node, OVN, a DHCP server"}
 	t.add(

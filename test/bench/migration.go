@@ -94,7 +94,7 @@ func (b *bench) migrationIn(ctx context.Context, zones, migrations int, t *table
 	}
 	ours, bridged, err := m.measure(ctx)
 	if err != nil {
-		return fmt.Errorf("%w\n%s", err, s.Logs())
+		return err
 	}
 	t.add(
 		latency(fmt.Sprintf("zones: %d, longest time without an answer to a ping", zones), ours.gaps, "on a Linux bridge", bridged.gaps).

@@ -6,11 +6,9 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -269,22 +267,13 @@ func (n *northbound) write(ctx context.Context, port string, done func(logicalPo
 }
 
 // transactions returns how many transactions have changed switches, ports, or the rows of policies.
-// Each transaction is a line of the database's file, ovsdb(5), with the rows by table.
 func (n *northbound) transactions() (int, error) {
-	// A lab keeps the file beside the socket.
-	data, err := os.ReadFile(strings.TrimSuffix(strings.TrimPrefix(n.endpoint, "unix:"), ".sock") + ".db")
+	all, err := readTransactions(n.endpoint)
 	if err != nil {
 		return 0, err
 	}
 	count := 0
-	for line := range bytes.Lines(data) {
-		if bytes.HasPrefix(line, []byte("OVSDB JSON ")) {
-			continue // the record's length
-		}
-		var tables map[string]json.RawMessage
-		if err := json.Unmarshal(line, &tables); err != nil {
-			return 0, fmt.Errorf("read the northbound database's file: %w", err)
-		}
+	for _, tables := range all {
 		// The address set with the leader's term has no addresses.
 		if tables[switchTable] != nil || tables[portTable] != nil || tables["Port_Group"] != nil || tables["ACL"] != nil ||
 			bytes.Contains(tables[setTable], []byte(`"addresses"`)) {

@@ -46,11 +46,11 @@ func (b *bench) overlay(ctx context.Context) (err error) {
 		{&containers{installation: s, network: overlay, node: 2}, "ADD on layer2, other node", "other", calls{}},
 	}
 	if err := addByTurns(ctx, all, b.sized(45, 1)); err != nil {
-		return fmt.Errorf("%w\n%s", err, s.Logs())
+		return err
 	}
 	t := table{title: "ADD on layer2 and on localnet: the Kubernetes API, OVN 25.03, a node for each series, a dnsmasq for each network"}
 	for _, series := range all[1:] {
-		rows, err := series.beside(all[0])
+		rows, err := series.beside(ctx, all[0])
 		if err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func addByTurns(ctx context.Context, all []addSeries, n int) error {
 }
 
 // beside compares the ADDs with those of another series: at p50, at p95, and step by step.
-func (s addSeries) beside(yardstick addSeries) ([]row, error) {
+func (s addSeries) beside(ctx context.Context, yardstick addSeries) ([]row, error) {
 	var rows []row
 	for _, percentile := range []int{50, 95} {
 		quantile := float64(percentile) / 100
@@ -114,11 +114,11 @@ func (s addSeries) beside(yardstick addSeries) ([]row, error) {
 		}
 		rows = append(rows, r.withGoal(judged(fmt.Sprintf("≤ %v ×", overlayGoal), r.ratio <= overlayGoal)))
 	}
-	steps, _, err := s.steps(s.adds)
+	steps, _, err := s.steps(ctx, s.adds)
 	if err != nil {
 		return nil, err
 	}
-	others, _, err := yardstick.steps(yardstick.adds)
+	others, _, err := yardstick.steps(ctx, yardstick.adds)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ type counting struct {
 	renewAfter time.Duration
 }
 
-// calm is how long to wait after a call until everything that follows from it is done.
+// calm is how long the counts have to stay the same before everything that follows from a call is taken to be done.
 const calm = 2 * time.Second
 
 // onePod counts what a healthy pod costs: frames, writes and memory.
@@ -45,7 +46,7 @@ func (b *bench) onePod(ctx context.Context) (err error) {
 	}
 	t := table{title: fmt.Sprintf("What one of %d pods costs: a directory of objects, one node, OVN, a DHCP server", n.pods)}
 	if err := c.count(ctx, n, &t); err != nil {
-		return fmt.Errorf("%w\n%s", err, s.Logs())
+		return err
 	}
 	return t.print()
 }
@@ -116,11 +117,25 @@ func (c *containers) memory(pods int, t *table) error {
 	return err
 }
 
-// now returns the counts when nothing is in progress any more.
+// now returns the counts once they have stayed the same for a while, so that nothing is in progress any more.
 func (c counters) now(ctx context.Context) ([]int, error) {
-	if err := sleep(ctx, calm); err != nil {
-		return nil, err
+	var last []int
+	for {
+		counts, err := c.read()
+		if err != nil {
+			return nil, err
+		}
+		if slices.Equal(counts, last) {
+			return counts, nil
+		}
+		last = counts
+		if err := sleep(ctx, calm); err != nil {
+			return nil, err
+		}
 	}
+}
+
+func (c counters) read() ([]int, error) {
 	counts := make([]int, len(c))
 	for i, counter := range c {
 		var err error

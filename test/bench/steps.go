@@ -4,6 +4,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // step is one step of the ADDs.
@@ -21,13 +23,20 @@ type step struct {
 	times times.Times
 }
 
-// steps returns the steps of some ADDs, from the node daemon's log.
-func (c *containers) steps(adds calls) (steps []step, rest times.Times, err error) {
-	log, err := os.ReadFile(filepath.Join(c.Lab.Nodes[c.node].Dir, "node.log"))
-	if err != nil {
-		return nil, nil, err
-	}
-	return stepsOf(adds, string(log))
+// steps returns the steps of some ADDs, from the node daemon's log. It waits for their lines: the daemon logs an ADD
+// only after the plugin has read the result and hung up, so the plugin can end before the line is written.
+func (c *containers) steps(ctx context.Context, adds calls) (steps []step, rest times.Times, err error) {
+	ctx, cancel := context.WithTimeout(ctx, poll.Timeout)
+	defer cancel()
+	err = poll.Wait(ctx, func() error {
+		log, err := os.ReadFile(filepath.Join(c.Lab.Nodes[c.node].Dir, "node.log"))
+		if err != nil {
+			return err
+		}
+		steps, rest, err = stepsOf(adds, string(log))
+		return err
+	})
+	return steps, rest, err
 }
 
 // stepsOf returns the steps of some ADDs in their order, and the time of each ADD that is not in any step.

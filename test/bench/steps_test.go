@@ -4,13 +4,18 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
 func TestStepsOf(t *testing.T) {
@@ -38,4 +43,30 @@ time=2026-01-01T00:00:00.000Z level=INFO msg="CNI call" command=DEL sandbox=a if
 	if _, _, err := stepsOf(adds, log); err == nil {
 		t.Error("no error about an ADD that the log does not tell of")
 	}
+}
+
+// TestStepsOfAnAddThatIsLoggedLate checks that steps waits for a node daemon that logs an ADD after the plugin has ended.
+func TestStepsOfAnAddThatIsLoggedLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := &lab.Node{Dir: t.TempDir()}
+		c := &containers{installation: &installation{Site: &site.Site{Lab: &lab.Lab{Nodes: []*lab.Node{node}}}}}
+		write := func(log string) {
+			if err := os.WriteFile(filepath.Join(node.Dir, "node.log"), []byte(log), 0o600); err != nil {
+				t.Error(err)
+			}
+		}
+		write("")
+		late := time.AfterFunc(time.Minute, func() {
+			write(`level=INFO msg="CNI call" command=ADD sandbox=a took=4ms steps="plug 3ms" err=<nil>` + "\n")
+		})
+		defer late.Stop()
+		steps, _, err := c.steps(t.Context(), calls{"a": 10 * time.Millisecond})
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := []step{{"plug", times.Times{3 * time.Millisecond}}}
+		if diff := cmp.Diff(want, steps, cmp.AllowUnexported(step{})); diff != "" {
+			t.Errorf("steps (-want +got):\n%s", diff)
+		}
+	})
 }

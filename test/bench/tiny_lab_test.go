@@ -18,7 +18,7 @@ import (
 func TestEveryPart(t *testing.T) {
 	t.Chdir("../..")
 	bin := t.TempDir()
-	// "make test" compiles the packages with these flags anyway, for "make size".
+	// The Makefile builds them with the flags of "make build", so both share their compiled packages.
 	if out, err := exec.CommandContext(t.Context(), "make", "bench-programs", "BIN="+bin).CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
@@ -29,9 +29,11 @@ func TestEveryPart(t *testing.T) {
 		args = append(args, p.Name)
 	}
 	out, err := exec.CommandContext(t.Context(), filepath.Join(bin, "bench/bench"), args...).CombinedOutput()
-	t.Logf("%s", out)
 	if err != nil {
-		t.Errorf("bench: %v", err)
+		t.Fatalf("bench: %v\n%s", err, summaryOf(string(out)))
+	}
+	if testing.Verbose() {
+		t.Logf("%s", out)
 	}
 	run, err := figures.Load(saved)
 	if err != nil || len(run.Parts) != len(parts) {
@@ -47,4 +49,10 @@ func TestEveryPart(t *testing.T) {
 			}
 		}
 	}
+}
+
+// summaryOf returns the end of the benchmark's output, which says why each part has failed and where its logs are.
+// It returns the whole output if the benchmark has not got that far.
+func summaryOf(out string) string {
+	return out[strings.LastIndex(out, "\npart  ")+1:]
 }

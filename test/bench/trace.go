@@ -47,7 +47,7 @@ func (b *bench) trace(ctx context.Context) (err error) {
 		}
 		return nil
 	}); err != nil {
-		return fmt.Errorf("%w\n%s", err, s.Logs())
+		return err
 	}
 	t := table{title: "trace: the Kubernetes API, one node, OVN, a DHCP server"}
 	t.add(row{figure: "trace of a healthy pod", got: percentiles(took)}.within(time.Second, took))

@@ -80,8 +80,7 @@ func (d *daemon) acquire(ctx context.Context, p *pod) error {
 // allocate makes the plugin's call for an ADD.
 func (d *daemon) allocate(ctx context.Context, p *pod) (*net.IPNet, error) {
 	fail := func(err error) (*net.IPNet, error) {
-		log, _ := os.ReadFile(d.Log)
-		return nil, fmt.Errorf("DHCP.Allocate for pod %s: %w; the daemon's log ends:\n%s", p.name, err, log[max(0, len(log)-2000):])
+		return nil, fmt.Errorf("DHCP.Allocate for pod %s: %w", p.name, err)
 	}
 	c, err := rpc.DialHTTP("unix", d.socket)
 	if err != nil {
