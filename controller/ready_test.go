@@ -5,13 +5,13 @@ package controller
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // idleSource has no objects, and never syncs.
@@ -31,11 +31,11 @@ func TestReadyNamesTheServerThatFails(t *testing.T) {
 	done := make(chan error)
 	go func() { done <- c.Run(t.Context()) }()
 	t.Cleanup(func() { <-done })
-	err = wait.PollUntilContextTimeout(t.Context(), 10*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
+	poll.Eventually(t, func() error {
 		err := c.Ready()
-		return err != nil && strings.Contains(err.Error(), endpoint), nil
+		if err == nil || !strings.Contains(err.Error(), endpoint) {
+			return fmt.Errorf("got %v from Ready, want an error with %s", err, endpoint)
+		}
+		return nil
 	})
-	if err != nil {
-		t.Errorf("Ready = %v, want an error with %s", c.Ready(), endpoint)
-	}
 }

@@ -17,12 +17,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
 	ovnlab "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 func TestMain(m *testing.M) { ovnlab.Main(m) }
@@ -133,11 +133,12 @@ func (s recordedSite) nbctl(args ...string) string {
 
 func (s recordedSite) await(what string, holds func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("timed out: %s; problems:\n%s", what, s.reported())
+	poll.Eventually(s.t, func() error {
+		if holds() {
+			return nil
 		}
-	}
+		return fmt.Errorf("still waiting for %s; problems:\n%s", what, s.reported())
+	})
 }
 
 // control starts a controller, and returns when it has written its first round.

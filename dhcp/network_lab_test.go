@@ -20,6 +20,8 @@ import (
 	"github.com/containernetworking/plugins/pkg/ns"
 	"github.com/mdlayher/packet"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // network is a bridge with a server's address in one network namespace, and a client's interface
@@ -121,14 +123,12 @@ func (n *network) read(file string) string {
 // await waits until the condition holds, and fails the test if that takes too long.
 func (n *network) await(what string, condition func() bool) {
 	n.t.Helper()
-	const patience = 2 * time.Minute // the machine may be busy with other work
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(patience); !condition(); <-tick.C {
-		if time.Now().After(deadline) {
-			n.t.Fatalf("not within %v: %s; server's log:\n%s", patience, what, n.read(n.log))
+	poll.Eventually(n.t, func() error {
+		if condition() {
+			return nil
 		}
-	}
+		return fmt.Errorf("still waiting for %s; server's log:\n%s", what, n.read(n.log))
+	})
 }
 
 // link opens the client's interface.

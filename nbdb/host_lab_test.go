@@ -24,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb/hostclient"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 type connectionKind string
@@ -77,13 +78,12 @@ func catchUp(t testing.TB, s *Session) {
 // successor waits for the session after s.
 func (r *running) successor(t *testing.T, s *Session) *Session {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if next := r.next(t); next != s {
-			return next
-		}
-	}
-	t.Fatal("the session goes on")
-	return nil
+	var next *Session
+	poll.Eventually(t, poll.True("the next session", func() bool {
+		next = r.next(t)
+		return next != s
+	}))
+	return next
 }
 
 // whileDisconnected cuts all clients off, and calls f with another way to the server.

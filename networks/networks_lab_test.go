@@ -15,7 +15,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -30,6 +29,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
@@ -75,19 +75,7 @@ func (c cluster) must(err error) {
 // eventually waits until missing returns "". Until then, it returns what is still missing.
 func (c cluster) eventually(missing func() string) {
 	c.t.Helper()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.After(time.Minute); ; {
-		why := missing()
-		if why == "" {
-			return
-		}
-		select {
-		case <-deadline:
-			c.t.Fatal(why)
-		case <-tick.C:
-		}
-	}
+	poll.Eventually(c.t, poll.Missing(missing))
 }
 
 // apply creates or changes an object.

@@ -18,13 +18,13 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/containernetworking/plugins/pkg/ns"
 	"github.com/mdlayher/packet"
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
@@ -105,15 +105,14 @@ func of[T Sighting](n *network, key string) []T {
 // await waits until the condition holds.
 func (n *network) await(what string, condition func() bool) {
 	n.t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(time.Minute); !condition(); <-tick.C {
-		if time.Now().After(deadline) {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			n.t.Fatalf("%s: not within a minute; server's log:\n%s\nseen: %+v", what, n.serverLog(), n.seen[max(0, len(n.seen)-30):])
+	poll.Eventually(n.t, func() error {
+		if condition() {
+			return nil
 		}
-	}
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		return fmt.Errorf("still waiting for %s; server's log:\n%s\nseen: %+v", what, n.serverLog(), n.seen[max(0, len(n.seen)-30):])
+	})
 }
 
 func (n *network) run(name string, args ...string) {

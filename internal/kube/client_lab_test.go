@@ -23,6 +23,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // TestClient tests Events and the access to metrics, in one cluster.
@@ -81,7 +82,7 @@ func testVirtualMachineEvents(t *testing.T, cluster *kube.ControlPlane, client *
 	report(problem)
 	for _, uid := range []string{string(pod.UID), "vmi"} {
 		for _, reason := range []string{"FromNode", "FromController"} {
-			err := poll(ctx, func() error {
+			err := poll.Wait(ctx, func() error {
 				events, err := cluster.Client.CoreV1().Events("default").List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.uid=" + uid + ",reason=" + reason})
 				if err == nil && len(events.Items) != 1 {
 					err = fmt.Errorf("%d Events %s on %s, want 1", len(events.Items), reason, uid)
@@ -98,7 +99,7 @@ func testVirtualMachineEvents(t *testing.T, cluster *kube.ControlPlane, client *
 		want     string
 	}{{nil, "FromNode"}, {problem, "FromController FromNode"}, {nil, "FromNode"}} {
 		report(step.problems)
-		err := poll(ctx, func() error {
+		err := poll.Wait(ctx, func() error {
 			var seen []string
 			err := user.EachWarning(ctx, pod.Namespace, pod.Name, func(e *corev1.Event) { seen = append(seen, e.Reason) })
 			slices.Sort(seen)
@@ -116,7 +117,7 @@ func testVirtualMachineEvents(t *testing.T, cluster *kube.ControlPlane, client *
 	report(problem)
 	awaitPod := func(uid types.UID) {
 		t.Helper()
-		if err := poll(ctx, func() error {
+		if err := poll.Wait(ctx, func() error {
 			now := source.Pod(pod.Namespace, pod.Name)
 			if (now == nil) != (uid == "") || now != nil && now.UID != uid {
 				return fmt.Errorf("pod %v, want UID %q", now, uid)
@@ -138,7 +139,7 @@ func testVirtualMachineEvents(t *testing.T, cluster *kube.ControlPlane, client *
 	}
 	awaitPod(pod.UID)
 	report(problem)
-	if err := poll(ctx, func() error {
+	if err := poll.Wait(ctx, func() error {
 		events, err := cluster.Client.CoreV1().Events("default").List(ctx, metav1.ListOptions{FieldSelector: "reason=FromController,involvedObject.uid=" + string(pod.UID)})
 		if err == nil && len(events.Items) != 1 {
 			err = fmt.Errorf("%d Events", len(events.Items))
@@ -185,7 +186,7 @@ func testAuthorized(t *testing.T, cluster *kube.ControlPlane, client *Client) {
 		return w.Code
 	}
 	// It takes a moment until the API server knows a new role.
-	if err := poll(ctx, func() error {
+	if err := poll.Wait(ctx, func() error {
 		if code := get("/metrics", prometheus); code != http.StatusOK {
 			return fmt.Errorf("status %d for somebody who may get /metrics", code)
 		}
@@ -202,7 +203,7 @@ func testAuthorized(t *testing.T, cluster *kube.ControlPlane, client *Client) {
 		{"an account without the right", "/metrics", stranger, http.StatusForbidden},
 		{"an account, for another path", "/other", prometheus, http.StatusForbidden},
 	} {
-		if err := poll(ctx, func() error { // the first attempts may exceed the limit
+		if err := poll.Wait(ctx, func() error { // the first attempts may exceed the limit
 			if code := get(c.path, c.token); code != c.want {
 				return fmt.Errorf("%s: status %d, want %d", c.who, code, c.want)
 			}

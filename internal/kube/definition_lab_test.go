@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 type roundTripFunc func(*http.Request) (*http.Response, error)
@@ -60,7 +61,7 @@ func TestOptionalKindWithoutPolling(t *testing.T) {
 	}
 	awaitPolicy := func(exists bool) {
 		t.Helper()
-		err := poll(ctx, func() error {
+		err := poll.Wait(ctx, func() error {
 			if (policies.object("default", "one") != nil) != exists {
 				return errors.New("not yet")
 			}

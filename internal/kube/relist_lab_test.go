@@ -20,6 +20,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // TestPodsAfterRestartOfAPIServer checks that a Source goes on after its watch has expired, with more pods than a page has.
@@ -55,7 +56,7 @@ func TestPodsAfterRestartOfAPIServer(t *testing.T) {
 	pods.filled = func() {}
 	running.Go(func() { _ = pods.run(ctx) })
 	awaitPod := func(name string) error {
-		return poll(ctx, func() error {
+		return poll.Wait(ctx, func() error {
 			if pods.pod("default", name) == nil {
 				return errors.New("the Source lacks pod " + name)
 			}

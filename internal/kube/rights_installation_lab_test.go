@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // installationUse returns a use of a new installation.
@@ -51,7 +52,7 @@ var createCRDs = use{"create the CRDs", func(ctx context.Context, w *rightsWorld
 	if err := crds.DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}); err != nil {
 		return err
 	}
-	err := poll(ctx, func() error {
+	err := poll.Wait(ctx, func() error {
 		left, err := crds.List(ctx, metav1.ListOptions{})
 		if err == nil && len(left.Items) > 0 {
 			return errors.New("CRDs are still being deleted")

@@ -37,6 +37,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/networks"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // TestRights checks that each right in the manifest's roles is needed. The use that usesOf names for a right must
@@ -172,7 +173,7 @@ func usesOf() map[string]map[string]use {
 					return err
 				}
 			}
-			return poll(ctx, func() error {
+			return poll.Wait(ctx, func() error {
 				events, err := w.cluster.Client.CoreV1().Events("default").List(ctx, metav1.ListOptions{FieldSelector: "type=Warning,involvedObject.name=" + name})
 				if err == nil && (len(events.Items) != 1 || events.Items[0].Count != 2) {
 					err = fmt.Errorf("%d events", len(events.Items))
@@ -187,7 +188,7 @@ func usesOf() map[string]map[string]use {
 				if err := s.Report(ctx, kind, "default", name, nil); err != nil {
 					return err
 				}
-				return poll(ctx, func() error {
+				return poll.Wait(ctx, func() error {
 					u, err := w.cluster.Dynamic.Resource(followedKinds()[kind]).Namespace("default").Get(ctx, name, metav1.GetOptions{})
 					if err == nil && u.Object["status"] == nil {
 						err = errors.New("no status")
@@ -394,28 +395,13 @@ func (w *rightsWorld) effective(ctx context.Context, user string, rights []right
 	review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{User: user, ResourceAttributes: &authorizationv1.ResourceAttributes{
 		Verb: rights[0].verb, Group: rights[0].group, Resource: resource, Subresource: subresource, Name: rights[0].name,
 	}}}
-	return poll(ctx, func() error {
+	return poll.Wait(ctx, func() error {
 		answer, err := w.cluster.Client.AuthorizationV1().SubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
 		if err == nil && !answer.Status.Allowed {
 			err = errors.New("the rights are not effective")
 		}
 		return err
 	})
-}
-
-// poll calls f until it returns no error. If ctx ends before that, poll returns the last error.
-func poll(ctx context.Context, f func() error) error {
-	for {
-		err := f()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
 }
 
 // await reads from seen until want comes.
@@ -543,7 +529,7 @@ func (w *rightsWorld) network(ctx context.Context, c *Client, r schema.GroupVers
 	if _, err := objects.Create(ctx, u, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("make a network: %w", err)
 	}
-	err = poll(ctx, func() error {
+	err = poll.Wait(ctx, func() error {
 		now, err := objects.Get(ctx, name, metav1.GetOptions{})
 		if err == nil && now.Object["status"] == nil {
 			err = errors.New("the network has no condition")
@@ -564,7 +550,7 @@ func (w *rightsWorld) madeAndRemoved(ctx context.Context, name string) error {
 	if _, err := nads.Patch(ctx, name, types.MergePatchType, wrong, metav1.PatchOptions{}); err != nil {
 		return err
 	}
-	err := poll(ctx, func() error {
+	err := poll.Wait(ctx, func() error {
 		nad, err := nads.Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -586,7 +572,7 @@ func (w *rightsWorld) madeAndRemoved(ctx context.Context, name string) error {
 		}
 		return nil
 	}
-	if err := poll(ctx, gone); err != nil {
+	if err := poll.Wait(ctx, gone); err != nil {
 		return err
 	}
 	controller := true
@@ -600,5 +586,5 @@ func (w *rightsWorld) madeAndRemoved(ctx context.Context, name string) error {
 	if _, err := nads.Create(ctx, left, metav1.CreateOptions{}); err != nil {
 		return err
 	}
-	return poll(ctx, gone)
+	return poll.Wait(ctx, gone)
 }

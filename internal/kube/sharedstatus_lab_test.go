@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // TestConditionsBesideOVNKubernetes writes as ovnkube-controller (updateNQOStatusCondition) and the cluster manager
@@ -73,7 +74,7 @@ func TestConditionsBesideOVNKubernetes(t *testing.T) {
 		// await waits until all have seen the latest state, and that has these conditions; "" stands for any.
 		await := func(want string) {
 			t.Helper()
-			must(poll(ctx, func() error {
+			must(poll.Wait(ctx, func() error {
 				now, err := api.resourceOf(qos).Get(ctx, test.name, metav1.GetOptions{})
 				if err != nil {
 					return err

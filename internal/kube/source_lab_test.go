@@ -22,6 +22,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 func TestMain(m *testing.M) {
@@ -127,14 +128,7 @@ func TestListPods(t *testing.T) {
 		}
 		return len(pods)
 	}
-	deadline := time.After(time.Minute)
-	for tick := time.NewTicker(50 * time.Millisecond); count("", nil) != 3; {
-		select {
-		case <-deadline:
-			t.Fatal("the API server's cache has not all pods")
-		case <-tick.C:
-		}
-	}
+	poll.Eventually(t, poll.True("all pods in the API server's cache", func() bool { return count("", nil) == 3 }))
 	for _, test := range []struct {
 		namespace string
 		having    map[string]string
@@ -179,7 +173,7 @@ func installCRD(t *testing.T, c *kube.ControlPlane, file string, versions ...str
 	name, _, _ := unstructured.NestedString(u.Object, "metadata", "name")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := poll(ctx, func() error {
+	if err := poll.Wait(ctx, func() error {
 		got, err := c.Dynamic.Resource(crds).Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err

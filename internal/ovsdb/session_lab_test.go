@@ -26,6 +26,8 @@ import (
 	"time"
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 const schema = `{"name":"Test","version":"1.0.0","tables":{"Item":{"isRoot":true,"columns":{"name":{"type":"string"}}}}}`
@@ -236,17 +238,15 @@ func TestNothingLeaks(t *testing.T) {
 		once()
 	}
 	// The last goroutine of a context may need a moment to end.
-	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
+	poll.Eventually(t, func() error {
 		nowGoroutines, nowFiles := count()
 		if nowGoroutines <= goroutines && nowFiles <= files {
-			return
+			return nil
 		}
-		if time.Now().After(deadline) {
-			stacks := make([]byte, 1<<20)
-			t.Fatalf("%d goroutines and %d files after 50 sessions, %d and %d after one\n%s",
-				nowGoroutines, nowFiles, goroutines, files, stacks[:runtime.Stack(stacks, true)])
-		}
-	}
+		stacks := make([]byte, 1<<20)
+		return fmt.Errorf("%d goroutines and %d files after 50 sessions, %d and %d after one\n%s",
+			nowGoroutines, nowFiles, goroutines, files, stacks[:runtime.Stack(stacks, true)])
+	})
 }
 
 // TestCatchUp gives up a transaction while the server hangs. CatchUp must return when the copy has its row.
@@ -360,11 +360,12 @@ func TestServerThatEndsAtOnce(t *testing.T) {
 			t.Fatalf("after %d bytes: %v", bytes, err)
 		}
 	}
-	for deadline := time.Now().Add(time.Minute); runtime.NumGoroutine() > goroutines; runtime.Gosched() {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d goroutines, %d before", runtime.NumGoroutine(), goroutines)
+	poll.Eventually(t, func() error {
+		if now := runtime.NumGoroutine(); now > goroutines {
+			return fmt.Errorf("%d goroutines, %d before", now, goroutines)
 		}
-	}
+		return nil
+	})
 }
 
 // TestNullByte checks that a string with a null byte is refused before it is sent. The server would close the

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // settleTimeout limits what a test waits for on a busy machine. On an idle one that takes seconds.
@@ -93,17 +94,7 @@ func try(script string) (string, error) {
 // eventually waits until condition returns "". Until then condition says what the test waits for.
 func eventually(t *testing.T, condition func() string) {
 	t.Helper()
-	deadline := time.Now().Add(settleTimeout)
-	for {
-		objection := condition()
-		if objection == "" {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(objection)
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
+	poll.Within(t, settleTimeout, poll.Missing(condition))
 }
 
 // attached is a pod on the network lan.

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -25,6 +24,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
@@ -135,12 +135,10 @@ func (c *cluster) must(err error) {
 // await waits until get returns want.
 func await[T comparable](t *testing.T, what string, want T, get func() T) {
 	t.Helper()
-	deadline := time.After(time.Minute)
-	for got := get(); got != want; got = get() {
-		select {
-		case <-deadline:
-			t.Fatalf("%s = %v, want %v", what, got, want)
-		case <-time.After(50 * time.Millisecond):
+	poll.Eventually(t, func() error {
+		if got := get(); got != want {
+			return fmt.Errorf("%s = %v, want %v", what, got, want)
 		}
-	}
+		return nil
+	})
 }

@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 const (
@@ -57,7 +58,7 @@ func TestAdmission(t *testing.T) {
 	phase := `[{"op": "add", "path": "/status/phase", "value": "Failed"}]`
 	finalizer := `[{"op": "add", "path": "/metadata/finalizers", "value": ["a.example/b"]}]`
 	// The API server begins to apply each policy some time after it is made.
-	eventually(t, func() error {
+	poll.Eventually(t, func() error {
 		if err := patch(t.Context(), node, "near", "status", annotate("other", rand.Text())); err == nil || !strings.Contains(err.Error(), "ValidatingAdmissionPolicy") {
 			return fmt.Errorf("no policy keeps the node's daemon from writing another annotation: %v", err)
 		}
@@ -121,7 +122,7 @@ func TestAdmission(t *testing.T) {
 
 	// If each node has its own controller, the controller may only write to that node's pods.
 	tool(t, "kubectl", "--kubeconfig", admin, "apply", "-k", "overlays/interconnect")
-	eventually(t, func() error {
+	poll.Eventually(t, func() error {
 		if err := patch(t.Context(), controller, "far", "status", annotate(jsonKey, rand.Text())); err == nil || !strings.Contains(err.Error(), "another node") {
 			return fmt.Errorf("a zone's controller writes to a pod of another node: %v", err)
 		}
@@ -136,7 +137,7 @@ func TestAdmission(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() error { return patch(t.Context(), ovnKubernetes, "near", "status", annotate(jsonKey, "five")) })
+	poll.Eventually(t, func() error { return patch(t.Context(), ovnKubernetes, "near", "status", annotate(jsonKey, "five")) })
 }
 
 func annotationOf(t *testing.T, client *kubernetes.Clientset, pod string) string {

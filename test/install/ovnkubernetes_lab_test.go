@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 const ownAnnotation = "ovn-dhcp-ipam/pod-networks"
@@ -70,7 +71,7 @@ func checkWriters(t *testing.T, plane *kube.ControlPlane) {
 	}
 	tenant := clientOf(t, plane, "tenant")
 	for _, key := range []string{annotation, ownAnnotation} {
-		eventually(t, func() error { return refusal(annotate(tenant, "", key), key) })
+		poll.Eventually(t, func() error { return refusal(annotate(tenant, "", key), key) })
 		for _, who := range []*kubernetes.Clientset{tenant, clientOf(t, plane, "system:node:n1", "system:nodes")} {
 			if err := refusal(annotate(who, "status", key), key); err != nil {
 				t.Errorf("a tenant or a kubelet, by the status: %v", err)

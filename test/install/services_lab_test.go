@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // testServicesAdmission checks that the writer of EndpointSlices can touch only its own.
@@ -27,7 +28,7 @@ func testServicesAdmission(t *testing.T, plane *kube.ControlPlane) {
 	refused := func(err error) bool { return err != nil && strings.Contains(err.Error(), "writes only EndpointSlices") }
 	errorOf := func(_ *discoveryv1.EndpointSlice, err error) error { return err }
 	ctx := t.Context()
-	eventually(t, func() error {
+	poll.Eventually(t, func() error {
 		if err := errorOf(writer.Create(ctx, slice("new", "other"), metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})); !refused(err) {
 			return errors.Join(errors.New("the policy doesn't refuse a slice with another label"), err)
 		}

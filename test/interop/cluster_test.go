@@ -15,13 +15,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/ovnkube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -133,8 +133,11 @@ func (c *cluster) nbctl(args ...string) string {
 // eventually waits until condition returns nil. It gives up when a process of OVN-Kubernetes has ended.
 func (c *cluster) eventually(condition func() error) {
 	c.t.Helper()
-	deadline := time.After(3 * time.Minute)
-	for err := condition(); err != nil; err = condition() {
+	poll.Eventually(c.t, func() error {
+		err := condition()
+		if err == nil {
+			return nil
+		}
 		for name, process := range c.processes {
 			select {
 			case <-process.Ended:
@@ -142,12 +145,8 @@ func (c *cluster) eventually(condition func() error) {
 			default:
 			}
 		}
-		select {
-		case <-deadline:
-			c.t.Fatal(err)
-		case <-time.After(200 * time.Millisecond):
-		}
-	}
+		return err
+	})
 }
 
 // awaitText waits until what read returns has all the texts.

@@ -31,6 +31,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
@@ -83,21 +84,6 @@ func createNAD(t *testing.T, c *ControlPlane, n *unstructured.Unstructured) {
 	t.Helper()
 	_, err := c.Dynamic.Resource(nads()).Namespace(n.GetNamespace()).Create(t.Context(), n, metav1.CreateOptions{})
 	ok(t, err)
-}
-
-// eventually waits until try returns nil.
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	deadline := time.After(within)
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for err := try(); err != nil; err = try() {
-		select {
-		case <-deadline:
-			t.Fatalf("after %v: %v", within, err)
-		case <-tick.C:
-		}
-	}
 }
 
 // next returns the next event of a watch; false if the watch has ended.
@@ -205,7 +191,7 @@ func testRights(t *testing.T, c *ControlPlane, p *corev1.Pod) {
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: "reader"},
 	}, metav1.CreateOptions{})
 	ok(t, err)
-	eventually(t, func() error { return get("blue", "p1") })
+	poll.Eventually(t, func() error { return get("blue", "p1") })
 
 	_, listErr := dynamicReader.Resource(nads()).Namespace("blue").List(ctx, metav1.ListOptions{})
 	for what, err := range map[string]error{

@@ -14,10 +14,8 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
-
-// pollInterval is the time between two looks at a condition that can only be polled.
-const pollInterval = 10 * time.Millisecond
 
 // endTimeout is how long a process may take to end after its signal.
 const endTimeout = 30 * time.Second
@@ -36,20 +34,17 @@ func start(log, path string, args ...string) (*process, error) {
 
 // await polls ready until it returns nil. It gives up when ctx is done or the process has ended.
 func (p *process) await(ctx context.Context, ready func(context.Context) error) error {
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
-	for {
-		objection := ready(ctx)
-		if objection == nil {
-			return nil
-		}
-		select {
-		case <-p.Ended:
-			return p.failure()
-		case <-ctx.Done():
-			return fmt.Errorf("wait for %s: %w; at last: %w", p.name(), context.Cause(ctx), objection)
-		case <-tick.C:
-		}
+	ctx, stop := p.Guard(ctx)
+	defer stop()
+	err := poll.Wait(ctx, func() error { return ready(ctx) })
+	if err == nil {
+		return nil
+	}
+	select {
+	case <-p.Ended:
+		return p.failure()
+	default:
+		return fmt.Errorf("wait for %s: %w", p.name(), err)
 	}
 }
 

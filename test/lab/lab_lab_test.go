@@ -27,6 +27,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // childEnv makes this test binary a program with a lab. Its value, "hold", "panic" or "exit",
@@ -154,11 +156,12 @@ func added(t *testing.T, before []string) []string {
 // awaitNothingAdded waits until nothing is there that was not before.
 func awaitNothingAdded(t *testing.T, before []string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	if err := await(ctx, "everything to be gone", func() bool { return len(added(t, before)) == 0 }); err != nil {
-		t.Errorf("%v; left:\n%s", err, strings.Join(added(t, before), "\n"))
-	}
+	poll.Eventually(t, func() error {
+		if left := added(t, before); len(left) > 0 {
+			return fmt.Errorf("still there:\n%s", strings.Join(left, "\n"))
+		}
+		return nil
+	})
 }
 
 // TestTwoLabsLeaveNothing checks that two labs don't mix, and that nothing is left of them after Stop.

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 	corev1 "k8s.io/api/core/v1"
@@ -22,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/vfio/card"
 )
@@ -100,17 +100,7 @@ func (n *node) must(err error) {
 // eventually waits until missing returns "". Until then missing says what the test waits for.
 func (n *node) eventually(missing func() string) {
 	n.t.Helper()
-	const within = 2 * time.Minute
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(within)
-	for why := missing(); why != ""; why = missing() {
-		select {
-		case <-deadline:
-			n.t.Fatalf("after %v: %s", within, why)
-		case <-tick.C:
-		}
-	}
+	poll.Eventually(n.t, poll.Missing(missing))
 }
 
 func (n *node) nbctl(args ...string) string {

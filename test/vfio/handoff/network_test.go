@@ -6,6 +6,7 @@
 package handoff
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -13,8 +14,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/vfio/card"
 )
 
@@ -48,15 +49,12 @@ func newNetwork(t *testing.T) *network {
 		}
 		_ = server.Wait() // the error is that it was killed
 	})
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.After(time.Minute); !strings.Contains(n.log(), "sockets bound"); {
-		select {
-		case <-deadline:
-			t.Fatalf("dnsmasq doesn't listen; its log:\n%s", n.log())
-		case <-tick.C:
+	poll.Eventually(t, func() error {
+		if log := n.log(); !strings.Contains(log, "sockets bound") {
+			return fmt.Errorf("dnsmasq doesn't listen; its log:\n%s", log)
 		}
-	}
+		return nil
+	})
 	return n
 }
 
