@@ -132,16 +132,24 @@ func TestBootClock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := os.ReadFile("/proc/uptime")
-	if err != nil {
-		t.Fatal(err)
+	uptime := func() (seconds float64) {
+		b, err := os.ReadFile("/proc/uptime")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := fmt.Sscan(string(b), &seconds); err != nil {
+			t.Fatal(err)
+		}
+		return seconds
 	}
-	var uptime float64
-	if _, err := fmt.Sscan(string(b), &uptime); err != nil {
-		t.Fatal(err)
-	}
+	upBefore, before := uptime(), time.Now()
 	since, wall := opener.clocks()
-	if d := since.Seconds() - uptime; d < -1 || d > 10 || time.Since(wall) > 10*time.Second {
-		t.Errorf("%v since the machine's start, %v s by /proc/uptime; it is %v", since, uptime, wall)
+	upAfter, after := uptime(), time.Now()
+	// The file's value is rounded, so a second of difference is allowed.
+	if since.Seconds() < upBefore-1 || since.Seconds() > upAfter+1 {
+		t.Errorf("%v since the machine's start, want between %v s and %v s as in /proc/uptime", since, upBefore, upAfter)
+	}
+	if wall.Before(before) || wall.After(after) {
+		t.Errorf("the wall clock shows %v, want between %v and %v", wall, before, after)
 	}
 }

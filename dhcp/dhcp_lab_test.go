@@ -136,49 +136,37 @@ func (l *lossy) send(frame []byte) error {
 	return l.Link.send(frame)
 }
 
-// TestLostDiscoverLab: after the loss of a DISCOVER the client doesn't wait for the four seconds of RFC 2131, 4.1.
+// TestLostDiscoverLab checks that the client repeats a DISCOVER that is lost, and gets its lease. TestAcquireLoses
+// checks in virtual time how soon it does.
 func TestLostDiscoverLab(t *testing.T) {
 	n := newNetwork(t)
 	n.serve()
-	link := n.link()
-	for range 5 { // a busy machine may need several tries
-		start := time.Now()
-		n.acquire(&lossy{Link: link}, testConfig())
-		if time.Since(start) < 3*time.Second {
-			return
-		}
+	link := &lossy{Link: n.link()}
+	n.acquire(link, testConfig())
+	if link.sent < 3 {
+		t.Errorf("the client has sent %d frames, want at least two DISCOVERs and a REQUEST", link.sent)
 	}
-	t.Error("five times it took three seconds and more")
 }
 
-// TestLinkJustUpLab: an Acquire that begins while the interface comes up mostly has a lease within a second.
+// TestLinkJustUpLab checks that an Acquire that begins while the interface comes up gets a lease each time.
+// "make bench-leases" measures how long that takes.
 func TestLinkJustUpLab(t *testing.T) {
 	n := newNetwork(t)
 	n.serve()
 	l := n.link()
-	var took []time.Duration
 	for range 20 {
 		n.ip("-n", n.client, "link", "set", "eth0", "down")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		done := make(chan error, 1)
-		var ended time.Time
 		go func() {
 			_, err := Acquire(ctx, l, testConfig())
-			ended = time.Now()
 			done <- err
 		}()
 		n.ip("-n", n.client, "link", "set", "eth0", "up")
-		up := time.Now()
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
 		cancel()
-		took = append(took, ended.Sub(up))
-	}
-	slices.Sort(took)
-	median := took[len(took)/2]
-	if t.Logf("from link up to lease: p50 %v, max %v", median, took[len(took)-1]); median > time.Second {
-		t.Errorf("mostly takes %v", median)
 	}
 }
 

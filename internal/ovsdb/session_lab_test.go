@@ -23,6 +23,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
@@ -406,6 +407,29 @@ func TestServerWithoutTheDatabase(t *testing.T) {
 	}
 }
 
+// dialWithoutTimeouts dials while virtual time stands still, so a dial that waits for any timeout fails the test.
+func dialWithoutTimeouts(t *testing.T, cfg Config) {
+	t.Helper()
+	realTimeout := time.After(poll.Timeout)
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() {
+			// Virtual time doesn't advance while a goroutine waits for a channel from outside its bubble.
+			select {
+			case <-realTimeout:
+				cancel()
+			case <-ctx.Done():
+			}
+		}()
+		s, err := dial(ctx, cfg)
+		if err != nil {
+			t.Fatalf("the dial failed, or waited for a server that is down: %v", err)
+		}
+		s.close()
+	})
+}
+
 func TestDeadServersInTheList(t *testing.T) {
 	t.Parallel()
 	srv := standalone(t)
@@ -417,19 +441,7 @@ func TestDeadServersInTheList(t *testing.T) {
 
 	cfg := config(t, append(slow, srv.endpoint())...)
 	cfg.TLS = tls
-	quick := false
-	for range 5 { // a busy machine may need several tries
-		began := time.Now()
-		s, err := dial(t.Context(), cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.close()
-		quick = quick || time.Since(began) < connectTimeout/2
-	}
-	if !quick {
-		t.Error("dialling takes long beside servers that are down")
-	}
+	dialWithoutTimeouts(t, cfg)
 
 	cfg = config(t, slow...)
 	cfg.TLS = tls

@@ -69,6 +69,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "foreign", Measure: b.foreign},
 		{Name: "scale", Measure: b.scale, OnlyNamed: true},
 		{Name: "pod", Measure: b.onePod},
+		{Name: "cycles", Measure: b.cycles},
 		{Name: "ovnkube", Measure: b.besideOVNKube, OnlyNamed: b.ovnkube == ""},
 		{Name: "latency", Measure: b.latency, OnlyNamed: true},
 	}

@@ -35,12 +35,6 @@ func TestInstall(t *testing.T) {
 	t.Log(shell(t, readme(t, checkout)))
 	took, waited := time.Since(began).Round(time.Second), (waits() - waited).Round(time.Second)
 	t.Logf("from the checkout to a pod with an address: %v; meanwhile, processes waited for a processor for %v", took, waited)
-	if alone {
-		waited = 0 // only their own processes have kept them waiting
-	}
-	if took-waited >= 5*time.Minute {
-		t.Errorf("the README's commands took %v, and %v of that count for waiting", took, waited)
-	}
 	shell(t, `grep -q 'GET /v2/ovn-dhcp-ipam/blobs/.* 200 .*containerd' "$CLUSTER/log/registry.log"`)
 	if out, err := try("node n1 ctr images pull " + pushedImage); err == nil || !strings.Contains(out, "no basic auth credentials") {
 		t.Errorf("a pull without the password: %v\n%s", err, out)

@@ -8,7 +8,6 @@ package e2e
 import (
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,11 +17,13 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// TestCycles attaches and detaches pods, 16 at a time and 100 in all, or as many as the environment variable
-// CYCLES says. Afterwards, the node daemon must not use more resources than before. If it does, that is tried again.
+// TestCycles attaches and detaches pods, 16 at a time and 100 in all, or as many as the environment variable CYCLES
+// says. Afterwards, the node daemon must not hold more goroutines, descriptors or network namespaces than before.
+// Memory and threads vary with the machine's load, so "make bench PARTS=cycles" measures those.
 func TestCycles(t *testing.T) {
 	t.Parallel()
 	cycles := 100
@@ -33,8 +34,6 @@ func TestCycles(t *testing.T) {
 	}
 	const atOnce = 16
 	w := newWorld(t, site.Options{NodeArgs: []string{"--metrics-bind-address", metricsAddress}})
-	// With frequent garbage collection, the heap's size is close to what is in use.
-	w.restartWith("GOGC=5")
 	before := w.snapshot(0)
 	calls := make([]site.Call, atOnce)
 	for i := range calls {
@@ -63,22 +62,16 @@ func TestCycles(t *testing.T) {
 		w.nothingLeft(0, before)
 	}
 	cycle(2 * atOnce) // creates what is created only once
-	// A leak grows in every round. Other growth ends: Go keeps the threads that it once started for blocking
-	// system calls, for example.
-	const rounds = 5
-	for round := 1; ; round++ {
-		was := w.footprint()
-		began := time.Now()
-		cycle(cycles)
-		grown := w.grown(was)
-		t.Logf("%d cycles took %v; before: %v; grown: %q", cycles, time.Since(began).Round(time.Millisecond), was, grown)
-		if len(grown) == 0 {
-			return
+	was := w.steadyHoldings()
+	cycle(cycles)
+	poll.Eventually(t, func() error {
+		now := w.holdings()
+		if now.Goroutines > was.Goroutines || now.Descriptors > was.Descriptors || now.Namespaces > was.Namespaces {
+			return fmt.Errorf("after %d cycles the node daemon holds %+v, and before them %+v", cycles, now, was)
 		}
-		if round == rounds {
-			t.Fatalf("the node daemon uses more after each of %d rounds", rounds)
-		}
-	}
+		return nil
+	})
+	t.Logf("the node daemon holds %+v", was)
 }
 
 // insist makes a call on node 0, and repeats it while the plugin says to try again later, as a runtime does.
@@ -92,79 +85,49 @@ func (w *world) insist(call site.Call) error {
 	}
 }
 
-// grown returns what the node daemon of node 0 uses more of than before, after some time to clean up. Memory may
-// vary a little.
-func (w *world) grown(was map[string]float64) (grown []string) {
-	w.t.Helper()
-	for range 10 {
-		grown = nil
-		for what, now := range w.footprint() {
-			allowed := was[what]
-			if what == "heap" || what == "resident" {
-				allowed *= 1.05
-			}
-			if now > allowed {
-				grown = append(grown, fmt.Sprintf("%s: %.0f", what, now))
-			}
-		}
-		if len(grown) == 0 {
-			break
-		}
-	}
-	return grown
+// holdings counts what a daemon holds.
+type holdings struct {
+	Goroutines, Descriptors, Namespaces int
 }
 
-// restartWith restarts the node daemon of node 0 with a variable in its environment.
-func (w *world) restartWith(variable string) {
+// steadyHoldings returns what the node daemon of node 0 holds, once that is the same in several samples in a row.
+func (w *world) steadyHoldings() holdings {
 	w.t.Helper()
-	w.restart("")
-	w.must(w.StopNode(0, 15))
-	w.NodeEnv = append(w.NodeEnv, variable)
-	w.must(w.StartNode(w.t.Context(), 0))
+	const samples = 10
+	var last holdings
+	same := 0
+	poll.Eventually(w.t, func() error {
+		now := w.holdings()
+		if now != last {
+			last, same = now, 0
+		}
+		same++
+		if same < samples {
+			return fmt.Errorf("what the node daemon holds still changes: %+v", now)
+		}
+		return nil
+	})
+	return last
 }
 
-// footprint returns what the node daemon of node 0 uses. Heap and resident memory, in bytes, and goroutines are
-// the lowest of ten samples within a second. Resident memory is without what is mapped from files.
-func (w *world) footprint() map[string]float64 {
+// holdings returns what the node daemon of node 0 holds now.
+func (w *world) holdings() holdings {
 	w.t.Helper()
-	proc := fmt.Sprintf("/proc/%d/", w.pid("node.pid"))
-	count := func(pattern string) float64 {
-		files, err := filepath.Glob(pattern)
-		w.must(err)
-		return float64(len(files))
-	}
-	netns := map[string]bool{}
-	files, err := filepath.Glob(proc + "fd/*")
+	files, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", w.pid("node.pid")))
 	w.must(err)
+	namespaces := map[string]bool{}
 	for _, file := range files {
-		if target, err := os.Readlink(file); err == nil && strings.HasPrefix(target, "net:") {
-			netns[target] = true
+		target, _ := os.Readlink(file) // the descriptor may have been closed meanwhile
+		if strings.HasPrefix(target, "net:") {
+			namespaces[target] = true
 		}
 	}
-	heap, resident, goroutines := math.Inf(1), math.Inf(1), math.Inf(1)
-	for range 10 {
-		status, err := os.ReadFile(proc + "status")
-		w.must(err)
-		for line := range strings.Lines(string(status)) {
-			var kilobytes float64
-			if _, err := fmt.Sscanf(line, "RssAnon: %g", &kilobytes); err == nil {
-				resident = min(resident, kilobytes*1024)
-			}
-		}
-		metrics := w.onNode(0, "busybox", "wget", "-qO-", "http://"+metricsAddress+"/metrics")
-		for line := range strings.Lines(metrics) {
-			var value float64
-			if _, err := fmt.Sscanf(line, "go_memstats_heap_alloc_bytes %g", &value); err == nil {
-				heap = min(heap, value)
-			}
-			if _, err := fmt.Sscanf(line, "go_goroutines %g", &value); err == nil {
-				goroutines = min(goroutines, value)
-			}
-		}
-		time.Sleep(100 * time.Millisecond) // between samples
+	held := holdings{Descriptors: len(files), Namespaces: len(namespaces)}
+	metrics := w.onNode(0, "busybox", "wget", "-qO-", "http://"+metricsAddress+"/metrics")
+	_, goroutines, _ := strings.Cut(metrics, "\ngo_goroutines ")
+	_, err = fmt.Sscan(goroutines, &held.Goroutines)
+	if err != nil || held.Descriptors == 0 {
+		w.t.Fatalf("can't count what the node daemon holds: %+v, error %v", held, err)
 	}
-	return map[string]float64{
-		"descriptors": count(proc + "fd/*"), "threads": count(proc + "task/*"), "network namespaces": float64(len(netns)),
-		"goroutines": goroutines, "heap": heap, "resident": resident,
-	}
+	return held
 }

@@ -48,6 +48,7 @@ func testTraffic(t *testing.T, l *Lab) {
 	}
 	nbctl(t, l, "--wait=hv", "sync")
 
+	began := time.Now().Add(-time.Second) // the server counts whole seconds
 	var addrs []netip.Addr
 	for i := range l.Nodes {
 		addrs = append(addrs, acquire(t, l, fmt.Sprint("pod", i+1)))
@@ -62,8 +63,8 @@ func testTraffic(t *testing.T, l *Lab) {
 			t.Errorf("no lease of %v for %s: %v", addr, macs[i], leases)
 			continue
 		}
-		if left := time.Until(leases[j].Expiry); left < 59*time.Minute || left > time.Hour {
-			t.Errorf("lease of %v expires in %v, not an hour", addr, left)
+		if granted := leases[j].Expiry.Add(-time.Hour); granted.Before(began) || granted.After(time.Now()) {
+			t.Errorf("lease of %v expires at %v, not an hour after it was granted", addr, leases[j].Expiry)
 		}
 	}
 	ping(t, l.InNetns(ctx, "pod1", "ping", "-c1", "-w60", l.Phys.Gateway.String()))
