@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -19,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/cudn"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
 // TestRandomChanges changes everything at random while two controllers run. In the end each selected namespace must
@@ -27,9 +27,7 @@ func TestRandomChanges(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	stops := []func(){c.controller(), c.controller()}
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(seed.FromEnv(t), 0))
 	pick := func(of ...string) string { return of[random.IntN(len(of))] }
 	namespace := func() string { return pick("a", "b", "c", "d") }
 	network := func() string { return pick("east", "west") }
