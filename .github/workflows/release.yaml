@@ -1,14 +1,20 @@
 # A tag vX.Y.Z publishes what "make release" makes: the image, the Helm chart, the manifest,
 # the programs, the kubectl plugin for Linux, macOS and Windows, and their checksums.
+# Nothing is published unless all tests pass.
 name: release
 on:
   push:
     tags: ["v*"]
 permissions:
-  contents: write
-  packages: write
+  contents: read
 jobs:
+  test:
+    uses: ./.github/workflows/test.yaml
   release:
+    needs: test
+    permissions:
+      contents: write
+      packages: write
     runs-on: ubuntu-24.04
     steps:
     - uses: actions/checkout@v4

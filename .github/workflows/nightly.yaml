@@ -1,0 +1,39 @@
+# What is too slow for a pull request, and the usual tests with random seeds. A failed test prints its seed.
+name: nightly
+on:
+  schedule:
+  - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  random-seeds:
+    uses: ./.github/workflows/test.yaml
+    with:
+      variables: SEED=random
+  slow:
+    name: make ${{ matrix.target }} ${{ matrix.variables }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+        - {target: sites}
+        - {target: cluster-test}
+        - {target: soak}
+        - {target: cycles}
+        - {target: chaos}
+        - {target: chaos, variables: KUBE=1}
+        - {target: chaos, variables: TOPOLOGY=layer2}
+        - {target: e2e, variables: OVN=25.03}
+        - {target: e2e, variables: OVN=newest}
+        - {target: fuzz, variables: FUZZTIME=20m}
+    steps:
+    - uses: actions/checkout@v4
+      with: {fetch-depth: 0}
+    - uses: ./.github/actions/make
+      with:
+        target: ${{ matrix.target }}
+        variables: ${{ matrix.variables }}
+        name: slow-${{ strategy.job-index }}
