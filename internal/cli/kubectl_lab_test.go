@@ -48,8 +48,7 @@ func TestKubectl(t *testing.T) {
 		}, metav1.CreateOptions{})
 		must(err)
 	}
-	tools, err := kube.Tools(t.Context())
-	must(err)
+	tools := kube.ToolPath(t, "kubectl")
 	self, err := os.Executable()
 	must(err)
 	bin := t.TempDir()

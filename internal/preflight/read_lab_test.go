@@ -62,8 +62,7 @@ func TestPrintedCommandInstalls(t *testing.T) {
 	must(t, err)
 	report = Analyze(cluster, options)
 	contains(t, report.Text(), "Create the pull secret dhcp/pull")
-	tools, err := kube.Tools(ctx)
-	must(t, err)
+	tools := kube.ToolPath(t, "helm", "kubectl")
 	shell := exec.CommandContext(ctx, "sh", "-c", report.Command+" --set clusterID=former")
 	shell.Dir = "../.."
 	shell.Env = append(os.Environ(), "PATH="+tools)

@@ -23,7 +23,7 @@ func (b *bench) versions(ctx context.Context) map[string]string {
 	for _, name := range []string{"ovn-northd", "ovsdb-server", "dnsmasq"} {
 		versions[name] = firstLine(ctx, name, "--version")
 	}
-	tools, _ := kube.Tools(ctx) // the parts that need them report this
+	tools, _ := kube.Tools(ctx, "etcd", "kube-apiserver") // the parts that need them report this
 	for _, dir := range filepath.SplitList(tools) {
 		for _, name := range []string{"etcd", "kube-apiserver"} {
 			if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil {

@@ -60,9 +60,7 @@ func TestCommandFlags(t *testing.T) {
 
 // TestChartValues checks that the chart accepts each released value, and that the value has an effect.
 func TestChartValues(t *testing.T) {
-	tools, err := kube.Tools(t.Context())
-	must(t, err)
-	t.Setenv("PATH", tools)
+	t.Setenv("PATH", kube.ToolPath(t, "helm"))
 	for _, line := range lines(readFile(t, "testdata/chart-values.txt")) {
 		values, want, _ := strings.Cut(line, " => ")
 		manifest := output(t, exec.Command("helm", "template", "ovn-dhcp-ipam", checkout+"/deploy/chart", "--namespace", "ovn-dhcp-ipam", "--set", values))

@@ -51,15 +51,7 @@ type testSite struct {
 
 func startSite(t *testing.T, options site.Options) testSite {
 	t.Helper()
-	s, err := site.Start(t.Context(), options)
-	must(t, err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(s.Logs())
-		}
-		must(t, s.Stop())
-	})
-	return testSite{s, t}
+	return testSite{site.New(t, options), t}
 }
 
 // eventually waits until check returns nil.

@@ -50,10 +50,7 @@ var quickRenewal = []string{"--dhcp-option=option:T1,3", "--dhcp-option=option:T
 
 func newHost(t *testing.T, dnsmasqArgs ...string) *host {
 	t.Helper()
-	tools, err := kube.Tools(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	tools := kube.ToolPath(t, "cni")
 	dir := t.TempDir()
 	h := &host{
 		tools:    tools,
@@ -67,8 +64,9 @@ func newHost(t *testing.T, dnsmasqArgs ...string) *host {
 	dnsmasqArgs = append(dnsmasqArgs, "--dhcp-hostsfile="+h.reserved, "--dhcp-option=option:dns-server,10.1.192.2", "--dhcp-option=option:domain-name,example.org")
 	l := lab.New(t, lab.Options{DNSMasqArgs: dnsmasqArgs})
 	h.world = world{Site: &site.Site{Lab: l}, t: t}
-	h.log, err = os.Create(filepath.Join(dir, "log"))
+	log, err := os.Create(filepath.Join(dir, "log"))
 	h.must(err)
+	h.log = log
 	h.netns("host")
 	for i, device := range []string{"eth0", "eth1"} {
 		out, err := l.InPhys(t.Context(), "ip", "link", "add", fmt.Sprint("host", i), "up", "master", l.Phys.Bridge,

@@ -72,18 +72,7 @@ func newWorld(t *testing.T, o site.Options) *world {
 		t.Fatal(err)
 	}
 	o.Bin, o.RBAC = bin, "../../deploy/base/rbac.yaml"
-	s, err := site.Start(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(s.Logs())
-		}
-		if err := s.Stop(); err != nil {
-			t.Error(err)
-		}
-	})
+	s := site.New(t, o)
 	w := &world{Site: s, t: t}
 	if s.Lab.Overlay != nil {
 		w.joinOverlay()

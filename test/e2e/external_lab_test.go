@@ -18,7 +18,7 @@ import (
 // TestExternalDHCP has the CNI dhcp plugin's own daemon keep the leases. Without that daemon, an ADD must fail.
 func TestExternalDHCP(t *testing.T) {
 	t.Parallel()
-	plugin := tool(t, "dhcp")
+	plugin := kube.Tool(t, "dhcp")
 	w := newWorld(t, site.Options{NodeArgs: []string{"--dhcp", plugin}})
 	pod, netns := w.newPod("web", 0)
 	call := w.Attach("ADD", pod, w.lan, netns)
@@ -64,20 +64,4 @@ func TestExternalDHCP(t *testing.T) {
 	w.cni(0, call)
 	w.must(w.Delete("pod", "default", "web"))
 	w.nothingLeft(0, before)
-}
-
-// tool returns the path of a program that test/tools builds.
-func tool(t *testing.T, name string) string {
-	t.Helper()
-	folders, err := kube.Tools(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, folder := range filepath.SplitList(folders) {
-		if path, err := exec.LookPath(filepath.Join(folder, name)); err == nil {
-			return path
-		}
-	}
-	t.Fatalf("%s is not in %s", name, folders)
-	return ""
 }

@@ -21,6 +21,7 @@ import (
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 	"github.com/containernetworking/cni/pkg/version"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -30,7 +31,7 @@ import (
 func TestPluginList(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{})
-	path := []string{filepath.Dir(w.binary("ovn-k8s-cni-overlay")), filepath.Dir(tool(t, "bandwidth"))}
+	path := []string{filepath.Dir(w.binary("ovn-k8s-cni-overlay")), filepath.Dir(kube.Tool(t, "bandwidth"))}
 	runtime := libcni.NewCNIConfigWithCacheDir(path, t.TempDir(), &onNode{node: w.Lab.Nodes[0]})
 	before := w.snapshot(0)
 	for i, version := range []string{"0.3.1", "0.4.0", "1.0.0", "1.1.0"} {

@@ -20,6 +20,7 @@ import (
 
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -124,7 +125,7 @@ func TestSiteChainOnNode(t *testing.T) {
 		conf := w.laterConf(text, result)
 		data, err := json.Marshal(conf)
 		w.must(err)
-		_, err = onNode{node: w.Lab.Nodes[0]}.ExecPlugin(t.Context(), tool(t, conf["type"].(string)), data, env)
+		_, err = onNode{node: w.Lab.Nodes[0]}.ExecPlugin(t.Context(), kube.Tool(t, conf["type"].(string)), data, env)
 		w.must(err)
 	}
 	w.in(netns, "ip", "route", "add", "192.0.2.0/24", "via", "10.1.192.3", "table", "100")

@@ -19,6 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -400,7 +401,7 @@ func TestVMMachine(t *testing.T) {
 // A virtual machine must not need it.
 func TestVMWithExternalDHCP(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, site.Options{NodeArgs: []string{"--dhcp", tool(t, "dhcp")}})
+	w := newWorld(t, site.Options{NodeArgs: []string{"--dhcp", kube.Tool(t, "dhcp")}})
 	v := w.newVM("vm1", 0)
 	w.reported(v, 0)
 	v.call.Command = "DEL"

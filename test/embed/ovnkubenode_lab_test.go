@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -47,7 +46,7 @@ type sandbox struct {
 func (s sandbox) logicalPort() string { return "default.lan_default_" + s.pod.Name }
 
 func startOVNKubeNode(c *cluster) *ovnkubeNode {
-	n := &ovnkubeNode{cluster: c, node: c.lab.Nodes[0], plugin: c.tool("dhcp")}
+	n := &ovnkubeNode{cluster: c, node: c.lab.Nodes[0], plugin: kube.Tool(c.t, "dhcp")}
 	var err error
 	// The timeout is that of one try.
 	n.daemon, err = lab.StartProcess(n.node.Command(c.t.Context(), n.plugin, "daemon", "-timeout", "2s"), filepath.Join(c.t.TempDir(), "dhcp.log"))
@@ -61,18 +60,6 @@ func startOVNKubeNode(c *cluster) *ovnkubeNode {
 		return err
 	})
 	return n
-}
-
-func (c *cluster) tool(name string) string {
-	folders, err := kube.Tools(c.t.Context())
-	c.must(err)
-	for _, folder := range filepath.SplitList(folders) {
-		if path, err := exec.LookPath(filepath.Join(folder, name)); err == nil {
-			return path
-		}
-	}
-	c.t.Fatalf("%s is not in %s", name, folders)
-	return ""
 }
 
 func (n *ovnkubeNode) daemonLog() string {

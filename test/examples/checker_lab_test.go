@@ -43,10 +43,7 @@ type checker struct {
 
 func newChecker(t *testing.T) *checker {
 	t.Helper()
-	tools, err := kube.Tools(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	tools := kube.ToolPath(t, "helm", "kubectl")
 	t.Setenv("PATH", tools+":"+os.Getenv("PATH"))
 	t.Setenv("KUBECACHEDIR", t.TempDir())
 	plane := kube.New(t, kube.Options{})

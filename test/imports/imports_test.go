@@ -90,7 +90,7 @@ var allowed = map[string][]string{
 	"internal/cli":            {"cniserver/wire", "internal/installation", "internal/kube", "internal/nadconfig", "internal/objects", "internal/ovsdb", "internal/podnic", "internal/preflight", "podnet", "status", "trace"},
 	"internal/selection":      {"podnet", "internal/spelling"},
 	"internal/store":          {"internal/keylock"},
-	"test":                    {"test/image", "test/lab", "test/poll", "test/site", "test/kube", "test/kubevirt", "test/kubelet"},
+	"test":                    {"test/image", "test/lab", "test/poll", "test/testenv", "test/site", "test/kube", "test/kubevirt", "test/kubelet"},
 	"test/bench":              {"test/poll", "test/bench/figures", "test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "test/kubevirt", "test/ovnkube", "dhcp", "podnet"}, // it acts as a guest
 	"test/vfio":               {"test/vfio/card"},
 	"cmd/ovn-k8s-cni-overlay": {"cniserver/wire"},

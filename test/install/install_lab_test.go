@@ -8,7 +8,6 @@ package install
 
 import (
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -34,19 +33,7 @@ func tool(t *testing.T, name string, args ...string) []byte {
 // toolCommand returns the command that runs a program of test/tools in the folder deploy.
 func toolCommand(t *testing.T, name string, args ...string) *exec.Cmd {
 	t.Helper()
-	folders, err := kube.Tools(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, folder := range filepath.SplitList(folders) {
-		path := filepath.Join(folder, name)
-		if _, err := exec.LookPath(path); err != nil {
-			continue
-		}
-		cmd := exec.CommandContext(t.Context(), path, args...)
-		cmd.Dir = "../../deploy"
-		return cmd
-	}
-	t.Fatalf("there is no %s in %s", name, folders)
-	return nil
+	cmd := exec.CommandContext(t.Context(), kube.Tool(t, name), args...)
+	cmd.Dir = "../../deploy"
+	return cmd
 }

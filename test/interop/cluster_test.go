@@ -46,25 +46,17 @@ func newCluster(t *testing.T, zone string) *cluster {
 	c.must(c.build.Check("ovnkube-identity"))
 	ovn, err := c.build.OVN()
 	c.must(err)
-	tools, err := kube.Tools(t.Context())
-	c.must(err)
+	tools := kube.ToolPath(t, "helm", "kubectl", "cni")
 	t.Setenv("PATH", tools+":"+os.Getenv("PATH"))
 	c.must(site.Build(t.Context(), c.bin, "-race"))
 	c.api = kube.New(t, kube.Options{})
 	c.admin, err = c.api.Kubeconfig("admin", "system:masters")
 	c.must(err)
-	c.Site, err = site.Start(t.Context(), site.Options{
+	c.Site = site.New(t, site.Options{
 		Lab: lab.Options{OVN: ovn}, Bin: c.bin, Kube: c.api, RBAC: "../../deploy/base/rbac.yaml", Form: "interconnect",
 		// The last --kubeconfig counts.
 		NodeArgs:       []string{"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-node")},
 		ControllerArgs: []string{"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-controller"), "--zone=" + zone, "--networks=false", "--leader-elect-lease-duration=1m"},
-	})
-	c.must(err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(c.Logs())
-		}
-		c.must(c.Stop())
 	})
 	c.stopOurs()
 	return c

@@ -13,5 +13,5 @@
 // once. The nodes of a lab reach it after Connect. Multus calls the CNI plugins on such a node,
 // for the pods and networks in the API.
 //
-// The programs are not part of this module: test/tools/build.sh builds them.
+// The programs are not part of this module: test/tools/build.sh provides them.
 package kube

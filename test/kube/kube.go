@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -20,6 +19,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // startTimeout limits a start on a busy machine. A start normally takes a few seconds.
@@ -78,16 +79,16 @@ func Start(ctx context.Context, o Options) (*ControlPlane, error) {
 }
 
 // New starts a control plane for a test, and stops it when the test ends. If the control plane
-// can't be started, the test fails at once. If the test has failed, its output has the ends of
-// the servers' logs.
+// can't be started, the test fails at once. If the test has failed, the servers' logs are kept,
+// and its output says where.
 func New(t testing.TB, o Options) *ControlPlane {
 	t.Helper()
+	testenv.NeedsTools(t)
+	testenv.TakeSlot(t)
 	c, err := begin(t.Context(), o)
 	if c != nil {
 		t.Cleanup(func() {
-			if t.Failed() {
-				t.Log(c.logTails())
-			}
+			testenv.KeepLogs(t, c.Dir)
 			if err := c.Stop(); err != nil {
 				t.Errorf("stop control plane: %v", err)
 			}
@@ -115,7 +116,7 @@ func begin(ctx context.Context, o Options) (*ControlPlane, error) {
 	}
 	var err error
 	if c.bin == "" {
-		if c.bin, err = Tools(ctx); err != nil {
+		if c.bin, err = Tools(ctx, "etcd", "kube-apiserver"); err != nil {
 			return nil, err
 		}
 	}
@@ -212,14 +213,4 @@ func (c *ControlPlane) stopAll() error {
 		errs = append(errs, giveAddress(c.address))
 	}
 	return errors.Join(append(errs, os.RemoveAll(c.Dir))...)
-}
-
-// logTails returns the ends of all log files.
-func (c *ControlPlane) logTails() string {
-	logs, _ := filepath.Glob(filepath.Join(c.Dir, "*.log")) // the pattern is valid
-	var b strings.Builder
-	for _, path := range logs {
-		fmt.Fprintf(&b, "%s ends:\n%s\n", filepath.Base(path), tail(path, 20))
-	}
-	return b.String()
 }

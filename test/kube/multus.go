@@ -30,9 +30,14 @@ type Multus struct {
 }
 
 // NewMultus installs Multus on a connected node. Multus acts as the user of a kubeconfig, and
-// finds the plugins in pluginDir and in the folders of Options.Bin.
+// finds the plugins in pluginDir, in the folders of Options.Bin, and among those of test/tools.
 func (c *ControlPlane) NewMultus(node *lab.Node, kubeconfig, pluginDir string) (*Multus, error) {
-	path, err := find(c.bin, "multus")
+	plugins, err := Tools(context.Background(), "cni")
+	if err != nil {
+		return nil, err
+	}
+	bin := c.bin + string(filepath.ListSeparator) + plugins
+	path, err := find(bin, "multus")
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +65,7 @@ func (c *ControlPlane) NewMultus(node *lab.Node, kubeconfig, pluginDir string) (
 			},
 		}},
 	})
-	return &Multus{node: node, path: path, bin: pluginDir + string(filepath.ListSeparator) + c.bin, config: config}, err
+	return &Multus{node: node, path: path, bin: pluginDir + string(filepath.ListSeparator) + bin, config: config}, err
 }
 
 // A Sandbox is a pod's sandbox, as the container runtime describes it to CNI plugins.

@@ -11,24 +11,50 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// Tools returns the folders that test/tools/build.sh has filled, in the form of PATH. It builds
-// nothing, since a lab has no network. If programs are missing, it returns an error of one line.
-func Tools(ctx context.Context) (string, error) {
+// Tools returns the folders in which test/tools/build.sh has put the named programs or modules, in the form of PATH.
+// No name means all of them. It builds nothing, since a lab has no network. If programs are missing, it returns an
+// error of one line.
+func Tools(ctx context.Context, names ...string) (string, error) {
 	root, err := moduleDir(ctx)
 	if err != nil {
 		return "", err
 	}
-	out, err := exec.CommandContext(ctx, filepath.Join(root, "test/tools/build.sh"), "--print-path").Output()
+	args := append([]string{"--print-path"}, names...)
+	out, err := exec.CommandContext(ctx, filepath.Join(root, "test/tools/build.sh"), args...).Output()
 	if err != nil {
 		var exit *exec.ExitError
 		if errors.As(err, &exit) {
 			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(string(exit.Stderr)))
 		}
-		return "", fmt.Errorf("the programs of the control plane are not built, run test/tools/build.sh (or make test): %w", err)
+		return "", fmt.Errorf("programs are missing, run test/tools/build.sh %s: %w", strings.Join(names, " "), err)
 	}
 	return strings.TrimSpace(string(out)), nil
+}
+
+// ToolPath is Tools for a test, which fails at once if programs are missing.
+func ToolPath(t testing.TB, names ...string) string {
+	t.Helper()
+	testenv.NeedsTools(t)
+	folders, err := Tools(t.Context(), names...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return folders
+}
+
+// Tool returns the path of one program of test/tools. The test fails at once if it is missing.
+func Tool(t testing.TB, program string) string {
+	t.Helper()
+	path, err := find(ToolPath(t, program), program)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // moduleDir returns the root of this module, even if the tests are those of another one.

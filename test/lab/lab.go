@@ -12,7 +12,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -20,6 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // startTimeout limits a start on a busy machine. A start normally takes about a second.
@@ -158,15 +159,14 @@ func Start(ctx context.Context, o Options) (*Lab, error) {
 }
 
 // New starts a lab for a test, and stops it when the test ends. If the lab can't be started,
-// the test fails at once. If the test has failed, its output has the ends of the daemons' logs.
+// the test fails at once. If the test has failed, the daemons' logs are kept, and its output says where.
 func New(t testing.TB, o Options) *Lab {
 	t.Helper()
+	testenv.TakeSlot(t)
 	l, err := start(t.Context(), o)
 	if l != nil {
 		t.Cleanup(func() {
-			if t.Failed() {
-				t.Log(l.logTails())
-			}
+			testenv.KeepLogs(t, l.Dir)
 			if err := l.Stop(); err != nil {
 				t.Errorf("stop lab: %v", err)
 			}
@@ -383,17 +383,6 @@ func (l *Lab) namespaces() []string {
 		paths = append(paths, l.phys.path())
 	}
 	return paths
-}
-
-// logTails returns the ends of all log files.
-func (l *Lab) logTails() string {
-	logs, _ := filepath.Glob(filepath.Join(l.Dir, "*", "*.log")) // the pattern is valid
-	var b strings.Builder
-	for _, path := range logs {
-		name, _ := filepath.Rel(l.Dir, path) // path is below Dir
-		fmt.Fprintf(&b, "%s ends:\n%s\n", name, tail(path, 20))
-	}
-	return b.String()
 }
 
 // Env returns the environment variables, as NAME=VALUE, with which ovn-nbctl, ovn-sbctl and

@@ -102,7 +102,7 @@ func (b Build) Install(ctx context.Context, api *kube.ControlPlane, l *lab.Lab) 
 }
 
 func (i *Installation) createObjects(ctx context.Context) error {
-	tools, err := kube.Tools(ctx)
+	tools, err := kube.Tools(ctx, "kubectl")
 	if err != nil {
 		return err
 	}

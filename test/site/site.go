@@ -75,9 +75,10 @@ func Fetch() error {
 	return nil
 }
 
-// Build builds the product's commands into a folder. args are further arguments of "go build".
+// Build builds the product's commands into a folder. args are further arguments of "go build". Without debugging
+// information for a debugger, the commands link faster; a panic still prints its stack.
 func Build(ctx context.Context, folder string, args ...string) error {
-	args = slices.Concat([]string{"build"}, args, []string{"-o", folder + "/", commands})
+	args = slices.Concat([]string{"build", "-ldflags=-w"}, args, []string{"-o", folder + "/", commands})
 	out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("build the commands: %w\n%s", err, out)
@@ -135,7 +136,9 @@ func Start(ctx context.Context, o Options) (s *Site, err error) {
 }
 
 // Stop ends the daemons and the lab.
-func (s *Site) Stop() error {
+func (s *Site) Stop() error { return errors.Join(s.stopDaemons(), s.Lab.Stop()) }
+
+func (s *Site) stopDaemons() error {
 	var errs []error
 	for i := range s.nodes {
 		errs = append(errs, s.StopNode(i, syscall.SIGTERM))
@@ -148,7 +151,7 @@ func (s *Site) Stop() error {
 			errs = append(errs, c.Close())
 		}
 	}
-	return errors.Join(errors.Join(errs...), s.Lab.Stop())
+	return errors.Join(errs...)
 }
 
 // StartController starts a controller; the first is number 0.

@@ -75,7 +75,7 @@ func (b *bench) find(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	tools, err := kube.Tools(ctx)
+	tools, err := kube.Tools(ctx, "dhcp")
 	if err != nil {
 		return err
 	}
