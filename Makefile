@@ -8,8 +8,13 @@ BIN := bin
 LAB := .lab
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+# Compiling the dependencies takes minutes, so there are only two configurations, each shared by all targets that use it.
+# With -trimpath, checkouts in different folders share them too.
+TRIMPATH := GOFLAGS="$$(go env GOFLAGS) -trimpath"
+STATIC := CGO_ENABLED=0 $(TRIMPATH)
+RACE := CGO_ENABLED=1 $(TRIMPATH)
 # grpcnotrace leaves out templates, for which the linker would keep all exported methods. deploy/image does the same.
-GO_BUILD := CGO_ENABLED=0 go build -trimpath -tags grpcnotrace -ldflags '-s -w'
+GO_BUILD := $(STATIC) go build -tags grpcnotrace -ldflags '-s -w'
 BUILD_IMAGE = GOFLAGS= go run -C deploy/image . $(if $(IMAGE),--name '$(IMAGE)') $(if $(ARCHES),--arch '$(ARCHES)') $(IMAGE_ARGS)
 
 # took, at the end of a line, prints how long the line has taken: each has a shell of its own.
@@ -30,7 +35,7 @@ plugin: ## build the kubectl plugin, "kubectl ovn-dhcp", and its completion into
 	exe=$$(go env GOEXE) && ln -f "$(BIN)/kubectl-ovn_dhcp$$exe" "$(BIN)/kubectl_complete-ovn_dhcp$$exe"
 
 .PHONY: demo
-demo: root packages qemu build ## start a two-node lab with pods and a virtual machine that stays up
+demo: root packages-demo qemu build ## start a two-node lab with pods and a virtual machine that stays up
 	$(GO_BUILD) -o $(BIN)/ ./test/demo
 	@$(BIN)/demo up "$(CURDIR)/$(LAB)" "$(CURDIR)/$(BIN)"
 
@@ -61,11 +66,11 @@ cluster-down: ## end what "make cluster" started
 
 .PHONY: cluster-test
 cluster-test: root packages ovn25 tools ## run the long tests on real nodes: restarts, upgrades, a reboot, Helm, all overlays
-	go test -tags cluster -count 1 -timeout 60m -v ./test/cluster
+	$(STATIC) go test -vet off -tags cluster -count 1 -timeout 60m -v ./test/cluster
 
 .PHONY: interop ovnkube
-interop: ovnkube root packages ovn25 tools ## run beside your own binaries of OVN-Kubernetes (OVNKUBE=DIR)
-	OVNKUBE="$$(realpath "$(OVNKUBE)")" go test -race -vet off -tags lab,interop -count 1 -timeout 30m -v ./test/interop
+interop: ovnkube needs-kube ## run beside your own binaries of OVN-Kubernetes (OVNKUBE=DIR)
+	OVNKUBE="$$(realpath "$(OVNKUBE)")" $(RACE) go test -race -vet off -tags lab,interop -count 1 -timeout 30m -v ./test/interop
 
 ovnkube:
 	@test -d "$(OVNKUBE)" || { echo "OVNKUBE=\"$(OVNKUBE)\" is not a directory: run \"make $(MAKECMDGOALS) OVNKUBE=DIR\" with OVN-Kubernetes' binaries in DIR" >&2; exit 1; }
@@ -90,46 +95,79 @@ release: ## make all that a release consists of into bin/release/, and publish n
 
 .PHONY: manifests
 manifests: ## generate deploy/install.yaml, and the Helm chart's rights, admission policies and alerts
-	command -v kubectl >/dev/null || PATH=$$(test/tools/build.sh kubernetes):$$PATH; deploy/generate.sh
+	command -v kubectl >/dev/null || PATH=$$(test/tools/build.sh kubectl):$$PATH; deploy/generate.sh
 
-# Tests of the lab mostly wait for something, so there are more of them at a time than processors.
-# They build programs, whose changes go test's cache of results doesn't notice.
+# PKG and RUN narrow a target to one package and to the tests that match a pattern.
+narrowed = $(PKG)$(value RUN)
+RUN_TESTS = $(STATIC) go build -o $(BIN)/run-tests ./test/run && $(1) $(BIN)/run-tests -logs $(BIN)/test-logs \
+	$(if $(PKG),-pkg '$(PKG)') $(if $(value RUN),-run '$(value RUN)') $(if $(LABS),-labs '$(LABS)')
+unexport RUN
+
 .PHONY: test
-test: ## run all tests; needs root
-	@$(MAKE) --no-print-directory root packages ovn25 qemu tools $(call took,preparing)
-	@$(MAKE) --no-print-directory lint $(call took,checking the code)
-	@echo "running all tests, those with real OVN and DHCP included ..."
-	go test -race -vet off -tags lab -count 1 -timeout 40m -parallel 6 ./... $(call took,testing)
-	cd test/embed && go test -race -vet off -tags lab -count 1 ./... $(call took,testing test/embed)
-	go test -C deploy/image -vet off . $(call took,testing deploy/image)
-	@$(MAKE) --no-print-directory fuzz FUZZTIME=10s FUZZFLAGS="-race -vet off" $(call took,fuzzing)
-	@$(MAKE) --no-print-directory size $(call took,building)
-	@echo "all tests have passed"
+test: root packages-test ## run gofmt, go vet, all unit tests, and the main job on real OVN and dnsmasq; needs root (PKG=./FOLDER, RUN=PATTERN)
+	@$(call RUN_TESTS,$(STATIC)) quick $(call took,testing)
+	@$(if $(narrowed),,$(MAKE) --no-print-directory vet $(call took,vetting))
+
+# test/run/suites.go puts each test into exactly one of the suites lab, kube and system.
+.PHONY: test-lab test-kube test-system needs-lab needs-kube needs-system
+needs-lab: root packages-lab ovn25
+needs-kube: needs-lab kube-tools
+needs-system: needs-kube packages qemu tools
+test-lab: needs-lab ## run the tests with the race detector, on two versions of OVN and all DHCP servers (PKG, RUN)
+test-kube: needs-kube ## run the tests that need the Kubernetes API, Helm, Multus or CNI plugins (PKG, RUN)
+test-system: needs-system ## run the tests that need a cluster or an emulator, and each benchmark at a tiny size (PKG, RUN)
+test-lab test-kube test-system:
+	@$(call RUN_TESTS,$(RACE)) $(@:test-%=%) $(call took,testing)
+
+# The fuzz targets aren't compiled for coverage here, so that they share the compiled packages of test-lab.
+.PHONY: test-fuzz
+test-fuzz: packages-lab ## run all fuzz targets for ten seconds, with the race detector
+	@$(RACE) $(MAKE) --no-print-directory fuzz FUZZTIME=10s FUZZFLAGS="-race -vet off" $(call took,fuzzing)
+
+# The three suites run as one, since the waits of each leave processor time to the others.
+.PHONY: test-all test-slow
+test-all: ## run test, and then test-slow
+	@$(if $(narrowed),$(error PKG and RUN narrow test, test-lab, test-kube and test-system, but not test-all))
+	@$(MAKE) --no-print-directory test
+	@$(MAKE) --no-print-directory test-slow
+test-slow: ## run lint, test-lab, test-kube, test-system and test-fuzz
+	@$(MAKE) --no-print-directory lint $(call took,linting)
+	@$(MAKE) --no-print-directory needs-system $(call took,preparing)
+	@$(call RUN_TESTS,$(RACE)) lab kube system $(call took,testing)
+	@$(MAKE) --no-print-directory test-fuzz
 
 .PHONY: test-busy
-test-busy: root ## run all tests anew, beside two loops that do nothing but take processor time
+test-busy: root ## run test without Go's result cache, beside two loops that only take processor time (TARGET=test-all for another)
 	@for i in 1 2; do while kill -0 $$$$ 2>/dev/null; do :; done & loops="$$loops $$!"; done; \
-	trap 'kill $$loops' EXIT; GOFLAGS="$$GOFLAGS -count=1" $(MAKE) --no-print-directory test
+	trap 'kill $$loops' EXIT; GOFLAGS="$$(go env GOFLAGS) -count=1" $(MAKE) --no-print-directory $(or $(TARGET),test)
 
 .PHONY: e2e
-e2e: root packages $(if $(filter newest,$(OVN)),ovn26) ovn25 qemu tools ## run test/e2e on one version of OVN (OVN=25.03, newest or a folder; RUN=PATTERN)
+e2e: needs-system $(if $(filter newest,$(OVN)),ovn26) ## run test/e2e on one version of OVN (OVN=25.03, newest or a folder; RUN=PATTERN)
 	@case "$(OVN)" in 25.03|newest) ;; *) test -x "$(OVN)/bin/ovn-northd" -a -n "$(OVN)" || { echo 'OVN="$(OVN)" is not 25.03, newest or a folder with bin/ovn-northd' >&2; exit 1; } ;; esac
-	LAB_OVN="$(or $(filter 25.03 newest,$(OVN)),$(abspath $(OVN)))" go test -vet off -tags lab -count 1 -timeout 40m -parallel 6 -run '$(value RUN)' ./test/e2e
+	LAB_OVN="$(or $(filter 25.03 newest,$(OVN)),$(abspath $(OVN)))" $(STATIC) go test -vet off -tags lab -count 1 -timeout 40m -parallel 6 -run '$(value RUN)' ./test/e2e
 
 .PHONY: test-unit
 test-unit: ## run the tests that need no root and no OVN
-	go test ./...
+	$(STATIC) go test -vet off ./...
 
-# With -race it needs the same compiled packages as the tests, which "make test" runs next.
+# With all of these build tags, one pass covers every test.
+TAGS := lab,guest,cluster,interop,sites
+
+.PHONY: vet
+vet: ## check the format, and run go vet
+	@echo "running gofmt and go vet (minutes the first time) ..."
+	@unformatted="$$("$$(go env GOROOT)/bin/gofmt" -l .)" && test -z "$$unformatted" || { echo "run gofmt -w on: $$unformatted"; exit 1; }
+	@$(STATIC) go vet -tags $(TAGS) ./...
+
 .PHONY: lint
-lint: ## check the format, go vet, staticcheck, the release workflow, generated code
-	@echo "checking the code ..."
-	@unformatted="$$(gofmt -l $$(git ls-files '*.go'))"; test -z "$$unformatted" || { echo "not formatted: $$unformatted"; exit 1; }
-	go vet -race ./... && go vet -race -tags lab,guest,cluster,interop,sites ./... && go vet -C deploy/image . && go vet -C test/embed -race -tags lab ./...
-	go run -exec 'env GOFLAGS=-race' $(STATICCHECK) -tags lab,guest,cluster,interop,sites ./...
-	go run $(ACTIONLINT)
+lint: vet size ## run vet, staticcheck and actionlint, and check the other modules, generated code and the programs' size
+	$(STATIC) go vet -tags faultinjection ./dhcp ./cniserver/internal/fault
+	$(STATIC) go vet -C deploy/image .
+	$(STATIC) go vet -C test/embed -tags lab ./...
+	$(STATIC) go run $(STATICCHECK) -tags $(TAGS) ./...
+	$(STATIC) go run $(ACTIONLINT)
 	@echo "checking that the generated files are up to date ..."
-	@$(MAKE) --no-print-directory --silent generate && git diff --exit-code --stat models api deploy/crds nbdb/hostclient/ovnkube
+	@$(STATIC) $(MAKE) --no-print-directory --silent generate && git diff --exit-code --stat models api deploy/crds nbdb/hostclient/ovnkube
 
 # The shim is started for every CNI call. Pages of the other program count as memory of each of its
 # processes. It grows by half when anything in it calls methods by their names, as templates and net/rpc do.
@@ -141,7 +179,7 @@ size: build
 	done
 
 .PHONY: bench bench-leases bench-programs
-bench: $(if $(OVNKUBE),ovnkube) root packages ovn25 tools bench-programs $(if $(BASE),bench-base) ## measure, each figure beside a yardstick of the same run (PARTS="add controller", SAVE=FILE, OVNKUBE=DIR, BASE=REVISION)
+bench: $(if $(OVNKUBE),ovnkube) needs-kube bench-programs $(if $(BASE),bench-base) ## measure, each figure beside a yardstick of the same run (PARTS="add controller", SAVE=FILE, OVNKUBE=DIR, BASE=REVISION)
 	@$(BIN)/bench/bench -logs $(BIN)/bench/logs $(if $(SAVE),-save "$(SAVE)") $(if $(OVNKUBE),-ovnkube "$(OVNKUBE)") \
 		$(if $(BASE),-against $(BIN)/base) $(BIN) $(BIN)/bench/hello $(PARTS)
 
@@ -155,28 +193,28 @@ bench-base:
 	@tree=$$(mktemp -d) && trap 'git worktree remove --force '"$$tree" EXIT && git worktree add --quiet --detach "$$tree" $(BASE) && \
 	$(MAKE) --no-print-directory -C "$$tree" build BIN="$(abspath $(BIN))/base"
 
-bench-leases: root packages tools bench-programs ## measure the DHCP engine beside the CNI dhcp plugin's daemon
+bench-leases: root packages-lab cni-tools bench-programs ## measure the DHCP engine beside the CNI dhcp plugin's daemon
 	@$(BIN)/bench/leases -logs $(BIN)/bench/logs $(BIN)
 
 .PHONY: vfio
-vfio: root packages qemu ## hand a virtual function of an emulated machine over, and print how long it takes
-	go test -tags lab -count 1 -v ./test/vfio
+vfio: root packages-lab qemu ## hand a virtual function of an emulated machine over, and print how long it takes
+	$(STATIC) go test -vet off -tags lab -count 1 -v ./test/vfio
 
 .PHONY: sites
-sites: root packages ovn25 ovn26 tools ## run the slow cases of real sites: each DHCP client and server, relays, failover pairs, policed ports, full nodes
-	SITE_CASES=all go test -race -vet off -tags lab,sites -timeout 40m -parallel 8 -count 1 -v -run '^TestSite' ./test/e2e
+sites: needs-kube ovn26 ## run the slow cases of real sites: each DHCP client and server, relays, failover pairs, policed ports, full nodes
+	SITE_CASES=all $(RACE) go test -race -vet off -tags lab,sites -timeout 40m -parallel 8 -count 1 -v -run '^TestSite' ./test/e2e
 
 .PHONY: soak
-soak: root packages tools ## end the node daemon by kill -9 a hundred times and more (KILLS)
-	KILLS=$(or $(KILLS),200) go test -race -tags lab -timeout 60m -count 1 -v -run TestKilledAtAnyMoment ./test/e2e
+soak: root packages-lab ## end the node daemon by kill -9 a hundred times and more (KILLS)
+	SEED=$(or $(SEED),random) KILLS=$(or $(KILLS),200) $(RACE) go test -race -vet off -tags lab -timeout 60m -count 1 -v -run TestKilledAtAnyMoment ./test/e2e
 
 .PHONY: cycles
-cycles: root packages tools ## attach and detach pods a thousand times (CYCLES), and see that the node daemon doesn't grow
-	CYCLES=$(or $(CYCLES),1000) go test -tags lab -timeout 60m -count 1 -v -run 'TestCycles$$' ./test/e2e
+cycles: needs-kube ## attach and detach pods a thousand times (CYCLES), and see that the node daemon doesn't grow
+	CYCLES=$(or $(CYCLES),1000) $(STATIC) go test -vet off -tags lab -timeout 60m -count 1 -v -run 'TestCycles$$' ./test/e2e
 
 .PHONY: chaos
-chaos: root packages $(if $(KUBE),tools) $(if $(TOPOLOGY),ovn25) ## have pods come and go while daemons, servers and networks fail (SEED, N operations, SITES side by side, KUBE=1 with the Kubernetes API, RELAY=1 behind a DHCP relay, SB southbound servers, TOPOLOGY=layer2)
-	SEED=$(SEED) N=$(or $(N),1000) SITES=$(SITES) KUBE=$(KUBE) RELAY=$(RELAY) SB=$(SB) TOPOLOGY=$(TOPOLOGY) go test -tags lab -timeout 0 -parallel $(or $(SITES),1) -count 1 -v -run 'TestChaos$$' ./test/e2e
+chaos: root packages-lab $(if $(KUBE),kube-tools) $(if $(TOPOLOGY),ovn25) ## have pods come and go while daemons, servers and networks fail (SEED, N operations, SITES side by side, KUBE=1 with the Kubernetes API, RELAY=1 behind a DHCP relay, SB southbound servers, TOPOLOGY=layer2)
+	SEED=$(or $(SEED),random) N=$(or $(N),1000) SITES=$(SITES) KUBE=$(KUBE) RELAY=$(RELAY) SB=$(SB) TOPOLOGY=$(TOPOLOGY) $(STATIC) go test -vet off -tags lab -timeout 0 -parallel $(or $(SITES),1) -count 1 -v -run 'TestChaos$$' ./test/e2e
 
 # Coverage guides the fuzz targets if go test compiles them for that, which takes minutes the first time. A
 # target also fails if the time ends at the wrong moment. It then says "context deadline exceeded" and nothing else,
@@ -202,9 +240,8 @@ root:
 	@test "$$(id -u)" = 0 || { echo "this needs root: network namespaces are made"; exit 1; }
 
 # What the tests run beside the distribution's packages is kept outside of the
-# checkout: a newer OVN, an emulator and a kernel, and programs of Kubernetes that are
-# built once.
-.PHONY: ovn25 ovn26 qemu tools
+# checkout: a newer OVN, an emulator and a kernel, and the programs of test/tools.
+.PHONY: ovn25 ovn26 qemu tools kube-tools cni-tools
 ovn25:
 	@test/ovn25.sh >/dev/null
 ovn26:
@@ -213,10 +250,16 @@ qemu:
 	@test/qemu.sh >/dev/null
 tools:
 	@test/tools/build.sh >/dev/null
+kube-tools:
+	@test/tools/build.sh etcd kube-apiserver kubectl helm cni >/dev/null
+cni-tools:
+	@test/tools/build.sh dhcp >/dev/null
 
-.PHONY: packages
+.PHONY: packages packages-demo packages-test packages-lab
 packages:
 	@test/packages.sh
+packages-demo packages-test packages-lab:
+	@test/packages.sh $(@:packages-%=%)
 
 .PHONY: clean
 clean: demo-down cluster-down ## remove what the targets made

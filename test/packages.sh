@@ -2,10 +2,13 @@
 # Copyright The ovn-dhcp-ipam Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# Installs the distribution's packages that the lab and the tests need, on
-# Debian and its kin. It does nothing if the programs are there. Services of
-# the packages that it installs are neither started nor enabled: the lab runs
-# its own.
+#   packages.sh [demo|test|lab|system]
+#
+# Installs the distribution's packages that "make demo", "make test", "make
+# test-lab" or "make test-system" needs, on Debian and its kin. Each of these needs
+# those of the ones before it too; the default is system. It does nothing if the
+# programs are there. Services of the packages that it installs are neither started
+# nor enabled: the lab runs its own.
 set -eu
 
 fail() {
@@ -16,42 +19,55 @@ fail() {
 # su without a login shell leaves these out.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
-# A package, and a program or file that tells that it is there.
+case ${1:-system} in
+demo) groups='demo' ;;
+test) groups='demo test' ;;
+lab) groups='demo test lab' ;;
+system) groups='demo test lab system' ;;
+*) fail "\"$1\" is not demo, test, lab or system" ;;
+esac
+
+# A group, a package, and a program or file that tells that the package is there.
 missing=
-while read -r package what; do
+while read -r group package what; do
+	case " $groups " in
+	*" $group "*) ;;
+	*) continue ;;
+	esac
 	case $what in
 	/*) [ -e "$what" ] ;;
 	*) command -v "$what" >/dev/null ;;
 	esac || missing="$missing $package"
 done <<END
-ovn-central ovn-northd
-ovn-host ovn-controller
-openvswitch-switch ovs-vswitchd
-dnsmasq-base dnsmasq
-kea-dhcp4-server kea-dhcp4
-kea-dhcp6-server kea-dhcp6
-iproute2 ip
-nftables nft
-util-linux nsenter
-ethtool ethtool
-iputils-ping ping
-tcpdump tcpdump
-keepalived keepalived
-busybox busybox
-isc-dhcp-client dhclient
-dhcpcd-base dhcpcd
-isc-dhcp-server dhcpd
-wide-dhcpv6-server dhcp6s
-isc-dhcp-relay dhcrelay
-bind9 named
-kea-dhcp-ddns-server kea-dhcp-ddns
-systemd /lib/systemd/systemd-networkd
-runc runc
-docker-registry docker-registry
-openssl openssl
-prometheus promtool
-gcc gcc
-libc6-dev /usr/include/stdlib.h
+demo ovn-central ovn-northd
+demo ovn-host ovn-controller
+demo openvswitch-switch ovs-vswitchd
+demo dnsmasq-base dnsmasq
+demo iproute2 ip
+demo util-linux nsenter
+demo ethtool ethtool
+demo iputils-ping ping
+demo busybox busybox
+test nftables nft
+test tcpdump tcpdump
+lab kea-dhcp4-server kea-dhcp4
+lab kea-dhcp6-server kea-dhcp6
+lab kea-dhcp-ddns-server kea-dhcp-ddns
+lab keepalived keepalived
+lab isc-dhcp-client dhclient
+lab dhcpcd-base dhcpcd
+lab isc-dhcp-server dhcpd
+lab wide-dhcpv6-server dhcp6s
+lab isc-dhcp-relay dhcrelay
+lab bind9 named
+lab systemd /lib/systemd/systemd-networkd
+lab procps sysctl
+lab openssl openssl
+lab prometheus promtool
+lab gcc gcc
+lab libc6-dev /usr/include/stdlib.h
+system runc runc
+system docker-registry docker-registry
 END
 missing=${missing# }
 [ -n "$missing" ] || exit 0

@@ -1,0 +1,134 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
+)
+
+// The limits of what a failure prints. Its whole output is in a file.
+const (
+	headLines  = 6
+	tailLines  = 12
+	lineLength = 400
+)
+
+// A failure is a failed top-level test, or a package that has crashed.
+type failure struct {
+	pkg, test string
+	output    []string // of the test and its failed subtests
+}
+
+// failures returns the failures so far.
+func (rs *results) failures() []failure {
+	var failures []failure
+	for _, r := range rs.all {
+		if r.outcome != failed || r.name != r.topLevel() {
+			continue
+		}
+		f := rs.failureOf(r)
+		// A package fails with its tests, which is no failure of its own.
+		if r.name == "" && rs.hasFailedTest(r.pkg) && crashLine(f.output) < 0 {
+			continue
+		}
+		failures = append(failures, f)
+	}
+	return failures
+}
+
+func (rs *results) hasFailedTest(pkg string) bool {
+	return slices.ContainsFunc(rs.all, func(r *result) bool { return r.pkg == pkg && r.name != "" && r.outcome == failed })
+}
+
+// failureOf collects the output of a failed top-level test and its failed subtests. For a package, it collects that of
+// the unfinished tests, because go test attributes a panic or a timeout to whichever test printed last.
+func (rs *results) failureOf(top *result) failure {
+	f := failure{pkg: top.pkg, test: top.name, output: slices.Clone(top.output)}
+	for _, r := range rs.all {
+		if r == top || r.pkg != top.pkg || len(r.output) == 0 {
+			continue
+		}
+		failedSubtest := r.topLevel() == top.name && r.outcome == failed
+		unfinished := top.name == "" && r.outcome == ""
+		if failedSubtest || unfinished {
+			f.output = append(f.output, r.name+":\n")
+			f.output = append(f.output, r.output...)
+		}
+	}
+	return f
+}
+
+// crashLine returns the index of the line with which the runtime begins to report a crash or a data race, or -1.
+func crashLine(lines []string) int {
+	return slices.IndexFunc(lines, func(line string) bool {
+		return strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, "WARNING: DATA RACE")
+	})
+}
+
+// excerpt returns the lines of a test's output that most likely have its assertion, indented.
+func excerpt(output []string) string {
+	lines := slices.DeleteFunc(slices.Clone(output), func(line string) bool { return strings.Contains(line, testenv.KeptLogs) })
+	crash := crashLine(lines)
+	switch {
+	case crash >= 0:
+		lines = lines[crash:min(len(lines), crash+headLines+tailLines)]
+	case len(lines) > headLines+tailLines+1:
+		omitted := fmt.Sprintf("... %d more lines are in %s ...", len(lines)-headLines-tailLines, outputFile)
+		lines = slices.Concat(lines[:headLines], []string{omitted}, lines[len(lines)-tailLines:])
+	}
+	var b strings.Builder
+	for _, line := range lines {
+		line = strings.TrimSuffix(line, "\n")
+		if len(line) > lineLength {
+			line = strings.ToValidUTF8(line[:lineLength], "") + " ..."
+		}
+		fmt.Fprintf(&b, "  %s\n", line)
+	}
+	return b.String()
+}
+
+// outputFile is the file, in a failure's folder, with its whole output.
+const outputFile = "output.txt"
+
+// folder returns where below the run's folder the failure's logs are.
+func (f failure) folder(logs string) string {
+	if f.test == "" {
+		return testenv.LogFolder(logs, strings.TrimPrefix(f.pkg, "./"))
+	}
+	return testenv.LogFolder(logs, f.test)
+}
+
+// repeat returns the command that runs the failed test again.
+func (f failure) repeat(isQuick bool) string {
+	s := suiteOf(f.pkg, f.test)
+	if isQuick {
+		s = quick
+	}
+	command := fmt.Sprintf("make %s PKG=%s", s.target(), f.pkg)
+	if f.test == "" {
+		return command
+	}
+	return fmt.Sprintf("%s RUN='^%s$'", command, f.test)
+}
+
+// describe returns the assertion, the command that repeats it, and the path of the logs.
+func (f failure) describe(logs string, isQuick bool) string {
+	title := strings.TrimSpace("FAIL " + f.pkg + " " + f.test)
+	return fmt.Sprintf("%s\n%s  repeat: %s\n  logs:   %s\n", title, excerpt(f.output), f.repeat(isQuick), f.folder(logs))
+}
+
+// save writes the failure's whole output into its folder.
+func (f failure) save(logs string) error {
+	folder := f.folder(logs)
+	if err := os.MkdirAll(folder, 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(folder, outputFile), []byte(strings.Join(f.output, "")), 0o644)
+}

@@ -1,0 +1,168 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+// A request says which tests to run.
+type request struct {
+	suites []suite
+	// pkg and run narrow the request to one package, and to the tests that match a pattern. Such a request finds its
+	// tests in the lesser suites too, since their needs are installed.
+	pkg, run string
+}
+
+// A job is one run of go test.
+type job struct {
+	module   string   // the folder in which go runs
+	packages []string // relative to the repository, such as "./dhcp"
+	build    []string // flags that affect compilation
+	flags    []string // other flags of go test
+	required []string // top-level tests that must exist
+}
+
+// e2eParallel is so large that only the slots limit the end-to-end tests. With a lower -parallel, tests that wait for a
+// slot could use up the limit while the subtests of the slots' holders wait for their turn.
+const e2eParallel = "1000"
+
+func (r request) narrowed() bool { return r.pkg != "" || r.run != "" }
+
+func (r request) isQuick() bool { return slices.Contains(r.suites, quick) }
+
+// includes reports whether the request asks for the tests of a suite.
+func (r request) includes(s suite) bool {
+	if r.narrowed() {
+		return s <= slices.Max(r.suites)
+	}
+	return slices.Contains(r.suites, s)
+}
+
+// plan returns the jobs of a request, given the packages with tests in each module.
+func plan(r request, packages map[string][]string) ([]job, error) {
+	if r.isQuick() && len(r.suites) > 1 {
+		return nil, errors.New("the suite quick is built without the race detector, so it runs alone")
+	}
+	var jobs []job
+	for _, module := range modules {
+		for _, group := range groupPackages(r, packages[module]) {
+			j := job{module: module, packages: group}
+			j.configure(r)
+			jobs = append(jobs, j)
+		}
+	}
+	if len(jobs) > 0 {
+		return jobs, nil
+	}
+	if s, ok := packageSuites[r.pkg]; ok {
+		return nil, fmt.Errorf("PKG=%q needs more than this target installs; use make %s", r.pkg, s.target())
+	}
+	return nil, fmt.Errorf("PKG=%q is not a package with tests in this target; name a folder such as ./dhcp", r.pkg)
+}
+
+// groupPackages selects the request's packages, and puts those that share their flags into one group.
+func groupPackages(r request, packages []string) [][]string {
+	groups := map[string][]string{}
+	for _, pkg := range packages {
+		if r.pkg != "" && r.pkg != pkg {
+			continue
+		}
+		if pkg != e2e && !r.isQuick() && !r.includes(suiteOf(pkg, "")) {
+			continue
+		}
+		kind := kindOf(r, pkg)
+		groups[kind] = append(groups[kind], pkg)
+	}
+	var ordered [][]string
+	for _, kind := range slices.Sorted(maps.Keys(groups)) {
+		ordered = append(ordered, groups[kind])
+	}
+	return ordered
+}
+
+// The kinds of package differ in their flags.
+const (
+	kindE2E      = "end-to-end"
+	kindCached   = "cached"
+	kindSystem   = "system"
+	kindUncached = "uncached"
+)
+
+func kindOf(r request, pkg string) string {
+	switch {
+	case pkg == e2e:
+		return kindE2E
+	case r.isQuick() && !strings.HasPrefix(pkg, "./test/"):
+		return kindCached
+	case !r.isQuick() && suiteOf(pkg, "") == system:
+		return kindSystem
+	}
+	// These tests run or build programs, whose changes go test's cache of results wouldn't notice.
+	return kindUncached
+}
+
+// configure sets the flags of a job whose packages are of one kind.
+func (j *job) configure(r request) {
+	kind := kindOf(r, j.packages[0])
+	if !r.isQuick() {
+		j.build = append(j.build, "-race")
+	}
+	if !r.isQuick() || kind == kindE2E {
+		j.build = append(j.build, "-tags=lab")
+	}
+	if kind != kindCached {
+		j.flags = append(j.flags, "-count=1")
+	}
+	switch kind {
+	case kindE2E:
+		j.flags = append(j.flags, "-parallel="+e2eParallel)
+	case kindSystem:
+		// A cluster or an emulator keeps a processor busy.
+		j.flags = append(j.flags, "-p=1")
+	default:
+		// Most tests wait for something, so more of them run at a time than there are processors.
+		j.flags = append(j.flags, "-parallel=6")
+	}
+	switch {
+	case r.run != "":
+		j.flags = append(j.flags, "-run="+r.run)
+	case kind == kindE2E:
+		j.selectE2E(r)
+	}
+}
+
+// selectE2E limits a job to the end-to-end tests of the request's suites.
+func (j *job) selectE2E(r request) {
+	if r.isQuick() {
+		j.required = mainJob
+		j.flags = append(j.flags, "-run="+exactly(mainJob))
+		return
+	}
+	var others []string
+	for _, test := range slices.Sorted(maps.Keys(e2eSuites)) {
+		if r.includes(e2eSuites[test]) {
+			j.required = append(j.required, test)
+		} else {
+			others = append(others, test)
+		}
+	}
+	switch {
+	case !r.includes(lab):
+		j.flags = append(j.flags, "-run="+exactly(j.required))
+	case len(others) > 0:
+		j.flags = append(j.flags, "-skip="+exactly(others))
+	}
+}
+
+// exactly returns the pattern that matches the given top-level tests and no others.
+func exactly(tests []string) string { return "^(" + strings.Join(tests, "|") + ")$" }
+
+// localPath returns a folder of the repository in the form "./dhcp".
+func localPath(folder string) string { return "./" + path.Clean(folder) }

@@ -1,0 +1,181 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
+)
+
+var somePackages = map[string][]string{
+	".":              {"./dhcp", "./networks", "./test/cluster", e2e, "./test/imports"},
+	"./test/embed":   {"./test/embed"},
+	"./deploy/image": {"./deploy/image"},
+}
+
+// selects reports whether go test would run a top-level test in one of the request's jobs.
+func selects(t *testing.T, r request, pkg, test string) bool {
+	t.Helper()
+	jobs, err := plan(r, somePackages)
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := slices.IndexFunc(jobs, func(j job) bool { return slices.Contains(j.packages, pkg) })
+	if i < 0 {
+		return false
+	}
+	for _, flag := range jobs[i].flags {
+		name, pattern, _ := strings.Cut(flag, "=")
+		if name == "-run" || name == "-skip" {
+			return regexp.MustCompile(pattern).MatchString(test) == (name == "-run")
+		}
+	}
+	return true
+}
+
+func TestEveryTestIsInExactlyOneSlowSuite(t *testing.T) {
+	tests := slices.Concat(mainJob, slices.Collect(maps.Keys(e2eSuites)), []string{"TestNew", "TestMultusAgain"})
+	for _, pkg := range slices.Concat(slices.Collect(maps.Values(somePackages))...) {
+		for _, test := range tests {
+			var in []suite
+			for _, s := range []suite{lab, kube, system} {
+				if selects(t, request{suites: []suite{s}}, pkg, test) {
+					in = append(in, s)
+				}
+			}
+			if want := []suite{suiteOf(pkg, test)}; !slices.Equal(in, want) {
+				t.Errorf("%s %s is in the suites %v, want %v", pkg, test, in, want)
+			}
+			if !selects(t, request{suites: []suite{lab, kube, system}}, pkg, test) {
+				t.Errorf("%s %s doesn't run when all suites do", pkg, test)
+			}
+		}
+	}
+}
+
+func TestSuitesNameExistingPackagesAndAllModulesWithTests(t *testing.T) {
+	t.Chdir("../..")
+	for pkg := range packageSuites {
+		if tests, _ := filepath.Glob(pkg + "/*_test.go"); len(tests) == 0 {
+			t.Errorf("%s has no tests", pkg)
+		}
+	}
+	err := filepath.WalkDir(".", func(path string, entry os.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && path != "." && (path == "bin" || strings.HasPrefix(entry.Name(), ".")):
+			return filepath.SkipDir
+		case entry.Name() != "go.mod" || path == "go.mod":
+			return nil
+		}
+		module := localPath(filepath.Dir(path))
+		if tests, _ := filepath.Glob(module + "/*_test.go"); len(tests) > 0 && !slices.Contains(modules, module) {
+			t.Errorf("no suite runs the tests of the module %s", module)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestPlanRejectsUnknownAndMoreDemandingPackages(t *testing.T) {
+	for pkg, want := range map[string]string{"./networks": "use make test-kube", "./dhpc": `PKG="./dhpc" is not a package`} {
+		_, err := plan(request{suites: []suite{lab}, pkg: pkg}, somePackages)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", pkg, err, want)
+		}
+	}
+}
+
+// describeAll returns what a run prints about its failures, after these events of test/e2e.
+func describeAll(required []string, events ...event) string {
+	var rs results
+	for _, e := range events {
+		rs.add(e2e, e)
+	}
+	rs.require(required)
+	var b strings.Builder
+	for _, f := range rs.failures() {
+		b.WriteString(f.describe("/logs", false))
+	}
+	return b.String()
+}
+
+func printed(test, text string) event { return event{Action: "output", Test: test, Output: text} }
+
+func TestFailureHasAssertionCommandAndLogs(t *testing.T) {
+	got := describeAll(nil,
+		printed("TestMultus", "=== RUN   TestMultus\n"),
+		printed("TestMultus/good", "    a_test.go:1: all is well\n"),
+		event{Action: passed, Test: "TestMultus/good"},
+		printed("TestMultus/bad", "    a_test.go:2: the pod has "),
+		printed("TestMultus/bad", "no address\n"),
+		printed("TestMultus/bad", "    a_test.go:3: "+testenv.KeptLogs+"/logs/TestMultus/bad/lab1\n"),
+		printed("TestMultus/bad", "--- FAIL: TestMultus/bad (1.00s)\n"),
+		event{Action: failed, Test: "TestMultus/bad"},
+		event{Action: failed, Test: "TestMultus"},
+		printed("", "FAIL\n"),
+		event{Action: failed},
+	)
+	const want = `FAIL ./test/e2e TestMultus
+  TestMultus/bad:
+      a_test.go:2: the pod has no address
+  repeat: make test-kube PKG=./test/e2e RUN='^TestMultus$'
+  logs:   /logs/TestMultus
+`
+	if got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestLongOutputIsCut(t *testing.T) {
+	var output []string
+	for i := range 3000 {
+		output = append(output, fmt.Sprintf("line %d %s\n", i, strings.Repeat("x", 2*lineLength)))
+	}
+	got := excerpt(output)
+	if len(got) > 20*(lineLength+10) || !strings.Contains(got, "line 0 ") || !strings.Contains(got, "line 2999 ") {
+		t.Errorf("the excerpt is long, or lacks the first or the last line:\n%s", got)
+	}
+}
+
+func TestFailuresThatGoTestDoesNotReport(t *testing.T) {
+	for name, test := range map[string]struct {
+		required []string
+		events   []event
+		want     string
+	}{
+		"a timeout after another failure": {
+			events: []event{{Action: failed, Test: "TestA"}, printed("TestB", "panic: test timed out after 1h\n"), {Action: failed}},
+			want:   "FAIL ./test/e2e\n  panic: test timed out after 1h\n",
+		},
+		"a failure in TestMain": {
+			events: []event{printed("", "lab: root is needed\n"), {Action: failed}},
+			want:   "FAIL ./test/e2e\n  lab: root is needed\n",
+		},
+		"a renamed test": {
+			required: []string{"TestPath"},
+			events:   []event{{Action: passed}},
+			want:     "names this test, but it doesn't exist",
+		},
+		"tools in the suite lab": {
+			events: []event{{Action: "attr", Test: "TestNew/api", Key: testenv.ToolsAttr}, {Action: passed, Test: "TestNew"}, {Action: passed}},
+			want:   "Put it into the suite kube",
+		},
+	} {
+		if got := describeAll(test.required, test.events...); !strings.Contains(got, test.want) {
+			t.Errorf("%s: got %q, want %q in it", name, got, test.want)
+		}
+	}
+}

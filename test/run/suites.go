@@ -1,0 +1,113 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A suite is the set of tests of one make target. Each suite needs what the ones before it need, and more.
+type suite int
+
+const (
+	quick  suite = iota // all unit tests, and the main job end to end
+	lab                 // tests with the race detector, other versions of OVN, and all DHCP servers and clients
+	kube                // tests that also need the Kubernetes API, Helm, Multus or CNI plugins
+	system              // tests that need a cluster or an emulator, and the benchmarks at a tiny size
+)
+
+var suiteNames = []string{"quick", "lab", "kube", "system"}
+
+func parseSuite(name string) (suite, error) {
+	i := slices.Index(suiteNames, name)
+	if i < 0 {
+		return 0, fmt.Errorf("the suite %q is none of %s", name, strings.Join(suiteNames, ", "))
+	}
+	return suite(i), nil
+}
+
+// target returns the make target that runs the suite.
+func (s suite) target() string {
+	if s == quick {
+		return "test"
+	}
+	return "test-" + suiteNames[s]
+}
+
+// modules are the folders of the Go modules that have tests. The first is the product's.
+var modules = []string{".", "./test/embed", "./deploy/image"}
+
+// e2e is the only package whose tests belong to several suites.
+const e2e = "./test/e2e"
+
+// mainJob lists the end-to-end tests of the suite quick. The suite lab runs them again with the race detector.
+var mainJob = []string{
+	"TestPath",                 // lease and release
+	"TestRenewals",             // renewal, also across restarts
+	"TestServerChangesAddress", // changed address
+	"TestKilledDuringAdd",      // restart
+	"TestPolicyFollowsAddress", // policy
+	"TestQoS",                  // QoS
+	"TestVM",                   // a guest
+	"TestNativeDHCP",           // answer: ovn
+	"TestStaticGuest",          // learning
+	"TestMigration",            // migration
+	"TestTrace",                // trace
+}
+
+// packageSuites and e2eSuites name the tests that need more than the suite lab provides. Every test that they don't
+// name is in the suite lab. So each test with the build tag lab, or without a tag, is in exactly one of the suites lab,
+// kube and system.
+var (
+	packageSuites = map[string]suite{
+		"./api/v1":                kube,
+		"./controller/policy":     kube,
+		"./internal/cli":          kube,
+		"./internal/installation": kube,
+		"./internal/kube":         kube,
+		"./internal/preflight":    kube,
+		"./networks":              kube,
+		"./test/compat":           kube,
+		"./test/embed":            kube,
+		"./test/examples":         kube,
+		"./test/install":          kube,
+		"./test/kube":             kube,
+		"./test/bench":            system,
+		"./test/cluster":          system,
+		"./test/vfio":             system,
+	}
+	e2eSuites = map[string]suite{
+		"TestAPIServerRestarts":        kube,
+		"TestAnnotationOfOthers":       kube,
+		"TestCNIDHCPAddressChanges":    kube,
+		"TestCNIDHCPDaemon":            kube,
+		"TestCNIDHCPEndedAdd":          kube,
+		"TestCNIDHCPGonePods":          kube,
+		"TestCNIDHCPHostPrefix":        kube,
+		"TestCNIDHCPHostPrefixChanges": kube,
+		"TestCNIDHCPManyDels":          kube,
+		"TestCNIDHCPSocket":            kube,
+		"TestCNIDHCPTwoOnABridge":      kube,
+		"TestDeviceFromDRA":            kube,
+		"TestEvents":                   kube,
+		"TestExternalDHCP":             kube,
+		"TestMultus":                   kube,
+		"TestPluginList":               kube,
+		"TestPodReplacedDuringAdd":     kube,
+		"TestServices":                 kube,
+		"TestVMWithExternalDHCP":       kube,
+		"TestMigrationByQEMU":          system,
+		"TestVMMachine":                system,
+	}
+)
+
+// suiteOf returns which of the suites lab, kube and system a top-level test of a package is in.
+func suiteOf(pkg, test string) suite {
+	if pkg == e2e {
+		return max(lab, e2eSuites[test])
+	}
+	return max(lab, packageSuites[pkg])
+}
