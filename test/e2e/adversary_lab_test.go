@@ -344,7 +344,7 @@ func (w *world) pinging(netns string, target netip.Addr) (stop func()) {
 	w.must(cmd.Start())
 	return func() {
 		w.t.Helper()
-		w.in(netns, "ping", "-c1", "-W5", target.String())
+		w.pingOnce(netns, target.String())
 		w.must(cmd.Process.Signal(syscall.SIGINT))
 		err := cmd.Wait()
 		var sent, received, last int
@@ -563,11 +563,11 @@ func (c *class) everyTime(m *machine, gateway netip.Addr) {
 		c.in(m.netns, "ip", "addr", "flush", "dev", "eth0")
 		c.in(m.netns, "ip", "neigh", "flush", "dev", "eth0")
 		c.in(m.netns, "ip", "addr", "add", netip.PrefixFrom(c.host(n), m.bits).String(), "dev", "eth0")
-		c.in(m.netns, "ping", "-c3", "-i0.1", "-W5", gateway.String()) // while the port changes
+		c.pingEventually(m.netns, gateway.String()) // while the port changes
 		c.has(m, c.host(n), true)
 		c.eventually(func() string { return cmp.Diff([]string{c.host(n).String()}, c.known(m.mac)) })
 		c.nbctl("--wait=hv", "sync")
-		c.in(m.netns, "ping", "-c1", "-W5", gateway.String())
+		c.pingEventually(m.netns, gateway.String())
 	}
 }
 
@@ -586,7 +586,7 @@ func (c *class) restless(m, neighbour *machine) {
 		c.complaint(m.pod, "AddressRefused", c.host(60+n).String()+", claimed by ARP, is not accepted: the port's address has already changed 6 times")
 	}
 	c.has(m, c.host(50+most-1), false)
-	c.in(neighbour.netns, "ping", "-c1", "-W5", c.host(2).String())
+	c.pingEventually(neighbour.netns, c.host(2).String())
 }
 
 // macBindings returns how many rows the learner has in the table MAC_Binding.

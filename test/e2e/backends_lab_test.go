@@ -67,7 +67,7 @@ func TestDatabasesRestored(t *testing.T) {
 	w.has(comes, netns, newer)
 	w.nbctl("--wait=hv", "sync")
 	for _, in := range []string{home, netns} {
-		w.in(in, "ping", "-c1", "-w10", w.Lab.Phys.Gateway.String())
+		w.pingEventually(in, w.Lab.Phys.Gateway.String())
 	}
 	if now := w.nbctl("--bare", "--columns=_uuid", "find", "Logical_Switch_Port", "name=default.lan_default_stays"); now != row {
 		t.Errorf("the port that was right is row %s, it was %s", now, row)
@@ -100,7 +100,7 @@ func TestNodeComesBack(t *testing.T) {
 		t.Helper()
 		acks := strings.Count(w.Lab.DHCP.Log(), "DHCPACK")
 		w.awaitLog("DHCPACK", acks+2) // long enough for both pods to renew
-		w.in("successor", "ping", "-c3", "-i0.2", "-w10", w.Lab.Phys.Gateway.String())
+		w.pingOnce("successor", w.Lab.Phys.Gateway.String())
 		e, ok := w.entry(successor, "default/lan")
 		if l := w.lease(mac.String()); l == nil || l.Addr != addr.Addr() || !ok || len(e.Addrs) != 1 || e.Addrs[0] != addr {
 			t.Errorf("%s the successor has the lease %+v and the entry %+v", when, l, e)
@@ -226,7 +226,7 @@ func TestRebootWithoutAPI(t *testing.T) {
 	if _, got := address(t, w.cni(0, call)); got != addr {
 		t.Errorf("after the reboot the pod has %s, before it had %s", got, addr)
 	}
-	w.in(next, "ping", "-c1", "-w10", w.Lab.Phys.Gateway.String())
+	w.pingOnce(next, w.Lab.Phys.Gateway.String())
 	call.Command = "DEL"
 	w.cni(0, call)
 	w.noLease(pod)

@@ -112,7 +112,7 @@ func TestCollidingNADs(t *testing.T) {
 	if got := w.nbctl("lsp-get-addresses", "default.a.b_default_web"); !strings.HasSuffix(got, " "+addr.String()) {
 		t.Errorf("addresses of the first port: %q", got)
 	}
-	w.in(netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingOnce(netns, w.Lab.Phys.Gateway.String())
 }
 
 // conf returns the network's CNI configuration with some changes.
@@ -278,7 +278,7 @@ func TestStandalone(t *testing.T) {
 	pod, netns := w.newPod("web", 0)
 	call := w.Attach("ADD", pod, w.lan, netns)
 	w.cni(0, call)
-	w.in(netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingOnce(netns, w.Lab.Phys.Gateway.String())
 	call.Command = "DEL"
 	w.cni(0, call)
 	w.must(w.Delete("pod", "default", "web"))

@@ -59,10 +59,8 @@ func TestServerChangesLease(t *testing.T) {
 	check(1300, "192.0.2.54", "203.0.113.0/24")
 	// When the second renewal is acknowledged, the first one has been processed.
 	w.awaitLog("DHCPACK(br0)", strings.Count(w.Lab.DHCP.Log(), "DHCPACK(br0)")+2)
-	events, err := w.events(pod)
-	w.must(err)
-	if n := strings.Count(events, `"reason"`); n != 1 {
-		t.Errorf("%d events: %s", n, events)
+	if events := w.events(pod); len(events) != 1 {
+		t.Errorf("the pod has %d Events, want one:%v", len(events), events)
 	}
 	// Another server takes over the leases.
 	other := w.Lab.Phys.Host(2)

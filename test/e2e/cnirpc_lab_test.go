@@ -343,7 +343,7 @@ func (h *host) lifeOfALease(conf map[string]any, netns string) {
 	if got := h.in(netns, "ip", "route", "show", "default"); !strings.Contains(got, h.Lab.Phys.Gateway.String()+" dev net1") || !strings.Contains(got, "metric 50") {
 		h.t.Errorf("default route %q", got)
 	}
-	h.in(netns, "ping", "-c1", "-W2", h.Lab.Phys.Gateway.String())
+	h.pingOnce(netns, h.Lab.Phys.Gateway.String())
 	mac := strings.Fields(h.in(netns, "ip", "-br", "link", "show", "net1"))[2]
 	if h.lease(mac) == nil {
 		h.t.Fatalf("the server has no lease for %s", mac)
@@ -444,7 +444,7 @@ func TestCNIDHCPAddressChanges(t *testing.T) {
 		}
 		return ""
 	})
-	h.in(netns, "ping", "-c1", "-W2", h.Lab.Phys.Gateway.String())
+	h.pingOnce(netns, h.Lab.Phys.Gateway.String())
 	if h.in(netns, "ip", "route", "show", "192.0.2.0/24") == "" {
 		t.Error("the link was taken down")
 	}

@@ -92,9 +92,7 @@ func TestReportsAfterRenewals(t *testing.T) {
 		return ""
 	})
 	if now, _ := w.entry(web, "default/lan"); !now.DHCP.Expires.Equal(first.DHCP.Expires) {
-		events, err := w.events(web)
-		w.must(err)
-		if !strings.Contains(events, "DHCPLeaseLost") { // on a machine that has stalled for seconds
+		if len(w.matching(w.events(web), "DHCPLeaseLost", "")) == 0 { // on a machine that has stalled for seconds
 			t.Errorf("a short lease's renewal was written: %+v", now.DHCP)
 		}
 	}

@@ -26,6 +26,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -58,6 +59,8 @@ type world struct {
 	*site.Site
 	t   *testing.T
 	lan site.Network
+	// controlPlane has the objects. It is nil if they are in a directory.
+	controlPlane *kube.ControlPlane
 	// vms has newPod create launcher pods, for virtual machines of the given names.
 	vms bool
 	// probed and marks count the probes and markers so far.
@@ -73,7 +76,7 @@ func newWorld(t *testing.T, o site.Options) *world {
 	}
 	o.Bin, o.RBAC = bin, "../../deploy/base/rbac.yaml"
 	s := site.New(t, o)
-	w := &world{Site: s, t: t}
+	w := &world{Site: s, t: t, controlPlane: o.Kube}
 	if s.Lab.Overlay != nil {
 		w.joinOverlay()
 	} else {
@@ -184,21 +187,13 @@ func (w *world) vsctl(node int, args ...string) string {
 	return strings.TrimSpace(out)
 }
 
-// in runs a command in a pod's network namespace. It repeats a ping that gets no answer.
+// in runs a command in a pod's network namespace. The test fails if the command does.
 func (w *world) in(netns, name string, args ...string) string {
 	w.t.Helper()
-	var out []byte
-	w.eventually(func() string {
-		var err error
-		if out, err = w.Lab.InNetns(w.t.Context(), netns, name, args...).CombinedOutput(); err == nil {
-			return ""
-		}
-		why := fmt.Sprintf("%s %v in %s: %v: %s", name, args, netns, err, out)
-		if name != "ping" {
-			w.t.Fatal(why)
-		}
-		return why
-	})
+	out, err := w.Lab.InNetns(w.t.Context(), netns, name, args...).CombinedOutput()
+	if err != nil {
+		w.t.Fatalf("%s %v in %s: %v: %s", name, args, netns, err, out)
+	}
 	return strings.TrimSpace(string(out))
 }
 
@@ -213,26 +208,6 @@ func (w *world) physAddr(verb string, addr netip.Prefix) {
 	if out, err := w.Lab.InPhys(w.t.Context(), "ip", args...).CombinedOutput(); err != nil {
 		w.t.Fatalf("%s %s: %v: %s", verb, addr, err, out)
 	}
-}
-
-// events returns the Events on a pod of the namespace default, as JSON.
-func (w *world) events(pod *corev1.Pod) (string, error) {
-	data, err := os.ReadFile(filepath.Join(w.Objects, "events", "pod.default."+pod.Name+".events.json"))
-	return string(data), err
-}
-
-// told waits for an Event on a pod.
-func (w *world) told(pod *corev1.Pod, reason, text string) {
-	w.t.Helper()
-	w.eventually(func() string {
-		events, err := w.events(pod)
-		for event := range strings.SplitSeq(events, `"kind": "Event"`) {
-			if strings.Contains(event, reason) && strings.Contains(event, text) {
-				return ""
-			}
-		}
-		return fmt.Sprintf("no event %s with %q: %s (%v)", reason, text, events, err)
-	})
 }
 
 func (w *world) lease(mac string) *lab.DHCPLease {

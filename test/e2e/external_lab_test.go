@@ -55,7 +55,7 @@ func TestExternalDHCP(t *testing.T) {
 	if got := w.in(netns, "ip", "-o", "-4", "addr", "show", "net1"); !strings.Contains(got, addr.String()) {
 		t.Errorf("address: %s, want %s", got, addr.String())
 	}
-	w.in(netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingOnce(netns, w.Lab.Phys.Gateway.String())
 	if again := w.cni(0, call).IPs[0].Address; again.String() != addr.String() {
 		t.Errorf("a repeated ADD gives %s", again.String())
 	}

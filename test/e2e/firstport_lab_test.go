@@ -42,7 +42,7 @@ func TestFirstPodAfterRestart(t *testing.T) {
 			if node := w.behind(first.mac); node != "node2" {
 				t.Errorf("the physical network finds the pod behind %q", node)
 			}
-			w.in("sandbox-default-first", "ping", "-c3", "-W2", w.Lab.Phys.Gateway.String())
+			w.pingOnce("sandbox-default-first", w.Lab.Phys.Gateway.String())
 		})
 	}
 }

@@ -178,7 +178,7 @@ func TestSelectionThroughMultus(t *testing.T) {
 	fixed := w.Pod("default", "", 0, "")
 	w.must(yaml.UnmarshalStrict(manifest, fixed))
 	w.must(add(fixed))
-	w.in("fixed", "ping", "-c1", "-W2", "-I", "10.1.192.150", w.Lab.Phys.Gateway.String())
+	w.pingOnce("fixed", "-I", "10.1.192.150", w.Lab.Phys.Gateway.String())
 
 	w.must(add(w.selecting("default", "extra", `"interfaceRequest":"lan0","cni-args":{"ips":["10.1.192.151"]},"mtu":1400,"bandwidth":{"ingressRate":1000}`)))
 	if got := w.in("extra", "ip", "-o", "-4", "addr", "show", "lan0"); !strings.Contains(got, "10.1.192.151/24") {
@@ -231,9 +231,9 @@ func TestFixedAddressOutlivesLease(t *testing.T) {
 	})
 	reserve(w.addr(150))
 	w.told(pod, "DHCPAddressChanged", "10.1.192.150")
-	w.in(call.ContainerID, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
-	if events, err := w.events(pod); err != nil || strings.Contains(events, "10.1.192.60") {
-		t.Errorf("the pod took another address: %s (%v)", events, err)
+	w.pingEventually(call.ContainerID, w.Lab.Phys.Gateway.String())
+	if events := w.events(pod).String(); strings.Contains(events, "10.1.192.60") {
+		t.Errorf("the pod took another address:%s", events)
 	}
 }
 

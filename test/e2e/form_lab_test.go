@@ -60,7 +60,7 @@ func TestOwnAnnotation(t *testing.T) {
 		}
 		return ""
 	})
-	w.in(netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingEventually(netns, w.Lab.Phys.Gateway.String())
 	w.eventually(func() string {
 		for _, command := range [][]string{
 			{"status"},

@@ -38,7 +38,7 @@ func TestHotPlug(t *testing.T) {
 	works := func(interfaces ...string) {
 		t.Helper()
 		for _, ifname := range interfaces {
-			w.in(netns, "ping", "-c1", "-W5", "-I", ifname, gateway)
+			w.pingOnce(netns, "-I", ifname, gateway)
 		}
 		w.eventually(func() string { // an attachment's record stays until its lease has been given back
 			if got := len(w.records("attachments")); got != len(interfaces) {

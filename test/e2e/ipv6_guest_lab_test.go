@@ -85,7 +85,7 @@ func (w *world) leases6(g *dualGuest, router netip.Addr) {
 	w.must(client.Process.Kill())
 	_ = client.Wait()               // it was killed
 	leased := w.addrs6(g)[0].Addr() // the lowest: the server's range begins at ::100
-	w.in(g.Netns, "ping", "-c3", "-W2", "-I", leased.String(), router.String())
+	w.pingEventually(g.Netns, "-I", leased.String(), router.String())
 }
 
 // TestIPv6Guest has guests that choose their IPv6 addresses themselves. They must reach pods and the router,
@@ -103,10 +103,10 @@ func TestIPv6Guest(t *testing.T) {
 	w.follows6(g, 1)
 	w.has6(web, first)
 	own := w.addrs6(g)
-	w.in(g.Netns, "ping", "-c2", "-W2", router.Addr().String())
+	w.pingEventually(g.Netns, router.Addr().String())
 	w.pings(web, own[0].Addr(), true)
-	w.in(g.Netns, "ping", "-c2", "-W2", web.in6(first).Addr().String())
-	w.in(web.netns, "ping", "-c2", "-W2", own[1].Addr().String()+"%net1") // from link-local to link-local address
+	w.pingEventually(g.Netns, web.in6(first).Addr().String())
+	w.pingEventually(web.netns, own[1].Addr().String()+"%net1") // from link-local to link-local address
 
 	// One policy denies all ingress, and another one then allows it from one peer.
 	w.apply(policy("deny", "{podSelector: {}, policyTypes: [Ingress]}"))
@@ -133,13 +133,7 @@ func TestIPv6Guest(t *testing.T) {
 		return ""
 	})
 	w.must(w.StartNode(t.Context(), 0))
-	w.eventually(func() string {
-		out, err := w.Lab.InNetns(t.Context(), g.Netns, "ping", "-c1", "-W1", "2001:db8:2::1").CombinedOutput()
-		if err != nil {
-			return string(out)
-		}
-		return ""
-	})
+	w.pingEventually(g.Netns, "2001:db8:2::1")
 	w.follows6(g, 2)
 	w.steals(w.dualGuest("mallory", 1), g, web)
 
@@ -170,7 +164,7 @@ func (w *world) steals(mallory, victim *dualGuest, web *dualPod) {
 	}
 	guests := w.addrs6(victim)[0]
 	speak(guests)
-	w.problem("pod.default."+mallory.vm.pod.Name, "AddressInUse")
+	w.problem("pod.default."+mallory.vm.pod.Name, "AddressInUse", "")
 	security := strings.Fields(w.nbctl("lsp-get-port-security", mallory.vm.port()))
 	for _, stolen := range []netip.Prefix{asked, silent, pods, guests} {
 		if slices.Contains(security, stolen.Addr().String()) {
@@ -179,7 +173,7 @@ func (w *world) steals(mallory, victim *dualGuest, web *dualPod) {
 	}
 	w.pings(web, guests.Addr(), true)
 	w.pings(web, silent.Addr(), true)
-	w.in(victim.Netns, "ping", "-c2", "-W2", pods.Addr().String())
+	w.pingEventually(victim.Netns, pods.Addr().String())
 
 	from := w.station(mallory.Netns, "eth0", mallory.vm.mac, mallory.vm.addr.Addr())
 	own := podnet.LinkLocal(from.mac)

@@ -23,6 +23,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -93,12 +94,11 @@ func (w *world) has6(p *dualPod, prefixes ...string) {
 // pings waits until a pod reaches an address or, if want is false, doesn't reach it.
 func (w *world) pings(p *dualPod, target netip.Addr, want bool) {
 	w.t.Helper()
-	w.eventually(func() string {
-		if got := w.Lab.InNetns(w.t.Context(), p.netns, "ping", "-c1", "-W1", target.String()).Run() == nil; got != want {
-			return fmt.Sprintf("%s reaches %s: %v", p.pod.Name, target, got)
-		}
-		return ""
-	})
+	if want {
+		w.pingEventually(p.netns, target.String())
+		return
+	}
+	poll.Eventually(w.t, func() error { return w.checkNoPingReply(p.netns, target.String()) })
 }
 
 func (w *world) ipv6() {
@@ -206,7 +206,7 @@ func TestDHCPv6(t *testing.T) {
 		for i := range 2 {
 			pod := w.dualPod("web-"+mode, 0, "lan")
 			leased := w.leased6(pod, router.Masked(), mode == podnet.IPv6Auto)
-			w.in(pod.netns, "ping", "-c3", "-W2", "-I", leased.String(), router.Addr().String())
+			w.pingEventually(pod.netns, "-I", leased.String(), router.Addr().String())
 			w.asks("CONFIRM", func() {
 				w.in(pod.netns, "ip", "link", "set", "net1", "down") // removes its IPv6 addresses
 				w.in(pod.netns, "ip", "link", "set", "net1", "up")

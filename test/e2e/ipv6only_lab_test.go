@@ -181,7 +181,7 @@ spec: {podSelector: {matchLabels: {isolated: "yes"}}, policyTypes: [Ingress, Egr
 		w.t.Errorf("ADD of a pod whose kernel's solicitations are lost: %v", unheard.err)
 	}
 	for _, p := range []*pod6{slaac, leased} {
-		w.must(w.Lab.InNetns(w.t.Context(), p.call.ContainerID, "ping", "-c1", "-W10", router6).Run()) // the first packet passes
+		w.pingOnce(p.call.ContainerID, router6)
 		if r := p.result; len(r.IPs) != 1 || !r.IPs[0].Gateway.IsLinkLocalUnicast() || len(r.Routes) != 1 || r.Routes[0].Dst.String() != "::/0" {
 			w.t.Errorf("result of %s: %+v", p.pod.Name, r)
 		}
@@ -195,15 +195,15 @@ spec: {podSelector: {matchLabels: {isolated: "yes"}}, policyTypes: [Ingress, Egr
 		}
 	}
 	w.settled6(auto, 2)
-	if w.Lab.InNetns(w.t.Context(), auto.call.ContainerID, "ping", "-c1", "-W1", router6).Run() == nil {
-		w.t.Error("the isolated pod reaches the router")
+	if err := w.checkNoPingReply(auto.call.ContainerID, router6); err != nil {
+		w.t.Errorf("the isolated pod must not reach the router: %v", err)
 	}
 	w.must(w.ChangePod("default", example.Name, func(pod *corev1.Pod) { pod.Labels = nil }))
-	w.in(auto.call.ContainerID, "ping", "-c1", "-W1", router6)
+	w.pingEventually(auto.call.ContainerID, router6)
 
 	w.in(slaac.call.ContainerID, "ip", "addr", "add", "10.1.192.77/24", "dev", "net1")
-	if w.Lab.InNetns(w.t.Context(), slaac.call.ContainerID, "ping", "-c1", "-W1", w.Lab.Phys.Gateway.String()).Run() == nil {
-		w.t.Error("a pod reaches the gateway by IPv4")
+	if err := w.checkNoPingReply(slaac.call.ContainerID, w.Lab.Phys.Gateway.String()); err != nil {
+		w.t.Errorf("a pod must not reach the gateway by IPv4: %v", err)
 	}
 	if heard := w.ipOnSite("-4", "neigh", "show", "10.1.192.77"); heard != "" {
 		w.t.Errorf("the gateway has heard a pod's ARP: %s", heard)
@@ -327,9 +327,8 @@ func (w kubeWorld) static6() {
 		w.t.Errorf("the pod has %v, and has leased %q", db.addrs(), w.leaseOf6(db))
 	}
 	w.in(db.call.ContainerID, "ip", "addr", "add", "2001:db8:1::30/128", "dev", "net1", "nodad")
-	for _, from := range []string{"2001:db8:1::20", "2001:db8:1::30"} {
-		w.in(db.call.ContainerID, "ping", "-c1", "-w5", "-I", from, router6)
-	}
+	w.pingOnce(db.call.ContainerID, "-I", "2001:db8:1::20", router6)
+	w.pingEventually(db.call.ContainerID, "-I", "2001:db8:1::30", router6)
 	if second.err == nil || !strings.Contains(second.err.Error(), "static address 2001:db8:1::21 is in use") {
 		w.t.Errorf("ADD with the address of a host: %v", second.err)
 	}
@@ -358,7 +357,7 @@ func (w kubeWorld) guest6() {
 			noted := w.vsctl(v.node, "--if-exists", "get", "Interface", host, "external_ids:ip_addresses")
 			return cmp.Diff(strings.Join(own, "/64,")+"/64", strings.Trim(noted, `"`))
 		})
-		w.in(g.Netns, "ping", "-c1", "-W1", router6)
+		w.pingEventually(g.Netns, router6)
 		if e, _ := w.entry(v.pod, "default/lan"); e.DHCP.State != podnet.StateBound {
 			w.t.Errorf("the guest's port is %q", e.DHCP.State)
 		}

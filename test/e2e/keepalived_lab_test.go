@@ -21,6 +21,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -233,7 +234,10 @@ func (g *vrrpGroup) failsOver(times int) {
 		if e.Leased() != r.own || slices.ContainsFunc(e.Addrs, isVirtual) {
 			g.t.Errorf("the own addresses of %s have become %v", r.machine.Name, e.Addrs)
 		}
-		for _, reason := range []string{"Dropped", "Refused", "IPv6AddressDuplicate"} {
+		for _, reason := range []string{
+			watcher.ReasonClaimDropped, watcher.ReasonForeignMAC, watcher.ReasonVirtualMAC, watcher.ReasonAddressRefused,
+			"AddressRefused", "IPv6AddressDuplicate",
+		} {
 			g.hasNoEvent(r.pod, reason)
 		}
 	}
@@ -260,9 +264,9 @@ func (g *vrrpGroup) useVirtualMAC() {
 	g.t.Helper()
 	g.must(g.master.keepalived.Stop())
 	g.startKeepalived(g.master.keepalived, withSettings(g.master.withPriority(200), "use_vmac"))
-	g.told(g.master.pod, "VirtualMACDropped", "00:00:5e:00:01:33, a virtual MAC address of VRRP: remove use_vmac")
+	g.told(g.master.pod, watcher.ReasonVirtualMAC, "00:00:5e:00:01:33, a virtual MAC address of VRRP: remove use_vmac")
 	g.awaitHolders(g.master, g.backup)
-	g.hasNoEvent(g.backup.pod, "VirtualMACDropped")
+	g.hasNoEvent(g.backup.pod, watcher.ReasonVirtualMAC)
 }
 
 // withSettings adds lines to each vrrp_instance of a keepalived.conf.
@@ -287,6 +291,6 @@ func (w *world) podsWithVirtualMAC(config string) {
 		w.startKeepalived(w.Lab.Keepalived(netns), withSettings(config, "use_vmac"))
 	}
 	for pod := range sandboxes {
-		w.told(pod, "VirtualMACDropped", "00:00:5e:00:01:34")
+		w.told(pod, watcher.ReasonVirtualMAC, "00:00:5e:00:01:34")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -154,9 +155,9 @@ func vrrpFromBase(a, b home) {
 	e.config = withSettings(e.config, "use_vmac", "vmac_xmit_base")
 	g := bootGroup(e, a, b)
 	g.start()
-	a.told(g.master.pod, "VirtualMACDropped", "vmac_xmit_base")
-	if out, err := a.Lab.InPhys(a.t.Context(), "ping", "-c1", "-w2", e.virtual[0].String()).CombinedOutput(); err == nil {
-		a.t.Errorf("the virtual IP answers: %s", out)
+	a.told(g.master.pod, watcher.ReasonVirtualMAC, "vmac_xmit_base")
+	if err := a.checkNoPingReply(physicalNetwork, e.virtual[0].String()); err != nil {
+		a.t.Errorf("the virtual IP must not answer: %v", err)
 	}
 	g.awaitHolders(g.master)
 }

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -70,7 +69,7 @@ func TestMultus(t *testing.T) {
 		if l := w.lease(e.MAC.String()); l == nil || l.Addr.String() != want[ifname] {
 			t.Errorf("lease of %s: %+v, want %s", key, l, want[ifname])
 		}
-		w.in(name, "ping", "-c1", "-W2", "-I", ifname, w.Lab.Phys.Gateway.String())
+		w.pingOnce(name, "-I", ifname, w.Lab.Phys.Gateway.String())
 	}
 	now, err := w.GetPod("default", "web")
 	w.must(err)
@@ -238,21 +237,6 @@ func TestEvents(t *testing.T) {
 	w.event("NetworkAttachmentDefinition", "other", "InvalidNetworkConfig", "vlanID")
 }
 
-// event waits for an Event on an object.
-func (w kubeWorld) event(kind, name, reason, text string) {
-	w.t.Helper()
-	w.eventually(func() string {
-		events, err := w.api.Client.CoreV1().Events("default").List(w.t.Context(), metav1.ListOptions{})
-		w.must(err)
-		for _, e := range events.Items {
-			if e.InvolvedObject.Kind == kind && e.InvolvedObject.Name == name && e.Reason == reason && e.Type == corev1.EventTypeWarning && strings.Contains(e.Message, text) {
-				return ""
-			}
-		}
-		return fmt.Sprintf("no event %s on %s %s", reason, kind, name)
-	})
-}
-
 // TestAPIServerRestarts stops the API server for a while. Pods must stay connected, and a DEL must succeed.
 func TestAPIServerRestarts(t *testing.T) {
 	t.Parallel()
@@ -261,7 +245,7 @@ func TestAPIServerRestarts(t *testing.T) {
 	call := w.Attach("ADD", first, w.lan, netns)
 	w.cni(0, call)
 	w.must(w.api.StopAPIServer())
-	w.in(netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingOnce(netns, w.Lab.Phys.Gateway.String())
 	call.Command = "DEL"
 	w.cni(0, call) // what needs the API is done later
 	w.must(w.api.StartAPIServer(t.Context()))
@@ -269,5 +253,5 @@ func TestAPIServerRestarts(t *testing.T) {
 	w.noLease(first)
 	second, netns := w.newPod("second", 0)
 	w.cni(0, w.Attach("ADD", second, w.lan, netns))
-	w.in(netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingOnce(netns, w.Lab.Phys.Gateway.String())
 }

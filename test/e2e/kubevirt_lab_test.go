@@ -8,12 +8,12 @@ package e2e
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
@@ -26,17 +26,8 @@ func (w *world) bootsOnline(v *vm) *lab.Guest {
 	w.t.Helper()
 	g := w.guest(v)
 	w.bound(g, v.addr, "bound", 1)
-	w.in(g.Netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingEventually(g.Netns, w.Lab.Phys.Gateway.String())
 	return g
-}
-
-// hasNoEvent checks that a pod has no Event with a reason so far.
-func (w *world) hasNoEvent(pod *corev1.Pod, reason string) {
-	w.t.Helper()
-	events, _ := w.events(pod) // there is no file without Events
-	if strings.Contains(events, reason) {
-		w.t.Errorf("pod %s has an Event %s: %s", pod.Name, reason, events)
-	}
 }
 
 // TestVMHostname has two machines with one spec.hostname, and so with the same label vm.kubevirt.io/name.
@@ -128,12 +119,12 @@ func TestVMDefaultNetwork(t *testing.T) {
 	g := w.bootsOnline(v)
 	v = migrate(g, v, home{w, 0}, home{w, 1}, "target")
 	w.onlyPort(v)
-	w.in(g.Netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingEventually(g.Netns, w.Lab.Phys.Gateway.String())
 
 	w.must(g.Stop(t.Context()))
 	w.in(g.Netns, "ip", "link", "set", "eth0", "address", "02:00:00:00:00:77")
 	w.must(g.Start(t.Context()))
-	w.told(v.pod, "ForeignMACDropped", "02:00:00:00:00:77")
+	w.told(v.pod, watcher.ReasonForeignMAC, "02:00:00:00:00:77")
 }
 
 // TestVMWaitsForDisk starts a machine after the pod for its waiting disk. That pod is deleted without grace, so its
@@ -159,7 +150,7 @@ func TestVMWaitsForDisk(t *testing.T) {
 			if l := w.lease(v.mac.String()); l == nil || l.Addr != v.addr.Addr() || v.addr != first.addr {
 				t.Errorf("lease = %+v, address = %s, want the first pod's %s", l, v.addr, first.addr)
 			}
-			w.in(g.Netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+			w.pingEventually(g.Netns, w.Lab.Phys.Gateway.String())
 		})
 	}
 }

@@ -58,7 +58,7 @@ func TestRenamedInterface(t *testing.T) {
 		v := w.addNIC(w.sandboxOf(m, w.launcher(m, 0), 0), "nic1", network)
 		g := w.guest(v)
 		w.bound(g, v.addr, "bound", 1)
-		w.in(g.Netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+		w.pingEventually(g.Netns, w.Lab.Phys.Gateway.String())
 		w.isNoRouter(g, v)
 
 		w.must(w.StopNode(0, syscall.SIGKILL))

@@ -19,6 +19,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -80,13 +81,8 @@ func (w *world) nowhere(addr netip.Prefix) {
 func (w *world) reaches(g *lab.Guest, addr netip.Prefix) {
 	w.t.Helper()
 	w.nbctl("--wait=hv", "sync")
-	w.in(g.Netns, "ping", "-c1", "-w5", w.Lab.Phys.Gateway.String())
-	w.eventually(func() string {
-		if out, err := w.Lab.InPhys(w.t.Context(), "ping", "-c1", "-w5", addr.Addr().String()).CombinedOutput(); err != nil {
-			return fmt.Sprintf("%s is not reached: %v: %s", addr, err, out)
-		}
-		return ""
-	})
+	w.pingEventually(g.Netns, w.Lab.Phys.Gateway.String())
+	w.pingEventually(physicalNetwork, addr.Addr().String())
 }
 
 // on restarts a guest's DHCP client with these arguments, and returns the address of its n-th binding.
@@ -225,9 +221,9 @@ func TestStaticGuest(t *testing.T) {
 		w.follows(v, podnet.StateBound, v.addr)
 		claimed := w.addr(77)
 		silence := w.static(g, claimed)
-		w.told(v.pod, "PortSecurityDropped", claimed.Addr().String())
-		if out, err := w.Lab.InNetns(t.Context(), g.Netns, "ping", "-c1", "-W1", w.Lab.Phys.Gateway.String()).CombinedOutput(); err == nil {
-			t.Errorf("port security lets the guest speak: %s", out)
+		w.told(v.pod, watcher.ReasonClaimDropped, claimed.Addr().String())
+		if err := w.checkNoPingReply(g.Netns, w.Lab.Phys.Gateway.String()); err != nil {
+			t.Errorf("port security must drop the guest's packets: %v", err)
 		}
 		w.follows(v, podnet.StateBound, v.addr)
 		silence()
@@ -322,10 +318,10 @@ func TestLearnOff(t *testing.T) {
 	v := w.newVM("vm1", 0)
 	g := w.off(v)
 	w.on(g, 1)
-	w.in(g.Netns, "ping", "-c1", "-w5", w.Lab.Phys.Gateway.String())
+	w.pingEventually(g.Netns, w.Lab.Phys.Gateway.String())
 	other := w.on(g, 2, duid(1)...)
-	if out, err := w.Lab.InNetns(t.Context(), g.Netns, "ping", "-c1", "-w2", w.Lab.Phys.Gateway.String()).CombinedOutput(); err == nil {
-		t.Errorf("the guest uses %s: %s", other, out)
+	if err := w.checkNoPingReply(g.Netns, w.Lab.Phys.Gateway.String()); err != nil {
+		t.Errorf("the guest must not be able to use %s: %v", other, err)
 	}
 	if diff := w.unlike(v, podnet.StateOpen, v.addr); diff != "" || other == v.addr {
 		t.Errorf("the guest has %s: %s", other, diff)

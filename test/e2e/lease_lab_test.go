@@ -115,7 +115,7 @@ func TestServerChangesAddress(t *testing.T) {
 	if got := w.cni(0, call).IPs[0].Address.IP.String(); got != now {
 		t.Errorf("a repeated ADD gives %s", got)
 	}
-	w.in(netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingEventually(netns, w.Lab.Phys.Gateway.String())
 	w.told(pod, "DHCPAddressChanged", now)
 	w.moved(`ovn_dhcp_ipam_dhcp_naks_total{family="IPv4"}`, `ovn_dhcp_ipam_dhcp_renewals_total{family="IPv4",result="refused"}`)
 	call.Command = "DEL"
@@ -151,7 +151,7 @@ func TestLeaseLost(t *testing.T) {
 	w.moved(`ovn_dhcp_ipam_node_leases{physical_network="physnet",state="lost"}`, `ovn_dhcp_ipam_dhcp_renewals_total{family="IPv4",result="unanswered"}`)
 	w.must(kea.Start(t.Context()))
 	w.has(pod, netns, addr)
-	w.in(netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingEventually(netns, w.Lab.Phys.Gateway.String())
 	w.losesAgain(kea, pod, netns, addr)
 	call.Command = "DEL"
 	w.cni(0, call)

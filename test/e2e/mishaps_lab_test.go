@@ -57,7 +57,7 @@ func TestLateDel(t *testing.T) {
 			t.Errorf("%s: annotation entry %+v, %v", name, e, ok)
 		}
 		w.nbctl("--wait=hv", "sync")
-		w.in(newer, "ping", "-c1", "-W5", w.Lab.Phys.Gateway.String())
+		w.pingOnce(newer, w.Lab.Phys.Gateway.String())
 		stop()
 		if name == "mac" {
 			w.noLease(pod) // of the former MAC address
@@ -86,7 +86,7 @@ func TestAnnotationRestored(t *testing.T) {
 		w.must(w.PutPod(change.DeepCopy()))
 		w.must(w.StartNode(t.Context(), 0))
 		w.has(pod, netns, addr)
-		w.in(netns, "ping", "-c1", "-W5", w.Lab.Phys.Gateway.String())
+		w.pingEventually(netns, w.Lab.Phys.Gateway.String())
 		t.Log(what)
 	}
 }
@@ -118,7 +118,7 @@ func TestDeadNode(t *testing.T) {
 	if got != addr {
 		t.Errorf("the replacement has %s, the stranded pod had %s", got, addr)
 	}
-	w.in("replacement", "ping", "-c1", "-W5", w.Lab.Phys.Gateway.String())
+	w.pingOnce("replacement", w.Lab.Phys.Gateway.String())
 	w.must(w.Delete("pod", "default", stranded.Name))
 }
 
@@ -158,7 +158,7 @@ func TestDiskFull(t *testing.T) {
 		t.Errorf("%d renewals within %v", renewals, took)
 	}
 	w.has(pod, netns, addr)
-	w.in(netns, "ping", "-c1", "-W5", w.Lab.Phys.Gateway.String())
+	w.pingEventually(netns, w.Lab.Phys.Gateway.String())
 	router := w.stationIn(w.Lab.PhysNetns(), w.Lab.Phys.Bridge, nil, w.Lab.Phys.Gateway)
 	router.mac = router.conn.LocalAddr().(*packet.Addr).HardwareAddr
 	const prefix = "2001:db8:1::/64"
@@ -250,7 +250,7 @@ func TestStaticPod(t *testing.T) {
 	again.Annotations = map[string]string{corev1.MirrorPodAnnotationKey: "0123456789abcdef"}
 	w.must(w.PutPod(again))
 	w.has(pod, netns, addr)
-	w.in(netns, "ping", "-c1", "-W5", w.Lab.Phys.Gateway.String())
+	w.pingEventually(netns, w.Lab.Phys.Gateway.String())
 }
 
 // TestListOfPlugins attaches a pod to a network whose NAD has a list of plugins, with ours as the first.
@@ -263,5 +263,5 @@ func TestListOfPlugins(t *testing.T) {
 	w.apply("{apiVersion: k8s.cni.cncf.io/v1, kind: NetworkAttachmentDefinition, metadata: {namespace: default, name: listed}, spec: {config: '" + list + "'}}")
 	pod, netns := w.newPod("web", 0)
 	w.cni(0, w.Attach("ADD", pod, n, netns)) // as the runtime calls the first plugin
-	w.in(netns, "ping", "-c1", "-W5", w.Lab.Phys.Gateway.String())
+	w.pingOnce(netns, w.Lab.Phys.Gateway.String())
 }

@@ -166,7 +166,7 @@ func (w *answering) boots() {
 	g.ClientArgs = []string{"-x", "0x3d:ff00000001000100012a2b2c2d" + strings.ReplaceAll(w.vm.mac.String(), ":", "")} // a DUID (RFC 4361)
 	w.must(g.Start(w.t.Context()))
 	w.gets("bound")
-	w.in(g.Netns, "ping", "-c1", "-W10", w.Lab.Phys.Gateway.String())
+	w.pingEventually(g.Netns, w.Lab.Phys.Gateway.String())
 	w.must(g.Renew())
 	w.gets("renew")
 	w.must(g.Stop(w.t.Context()))
@@ -211,14 +211,14 @@ func (w *answering) changes() {
 	w.must(w.guest.Renew())
 	w.restartControllers(0, 1)
 	w.gets("bound")
-	w.in(w.guest.Netns, "ping", "-c1", "-W10", w.Lab.Phys.Gateway.String())
+	w.pingEventually(w.guest.Netns, w.Lab.Phys.Gateway.String())
 }
 
 // mute checks that the guest, which still has its old address, can't speak from it.
 func (w *answering) mute(when string) {
 	w.t.Helper()
-	if out, err := w.Lab.InNetns(w.t.Context(), w.guest.Netns, "ping", "-c1", "-W1", w.Lab.Phys.Gateway.String()).CombinedOutput(); err == nil {
-		w.t.Errorf("%s the guest speaks from the address that it had: %s", when, out)
+	if err := w.checkNoPingReply(w.guest.Netns, w.Lab.Phys.Gateway.String()); err != nil {
+		w.t.Errorf("%s, the guest must not be able to use its previous address: %v", when, err)
 	}
 }
 
@@ -280,7 +280,7 @@ func (w *answering) movesPool() {
 	w.answered("192.0.2.54")
 	w.must(w.guest.Renew())
 	w.gets("bound")
-	w.in(w.guest.Netns, "ping", "-c1", "-W10", beyond)
+	w.pingEventually(w.guest.Netns, beyond)
 }
 
 // otherClients is a script that runs the DHCP clients of most guests, each with client identifiers of its own,

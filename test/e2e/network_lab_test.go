@@ -140,7 +140,7 @@ func (w kubeWorld) networkStatus() {
 		if got, want := w.statusOf(pod, "net1"), e.Addrs[0].Addr().String(); got != want {
 			w.t.Errorf("network-status: %q, annotation: %s", got, want)
 		}
-		w.in(netns, "ping", "-c1", "-W2", "-I", "net1", w.Lab.Phys.Gateway.String())
+		w.pingOnce(netns, "-I", "net1", w.Lab.Phys.Gateway.String())
 		w.must(multus.Del(w.t.Context(), sandbox))
 		w.must(w.Delete("pod", "default", "app"))
 	}

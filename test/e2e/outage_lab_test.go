@@ -126,7 +126,7 @@ func TestPluggedAfterPostponedDel(t *testing.T) {
 		t.Errorf("DELs that are still to be done: %v, %v", postponed, err)
 	}
 	w.has(pod, netns, addr)
-	w.in(netns, "ping", "-c1", "-W5", w.Lab.Phys.Gateway.String())
+	w.pingOnce(netns, w.Lab.Phys.Gateway.String())
 }
 
 // TestResultNobodyReads has the caller of an ADD hang up before it reads the result. The runtime doesn't know

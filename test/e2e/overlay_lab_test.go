@@ -247,7 +247,7 @@ func (w *world) refusesOverlay() {
 	})
 	blue.Name = "blue"
 	w.must(w.PutNetwork(blue))
-	w.problem("networkattachmentdefinition.default.blue", "needs OVN 24.09 or later")
+	w.problem("networkattachmentdefinition.default.blue", "InvalidNetworkConfig", "needs OVN 24.09 or later")
 	if rows := w.nbctl("show"); strings.Contains(rows, "blue") {
 		w.t.Errorf("the refused network has rows:\n%s", rows)
 	}

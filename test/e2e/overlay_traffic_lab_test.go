@@ -20,12 +20,12 @@ func (w overlayWorld) carriesFullMTU() {
 	o := w.Lab.Overlay
 	near, far := w.leased("mtu-near", withUplink), w.leased("mtu-far", withoutUplink)
 	full := fmt.Sprint("-s", o.MTU-28) // without the headers of IPv4 and ICMP
-	w.in(near.netns, "ping", "-c1", "-W1", "-Mdo", full, far.addr.String())
+	w.pingEventually(near.netns, "-Mdo", full, far.addr.String())
 	for _, p := range []overlayPod{near, far} {
 		if link := w.in(p.netns, "ip", "-o", "link", "show", "net1"); !strings.Contains(link, fmt.Sprintf("mtu %d ", o.MTU)) {
 			w.t.Errorf("interface of %s: %s", p.pod.Name, link)
 		}
-		w.in(p.netns, "ping", "-c1", "-W1", "-Mdo", full, w.Lab.Phys.Gateway.String())
+		w.pingEventually(p.netns, "-Mdo", full, w.Lab.Phys.Gateway.String())
 		w.eventually(func() string {
 			out, _ := o.InServer(w.t.Context(), "ping", "-c1", "-W1", "-Mdo", "-s1472", p.addr.String()).CombinedOutput() // it must fail
 			if !strings.Contains(string(out), fmt.Sprintf("Frag needed and DF set (mtu = %d)", o.MTU)) {
@@ -54,7 +54,7 @@ func (w overlayWorld) guards() {
 		"routed ACK, near":  udp(w.routerMAC(mallory), mallory.mac, mallory.addr, near.addr, [2]uint16{67, 68}, "routed ACK, near"),
 		"routed ACK, far":   udp(w.routerMAC(mallory), mallory.mac, mallory.addr, far.addr, [2]uint16{67, 68}, "routed ACK, far"),
 	}
-	w.in(mallory.netns, "ping", "-c1", "-W1", near.addr.String()) // a tunnel may lose its first packet
+	w.pingEventually(mallory.netns, near.addr.String()) // a tunnel may lose its first packet
 	marker := udp(broadcast, mallory.mac, mallory.addr, everybody, discard, "marker")
 	receivers := map[string]*station{"near": near.station, "far": far.station}
 	got := w.arrivals(mallory.station, frames, marker, receivers, func(string, []byte) {})
@@ -72,7 +72,7 @@ func (w overlayWorld) guards() {
 func (w overlayWorld) routerMAC(p overlayPod) net.HardwareAddr {
 	w.t.Helper()
 	router := w.Lab.Overlay.Router.String()
-	w.in(p.netns, "ping", "-c1", "-W1", router)
+	w.pingEventually(p.netns, router)
 	_, rest, _ := strings.Cut(w.in(p.netns, "ip", "neigh", "show", router), "lladdr ")
 	text, _, _ := strings.Cut(rest, " ")
 	mac, err := net.ParseMAC(text)
@@ -87,8 +87,8 @@ func (w overlayWorld) denies() {
 	stations := map[string]*station{"denied": denied.station, "peer": peer.station}
 	w.check("deny all", stations, map[string]bool{"peer>denied tcp/80": false, "denied>peer udp/53": false})
 	w.answers(peer.addr.String())
-	if said(w.Lab.InPhys(w.t.Context(), "ping", "-c1", "-W1", denied.addr.String())) == nil {
-		w.t.Error("the site reaches the pod")
+	if err := w.checkNoPingReply(physicalNetwork, denied.addr.String()); err != nil {
+		w.t.Errorf("the site must not reach the pod: %v", err)
 	}
 	w.awaitUnicastRenewals(denied)
 	w.unapply("MultiNetworkPolicy", "default", "deny")

@@ -38,6 +38,20 @@ func TestPath(t *testing.T) {
 	})
 }
 
+// checkFirstPacket checks that the first packet of a pod reaches the gateway. The ADD must have resolved the gateway's MAC
+// address. Otherwise, the kernel would hold the packet back and repeat its ARP request until OVN lets that pass.
+func (w *world) checkFirstPacket(netns string) error {
+	gateway := w.Lab.Phys.Gateway.String()
+	neighbor, err := w.Lab.InNetns(w.t.Context(), netns, "ip", "neigh", "show", gateway, "dev", "net1").CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("list neighbors: %w: %s", err, neighbor)
+	}
+	if !strings.Contains(string(neighbor), "lladdr") {
+		return fmt.Errorf("the pod doesn't know its gateway's MAC address: %q", neighbor)
+	}
+	return w.echoOnce(netns, gateway)
+}
+
 func (w *world) path() {
 	t := w.t
 	before := []map[string]string{w.snapshot(0), w.snapshot(1)}
@@ -47,6 +61,7 @@ func (w *world) path() {
 		mac, addr        string
 	}
 	pods := []*pod{{name: "web"}, {name: "db"}}
+	gateway := w.Lab.Phys.Gateway.String()
 	var wg sync.WaitGroup
 	for i, p := range pods {
 		object, netns := w.newPod(p.name, i)
@@ -56,6 +71,9 @@ func (w *world) path() {
 			if err != nil {
 				t.Errorf("ADD of %s: %v", p.name, err)
 				return
+			}
+			if err := w.checkFirstPacket(p.netns); err != nil {
+				t.Errorf("%s, right after its ADD: %v", p.name, err)
 			}
 			if len(r.IPs) != 1 || len(r.Interfaces) != 2 {
 				t.Errorf("result of %s: %v", p.name, r)
@@ -68,7 +86,6 @@ func (w *world) path() {
 	if t.Failed() {
 		t.FailNow()
 	}
-	gateway := w.Lab.Phys.Gateway.String()
 	for i, p := range pods {
 		ip, _, err := net.ParseCIDR(p.addr)
 		w.must(err)
@@ -143,14 +160,9 @@ func (w *world) path() {
 		if got := w.in(p.netns, "ip", "route", "show", "default"); got != "" {
 			t.Errorf("%s: default route without being asked for: %s", p.name, got)
 		}
-		if got := w.in(p.netns, "ip", "neigh", "show", gateway, "dev", "net1"); !strings.Contains(got, "lladdr") {
-			t.Errorf("%s: the pod is left to ask for its gateway, as the ADD has done: %q", p.name, got)
-		}
 		peer, _, err := net.ParseCIDR(pods[1-i].addr)
 		w.must(err)
-		for _, target := range []string{gateway, peer.String()} {
-			w.in(p.netns, "ping", "-c1", "-W2", target)
-		}
+		w.pingEventually(p.netns, peer.String()) // an ADD doesn't wait for the flows of other nodes
 		if again := w.cni(i, p.call); again.IPs[0].Address.String() != p.addr || again.Interfaces[0].Name != host {
 			t.Errorf("%s: repeated ADD: %v", p.name, again)
 		}
@@ -261,7 +273,7 @@ func TestNewerSandbox(t *testing.T) {
 	if e, ok := w.entry(pod, "default/lan"); !ok || len(e.Addrs) != 1 {
 		t.Errorf("annotation entry %+v, %v", e, ok)
 	}
-	w.in(newer, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingOnce(newer, w.Lab.Phys.Gateway.String())
 	w.join("default", "later", 0, nil) // the server has handled any earlier RELEASE then
 	if log := w.Lab.DHCP.Log(); strings.Contains(log, "DHCPRELEASE") || w.lease(r.Interfaces[1].Mac) == nil {
 		t.Errorf("the DEL of the first sandbox released the lease of the second:\n%s", log)

@@ -64,8 +64,8 @@ func TestPluginList(t *testing.T) {
 			t.Errorf("cniVersion %s: result %+v", version, result)
 		}
 		// The plugin sbr leaves only routes for packets from the pod's address.
-		ping := []string{"-c1", "-W5", "-I", r.IPs[0].Address.IP.String(), w.Lab.Phys.Gateway.String()}
-		w.in(netns, "ping", ping...)
+		ping := []string{"-I", r.IPs[0].Address.IP.String(), w.Lab.Phys.Gateway.String()}
+		w.pingOnce(netns, ping...)
 		if link := w.in(netns, "ip", "link", "show", "net1"); !strings.Contains(link, "mtu 1400") {
 			t.Errorf("after tuning: %s", link)
 		}
@@ -93,7 +93,7 @@ func TestPluginList(t *testing.T) {
 			})
 			valid := []types.GCAttachment{{ContainerID: rt.ContainerID, IfName: rt.IfName}}
 			w.must(runtime.GCNetworkList(t.Context(), list, &libcni.GCArgs{ValidAttachments: valid}))
-			w.in(netns, "ping", ping...)
+			w.pingOnce(netns, ping...)
 		}
 		if err := runtime.DelNetworkList(t.Context(), list, rt); err != nil {
 			t.Errorf("cniVersion %s: DEL: %v", version, err)

@@ -6,8 +6,6 @@
 package e2e
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -132,14 +130,5 @@ func TestBrokenAnnotation(t *testing.T) {
 	w.must(w.PutPod(broken))
 	pod, netns := w.newPod("web", 0)
 	w.cni(0, w.Attach("ADD", pod, w.lan, netns))
-	w.eventually(func() string {
-		report, err := os.ReadFile(filepath.Join(w.Objects, "events", "pod.default.broken.json"))
-		if err != nil {
-			return err.Error()
-		}
-		if !strings.Contains(string(report), "mac_address") {
-			return "the report does not name the field: " + string(report)
-		}
-		return ""
-	})
+	w.problem("pod.default.broken", "InvalidAnnotation", "mac_address")
 }

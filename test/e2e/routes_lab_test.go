@@ -36,7 +36,7 @@ func TestGatewayOutsideSubnet(t *testing.T) {
 	if got, want := w.in(netns, "ip", "route", "show", "proto", "dhcp"), "default via "+gateway+" dev net1 \n"+gateway+" dev net1 scope link"; got != want {
 		t.Errorf("routes %q, want %q", got, want)
 	}
-	w.in(netns, "ping", "-c1", "-W2", beyond)
+	w.pingOnce(netns, beyond)
 	w.told(pod, "DHCPRouteOmitted", "203.0.113.0/24 via 192.0.2.1: the gateway is outside of the subnet")
 	if l := w.lease(mac.String()); l == nil || hex.EncodeToString(l.ClientID) != id {
 		t.Errorf("lease %+v", l)

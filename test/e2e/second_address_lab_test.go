@@ -9,6 +9,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -31,7 +32,7 @@ func TestSecondAddressKeepsLease(t *testing.T) {
 	w.must(announce.Start())
 	defer announce.Wait()
 	defer cancel()
-	w.told(v.pod, "PortSecurityDropped", virtual+" beside")
+	w.told(v.pod, watcher.ReasonClaimDropped, virtual+" beside")
 	w.reports(0, w.traceArgs(v.pod, 0), "the guest also used "+virtual, "nothing has failed")
 	if diff := w.unlike(v, podnet.StateBound, v.addr); diff != "" {
 		t.Errorf("port with a second address (-want +got):\n%s", diff)

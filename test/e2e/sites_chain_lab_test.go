@@ -139,7 +139,7 @@ func TestSiteChainOnNode(t *testing.T) {
 	w.must(w.Lab.DHCP.Reload())
 	w.told(pod, "DHCPLeaseLost", addr.String())
 	w.awaitSetup(netns, net.IP{10, 1, 192, 50}, want)
-	w.in(netns, "ping", "-c1", "-w20", "-I", "10.1.192.50", w.Lab.Phys.Gateway.String())
+	w.pingEventually(netns, "-I", "10.1.192.50", w.Lab.Phys.Gateway.String())
 }
 
 // startStock starts the CNI project's daemon.

@@ -106,7 +106,7 @@ func TestSiteOverlayPage(t *testing.T) {
 			if e, _ := w.entry(pod, "default/blue"); !slices.Contains(e.Gateways, w.Lab.Overlay.Router) {
 				w.t.Errorf("the pod has the gateways %v", e.Gateways)
 			}
-			w.in(call.ContainerID, "ping", "-c1", "-w10", w.Lab.Phys.Gateway.String()) // by the route in option 121
+			w.pingEventually(call.ContainerID, w.Lab.Phys.Gateway.String()) // by the route in option 121
 			call.Command = "DEL"
 			w.cni(1, call)
 			awaitLeases()

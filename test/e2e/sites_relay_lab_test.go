@@ -144,7 +144,7 @@ func TestSiteDhcpdFailover(t *testing.T) {
 			if left := time.Until(w.awaitRenewal(v).Expires); left < 11*time.Hour {
 				t.Errorf("the renewed lease lasts %v, want 12h", left)
 			}
-			w.in(g.Netns, "ping", "-c1", "-W10", w.Lab.Phys.Gateway.String())
+			w.pingEventually(g.Netns, w.Lab.Phys.Gateway.String())
 		})
 	}
 }

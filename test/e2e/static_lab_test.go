@@ -99,13 +99,13 @@ func TestStaticAddresses(t *testing.T) {
 	if addr != w.addr(20) {
 		t.Fatalf("the example's pod has %s", addr)
 	}
-	w.in(call.ContainerID, "ping", "-c1", "-w5", w.Lab.Phys.Gateway.String())
+	w.pingOnce(call.ContainerID, w.Lab.Phys.Gateway.String())
 	w.neverAsked(mac)
 
 	member := w.firstCall(w.asking("default", "member", 0, "", "10.1.192.30"), w.lan)
 	w.cni(0, member)
 	w.in(member.ContainerID, "ip", "addr", "add", "10.1.192.30/32", "dev", "net1")
-	w.in(member.ContainerID, "ping", "-c1", "-w5", "-I", "10.1.192.30", w.Lab.Phys.Gateway.String())
+	w.pingEventually(member.ContainerID, "-I", "10.1.192.30", w.Lab.Phys.Gateway.String())
 	victims := map[string]*lab.Pings{"to the static address": w.ping("", w.Lab.Phys.Host(20)), "to the virtual IP": w.ping("", w.Lab.Phys.Host(30))}
 	for name, pings := range victims {
 		w.pinged(name, pings, 1)

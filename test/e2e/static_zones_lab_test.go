@@ -15,6 +15,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -46,12 +47,7 @@ func TestStaticAcrossZones(t *testing.T) {
 // answers waits until an address answers the physical network.
 func (w *world) answers(addr string) {
 	w.t.Helper()
-	w.eventually(func() string {
-		if out, err := w.Lab.InPhys(w.t.Context(), "ping", "-c1", "-w1", addr).CombinedOutput(); err != nil {
-			return fmt.Sprintf("%s is not reached: %v: %s", addr, err, out)
-		}
-		return ""
-	})
+	w.pingEventually(physicalNetwork, addr)
 }
 
 func staticPod(a, b home) {
@@ -83,7 +79,7 @@ func staticPod(a, b home) {
 	a.must(a.Delete("pod", "default", "db"))
 	next := b.firstCall(b.asking("default", "next-db", 0, "10.1.192.20", ""), b.lan)
 	b.must(b.insist(next))
-	b.in(next.ContainerID, "ping", "-c1", "-w5", a.Lab.Phys.Gateway.String())
+	b.pingOnce(next.ContainerID, a.Lab.Phys.Gateway.String())
 }
 
 // staticThenLeased gives a pod new sandboxes, whose DELs come late, after its annotation has changed.
@@ -95,7 +91,7 @@ func staticThenLeased(a, _ home) {
 		a.reports(0, a.traceArgs(pod, 0), "has changed since the pod started")
 		call := a.Attach("ADD", pod, a.lan, a.netns(fmt.Sprint("changing-", i)))
 		a.addGets(0, call, []netip.Prefix{a.addr(22), leased}[i])
-		a.in(call.ContainerID, "ping", "-c1", "-w5", a.Lab.Phys.Gateway.String())
+		a.pingOnce(call.ContainerID, a.Lab.Phys.Gateway.String())
 	}
 }
 
@@ -163,8 +159,8 @@ func sharedAddress(a, b home) {
 	take := func(h home, netns, ifname string) {
 		h.in(netns, "ip", "addr", "add", v4+"/32", "dev", ifname)
 		h.in(netns, "ip", "addr", "add", v6+"/64", "dev", ifname, "nodad")
-		h.in(netns, "ping", "-c1", "-w5", "-I", v4, client.addr.String())
-		h.in(netns, "ping", "-c1", "-w5", "-I", v6, chaosRouter.Addr().String())
+		h.pingEventually(netns, "-I", v4, client.addr.String())
+		h.pingEventually(netns, "-I", v6, chaosRouter.Addr().String())
 	}
 	take(a, call.ContainerID, "net1")
 	virtual := a.station(call.ContainerID, "net1", mac, netip.MustParseAddr(v4))
@@ -179,5 +175,5 @@ func sharedAddress(a, b home) {
 	if own := strings.Join(podnet.Texts(e.Addrs), " "); e.Leased() != standby.nics["nic1"].addr || strings.Contains(own, v6+"/") {
 		a.t.Errorf("the guest's own addresses have become %s", own)
 	}
-	b.hasNoEvent(standby.pod, "PortSecurityDropped")
+	b.hasNoEvent(standby.pod, watcher.ReasonClaimDropped)
 }

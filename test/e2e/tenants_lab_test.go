@@ -11,8 +11,6 @@ import (
 	"maps"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -254,18 +252,6 @@ func (x *tenants) label() {
 	}
 }
 
-// problem waits until the controller has reported a problem with this reason on an object.
-func (w *world) problem(object, reason string) {
-	w.t.Helper()
-	w.eventually(func() string {
-		problems, err := os.ReadFile(filepath.Join(w.Objects, "events", object+".json"))
-		if !strings.Contains(string(problems), reason) {
-			return fmt.Sprintf("problems of %s: %s (%v), want %s", object, problems, err, reason)
-		}
-		return ""
-	})
-}
-
 // network deletes the victim's NADs, and has another tenant's NAD define the network
 // differently. The network must stay as it is.
 func (x *tenants) network() {
@@ -273,18 +259,15 @@ func (x *tenants) network() {
 	for _, name := range []string{"lan", "named"} {
 		x.must(x.Delete("nad", "default", name))
 	}
-	x.problem("pod.default.victim", "NetworkUnusable")
+	x.problem("pod.default.victim", "NetworkUnusable", "")
 	x.evil(x.lan, map[string]any{"vlanID": 77})
-	x.problem("networkattachmentdefinition.evil.lan", "ConflictingNetworkConfig")
+	x.problem("networkattachmentdefinition.evil.lan", "ConflictingNetworkConfig", "")
 	if tag := x.nbctl("get", "Logical_Switch_Port", podnet.LocalnetPortName("lan"), "tag_request"); tag != "[]" {
 		x.t.Errorf("the network is on VLAN %s", tag)
 	}
 	x.must(x.PutNetwork(x.lan))
 	x.must(x.PutNetwork(x.named))
-	x.eventually(func() string {
-		problems, _ := os.ReadFile(filepath.Join(x.Objects, "events", "pod.default.victim.json")) // none if there is no problem
-		return string(problems)
-	})
+	x.eventually(func() string { return x.problems("pod.default.victim").String() })
 	if diff := x.victimHas(); diff != "" {
 		x.t.Errorf("when the NADs are there again:\n%s", diff)
 	}

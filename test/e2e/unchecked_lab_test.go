@@ -27,9 +27,9 @@ func TestUncheckedDevice(t *testing.T) {
 			n := newNIC(t, representor, "--pod-resources="+socket)
 			pod, netns := n.w.newPod("web", 0)
 			n.w.cni(0, n.attach(pod, netns))
-			events, _ := n.w.events(pod) // there is no file without Events
+			events := n.w.events(pod).String()
 			want := socket == missing
-			for _, text := range []string{"DeviceOwnerUnchecked", `"Warning"`, vfAddress, missing} {
+			for _, text := range []string{"Warning DeviceOwnerUnchecked:", vfAddress, missing} {
 				if got := strings.Contains(events, text); got != want {
 					t.Errorf("Events have %s = %v, want %v: %s", text, got, want, events)
 				}

@@ -116,7 +116,7 @@ func TestVF(t *testing.T) {
 	if got := w.in(netns, "ip", "-o", "-4", "addr", "show", "net1"); !strings.Contains(got, addr.String()) {
 		t.Errorf("the pod's address: %s, want %s", got, addr)
 	}
-	w.in(netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingOnce(netns, w.Lab.Phys.Gateway.String())
 	for key, want := range map[string]string{"vf-netdev-name": "vf0", "iface-id": "default.lan_default_web", "attached_mac": mac.String(), "ip_addresses": addr.String()} {
 		if got := strings.Trim(w.vsctl(0, "get", "Interface", "rep0", "external_ids:"+key), "\""); got != want {
 			t.Errorf("external_ids:%s of the representor: %q, want %q", key, got, want)
@@ -160,7 +160,7 @@ func TestVFByDeviceInfo(t *testing.T) {
 	if got := w.cni(0, call).Interfaces[0].Name; got != "rep0" {
 		t.Errorf("host interface %s", got)
 	}
-	w.in(netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingOnce(netns, w.Lab.Phys.Gateway.String())
 }
 
 // TestVFOfNewerPod gives the device to a second pod before the DEL of the first. That must fail while the first
@@ -176,7 +176,7 @@ func TestVFOfNewerPod(t *testing.T) {
 	}
 	w.cni(0, calls[0])
 	w.refused(0, calls[1], 7, "deviceID", vfAddress, "pod default/web0 has it")
-	w.in(calls[0].ContainerID, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingOnce(calls[0].ContainerID, w.Lab.Phys.Gateway.String())
 	ended, err := w.GetPod("default", "web0")
 	w.must(err)
 	ended.Status.Phase = corev1.PodSucceeded
@@ -185,7 +185,7 @@ func TestVFOfNewerPod(t *testing.T) {
 	if got := w.in(calls[0].ContainerID, "ip", "-o", "link"); strings.Contains(got, "net1") {
 		t.Errorf("the first pod still has the device: %s", got)
 	}
-	ping := func() { w.in(calls[1].ContainerID, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String()) }
+	ping := func() { w.pingOnce(calls[1].ContainerID, w.Lab.Phys.Gateway.String()) }
 	ping()
 	calls[0].Command, calls[1].Command = "DEL", "DEL"
 	w.cni(0, calls[0])

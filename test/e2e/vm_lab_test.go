@@ -176,9 +176,9 @@ func TestVM(t *testing.T) {
 	if addr == v.addr {
 		t.Errorf("pod and guest both have %s", addr)
 	}
-	w.in(netns, "ping", "-c1", "-W2", v.addr.Addr().String())
-	w.in(g.Netns, "ping", "-c1", "-W2", addr.Addr().String())
-	w.in(g.Netns, "ping", "-c1", "-W2", w.Lab.Phys.Gateway.String())
+	w.pingEventually(netns, v.addr.Addr().String())
+	w.pingEventually(g.Netns, addr.Addr().String())
+	w.pingEventually(g.Netns, w.Lab.Phys.Gateway.String())
 
 	// The guest is switched off, and its pod deleted. The guest must keep its lease.
 	w.must(g.Stop(t.Context()))
@@ -391,7 +391,7 @@ func TestVMMachine(t *testing.T) {
 	if _, addr := address(t, w.cni(0, w.Attach("ADD", pod, w.lan, netns))); addr == v.addr {
 		t.Errorf("pod and guest both have %s", addr)
 	}
-	w.in(netns, "ping", "-c1", "-W5", v.addr.Addr().String())
+	w.pingEventually(netns, v.addr.Addr().String())
 	if mac := kea.Holder(v.addr.Addr()); mac != v.mac.String() {
 		t.Errorf("the address is leased to %q", mac)
 	}

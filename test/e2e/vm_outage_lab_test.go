@@ -124,8 +124,8 @@ func TestVMStartsWithoutLease(t *testing.T) {
 	g := w.off(v)
 	w.static(g, forged)()
 	w.nbctl("--wait=hv", "sync")
-	if out, err := w.Lab.InNetns(t.Context(), g.Netns, "ping", "-c1", "-W1", w.Lab.Phys.Gateway.String()).CombinedOutput(); err == nil {
-		t.Errorf("the guest uses %s without a lease: %s", forged, out)
+	if err := w.checkNoPingReply(g.Netns, w.Lab.Phys.Gateway.String()); err != nil {
+		t.Errorf("the guest must not be able to use %s without a lease: %v", forged, err)
 	}
 
 	w.must(w.StopNode(0, syscall.SIGKILL))

@@ -1,0 +1,213 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// eventList holds the Events on an object.
+type eventList []corev1.Event
+
+// String returns one line for each Event.
+func (l eventList) String() string {
+	var lines strings.Builder
+	for _, e := range l {
+		fmt.Fprintf(&lines, "\n%s %s: %s", e.Type, e.Reason, e.Message)
+	}
+	return lines.String()
+}
+
+// matching returns the Events that have exactly this reason, and text in their message.
+func (l eventList) matching(reason, text string) (eventList, error) {
+	declared, err := declaredReasons()
+	if err != nil {
+		return nil, fmt.Errorf("find the product's Event reasons: %w", err)
+	}
+	if !declared[reason] {
+		return nil, fmt.Errorf("the product declares no Event reason %q", reason)
+	}
+	differs := func(e corev1.Event) bool { return e.Reason != reason || !strings.Contains(e.Message, text) }
+	return slices.DeleteFunc(slices.Clone(l), differs), nil
+}
+
+// reasonConstant matches the declaration of a constant such as reasonLeaseLost, and captures its value.
+var reasonConstant = regexp.MustCompile(`(?m)^(?:const |\t)[rR]eason[A-Z]\w* += "(\w+)"`)
+
+// declaredReasons reads the reasons from the product's source, because most of its constants can't be imported. A test
+// for the absence of a reason that doesn't exist could never fail.
+var declaredReasons = sync.OnceValues(func() (map[string]bool, error) {
+	reasons := map[string]bool{}
+	collect := func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		source, err := os.ReadFile(path)
+		for _, match := range reasonConstant.FindAllSubmatch(source, -1) {
+			reasons[string(match[1])] = true
+		}
+		return err
+	}
+	for _, folder := range []string{"cniserver", "controller", "internal/selection"} {
+		if err := filepath.WalkDir(filepath.Join("../..", folder), collect); err != nil {
+			return nil, err
+		}
+	}
+	return reasons, nil
+})
+
+// readEvents returns the Events in a file of a site's directory of objects. A missing file means that there are none.
+func readEvents(objects, file string) (eventList, error) {
+	if _, err := os.Stat(objects); err != nil {
+		return nil, err
+	}
+	data, err := os.ReadFile(filepath.Join(objects, "events", file))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var list corev1.EventList
+	if err := json.Unmarshal(data, &list); err != nil {
+		return nil, fmt.Errorf("parse %s: %w", file, err)
+	}
+	return list.Items, nil
+}
+
+// problems returns the present problems that the controller reports on an object in the directory, such as
+// "pod.default.web".
+func (w *world) problems(object string) eventList {
+	w.t.Helper()
+	problems, err := readEvents(w.Objects, object+".json")
+	w.must(err)
+	return problems
+}
+
+// eventsOn returns the Events of both daemons on an object, from the Kubernetes API or from the directory.
+func (w *world) eventsOn(kind, namespace, name string) eventList {
+	w.t.Helper()
+	if w.controlPlane != nil {
+		selector := fmt.Sprintf("involvedObject.kind=%s,involvedObject.name=%s", kind, name)
+		list, err := w.controlPlane.Client.CoreV1().Events(namespace).List(w.t.Context(), metav1.ListOptions{FieldSelector: selector})
+		w.must(err)
+		return list.Items
+	}
+	object := strings.ToLower(kind) + "." + namespace + "." + name
+	events, err := readEvents(w.Objects, object+".events.json")
+	w.must(err)
+	return append(events, w.problems(object)...)
+}
+
+// events returns the Events on a pod.
+func (w *world) events(pod *corev1.Pod) eventList {
+	w.t.Helper()
+	return w.eventsOn("Pod", pod.Namespace, pod.Name)
+}
+
+// matching returns the Events that have a reason, and text in their message. The test fails if there is no such reason.
+func (w *world) matching(events eventList, reason, text string) eventList {
+	w.t.Helper()
+	found, err := events.matching(reason, text)
+	w.must(err)
+	return found
+}
+
+// awaitEvent waits until list returns an Event that has a reason, and text in its message.
+func (w *world) awaitEvent(object, reason, text string, list func() eventList) {
+	w.t.Helper()
+	poll.Eventually(w.t, func() error {
+		events := list()
+		if len(w.matching(events, reason, text)) == 0 {
+			return fmt.Errorf("%s has no Event %s with %q among these:%v", object, reason, text, events)
+		}
+		return nil
+	})
+}
+
+// told waits for an Event on a pod.
+func (w *world) told(pod *corev1.Pod, reason, text string) {
+	w.t.Helper()
+	w.awaitEvent("pod "+pod.Name, reason, text, func() eventList { return w.events(pod) })
+}
+
+// event waits for a warning on an object of the namespace default.
+func (w *world) event(kind, name, reason, text string) {
+	w.t.Helper()
+	w.awaitEvent(kind+" "+name, reason, text, func() eventList {
+		isNormal := func(e corev1.Event) bool { return e.Type != corev1.EventTypeWarning }
+		return slices.DeleteFunc(w.eventsOn(kind, "default", name), isNormal)
+	})
+}
+
+// problem waits until the controller has reported a problem on an object in the directory.
+func (w *world) problem(object, reason, text string) {
+	w.t.Helper()
+	w.awaitEvent(object, reason, text, func() eventList { return w.problems(object) })
+}
+
+// hasNoEvent checks that a pod has no Event with a reason so far.
+func (w *world) hasNoEvent(pod *corev1.Pod, reason string) {
+	w.t.Helper()
+	if found := w.matching(w.events(pod), reason, ""); len(found) > 0 {
+		w.t.Errorf("pod %s has unexpected Events:%v", pod.Name, found)
+	}
+}
+
+// TestEventsMatchByExactReason checks that the helpers above don't mistake one Event for another.
+func TestEventsMatchByExactReason(t *testing.T) {
+	events := eventList{
+		{Reason: watcher.ReasonAddressRefused, Message: "not AddressRefused"},
+		{Reason: "AddressRefused", Message: "first"},
+		{Reason: "AddressRefused", Message: "second"},
+	}
+	for text, want := range map[string]int{"": 2, "second": 1, "AddressRefused": 0} {
+		found, err := events.matching("AddressRefused", text)
+		if err != nil || len(found) != want {
+			t.Errorf("%d Events match %q, want %d (%v)", len(found), text, want, err)
+		}
+	}
+	for _, reason := range []string{"", "Refused", "DHCPLeaseLots"} {
+		if _, err := events.matching(reason, ""); err == nil {
+			t.Errorf("the unknown reason %q is accepted", reason)
+		}
+	}
+}
+
+// TestOnlyMissingFileMeansNoEvents checks that the helpers above don't take a read error for the absence of Events.
+func TestOnlyMissingFileMeansNoEvents(t *testing.T) {
+	w := &world{Site: &site.Site{Objects: t.TempDir()}, t: t}
+	w.must(os.MkdirAll(filepath.Join(w.Objects, "events", "folder.json"), 0o755))
+	w.must(os.WriteFile(filepath.Join(w.Objects, "events", "truncated.json"), []byte("{"), 0o644))
+	if events := w.problems("missing"); len(events) > 0 {
+		t.Errorf("a missing file has Events:%v", events)
+	}
+	for _, file := range []string{"folder.json", "truncated.json"} {
+		if _, err := readEvents(w.Objects, file); err == nil {
+			t.Errorf("reading %s succeeds", file)
+		}
+	}
+	if _, err := readEvents(filepath.Join(w.Objects, "moved"), "missing.json"); err == nil {
+		t.Error("reading from a missing directory of objects succeeds")
+	}
+}

@@ -1,0 +1,115 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/containernetworking/plugins/pkg/ns"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+)
+
+// In this file, netns is the name of the network namespace to ping from, or physicalNetwork. args are further options of
+// ping, followed by the target.
+
+// physicalNetwork stands for the network namespace of the lab's physical network.
+const physicalNetwork = ""
+
+// pingOnce asserts that the network works now: a single echo request must be answered. An ADD promises that for a pod's
+// own address on the way to its gateway. It promises nothing for guests, other nodes, policies and later changes.
+func (w *world) pingOnce(netns string, args ...string) {
+	w.t.Helper()
+	w.must(w.echoOnce(netns, args...))
+}
+
+// echoOnce is pingOnce for a goroutine other than the test's. A busy machine may take long to answer.
+func (w *world) echoOnce(netns string, args ...string) error {
+	restore, err := w.prolongNeighborResolution(netns)
+	if err != nil {
+		return err
+	}
+	_, err = w.runPing(netns, fmt.Sprint("-W", within.Seconds()), args)
+	return errors.Join(err, restore())
+}
+
+// pingEventually repeats an echo request until it is answered. It is for a network that is still changing.
+func (w *world) pingEventually(netns string, args ...string) {
+	w.t.Helper()
+	poll.Eventually(w.t, func() error {
+		// With -w, ping sends a request each second and accepts the reply to any of them.
+		_, err := w.runPing(netns, "-w5", args)
+		return err
+	})
+}
+
+// checkNoPingReply sends one echo request, and returns an error if it is answered within a second. It also returns an
+// error if ping could not send the request, because that says nothing about what the network drops.
+func (w *world) checkNoPingReply(netns string, args ...string) error {
+	out, err := w.runPing(netns, "-W1", args)
+	if err == nil {
+		return fmt.Errorf("ping %v got a reply: %s", args, out)
+	}
+	if !strings.Contains(out, "1 packets transmitted, 0 received") {
+		return err
+	}
+	return nil
+}
+
+// runPing runs ping until the first reply. limit is the option that says how long to wait for it.
+func (w *world) runPing(netns, limit string, args []string) (string, error) {
+	args = append([]string{"-c1", limit}, args...)
+	cmd := w.Lab.InPhys(w.t.Context(), "ping", args...)
+	if netns != physicalNetwork {
+		cmd = w.Lab.InNetns(w.t.Context(), netns, "ping", args...)
+	}
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return string(out), fmt.Errorf("%s: %w: %s", cmd, err, out)
+	}
+	return string(out), nil
+}
+
+// prolongNeighborResolution makes the kernel ask for a neighbor's MAC address for as long as a reply may take. By
+// default, it discards the waiting packet after three seconds, and a busy machine can stall for that long.
+func (w *world) prolongNeighborResolution(netns string) (restore func() error, err error) {
+	path := w.Lab.PhysNetns()
+	if netns != physicalNetwork {
+		path = w.Lab.NetnsPath(netns)
+	}
+	previous := map[string][]byte{}
+	err = ns.WithNetNSPath(path, func(ns.NetNS) error {
+		settings, err := filepath.Glob("/proc/sys/net/ipv[46]/neigh/*/mcast_solicit")
+		if err != nil {
+			return err
+		}
+		for _, setting := range settings {
+			previous[setting], err = os.ReadFile(setting)
+			if err != nil {
+				return err
+			}
+			// The kernel sends one request a second.
+			if err := os.WriteFile(setting, fmt.Append(nil, within.Seconds()), 0); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	restore = func() error {
+		return ns.WithNetNSPath(path, func(ns.NetNS) error {
+			var errs []error
+			for setting, value := range previous {
+				errs = append(errs, os.WriteFile(setting, value, 0))
+			}
+			return errors.Join(errs...)
+		})
+	}
+	return restore, err
+}
