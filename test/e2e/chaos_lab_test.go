@@ -10,7 +10,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -24,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -116,30 +116,31 @@ func chaosFaults(setup chaosSetup) chaos.Faults {
 }
 
 // TestChaos creates, deletes and moves pods while daemons, servers and networks fail. After each round, all
-// must agree on which pods and leases there are. The environment variables SEED, N and SITES set the seed, the
-// number of operations, and the number of sites that run side by side, each with the next seed. With KUBE set,
-// the pods are in the Kubernetes API. RELAY=1 puts the DHCPv4 server behind a relay, and SB is the number of
-// southbound servers. TOPOLOGY=layer2 makes the network an overlay. Without any of these but KUBE, there is one
-// site with a directory and one with the API.
+// must agree on which pods and leases there are. The environment variables SEED, N and SITES set the seed (see package
+// seed), the number of operations, and the number of sites that run side by side, each with the next seed. With KUBE
+// set, the pods are in the Kubernetes API. RELAY=1 puts the DHCPv4 server behind a relay, and SB is the number of
+// southbound servers. TOPOLOGY=layer2 makes the network an overlay. Without any of these but SEED and KUBE, there is
+// one site with a directory and one with the API.
 func TestChaos(t *testing.T) {
 	t.Parallel()
-	if os.Getenv("SEED")+os.Getenv("N")+os.Getenv("SITES")+os.Getenv("RELAY")+os.Getenv("SB")+os.Getenv("TOPOLOGY") == "" {
+	first := seed.FromEnv(t)
+	if os.Getenv("N")+os.Getenv("SITES")+os.Getenv("RELAY")+os.Getenv("SB")+os.Getenv("TOPOLOGY") == "" {
 		t.Run("directory", func(t *testing.T) {
 			t.Parallel()
-			newChaos(t, chaosSetup{}).run(1, 150)
+			newChaos(t, chaosSetup{}).run(first, 150)
 		})
 		t.Run("Kubernetes", func(t *testing.T) {
 			t.Parallel()
-			newChaos(t, chaosSetup{api: true}).run(rand.Uint64N(1e9), 50)
+			newChaos(t, chaosSetup{api: true}).run(first+1, 50)
 		})
 		return
 	}
-	seed, n, sites := rand.Uint64N(1e9), 1000, 1
+	n, sites := 1000, 1
 	setup := chaosSetup{api: os.Getenv("KUBE") != "", relay: os.Getenv("RELAY") != "", topology: os.Getenv("TOPOLOGY")}
 	if err := setup.check(); err != nil {
 		t.Fatal(err)
 	}
-	for name, value := range map[string]any{"SEED": &seed, "N": &n, "SITES": &sites, "SB": &setup.sbServers} {
+	for name, value := range map[string]any{"N": &n, "SITES": &sites, "SB": &setup.sbServers} {
 		if text := os.Getenv(name); text != "" {
 			if _, err := fmt.Sscan(text, value); err != nil {
 				t.Fatalf("%s=%s: %v", name, text, err)
@@ -147,9 +148,9 @@ func TestChaos(t *testing.T) {
 		}
 	}
 	for i := range uint64(sites) {
-		t.Run(fmt.Sprint("seed ", seed+i), func(t *testing.T) {
+		t.Run(fmt.Sprint("seed ", first+i), func(t *testing.T) {
 			t.Parallel()
-			newChaos(t, setup).run(seed+i, n/sites)
+			newChaos(t, setup).run(first+i, n/sites)
 		})
 	}
 }

@@ -25,6 +25,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -230,7 +231,8 @@ func (w *world) addrs(netns string) (addrs []string) {
 }
 
 // TestKilledAtAnyMoment kills the daemon twenty times during ADDs and DELs. Once the runtime has cleaned up as
-// usual, all places must agree on who has which lease. The environment variable KILLS sets another number.
+// usual, all places must agree on who has which lease. The environment variable KILLS sets another number, and
+// SEED chooses the moments.
 func TestKilledAtAnyMoment(t *testing.T) {
 	t.Parallel()
 	kills := 20
@@ -240,6 +242,7 @@ func TestKilledAtAnyMoment(t *testing.T) {
 		}
 	}
 	const pods = 4
+	random := rand.New(rand.NewPCG(seed.FromEnv(t), 0))
 	w := newWorld(t, site.Options{})
 	before := w.snapshot(0)
 	objects, calls, live := make([]*corev1.Pod, pods), make([]site.Call, pods), make([]bool, pods)
@@ -269,7 +272,7 @@ func TestKilledAtAnyMoment(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(rand.N(150 * time.Millisecond)) // the moment is what the test varies
+		time.Sleep(time.Duration(random.Int64N(int64(150 * time.Millisecond)))) // the moment is what the test varies
 		w.must(w.StopNode(0, syscall.SIGKILL))
 		w.must(w.StartNode(t.Context(), 0))
 		wg.Wait()
