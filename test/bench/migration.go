@@ -146,17 +146,15 @@ func (m *migrating) measure(ctx context.Context) (ours, bridged *traveler, err e
 		if err != nil {
 			return nil, nil, err
 		}
-		if err := ours.migrate(ctx, m.places[(i+1)%2].Lab, target); err != nil {
-			return nil, nil, err
-		}
-		if err := m.places[0].Delete("pod", "default", m.pods[i].Name); err != nil {
+		deleteSource := func() error { return m.places[0].Delete("pod", "default", m.pods[i].Name) }
+		if err := ours.migrate(ctx, m.places[(i+1)%2].Lab, target, deleteSource); err != nil {
 			return nil, nil, err
 		}
 		host := fmt.Sprint("host", i+1)
 		if err := m.host(ctx, host); err != nil {
 			return nil, nil, err
 		}
-		if err := bridged.migrate(ctx, bridged.lab, host); err != nil {
+		if err := bridged.migrate(ctx, bridged.lab, host, func() error { return nil }); err != nil {
 			return nil, nil, err
 		}
 		if i == m.migrations/2 {
@@ -232,8 +230,9 @@ func (t *traveler) renew(ctx context.Context) error {
 	return err
 }
 
-// migrate migrates the guest to another pod. Its connection must go on.
-func (t *traveler) migrate(ctx context.Context, to *lab.Lab, netns string) error {
+// migrate migrates the guest to another pod. Its connection must go on. Pings that are lost because deleteSource removes
+// the source count as well.
+func (t *traveler) migrate(ctx context.Context, to *lab.Lab, netns string, deleteSource func() error) error {
 	move, err := t.PrepareMigration(ctx, to, netns, kubevirt.HashedInterface("nic1"))
 	if err != nil {
 		return err
@@ -257,6 +256,9 @@ func (t *traveler) migrate(ctx context.Context, to *lab.Lab, netns string) error
 	}
 	<-announced
 	if err := t.stream.Flows(ctx); err != nil {
+		return err
+	}
+	if err := deleteSource(); err != nil {
 		return err
 	}
 	var worst lab.PingResult

@@ -6,22 +6,27 @@
 package e2e
 
 import (
+	"bytes"
+	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv6"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// TestLateRouter has a site whose router and DHCPv6 server are silent at first: for 20 seconds, or as long as the
-// environment variable SILENCE says. Then the pods must get their addresses. When the site gets another prefix, they
-// must renew their leases long before it is time.
+// TestLateRouter has a site whose router and DHCPv6 server are silent until a pod's DHCPv6 client has given up its first
+// exchange. The environment variable SILENCE adds a duration to that. Then the pods must get their addresses. When the
+// site gets another prefix, they must renew their leases long before it is time.
 func TestLateRouter(t *testing.T) {
 	t.Parallel()
-	silence := 20 * time.Second
+	var silence time.Duration
 	if text := os.Getenv("SILENCE"); text != "" {
 		var err error
 		if silence, err = time.ParseDuration(text); err != nil {
@@ -31,12 +36,14 @@ func TestLateRouter(t *testing.T) {
 	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: []string{
 		"--enable-ra", "--dhcp-range=::100,::1ff,constructor:br0,slaac,64,1h", "--ra-param=br0,4,1800",
 	}}})
+	link := w.stationIn(w.Lab.PhysNetns(), w.Lab.Phys.Bridge, nil, netip.Addr{})
 	pods := map[string]*dualPod{}
 	for _, mode := range []string{podnet.IPv6DHCP, podnet.IPv6Auto} {
 		w.lan = w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "ipv6": mode}})
 		w.must(w.PutNetwork(w.lan))
 		pods[mode] = w.dualPod("web-"+mode, 0, "lan")
 	}
+	w.awaitSecondSolicitExchange(link, pods[podnet.IPv6DHCP].mac)
 	time.Sleep(silence)
 	first, second := netip.MustParsePrefix("2001:db8:1::1/64"), netip.MustParsePrefix("2001:db8:2::1/64")
 	for mode, pod := range pods {
@@ -50,3 +57,28 @@ func TestLateRouter(t *testing.T) {
 	}
 	w.asks("RENEW", func() { w.physAddr("add", second) }, pods[podnet.IPv6DHCP], pods[podnet.IPv6Auto])
 }
+
+// awaitSecondSolicitExchange waits until a client has sent DHCPv6 SOLICITs with two different transaction IDs.
+func (w *world) awaitSecondSolicitExchange(link *station, client net.HardwareAddr) {
+	w.t.Helper()
+	const ethernetHeader, ipv6Header, udpHeader = 14, 40, 8
+	exchanges := map[dhcpv6.TransactionID]bool{}
+	deadline := time.Now().Add(patience)
+	for len(exchanges) < 2 {
+		frame := w.receive(link, deadline)
+		if frame == nil {
+			w.t.Fatalf("%s has begun %d DHCPv6 exchanges, want 2", client, len(exchanges))
+		}
+		if len(frame) < ethernetHeader+ipv6Header+udpHeader || !bytes.Equal(frame[:12], slices.Concat(allDHCPv6Servers, client)) {
+			continue
+		}
+		message, err := dhcpv6.MessageFromBytes(frame[ethernetHeader+ipv6Header+udpHeader:])
+		w.must(err)
+		if message.MessageType == dhcpv6.MessageTypeSolicit {
+			exchanges[message.TransactionID] = true
+		}
+	}
+}
+
+// allDHCPv6Servers is the MAC address of the multicast group ff02::1:2.
+var allDHCPv6Servers = net.HardwareAddr{0x33, 0x33, 0, 1, 0, 2}

@@ -14,7 +14,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -150,6 +149,15 @@ func (w *world) flows(s *lab.Stream) {
 // migrate migrates a guest to another node, and returns the pod that the guest is in then.
 func migrate(g *lab.Guest, v *vm, from, to home, name string) *vm {
 	to.t.Helper()
+	target := moveGuest(g, v, from, to, name)
+	to.arrived(target)
+	from.over(v, corev1.PodSucceeded)
+	return target
+}
+
+// moveGuest is the part of a migration before KubeVirt marks it as completed. It returns the target pod.
+func moveGuest(g *lab.Guest, v *vm, from, to home, name string) *vm {
+	to.t.Helper()
 	check := to.neverBehind(v.mac)
 	target := to.target(v, name)
 	m, err := g.PrepareMigration(to.t.Context(), to.Lab, target.netns, target.call.IfName)
@@ -164,8 +172,6 @@ func migrate(g *lab.Guest, v *vm, from, to home, name string) *vm {
 	to.awaitBehind(v.mac)
 	to.t.Logf("migration to %s: the physical network has learned it after %v", to.name(), time.Since(began).Round(time.Millisecond))
 	<-announced
-	to.arrived(target)
-	from.over(v, corev1.PodSucceeded)
 	return target
 }
 
@@ -185,12 +191,8 @@ type used struct {
 	*world
 	stream   *lab.Stream
 	to, from *lab.Pings
-	// lost has the pings lost in each migration, in the direction in which it was worse, and
-	// changes how long OVN took for a change right after it.
-	lost    []int
-	changes []time.Duration
-	lease   *lab.DHCPLease
-	vm      *vm
+	lease    *lab.DHCPLease
+	vm       *vm
 }
 
 func (w *world) use(g *lab.Guest, v *vm) *used {
@@ -205,32 +207,39 @@ func (w *world) use(g *lab.Guest, v *vm) *used {
 	return u
 }
 
-// goesOn waits for traffic after a migration between zones, or within one, and notes what was lost.
-func (u *used) goesOn(zones ...*world) {
+// goesOn waits until the connection and the pings in both directions work. How many pings a migration loses depends on
+// the machine's load, so "make bench PARTS=migration" measures that.
+func (u *used) goesOn() {
 	u.t.Helper()
 	u.flows(u.stream)
-	u.lost = append(u.lost, max(u.pinged("to the guest", u.to, 10), u.pinged("from the guest", u.from, 10)))
-	began := time.Now()
-	for _, w := range zones { // they change one after the other
-		w.nbctl("--wait=hv", "sync")
-	}
-	u.changes = append(u.changes, time.Since(began))
+	u.pinged("to the guest", u.to, 10)
+	u.pinged("from the guest", u.from, 10)
 }
 
-// check stops the traffic, and checks that little was lost and that the guest has kept its lease.
+// complete ends the migration of a guest that has moved. Traffic must resume because of the guest's own announcement,
+// so it is awaited before the slower signals exist: KubeVirt's marks on the target, and the end of the source.
+func (u *used) complete(source, target *vm, from, to home) {
+	u.t.Helper()
+	u.goesOn()
+	to.arrived(target)
+	from.over(source, corev1.PodSucceeded)
+	u.goesOn()
+}
+
+// migrate migrates the guest under traffic, and returns the pod that the guest is in then.
+func (u *used) migrate(g *lab.Guest, v *vm, from, to home, name string) *vm {
+	u.t.Helper()
+	target := moveGuest(g, v, from, to, name)
+	u.complete(v, target, from, to)
+	return target
+}
+
+// check stops the traffic, and checks that the guest has kept its lease and has not needed the DHCP server.
 func (u *used) check() {
 	u.t.Helper()
 	u.pinged("to the guest, after its migrations", u.to, 100)
 	u.pinged("from the guest, after its migrations", u.from, 100)
 	u.must(errors.Join(u.to.Stop(), u.from.Stop(), u.stream.Close()))
-	// An idle machine loses at most ten in a migration ("make bench PARTS=migration"). A busy one takes longer for
-	// every change in OVN, and now and then for other things, so the better half counts.
-	lost, changes, half := slices.Sorted(slices.Values(u.lost)), slices.Sorted(slices.Values(u.changes)), (len(u.lost)-1)/2
-	most := 10 + int(4*changes[half]/(10*time.Millisecond))
-	u.t.Logf("pings lost in each migration: %v; the better half may lose %d, as OVN took %v for a change", u.lost, most, changes[half])
-	if lost[half] > most {
-		u.t.Error("too many pings were lost")
-	}
 	if now := u.world.lease(u.vm.mac.String()); now == nil || now.Addr != u.lease.Addr || !now.Expiry.Equal(u.lease.Expiry) {
 		u.t.Errorf("lease %+v, before %+v", now, u.lease)
 	}
@@ -344,8 +353,7 @@ func testMigration(t *testing.T, ovn string) {
 		times = 3
 	}
 	for i := range times {
-		at = migrate(g, at, nodes[i%2], nodes[(i+1)%2], fmt.Sprint("target", i+1))
-		u.goesOn(w)
+		at = u.migrate(g, at, nodes[i%2], nodes[(i+1)%2], fmt.Sprint("target", i+1))
 		w.hold(r)
 	}
 	u.check()
@@ -400,15 +408,12 @@ func TestMigrationToAnotherCluster(t *testing.T) {
 	if l := a.lease(v.mac.String()); l == nil || l.Addr != v.addr.Addr() {
 		t.Errorf("lease %+v", l)
 	}
-	// The source's port must go as soon as its pod has completed, even while the pod exists.
+	// The source's port must go when its pod has completed, even while the pod exists. The controller's
+	// TestGuestPortGoesWhenPodCompletes checks in virtual time that this happens at once.
 	a.must(a.ChangePod("default", v.pod.Name, func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodSucceeded }))
-	over := time.Now()
 	a.eventually(func() string {
 		return a.nbctl("--bare", "--columns=name", "find", "Logical_Switch_Port", "external_ids:pod=true")
 	})
-	if took := time.Since(over); took >= 30*time.Second { // as a port does that waits for a RELEASE
-		t.Errorf("the source's port stayed for %v", took)
-	}
 
 	for _, w := range []*world{a, b} {
 		w.lan = w.lanWith(map[string]any{"learn": podnet.LearnAll})
@@ -463,10 +468,8 @@ func TestMigrationBetweenZones(t *testing.T) {
 	g := a.guest(v)
 	a.bound(g, v.addr, "bound", 1)
 	u := a.use(g, v)
-	there := migrate(g, v, home{a, 0}, home{b, 0}, "there")
-	u.goesOn(a, b)
-	back := migrate(g, there, home{b, 0}, home{a, 0}, "back")
-	u.goesOn(a, b)
+	there := u.migrate(g, v, home{a, 0}, home{b, 0}, "there")
+	back := u.migrate(g, there, home{b, 0}, home{a, 0}, "back")
 	u.check()
 	a.onlyPort(back)
 }

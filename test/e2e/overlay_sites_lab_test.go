@@ -166,9 +166,7 @@ func TestSiteOverlayMigration(t *testing.T) {
 		announced, err := m.Move()
 		w.must(err)
 		<-announced
-		to.arrived(target)
-		from.over(v, corev1.PodSucceeded)
-		u.goesOn(w)
+		u.complete(v, target, from, to)
 		v = target
 	}
 	u.check()

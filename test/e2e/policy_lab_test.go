@@ -326,9 +326,15 @@ func TestQoS(t *testing.T) {
 		return ""
 	})
 	w.nbctl("--wait=hv", "sync")
-	w.eventually(func() string { // a busy machine may need several tries
-		if rate := w.flood(&moved, peer.station, 3*time.Second); rate < kbps*0.8 || rate > kbps*1.2 {
-			return fmt.Sprintf("%.0f kbit/s pass, want %d", rate, kbps)
+	w.onNode(0, "ovs-appctl", "revalidator/purge") // the datapath may still have flows without the meter
+	// No try may exceed the limit. A busy machine can be too slow to reach it, so one try that does is enough.
+	w.eventually(func() string {
+		rate := w.flood(&moved, peer.station, 3*time.Second)
+		if rate > kbps*1.2 {
+			t.Fatalf("%.0f kbit/s pass a limit of %d", rate, kbps)
+		}
+		if rate < kbps*0.8 {
+			return fmt.Sprintf("only %.0f kbit/s pass a limit of %d", rate, kbps)
 		}
 		return ""
 	})

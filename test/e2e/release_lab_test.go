@@ -16,6 +16,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/containernetworking/plugins/pkg/ns"
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -140,6 +144,38 @@ func TestSolicitUnanswered(t *testing.T) {
 	}
 }
 
+// watchForDevice returns a function that waits until node 0 gets a device whose name has this prefix. It uses the
+// kernel's notifications, because polling could miss a device that exists for less than a second.
+func (w *world) watchForDevice(prefix string) (await func()) {
+	w.t.Helper()
+	pid, err := os.ReadFile(filepath.Join(w.Lab.Nodes[0].Dir, "ovs-vswitchd.pid"))
+	w.must(err)
+	var changes *nl.NetlinkSocket
+	w.must(ns.WithNetNSPath(filepath.Join("/proc", strings.TrimSpace(string(pid)), "ns/net"), func(ns.NetNS) (err error) {
+		changes, err = nl.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK)
+		return err
+	}))
+	w.t.Cleanup(changes.Close)
+	w.must(changes.SetReceiveTimeout(new(unix.NsecToTimeval(patience.Nanoseconds()))))
+	isWanted := func(m syscall.NetlinkMessage) bool {
+		link, err := netlink.LinkDeserialize(nil, m.Data)
+		w.must(err)
+		return m.Header.Type == unix.RTM_NEWLINK && strings.HasPrefix(link.Attrs().Name, prefix)
+	}
+	return func() {
+		w.t.Helper()
+		for {
+			messages, _, err := changes.Receive()
+			if err != nil {
+				w.t.Fatalf("wait for a device whose name begins with %q: %v", prefix, err)
+			}
+			if slices.ContainsFunc(messages, isWanted) {
+				return
+			}
+		}
+	}
+}
+
 // TestReleaseCutShort ends ovs-vswitchd while a RELEASE is on its way through the bridge of the physical network.
 // Nothing that was made for the RELEASE may be left, and the lease must be released in the end.
 func TestReleaseCutShort(t *testing.T) {
@@ -153,6 +189,7 @@ func TestReleaseCutShort(t *testing.T) {
 	w.must(w.Lab.DelNetns(netns))
 	w.uplink("down") // the DHCP server doesn't answer, so the port for the RELEASE stays for a while
 	call.Command = "DEL"
+	awaitDevice := w.watchForDevice("dhcp")
 	deleted := make(chan error)
 	go func() {
 		_, err := w.CNI(t.Context(), 0, call)
@@ -163,12 +200,7 @@ func TestReleaseCutShort(t *testing.T) {
 		w.must(err)
 		return slices.ContainsFunc(links, func(name string) bool { return strings.HasPrefix(name, "dhcp") })
 	}
-	w.eventually(func() string {
-		if !device() {
-			return "there is no port for the RELEASE"
-		}
-		return ""
-	})
+	awaitDevice()
 	start, err := w.Lab.Kill("node1/ovs-vswitchd")
 	w.must(err)
 	w.must(<-deleted)

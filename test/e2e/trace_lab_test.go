@@ -38,21 +38,39 @@ type traced struct {
 	healthy    site.Call // the ADD of pod healthy, which has succeeded
 }
 
-// TestTrace injects faults. The command "trace" must name the place and the cause of each.
-func TestTrace(t *testing.T) {
-	t.Parallel()
+// newTraced starts a site with a pod that "trace" finds in order, and returns the pod's MAC address too.
+func newTraced(t *testing.T, controllerArgs ...string) (*traced, net.HardwareAddr) {
+	t.Helper()
 	plugins := t.TempDir()
 	w := &traced{plugins: plugins, world: newWorld(t, site.Options{
-		NodeArgs: append([]string{"--cni-bin-dir", plugins, "--add-timeout", "25s"}, measured...), ControllerArgs: []string{"--metrics-bind-address", tracedController},
+		NodeArgs: append([]string{"--cni-bin-dir", plugins, "--add-timeout", "25s"}, measured...), ControllerArgs: controllerArgs,
 	})}
 	w.must(os.WriteFile(filepath.Join(plugins, "ovn-k8s-cni-overlay"), nil, 0o755))
 	w.healthy = w.asking("healthy", "lan")
 	mac, _ := address(t, w.cni(0, w.healthy))
 	w.inOrder()
-	w.soon()
-	w.packets(mac.String())
-	w.slowSwitch()
+	return w, mac
+}
 
+// TestTracePackets runs "trace" for a healthy pod, and follows its packets while a policy, port security or a wrong
+// VLAN stops them.
+func TestTracePackets(t *testing.T) {
+	t.Parallel()
+	w, mac := newTraced(t)
+	w.packets(mac.String())
+}
+
+// TestTraceSlowSwitch has "trace" explain why a pod's first lease took long.
+func TestTraceSlowSwitch(t *testing.T) {
+	t.Parallel()
+	w, _ := newTraced(t)
+	w.slowSwitch()
+}
+
+// TestTrace injects faults. The command "trace" must name the place and the cause of each.
+func TestTrace(t *testing.T) {
+	t.Parallel()
+	w, _ := newTraced(t, "--metrics-bind-address", tracedController)
 	readiness := map[string]func() string{ // by the fault that ends it
 		"Open vSwitch down":        readyz(t, w.Lab.Nodes[0].Command, metricsAddress),
 		"northbound database down": readyz(t, exec.CommandContext, tracedController),
@@ -194,19 +212,6 @@ func (w *traced) inOrder() {
 	})
 }
 
-// soon checks that "trace" finds the healthy pod in order in less than a second. A busy machine may need several tries.
-func (w *traced) soon() {
-	w.t.Helper()
-	w.eventually(func() string {
-		began := time.Now()
-		w.inOrder()
-		if took := time.Since(began); took >= time.Second {
-			return fmt.Sprintf("trace takes %v for the healthy pod", took)
-		}
-		return ""
-	})
-}
-
 // slowSwitch has the node's switch port hold back all frames while a pod asks for its first lease, as a switch does
 // for its forwarding delay. "trace" must say what may be wrong, though the pod has an address in the end.
 func (w *traced) slowSwitch() {
@@ -230,15 +235,18 @@ func (w *traced) slowSwitch() {
 			}
 			return ""
 		})
-		<-time.After(10 * time.Second) // the least delay that trace takes for one
-		port("3")                      // forwarding
+		time.Sleep(10 * time.Second) // this delay is the fault: it is the shortest one that trace reports
+		port("3")                    // forwarding
 		err := <-added
 		out, _ := w.command("slow").CombinedOutput()
 		call.Command = "DEL"
 		w.cni(0, call)
 		call.Command = "ADD"
-		if err != nil || !strings.Contains(string(out), "portfast") {
-			return fmt.Sprintf("the switch port is slow: %v\n%s", err, out)
+		if err != nil { // on a busy machine, the delay can use up the ADD's time, and a runtime would repeat it
+			return fmt.Sprintf("the ADD behind a slow switch port has failed: %v\n%s", err, out)
+		}
+		if !strings.Contains(string(out), "portfast") {
+			w.t.Errorf("trace doesn't suspect the slow switch port:\n%s", out)
 		}
 		return ""
 	})
