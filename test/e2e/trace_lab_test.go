@@ -26,6 +26,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4/server4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
@@ -224,7 +225,8 @@ func (w *traced) slowSwitch() {
 	}
 	w.eventually(func() string {
 		before, added := asking(), make(chan error, 1)
-		port("2") // learning
+		// Disable the port. The state "learning" would not last: the kernel ends it 15 seconds after the port came up.
+		port("0")
 		go func() {
 			_, err := w.CNI(w.t.Context(), 0, call)
 			added <- err
@@ -290,11 +292,10 @@ func (w *traced) adding(name, nad string) (pod string, end func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for ctx.Err() == nil { // as the runtime does
-			if _, err := w.CNI(ctx, 0, call); err == nil {
-				return
-			}
-		}
+		_ = poll.Wait(ctx, func() error { // as the runtime does; the wait fails when end is called
+			_, err := w.CNI(ctx, 0, call)
+			return err
+		})
 	}()
 	return name, func() {
 		cancel()
