@@ -22,7 +22,7 @@ import (
 // TestGoAPI checks that programs which import a release still compile.
 func TestGoAPI(t *testing.T) {
 	record := func(t *testing.T, source string) []byte { return snapshot(t, compile(t, source)) }
-	forEachRelease(t, "api.txtar", record, func(t *testing.T, released []byte) {
+	forEachRelease(t, "api.txtar", record, func(t *testing.T, _ string, released []byte) {
 		for _, change := range incompatibleChanges(released, compile(t, checkout)) {
 			t.Error(change)
 		}
@@ -55,25 +55,37 @@ type compiled struct {
 	public []string // paths of the packages that users may import
 }
 
+// compile returns a new importer for each call, because an importer is not safe for concurrent use.
 func compile(t *testing.T, source string) compiled {
 	t.Helper()
-	var c compiled
+	packages := listings.get(source, func() listing { return listPackages(t, source) })
+	lookUp := func(path string) (io.ReadCloser, error) { return os.Open(packages.exports[path]) }
+	return compiled{Importer: importer.ForCompiler(token.NewFileSet(), "gc", lookUp), public: packages.public}
+}
+
+// listing is what "go list" reports about a source tree.
+type listing struct {
+	public  []string
+	exports map[string]string // the files with export data, by the package's path
+}
+
+var listings onceEach[listing]
+
+func listPackages(t *testing.T, source string) listing {
+	t.Helper()
+	l := listing{exports: map[string]string{}}
 	libraries := output(t, goCommand(source, "list", "-e", "-find", "-f", `{{if ne .Name "main"}}{{.ImportPath}}{{end}}`, "./..."))
 	for path := range strings.FieldsSeq(string(libraries)) {
 		if !strings.Contains(path, "/internal/") && !strings.HasPrefix(path, module+"test/") {
-			c.public = append(c.public, path)
+			l.public = append(l.public, path)
 		}
 	}
-	exports := map[string]string{}
-	args := append([]string{"-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, c.public...)
+	args := append([]string{"-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, l.public...)
 	for line := range strings.Lines(string(output(t, goCommand(source, "list", args...)))) {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		exports[path] = file
+		l.exports[path] = file
 	}
-	c.Importer = importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
-		return os.Open(exports[path])
-	})
-	return c
+	return l
 }
 
 // incompatibleChanges returns what apidiff finds between a snapshot and the current packages.

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 func (s testSite) vsctl(args ...string) []string {
@@ -55,18 +57,16 @@ func (s testSite) ovnkubeCleanUp(sandboxes []sandbox) {
 func TestOVNKubeCleanUps(t *testing.T) {
 	t.Parallel()
 	t.Run("new attachments", func(t *testing.T) {
-		s := startDualStackSite(t, checkout)
-		s.checkSurvival(s.attachWorkloads(checkout))
+		s := setup{}.start(t, checkout)
+		s.checkSurvival(s.attachWorkloads(basicWorkloads))
 	})
 	t.Run("attachments of a release", func(t *testing.T) {
-		s := startDualStackSite(t, checkout)
-		sandboxes := s.replay(readFile(t, "testdata/b0298c7/stored.txtar"))
+		s, sandboxes := replay(t, readFile(t, "testdata/b0298c7/stored.txtar"))
 		s.upgrade(sandboxes)
 		s.checkSurvival(sandboxes)
 	})
 	t.Run("cleaned up before the upgrade", func(t *testing.T) {
-		s := startDualStackSite(t, checkout)
-		sandboxes := s.replay(readFile(t, "testdata/b0298c7/stored.txtar"))
+		s, sandboxes := replay(t, readFile(t, "testdata/b0298c7/stored.txtar"))
 		before := len(s.vswitchRows())
 		s.ovnkubeCleanUp(sandboxes)
 		if removed := before - len(s.vswitchRows()); removed != 3 {
@@ -79,7 +79,7 @@ func TestOVNKubeCleanUps(t *testing.T) {
 
 // checkSurvival checks that neither the clean-ups nor a restart of the daemon change a row.
 func (s testSite) checkSurvival(sandboxes []sandbox) {
-	s.eventually(func() error {
+	poll.Eventually(s.t, func() error {
 		if ports := s.vsctl("--columns=name", "find", "interface", `external_ids:"ovn-dhcp-ipam/sandbox"!=""`); len(ports) != 2 {
 			return fmt.Errorf("shielded ports = %v, want those of the pods web and static", ports)
 		}
@@ -95,7 +95,7 @@ func (s testSite) checkSurvival(sandboxes []sandbox) {
 	must(s.t, s.StartNode(s.t.Context(), 0))
 	s.checkTraffic(sandboxes)
 	for _, box := range sandboxes {
-		s.eventually(func() error { return s.call("CHECK", box) })
+		poll.Eventually(s.t, func() error { return s.call("CHECK", box) })
 	}
 	if diff := cmp.Diff(before, facts()); diff != "" {
 		s.t.Errorf("rows of Open vSwitch (-before +after):\n%s", diff)

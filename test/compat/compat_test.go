@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"testing"
 )
 
@@ -25,7 +26,7 @@ var release = flag.String("record", "", "`directory` with the source of a releas
 
 // forEachRelease runs check on each release's file of this name. With -record, it first writes what
 // record returns for that release's source.
-func forEachRelease(t *testing.T, file string, record func(t *testing.T, source string) []byte, check func(t *testing.T, released []byte)) {
+func forEachRelease(t *testing.T, file string, record func(t *testing.T, source string) []byte, check func(t *testing.T, name string, released []byte)) {
 	t.Helper()
 	if *release != "" {
 		writeFile(t, filepath.Join("testdata", filepath.Base(*release), file), record(t, *release))
@@ -36,11 +37,31 @@ func forEachRelease(t *testing.T, file string, record func(t *testing.T, source 
 		t.Fatalf("no release in testdata has %s", file)
 	}
 	for _, path := range paths {
-		t.Run(filepath.Base(filepath.Dir(path)), func(t *testing.T) {
+		name := filepath.Base(filepath.Dir(path))
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			check(t, readFile(t, path))
+			check(t, name, readFile(t, path))
 		})
 	}
+}
+
+// onceEach computes one value for each key, and keeps it until the test binary ends.
+type onceEach[V any] struct {
+	mu     sync.Mutex
+	values map[string]V
+}
+
+func (o *onceEach[V]) get(key string, compute func() V) V {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if value, ok := o.values[key]; ok {
+		return value
+	}
+	if o.values == nil {
+		o.values = map[string]V{}
+	}
+	o.values[key] = compute()
+	return o.values[key]
 }
 
 // goCommand returns a go command that shares compiled packages with the test's own build.

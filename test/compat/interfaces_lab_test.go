@@ -20,6 +20,7 @@ import (
 	"github.com/containernetworking/plugins/pkg/ns"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -58,14 +59,17 @@ func TestCommandFlags(t *testing.T) {
 	})
 }
 
-// TestChartValues checks that the chart accepts each released value, and that the value has an effect.
+// TestChartValues checks that the chart accepts each released value, and that the value has an effect. Each line
+// of the file has values for --set, and one or more texts that the manifest must contain.
 func TestChartValues(t *testing.T) {
 	t.Setenv("PATH", kube.ToolPath(t, "helm"))
 	for _, line := range lines(readFile(t, "testdata/chart-values.txt")) {
-		values, want, _ := strings.Cut(line, " => ")
+		values, wanted, _ := strings.Cut(line, " => ")
 		manifest := output(t, exec.Command("helm", "template", "ovn-dhcp-ipam", checkout+"/deploy/chart", "--namespace", "ovn-dhcp-ipam", "--set", values))
-		if !bytes.Contains(manifest, []byte(want)) {
-			t.Errorf("with %s, the manifest lacks %q", values, want)
+		for want := range strings.SplitSeq(wanted, " && ") {
+			if !bytes.Contains(manifest, []byte(want)) {
+				t.Errorf("with %s, the manifest lacks %q", values, want)
+			}
 		}
 	}
 }
@@ -78,7 +82,12 @@ func TestRoutes(t *testing.T) {
 	s := startSite(t, site.Options{Bin: commands(t, checkout), NodeArgs: flags, ControllerArgs: flags})
 	node := s.Lab.Nodes[0]
 	nodeNetns := fmt.Sprintf("/proc/%s/ns/net", bytes.TrimSpace(readFile(t, filepath.Join(node.Dir, "node.pid"))))
+	const dhcpAddress = "127.0.0.1:9412" // this daemon shares the controller's network namespace
+	dir := t.TempDir()
+	s.startDHCPCommand(exec.Command(filepath.Join(commands(t, checkout), "ovn-dhcp-ipam"), "dhcp", "--socket", filepath.Join(dir, "dhcp.sock"),
+		"--state-dir", filepath.Join(dir, "state"), "--metrics-bind-address", dhcpAddress, "--pprof"))
 	dialers := map[string]func() (net.Conn, error){
+		"dhcp":              func() (net.Conn, error) { return net.Dial("tcp", dhcpAddress) },
 		"controller":        func() (net.Conn, error) { return net.Dial("tcp", address) },
 		"controller-socket": func() (net.Conn, error) { return net.Dial("unix", s.ControllerSocket(0)) },
 		"node-socket": func() (net.Conn, error) {
@@ -94,7 +103,7 @@ func TestRoutes(t *testing.T) {
 	}
 	for _, line := range lines(readFile(t, "testdata/routes.txt")) {
 		fields := strings.Fields(line) // listener, method, path, body
-		s.eventually(func() error {
+		poll.Eventually(t, func() error {
 			if err := request(dialers[fields[0]], fields[1], fields[2], strings.Join(fields[3:], " ")); err != nil {
 				return fmt.Errorf("%s: %w", line, err)
 			}

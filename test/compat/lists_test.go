@@ -27,8 +27,8 @@ func checkList(t *testing.T, file string, list func(t *testing.T, source string)
 	record := func(t *testing.T, source string) []byte {
 		return []byte(strings.Join(slices.Sorted(slices.Values(list(t, source))), "\n") + "\n")
 	}
-	forEachRelease(t, file, record, func(t *testing.T, released []byte) {
-		current := list(t, checkout)
+	current := list(t, checkout)
+	forEachRelease(t, file, record, func(t *testing.T, _ string, released []byte) {
 		for _, line := range lines(released) {
 			if !slices.Contains(current, cmp.Or(widened[line], line)) {
 				t.Errorf("removed or changed: %s", line)

@@ -70,10 +70,18 @@ func (s testSite) rows(db database, tables ...string) []row {
 // northboundRows returns what the controller has written.
 func (s testSite) northboundRows() []row {
 	s.t.Helper()
-	rows := s.rows(s.northbound(), "Logical_Switch", "Logical_Switch_Port", "Logical_Router", "Logical_Router_Port",
-		"Logical_Router_Policy", "Port_Group", "ACL", "Address_Set", "QoS", "DHCP_Options")
+	tables := []string{
+		"Logical_Switch", "Logical_Switch_Port", "Logical_Router", "Logical_Router_Port", "Logical_Router_Policy",
+		"Logical_Router_Static_Route", "Gateway_Chassis", "Port_Group", "ACL", "Address_Set", "QoS", "DHCP_Options", "Meter", "Meter_Band",
+	}
+	if s.Lab.Overlay != nil {
+		tables = append(tables, "DHCP_Relay") // older versions of OVN don't have this table
+	}
+	rows := s.rows(s.northbound(), tables...)
 	for _, r := range rows {
-		delete(r.Columns, "up") // ovn-northd's
+		// ovn-northd writes these columns.
+		delete(r.Columns, "up")
+		delete(r.Columns, "status")
 	}
 	return rows
 }
@@ -84,7 +92,7 @@ func (s testSite) vswitchRows() []row {
 	written := []string{"name", "type", "interfaces", "qos", "external_ids", "other_config", "ingress_policing_rate", "ingress_policing_burst"}
 	var rows []row
 	for _, r := range s.rows(s.vswitch(), "Port", "Interface", "QoS") {
-		if name, named := r.Columns["name"].(string); named && !strings.HasPrefix(name, sandboxPrefix) {
+		if name, named := r.Columns["name"].(string); named && name != representor && !strings.HasPrefix(name, sandboxPrefix) {
 			continue
 		}
 		maps.DeleteFunc(r.Columns, func(name string, _ any) bool { return !slices.Contains(written, name) })

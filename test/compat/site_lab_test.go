@@ -8,9 +8,12 @@ package compat
 import (
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
 	"sync"
+	"syscall"
 	"testing"
-	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -24,46 +27,45 @@ func TestMain(m *testing.M) {
 	lab.Main(m, site.Fetch)
 }
 
-var (
-	building sync.Mutex
-	built    = map[string]string{}
-)
+var binFolders onceEach[string]
 
 // commands builds the commands of a source tree once, and returns their folder.
 func commands(t *testing.T, source string) string {
 	t.Helper()
-	building.Lock()
-	defer building.Unlock()
-	if built[source] == "" {
+	return binFolders.get(source, func() string {
 		bin, err := os.MkdirTemp("", "bin") // goes with the lab's mount namespace
 		must(t, err)
-		output(t, goCommand(source, "build", "-o", bin+"/", "./cmd/ovn-..."))
-		built[source] = bin
-	}
-	return built[source]
+		output(t, goCommand(source, "build", "-ldflags=-w", "-o", bin+"/", "./cmd/ovn-..."))
+		return bin
+	})
 }
 
 // testSite is a site of one node, whose methods end the test at an error.
 type testSite struct {
 	*site.Site
-	t *testing.T
+	t     *testing.T
+	setup setup
 }
 
 func startSite(t *testing.T, options site.Options) testSite {
 	t.Helper()
-	return testSite{site.New(t, options), t}
+	return testSite{Site: site.New(t, options), t: t}
 }
 
-// eventually waits until check returns nil.
-func (s testSite) eventually(check func() error) {
+// startDHCPCommand starts the dhcp command, which runs until stop is called or the test ends. It must then exit with status 0.
+func (s testSite) startDHCPCommand(cmd *exec.Cmd) (process *lab.Process, stop func()) {
 	s.t.Helper()
-	deadline := time.Now().Add(2 * time.Minute)
-	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) {
-			s.t.Fatal(err)
+	process, err := lab.StartProcess(cmd, filepath.Join(s.Lab.Dir, "dhcp.log"))
+	must(s.t, err)
+	stop = sync.OnceFunc(func() {
+		_ = cmd.Process.Signal(syscall.SIGTERM) // if it has ended already, the exit status tells why
+		<-process.Ended
+		if !cmd.ProcessState.Success() {
+			s.t.Errorf("the dhcp command ended with %v", cmd.ProcessState)
 		}
-		time.Sleep(50 * time.Millisecond)
-	}
+	})
+	s.t.Cleanup(stop)
+	return process, stop
 }
 
 func (s testSite) onNode(name string, args ...string) []byte {
@@ -76,9 +78,11 @@ func (s testSite) inPod(sandbox, name string, args ...string) []byte {
 	return output(s.t, s.Lab.InNetns(s.t.Context(), sandbox, name, args...))
 }
 
-func (s testSite) ping(sandbox, addr string) error {
-	if err := s.Lab.InNetns(s.t.Context(), sandbox, "ping", "-c1", "-W1", addr).Run(); err != nil {
-		return fmt.Errorf("ping from %s to %s: %w", sandbox, addr, err)
+// ping sends one echo request. args are further options of ping, and the destination.
+func (s testSite) ping(sandbox string, args ...string) error {
+	err := s.Lab.InNetns(s.t.Context(), sandbox, "ping", append([]string{"-c1", "-W1"}, args...)...).Run()
+	if err != nil {
+		return fmt.Errorf("ping %s in %s: %w", strings.Join(args, " "), sandbox, err)
 	}
 	return nil
 }

@@ -6,23 +6,33 @@
 package compat
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"golang.org/x/tools/txtar"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
-// migrated matches the stored facts that the current build replaces on purpose.
-var migrated = []*regexp.Regexp{
-	recordCopy,
+// migrated matches, for each release, the stored facts that the current build replaces on purpose.
+var migrated = map[string][]*regexp.Regexp{
+	"0bccf8b": migratedBefore82dac3d,
+	"b0298c7": migratedBefore82dac3d,
+}
+
+var migratedBefore82dac3d = []*regexp.Regexp{
 	// Of 0bccf8b, and replaced since b0298c7: an open port's security without 0.0.0.0/0, the guard
 	// dhcpServerPhysical, and the priority of two other guards.
 	regexp.MustCompile(`port_security: [0-9a-f:]{17}$`),
@@ -48,44 +58,67 @@ var migrated = []*regexp.Regexp{
 // TestStoredDataWithoutStateDirectory reads it.
 var recordCopy = regexp.MustCompile(`^Interface \S+ external_ids: \[ovn-dhcp-ipam/ovn-k8s-cni-overlay `)
 
-// TestStoredData upgrades a site with running pods from each release to the current build.
+// TestStoredData upgrades a site with running pods on localnet networks from each release to the current build.
 func TestStoredData(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, "stored.txtar", recordStoredData, func(t *testing.T, recording []byte) {
-		s := startDualStackSite(t, checkout)
-		sandboxes := s.replay(recording)
-		stored := s.facts(sandboxes)
-		s.upgrade(sandboxes)
-		s.checkRenewal(sandboxes)
-		s.checkKept(stored, s.facts(sandboxes))
-		s.checkTraffic(sandboxes)
+	record := func(t *testing.T, source string) []byte {
+		return recordStoredData(t, source, localnetSetup, localnetWorkloads)
+	}
+	forEachRelease(t, "stored.txtar", record, checkUpgrade)
+}
+
+// TestStoredDataOnLayer2 is TestStoredData for a layer2 network.
+func TestStoredDataOnLayer2(t *testing.T) {
+	t.Parallel()
+	record := func(t *testing.T, source string) []byte {
+		return recordStoredData(t, source, layer2Setup, layer2Workloads)
+	}
+	forEachRelease(t, "stored-layer2.txtar", record, checkUpgrade)
+}
+
+func checkUpgrade(t *testing.T, name string, archive []byte) {
+	s, sandboxes := replay(t, archive)
+	stored := s.facts(sandboxes)
+	s.upgrade(sandboxes)
+	s.checkRenewal(sandboxes)
+	s.checkKept(stored, s.facts(sandboxes), migrated[name]...)
+	s.checkTraffic(sandboxes)
+	if s.Lab.Overlay == nil {
 		s.checkGuard(sandboxes)
-		s.checkQoS(sandboxes)
-		s.checkRelease(sandboxes)
-		s.checkDerivedMACs(sandboxes)
-		s.checkRowsRemoved()
-	})
+	}
+	s.checkQoS(sandboxes)
+	s.checkRelease(sandboxes)
+	s.checkDerivedMACs(sandboxes)
+	s.checkRowsRemoved()
 }
 
 // TestStoredDataWithoutStateDirectory has the current build go by the records in Open vSwitch alone.
 func TestStoredDataWithoutStateDirectory(t *testing.T) {
 	t.Parallel()
-	s := startDualStackSite(t, checkout)
-	sandboxes := s.replay(readFile(t, "testdata/b0298c7/stored.txtar"))
-	must(t, os.RemoveAll(s.StateDir(0)))
-	s.upgrade(sandboxes)
-	s.awaitRenewed(sandboxes)
-	s.checkRelease(sandboxes)
+	for _, file := range []string{"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2"} {
+		t.Run(file, func(t *testing.T) {
+			t.Parallel()
+			s, sandboxes := replay(t, readFile(t, "testdata/"+file+".txtar"))
+			must(t, os.RemoveAll(s.StateDir(0)))
+			// The daemon recognizes a virtual function in a pod by its PCI device, which the lab's veth pair lacks.
+			// So it undoes that attachment, and it must do so from the copy too.
+			kept := slices.DeleteFunc(slices.Clone(sandboxes), hasVirtualFunction)
+			s.upgrade(kept)
+			s.awaitVirtualFunctionReturned(sandboxes)
+			s.awaitRenewed(kept)
+			s.checkRelease(kept)
+		})
+	}
 }
 
 // upgrade starts the daemons, and waits until both are at work on the recorded state.
 func (s testSite) upgrade(sandboxes []sandbox) {
 	must(s.t, s.StartController())
 	must(s.t, s.StartNode(s.t.Context(), 0))
-	fresh := s.attach(s.Pod("default", "fresh", 0, "uid-fresh"), s.LAN())
+	fresh := s.attach(s.Pod("default", "fresh", 0, "uid-fresh"), s.network("lan"))
 	must(s.t, s.call("DEL", fresh))
 	for _, box := range sandboxes {
-		s.eventually(func() error { return s.call("CHECK", box) })
+		poll.Eventually(s.t, func() error { return s.call("CHECK", box) })
 	}
 }
 
@@ -137,22 +170,32 @@ func jsonFacts(path string, value any) []string {
 	return facts
 }
 
-// checkKept checks that each stored fact still holds, unless it is migrated. Additions are allowed.
-func (s testSite) checkKept(stored, now []string) {
+// checkKept checks that each stored fact still holds, unless a pattern of replaced matches it. Additions are allowed.
+func (s testSite) checkKept(stored, now []string, replaced ...*regexp.Regexp) {
 	s.t.Helper()
 	for _, fact := range stored {
-		isMigrated := slices.ContainsFunc(migrated, func(r *regexp.Regexp) bool { return r.MatchString(fact) })
-		if !isMigrated && !slices.Contains(now, fact) {
+		isReplaced := recordCopy.MatchString(fact) || slices.ContainsFunc(replaced, func(r *regexp.Regexp) bool { return r.MatchString(fact) })
+		if !isReplaced && !slices.Contains(now, fact) {
 			s.t.Errorf("lost or changed: %s", fact)
 		}
 	}
 }
 
-// awaitGateway waits until all pods reach the gateway.
+// awaitGateway waits until all pods reach the gateway from each of their addresses, which include virtual IPs.
+// A pod has a route for a leased IPv6 address only after a router advertisement.
 func (s testSite) awaitGateway(sandboxes []sandbox) {
+	gateway := s.Lab.Phys.Gateway.String()
 	for _, box := range sandboxes {
-		if !box.HasGuest {
-			s.eventually(func() error { return s.ping(box.Call.ContainerID, s.Lab.Phys.Gateway.String()) })
+		if box.HasGuest {
+			continue
+		}
+		for _, prefix := range box.InterfaceAddrs {
+			source := netip.MustParsePrefix(prefix).Addr()
+			if source.Is4() {
+				poll.Eventually(s.t, func() error { return s.ping(box.Call.ContainerID, "-I", source.String(), gateway) })
+			} else if s.setup.RouterAdvertisements {
+				poll.Eventually(s.t, func() error { return s.ping(box.Call.ContainerID, "-I", source.String(), ipv6Router) })
+			}
 		}
 	}
 }
@@ -161,7 +204,7 @@ func (s testSite) awaitGateway(sandboxes []sandbox) {
 func (s testSite) checkTraffic(sandboxes []sandbox) {
 	s.awaitGateway(sandboxes)
 	db := sandboxOf(sandboxes, "db")
-	s.eventually(func() error { return s.ping(sandboxPrefix+"web", db.Leased) })
+	poll.Eventually(s.t, func() error { return s.ping(sandboxPrefix+"web", db.Leased) })
 	if s.ping(sandboxPrefix+"other", db.Leased) == nil {
 		s.t.Error("pod other reaches pod db, against the policy")
 	}
@@ -207,9 +250,33 @@ func (s testSite) serverLeases(sandboxes []sandbox) []lab.DHCPLease {
 // checkRenewal moves the node's clock beyond T1. The daemon must renew each lease, and not start over.
 func (s testSite) checkRenewal(sandboxes []sandbox) {
 	must(s.t, s.StopNode(0, syscall.SIGTERM))
+	before := readTree(s.t, "state", s.StateDir(0))
 	must(s.t, s.SetBootClock(0, 7*time.Hour))
 	must(s.t, s.StartNode(s.t.Context(), 0))
 	s.awaitRenewed(sandboxes)
+	s.awaitLeasesRewritten(sandboxes, s.StateDir(0), before)
+	s.checkNoRestart(sandboxes)
+}
+
+// awaitLeasesRewritten waits until the daemon has rewritten the record of each lease that it renews. Only then does a
+// record show which of its values the current build has kept.
+func (s testSite) awaitLeasesRewritten(sandboxes []sandbox, dir string, before []txtar.File) {
+	for _, file := range before {
+		path := strings.TrimPrefix(file.Name, "state/")
+		guestRenews := slices.ContainsFunc(sandboxes, func(box sandbox) bool {
+			return box.GuestRenews && strings.Contains(path, "/"+box.Call.ContainerID+":")
+		})
+		if guestRenews || !strings.HasPrefix(path, "leases") || !strings.HasSuffix(path, ".json") {
+			continue
+		}
+		poll.Eventually(s.t, poll.True("a new version of "+path, func() bool {
+			return !bytes.Equal(readFile(s.t, filepath.Join(dir, path)), file.Data)
+		}))
+	}
+}
+
+// checkNoRestart checks that no client has gone back to asking for a new lease.
+func (s testSite) checkNoRestart(sandboxes []sandbox) {
 	for _, box := range sandboxes {
 		if line := regexp.MustCompile(`DHCP(DISCOVER|SOLICIT|NAK).*` + box.MAC).FindString(s.Lab.DHCP.Log()); line != "" {
 			s.t.Errorf("pod %s started over: %s", box.Pod, line)
@@ -218,7 +285,7 @@ func (s testSite) checkRenewal(sandboxes []sandbox) {
 }
 
 func (s testSite) awaitRenewed(sandboxes []sandbox) {
-	s.eventually(func() error {
+	poll.Eventually(s.t, func() error {
 		var renewed []string
 		for _, lease := range s.serverLeases(sandboxes) {
 			if time.Until(lease.Expiry) < 2*time.Hour {
@@ -227,7 +294,7 @@ func (s testSite) awaitRenewed(sandboxes []sandbox) {
 			renewed = append(renewed, lease.Addr.String())
 		}
 		for _, box := range sandboxes {
-			if !box.GuestRenews && !slices.Contains(renewed, box.Leased) {
+			if !box.GuestRenews && !box.NoLease && !slices.Contains(renewed, box.Leased) {
 				return fmt.Errorf("the server has no lease of %s for pod %s", box.Leased, box.Pod)
 			}
 		}
@@ -251,8 +318,9 @@ func (s testSite) checkRelease(sandboxes []sandbox) {
 		must(s.t, s.call("DEL", box))
 	}
 	s.checkKept(stored, recordFacts(s.t, kept))
+	s.awaitVirtualFunctionReturned(sandboxes)
 	pods := slices.DeleteFunc(slices.Clone(sandboxes), func(box sandbox) bool { return box.HasGuest })
-	s.eventually(func() error {
+	poll.Eventually(s.t, func() error {
 		return errors.Join(
 			noneLeft("leases at the server", s.serverLeases(pods)),
 			noneLeft("rows of Open vSwitch", s.vswitchRows()),
@@ -261,16 +329,30 @@ func (s testSite) checkRelease(sandboxes []sandbox) {
 	})
 }
 
-// checkDerivedMACs attaches the same pods anew, with nothing left of their former attachments.
+// checkDerivedMACs attaches the same pods anew, with nothing left of their former attachments. The ADDs run
+// concurrently, because several of them wait for duplicate address detection.
 func (s testSite) checkDerivedMACs(sandboxes []sandbox) {
+	var calls sync.WaitGroup
 	for _, box := range sandboxes {
-		result, err := s.CNI(s.t.Context(), 0, box.Call)
-		must(s.t, err)
-		if got := result.Interfaces[1].Mac; got != box.MAC {
-			s.t.Errorf("MAC address of pod %s = %s, want %s", box.Pod, got, box.MAC)
-		}
-		must(s.t, s.call("DEL", box))
+		calls.Go(func() {
+			if err := s.attachAgain(box); err != nil {
+				s.t.Error(err)
+			}
+		})
 	}
+	calls.Wait()
+}
+
+// attachAgain makes an ADD and a DEL. It returns an error unless the pod gets the recorded MAC address.
+func (s testSite) attachAgain(box sandbox) error {
+	result, err := s.CNI(s.t.Context(), 0, box.Call)
+	if err != nil {
+		return fmt.Errorf("ADD of pod %s: %w", box.Pod, err)
+	}
+	if got := result.Interfaces[1].Mac; got != box.MAC {
+		return fmt.Errorf("MAC address of pod %s = %s, want %s", box.Pod, got, box.MAC)
+	}
+	return s.call("DEL", box)
 }
 
 // checkRowsRemoved deletes all objects. A row that stays is one that the controller didn't know as its own.
@@ -278,7 +360,7 @@ func (s testSite) checkRowsRemoved() {
 	for _, path := range s.glob(s.Objects, "[a-z]*.*") {
 		must(s.t, os.Remove(path))
 	}
-	s.eventually(func() error { return noneLeft("northbound rows", s.northboundRows()) })
+	poll.Eventually(s.t, func() error { return noneLeft("northbound rows", s.northboundRows()) })
 }
 
 func (s testSite) glob(dir, pattern string) []string {
