@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -326,16 +327,23 @@ func TestQoS(t *testing.T) {
 		return ""
 	})
 	w.nbctl("--wait=hv", "sync")
+	ofctl := func(command string) string { return w.onNode(0, "ovs-ofctl", "-O", "OpenFlow15", command, "br-int") }
+	// How close the throughput comes to the limit depends on the machine's load, so check the meter itself.
+	want := fmt.Sprintf("kbps burst stats bands=\ntype=drop rate=%d burst_size=%d\n", kbps, burst)
+	if meters := ofctl("dump-meters"); !strings.Contains(meters+"\n", want) {
+		t.Errorf("the node's meters are %q, want one with %q", meters, want)
+	}
 	w.onNode(0, "ovs-appctl", "revalidator/purge") // the datapath may still have flows without the meter
-	// No try may exceed the limit. A busy machine can be too slow to reach it, so one try that does is enough.
+	hasDropped := regexp.MustCompile(`(?m)^0: packet_count:[1-9]`)
 	w.eventually(func() string {
 		rate := w.flood(&moved, peer.station, 3*time.Second)
 		if rate > kbps*1.2 {
 			t.Fatalf("%.0f kbit/s pass a limit of %d", rate, kbps)
 		}
-		if rate < kbps*0.8 {
-			return fmt.Sprintf("only %.0f kbit/s pass a limit of %d", rate, kbps)
+		if stats := ofctl("meter-stats"); rate == 0 || !hasDropped.MatchString(stats) {
+			return fmt.Sprintf("the meter must pass some packets and drop others, but %.0f kbit/s pass: %s", rate, stats)
 		}
+		t.Logf("%.0f kbit/s pass a limit of %d", rate, kbps)
 		return ""
 	})
 

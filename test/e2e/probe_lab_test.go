@@ -259,9 +259,9 @@ func (w *world) flood(from, to *station, duration time.Duration) float64 {
 	g.Go(func() error {
 		tick := time.NewTicker(time.Millisecond) // 8.5 Mbit/s
 		defer tick.Stop()
-		for now := range tick.C {
-			if now.Sub(start) > duration {
-				return nil
+		for sent := range duration.Milliseconds() {
+			if sent > time.Since(start).Milliseconds() { // otherwise a busy machine has to catch up
+				<-tick.C
 			}
 			if _, err := from.conn.WriteTo(frame, &packet.Addr{HardwareAddr: to.mac}); err != nil {
 				return err
