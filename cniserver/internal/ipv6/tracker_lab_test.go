@@ -33,6 +33,9 @@ func TestOrphanedLease(t *testing.T) {
 	ctx := t.Context()
 	log := slog.New(slog.DiscardHandler)
 	db := cnitest.StartSwitchDatabase(t)
+	// The port is a former daemon's, so it exists before the Switch connects. The Switch would learn of a later change by
+	// ovs-vsctl only some time after that command has returned.
+	db.Vsctl(t, "add-port", "br-int", "c_0", "--", "set", "Interface", "c_0", "external_ids:ip_addresses=192.0.2.7/24")
 	sw, err := vswitch.New(string(db), "node", "plugin", nil, log)
 	must(err)
 	var running sync.WaitGroup
@@ -53,7 +56,6 @@ func TestOrphanedLease(t *testing.T) {
 	pod := cnitest.Launcher("p", 0, "")
 	pods := podapi.NewWriter(podapi.NewReader(cnitest.Pods{pod}, "", "cluster"), records, false, keeper.WallClock, nil, log)
 	must(pods.UpdateEntry(ctx, a, podapi.LeasedEntry(a, lease, nil)))
-	db.Vsctl(t, "add-port", "br-int", "c_0", "--", "set", "Interface", "c_0", "external_ids:ip_addresses=192.0.2.7/24")
 	manager := leases.NewManager(leases.Config{Keeper: keeper, Attachments: records, Pods: pods, Switch: sw, Log: log})
 
 	want := []netip.Prefix{lease.Addr, netip.MustParsePrefix("2001:db8::7/64")}
