@@ -22,6 +22,9 @@ const resumeTime = 5 * time.Minute
 // reports the lease that a server grants, and OnLost reports a refusal, as for any
 // lease. If no server answers, the lease ends at Expires, but not within the next five
 // minutes. Until then, Lease and Acquire return the resumed lease.
+//
+// A RELEASE needs the lease's Server. If that is unknown and a request for the lease is
+// under way, Release waits a few seconds for the answer, which names the server.
 func (k *Keeper) Resume(ctx context.Context, key string, c Client, lease Lease) error {
 	if c.Config.IPv6 && !isHost6(lease.Addr.Addr()) {
 		return fmt.Errorf("resuming lease on %s: %s is not a host's IPv6 address", c.IfName, lease.Addr)

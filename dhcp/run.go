@@ -237,6 +237,9 @@ func (k *Keeper) prolong(c *claim, r record, rebinding bool) error {
 		defer cancel()
 	}
 	lease, err := k.speak(c, r, r.Lease.Addr.Addr(), func(p conn) (Lease, error) {
+		if !r.Lease.Server.IsValid() {
+			p = &lateAnswerConn{conn: p, exchange: c.ctx}
+		}
 		if r.Client.Guest {
 			return confirm(ctx, p, k.config(r), *r.Lease, rebinding)
 		}
