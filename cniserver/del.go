@@ -25,8 +25,8 @@ func (s *Server) del(ctx context.Context, c call) error {
 	}
 	defer s.retries.soon()
 	s.log.Warn("can't detach a pod completely; will retry", "pod", c.args["K8S_POD_NAMESPACE"]+"/"+c.args["K8S_POD_NAME"], "sandbox", c.containerID, "ifname", c.ifname, "err", err)
-	if a, ok := s.attachments.Get(c.key()); ok && a.State == state.Leaving {
-		return nil // retries finds the record
+	if a, ok := s.attachments.Get(c.key()); ok && a.State == state.Leaving && s.attachments.Failure(c.key()) == nil {
+		return nil // retries finds the record, even after a restart
 	}
 	if noteErr := s.postponed.Put(c.attachment()); noteErr != nil {
 		return fmt.Errorf("%w; and can't save the DEL for a retry: %w", err, noteErr)

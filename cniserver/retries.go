@@ -164,7 +164,8 @@ func (r *retries) retryUndo(ctx context.Context, a state.Attachment) error {
 	if a.State == state.Live {
 		r.log.Warn("a pod's network namespace is gone without a DEL; detaching the pod", "pod", a.Namespace+"/"+a.Pod, "netns", a.Netns, "ifname", a.IfName)
 	}
-	if a.ReleasePending {
+	// A keeper that was busy until the DEL timed out has not heard of the DEL, and still renews the lease.
+	if a.ReleasePending && !r.leases.Keeps(a.Key()) {
 		// The keepers retry the RELEASE by themselves. When they are done, the record can go.
 		if r.leases.Has(a.Key()) {
 			return nil

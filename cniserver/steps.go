@@ -153,7 +153,11 @@ func (s *attacher) takeBack(ctx context.Context, a state.Attachment, done []step
 // It stays while the lease still has to be released, which is no error.
 func (s *attacher) undo(ctx context.Context, a state.Attachment, done []step) error {
 	a.State = state.Leaving
-	if err := s.act("undo: mark record", func() error { return s.attachments.Put(a.Key(), a) }); err != nil {
+	mark := func() error {
+		_, err := s.attachments.Keep(a.Key(), a) // at least in memory, where it stops the background repairs
+		return err
+	}
+	if err := s.act("undo: mark record", mark); err != nil {
 		// The disk may be full: all the more reason to go on.
 		s.log.Warn("can't write an attachment's record", "sandbox", a.ContainerID, "ifname", a.IfName, "err", err)
 	}

@@ -16,7 +16,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -99,6 +101,42 @@ func TestFaultsOfNewerSandbox(t *testing.T) {
 			in.eventually(func() string { return in.leaseOf(pod) })
 			in.eventually(func() string { return in.left(0, before) })
 		})
+	}
+}
+
+// TestRepairsLeaveReplacedSandbox lets the daemon's background repairs run between the failed ADD of a pod's second
+// sandbox and the DEL of the first. They must not request the lease that the failed ADD has released.
+func TestRepairsLeaveReplacedSandbox(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	before := w.snapshot(0)
+	pod, first := w.newPod("web", 0)
+	w.cni(0, w.Attach("ADD", pod, w.lan, first))
+	w.restart("error after do await grant")
+	if _, err := w.CNI(t.Context(), 0, w.Attach("ADD", pod, w.lan, w.netns("newer"))); err == nil {
+		t.Fatal("the ADD succeeded in spite of the fault")
+	}
+	w.waitForRepairRound()
+	log, err := os.ReadFile(filepath.Join(w.Lab.Nodes[0].Dir, "node.log"))
+	w.must(err)
+	if strings.Contains(string(log), "a lease has no record") {
+		t.Fatal("the daemon has requested the released lease again")
+	}
+	w.noLease(pod)
+	w.cni(0, w.Attach("DEL", pod, w.lan, first))
+	w.nothingLeft(0, before)
+	w.noLease(pod)
+}
+
+// waitForRepairRound waits until the daemon of node 0 has begun and finished a round of its background repairs.
+// Each round carries out the postponed DELs, so the round that does a second one shows that the first round is over.
+func (w *world) waitForRepairRound() {
+	w.t.Helper()
+	postponed := wire.PostponedAt(filepath.Join(w.Lab.Nodes[0].Dir, "ovn-kubernetes/cni/ovn-cni-server.sock"))
+	unknown := wire.Attachment{ContainerID: "unknown", IfName: "net1"}
+	for range 2 {
+		w.must(postponed.Put(unknown))
+		poll.Eventually(w.t, poll.True("a round of repairs", func() bool { return !postponed.Has(unknown) }))
 	}
 }
 

@@ -61,7 +61,7 @@ func (g *Tracker) tellArrived(ctx context.Context, key string) error {
 	}
 	var entry podnet.Entry
 	err := g.pods.Annotate(ctx, a, func(old string) (_ string, err error) {
-		if g.attachments.IsReplaced(a) {
+		if g.attachments.IsRemoved(key) || g.attachments.IsReplaced(a) {
 			return "", state.ErrSuperseded
 		}
 		if entry, ok, err = podnet.EntryIn(old, a.NADKey); !ok || err != nil {
@@ -111,7 +111,7 @@ func (g *Tracker) announce(ctx context.Context, key string, port watcher.State) 
 	if !port.Lease.Addr.IsValid() {
 		client, err := leases.NewClientConfig(port.Lease.HardwareAddr, g.hostName(ctx, a), a.IPAM)
 		if err == nil && a.Answered {
-			return g.leases.Reacquire(ctx, a, client)
+			return g.reacquire(ctx, key, client)
 		}
 		if err == nil {
 			err = findLease(ctx, link, client, a.HostIfName)
@@ -123,6 +123,17 @@ func (g *Tracker) announce(ctx context.Context, key string, port watcher.State) 
 		own = port.Lease.Addr.Addr()
 	}
 	return dhcp.Announce(ctx, link, port.Lease, own)
+}
+
+// reacquire gets the lease of a guest that OVN answers. It holds the attachment's lock, so that a DEL either comes
+// first and no lease is requested, or comes afterwards and releases the lease.
+func (g *Tracker) reacquire(ctx context.Context, key string, client dhcp.Config) error {
+	return g.attachments.WithLock(ctx, key, announceTimeout, func(ctx context.Context, a state.Attachment) error {
+		if a.State != state.Live || g.attachments.IsReplaced(a) {
+			return nil
+		}
+		return g.leases.Reacquire(ctx, a, client)
+	})
 }
 
 // hostName returns the guest's host name. Without the API that is the default for its machine.

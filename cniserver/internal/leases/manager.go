@@ -215,6 +215,9 @@ func (m *Manager) Has(key string) bool {
 	return slices.Contains(slices.Concat(m.keeper.Keys()), key) || slices.Contains(slices.Concat(m.keeper6.Keys()), key)
 }
 
+// Keeps reports whether a keeper has a lease of an attachment that it is not trying to release.
+func (m *Manager) Keeps(key string) bool { return m.keeper.Holds(key) || m.keeper6.Holds(key) }
+
 // releaseTimeout bounds an attempt to release a lease, so that the other undo steps have their time.
 const releaseTimeout = 5 * time.Second
 

@@ -81,7 +81,7 @@ func (m *Manager) keepForGuest(ctx context.Context, a *state.Add) error {
 }
 
 // Reacquire gets the lease of a guest when nobody here knows it, as after a migration from another
-// cluster. The server grants the same lease again.
+// cluster. The server grants the same lease again. The caller holds the attachment's lock.
 func (m *Manager) Reacquire(ctx context.Context, a state.Attachment, client dhcp.Config) error {
 	lease, err := m.keeper.Acquire(ctx, a.Key(), answeredClient(a, client))
 	if err != nil {

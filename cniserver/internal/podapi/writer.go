@@ -94,6 +94,9 @@ func (w *Writer) setEntry(a state.Attachment, e podnet.Entry) func(old string) (
 		if w.attachments.IsReplaced(a) {
 			return "", state.ErrSuperseded
 		}
+		if w.attachments.IsRemoved(a.Key()) {
+			return old, nil
+		}
 		if now, ok := w.attachments.Get(a.Key()); ok {
 			e = now.WithIPv6(e)
 		}
@@ -127,8 +130,8 @@ func (w *Writer) UpdateTimes(ctx context.Context, a state.Attachment, renewed po
 	}))
 }
 
-// UpdateEntry writes the attachment's entry into the pod's annotation. It succeeds if the pod is gone.
-// If a newer attachment has the entry, the error is state.ErrSuperseded.
+// UpdateEntry writes the attachment's entry into the pod's annotation. It does nothing if the pod is gone or
+// the attachment is removed. If a newer attachment has replaced it, the error is state.ErrSuperseded.
 func (w *Writer) UpdateEntry(ctx context.Context, a state.Attachment, e podnet.Entry) error {
 	return unlessGone(w.writeEntry(ctx, a, e))
 }
@@ -155,7 +158,7 @@ func (w *Writer) WithWallClock(e podnet.Entry) podnet.Entry {
 // RemoveEntry removes the attachment's entry from the pod's annotation. The controller then removes the logical port.
 func (w *Writer) RemoveEntry(ctx context.Context, a state.Attachment) error {
 	return unlessGone(w.Annotate(ctx, a, func(old string) (string, error) {
-		if w.attachments.IsReplaced(a) {
+		if w.attachments.IsEntryInherited(a) {
 			return old, nil
 		}
 		networks, err := podnet.ParseNetworks(old)

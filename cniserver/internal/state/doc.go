@@ -10,5 +10,6 @@
 //
 // A newer sandbox of the same pod, or a newer pod of the same name, replaces an attachment. It takes over the
 // annotation's entry, and the lease if it is the same DHCP client. The older attachment's DEL leaves both
-// alone: see [Store.IsReplaced] and [Store.IsLeaseInherited].
+// alone: see [Store.IsEntryInherited] and [Store.IsLeaseInherited]. The older attachment is not repaired any more,
+// even if the newer one goes first: see [Store.IsReplaced].
 package state

@@ -27,6 +27,8 @@ type Store struct {
 	creating sync.Mutex // held while a record is made
 	// hostIfNames are the latest names of the node's ends of veth pairs, the oldest first.
 	hostIfNames []string
+	// replaced holds the keys of the attachments that Create has replaced. It is not stored on disk.
+	replaced sync.Map
 }
 
 // Open reads the records in dir.
@@ -35,8 +37,26 @@ func Open(dir string, log *slog.Logger) (*Store, error) {
 	return &Store{Store: records}, err
 }
 
-// IsReplaced reports whether a newer attachment has taken a's place.
-func (s *Store) IsReplaced(a Attachment) bool { return s.outlived(a, Attachment.Replaces) }
+// IsReplaced reports whether a newer attachment has taken a's place. That remains true when the newer one is undone.
+// Otherwise a repair of a would bring back the lease, the annotation's entry and the port that the undo has removed.
+func (s *Store) IsReplaced(a Attachment) bool {
+	// The records come first: Create marks a before the newer record can go.
+	if s.IsEntryInherited(a) {
+		return true
+	}
+	_, replaced := s.replaced.Load(a.Key())
+	return replaced
+}
+
+// IsEntryInherited reports whether a newer attachment now uses a's entry in the pod's annotation.
+func (s *Store) IsEntryInherited(a Attachment) bool { return s.outlived(a, Attachment.Replaces) }
+
+// IsRemoved reports whether an attachment has been undone, or is being undone. Background work that doesn't hold the
+// attachment's lock must check this at the moment when it writes.
+func (s *Store) IsRemoved(key string) bool {
+	a, ok := s.Get(key)
+	return !ok || a.State == Leaving
+}
 
 // IsLeaseInherited reports whether a newer attachment has a's lease.
 func (s *Store) IsLeaseInherited(a Attachment) bool { return s.outlived(a, Attachment.inherits) }
@@ -117,7 +137,26 @@ func (s *Store) Create(a *Add) (older *Attachment, err error) {
 			return nil, err
 		}
 	}
-	return older, s.Put(a.Key(), a.Attachment)
+	if err := s.Put(a.Key(), a.Attachment); err != nil {
+		return nil, err
+	}
+	s.markReplaced(a.Attachment, all)
+	return older, nil
+}
+
+// markReplaced marks the attachments among all that the new attachment a replaces. It drops the marks of
+// attachments that are gone, which include an earlier one with a's key.
+func (s *Store) markReplaced(a Attachment, all map[string]Attachment) {
+	for key := range s.replaced.Range {
+		if _, exists := all[key.(string)]; !exists {
+			s.replaced.Delete(key)
+		}
+	}
+	for key, other := range all {
+		if a.Replaces(other) {
+			s.replaced.Store(key, true)
+		}
+	}
 }
 
 // maxHostIfNames is how many names have to be given before one is given again.
