@@ -33,11 +33,11 @@ func goCommand(ctx context.Context, module string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// listPackages returns the packages of a module that have tests with the tag lab or without a tag. It maps each
-// import path to the package's folder in the repository.
-func listPackages(ctx context.Context, module string) (map[string]string, error) {
+// listPackages returns the packages of a module that have tests, given the arguments of go list that select them. It
+// maps each import path to the package's folder in the repository.
+func listPackages(ctx context.Context, module string, selection []string) (map[string]string, error) {
 	const format = "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.Dir}}{{end}}"
-	cmd := goCommand(ctx, module, "list", "-e", "-tags=lab", "-f", format, "./...")
+	cmd := goCommand(ctx, module, append([]string{"list", "-e", "-f", format}, selection...)...)
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, commandError(cmd, err)

@@ -63,17 +63,13 @@ func run(ctx context.Context, r request, suites []string, labs int, logs string)
 
 	rn := &runner{request: r, folders: map[string]string{}, results: results{quick: r.isQuick()}}
 	packages := map[string][]string{}
-	for _, module := range modules {
-		// The other modules have dependencies of their own, which take minutes to compile.
-		if r.isQuick() && module != "." {
-			continue
-		}
-		folders, err := listPackages(ctx, module)
+	for _, l := range r.listings() {
+		folders, err := listPackages(ctx, l.module, l.selection)
 		if err != nil {
 			return err
 		}
 		maps.Copy(rn.folders, folders)
-		packages[module] = slices.Sorted(maps.Values(folders))
+		packages[l.module] = append(packages[l.module], slices.Sorted(maps.Values(folders))...)
 	}
 	jobs, err := plan(r, packages)
 	if err != nil {

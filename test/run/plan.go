@@ -45,6 +45,25 @@ func (r request) includes(s suite) bool {
 	return slices.Contains(r.suites, s)
 }
 
+// A listing selects packages of a module, by arguments of go list.
+type listing struct {
+	module    string
+	selection []string
+}
+
+// listings returns where the request's packages are found. The suite quick leaves out the other modules, whose own
+// dependencies take minutes to compile.
+func (r request) listings() []listing {
+	if r.isQuick() {
+		return []listing{{".", []string{"./..."}}, {".", []string{"-tags=lab", e2e}}}
+	}
+	var listings []listing
+	for _, module := range modules {
+		listings = append(listings, listing{module, []string{"-tags=lab", "./..."}})
+	}
+	return listings
+}
+
 // plan returns the jobs of a request, given the packages with tests in each module.
 func plan(r request, packages map[string][]string) ([]job, error) {
 	if r.isQuick() && len(r.suites) > 1 {
