@@ -10,7 +10,7 @@ import (
 )
 
 // OVNEnv is the environment variable that chooses the OVN of every lab without Options.OVN. Its value
-// is "25.03", "newest", or the absolute path of a folder that is laid out as test/ovn25.sh says.
+// is "system", "25.03", "newest", or the absolute path of a folder that is laid out as test/ovn25.sh says.
 const OVNEnv = "LAB_OVN"
 
 // OVN26 is like OVN25 for the newest OVN that Debian has, 26.03 or later. test/ovn26.sh fetches it.
@@ -22,6 +22,8 @@ func chooseOVN(option string) (string, error) {
 	switch {
 	case option != "" || value == "":
 		return option, nil
+	case value == "system":
+		return "", nil
 	case value == "25.03":
 		return OVN25()
 	case value == "newest":
@@ -29,5 +31,5 @@ func chooseOVN(option string) (string, error) {
 	case filepath.IsAbs(value):
 		return value, nil
 	}
-	return "", fmt.Errorf("%s: %q is not 25.03, newest or the absolute path of a folder", OVNEnv, value)
+	return "", fmt.Errorf("%s: %q is not system, 25.03, newest or the absolute path of a folder", OVNEnv, value)
 }

@@ -14,6 +14,7 @@ func TestChooseOVN(t *testing.T) {
 		{},
 		{option: "/named", env: "newest", want: "/named"},
 		{env: "/built", want: "/built"},
+		{env: "system"},
 		{env: "25.03", wantErr: "run test/ovn25.sh"},
 		{env: "newest", wantErr: "run test/ovn26.sh"},
 		{env: "24.09", wantErr: `LAB_OVN: "24.09"`},

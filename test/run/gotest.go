@@ -102,7 +102,7 @@ type event struct {
 func runTests(ctx context.Context, j job, env []string, events chan<- event) error {
 	args := slices.Concat([]string{"test", "-json", "-vet=off", "-timeout=" + testTimeout.String()}, j.build, j.flags, j.patterns())
 	cmd := goCommand(ctx, j.module, args...)
-	cmd.Env = append(cmd.Environ(), env...)
+	cmd.Env = slices.Concat(cmd.Environ(), env, j.env)
 	var complaints bytes.Buffer
 	cmd.Stderr = &complaints
 	out, err := cmd.StdoutPipe()

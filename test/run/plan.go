@@ -26,6 +26,7 @@ type job struct {
 	packages []string // relative to the repository, such as "./dhcp"
 	build    []string // flags that affect compilation
 	flags    []string // other flags of go test
+	env      []string // further environment variables
 	required []string // top-level tests that must exist
 }
 
@@ -148,6 +149,10 @@ func (j *job) configure(r request) {
 	default:
 		// Most tests wait for something, so more of them run at a time than there are processors.
 		j.flags = append(j.flags, "-parallel=6")
+	}
+	if r.isQuick() && kind == kindE2E {
+		j.env = append(j.env, "LAB_OVN=system")
+		j.flags = append(j.flags, "-skip="+mainJobSkips)
 	}
 	switch {
 	case r.run != "":

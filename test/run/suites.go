@@ -43,7 +43,11 @@ var modules = []string{".", "./test/embed", "./deploy/image"}
 // e2e is the only package whose tests belong to several suites.
 const e2e = "./test/e2e"
 
-// mainJob lists the end-to-end tests of the suite quick. The suite lab runs them again with the race detector.
+// mainJobSkips matches the subtests of mainJob that need more than the suite quick provides.
+const mainJobSkips = "^TestPath$/^Kubernetes$"
+
+// mainJob lists the end-to-end tests of the suite quick, which runs them on the system's OVN alone. The other suites
+// run them again, on both versions of OVN and with the race detector.
 var mainJob = []string{
 	"TestPath",                 // lease and release
 	"TestRenewals",             // renewal, also across restarts
@@ -80,27 +84,45 @@ var (
 		"./test/vfio":             system,
 	}
 	e2eSuites = map[string]suite{
-		"TestAPIServerRestarts":        kube,
-		"TestAnnotationOfOthers":       kube,
-		"TestCNIDHCPAddressChanges":    kube,
-		"TestCNIDHCPDaemon":            kube,
-		"TestCNIDHCPEndedAdd":          kube,
-		"TestCNIDHCPGonePods":          kube,
-		"TestCNIDHCPHostPrefix":        kube,
-		"TestCNIDHCPHostPrefixChanges": kube,
-		"TestCNIDHCPManyDels":          kube,
-		"TestCNIDHCPSocket":            kube,
-		"TestCNIDHCPTwoOnABridge":      kube,
-		"TestDeviceFromDRA":            kube,
-		"TestEvents":                   kube,
-		"TestExternalDHCP":             kube,
-		"TestMultus":                   kube,
-		"TestPluginList":               kube,
-		"TestPodReplacedDuringAdd":     kube,
-		"TestServices":                 kube,
-		"TestVMWithExternalDHCP":       kube,
-		"TestMigrationByQEMU":          system,
-		"TestVMMachine":                system,
+		"TestAPIServerRestarts":         kube,
+		"TestAnnotationOfOthers":        kube,
+		"TestCNIDHCPAddressChanges":     kube,
+		"TestCNIDHCPDaemon":             kube,
+		"TestCNIDHCPEndedAdd":           kube,
+		"TestCNIDHCPGonePods":           kube,
+		"TestCNIDHCPHostPrefix":         kube,
+		"TestCNIDHCPHostPrefixChanges":  kube,
+		"TestCNIDHCPManyDels":           kube,
+		"TestCNIDHCPSocket":             kube,
+		"TestCNIDHCPTwoOnABridge":       kube,
+		"TestChaos":                     kube,
+		"TestClusterUserDefinedNetwork": kube,
+		"TestDeviceFromDRA":             kube,
+		"TestEventData":                 kube,
+		"TestEvents":                    kube,
+		"TestExternalDHCP":              kube,
+		"TestFrozenLeader":              kube,
+		"TestIPv6Only":                  kube,
+		"TestMissingKubeletAtStart":     kube,
+		"TestMultus":                    kube,
+		"TestNodeReadsFewPods":          kube,
+		"TestOwnAnnotation":             kube,
+		"TestPath":                      kube,
+		"TestPluginList":                kube,
+		"TestPodReplacedDuringAdd":      kube,
+		"TestPolicyLogging":             kube,
+		"TestRebootWithoutAPI":          kube,
+		"TestRebuiltClusterKeepsMACs":   kube,
+		"TestSelectionThroughMultus":    kube,
+		"TestServices":                  kube,
+		"TestStaticAddresses":           kube,
+		"TestStatus":                    kube,
+		"TestVMSelections":              kube,
+		"TestVMWithExternalDHCP":        kube,
+		"TestWrongForm":                 kube,
+
+		"TestMigrationByQEMU": system,
+		"TestVMMachine":       system,
 	}
 )
 
