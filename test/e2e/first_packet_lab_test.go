@@ -1,0 +1,75 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"net/netip"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// TestAddWaitsForOVN freezes ovn-controller before a pod gets its lease, so that OVN keeps dropping packets from the
+// leased address. The ADD must not return until ovn-controller runs again, and then the pod's first packet must pass.
+// Without the freeze, OVN is usually ready before a test can send that packet, whether the ADD has waited or not.
+func TestAddWaitsForOVN(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{NodeArgs: []string{"--add-timeout", "3m", "--install-timeout", "1m"}})
+	w.must(w.Lab.DHCP.Stop())
+	pod, netns := w.newPod("web", 0)
+	added := make(chan error, 1)
+	go func() {
+		_, err := w.CNI(t.Context(), 0, w.Attach("ADD", pod, w.lan, netns))
+		added <- err
+	}()
+	poll.Eventually(t, poll.True("OVN to install the port", func() bool {
+		return w.vsctl(0, "--bare", "--columns=name", "find", "Interface", "external_ids:sandbox="+netns, "external_ids:ovn-installed=true") != ""
+	}))
+	link := w.stationIn(w.Lab.NetnsPath(netns), "net1", nil, netip.Addr{})
+	thaw := sync.OnceFunc(w.frozen("ovn-controller"))
+	defer thaw()
+	w.must(w.Lab.DHCP.Start(t.Context()))
+
+	requests := 0
+	poll.Eventually(t, func() error {
+		if len(added) > 0 {
+			t.Fatalf("the ADD has returned while OVN drops the pod's packets; its error is %v", <-added)
+		}
+		requests += w.countRequestsForGateway(link)
+		if requests < 3 {
+			return fmt.Errorf("the ADD has asked for the gateway %d times, want it to keep asking", requests)
+		}
+		return nil
+	})
+	thaw()
+	w.must(<-added)
+	w.must(w.checkFirstPacket(netns))
+}
+
+// countRequestsForGateway reads the frames that a station has captured so far. It returns how many of them are ARP
+// requests for the gateway from an address, as opposed to probes from 0.0.0.0.
+func (w *world) countRequestsForGateway(s *station) (requests int) {
+	w.t.Helper()
+	arpRequest := []byte{8, 6, 0, 1, 8, 0, 6, 4, 0, 1} // from the EtherType to the operation
+	for {
+		frame := w.receive(s, time.Now().Add(10*time.Millisecond))
+		if frame == nil {
+			return requests
+		}
+		if len(frame) < 42 || !bytes.HasPrefix(frame[12:], arpRequest) {
+			continue
+		}
+		sender, target := netip.AddrFrom4([4]byte(frame[28:32])), netip.AddrFrom4([4]byte(frame[38:42]))
+		if !sender.IsUnspecified() && target == w.Lab.Phys.Gateway {
+			requests++
+		}
+	}
+}
