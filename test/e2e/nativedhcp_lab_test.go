@@ -33,25 +33,47 @@ type answering struct {
 	seen    map[string]int // number of the guest's DHCP events so far, by kind
 }
 
+func newAnswering(t *testing.T, ovn string) *answering {
+	t.Helper()
+	dir := t.TempDir()
+	w := &answering{dir: dir, seen: map[string]int{}, world: newWorld(t, site.Options{Lab: lab.Options{
+		OVN: ovn, Nodes: 2, LeaseTime: 10 * time.Minute,
+		DNSMasqArgs: append([]string{fmt.Sprintf("--dhcp-range=%v,static,255.255.255.0,600", newSubnet.Masked().Addr()), "--dhcp-optsfile=" + filepath.Join(dir, "options"), "--dhcp-hostsfile=" + filepath.Join(dir, "hosts")}, renewing...),
+	}})}
+	w.gateway = w.Lab.Phys.Gateway
+	w.lan = w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "answer": "ovn"}})
+	w.must(w.PutNetwork(w.lan))
+	w.serve("192.0.2.53", "")
+	return w
+}
+
 // TestNativeDHCP has OVN answer guests. They must get what the site's server has leased to their nodes, even
 // while that server is down. None of their DHCP messages may reach the physical network.
 func TestNativeDHCP(t *testing.T) {
+	t.Parallel()
 	for name, ovn := range ovnVersions(t) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			dir := t.TempDir()
-			w := &answering{dir: dir, seen: map[string]int{}, world: newWorld(t, site.Options{Lab: lab.Options{
-				OVN: ovn, Nodes: 2, LeaseTime: 10 * time.Minute,
-				DNSMasqArgs: append([]string{fmt.Sprintf("--dhcp-range=%v,static,255.255.255.0,600", newSubnet.Masked().Addr()), "--dhcp-optsfile=" + filepath.Join(dir, "options"), "--dhcp-hostsfile=" + filepath.Join(dir, "hosts")}, renewing...),
-			}})}
-			w.gateway = w.Lab.Phys.Gateway
-			w.lan = w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "answer": "ovn"}})
-			w.must(w.PutNetwork(w.lan))
-			w.serve("192.0.2.53", "")
+			w := newAnswering(t, ovn)
 			w.life()
 			w.shortLease()
 		})
 	}
+}
+
+// TestNativeDHCPWithOtherClients has OVN answer ISC dhclient and systemd-networkd, which TestNativeDHCP doesn't need.
+// Both must get the node's lease, and none of their messages may reach the physical network.
+func TestNativeDHCPWithOtherClients(t *testing.T) {
+	t.Parallel()
+	onBoth(t, func(t *testing.T, ovn string) {
+		w := newAnswering(t, ovn)
+		w.vm = w.newVM("vm1", 0)
+		checkFrames := w.capture(w.vm.mac)
+		w.answered("192.0.2.53")
+		w.boots()
+		w.restartsClient(w.otherClients)
+		checkFrames()
+	})
 }
 
 // serve changes the DNS server and the reserved addresses that the DHCP server gives out. OVN can't tell a guest
@@ -169,9 +191,15 @@ func (w *answering) boots() {
 	w.pingEventually(g.Netns, w.Lab.Phys.Gateway.String())
 	w.must(g.Renew())
 	w.gets("renew")
-	w.must(g.Stop(w.t.Context()))
-	w.otherClients()
-	w.must(g.Start(w.t.Context()))
+	w.restartsClient(func() {})
+}
+
+// restartsClient stops the guest's DHCP client, calls meanwhile, and starts the client again. The site's server must
+// still have only one lease.
+func (w *answering) restartsClient(meanwhile func()) {
+	w.must(w.guest.Stop(w.t.Context()))
+	meanwhile()
+	w.must(w.guest.Start(w.t.Context()))
 	w.gets("bound")
 	if leases, err := w.Lab.DHCP.Leases(); err != nil || len(leases) != 1 {
 		w.t.Errorf("the server has leases %+v, %v", leases, err)
