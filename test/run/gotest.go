@@ -61,7 +61,7 @@ func listPackages(ctx context.Context, module string, selection []string) (map[s
 // compile compiles a job's packages and their tests. Jobs run side by side afterwards, and would otherwise each compile
 // the packages that they share.
 func compile(ctx context.Context, j job) error {
-	cmd := goCommand(ctx, j.module, slices.Concat([]string{"list", "-export", "-test", "-f", ""}, j.build, j.patterns())...)
+	cmd := goCommand(ctx, j.module, slices.Concat([]string{"list", "-export", "-test"}, j.build, j.patterns())...)
 	if _, err := cmd.Output(); err != nil {
 		return commandError(cmd, err)
 	}

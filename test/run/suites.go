@@ -50,6 +50,7 @@ const mainJobSkips = "^TestPath$/^Kubernetes$"
 // run them again, on both versions of OVN and with the race detector.
 var mainJob = []string{
 	"TestPath",                 // lease and release
+	"TestAddWaitsForOVN",       // the network works when the ADD returns
 	"TestRenewals",             // renewal, also across restarts
 	"TestServerChangesAddress", // changed address
 	"TestKilledDuringAdd",      // restart
@@ -59,7 +60,7 @@ var mainJob = []string{
 	"TestNativeDHCP",           // answer: ovn
 	"TestStaticGuest",          // learning
 	"TestMigration",            // migration
-	"TestTrace",                // trace
+	"TestTracePackets",         // trace
 }
 
 // packageSuites and e2eSuites name the tests that need more than the suite lab provides. Every test that they don't
