@@ -156,6 +156,20 @@ func TestSandboxAddedAgainIsRepaired(t *testing.T) {
 	}
 }
 
+// TestAddDoesNotReplaceItself adds an interface again while the record of its earlier attachment still exists, as it
+// does while a RELEASE is pending.
+func TestAddDoesNotReplaceItself(t *testing.T) {
+	n := newRepairNode(t)
+	earlier, _ := n.attach("only")
+	earlier.State = state.Leaving
+	earlier.ReleasePending = true
+	n.must(n.attachments.Put(earlier.Key(), earlier))
+	again, _ := n.attach("only")
+	if n.attachments.IsReplaced(again) {
+		t.Error("the new attachment counts as replaced")
+	}
+}
+
 // TestUnfinishedDelOnBrokenDiskIsNotRepaired fails one step of a DEL while no record can be written.
 func TestUnfinishedDelOnBrokenDiskIsNotRepaired(t *testing.T) {
 	n := newRepairNode(t)

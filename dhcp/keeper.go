@@ -442,6 +442,7 @@ func (k *Keeper) Forget(ctx context.Context, key string) error {
 // Move transfers what a key holds, if anything, to another key, such as that of
 // a newer sandbox of the same client. It sends nothing. The lease is neither in
 // use nor renewed until an Acquire of the new key has a server confirm it.
+// The two keys may be the same.
 func (k *Keeper) Move(ctx context.Context, from, to string) error {
 	source, err := k.claim(ctx, from, ending)
 	if err != nil {
@@ -452,16 +453,21 @@ func (k *Keeper) Move(ctx context.Context, from, to string) error {
 	if !ok {
 		return nil
 	}
-	if r.unexpired(k.Now()) != nil {
-		target, err := k.claim(ctx, to, ending)
-		if err != nil {
-			return err
-		}
-		defer target.giveUp()
-		r.State, r.Notified = held, nil
-		if err := k.records.Put(to, r); err != nil {
-			return err
-		}
+	if r.unexpired(k.Now()) == nil {
+		k.drop(from)
+		return nil
+	}
+	r.State, r.Notified = held, nil
+	if from == to {
+		return k.records.Put(to, r)
+	}
+	target, err := k.claim(ctx, to, ending)
+	if err != nil {
+		return err
+	}
+	defer target.giveUp()
+	if err := k.records.Put(to, r); err != nil {
+		return err
 	}
 	k.drop(from)
 	return nil

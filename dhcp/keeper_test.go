@@ -884,6 +884,27 @@ func TestKeeperMoves(t *testing.T) {
 	})
 }
 
+// TestKeeperMovesToSameKey makes the calls of an ADD that finds the record of an earlier attachment of the same
+// interface. The Move must not wait for its own lock, nor drop the lease.
+func TestKeeperMovesToSameKey(t *testing.T) {
+	onStage(t, func(s *stage) {
+		s.acquire("a")
+		s.took()
+		ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+		defer cancel()
+		if err := s.k.Move(ctx, "a", "a"); err != nil {
+			t.Fatal(err)
+		}
+		if _, ok := s.k.Lease("a"); ok {
+			t.Error("the lease is in use before a server has confirmed it")
+		}
+		s.acquire("a")
+		if diff := cmp.Diff([]string{"reboot"}, s.took()); diff != "" {
+			t.Error(diff)
+		}
+	})
+}
+
 // TestKeeperGone: the Keeper reports once that an interface is gone. If the caller does
 // nothing, the lease is forgotten when it expires. Without OnGone, the lease is given back.
 func TestKeeperGone(t *testing.T) {

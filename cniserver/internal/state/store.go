@@ -145,7 +145,7 @@ func (s *Store) Create(a *Add) (older *Attachment, err error) {
 }
 
 // markReplaced marks the attachments among all that the new attachment a replaces. It drops the marks of
-// attachments that are gone, which include an earlier one with a's key.
+// attachments that are gone. An earlier attachment with a's key is gone too, since a's record has overwritten its record.
 func (s *Store) markReplaced(a Attachment, all map[string]Attachment) {
 	for key := range s.replaced.Range {
 		if _, exists := all[key.(string)]; !exists {
@@ -153,10 +153,11 @@ func (s *Store) markReplaced(a Attachment, all map[string]Attachment) {
 		}
 	}
 	for key, other := range all {
-		if a.Replaces(other) {
+		if key != a.Key() && a.Replaces(other) {
 			s.replaced.Store(key, true)
 		}
 	}
+	s.replaced.Delete(a.Key())
 }
 
 // maxHostIfNames is how many names have to be given before one is given again.
