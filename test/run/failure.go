@@ -34,8 +34,7 @@ func (rs *results) failures() []failure {
 			continue
 		}
 		f := rs.failureOf(r)
-		// A package fails with its tests, which is no failure of its own.
-		if r.name == "" && rs.hasFailedTest(r.pkg) && crashLine(f.output) < 0 {
+		if r.name == "" && rs.isExplainedByTests(r.pkg) && crashLine(f.output) < 0 {
 			continue
 		}
 		failures = append(failures, f)
@@ -43,26 +42,48 @@ func (rs *results) failures() []failure {
 	return failures
 }
 
-func (rs *results) hasFailedTest(pkg string) bool {
-	return slices.ContainsFunc(rs.all, func(r *result) bool { return r.pkg == pkg && r.name != "" && r.outcome == failed })
+// isExplainedByTests reports whether a package has run all its tests to their end, and one of them has failed. Then the
+// package's failure is none of its own.
+func (rs *results) isExplainedByTests(pkg string) bool {
+	explained := false
+	for _, r := range rs.all {
+		if r.pkg != pkg || r.name == "" {
+			continue
+		}
+		if r.outcome == "" {
+			return false
+		}
+		explained = explained || r.outcome == failed && r.name == r.topLevel()
+	}
+	return explained
 }
 
 // failureOf collects the output of a failed top-level test and its failed subtests. For a package, it collects that of
-// the unfinished tests, because go test attributes a panic or a timeout to whichever test printed last.
+// the unfinished tests and their failed subtests, and any crash: go test attributes one to whichever test printed last.
 func (rs *results) failureOf(top *result) failure {
 	f := failure{pkg: top.pkg, test: top.name, output: slices.Clone(top.output)}
 	for _, r := range rs.all {
 		if r == top || r.pkg != top.pkg || len(r.output) == 0 {
 			continue
 		}
-		failedSubtest := r.topLevel() == top.name && r.outcome == failed
-		unfinished := top.name == "" && r.outcome == ""
-		if failedSubtest || unfinished {
+		if rs.belongsTo(r, top) {
 			f.output = append(f.output, r.name+":\n")
 			f.output = append(f.output, r.output...)
 		}
 	}
 	return f
+}
+
+// belongsTo reports whether the output of r is part of the failure of top, which is in the same package.
+func (rs *results) belongsTo(r, top *result) bool {
+	if top.name != "" {
+		return r.topLevel() == top.name && r.outcome == failed
+	}
+	if crashLine(r.output) >= 0 {
+		return true
+	}
+	parent := rs.byName[[2]string{r.pkg, r.topLevel()}]
+	return r.outcome != passed && (parent == nil || parent.outcome == "")
 }
 
 // crashLine returns the index of the line with which the runtime begins to report a crash or a data race, or -1.

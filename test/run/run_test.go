@@ -160,6 +160,18 @@ func TestFailuresThatGoTestDoesNotReport(t *testing.T) {
 			events: []event{{Action: failed, Test: "TestA"}, printed("TestB", "panic: test timed out after 1h\n"), {Action: failed}},
 			want:   "FAIL ./test/e2e\n  panic: test timed out after 1h\n",
 		},
+		"a crash that go test attributes to a test that has passed": {
+			events: []event{{Action: passed, Test: "TestA"}, printed("TestA", "panic: nil map\n"), {Action: failed}},
+			want:   "FAIL ./test/e2e\n  panic: nil map\n",
+		},
+		"a killed program after a failed subtest": {
+			events: []event{printed("TestA/x", "no lease\n"), {Action: failed, Test: "TestA/x"}, {Action: failed}},
+			want:   "FAIL ./test/e2e\n  TestA/x:\n  no lease\n",
+		},
+		"a killed program after a failed test": {
+			events: []event{{Action: failed, Test: "TestA"}, {Action: "run", Test: "TestB"}, printed("", "signal: killed\n"), {Action: failed}},
+			want:   "FAIL ./test/e2e\n  signal: killed\n",
+		},
 		"a failure in TestMain": {
 			events: []event{printed("", "lab: root is needed\n"), {Action: failed}},
 			want:   "FAIL ./test/e2e\n  lab: root is needed\n",
