@@ -121,7 +121,7 @@ test-lab test-kube test-system:
 
 # The fuzz targets aren't compiled for coverage here, so that they share the compiled packages of test-lab.
 .PHONY: test-fuzz
-test-fuzz: packages-lab ## run all fuzz targets for ten seconds, with the race detector
+test-fuzz: packages-race ## run all fuzz targets for ten seconds, with the race detector
 	@$(RACE) $(MAKE) --no-print-directory fuzz FUZZTIME=10s FUZZFLAGS="-race -vet off" $(call took,fuzzing)
 
 # The three suites run as one, since the waits of each leave processor time to the others.
@@ -209,7 +209,7 @@ soak: root packages-lab ## end the node daemon by kill -9 a hundred times and mo
 	SEED=$(or $(SEED),random) KILLS=$(or $(KILLS),200) $(RACE) go test -race -vet off -tags lab -timeout 60m -count 1 -v -run TestKilledAtAnyMoment ./test/e2e
 
 .PHONY: cycles
-cycles: needs-kube ## attach and detach pods a thousand times (CYCLES), and see that the node daemon doesn't grow
+cycles: root packages-lab ## attach and detach pods a thousand times (CYCLES), and see that the node daemon doesn't grow
 	CYCLES=$(or $(CYCLES),1000) $(STATIC) go test -vet off -tags lab -timeout 60m -count 1 -v -run 'TestCycles$$' ./test/e2e
 
 .PHONY: chaos
@@ -255,10 +255,10 @@ kube-tools:
 cni-tools:
 	@test/tools/build.sh dhcp >/dev/null
 
-.PHONY: packages packages-demo packages-test packages-lab
+.PHONY: packages packages-demo packages-test packages-lab packages-race
 packages:
 	@test/packages.sh
-packages-demo packages-test packages-lab:
+packages-demo packages-test packages-lab packages-race:
 	@test/packages.sh $(@:packages-%=%)
 
 .PHONY: clean

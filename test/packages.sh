@@ -2,13 +2,14 @@
 # Copyright The ovn-dhcp-ipam Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-#   packages.sh [demo|test|lab|system]
+#   packages.sh [demo|test|lab|system|race]
 #
 # Installs the distribution's packages that "make demo", "make test", "make
 # test-lab" or "make test-system" needs, on Debian and its kin. Each of these needs
-# those of the ones before it too; the default is system. It does nothing if the
-# programs are there. Services of the packages that it installs are neither started
-# nor enabled: the lab runs its own.
+# those of the ones before it too; the default is system. race is only the C
+# compiler that Go's race detector needs. It does nothing if the programs are there.
+# Services of the packages that it installs are neither started nor enabled: the
+# lab runs its own.
 set -eu
 
 fail() {
@@ -22,9 +23,10 @@ PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 case ${1:-system} in
 demo) groups='demo' ;;
 test) groups='demo test' ;;
-lab) groups='demo test lab' ;;
-system) groups='demo test lab system' ;;
-*) fail "\"$1\" is not demo, test, lab or system" ;;
+lab) groups='demo test race lab' ;;
+system) groups='demo test race lab system' ;;
+race) groups='race' ;;
+*) fail "\"$1\" is not demo, test, lab, system or race" ;;
 esac
 
 # A group, a package, and a program or file that tells that the package is there.
@@ -64,8 +66,8 @@ lab systemd /lib/systemd/systemd-networkd
 lab procps sysctl
 lab openssl openssl
 lab prometheus promtool
-lab gcc gcc
-lab libc6-dev /usr/include/stdlib.h
+race gcc gcc
+race libc6-dev /usr/include/stdlib.h
 system runc runc
 system docker-registry docker-registry
 END

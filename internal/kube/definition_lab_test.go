@@ -30,9 +30,9 @@ func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 
 // TestOptionalKindWithoutPolling checks that policies come and go with their CRD, though discovery is never asked.
 func TestOptionalKindWithoutPolling(t *testing.T) {
+	cluster := kube.New(t, kube.Options{})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	cluster := kube.New(t, kube.Options{})
 	var discoveries atomic.Int32
 	config := rest.CopyConfig(cluster.Admin)
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {

@@ -34,9 +34,9 @@ func TestMain(m *testing.M) {
 // TestOptionalKinds checks that a Source works without the CRDs of policies and QoS. Once the cluster has them, if
 // only in an older version, their objects are followed and get a condition.
 func TestOptionalKinds(t *testing.T) {
+	cluster := kube.New(t, kube.Options{})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	cluster := kube.New(t, kube.Options{})
 	config, err := cluster.Kubeconfig("admin", "system:masters")
 	if err != nil {
 		t.Fatal(err)
