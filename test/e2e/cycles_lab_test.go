@@ -62,10 +62,10 @@ func TestCycles(t *testing.T) {
 		w.nothingLeft(0, before)
 	}
 	cycle(2 * atOnce) // creates what is created only once
-	was := w.steadyHoldings()
+	was := w.idleHoldings()
 	cycle(cycles)
 	poll.Eventually(t, func() error {
-		now := w.holdings()
+		now := w.idleHoldings()
 		if now.Goroutines > was.Goroutines || now.Descriptors > was.Descriptors || now.Namespaces > was.Namespaces {
 			return fmt.Errorf("after %d cycles the node daemon holds %+v, and before them %+v", cycles, now, was)
 		}
@@ -90,24 +90,24 @@ type holdings struct {
 	Goroutines, Descriptors, Namespaces int
 }
 
-// steadyHoldings returns what the node daemon of node 0 holds, once that is the same in several samples in a row.
-func (w *world) steadyHoldings() holdings {
+// least returns the smaller of each count.
+func (h holdings) least(other holdings) holdings {
+	return holdings{
+		Goroutines:  min(h.Goroutines, other.Goroutines),
+		Descriptors: min(h.Descriptors, other.Descriptors),
+		Namespaces:  min(h.Namespaces, other.Namespaces),
+	}
+}
+
+// idleHoldings returns the least that the node daemon of node 0 holds in some samples. Its periodic work holds more for a
+// moment, so the samples may never be equal.
+func (w *world) idleHoldings() holdings {
 	w.t.Helper()
-	const samples = 10
-	var last holdings
-	same := 0
-	poll.Eventually(w.t, func() error {
-		now := w.holdings()
-		if now != last {
-			last, same = now, 0
-		}
-		same++
-		if same < samples {
-			return fmt.Errorf("what the node daemon holds still changes: %+v", now)
-		}
-		return nil
-	})
-	return last
+	least := w.holdings()
+	for range 10 {
+		least = least.least(w.holdings())
+	}
+	return least
 }
 
 // holdings returns what the node daemon of node 0 holds now.
