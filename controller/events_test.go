@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
 var sequences = flag.Int("sequences", 100, "how many random sequences of events TestAnyEvents goes through")
@@ -32,7 +33,7 @@ var sequences = flag.Int("sequences", 100, "how many random sequences of events 
 // A new controller overlooks whatever nbdb.Diff overlooks. So the rows are also compared with the derived ones directly.
 func TestAnyEvents(t *testing.T) {
 	removable := sets.New[string]()
-	for seed := range uint64(*sequences) {
+	for seed := range uint64(seed.Count(*sequences)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			sb := &southboundFake{}

@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
 const guestAddress = "192.0.2.9"
@@ -217,7 +218,7 @@ func (v *moving) wantGuest(when string, want ...string) {
 func TestMigrationInAnyOrder(t *testing.T) {
 	for _, zones := range [][]string{{""}, {"z0", "z1"}} {
 		t.Run(strings.Join(zones, "+"), func(t *testing.T) {
-			for seed := range uint64(10) {
+			for seed := range uint64(seed.Count(10)) {
 				r := rand.New(rand.NewPCG(seed, 0))
 				migrate(t, zones, func(v *moving) {
 					v.log = append(v.log, fmt.Sprint("seed ", seed))
@@ -266,7 +267,8 @@ func (v *moving) dies(node int) event {
 func TestMigrationInEveryOrder(t *testing.T) {
 	migrate(t, []string{"z0", "z1"}, func(v *moving) {
 		guest, at := "pod1", 0
-		for i, order := range orders(5) {
+		all := orders(5)
+		for i, order := range all[:seed.Count(len(all))] {
 			if slices.Index(order, 4) < slices.Index(order, 3) {
 				continue // a pod that is deleted doesn't complete any more
 			}

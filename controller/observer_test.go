@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
 // visible matches the events that leave no port with an unusable NAD or annotation. Only its row says what such a port has.
@@ -41,7 +42,8 @@ spec: {config: '{"name":"red","type":"ovn-k8s-cni-overlay","netAttachDefName":"a
 	}
 	options := derive.Options{PluginType: DefaultPluginType, StaticRanges: parsed}
 	checked := 0
-	for seed := range uint64(*sequences / 3) {
+	count := seed.Count(*sequences)
+	for seed := range uint64(count / 3) {
 		sb := &southboundFake{}
 		configure := func(cfg *Config, m *memory) { cfg.AnnotatePod, cfg.StaticRanges = m.annotatePod, ranges }
 		(&bench{configure: configure, prepare: sb.use}).run(t, func(b *bench) {
@@ -78,7 +80,7 @@ spec: {config: '{"name":"red","type":"ovn-k8s-cni-overlay","netAttachDefName":"a
 			}
 		}, fmt.Sprintf(nad, "red"), fmt.Sprintf(nad, "blue"))
 	}
-	if checked < *sequences {
+	if checked < count {
 		t.Errorf("only %d attachments had addresses", checked)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
 // policyRows returns the names and members of the rows of policies and QoS, and the problems. The other columns are
@@ -111,7 +112,7 @@ func (b *bench) change(changes string) {
 // TestPolicyObjectsFollowEveryChange checks that the rows are always those that a new controller would make, whatever
 // has changed and in whatever order.
 func TestPolicyObjectsFollowEveryChange(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(seed.Count(20)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			startBenchInZone(t, "z1", func(b *bench) {

@@ -21,6 +21,7 @@ import (
 	"github.com/insomniacslk/dhcp/iana"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
 var leased6 = netip.MustParseAddr("2001:db8::77")
@@ -330,7 +331,7 @@ func FuzzReply6(f *testing.F) {
 
 // TestKeeperProperty6: whatever the servers do, the Keeper uses no address after its lease has expired.
 func TestKeeperProperty6(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(seed.Count(20)) {
 		onStage6(t, func(s *stage, server *server6, _ Lease) {
 			random := rand.New(rand.NewPCG(seed, 6))
 			used := leased6.String() // by what the callbacks say

@@ -24,7 +24,7 @@ import (
 )
 
 // labsPerProcessor is the default number of labs for each processor. A lab mostly waits for timers.
-const labsPerProcessor = 4
+const labsPerProcessor = 3
 
 func main() {
 	var r request

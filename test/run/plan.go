@@ -107,7 +107,7 @@ func groupPackages(r request, packages []string) [][]string {
 	return ordered
 }
 
-// The kinds of package differ in their flags.
+// Each kind of package gets a job of its own.
 const (
 	kindE2E      = "end-to-end"
 	kindCached   = "cached"
@@ -122,6 +122,7 @@ func kindOf(r request, pkg string) string {
 	case r.isQuick() && !strings.HasPrefix(pkg, "./test/"):
 		return kindCached
 	case !r.isQuick() && suiteOf(pkg, "") == system:
+		// These take longest, so they don't wait for their turn among the others.
 		return kindSystem
 	}
 	// These tests run or build programs, whose changes go test's cache of results wouldn't notice.
@@ -133,6 +134,7 @@ func (j *job) configure(r request) {
 	kind := kindOf(r, j.packages[0])
 	if !r.isQuick() {
 		j.build = append(j.build, "-race")
+		j.flags = append(j.flags, "-short") // see seed.Count
 	}
 	if !r.isQuick() || kind == kindE2E {
 		j.build = append(j.build, "-tags=lab")
@@ -140,13 +142,9 @@ func (j *job) configure(r request) {
 	if kind != kindCached {
 		j.flags = append(j.flags, "-count=1")
 	}
-	switch kind {
-	case kindE2E:
+	if kind == kindE2E {
 		j.flags = append(j.flags, "-parallel="+e2eParallel)
-	case kindSystem:
-		// A cluster or an emulator keeps a processor busy.
-		j.flags = append(j.flags, "-p=1")
-	default:
+	} else {
 		// Most tests wait for something, so more of them run at a time than there are processors.
 		j.flags = append(j.flags, "-parallel=6")
 	}
