@@ -147,8 +147,8 @@ e2e: needs-system $(if $(filter newest,$(OVN)),ovn26) ## run test/e2e on one ver
 	LAB_OVN="$(or $(filter 25.03 newest,$(OVN)),$(abspath $(OVN)))" $(STATIC) go test -vet off -tags lab -count 1 -timeout 40m -parallel 6 -run '$(value RUN)' ./test/e2e
 
 .PHONY: test-unit
-test-unit: ## run the tests that need no root and no OVN
-	$(STATIC) go test -vet off ./...
+test-unit: ## run the tests that need no root and no OVN (PKG, RUN)
+	$(STATIC) go test -vet off $(if $(value RUN),-run '$(value RUN)') $(if $(PKG),./$(PKG:./%=%),./...)
 
 # With all of these build tags, one pass covers every test.
 TAGS := lab,guest,cluster,interop,sites
@@ -237,7 +237,7 @@ generate: ## generate models/ from the schemas beside them, CRDs from the types 
 
 .PHONY: root
 root:
-	@test "$$(id -u)" = 0 || { echo "this needs root: network namespaces are made"; exit 1; }
+	@test "$$(id -u)" = 0 || { echo "this needs root, to install packages and create network namespaces; of the tests, \"make test-unit\" needs none"; exit 1; }
 
 # What the tests run beside the distribution's packages is kept outside of the
 # checkout: a newer OVN, an emulator and a kernel, and the programs of test/tools.

@@ -215,7 +215,7 @@ func (w overlayWorld) awaitExtended(p overlayPod) {
 	w.has(p.pod, p.netns, netip.PrefixFrom(p.addr, w.Lab.Overlay.Subnet.Bits()))
 }
 
-// quickOverlayCases run in every "make test".
+// quickOverlayCases run in "make test-lab".
 var quickOverlayCases = []overlayCase{
 	{"lease, renewal and RELEASE", overlayWorld.leasesAndReleases},
 	{"rebinding", overlayWorld.rebinds},

@@ -33,29 +33,32 @@ func (rs *results) failures() []failure {
 		if r.outcome != failed || r.name != r.topLevel() {
 			continue
 		}
-		f := rs.failureOf(r)
-		if r.name == "" && rs.isExplainedByTests(r.pkg) && crashLine(f.output) < 0 {
+		if r.name == "" && rs.isExplainedByTests(r.pkg) {
 			continue
 		}
-		failures = append(failures, f)
+		failures = append(failures, rs.failureOf(r))
 	}
 	return failures
 }
 
-// isExplainedByTests reports whether a package has run all its tests to their end, and one of them has failed. Then the
-// package's failure is none of its own.
+// isExplainedByTests reports whether the failure of a package is none of its own. That is so if a failed test has
+// crashed the program, or if a test has failed and the program has run all tests to their end.
 func (rs *results) isExplainedByTests(pkg string) bool {
-	explained := false
+	hasFailure := false
+	endedEarly := false
 	for _, r := range rs.all {
-		if r.pkg != pkg || r.name == "" {
+		if r.pkg != pkg {
 			continue
 		}
-		if r.outcome == "" {
-			return false
+		isFailure := r.name != "" && r.name == r.topLevel() && r.outcome == failed
+		crashed := crashLine(r.output) >= 0
+		if isFailure && slices.ContainsFunc(r.output, isPanic) {
+			return true
 		}
-		explained = explained || r.outcome == failed && r.name == r.topLevel()
+		hasFailure = hasFailure || isFailure
+		endedEarly = endedEarly || r.outcome == "" || crashed && (r.name == "" || r.outcome != failed)
 	}
-	return explained
+	return hasFailure && !endedEarly
 }
 
 // failureOf collects the output of a failed top-level test and its failed subtests. For a package, it collects that of
@@ -89,8 +92,13 @@ func (rs *results) belongsTo(r, top *result) bool {
 // crashLine returns the index of the line with which the runtime begins to report a crash or a data race, or -1.
 func crashLine(lines []string) int {
 	return slices.IndexFunc(lines, func(line string) bool {
-		return strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, "WARNING: DATA RACE")
+		return isPanic(line) || strings.HasPrefix(line, "WARNING: DATA RACE")
 	})
+}
+
+// isPanic reports whether a line begins the runtime's report of an error that ends the program.
+func isPanic(line string) bool {
+	return strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ")
 }
 
 // excerpt returns the lines of a test's output that most likely have its assertion, indented.

@@ -40,7 +40,7 @@ func listPackages(ctx context.Context, module string, selection []string) (map[s
 	cmd := goCommand(ctx, module, append([]string{"list", "-e", "-f", format}, selection...)...)
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, commandError(cmd, err)
+		return nil, commandError("list the packages of "+module, err)
 	}
 	root, err := os.Getwd()
 	if err != nil {
@@ -63,7 +63,7 @@ func listPackages(ctx context.Context, module string, selection []string) (map[s
 func compile(ctx context.Context, j job) error {
 	cmd := goCommand(ctx, j.module, slices.Concat([]string{"list", "-export", "-test"}, j.build, j.patterns())...)
 	if _, err := cmd.Output(); err != nil {
-		return commandError(cmd, err)
+		return commandError("compile the tests", err)
 	}
 	return nil
 }
@@ -78,15 +78,15 @@ func (j job) patterns() []string {
 }
 
 // commandError adds what a command has written to standard error to the error of its Output.
-func commandError(cmd *exec.Cmd, err error) error {
+func commandError(what string, err error) error {
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) {
-		return err
+		return fmt.Errorf("%s: %w", what, err)
 	}
 	lines := slices.DeleteFunc(slices.Collect(strings.Lines(string(exit.Stderr))), func(line string) bool {
 		return strings.HasPrefix(line, "go: downloading ")
 	})
-	return fmt.Errorf("go %s in %s: %w\n%s", cmd.Args[1], cmd.Dir, err, strings.Join(lines, ""))
+	return fmt.Errorf("%s: %w\n%s", what, err, strings.Join(lines, ""))
 }
 
 // An event is a line of go test -json. See go doc test2json.

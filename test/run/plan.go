@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -65,10 +66,26 @@ func (r request) listings() []listing {
 	return listings
 }
 
+// check returns an error if the request can't be met, whichever packages there are.
+func (r request) check() error {
+	if r.isQuick() && len(r.suites) > 1 {
+		return errors.New("the suite quick is built without the race detector, so it runs alone")
+	}
+	if _, err := regexp.Compile(r.run); err != nil {
+		return fmt.Errorf("RUN=%q: %w", r.run, err)
+	}
+	test := strings.Trim(r.run, "^$")
+	needed, ok := e2eSuites[test]
+	if !ok || r.pkg != e2e || r.includes(needed) || r.isQuick() && slices.Contains(mainJob, test) {
+		return nil
+	}
+	return fmt.Errorf("RUN=%q needs more than this target installs; use make %s", r.run, needed.target())
+}
+
 // plan returns the jobs of a request, given the packages with tests in each module.
 func plan(r request, packages map[string][]string) ([]job, error) {
-	if r.isQuick() && len(r.suites) > 1 {
-		return nil, errors.New("the suite quick is built without the race detector, so it runs alone")
+	if err := r.check(); err != nil {
+		return nil, err
 	}
 	var jobs []job
 	for _, module := range modules {
@@ -84,7 +101,7 @@ func plan(r request, packages map[string][]string) ([]job, error) {
 	if s, ok := packageSuites[r.pkg]; ok {
 		return nil, fmt.Errorf("PKG=%q needs more than this target installs; use make %s", r.pkg, s.target())
 	}
-	return nil, fmt.Errorf("PKG=%q is not a package with tests in this target; name a folder such as ./dhcp", r.pkg)
+	return nil, fmt.Errorf("PKG=%q is not a package with tests in this target; name one folder, such as ./dhcp, or leave PKG out", r.pkg)
 }
 
 // groupPackages selects the request's packages, and puts those that share their flags into one group.

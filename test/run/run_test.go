@@ -98,6 +98,15 @@ func TestPlanRejectsUnknownAndMoreDemandingPackages(t *testing.T) {
 	}
 }
 
+func TestPlanChecksPattern(t *testing.T) {
+	for run, want := range map[string]string{"^TestMultus$": "use make test-kube", "Test(": `RUN="Test("`, "^TestPath$": "", "TestVM": ""} {
+		_, err := plan(request{suites: []suite{quick}, pkg: e2e, run: run}, somePackages)
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", run, err, want)
+		}
+	}
+}
+
 // describeAll returns what a run prints about its failures, after these events of test/e2e.
 func describeAll(required []string, events ...event) string {
 	var rs results
@@ -136,6 +145,18 @@ func TestFailureHasAssertionCommandAndLogs(t *testing.T) {
 `
 	if got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+func TestPanicIsReportedOnce(t *testing.T) {
+	got := describeAll(nil,
+		event{Action: "run", Test: "TestPaused"},
+		printed("TestA", "panic: nil map\n"),
+		event{Action: failed, Test: "TestA"},
+		event{Action: failed},
+	)
+	if strings.Count(got, "FAIL") != 1 || !strings.Contains(got, "TestA\n  panic: nil map") {
+		t.Errorf("got\n%s", got)
 	}
 }
 

@@ -19,9 +19,6 @@ import (
 // progressInterval is the time between two lines of progress.
 const progressInterval = 20 * time.Second
 
-// resultsFile is the file, in the run's folder, with the outcome and duration of every test.
-const resultsFile = "results.tsv"
-
 // A runner runs a request's jobs.
 type runner struct {
 	request
@@ -63,7 +60,7 @@ func (rn *runner) run(ctx context.Context, jobs []job, labs int) error {
 		return errors.Join(errs...)
 	})
 	if ctx.Err() != nil {
-		return errors.New("the run was interrupted")
+		return errors.Join(fmt.Errorf("the run was interrupted; %s lists the unfinished tests", rn.resultsPath()), rn.saveResults())
 	}
 	for _, j := range jobs {
 		rn.require(j.required)
@@ -119,9 +116,16 @@ func (rn *runner) printProgress() {
 	rn.printf("%s", progress)
 }
 
+// resultsPath returns the file with the outcome and duration of every test.
+func (rn *runner) resultsPath() string { return filepath.Join(rn.logs, "results.tsv") }
+
+func (rn *runner) saveResults() error {
+	return os.WriteFile(rn.resultsPath(), []byte("package\ttest\toutcome\tseconds\n"+rn.table()), 0o644)
+}
+
 // summarize prints the skipped tests, the failures and the totals. It returns an error unless the run has passed.
 func (rn *runner) summarize() error {
-	errs := []error{os.WriteFile(filepath.Join(rn.logs, resultsFile), []byte(rn.table()), 0o644)}
+	errs := []error{rn.saveResults()}
 	for _, r := range rn.all {
 		if r.outcome == skipped && r.name != "" {
 			fmt.Printf("SKIP %s %s: %s\n", r.pkg, r.name, strings.TrimSpace(excerpt(r.output)))
