@@ -50,7 +50,7 @@ func (rs *results) isExplainedByTests(pkg string) bool {
 		if r.pkg != pkg {
 			continue
 		}
-		isFailure := r.name != "" && r.name == r.topLevel() && r.outcome == failed
+		isFailure := r.isTopLevelTest() && r.outcome == failed
 		crashed := crashLine(r.output) >= 0
 		if isFailure && slices.ContainsFunc(r.output, isPanic) {
 			return true

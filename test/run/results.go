@@ -37,6 +37,9 @@ func (r *result) topLevel() string {
 	return name
 }
 
+// isTopLevelTest reports whether r is a test, and neither a subtest nor a package.
+func (r *result) isTopLevelTest() bool { return r.name != "" && r.name == r.topLevel() }
+
 // results collects the events of a run.
 type results struct {
 	quick  bool
@@ -132,7 +135,7 @@ func (rs *results) require(tests []string) {
 func (rs *results) count(outcome string) int {
 	n := 0
 	for _, r := range rs.all {
-		if r.outcome == outcome && r.name != "" && r.name == r.topLevel() {
+		if r.outcome == outcome && r.isTopLevelTest() {
 			n++
 		}
 	}

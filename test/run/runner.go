@@ -90,7 +90,7 @@ func (rn *runner) follow(work func(chan<- event) error) error {
 // record adds an event to the results. It announces a failed test at once, and saves its output.
 func (rn *runner) record(e event) {
 	r := rn.add(rn.folders[e.Package], e)
-	if e.Action != failed || r.name == "" || r.name != r.topLevel() {
+	if e.Action != failed || !r.isTopLevelTest() {
 		return
 	}
 	f := rn.failureOf(r)
