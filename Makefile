@@ -209,7 +209,7 @@ soak: root packages-lab ## end the node daemon by kill -9 a hundred times and mo
 	SEED=$(or $(SEED),random) KILLS=$(or $(KILLS),200) $(RACE) go test -race -vet off -tags lab -timeout 60m -count 1 -v -run TestKilledAtAnyMoment ./test/e2e
 
 .PHONY: cycles
-cycles: root packages-lab ## attach and detach pods a thousand times (CYCLES), and see that the node daemon doesn't grow
+cycles: root packages-lab ## attach and detach pods a thousand times (CYCLES), and check that the node daemon leaks no goroutines, descriptors or namespaces
 	CYCLES=$(or $(CYCLES),1000) $(STATIC) go test -vet off -tags lab -timeout 60m -count 1 -v -run 'TestCycles$$' ./test/e2e
 
 .PHONY: chaos
