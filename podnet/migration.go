@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Labels and annotations that KubeVirt sets on the pods of a migrating virtual machine, as of release 1.6.
+// Labels and annotations that KubeVirt sets on the pods of a migrating virtual machine, in releases 1.6 to 1.9.
 const (
 	// labelMigrationJob is on a pod that was made for the guest to migrate to. The pod
 	// has it for its whole life.
@@ -19,6 +19,9 @@ const (
 	// labelNodeName names the node that the machine runs on. The target pod gets it when it
 	// is created, so there it names the source's node until the migration has ended.
 	labelNodeName = "kubevirt.io/nodeName"
+	// annotationReceiver is "true" on a pod whose guest comes from another VirtualMachineInstance,
+	// in another namespace or cluster. The pod has it for its whole life.
+	annotationReceiver = "kubevirt.io/create-migration-target"
 	// annotationTargetReady is the time at which the guest was seen to run in the target pod.
 	annotationTargetReady = "kubevirt.io/migration-target-ready-timestamp"
 )
@@ -45,12 +48,25 @@ func LauncherOf(pod *corev1.Pod, networks Networks) Launcher {
 	if l.Target = pod.Labels[labelMigrationJob] != ""; !l.Target {
 		return l
 	}
-	l.Arrived = pod.Annotations[annotationTargetReady] != "" || pod.Spec.NodeName != "" && pod.Labels[labelNodeName] == pod.Spec.NodeName ||
-		slices.ContainsFunc(networks.Keys(), func(key string) bool {
-			e, _, err := networks.Entry(key)
-			return err == nil && e.Migration != nil && e.Migration.Arrived
-		})
+	l.Arrived = pod.Annotations[annotationTargetReady] != "" || migrationEnded(pod) || heardByNode(networks)
 	return l
+}
+
+// migrationEnded reports whether a target's labels show that the migration to it has ended. Those of a receiver
+// never do: a receiving instance has had no node before, and gets that of its pod before the copy starts.
+func migrationEnded(target *corev1.Pod) bool {
+	if target.Annotations[annotationReceiver] == "true" {
+		return false
+	}
+	return target.Spec.NodeName != "" && target.Labels[labelNodeName] == target.Spec.NodeName
+}
+
+// heardByNode reports whether the node daemon has noted the guest's arrival on any interface.
+func heardByNode(networks Networks) bool {
+	return slices.ContainsFunc(networks.Keys(), func(key string) bool {
+		e, _, err := networks.Entry(key)
+		return err == nil && e.Migration != nil && e.Migration.Arrived
+	})
 }
 
 // GuestPod returns the index of the pod in which a virtual machine's guest runs; -1 if

@@ -30,6 +30,11 @@ func TestElsewhere(t *testing.T) {
 		p.Labels["kubevirt.io/migrationJobUID"], p.Labels["kubevirt.io/nodeName"] = "job", "node of source"
 	}
 	arrived := func(p *corev1.Pod) { p.Labels["kubevirt.io/nodeName"] = p.Spec.NodeName }
+	receiver := func(p *corev1.Pod) {
+		p.Labels["kubevirt.io/migrationJobUID"] = "job"
+		p.Labels["kubevirt.io/nodeName"] = p.Spec.NodeName
+		p.Annotations["kubevirt.io/create-migration-target"] = "true"
+	}
 	ready := func(p *corev1.Pod) { p.Annotations["kubevirt.io/migration-target-ready-timestamp"] = "some time" }
 	heard := func(p *corev1.Pod) {
 		p.Annotations[Annotation] = `{"ns/lan":{"mac_address":"02:00:00:00:00:01","migration":{"arrived":true}}}`
@@ -57,6 +62,12 @@ func TestElsewhere(t *testing.T) {
 		{"the source has died", launcher("pod", 0, target), []*corev1.Pod{launcher("source", 9, phase(corev1.PodFailed))}, "nowhere"},
 		{"it comes from another cluster", launcher("pod", 0, target), nil, "nowhere"},
 		{"it has come from another cluster", launcher("pod", 0, target, heard), nil, "here"},
+		{"another instance is to send it", launcher("pod", 0, receiver), nil, "nowhere"},
+		{"the receiver's node has heard it", launcher("pod", 0, receiver, heard), nil, "here"},
+		{"KubeVirt has seen it run in the receiver", launcher("pod", 0, receiver, ready), nil, "here"},
+		{"the receiver's first pod was cancelled", launcher("pod", 0, receiver), []*corev1.Pod{launcher("cancelled", 5, receiver, leaving)}, "nowhere"},
+		{"the receiver is to migrate", launcher("pod", 0, target), []*corev1.Pod{launcher("receiver", 5, receiver, ready)}, "receiver"},
+		{"the receiver has migrated", launcher("pod", 0, target, arrived), []*corev1.Pod{launcher("receiver", 5, receiver, ready)}, "here"},
 		{"a first target's node has died", launcher("pod", 0, target), []*corev1.Pod{launcher("target1", 5, target), launcher("source", 9)}, "source"},
 		{"it has migrated before", launcher("pod", 0, target), []*corev1.Pod{launcher("first", 9), launcher("second", 5, target, arrived)}, "second"},
 		{"it is started again after a migration", launcher("pod", 0), []*corev1.Pod{launcher("second", 5, target, arrived, leaving)}, "here"},

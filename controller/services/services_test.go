@@ -366,8 +366,13 @@ func TestMigration(t *testing.T) {
 	})
 	t.Run("from another cluster", func(t *testing.T) {
 		b := newBench(t)
-		b.put(launcher(kubevirt.New("ns", "vm").Target("", "n2"), "target", podnet.StateBound))
+		target := launcher(kubevirt.New("ns", "vm").Target("", "n2"), "target", podnet.StateBound)
+		kubevirt.MarkScheduled(target)
+		b.put(target)
 		b.want("awaited")
+		kubevirt.MarkTargetReady(target)
+		b.put(target)
+		b.want("arrived", "192.0.2.1 target")
 	})
 }
 

@@ -452,6 +452,7 @@ func (w *world) targetOf(v *vm) *vm {
 	if r := w.cni(0, target.call); len(r.IPs) != 0 || r.Interfaces[1].Mac != v.mac.String() {
 		w.t.Errorf("result %+v", r)
 	}
+	w.must(w.ChangePod(target.pod.Namespace, target.pod.Name, kubevirt.MarkScheduled))
 	return target
 }
 

@@ -38,6 +38,7 @@ func (l *launched) send(m *kubevirt.Machine, to home) *corev1.Pod {
 }
 
 // changeNamespace sends a guest with a derived MAC address to a machine of another name, on its namespace's own NAD.
+// The first attempt is cancelled. The receiver then migrates within its namespace, and sends the guest back.
 func changeNamespace(a, b home) {
 	ours := a.answeredNAD("default", "shared", "shared")
 	theirs := a.answeredNAD("new", "shared", "shared")
@@ -45,8 +46,17 @@ func changeNamespace(a, b home) {
 	source := a.launch(m, m.Start(a.name()), ours)
 	g := source.boot("nic1")
 	moved := kubevirt.New("new", "moved", "new/shared")
+	neverThere := b.neverBehind(g.MAC)
+	cancelled := b.launch(moved, source.send(moved, b), theirs)
+	cancelled.awaitPort("nic1", "disabled")
+	source.connected(g)
+	b.over(cancelled.nics["nic1"], corev1.PodFailed)
+	source.connected(g)
+	neverThere()
+
 	there := source.handOver(g, "nic1", b.launch(moved, source.send(moved, b), theirs))
-	there.handOver(g, "nic1", a.launch(m, there.send(m, a), ours))
+	again := there.handOver(g, "nic1", there.targetAt(a, theirs))
+	again.handOver(g, "nic1", b.launch(m, again.send(m, b), ours))
 	a.notReleased(g)
 }
 

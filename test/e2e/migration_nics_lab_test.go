@@ -43,6 +43,7 @@ func (h home) launch(m *kubevirt.Machine, pod *corev1.Pod, others ...site.Networ
 		}
 		l.add(nic.Name, network)
 	}
+	l.change(kubevirt.MarkScheduled)
 	return l
 }
 
@@ -103,7 +104,7 @@ func (l *launched) targetAt(to home, others ...site.Network) *launched {
 	return to.launch(l.machine, l.machine.Target(l.name(), to.name()), others...)
 }
 
-// receive moves a NIC of the guest to the pod.
+// receive moves a NIC of the guest to the pod. A NIC with an IPv4 address announces itself by gratuitous ARP alone.
 func (l *launched) receive(g *lab.Guest, name string) {
 	l.t.Helper()
 	nic := l.nics[name]
@@ -112,6 +113,9 @@ func (l *launched) receive(g *lab.Guest, name string) {
 	}
 	migration, err := g.PrepareMigration(l.t.Context(), l.Lab, nic.netns, nic.call.IfName)
 	l.must(err)
+	if nic.addr.Addr().Is4() {
+		migration.AnnounceByARP(nic.addr.Addr())
+	}
 	announced, err := migration.Move()
 	l.must(err)
 	<-announced
@@ -125,11 +129,13 @@ func (l *launched) handOver(g *lab.Guest, name string, target *launched) *launch
 	}
 	target.awaitPort(name, "disabled")
 	l.connected(g)
+	l.awaitPort(name, "enabled")
 	target.receive(g, name)
 	target.connected(g)
 	l.awaitPort(name, "disabled")
+	l.complete() // KubeVirt's marks on the target can come a minute later
+	target.connected(g)
 	target.arrived(target.vm)
-	l.complete()
 	target.connected(g)
 	return target
 }

@@ -13,7 +13,7 @@ import (
 // is made: the sending VirtualMachineInstance, the receiving one, and the latter's VirtualMachineInstanceMigration.
 // targetState has no pod or namespace yet (virt-controller/watch/migration/decentralized.go, synchronization-controller).
 func Decentralized(source, target *corev1.Pod) (sender, receiver, migration string) {
-	uid := target.Labels["kubevirt.io/migrationJobUID"]
+	uid := target.Labels[labelMigrationJob]
 	instance := func(pod *corev1.Pod) string {
 		return fmt.Sprintf(`apiVersion: kubevirt.io/v1
 kind: VirtualMachineInstance

@@ -22,8 +22,10 @@ import (
 )
 
 const (
-	labelNodeName  = "kubevirt.io/nodeName"
-	maxLabelLength = 63
+	labelNodeName      = "kubevirt.io/nodeName"
+	labelMigrationJob  = "kubevirt.io/migrationJobUID"
+	annotationReceiver = "kubevirt.io/create-migration-target"
+	maxLabelLength     = 63
 )
 
 // Machine is a virtual machine. Its fields may change at any time: a pod is rendered from the machine as it is then.
@@ -74,15 +76,28 @@ func (m *Machine) WaitForDisk(node string) *corev1.Pod {
 // from is "" if the guest comes from another machine, in another namespace or cluster.
 func (m *Machine) Target(from, to string) *corev1.Pod {
 	pod := m.render(to)
-	pod.Labels["kubevirt.io/migrationJobUID"] = string(uuid.NewUUID())
+	pod.Labels[labelMigrationJob] = string(uuid.NewUUID())
 	pod.Annotations["kubevirt.io/migrationJobName"] = "kubevirt-migrate-vm-" + rand.String(5)
-	if from != "" {
+	if from == "" {
+		// The receiving instance has this annotation until its guest has come (virt-controller/watch/vm/vm.go).
+		pod.Annotations[annotationReceiver] = "true"
+	} else {
 		pod.Labels[labelNodeName] = from
 	}
 	return pod
 }
 
-// MarkTargetReady marks a target in which the guest was seen to run. The migration need not have ended.
+// MarkScheduled marks a pod whose containers have become ready. An instance without a node gets that of the pod then
+// (virt-controller/watch/vmi/lifecycle.go). That includes an instance that receives its guest from another one, although
+// the copy has not started yet. The target of a migration within one instance doesn't change.
+func MarkScheduled(pod *corev1.Pod) {
+	if pod.Labels[labelMigrationJob] == "" || pod.Annotations[annotationReceiver] == "true" {
+		pod.Labels[labelNodeName] = pod.Spec.NodeName
+	}
+}
+
+// MarkTargetReady marks a target in which the guest was seen to run. The migration need not have ended. On a busy
+// cluster the mark can come more than a minute after the guest, and after the source pod has completed.
 func MarkTargetReady(pod *corev1.Pod) {
 	pod.Annotations["kubevirt.io/migration-target-ready-timestamp"] = time.Now().UTC().Truncate(time.Second).String()
 }

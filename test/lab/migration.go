@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"slices"
 	"time"
@@ -28,6 +29,7 @@ type Migration struct {
 	tap       string         // in the source pod
 	links     kubevirt.Links // in the target pod
 	announcer int            // packet socket on the target pod's bridge
+	announced netip.Addr     // the address of the gratuitous ARP; the zero Addr for RARP
 }
 
 // PrepareMigration prepares a pod for the guest to migrate to, as KubeVirt does with a target. ifname
@@ -77,6 +79,9 @@ func (m *Migration) openAnnouncer() error {
 	}
 	return unix.Bind(m.announcer, &unix.SockaddrLinklayer{Ifindex: link.Attrs().Index})
 }
+
+// AnnounceByARP has Move send gratuitous ARP for an address, as a guest's virtio driver does, and no RARP.
+func (m *Migration) AnnounceByARP(addr netip.Addr) { m.announced = addr }
 
 // Move moves the guest and announces it as QEMU does: with a RARP frame at once, and more after
 // that. It returns when the guest has moved. announced is closed after the last frame.
@@ -128,11 +133,17 @@ func (m *Migration) Move() (announced <-chan struct{}, err error) {
 	return done, nil
 }
 
-// announce sends a RARP frame (RFC 903) as QEMU does for a network card.
+// announce sends a RARP frame (RFC 903) as QEMU does for a network card, or the guest's gratuitous ARP.
 func (m *Migration) announce() error {
 	mac := m.guest.MAC
-	frame := slices.Concat([]byte{255, 255, 255, 255, 255, 255}, mac, binary.BigEndian.AppendUint16(nil, unix.ETH_P_RARP),
-		[]byte{0, 1, 8, 0, 6, 4, 0, 3}, mac, make([]byte, 4), mac, make([]byte, 4), make([]byte, 18))
+	etherType := uint16(unix.ETH_P_RARP)
+	packet := slices.Concat([]byte{0, 1, 8, 0, 6, 4, 0, 3}, mac, make([]byte, 4), mac, make([]byte, 4))
+	if m.announced.IsValid() {
+		addr := m.announced.AsSlice()
+		etherType = unix.ETH_P_ARP
+		packet = slices.Concat([]byte{0, 1, 8, 0, 6, 4, 0, 1}, mac, addr, make([]byte, 6), addr)
+	}
+	frame := slices.Concat([]byte{255, 255, 255, 255, 255, 255}, mac, binary.BigEndian.AppendUint16(nil, etherType), packet, make([]byte, 18))
 	_, err := unix.Write(m.announcer, frame)
 	return err
 }
