@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -21,6 +22,16 @@ const (
 	reasonAddressChanged = "DHCPAddressChanged"
 	reasonLeaseChanged   = "DHCPLeaseChanged"
 )
+
+// changeFor is change for the lease of an attachment. If OVN answers the guest, only what the guest is told counts:
+// the node knows no more of a lease that came with a migration, or from the controller's store.
+func changeFor(a state.Attachment, old, now dhcp.Lease) (reason, message string) {
+	if a.Answered {
+		old = podapi.AsAnswered(old, a.MTU)
+		now = podapi.AsAnswered(now, a.MTU)
+	}
+	return change(a.Network, a.Answered, old, now)
+}
 
 // change returns the reason and the message of the Event about a lease that replaces
 // old. old is the zero Lease if there was none. Both are empty if neither the server nor

@@ -52,7 +52,7 @@ func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease)
 		had = dhcp.Lease{} // OnLost may have taken it away already, and failed then
 	}
 	u.pods.WarnIgnoredOptions(ctx, a, old, now)
-	reason, message := change(a.Network, a.Answered, had, now)
+	reason, message := changeFor(a, had, now)
 	if reason == "" && !a.Answered {
 		return u.extend(ctx, a, old, now)
 	}
@@ -74,9 +74,10 @@ func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease)
 	if reason != "" {
 		u.pods.Event(ctx, a, corev1.EventTypeNormal, reason, message)
 		u.pods.WarnOmittedRoutes(ctx, a, omitted)
-		u.pods.WarnLargeMTU(ctx, a, had, now)
-		u.pods.WarnOmittedOptions(ctx, a, had, now)
 	}
+	// These are about values that the guest is not told, which can be new although reason is empty.
+	u.pods.WarnLargeMTU(ctx, a, had, now)
+	u.pods.WarnOmittedOptions(ctx, a, had, now)
 	return nil
 }
 

@@ -45,6 +45,30 @@ func answerOf(lease dhcp.Lease, mtu int) (answer *podnet.Answer, omitted []strin
 	return answer, omitted
 }
 
+// AsAnswered returns a lease with only the settings that OVN tells a guest, on a network with this MTU. A lease that
+// was read from an entry has no others, so it can be compared with a server's lease only in this form.
+func AsAnswered(lease dhcp.Lease, mtu int) dhcp.Lease {
+	answer, _ := answerOf(lease, mtu)
+	lease.Routes = nil
+	return withAnswer(lease, answer)
+}
+
+// withAnswer returns a lease with the settings of an answer. The answer's routes are added to the lease's.
+func withAnswer(lease dhcp.Lease, answer *podnet.Answer) dhcp.Lease {
+	lease.DNS = answer.DNS
+	lease.NTP = answer.NTP
+	lease.Domain = answer.Domain
+	lease.Search = answer.Search
+	lease.MTU = answer.MTU
+	for _, r := range answer.Routes {
+		if r.NextHop.IsUnspecified() {
+			r.NextHop = netip.Addr{}
+		}
+		lease.Routes = append(lease.Routes, dhcp.Route{Dst: r.Dest, Gateway: r.NextHop})
+	}
+	return lease
+}
+
 // fitting returns the first values, limited to the number most; nil if there are none. It adds the others to omitted.
 func fitting[T fmt.Stringer](values []T, most int, omitted *[]string) (first []T) {
 	n := min(len(values), most)

@@ -113,13 +113,7 @@ func LeaseFromEntry(e podnet.Entry, ours func(time.Time) time.Time) (lease dhcp.
 		lease.Expires = ours(e.DHCP.Expires)
 	}
 	if answer := e.DHCP.Answer; answer != nil {
-		lease.DNS, lease.NTP, lease.Domain, lease.Search, lease.MTU = answer.DNS, answer.NTP, answer.Domain, answer.Search, answer.MTU
-		for _, r := range answer.Routes {
-			if r.NextHop.IsUnspecified() {
-				r.NextHop = netip.Addr{}
-			}
-			lease.Routes = append(lease.Routes, dhcp.Route{Dst: r.Dest, Gateway: r.NextHop})
-		}
+		lease = withAnswer(lease, answer)
 		if !lease.Expires.IsZero() { // so that answerOf gives the same lease time again
 			lease.Acquired = lease.Expires.Add(-guestShare * time.Duration(answer.LeaseTime) * time.Second)
 		}
