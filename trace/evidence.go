@@ -33,6 +33,8 @@ type Question struct {
 	Namespace string `json:"namespace"`
 	Pod       string `json:"pod"`
 	NADKey    string `json:"nadKey"`
+	// Interface is the interface that the pod's network selection names for the attachment; "" if it names none.
+	Interface string `json:"interface,omitempty"`
 	// PhysicalNetwork and VLAN say where the network is outside the node. If
 	// PhysicalNetwork is empty, the daemon doesn't look there.
 	PhysicalNetwork string `json:"physicalNetwork,omitempty"`

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
@@ -123,6 +124,9 @@ func lookAtCall(a *attachment) Finding {
 		return failed(installPlugin, "%s", a.Node.PluginError)
 	case a.add == nil && missing >= 0:
 		return failed(installPlugin, "%s", a.Events[missing])
+	case a.awaitsHotplug():
+		return warning("wait for the migration that KubeVirt starts (kubectl get vmim), or start one with virtctl migrate",
+			"interface %s was added to the running virtual machine, and waits for the migration that attaches it", a.Interface)
 	case a.Node == nil && a.hasEntry:
 		return ok("has come: the pod's annotation has an entry")
 	case a.Node == nil:
@@ -136,6 +140,16 @@ func lookAtCall(a *attachment) Finding {
 		return failed("see the pod's Events for why its sandbox was removed", "it succeeded, but a DEL has undone it")
 	}
 	return ok("the last one failed at step %q, and was undone", a.add.Step)
+}
+
+// awaitsHotplug reports whether the attachment is a NIC that KubeVirt has written into the selection of a running pod.
+// Unless Multus' dynamic networks controller makes an ADD for it, only the pod of the next migration gets it.
+func (a *attachment) awaitsHotplug() bool {
+	if podnet.VMName(a.Subject) == "" || a.Subject.Status.Phase != corev1.PodRunning || a.Interface == "" || a.hasEntry {
+		return false
+	}
+	// An ADD that has succeeded is from before the NIC was unplugged.
+	return a.add == nil || !a.add.Ended.IsZero() && a.add.Error == ""
 }
 
 // stuckAt reports whether the last ADD has failed at a step, or has been at that step for a while.

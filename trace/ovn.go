@@ -151,6 +151,8 @@ func lookAtPortSecurity(a *attachment) Finding {
 		return pending("there is no address")
 	case c == nil || c.Port == nil:
 		return unknown("no information from the controller")
+	case c.Port.Disabled:
+		return pending("the port gets its addresses when the guest has migrated to this pod")
 	case !slices.ContainsFunc(c.Port.Addresses, func(addresses string) bool {
 		return slices.Contains(strings.Fields(addresses), a.address().String())
 	}):

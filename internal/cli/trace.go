@@ -152,6 +152,7 @@ func attachments(ctx context.Context, from cluster, pod *corev1.Pod, only string
 // collect asks everybody who knows something about an attachment, at the same time.
 func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key string, packet bool) trace.Evidence {
 	e := trace.Evidence{Question: trace.Question{Namespace: pod.Namespace, Pod: pod.Name, NADKey: key, Packet: packet}, Subject: pod}
+	e.Interface = podnic.Of(pod, podnet.AnnotationKeyOf(pod)).SelectedInterface(key)
 	namespace, name, _ := strings.Cut(podnet.NADName(key), "/")
 	var err error
 	if e.NADConfig, err = from.NADConfig(ctx, namespace, name); err != nil {

@@ -137,6 +137,16 @@ func (p Pod) Selections() []podnet.Selection {
 	return selections
 }
 
+// SelectedInterface returns the interface that the selection names for a NAD key of Selections; "" if it names none.
+func (p Pod) SelectedInterface(nadKey string) string {
+	for _, s := range p.Selections() {
+		if s.NADKey == nadKey {
+			return s.Interface
+		}
+	}
+	return ""
+}
+
 // UsesMAC reports whether the pod's selection asks for a MAC address, or an entry but that of exceptKey has it.
 func (p Pod) UsesMAC(mac net.HardwareAddr, exceptKey string) bool {
 	for _, s := range p.selections {

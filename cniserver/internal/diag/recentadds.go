@@ -37,7 +37,20 @@ type RecentAdds struct {
 type recentAdd struct {
 	namespace, pod, ifname string
 	nad                    string // namespace/name
+	// nadKey is empty until the first step, and so for an ADD that could not be prepared.
+	nadKey string
 	trace.Add
+}
+
+// answers reports whether the ADD was for the attachment that a question is about. A pod can have several on one NAD.
+func (add recentAdd) answers(q trace.Question) bool {
+	if add.namespace != q.Namespace || add.pod != q.Pod || add.nad != podnet.NADName(q.NADKey) {
+		return false
+	}
+	if q.Interface != "" {
+		return add.ifname == q.Interface
+	}
+	return add.nadKey == "" || add.nadKey == q.NADKey
 }
 
 // Begin notes an ADD that has been prepared, or with an error one that could not be. args are its CNI_ARGS.
@@ -93,18 +106,19 @@ func (r *RecentAdds) update(a *state.Add, change func(*trace.Add)) {
 	defer r.mu.Unlock()
 	for i, add := range slices.Backward(r.adds) {
 		if add.namespace == a.Namespace && add.pod == a.Pod && add.ifname == a.IfName {
+			r.adds[i].nadKey = a.NADKey
 			change(&r.adds[i].Add)
 			return
 		}
 	}
 }
 
-// of returns the last ADD of a pod to a NAD; nil if there was none.
+// of returns the last ADD of the attachment that a question is about; nil if there was none.
 func (r *RecentAdds) of(q trace.Question) *trace.Add {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, add := range slices.Backward(r.adds) {
-		if add.namespace == q.Namespace && add.pod == q.Pod && add.nad == podnet.NADName(q.NADKey) {
+		if add.answers(q) {
 			return &add.Add
 		}
 	}

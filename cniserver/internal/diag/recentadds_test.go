@@ -80,3 +80,29 @@ func TestOfflineStartIsNoSlowLease(t *testing.T) {
 		t.Errorf("Leased = %v, want 0", got)
 	}
 }
+
+// TestRecentAddsOfOneNAD checks that the ADD of one interface is not taken for that of another on the same NAD.
+func TestRecentAddsOfOneNAD(t *testing.T) {
+	var r RecentAdds
+	args := map[string]string{"K8S_POD_NAMESPACE": "ns", "K8S_POD_NAME": "vm"}
+	conf := &podnet.NetConf{NADName: "ns/lan"}
+	first := &state.Add{Attachment: state.Attachment{Namespace: "ns", Pod: "vm", IfName: "pod1"}}
+	first.NADKey = "ns/lan"
+	r.Begin(args, "pod1", conf, nil)
+	r.EndStep(first, trace.StepLast, 0, nil)
+	of := func(key, ifname string) *trace.Add {
+		return r.of(trace.Question{Namespace: "ns", Pod: "vm", NADKey: key, Interface: ifname})
+	}
+	for _, ifname := range []string{"pod2", ""} {
+		if got := of("ns/lan/1", ifname); got != nil {
+			t.Errorf("interface %q has had no ADD, but gets %+v", ifname, got)
+		}
+	}
+	r.Begin(args, "pod2", conf, errors.New("refused"))
+	if got := of("ns/lan", "pod1"); got == nil || got.Error != "" {
+		t.Errorf("the first interface gets %+v", got)
+	}
+	if got := of("ns/lan/1", "pod2"); got == nil || got.Error != "refused" {
+		t.Errorf("the second interface gets %+v", got)
+	}
+}
