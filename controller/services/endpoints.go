@@ -17,9 +17,16 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 )
 
-// handoverLimit is how long a guest that was ready before its migration counts as ready while its new pod is not.
-// KubeVirt sets that pod's readiness gate only after the migration has ended, and its probes have to pass, too.
-const handoverLimit = time.Minute
+// A guest that was ready before its migration counts as ready while its new pod is not. KubeVirt sets that pod's
+// readiness gate only when it marks the migration as ended, and the pod's probes have to pass, too.
+const (
+	// handoverLimit is how long that lasts after KubeVirt's mark.
+	handoverLimit = time.Minute
+	// longestHandover is how long it lasts in all. On a busy cluster the mark can be more than a minute late.
+	longestHandover = 5 * time.Minute
+	// labelNodeName is the mark: KubeVirt sets it to the pod's own node when it begins to keep the readiness gate.
+	labelNodeName = "kubevirt.io/nodeName"
+)
 
 // backend is an attachment of a pod that a Service selects.
 type backend struct {
@@ -87,10 +94,15 @@ func (b backend) handoverEnd(old *discoveryv1.Endpoint, before handovers, now ti
 	if !b.Migrated || old == nil || !ptr.Deref(old.Conditions.Serving, false) {
 		return time.Time{}
 	}
-	if end, ok := before[b.pod.UID]; ok || old.TargetRef.UID == b.pod.UID {
-		return end
+	end, begun := before[b.pod.UID]
+	if !begun && old.TargetRef.UID != b.pod.UID {
+		end = now.Add(longestHandover)
 	}
-	return now.Add(handoverLimit)
+	afterMark := now.Add(handoverLimit)
+	if b.pod.Labels[labelNodeName] == b.pod.Spec.NodeName && afterMark.Before(end) {
+		return afterMark
+	}
+	return end
 }
 
 func familyOf(addr netip.Addr) discoveryv1.AddressType {

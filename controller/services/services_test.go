@@ -334,9 +334,32 @@ func TestMigration(t *testing.T) {
 		b.put(ready(target, false))
 		b.want("no longer ready", "192.0.2.1 target")
 	})
-	t.Run("the target never does", func(t *testing.T) {
+	t.Run("KubeVirt's marks are late", func(t *testing.T) {
+		b, source, target := migrating(t)
+		source.Status.Phase = corev1.PodSucceeded
+		b.put(source)
+		b.want("ended", moved)
+		b.now = b.now.Add(88 * time.Second)
+		b.want("before the marks", moved)
+		kubevirt.MarkTargetReady(target)
+		kubevirt.MarkRunning(target)
+		b.put(target)
+		b.want("marked", moved)
+		b.now = b.now.Add(handoverLimit)
+		b.want("too late", "192.0.2.1 target")
+	})
+	t.Run("the migration never ends", func(t *testing.T) {
 		b, _, target := migrating(t)
 		kubevirt.MarkTargetReady(target)
+		b.put(target)
+		b.want("arrived", moved)
+		b.now = b.now.Add(longestHandover)
+		b.want("too late", "192.0.2.1 target")
+	})
+	t.Run("the target never becomes ready", func(t *testing.T) {
+		b, _, target := migrating(t)
+		kubevirt.MarkTargetReady(target)
+		kubevirt.MarkRunning(target)
 		b.put(target)
 		b.want("arrived", moved)
 		b.now = b.now.Add(handoverLimit - time.Second)
