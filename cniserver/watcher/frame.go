@@ -67,6 +67,9 @@ func (l *listener) hear(now time.Time, frame []byte, toGuest bool) Sighting {
 			// The pod's kernel joins multicast groups from there (RFC 3376, RFC 3810).
 			return nil
 		}
+		if fromLinkLocal(frame) && !isVirtualMAC(source) {
+			return nil // that bridge has a link-local address, and answers a router's ping to all nodes
+		}
 		return ForeignMAC{slices.Clone(source)}
 	}
 	switch ether.Type(frame) {
@@ -87,6 +90,14 @@ func (l *listener) hear(now time.Time, frame []byte, toGuest bool) Sighting {
 		return l.message(now, d.Payload)
 	}
 	return nil
+}
+
+// fromLinkLocal reports whether a frame has an IPv6 packet with a link-local source.
+func fromLinkLocal(frame []byte) bool {
+	if len(frame) < ether.HeaderLen+ether.IPv6HeaderLen || ether.Type(frame) != unix.ETH_P_IPV6 {
+		return false
+	}
+	return netip.AddrFrom16([16]byte(frame[ether.HeaderLen+8:])).IsLinkLocalUnicast()
 }
 
 // arp decodes an ARP packet (RFC 826) from the guest.

@@ -129,6 +129,7 @@ func TestHearGuest(t *testing.T) {
 		{"duplicate address detection", solicits(guestMAC(), "::", "2001:db8::7"), Neighbor{Addr: addr("2001:db8::7"), Tentative: true}},
 		{"neighbor advertisement from another", announces(other, "2001:db8::7"), nil},
 		{"unicast from another", answers(other, "2001:db8::7"), ForeignMAC{other}},
+		{"unicast from the link-local address of the pod's bridge", answers(other, "fe80::7"), nil},
 		{"router advertisement", routes(guestMAC(), "fe80::7"), nil},
 		{"cut neighbor advertisement", announces(guestMAC(), "2001:db8::7")[:icmpType], nil},
 		{"fragment", fragment, nil},
