@@ -36,9 +36,10 @@ func (b *bindingChecker) run(ctx context.Context) error {
 	return b.attachments.ProcessQueue(ctx, b.queue, b.log, "can't check a guest's binding; will retry", b.check)
 }
 
-// onPodUpdate schedules the checks for a virtual machine's pod. KubeVirt leaves the interfaces alone until it runs.
+// onPodUpdate schedules the checks for a virtual machine's pod. KubeVirt leaves the interfaces alone until it runs,
+// and may take any time to prepare the target of a migration.
 func (b *bindingChecker) onPodUpdate(pod *corev1.Pod) {
-	if pod.Status.Phase != corev1.PodRunning || podnet.VMName(pod) == "" {
+	if pod.Status.Phase != corev1.PodRunning || podnet.VMName(pod) == "" || b.pods.GuestAbsent(pod) {
 		return
 	}
 	for key, a := range b.attachments.All() {

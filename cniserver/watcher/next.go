@@ -23,6 +23,7 @@ func (s State) Next(now time.Time, seen Sighting) (State, Effects) {
 		return n.State, n.effects
 	}
 	n.expire()
+	n.notePresence(seen)
 	n.decide(seen)
 	n.reportOpen()
 	n.reportClaim()
@@ -35,6 +36,22 @@ type next struct {
 	State
 	now     time.Time
 	effects Effects
+}
+
+// notePresence starts the time that a guest has for confirming its address, when a sighting shows that it has come.
+func (n *next) notePresence(seen Sighting) {
+	if n.Absent && showsPresence(seen) {
+		n.Absent = false
+		n.Opened = n.now
+	}
+}
+
+func showsPresence(seen Sighting) bool {
+	switch seen.(type) {
+	case Present, ARP:
+		return true
+	}
+	return Announces(seen)
 }
 
 func (n *next) decide(seen Sighting) {
@@ -104,7 +121,7 @@ func (n *next) expire() {
 	case n.Confirmed:
 		n.Phase = podnet.StateLost
 		n.event(true, ReasonLeaseLost, "lease of %s has expired: the port has no address", addr)
-	case !n.Void:
+	case !n.Void && !n.Absent:
 		n.event(true, ReasonProbeExpired, "guest did not take %s before the lease expired: the port has no address", addr)
 	}
 	n.drop()
@@ -328,7 +345,7 @@ func (n *next) reportClaim() {
 }
 
 func (n *next) reportOpen() {
-	if n.Phase != podnet.StateOpen || n.Overdue || n.now.Sub(n.Opened) < openLimit {
+	if !n.mayBecomeOverdue() || n.now.Sub(n.Opened) < openLimit {
 		return
 	}
 	n.Overdue = true

@@ -16,7 +16,7 @@ type Observation struct {
 	// Key is the key of the port.
 	Key string
 	At  time.Time
-	// Seen is one of this package's sightings, except Probed, Learned, SecondAddress and Tick.
+	// Seen is one of this package's sightings, except Probed, Learned, SecondAddress, Present and Tick.
 	Seen Sighting
 }
 
@@ -35,7 +35,7 @@ func Announces(s Sighting) bool {
 }
 
 // Sighting is the input of State.Next: something that was seen on a port's wire, or
-// Probed, Learned, SecondAddress or Tick, which the caller makes. Except for ForeignMAC, the guest's
+// Probed, Learned, SecondAddress, Present or Tick, which the caller makes. Except for ForeignMAC, the guest's
 // frames were sent from its own MAC address. Nothing else that they say is verified.
 type Sighting interface{ sighting() }
 
@@ -133,6 +133,9 @@ type (
 	// SecondAddress says that the guest claims Addr, but still answers ARP for the port's address.
 	SecondAddress struct{ Addr netip.Addr }
 
+	// Present says that the guest runs behind the port now, by other evidence than its frames. See State.Absent.
+	Present struct{}
+
 	// Tick says that State.Deadline has come.
 	Tick struct{}
 )
@@ -155,4 +158,5 @@ func (Gone) sighting()          {}
 func (Probed) sighting()        {}
 func (Learned) sighting()       {}
 func (SecondAddress) sighting() {}
+func (Present) sighting()       {}
 func (Tick) sighting()          {}

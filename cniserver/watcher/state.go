@@ -31,6 +31,9 @@ type State struct {
 	// Unseen says that the guest's frames can pass the node unseen, as with a virtual function. So it may
 	// have renewed a lease that seems to have ended. The caller sets it.
 	Unseen bool `json:"unseen,omitempty"`
+	// Absent says that the guest can't speak at the port yet: its pod has not started, or it is still migrating there.
+	// Nothing is reported about its silence. The caller sets it, and Present or the guest's own frames clear it.
+	Absent bool `json:"absent,omitempty"`
 	// Phase is podnet.StateOpen, StateBound or StateLost.
 	Phase string `json:"phase"`
 	// Lease is the lease that the port's address is from; the zero Lease if the port
@@ -45,8 +48,8 @@ type State struct {
 	// has that lease or another one.
 	Probe dhcp.Lease `json:"probe,omitzero"`
 
-	// Opened is when the port became open. StartedOver is when the guest was last seen
-	// to look for an address, or to choose one.
+	// Opened is when the port became open, or when an absent guest came. StartedOver is when the guest was
+	// last seen to look for an address, or to choose one.
 	Opened      time.Time `json:"opened,omitzero"`
 	StartedOver time.Time `json:"started_over,omitzero"`
 	// Overdue says that an Event has already reported that the port is open for too long.
@@ -189,11 +192,14 @@ func (s State) Deadline() time.Time {
 		return time.Time{}
 	}
 	at := s.Lease.Expires
-	if s.Phase == podnet.StateOpen && !s.Overdue {
+	if s.mayBecomeOverdue() {
 		at = earlier(at, s.Opened.Add(openLimit))
 	}
 	return earlier(earlier(at, s.Claim.due()), s.publishDue())
 }
+
+// mayBecomeOverdue reports whether an Event is due when the port has been open for openLimit.
+func (s State) mayBecomeOverdue() bool { return s.Phase == podnet.StateOpen && !s.Overdue && !s.Absent }
 
 // publishDue returns when the next Publish is due; the zero Time if everything is published.
 func (s State) publishDue() time.Time {

@@ -227,6 +227,7 @@ func TestMigrationWithChangedNICs(t *testing.T) {
 		"other NAD on the VLAN":       changeNAD,
 		"other VLAN":                  changeVLAN,
 		"entries of an older version": migrateOlderEntries,
+		"hotplugged on the same NAD":  hotplugOnSameNAD,
 	})
 }
 
@@ -254,6 +255,36 @@ func unplugAndPlugAgain(a, b home) {
 	there.change(m.Select)
 	back := there.handOver(g, "nic2", there.targetAt(a))
 	back.boot("nic1")
+}
+
+// hotplugOnSameNAD traces a NIC that is in the running pod's selection, but that only the next migration attaches.
+func hotplugOnSameNAD(a, b home) {
+	m := kubevirt.New("default", "hotplug", "lan")
+	source := a.launch(m, m.Start(a.name()))
+	g := source.boot("nic1")
+	m.NICs = append(m.NICs, kubevirt.NIC{Name: "nic2", NAD: "lan"})
+	source.change(m.Select)
+	a.reports(a.node, a.traceArgs(source.pod, 0), "interface "+m.Interface("nic2")+" was added", "waits for the migration")
+	target := source.handOver(g, "nic1", source.targetAt(b))
+	target.boot("nic2")
+
+	// The pod's own link-local addresses are not taken for the guest's.
+	links := kubevirt.LinksOf(m.Interface("nic2"))
+	for _, link := range []string{links.Bridge, links.Tap} {
+		b.eventually(func() string {
+			out, err := b.Lab.InNetns(b.t.Context(), target.netns, "ip", "-6", "address", "show", "dev", link, "-tentative").CombinedOutput()
+			if err != nil || !strings.Contains(string(out), "fe80::") {
+				return fmt.Sprintf("%s has no link-local address: %v: %s", link, err, out)
+			}
+			return ""
+		})
+	}
+	b.hasNoEvent(target.pod, "ForeignMACDropped")
+	for _, attachment := range target.attachments() {
+		if len(attachment.IPv6) > 0 {
+			b.t.Errorf("%s has the IPv6 addresses %v", attachment.Network, attachment.IPv6)
+		}
+	}
 }
 
 func unplugWithDEL(a, b home) {
@@ -313,6 +344,7 @@ func changeNAD(a, b home) {
 	m.NIC("nic1").NAD = "default/blue"
 	there.handOver(g, "nic1", there.targetAt(a, otherNetwork))
 	a.notReleased(g)
+	a.hasNoEvent(there.pod, "DHCPLeaseChanged")
 }
 
 // changeVLAN migrates to a VLAN without a DHCP server, and back.

@@ -21,6 +21,7 @@ func TestMigrationIsNotBlocked(t *testing.T) {
 	runCases(t, twoNodes, map[string]func(a, b home){
 		"no address and no server": migrateWithoutServer,
 		"refused rival":            migratePastRival,
+		"learn off":                migrateUnfollowed,
 	})
 }
 
@@ -57,4 +58,13 @@ func migratePastRival(a, b home) {
 	rival.Annotations = map[string]string{podnet.Annotation: fmt.Sprintf(`{"default/lan":{"mac_address":%q,"ipam_mode":"dhcp"}}`, g.MAC)}
 	b.must(b.PutPod(rival))
 	source.handOver(g, "nic1", source.targetAt(b))
+}
+
+// migrateUnfollowed checks that a guest whose address the node doesn't follow needn't wait for KubeVirt's marks either.
+func migrateUnfollowed(a, b home) {
+	unfollowed := a.furtherNAD("default", "unfollowed", map[string]any{"name": "unfollowed", "learn": podnet.LearnOff})
+	m := kubevirt.New("default", "unfollowed", "default/unfollowed")
+	source := a.launch(m, m.Start(a.name()), unfollowed)
+	g := source.boot("nic1")
+	source.handOver(g, "nic1", source.targetAt(b, unfollowed))
 }

@@ -30,7 +30,8 @@ func LinksOf(ifname string) Links {
 }
 
 // Bridge does to an interface in the network namespace at a path what the bindings bridge and managedTap do after
-// the ADD (network/setup/netpod/netpod.go). The caller adds the tap, whose kind depends on the guest.
+// the ADD (network/setup/netpod/netpod.go). The caller adds the tap, whose kind depends on the guest. As with
+// KubeVirt, IPv6 stays on, so the bridge and the tap get link-local addresses.
 func Bridge(netns, ifname string) error {
 	err := ns.WithNetNSPath(netns, func(ns.NetNS) error { return bridge(LinksOf(ifname)) })
 	if err != nil {

@@ -91,6 +91,7 @@ func (m *Machine) Target(from, to string) *corev1.Pod {
 // (virt-controller/watch/vmi/lifecycle.go). That includes an instance that receives its guest from another one, although
 // the copy has not started yet. The target of a migration within one instance doesn't change.
 func MarkScheduled(pod *corev1.Pod) {
+	pod.Status.Phase = corev1.PodRunning
 	if pod.Labels[labelMigrationJob] == "" || pod.Annotations[annotationReceiver] == "true" {
 		pod.Labels[labelNodeName] = pod.Spec.NodeName
 	}

@@ -90,7 +90,8 @@ func elementFor(nad, podNamespace string) Element {
 }
 
 // Select writes the machine's present networks into a pod's annotations (network/multus/annotation.go,
-// network/pod/annotations/generator.go). KubeVirt does that to a running pod when a NIC is plugged or unplugged.
+// network/pod/annotations/generator.go). KubeVirt does that to a running pod when a NIC is plugged or unplugged,
+// before the migration that attaches or detaches it.
 func (m *Machine) Select(pod *corev1.Pod) {
 	var elements []Element
 	for _, nic := range m.NICs {

@@ -20,7 +20,8 @@
 // The port of a migration's target is watched from the ADD on, for the frames by which a guest announces itself
 // ([watcher.Announces]). The [Tracker] then first writes migration.arrived into the annotation: nobody reaches
 // the guest until the controller has seen that. It takes the lease's state from the annotation, and follows the
-// guest from there.
+// guest from there. A NIC that is new in the target has no lease to take over. It is followed from the ADD on, but
+// its guest is absent ([watcher.State.Absent]) until the arrival, as in a pod that has not started yet.
 //
 // [dhcp.Announce] asks for the next hop as the guest. OVN drops the question while the port is disabled, so the
 // first answer shows that the port is enabled and that the switches have learned the new location. It uses ARP

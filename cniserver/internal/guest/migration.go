@@ -26,21 +26,28 @@ import (
 // announceTimeout bounds the announcement of a guest to the physical network. OVN has to enable the port first.
 const announceTimeout = 5 * time.Second
 
-// OnPodUpdate tells the ports of a pod's guest what others have written on the pod: that the guest has migrated
-// there, and which addresses the controller has learned. The former is from KubeVirt, or from this node's daemon.
-// The latter counts only on networks where guests may choose their addresses.
+// OnPodUpdate tells the ports of a pod's guest what others have written on the pod: that the pod has started, that the
+// guest has migrated there, and which addresses the controller has learned. The arrival is from KubeVirt, or from this
+// node's daemon. Learned addresses count only on networks where guests may choose their addresses.
 func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 	if podnet.VMName(pod) == "" {
 		return
 	}
 	networks, _ := g.pods.Annotation().Networks(pod) // unreadable networks count as none
 	arrived := podnet.LauncherOf(pod, networks).Arrived
+	absent := g.pods.GuestAbsent(pod)
 	for key, a := range g.attachments.All() {
-		if a.UID != podnet.UID(pod) || a.Watched == nil {
+		if a.UID != podnet.UID(pod) {
 			continue
 		}
-		if arrived && a.Watched.Awaited {
+		if arrived {
 			g.ports.arrived(key)
+		}
+		if !absent {
+			g.ports.present(key)
+		}
+		if a.Watched == nil {
+			continue
 		}
 		e, _, _ := networks.Entry(a.NADKey) // an unreadable entry has no address
 		if lease := podapi.LearnedLease(a, e); lease != nil && a.Watched.State.Chooses {
@@ -49,14 +56,25 @@ func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 	}
 }
 
+// watchUnfollowed listens at the port of a pod, or of a guest whose address the node doesn't follow. If that guest
+// is to migrate here, the node listens for its arrival all the same: KubeVirt's marks can be more than a minute late.
+func (g *Tracker) watchUnfollowed(a state.Attachment) error {
+	if a.SourceVM == "" || a.Device != nil {
+		return g.watchVirtualMAC(a)
+	}
+	port := watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr()}
+	return g.ports.watch(port, state.GuestPort{State: watcher.NewState(g.keeper.Now()), Awaited: true})
+}
+
 // tellArrived writes into the annotation that a guest has migrated to an attachment, so that the
-// controller enables the port. It then follows the guest from the state in the annotation.
+// controller enables the port. It then follows the guest from the state in the annotation. With learn: off
+// it stops listening instead.
 func (g *Tracker) tellArrived(ctx context.Context, key string) error {
 	a, ok := g.attachments.Get(key)
 	if !ok || a.State == state.Leaving {
 		return nil
 	}
-	if a.Watched == nil {
+	if a.State != state.Live && a.Watched == nil {
 		return fmt.Errorf("the ADD of pod %s/%s is under way", a.Namespace, a.Pod)
 	}
 	var entry podnet.Entry
@@ -65,6 +83,9 @@ func (g *Tracker) tellArrived(ctx context.Context, key string) error {
 			return "", state.ErrSuperseded
 		}
 		if entry, ok, err = podnet.EntryIn(old, a.NADKey); !ok || err != nil {
+			if a.Watched == nil {
+				return "", errors.New("the annotation has no entry for it until that is restored")
+			}
 			entry = g.pods.WithWallClock(a.WithIPv6(podapi.GuestEntry(a, a.Watched.State.Published)))
 		}
 		migration := podnet.Migration{Arrived: true}
@@ -79,6 +100,10 @@ func (g *Tracker) tellArrived(ctx context.Context, key string) error {
 	}
 	if err != nil {
 		return fmt.Errorf("record that virtual machine %s has migrated to pod %s/%s: %w", a.VM, a.Namespace, a.Pod, err)
+	}
+	if a.Watched == nil {
+		g.ports.forget(key)
+		return g.watchVirtualMAC(a)
 	}
 	port := podapi.MigratedState(g.keeper.Now(), a.HardwareAddr(), entry, g.keeper.FromWallClock)
 	port.Chooses, port.Answered, port.Unseen = a.Watched.State.Chooses, !a.GuestAsks(), a.Device != nil

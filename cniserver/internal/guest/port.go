@@ -148,7 +148,8 @@ func (p *guestPort) deadline() time.Time {
 // to know. It doesn't need the rest, such as when the guest last started over.
 func moved(old, now watcher.State) bool {
 	return old.Phase != now.Phase || old.Confirmed != now.Confirmed || old.Void != now.Void || old.Lease.MTU != now.Lease.MTU ||
-		old.Lease.Addr != now.Lease.Addr || !old.Lease.Expires.Equal(now.Lease.Expires) || old.Probe.Addr != now.Probe.Addr
+		old.Lease.Addr != now.Lease.Addr || !old.Lease.Expires.Equal(now.Lease.Expires) || old.Probe.Addr != now.Probe.Addr ||
+		old.Absent != now.Absent
 }
 
 // due returns when the port's next task is to begin; the zero Time for none.

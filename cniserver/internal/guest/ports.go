@@ -91,6 +91,16 @@ func (g *guestPorts) arrived(key string) {
 	}
 }
 
+// present notes that the guest runs in a port's pod, as the pod's object in the API says.
+func (g *guestPorts) present(key string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p, ok := g.ports[key]
+	if ok && p.state.Absent && p.see(g.now(), watcher.Present{}) {
+		g.changed.Add(key)
+	}
+}
+
 // resume begins to follow the guest that has migrated to a port, from this state.
 func (g *guestPorts) resume(key string, state watcher.State) {
 	g.mu.Lock()

@@ -365,3 +365,27 @@ func TestGuestPortsAwaits(t *testing.T) {
 		})
 	}
 }
+
+// TestAbsentGuestIsNotOverdue checks that the time for confirming an address counts from the guest's arrival.
+func TestAbsentGuestIsNotOverdue(t *testing.T) {
+	absent := func(p *guestPort) {
+		p.state.Absent = true
+		p.state.Lease.Expires = time.Now().Add(time.Hour)
+	}
+	for _, arrive := range []func(*followed){
+		func(f *followed) { f.present("vm") },
+		func(f *followed) { f.see(watcher.RARP{}) },
+		func(f *followed) { f.see(arpOf("192.0.2.77")) },
+	} {
+		runPorts(t, absent, func(f *followed) {
+			f.want(t, 10*time.Minute)
+			arrive(f)
+			f.want(t, 30*time.Second, "10m0s") // the record is written
+			f.present("vm")                    // any later change of the pod
+			f.want(t, time.Minute, "11m0s PortSecurityOpen")
+		})
+	}
+	runPorts(t, absent, func(f *followed) { // the address goes with the lease, but the guest has missed nothing
+		f.want(t, 2*time.Hour, "1h0m0s open invalid IP")
+	})
+}

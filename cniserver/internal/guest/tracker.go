@@ -78,7 +78,7 @@ func (g *Tracker) Run(ctx context.Context) error {
 // there, in the guest's name. A guest that is to migrate here is followed once it has.
 func (g *Tracker) Track(ctx context.Context, a *state.Add) error {
 	if a.Source == state.SourcePodLease || !a.WatchesPort() {
-		return g.watchVirtualMAC(a.Attachment)
+		return g.watchUnfollowed(a.Attachment)
 	}
 	now := g.keeper.Now()
 	w := &state.GuestPort{State: watcher.NewState(now), AllowDHCPServer: a.Conf.AllowDHCPServer}
@@ -94,8 +94,10 @@ func (g *Tracker) Track(ctx context.Context, a *state.Add) error {
 		w.State.Answered = true
 	case a.Offline: // the lease is the guest's own, as after a migration, and not the node's to release
 		w.State = watcher.Migrated(now, podnet.StateOpen, a.Lease)
+		w.State.Absent = a.Guest.Absent
 		w.State.Chooses = a.Conf.Learn == podnet.LearnAll
 	default:
+		w.State.Absent = a.Guest.Absent
 		w.State.Chooses = a.Conf.Learn == podnet.LearnAll
 		var effects watcher.Effects // the ADD itself publishes the address
 		w.State, effects = w.State.Next(now, watcher.Probed{Lease: a.Lease})
@@ -116,7 +118,7 @@ func (g *Tracker) Forget(_ context.Context, a state.Attachment) error {
 // Resume watches an attachment's port, from the state in a.Watched if it has one.
 func (g *Tracker) Resume(a state.Attachment) error {
 	if a.Watched == nil {
-		return g.watchVirtualMAC(a)
+		return g.watchUnfollowed(a)
 	}
 	w := *a.Watched
 	w.State.Unseen = a.Device != nil

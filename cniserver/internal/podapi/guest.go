@@ -27,6 +27,7 @@ func (r *Reader) FindGuest(ctx context.Context, pod *corev1.Pod, ifname string, 
 	if err != nil {
 		return g, fmt.Errorf("list the other pods of virtual machine %s/%s: %w", pod.Namespace, g.VM, err)
 	}
+	g.Absent = r.GuestAbsent(pod)
 	source, elsewhere := r.annotation.Elsewhere(pod, pods)
 	g.Target = elsewhere && podnet.LauncherOf(pod, podnet.Networks{}).Target
 	if elsewhere && source == nil {

@@ -6,7 +6,10 @@ package podapi
 import (
 	"context"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // AwaitsGuest reports whether KubeVirt says that the guest doesn't run in an attachment's pod yet, for example
@@ -17,4 +20,15 @@ func (r *Reader) AwaitsGuest(ctx context.Context, a state.Attachment) (bool, err
 		return false, err
 	}
 	return instance.text("status", "phase") != "Running" || a.AwaitsMigration(), nil
+}
+
+// GuestAbsent reports whether a virtual machine's pod shows that no guest runs in it yet. Its containers have not
+// started, for example while a disk's image is pulled, or the guest has yet to migrate there.
+func (r *Reader) GuestAbsent(pod *corev1.Pod) bool {
+	networks, _ := r.annotation.Networks(pod) // unreadable networks count as none
+	launcher := podnet.LauncherOf(pod, networks)
+	if launcher.Target {
+		return !launcher.Arrived
+	}
+	return pod.Status.Phase == corev1.PodPending
 }

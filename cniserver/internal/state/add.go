@@ -71,6 +71,8 @@ type Guest struct {
 	SourceVM string
 	// Target says that KubeVirt has made the pod for a migration that is under way. The NIC may be a new one.
 	Target bool
+	// Absent says that the guest doesn't run in the pod yet: see podapi.Reader.GuestAbsent.
+	Absent bool
 }
 
 // AddressSource says who uses the address, and where an ADD gets it.
