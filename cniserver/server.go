@@ -20,6 +20,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
@@ -248,6 +249,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if err := s.retries.recaller.recall(ctx); err != nil {
 		s.log.Warn("can't restore lost records of attachments; will retry", "err", err)
 	}
+	s.muteNodeEnds()
 	start(s.attachments.SyncLater)
 	start(s.handoffs.SyncLater)
 	start(s.keeper.Run)
@@ -285,4 +287,16 @@ func (s *Server) Run(ctx context.Context) error {
 	})
 	s.log.Info("serving CNI calls", "socket", s.cfg.Socket, "node", s.cfg.NodeName, "attachments", len(s.attachments.All()))
 	return g.Wait()
+}
+
+// muteNodeEnds keeps the node's IP stack away from the pods that an older version has attached.
+func (s *Server) muteNodeEnds() {
+	for _, a := range s.attachments.All() {
+		if a.State != state.Live {
+			continue
+		}
+		if err := podif.MuteNodeEnd(a); err != nil {
+			s.log.Warn("can't turn off the node's IP stack on the node's end of a pod's interface", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "err", err)
+		}
+	}
 }

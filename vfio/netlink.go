@@ -5,13 +5,14 @@ package vfio
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ipstack"
 )
 
 // pollInterval is how often poll looks.
@@ -24,7 +25,7 @@ type Netlink interface {
 	VFMAC(pf string, vf int) (net.HardwareAddr, error)
 	// SetVFMAC sets that MAC address.
 	SetVFMAC(pf string, vf int, mac net.HardwareAddr) error
-	// SetUp sets an interface up with ARP off, so that the host doesn't answer on it.
+	// SetUp sets an interface up with ARP and IPv4 off, so that the host doesn't answer on it.
 	// It returns when the interface has a carrier.
 	SetUp(ctx context.Context, netdev string) error
 }
@@ -59,7 +60,10 @@ func (Kernel) SetVFMAC(pf string, vf int, mac net.HardwareAddr) error {
 func (Kernel) SetUp(ctx context.Context, netdev string) error {
 	link, err := netlink.LinkByName(netdev)
 	if err == nil {
-		err = errors.Join(netlink.LinkSetARPOff(link), netlink.LinkSetUp(link))
+		err = ipstack.Mute(link)
+	}
+	if err == nil {
+		err = netlink.LinkSetUp(link)
 	}
 	if err != nil {
 		return fmt.Errorf("set up interface %s: %w", netdev, err)

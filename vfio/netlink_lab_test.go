@@ -8,6 +8,7 @@ package vfio
 import (
 	"context"
 	"errors"
+	"os"
 	"runtime"
 	"testing"
 	"time"
@@ -54,6 +55,9 @@ func TestSetUp(t *testing.T) {
 	}
 	if flags := link.Attrs().RawFlags; flags&unix.IFF_UP == 0 || flags&unix.IFF_NOARP == 0 || flags&unix.IFF_LOWER_UP == 0 {
 		t.Errorf("flags are %#x", flags)
+	}
+	if filter, err := os.ReadFile("/proc/sys/net/ipv4/conf/vf/rp_filter"); err != nil || string(filter) != "1\n" {
+		t.Errorf("rp_filter is %q (%v), so the host may accept IPv4 from the guests' network", filter, err)
 	}
 	if _, err := (Kernel{}).VFMAC("vf", 0); err == nil {
 		t.Error("an interface without virtual functions has one")

@@ -39,7 +39,7 @@ var allowed = map[string][]string{
 
 	// The layers of the node daemon, lowest first. A new package there needs a rule of its own.
 	"cniserver/internal": {},
-	cni + "netdev":       {},
+	cni + "netdev":       {"internal/ipstack"},
 	cni + "cnierr":       {},
 	cni + "fault":        {},
 	cni + "state":        {cni + "cnierr", cni + "netdev", "cniserver/watcher", "dhcp", "internal/keylock", "internal/store", "podnet", "internal/framebudget", "internal/ifconfig"},
@@ -74,7 +74,7 @@ var allowed = map[string][]string{
 	"dhcp":                    {"internal/ether", "internal/store", "internal/ipamoption", "internal/metrics", "internal/framebudget"},
 	"dhcp/cnirpc":             {"dhcp", "internal/keylock", "internal/ipamoption", "internal/unixsocket", "internal/framebudget", "internal/ifconfig", "internal/store"},
 	"internal/ifconfig":       {"dhcp"},
-	"vfio":                    {"internal/store", "internal/keylock", "internal/metrics"},
+	"vfio":                    {"internal/ipstack", "internal/store", "internal/keylock", "internal/metrics"},
 	"podnet":                  {"internal/ipamoption", "internal/jsonerr", "internal/spelling"},
 	"internal/nadconfig":      {"podnet", "internal/jsonerr", "internal/spelling"},
 	"informersource":          {"controller", "internal/kube"},

@@ -6,11 +6,10 @@ package netdev
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/google/nftables"
-	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 )
 
@@ -21,21 +20,31 @@ func isolationTable(ifname string) *nftables.Table {
 	return &nftables.Table{Name: isolationPrefix + ifname, Family: nftables.TableFamilyNetdev}
 }
 
-// Isolate leaves an interface, which is still down, to packet sockets. The node's IP stack gets nothing from it,
-// and has no address there. Packet sockets for all protocols get their frames before nftables' ingress hook.
+// ErrNoNftables means that Isolate could only mute an interface.
+var ErrNoNftables = errors.New("the kernel has no nftables for network devices")
+
+// Isolate leaves an interface, which is still down, to packet sockets. It mutes the interface, and has nftables drop
+// all that arrives, whatever others do to the interface's sysctls. Packet sockets for all protocols get their frames
+// before nftables' ingress hook.
 func Isolate(ifname string) error {
-	link, err := netlink.LinkByName(ifname)
+	if err := Mute(ifname); err != nil {
+		return err
+	}
+	err := dropIngress(ifname)
+	if IsNotInNftables(err) {
+		err = fmt.Errorf("%w: %w", ErrNoNftables, err)
+	}
 	if err != nil {
-		return fmt.Errorf("interface %s: %w", ifname, err)
-	}
-	err = netlink.LinkSetIP6AddrGenMode(link, nl.IN6_ADDR_GEN_MODE_NONE)
-	if err != nil && !errors.Is(err, unix.EAFNOSUPPORT) { // the kernel may have no IPv6
-		return fmt.Errorf("turn off the link-local address of interface %s: %w", ifname, err)
-	}
-	if err := dropIngress(ifname); err != nil {
 		return fmt.Errorf("isolate interface %s by nftables: %w", ifname, err)
 	}
 	return nil
+}
+
+// IsNotInNftables reports whether an error of nftables says that the object is missing, or that the kernel has no
+// objects of its kind.
+func IsNotInNftables(err error) bool {
+	missing := []error{unix.ENOENT, unix.EOPNOTSUPP, unix.EAFNOSUPPORT, unix.EPROTONOSUPPORT}
+	return slices.ContainsFunc(missing, func(target error) bool { return errors.Is(err, target) })
 }
 
 func dropIngress(ifname string) error {
@@ -79,7 +88,7 @@ func EndIsolation(ifname string) error {
 		return fmt.Errorf("nftables: %w", err)
 	}
 	conn.DelTable(isolationTable(ifname))
-	if err := conn.Flush(); err != nil && !errors.Is(err, unix.ENOENT) {
+	if err := conn.Flush(); err != nil && !IsNotInNftables(err) {
 		return fmt.Errorf("delete the nftables table of interface %s: %w", ifname, err)
 	}
 	return nil

@@ -81,6 +81,41 @@ func TestIsolate(t *testing.T) {
 	}
 }
 
+// TestMute has a node that filters no sources, or filters them loosely, and has a default route.
+func TestMute(t *testing.T) {
+	cnitest.EnterPod(t, 1500, 0)
+	node := netip.MustParseAddrPort("192.0.2.1:7000")
+	cnitest.IP(t, "link set lo up")
+	cnitest.IP(t, "addr add", node.Addr(), "dev lo")
+	cnitest.IP(t, "route add default dev net1")
+	service, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(node))
+	must(t, err)
+	defer service.Close()
+	cnitest.IP(t, "link add port up type veth peer name far")
+	cnitest.IP(t, "link set far up")
+	setFilter := func(ifname, value string) {
+		must(t, os.WriteFile("/proc/sys/net/ipv4/conf/"+ifname+"/rp_filter", []byte(value), 0))
+	}
+	setFilter("all", "0")
+	setFilter("port", "0")
+	if byARP, byUDP := answersARP(t, node.Addr()), receives(t, service, node); !byARP || !byUDP {
+		t.Fatalf("before Mute, the node is reached by ARP: %v, by UDP: %v", byARP, byUDP)
+	}
+	must(t, netdev.Mute("port"))
+	if answersARP(t, node.Addr()) {
+		t.Error("the node answers ARP")
+	}
+	for _, value := range []string{"0", "2"} {
+		setFilter("all", value)
+		if receives(t, service, node) {
+			t.Errorf("with rp_filter %s, the node is reached by UDP", value)
+		}
+	}
+	if addrs := cnitest.IP(t, "-o addr show dev port"); addrs != "" {
+		t.Errorf("the port has addresses: %s", addrs)
+	}
+}
+
 func answersARP(t *testing.T, addr netip.Addr) bool {
 	far, err := dhcp.OpenLink("", "far")
 	must(t, err)

@@ -3,10 +3,7 @@
 
 package netdev
 
-import (
-	"os"
-	"path/filepath"
-)
+import "os"
 
 // Sysctls returns the path at which /proc/sys/net can be written. A container can only read its
 // own. The manifests mount the node's for it.
@@ -16,10 +13,4 @@ func Sysctls() string {
 		return mounted
 	}
 	return "/proc/sys/net"
-}
-
-// IgnoreRouters keeps the node from taking addresses and routes from the advertisements on one of its interfaces.
-// It does nothing if the kernel has no IPv6, or the daemon may not write the setting.
-func IgnoreRouters(ifname string) {
-	_ = os.WriteFile(filepath.Join(Sysctls(), "ipv6/conf", ifname, "accept_ra"), []byte("0"), 0)
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
@@ -144,7 +143,7 @@ func (d *Devices) plug(ctx context.Context, a *state.Add, netns *Netns) error {
 	if err := errors.Join(deleteChain(a.HostIfName), deleteChain(a.HostIfName+confinement)); err != nil {
 		return err
 	}
-	if err := netdev.SetUp(&netlink.Handle{}, a.HostIfName); err != nil {
+	if err := setUpNodeEnd(a.HostIfName); err != nil {
 		return err
 	}
 	if err := rememberAdminMAC(a.Device); err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -166,10 +167,8 @@ func deleteChain(name string) error {
 	}
 	conn.DelChain(&nftables.Chain{Name: name, Table: &nftables.Table{Name: guardTable, Family: nftables.TableFamilyNetdev}})
 	err = conn.Flush()
-	for _, nothing := range []error{unix.ENOENT, unix.EOPNOTSUPP, unix.EAFNOSUPPORT, unix.EPROTONOSUPPORT} {
-		if errors.Is(err, nothing) {
-			return nil // it went with the interface, or the kernel has no such chains
-		}
+	if netdev.IsNotInNftables(err) {
+		return nil // it went with the interface, or the kernel has no such chains
 	}
 	if err != nil {
 		return fmt.Errorf("delete nftables chain %s: %w", name, err)

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -34,7 +35,7 @@ func (i *Interfaces) Plug(ctx context.Context, a *state.Add, netns *Netns) error
 	if err := addVeth(netns, a.HostIfName, HostMAC(a.ContainerID, a.IfName), a.IfName, a.HWAddr, a.Conf.MTU); err != nil {
 		return err
 	}
-	if err := errors.Join(netns.setUpInterface(a), netdev.SetUp(&netlink.Handle{}, a.HostIfName)); err != nil {
+	if err := errors.Join(netns.setUpInterface(a), setUpNodeEnd(a.HostIfName)); err != nil {
 		return err
 	}
 	userspace, err := i.vswitch.IsUserspace(ctx)
@@ -42,6 +43,27 @@ func (i *Interfaces) Plug(ctx context.Context, a *state.Add, netns *Netns) error
 		return err
 	}
 	return computeChecksums(netns, a.IfName)
+}
+
+// setUpNodeEnd sets up the node's end of a veth pair, or a representor. The node's kernel gets what the pod sends
+// whenever the interface is not in the kernel's datapath, and so always with the userspace datapath.
+func setUpNodeEnd(ifname string) error {
+	if err := netdev.Mute(ifname); err != nil {
+		return err
+	}
+	return netdev.SetUp(&netlink.Handle{}, ifname)
+}
+
+// MuteNodeEnd mutes the node's end of an attachment's interface, if that exists. Older versions didn't mute it.
+func MuteNodeEnd(a state.Attachment) error {
+	link, err := netdev.FindLink(netlink.LinkByName, a.HostIfName)
+	if link == nil || link.Attrs().RawFlags&unix.IFF_NOARP != 0 {
+		return err
+	}
+	if a.Device == nil && link.Attrs().HardwareAddr.String() != HostMAC(a.ContainerID, a.IfName).String() {
+		return nil // Another interface has the name now.
+	}
+	return netdev.Mute(a.HostIfName)
 }
 
 // Unplug removes the pod's interface.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 )
@@ -54,7 +53,7 @@ func (b physicalBridge) WithLink(ctx context.Context, own net.HardwareAddr, do f
 		defer unlock()
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), state.UndoTimeout)
 		defer cancel()
-		return removeInternalPort(undo, session, port)
+		return removeIsolatedPort(undo, session, port)
 	}
 	if err := addInternalPort(ctx, session, bridge, internalPort{mac: own, vlan: b.on.VLAN}); err != nil {
 		go remove() // the database may add the port after ctx has ended
@@ -69,6 +68,5 @@ func (b physicalBridge) WithLink(ctx context.Context, own net.HardwareAddr, do f
 	}); err != nil {
 		return fmt.Errorf("wait for internal port %s on bridge %s: %w", port, name, err)
 	}
-	netdev.IgnoreRouters(port)
-	return withLinkOf(port, do)
+	return b.v.withLinkOf(port, do)
 }

@@ -30,8 +30,12 @@ type internalPort struct {
 	logical string
 }
 
-// withLinkOf sets an internal port's interface up, and calls do with its link.
-func withLinkOf(name string, do func(*dhcp.Link) error) error {
+// withLinkOf isolates an internal port's interface, sets it up, and calls do with its link. Open vSwitch creates
+// the interface down, so the node's IP stack never gets a frame from it.
+func (v *Switch) withLinkOf(name string, do func(*dhcp.Link) error) error {
+	if err := v.isolate(name); err != nil {
+		return err
+	}
 	if err := netdev.SetUp(&netlink.Handle{}, name); err != nil {
 		return err
 	}
@@ -41,6 +45,18 @@ func withLinkOf(name string, do func(*dhcp.Link) error) error {
 	}
 	defer link.Close()
 	return do(link)
+}
+
+// isolate makes do with a muted interface on a kernel without nftables, since leases must be released there too.
+func (v *Switch) isolate(name string) error {
+	err := netdev.Isolate(name)
+	if !errors.Is(err, netdev.ErrNoNftables) {
+		return err
+	}
+	v.noNftables.Do(func() {
+		v.cfg.Log.Warn("only sysctls keep the node's IP stack away from its own ports on DHCP networks; load the kernel module nf_tables", "err", err)
+	})
+	return nil
 }
 
 const (
@@ -71,9 +87,8 @@ func (v *Switch) removeDevices(ctx context.Context, s *ovsdb.Session) {
 		}
 	}
 	for _, link := range links {
-		name, mac := link.Attrs().Name, link.Attrs().HardwareAddr
-		if len(mac) == 6 && name == internalPortName(mac) {
-			removeUnused(name, removeInternalPort)
+		if isInternalPort(link) {
+			removeUnused(link.Attrs().Name, removeInternalPort)
 		}
 	}
 	for _, name := range netdev.Isolated() {
@@ -82,6 +97,32 @@ func (v *Switch) removeDevices(ctx context.Context, s *ovsdb.Session) {
 	if err != nil && ctx.Err() == nil {
 		v.cfg.Log.Warn("can't remove all devices that were made for a RELEASE", "err", err)
 	}
+}
+
+// setDevicesDown silences the internal ports that a killed daemon has left behind. Removing them has to wait for
+// Open vSwitch, and older versions didn't isolate those on physical bridges. An error is logged.
+func (v *Switch) setDevicesDown() {
+	links, err := netdev.Dump(netlink.LinkList)
+	for _, link := range links {
+		if isInternalPort(link) {
+			err = errors.Join(err, setDown(link))
+		}
+	}
+	if err != nil {
+		v.cfg.Log.Warn("can't set down all internal ports that an earlier daemon has left", "err", err)
+	}
+}
+
+func setDown(link netlink.Link) error {
+	if err := netlink.LinkSetDown(link); err != nil && !errors.Is(err, unix.ENODEV) {
+		return fmt.Errorf("set down interface %s: %w", link.Attrs().Name, err)
+	}
+	return nil
+}
+
+func isInternalPort(link netlink.Link) bool {
+	mac := link.Attrs().HardwareAddr
+	return len(mac) == 6 && link.Attrs().Name == internalPortName(mac)
 }
 
 // internalPortName derives the name of an internal port from
@@ -139,7 +180,7 @@ func awaitNoDevice(ctx context.Context, name string) error {
 		return fmt.Errorf("wait until interface %s is gone: %w", name, ctx.Err())
 	}
 	if _, tap := link.(*netlink.Tuntap); !tap {
-		return nil // ovs-vswitchd deletes it from the kernel's datapath when it starts
+		return setDown(link) // ovs-vswitchd deletes it from the kernel's datapath when it starts
 	}
 	if err := netlink.LinkDel(link); err != nil && !errors.Is(err, unix.ENODEV) {
 		return fmt.Errorf("delete interface %s: %w", name, err)

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/ovs"
@@ -66,7 +65,7 @@ func (p nodePort) WithLink(ctx context.Context, _ net.HardwareAddr, do func(*dhc
 	if err := p.bind(ctx, name); err != nil {
 		return err
 	}
-	return withLinkOf(name, do)
+	return p.v.withLinkOf(name, do)
 }
 
 // bind adds the internal port unless it is there, and waits until OVN has installed it.
@@ -90,10 +89,7 @@ func (p nodePort) bind(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	if err := p.awaitInstalled(ctx, name); err != nil {
-		return err
-	}
-	return netdev.Isolate(name)
+	return p.awaitInstalled(ctx, name)
 }
 
 func (p nodePort) awaitInstalled(ctx context.Context, name string) error {

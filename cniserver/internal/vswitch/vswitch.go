@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -32,6 +33,8 @@ type Switch struct {
 	nodePortUsers userCounts
 	// unbound has the node ports that OVN has not installed, and unanswered those whose DHCP server was silent.
 	unbound, unanswered failures
+	// noNftables logs once that internal ports can only be muted.
+	noNftables sync.Once
 	// current has the present session, if there is one. Whoever takes it out puts it back at once.
 	current chan *ovsdb.Session
 }
@@ -56,6 +59,7 @@ func New(endpoint, node, plugin string, with prometheus.Registerer, log *slog.Lo
 
 // Run keeps a session with the database until ctx ends.
 func (v *Switch) Run(ctx context.Context) error {
+	v.setDevicesDown()
 	return ovsdb.Run(ctx, v.cfg, func(ctx context.Context, s *ovsdb.Session) error {
 		if err := removeInternalPorts(ctx, s); err != nil {
 			return err
