@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netns"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -142,6 +144,46 @@ func TestVF(t *testing.T) {
 	n.back()
 	w.must(w.Lab.DHCP.Start(t.Context()))
 	w.cni(0, n.attach(failing, failingNetns))
+}
+
+// TestVFKeepsMTUOnNode checks that the interface has the network's MTU only while it is in the pod. The SR-IOV
+// Network Operator drains a node on which it sees a virtual function with another MTU than its policy's.
+func TestVFKeepsMTUOnNode(t *testing.T) {
+	t.Parallel()
+	n := newNIC(t, representor)
+	w := n.w
+	node, err := netns.GetFromPid(w.NodePID(0))
+	w.must(err)
+	defer node.Close()
+	updates := make(chan netlink.LinkUpdate, 1000)
+	w.must(netlink.LinkSubscribeAt(node, updates, t.Context().Done()))
+
+	pod, sandbox := w.launcher(w.machineOnLAN("vm1"), 0), w.netns("vm1")
+	call := n.attach(pod, sandbox)
+	w.cni(0, call)
+	if got := w.in(sandbox, "ip", "-o", "link", "show", call.IfName); !strings.Contains(got, "mtu 1500 ") {
+		t.Errorf("the pod's interface: %s", got)
+	}
+	call.Command = "DEL"
+	w.cni(0, call)
+	n.back()
+
+	// The interface has another name while it moves, which also begins with "vf". It gets its own back last.
+	moved := false
+	for update := range updates {
+		link := update.Attrs()
+		if !strings.HasPrefix(link.Name, "vf") {
+			continue
+		}
+		if link.MTU != 1400 {
+			t.Errorf("interface %s had the MTU %d on the node", link.Name, link.MTU)
+		}
+		if moved && link.Name == "vf0" {
+			return
+		}
+		moved = moved || link.Name != "vf0"
+	}
+	t.Error("the node's link updates ended before the interface was back")
 }
 
 // TestVFByDeviceInfo has the device plugin's information name the representor.

@@ -104,7 +104,8 @@ func restoreLink(a state.Attachment, link netlink.Link, log *slog.Logger) error 
 	)
 }
 
-// moveIn moves an interface into the pod, with the attachment's name, MAC address and MTU.
+// moveIn moves an interface into the pod, with the attachment's name, MAC address and MTU. The MTU changes only
+// in the pod: the SR-IOV Network Operator drains a node on which it sees an interface with another MTU than its policy's.
 func moveIn(link netlink.Link, a *state.Add, netns *Netns) error {
 	name := transitName(a.Device.PCI)
 	return inOrder(
@@ -112,7 +113,6 @@ func moveIn(link netlink.Link, a *state.Add, netns *Netns) error {
 		func() error { return netlink.LinkSetName(link, name) },
 		func() error { return setAdminMAC(a.Device, a.HWAddr) },
 		func() error { return setMAC(link, a.HWAddr) },
-		func() error { return netlink.LinkSetMTU(link, a.MTU) },
 		func() error { return netlink.LinkSetNsFd(link, int(netns.Fd())) },
 		func() (err error) {
 			if link, err = netns.LinkByName(name); err != nil {
@@ -120,11 +120,13 @@ func moveIn(link netlink.Link, a *state.Add, netns *Netns) error {
 			}
 			return netns.LinkSetName(link, a.IfName)
 		},
+		func() error { return netns.LinkSetMTU(link, a.MTU) },
 		func() error { return netns.setUpInterface(a) },
 	)
 }
 
-// moveOut moves the device's interface from the pod to the node. If the pod is gone, the kernel has done that.
+// moveOut moves the device's interface from the pod to the node, with its former MTU for the reason given at moveIn.
+// If the pod is gone, the kernel has moved the interface.
 func moveOut(a state.Attachment) error {
 	pod, err := OpenNetns(a.Netns)
 	if IsNetnsGone(err) {
@@ -146,6 +148,10 @@ func moveOut(a state.Attachment) error {
 	return inOrder(
 		func() error { return pod.LinkSetDown(link) },
 		func() error { return pod.LinkSetName(link, transitName(a.Device.PCI)) },
+		func() error {
+			_ = pod.LinkSetMTU(link, a.Device.MTU) // the node must get the interface in any case; restoreLink tries again
+			return nil
+		},
 		func() error { return pod.LinkSetNsFd(link, int(node.Fd())) },
 	)
 }
