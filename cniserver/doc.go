@@ -49,7 +49,8 @@
 //	                     cluster; no DHCP, and the controller keeps the port disabled
 //
 // Each kind can have a veth pair or a virtual function. plan refuses a virtual function on vfio-pci for a plain
-// pod, and every ADD if the daemon lacks CAP_NET_ADMIN, CAP_NET_RAW or CAP_SYS_ADMIN.
+// pod, and every ADD if the daemon lacks CAP_NET_ADMIN, CAP_NET_RAW or CAP_SYS_ADMIN. sriov.Choose decides whether
+// the ADD of a VM borrows its function from vfio-pci.
 //
 // # Undo and DEL
 //

@@ -117,6 +117,7 @@ func (p *preparer) prepare(ctx context.Context, c call, config nadconfig.Config)
 			if err := p.devices.CheckUnused(vf.Address); err != nil {
 				return nil, nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: %w", vf.Address, err))
 			}
+			a.Device.Exchange = p.chooseExchange(ctx, a, vf.PF)
 		}
 		if a.HostIfName, err = p.devices.Representor(a.Device.PCI, c.device); err != nil {
 			return nil, nil, err

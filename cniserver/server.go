@@ -87,7 +87,7 @@ type Pods interface {
 }
 
 // Config is what a Server needs. All fields but AnnotationKey, ExternalDHCP, Probe, Learn, Representors,
-// MaxFrameRate, Allotted, Sysfs, Proc, PluginDir, MaxPorts, OVNRunDir and Metrics are required.
+// MaxFrameRate, Allotted, Sysfs, Proc, AllowBorrowingManagedVFs, PluginDir, MaxPorts, OVNRunDir and Metrics are required.
 type Config struct {
 	// Socket is the path of the Unix socket to listen on. Its directory is created if need be, for root only.
 	Socket string
@@ -131,6 +131,9 @@ type Config struct {
 	// Sysfs is where the node's sysfs is mounted, and Proc a procfs with all of the node's
 	// processes; empty for /sys and /proc.
 	Sysfs, Proc string
+	// AllowBorrowingManagedVFs lets a network with ipam.borrowVF always have a virtual function borrowed even though
+	// the SR-IOV Network Operator manages it, or may. The operator may then drain the node.
+	AllowBorrowingManagedVFs bool
 	// PluginDir is where the container runtime looks for CNI plugins. If the plugin is missing there, the
 	// server says so to those who ask why a pod has no address. If it is empty, the server doesn't look.
 	PluginDir string

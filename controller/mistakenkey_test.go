@@ -166,7 +166,7 @@ func validConfig(asList bool) (whole jsonObject, objects []jsonObject) {
 	request := jsonObject{"option": "routers", "skipDefault": true}
 	ipam := jsonObject{
 		"type": "dhcp", "release": "never", "answer": "ovn", "startWithoutLease": true, "guestClientID": "mac",
-		"priority": 5, "ipv6": "auto", "provide": []any{provide}, "request": []any{request},
+		"borrowVF": "never", "priority": 5, "ipv6": "auto", "provide": []any{provide}, "request": []any{request},
 	}
 	plugin := jsonObject{
 		"type": DefaultPluginType, "netAttachDefName": "ns/net", "topology": "localnet", "role": "secondary",

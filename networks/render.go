@@ -18,6 +18,8 @@ const (
 	Finalizer = cudn.Finalizer
 	// AnnotationAnswer on a network becomes ipam.answer of its NADs. OVN-Kubernetes doesn't know it.
 	AnnotationAnswer = cudn.AnnotationAnswer
+	// AnnotationBorrowVF on a network becomes ipam.borrowVF of its NADs.
+	AnnotationBorrowVF = cudn.AnnotationBorrowVF
 	// AnnotationGuestClientID on a network becomes ipam.guestClientID of its NADs.
 	AnnotationGuestClientID = cudn.AnnotationGuestClientID
 	// AnnotationIPv4 on a network becomes ipam.ipv4 of its NADs.

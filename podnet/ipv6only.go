@@ -35,6 +35,7 @@ func (c *NetConf) validateIPv4() field.ErrorList {
 		{ipam.Answer != "", "can't be combined with ipam.answer, which is for DHCPv4"},
 		{ipam.StartWithoutLease, "can't be combined with ipam.startWithoutLease: without IPv4, virtual machines wait for no lease"},
 		{ipam.GuestClientID != "", "can't be combined with ipam.guestClientID, which is for DHCPv4"},
+		{ipam.BorrowVF == BorrowAlways, "can't be combined with ipam.borrowVF always, which is for DHCPv4"},
 		{len(ipam.Provide) > 0, "can't be combined with ipam.provide, which lists DHCPv4 options"},
 		{len(ipam.Request) > 0, "can't be combined with ipam.request, which lists DHCPv4 options"},
 		{c.Learn == LearnOff, "can't be combined with learn off: guests would have no address"},

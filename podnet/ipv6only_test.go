@@ -20,6 +20,7 @@ func TestIPv4Setting(t *testing.T) {
 		{"", `"ipv4":"off","ipv6":"off"`, "needs ipam.ipv6"},
 		{"", only + `,"answer":"ovn"`, "combined with ipam.answer"},
 		{"", only + `,"startWithoutLease":true`, "combined with ipam.startWithoutLease"},
+		{"", only + `,"borrowVF":"always"`, "combined with ipam.borrowVF"},
 		{"", only + `,"guestClientID":"mac"`, "combined with ipam.guestClientID"},
 		{"", only + `,"provide":[{"option":"host-name","value":"a"}]`, "combined with ipam.provide"},
 		{"", only + `,"request":[{"option":"42"}]`, "combined with ipam.request"},

@@ -97,6 +97,9 @@ type IPAM struct {
 	// GuestClientID says how an ADD identifies itself when it asks for a guest's address: GuestClientIDNone,
 	// GuestClientIDMAC, or empty for the first with the second as a fallback.
 	GuestClientID string `json:"guestClientID,omitempty"`
+	// BorrowVF says whether an ADD borrows a guest's virtual function from vfio-pci to ask for the guest's address:
+	// one of the Borrow constants, or empty for BorrowAuto.
+	BorrowVF string `json:"borrowVF,omitempty"`
 	// Priority is the metric of the routes that a lease gives the pod; 0 leaves it to the kernel.
 	Priority int `json:"priority,omitempty"`
 	// IPv6 says where pods get IPv6 addresses from: one of the IPv6 constants, or empty for IPv6Off.
@@ -140,6 +143,19 @@ const (
 	// GuestClientIDMAC sends 01 and the MAC address as client identifier, and the machine's host name.
 	GuestClientIDMAC = "mac"
 )
+
+// Whether an ADD borrows a guest's virtual function from vfio-pci. If it doesn't, the node asks through its own port.
+const (
+	// BorrowAuto borrows the function unless the SR-IOV Network Operator manages it, or may.
+	BorrowAuto = "auto"
+	// BorrowAlways also borrows such a function, on nodes whose daemon allows that.
+	BorrowAlways = "always"
+	// BorrowNever leaves the function bound to vfio-pci.
+	BorrowNever = "never"
+)
+
+// BorrowModes returns the Borrow constants.
+func BorrowModes() []string { return []string{BorrowAuto, BorrowAlways, BorrowNever} }
 
 // ProvideOption is a DHCP option that the client sends, and RequestOption one that it asks for.
 type (
@@ -232,6 +248,7 @@ func (c *NetConf) validate() field.ErrorList {
 		{"learn", c.Learn, c.Learn != LearnAll || c.DHCP.Answer == "", "can't be combined with ipam.answer: OVN tells guests their addresses"},
 		{"learn", c.Learn, c.Learn != LearnOff || !c.DHCP.StartWithoutLease || c.DHCP.Answer != "", "can't be combined with ipam.startWithoutLease: nobody would notice the guest's lease"},
 		{"ipam.guestClientID", c.DHCP.GuestClientID, c.DHCP.GuestClientID != GuestClientIDNone || c.DHCP.Answer == "", "can't be combined with ipam.answer: the node then always sends an identifier"},
+		{"ipam.borrowVF", c.DHCP.BorrowVF, c.DHCP.BorrowVF != BorrowAlways || c.DHCP.Answer == "", "can't be combined with ipam.answer: the node then always asks through its own port"},
 		{"physicalNetworkName", c.PhysicalNetworkName, !strings.ContainsAny(c.PhysicalNetworkName, ",:\x00"), "must not contain ',', ':' or a null character"},
 		{"vlanID", c.VLANID, c.VLANID >= 0 && c.VLANID <= maxVLAN, fmt.Sprintf("must be between 0 (untagged) and %d", maxVLAN)},
 		{"mtu", c.MTU, c.MTU >= minMTU && c.MTU <= maxMTU, fmt.Sprintf("must be between %d and %d", minMTU, maxMTU)},
@@ -285,6 +302,9 @@ func (i *IPAM) validate(path *field.Path) field.ErrorList {
 	}
 	if ids := []string{GuestClientIDNone, GuestClientIDMAC}; i.GuestClientID != "" && !slices.Contains(ids, i.GuestClientID) {
 		errs = append(errs, field.NotSupported(path.Child("guestClientID"), i.GuestClientID, ids))
+	}
+	if i.BorrowVF != "" && !slices.Contains(BorrowModes(), i.BorrowVF) {
+		errs = append(errs, field.NotSupported(path.Child("borrowVF"), i.BorrowVF, BorrowModes()))
 	}
 	if i.IPv6 != "" && !slices.Contains(IPv6Modes(), i.IPv6) {
 		errs = append(errs, field.NotSupported(path.Child("ipv6"), i.IPv6, IPv6Modes()))

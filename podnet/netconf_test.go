@@ -104,6 +104,8 @@ func TestParseNetConfRefuses(t *testing.T) {
 		{"release", string(config(`"ipam":{"type":"dhcp","release":"later"}`)), `ipam.release: Unsupported value: "later"`},
 		{"no identifier, but OVN answers", string(config(`"ipam":{"type":"dhcp","answer":"ovn","guestClientID":"none"}`)), `ipam.guestClientID: Invalid value: "none"`},
 		{"no lease, and nothing learned", string(config(`"learn":"off","ipam":{"type":"dhcp","startWithoutLease":true}`)), `learn: Invalid value: "off"`},
+		{"borrowVF", string(config(`"ipam":{"type":"dhcp","borrowVF":"no"}`)), `ipam.borrowVF: Unsupported value: "no"`},
+		{"a hand-off, but OVN answers", string(config(`"ipam":{"type":"dhcp","answer":"ovn","borrowVF":"always"}`)), `ipam.borrowVF: Invalid value: "always"`},
 		{"guestClientID", string(config(`"ipam":{"type":"dhcp","guestClientID":"duid"}`)), `ipam.guestClientID: Unsupported value: "duid"`},
 		{"answer", string(config(`"ipam":{"type":"dhcp","answer":"later"}`)), `ipam.answer: Unsupported value: "later"`},
 		{"answer to guests that choose", string(config(`"learn":"all","ipam":{"type":"dhcp","answer":"ovn"}`)), `learn: Invalid value: "all"`},

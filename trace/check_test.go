@@ -64,3 +64,17 @@ func TestChangeNetwork(t *testing.T) {
 		}
 	}
 }
+
+func TestSaysHowVFIsUsed(t *testing.T) {
+	const exchange = "the virtual function is not borrowed"
+	attached, failed := healthy(), healthy()
+	attached.Node.VF = exchange
+	failing(failed, StepAcquireLease, "no lease")
+	failed.Node.Add.VF = exchange
+	failed.Node.Servers.Servers = nil
+	for _, e := range []*Evidence{attached, failed} {
+		if text := Text(Diagnose(now, *e)); !strings.Contains(text, exchange) {
+			t.Errorf("want %q:\n%s", exchange, text)
+		}
+	}
+}

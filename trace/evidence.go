@@ -105,6 +105,9 @@ type Node struct {
 	VLAN            int    `json:"vlan,omitempty"`
 	// Topology is that of the NAD at that ADD; "" for localnet.
 	Topology string `json:"topology,omitempty"`
+	// VF says whether that ADD has borrowed a virtual function from vfio-pci to ask the DHCP server, and why. It is
+	// empty if there was no such choice.
+	VF string `json:"vf,omitempty"`
 	// Address is the current address of the pod or its guest, the zero Prefix for none.
 	Address netip.Prefix `json:"address,omitzero"`
 	// Check is the result of a CNI CHECK, and Lease the current lease. Dropped is another address that a guest has
@@ -197,6 +200,8 @@ type Add struct {
 	ReportedOnPod *bool `json:"reportedOnPod,omitempty"`
 	// NodeFull says that the ADD was refused because of the node's port limit.
 	NodeFull bool `json:"nodeFull,omitempty"`
+	// VF is as in Node.
+	VF string `json:"vf,omitempty"`
 	// Leased is how long it took to get the lease, 0 if there is none.
 	Leased time.Duration `json:"leased,omitempty"`
 	// DHCP is the last exchange in which no server gave a lease, even if it was that of an earlier ADD.

@@ -119,7 +119,7 @@ func lookAtCall(a *attachment) Finding {
 		return failed("give ovn-dhcp-ipam a plugin type of its own (docs/ovn-kubernetes.md), or upgrade OVN-Kubernetes; then "+a.recreate(),
 			"another program has attached the pod without DHCP: probably a version of OVN-Kubernetes that doesn't know ipam.type dhcp")
 	case a.Node != nil && a.Node.Attached:
-		return ok("has succeeded")
+		return ok("has succeeded%s", clause(a.Node.VF))
 	case a.add == nil && a.Node != nil && a.Node.PluginError != "":
 		return failed(installPlugin, "%s", a.Node.PluginError)
 	case a.add == nil && missing >= 0:
@@ -135,11 +135,19 @@ func lookAtCall(a *attachment) Finding {
 		return failed("see the pod's Events; check that Multus is installed, and that the pod names the network in annotation "+podnet.SelectionAnnotation+"; if the pod is already running, "+a.recreate(),
 			"the container runtime has not called the plugin for this pod and network since the daemon started")
 	case a.add.Ended.IsZero():
-		return ok("under way for %v, at step %q", a.now.Sub(a.add.Began).Round(time.Second/10), a.add.Step)
+		return ok("under way for %v, at step %q%s", a.now.Sub(a.add.Began).Round(time.Second/10), a.add.Step, clause(a.add.VF))
 	case a.add.Error == "":
 		return failed("see the pod's Events for why its sandbox was removed", "it succeeded, but a DEL has undone it")
 	}
-	return ok("the last one failed at step %q, and was undone", a.add.Step)
+	return ok("the last one failed at step %q, and was undone%s", a.add.Step, clause(a.add.VF))
+}
+
+// clause returns a text as an addition to a sentence, or "" for an empty text.
+func clause(text string) string {
+	if text == "" {
+		return ""
+	}
+	return "; " + text
 }
 
 // awaitsHotplug reports whether the attachment is a NIC that KubeVirt has written into the selection of a running pod.

@@ -16,6 +16,7 @@ import (
 var cudnAnnotations = map[string]string{
 	"learn":                  "ovn-dhcp-ipam/learn",
 	"ipam.answer":            "ovn-dhcp-ipam/answer",
+	"ipam.borrowVF":          "ovn-dhcp-ipam/borrow-vf",
 	"ipam.guestClientID":     "ovn-dhcp-ipam/guest-client-id",
 	"ipam.ipv4":              "ovn-dhcp-ipam/ipv4",
 	"ipam.ipv6":              "ovn-dhcp-ipam/ipv6",

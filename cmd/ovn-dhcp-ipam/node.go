@@ -83,6 +83,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	flags.set.StringVar(&cfg.PluginDir, "cni-bin-dir", "/opt/cni/bin", "`directory` of the container runtime's CNI plugins, where \"ovn-dhcp-ipam trace\" looks for the plugin")
 	flags.set.StringVar(&cfg.Sysfs, "sysfs", "/sys", "`directory` where the node's sysfs is mounted")
 	flags.set.StringVar(&cfg.Proc, "proc", "/proc", "`directory` where a procfs with all of the node's processes is mounted; required for virtual functions bound to vfio-pci")
+	flags.set.BoolVar(&cfg.AllowBorrowingManagedVFs, "allow-borrowing-managed-vfs", false, "honor ipam.borrowVF: always even for virtual functions that the SR-IOV Network Operator manages; anyone who can write a NAD can then cause the operator to drain the node")
 	return cfg
 }
 

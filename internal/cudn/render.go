@@ -24,6 +24,7 @@ const (
 	Label                       = "k8s.ovn.org/user-defined-network"
 	Finalizer                   = "k8s.ovn.org/user-defined-network-protection"
 	AnnotationAnswer            = "ovn-dhcp-ipam/answer"
+	AnnotationBorrowVF          = "ovn-dhcp-ipam/borrow-vf"
 	AnnotationGuestClientID     = "ovn-dhcp-ipam/guest-client-id"
 	AnnotationIPv4              = "ovn-dhcp-ipam/ipv4"
 	AnnotationIPv6              = "ovn-dhcp-ipam/ipv6"
@@ -51,6 +52,7 @@ func Check(network *v1.ClusterUserDefinedNetwork) error {
 		values []string
 	}{
 		{AnnotationAnswer, []string{podnet.AnswerOVN}},
+		{AnnotationBorrowVF, podnet.BorrowModes()},
 		{AnnotationGuestClientID, []string{podnet.GuestClientIDNone, podnet.GuestClientIDMAC}},
 		{AnnotationLearn, []string{podnet.LearnOff, podnet.LearnAuto, podnet.LearnAll}},
 		{AnnotationIPv4, []string{podnet.IPv4DHCP, podnet.IPv4Off}},
@@ -76,6 +78,9 @@ func Render(network *v1.ClusterUserDefinedNetwork, namespace, pluginType string)
 	ipam := map[string]any{"type": podnet.IPAMTypeDHCP}
 	if answer, ok := network.Annotations[AnnotationAnswer]; ok {
 		ipam["answer"] = answer
+	}
+	if mode := network.Annotations[AnnotationBorrowVF]; mode != "" {
+		ipam["borrowVF"] = mode
 	}
 	if id, ok := network.Annotations[AnnotationGuestClientID]; ok {
 		ipam["guestClientID"] = id

@@ -53,7 +53,7 @@ func Validate(network *v1.ClusterUserDefinedNetwork) error {
 
 // Warnings names the annotations of a network that have our prefix but no meaning.
 func Warnings(network *v1.ClusterUserDefinedNetwork) []string {
-	known := []string{AnnotationAnswer, AnnotationGuestClientID, AnnotationIPv4, AnnotationIPv6, AnnotationLearn, AnnotationRelease, AnnotationStartWithoutLease, staticrange.Annotation}
+	known := []string{AnnotationAnswer, AnnotationBorrowVF, AnnotationGuestClientID, AnnotationIPv4, AnnotationIPv6, AnnotationLearn, AnnotationRelease, AnnotationStartWithoutLease, staticrange.Annotation}
 	var warnings []string
 	for _, key := range slices.Sorted(maps.Keys(network.Annotations)) {
 		if strings.HasPrefix(key, "ovn-dhcp-ipam/") && !slices.Contains(known, key) {

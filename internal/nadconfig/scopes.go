@@ -51,7 +51,7 @@ var (
 	}
 	ipamScope = &scope{
 		path:     "ipam.",
-		keys:     []string{"type", "provide", "request", "release", "answer", "startWithoutLease", "guestClientID", "priority", "ipv4", "ipv6", "relay"},
+		keys:     []string{"type", "provide", "request", "release", "answer", "startWithoutLease", "guestClientID", "borrowVF", "priority", "ipv4", "ipv6", "relay"},
 		accepted: []string{"daemonSocketPath"}, // of the CNI dhcp plugin
 	}
 	// relayScope is not one of ourScopes: other plugins have keys such as "address" too.

@@ -5,6 +5,7 @@ metadata:
   uid: 7c1f0000-0000-0000-0000-000000000003
   annotations:
     ovn-dhcp-ipam/answer: ovn
+    ovn-dhcp-ipam/borrow-vf: never
     ovn-dhcp-ipam/guest-client-id: mac
 spec:
   namespaceSelector: {}

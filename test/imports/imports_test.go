@@ -44,6 +44,7 @@ var allowed = map[string][]string{
 	cni + "fault":        {},
 	cni + "state":        {cni + "cnierr", cni + "netdev", "cniserver/watcher", "dhcp", "internal/keylock", "internal/store", "podnet", "internal/framebudget", "internal/ifconfig"},
 	cni + "cniresult":    {cni + "cnierr", cni + "netdev", cni + "state", "dhcp", "podnet"},
+	cni + "sriov":        {cni + "state", "podnet"},
 	cni + "podapi":       {cni + "cnierr", cni + "state", "cniserver/watcher", "dhcp", "podnet", "internal/podevent", "internal/podnic", "internal/selection"},
 	cni + "vswitch":      {cni + "cnierr", cni + "netdev", cni + "state", "cniserver/wire", "dhcp", "internal/keylock", "internal/ovsdb", "models/ovs", "podnet"},
 	cni + "podif":        {cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio", "internal/ifconfig", "internal/ether"},
@@ -56,7 +57,7 @@ var allowed = map[string][]string{
 	cni + "cnitest":      {cni + "state", "dhcp", "podnet", "vfio"},
 	"cniserver": {
 		cni + "cnierr", cni + "cniresult", cni + "diag", cni + "portlimit", cni + "fault", cni + "guest", cni + "ipv6",
-		cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "static", cni + "vswitch",
+		cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "sriov", cni + "state", cni + "static", cni + "vswitch",
 		"cniserver/wire", "dhcp", "internal/framebudget", "internal/metrics", "internal/nadconfig", "internal/podevent", "internal/selection", "internal/store", "internal/unixsocket", "podnet", "trace", "vfio",
 	},
 

@@ -90,6 +90,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	n = trace.Node{Name: c.node, Unprivileged: errorText(c.unprivileged), PluginError: c.pluginError(), Add: c.recent.of(q)}
 	a, attached := c.ofPod(q)
 	n.Attached = attached
+	n.VF = a.Exchange().String()
 	n.PhysicalNetwork, n.VLAN, n.Topology = a.PhysicalNetwork, a.VLAN, a.Topology
 	connecting, cancel := context.WithTimeout(ctx, sessionTimeout)
 	defer cancel()

@@ -78,7 +78,10 @@ func (r *RecentAdds) Begin(args map[string]string, ifname string, conf *podnet.N
 
 // BeginStep notes that a step of an ADD has begun.
 func (r *RecentAdds) BeginStep(a *state.Add, name string) {
-	r.update(a, func(add *trace.Add) { add.Step = name })
+	r.update(a, func(add *trace.Add) {
+		add.Step = name
+		add.VF = a.Exchange().String()
+	})
 }
 
 // EndStep notes that a step has ended. An error, or the last step, ends the ADD, too.

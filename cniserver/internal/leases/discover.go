@@ -32,15 +32,7 @@ func (m *Manager) discover(ctx context.Context, a *state.Add) error {
 		offered = offer.Addr.Addr()
 		return checkOffer(a, offer)
 	}
-	ask := func(ctx context.Context, netns, ifname string) (err error) {
-		a.Lease, err = m.keeper.Discover(ctx, a.Key(), dhcp.Client{Netns: netns, IfName: ifname, Config: cfg})
-		return err
-	}
-	if a.IsPassthrough() {
-		err = m.devices.Borrow(ctx, a.Device.PCI, a.HWAddr, func(ctx context.Context, netdev string) error { return ask(ctx, "", netdev) })
-	} else {
-		err = ask(ctx, a.Netns, a.IfName)
-	}
+	err = m.askForGuest(ctx, a, cfg)
 	if a.Guest.Target || a.Former.IsValid() && a.Former == cmp.Or(a.Lease.Addr.Addr(), offered) {
 		// The lease is the guest's from an earlier boot, or may be that of a guest that runs on another plugin's
 		// network. So an ADD that fails must not release it.
@@ -56,6 +48,37 @@ func (m *Manager) discover(ctx context.Context, a *state.Add) error {
 	m.warnOfHiddenLease(ctx, a)
 	return nil
 }
+
+// askForGuest runs the exchange of discover on the interface that the ADD has chosen. If it succeeds, a device on
+// vfio-pci has the guest's MAC address.
+func (m *Manager) askForGuest(ctx context.Context, a *state.Add, cfg dhcp.Config) error {
+	ask := func(ctx context.Context, client dhcp.Client) (err error) {
+		client.Config = cfg
+		a.Lease, err = m.keeper.Discover(ctx, a.Key(), client)
+		return err
+	}
+	switch a.Exchange().Way {
+	case state.WayHandoff:
+		return m.devices.Borrow(ctx, a.Device.PCI, a.HWAddr, func(ctx context.Context, netdev string) error {
+			return ask(ctx, dhcp.Client{IfName: netdev})
+		})
+	case state.WayNodePort:
+		// The frames have the source address of the node's port, and ask for broadcast replies. So it doesn't
+		// matter where the switches and the NIC expect the guest's MAC address.
+		err := ask(ctx, dhcp.Client{Netns: a.Netns, IfName: a.IfName, Guest: true})
+		if _, silent := errors.AsType[*dhcp.SilenceError](err); silent {
+			return fmt.Errorf("%w (%s; %s)", err, a.Exchange(), nodePortAdvice)
+		}
+		if err != nil {
+			return err
+		}
+		return m.devices.Assign(ctx, a.Device.PCI, a.HWAddr)
+	}
+	return ask(ctx, dhcp.Client{Netns: a.Netns, IfName: a.IfName})
+}
+
+// nodePortAdvice names the switch setting that drops requests from the node's own port.
+const nodePortAdvice = "a switch drops such requests if its DHCP snooping verifies MAC addresses"
 
 // reasonClientIDDiffers is also what the watcher reports when it sees the guest take another lease.
 const reasonClientIDDiffers = "DHCPClientIDDiffers"

@@ -17,8 +17,8 @@
 //
 // The ADD only discovers the address. It asks with the MAC address alone, so that the server later gives
 // the guest the same lease, whichever client identifier the guest sends. A virtual function on
-// vfio-pci lends its interface for this one exchange. For a migration's target no server is asked, and the
-// device is set up but not borrowed.
+// vfio-pci lends its interface for this one exchange, or the node asks through its own port: see state.Way. For a
+// migration's target no server is asked, and the device is set up but not borrowed.
 //
 // [dhcp.Keeper.Discover] leaves a record without timers. An ADD that fails releases that lease, while a DEL
 // leaves it to the guest. Reported in the attachment's record tells the two apart.

@@ -21,6 +21,44 @@ type Device struct {
 	MAC      string `json:"mac,omitempty"`
 	AdminMAC string `json:"admin_mac,omitempty"`
 	MTU      int    `json:"mtu,omitempty"`
+	// Exchange is how the ADD asks the DHCP server for a guest that has the device. It is zero if no server is
+	// asked, and in the records of older versions. No undo depends on it.
+	Exchange Exchange `json:"exchange,omitzero"`
+}
+
+// Way is the interface through which an ADD asks the DHCP server, if a guest has the device through vfio-pci.
+type Way string
+
+const (
+	// WayHandoff is the device's own interface, for which the device is borrowed from vfio-pci.
+	WayHandoff Way = "handoff"
+	// WayNodePort is the node's own port on the network. The device stays bound to vfio-pci.
+	WayNodePort Way = "node-port"
+)
+
+// Exchange is the Way of an ADD, with the reason for choosing it.
+type Exchange struct {
+	Way    Way    `json:"way"`
+	Reason string `json:"reason"`
+}
+
+// String describes the exchange to users. It returns "" for the zero Exchange.
+func (e Exchange) String() string {
+	switch e.Way {
+	case WayHandoff:
+		return "the node borrows the virtual function to ask the DHCP server, because " + e.Reason
+	case WayNodePort:
+		return "the node asks the DHCP server through its own port and doesn't borrow the virtual function, because " + e.Reason
+	}
+	return ""
+}
+
+// Exchange returns the Exchange of the attachment's device, which is zero if there is no device.
+func (a Attachment) Exchange() Exchange {
+	if a.Device == nil {
+		return Exchange{}
+	}
+	return a.Device.Exchange
 }
 
 // IsPassthrough reports whether the attachment's device is passed through to a guest.

@@ -35,6 +35,10 @@ func TestAttach(t *testing.T) {
 	t.Run("static address", func(t *testing.T) { testStaticAddress(n.forTest(t)) })
 	t.Run("pod with device of a virtual machine", func(t *testing.T) { testPodRefused(n.forTest(t)) })
 	t.Run("pod with interface", func(t *testing.T) { testPod(n.forTest(t)) })
+	t.Run("operator", func(t *testing.T) { testOperator(n.forTest(t)) })
+	t.Run("operator, daemon killed", func(t *testing.T) { testOperatorCutOff(n.forTest(t)) })
+	t.Run("operator, server down", func(t *testing.T) { testOperatorOutage(n.forTest(t)) })
+	t.Run("network chooses", func(t *testing.T) { testOverride(n.forTest(t)) })
 }
 
 // testVirtualMachine attaches a virtual machine's pod. The daemon has to find out the guest's
@@ -43,10 +47,12 @@ func testVirtualMachine(n *node) {
 	device := n.vfs[0]
 	n.mustBelongToVFIO(device)
 	pod, call := n.attach("launcher", "vm1", device)
+	mustHaveChanged := n.watchDriver(device)
 	began := time.Now()
 	result := n.cni(call)
 	n.t.Logf("ADD with a hand-off of %s: %v", device, time.Since(began).Round(time.Millisecond))
 
+	mustHaveChanged(oneHandoff...)
 	n.mustBelongToVFIO(device)
 	if metrics := n.run("busybox", "wget", "-qO-", "http://127.0.0.1:9411/metrics"); !strings.Contains(metrics, "\novn_dhcp_ipam_vfio_handoff_duration_seconds_count{result=\"success\"} 1\n") {
 		n.t.Errorf("the metrics don't tell of the hand-off:\n%s", metrics)
@@ -182,6 +188,7 @@ func testInUse(n *node) {
 // but it has to prepare the device for the machine. CHECK has to notice if the device is not pinned to vfio-pci.
 func testMigrationTarget(n *node) {
 	device := n.vfs[0]
+	defer n.watchDriver(device)() // the driver must not change
 	machine := kubevirt.New("default", "vm6", nadKey)
 	source := machine.Start(n.Lab.Nodes[0].Name)
 	source.Annotations[podnet.Annotation] = `{"` + nadKey + `":{"mac_address":"02:00:00:00:00:06","ip_addresses":["10.99.0.6/24"],"ipam_mode":"dhcp"}}`
@@ -213,6 +220,7 @@ func testMigrationTarget(n *node) {
 // prepares the device without borrowing it.
 func testStaticAddress(n *node) {
 	device := n.vfs[0]
+	defer n.watchDriver(device)() // the driver must not change
 	machine := kubevirt.New("default", "vm7", nadKey)
 	machine.Annotations = map[string]string{"ovn-dhcp-ipam/static-addresses": `{"lan": "10.1.192.20"}`}
 	pod := machine.Start(n.Lab.Nodes[0].Name)

@@ -7,7 +7,8 @@
 //	container POD-SPEC.json PROGRAM ARGUMENT...
 //
 // It applies capabilities, the volumes of sysfs and procfs, and the flags that name these. All other files and
-// the PID namespace are the lab's. The capability in the environment variable WITHOUT_CAPABILITY is withheld.
+// the PID namespace are the lab's. The capability in the environment variable WITHOUT_CAPABILITY is withheld,
+// and the flag in WITH_FLAG is added.
 package main
 
 import (
@@ -61,6 +62,9 @@ func run(manifest string, command []string) error {
 		if strings.HasPrefix(arg, "--sysfs=") || strings.HasPrefix(arg, "--proc=") {
 			command = append(command, arg)
 		}
+	}
+	if flag := os.Getenv("WITH_FLAG"); flag != "" {
+		command = append(command, flag)
 	}
 	capabilities := "-all"
 	for _, name := range container.SecurityContext.Capabilities.Add {

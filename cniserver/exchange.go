@@ -1,0 +1,36 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/sriov"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const reasonNotBorrowed = "VFNotBorrowed"
+
+// chooseExchange returns how an ADD with a virtual function on vfio-pci asks the DHCP server. pf is the PCI address
+// of the physical function. It warns if the network asks for a hand-off and doesn't get it.
+func (p *preparer) chooseExchange(ctx context.Context, a *state.Add, pf string) state.Exchange {
+	setting := a.Conf.DHCP.BorrowVF
+	exchange := sriov.Choose(sriov.Facts{
+		Source:       a.Source,
+		LeasesIPv4:   a.LeasesIPv4(),
+		Setting:      setting,
+		PF:           pf,
+		Operator:     sriov.FindOperator(cmp.Or(p.cfg.Proc, "/proc"), pf),
+		AllowManaged: p.cfg.AllowBorrowingManagedVFs,
+	})
+	if setting == podnet.BorrowAlways && exchange.Way == state.WayNodePort {
+		p.pods.Event(ctx, a.Attachment, corev1.EventTypeWarning, reasonNotBorrowed, fmt.Sprintf("network %s: %s", a.Network, exchange))
+	}
+	return exchange
+}

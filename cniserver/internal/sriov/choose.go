@@ -1,0 +1,61 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package sriov
+
+import (
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// AllowFlag is the flag of the node daemon that sets Facts.AllowManaged.
+const AllowFlag = "--allow-borrowing-managed-vfs"
+
+// Facts are what the choice for an ADD with a virtual function on vfio-pci depends on.
+type Facts struct {
+	// Source is where the ADD gets its address, and LeasesIPv4 says whether that is a DHCPv4 lease.
+	Source     state.AddressSource
+	LeasesIPv4 bool
+	// Setting is the network's ipam.borrowVF.
+	Setting string
+	// PF is the PCI address of the physical function, and Operator what FindOperator has returned for it.
+	PF       string
+	Operator Operator
+	// AllowManaged says that the node's administrator lets Setting overrule Operator. Tenants can write
+	// NetworkAttachmentDefinitions, and must not be able to have a node drained.
+	AllowManaged bool
+}
+
+// Choose returns how the ADD asks the DHCP server, and why.
+func Choose(f Facts) state.Exchange {
+	const insisted = "ipam.borrowVF is " + podnet.BorrowAlways
+	objection := f.objection()
+	switch {
+	case !f.LeasesIPv4 || f.Source == state.SourceMigration:
+		return state.Exchange{}
+	case f.Source == state.SourceOVN:
+		return state.Exchange{Way: state.WayNodePort, Reason: "ipam.answer is " + podnet.AnswerOVN}
+	case f.Setting == podnet.BorrowNever:
+		return state.Exchange{Way: state.WayNodePort, Reason: "ipam.borrowVF is " + podnet.BorrowNever}
+	case objection == "":
+		return state.Exchange{Way: state.WayHandoff, Reason: "the SR-IOV Network Operator doesn't manage physical function " + f.PF}
+	case f.Setting != podnet.BorrowAlways:
+		return state.Exchange{Way: state.WayNodePort, Reason: objection}
+	case f.AllowManaged:
+		return state.Exchange{Way: state.WayHandoff, Reason: insisted}
+	}
+	return state.Exchange{Way: state.WayNodePort, Reason: fmt.Sprintf("%s; %s, but that needs the node daemon's %s", objection, insisted, AllowFlag)}
+}
+
+// objection returns why a hand-off might have the node drained, or "" if it can't.
+func (f Facts) objection() string {
+	switch {
+	case f.Operator.Unknown != nil:
+		return fmt.Sprintf("the SR-IOV Network Operator may manage physical function %s (%v)", f.PF, f.Operator.Unknown)
+	case f.Operator.Manages:
+		return "the SR-IOV Network Operator manages physical function " + f.PF
+	}
+	return ""
+}
