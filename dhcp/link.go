@@ -288,11 +288,16 @@ func (l *Link) frames() (n uint64) {
 // ownFrames is the part of the filter that drops what is not addressed to this interface: outgoing
 // frames, which a socket for all protocols also receives, and frames of a VLAN on top of the
 // interface, whose tag the kernel has already removed from the data. VLAN 0 is a priority, not a VLAN.
+//
+// The tag's value counts only if the frame has a tag. When Open vSwitch or a VLAN device takes
+// the tag off, Linux 5.10 only marks it as absent, and leaves the value.
 func ownFrames() []bpf.Instruction {
 	return []bpf.Instruction{
 		bpf.LoadExtension{Num: bpf.ExtType},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.PACKET_OUTGOING, SkipTrue: 1},
 		bpf.RetConstant{Val: 0},
+		bpf.LoadExtension{Num: bpf.ExtVLANTagPresent},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: 0, SkipTrue: 3},
 		bpf.LoadExtension{Num: bpf.ExtVLANTag},
 		bpf.JumpIf{Cond: bpf.JumpBitsNotSet, Val: 0x0fff, SkipTrue: 1},
 		bpf.RetConstant{Val: 0},
