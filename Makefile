@@ -151,7 +151,7 @@ test-unit: ## run the tests that need no root and no OVN (PKG, RUN)
 	$(STATIC) go test -vet off $(if $(value RUN),-run '$(value RUN)') $(if $(PKG),./$(PKG:./%=%),./...)
 
 # With all of these build tags, one pass covers every test.
-TAGS := lab,guest,cluster,interop,sites
+TAGS := lab,guest,cluster,interop,sites,kernel
 
 .PHONY: vet
 vet: ## check the format, and run go vet
@@ -199,6 +199,11 @@ bench-leases: root packages-lab cni-tools bench-programs ## measure the DHCP eng
 .PHONY: vfio
 vfio: root packages-lab qemu ## hand a virtual function of an emulated machine over, and print how long it takes
 	$(STATIC) go test -vet off -tags lab -count 1 -v ./test/vfio
+
+.PHONY: test-kernel
+test-kernel: root packages ovn25 qemu cni-tools ## run tests on the kernel's datapath, in an emulated machine with Linux 5.10 and 6.12 (KERNEL, RUN, PKG)
+	@$(STATIC) go test -C test/kernel -vet off -tags lab,kernel -count 1 -timeout 4h -v -run '^TestKernels$$' \
+		-kernel '$(KERNEL)' -cases '$(value RUN)' -pkg '$(PKG)' $(call took,testing)
 
 .PHONY: sites
 sites: needs-kube ovn26 ## run the slow cases of real sites: each DHCP client and server, relays, failover pairs, policed ports, full nodes

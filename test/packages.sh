@@ -69,6 +69,8 @@ lab prometheus promtool
 race gcc gcc
 race libc6-dev /usr/include/stdlib.h
 system runc runc
+system xz-utils xz
+system zstd zstd
 system docker-registry docker-registry
 END
 missing=${missing# }

@@ -43,6 +43,9 @@ func TestMain(m *testing.M) {
 // binaries builds the commands once for all tests, with the race detector if the tests have it. They can inject
 // the fault that their environment names.
 var binaries = sync.OnceValues(func() (string, error) {
+	if bin := os.Getenv(site.BinEnv); bin != "" {
+		return bin, nil
+	}
 	bin, err := os.MkdirTemp("", "bin")
 	if err != nil {
 		return "", err
@@ -240,6 +243,8 @@ func (w *world) snapshot(node int) map[string]string {
 	w.must(err)
 	records, err := filepath.Glob(filepath.Join(w.StateDir(node), "*", "*"))
 	w.must(err)
+	// The kernel's datapath makes its device for Geneve with the first tunnel.
+	links = slices.DeleteFunc(links, func(name string) bool { return name == "genev_sys_6081" })
 	ports := strings.Fields(w.vsctl(node, "list-ports", "br-int"))
 	// ovn-controller makes its patch ports when it first needs them.
 	ports = slices.DeleteFunc(ports, func(name string) bool { return strings.HasPrefix(name, "patch-") })

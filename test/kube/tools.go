@@ -16,10 +16,17 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
+// ToolsEnv is the environment variable with folders, in the form of PATH, that stand in for those of test/tools/build.sh.
+// It is for tests that run where that script can't.
+const ToolsEnv = "TEST_TOOLS"
+
 // Tools returns the folders in which test/tools/build.sh has put the named programs or modules, in the form of PATH.
 // No name means all of them. It builds nothing, since a lab has no network. If programs are missing, it returns an
 // error of one line.
 func Tools(ctx context.Context, names ...string) (string, error) {
+	if folders := os.Getenv(ToolsEnv); folders != "" {
+		return folders, nil
+	}
 	root, err := moduleDir(ctx)
 	if err != nil {
 		return "", err

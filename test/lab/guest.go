@@ -87,7 +87,7 @@ func (l *Lab) AddGuest(ctx context.Context, pod, ifname string, mac net.Hardware
 	}
 	return g, errors.Join(
 		l.bridgeGuest(ctx, pod, ifname, "link", "add", kubevirt.LinksOf(ifname).Tap, "type", "veth", "peer", "name", guestDevice, "address", mac.String(), "mtu", fmt.Sprint(l.mtu()), "netns", l.netnsName(g.Netns)),
-		run(l.InNetns(ctx, g.Netns, "ethtool", "-K", guestDevice, "tx", "off")),
+		run(l.InNetns(ctx, g.Netns, "ethtool", "-K", guestDevice, "tx", l.TxOffload())),
 	)
 }
 

@@ -51,6 +51,8 @@ type Options struct {
 	// VLAN is the tag, 1 to 4094, with which alone nodes reach the physical network's gateway
 	// and DHCP server. 0 means untagged frames.
 	VLAN int
+	// Uplink is the kind of the port of each node's br-ex.
+	Uplink Uplink
 	// OverlayGateways gives the lab an Overlay, of which that many nodes, the first ones, are the gateway nodes.
 	// 0 means no overlay. OVN relays DHCP from 24.09 on.
 	OverlayGateways int
@@ -131,6 +133,7 @@ type Lab struct {
 
 	log        *slog.Logger
 	release    release
+	datapath   datapath
 	northbound *cluster
 	southbound *cluster     // nil if there is none
 	phys       *namespace   // nil if there is none
@@ -193,6 +196,10 @@ func start(ctx context.Context, o Options) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
+	datapath, err := chooseDatapath()
+	if err != nil {
+		return nil, err
+	}
 	if err := preflight(release); err != nil {
 		return nil, err
 	}
@@ -204,11 +211,12 @@ func start(ctx context.Context, o Options) (*Lab, error) {
 		return nil, err
 	}
 	l := &Lab{
-		Dir:     dir,
-		log:     o.Log,
-		release: release,
-		lock:    lock,
-		pods:    map[string]bool{},
+		Dir:      dir,
+		log:      o.Log,
+		release:  release,
+		datapath: datapath,
+		lock:     lock,
+		pods:     map[string]bool{},
 	}
 	l.northbound = l.newCluster("OVN_Northbound", "ovnnb_db", o.NBServers)
 	l.NB = l.northbound.endpoints()
@@ -285,6 +293,9 @@ func (l *Lab) upSite(ctx context.Context, o Options) error {
 			return fmt.Errorf("node%d: %w", first+i, err)
 		}
 		l.Nodes = append(l.Nodes, n)
+		if err := n.stackUplink(ctx, o.Uplink); err != nil {
+			return fmt.Errorf("%s: %w", n.Name, err)
+		}
 	}
 	if l.Overlay != nil {
 		l.Overlay.Gateways = l.Nodes[:o.OverlayGateways]

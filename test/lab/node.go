@@ -99,29 +99,29 @@ func (n *Node) startOVS(ctx context.Context) error {
 		"external_ids:ovn-remote=" + n.lab.SB,
 		"external_ids:ovn-encap-type=geneve",
 		"external_ids:ovn-encap-ip=" + n.encap.Addr().String(),
-		"external_ids:ovn-bridge-datapath-type=netdev",
+		"external_ids:ovn-bridge-datapath-type=" + string(n.lab.datapath),
 		"external_ids:ovn-monitor-all=true",
 	}
 	if n.wiring.mapped {
 		config = append(config, "external_ids:ovn-bridge-mappings="+n.lab.Phys.Network+":br-ex")
 	}
 	for _, c := range n.wiring.cables {
-		if err := n.lab.phys.checksumInSoftware(ctx, c.port); err != nil {
+		if err := n.lab.setTxOffload(ctx, n.lab.phys, c.port); err != nil {
 			return err
 		}
-		if err := n.ns.checksumInSoftware(ctx, c.device); err != nil {
+		if err := n.lab.setTxOffload(ctx, n.ns, c.device); err != nil {
 			return err
 		}
 		bridges = append(bridges, c.bridge)
 		config = append(config,
 			"--", "add-br", c.bridge,
-			"--", "set", "Bridge", c.bridge, "datapath_type=netdev",
+			"--", "set", "Bridge", c.bridge, n.lab.datapath.setting(),
 			"--", "add-port", c.bridge, c.device,
 		)
 	}
 	config = append(config,
 		"--", "add-br", "br-int",
-		"--", "set", "Bridge", "br-int", "datapath_type=netdev", "fail_mode=secure", "other_config:disable-in-band=true",
+		"--", "set", "Bridge", "br-int", n.lab.datapath.setting(), "fail_mode=secure", "other_config:disable-in-band=true",
 	)
 	if err := n.ovs.start(ctx, bridges, config...); err != nil {
 		return err

@@ -95,7 +95,7 @@ func (o *Overlay) route(ctx context.Context) error {
 		o.InServer(ctx, "ip", "addr", "add", netip.PrefixFrom(o.Server, 24).String(), "dev", serverDevice),
 		o.InServer(ctx, "ip", "link", "set", serverDevice, "up"),
 		o.InServer(ctx, "ip", "route", "add", "default", "via", gateway.String()),
-		o.InServer(ctx, "ethtool", "-K", serverDevice, "tx", "off"),
+		o.InServer(ctx, "ethtool", "-K", serverDevice, "tx", l.TxOffload()),
 	} {
 		if err := run(cmd); err != nil {
 			return fmt.Errorf("route to the DHCP server: %w", err)

@@ -73,7 +73,7 @@ func (l *Lab) startPhys(ctx context.Context) error {
 	if err := l.phys.addAddr(l.Phys.Bridge, netip.PrefixFrom(l.Phys.Gateway, l.Phys.Subnet.Bits())); err != nil {
 		return err
 	}
-	if err := l.phys.checksumInSoftware(ctx, l.Phys.Bridge); err != nil {
+	if err := l.setTxOffload(ctx, l.phys, l.Phys.Bridge); err != nil {
 		return err
 	}
 	if l.Overlay != nil {
@@ -90,7 +90,7 @@ func (l *Lab) startPhys(ctx context.Context) error {
 func (l *Lab) startPhysSwitch(ctx context.Context) error {
 	const bridge = "trunk"
 	config := []string{
-		"add-br", bridge, "--", "set", "Bridge", bridge, "datapath_type=netdev",
+		"add-br", bridge, "--", "set", "Bridge", bridge, l.datapath.setting(),
 		"--", "add-port", bridge, l.Phys.Bridge, fmt.Sprint("tag=", l.Phys.VLAN),
 		"--", "set", "Interface", l.Phys.Bridge, "type=internal",
 	}
@@ -128,12 +128,9 @@ func (n *namespace) addAddr(device string, addr netip.Prefix) error {
 	return nil
 }
 
-// checksumInSoftware turns off a device's transmit checksum offload. With the offload, frames
-// between the ends of a veth pair never get a checksum, and the userspace datapath forwards
-// them without one.
-func (n *namespace) checksumInSoftware(ctx context.Context, device string) error {
-	_, err := output(n.command(ctx, "ethtool", "-K", device, "tx", "off"))
-	return err
+// setTxOffload gives a device the transmit checksum offload that TxOffload names.
+func (l *Lab) setTxOffload(ctx context.Context, ns *namespace, device string) error {
+	return run(ns.command(ctx, "ethtool", "-K", device, "tx", l.TxOffload()))
 }
 
 // InPhys returns a command that runs in the physical network's network namespace, at the root

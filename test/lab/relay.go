@@ -61,7 +61,7 @@ func (r *Relay) addSubnet(ctx context.Context) error {
 	commands := []*exec.Cmd{
 		l.InPhys(ctx, "ip", "link", "add", serverBridge, "address", "02:00:0a:01:c1:01", "up", "type", "bridge"),
 		l.InPhys(ctx, "ip", "addr", "add", netip.PrefixFrom(router, r.Subnet.Bits()).String(), "dev", serverBridge),
-		l.InPhys(ctx, "ethtool", "-K", serverBridge, "tx", "off"),
+		l.InPhys(ctx, "ethtool", "-K", serverBridge, "tx", l.TxOffload()),
 		l.InPhys(ctx, "sh", "-c", "echo 1 >/proc/sys/net/ipv4/ip_forward"),
 	}
 	for i, addr := range r.Servers {
@@ -78,7 +78,7 @@ func (r *Relay) addSubnet(ctx context.Context) error {
 			l.InNetns(ctx, name, "ip", "addr", "add", netip.PrefixFrom(addr, r.Subnet.Bits()).String(), "dev", serverDevice),
 			l.InNetns(ctx, name, "ip", "link", "set", serverDevice, "up"),
 			l.InNetns(ctx, name, "ip", "route", "add", "default", "via", router.String()),
-			l.InNetns(ctx, name, "ethtool", "-K", serverDevice, "tx", "off"),
+			l.InNetns(ctx, name, "ethtool", "-K", serverDevice, "tx", l.TxOffload()),
 		)
 	}
 	for _, cmd := range commands {

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 )
 
-// A vswitch is an Open vSwitch, with the userspace datapath, in a namespace.
+// A vswitch is an Open vSwitch in a namespace.
 type vswitch struct {
 	lab *Lab
 	ns  *namespace
@@ -42,6 +42,9 @@ func (v *vswitch) start(ctx context.Context, bridges []string, config ...string)
 	// ovs-vswitchd listens for OpenFlow after it has made the devices.
 	for _, bridge := range bridges {
 		if err := awaitSocket(ctx, filepath.Join(v.dir, bridge+".mgmt")); err != nil {
+			return err
+		}
+		if err := v.checkDatapath(bridge); err != nil {
 			return err
 		}
 	}

@@ -82,6 +82,7 @@ var (
 		"./test/kube":             kube,
 		"./test/bench":            system,
 		"./test/cluster":          system,
+		"./test/kernel":           system,
 		"./test/vfio":             system,
 	}
 	e2eSuites = map[string]suite{

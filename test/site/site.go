@@ -67,8 +67,15 @@ type Site struct {
 // commands are the packages of the product's commands.
 const commands = "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/ovn-..."
 
-// Fetch downloads the modules that Build needs, since Build may run where there is no network.
+// BinEnv is the environment variable with a folder that Build has filled before, for tests that run where a compiler
+// would be too slow.
+const BinEnv = "LAB_BIN"
+
+// Fetch downloads the modules that Build needs, since Build may run where there is no network. With BinEnv it does nothing.
 func Fetch() error {
+	if os.Getenv(BinEnv) != "" {
+		return nil
+	}
 	if out, err := exec.Command("go", "list", "-deps", commands).CombinedOutput(); err != nil {
 		return fmt.Errorf("download the modules of the commands: %w\n%s", err, out)
 	}

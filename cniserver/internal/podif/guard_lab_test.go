@@ -27,6 +27,23 @@ import (
 // TestGuard checks that a pod can't act as a router or claim the addresses of others. The node's end
 // of its interface is on a kernel bridge, which takes frames where Open vSwitch's datapath would.
 func TestGuard(t *testing.T) {
+	t.Run("node's end", func(t *testing.T) {
+		testGuard(t, guardedPlace{"other", nftables.ChainHookIngress, "", false}, guardedPlace{"other", nftables.ChainHookIngress, "vm", false})
+	})
+	t.Run("pod's end", func(t *testing.T) {
+		testGuard(t, guardedPlace{"net1", nftables.ChainHookEgress, "", false}, guardedPlace{"net1", nftables.ChainHookEgress, "", true})
+	})
+}
+
+// A guardedPlace is where the rules are, and for what kind of pod.
+type guardedPlace struct {
+	ifname string
+	hook   *nftables.ChainHook
+	vm     string
+	router bool
+}
+
+func testGuard(t *testing.T, places ...guardedPlace) {
 	cnitest.EnterPod(t, 1500, 0)
 	for _, command := range []string{
 		"link add br0 type bridge mcast_snooping 0", "link set br0 up", "link set other master br0",
@@ -117,15 +134,7 @@ func TestGuard(t *testing.T) {
 		}
 		return false
 	}
-	for _, where := range []struct {
-		ifname string
-		hook   *nftables.ChainHook
-		vm     string
-		router bool
-	}{
-		{"other", nftables.ChainHookIngress, "", false}, {"net1", nftables.ChainHookEgress, "", false},
-		{"other", nftables.ChainHookIngress, "vm", false}, {"net1", nftables.ChainHookEgress, "", true},
-	} {
+	for _, where := range places {
 		a := state.Attachment{OnNetwork: state.OnNetwork{MAC: mac.String()}, Endpoint: state.Endpoint{VM: where.vm}, Addressing: state.Addressing{Router: where.router}}
 		for _, f := range frames {
 			if !passes(f.from, f.frame) {

@@ -1,0 +1,109 @@
+//go:build lab && kernel
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"net/netip"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// The tests with the build tag kernel need the kernel's datapath or devices that not every kernel has. test/kernel runs them.
+
+// TestTaggedVLAN follows a pod on a tagged VLAN through lease, renewal and release. The kernel's datapath takes the tag
+// off the server's replies, and Linux 5.10 then still shows the tag's value to a packet filter.
+func TestTaggedVLAN(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{NodeArgs: measured, Lab: lab.Options{VLAN: 100, DNSMasqArgs: renewing}})
+	w.leasesRenewsAndReleases()
+}
+
+// TestUplinkDevices has a bond and a VLAN device as the port of the physical network's bridge. A lease must also be
+// released through that bridge, when the pod's interface is gone.
+func TestUplinkDevices(t *testing.T) {
+	t.Parallel()
+	for uplink, vlan := range map[lab.Uplink]int{lab.UplinkBond: 100, lab.UplinkVLAN: 0} {
+		t.Run(string(uplink), func(t *testing.T) {
+			w := newWorld(t, site.Options{NodeArgs: measured, Lab: lab.Options{Uplink: uplink, VLAN: vlan, DNSMasqArgs: renewing}})
+			if shown := w.onNode(0, "ip", "-oneline", "link", "show", "type", string(uplink)); !strings.Contains(shown, "master ovs-system") {
+				t.Fatalf("Open vSwitch has no port of the type %s: %q", uplink, shown)
+			}
+			w.leasesRenewsAndReleases()
+
+			pod, netns := w.newPod("gone", 0)
+			w.cni(0, w.Attach("ADD", pod, w.lan, netns))
+			w.must(w.Lab.DelNetns(netns))
+			w.cni(0, w.Attach("DEL", pod, w.lan, netns))
+			w.noLease(pod)
+			w.noReleasePorts()
+		})
+	}
+}
+
+// TestRulesAtNodeEnd checks that the rules at the node's end of an interface hold without those in the pod, which
+// the pod may delete and which Linux lacks before 5.16. The daemon then has no reason to warn.
+func TestRulesAtNodeEnd(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	w.lan = w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6SLAAC}})
+	w.must(w.PutNetwork(w.lan))
+	sender, receiver := w.dualPod("sender", 0, "lan"), w.dualPod("receiver", 0, "lan")
+	frames := map[string][]byte{"advertisement": advertisement(sender.mac, netip.MustParsePrefix("2001:db8:bad::/64"), 200)}
+	marker := udp(broadcast, sender.mac, sender.addr, everybody, [2]uint16{9, 9}, "marker")
+	arrives := func() bool {
+		return len(w.arrivals(sender.station, frames, marker, map[string]*station{"receiver": receiver.station}, func(string, []byte) {})) > 0
+	}
+	if logs := w.Logs(); strings.Contains(logs, "can't fully restrict") {
+		t.Errorf("the daemon warns of missing rules:\n%s", logs)
+	}
+
+	w.must(w.StopNode(0, syscall.SIGTERM)) // it would restore the rules
+	w.in(sender.netns, "nft", "flush", "ruleset")
+	if arrives() {
+		t.Error("a router advertisement passes the node's end")
+	}
+	w.onNode(0, "nft", "flush", "ruleset")
+	poll.Eventually(t, poll.True("the advertisement to pass without any rules", arrives))
+}
+
+// leasesRenewsAndReleases attaches a pod, awaits a renewal of its lease, and deletes it. The site must be measured and renewing.
+func (w *world) leasesRenewsAndReleases() {
+	w.t.Helper()
+	pod, netns := w.newPod("web", 0)
+	call := w.Attach("ADD", pod, w.lan, netns)
+	w.cni(0, call)
+	w.pingOnce(netns, w.Lab.Phys.Gateway.String())
+	w.assertKernelForwards(netns)
+	w.moved(`ovn_dhcp_ipam_dhcp_renewals_total{family="IPv4",result="prolonged"}`)
+	call.Command = "DEL"
+	w.cni(0, call)
+	w.noLease(pod)
+}
+
+// flowHits matches the line of "ovs-dpctl show" once the kernel has forwarded a packet by a flow of its own.
+var flowHits = regexp.MustCompile(`lookups: hit:[1-9]`)
+
+// assertKernelForwards checks that the module openvswitch has forwarded packets on the first node, and that a pod's
+// interface has its offloads.
+func (w *world) assertKernelForwards(netns string) {
+	w.t.Helper()
+	if shown := w.onNode(0, "ovs-dpctl", "show", "system@ovs-system"); !flowHits.MatchString(shown) {
+		w.t.Errorf("the kernel's datapath has forwarded nothing:\n%s", shown)
+	}
+	features := w.in(netns, "ethtool", "-k", "net1")
+	for _, want := range []string{"tx-checksumming: on", "tcp-segmentation-offload: on"} {
+		if !strings.Contains(features, want) {
+			w.t.Errorf("the pod's interface lacks %q:\n%s", want, features)
+		}
+	}
+}

@@ -1,0 +1,86 @@
+//go:build lab && kernel
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kernel
+
+import (
+	"flag"
+	"slices"
+	"testing"
+)
+
+var (
+	kernelFlag = flag.String("kernel", "", "the version of Linux; all versions by default")
+	casesFlag  = flag.String("cases", "", "a pattern for the tests to run in the machine")
+	pkgFlag    = flag.String("pkg", "", "the folder of a package whose tests run in place of the listed cases")
+)
+
+// listedCases are the cases of "make test-kernel". Between them they use each packet filter, nftables rule and netlink
+// request of the product, except those for virtual functions, which test/vfio has. The tests without OVN come first,
+// since they are the cheapest.
+var listedCases = slices.Concat(
+	// The DHCP client's filters, its link's flags and counters, and the identity of interfaces and namespaces.
+	casesOf("./dhcp", "TestFilterLab", "TestOpenLinkLab", "TestSetUpLab", "TestNoCarrierLab", "TestSilenceLab", "TestKeeperLinkLab"),
+	// Netns IDs, the device below an interface, and a changed lease's addresses and routes.
+	casesOf("./dhcp/cnirpc", "TestWayOut", "TestAnotherInterface", "TestFollow"),
+	// The filter on a guest's port, and its replacement during a flood.
+	casesOf("./cniserver/watcher", "TestWatchLab", "TestForgeryLab", "TestFloodLab", "TestGoneLab"),
+	// Address notifications from other namespaces.
+	casesOf("./cniserver/internal/ipv6", "TestAddressEvents"),
+	// The nftables table that isolates the node's port.
+	casesOf("./cniserver/internal/netdev", "TestIsolate"),
+	// Addresses, routes, rules and MTU; the filter for copied replies; the nftables rules for IPv6.
+	casesOf("./cniserver/internal/podif", "TestReconfigure", "TestReconfigureKeepsChanges", "TestCopyReplies", "TestGuard/node's_end"),
+	// nftables has had its egress hook since Linux 5.16.
+	onNewKernels(casesOf("./cniserver/internal/podif", "TestGuard/pod's_end", "TestRulesFollowRename")),
+	casesOf("./test/e2e",
+		"TestTaggedVLAN",               // lease, renewal and RELEASE
+		"TestUplinkDevices",            // a bond and a VLAN device, and a RELEASE through the bridge
+		"TestPolicedRelease",           // the filter that sees a RELEASE leave the node
+		"TestRulesAtNodeEnd",           // nftables before the datapath
+		"TestCNIDHCPOnKernelDevices",   // the dhcp command
+		"TestOffloadedTraffic",         // TCP, fragments and bandwidth
+		"TestPortLimit",                // the port limit
+		"TestPath/directory",           // attach and delete, with all that they set up
+		"TestPolicies/default_OVN",     // policies
+		"TestQoS",                      // DSCP and meters
+		"TestVM",                       // a guest
+		"TestStaticGuest/23.03",        // learning, and the filter for a guest's ARP replies
+		"TestNativeDHCP/23.03",         // answer: ovn, and the nftables rules for IPv4
+		"TestMigration/23.03",          // migration
+		"TestIPv6/newer_OVN_with_VLAN", // SLAAC
+		"TestDHCPv6",                   // the filter for DHCPv6
+		"TestStaticAcrossZones",        // static and virtual IPs
+		"TestOverlay",                  // layer2
+	),
+)
+
+// TestKernels runs the cases on each kernel, in one machine after the other.
+func TestKernels(t *testing.T) {
+	chosenVersions, err := chooseVersions(*kernelFlag)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cases, err := chooseCases(listedCases, *pkgFlag, *casesFlag)
+	if err != nil {
+		t.Fatal(err)
+	}
+	compiled := compile(t, cases)
+	compiled.tools = cniPlugins(t)
+	for _, version := range chosenVersions {
+		t.Run(version, func(t *testing.T) { runCases(t, version, compiled, casesFor(version, cases)) })
+	}
+}
+
+// cniPlugins returns folders with the CNI project's plugins, in the form of PATH. Those that only the tests in the
+// machine can use are not among the programs of test/tools, but come from the same module.
+func cniPlugins(t *testing.T) string {
+	t.Helper()
+	const plugins = "github.com/containernetworking/plugins/plugins/"
+	common := output(t, "test/tools/build.sh", "bridge", "dhcp", "macvlan", "sbr", "tuning")
+	further := t.TempDir()
+	output(t, "go", "build", "-C", "test/tools/cni", "-ldflags=-s -w", "-o", further+"/", plugins+"main/vlan", plugins+"main/ipvlan", plugins+"meta/vrf")
+	return common + ":" + further
+}

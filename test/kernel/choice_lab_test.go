@@ -1,0 +1,147 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kernel
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// versions are the kernels that test/kernel.sh knows, the oldest first.
+var versions = []string{"5.10", "6.12"}
+
+// A testCase is one run of a package's tests in the machine.
+type testCase struct {
+	// pkg is the package's folder, such as ./dhcp.
+	pkg string
+	// name is the name of the subtest that stands for the case on the host.
+	name string
+	// pattern is the argument of -test.run.
+	pattern string
+	// verbose shows the tests' output even if they pass.
+	verbose bool
+	// needsNewKernel says that the case is about something that the oldest kernel lacks.
+	needsNewKernel bool
+}
+
+// casesOf returns a case for each of a package's tests or subtests.
+func casesOf(pkg string, names ...string) []testCase {
+	var cases []testCase
+	for _, name := range names {
+		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
+		cases = append(cases, testCase{pkg: pkg, name: name, pattern: pattern})
+	}
+	return cases
+}
+
+// onNewKernels marks cases that the oldest kernel can't pass.
+func onNewKernels(cases []testCase) []testCase {
+	for i := range cases {
+		cases[i].needsNewKernel = true
+	}
+	return cases
+}
+
+// casesFor returns those of the cases that run on a kernel.
+func casesFor(version string, cases []testCase) []testCase {
+	return slices.DeleteFunc(slices.Clone(cases), func(c testCase) bool { return c.needsNewKernel && version == versions[0] })
+}
+
+// chooseVersions returns the kernels that the variable KERNEL names.
+func chooseVersions(value string) ([]string, error) {
+	if value == "" {
+		return versions, nil
+	}
+	if !slices.Contains(versions, value) {
+		return nil, fmt.Errorf("KERNEL: %q is not %s", value, strings.Join(versions, " or "))
+	}
+	return []string{value}, nil
+}
+
+// chooseCases returns the cases that the variables PKG and RUN name. Without PKG, RUN narrows the listed cases. With
+// PKG, it chooses among all tests of that package, whether they are listed or not.
+func chooseCases(listed []testCase, pkg, run string) ([]testCase, error) {
+	var levels []*regexp.Regexp
+	for part := range strings.SplitSeq(strings.ReplaceAll(run, " ", "_"), "/") {
+		level, err := regexp.Compile(part)
+		if err != nil {
+			return nil, fmt.Errorf("RUN: %q is not a pattern: %w", run, err)
+		}
+		levels = append(levels, level)
+	}
+	if pkg != "" {
+		if !filepath.IsLocal(pkg) || strings.Contains(pkg, "...") {
+			return nil, fmt.Errorf("PKG: %q is not one folder of the checkout, such as ./dhcp", pkg)
+		}
+		pkg = filepath.Clean(pkg)
+		return []testCase{{pkg: "./" + pkg, name: filepath.Base(pkg), pattern: cmp.Or(run, "."), verbose: true}}, nil
+	}
+	chosen := slices.DeleteFunc(slices.Clone(listed), func(c testCase) bool { return !matches(levels, c.name) })
+	if len(chosen) == 0 {
+		return nil, fmt.Errorf("RUN: %q matches no case in test/kernel/cases_lab_test.go; to run another test, also set PKG", run)
+	}
+	return chosen, nil
+}
+
+// matches reports whether each level of a test's name matches the pattern for that level, as with -test.run.
+func matches(levels []*regexp.Regexp, name string) bool {
+	for i, part := range strings.Split(name, "/") {
+		if i < len(levels) && !levels[i].MatchString(part) {
+			return false
+		}
+	}
+	return true
+}
+
+func TestChooseVersions(t *testing.T) {
+	for value, want := range map[string]string{
+		"":     "[5.10 6.12] <nil>",
+		"6.12": "[6.12] <nil>",
+		"6.1":  `[] KERNEL: "6.1" is not 5.10 or 6.12`,
+	} {
+		if got := fmt.Sprint(chooseVersions(value)); got != want {
+			t.Errorf("KERNEL=%s: got %s, want %s", value, got, want)
+		}
+	}
+}
+
+func TestOldestKernelLeavesOutNewFeatures(t *testing.T) {
+	cases := slices.Concat(casesOf("./a", "TestOld"), onNewKernels(casesOf("./a", "TestNew")))
+	for version, want := range map[string][]testCase{"5.10": cases[:1], "6.12": cases} {
+		if got := casesFor(version, cases); !slices.Equal(got, want) {
+			t.Errorf("Linux %s: got %v, want %v", version, got, want)
+		}
+	}
+}
+
+func TestChooseCases(t *testing.T) {
+	listed := casesOf("./a", "TestVM", "TestPath/with_VLAN", "TestPath/directory")
+	for _, c := range []struct{ pkg, run, want, wantErr string }{
+		{want: "./a ^TestVM$, ./a ^TestPath$/^with_VLAN$, ./a ^TestPath$/^directory$"},
+		{run: "^TestPath$", want: "./a ^TestPath$/^with_VLAN$, ./a ^TestPath$/^directory$"},
+		{run: "Path/with VLAN", want: "./a ^TestPath$/^with_VLAN$"},
+		{pkg: "b/", run: "TestOther", want: "./b TestOther"},
+		{run: "TestOther", wantErr: `RUN: "TestOther" matches no case`},
+		{run: "Test(", wantErr: `RUN: "Test(" is not a pattern`},
+		{pkg: "./...", wantErr: `PKG: "./..." is not one folder`},
+		{pkg: "../b", wantErr: `PKG: "../b" is not one folder`},
+	} {
+		cases, err := chooseCases(listed, c.pkg, c.run)
+		var chosen []string
+		for _, each := range cases {
+			chosen = append(chosen, each.pkg+" "+each.pattern)
+		}
+		got := strings.Join(chosen, ", ")
+		if got != c.want || !strings.HasPrefix(fmt.Sprint(err), cmp.Or(c.wantErr, "<nil>")) {
+			t.Errorf("PKG=%s RUN=%s: got %q and %v, want %q and %q", c.pkg, c.run, got, err, c.want, c.wantErr)
+		}
+	}
+}
