@@ -71,6 +71,36 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
+// TestMACSecurity checks the rules of OVN-Kubernetes' OKEP-3926. It has no recorded verdicts.
+func TestMACSecurity(t *testing.T) {
+	server := kube.New(t, kube.Options{})
+	if err := server.InstallCRDs(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	const localnet = `"topology": "Localnet", "localnet": {"role": "Secondary", "physicalNetworkName": "physnet", `
+	const layer2 = `"topology": "Layer2", "layer2": {"subnets": ["192.0.2.0/24"], `
+	for network, refusal := range map[string]string{
+		localnet + `"ipam": {"mode": "DHCP"}, "macSecurity": {"mode": "Enabled"}}`:      "",
+		localnet + `"ipam": {"mode": "Disabled"}, "macSecurity": {"mode": "Disabled"}}`: "",
+		localnet + `"ipam": {"mode": "DHCP"}, "macSecurity": {"mode": "Disabled"}}`:     "macSecurity.mode Disabled needs ipam.mode Disabled",
+		localnet + `"ipam": {"mode": "DHCP"}, "macSecurity": {"mode": "Off"}}`:          `macSecurity.mode: Unsupported value: "Off"`,
+		layer2 + `"role": "Secondary", "macSecurity": {"mode": "Enabled"}}`:             "",
+		layer2 + `"role": "Secondary", "macSecurity": {"mode": "Disabled"}}`:            "macSecurity.mode Disabled needs ipam.mode Disabled",
+		layer2 + `"role": "Primary", "macSecurity": {"mode": "Enabled"}}`:               "macSecurity is for role Secondary only",
+	} {
+		object := &unstructured.Unstructured{}
+		err := object.UnmarshalJSON([]byte(`{"apiVersion": "k8s.ovn.org/v1", "kind": "ClusterUserDefinedNetwork", "metadata": {"name": "lan"},
+			"spec": {"namespaceSelector": {}, "network": {` + network + `}}}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = verdict{object: object}.send(t.Context(), server.Dynamic)
+		if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
+			t.Errorf("%s: got %v, want %q", network, err, refusal)
+		}
+	}
+}
+
 // send creates an object, or updates it if it has a before. Only before is stored; the rest is a dry run.
 func (v verdict) send(ctx context.Context, client dynamic.Interface) (*unstructured.Unstructured, error) {
 	gvk := v.object.GroupVersionKind()

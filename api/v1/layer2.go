@@ -23,6 +23,8 @@ package v1
 // +kubebuilder:validation:XValidation:rule="!has(self.infrastructureSubnets) || !has(self.reservedSubnets) || !self.infrastructureSubnets.exists(i, isCIDR(i) && self.reservedSubnets.exists(r, isCIDR(r) && (cidr(i).containsCIDR(r) || cidr(r).containsCIDR(i))))",message="infrastructureSubnets and reservedSubnets must not overlap"
 // +kubebuilder:validation:XValidation:rule="!has(self.infrastructureSubnets) || !has(self.subnets) || self.infrastructureSubnets.all(i, !isCIDR(i) || self.subnets.exists(s, isCIDR(s) && cidr(s).containsCIDR(i)))",message="must lie in subnets",fieldPath=".infrastructureSubnets"
 // +kubebuilder:validation:XValidation:rule="!has(self.reservedSubnets) || !has(self.subnets) || self.reservedSubnets.all(r, !isCIDR(r) || self.subnets.exists(s, isCIDR(s) && cidr(s).containsCIDR(r)))",message="must lie in subnets",fieldPath=".reservedSubnets"
+// +kubebuilder:validation:XValidation:rule="self.role == 'Secondary' || !has(self.macSecurity)",message="macSecurity is for role Secondary only"
+// +kubebuilder:validation:XValidation:rule="!has(self.macSecurity) || self.macSecurity.mode != 'Disabled' || has(self.ipam) && has(self.ipam.mode) && self.ipam.mode == 'Disabled'",message="macSecurity.mode Disabled needs ipam.mode Disabled: a port that is given addresses may send only from its own MAC address"
 type Layer2 struct {
 	// +required
 	// +kubebuilder:validation:Enum=Primary;Secondary
@@ -59,4 +61,8 @@ type Layer2 struct {
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=25
 	ReservedSubnets []CIDR `json:"reservedSubnets,omitempty"`
+	// Unset, its mode is Enabled.
+	//
+	// +optional
+	MACSecurity *MACSecurity `json:"macSecurity,omitempty"`
 }

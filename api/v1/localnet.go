@@ -20,6 +20,7 @@ const (
 // +kubebuilder:validation:XValidation:rule="has(self.subnets) == (!has(self.ipam) || !has(self.ipam.mode) || self.ipam.mode == 'Enabled')",message="subnets is required when ipam.mode is Enabled or unset, and forbidden otherwise"
 // +kubebuilder:validation:XValidation:rule="!has(self.excludeSubnets) || has(self.subnets)",message="excludeSubnets needs subnets"
 // +kubebuilder:validation:XValidation:rule="!has(self.subnets) || !has(self.mtu) || self.mtu >= 1280 || !self.subnets.exists(s, isCIDR(s) && cidr(s).ip().family() == 6)",message="mtu must be at least 1280 with an IPv6 subnet"
+// +kubebuilder:validation:XValidation:rule="!has(self.macSecurity) || self.macSecurity.mode != 'Disabled' || has(self.ipam) && has(self.ipam.mode) && self.ipam.mode == 'Disabled'",message="macSecurity.mode Disabled needs ipam.mode Disabled: a port that is given addresses may send only from its own MAC address"
 type Localnet struct {
 	// +required
 	// +kubebuilder:validation:Enum=Secondary
@@ -53,6 +54,10 @@ type Localnet struct {
 	//
 	// +optional
 	VLAN *VLAN `json:"vlan,omitempty"`
+	// Unset, its mode is Enabled.
+	//
+	// +optional
+	MACSecurity *MACSecurity `json:"macSecurity,omitempty"`
 }
 
 // IPAMMode is who gives pods their addresses.
@@ -106,4 +111,25 @@ type AccessVLAN struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=4094
 	ID int32 `json:"id"`
+}
+
+// MACSecurityMode is whether a port may send only from its own MAC address.
+type MACSecurityMode string
+
+// The modes.
+const (
+	// MACSecurityEnabled drops frames from other MAC addresses.
+	MACSecurityEnabled MACSecurityMode = "Enabled"
+	// MACSecurityDisabled lets them pass. A DHCP network can't have it.
+	MACSecurityDisabled MACSecurityMode = "Disabled"
+)
+
+// MACSecurity is the protection against forged MAC addresses.
+type MACSecurity struct {
+	// With Enabled a port may send only from its own MAC address. Disabled is for
+	// networks with ipam.mode Disabled, which OVN-Kubernetes serves.
+	//
+	// +required
+	// +kubebuilder:validation:Enum=Enabled;Disabled
+	Mode MACSecurityMode `json:"mode"`
 }

@@ -121,6 +121,20 @@ spec:
                     - message: two prefixes must be one of IPv4 and one of IPv6
                       rule: size(self) < 2 || !self.all(c, isCIDR(c)) || cidr(self[0]).ip().family()
                         != cidr(self[1]).ip().family()
+                  macSecurity:
+                    description: Unset, its mode is Enabled.
+                    properties:
+                      mode:
+                        description: |-
+                          With Enabled a port may send only from its own MAC address. Disabled is for
+                          networks with ipam.mode Disabled, which OVN-Kubernetes serves.
+                        enum:
+                        - Enabled
+                        - Disabled
+                        type: string
+                    required:
+                    - mode
+                    type: object
                   mtu:
                     description: Unset, it is that of the cluster's default network.
                     format: int32
@@ -226,6 +240,13 @@ spec:
                   message: must lie in subnets
                   rule: '!has(self.reservedSubnets) || !has(self.subnets) || self.reservedSubnets.all(r,
                     !isCIDR(r) || self.subnets.exists(s, isCIDR(s) && cidr(s).containsCIDR(r)))'
+                - message: macSecurity is for role Secondary only
+                  rule: self.role == 'Secondary' || !has(self.macSecurity)
+                - message: 'macSecurity.mode Disabled needs ipam.mode Disabled: a
+                    port that is given addresses may send only from its own MAC address'
+                  rule: '!has(self.macSecurity) || self.macSecurity.mode != ''Disabled''
+                    || has(self.ipam) && has(self.ipam.mode) && self.ipam.mode ==
+                    ''Disabled'''
               layer3:
                 description: Layer3 are the settings of a network of topology Layer3.
                 properties:

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -47,6 +48,10 @@ func Served(network *v1.ClusterUserDefinedNetwork) bool {
 
 // Check returns an error if the annotations of a served network are invalid, or if its NADs would be.
 func Check(network *v1.ClusterUserDefinedNetwork) error {
+	// Our CRD refuses this too, but the cluster may have another one.
+	if security := network.Spec.Network.Localnet.MACSecurity; security != nil && security.Mode != v1.MACSecurityEnabled {
+		return fmt.Errorf("spec.network.localnet.macSecurity.mode: Invalid value: %q: must be Enabled with ipam.mode DHCP: %s", security.Mode, nadconfig.WhyMACSecurity)
+	}
 	for _, a := range []struct {
 		key    string
 		values []string
@@ -113,6 +118,9 @@ func Render(network *v1.ClusterUserDefinedNetwork, namespace, pluginType string)
 	}
 	if localnet.VLAN != nil && localnet.VLAN.Access != nil {
 		config["vlanID"] = localnet.VLAN.Access.ID
+	}
+	if localnet.MACSecurity != nil {
+		config["macSecurityMode"] = strings.ToLower(string(localnet.MACSecurity.Mode))
 	}
 	text, _ := json.Marshal(config) // strings and numbers can't fail to marshal
 	nad := &podnet.NetworkAttachmentDefinition{

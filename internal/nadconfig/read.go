@@ -36,6 +36,9 @@ type Config struct {
 	Mistakes []Mistake
 	// Meant has the settings with all mistakes corrected; nil if there are none, or the result is invalid.
 	Meant *podnet.NetConf
+	// Unsupported says that it asks for a feature of OVN-Kubernetes that DHCP networks can't have. Like a mistake,
+	// that refuses new attachments, and leaves Conf as it is for the running pods.
+	Unsupported error
 	// Unknown has the paths of the other keys that have no effect.
 	Unknown []string
 
@@ -61,6 +64,7 @@ func Read(name, config, pluginType string) Config {
 	}
 	c.Mistakes, c.Unknown = checkKeys(doc)
 	written := doc.effective()
+	c.Unsupported = checkMACSecurity(written)
 	c.Conf, c.Err = parse(name, written, pluginType)
 	if len(c.Mistakes) > 0 {
 		c.Meant, _ = parse(name, corrected(written, c.Mistakes), pluginType)
@@ -108,7 +112,7 @@ func validate(name string, plugin json.RawMessage, pluginType string) (*podnet.N
 // invalid values, which often follow from them.
 func (c Config) Refusal() error {
 	if len(c.Mistakes) == 0 {
-		return c.Err
+		return cmp.Or(c.Err, c.Unsupported)
 	}
 	return errors.New("network configuration: " + summary(c.Mistakes, "; ", Mistake.String))
 }

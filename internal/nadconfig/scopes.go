@@ -31,12 +31,12 @@ var (
 	pluginScope = &scope{
 		keys: []string{
 			"name", "type", "netAttachDefName", "topology", "role", "physicalNetworkName", "vlanID", "mtu",
-			"deviceID", "learn", "allowDHCPServer", "ipam",
+			"deviceID", "learn", "allowDHCPServer", "ipam", macSecurityKey,
 		},
 		aliases: map[string]string{
 			"tag": "vlanID", "vid": "vlanID", "vlan": "vlanID", "vlantag": "vlanID", "vlannumber": "vlanID", "accessvlan": "vlanID",
 			"physnet": "physicalNetworkName", "network_name": "physicalNetworkName",
-			"nadname": "netAttachDefName",
+			"nadname": "netAttachDefName", "macsecurity": macSecurityKey,
 		},
 		accepted: []string{
 			// CNI

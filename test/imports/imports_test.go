@@ -65,7 +65,7 @@ var allowed = map[string][]string{
 	"cniserver/wire":          {},
 	"api":                     {},
 	"networks":                {"api/v1", "podnet", "internal/cudn"},
-	"internal/cudn":           {"api/v1", "podnet", "internal/staticrange"},
+	"internal/cudn":           {"internal/nadconfig", "api/v1", "podnet", "internal/staticrange"},
 	"internal/staticrange":    {"podnet", "internal/spelling"},
 	"internal/objects":        {"api/v1", "podnet", "internal/cudn", "internal/nadconfig", "controller/policy"},
 	"nbdb":                    {"models/nb", "internal/nbschema", "internal/ovsdb"},

@@ -1,0 +1,39 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nadconfig
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+)
+
+// macSecurityKey is OVN-Kubernetes' switch for the port security of a network (OKEP-3926).
+const macSecurityKey = "macSecurityMode"
+
+// WhyMACSecurity says why MAC security can't be disabled on a DHCP network.
+const WhyMACSecurity = "leases, port security and policies rely on each port sending only from its own MAC address; " +
+	"for guests with several MAC addresses, use a network of OVN-Kubernetes without IPAM"
+
+// checkMACSecurity returns an error if a plugin's configuration asks for anything but port security.
+func checkMACSecurity(plugin object) error {
+	value := plugin.get(macSecurityKey)
+	if value == nil || slices.Contains(emptyValues, string(value)) || text(value) == "enabled" {
+		return nil
+	}
+	return fmt.Errorf(`network configuration: %s: Invalid value: %s: must be "enabled" or unset: %s`, macSecurityKey, shown(value), WhyMACSecurity)
+}
+
+// shown returns a JSON value in a form that is short and safe to print.
+func shown(value json.RawMessage) string {
+	var decoded any
+	_ = json.Unmarshal(value, &decoded) // it is part of a valid document
+	switch decoded.(type) {
+	case bool, float64:
+		return fmt.Sprint(decoded)
+	case string:
+		return quote(text(value))
+	}
+	return quote(string(value))
+}
