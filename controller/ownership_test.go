@@ -152,6 +152,33 @@ func TestPluginTypesWantOneNetwork(t *testing.T) {
 	})
 }
 
+// TestOlderDHCPNetworkOfOVNKubernetesKeepsItsName reaches a database before OVN-Kubernetes does, as on a new node.
+func TestOlderDHCPNetworkOfOVNKubernetesKeepsItsName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := &sharedDatabase{}
+		later := strings.Replace(networkObjects("ovn-dhcp", "ours", "lan"), "metadata: {", `metadata: {creationTimestamp: "2026-01-02T00:00:00Z", `, 1)
+		m, _ := db.control(t, "ovn-dhcp", networkObjects(DefaultPluginType, "theirs", "lan"), later)
+		db.wantRows(t, "with the name of an older network", (&sharedDatabase{}).String())
+		if want := "NetworkAttachmentDefinition ns/ours: " + ReasonNameCollision; !strings.Contains(m.reported(), want) {
+			t.Errorf("problems lack %q:\n%s", want, m.reported())
+		}
+	})
+}
+
+func TestLaterDHCPNetworkOfOVNKubernetesIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := &sharedDatabase{}
+		m, _ := db.control(t, "ovn-dhcp", networkObjects("ovn-dhcp", "ours", "lan"))
+		before := db.String()
+		m.set(t, networkObjects(DefaultPluginType, "theirs", "lan"))
+		settle()
+		db.wantRows(t, "when a later network has the same name", before)
+		if want := "NetworkAttachmentDefinition ns/theirs: " + ReasonNameCollision; !strings.Contains(m.reported(), want) {
+			t.Errorf("problems lack %q:\n%s", want, m.reported())
+		}
+	})
+}
+
 // TestNetworkChangesPluginType leaves the first controller running, unaware of the change.
 func TestNetworkChangesPluginType(t *testing.T) {
 	forPluginPairs(t, func(t *testing.T, db *sharedDatabase, first, second string) {

@@ -53,7 +53,8 @@ func parseNAD(u *unstructured.Unstructured, pluginType string) *nad {
 	return n
 }
 
-// mistaken reports whether a valid NAD has a misspelt or misplaced key. It then serves only the attachments that it has.
+// mistaken reports whether a valid NAD has a misspelt, misplaced or unsupported key. It then serves only the
+// attachments that it has.
 func (n *nad) mistaken() bool { return n.conf != nil && n.err != nil }
 
 // resembles reports whether a NAD is a DHCP network whose type may be a misspelling of pluginType. It may
@@ -106,7 +107,7 @@ func (st *State) sharedNames() []problem.Problem {
 	}
 	var problems []problem.Problem
 	for name, n := range st.objects.nads.All() {
-		if n.declared.Plugin == DefaultPluginType && !n.declared.DHCP && len(st.networks.served.Peek(n.declared.Network)) > 0 {
+		if n.declared.Plugin == DefaultPluginType && len(st.networks.served.Peek(n.declared.Network)) > 0 {
 			problems = append(problems, problem.New(object.NAD(name), problem.ReasonNameCollision, fmt.Sprintf(
 				"network %q is a network of plugin type %s, whose rows have the same names: give this one another name", n.declared.Network, st.plugin)))
 		}

@@ -54,7 +54,7 @@ func (s networkState) heldByOVNKubernetes() string {
 	}
 	for _, n := range s.others {
 		// In a new database, it may not have made its rows yet.
-		older := beside && s.wanted && !n.DHCP && !n.Created.After(s.wantedSince)
+		older := beside && s.wanted && s.cameFirst(n)
 		if n.Plugin == derive.DefaultPluginType && (older || !s.unowned.Empty()) {
 			return "OVN-Kubernetes, by NetworkAttachmentDefinition " + n.Name
 		}
@@ -75,6 +75,15 @@ func (s networkState) heldByOVNKubernetes() string {
 		}
 	}
 	return ""
+}
+
+// cameFirst reports whether a NAD of OVN-Kubernetes' plugin type has an older claim than ours. One with DHCP may
+// also be for a controller of ours with that type, so the switch decides if there is one, or if both are of the same age.
+func (s networkState) cameFirst(n derive.NADInfo) bool {
+	if n.DHCP {
+		return s.ownedSwitch == nil && n.Created.Before(s.wantedSince)
+	}
+	return !n.Created.After(s.wantedSince)
 }
 
 func (s networkState) heldByController() string {
