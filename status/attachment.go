@@ -43,7 +43,7 @@ type Attachment struct {
 	// IPv6DNS and IPv6Search are the DNS servers and the search list that a DHCPv6 server names.
 	IPv6DNS    []string `json:"ipv6DNS,omitempty"`
 	IPv6Search []string `json:"ipv6Search,omitempty"`
-	// Lease is pending, open, bound or lost.
+	// Lease is pending, open, bound, lost or external.
 	Lease string `json:"lease"`
 	// AnsweredBy is podnet.AnswerOVN if OVN answers the guest.
 	AnsweredBy string `json:"answeredBy,omitempty"`
@@ -77,6 +77,10 @@ func (a *Attachment) setEnd(end leaseend.End) {
 
 // LeasePending is the state of an attachment that has had no lease yet.
 const LeasePending = "pending"
+
+// LeaseExternal is the state of an attachment that OVN-Kubernetes has given an address. No node daemon of ours
+// follows its lease.
+const LeaseExternal = "external"
 
 // Values of Attachment.PortSecurity.
 const (
@@ -131,10 +135,20 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 	}
 	for _, s := range podnic.Of(pod, podnet.AnnotationKeyOf(pod)).Selections() {
 		if !slices.Contains(networks.Keys(), s.NADKey) && served(s.Namespace+"/"+s.Name) {
-			out = append(out, newAttachment(pod, s.NADKey, podnet.Entry{}, problems))
+			out = append(out, newAttachment(pod, s.NADKey, entryOfOVNKubernetes(pod, s.NADKey), problems))
 		}
 	}
 	return out
+}
+
+// entryOfOVNKubernetes returns the entry of an attachment to one of OVN-Kubernetes' own DHCP networks, or else the zero
+// value. A pod that is also on a network of ours has its entries in two annotations.
+func entryOfOVNKubernetes(pod *corev1.Pod, key string) podnet.Entry {
+	e, _, err := podnet.AnnotationKey(podnet.Annotation).Entry(pod, key)
+	if err != nil || e.IPAMMode != podnet.IPAMTypeDHCP {
+		return podnet.Entry{}
+	}
+	return e
 }
 
 func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Problem) Attachment {
@@ -146,6 +160,7 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 	a.setEnd(leaseend.Of(e, a.VM != ""))
 	if leased := e.Leased(); leased.IsValid() {
 		a.Address, a.PortSecurity = leased.String(), SecurityAddress
+		a.Lease = cmp.Or(e.DHCP.State, LeaseExternal)
 	}
 	if e.DHCP.State == podnet.StateOpen {
 		a.PortSecurity = SecurityOpen
@@ -169,7 +184,7 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 		a.AnsweredBy = podnet.AnswerOVN
 	}
 	a.Problems = slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool {
-		return a.Lease == podnet.StateBound && over(p.Reason)
+		return (a.Lease == podnet.StateBound || a.Lease == LeaseExternal) && over(p.Reason)
 	})
 	// Older daemons report a start without a lease only in an Event.
 	if a.Lease == podnet.StateLost && (e.DHCP.NeverLeased || a.has(startedWithoutLease) && !a.has("DHCPLeaseLost")) {
@@ -217,7 +232,7 @@ func (a Attachment) binding() string {
 	switch {
 	case i >= 0 && podevent.Mentions(a.Problems[i].Message, a.Network):
 		return BindingFailed
-	case i >= 0, a.Lease == LeasePending, a.PortSecurity == SecurityDisabled: // the problem may be another attachment's
+	case i >= 0, a.Lease == LeasePending, a.Lease == LeaseExternal, a.PortSecurity == SecurityDisabled: // the problem may be another attachment's
 		return ""
 	}
 	return BindingBound

@@ -116,7 +116,7 @@ func lookAtCall(a *attachment) Finding {
 	case a.entryErr != nil:
 		return failed("find out who has written the annotation; a pod that is created again gets a new one", "%v", a.entryErr)
 	case a.hasEntry && a.entry.IPAMMode != podnet.IPAMTypeDHCP:
-		return failed("give ovn-dhcp-ipam a plugin type of its own (docs/ovn-kubernetes.md), or upgrade OVN-Kubernetes; then "+a.recreate(),
+		return failed("give ovn-dhcp-ipam a plugin type of its own (docs/ovn-kubernetes.md), or upgrade OVN-Kubernetes to a version with DHCP networks of its own; then "+a.recreate(),
 			"another program has attached the pod without DHCP: probably a version of OVN-Kubernetes that doesn't know ipam.type dhcp")
 	case a.Node != nil && a.Node.Attached:
 		return ok("has succeeded%s", clause(a.Node.VF))

@@ -137,7 +137,11 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 	}
 	found := status.Of(pod, l.isServed, l.problems)
 	for i, a := range found {
-		if err := l.nads[podnet.NADName(a.Network)].Refusal(); err != nil && a.Address == "" {
+		config := l.nads[podnet.NADName(a.Network)]
+		if a.Lease == status.LeaseExternal || config.AttachedByOVNKubernetes(pod, a.Network) {
+			continue // neither our rules for NADs nor our daemons matter to it
+		}
+		if err := config.Refusal(); err != nil && a.Address == "" {
 			found[i].Problems = append(found[i].Problems, status.Problem{Reason: "InvalidNetworkConfig", Message: err.Error()})
 		}
 		found[i].Problems = append(found[i].Problems, l.daemonProblems(pod.Spec.NodeName)...)

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -142,11 +144,37 @@ func attachments(ctx context.Context, from cluster, pod *corev1.Pod, only string
 		if len(keys) == 0 {
 			keys = []string{only}
 		}
+		return keys, nil
 	}
 	if len(keys) == 0 {
 		return nil, fmt.Errorf("pod %s/%s selects no network with ipam.type dhcp in annotation %s (use --network to name one anyway)", pod.Namespace, pod.Name, podnet.SelectionAnnotation)
 	}
-	return keys, nil
+	return withoutThoseOfOVNKubernetes(ctx, from, pod, keys)
+}
+
+// withoutThoseOfOVNKubernetes leaves out the attachments to OVN-Kubernetes' own DHCP networks, of which our daemons
+// know nothing. It says so, since the NAD may have that plugin type by mistake.
+func withoutThoseOfOVNKubernetes(ctx context.Context, from cluster, pod *corev1.Pod, keys []string) ([]string, error) {
+	var ours, theirs []string
+	for _, key := range keys {
+		namespace, name, _ := strings.Cut(podnet.NADName(key), "/")
+		config, _ := from.NADConfig(ctx, namespace, name) // the trace reports a NAD that can't be read
+		if nadconfig.Read("", config, "").AttachedByOVNKubernetes(pod, key) {
+			theirs = append(theirs, key)
+		} else {
+			ours = append(ours, key)
+		}
+	}
+	if len(theirs) == 0 {
+		return ours, nil
+	}
+	why := fmt.Sprintf("OVN-Kubernetes attaches the pod to %s; beside it, a network of ovn-dhcp-ipam has type %s (use --network to trace one anyway)",
+		podnet.Printable(strings.Join(theirs, ", ")), installation.BesidePluginType)
+	if len(ours) == 0 {
+		return nil, errors.New(why)
+	}
+	fmt.Fprintln(os.Stderr, "not traced:", why)
+	return ours, nil
 }
 
 // collect asks everybody who knows something about an attachment, at the same time.

@@ -5,6 +5,7 @@ package preflight
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -51,8 +52,13 @@ func (a *analysis) networks() {
 	if a.cluster.NADsErr != nil {
 		a.unknown("networks", "%v", a.cluster.NADsErr)
 	}
+	var theirs []string
 	for _, nad := range a.cluster.NADs {
 		config := nadconfig.Read(nad.Name, nad.Config, "")
+		if config.HasOVNKubernetesType() && a.besideOVNKubernetes() {
+			theirs = append(theirs, nad.Name)
+			continue
+		}
 		if err := config.Refusal(); err != nil {
 			a.todo("Correct NetworkAttachmentDefinition %s, or it will refuse new pods: %v", nad.Name, err)
 		}
@@ -63,6 +69,25 @@ func (a *analysis) networks() {
 			a.overlay(nad.Name, config.Conf)
 		}
 	}
+	a.networksOfOVNKubernetes(theirs)
+}
+
+func (a *analysis) besideOVNKubernetes() bool {
+	return a.cluster.OVNKubernetes.Present() || a.cluster.ovnkubeNode() != nil
+}
+
+// networksOfOVNKubernetes reports the NADs of OVN-Kubernetes' own DHCP networks. A network has one in each of its
+// namespaces, so only the first is named.
+func (a *analysis) networksOfOVNKubernetes(nads []string) {
+	if len(nads) == 0 {
+		return
+	}
+	names := nads[0]
+	if len(nads) > 1 {
+		names += fmt.Sprintf(" and %d more", len(nads)-1)
+	}
+	a.found("DHCP networks", "left to OVN-Kubernetes: %s; its v1.3 and older reject them, and ours have type %s (docs/ovn-kubernetes.md)",
+		names, installation.BesidePluginType)
 }
 
 // overlay reports what a layer2 network needs beyond a valid configuration.

@@ -32,3 +32,16 @@ func TestLayer2NADs(t *testing.T) {
 	c.OVNKubernetes = installation.OVNKubernetes{Evidence: "node gw1", Zones: installation.ZonePerNode}
 	contains(t, Analyze(c, Options{}).Text(), "Change NetworkAttachmentDefinition shop/blue to topology localnet")
 }
+
+func TestDHCPNetworksOfOVNKubernetes(t *testing.T) {
+	const config = `{"name":"lan","type":"ovn-k8s-cni-overlay","netAttachDefName":"shop/lan","topology":"localnet","macSecurityMode":"disabled","ipam":{"type":"dhcp"}}`
+	c := Cluster{NADs: []NAD{{Name: "shop/lan", Config: config}}}
+	contains(t, Analyze(c, Options{}).Text(), "Correct NetworkAttachmentDefinition shop/lan", `macSecurityMode: Invalid value: "disabled"`)
+
+	c.OVNKubernetes = installation.OVNKubernetes{Evidence: "node gw1", Zones: installation.ZonePerNode}
+	text := Analyze(c, Options{}).Text()
+	contains(t, text, "left to OVN-Kubernetes: shop/lan")
+	if strings.Contains(text, "Correct NetworkAttachmentDefinition") {
+		t.Errorf("the report wants a network of OVN-Kubernetes changed:\n%s", text)
+	}
+}

@@ -1,0 +1,34 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nadconfig
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// clusterNetwork is the key of the entry that OVN-Kubernetes writes into the annotation of each of its pods.
+const clusterNetwork = "default"
+
+// HasOVNKubernetesType reports whether it is a DHCP network with the plugin type of OVN-Kubernetes. Such a network
+// is ours in the form in-place. In a cluster that runs OVN-Kubernetes, it is one of that program's own DHCP networks.
+func (c Config) HasOVNKubernetesType() bool {
+	return c.Declared.DHCP && c.Declared.Plugin == defaultType
+}
+
+// AttachedByOVNKubernetes reports whether ovnkube-node, and not our node daemon, makes a pod's attachment to this
+// network. It concludes from the pod alone, since most users may not read which form is installed.
+func (c Config) AttachedByOVNKubernetes(pod metav1.Object, nadKey string) bool {
+	networks, _ := podnet.AnnotationKey(podnet.Annotation).Networks(pod) // an unreadable one has no entries
+	if !c.HasOVNKubernetesType() || !slices.Contains(networks.Keys(), clusterNetwork) {
+		return false
+	}
+	entry, exists, _ := podnet.AnnotationKeyOf(pod).Entry(pod, nadKey)
+	// After a take-over, our node daemon attaches the new sandboxes of old pods. Only its entries have a state.
+	// An entry without DHCP is a mistake, which trace explains.
+	return !exists || entry.IPAMMode == podnet.IPAMTypeDHCP && entry.DHCP.State == ""
+}
