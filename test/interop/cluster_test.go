@@ -38,13 +38,16 @@ type cluster struct {
 	theirs     *ovnkube.Installation
 	processes  map[string]*lab.Process // of OVN-Kubernetes
 	controller int                     // number of our controller in the site
+	hasDHCP    bool                    // OVN-Kubernetes has DHCP networks of its own
 }
 
 // newCluster returns a cluster in which neither side runs yet. zone is that of our controller; "" for none.
-func newCluster(t *testing.T, zone string) *cluster {
+func newCluster(t *testing.T, form, zone string) *cluster {
 	c := &cluster{t: t, bin: t.TempDir(), build: ovnkube.Build(os.Getenv("OVNKUBE")), processes: map[string]*lab.Process{}}
 	c.must(c.build.Check("ovnkube-identity"))
 	ovn, err := c.build.OVN()
+	c.must(err)
+	c.hasDHCP, err = c.build.HasDHCP()
 	c.must(err)
 	tools := kube.ToolPath(t, "helm", "kubectl", "cni")
 	t.Setenv("PATH", tools+":"+os.Getenv("PATH"))
@@ -53,10 +56,13 @@ func newCluster(t *testing.T, zone string) *cluster {
 	c.admin, err = c.api.Kubeconfig("admin", "system:masters")
 	c.must(err)
 	c.Site = site.New(t, site.Options{
-		Lab: lab.Options{OVN: ovn}, Bin: c.bin, Kube: c.api, RBAC: "../../deploy/base/rbac.yaml", Form: "interconnect",
+		Lab: lab.Options{OVN: ovn}, Bin: c.bin, Kube: c.api, RBAC: "../../deploy/base/rbac.yaml", Form: form,
 		// The last --kubeconfig counts.
-		NodeArgs:       []string{"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-node")},
-		ControllerArgs: []string{"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-controller"), "--zone=" + zone, "--networks=false", "--leader-elect-lease-duration=1m"},
+		NodeArgs: []string{"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-node")},
+		ControllerArgs: []string{
+			"--kubeconfig", c.podKubeconfig("ovn-dhcp-ipam-controller"), "--zone=" + zone,
+			fmt.Sprint("--networks=", form == "in-place"), "--leader-elect-lease-duration=1m",
+		},
 	})
 	c.stopOurs()
 	return c
@@ -104,6 +110,14 @@ func (c *cluster) run(program string, args ...string) (string, error) {
 func (c *cluster) kubectl(args ...string) string {
 	c.t.Helper()
 	out, err := c.run("kubectl", args...)
+	c.must(err)
+	return out
+}
+
+// product runs a command of the product that must succeed.
+func (c *cluster) product(args ...string) string {
+	c.t.Helper()
+	out, err := c.run(filepath.Join(c.bin, "ovn-dhcp-ipam"), args...)
 	c.must(err)
 	return out
 }

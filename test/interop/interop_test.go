@@ -16,10 +16,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
 func TestBesideOVNKubernetes(t *testing.T) {
-	c := newCluster(t, "node1")
+	c := newCluster(t, "interconnect", "node1")
 	c.installOVNKubernetes()
 	c.must(c.PutNetwork(c.LAN()))
 	c.kubectl("label", "network-attachment-definitions", "lan", "qos=yes")
@@ -100,7 +101,7 @@ func TestBesideOVNKubernetes(t *testing.T) {
 
 // TestOverlayOutlastsOVNKubernetes has a layer2 network in the one database of a cluster, while OVN-Kubernetes starts.
 func TestOverlayOutlastsOVNKubernetes(t *testing.T) {
-	c := newCluster(t, "")
+	c := newCluster(t, "interconnect", "")
 	c.installOVNKubernetes()
 	c.must(c.PutNetwork(c.LAN()))
 	c.kubectl("apply", "-f", "testdata/objects.yaml", "-f", "testdata/overlay.yaml")
@@ -121,22 +122,46 @@ func TestOverlayOutlastsOVNKubernetes(t *testing.T) {
 // its controller. They have finished their clean-ups by then.
 func (c *cluster) createPod(name string) *corev1.Pod {
 	c.t.Helper()
+	pod := c.createPodOn(name, "lan,theirs")
+	c.awaitPort(podnet.PortName("default/theirs", "default", name))
+	return pod
+}
+
+// createPodOn creates a pod that selects these networks, and its network namespace.
+func (c *cluster) createPodOn(name, networks string) *corev1.Pod {
+	c.t.Helper()
 	pod := c.Pod("default", name, 0, "")
 	pod.Labels = map[string]string{"app": name}
-	pod.Annotations = map[string]string{podnet.SelectionAnnotation: "lan,theirs"}
+	pod.Annotations = map[string]string{podnet.SelectionAnnotation: networks}
 	c.must(c.PutPod(pod))
-	for _, port := range []string{"default_" + name, podnet.PortName("default/theirs", "default", name)} {
-		c.awaitText(func() string { return c.nbctl("--bare", "--columns=name", "find", "Logical_Switch_Port", "name="+port) }, port)
+	_, err := c.Lab.AddNetns(name)
+	c.must(err)
+	if c.processes["ovnkube-controller"] != nil {
+		c.awaitPort("default_" + name)
 	}
 	return pod
+}
+
+func (c *cluster) awaitPort(port string) {
+	c.t.Helper()
+	c.awaitText(func() string { return c.portColumn(port, "name") }, port)
+}
+
+// portColumn returns "" if there is no such port.
+func (c *cluster) portColumn(port, column string) string {
+	c.t.Helper()
+	return c.nbctl("--bare", "--columns="+column, "find", "Logical_Switch_Port", "name="+port)
 }
 
 // attach attaches a pod to our network, and returns the address that the DHCP server has leased to it.
 func (c *cluster) attach(pod *corev1.Pod) string {
 	c.t.Helper()
-	_, err := c.Lab.AddNetns(pod.Name)
-	c.must(err)
-	result, err := c.CNI(c.t.Context(), 0, c.Attach("ADD", pod, c.LAN(), pod.Name))
+	return c.attachTo(pod, c.LAN())
+}
+
+func (c *cluster) attachTo(pod *corev1.Pod, network site.Network) string {
+	c.t.Helper()
+	result, err := c.CNI(c.t.Context(), 0, c.Attach("ADD", pod, network, pod.Name))
 	c.must(err)
 	addr := result.IPs[0].Address.IP.String()
 	c.awaitText(func() string {
@@ -148,8 +173,8 @@ func (c *cluster) attach(pod *corev1.Pod) string {
 	return addr
 }
 
-func (c *cluster) ping(from, to string) error {
-	if out, err := c.Lab.InNetns(c.t.Context(), from, "ping", "-c2", "-W2", to).CombinedOutput(); err != nil {
+func (c *cluster) ping(from, to string, flags ...string) error {
+	if out, err := c.Lab.InNetns(c.t.Context(), from, "ping", append(flags, "-c2", "-W2", to)...).CombinedOutput(); err != nil {
 		return fmt.Errorf("ping from %s: %w: %s", from, err, out)
 	}
 	return nil

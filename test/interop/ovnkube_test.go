@@ -56,6 +56,14 @@ func (c *cluster) stopOVNKubernetes() {
 	c.stop("cluster-manager")
 }
 
+// removeOVNKubernetes does what docs/take-over.md asks for before a take-over.
+func (c *cluster) removeOVNKubernetes() {
+	c.stopOVNKubernetes()
+	c.kubectl("delete", "validatingwebhookconfiguration", "ovnkube-identity")
+	c.stop("webhook")
+	c.kubectl("-n", "ovn-dhcp-ipam", "create", "configmap", "ovn-dhcp-ipam-installation", "--from-literal=ovn-kubernetes=removed")
+}
+
 func (c *cluster) start(name string, cmd *exec.Cmd) {
 	process, err := lab.StartProcess(cmd, filepath.Join(c.t.TempDir(), name+".log"))
 	c.must(err)

@@ -125,6 +125,9 @@ func (i *Installation) createObjects(ctx context.Context) error {
 	return nil
 }
 
+// NodeKubeconfig returns the kubeconfig with which ovnkube-node would write the annotations of pods.
+func (i *Installation) NodeKubeconfig() string { return i.controller }
+
 // ClusterManager returns the command of the cluster manager, with further arguments.
 func (i *Installation) ClusterManager(args ...string) *exec.Cmd {
 	return i.command("cluster-manager", i.manager, args)
