@@ -57,7 +57,7 @@ func (b *bench) commonOVN() (string, error) {
 	}
 	if !hasDHCP {
 		return "", fmt.Errorf("OVNKUBE=%q: by its CRDs this build has no networks with DHCP, so it can't serve the same pods; "+
-			"build OVN-Kubernetes' pull request 6666", b.ovnkube)
+			"build a version of OVN-Kubernetes that has ipam.mode DHCP", b.ovnkube)
 	}
 	return b.ovnkube.OVN()
 }

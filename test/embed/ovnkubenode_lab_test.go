@@ -28,7 +28,7 @@ const (
 	podMAC      = "0a:11:22:33:44:55"
 )
 
-// ovnkubeNode imitates the CNI server of OVN-Kubernetes' pull request 6666 (c192e876) for a plain pod: cmdAdd and
+// ovnkubeNode imitates the CNI server of OVN-Kubernetes (c192e876) for a plain pod on a DHCP network: cmdAdd and
 // cmdDel in pkg/cni/cni.go, ConfigureOVS, and dhcp_linux.go. The CNI plugin dhcp and its daemon are real.
 type ovnkubeNode struct {
 	*cluster
