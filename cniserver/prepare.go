@@ -155,7 +155,10 @@ func invalidRequest(pod *corev1.Pod, err error) error {
 	return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: %w", pod.Namespace, pod.Name, err))
 }
 
-const reasonManyPorts = "ManyPortsOnNode"
+const (
+	reasonManyPorts    = "ManyPortsOnNode"
+	reasonSmallBacklog = "NodeBacklogTooSmall"
+)
 
 // reservePort refuses an attachment whose port would cut the node's other pods off from broadcasts.
 func (p *preparer) reservePort(ctx context.Context, a state.Attachment) error {
@@ -165,6 +168,9 @@ func (p *preparer) reservePort(ctx context.Context, a state.Attachment) error {
 	}
 	if warning != "" {
 		p.pods.Event(ctx, a, corev1.EventTypeWarning, reasonManyPorts, fmt.Sprintf("network %s: %s", a.Network, warning))
+	}
+	if small := p.ports.Backlog(ctx, a.Segment()); small != nil {
+		p.pods.Event(ctx, a, corev1.EventTypeWarning, reasonSmallBacklog, fmt.Sprintf("network %s: %s; %s", a.Network, small.Problem(), small.Remedy()))
 	}
 	return nil
 }

@@ -249,6 +249,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	start(s.vswitch.Run)
 	start(s.ports.Run)
+	start(s.ports.WatchBacklog)
 	if err := s.retries.recaller.recall(ctx); err != nil {
 		s.log.Warn("can't restore lost records of attachments; will retry", "err", err)
 	}

@@ -13,9 +13,46 @@ type PortUsage struct {
 	Enforced bool `json:"enforced,omitempty"`
 	// Origin says where Limit comes from.
 	Origin string `json:"origin"`
+	// Backlog is nil unless the node's kernel may drop broadcasts for these ports.
+	Backlog *SmallBacklog `json:"backlog,omitempty"`
+}
+
+// BacklogSysctl limits how many frames wait for one processor. With the kernel's datapath, each copy of a broadcast is one.
+const BacklogSysctl = "net.core.netdev_max_backlog"
+
+// SmallBacklog says that the Value of a node's BacklogSysctl is too small for the Ports that get each broadcast.
+type SmallBacklog struct {
+	Ports       int `json:"ports"`
+	Value       int `json:"value"`
+	Recommended int `json:"recommended"`
+}
+
+// Problem describes the value and its effect.
+func (b SmallBacklog) Problem() string {
+	return fmt.Sprintf("the node's %s is %d, too small for the %d ports that get each broadcast, so some pods miss broadcasts that arrive together, such as ARP and DHCP",
+		BacklogSysctl, b.Value, b.Ports)
+}
+
+// Remedy names the value to set.
+func (b SmallBacklog) Remedy() string {
+	return fmt.Sprintf("set the sysctl %s=%d on the node", BacklogSysctl, b.Recommended)
 }
 
 func lookAtPortLimit(a *attachment) Finding {
+	found := lookAtPortCount(a)
+	if a.Node == nil || a.Node.Ports == nil || a.Node.Ports.Backlog == nil {
+		return found
+	}
+	small := a.Node.Ports.Backlog
+	if found.Verdict == OK {
+		return warning(small.Remedy(), "%s; %s", found.Evidence, small.Problem())
+	}
+	found.Evidence += "; " + small.Problem()
+	found.Remedy += "; " + small.Remedy()
+	return found
+}
+
+func lookAtPortCount(a *attachment) Finding {
 	const remedy = "move pods on this VLAN or overlay to other nodes; docs/limits.md explains the limit and the node daemon's --max-ports"
 	switch {
 	case a.Node == nil:

@@ -3,7 +3,10 @@
 
 package trace
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestPortLimit(t *testing.T) {
 	for usage, want := range map[*PortUsage]Verdict{
@@ -19,6 +22,17 @@ func TestPortLimit(t *testing.T) {
 		got := lookAtPortLimit(&attachment{Evidence: &Evidence{Node: &Node{Ports: usage}}})
 		if got.Verdict != want {
 			t.Errorf("%+v: got %+v, want %s", usage, got, want)
+		}
+	}
+}
+
+func TestSmallBacklogAddsToPortLimit(t *testing.T) {
+	for count, want := range map[int]Verdict{210: Warning, 211: Warning, 212: Failed} {
+		usage := &PortUsage{Count: count, Limit: 211, Enforced: true, Backlog: &SmallBacklog{Ports: count, Value: 1000, Recommended: 16384}}
+		got := lookAtPortLimit(&attachment{Evidence: &Evidence{Node: &Node{Ports: usage}}})
+		namesBoth := strings.Contains(got.Evidence, "of 211 ports") && strings.Contains(got.Evidence, "net.core.netdev_max_backlog is 1000")
+		if got.Verdict != want || !namesBoth || !strings.Contains(got.Remedy, "net.core.netdev_max_backlog=16384") {
+			t.Errorf("%d ports: got %+v, want %s with both problems and the value to set", count, got, want)
 		}
 	}
 }

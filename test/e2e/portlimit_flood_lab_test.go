@@ -140,14 +140,17 @@ func (f *floodLab) putPod(network string, i int) string {
 }
 
 // plug adds n ports in one transaction, and waits for their flows.
-func (f *floodLab) plug(network string, n int) {
+func (f *floodLab) plug(network string, n int) { f.plugAs("internal", network, n) }
+
+// plugAs is plug for interfaces of a type of Open vSwitch.
+func (f *floodLab) plugAs(kind, network string, n int) {
 	var add, wait []string
 	var port string
 	for range n {
 		f.ports++
 		name := fmt.Sprint("bulk", f.ports)
 		port = f.putPod(network, f.ports)
-		add = append(add, "--", "add-port", "br-int", name, "--", "set", "Interface", name, "type=internal",
+		add = append(add, "--", "add-port", "br-int", name, "--", "set", "Interface", name, "type="+kind,
 			"external_ids:iface-id="+port, "external_ids:iface-id-ver="+name, "external_ids:k8s.ovn.org/network="+network)
 		wait = append(wait, "--", "wait-until", "Interface", name, "external_ids:ovn-installed=true")
 	}

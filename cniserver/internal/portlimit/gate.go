@@ -35,6 +35,8 @@ type Gate struct {
 	cfg   Config
 	limit atomic.Pointer[limit]
 	asked chan struct{} // closed after the first attempt to read OVN's version
+	// backlogFile is the path of the sysctl net.core.netdev_max_backlog.
+	backlogFile string
 
 	mu       sync.Mutex
 	reserved map[string]reservation // by attachment key
@@ -48,7 +50,7 @@ type reservation struct {
 
 // New returns a Gate. It needs Run.
 func New(cfg Config) *Gate {
-	g := &Gate{cfg: cfg, asked: make(chan struct{}), reserved: map[string]reservation{}}
+	g := &Gate{cfg: cfg, asked: make(chan struct{}), reserved: map[string]reservation{}, backlogFile: "/proc/sys/net/core/netdev_max_backlog"}
 	g.limit.Store(new(limitFor(cfg.MaxPorts, "")))
 	return g
 }
@@ -142,5 +144,5 @@ func (g *Gate) Usage(ctx context.Context, on state.Segment) *trace.PortUsage {
 	}
 	l := g.limit.Load()
 	counts := l.counts(g.snapshot(inventory))
-	return &trace.PortUsage{Count: counts[segmentOf(inventory, on)], Limit: l.ports, Enforced: l.enforced, Origin: l.origin}
+	return &trace.PortUsage{Count: counts[segmentOf(inventory, on)], Limit: l.ports, Enforced: l.enforced, Origin: l.origin, Backlog: g.Backlog(ctx, on)}
 }

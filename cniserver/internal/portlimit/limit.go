@@ -9,6 +9,8 @@
 //
 // An overlay is a segment by itself: each node floods to its own ports of that switch, and the sender's also to the
 // router and the tunnels. A broadcast on the overlay's uplink ends in the router.
+//
+// The package also warns when the kernel's backlog is too small for the copies of a few broadcasts.
 package portlimit
 
 import "fmt"

@@ -1,0 +1,112 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package portlimit
+
+import (
+	"context"
+	"math/bits"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+)
+
+// The kernel's datapath copies a broadcast to all ports at once. A veth puts its copy into the backlog of the current
+// processor, which the kernel works off only after the whole batch of received frames. What exceeds
+// net.core.netdev_max_backlog is dropped, so the ports at the end of the flood miss broadcasts that arrive together.
+
+const (
+	// leastBurst is how many broadcasts must fit into the backlog together. With the kernel's default of 1,000 that
+	// allows 125 ports, so kubelet's default of 110 pods causes no warning.
+	leastBurst = 8
+	// fullBurst is how many the recommended value has room for. The kernel takes up to 64 frames from a NIC in one batch.
+	fullBurst = 64
+
+	backlogInterval = time.Minute
+)
+
+// smallBacklog returns nil if a backlog of this size is enough for the ports. The recommended value is a power of two,
+// so that it doesn't change with each pod.
+func smallBacklog(ports, size int) *trace.SmallBacklog {
+	if ports == 0 || ports*leastBurst <= size {
+		return nil
+	}
+	return &trace.SmallBacklog{Ports: ports, Value: size, Recommended: 1 << bits.Len(uint(ports*fullBurst-1))}
+}
+
+// floodedPorts returns how many copies of a broadcast each segment makes. Unlike in counts, OVN's batches don't help.
+func floodedPorts(networks map[string]network) map[segment]int {
+	ports := map[segment]int{}
+	for _, n := range networks {
+		ports[n.segment] += len(n.ports)
+	}
+	return ports
+}
+
+// backlogSize returns the sysctl's value, and false if it doesn't matter or can't be read. The userspace datapath
+// sends each copy by itself. Only the kernel's first network namespace has the sysctl, so a node that is a container doesn't.
+func (g *Gate) backlogSize(ctx context.Context) (int, bool) {
+	userspace, err := g.cfg.Switch.IsUserspace(ctx)
+	if err != nil || userspace {
+		return 0, false
+	}
+	text, err := os.ReadFile(g.backlogFile)
+	if err != nil {
+		return 0, false
+	}
+	size, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	return size, err == nil
+}
+
+// Backlog returns nil unless the kernel's backlog is known to be too small for a segment's plugged and reserved ports.
+func (g *Gate) Backlog(ctx context.Context, on state.Segment) *trace.SmallBacklog {
+	size, ok := g.backlogSize(ctx)
+	if !ok {
+		return nil
+	}
+	inventory, err := g.cfg.Switch.Inventory(ctx)
+	if err != nil {
+		return nil
+	}
+	return smallBacklog(floodedPorts(g.snapshot(inventory))[segmentOf(inventory, on)], size)
+}
+
+// fullestBacklog is Backlog for the segment with the most ports.
+func (g *Gate) fullestBacklog(ctx context.Context) *trace.SmallBacklog {
+	size, ok := g.backlogSize(ctx)
+	if !ok {
+		return nil
+	}
+	inventory, err := g.cfg.Switch.Inventory(ctx)
+	if err != nil {
+		return nil
+	}
+	most := 0
+	for _, ports := range floodedPorts(g.snapshot(inventory)) {
+		most = max(most, ports)
+	}
+	return smallBacklog(most, size)
+}
+
+// WatchBacklog logs a backlog that is too small, until ctx ends. It covers the nodes that get no new pod, and so no
+// Event. It repeats the warning only when the sysctl or the recommended value has changed.
+func (g *Gate) WatchBacklog(ctx context.Context) error {
+	var logged *trace.SmallBacklog
+	for {
+		small := g.fullestBacklog(ctx)
+		if small != nil && (logged == nil || logged.Value != small.Value || logged.Recommended != small.Recommended) {
+			g.cfg.Log.Warn("pods may miss broadcasts; raise the node's sysctl "+trace.BacklogSysctl,
+				"value", small.Value, "recommended", small.Recommended, "ports", small.Ports)
+		}
+		logged = small
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(backlogInterval):
+		}
+	}
+}
