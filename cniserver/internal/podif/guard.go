@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -83,7 +84,12 @@ func restrict(a state.Attachment, netns *Netns, suffix string, rules [][]expr.An
 	if a.IsPassthrough() {
 		return onNode
 	}
-	return errors.Join(onNode, restrictPodEnd(a, netns, suffix, rules))
+	inPod := restrictPodEnd(a, netns, suffix, rules)
+	// Linux has the egress hook only since 5.16. With the kernel's datapath, the node's end of a veth pair is enough.
+	if errors.Is(inPod, unix.EOPNOTSUPP) && a.Device == nil && vswitch.HasKernelDatapath() {
+		return onNode
+	}
+	return errors.Join(onNode, inPod)
 }
 
 // restrictPodEnd writes a chain for each name that the pod's interface gets. In older kernels a chain stays with

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/vishvananda/netlink"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
@@ -142,4 +143,11 @@ func (v *Switch) IsUserspace(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	return bridge.DatapathType == "netdev", nil
+}
+
+// HasKernelDatapath reports whether the integration bridge is a device of the kernel's datapath. It asks the kernel,
+// so unlike IsUserspace it doesn't wait for the database.
+func HasKernelDatapath() bool {
+	link, err := netlink.LinkByName(integrationBridge)
+	return err == nil && link.Type() == "openvswitch"
 }
