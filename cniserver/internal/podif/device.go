@@ -158,6 +158,7 @@ func (d *Devices) plug(ctx context.Context, a *state.Add, netns *Netns) error {
 func (d *Devices) plugNetdev(a *state.Add, netns *Netns) error {
 	link, err := netlink.LinkByName(a.Device.Netdev)
 	if err == nil {
+		fillParents([]netlink.Link{link}, busAddress)
 		was := link.Attrs()
 		a.Device.Parent, a.Device.MAC, a.Device.MTU = was.ParentDev, was.HardwareAddr.String(), was.MTU
 		err = d.attachments.Put(a.Key(), a.Attachment)
@@ -196,7 +197,7 @@ func (d *Devices) reclaim(a state.Attachment) error {
 	if err := moveOut(a); err != nil {
 		return fmt.Errorf("interface %s of device %s: %w", a.IfName, a.Device.PCI, err)
 	}
-	link, err := findDeviceLink(a.Device, netlink.LinkList, transitName(a.Device.PCI))
+	link, err := findDeviceLink(a.Device, nodeLinks, transitName(a.Device.PCI))
 	if err != nil || link == nil || link.Attrs().Name == a.Device.Netdev {
 		return err
 	}

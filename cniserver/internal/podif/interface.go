@@ -92,7 +92,7 @@ func (i *Interfaces) Exists(a state.Attachment) (bool, error) {
 	case a.Device.Parent == "":
 		return false, nil
 	}
-	link, err := findDeviceLink(a.Device, netlink.LinkList)
+	link, err := findDeviceLink(a.Device, nodeLinks)
 	return link == nil, err
 }
 

@@ -29,7 +29,7 @@ func podEndNames(a state.Attachment) []string {
 // podEnd returns an attachment's interface in the pod, whatever its name is by now.
 func (p *Netns) podEnd(a state.Attachment) (netlink.Link, error) {
 	if a.Device != nil {
-		link, err := findDeviceLink(a.Device, p.LinkList, podEndNames(a)...)
+		link, err := findDeviceLink(a.Device, p.links, podEndNames(a)...)
 		if err == nil && link == nil {
 			err = fmt.Errorf("device %s has no interface in the pod", a.Device.PCI)
 		}

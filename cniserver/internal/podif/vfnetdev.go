@@ -4,6 +4,7 @@
 package podif
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/fnv"
@@ -53,10 +54,11 @@ func findDeviceLink(d *state.Device, list func() ([]netlink.Link, error), names 
 	if err != nil {
 		return nil, err
 	}
-	links = slices.DeleteFunc(links, func(link netlink.Link) bool { return link.Attrs().ParentDev != d.Parent })
-	if d.Parent != "" && len(links) > 0 {
-		return links[0], nil
+	parent := cmp.Or(d.Parent, d.PCI)
+	if i := slices.IndexFunc(links, func(link netlink.Link) bool { return link.Attrs().ParentDev == parent }); i >= 0 && parent != "" {
+		return links[i], nil
 	}
+	links = slices.DeleteFunc(links, func(link netlink.Link) bool { return link.Attrs().ParentDev != d.Parent })
 	for _, name := range names {
 		if i := slices.IndexFunc(links, func(link netlink.Link) bool { return link.Attrs().Name == name }); i >= 0 {
 			return links[i], nil
@@ -136,7 +138,7 @@ func moveOut(a state.Attachment) error {
 		return err
 	}
 	defer pod.Close()
-	link, err := findDeviceLink(a.Device, pod.LinkList, append([]string{transitName(a.Device.PCI)}, podEndNames(a)...)...)
+	link, err := findDeviceLink(a.Device, pod.links, append([]string{transitName(a.Device.PCI)}, podEndNames(a)...)...)
 	if err != nil || link == nil {
 		return err
 	}
