@@ -58,6 +58,9 @@ func Analyze(c Cluster, o Options) Report {
 	supported := a.kubernetes()
 	a.ovnKubernetes()
 	a.helm.set("overlay", string(a.Form))
+	if !a.kubeOVN() {
+		a.Form = ""
+	}
 	a.image()
 	a.multus()
 	a.crds()

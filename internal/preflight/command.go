@@ -16,10 +16,15 @@ type helmCommand struct {
 	options    Options
 	valuesFile string   // in the chart's folder; "" for none
 	values     []string // words of the shell
+	enabled    []string // names of values that are true, which --set-literal would make strings
 }
 
 func (h *helmCommand) set(name, value string) {
 	h.values = append(h.values, shellWord(name+"="+value))
+}
+
+func (h *helmCommand) enable(name string) {
+	h.enabled = append(h.enabled, name)
 }
 
 // setFromShell sets a value to what the user's shell makes of an expression.
@@ -43,6 +48,9 @@ func (h *helmCommand) String() string {
 	}
 	for _, value := range h.values {
 		lines = append(lines, "--set-literal "+value)
+	}
+	for _, name := range h.enabled {
+		lines = append(lines, "--set "+name+"=true")
 	}
 	return strings.Join(lines, " \\\n    ")
 }

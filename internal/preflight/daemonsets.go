@@ -14,7 +14,7 @@ import (
 )
 
 // The API doesn't say which directories a node uses. DaemonSets that mount them do. The names in this file are
-// those of OVN-Kubernetes' chart, of OpenShift's network operator, and of the manifests of Multus and RKE2.
+// those of OVN-Kubernetes' and Kube-OVN's charts, of OpenShift's network operator, and of the manifests of Multus and RKE2.
 
 // directory is a directory of the nodes. The zero value stands for one that wasn't found.
 type directory struct {
@@ -50,6 +50,7 @@ func (c Cluster) cniBinDir() directory {
 	return cmp.Or(
 		mountedAt(c.multus(), "/host/opt/cni/bin", "/opt/cni/bin"),
 		mountedAt(c.ovnkubeNode(), "/opt/cni/bin", "/cni-bin-dir"),
+		mountedAt(c.kubeOVNNode(), "/opt/cni/bin"),
 	)
 }
 
@@ -73,7 +74,7 @@ func (c Cluster) kubeletDir() directory {
 }
 
 func (c Cluster) ovsRunDir() directory {
-	return mountedAt(c.ovnkubeNode(), "/var/run/openvswitch", "/run/openvswitch")
+	return mountedAt(cmp.Or(c.ovnkubeNode(), c.kubeOVNNode()), "/var/run/openvswitch", "/run/openvswitch")
 }
 
 func (c Cluster) ovnRunDir() directory {
@@ -120,13 +121,19 @@ func env(ds *appsv1.DaemonSet, name string) string {
 // flagValue returns the last value that the containers' arguments give a flag.
 func flagValue(ds *appsv1.DaemonSet, name string) (value string) {
 	for _, container := range containers(ds) {
-		for i, arg := range container.Args {
-			if rest, ok := strings.CutPrefix(arg, name+"="); ok {
-				value = rest
-			}
-			if i > 0 && container.Args[i-1] == name {
-				value = arg
-			}
+		value = cmp.Or(lastValue(container.Args, name), value)
+	}
+	return value
+}
+
+// lastValue returns the last value that arguments give a flag.
+func lastValue(args []string, name string) (value string) {
+	for i, arg := range args {
+		if rest, ok := strings.CutPrefix(arg, name+"="); ok {
+			value = rest
+		}
+		if i > 0 && args[i-1] == name {
+			value = arg
 		}
 	}
 	return value

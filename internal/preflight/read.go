@@ -37,6 +37,12 @@ type Cluster struct {
 	DaemonSets    []appsv1.DaemonSet
 	DaemonSetsErr error
 
+	// ServesKubeOVN says that the API has Kube-OVN's resources, which every user may find out.
+	ServesKubeOVN bool
+	// KubeOVNController has the containers of Kube-OVN's controller.
+	KubeOVNController    []corev1.Container
+	KubeOVNControllerErr error
+
 	// CNIResources are the resources of k8s.cni.cncf.io that the API serves.
 	CNIResources    []string
 	CNIResourcesErr error
@@ -70,6 +76,11 @@ func Read(ctx context.Context, config *rest.Config, o Options) (Cluster, error) 
 	c.ID, c.IDErr = clusterID(ctx, client)
 	c.OVNKubernetes, c.OVNKubernetesErr = installed.OVNKubernetes(ctx, 0)
 	c.DaemonSets, c.DaemonSetsErr = daemonSets(ctx, client, o.Namespace)
+	_, err = client.Discovery().ServerResourcesForGroupVersion("kubeovn.io/v1")
+	c.ServesKubeOVN = err == nil
+	if node := c.kubeOVNNode(); node != nil {
+		c.KubeOVNController, c.KubeOVNControllerErr = readKubeOVNController(ctx, client, node.Namespace)
+	}
 	c.CNIResources, c.CNIResourcesErr = cniResources(client)
 	c.NADs, c.NADsErr = readNADs(ctx, config)
 	if ovnkube := c.ovnkubeNode(); ovnkube != nil && c.OVNKubernetes.Zones == installation.SingleZone {

@@ -79,3 +79,36 @@ func TestPrintedCommandInstalls(t *testing.T) {
 	must(t, err)
 	contains(t, Analyze(cluster, options).Text(), "installed, interconnect", "former; MAC addresses")
 }
+
+// TestKubeOVNIsRead checks that the setting comes from Kube-OVN's own Deployment, and not from a tenant's.
+func TestKubeOVNIsRead(t *testing.T) {
+	ctx := t.Context()
+	plane := kube.New(t, kube.Options{})
+	node := kubeOVNNode("kube-system")
+	_, err := plane.Client.AppsV1().DaemonSets(node.Namespace).Create(ctx, &node, metav1.CreateOptions{})
+	must(t, err)
+	controller := func(setting string) *appsv1.Deployment {
+		container := corev1.Container{Name: "kube-ovn-controller", Image: "kube-ovn", Args: []string{"--enable-external-vpc=" + setting}}
+		ds := daemonSet("", "kube-ovn-controller", container)
+		return &appsv1.Deployment{ObjectMeta: ds.ObjectMeta, Spec: appsv1.DeploymentSpec{Selector: ds.Spec.Selector, Template: ds.Spec.Template}}
+	}
+	analyze := func() Report {
+		options := Options{Namespace: "dhcp"}
+		cluster, err := Read(ctx, plane.Admin, options)
+		must(t, err)
+		return Analyze(cluster, options)
+	}
+	for namespace, setting := range map[string]string{"default": "true", "kube-system": "false"} {
+		_, err = plane.Client.AppsV1().Deployments(namespace).Create(ctx, controller(setting), metav1.CreateOptions{})
+		must(t, err)
+	}
+	report := analyze()
+	contains(t, report.Text(), "Kube-OVN", "without --enable-external-vpc=true")
+	if report.Command != "" {
+		t.Errorf("a command, though Kube-OVN would delete our rows: %s", report.Command)
+	}
+
+	_, err = plane.Client.AppsV1().Deployments("kube-system").Update(ctx, controller("true"), metav1.UpdateOptions{})
+	must(t, err)
+	contains(t, analyze().Command, "overlay=in-place", "--set nonRootSockets=true")
+}
