@@ -74,18 +74,21 @@ func runController(ctx context.Context, args []string) error {
 		}
 		return func(ctx context.Context) error { return from.kube.Lead(ctx, of, run) }
 	}
+	runDaemon := func(main func(context.Context) error) error {
+		return metrics.run(ctx, whileMounted(socketDirectories(cfg.NB, cfg.SB), main))
+	}
 	if !withNetworks || from.kube == nil {
-		return metrics.run(ctx, lead(ofZone, c.Run))
+		return runDaemon(lead(ofZone, c.Run))
 	}
 	n, err := networks.New(networks.Config{Kubernetes: from.kube.RESTConfig(), PluginType: flags.pluginType, AnnotationKey: flags.annotationKey, Log: log})
 	if err != nil {
 		return err
 	}
 	if cfg.Zone == "" {
-		return metrics.run(ctx, lead(election, together(n.Run, c.Run)))
+		return runDaemon(lead(election, together(n.Run, c.Run)))
 	}
 	// NADs are made by only one process of the cluster, even if there are zones.
-	return metrics.run(ctx, together(lead(ofZone, c.Run), lead(election, n.Run)))
+	return runDaemon(together(lead(ofZone, c.Run), lead(election, n.Run)))
 }
 
 // newIdentity returns a name for this run of this process in an election.

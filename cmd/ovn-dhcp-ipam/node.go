@@ -41,7 +41,7 @@ func runNode(ctx context.Context, args []string) error {
 		return err
 	}
 	metrics.ready, metrics.api = server.Ready, from.kube
-	return metrics.run(ctx, server.Run)
+	return metrics.run(ctx, whileMounted(nodeSocketDirectories(cfg), server.Run))
 }
 
 func addNodeFlags(flags *common) *cniserver.Config {
