@@ -608,9 +608,20 @@ spec:
             type: RuntimeDefault
         terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
-        - mountPath: /var/run
+        - mountPath: /run/cni
+          name: run-cni
+          readOnly: true
+        - mountPath: /var/run/netns
           mountPropagation: HostToContainer
-          name: run
+          name: var-run-netns
+        - mountPath: /var/run/openvswitch
+          name: var-run-openvswitch
+          readOnly: true
+        - mountPath: /var/run/ovn
+          name: var-run-ovn
+          readOnly: true
+        - mountPath: /var/run/ovn-kubernetes
+          name: var-run-ovn-kubernetes
         - mountPath: /var/lib/ovn-dhcp-ipam
           name: state
         - mountPath: /var/lib/kubelet/pod-resources
@@ -639,6 +650,8 @@ spec:
         securityContext:
           allowPrivilegeEscalation: false
           capabilities:
+            add:
+            - DAC_OVERRIDE
             drop:
             - ALL
           readOnlyRootFilesystem: true
@@ -658,9 +671,25 @@ spec:
       - operator: Exists
       volumes:
       - hostPath:
-          path: /var/run
+          path: /run/cni
+          type: DirectoryOrCreate
+        name: run-cni
+      - hostPath:
+          path: /var/run/netns
+          type: DirectoryOrCreate
+        name: var-run-netns
+      - hostPath:
+          path: /var/run/openvswitch
           type: Directory
-        name: run
+        name: var-run-openvswitch
+      - hostPath:
+          path: /var/run/ovn
+          type: DirectoryOrCreate
+        name: var-run-ovn
+      - hostPath:
+          path: /var/run/ovn-kubernetes
+          type: DirectoryOrCreate
+        name: var-run-ovn-kubernetes
       - hostPath:
           path: /var/lib/ovn-dhcp-ipam
           type: DirectoryOrCreate

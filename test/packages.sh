@@ -66,9 +66,9 @@ lab systemd /lib/systemd/systemd-networkd
 lab procps sysctl
 lab openssl openssl
 lab prometheus promtool
+lab runc runc
 race gcc gcc
 race libc6-dev /usr/include/stdlib.h
-system runc runc
 system xz-utils xz
 system zstd zstd
 system docker-registry docker-registry

@@ -37,7 +37,8 @@ spec:
           runAsUser: 0
           readOnlyRootFilesystem: true
           allowPrivilegeEscalation: false
-          capabilities: {drop: [ALL]}
+          # The directory can belong to another user than root, as it does with Kubespray.
+          capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
           seccompProfile: {type: RuntimeDefault}
         volumeMounts:
         - {name: cni-bin, mountPath: /host/opt/cni/bin}
@@ -68,16 +69,27 @@ spec:
           capabilities: {drop: [ALL], add: [NET_ADMIN, NET_BROADCAST, NET_RAW, SYS_ADMIN]}
           seccompProfile: {type: RuntimeDefault}
         volumeMounts:
-        # All of it: a folder in it that is made anew, as Open vSwitch's is when that
-        # restarts, is lost to a mount of that folder.
-        - {name: run, mountPath: /var/run, mountPropagation: HostToContainer}
+        # docs/kubernetes.md says what each directory is for. None has the container runtime's socket.
+        - {name: run-cni, mountPath: /run/cni, readOnly: true}
+        - {name: var-run-netns, mountPath: /var/run/netns, mountPropagation: HostToContainer}
+        - {name: var-run-openvswitch, mountPath: /var/run/openvswitch, readOnly: true}
+        - {name: var-run-ovn, mountPath: /var/run/ovn, readOnly: true}
+        - {name: var-run-ovn-kubernetes, mountPath: /var/run/ovn-kubernetes}
         - {name: state, mountPath: /var/lib/ovn-dhcp-ipam}
         - {name: pod-resources, mountPath: /var/lib/kubelet/pod-resources, readOnly: true}
         # The container's own can only be read. It is for the interfaces of pods with IPv6.
         - {name: sysctl-net, mountPath: /host/proc/sys/net}
       volumes:
-      - name: run
-        hostPath: {path: /var/run, type: Directory}
+      - name: run-cni
+        hostPath: {path: /run/cni, type: DirectoryOrCreate}
+      - name: var-run-netns
+        hostPath: {path: /var/run/netns, type: DirectoryOrCreate}
+      - name: var-run-openvswitch
+        hostPath: {path: /var/run/openvswitch, type: Directory}
+      - name: var-run-ovn
+        hostPath: {path: /var/run/ovn, type: DirectoryOrCreate}
+      - name: var-run-ovn-kubernetes
+        hostPath: {path: /var/run/ovn-kubernetes, type: DirectoryOrCreate}
       - name: state
         hostPath: {path: /var/lib/ovn-dhcp-ipam, type: DirectoryOrCreate}
       - name: pod-resources

@@ -11,3 +11,5 @@ securityContextConstraints: true
 seLinuxOptions: {type: spc_t}
 # Open vSwitch runs as the user openvswitch.
 nonRootSockets: true
+# The Prometheus of user workload monitoring may find the daemons in every namespace.
+prometheusServiceAccount: ""

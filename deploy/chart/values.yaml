@@ -24,6 +24,8 @@ paths:
   cniBin: /opt/cni/bin
   # kubelet's --root-dir.
   kubelet: /var/lib/kubelet
+  # Where the container runtime mounts the pods' network namespaces.
+  netns: /var/run/netns
   # Has db.sock.
   ovsRun: /var/run/openvswitch
   # Has ovnnb_db.sock and ovnsb_db.sock; for interconnect.
@@ -54,6 +56,9 @@ securityContextConstraints: false
 monitoring: false
 # The labels by which Prometheus selects monitors and rules.
 monitorLabels: {}
+# NAMESPACE/NAME of Prometheus' service account, which gets the right to find the daemons. The default is
+# kube-prometheus'. If it is empty, no account gets that right.
+prometheusServiceAccount: monitoring/prometheus-k8s
 
 # The node daemon; with the overlay dhcp, the DHCP daemon.
 node:

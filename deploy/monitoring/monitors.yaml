@@ -1,5 +1,5 @@
 # The node daemons are in the hosts' network: they serve their metrics by HTTPS, to those who
-# may get /metrics from the Kubernetes API, as the accounts of Prometheus may. Their
+# may get /metrics from the Kubernetes API, as the account ovn-dhcp-ipam-metrics may. Their
 # certificates are their own, as kubelet's are.
 apiVersion: v1
 kind: Service
@@ -25,7 +25,8 @@ spec:
   - port: metrics
     scheme: https
     tlsConfig: {insecureSkipVerify: true}
-    bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token
+    authorization:
+      credentials: {name: ovn-dhcp-ipam-metrics, key: token}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -34,6 +35,7 @@ metadata:
   namespace: ovn-dhcp-ipam
 spec:
   selector:
-    matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+    matchExpressions:
+    - {key: app.kubernetes.io/name, operator: In, values: [ovn-dhcp-ipam-controller, ovn-dhcp-ipam-services]}
   podMetricsEndpoints:
   - port: metrics

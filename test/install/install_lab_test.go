@@ -37,3 +37,10 @@ func toolCommand(t *testing.T, name string, args ...string) *exec.Cmd {
 	cmd.Dir = "../../deploy"
 	return cmd
 }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -48,16 +48,6 @@ securityContext:
 {{- end }}
 {{- end }}
 
-{{- /*
-The path of a host's directory in the volume "run"; empty if it is elsewhere, and needs a volume of its own.
-"run" is better: it still has the directory after a restart of Open vSwitch has made that anew.
-*/}}
-{{- define "ovn-dhcp-ipam.inRunVolume" -}}
-{{- if regexMatch "^(/var)?/run(/|$)" (clean .) -}}
-/var{{ clean . | trimPrefix "/var" }}
-{{- end -}}
-{{- end }}
-
 {{- /* The fields that the containers of both kinds of controller share. */}}
 {{- define "ovn-dhcp-ipam.controllerContainer" -}}
 {{ include "ovn-dhcp-ipam.container" (list . .Values.controller.resources) }}

@@ -2,6 +2,12 @@
 {{- if (.Values.vfio).enabled }}
 {{- fail "vfio.enabled is for the node daemon, which the overlay dhcp doesn't have" }}
 {{- end }}
+{{- $mounts := dict }}
+{{- if not (include "ovn-dhcp-ipam.flagValue" (list .Values.node.args "--socket")) }}
+{{- $_ := set $mounts "/var/run/cni" (dict) }}
+{{- end }}
+{{- include "ovn-dhcp-ipam.addNetnsMount" (list $mounts .Values) }}
+{{- include "ovn-dhcp-ipam.addArgumentMounts" (list $mounts .Values.node.args) }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -47,11 +53,10 @@ spec:
           capabilities: {drop: [ALL], add: [NET_ADMIN, NET_RAW, SYS_ADMIN]}
           seccompProfile: {type: RuntimeDefault}
         volumeMounts:
-        - {name: run, mountPath: /var/run, mountPropagation: HostToContainer}
+        {{- include "ovn-dhcp-ipam.volumeMounts" $mounts | trim | nindent 8 }}
         - {name: state, mountPath: /var/lib/ovn-dhcp-ipam}
       volumes:
-      - name: run
-        hostPath: {path: /var/run, type: Directory}
+      {{- include "ovn-dhcp-ipam.volumes" $mounts | trim | nindent 6 }}
       - name: state
         hostPath: {path: /var/lib/ovn-dhcp-ipam, type: DirectoryOrCreate}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- if .Values.monitoring }}
 # The node daemons are in the hosts' network: they serve their metrics by HTTPS, to those who
-# may get /metrics from the Kubernetes API, as the accounts of Prometheus may. Their
+# may get /metrics from the Kubernetes API, as the account ovn-dhcp-ipam-metrics may. Their
 # certificates are their own, as kubelet's are.
 apiVersion: v1
 kind: Service
@@ -29,7 +29,8 @@ spec:
   - port: metrics
     scheme: https
     tlsConfig: {insecureSkipVerify: true}
-    bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token
+    authorization:
+      credentials: {name: ovn-dhcp-ipam-metrics, key: token}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -41,7 +42,8 @@ metadata:
   {{- end }}
 spec:
   selector:
-    matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-controller}
+    matchExpressions:
+    - {key: app.kubernetes.io/name, operator: In, values: [ovn-dhcp-ipam-controller, ovn-dhcp-ipam-services]}
   podMetricsEndpoints:
   - port: metrics
 ---

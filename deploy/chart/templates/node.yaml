@@ -2,7 +2,9 @@
 {{- $cniBin := (.Values.paths).cniBin | default "/opt/cni/bin" }}
 {{- $kubelet := (.Values.paths).kubelet | default "/var/lib/kubelet" }}
 {{- $ovsRun := (.Values.paths).ovsRun | default "/var/run/openvswitch" }}
-{{- $ovsInRun := include "ovn-dhcp-ipam.inRunVolume" $ovsRun }}
+{{- $ovsInRun := include "ovn-dhcp-ipam.belowRun" $ovsRun }}
+{{- $mounts := dict }}
+{{- include "ovn-dhcp-ipam.addNodeMounts" (list $mounts .Values) }}
 {{- $localPort := .Values.node.localPort | default 9411 }}
 {{- $vfio := (.Values.vfio).enabled }}
 apiVersion: apps/v1
@@ -50,7 +52,8 @@ spec:
           runAsUser: 0
           readOnlyRootFilesystem: true
           allowPrivilegeEscalation: false
-          capabilities: {drop: [ALL]}
+          # The directory can belong to another user than root, as it does with Kubespray.
+          capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
           seccompProfile: {type: RuntimeDefault}
         volumeMounts:
         - {name: cni-bin, mountPath: /host/opt/cni/bin}
@@ -117,7 +120,7 @@ spec:
           appArmorProfile: {type: Unconfined}
           {{- end }}
         volumeMounts:
-        - {name: run, mountPath: /var/run, mountPropagation: HostToContainer}
+        {{- include "ovn-dhcp-ipam.volumeMounts" $mounts | trim | nindent 8 }}
         - {name: state, mountPath: /var/lib/ovn-dhcp-ipam}
         - {name: pod-resources, mountPath: /var/lib/kubelet/pod-resources, readOnly: true}
         - {name: sysctl-net, mountPath: /host/proc/sys/net}
@@ -130,8 +133,7 @@ spec:
         - {name: modules, mountPath: /lib/modules, readOnly: true}
         {{- end }}
       volumes:
-      - name: run
-        hostPath: {path: /var/run, type: Directory}
+      {{- include "ovn-dhcp-ipam.volumes" $mounts | trim | nindent 6 }}
       - name: state
         hostPath: {path: /var/lib/ovn-dhcp-ipam, type: DirectoryOrCreate}
       - name: pod-resources

@@ -5,7 +5,17 @@
 {{- end }}
 {{- end }}
 {{- $ovnRun := (.Values.paths).ovnRun | default "/var/run/openvswitch" }}
-{{- $ovnInRun := include "ovn-dhcp-ipam.inRunVolume" $ovnRun }}
+{{- $args := .Values.controller.args }}
+{{- /* If the user's arguments name a database, the pod must not wait for a directory that the host may lack. */}}
+{{- $nb := include "ovn-dhcp-ipam.flagValue" (list $args "--nb") }}
+{{- $sb := include "ovn-dhcp-ipam.flagValue" (list $args "--sb") }}
+{{- $usesOVNRun := or (not $nb) (not $sb) (contains "/host/ovn" (join " " $args)) }}
+{{- $mounts := dict }}
+{{- include "ovn-dhcp-ipam.addArgumentMounts" (list $mounts $args) }}
+{{- range $path, $mount := $mounts }}
+{{- /* The runtime can't mount the service account's token inside a read-only directory. */}}
+{{- $_ := set $mount "readOnly" (not (hasPrefix (printf "%s/" $path) "/var/run/secrets/")) }}
+{{- end }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -36,8 +46,8 @@ spec:
         - --leader-elect=false
         - --leader-elect-resource-namespace=$(NAMESPACE)
         - --metrics-bind-address=:9410
-        - --nb=unix:{{ $ovnInRun | default "/host/ovn" }}/ovnnb_db.sock
-        - --sb=unix:{{ $ovnInRun | default "/host/ovn" }}/ovnsb_db.sock
+        - --nb=unix:/host/ovn/ovnnb_db.sock
+        - --sb=unix:/host/ovn/ovnsb_db.sock
         {{- with .Values.annotationKey }}
         - --annotation-key={{ . }}
         {{- end }}
@@ -65,17 +75,18 @@ spec:
             {{- end }}
           seccompProfile: {type: RuntimeDefault}
         volumeMounts:
-        {{- if $ovnInRun }}
-        - {name: run, mountPath: /var/run, mountPropagation: HostToContainer, readOnly: true}
-        {{- else }}
+        {{- if $usesOVNRun }}
         - {name: ovn, mountPath: /host/ovn, readOnly: true}
         {{- end }}
+        {{- with $mounts }}
+        {{- include "ovn-dhcp-ipam.volumeMounts" . | trim | nindent 8 }}
+        {{- end }}
       volumes:
-      {{- if $ovnInRun }}
-      - name: run
-        hostPath: {path: /var/run, type: Directory}
-      {{- else }}
+      {{- if $usesOVNRun }}
       - name: ovn
-        hostPath: {path: {{ clean $ovnRun }}, type: Directory}
+        hostPath: {path: {{ clean $ovnRun }}, type: {{ if or $nb $sb }}DirectoryOrCreate{{ else }}Directory{{ end }}}
+      {{- end }}
+      {{- with $mounts }}
+      {{- include "ovn-dhcp-ipam.volumes" . | trim | nindent 6 }}
       {{- end }}
 {{- end }}

@@ -11,6 +11,11 @@ patches:
     - {op: add, path: /spec/template/spec/containers/0/args/-, value: --plugin-type=ovn-dhcp}
     - {op: replace, path: /spec/template/spec/initContainers/0/env/0/value, value: beside-ovn-kubernetes}
     - {op: replace, path: /spec/template/spec/containers/0/env/0/value, value: beside-ovn-kubernetes}
+    # The plugin ovn-dhcp has its socket in a directory of its own.
+    - {op: test, path: /spec/template/spec/volumes/4/name, value: var-run-ovn-kubernetes}
+    - {op: replace, path: /spec/template/spec/volumes/4, value: {name: var-run-ovn-dhcp, hostPath: {path: /var/run/ovn-dhcp, type: DirectoryOrCreate}}}
+    - {op: test, path: /spec/template/spec/containers/0/volumeMounts/4/name, value: var-run-ovn-kubernetes}
+    - {op: replace, path: /spec/template/spec/containers/0/volumeMounts/4, value: {name: var-run-ovn-dhcp, mountPath: /var/run/ovn-dhcp}}
 # OVN-Kubernetes has the CRDs, and makes the NetworkAttachmentDefinitions of ClusterUserDefinedNetworks.
 - target: {kind: Deployment, name: ovn-dhcp-ipam-controller}
   patch: |-

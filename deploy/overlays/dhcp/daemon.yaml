@@ -39,10 +39,13 @@ spec:
           capabilities: {drop: [ALL], add: [NET_ADMIN, NET_RAW, SYS_ADMIN]}
           seccompProfile: {type: RuntimeDefault}
         volumeMounts:
-        - {name: run, mountPath: /var/run, mountPropagation: HostToContainer}
+        - {name: var-run-cni, mountPath: /var/run/cni}
+        - {name: var-run-netns, mountPath: /var/run/netns, mountPropagation: HostToContainer}
         - {name: state, mountPath: /var/lib/ovn-dhcp-ipam}
       volumes:
-      - name: run
-        hostPath: {path: /var/run, type: Directory}
+      - name: var-run-cni
+        hostPath: {path: /var/run/cni, type: DirectoryOrCreate}
+      - name: var-run-netns
+        hostPath: {path: /var/run/netns, type: DirectoryOrCreate}
       - name: state
         hostPath: {path: /var/lib/ovn-dhcp-ipam, type: DirectoryOrCreate}

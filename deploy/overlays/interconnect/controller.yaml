@@ -29,9 +29,8 @@ spec:
         - --leader-elect=false
         - --leader-elect-resource-namespace=$(NAMESPACE)
         - --metrics-bind-address=:9410
-        # OVN-Kubernetes has OVN's sockets in this folder of the host.
-        - --nb=unix:/var/run/openvswitch/ovnnb_db.sock
-        - --sb=unix:/var/run/openvswitch/ovnsb_db.sock
+        - --nb=unix:/host/ovn/ovnnb_db.sock
+        - --sb=unix:/host/ovn/ovnsb_db.sock
         terminationMessagePolicy: FallbackToLogsOnError
         env:
         - {name: INSTALLATION_FORM, value: interconnect}
@@ -57,7 +56,8 @@ spec:
           capabilities: {drop: [ALL]}
           seccompProfile: {type: RuntimeDefault}
         volumeMounts:
-        - {name: run, mountPath: /var/run, mountPropagation: HostToContainer, readOnly: true}
+        - {name: ovn, mountPath: /host/ovn, readOnly: true}
       volumes:
-      - name: run
-        hostPath: {path: /var/run, type: Directory}
+      # OVN-Kubernetes has OVN's sockets in this directory of the host.
+      - name: ovn
+        hostPath: {path: /var/run/openvswitch, type: Directory}

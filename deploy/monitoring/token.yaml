@@ -1,0 +1,33 @@
+# The account whose token Prometheus shows to the node daemons. A monitor can't name the file with Prometheus' own
+# token, because OpenShift's user workload monitoring rejects monitors that name files.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: ovn-dhcp-ipam-metrics
+  namespace: ovn-dhcp-ipam
+automountServiceAccountToken: false
+---
+# Kubernetes puts the token into this Secret.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: ovn-dhcp-ipam-metrics
+  namespace: ovn-dhcp-ipam
+  annotations: {kubernetes.io/service-account.name: ovn-dhcp-ipam-metrics}
+type: kubernetes.io/service-account-token
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: ovn-dhcp-ipam-metrics
+rules:
+- nonResourceURLs: [/metrics]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: ovn-dhcp-ipam-metrics
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-metrics}
+subjects:
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-metrics, namespace: ovn-dhcp-ipam}
