@@ -37,6 +37,7 @@ func TestValuesFiles(t *testing.T) {
 		useZones(t)
 		shell(t, `for node in n1 n2; do node $node sh -ec 'cd /run; mkdir ovn-ic; ln openvswitch/ovn?b_db.sock ovn-ic; chown 800:801 openvswitch/db.sock'; done`)
 		t.Cleanup(func() {
+			remove(t) // while the controllers still have the directory of their sockets
 			shell(t, `for node in n1 n2; do node $node sh -ec 'rm -r /run/ovn-ic; chown 0:0 /run/openvswitch/db.sock'; done`)
 		})
 		installChart(t, "-f deploy/chart/values-openshift.yaml", "network-beside-ovn-kubernetes.yaml")
