@@ -125,7 +125,11 @@ func (l *Link) occupy(own netip.Addr) error {
 	if err != nil {
 		return fmt.Errorf("opening socket for the client port: %w", err)
 	}
-	err = unix.Bind(fd, &unix.SockaddrInet4{Port: dhcpv4.ClientPort, Addr: own.As4()})
+	// If the interface is in a VRF, only a socket that is bound to it finds the address.
+	err = unix.BindToDevice(fd, l.name)
+	if err == nil {
+		err = unix.Bind(fd, &unix.SockaddrInet4{Port: dhcpv4.ClientPort, Addr: own.As4()})
+	}
 	if err != nil {
 		_ = unix.Close(fd)
 		if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.EADDRINUSE) {
