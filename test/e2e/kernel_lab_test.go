@@ -63,8 +63,10 @@ func TestRulesAtNodeEnd(t *testing.T) {
 	arrives := func() bool {
 		return len(w.arrivals(sender.station, frames, marker, map[string]*station{"receiver": receiver.station}, func(string, []byte) {})) > 0
 	}
-	if logs := w.Logs(); strings.Contains(logs, "can't fully restrict") {
-		t.Errorf("the daemon warns of missing rules:\n%s", logs)
+	for line := range strings.Lines(w.Logs()) {
+		if strings.Contains(line, "can't fully restrict") {
+			t.Errorf("the daemon warns of missing rules: %s", line)
+		}
 	}
 
 	w.must(w.StopNode(0, syscall.SIGTERM)) // it would restore the rules

@@ -29,8 +29,8 @@ var listedCases = slices.Concat(
 	casesOf("./cniserver/watcher", "TestWatchLab", "TestForgeryLab", "TestFloodLab", "TestGoneLab"),
 	// Address notifications from other namespaces.
 	casesOf("./cniserver/internal/ipv6", "TestAddressEvents"),
-	// The nftables table that isolates the node's port.
-	casesOf("./cniserver/internal/netdev", "TestIsolate"),
+	// The link settings and the nftables table that isolate the node's port.
+	casesOf("./cniserver/internal/netdev", "TestIsolate", "TestMute"),
 	// Addresses, routes, rules and MTU; the filter for copied replies; the nftables rules for IPv6.
 	casesOf("./cniserver/internal/podif", "TestReconfigure", "TestReconfigureKeepsChanges", "TestCopyReplies", "TestGuard/node's_end"),
 	// nftables has had its egress hook since Linux 5.16.

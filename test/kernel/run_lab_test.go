@@ -89,6 +89,8 @@ func runCases(t *testing.T, version string, p programs, cases []testCase) {
 				err = verdict(log, status)
 			}
 			if err != nil {
+				// The shared folder goes with the test. Its logs are then where the machine's are kept.
+				log = strings.ReplaceAll(log, testenv.KeptLogs+m.share+"/", "among the machine's logs, the lab's are in ")
 				t.Fatalf("%s on Linux %s: %v\n%s", c.pkg, m.release, err, log)
 			}
 			t.Log(summary(log, c.verbose))

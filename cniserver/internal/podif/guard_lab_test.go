@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // TestGuard checks that a pod can't act as a router or claim the addresses of others. The node's end
@@ -41,6 +43,19 @@ type guardedPlace struct {
 	hook   *nftables.ChainHook
 	vm     string
 	router bool
+}
+
+// renamePort renames the bridge's port for net1, and waits until frames pass it again. Before Linux 6.2, an
+// interface must be down for that.
+func renamePort(t *testing.T, from, to string) {
+	t.Helper()
+	cnitest.IP(t, "link set", from, "down")
+	cnitest.IP(t, "link set", from, "name", to)
+	cnitest.IP(t, "link set", to, "up")
+	poll.Eventually(t, poll.True("the port to forward", func() bool {
+		return strings.Contains(cnitest.IP(t, "-details link show", to), "state forwarding") &&
+			strings.Contains(cnitest.IP(t, "link show net1"), "state UP")
+	}))
 }
 
 func testGuard(t *testing.T, places ...guardedPlace) {
@@ -148,7 +163,7 @@ func testGuard(t *testing.T, places ...guardedPlace) {
 		}
 		renamed := where.ifname == "other" // as KubeVirt does with the pod's end
 		if renamed {
-			cnitest.IP(t, "link set other name renamed")
+			renamePort(t, "other", "renamed")
 			if err := replaceChain("other", "renamed", where.hook, ipv6Rules(a)); err != nil {
 				t.Error(err)
 			}
@@ -166,7 +181,7 @@ func testGuard(t *testing.T, places ...guardedPlace) {
 			t.Errorf("what is dropped at %s of virtual machine %q, router %v (-want +got):\n%s", where.ifname, where.vm, where.router, diff)
 		}
 		if renamed {
-			cnitest.IP(t, "link set renamed name other")
+			renamePort(t, "renamed", "other")
 		}
 		for range 2 { // the second time there is nothing to remove
 			if err := (&Guard{}).Remove(t.Context(), state.Attachment{HostIfName: where.ifname, Addressing: state.Addressing{IPv6: &state.IPv6{}}}); err != nil {
