@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 func must(t *testing.T, err error) {
@@ -114,6 +115,45 @@ func TestMute(t *testing.T) {
 	if addrs := cnitest.IP(t, "-o addr show dev port"); addrs != "" {
 		t.Errorf("the port has addresses: %s", addrs)
 	}
+}
+
+// TestMuteOutlastsEnablingIPv6 sets net.ipv6.conf.all.disable_ipv6 to 0, as "sysctl --system" does on many nodes.
+// The kernel then turns IPv6 on again on every interface.
+func TestMuteOutlastsEnablingIPv6(t *testing.T) {
+	cnitest.EnterPod(t, 1500, 0)
+	for _, ifname := range []string{"muted", "plain"} {
+		cnitest.IP(t, "link add", ifname, "up type veth peer name", ifname+"-far")
+		cnitest.IP(t, "link set", ifname+"-far", "up")
+		must(t, os.WriteFile("/proc/sys/net/ipv6/conf/"+ifname+"/accept_ra", []byte("2"), 0))
+	}
+	must(t, netdev.Mute("muted"))
+	must(t, os.WriteFile("/proc/sys/net/ipv6/conf/all/disable_ipv6", []byte("0"), 0))
+	poll.Eventually(t, func() error {
+		advertiseRouter(t, "muted-far")
+		advertiseRouter(t, "plain-far")
+		if cnitest.IP(t, "-6 route show default dev plain") == "" {
+			return errors.New("the node takes no router from an interface that is not muted")
+		}
+		return nil
+	})
+	if route := cnitest.IP(t, "-6 route show default dev muted"); route != "" {
+		t.Errorf("the node has taken a router from the muted interface: %s", route)
+	}
+}
+
+// advertiseRouter sends the advertisement of a default router from an interface.
+func advertiseRouter(t *testing.T, ifname string) {
+	from, err := net.InterfaceByName(ifname)
+	must(t, err)
+	conn, err := packet.Listen(from, packet.Raw, unix.ETH_P_IPV6, nil)
+	must(t, err)
+	defer conn.Close()
+	const checksumAt = 2
+	message := []byte{0: 134, 7: 255, 15: 0} // The type is followed by a router lifetime of 255 seconds, and no options.
+	nodes := netip.IPv6LinkLocalAllNodes()
+	frame := ether.IPFrame(from.HardwareAddr, ether.MulticastMAC(nodes), netip.MustParseAddr("fe80::1"), nodes, unix.IPPROTO_ICMPV6, 255, message, checksumAt)
+	_, err = conn.WriteTo(frame, &packet.Addr{HardwareAddr: ether.MulticastMAC(nodes)})
+	must(t, err)
 }
 
 func answersARP(t *testing.T, addr netip.Addr) bool {

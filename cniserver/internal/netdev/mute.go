@@ -26,13 +26,18 @@ func Mute(ifname string) error {
 	if err := ipstack.Mute(link); err != nil {
 		return err
 	}
-	return disableIPv6(ifname)
+	// Writing 0 to disable_ipv6 of "all" turns IPv6 on again on every interface. Routers must be ignored even then.
+	if err := setIPv6(ifname, "accept_ra", "0"); err != nil {
+		return err
+	}
+	// This also removes the interface's addresses. Without it, a node that forwards IPv6 would report the routers'
+	// multicast groups there.
+	return setIPv6(ifname, "disable_ipv6", "1")
 }
 
-// disableIPv6 also removes the addresses that an interface has. Without it, a node that forwards IPv6 would report
-// the routers' multicast groups there. It does nothing if the kernel has no IPv6, or the sysctls are read-only.
-func disableIPv6(ifname string) error {
-	err := os.WriteFile(filepath.Join(Sysctls(), "ipv6/conf", ifname, "disable_ipv6"), []byte("1"), 0)
+// setIPv6 writes an IPv6 sysctl of an interface. It does nothing if the kernel has no IPv6, or the sysctls are read-only.
+func setIPv6(ifname, name, value string) error {
+	err := os.WriteFile(filepath.Join(Sysctls(), "ipv6/conf", ifname, name), []byte(value), 0)
 	if err == nil || errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.EROFS) {
 		return nil
 	}
