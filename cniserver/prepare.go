@@ -9,8 +9,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
+	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -245,7 +248,7 @@ func findNetns(c call) (*podif.Netns, error) {
 	}
 	netns, err := podif.OpenNetns(c.netns)
 	if err != nil {
-		return nil, cnierr.WithCode(types.ErrInvalidNetNS, fmt.Errorf("CNI_NETNS %q: %w", c.netns, err))
+		return nil, cnierr.WithCode(types.ErrInvalidNetNS, fmt.Errorf("CNI_NETNS %q: %w%s", c.netns, err, mountAdvice(c.netns)))
 	}
 	if own, err := netns.IsHost(); own || err != nil {
 		err = cnierr.WithCode(types.ErrInvalidNetNS, errors.Join(fmt.Errorf("CNI_NETNS %q: it is the node's own network namespace, or can't be compared with it", c.netns), err))
@@ -259,4 +262,15 @@ func findNetns(c call) (*podif.Netns, error) {
 		return nil, errors.Join(err, netns.Close())
 	}
 	return netns, nil
+}
+
+// mountAdvice returns an addition to an error if even the directory of a network namespace is missing, and otherwise "".
+// The runtime keeps that directory, so the daemon's container lacks it. In /proc, it disappears with the process.
+func mountAdvice(netns string) string {
+	dir := filepath.Dir(netns)
+	_, err := os.Stat(dir)
+	if !errors.Is(err, fs.ErrNotExist) || strings.HasPrefix(dir, "/proc/") {
+		return ""
+	}
+	return fmt.Sprintf("; the node daemon can't see the directory %s: mount it, with paths.netns in the chart", dir)
 }

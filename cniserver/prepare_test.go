@@ -38,3 +38,18 @@ func TestCheckAllotted(t *testing.T) {
 		}
 	}
 }
+
+// TestUnseenNetnsDirectory tells a network namespace that is gone from one whose directory the container lacks.
+func TestUnseenNetnsDirectory(t *testing.T) {
+	dir := t.TempDir()
+	for path, wantAdvice := range map[string]bool{
+		dir + "/cni-1":       false,
+		dir + "/netns/cni-1": true,
+		"/proc/0/ns/net":     false,
+	} {
+		_, err := findNetns(call{netns: path})
+		if err == nil || strings.Contains(err.Error(), "paths.netns") != wantAdvice {
+			t.Errorf("%s: got the error %v; want advice to mount the directory: %v", path, err, wantAdvice)
+		}
+	}
+}
