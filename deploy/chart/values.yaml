@@ -57,7 +57,7 @@ monitoring: false
 # The labels by which Prometheus selects monitors and rules.
 monitorLabels: {}
 # NAMESPACE/NAME of Prometheus' service account, which gets the right to find the daemons. The default is
-# kube-prometheus'. If it is empty, no account gets that right.
+# kube-prometheus'. No account gets that right if it is empty, or if it is the default with securityContextConstraints.
 prometheusServiceAccount: monitoring/prometheus-k8s
 
 # The node daemon; with the overlay dhcp, the DHCP daemon.

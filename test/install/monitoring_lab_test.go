@@ -66,6 +66,26 @@ func TestMonitorsFitUserWorkloadMonitoring(t *testing.T) {
 	}
 }
 
+// TestPrometheusAccountOnOpenShift has values from before prometheusServiceAccount. On OpenShift, any user can create
+// the project "monitoring", and an account of kube-prometheus' name in it.
+func TestPrometheusAccountOnOpenShift(t *testing.T) {
+	t.Parallel()
+	for flags, want := range map[string]string{
+		"monitoring=true": "monitoring",
+		"monitoring=true,securityContextConstraints=true":                                    "",
+		"monitoring=true,securityContextConstraints=true,prometheusServiceAccount=metrics/a": "metrics",
+	} {
+		got := ""
+		binding := render(t, "chart", "--set "+flags)["RoleBinding "+namespace+"/ovn-dhcp-ipam-prometheus"]
+		if binding != nil {
+			got = field(t, binding, ".subjects[*].namespace")
+		}
+		if got != want {
+			t.Errorf("%s: an account in the namespace %q may read the pods, want %q", flags, got, want)
+		}
+	}
+}
+
 func selectorOf(t *testing.T, monitor *unstructured.Unstructured) labels.Selector {
 	t.Helper()
 	fields, _, err := unstructured.NestedMap(monitor.Object, "spec", "selector")

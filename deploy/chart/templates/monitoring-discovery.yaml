@@ -1,5 +1,8 @@
-{{- $account := dig "prometheusServiceAccount" "monitoring/prometheus-k8s" .Values.AsMap }}
-{{- if and .Values.monitoring $account }}
+{{- $kubePrometheus := "monitoring/prometheus-k8s" }}
+{{- $account := dig "prometheusServiceAccount" $kubePrometheus .Values.AsMap }}
+{{- /* OpenShift has no kube-prometheus, and any of its users could create a project and an account of these names. */}}
+{{- $anyoneMayHaveIt := and .Values.securityContextConstraints (eq $account $kubePrometheus) }}
+{{- if and .Values.monitoring $account (not $anyoneMayHaveIt) }}
 # kube-prometheus lets its Prometheus find targets only in the namespaces default, kube-system and monitoring.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
