@@ -100,9 +100,14 @@ host-{{ sha256sum . | trunc 12 }}
 {{- $_ := set $mounts $ovs (dict "readOnly" true "mustExist" true) }}
 {{- end }}
 
-{{- /* The daemon looks for ovn-controller's control socket there, and in the directories ovn and ovn-ic next to it. */}}
-{{- if and (include "ovn-dhcp-ipam.belowRun" $ovs) (not (include "ovn-dhcp-ipam.flagValue" (list $args "--ovn-run-dir"))) }}
-{{- $name := ternary "ovn-ic" "ovn" (eq (($values.paths).ovnRun | default "" | base) "ovn-ic") }}
+{{- /*
+The daemon looks for ovn-controller's control socket there, and in the directories ovn and ovn-ic next to it. These can
+have the sockets of OVN's databases too, so they are left out if --max-ports makes the daemon not ask for OVN's version.
+*/}}
+{{- $asksForVersion := has (include "ovn-dhcp-ipam.flagValue" (list $args "--max-ports")) (list "" "0") }}
+{{- if and $asksForVersion (include "ovn-dhcp-ipam.belowRun" $ovs) (not (include "ovn-dhcp-ipam.flagValue" (list $args "--ovn-run-dir"))) }}
+{{- $databasePaths := printf "%s/ %s" (($values.paths).ovnRun | default "") (join " " $values.controller.args) }}
+{{- $name := ternary "ovn-ic" "ovn" (contains "/ovn-ic/" $databasePaths) }}
 {{- $ovn := printf "%s/%s" (dir $ovs) $name }}
 {{- if not (or (hasKey $mounts $ovn) (contains "$(" $ovn)) }}
 {{- $_ := set $mounts $ovn (dict "readOnly" true) }}
