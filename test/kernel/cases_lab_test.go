@@ -43,6 +43,8 @@ var listedCases = slices.Concat(
 		"TestCNIDHCPOnKernelDevices",   // the dhcp command
 		"TestOffloadedTraffic",         // TCP, fragments and bandwidth
 		"TestPortLimit",                // the port limit
+		"TestBacklog",                  // bursts of broadcasts, and the warning about netdev_max_backlog
+		"TestNodeIsSilent",             // the node's port and the node's end of a veth pair
 		"TestPath/directory",           // attach and delete, with all that they set up
 		"TestPolicies/default_OVN",     // policies
 		"TestQoS",                      // DSCP and meters

@@ -152,6 +152,9 @@ func (p programs) script(c testCase, share string) (string, error) {
 	export(site.BinEnv, p.commands)
 	export(kube.ToolsEnv, p.tools)
 	export(testenv.LogsEnv, share)
+	// A test with a lab leaves the machine's namespaces, but inherits this file descriptor.
+	b.WriteString("exec 9</proc/self/ns/net\n")
+	export(testenv.MachineNetnsEnv, "/proc/self/fd/9")
 	fmt.Fprintf(&b, "cd %s\n", quote(folder))
 	fmt.Fprintf(&b, "exec %s -test.v -test.timeout 15m -test.run %s\n", quote(p.tests[c.pkg]), quote(c.pattern))
 	return b.String(), nil

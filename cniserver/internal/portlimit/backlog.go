@@ -21,10 +21,12 @@ import (
 
 const (
 	// leastBurst is how many broadcasts must fit into the backlog together. With the kernel's default of 1,000 that
-	// allows 125 ports, so kubelet's default of 110 pods causes no warning.
+	// allows 123 ports, so kubelet's default of 110 pods causes no warning.
 	leastBurst = 8
 	// fullBurst is how many the recommended value has room for. The kernel takes up to 64 frames from a NIC in one batch.
 	fullBurst = 64
+	// nodeCopies are the copies for the physical bridge's own interface and for the node's port.
+	nodeCopies = 2
 
 	backlogInterval = time.Minute
 )
@@ -32,10 +34,11 @@ const (
 // smallBacklog returns nil if a backlog of this size is enough for the ports. The recommended value is a power of two,
 // so that it doesn't change with each pod.
 func smallBacklog(ports, size int) *trace.SmallBacklog {
-	if ports == 0 || ports*leastBurst <= size {
+	copies := ports + nodeCopies
+	if ports == 0 || copies*leastBurst <= size {
 		return nil
 	}
-	return &trace.SmallBacklog{Ports: ports, Value: size, Recommended: 1 << bits.Len(uint(ports*fullBurst-1))}
+	return &trace.SmallBacklog{Ports: ports, Value: size, Recommended: 1 << bits.Len(uint(copies*fullBurst-1))}
 }
 
 // floodedPorts returns how many copies of a broadcast each segment makes. Unlike in counts, OVN's batches don't help.

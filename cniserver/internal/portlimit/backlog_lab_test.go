@@ -23,9 +23,9 @@ func TestBacklogNeedsKernelDatapath(t *testing.T) {
 		datapath, sysctl string
 		warns            bool
 	}{
-		"too small":          {`""`, "7\n", true},
-		"large enough":       {"system", "8\n", false},
-		"userspace datapath": {"netdev", "7\n", false},
+		"too small":          {`""`, "23\n", true},
+		"large enough":       {"system", "24\n", false},
+		"userspace datapath": {"netdev", "23\n", false},
 		"no sysctl":          {"system", "", false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -13,13 +13,13 @@ func TestSmallBacklog(t *testing.T) {
 	for _, c := range []struct{ ports, size, recommended int }{
 		{0, -1, 0},
 		{110, 1000, 0},
-		{125, 1000, 0},
+		{123, 1000, 0},
+		{124, 1000, 8192},
 		{126, 1000, 8192},
-		{128, 1000, 8192},
-		{129, 1000, 16384},
+		{127, 1000, 16384},
 		{310, 1000, 32768},
 		{310, 8192, 0},
-		{1, 0, 64},
+		{1, 0, 256},
 	} {
 		var got trace.SmallBacklog
 		if small := smallBacklog(c.ports, c.size); small != nil {
