@@ -33,7 +33,8 @@ export PATH=/bin
 share=%s
 mount -t proc proc /proc
 mount -t devtmpfs dev /dev
-modprobe -a virtio_pci 9pnet_virtio 9p overlay crc32c_generic openvswitch tun
+modprobe -q virtio_pci || true # Debian builds it into newer kernels.
+modprobe -a 9pnet_virtio 9p overlay crc32c_generic openvswitch tun
 options=trans=virtio,version=9p2000.L,msize=512000
 mount -t 9p -o $options,ro,cache=loose root /host
 mount -t tmpfs tmpfs /scratch
