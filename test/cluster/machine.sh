@@ -42,6 +42,7 @@ install() {
 	for program in multus multus-shim multus-daemon bridge host-local loopback macvlan dhcp; do
 		cp "$(PATH=$TOOLS command -v $program)" "$disk/opt/cni/bin/"
 	done
+	cp "$here/runc.sh" "$disk/etc/runc.sh"
 	sed "s/@GROUP@/$(group "$node")/" "$here/kubelet.yaml" >"$disk/etc/kubelet.yaml"
 	configure_cni thin /opt/cni/bin
 }

@@ -35,6 +35,8 @@ make_cgroups() { # NODE
 			[ ! -e "$hierarchy/notify_on_release" ] || [ ! -e "$hierarchy/$file" ] ||
 				cat "$hierarchy/$file" >"$hierarchy/$group/$file"
 		done
+		# No pod can open this machine's KVM device, not even a privileged one. Only version 1 has this file.
+		[ ! -e "$hierarchy/$group/devices.deny" ] || echo 'c 10:232 rw' >"$hierarchy/$group/devices.deny"
 	done
 }
 
