@@ -68,6 +68,13 @@ cluster-down: ## end what "make cluster" started
 cluster-test: root packages ovn25 tools ## run the long tests on real nodes: restarts, upgrades, a reboot, Helm, all overlays
 	$(STATIC) go test -vet off -tags cluster -count 1 -timeout 60m -v ./test/cluster
 
+.PHONY: test-kubevirt
+test-kubevirt: ## run virtual machines on your own KubeVirt, with software emulation (KUBEVIRT=DIR, RUN=PATTERN)
+	@test/cluster/kubevirt.sh check "$(KUBEVIRT)"
+	@$(MAKE) --no-print-directory root packages qemu tools
+	KUBEVIRT="$$(realpath "$(KUBEVIRT)")" $(STATIC) go test -vet off -tags cluster,kubevirt -count 1 -timeout 3h -v \
+		-run '^TestKubeVirt$$/($(value RUN))' ./test/cluster
+
 .PHONY: interop ovnkube
 interop: ovnkube needs-kube ## run beside your own binaries of OVN-Kubernetes (OVNKUBE=DIR)
 	OVNKUBE="$$(realpath "$(OVNKUBE)")" $(RACE) go test -race -vet off -tags lab,interop -count 1 -timeout 30m -v ./test/interop
@@ -151,7 +158,7 @@ test-unit: ## run the tests that need no root and no OVN (PKG, RUN)
 	$(STATIC) go test -vet off $(if $(value RUN),-run '$(value RUN)') $(if $(PKG),./$(PKG:./%=%),./...)
 
 # With all of these build tags, one pass covers every test.
-TAGS := lab,guest,cluster,interop,sites,kernel
+TAGS := lab,guest,cluster,interop,sites,kernel,kubevirt
 
 .PHONY: vet
 vet: ## check the format, and run go vet

@@ -28,6 +28,9 @@ const settleTimeout = 5 * time.Minute
 // alone says that the tests have the machine for themselves.
 var alone bool
 
+// leaseTime is how long the DHCP server's leases are.
+var leaseTime = "2m"
+
 // dir is the cluster's folder. All tests share the cluster, and run one by one.
 var dir string
 
@@ -59,7 +62,7 @@ func main(m *testing.M) (status int, err error) {
 	defer keep.Close()
 	dir = filepath.Join(work, "c")
 	up := exec.Command("./cluster.sh", "up", dir, filepath.Join(work, "image/image.tar"))
-	up.Env = append(os.Environ(), "LIFELINE=yes", "LEASE_TIME=2m")
+	up.Env = append(os.Environ(), "LIFELINE=yes", "LEASE_TIME="+leaseTime)
 	up.Stdin, up.Stderr = lifeline, os.Stderr
 	defer func() {
 		if out, e := exec.Command("./cluster.sh", "down", dir).CombinedOutput(); e != nil && err == nil {

@@ -45,6 +45,7 @@ credentials() {
 	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=ca -days 30 \
 		-keyout "$keys/ca.key" -out "$keys/ca.crt" 2>/dev/null
 	certificate server /CN=kube-apiserver "subjectAltName=IP:$api,IP:$control"
+	certificate aggregator /CN=aggregator extendedKeyUsage=clientAuth
 	user admin /O=system:masters/CN=admin
 	user controller-manager /CN=system:kube-controller-manager
 	user scheduler /CN=system:kube-scheduler
@@ -105,13 +106,18 @@ registry() {
 kubernetes() {
 	service etcd etcd --data-dir "$CLUSTER/etcd" --unsafe-no-fsync --log-level error \
 		--listen-client-urls http://127.0.0.1:2379 --advertise-client-urls http://127.0.0.1:2379
-	# It has the address of the service "kubernetes" itself: no kube-proxy is needed.
+	# It has the address of the service "kubernetes" itself: no kube-proxy is needed. For the same reason it
+	# calls webhooks and aggregated APIs at their pods' addresses.
 	service kube-apiserver kube-apiserver --etcd-servers http://127.0.0.1:2379 --secure-port 443 --advertise-address "$control" \
 		--tls-cert-file "$keys/server.crt" --tls-private-key-file "$keys/server.key" --client-ca-file "$keys/ca.crt" \
 		--service-account-issuer https://kubernetes.default.svc --service-account-key-file "$keys/tokens.pub" \
 		--service-account-signing-key-file "$keys/tokens.key" --service-cluster-ip-range 10.96.0.0/24 \
 		--authorization-mode Node,RBAC --enable-admission-plugins NodeRestriction --allow-privileged \
 		--endpoint-reconciler-type none --kubelet-preferred-address-types InternalIP \
+		--enable-aggregator-routing --proxy-client-cert-file "$keys/aggregator.crt" --proxy-client-key-file "$keys/aggregator.key" \
+		--requestheader-client-ca-file "$keys/ca.crt" --requestheader-allowed-names aggregator \
+		--requestheader-username-headers X-Remote-User --requestheader-group-headers X-Remote-Group \
+		--requestheader-extra-headers-prefix X-Remote-Extra- \
 		--kubelet-client-certificate "$keys/admin.crt" --kubelet-client-key "$keys/admin.key"
 	until kubectl get --raw /readyz >/dev/null 2>&1; do sleep 0.2; done
 	service kube-controller-manager kube-controller-manager --kubeconfig "$keys/controller-manager.conf" --leader-elect=false \
