@@ -243,8 +243,6 @@ func (w *world) snapshot(node int) map[string]string {
 	w.must(err)
 	records, err := filepath.Glob(filepath.Join(w.StateDir(node), "*", "*"))
 	w.must(err)
-	// The kernel's datapath makes its device for Geneve with the first tunnel.
-	links = slices.DeleteFunc(links, func(name string) bool { return name == "genev_sys_6081" })
 	ports := strings.Fields(w.vsctl(node, "list-ports", "br-int"))
 	// ovn-controller makes its patch ports when it first needs them.
 	ports = slices.DeleteFunc(ports, func(name string) bool { return strings.HasPrefix(name, "patch-") })

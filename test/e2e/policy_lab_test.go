@@ -336,6 +336,10 @@ func TestQoS(t *testing.T) {
 	w.onNode(0, "ovs-appctl", "revalidator/purge") // the datapath may still have flows without the meter
 	hasDropped := regexp.MustCompile(`(?m)^0: packet_count:[1-9]`)
 	w.eventually(func() string {
+		if w.Lab.UsesKernelDatapath() {
+			// Linux 5.10 adds one second of the rate to the burst. Use that up first.
+			w.flood(&moved, peer.station, time.Second)
+		}
 		rate := w.flood(&moved, peer.station, 3*time.Second)
 		if rate > kbps*1.2 {
 			t.Fatalf("%.0f kbit/s pass a limit of %d", rate, kbps)

@@ -161,7 +161,10 @@ func (n *Node) Vsctl(ctx context.Context, args ...string) (string, error) {
 // listTries is how often Links lists the devices if they change meanwhile.
 const listTries = 10
 
-// Links returns the names of all devices in the node, sorted.
+// geneveDevice is the device that the kernel's datapath makes when the node gets its first tunnel.
+const geneveDevice = "genev_sys_6081"
+
+// Links returns the names of all devices in the node, sorted, except for that of the kernel's tunnels.
 func (n *Node) Links() ([]string, error) {
 	h, err := n.ns.links()
 	if err != nil {
@@ -180,7 +183,9 @@ func (n *Node) Links() ([]string, error) {
 	}
 	var names []string
 	for _, l := range links {
-		names = append(names, l.Attrs().Name)
+		if name := l.Attrs().Name; name != geneveDevice {
+			names = append(names, name)
+		}
 	}
 	slices.Sort(names)
 	return names, nil
