@@ -49,7 +49,8 @@ var listedCases = slices.Concat(
 		"TestPolicies/default_OVN",     // policies
 		"TestQoS",                      // DSCP and meters
 		"TestVM",                       // a guest
-		"TestStaticGuest/23.03",        // learning, and the filter for a guest's ARP replies
+		"TestStaticGuest/23.03",        // learning
+		"TestSecondAddressKeepsLease",  // the filter for a guest's ARP replies
 		"TestNativeDHCP/23.03",         // answer: ovn, and the nftables rules for IPv4
 		"TestMigration/23.03",          // migration
 		"TestIPv6/newer_OVN_with_VLAN", // SLAAC
