@@ -7,6 +7,7 @@ package kernel
 
 import (
 	"flag"
+	"os"
 	"slices"
 	"testing"
 )
@@ -69,6 +70,12 @@ func TestKernels(t *testing.T) {
 	cases, err := chooseCases(listedCases, *pkgFlag, *casesFlag)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if *pkgFlag != "" {
+		err = checkPackage(os.DirFS(checkout), *pkgFlag, *casesFlag)
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 	compiled := compile(t, cases)
 	compiled.tools = cniPlugins(t)

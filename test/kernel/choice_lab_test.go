@@ -8,11 +8,13 @@ package kernel
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 )
 
 // versions are the kernels that test/kernel.sh knows, the oldest first.
@@ -69,13 +71,9 @@ func chooseVersions(value string) ([]string, error) {
 // chooseCases returns the cases that the variables PKG and RUN name. Without PKG, RUN narrows the listed cases. With
 // PKG, it chooses among all tests of that package, whether they are listed or not.
 func chooseCases(listed []testCase, pkg, run string) ([]testCase, error) {
-	var levels []*regexp.Regexp
-	for part := range strings.SplitSeq(strings.ReplaceAll(run, " ", "_"), "/") {
-		level, err := regexp.Compile(part)
-		if err != nil {
-			return nil, fmt.Errorf("RUN: %q is not a pattern: %w", run, err)
-		}
-		levels = append(levels, level)
+	levels, err := parseLevels(run)
+	if err != nil {
+		return nil, err
 	}
 	if pkg != "" {
 		if !filepath.IsLocal(pkg) || strings.Contains(pkg, "...") {
@@ -89,6 +87,46 @@ func chooseCases(listed []testCase, pkg, run string) ([]testCase, error) {
 		return nil, fmt.Errorf("RUN: %q matches no case in test/kernel/cases_lab_test.go; to run another test, also set PKG", run)
 	}
 	return chosen, nil
+}
+
+var testDeclaration = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)\w*)\(`)
+
+// checkPackage returns an error unless the folder that PKG names declares a test that RUN matches. It reads only the
+// source, so that a mistyped value is reported before the tests are compiled and a machine boots.
+func checkPackage(root fs.FS, pkg, run string) error {
+	files, err := fs.Glob(root, filepath.Join(pkg, "*_test.go"))
+	if err != nil || len(files) == 0 {
+		return fmt.Errorf("PKG: %q is not a folder of the checkout with tests, such as ./dhcp", pkg)
+	}
+	levels, err := parseLevels(run)
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		source, err := fs.ReadFile(root, file)
+		if err != nil {
+			return err
+		}
+		for _, declaration := range testDeclaration.FindAllStringSubmatch(string(source), -1) {
+			if matches(levels, declaration[1]) {
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf("RUN: %q matches no test in %s", run, pkg)
+}
+
+// parseLevels returns the patterns that the variable RUN has for a test and for each level of its subtests.
+func parseLevels(run string) ([]*regexp.Regexp, error) {
+	var levels []*regexp.Regexp
+	for part := range strings.SplitSeq(strings.ReplaceAll(run, " ", "_"), "/") {
+		level, err := regexp.Compile(part)
+		if err != nil {
+			return nil, fmt.Errorf("RUN: %q is not a pattern: %w", run, err)
+		}
+		levels = append(levels, level)
+	}
+	return levels, nil
 }
 
 // matches reports whether each level of a test's name matches the pattern for that level, as with -test.run.
@@ -142,6 +180,24 @@ func TestChooseCases(t *testing.T) {
 		got := strings.Join(chosen, ", ")
 		if got != c.want || !strings.HasPrefix(fmt.Sprint(err), cmp.Or(c.wantErr, "<nil>")) {
 			t.Errorf("PKG=%s RUN=%s: got %q and %v, want %q and %q", c.pkg, c.run, got, err, c.want, c.wantErr)
+		}
+	}
+}
+
+func TestCheckPackage(t *testing.T) {
+	root := fstest.MapFS{
+		"a/a_test.go": {Data: []byte("package a\n\nfunc TestLease(t *testing.T) {}\n\n// func TestGone(t *testing.T) {}\n")},
+		"b/b.go":      {Data: []byte("package b\n")},
+	}
+	for _, c := range []struct{ pkg, run, want string }{
+		{"./a", "", "<nil>"},
+		{"a/", "^TestLease$/with VLAN", "<nil>"},
+		{"./a", "TestGone", `RUN: "TestGone" matches no test in ./a`},
+		{"./b", "", `PKG: "./b" is not a folder of the checkout with tests, such as ./dhcp`},
+		{"./c", "", `PKG: "./c" is not a folder of the checkout with tests, such as ./dhcp`},
+	} {
+		if got := fmt.Sprint(checkPackage(root, c.pkg, c.run)); got != c.want {
+			t.Errorf("PKG=%s RUN=%s: got %s, want %s", c.pkg, c.run, got, c.want)
 		}
 	}
 }
