@@ -130,6 +130,27 @@ func TestConfiguredPathsAreMounted(t *testing.T) {
 	}
 }
 
+// TestOVNRunDirOutsideRunIsMounted checks that the node daemon can find ovn-controller's control socket wherever the host has it.
+func TestOVNRunDirOutsideRunIsMounted(t *testing.T) {
+	t.Parallel()
+	for directory, want := range map[string]string{
+		"/opt/ovn/run": "/opt/ovn/run,ro",
+		"/host/ovs":    "/opt/ovs/run:/host/ovs,ro!", // This is the container's path for paths.ovsRun.
+	} {
+		flags := "--set paths.ovsRun=/opt/ovs/run,node.args={--ovn-run-dir=" + directory + "}"
+		pod := podTemplates(t, render(t, "chart", flags))["ovn-dhcp-ipam-node"].Spec
+		var got []string
+		for _, mount := range pod.Containers[0].VolumeMounts {
+			if mount.MountPath == directory {
+				got = append(got, describeMount(hostPathOf(pod, mount), mount))
+			}
+		}
+		if !slices.Equal(got, []string{want}) {
+			t.Errorf("%s: the mounts at that path are %q, want %q", flags, got, want)
+		}
+	}
+}
+
 func describeMount(host *corev1.HostPathVolumeSource, mount corev1.VolumeMount) string {
 	text := host.Path
 	if mount.MountPath != host.Path {

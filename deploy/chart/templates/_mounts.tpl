@@ -114,6 +114,12 @@ have the sockets of OVN's databases too, so they are left out if --max-ports mak
 {{- end }}
 {{- end }}
 
+{{- /* --ovn-run-dir may also be outside /run. A path below /host refers to one of the container's other mounts. */}}
+{{- $ovnRunDir := include "ovn-dhcp-ipam.flagValue" (list $args "--ovn-run-dir") | clean }}
+{{- if and (regexMatch "^/[^$]+$" $ovnRunDir) (not (hasPrefix "/host/" $ovnRunDir)) }}
+{{- $_ := set $mounts $ovnRunDir (dict "readOnly" true) }}
+{{- end }}
+
 {{- /* The directory of the daemon's own socket. */}}
 {{- if not (include "ovn-dhcp-ipam.flagValue" (list $args "--cni-socket")) }}
 {{- $plugin := ternary "ovn-k8s-cni-overlay" "ovn-dhcp" (eq $values.overlay "in-place") }}
