@@ -208,9 +208,9 @@ vfio: root packages-lab qemu ## hand a virtual function of an emulated machine o
 	$(STATIC) go test -vet off -tags lab -count 1 -v ./test/vfio
 
 .PHONY: test-kernel
-test-kernel: root packages ovn25 qemu cni-tools ## run tests on the kernel's datapath, in an emulated machine with Linux 5.10 and 6.12 (KERNEL, RUN, PKG)
+test-kernel: root packages ovn25 ## run tests on the kernel's datapath, in an emulated machine with Linux 5.10 and 6.12 (KERNEL, RUN, PKG)
 	@$(STATIC) go test -C test/kernel -vet off -tags lab,kernel -count 1 -timeout 4h -v -run '^TestKernels$$' \
-		-kernel '$(KERNEL)' -cases '$(value RUN)' -pkg '$(PKG)' $(call took,testing)
+		-kernel='$(KERNEL)' -cases='$(value RUN)' -pkg='$(PKG)' $(call took,testing)
 
 .PHONY: sites
 sites: needs-kube ovn26 ## run the slow cases of real sites: each DHCP client and server, relays, failover pairs, policed ports, full nodes
