@@ -72,10 +72,12 @@ func (v vm) delete(t *testing.T) {
 	shell(t, v.kubectl("delete vm "+v.name+" --wait=false"))
 	// KubeVirt 1.9 sometimes leaves the kernel mounted in a migration's source pod, which the kubelet then can't remove.
 	succeeds(t, `
-		for node in n1 n2; do
-			node $node sh -c 'findmnt --list --noheadings --output TARGET | grep /container-disks/kernel-boot/ | xargs -r umount'
+		left=$(`+v.kubectl("get pods -o jsonpath={.items[*].metadata.uid} -l vm="+v.name)+`)
+		for pod in $left; do
+			for node in n1 n2; do
+				node $node sh -c "umount /var/lib/kubelet/pods/$pod/volumes/*/container-disks/kernel-boot/*" || true
+			done
 		done
-		left=$(`+v.kubectl("get pods -o name -l vm="+v.name)+`)
 		[ -z "$left" ]`)
 	shell(t, v.kubectl("delete vmim --all --timeout 10m"))
 }
