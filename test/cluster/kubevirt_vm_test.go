@@ -6,6 +6,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -166,7 +167,9 @@ func (v vm) keeps(t *testing.T, before nic) {
 func (v vm) bound(t *testing.T, address string) {
 	t.Helper()
 	eventually(t, func() string {
-		annotation := v.pod(t).Annotations["k8s.ovn.org/pod-networks"]
+		// Beside OVN-Kubernetes, as with zones, the annotation has another key.
+		annotations := v.pod(t).Annotations
+		annotation := cmp.Or(annotations["ovn-dhcp-ipam/pod-networks"], annotations[podnet.Annotation])
 		entry, _, err := podnet.EntryIn(annotation, v.namespace+"/"+v.network)
 		if err != nil {
 			t.Fatal(err)
