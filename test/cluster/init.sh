@@ -41,8 +41,6 @@ for folder in "${folders[@]}"; do
 done
 mount -t proc proc "$disk/proc"
 mount -t sysfs sysfs "$disk/sys"
-# Most of /sys is the whole machine's. KubeVirt would set up memory merging and mediated devices there.
-mount -o remount,bind,ro "$disk/sys"
 mount --rbind /sys/fs/cgroup "$disk/sys/fs/cgroup"
 mount -t tmpfs -o mode=755 tmpfs "$disk/run"
 mount -t tmpfs tmpfs "$disk/tmp"

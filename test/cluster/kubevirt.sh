@@ -45,6 +45,8 @@ prepare_node() { # NODE
 	kubectl run "devices-$1" --image=busybox:1 --privileged --restart=Never --overrides="{\"spec\": {\"nodeName\": \"$1\"}}" \
 		--rm --attach --quiet --pod-running-timeout=10m -- sh -c '[ ! -e /dev/kvm ] && ! grep -w kvm /proc/misc' ||
 		fail "can't confirm that KVM is hidden from privileged pods on $1"
+	# Most of /sys is the whole machine's. KubeVirt would set up memory merging and mediated devices there.
+	node "$1" mount -o remount,bind,ro /sys
 	for archive in "$dir"/*.tar; do
 		node "$1" ctr --namespace k8s.io images import --local - <"$archive"
 	done
