@@ -47,7 +47,8 @@ spec:
       domain:
         memory: {guest: 256Mi}
         # With a limit, KubeVirt migrates over one connection. Over several, QEMU exceeds a low bandwidth by far.
-        resources: {requests: {cpu: 100m}, limits: {cpu: 2}}
+        # The limit is also the number of vCPUs. An emulated guest with two has hung while it booted.
+        resources: {requests: {cpu: 100m}, limits: {cpu: 1}}
         firmware:
           kernelBoot:
             container: {image: "%[5]s:1", kernelPath: /boot/vmlinuz, initrdPath: /boot/initrd}
