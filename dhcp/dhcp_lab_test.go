@@ -55,6 +55,7 @@ func TestLeaseLab(t *testing.T) {
 	want := granted(func(l *Lease) {
 		l.Addr, l.ServerHW = lease.Addr, lease.ServerHW
 		l.Acquired, l.Renew, l.Rebind, l.Expires = lease.Acquired, lease.Renew, lease.Rebind, lease.Expires
+		l.HasTimers = true
 		l.Gateway = netip.MustParseAddr("192.0.2.253")
 		l.Routes = []Route{{netip.MustParsePrefix("198.51.100.0/24"), netip.MustParseAddr("192.0.2.9")}}
 		l.DNS = []netip.Addr{netip.MustParseAddr("192.0.2.5"), netip.MustParseAddr("192.0.2.6")}

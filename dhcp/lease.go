@@ -67,6 +67,8 @@ type Lease struct {
 	Renew   time.Time `json:"renew,omitzero"`
 	Rebind  time.Time `json:"rebind,omitzero"`
 	Expires time.Time `json:"expires,omitzero"`
+	// HasTimers says that a DHCPv4 server sent T1 or T2 (options 58 and 59) with a lease that ends.
+	HasTimers bool `json:"has_timers,omitempty"`
 }
 
 // since returns the lease with times that count from t.

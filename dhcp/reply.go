@@ -148,8 +148,14 @@ func (q question) lease(m *dhcpv4.DHCPv4) (Lease, error) {
 	case dhcpv4.MaxLeaseTime: // infinity, RFC 2131, 3.3
 	default:
 		lease.setTimes(period, m.IPAddressRenewalTime(period/2), m.IPAddressRebindingTime(period/8*7))
+		lease.HasTimers = HasTimers(m)
 	}
 	return lease, nil
+}
+
+// HasTimers reports whether a reply has the renewal time T1 or the rebinding time T2.
+func HasTimers(m *dhcpv4.DHCPv4) bool {
+	return m.Options.Has(dhcpv4.OptionRenewTimeValue) || m.Options.Has(dhcpv4.OptionRebindingTimeValue)
 }
 
 // PrefixLength decodes the subnet mask; false if it is malformed. Without a usable mask, it returns the

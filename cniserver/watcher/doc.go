@@ -8,7 +8,7 @@
 //
 // The watcher listens on the node's end of each port. A port has a packet socket, a goroutine that waits for
 // it, and a kernel filter for DHCP, ARP, RARP and neighbor discovery. An ACK counts only if it goes to the
-// guest and answers a request that was seen. Each class of frames has its own quota on each port. So a flood
+// guest, matches a request that was seen, and is no echo of what the guest wrote (echo.go). Each class of frames has its own quota on each port. So a flood
 // doesn't load the node, and doesn't hide the flooding guest's own ACK.
 //
 // [State] and [Addresses] do no I/O. State derives the next state, and what to do, from what was seen.

@@ -94,7 +94,7 @@ func fromGuest(mac net.HardwareAddr, heard class) []bpf.Instruction {
 		out = append(out, discovery(nil, neighborSolicit, neighborAdvert)...)
 	}
 	if heard&messages != 0 {
-		out = slices.Concat(out, datagrams(),
+		out = slices.Concat(out, datagrams(fragmentOffset), // a first fragment shows that the guest hides a message
 			[]bpf.Instruction{bpf.LoadIndirect{Off: ether.HeaderLen + 2, Size: 2}}, // destination port
 			accept(bpf.JumpEqual, dhcpv4.ServerPort, whole),
 			[]bpf.Instruction{bpf.LoadIndirect{Off: ether.HeaderLen, Size: 2}}, // source port
@@ -115,7 +115,7 @@ func toGuest(mac net.HardwareAddr, heard class) []bpf.Instruction {
 		return append(out, bpf.RetConstant{Val: 0})
 	}
 	const chaddr = ether.HeaderLen + 8 + 28 // after the UDP header; X adds the IPv4 header
-	return slices.Concat(out, datagrams(),
+	return slices.Concat(out, datagrams(moreFragments|fragmentOffset),
 		[]bpf.Instruction{bpf.LoadIndirect{Off: ether.HeaderLen, Size: 4}},
 		require(bpf.JumpEqual, dhcpv4.ServerPort<<16|dhcpv4.ClientPort),
 		[]bpf.Instruction{bpf.LoadIndirect{Off: chaddr, Size: 4}},
@@ -126,16 +126,22 @@ func toGuest(mac net.HardwareAddr, heard class) []bpf.Instruction {
 	)
 }
 
-// datagrams lets only unfragmented UDP datagrams over IPv4 go on, and puts the length
-// of the IPv4 header into X.
-func datagrams() []bpf.Instruction {
+// Bits of the IPv4 header's field for fragments (RFC 791).
+const (
+	moreFragments  = 0x2000
+	fragmentOffset = 0x1fff
+)
+
+// datagrams lets only UDP over IPv4 go on, with none of the given bits in the field for fragments. It
+// puts the length of the IPv4 header into X.
+func datagrams(without uint32) []bpf.Instruction {
 	return slices.Concat(
 		[]bpf.Instruction{bpf.LoadAbsolute{Off: 12, Size: 2}},
 		require(bpf.JumpEqual, unix.ETH_P_IP),
 		[]bpf.Instruction{bpf.LoadAbsolute{Off: ether.HeaderLen + 9, Size: 1}},
 		require(bpf.JumpEqual, unix.IPPROTO_UDP),
 		[]bpf.Instruction{bpf.LoadAbsolute{Off: ether.HeaderLen + 6, Size: 2}},
-		require(bpf.JumpBitsNotSet, 0x3fff),
+		require(bpf.JumpBitsNotSet, without),
 		[]bpf.Instruction{bpf.LoadMemShift{Off: ether.HeaderLen}},
 	)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
 )
 
@@ -21,6 +22,10 @@ import (
 type listener struct {
 	mac      net.HardwareAddr
 	requests requests
+	// granted is the lease in the latest ACK.
+	granted dhcp.Lease
+	// suspectUntil is when replies that the guest could have staged count again.
+	suspectUntil time.Time
 }
 
 // class returns the class of a frame, without looking at the frame's payload.
@@ -81,6 +86,9 @@ func (l *listener) hear(now time.Time, frame []byte, toGuest bool) Sighting {
 		return l.neighbor(frame, false)
 	}
 	d, ok := ether.ParseDatagram(frame)
+	if !ok || d.To == dhcpv4.ServerPort && l.invitesEcho(d.Payload) {
+		l.suspect(now)
+	}
 	switch {
 	case !ok:
 		return nil

@@ -60,13 +60,16 @@ func (l *listener) reply(now time.Time, payload []byte, source net.HardwareAddr,
 	if !ok { // BOOTP has none, and DHCP clients do without
 		server = cmp.Or(r.server, sender)
 	}
-	if !dhcp.IsHost(server) {
+	if !dhcp.IsHost(server) || l.mayBeStaged(now, m) {
 		return nil
 	}
 	selected := !r.server.IsValid() || r.server == server
 	if m.MessageType() == dhcpv4.MessageTypeNak {
 		if !selected {
 			return nil
+		}
+		if r.addr == l.granted.Addr.Addr() && !bytes.Equal(r.clientID, l.granted.ClientID) {
+			return Nak{} // the lease belongs to another client in the guest, which keeps it
 		}
 		// The guest need not accept it: an ACK to the same REQUEST may follow.
 		return Nak{r.addr}
@@ -76,9 +79,13 @@ func (l *listener) reply(now time.Time, payload []byte, source net.HardwareAddr,
 	if !ok || !selected && lease.Addr.Addr() != r.addr {
 		return nil
 	}
-	lease.Server, lease.ServerHW, lease.HardwareAddr = server, slices.Clone(source), l.mac
+	lease.Server, lease.ServerHW, lease.HardwareAddr = grantor(m, server, sender), slices.Clone(source), l.mac
 	lease.Ignored = dhcp.IgnoredOptions(payload)
 	l.requests.remove(r.xid)
+	l.granted = lease
+	if mayAnswerInform(m) {
+		return UnprovenAck{Lease: lease, Suspect: l.isSuspect(now)}
+	}
 	return Ack{lease}
 }
 
@@ -99,8 +106,7 @@ func withCookie(payload []byte) []byte {
 	return slices.Concat(payload[:vendorArea], cookie, []byte{dhcpv4.OptionEnd.Code()})
 }
 
-// decodeLease returns the lease that a reply grants; false if it grants none, like the
-// answer to an INFORM, or makes no sense.
+// decodeLease returns the lease that a reply grants; false if it has none, or makes no sense.
 func decodeLease(m *dhcpv4.DHCPv4, r request) (dhcp.Lease, bool) {
 	addr := address(m.YourIPAddr)
 	period := m.IPAddressLeaseTime(0)
@@ -118,6 +124,7 @@ func decodeLease(m *dhcpv4.DHCPv4, r request) (dhcp.Lease, bool) {
 	}
 	if period != dhcpv4.MaxLeaseTime { // otherwise it never ends (RFC 2131, 3.3)
 		lease.Expires = lease.Acquired.Add(period)
+		lease.HasTimers = dhcp.HasTimers(m)
 	}
 	return lease, true
 }

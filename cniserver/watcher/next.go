@@ -57,6 +57,7 @@ func showsPresence(seen Sighting) bool {
 func (n *next) decide(seen Sighting) {
 	switch e := seen.(type) {
 	case Probed:
+		n.noteServer(e.Lease)
 		n.probed(e.Lease)
 	case Discover:
 		n.startOver()
@@ -68,22 +69,35 @@ func (n *next) decide(seen Sighting) {
 		}
 	case Nak:
 		n.startOver()
+		n.forgetSecond(e.Addr)
 		if n.has(e.Addr) {
 			n.void()
+			n.takeSecond()
 		}
 	case Decline:
 		n.startOver()
+		n.forgetSecond(e.Addr)
 		if n.has(e.Addr) {
 			// Another station has the address, but OVN answers ARP for every address of a port.
 			n.drop()
+			n.takeSecond()
 		}
 	case Release:
+		n.forgetSecond(e.Addr)
 		if n.has(e.Addr) {
 			n.startOver()
 			n.void()
+			n.takeSecond()
 		}
 	case Ack:
+		n.noteServer(e.Lease)
 		n.granted(e.Lease)
+	case UnprovenAck:
+		n.unproven(e)
+	case Abandoned:
+		if e.Addr == n.Lease.Addr.Addr() {
+			n.takeSecond()
+		}
 	case ARP:
 		n.spoke(e.Sender)
 	case Learned:
@@ -108,6 +122,12 @@ func (n *next) incident(seen Sighting) {
 }
 
 func (n *next) expire() {
+	if n.ended(n.Second) {
+		n.Second = dhcp.Lease{}
+	}
+	if n.ended(n.Lease) && !n.Unseen {
+		n.takeSecond()
+	}
 	if !n.ended(n.Lease) {
 		return
 	}
@@ -119,7 +139,7 @@ func (n *next) expire() {
 	addr := n.Lease.Addr.Addr()
 	switch {
 	case n.Confirmed:
-		n.Phase = podnet.StateLost
+		n.Phase, n.Lapsed = podnet.StateLost, addr
 		n.event(true, ReasonLeaseLost, "lease of %s has expired: the port has no address", addr)
 	case !n.Void && !n.Absent:
 		n.event(true, ReasonProbeExpired, "guest did not take %s before the lease expired: the port has no address", addr)
@@ -175,7 +195,7 @@ func (n *next) open() {
 	}
 }
 
-// granted makes the lease of an ACK to the guest the port's.
+// granted makes the lease of an ACK to the guest the port's, unless it is a second one.
 func (n *next) granted(lease dhcp.Lease) {
 	if n.ended(lease) {
 		return
@@ -184,12 +204,23 @@ func (n *next) granted(lease dhcp.Lease) {
 		n.notice(ReasonAddressRefused, why)
 		return
 	}
+	switch {
+	case n.has(lease.Addr.Addr()):
+		n.take(completed(lease, n.Lease))
+	case n.isSecond(lease):
+		n.keepSecond(lease)
+	default:
+		n.change(lease)
+	}
+}
+
+// change moves the port to a lease for another address, unless the address has changed too often.
+func (n *next) change(lease dhcp.Lease) {
 	addr, old := lease.Addr.Addr(), n.Lease.Addr.Addr()
-	if n.has(addr) {
-		lease = completed(lease, n.Lease)
-	} else if !n.move(addr) {
+	if !n.move(addr) {
 		return
-	} else if old.IsValid() {
+	}
+	if old.IsValid() {
 		n.event(false, ReasonAddressChanged,
 			"guest now has %s from DHCP server %s; it had %s before", addr, lease.Server, old)
 	}
@@ -203,7 +234,8 @@ func (n *next) take(lease dhcp.Lease) {
 		unused := n.Probe
 		n.effects.Unused = &unused
 	}
-	n.Lease = lease
+	n.Lease, n.Lapsed = lease, netip.Addr{}
+	n.forgetSecond(lease.Addr.Addr())
 	n.bind()
 }
 

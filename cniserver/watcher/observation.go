@@ -16,7 +16,7 @@ type Observation struct {
 	// Key is the key of the port.
 	Key string
 	At  time.Time
-	// Seen is one of this package's sightings, except Probed, Learned, SecondAddress, Present and Tick.
+	// Seen is one of this package's sightings, except Probed, Learned, SecondAddress, Abandoned, Present and Tick.
 	Seen Sighting
 }
 
@@ -35,7 +35,7 @@ func Announces(s Sighting) bool {
 }
 
 // Sighting is the input of State.Next: something that was seen on a port's wire, or
-// Probed, Learned, SecondAddress, Present or Tick, which the caller makes. Except for ForeignMAC, the guest's
+// Probed, Learned, SecondAddress, Abandoned, Present or Tick, which the caller makes. Except for ForeignMAC, the guest's
 // frames were sent from its own MAC address. Nothing else that they say is verified.
 type Sighting interface{ sighting() }
 
@@ -57,9 +57,17 @@ type (
 	// be any that a host may have.
 	Ack struct{ Lease dhcp.Lease }
 
+	// UnprovenAck is like Ack, but the reply may also be the answer to an INFORM with the same transaction ID.
+	UnprovenAck struct {
+		Lease dhcp.Lease
+		// Suspect says that the guest has lately sent such an INFORM, or something that could hide one.
+		Suspect bool
+	}
+
 	// Nak is a server's NAK to a REQUEST that was seen from this port.
 	Nak struct {
-		// Addr is the address that the REQUEST asked for; the zero Addr if it named none.
+		// Addr is the address that the REQUEST asked for; the zero Addr if it named none, or
+		// one that the guest has leased under another client identifier.
 		Addr netip.Addr
 	}
 
@@ -133,6 +141,9 @@ type (
 	// SecondAddress says that the guest claims Addr, but still answers ARP for the port's address.
 	SecondAddress struct{ Addr netip.Addr }
 
+	// Abandoned says that the guest no longer answers ARP for Addr, the port's address. See State.Second.
+	Abandoned struct{ Addr netip.Addr }
+
 	// Present says that the guest runs behind the port now, by other evidence than its frames. See State.Absent.
 	Present struct{}
 
@@ -143,6 +154,7 @@ type (
 func (Discover) sighting()      {}
 func (Request) sighting()       {}
 func (Ack) sighting()           {}
+func (UnprovenAck) sighting()   {}
 func (Nak) sighting()           {}
 func (Decline) sighting()       {}
 func (Release) sighting()       {}
@@ -158,5 +170,6 @@ func (Gone) sighting()          {}
 func (Probed) sighting()        {}
 func (Learned) sighting()       {}
 func (SecondAddress) sighting() {}
+func (Abandoned) sighting()     {}
 func (Present) sighting()       {}
 func (Tick) sighting()          {}

@@ -122,11 +122,15 @@ func (t *tap) read(clock func() time.Time, buf []byte, report func(Sighting)) er
 	if lost := overflowed(t.fd); lost > 0 {
 		t.discarded += lost
 		t.miss(now, report)
+		t.overflowedWith(now, c)
 	}
 	if t.heard&c == 0 || !t.quotas[c].AllowN(now, 1) {
 		t.discarded++
 		if c == announcements {
 			t.miss(now, report)
+		}
+		if c == messages {
+			t.listener.suspect(now)
 		}
 		return t.mute(now, c)
 	}
@@ -142,6 +146,14 @@ func (t *tap) read(clock func() time.Time, buf []byte, report func(Sighting)) er
 func (t *tap) miss(now time.Time, report func(Sighting)) {
 	t.missed = now
 	report(Taken{})
+}
+
+// overflowedWith notes that frames were lost behind those of a class. The guest may have hidden a
+// message so, unless other stations have filled the buffer.
+func (t *tap) overflowedWith(now time.Time, c class) {
+	if c != announcements {
+		t.listener.suspect(now)
+	}
 }
 
 // mute stops listening to a class for mutedFor, unless the class is muted already.
@@ -177,6 +189,9 @@ func (t *tap) tend(now time.Time, report func(Sighting)) (there bool, err error)
 			continue // the first of them has told all
 		}
 		lost := overflowed(t.fd)
+		if lost > 0 {
+			t.overflowedWith(now, c)
+		}
 		if lost > 0 || c == announcements {
 			t.miss(now, report)
 		}

@@ -47,6 +47,13 @@ type State struct {
 	// Probe is the lease that an ADD got in the guest's name. It stays until the guest
 	// has that lease or another one.
 	Probe dhcp.Lease `json:"probe,omitzero"`
+	// Second is a lease that another DHCP client of the guest got while Lease was in force. The caller is
+	// to find out whether the guest still has the port's address, and to report Abandoned if it hasn't.
+	Second dhcp.Lease `json:"second,omitzero"`
+	// Lapsed is the address whose lease has expired, until the port has another lease. A renewal may have been missed.
+	Lapsed netip.Addr `json:"lapsed,omitzero"`
+	// Untimed says that a server was seen to grant a lease without T1 and T2, so that an UnprovenAck is usual here.
+	Untimed bool `json:"untimed,omitempty"`
 
 	// Opened is when the port became open, or when an absent guest came. StartedOver is when the guest was
 	// last seen to look for an address, or to choose one.
@@ -191,7 +198,7 @@ func (s State) Deadline() time.Time {
 	if s.Answered {
 		return time.Time{}
 	}
-	at := s.Lease.Expires
+	at := earlier(s.Lease.Expires, s.Second.Expires)
 	if s.mayBecomeOverdue() {
 		at = earlier(at, s.Opened.Add(openLimit))
 	}

@@ -8,7 +8,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/mdlayher/packet"
@@ -38,6 +37,36 @@ const (
 type claim struct {
 	seen             watcher.Sighting
 	present, claimed netip.Addr
+	kind             claimKind
+}
+
+// claimKind says why a guest may have another address than its port.
+type claimKind int
+
+const (
+	chosenAddress claimKind = iota // the guest has spoken from the address
+	newLease                       // the guest has just got a second lease
+	oldLease                       // the guest has had a second lease since an earlier check
+)
+
+// questions returns the addresses to ask the guest for. A guest would take the
+// question for a new lease's address for a conflict (RFC 5227, 2.1.1).
+func (c claim) questions() []netip.Addr {
+	if c.kind == newLease {
+		return []netip.Addr{c.present}
+	}
+	return []netip.Addr{c.present, c.claimed}
+}
+
+// result returns what follows if the guest has answered for an address, or for none; nil if nothing follows.
+func (c claim) result(answered netip.Addr) watcher.Sighting {
+	switch {
+	case c.kind == oldLease && answered != c.claimed:
+		return nil // nothing has changed, or the guest is paused
+	case answered == c.present:
+		return watcher.SecondAddress{Addr: c.claimed}
+	}
+	return c.seen
 }
 
 // claimIn returns the claim in a sighting; nil if it can't displace the port's address.
@@ -74,7 +103,7 @@ func (c *claim) isLearned() bool {
 // startsAddressCheck reports whether the guest needs settleTime after a sighting.
 func startsAddressCheck(seen watcher.Sighting) bool {
 	switch seen := seen.(type) {
-	case watcher.Ack:
+	case watcher.Ack, watcher.UnprovenAck:
 		return true
 	case watcher.ARP:
 		return seen.Sender.IsUnspecified()
@@ -96,7 +125,7 @@ func (p *guestPort) claimDue() time.Time {
 	if p.claim == nil {
 		return time.Time{}
 	}
-	return slices.MaxFunc([]time.Time{p.settled, p.nextCheck, p.state.Opened}, time.Time.Compare)
+	return latest(p.settled, p.nextCheck, p.state.Opened)
 }
 
 // beginCheck returns the task that checks the port's claim. end cancels it.
@@ -124,18 +153,17 @@ func (g *Tracker) checkClaim(ctx context.Context, key string, c claim) error {
 		return err
 	}
 	defer conn.Close()
-	result := c.seen
+	var answered netip.Addr
 	for range checkTries {
-		answered, err := askInOrder(conn, port.HardwareAddr, c.present, c.claimed)
+		answered, err = askInOrder(conn, port.HardwareAddr, c.questions()...)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 		if answered == c.present {
-			result = watcher.SecondAddress{Addr: c.claimed}
 			break
 		}
 	}
-	g.ports.claimChecked(key, c, result)
+	g.ports.claimChecked(key, c, c.result(answered))
 	return nil
 }
 
@@ -145,8 +173,8 @@ func (g *guestPorts) claimChecked(key string, c claim, result watcher.Sighting) 
 	defer g.mu.Unlock()
 	p, ok := g.ports[key]
 	switch {
-	case !ok || p.state.Lease.Addr.Addr() != c.present:
-	case g.now().Before(p.settled): // the guest may not have been able to answer
+	case !ok || result == nil || p.state.Lease.Addr.Addr() != c.present:
+	case c.kind == chosenAddress && g.now().Before(p.settled): // the guest may not have been able to answer
 		p.claim = c.followedBy(p.claim)
 	default:
 		p.advance(g.now(), result)

@@ -13,7 +13,8 @@
 // still reach the guest.
 //
 // Where a guest may choose its address, a claim opens the port, so that OVN hears the next one. The controller
-// decides, and the node reads that decision from the annotation.
+// decides, and the node reads that decision from the annotation. A guest that gets a second lease keeps its
+// first address for as long as it answers ARP for it (second.go).
 //
 // # Migration
 //

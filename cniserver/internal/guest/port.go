@@ -69,6 +69,7 @@ type guestPort struct {
 	claim              *claim
 	settled, nextCheck time.Time
 	checked            netip.Addr // the claimed address of the last check
+	second             secondCheck
 	// end cancels the task that is under way; nil if there is none.
 	end func()
 	// recorded is when the state was last written. retry is when to
@@ -85,7 +86,7 @@ func (p *guestPort) see(now time.Time, seen watcher.Sighting) bool {
 	if _, serves := seen.(watcher.ServerTraffic); serves && p.serves {
 		return false
 	}
-	if arp, ok := seen.(watcher.ARP); ok && slices.Contains(p.virtual, arp.Sender) {
+	if arp, ok := seen.(watcher.ARP); ok && slices.Contains(p.virtual, arp.Sender) || p.isFromSecond(seen) {
 		return false
 	}
 	switch seen.(type) {
@@ -97,13 +98,14 @@ func (p *guestPort) see(now time.Time, seen watcher.Sighting) bool {
 			return true
 		}
 	}
-	if startsAddressCheck(seen) {
-		p.settled = now.Add(settleTime)
-	}
 	if c := claimIn(p.state, seen); c != nil {
 		return p.hold(now, c)
 	}
-	return p.advance(now, seen)
+	news := p.advance(now, seen)
+	if startsAddressCheck(seen) {
+		p.settled = now.Add(settleTime)
+	}
+	return news
 }
 
 // advance is see for a sighting that counts now.
@@ -111,6 +113,7 @@ func (p *guestPort) advance(now time.Time, seen watcher.Sighting) bool {
 	old := p.state
 	var effects watcher.Effects
 	p.state, effects = old.Next(now, seen)
+	p.planSecond(now, old)
 	news := task{events: effects.Events, unused: effects.Unused, publish: effects.Publish != nil}
 	if news.urgent() {
 		p.retry, p.failures = time.Time{}, 0
@@ -149,7 +152,8 @@ func (p *guestPort) deadline() time.Time {
 func moved(old, now watcher.State) bool {
 	return old.Phase != now.Phase || old.Confirmed != now.Confirmed || old.Void != now.Void || old.Lease.MTU != now.Lease.MTU ||
 		old.Lease.Addr != now.Lease.Addr || !old.Lease.Expires.Equal(now.Lease.Expires) || old.Probe.Addr != now.Probe.Addr ||
-		old.Absent != now.Absent
+		old.Absent != now.Absent || old.Untimed != now.Untimed ||
+		old.Second.Addr != now.Second.Addr || !old.Second.Expires.Equal(now.Second.Expires)
 }
 
 // due returns when the port's next task is to begin; the zero Time for none.

@@ -176,7 +176,10 @@ func (g *guestPorts) next(key string, end func()) (p *guestPort, e task) {
 	if at := p.claimDue(); !at.IsZero() && !at.After(now) {
 		return p, p.beginCheck(now, end)
 	}
-	for _, at := range []time.Time{due, p.deadline(), p.claimDue()} {
+	if at := p.secondDue(); !at.IsZero() && !at.After(now) {
+		return p, p.beginSecondCheck(now, end)
+	}
+	for _, at := range []time.Time{due, p.deadline(), p.claimDue(), p.secondDue()} {
 		if !at.IsZero() {
 			sleep = min(sleep, at.Sub(now))
 		}

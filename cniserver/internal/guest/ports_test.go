@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -34,6 +35,8 @@ type followed struct {
 	failures int
 	// keepsAddress says that the guest answers ARP for the port's address.
 	keepsAddress bool
+	// paused says that the guest answers no ARP at all.
+	paused bool
 }
 
 // runPorts runs a test in a synctest bubble, with one port whose lease was discovered by an ADD.
@@ -61,11 +64,7 @@ func runPorts(t *testing.T, change func(*guestPort), test func(*followed)) {
 // note is the follow function of guestPorts. It takes a while, as real tasks do.
 func (f *followed) note(ctx context.Context, key string, e task) (task, error) {
 	if c := e.claim; c != nil {
-		result := c.seen
-		if f.keepsAddress {
-			result = watcher.SecondAddress{Addr: c.claimed}
-		}
-		f.claimChecked(key, *c, result)
+		f.claimChecked(key, *c, c.result(f.answer(*c)))
 		return task{}, nil
 	}
 	said := time.Since(f.began).String()
@@ -105,6 +104,20 @@ func (f *followed) note(ctx context.Context, key string, e task) (task, error) {
 		return task{publish: e.publish, unused: e.unused, arrived: e.arrived}, errors.New("no answer")
 	}
 	return task{}, nil
+}
+
+// answer returns the first address of a check that the guest answers for.
+func (f *followed) answer(c claim) netip.Addr {
+	f.noting.Lock()
+	defer f.noting.Unlock()
+	switch {
+	case f.paused:
+	case f.keepsAddress:
+		return c.present
+	case slices.Contains(c.questions(), c.claimed):
+		return c.claimed
+	}
+	return netip.Addr{}
 }
 
 func (f *followed) see(seen ...watcher.Sighting) {

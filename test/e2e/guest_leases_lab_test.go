@@ -1,0 +1,98 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package e2e
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// eventsAbout returns the messages of a machine's Events that name an address.
+func (w *world) eventsAbout(v *vm, addr netip.Addr) string {
+	w.t.Helper()
+	var messages []string
+	for _, e := range w.events(v.pod) {
+		if strings.Contains(e.Message, addr.String()+" ") {
+			messages = append(messages, e.Message)
+		}
+	}
+	return strings.Join(messages, "\n")
+}
+
+// TestEchoedInformIsNoLease has dnsmasq return an address of the guest's choice in the ACK to an INFORM, with a
+// lease time and the transaction ID of a REQUEST that reaches no server.
+func TestEchoedInformIsNoLease(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	v := w.newVM("vm1", 0)
+	g := w.guest(v)
+	w.follows(v, podnet.StateBound, v.addr)
+	w.reaches(g, v.addr)
+
+	guest := w.station(g.Netns, "eth0", v.mac, v.addr.Addr())
+	frame := func(kind dhcpv4.MessageType, to netip.Addr, more ...dhcpv4.Modifier) []byte {
+		m, err := dhcpv4.New(append(more, dhcpv4.WithMessageType(kind), dhcpv4.WithHwAddr(v.mac),
+			dhcpv4.WithTransactionID(dhcpv4.TransactionID{1, 2, 3, 4}), dhcpv4.WithClientIP(guest.addr.AsSlice()))...)
+		w.must(err)
+		return ether.UDPFrame(v.mac, broadcast, netip.AddrPortFrom(guest.addr, dhcpv4.ClientPort), netip.AddrPortFrom(to, dhcpv4.ServerPort), m.ToBytes())
+	}
+	stolen := w.addr(20).Addr()
+	inform := frame(dhcpv4.MessageTypeInform, everybody, dhcpv4.WithYourIP(stolen.AsSlice()), dhcpv4.WithRequestedOptions(dhcpv4.OptionIPAddressLeaseTime))
+	request := frame(dhcpv4.MessageTypeRequest, w.addr(251).Addr())
+	w.eventually(func() string { // the REQUEST has to come before the answer
+		w.send(guest, broadcast, inform)
+		w.send(guest, broadcast, request)
+		if w.eventsAbout(v, stolen) != "" {
+			return ""
+		}
+		return fmt.Sprintf("no Event about %s", stolen)
+	})
+	if diff := w.unlike(v, podnet.StateBound, v.addr); diff != "" {
+		t.Fatalf("port after the echo (-want +got):\n%s", diff)
+	}
+	w.told(v.pod, watcher.ReasonAddressRefused, "answer to an INFORM")
+}
+
+// TestSecondLeaseKeepsFirst has a guest lease with a DUID, as an initramfs does, and then with its MAC address.
+func TestSecondLeaseKeepsFirst(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	v := w.newVM("vm1", 0)
+	g := w.off(v)
+	first := w.on(g, 1, duid(1)...)
+	w.follows(v, podnet.StateBound, first)
+
+	out := w.in(g.Netns, "busybox", "udhcpc", "-f", "-q", "-n", "-t", "20", "-i", "eth0", "-s", "/bin/true")
+	_, out, _ = strings.Cut(out, "lease of ")
+	out, _, _ = strings.Cut(out, " ")
+	leased, err := netip.ParseAddr(out)
+	w.must(err)
+	second := netip.PrefixFrom(leased, first.Bits())
+	w.in(g.Netns, "ip", "addr", "add", netip.PrefixFrom(leased, 32).String(), "dev", "eth0")
+	w.eventually(func() string {
+		if w.eventsAbout(v, leased) == "" {
+			return fmt.Sprintf("no Event about %s", leased)
+		}
+		return ""
+	})
+	if events := w.eventsAbout(v, leased); !strings.Contains(events, leased.String()+" beside "+first.Addr().String()) {
+		t.Fatalf("Events about the second lease: %s", events)
+	}
+	w.follows(v, podnet.StateBound, first)
+	w.reaches(g, first)
+
+	w.in(g.Netns, "ip", "addr", "del", first.String(), "dev", "eth0")
+	w.follows(v, podnet.StateBound, second)
+}
