@@ -108,7 +108,12 @@ func (q question) parseReply(frame []byte) (Lease, error) {
 	if q.exact && lease.Addr.Addr() != q.addr {
 		return Lease{}, discard("with another address than the required one")
 	}
-	mayMove := q.moves && q.client.accepts(lease.Addr)
+	// A pod that sees our transaction ID can send an INFORM with it, and choose the address in the answer.
+	mayBeChosen := MayAnswerInform(m) && lease.Addr.Addr() != q.addr
+	if mayBeChosen && !q.held.IsValid() {
+		return Lease{}, discard("that may answer an INFORM")
+	}
+	mayMove := q.moves && !mayBeChosen && q.client.accepts(lease.Addr)
 	if q.held.IsValid() && lease.Addr.Addr() != q.held.Addr() && !mayMove {
 		return Lease{}, &refusal{server: server, text: "granted " + lease.Addr.Addr().String() + " instead"}
 	}
@@ -151,6 +156,12 @@ func (q question) lease(m *dhcpv4.DHCPv4) (Lease, error) {
 		lease.HasTimers = HasTimers(m)
 	}
 	return lease, nil
+}
+
+// MayAnswerInform reports whether a reply looks like dnsmasq's answer to an INFORM, which keeps the client's yiaddr and can
+// have a lease time. That answer has a ciaddr, and neither T1 nor T2. Other servers' renewals can look the same.
+func MayAnswerInform(m *dhcpv4.DHCPv4) bool {
+	return m.MessageType() == dhcpv4.MessageTypeAck && !m.ClientIPAddr.IsUnspecified() && !HasTimers(m)
 }
 
 // HasTimers reports whether a reply has the renewal time T1 or the rebinding time T2.

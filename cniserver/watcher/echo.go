@@ -74,11 +74,6 @@ func grantor(m *dhcpv4.DHCPv4, id, sender netip.Addr) netip.Addr {
 	return sender
 }
 
-// mayAnswerInform reports whether a reply with a lease looks like dnsmasq's answer to an INFORM.
-func mayAnswerInform(m *dhcpv4.DHCPv4) bool {
-	return m.MessageType() == dhcpv4.MessageTypeAck && !m.ClientIPAddr.IsUnspecified() && !dhcp.HasTimers(m)
-}
-
 // noteServer learns from a lease that was certainly granted whether the server leaves out T1 and T2. A lease without
 // a subnet mask shows nothing, since the guest may have left the server no room for options.
 func (n *next) noteServer(granted dhcp.Lease) {

@@ -83,7 +83,7 @@ func (l *listener) reply(now time.Time, payload []byte, source net.HardwareAddr,
 	lease.Ignored = dhcp.IgnoredOptions(payload)
 	l.requests.remove(r.xid)
 	l.granted = lease
-	if mayAnswerInform(m) {
+	if dhcp.MayAnswerInform(m) {
 		return UnprovenAck{Lease: lease, Suspect: l.isSuspect(now)}
 	}
 	return Ack{lease}
