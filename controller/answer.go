@@ -97,9 +97,13 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 		NADProblems: l.problems.Messages(object.NAD(k.NAD())),
 		Policies:    l.state.Policies(k),
 	}
-	delete(out.NADProblems, ReasonUnknownKey)     // it refuses nothing
-	delete(out.NADProblems, ReasonUnknownGateway) // nor does this; Uplink shows it
-	delete(out.Problems, selection.ReasonIgnored) // trace would report it as a refusal of the port
+	delete(out.NADProblems, ReasonUnknownKey)      // it refuses nothing
+	delete(out.NADProblems, ReasonUnknownGateway)  // nor does this; Uplink shows it
+	delete(out.NADProblems, ReasonUnmappedGateway) // nor does this; UnmappedGateways shows it
+	delete(out.Problems, selection.ReasonIgnored)  // trace would report it as a refusal of the port
+	if q.Overlay != nil {
+		out.UnmappedGateways = l.state.UnmappedGateways(q.Overlay.Network)
+	}
 	if err := l.zone.err(); err != nil {
 		out.ZoneError = err.Error()
 	}

@@ -34,8 +34,11 @@ func (l *loop) followChassis(view *sbdb.View) {
 		}
 		l.pending.call(func(Database) {
 			due.Store(false)
-			if byHost, known := view.ChassisByHost(); known {
+			byHost, hostsKnown := view.ChassisByHost()
+			networks, networksKnown := view.PhysicalNetworks()
+			if hostsKnown && networksKnown {
 				l.state.SetChassis(byHost)
+				l.state.SetPhysicalNetworks(networks)
 			}
 		})
 	})

@@ -11,6 +11,8 @@ const (
 	ReasonInvalidConfig = problem.ReasonInvalidConfig // "InvalidNetworkConfig"
 	// ReasonUnknownGateway: a gateway node of a layer2 network doesn't exist. The NAD is served.
 	ReasonUnknownGateway = problem.ReasonUnknownGateway // "UnknownGatewayNode"
+	// ReasonUnmappedGateway: a gateway node of a layer2 network has no bridge mapping for the uplink. The NAD is served.
+	ReasonUnmappedGateway = problem.ReasonUnmappedGateway // "UnmappedGatewayNode"
 	// ReasonUnknownKey: the configuration in a NAD has keys without effect. The NAD is served.
 	ReasonUnknownKey = problem.ReasonUnknownKey // "UnknownNetworkConfigKey"
 	// ReasonConflictingConfig: a NAD's settings conflict with another NAD's, or with the network in use.

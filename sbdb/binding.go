@@ -38,7 +38,7 @@ func bindingTables(key, value string) []ovsdb.Table {
 			Where: []libovsdb.Condition{libovsdb.NewCondition("external_ids", libovsdb.ConditionIncludes, pair)},
 			Keys:  func(row any) []string { return []string{row.(*sb.PortBinding).LogicalPort} },
 		},
-		{Name: sb.ChassisTable, Row: &sb.Chassis{}, Columns: []string{"name", "hostname"}},
+		{Name: sb.ChassisTable, Row: &chassisRow{}, Columns: []string{"name", "hostname", "other_config"}},
 		vxlanTable(),
 	}
 }
@@ -52,7 +52,7 @@ func (v *View) Binding(port string) (b Binding, known bool) {
 	}
 	for _, row := range s.Find(sb.PortBindingTable, port) {
 		if id := row.(*sb.PortBinding).Chassis; id != nil {
-			c, ok := s.Row(sb.ChassisTable, *id).(*sb.Chassis)
+			c, ok := s.Row(sb.ChassisTable, *id).(*chassisRow)
 			if !ok {
 				return Binding{}, false
 			}

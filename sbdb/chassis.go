@@ -9,7 +9,15 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/sb"
 )
 
-// FollowChassis has Run call changed at the start of each session, and when a chassis comes, goes or is renamed.
+// chassisRow is sb.Chassis with the column that has the bridge mappings. That type must stay comparable.
+type chassisRow struct {
+	UUID        string            `ovsdb:"_uuid"`
+	Name        string            `ovsdb:"name"`
+	Hostname    string            `ovsdb:"hostname"`
+	OtherConfig map[string]string `ovsdb:"other_config"`
+}
+
+// FollowChassis has Run call changed at the start of each session, and when a chassis comes, goes or changes.
 // changed must return quickly. FollowChassis must be called before Run.
 func (v *View) FollowChassis(changed func()) { v.chassisChanged = changed }
 
@@ -21,9 +29,24 @@ func (v *View) ChassisByHost() (byHost map[string][]string, known bool) {
 	}
 	byHost = map[string][]string{}
 	for _, row := range s.Rows(sb.ChassisTable) {
-		c := row.(*sb.Chassis)
+		c := row.(*chassisRow)
 		byHost[c.Hostname] = append(byHost[c.Hostname], c.Name)
 		slices.Sort(byHost[c.Hostname])
 	}
 	return byHost, true
+}
+
+// PhysicalNetworks returns the physical networks that each chassis has a bridge mapping for, by the chassis' name.
+// known is false while there is no session.
+func (v *View) PhysicalNetworks() (byChassis map[string][]string, known bool) {
+	s := v.session.Load()
+	if s == nil {
+		return nil, false
+	}
+	byChassis = map[string][]string{}
+	for _, row := range s.Rows(sb.ChassisTable) {
+		c := row.(*chassisRow)
+		byChassis[c.Name] = networksIn(c.OtherConfig[bridgeMappingsKey])
+	}
+	return byChassis, true
 }

@@ -114,10 +114,18 @@ func references(value any) []any {
 	return nil
 }
 
+// bridgeMappingsKey is where ovn-controller copies its bridge mappings to, in the column other_config of its chassis.
+const bridgeMappingsKey = "ovn-bridge-mappings"
+
 // mappedNetworks returns the physical networks in the column other_config of a chassis.
-func mappedNetworks(otherConfig any) (names []string) {
+func mappedNetworks(otherConfig any) []string {
 	config, _ := otherConfig.(libovsdb.OvsMap)
-	mappings, _ := config.GoMap["ovn-bridge-mappings"].(string)
+	mappings, _ := config.GoMap[bridgeMappingsKey].(string)
+	return networksIn(mappings)
+}
+
+// networksIn returns the physical networks in a list of bridge mappings.
+func networksIn(mappings string) (names []string) {
 	for mapping := range strings.SplitSeq(mappings, ",") {
 		if name, _, ok := strings.Cut(mapping, ":"); ok {
 			names = append(names, name)

@@ -82,7 +82,7 @@ func (v *View) Run(ctx context.Context, synced func(), bound func(externalIDs ma
 				switch row := row.(type) {
 				case *sb.PortBinding:
 					bound(row.ExternalIDs)
-				case *sb.Chassis:
+				case *chassisRow:
 					v.chassisChanged()
 				case *sb.MACBinding:
 					observed(row.LogicalPort, row.MAC)

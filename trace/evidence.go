@@ -253,6 +253,8 @@ type Controller struct {
 	// Uplink is nil unless the question has an Overlay, and the controller a southbound database. It is known
 	// even if the controller is Busy.
 	Uplink *Uplink `json:"uplink,omitempty"`
+	// UnmappedGateways are the gateway nodes that the controller passes over, since they lack the bridge mapping.
+	UnmappedGateways []string `json:"unmappedGateways,omitempty"`
 }
 
 // Uplink is what OVN's southbound database has about the way from a layer2 network's router to the site.

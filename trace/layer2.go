@@ -115,7 +115,7 @@ func (l layer2) lookAtGatewayNode(a *attachment) Finding {
 	if len(standby) > 0 {
 		text += "; standby: " + strings.Join(standby, ", ")
 	}
-	if len(uplink.Gateways) < len(nodes) {
+	if len(uplink.Gateways)+len(a.Controller.UnmappedGateways) < len(nodes) {
 		return warning(unknownChassis, "%s; OVN has a chassis for only %d of the %d gateway nodes", text, len(uplink.Gateways), len(nodes))
 	}
 	return ok("%s", text)
@@ -137,6 +137,9 @@ func (l layer2) lookAtMapping(a *attachment) Finding {
 		return failed(a.mapBridge(lacking, name), "the active gateway node, %s, has no bridge mapping for physical network %s", active.Name, name)
 	case lacking != "":
 		return warning(a.mapBridge(lacking, name), "a failover to %s would cut the network off: no bridge mapping for physical network %s", lacking, name)
+	case len(a.Controller.UnmappedGateways) > 0:
+		unmapped := strings.Join(a.Controller.UnmappedGateways, ", ")
+		return warning(a.mapBridge(unmapped, name), "the controller passes over %s: no bridge mapping for physical network %s", unmapped, name)
 	}
 	return ok("each gateway node has one for physical network %s", name)
 }

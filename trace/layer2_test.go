@@ -70,6 +70,7 @@ func TestDiagnoseLayer2(t *testing.T) {
 		"no southbound database":   {[]change{func(e *Evidence) { e.Controller.Uplink = nil }}, "gateway node", Unknown, "--sb"},
 		"active isn't mapped":      {[]change{func(e *Evidence) { e.Controller.Uplink.Gateways[0].PhysicalNetworks = nil }}, "bridge mapping", Failed, "gw1, has no bridge mapping"},
 		"standby isn't mapped":     {[]change{func(e *Evidence) { e.Controller.Uplink.Gateways[1].PhysicalNetworks = nil }}, "bridge mapping", Warning, "failover to gw2"},
+		"node is passed over":      {[]change{func(e *Evidence) { e.Controller.UnmappedGateways = []string{"gw3"} }}, "bridge mapping", Warning, "passes over gw3"},
 		"next hop is silent":       {[]change{silent, noHop}, "next hop", Failed, "no answer to ARP from 10.1.192.1"},
 		"server on the uplink":     {[]change{silent, noHop, configured(strings.Replace(overlayNAD, "10.2.0.2", "10.1.192.2", 1))}, "next hop", Failed, "from 10.1.192.2"},
 		"next hop wasn't asked":    {[]change{noSurvey, noHop}, "next hop", Unknown, "may not have asked"},

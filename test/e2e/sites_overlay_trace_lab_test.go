@@ -197,17 +197,18 @@ func (w *world) withSilentNextHop() {
 	w.finds("web", finding(trace.Warning, "DHCPDISCOVER", "no MAC address for its next hop"), "--packet")
 }
 
+// withoutMapping takes the bridge mapping from one gateway node after the other. The network works until both lack it.
 func (w *world) withoutMapping() {
 	const key = "external_ids:ovn-bridge-mappings"
-	for node, want := range []trace.Finding{
-		finding(trace.Failed, "bridge mapping", "the active gateway node, node1, has no bridge mapping"),
-		finding(trace.Warning, "bridge mapping", "a failover to node2"),
-	} {
-		mappings := w.vsctl(node, "get", "Open_vSwitch", ".", key)
-		w.vsctl(node, "set", "Open_vSwitch", ".", key+"=other:br-ex")
-		w.finds("web", want)
-		w.vsctl(node, "set", "Open_vSwitch", ".", key+"="+mappings)
-	}
+	mappings := w.vsctl(0, "get", "Open_vSwitch", ".", key)
+	w.vsctl(0, "set", "Open_vSwitch", ".", key+"=other:br-ex")
+	w.finds("web", finding(trace.Warning, "bridge mapping", "the controller passes over node1"))
+	w.finds("web", finding(trace.OK, "gateway node", "node2 is active"))
+	w.vsctl(1, "set", "Open_vSwitch", ".", key+"=other:br-ex")
+	w.finds("web", finding(trace.Failed, "bridge mapping", "the active gateway node, node1, has no bridge mapping"))
+	w.vsctl(0, "set", "Open_vSwitch", ".", key+"="+mappings)
+	w.finds("web", finding(trace.Warning, "bridge mapping", "the controller passes over node2"))
+	w.vsctl(1, "set", "Open_vSwitch", ".", key+"="+mappings)
 }
 
 func (w *world) withOtherGateways() {

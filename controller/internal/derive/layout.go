@@ -38,7 +38,7 @@ func (nets *networks) layoutOf(conf *podnet.NetConf) layout {
 	if router, ok := topology.RouterOf(conf); ok {
 		return overlay{nets: nets, conf: conf, names: topology.Layer2(conf.Name), router: router}
 	}
-	return localnet{conf}
+	return localnet{nets, conf}
 }
 
 // layoutFor returns the layout of a port's network. One whose NAD is not served has no rules.
@@ -93,15 +93,24 @@ func (rows *existingRows) disruptiveChange(conf *podnet.NetConf) string {
 }
 
 // localnet is the layout of a switch that every node joins to the physical network.
-type localnet struct{ conf *podnet.NetConf }
+type localnet struct {
+	nets *networks
+	conf *podnet.NetConf // nil if it is not known
+}
 
 func (localnet) obstacle() string              { return "" }
 func (localnet) markPort(map[string]string)    {}
 func (localnet) noAddresses() []string         { return nil }
-func (localnet) checkMAC(string) error         { return nil }
 func (localnet) checkAddress(netip.Addr) error { return nil }
 func (localnet) stations() []netip.Addr        { return nil }
 func (localnet) hasNodePorts() bool            { return false }
+
+func (l localnet) checkMAC(mac string) error {
+	if l.conf == nil {
+		return nil
+	}
+	return l.nets.checkRouterMAC(vlan{l.conf.PhysicalNetworkName, l.conf.VLANID}, mac)
+}
 
 func (l localnet) siteRows(pods nbdb.Switch) Outcome {
 	port := localnetPort(podnet.LocalnetPortName(l.conf.Name), pods.Name, l.conf)

@@ -42,6 +42,8 @@ type networks struct {
 	// obstacles says, by topology, why this installation can't have such networks.
 	obstacles *factMap[string, string]
 	gateways  *gateways
+	// routers has the layer2 network whose router is a station.
+	routers *factMap[station, string]
 	// changed means that the loop has not yet reported the latest decisions.
 	changed bool
 }
@@ -67,6 +69,7 @@ func newNetworks(st *State) *networks {
 		foreign:     facts.NewMap[string, string](st.derivations, nil),
 		obstacles:   facts.NewMap[string, string](st.derivations, nil),
 		gateways:    newGateways(st.derivations, st.objects),
+		routers:     facts.NewMap[station, string](st.derivations, equal),
 	}
 }
 
@@ -76,6 +79,7 @@ func (nets *networks) decideNADs() {
 	now := nets.decide()
 	nets.nads.SetAll(now.nads)
 	nets.served.SetAll(now.networks)
+	nets.routers.SetAll(now.uplinks.routers())
 	for network := range now.networks {
 		nets.derivations.Begin(rowgroup.Network(network))
 	}

@@ -93,6 +93,22 @@ func (s *sourceObjects) lacksNode(name string) bool {
 	return s.nodes.Get(name) == nil && s.allNodes.Has("")
 }
 
+// isDeleted is lacksNode where a missing node can't be taken for a living one. A directory may have only the dead nodes.
+func (s *sourceObjects) isDeleted(name string) bool {
+	return s.nodes.Get(name) == nil && s.livingNodes.Has("")
+}
+
+// countNode adds a node, which may be nil, to the indexes if count is 1, and removes it if count is -1.
+func (s *sourceObjects) countNode(name string, n *node, count int) {
+	if n == nil {
+		return
+	}
+	s.allNodes.Add("", name, count)
+	if !n.dead {
+		s.livingNodes.Add("", name, count)
+	}
+}
+
 func (s *sourceObjects) chassis(name string) string {
 	if n := s.nodes.Get(name); n != nil {
 		return n.chassis

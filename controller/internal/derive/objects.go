@@ -68,16 +68,12 @@ func (st *State) SetNode(name string, from *corev1.Node) (pods []object.Ref) {
 	if from != nil {
 		n = parseNode(from)
 	}
-	existed := st.objects.nodes.Peek(name) != nil
+	old := st.objects.nodes.Peek(name)
 	if !st.objects.nodes.Set(name, n, n != nil) {
 		return nil
 	}
-	switch {
-	case n == nil:
-		st.objects.allNodes.Add("", name, -1)
-	case !existed:
-		st.objects.allNodes.Add("", name, +1)
-	}
+	st.objects.countNode(name, n, +1) // first, so that nothing seems to change that stays the same
+	st.objects.countNode(name, old, -1)
 	for pod := range st.objects.podsByNode.Get(name) {
 		pods = append(pods, object.Pod(pod))
 	}

@@ -76,6 +76,7 @@ func (o overlay) siteRows(pods nbdb.Switch) Outcome {
 	}
 	peerIDs := map[string]string{o.nets.idPrefix + "network": o.conf.Name} // with PluginKey, it would count as a pod's
 	pods.OtherConfig = map[string]string{"dhcp_relay_port": names.SwitchToRouter()}
+	chassis, problems := o.nets.gateways.rowsFor(o.conf, names.RouterToUplink())
 	rows := nbdb.Rows{
 		Switches: []nbdb.Switch{pods, {Name: names.Uplink(), ExternalIDs: ids()}},
 		Ports: []nbdb.Port{
@@ -113,7 +114,7 @@ func (o overlay) siteRows(pods nbdb.Switch) Outcome {
 			ExternalIDs: map[string]string{nbdb.OwnIDKey: names.Router() + ":default", nbdb.OwnTopologyKey: nbdb.OwnTopology},
 		}},
 		DHCPRelays:     []nbdb.DHCPRelay{{Name: names.Router(), Server: o.router.Server.String()}},
-		GatewayChassis: o.nets.gateways.rowsFor(o.conf, names.RouterToUplink()),
+		GatewayChassis: chassis,
 	}
-	return Outcome{Rows: rows, Problems: o.nets.gateways.problems(o.conf)}
+	return Outcome{Rows: rows, Problems: problems}
 }

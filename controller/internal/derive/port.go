@@ -26,11 +26,34 @@ func (st *State) desiredPort(k rowgroup.Key) Outcome {
 	known := st.derivedPorts
 	out, ok := known[k]
 	if !ok {
-		if out = st.derivePort(k); len(known) < maxDerivedPorts {
+		if out = st.withoutRouterMAC(k, st.derivePort(k)); len(known) < maxDerivedPorts {
 			known[k] = out
 		}
 	}
 	return out
+}
+
+// withoutRouterMAC has a port go that would stay as it is, if it has the MAC address of a router.
+func (st *State) withoutRouterMAC(k rowgroup.Key, out Outcome) Outcome {
+	if !out.Keep {
+		return out
+	}
+	if err := st.checkRowMAC(k); err != nil {
+		h := st.rows.Get(k)
+		message := fmt.Sprintf("MAC address %s is in use on network %q: %v", h.mac, h.network, err)
+		return Outcome{Problems: append(out.Problems, problem.New(object.Pod(k.PodName()), problem.ReasonMACInUse, message))}
+	}
+	return out
+}
+
+// checkRowMAC returns an error if an existing port of a localnet network has the MAC address of a router.
+func (st *State) checkRowMAC(k rowgroup.Key) error {
+	h := st.rows.Get(k)
+	s := st.rows.Get(rowgroup.Network(h.network)).settings()
+	if s.Topology != "" {
+		return nil
+	}
+	return st.networks.checkRouterMAC(s.vlan(), h.mac)
 }
 
 func (st *State) derivePort(k rowgroup.Key) Outcome {

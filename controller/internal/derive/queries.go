@@ -40,8 +40,11 @@ func (st *State) HasSwitch(network string) bool {
 func (st *State) PortUp(k rowgroup.Key) bool { return st.rows.Get(k).bound }
 
 // AwaitsRelease reports whether a port that is no longer wanted should stay for its pod's DHCP RELEASE. A guest sends
-// none when its pod ends, and neither does a pod on a dead node.
+// none when its pod ends, and neither does a pod on a dead node. No port stays with the MAC address of a router.
 func (st *State) AwaitsRelease(k rowgroup.Key) bool {
+	if st.checkRowMAC(k) != nil {
+		return false
+	}
 	return st.rows.Get(k).sendsRelease && !st.rights.vmWaitsForMAC(k) && !st.objects.givenUp(k)
 }
 

@@ -80,6 +80,7 @@ func New(o Options) *State {
 		slots:        facts.NewMap[string, map[string]int](d, maps.Equal),
 	}
 	st.networks = newNetworks(st)
+	st.networks.gateways.awaited.Set("", !o.NoSouthbound, !o.NoSouthbound)
 	if o.PluginType == DefaultPluginType {
 		st.networks.idPrefix = "k8s.ovn.org/"
 		st.networks.controller = ""
@@ -103,20 +104,21 @@ type sourceObjects struct {
 	nodes      *factMap[string, *node]
 	namespaces *factMap[string, map[string]string] // labels, by name
 
-	podsByVM, podsByNode index[string]
-	allNodes             index[string] // under ""
+	podsByVM, podsByNode  index[string]
+	allNodes, livingNodes index[string] // under ""
 }
 
 func newSourceObjects(d *graph, zone string) *sourceObjects {
 	return &sourceObjects{
-		zone:       zone,
-		nads:       facts.NewMap[string, *nad](d, (*nad).same),
-		pods:       facts.NewMap[string, *pod](d, (*pod).same),
-		nodes:      facts.NewMap[string, *node](d, (*node).same),
-		namespaces: facts.NewMap[string, map[string]string](d, maps.Equal),
-		podsByVM:   facts.NewIndex[string](d),
-		podsByNode: facts.NewIndex[string](d),
-		allNodes:   facts.NewIndex[string](d),
+		zone:        zone,
+		nads:        facts.NewMap[string, *nad](d, (*nad).same),
+		pods:        facts.NewMap[string, *pod](d, (*pod).same),
+		nodes:       facts.NewMap[string, *node](d, (*node).same),
+		namespaces:  facts.NewMap[string, map[string]string](d, maps.Equal),
+		podsByVM:    facts.NewIndex[string](d),
+		podsByNode:  facts.NewIndex[string](d),
+		allNodes:    facts.NewIndex[string](d),
+		livingNodes: facts.NewIndex[string](d),
 	}
 }
 

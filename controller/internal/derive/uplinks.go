@@ -4,52 +4,71 @@
 package derive
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/topology"
 )
 
-// siteClaim is what only one network's router can have on a VLAN.
-type siteClaim struct {
+// routerMACPrefix begins the MAC addresses of all routers.
+const routerMACPrefix = "0a:58:"
+
+// vlan is a broadcast domain of the site.
+type vlan struct {
 	physicalNetwork string
-	vlan            int
-	// field is where a NAD has the value.
-	field, value string
+	id              int
 }
 
-// siteClaims returns the router's address, from which its MAC address follows, and the next hop's route to the subnet.
-func (s settings) siteClaims() []siteClaim {
-	if s.Address == "" {
-		return nil
-	}
-	return []siteClaim{
-		{s.PhysicalNetworkName, s.VLANID, "ipam.relay.address", s.routerAddress()},
-		{s.PhysicalNetworkName, s.VLANID, "subnets", s.Subnet + " behind " + s.NextHop},
-	}
+func (s settings) vlan() vlan { return vlan{s.PhysicalNetworkName, s.VLANID} }
+
+// siteClaim has the addresses that only one network's router can have on a VLAN.
+type siteClaim struct {
+	network string
+	// address is the router's own, from which its MAC address follows. The site routes subnet to it.
+	address netip.Addr
+	subnet  netip.Prefix
 }
 
-// routerAddress returns the router's address on the uplink; "" without a router.
-func (s settings) routerAddress() string {
-	address, _, _ := strings.Cut(s.Address, "/")
-	return address
+// siteClaim returns the claim of a network with these settings; ok is false if it has no router.
+func (s settings) siteClaim(network string) (c siteClaim, ok bool) {
+	uplink, _ := netip.ParsePrefix(s.Address)
+	subnet, _ := netip.ParsePrefix(s.Subnet)
+	return siteClaim{network, uplink.Addr(), subnet}, uplink.Addr().Is4() && subnet.IsValid()
+}
+
+// overlap returns the field and value of a claim that another network's is in the way of; "" if it isn't.
+func (c siteClaim) overlap(other siteClaim, nextHop string) string {
+	switch {
+	case c.network == other.network:
+		return ""
+	case c.address == other.address, other.subnet.Contains(c.address):
+		return fmt.Sprintf("ipam.relay.address: %s", c.address)
+	case c.subnet == other.subnet:
+		return fmt.Sprintf("subnets: %s behind %s", c.subnet, nextHop)
+	case c.subnet.Overlaps(other.subnet), c.subnet.Contains(other.address):
+		return fmt.Sprintf("subnets: all or part of %s", c.subnet)
+	}
+	return ""
 }
 
 // uplinks knows which network has which claim, while NADs are decided.
 type uplinks struct {
-	nets    *networks
-	holders map[siteClaim]string
+	nets *networks
+	// existing are the claims of the routers that exist, and taken those of the NADs that are served so far.
+	existing, taken map[vlan][]siteClaim
 }
 
 // uplinksInUse returns the claims of the routers in the database.
 func (nets *networks) uplinksInUse() uplinks {
-	u := uplinks{nets, map[siteClaim]string{}}
+	u := uplinks{nets, map[vlan][]siteClaim{}, map[vlan][]siteClaim{}}
 	for _, network := range slices.Sorted(maps.Keys(maps.Collect(nets.rows.topologies.All()))) {
-		for _, c := range nets.rows.Get(rowgroup.Network(network)).settings().siteClaims() {
-			u.holders[c] = cmp.Or(u.holders[c], network)
+		s := nets.rows.Get(rowgroup.Network(network)).settings()
+		if c, ok := s.siteClaim(network); ok {
+			u.existing[s.vlan()] = append(u.existing[s.vlan()], c)
 		}
 	}
 	return u
@@ -57,38 +76,80 @@ func (nets *networks) uplinksInUse() uplinks {
 
 // conflict says who else has what a NAD's router needs; "" if nobody has.
 func (u uplinks) conflict(n *nad) string {
-	for _, c := range n.settings().siteClaims() {
-		holder := u.holders[c]
-		if holder == n.conf.Name {
-			continue // a pod that comes later can't take the address from a running network
+	s := n.settings()
+	c, ok := s.siteClaim(n.conf.Name)
+	if !ok {
+		return ""
+	}
+	on := s.vlan()
+	inUse := fmt.Sprintf(" is in use on physical network %q, VLAN %d, by ", on.physicalNetwork, on.id)
+	rivals := u.taken[on]
+	if !slices.Contains(u.existing[on], c) { // of two existing routers that overlap, one must be served
+		rivals = slices.Concat(u.existing[on], rivals)
+	}
+	for _, other := range rivals {
+		if what := c.overlap(other, s.NextHop); what != "" {
+			return what + inUse + fmt.Sprintf("network %q: each network needs its own", other.network)
 		}
-		inUse := fmt.Sprintf("%s: %s is in use on physical network %q, VLAN %d, by ", c.field, c.value, c.physicalNetwork, c.vlan)
-		if holder != "" {
-			return inUse + fmt.Sprintf("network %q: each network needs its own", holder)
-		}
-		if port, ok := u.podWith(c); ok {
-			return inUse + "pod " + port.PodName() + ": choose an address outside the VLAN's DHCP pool and static ranges"
-		}
+	}
+	hasAddress := func(other siteClaim) bool { return other.network == c.network && other.address == c.address }
+	if slices.ContainsFunc(u.existing[on], hasAddress) {
+		return "" // a pod that comes later can't take the address from a running network
+	}
+	if port, ok := u.podWith(on, c.address); ok {
+		return fmt.Sprintf("ipam.relay.address: %s%spod %s: choose an address outside the VLAN's DHCP pool and static ranges", c.address, inUse, port.PodName())
 	}
 	return ""
 }
 
-// podWith returns the port of a localnet network that has the value of a claim as its address.
-func (u uplinks) podWith(c siteClaim) (rowgroup.Key, bool) {
-	for _, port := range slices.SortedFunc(u.nets.ports.byIP.Get(c.value), rowgroup.Key.Compare) {
+// podWith returns the port of a localnet network that has an address on a VLAN.
+func (u uplinks) podWith(on vlan, a netip.Addr) (rowgroup.Key, bool) {
+	for _, port := range slices.SortedFunc(u.nets.ports.byIP.Get(a.String()), rowgroup.Key.Compare) {
 		h := u.nets.rows.Get(port)
 		s := u.nets.rows.Get(rowgroup.Network(h.network)).settings()
-		onVLAN := s.Topology == "" && s.PhysicalNetworkName == c.physicalNetwork && s.VLANID == c.vlan
-		if onVLAN && slices.Contains(h.allAddrs(), c.value) {
+		if s.Topology == "" && s.vlan() == on && h.hasAddr(a) {
 			return port, true
 		}
 	}
 	return rowgroup.Key{}, false
 }
 
-// take gives the claims of a served NAD to its network.
+// take gives the claim of a served NAD to its network.
 func (u uplinks) take(n *nad) {
-	for _, c := range n.settings().siteClaims() {
-		u.holders[c] = n.conf.Name
+	s := n.settings()
+	if c, ok := s.siteClaim(n.conf.Name); ok && !slices.Contains(u.taken[s.vlan()], c) {
+		u.taken[s.vlan()] = append(u.taken[s.vlan()], c)
 	}
+}
+
+// station is a MAC address on a VLAN.
+type station struct {
+	vlan
+	mac string
+}
+
+// routers returns the network of each router that exists or is about to, by its station.
+func (u uplinks) routers() map[station]string {
+	routers := map[station]string{}
+	for _, claims := range []map[vlan][]siteClaim{u.existing, u.taken} {
+		for on, all := range claims {
+			for _, c := range all {
+				router := topology.Router{Uplink: netip.PrefixFrom(c.address, c.address.BitLen())}
+				routers[station{on, router.UplinkMAC().String()}] = c.network
+			}
+		}
+	}
+	return routers
+}
+
+// checkRouterMAC returns an error if the router of a layer2 network has a MAC address on a VLAN. A pod has to give it up
+// even if it was first: the addresses of routers are easy to guess.
+func (nets *networks) checkRouterMAC(on vlan, mac string) error {
+	if !strings.HasPrefix(mac, routerMACPrefix) {
+		return nil // so most ports need no fact of their own
+	}
+	if network := nets.routers.Get(station{on, mac}); network != "" {
+		return fmt.Errorf("the router of network %q has it on the same VLAN", network)
+	}
+	return nil
 }

@@ -25,6 +25,7 @@ func New(o object.Ref, reason, message string) Problem {
 const (
 	ReasonInvalidConfig       = "InvalidNetworkConfig"
 	ReasonUnknownGateway      = "UnknownGatewayNode"
+	ReasonUnmappedGateway     = "UnmappedGatewayNode"
 	ReasonUnknownKey          = "UnknownNetworkConfigKey"
 	ReasonConflictingConfig   = "ConflictingNetworkConfig"
 	ReasonNameCollision       = "NameCollision"
