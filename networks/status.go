@@ -18,6 +18,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 // fieldManager is the field manager of conditions. OVN-Kubernetes uses the same name, so that each
@@ -51,7 +53,7 @@ func (o outcome) condition() metav1.Condition {
 	c := metav1.Condition{Type: networkCreated, Status: metav1.ConditionFalse}
 	switch {
 	case len(o.problems) > 0:
-		c.Reason, c.Message = reasonSyncError, strings.Join(slices.Sorted(slices.Values(o.problems)), "\n")
+		c.Reason, c.Message = reasonSyncError, plainLines(o.problems)
 	case len(o.deleting) > 0:
 		c.Reason, c.Message = reasonDeleted, fmt.Sprintf("NetworkAttachmentDefinition are being deleted: %v", o.deleting)
 	default:
@@ -59,12 +61,21 @@ func (o outcome) condition() metav1.Condition {
 		c.Message = fmt.Sprintf("NetworkAttachmentDefinition has been created in following namespaces: [%s]", strings.Join(o.namespaces, ", "))
 	}
 	for _, warning := range o.warnings {
-		c.Message += "; " + warning
+		c.Message += "; " + plaintext.Escape(warning)
 	}
 	if len(c.Message) > maxMessage {
 		c.Message = strings.ToValidUTF8(c.Message[:maxMessage-3], "") + "..."
 	}
 	return c
+}
+
+// plainLines returns a line without control characters for each message, in a fixed order.
+func plainLines(messages []string) string {
+	lines := slices.Sorted(slices.Values(messages))
+	for i, line := range lines {
+		lines[i] = plaintext.Escape(line)
+	}
+	return strings.Join(lines, "\n")
 }
 
 // replace sets the time of a condition's last transition, given the conditions that exist. changed

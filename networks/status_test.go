@@ -26,6 +26,7 @@ func TestCondition(t *testing.T) {
 			"NetworkAttachmentDefinition are being deleted: [lab/cameras]"},
 		{"problems", outcome{namespaces: []string{"yard"}, deleting: []string{"lab/cameras"}, problems: []string{"b", "a"}}, "False", "NetworkAttachmentDefinitionSyncError",
 			"a\nb"},
+		{"control characters", outcome{problems: []string{"a\x1b[2J\nb"}}, "False", "NetworkAttachmentDefinitionSyncError", `a\x1b[2J b`},
 		{"too much to say", outcome{problems: []string{strings.Repeat("ä", 20000)}}, "False", "NetworkAttachmentDefinitionSyncError",
 			strings.Repeat("ä", 16382) + "..."},
 	} {

@@ -17,6 +17,8 @@ import (
 	"unicode"
 
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 // Annotation is the key of the pod annotation that has the pod's addresses on each
@@ -394,12 +396,14 @@ func Texts[T fmt.Stringer](values []T) (texts []string) {
 	return texts
 }
 
-// Printable replaces characters with which a tenant or a DHCP server could control the reader's terminal.
+// Printable replaces characters with which a tenant or a DHCP server could control the reader's terminal by spaces.
+// It leaves out the middle of a text that is longer than 2,000 bytes.
 func Printable(text string) string {
-	return strings.Map(func(r rune) rune {
+	blanked := strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return ' '
 		}
 		return r
 	}, text)
+	return plaintext.Line(blanked)
 }

@@ -4,6 +4,7 @@
 package status
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/leaseend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -36,7 +38,7 @@ func NewPrinter(w io.Writer, format string, watch bool, now func() time.Time) (P
 	}
 	if watch && format == "json" {
 		return &document{w: w, now: now, encode: func(a any) ([]byte, error) {
-			data, err := json.Marshal(a)
+			data, err := encodeJSON(a)
 			return append(data, '\n'), err
 		}}, nil
 	}
@@ -44,11 +46,29 @@ func NewPrinter(w io.Writer, format string, watch bool, now func() time.Time) (P
 	case "", "wide":
 		return &table{w: w, wide: format == "wide", now: now}, nil
 	case "json":
-		return &document{w: w, now: now, before: "{\"items\":[\n", separator: ",\n", none: "{\"items\":[", end: "\n],\"unread\":%s}\n", encode: json.Marshal}, nil
+		return &document{w: w, now: now, before: "{\"items\":[\n", separator: ",\n", none: "{\"items\":[", end: "\n],\"unread\":%s}\n", encode: encodeJSON}, nil
 	case "yaml":
-		return &document{w: w, now: now, before: "items:\n", none: "items: []\n", end: "unread: %s\n", encode: func(a any) ([]byte, error) { return yaml.Marshal([]any{a}) }}, nil
+		return &document{w: w, now: now, before: "items:\n", none: "items: []\n", end: "unread: %s\n", encode: encodeYAMLItem}, nil
 	}
 	return nil, fmt.Errorf("%q is not json, yaml or wide", format)
+}
+
+func encodeJSON(value any) ([]byte, error) {
+	data, err := json.Marshal(value)
+	return plaintext.JSON(data), err
+}
+
+// encodeYAMLItem returns a value as an item of a list. The YAML library would print bidirectional overrides as they
+// are, so an item with text that has to be escaped or shortened is in flow style.
+func encodeYAMLItem(value any) ([]byte, error) {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return nil, err
+	}
+	if flow := plaintext.FlowYAML(data); !bytes.Equal(flow, data) {
+		return fmt.Appendf(nil, "- %s\n", flow), nil
+	}
+	return yaml.Marshal([]any{value})
 }
 
 // document prints an object with a list of attachments, in JSON or YAML.
@@ -77,10 +97,17 @@ func (d *document) Print(attachments []Attachment) error {
 }
 
 func (d *document) End(unread []string) error {
-	list, _ := json.Marshal(append([]string{}, unread...)) // strings can't fail to marshal
+	lines := []string{}
+	for _, what := range unread {
+		lines = append(lines, plaintext.Line(what))
+	}
+	list, _ := json.Marshal(lines) // strings can't fail to marshal
 	_, err := fmt.Fprintf(d.w, d.none+d.end, list)
 	return err
 }
+
+// maxWidth is the width beyond which a cell no longer widens its column, so that one pod can't spoil all other rows.
+const maxWidth = 256
 
 // table prints a table whose columns get wider when necessary.
 type table struct {
@@ -104,14 +131,14 @@ func (t *table) Print(attachments []Attachment) error {
 	}
 	for _, row := range rows {
 		for i, cell := range row {
-			t.widths[i] = max(t.widths[i], utf8.RuneCountInString(cell))
+			t.widths[i] = max(t.widths[i], min(utf8.RuneCountInString(cell), maxWidth))
 		}
 	}
 	var b strings.Builder
 	for _, row := range rows {
 		var line strings.Builder
 		for i, cell := range row {
-			fmt.Fprintf(&line, "%-*s", t.widths[i]+3, cell)
+			fmt.Fprintf(&line, "%-*s   ", t.widths[i], cell)
 		}
 		b.WriteString(strings.TrimRight(line.String(), " ") + "\n")
 	}
@@ -169,7 +196,7 @@ func (t *table) End(unread []string) error {
 		b.WriteString("No attachments found.\n")
 	}
 	for _, what := range unread {
-		fmt.Fprintln(&b, "not read:", what)
+		fmt.Fprintln(&b, "not read:", plaintext.Line(what))
 	}
 	_, err := io.WriteString(t.w, b.String())
 	return err

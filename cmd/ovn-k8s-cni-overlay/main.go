@@ -24,6 +24,7 @@ import (
 	"github.com/containernetworking/cni/pkg/version"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 func main() {
@@ -45,6 +46,7 @@ func main() {
 		// The library says what is wrong with a value, but not always which variable has it.
 		err.Msg = fmt.Sprintf("CNI_CONTAINERID=%q CNI_IFNAME=%q: %s", os.Getenv("CNI_CONTAINERID"), os.Getenv("CNI_IFNAME"), err.Msg)
 	}
+	err.Msg, err.Details = plaintext.Line(err.Msg), plaintext.Line(err.Details)
 	if printErr := err.Print(); printErr != nil {
 		fmt.Fprintln(os.Stderr, "can't write the error to stdout:", printErr)
 	}

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/containernetworking/cni/pkg/skel"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 // handshakeTime limits the wait for the HTTP request that comes before the calls.
@@ -90,7 +92,7 @@ type answers struct {
 func (a *answers) send(to rpc.Request, result any, err error) {
 	answer := rpc.Response{ServiceMethod: to.ServiceMethod, Seq: to.Seq}
 	if err != nil {
-		answer.Error, result = err.Error(), struct{}{}
+		answer.Error, result = plaintext.Line(err.Error()), struct{}{}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -46,7 +46,7 @@ func Main(name string, daemons ...*cobra.Command) int {
 	if name == Program {
 		prefix = Program + ":"
 	}
-	fmt.Fprintln(os.Stderr, prefix, err)
+	printLine(os.Stderr, "%s %v", prefix, err)
 	return 1
 }
 

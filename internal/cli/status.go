@@ -78,7 +78,7 @@ func (l *lister) miss(format string, args ...any) {
 	}
 	l.unread = append(l.unread, what)
 	if l.watching {
-		fmt.Fprintln(os.Stderr, "not read:", what)
+		printLine(os.Stderr, "not read: %s", what)
 	}
 }
 
@@ -91,7 +91,7 @@ func (l *lister) begin(namespace string) {
 			l.miss("%s", problem)
 		}
 		for _, problem := range dir.ObjectProblems(namespace) {
-			fmt.Fprintln(os.Stderr, "Warning:", problem)
+			printLine(os.Stderr, "Warning: %s", problem)
 		}
 	}
 }
@@ -193,7 +193,7 @@ func (l *lister) watch(namespace, node string, wanted func(status.Attachment) bo
 			return err
 		}
 		if err != nil {
-			fmt.Fprintln(os.Stderr, "not read:", err)
+			printLine(os.Stderr, "not read: %v", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -82,7 +82,8 @@ func report(traces []tracedAttachment, output string) (err error) {
 		return errors.Join(printJSON(traces), err)
 	}
 	for _, t := range traces {
-		fmt.Printf("pod %s, network %s\n%s", t.Pod, t.Network, trace.Text(t.Findings))
+		printLine(os.Stdout, "pod %s, network %s", t.Pod, t.Network)
+		fmt.Print(trace.Text(t.Findings))
 		if len(t.Packets) > 0 {
 			fmt.Print(trace.PacketsText(t.Packets))
 		}
@@ -169,11 +170,11 @@ func withoutThoseOfOVNKubernetes(ctx context.Context, from cluster, pod *corev1.
 		return ours, nil
 	}
 	why := fmt.Sprintf("OVN-Kubernetes attaches the pod to %s; beside it, a network of ovn-dhcp-ipam has type %s (use --network to trace one anyway)",
-		podnet.Printable(strings.Join(theirs, ", ")), installation.BesidePluginType)
+		strings.Join(theirs, ", "), installation.BesidePluginType)
 	if len(ours) == 0 {
 		return nil, errors.New(why)
 	}
-	fmt.Fprintln(os.Stderr, "not traced:", why)
+	printLine(os.Stderr, "not traced: %s", why)
 	return ours, nil
 }
 

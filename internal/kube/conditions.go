@@ -18,6 +18,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/util/workqueue"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 // What OVN-Kubernetes writes into status.status of a NetworkQoS.
@@ -204,11 +206,5 @@ func ready(by author, object *unstructured.Unstructured, problems map[string]str
 	return out
 }
 
-// cut shortens a text to at most so many bytes.
-func cut(s string, most int) string {
-	const mark = "…"
-	if len(s) <= most {
-		return s
-	}
-	return strings.ToValidUTF8(s[:most-len(mark)], "") + mark
-}
+// cut makes a text a plain line of at most so many bytes.
+func cut(s string, most int) string { return plaintext.Shorten(plaintext.Escape(s), most) }

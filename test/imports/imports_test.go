@@ -23,6 +23,9 @@ const cni = "cniserver/internal/"
 // topology is the internal part of podnet: who may import that may import it too.
 const topology = "internal/topology"
 
+// plaintext may be imported by every package, since each may have an output.
+const plaintext = "internal/plaintext"
+
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.
 var allowed = map[string][]string{
@@ -72,6 +75,7 @@ var allowed = map[string][]string{
 	"nbdb/hostclient":         {},
 	"sbdb":                    {"models/sb", "internal/ovsdb"},
 	"internal/ether":          {},
+	plaintext:                 {},
 	"dhcp":                    {"internal/ether", "internal/store", "internal/ipamoption", "internal/metrics", "internal/framebudget"},
 	"dhcp/cnirpc":             {"dhcp", "internal/keylock", "internal/ipamoption", "internal/unixsocket", "internal/framebudget", "internal/ifconfig", "internal/store"},
 	"internal/ifconfig":       {"dhcp"},
@@ -130,7 +134,7 @@ func TestImports(t *testing.T) {
 			if imported == topology {
 				imported = "podnet"
 			}
-			if ours && imported != name && !slices.Contains(allowed[rule], imported) {
+			if ours && imported != name && imported != plaintext && !slices.Contains(allowed[rule], imported) {
 				t.Errorf("%s imports %s", name, imported)
 			}
 		}

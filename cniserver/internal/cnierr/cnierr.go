@@ -8,6 +8,8 @@ import (
 	"errors"
 
 	"github.com/containernetworking/cni/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 // Error is an error that has a CNI error code of its own.
@@ -22,15 +24,16 @@ func (f *Error) Unwrap() error { return f.err }
 // WithCode gives err a CNI error code.
 func WithCode(code uint, err error) error { return &Error{Code: code, err: err} }
 
-// Convert converts an error to a CNI error. It is the only place that does.
+// Convert converts an error to a CNI error. It is the only place that does. The message is one short line.
 func Convert(err error) *types.Error {
+	message := plaintext.Line(err.Error())
 	var f *Error
 	switch {
 	case errors.As(err, &f):
-		return types.NewError(f.Code, err.Error(), "")
+		return types.NewError(f.Code, message, "")
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return types.NewError(types.ErrTryAgainLater, err.Error(), "")
+		return types.NewError(types.ErrTryAgainLater, message, "")
 	default:
-		return types.NewError(types.ErrInternal, err.Error(), "")
+		return types.NewError(types.ErrInternal, message, "")
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -64,6 +65,7 @@ func (w *Writer) WarnOmittedOptions(ctx context.Context, a state.Attachment, old
 
 // Event makes an Event on the pod. It only logs a failure: the caller must not repeat what the Event is about.
 func (w *Writer) Event(ctx context.Context, a state.Attachment, eventType, reason, message string) {
+	message = plaintext.Line(message)
 	w.events.WithLabelValues(eventType, reason).Inc()
 	err := w.createEvent(ctx, a, eventType, reason, message)
 	w.log.Info("event on a pod", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "reason", reason, "message", message, "err", err)

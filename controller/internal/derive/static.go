@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -46,7 +47,7 @@ func (r *rights) answerRequest(k rowgroup.Key, p *pod, e entry, network string) 
 func answering(request *podnet.Static, grant *podnet.Grant, refusal error) EntryEdit {
 	answer := request.Request()
 	if refusal != nil {
-		answer.Refusal = refusal.Error()
+		answer.Refusal = plaintext.Line(refusal.Error())
 	} else {
 		answer.Grant = grant
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 // Sink takes reports. It is the part of controller.Source that a Reporter needs.
@@ -133,7 +134,7 @@ func (r *Reporter) Forget(o object.Ref) {
 	}
 }
 
-// Messages returns the present problems of an object, as messages by reason.
+// Messages returns the present problems of an object, as messages by reason. Each is one short line.
 func (r *Reporter) Messages(o object.Ref) map[string]string {
 	messages := map[string][]string{}
 	for _, from := range slices.Sorted(maps.Keys(r.byObject[o])) {
@@ -143,7 +144,7 @@ func (r *Reporter) Messages(o object.Ref) map[string]string {
 	}
 	out := map[string]string{}
 	for reason, m := range messages {
-		out[reason] = strings.Join(m, "; ")
+		out[reason] = plaintext.Line(strings.Join(m, "; "))
 	}
 	return out
 }

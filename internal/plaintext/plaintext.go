@@ -1,0 +1,56 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package plaintext keeps the text of tenants, guests and DHCP servers from controlling a reader's terminal, from
+// forging lines, and from flooding the output.
+//
+// Code that makes a message need not care. The outputs call this package: the printers of the commands, the conversion
+// to a CNI error, and the writers of Events and conditions.
+package plaintext
+
+import (
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// MaxLine is the most bytes that Line returns.
+const MaxLine = 2000
+
+// omission stands for the middle of a text that is too long.
+const omission = "…"
+
+// Line returns a text as one short line of printable characters. Line breaks and tabs become spaces. Other control
+// characters, bidirectional overrides and invalid UTF-8 become escapes as in Go, such as \x1b. Applying Line to its
+// own result changes nothing.
+func Line(text string) string { return Shorten(Escape(text), MaxLine) }
+
+// Escape is like Line, but doesn't shorten the text.
+func Escape(text string) string {
+	var b strings.Builder
+	for len(text) > 0 {
+		r, size := utf8.DecodeRuneInString(text)
+		switch {
+		case r == '\n' || r == '\t':
+			b.WriteByte(' ')
+		case unicode.IsPrint(r) && (r != utf8.RuneError || size > 1):
+			b.WriteString(text[:size])
+		default:
+			b.WriteString(strings.Trim(strconv.QuoteToASCII(text[:size]), `"`))
+		}
+		text = text[size:]
+	}
+	return b.String()
+}
+
+// Shorten returns a text with a length of at most limit bytes, which must be 3 or more. It leaves out the middle,
+// because a message names its subject first and the reason last, with the offending value between them.
+func Shorten(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	room := limit - len(omission)
+	head, tail := text[:room-room/2], text[len(text)-room/2:]
+	return strings.ToValidUTF8(head, "") + omission + strings.ToValidUTF8(tail, "")
+}
