@@ -128,6 +128,25 @@ func TestReplacedSandboxIsNotRepaired(t *testing.T) {
 	}
 }
 
+// TestReplacedSandboxStaysSoAfterRestart reads the records again after the newer sandbox has gone. Meanwhile
+// somebody has written an older copy of the replaced sandbox's record.
+func TestReplacedSandboxStaysSoAfterRestart(t *testing.T) {
+	n := newRepairNode(t)
+	older, _ := n.attach("older")
+	newer, done := n.beginAdd("newer")
+	n.must(n.undo(t.Context(), newer.Attachment, done))
+	assertReplaced := func(when string) {
+		reopened, err := state.Open(n.stateDir, n.log)
+		n.must(err)
+		if !reopened.IsReplaced(older) {
+			t.Errorf("%s, a restarted daemon would request the released lease again", when)
+		}
+	}
+	assertReplaced("after the undo")
+	n.must(n.attachments.Put(older.Key(), older))
+	assertReplaced("after the write")
+}
+
 // TestReplacedSandboxRemovesItsEntry fails a newer sandbox's ADD before that has written to the annotation.
 // The entry is then still the older sandbox's, whose DEL must remove it.
 func TestReplacedSandboxRemovesItsEntry(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/containernetworking/plugins/pkg/ns"
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/util/workqueue"
 
@@ -34,8 +33,8 @@ type retries struct {
 	log   *slog.Logger
 }
 
-// interfaceGone undoes an attachment whose interface went
-// without a DEL, for example when the node rebooted.
+// interfaceGone undoes an attachment whose interface went without a DEL, for example when the
+// node rebooted. If the node still shows the interface, catchUp does that when it has gone there too.
 func (r *retries) interfaceGone(ctx context.Context, key string) {
 	unlock, err := r.attachments.Lock(ctx, key, nil)
 	if err != nil {
@@ -50,13 +49,15 @@ func (r *retries) interfaceGone(ctx context.Context, key string) {
 		}
 		return
 	}
-	if a.State == state.Adding {
-		return
+	if a.State != state.Live {
+		return // catchUp undoes it anyway
 	}
-	// If the node shows that the interface exists, this
-	// process just can't see the pod's network namespace.
-	if there, err := r.interfaces.Exists(a); there || err != nil {
-		r.log.Error("can't find a pod's interface, though it may still exist; not detaching the pod", "pod", a.Namespace+"/"+a.Pod, "netns", a.Netns, "ifname", a.IfName, "err", err)
+	// A keeper reports this only once.
+	a.Missed = true
+	_, _ = r.attachments.Keep(key, a) // if the disk fails, SyncLater reports that and tries again
+	if !r.isDue(a) {
+		r.log.Warn("can't find a pod's interface, though it may still exist; not detaching the pod until it is gone from the node", "pod", a.Namespace+"/"+a.Pod, "netns", a.Netns, "ifname", a.IfName)
+		r.soon()
 		return
 	}
 	if err := r.undo(ctx, a); err != nil {
@@ -95,12 +96,9 @@ func (r *retries) catchUp(ctx context.Context) {
 	}
 	var g errgroup.Group
 	g.SetLimit(retriesAtOnce)
-	try := func(what string, on wire.Attachment, do func() error) {
+	try := func(what string, on wire.Attachment, do func(context.Context, wire.Attachment) error) {
 		g.Go(func() error {
-			if ctx.Err() != nil {
-				return nil
-			}
-			if err := do(); err != nil && ctx.Err() == nil {
+			if err := r.unlessBusy(ctx, on, do); err != nil && ctx.Err() == nil {
 				r.log.Warn(what, "sandbox", on.ContainerID, "ifname", on.IfName, "err", err)
 			}
 			return nil
@@ -111,45 +109,64 @@ func (r *retries) catchUp(ctx context.Context) {
 		r.log.Warn("can't read the postponed DELs", "err", err)
 	}
 	for _, on := range postponed {
-		try("can't carry out a postponed DEL; will retry", on, func() error { return r.delPostponed(ctx, on) })
+		try("can't carry out a postponed DEL; will retry", on, r.delPostponed)
 	}
-	for key, a := range r.attachments.All() {
+	for _, a := range r.attachments.All() {
 		on := wire.Attachment{ContainerID: a.ContainerID, IfName: a.IfName}
-		if r.leases.IsOrphaned(a) {
-			try("can't resume a lease; will retry", on, func() error { return r.attachments.WithLock(ctx, key, delTimeout, r.resumeLease) })
-		} else if r.isDue(a) {
-			try("can't remove an attachment; will retry", on, func() error { return r.attachments.WithLock(ctx, key, delTimeout, r.retryUndo) })
+		switch {
+		case r.postponed.Has(on): // its DEL does all
+		case r.isDue(a):
+			try("can't remove an attachment; will retry", on, r.withRecord(r.retryUndo))
+		case r.leases.IsOrphaned(a):
+			try("can't resume a lease; will retry", on, r.withRecord(r.resumeLease))
 		}
 	}
 	_ = g.Wait() // each has logged its error
 }
 
-// delPostponed does a postponed DEL, unless a later ADD has done it.
-func (r *retries) delPostponed(ctx context.Context, on wire.Attachment) error {
-	ctx, cancel := context.WithTimeout(ctx, delTimeout)
-	defer cancel()
-	unlock, err := r.attachments.Lock(ctx, state.Key(on.ContainerID, on.IfName), nil)
-	if err != nil {
+// unlessBusy calls do with the attachment's lock. If somebody else has that, such as an ADD that
+// takes long, nothing has failed: the attachment is left to the next round.
+func (r *retries) unlessBusy(ctx context.Context, on wire.Attachment, do func(context.Context, wire.Attachment) error) error {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
+	unlock, ok := r.attachments.TryLock(state.Key(on.ContainerID, on.IfName))
+	if !ok {
+		return nil
+	}
 	defer unlock()
+	return do(ctx, on)
+}
+
+// withRecord returns a function that calls do with an attachment's record, if it still has one.
+func (r *retries) withRecord(do func(context.Context, state.Attachment) error) func(context.Context, wire.Attachment) error {
+	return func(ctx context.Context, on wire.Attachment) error {
+		a, ok := r.attachments.Get(state.Key(on.ContainerID, on.IfName))
+		if !ok {
+			return nil
+		}
+		return do(ctx, a)
+	}
+}
+
+// delPostponed does a postponed DEL, unless a later ADD has done it.
+func (r *retries) delPostponed(ctx context.Context, on wire.Attachment) error {
 	if !r.postponed.Has(on) {
 		return nil
 	}
 	return r.remove(context.WithoutCancel(ctx), on)
 }
 
-// isDue reports whether an attachment is to be undone: its ADD was cut off,
-// an undo has failed, or the network namespace of a virtual machine or of a pod without
-// an IPv4 lease went without a DEL. For other pods the keeper notices that: see interfaceGone.
+// isDue reports whether an attachment is to be undone: its ADD was cut off, an undo has failed, or its
+// interface went without a DEL. The interface must be gone both from the pod and from the node, in any order.
+// The first alone may only mean that this process can't see the pod's network namespace.
 func (r *retries) isDue(a state.Attachment) bool {
-	if a.State != state.Live || a.VM == "" && a.LeasesIPv4() {
-		return a.State != state.Live
+	if a.State != state.Live {
+		return true
 	}
-	if !podif.IsNetnsGone(ns.IsNSorErr(a.Netns)) {
+	if !a.Missed && !podif.HasLostNetns(a) {
 		return false
 	}
-	// Perhaps only this process can't see the namespace.
 	there, err := r.interfaces.Exists(a)
 	return !there && err == nil
 }
@@ -162,7 +179,7 @@ func (r *retries) retryUndo(ctx context.Context, a state.Attachment) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), delTimeout)
 	defer cancel()
 	if a.State == state.Live {
-		r.log.Warn("a pod's network namespace is gone without a DEL; detaching the pod", "pod", a.Namespace+"/"+a.Pod, "netns", a.Netns, "ifname", a.IfName)
+		r.log.Warn("a pod's interface is gone without a DEL; detaching the pod", "pod", a.Namespace+"/"+a.Pod, "netns", a.Netns, "ifname", a.IfName)
 	}
 	// A keeper that was busy until the DEL timed out has not heard of the DEL, and still renews the lease.
 	if a.ReleasePending && !r.leases.Keeps(a.Key()) {

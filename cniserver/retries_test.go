@@ -4,17 +4,24 @@
 package cniserver
 
 import (
+	"bytes"
+	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 )
 
-// TestIsDue checks which attachments are undone without a DEL. If a virtual machine's network
+// TestIsDue checks which attachments are undone without a DEL. If a pod's network
 // namespace can't be found, its interface must be gone from the node, or its device unused, too.
 func TestIsDue(t *testing.T) {
 	const pci = "0000:3b:10.2"
@@ -28,6 +35,10 @@ func TestIsDue(t *testing.T) {
 	there.Netns = "/proc/self/ns/net"
 	pair := passed(state.Live, "vm1")
 	pair.Device, pair.HostIfName = nil, "no-such-link"
+	unseen := passed(state.Live, "vm1")
+	unseen.Netns = filepath.Join(gone, "elsewhere")
+	rebooted := pair
+	rebooted.Netns = unseen.Netns
 	for _, test := range []struct {
 		name string
 		a    state.Attachment
@@ -36,7 +47,9 @@ func TestIsDue(t *testing.T) {
 	}{
 		{"cut off", passed(state.Adding, "vm1"), true, true},
 		{"to be undone", passed(state.Leaving, ""), true, true},
-		{"of a pod", passed(state.Live, ""), false, false},
+		{"of a pod", passed(state.Live, ""), false, true},
+		{"in a directory that is not mounted", unseen, false, false},
+		{"gone with its pair and its directory", rebooted, false, true},
 		{"in place", there, false, false},
 		{"gone", passed(state.Live, "vm1"), false, true},
 		{"gone, but its guest runs", passed(state.Live, "vm1"), true, false},
@@ -56,4 +69,30 @@ func TestIsDue(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestQueueWaitsForSlowAdd has background work come up for an attachment whose ADD takes long.
+// The work must be done after the ADD, without a warning.
+func TestQueueWaitsForSlowAdd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		records := cnitest.NewStore(t)
+		a := state.Attachment{State: state.Adding, ContainerID: "c1", IfName: "net1"}
+		if err := records.Put(a.Key(), a); err != nil {
+			t.Fatal(err)
+		}
+		unlock, _ := records.TryLock(a.Key())
+		time.AfterFunc(45*time.Second, unlock)
+		queue := workqueue.NewTypedDelayingQueue[string]()
+		queue.Add(a.Key())
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		var logged bytes.Buffer
+		err := records.ProcessQueue(ctx, queue, slog.New(slog.NewTextHandler(&logged, nil)), "failed", func(context.Context, state.Attachment) error {
+			cancel()
+			return nil
+		})
+		if !errors.Is(err, context.Canceled) || logged.Len() > 0 {
+			t.Errorf("ended with %v, and logged %q", err, &logged)
+		}
+	})
 }

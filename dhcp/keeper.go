@@ -124,6 +124,9 @@ var (
 	ErrPending = errors.New("lease can't be released yet")
 	// ErrNoOtherWay reports that a RELEASE can only be sent from the client's interface.
 	ErrNoOtherWay = errors.New("the network can't be reached without the interface")
+	// ErrNotReady is for OnChange or OnLost to return if nothing has failed, but the caller can't
+	// apply the lease yet. The callback is called again as after any error, and nothing is logged.
+	ErrNotReady = errors.New("not ready for a change of the lease")
 )
 
 var (

@@ -150,7 +150,7 @@ func (k *Keeper) work(c *claim) error {
 	if n := c.entry.progress.failures; what == startOver && n&(n-1) != 0 {
 		return err // this can go on for days: log the first, second, fourth, eighth failure
 	}
-	if err != nil && c.ctx.Err() == nil {
+	if err != nil && c.ctx.Err() == nil && !errors.Is(err, ErrNotReady) {
 		k.cfg.Log.Warn("DHCP lease task failed", "key", c.key, "ifname", r.Client.IfName, "doing", what.String(), "err", err)
 	}
 	return err

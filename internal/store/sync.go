@@ -28,6 +28,17 @@ func (s *Store[T]) Keep(key string, record T) (began bool, err error) {
 	return s.put(key, record, true)
 }
 
+// Change is like Keep for what change makes of a key's present record. It does nothing if there is none.
+func (s *Store[T]) Change(key string, change func(T) T) error {
+	defer s.lock(key)()
+	record, ok := s.Get(key)
+	if !ok {
+		return nil
+	}
+	_, err := s.write(key, change(record), true)
+	return err
+}
+
 // Unwritten returns how many records are only in memory.
 func (s *Store[T]) Unwritten() int {
 	s.mu.Lock()

@@ -197,7 +197,7 @@ func (g *guestPorts) work(ctx context.Context, key string) {
 		return
 	}
 	left, err := g.follow(ctx, key, e)
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) && !errors.Is(err, state.ErrBusy) {
 		g.log.Warn("can't update a guest's port; will retry", "key", key, "err", err)
 	}
 	g.mu.Lock()

@@ -205,7 +205,7 @@ func (g *Tracker) record(ctx context.Context, key string, t task) (a state.Attac
 	// While an ADD is under way, only the ADD writes the record.
 	unlock, err := g.attachments.Lock(ctx, key, nil)
 	if err != nil {
-		return a, false, err
+		return a, false, fmt.Errorf("%w: %w", state.ErrBusy, err)
 	}
 	defer unlock()
 	if err := ctx.Err(); err != nil {

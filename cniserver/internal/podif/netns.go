@@ -7,6 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
+	"strings"
 
 	"github.com/containernetworking/plugins/pkg/ns"
 	"github.com/safchain/ethtool"
@@ -41,6 +44,20 @@ func OpenNetns(path string) (*Netns, error) {
 // IsNetnsGone reports whether an error of OpenNetns says that the network namespace doesn't exist.
 func IsNetnsGone(err error) bool {
 	return errors.As(err, &ns.NSPathNotExistErr{}) || errors.As(err, &ns.NSPathNotNSErr{})
+}
+
+// HasLostNetns reports whether an attachment's network namespace seems to be gone. If even its directory is missing,
+// this process may just not see it, as in a container that doesn't mount that directory. That counts only for a veth
+// pair, since Interfaces.Exists then shows for certain whether the pod is still there.
+func HasLostNetns(a state.Attachment) bool {
+	if !IsNetnsGone(ns.IsNSorErr(a.Netns)) {
+		return false
+	}
+	if a.Device == nil || strings.HasPrefix(a.Netns, "/proc/") { // in /proc, the directory goes with the process
+		return true
+	}
+	_, err := os.Stat(filepath.Dir(a.Netns))
+	return err == nil
 }
 
 // IsHost reports whether p is the network namespace of this process.

@@ -39,6 +39,11 @@ type Attachment struct {
 	// SandboxKey is the key of ContainerID in the port's external_ids. It is empty until the daemon has
 	// migrated the record of an older version.
 	SandboxKey string `json:"sandbox_key,omitempty"`
+	// Replaced says that a newer attachment has taken this one's place: see Store.IsReplaced.
+	Replaced bool `json:"replaced,omitempty"`
+	// Missed says that a keeper didn't find the interface in the pod. It is not stored on disk, since the
+	// next daemon may see the network namespace.
+	Missed bool `json:"-"`
 
 	OnNetwork
 	Endpoint

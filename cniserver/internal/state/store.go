@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -27,25 +28,50 @@ type Store struct {
 	creating sync.Mutex // held while a record is made
 	// hostIfNames are the latest names of the node's ends of veth pairs, the oldest first.
 	hostIfNames []string
-	// replaced holds the keys of the attachments that Create has replaced. It is not stored on disk.
+	// replaced holds the keys of the attachments that Create has replaced. Their records say so too, but
+	// whoever is at work on one has an older copy.
 	replaced sync.Map
 }
 
 // Open reads the records in dir.
 func Open(dir string, log *slog.Logger) (*Store, error) {
 	records, err := store.Open[Attachment](dir, log)
-	return &Store{Store: records}, err
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{Store: records}
+	for key, a := range records.All() {
+		if a.Replaced {
+			s.replaced.Store(key, true)
+		}
+	}
+	return s, nil
 }
 
-// IsReplaced reports whether a newer attachment has taken a's place. That remains true when the newer one is undone.
-// Otherwise a repair of a would bring back the lease, the annotation's entry and the port that the undo has removed.
+// Put is store.Store.Put. An attachment that has been replaced stays so.
+func (s *Store) Put(key string, a Attachment) error { return s.Store.Put(key, s.withMark(a)) }
+
+// Keep is store.Store.Keep. An attachment that has been replaced stays so.
+func (s *Store) Keep(key string, a Attachment) (began bool, err error) {
+	return s.Store.Keep(key, s.withMark(a))
+}
+
+// withMark returns a with Replaced as it is now.
+func (s *Store) withMark(a Attachment) Attachment {
+	_, marked := s.replaced.Load(a.Key())
+	a.Replaced = a.Replaced || marked
+	return a
+}
+
+// IsReplaced reports whether a newer attachment has taken a's place. That remains true when the newer one is undone,
+// and after a restart. Otherwise a repair of a would bring back the lease, the annotation's entry and the port that the
+// undo has removed.
 func (s *Store) IsReplaced(a Attachment) bool {
 	// The records come first: Create marks a before the newer record can go.
 	if s.IsEntryInherited(a) {
 		return true
 	}
-	_, replaced := s.replaced.Load(a.Key())
-	return replaced
+	return s.withMark(a).Replaced
 }
 
 // IsEntryInherited reports whether a newer attachment now uses a's entry in the pod's annotation.
@@ -66,7 +92,7 @@ func (s *Store) IsLeaseInherited(a Attachment) bool { return s.outlived(a, Attac
 func (s *Store) GetLive(key string) (a Attachment, ok bool, err error) {
 	a, ok = s.Get(key)
 	if ok && a.State == Adding {
-		return a, false, fmt.Errorf("the ADD of pod %s/%s is under way", a.Namespace, a.Pod)
+		return a, false, fmt.Errorf("%w: the ADD of pod %s/%s is under way", dhcp.ErrNotReady, a.Namespace, a.Pod)
 	}
 	return a, ok && a.State == Live, nil
 }
@@ -137,7 +163,7 @@ func (s *Store) Create(a *Add) (older *Attachment, err error) {
 			return nil, err
 		}
 	}
-	if err := s.Put(a.Key(), a.Attachment); err != nil {
+	if err := s.Store.Put(a.Key(), a.Attachment); err != nil {
 		return nil, err
 	}
 	s.markReplaced(a.Attachment, all)
@@ -155,6 +181,7 @@ func (s *Store) markReplaced(a Attachment, all map[string]Attachment) {
 	for key, other := range all {
 		if key != a.Key() && a.Replaces(other) {
 			s.replaced.Store(key, true)
+			_ = s.Change(key, s.withMark) // if the disk fails, SyncLater reports that and tries again
 		}
 	}
 	s.replaced.Delete(a.Key())

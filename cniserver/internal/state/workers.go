@@ -5,6 +5,7 @@ package state
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -12,15 +13,21 @@ import (
 	"k8s.io/client-go/util/workqueue"
 )
 
+// ErrBusy reports that a call, such as an ADD that takes long, is still at work on an attachment.
+var ErrBusy = errors.New("a call is still at work on the attachment")
+
 // WithLock calls work for an attachment when no call is at work on it, if it still has a record then.
+// timeout bounds the wait, and then the work.
 func (s *Store) WithLock(ctx context.Context, key string, timeout time.Duration, work func(context.Context, Attachment) error) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	unlock, err := s.Lock(ctx, key, nil)
+	waiting, stop := context.WithTimeoutCause(ctx, timeout, ErrBusy)
+	defer stop()
+	unlock, err := s.Lock(waiting, key, nil)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	if a, ok := s.Get(key); ok {
 		return work(ctx, a)
 	}
@@ -42,7 +49,12 @@ const (
 // them, until ctx ends. It logs an error with the message failure, and tries again later.
 func (s *Store) ProcessQueue(ctx context.Context, queue workqueue.TypedDelayingInterface[string], log *slog.Logger, failure string, work func(context.Context, Attachment) error) error {
 	return RunWorkers(ctx, queue, Workers, func(key string) {
-		if err := s.WithLock(ctx, key, WorkTimeout, work); err != nil && ctx.Err() == nil {
+		err := s.WithLock(ctx, key, WorkTimeout, work)
+		switch {
+		case err == nil || ctx.Err() != nil:
+		case errors.Is(err, ErrBusy): // nothing has failed
+			queue.Add(key)
+		default:
 			log.Warn(failure, "key", key, "err", err)
 			queue.AddAfter(key, RetryInterval)
 		}
