@@ -99,6 +99,8 @@ type exchange struct {
 	// secs is the field secs of the last DISCOVER. The REQUEST must repeat it (RFC 2131, 3.1).
 	secs uint16
 	seen SilenceError
+	// brokenOffer tells that the last answer was an OFFER with a defect that the client tolerates.
+	brokenOffer bool
 }
 
 func newExchange(c conn, cfg Config) *exchange {
@@ -172,7 +174,7 @@ func (x *exchange) attempt(ctx context.Context) (Lease, error) {
 	return lease, err
 }
 
-// discover goes from INIT to BOUND. It takes the first usable OFFER.
+// discover goes from INIT to BOUND. It takes the OFFER that solicitOffer returns.
 func (x *exchange) discover(ctx context.Context) (Lease, error) {
 	binary.NativeEndian.PutUint32(x.xid[:], rand.Uint32())
 	if x.cfg.Fallback != nil {
@@ -186,13 +188,19 @@ func (x *exchange) discover(ctx context.Context) (Lease, error) {
 }
 
 // solicitOffer sends a DISCOVER up to tries times (0: until ctx ends), and returns the first usable OFFER.
-// It prefers a later one of the required address.
+// It prefers a later one of the required address, and a sound one to a broken one.
 func (x *exchange) solicitOffer(ctx context.Context, tries int) (Lease, error) {
 	offer, err := x.ask(ctx, question{addr: x.cfg.RequestedAddr}, tries)
-	if err != nil || x.cfg.accepts(offer.Addr) {
+	if err != nil {
 		return offer, err
 	}
-	return x.awaitRequired(ctx, offer), nil
+	if !x.cfg.accepts(offer.Addr) {
+		offer = x.awaitRequired(ctx, offer)
+	}
+	if !x.cfg.accepts(offer.Addr) {
+		return offer, nil
+	}
+	return x.preferSound(ctx, offer), nil
 }
 
 // requestOffer goes from SELECTING to BOUND.
@@ -307,6 +315,7 @@ func (x *exchange) try(ctx context.Context, q question, frame []byte, wait time.
 	lease, answer := Lease{}, error(nil)
 	err := x.messages.transmit(ctx, x.conn, send, wait, func(frame []byte) bool {
 		lease, answer = q.parseReply(frame)
+		x.brokenOffer = answer == nil && !q.requested && q.isBroken(frame, lease)
 		reason, discarded := errors.AsType[discard](answer)
 		if discarded && reason != notDHCP {
 			x.seen.Discarded[string(reason)]++

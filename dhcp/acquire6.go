@@ -178,7 +178,7 @@ func (x *exchange) ask6(ctx context.Context, q question6, tries int) (Lease, err
 			if _, discarded := errors.AsType[discard](reason); discarded {
 				return false
 			}
-			if p := preference(frame); q.kind != dhcpv6.MessageTypeSolicit || p > preferred {
+			if p := preference(frame); q.kind != dhcpv6.MessageTypeSolicit || isPreferred6(found, p, lease, preferred) {
 				lease, answer, preferred = found, reason, p
 			}
 			if _, unknown := errors.AsType[*noBinding](reason); unknown {
@@ -191,6 +191,9 @@ func (x *exchange) ask6(ctx context.Context, q question6, tries int) (Lease, err
 		})
 		if err == nil || errors.Is(err, errUnanswered) && preferred >= 0 {
 			x.cfg.metrics.answered(answer)
+			if q.kind == dhcpv6.MessageTypeSolicit && answer == nil {
+				lease = x.preferSound6(ctx, q, lease)
+			}
 			return lease, answer
 		}
 		if !errors.Is(err, errUnanswered) && ctx.Err() == nil {
