@@ -107,6 +107,41 @@ func TestFormerAddressAfterFailure(t *testing.T) {
 	}, fixture.NAD, fixture.Pod("p1", mac1, "10.1.0.5/24"))
 }
 
+// TestRefusedAddressIsNoFormerAddress fails an ADD whose address another pod holds. The next ADD must not ask for
+// that address, even if the holder has gone by then.
+func TestRefusedAddressIsNoFormerAddress(t *testing.T) {
+	var written []string
+	teller(&written, func(*bench) error { return nil }).run(t, func(b *bench) {
+		b.m.set(t, fixture.Pod("p2", "0a:00:00:00:00:02", "10.1.0.5/24"))
+		b.wantProblem("two have the address", ReasonAddressInUse)
+		b.m.annotate("ns", "p2", podnet.Annotation, "{}")
+		synctest.Wait()
+		b.m.remove(object.KindPod, "ns/p1")
+		synctest.Wait()
+		b.m.set(t, fixture.Pod("p2", "0a:00:00:00:00:02", ""))
+		synctest.Wait()
+		if len(written) > 0 {
+			t.Errorf("written: %v", written)
+		}
+	}, fixture.NAD, fixture.Pod("p1", mac1, "10.1.0.5/24"))
+}
+
+// TestTakenAddressIsNoFormerAddress checks that a pod doesn't ask for its former address once another pod has that.
+func TestTakenAddressIsNoFormerAddress(t *testing.T) {
+	var written []string
+	teller(&written, func(*bench) error { return nil }).run(t, func(b *bench) {
+		b.m.remove(object.KindPod, "ns/p1")
+		synctest.Wait()
+		b.m.set(t, fixture.Pod("p2", "0a:00:00:00:00:02", "10.1.0.5/24"))
+		synctest.Wait()
+		b.m.set(t, fixture.Pod("p1", mac1, ""))
+		synctest.Wait()
+		if len(written) > 0 {
+			t.Errorf("written: %v", written)
+		}
+	}, fixture.NAD, fixture.Pod("p1", mac1, "10.1.0.5/24"))
+}
+
 // TestFormerAddressUntold checks that a port doesn't wait long for an API that can't write the annotation.
 func TestFormerAddressUntold(t *testing.T) {
 	var written []string

@@ -30,6 +30,7 @@ type formerAddresses struct {
 	enabled  bool // annotations can be written
 	objects  *sourceObjects
 	networks *networks
+	ports    *portIndexes
 
 	*factMap[DHCPClient, netip.Addr]
 	// order has the clients of each namespace, in the order in which they were remembered.
@@ -43,6 +44,7 @@ func newFormerAddresses(st *State, enabled bool) *formerAddresses {
 		enabled:  enabled,
 		objects:  st.objects,
 		networks: st.networks,
+		ports:    st.ports,
 		factMap:  facts.NewMap[DHCPClient, netip.Addr](st.derivations, nil),
 		told:     facts.NewMap[rowgroup.Key, bool](st.derivations, nil),
 		order:    map[string]*lru.Cache{},
@@ -94,10 +96,27 @@ func (f *formerAddresses) rememberPod(old, now *pod) {
 				continue
 			}
 		}
-		if network := f.networks.of(e.key); network != "" && e.last().IsValid() {
-			f.remember(DHCPClient{network, e.key.Namespace(), e.mac}, e.last())
+		c := DHCPClient{f.networks.of(e.key), e.key.Namespace(), e.mac}
+		if c.network == "" || !e.last().IsValid() {
+			continue
+		}
+		refused := f.isAnothers(c, e.last()) && !f.networks.rows.Get(e.key).hasAddr(e.last())
+		if !refused {
+			f.remember(c, e.last())
 		}
 	}
+}
+
+// isAnothers reports whether the pod of another client on c's network has an address. A server that has lost
+// its database would lease it to c on request, and the controller would refuse it.
+func (f *formerAddresses) isAnothers(c DHCPClient, a netip.Addr) bool {
+	for port := range f.ports.byIP.Get(a.String()) {
+		_, e, ok := f.objects.entryOf(port)
+		if ok && e.mac != c.mac && e.hasAddr(a) && f.networks.of(port) == c.network {
+			return true
+		}
+	}
+	return false
 }
 
 // rememberRow remembers the address of an existing port whose pod was deleted or created again
@@ -133,7 +152,7 @@ func (st *State) formerAddress(k rowgroup.Key, p *pod, e entry, network string) 
 			return &FormerAddress{Client: c, Addr: lease.Addr.Addr(), Lease: lease}
 		}
 	}
-	if a := st.former.Get(c); a.IsValid() {
+	if a := st.former.Get(c); a.IsValid() && !st.former.isAnothers(c, a) {
 		return &FormerAddress{Client: c, Addr: a}
 	}
 	return nil
