@@ -21,6 +21,8 @@ jobs:
         include:
         - {target: sites}
         - {target: cluster-test}
+        - {target: test-kernel, variables: KERNEL=5.10}
+        - {target: test-kernel, variables: KERNEL=6.12}
         - {target: soak}
         - {target: cycles}
         - {target: chaos}
