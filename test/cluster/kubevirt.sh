@@ -27,7 +27,7 @@ check() {
 	local manifest=$dir/kubevirt-operator.yaml operator archive names='' component image missing=''
 	[ -d "$dir" ] || fail "KUBEVIRT=\"$dir\" is not a directory: run \"make test-kubevirt KUBEVIRT=DIR\" with KubeVirt's manifests and image archives in DIR"
 	[ -f "$manifest" ] || fail "$dir has no kubevirt-operator.yaml"
-	operator=$(sed -En 's|^[ -]*image: *"?([^ "@]*/virt-operator:[^ "@]*)"? *$|\1|p' "$manifest" | tail -n 1)
+	operator=$(sed -En 's|^[ -]*image: *"?([^ "@]*/virt-operator:[^ "@]*)"? *$|\1|p' <(tr -d '\r' <"$manifest") | tail -n 1)
 	[ -n "$operator" ] || fail "$manifest names no image of the form REGISTRY/virt-operator:TAG"
 	for archive in "$dir"/*.tar; do
 		names+=$(indexes "$archive")
@@ -36,7 +36,7 @@ check() {
 		image=${operator%/*}/$component:${operator##*:}
 		grep -qF "\"$image\"" <<<"$names" || missing+=$'\n'"  $image"
 	done
-	[ -z "$missing" ] || fail "no archive $dir/*.tar has these images:$missing"
+	[ -z "$missing" ] || fail "no uncompressed archive $dir/*.tar has these images:$missing"
 }
 
 prepare_node() { # NODE

@@ -73,7 +73,7 @@ func output(t *testing.T, name string, args ...string) string {
 // runCases boots a machine with a version of Linux, and runs each case in it as a subtest.
 func runCases(t *testing.T, version string, p programs, cases []testCase) {
 	if len(cases) == 0 {
-		t.Fatalf("none of the chosen cases can run on Linux %s", version)
+		t.Fatalf("none of the chosen cases can run on Linux %s; choose a newer one with KERNEL", version)
 	}
 	m := startMachine(t, version)
 	for _, c := range cases {
