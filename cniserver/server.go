@@ -250,8 +250,9 @@ func (s *Server) Run(ctx context.Context) error {
 	start(s.vswitch.Run)
 	start(s.ports.Run)
 	start(s.ports.WatchBacklog)
-	if err := s.retries.recaller.recall(ctx); err != nil {
-		s.log.Warn("can't restore lost records of attachments; will retry", "err", err)
+	recallErr := s.retries.recaller.recall(ctx)
+	if recallErr != nil && ctx.Err() == nil { // a daemon that is being stopped has not failed
+		s.log.Warn("can't restore lost records of attachments; will retry", "err", recallErr)
 	}
 	s.muteNodeEnds()
 	start(s.attachments.SyncLater)
