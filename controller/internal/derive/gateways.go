@@ -143,7 +143,7 @@ func (g *gateways) chassisOf(network, node string) []string {
 
 // assess returns what is known about one of a configuration's gateway nodes.
 func (g *gateways) assess(conf *podnet.NetConf, node string) gateway {
-	out := gateway{node: node, chassis: g.chassisOf(conf.Name, node)}
+	out := gateway{node: node, chassis: g.chassisOf(conf.Name, node), fitness: fit}
 	awaited := g.awaited.Get("")
 	out.unregistered = !awaited && !slices.ContainsFunc(out.chassis, g.registered.Get)
 	mapped := slices.DeleteFunc(slices.Clone(out.chassis), func(chassis string) bool {
