@@ -31,6 +31,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/objects"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -295,15 +296,16 @@ func (c *class) arrivals(from *station, frames map[string][]byte, receivers map[
 // arrivals sends frames, and then a marker that nothing filters. It returns which frames each receiver got. It
 // recognizes a frame by its last bytes, which a router doesn't change. It calls look for every frame that a
 // receiver got. A switch may reorder frames that it gets at the same time, so the marker is sent again when it
-// has arrived.
-func (w *world) arrivals(from *station, frames map[string][]byte, marker []byte, receivers map[string]*station, look func(name string, frame []byte)) map[string][]string {
+// has arrived. On the kernel's datapath, a marker whose flows are cached can overtake a frame at each of the frame's
+// upcalls. So the markers also go on until every receiver has the frames that awaited names.
+func (w *world) arrivals(from *station, frames map[string][]byte, marker []byte, receivers map[string]*station, look func(name string, frame []byte), awaited ...string) map[string][]string {
 	w.t.Helper()
 	for _, name := range slices.Sorted(maps.Keys(frames)) {
 		w.send(from, frames[name][:6], frames[name])
 	}
 	got := map[string][]string{}
 	send := func() { w.send(from, broadcast, marker) }
-	for range 2 {
+	round := func() {
 		send()
 		for name, r := range receivers {
 			if !w.awaitMarker(r, send, func(frame []byte) bool { return bytes.Equal(frame, marker) }, func(frame []byte) {
@@ -318,6 +320,19 @@ func (w *world) arrivals(from *station, frames map[string][]byte, marker []byte,
 			}
 		}
 	}
+	poll.Within(w.t, within, func() error {
+		round()
+		for name := range receivers {
+			for _, what := range awaited {
+				if !slices.Contains(got[name], what) {
+					w.t.Logf("the marker has reached %s before %s", name, what)
+					return fmt.Errorf("%s doesn't get %s", name, what)
+				}
+			}
+		}
+		return nil
+	})
+	round()
 	for name, r := range receivers {
 		if stats, err := r.conn.Stats(); err != nil || stats.Drops > 0 {
 			w.t.Errorf("%s: frames are missing: %+v, %v", name, stats, err)

@@ -185,8 +185,8 @@ func (w *world) steals(mallory, victim *dualGuest, web *dualPod) {
 	}
 	outside := w.stationIn(w.Lab.PhysNetns(), w.Lab.Phys.Bridge, nil, w.Lab.Phys.Gateway)
 	marker := udp(broadcast, from.mac, from.addr, everybody, [2]uint16{9, 9}, "marker")
-	got := w.arrivals(from, frames, marker, map[string]*station{"the pod": web.station, "the physical network": outside}, func(string, []byte) {})
 	harmless := []string{"a datagram like any other"}
+	got := w.arrivals(from, frames, marker, map[string]*station{"the pod": web.station, "the physical network": outside}, func(string, []byte) {}, harmless...)
 	if diff := cmp.Diff(map[string][]string{"the pod": harmless, "the physical network": harmless}, got); diff != "" {
 		w.t.Errorf("what arrives (-want +got):\n%s", diff)
 	}

@@ -453,8 +453,8 @@ func (w *world) announces(mallory, victim *dualPod) {
 	w.lie(mallory, advertise(3))
 	frames["advertisement that is said to be IPv4"] = advertise(3) // sent a second time, below
 	marker := udp(broadcast, mallory.mac, mallory.addr, everybody, [2]uint16{9, 9}, "marker")
-	got := w.arrivals(mallory.station, frames, marker, receivers, func(string, []byte) {})
 	harmless := []string{"a datagram like any other"}
+	got := w.arrivals(mallory.station, frames, marker, receivers, func(string, []byte) {}, harmless...)
 	if diff := cmp.Diff(map[string][]string{"the victim": harmless, "the physical network": harmless}, got); diff != "" {
 		w.t.Errorf("what arrives (-want +got):\n%s", diff)
 	}

@@ -57,7 +57,7 @@ func (w overlayWorld) guards() {
 	w.pingEventually(mallory.netns, near.addr.String()) // a tunnel may lose its first packet
 	marker := udp(broadcast, mallory.mac, mallory.addr, everybody, discard, "marker")
 	receivers := map[string]*station{"near": near.station, "far": far.station}
-	got := w.arrivals(mallory.station, frames, marker, receivers, func(string, []byte) {})
+	got := w.arrivals(mallory.station, frames, marker, receivers, func(string, []byte) {}, "own source")
 	for name := range receivers {
 		if want := []string{"own source"}; !slices.Equal(got[name], want) {
 			w.t.Errorf("the %s pod gets %q, want %q", name, got[name], want)

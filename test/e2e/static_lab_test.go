@@ -173,7 +173,7 @@ func (w kubeWorld) tenantClaims(own site.Network) {
 	free := w.Lab.Phys.Host(50)
 	frames["datagram from outside the range"] = udp(broadcast, v.mac, free, everybody, [2]uint16{9, 9}, fmt.Sprint("a datagram from ", free))
 	marker := udp(broadcast, v.mac, mallory.addr, everybody, [2]uint16{9, 9}, "marker")
-	got := w.arrivals(mallory, frames, marker, map[string]*station{"outside": outside}, func(string, []byte) {})
+	got := w.arrivals(mallory, frames, marker, map[string]*station{"outside": outside}, func(string, []byte) {}, "datagram from outside the range")
 	if want := []string{"datagram from outside the range"}; !slices.Equal(got["outside"], want) {
 		w.t.Errorf("the physical network gets %q, want %q", got["outside"], want)
 	}
