@@ -25,11 +25,14 @@ import (
 // matches once somebody else has applied a CRD of the same name.
 const digestAnnotation = "ovn-dhcp-ipam/versions-sha256"
 
-// manifestDigests are those of the CRDs that earlier versions had in their manifests, without digestAnnotation.
+// manifestDigests are those of the CRDs in deploy/crds, in this and in earlier versions. A CRD that was applied from
+// such a file has no digestAnnotation. When a CRD changes, add its new digest and keep the old one.
 var manifestDigests = []string{
 	"3b0d70b25343df68e11157de64e4ca14966e97705445ca6b72e92e6a7064eefb", // multi-networkpolicies.k8s.cni.cncf.io
 	"32dc222c9fc56a2b7586b65012c55a76ca8506fd45bcf0f7e69db2a14bec1447", // clusteruserdefinednetworks.k8s.ovn.org
+	"31dcbe6ac9d6370dcec3e9465d8ed08cf59759869a3c570c4a3979416b24bd3f", // clusteruserdefinednetworks.k8s.ovn.org
 	"e801439e94d969cfbc91cc4d3a092ff75026419084843c8154e5e76c16317986", // userdefinednetworks.k8s.ovn.org
+	"5dbf53bd67c37cf91a1a6aa23a3c90ff25bfd2b13f6500d181134d2d0152bc98", // userdefinednetworks.k8s.ovn.org
 	"d473b134a2ea9c2c30ad648df32cf6b0e1e0a25be615c8c04b566c601142fe40", // networkqoses.k8s.ovn.org
 	"6e5126caf22767bf41ae96b093d945993874ab35f36715e7cf569aaaf255b867", // networkqoses.k8s.ovn.org
 }
