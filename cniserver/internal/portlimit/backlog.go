@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -67,19 +68,24 @@ func (g *Gate) backlogSize(ctx context.Context) (int, bool) {
 
 // Backlog returns nil unless the kernel's backlog is known to be too small for a segment's plugged and reserved ports.
 func (g *Gate) Backlog(ctx context.Context, on state.Segment) *trace.SmallBacklog {
-	size, ok := g.backlogSize(ctx)
-	if !ok {
-		return nil
-	}
-	inventory, err := g.cfg.Switch.Inventory(ctx)
-	if err != nil {
-		return nil
-	}
-	return smallBacklog(floodedPorts(g.snapshot(inventory))[segmentOf(inventory, on)], size)
+	return g.backlogFor(ctx, func(inventory vswitch.Inventory, ports map[segment]int) int {
+		return ports[segmentOf(inventory, on)]
+	})
 }
 
 // fullestBacklog is Backlog for the segment with the most ports.
 func (g *Gate) fullestBacklog(ctx context.Context) *trace.SmallBacklog {
+	return g.backlogFor(ctx, func(_ vswitch.Inventory, ports map[segment]int) int {
+		most := 0
+		for _, count := range ports {
+			most = max(most, count)
+		}
+		return most
+	})
+}
+
+// backlogFor is Backlog for the number of ports that choose takes from those of all segments.
+func (g *Gate) backlogFor(ctx context.Context, choose func(vswitch.Inventory, map[segment]int) int) *trace.SmallBacklog {
 	size, ok := g.backlogSize(ctx)
 	if !ok {
 		return nil
@@ -88,11 +94,8 @@ func (g *Gate) fullestBacklog(ctx context.Context) *trace.SmallBacklog {
 	if err != nil {
 		return nil
 	}
-	most := 0
-	for _, ports := range floodedPorts(g.snapshot(inventory)) {
-		most = max(most, ports)
-	}
-	return smallBacklog(most, size)
+	ports := floodedPorts(g.snapshot(inventory))
+	return smallBacklog(choose(inventory, ports), size)
 }
 
 // WatchBacklog logs a backlog that is too small, until ctx ends. It covers the nodes that get no new pod, and so no
