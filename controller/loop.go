@@ -54,6 +54,7 @@ type loop struct {
 func newLoop(cfg Config, p *pending) *loop {
 	m := newLoopMetrics()
 	ranges, _ := staticrange.ParseByNetwork(cfg.StaticRanges) // New has checked them
+	appliances, _ := staticrange.ParseAppliancesByNetwork(cfg.StaticRanges)
 	state := derive.New(derive.Options{
 		PluginType:          cfg.PluginType,
 		Zone:                cfg.Zone,
@@ -63,6 +64,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		PreviousAddresses:   cfg.AnnotatePod != nil,
 		ACLLoggingRateLimit: cfg.ACLLoggingRateLimit,
 		StaticRanges:        ranges,
+		Appliances:          appliances,
 	})
 	source := resolveSource(cfg.Source, cfg.Log)
 	problems := problem.NewReporter(source, cfg.Log, m.reported, m.problems)

@@ -17,7 +17,7 @@ const (
 	StaticIPv6Bits = 64
 )
 
-// Static is an attachment's request for addresses from the network's static ranges, and the answer. The node daemon
+// Static is an attachment's request for addresses and privileges from the network's static ranges, and the answer. The node daemon
 // writes the request at the ADD. The controller, which alone knows the ranges, sets Grant or Refusal. A grant lasts
 // as long as the attachment.
 type Static struct {
@@ -29,14 +29,18 @@ type Static struct {
 	Grant   *Grant       `json:"grant,omitempty"`
 	// Refusal says why the request is not granted.
 	Refusal string `json:"refusal,omitempty"`
+	// Appliance is nil unless the attachment asks for privileges.
+	Appliance *Appliance `json:"appliance,omitempty"`
 }
 
-// Grant allows all addresses of a request. Its fields are the settings of the attachment's own IPv4 address, if
-// it asks for one.
+// Grant allows all addresses of a request. Subnet, Gateway and DNS are the settings of the attachment's own IPv4
+// address, if it asks for one.
 type Grant struct {
 	Subnet  netip.Prefix `json:"subnet,omitzero"`
 	Gateway netip.Addr   `json:"gateway,omitzero"`
 	DNS     []netip.Addr `json:"dns,omitempty"`
+	// Appliance answers Static.Appliance. An older daemon that rewrites the entry removes it, and so the privileges.
+	Appliance *ApplianceGrant `json:"appliance,omitempty"`
 }
 
 // The methods of Static accept nil, which asks for nothing.
@@ -46,15 +50,15 @@ func (s *Static) Request() *Static {
 	if s == nil {
 		return nil
 	}
-	return &Static{Addrs: s.Addrs, Virtual: s.Virtual}
+	return &Static{Addrs: s.Addrs, Virtual: s.Virtual, Appliance: s.Appliance}
 }
 
-// SameRequest reports whether both ask for the same addresses.
+// SameRequest reports whether both ask for the same addresses and privileges.
 func (s *Static) SameRequest(other *Static) bool {
 	if s == nil || other == nil {
 		return s == other
 	}
-	return slices.Equal(s.Addrs, other.Addrs) && slices.Equal(s.Virtual, other.Virtual)
+	return slices.Equal(s.Addrs, other.Addrs) && slices.Equal(s.Virtual, other.Virtual) && s.Appliance.Equal(other.Appliance)
 }
 
 // Granted reports whether the controller has granted the request.
@@ -115,5 +119,5 @@ func (s *Static) Validate() error {
 	if s.Granted() && s.IPv4().IsValid() && !s.Grant.Subnet.Contains(s.IPv4()) {
 		return fmt.Errorf("granted subnet %q doesn't contain %s", s.Grant.Subnet, s.IPv4())
 	}
-	return nil
+	return s.validateAppliance()
 }

@@ -54,21 +54,37 @@ const (
 	frameHead  = 64
 )
 
-// portFilter returns the BPF program that accepts the enabled kinds of frames on the port with this MAC address. It
+// portFilter returns the BPF program that accepts the enabled kinds of frames on a port. It
 // drops frames with a VLAN tag, even one that only sets a priority: the kernel has removed the tag from the data, and
 // OVN drops such frames. A server's broadcast to another client wakes no goroutine, however many ports it goes to.
-func portFilter(mac net.HardwareAddr, enabled frameClass) []bpf.Instruction {
-	fromGuest, toGuest := filterFromGuest(mac, enabled), filterToGuest(mac, enabled)
+func portFilter(p Port, enabled frameClass) []bpf.Instruction {
+	fromGuest := slices.Concat(dropFrom(p.FurtherMACs), filterFromGuest(p.MAC, enabled))
+	toGuest := filterToGuest(p.MAC, enabled)
 	return slices.Concat(
 		[]bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtVLANTagPresent}},
 		dropUnless(bpf.JumpEqual, 0),
 		[]bpf.Instruction{
 			bpf.LoadExtension{Num: bpf.ExtType},
-			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.PACKET_OUTGOING, SkipTrue: uint8(len(fromGuest))},
+			bpf.JumpIf{Cond: bpf.JumpEqual, Val: unix.PACKET_OUTGOING, SkipFalse: 1},
+			bpf.Jump{Skip: uint32(len(fromGuest))}, // a conditional jump can skip only 255 instructions
 		},
 		fromGuest,
 		toGuest,
 	)
+}
+
+// dropFrom returns BPF instructions that drop the frames from these MAC addresses. Other frames fall through.
+func dropFrom(macs []net.HardwareAddr) []bpf.Instruction {
+	var out []bpf.Instruction
+	for _, mac := range macs {
+		out = append(out,
+			bpf.LoadAbsolute{Off: 6, Size: 4},
+			bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: binary.BigEndian.Uint32(mac), SkipTrue: 3},
+			bpf.LoadAbsolute{Off: 10, Size: 2},
+		)
+		out = append(out, dropUnless(bpf.JumpNotEqual, uint32(binary.BigEndian.Uint16(mac[4:])))...)
+	}
+	return out
 }
 
 func filterFromGuest(mac net.HardwareAddr, enabled frameClass) []bpf.Instruction {

@@ -31,6 +31,8 @@ type Port struct {
 	IPv6 bool
 	// OnlyVirtualMAC says that nothing is of interest but frames from virtual MAC addresses of VRRP.
 	OnlyVirtualMAC bool
+	// FurtherMACs are other MAC addresses that the guest may send from. Their frames are ignored.
+	FurtherMACs []net.HardwareAddr
 }
 
 func (p Port) check() error {
@@ -39,6 +41,11 @@ func (p Port) check() error {
 	}
 	if len(p.MAC) != 6 || p.MAC[0]&1 != 0 {
 		return fmt.Errorf("port %s: %q is not a unicast Ethernet address", p.Key, p.MAC)
+	}
+	for _, mac := range p.FurtherMACs {
+		if len(mac) != 6 {
+			return fmt.Errorf("port %s: %q is not an Ethernet address", p.Key, mac)
+		}
 	}
 	return nil
 }
@@ -85,7 +92,7 @@ func openPortSocket(p Port) (*portSocket, error) {
 	if p.OnlyVirtualMAC {
 		enabled = virtualMACs
 	}
-	fd, err := openSocket(p.Interface, portFilter(p.MAC, enabled))
+	fd, err := openSocket(p.Interface, portFilter(p, enabled))
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +170,7 @@ func (t *portSocket) mute(now time.Time, c frameClass) error {
 	}
 	t.enabled &^= c
 	t.muted[c] = now.Add(mutedFor)
-	return ether.AttachFilter(t.fd, portFilter(t.MAC, t.enabled))
+	return ether.AttachFilter(t.fd, portFilter(t.Port, t.enabled))
 }
 
 // runTimers checks whether the interface is gone, and unblocks the kinds of frames that exceeded their rate limit when
@@ -180,7 +187,7 @@ func (t *portSocket) runTimers(now time.Time, report func(Sighting)) (there bool
 		if now.Before(until) {
 			continue
 		}
-		if err := ether.AttachFilter(t.fd, portFilter(t.MAC, t.enabled|c)); err != nil {
+		if err := ether.AttachFilter(t.fd, portFilter(t.Port, t.enabled|c)); err != nil {
 			t.muted[c] = now.Add(mutedFor)
 			return true, err
 		}

@@ -79,7 +79,8 @@ func New(cfg Config) (*Writer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("services: StaticRanges: %w", err)
 	}
-	options := derive.Options{PluginType: cmp.Or(cfg.PluginType, derive.DefaultPluginType), AnnotationKey: cfg.AnnotationKey, StaticRanges: ranges}
+	appliances, _ := staticrange.ParseAppliancesByNetwork(cfg.StaticRanges) // the same text was just checked
+	options := derive.Options{PluginType: cmp.Or(cfg.PluginType, derive.DefaultPluginType), AnnotationKey: cfg.AnnotationKey, StaticRanges: ranges, Appliances: appliances}
 	protobuf := rest.CopyConfig(cfg.Kubernetes)
 	protobuf.ContentType = runtime.ContentTypeProtobuf
 	typed, err := kubernetes.NewForConfig(protobuf)

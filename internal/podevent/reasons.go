@@ -245,6 +245,14 @@ const (
 	// Remedy: [Remove `use_vmac`](../guides/virtual-ips.md#dont-use-a-virtual-mac-address) from `keepalived.conf`.
 	VirtualMACDropped = "VirtualMACDropped"
 
+	// OVN drops packets that the pod or guest forwards for other addresses.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: If it is a router, have a cluster administrator grant `routedPrefixes`, and ask for them with the
+	// annotation `ovn-dhcp-ipam/appliance`. Otherwise let it translate the addresses (NAT).
+	ForwardedTrafficDropped = "ForwardedTrafficDropped"
+
 	// OVN drops the guest's replies to DHCP clients.
 	//
 	// Type: Warning

@@ -76,7 +76,8 @@ var allowed = map[string][]string{
 	"api":                              {},
 	"networks":                         {"api/v1", "podnet", "internal/config/cudn"},
 	"internal/config/cudn":             {"internal/config/nadconfig", "api/v1", "podnet", "internal/config/staticrange"},
-	"internal/config/staticrange":      {"podnet", "internal/parse/spelling"},
+	"internal/config/staticrange":      {"podnet", "internal/config/privileges"},
+	"internal/config/privileges":       {"podnet", "internal/parse/spelling"},
 	"internal/source/directory":        {"api/v1", "podnet", "internal/config/cudn", "internal/config/nadconfig", "controller/policy", "internal/adopted"},
 	"nbdb":                             {"models/nb", "internal/nbschema", "internal/ovsdb"},
 	"nbdb/hostclient":                  {},
@@ -113,7 +114,7 @@ var allowed = map[string][]string{
 	"cmd/internal/preflight":           {"internal/config/nadconfig", "podnet", "internal/installation"},
 	"cmd/internal/netcheck":            {"podnet", "trace"},
 	"cmd/internal/cli":                 {"api/v1", "cniserver/wire", "internal/config/cudn", "cmd/internal/netcheck", "internal/installation", "internal/source/kube", "internal/config/nadconfig", "internal/source/directory", "internal/ovsdb", "internal/config/podnic", "cmd/internal/preflight", "podnet", "status", "trace", "internal/adopted"},
-	"internal/config/selection":        {"podnet", "internal/parse/jsonobject", "internal/config/nadconfig", "internal/parse/spelling"},
+	"internal/config/selection":        {"podnet", "internal/config/privileges", "internal/parse/jsonobject", "internal/config/nadconfig", "internal/parse/spelling"},
 	"internal/store":                   {"internal/keylock"},
 	"test":                             {"test/image", "test/lab", "test/poll", "test/testenv", "test/site", "test/kube", "test/kubevirt", "test/kubelet"},
 	"test/bench":                       {"test/poll", "test/bench/figures", "test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "test/kubevirt", "test/ovnkube", "dhcp", "podnet"}, // it acts as a guest

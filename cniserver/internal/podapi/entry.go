@@ -102,7 +102,8 @@ func SameEntry(e, want podnet.Entry) bool {
 		slices.Equal(e.Gateways, want.Gateways) && is.State == wanted.State &&
 		is.ClientID == wanted.ClientID && is.IPv6 == wanted.IPv6 && is.IPv6Only == wanted.IPv6Only &&
 		is.StaticOnly == wanted.StaticOnly && is.Answer.Equal(wanted.Answer) &&
-		e.Static.SameRequest(want.Static) && e.Static.Granted() == want.Static.Granted()
+		e.Static.SameRequest(want.Static) && e.Static.Granted() == want.Static.Granted() &&
+		e.Static.LacksApplianceAnswer() == want.Static.LacksApplianceAnswer()
 }
 
 // LeaseFromEntry returns the lease that an annotation entry describes; it has no address if the entry has none.

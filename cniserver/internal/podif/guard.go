@@ -73,10 +73,11 @@ func (g *Guard) Ensure(a state.Attachment, netns *Netns) error {
 
 // leaseIndependentFilterRules returns the nftables rules of an attachment that don't depend on its lease.
 func leaseIndependentFilterRules(a state.Attachment) [][]expr.Any {
+	rules := slices.Concat(rateLimitRules(a), applianceRules(a), transportHeaderRules(a))
 	if a.IPv6 == nil {
-		return slices.Concat(rateLimitRules(a), transportHeaderRules(a))
+		return rules
 	}
-	return slices.Concat(ipv6Rules(a), rateLimitRules(a), transportHeaderRules(a))
+	return slices.Concat(ipv6Rules(a), rules)
 }
 
 // installRules installs rules at the node's end of a pod's interface, and at the pod's end. suffix is appended to the names

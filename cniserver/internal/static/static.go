@@ -56,6 +56,9 @@ func (s *Steps) AwaitGrant(ctx context.Context, a *state.Add) error {
 		}
 		answer, err := s.readControllerAnswer(ctx, a)
 		switch {
+		case answer.LacksApplianceAnswer():
+			// Remedy: [Upgrade](../operations/upgrade.md) the controller.
+			return errors.New("the controller has ignored the request for an appliance's privileges: it is older than the node daemon")
 		case answer.Granted():
 			a.Static = answer
 			return nil
@@ -90,12 +93,19 @@ func rejectionError(answer *podnet.Static) error {
 
 func (s *Steps) timeoutError(ctx context.Context, a *state.Add) error {
 	// Remedy: See [static addresses](../guides/static-addresses.md#if-the-pod-doesnt-start).
-	silence := fmt.Sprintf("the controller has not answered the request for %v within %v", a.Static.All(), s.Timeout)
+	silence := fmt.Sprintf("the controller has not answered the request for %v within %v", describeRequest(a.Static), s.Timeout)
 	problems, err := s.Pods.Problems(ctx, a)
 	if len(problems) > 0 {
 		return fmt.Errorf("%s; it has reported on the pod: %q", silence, problems)
 	}
 	return errors.Join(fmt.Errorf("%s: check that it runs, and that it is not older than the node daemon", silence), err)
+}
+
+func describeRequest(request *podnet.Static) string {
+	if len(request.All()) == 0 {
+		return "an appliance's privileges"
+	}
+	return fmt.Sprint(request.All())
 }
 
 // Claim makes sure that no other host uses the attachment's static addresses, and stores in its record that the

@@ -48,6 +48,9 @@ func (arb *addressArbiter) answerStaticRequest(k rowgroup.Key, p *pod, e annotat
 	for _, a := range e.static.All() {
 		err = cmp.Or(err, arb.checkNotAdopted(e, network, a), arb.checkAddressFree(k, e, network, a))
 	}
+	if err == nil && grant.Appliance != nil {
+		err = arb.fitPrivileges(k, p, e, network, grant.Appliance)
+	}
 	return staticAnswerEdit(e.static, grant, err)
 }
 
@@ -207,6 +210,10 @@ func (arb *addressArbiter) staticRangeProblems(k rowgroup.Key, p *pod, e annotat
 	}
 	if _, err := arb.ranges.grantRequest(network, k.Namespace(), e.static); err != nil {
 		report(podevent.StaticRangeMismatch, "the pod keeps its addresses, but its next start will fail: %v", err)
+		return problems
+	}
+	if err := arb.checkStillPrivileged(k, e, network); err != nil {
+		report(podevent.StaticRangeMismatch, "the pod keeps its privileges only until its next start: %v", err)
 	}
 	return problems
 }

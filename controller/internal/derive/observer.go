@@ -44,7 +44,8 @@ func (a Attachment) same(other Attachment) bool {
 	return a.Migrated == other.Migrated && a.Doubtful == other.Doubtful && slices.Equal(a.Addrs, other.Addrs)
 }
 
-// NewObserver returns an Observer without objects. It uses only the options PluginType, AnnotationKey and StaticRanges.
+// NewObserver returns an Observer without objects. It uses only the options PluginType, AnnotationKey, StaticRanges and
+// Appliances.
 func NewObserver(o Options) *Observer {
 	o.Zone = noZone
 	return &Observer{st: New(o), byPod: map[string]map[rowgroup.Key]Attachment{}}

@@ -30,7 +30,7 @@ type Outcome struct {
 	Adoption AdoptionStep
 	// Outage says why a network is cut off from the physical network; "" if it isn't, or if that is not known.
 	Outage string
-	// addrs are a port's own addresses, and virtual are its virtual IPs. Policies match the port by both.
+	// addrs are a port's own addresses, and virtual are its virtual IPs and the addresses of its stations. Policies match the port by both.
 	addrs, virtual []netip.Addr
 }
 

@@ -36,8 +36,13 @@ func (pp *podPorts) portOutcome(port admittedPort, problems []problem.Problem) O
 	if migration.disabled {
 		out.Rows = withPortDisabled(out.Rows, e.mac, port.layout.disabledPortAddresses())
 	}
+	shared := virtual
+	for _, extension := range pp.extensionsOf(port, virtual) {
+		extension.addTo(&out, e.mac)
+		shared = slices.Concat(shared, extension.shared)
+	}
 	if !migration.disabled || migration.arrived {
-		out.addrs, out.virtual = port.addrs, virtual
+		out.addrs, out.virtual = port.addrs, shared
 	}
 	if port.nad != nil {
 		out.Problems = append(out.Problems, ignoredSelectionProblems(k, p, port.nad)...)

@@ -19,8 +19,9 @@ import (
 // staticRanges holds the addresses that a cluster administrator has set aside for static use on each network. A NAD
 // can't change them.
 type staticRanges struct {
-	configured map[string]staticrange.Ranges // in the installation's settings
-	annotated  *factMap[string, annotatedRanges]
+	configured           map[string]staticrange.Ranges // in the installation's settings
+	configuredAppliances map[string]staticrange.Appliances
+	annotated            *factMap[string, annotatedRanges]
 }
 
 // annotatedRanges holds the static ranges from the annotation of a ClusterUserDefinedNetwork.
@@ -28,13 +29,14 @@ type annotatedRanges struct {
 	text string
 	// ranges holds the last valid ranges, so that a mistake in the annotation doesn't make them available to guests that
 	// choose their own address.
-	ranges staticrange.Ranges
-	err    error
+	ranges     staticrange.Ranges
+	appliances staticrange.Appliances
+	err        error
 }
 
-func newStaticRanges(d *graph, configured map[string]staticrange.Ranges) *staticRanges {
+func newStaticRanges(d *graph, configured map[string]staticrange.Ranges, appliances map[string]staticrange.Appliances) *staticRanges {
 	same := func(a, b annotatedRanges) bool { return a.text == b.text }
-	return &staticRanges{configured: configured, annotated: facts.NewMap[string, annotatedRanges](d, same)}
+	return &staticRanges{configured: configured, configuredAppliances: appliances, annotated: facts.NewMap[string, annotatedRanges](d, same)}
 }
 
 // setClusterNetwork stores a ClusterUserDefinedNetwork; nil means that it is gone.
@@ -45,8 +47,10 @@ func (s *staticRanges) setClusterNetwork(name string, from *unstructured.Unstruc
 		now.text = from.GetAnnotations()[staticrange.Annotation]
 	}
 	now.ranges, now.err = staticrange.Parse(now.text)
+	now.appliances, _ = staticrange.ParseAppliances(now.text) // the error is the same
 	if now.err != nil {
-		now.ranges = s.annotated.Peek(network).ranges
+		previous := s.annotated.Peek(network)
+		now.ranges, now.appliances = previous.ranges, previous.appliances
 		now.err = fmt.Errorf("annotation %s of ClusterUserDefinedNetwork %s is invalid: %w", staticrange.Annotation, name, now.err)
 	}
 	s.annotated.Set(network, now, now.text != "")
@@ -56,21 +60,34 @@ func (s *staticRanges) forNetwork(network string) staticrange.Ranges {
 	return slices.Concat(s.configured[network], s.annotated.Get(network).ranges)
 }
 
+// appliancesOf returns the privileges that a cluster administrator has granted on a network.
+func (s *staticRanges) appliancesOf(network string) staticrange.Appliances {
+	return slices.Concat(s.configuredAppliances[network], s.annotated.Get(network).appliances)
+}
+
 // annotationError returns the error in the annotation that lists a network's static ranges, or nil. With an error, the
 // ranges are not known for certain.
 func (s *staticRanges) annotationError(network string) error { return s.annotated.Get(network).err }
 
-// grantRequest returns the permission to use the static addresses that a pod requests, or an error that says why the
+// grantRequest returns the permission to use the static addresses and privileges that a pod requests, or an error that says why the
 // network's ranges don't allow them.
 func (s *staticRanges) grantRequest(network, namespace string, request *podnet.Static) (*podnet.Grant, error) {
 	if err := s.annotationError(network); err != nil {
 		return nil, err
 	}
 	ranges := s.forNetwork(network)
-	if len(ranges) == 0 {
+	if len(ranges) == 0 && len(request.All()) > 0 {
 		return nil, fmt.Errorf("network %q has no static ranges: a cluster administrator can grant them on its ClusterUserDefinedNetwork or in the controller's settings, but not on a NAD (docs/guides/static-addresses.md)", network)
 	}
-	return ranges.Grant(namespace, request)
+	grant, err := ranges.Grant(namespace, request)
+	if err != nil || request == nil || request.Appliance == nil {
+		return grant, err
+	}
+	grant.Appliance, err = s.appliancesOf(network).Grant(namespace, request, ranges)
+	if err != nil {
+		return nil, fmt.Errorf("network %q: %w", network, err)
+	}
+	return grant, nil
 }
 
 // ipv4Prefixes returns the IPv4 ranges that a network reserves for static addresses.

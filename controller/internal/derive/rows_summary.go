@@ -96,7 +96,8 @@ func summarizeRows(k rowgroup.Key, owned nbdb.Rows) rowSummary {
 		h.dhcpOptionsUUID = p.DHCPv4Options
 		h.disabled = p.Enabled != nil && !*p.Enabled
 		guest = p.Options[optionNoAnnouncement] == "true"
-		own := slices.Concat(p.Addresses, p.PortSecurity)
+		security := ownElements(p, p.PortSecurity)
+		own := slices.Concat(ownElements(p, p.Addresses), security)
 		if len(own) > 0 && own[0] == placeholderMAC {
 			own = own[1:]
 		}
@@ -104,7 +105,7 @@ func summarizeRows(k rowgroup.Key, owned nbdb.Rows) rowSummary {
 		if len(own) > 0 {
 			h.mac, h.addrs, _ = strings.Cut(own[0], " ")
 		}
-		h.open = allowsAnyIPv4(p.PortSecurity)
+		h.open = allowsAnyIPv4(security)
 	}
 	h.portTraits = portTraitsOf(h, guest)
 	return h

@@ -29,6 +29,8 @@ type Options struct {
 	ACLLoggingRateLimit int
 	// StaticRanges maps a network to the static ranges that the installation's settings give it.
 	StaticRanges map[string]staticrange.Ranges
+	// Appliances maps a network to the privileges that the installation's settings grant on it.
+	Appliances map[string]staticrange.Appliances
 }
 
 // These are the types of package facts, which tracks what each computation has read, so that it runs again when that
@@ -82,7 +84,7 @@ func New(o Options) *State {
 	st.members = newGroupMemberships(d)
 	st.gateways = newGatewayChassisFinder(d, st.objects, o.NoSouthbound)
 	st.networks = newNetworks(st)
-	st.ranges = newStaticRanges(d, o.StaticRanges)
+	st.ranges = newStaticRanges(d, o.StaticRanges, o.Appliances)
 	st.adopted = newAdoptionRecords(d)
 	st.adopted.needed = st.ranges.anyConfiguredOpen()
 	st.arbiter = newAddressArbiter(st)

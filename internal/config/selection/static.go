@@ -28,7 +28,7 @@ const (
 	anyNamespace     = "*"
 )
 
-// StaticRequest returns the static addresses and virtual IPs that the pod requests for the attachment with a NAD key,
+// StaticRequest returns the static addresses, virtual IPs and privileges that the pod requests for the attachment with a NAD key,
 // or nil for none. A mistake in the annotations is an error on every attachment, since the pod would otherwise start
 // with addresses that it doesn't expect.
 func (s Selections) StaticRequest(nadKey string) (*podnet.Static, error) {
@@ -44,8 +44,12 @@ func (s Selections) StaticRequest(nadKey string) (*podnet.Static, error) {
 	if err != nil {
 		return nil, fmt.Errorf("annotation %s: %w", VirtualAnnotation, err)
 	}
-	request := &podnet.Static{Addrs: own[nadKey], Virtual: virtual[nadKey]}
-	if len(request.All()) == 0 {
+	appliance, err := parseAppliance(s.annotations[ApplianceAnnotation], s.podNamespace, attachments, nadKey)
+	if err != nil {
+		return nil, fmt.Errorf("annotation %s: %w", ApplianceAnnotation, err)
+	}
+	request := &podnet.Static{Addrs: own[nadKey], Virtual: virtual[nadKey], Appliance: appliance}
+	if len(request.All()) == 0 && appliance == nil {
 		return nil, nil
 	}
 	if err := request.Validate(); err != nil {
@@ -68,20 +72,24 @@ func (s Selections) allowedNADKeys(nadKey string) []string {
 	return slices.Compact(keys)
 }
 
-// checkAnnotationSpelling returns an error for an annotation that looks like a misspelled StaticAnnotation or
-// VirtualAnnotation.
+// checkAnnotationSpelling returns an error for an annotation that looks like a misspelled StaticAnnotation,
+// VirtualAnnotation or ApplianceAnnotation.
 func checkAnnotationSpelling(annotations map[string]string) error {
-	known := []string{strings.TrimPrefix(StaticAnnotation, annotationPrefix), strings.TrimPrefix(VirtualAnnotation, annotationPrefix)}
+	keys := []string{StaticAnnotation, VirtualAnnotation, ApplianceAnnotation}
+	var known []string
+	for _, key := range keys {
+		known = append(known, strings.TrimPrefix(key, annotationPrefix))
+	}
 	for key := range annotations {
 		prefix, name, _ := strings.Cut(key, "/")
-		if !strings.HasPrefix(prefix, "ovn-dhcp") || key == StaticAnnotation || key == VirtualAnnotation {
+		if !strings.HasPrefix(prefix, "ovn-dhcp") || slices.Contains(keys, key) {
 			continue
 		}
 		if meant, ok := spelling.Nearest(name, known); ok {
 			return fmt.Errorf("unknown annotation %q (did you mean %q?)", key, annotationPrefix+meant)
 		}
 		if strings.HasPrefix(name, "static") || strings.HasPrefix(name, "virtual") {
-			return fmt.Errorf("unknown annotation %q (a pod can have %s and %s)", key, StaticAnnotation, VirtualAnnotation)
+			return fmt.Errorf("unknown annotation %q (a pod can have %s)", key, strings.Join(keys, ", "))
 		}
 	}
 	return nil
@@ -103,12 +111,9 @@ func parseAddressesByNAD(value, namespace string, attachments []string) (map[str
 	}
 	out := map[string][]netip.Addr{}
 	for _, name := range slices.Sorted(maps.Keys(written)) {
-		key := name
-		if !strings.Contains(name, "/") {
-			key = namespace + "/" + name
-		}
-		if !slices.Contains(attachments, key) && !slices.Contains(attachments, anyNamespace+"/"+path.Base(key)) {
-			return nil, fmt.Errorf("key %.200q: the pod doesn't select this network, only %q", name, attachments)
+		key, err := resolveNADKey(name, namespace, attachments)
+		if err != nil {
+			return nil, err
 		}
 		addrs, err := parseAddresses(written[name])
 		if err != nil {
@@ -118,6 +123,19 @@ func parseAddressesByNAD(value, namespace string, attachments []string) (map[str
 		slices.SortFunc(out[key], netip.Addr.Compare)
 	}
 	return out, nil
+}
+
+// resolveNADKey returns the NAD key that a key in an annotation of a pod in namespace stands for. attachments are the NAD
+// keys that it may name.
+func resolveNADKey(name, namespace string, attachments []string) (string, error) {
+	key := name
+	if !strings.Contains(name, "/") {
+		key = namespace + "/" + name
+	}
+	if !slices.Contains(attachments, key) && !slices.Contains(attachments, anyNamespace+"/"+path.Base(key)) {
+		return "", fmt.Errorf("key %.200q: the pod doesn't select this network, only %q", name, attachments)
+	}
+	return key, nil
 }
 
 // parseAddresses parses a JSON string or list of strings.

@@ -14,10 +14,10 @@ import (
 func TestStaticRequest(t *testing.T) {
 	for _, c := range []struct{ key, value, want string }{
 		{StaticAnnotation, "", "<nil> <nil>"},
-		{StaticAnnotation, `{"lan": "192.0.2.1"}`, "&{[192.0.2.1] [] <nil> } <nil>"},
-		{StaticAnnotation, `{"ns/lan": ["2001:DB8::1", "192.0.2.1"]}`, "&{[192.0.2.1 2001:db8::1] [] <nil> } <nil>"},
+		{StaticAnnotation, `{"lan": "192.0.2.1"}`, "&{[192.0.2.1] [] <nil>  <nil>} <nil>"},
+		{StaticAnnotation, `{"ns/lan": ["2001:DB8::1", "192.0.2.1"]}`, "&{[192.0.2.1 2001:db8::1] [] <nil>  <nil>} <nil>"},
 		{StaticAnnotation, `{"ns/lan/1": "192.0.2.1", "other/dmz": "192.0.2.2"}`, "<nil> <nil>"},
-		{VirtualAnnotation, `{"lan": ["192.0.2.2", "192.0.2.1"]}`, "&{[] [192.0.2.1 192.0.2.2] <nil> } <nil>"},
+		{VirtualAnnotation, `{"lan": ["192.0.2.2", "192.0.2.1"]}`, "&{[] [192.0.2.1 192.0.2.2] <nil>  <nil>} <nil>"},
 		{StaticAnnotation, `{"kube-system/primary": "192.0.2.1"}`, "<nil> <nil>"},
 		{StaticAnnotation, "192.0.2.1", `invalid value "192.0.2.1": must be a JSON object`},
 		{StaticAnnotation, `{"dmz": "192.0.2.1"}`, `key "dmz": the pod doesn't select this network`},

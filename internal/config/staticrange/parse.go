@@ -4,6 +4,7 @@
 package staticrange
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,30 +17,63 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/spelling"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/privileges"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// written is a Range as an administrator writes it.
+// written is an item of the list as an administrator writes it.
 type written struct {
 	network, addresses, subnet, gateway string
 	dns, namespaces                     []string
 	adoption                            writtenAdoption
+	privileges                          privileges.Written
 }
 
 // separator matches the start of a second YAML document, which would be ignored.
 var separator = regexp.MustCompile(`(?m)^[^#\n].*\n(?:.*\n)*---(\s|$)`)
 
-// Parse reads the value of Annotation: a list in YAML or JSON. An empty text has no ranges.
+// list is the items of one network. An item can be both a range and an ApplianceRule.
+type list struct {
+	ranges     Ranges
+	appliances Appliances
+}
+
+// Parse reads the ranges in the value of Annotation: a list in YAML or JSON. An empty text has no ranges. A mistake in
+// any item is an error, even if the item has no range.
 func Parse(text string) (Ranges, error) {
 	byNetwork, err := parse(text, false)
-	return byNetwork[""], err
+	return byNetwork[""].ranges, err
+}
+
+// ParseAppliances is like Parse, but returns the list's privileges.
+func ParseAppliances(text string) (Appliances, error) {
+	byNetwork, err := parse(text, false)
+	return byNetwork[""].appliances, err
 }
 
 // ParseByNetwork reads the ranges in an installation's settings, each of which names its network.
-func ParseByNetwork(text string) (map[string]Ranges, error) { return parse(text, true) }
+func ParseByNetwork(text string) (map[string]Ranges, error) {
+	return parseByNetwork(text, func(l list) Ranges { return l.ranges })
+}
 
-func parse(text string, named bool) (map[string]Ranges, error) {
+// ParseAppliancesByNetwork is like ParseByNetwork, but returns the list's privileges.
+func ParseAppliancesByNetwork(text string) (map[string]Appliances, error) {
+	return parseByNetwork(text, func(l list) Appliances { return l.appliances })
+}
+
+func parseByNetwork[Part any](text string, part func(list) Part) (map[string]Part, error) {
+	byNetwork, err := parse(text, true)
+	if err != nil {
+		return nil, err
+	}
+	out := map[string]Part{}
+	for network, l := range byNetwork {
+		out[network] = part(l)
+	}
+	return out, nil
+}
+
+func parse(text string, named bool) (map[string]list, error) {
 	if separator.MatchString(strings.TrimSpace(text)) {
 		return nil, errors.New(`must be one list: remove "---"`)
 	}
@@ -47,26 +81,56 @@ func parse(text string, named bool) (map[string]Ranges, error) {
 	if err != nil {
 		return nil, err
 	}
-	var list []map[string]json.RawMessage
-	if json.Unmarshal(data, &list) != nil {
+	var items []map[string]json.RawMessage
+	if json.Unmarshal(data, &items) != nil {
 		return nil, fmt.Errorf("invalid value %.100q: must be a list of objects with range, subnet and namespaces", text)
 	}
-	byNetwork := map[string]Ranges{}
-	for i, fields := range list {
+	byNetwork := map[string]list{}
+	for i, fields := range items {
 		w, err := decode(fields, named)
 		if err != nil {
 			return nil, fmt.Errorf("[%d].%w", i, err)
 		}
-		r, err := w.parse()
+		byNetwork[w.network], err = byNetwork[w.network].with(w)
 		if err != nil {
 			return nil, fmt.Errorf("[%d].%w", i, err)
 		}
-		if j := slices.IndexFunc(byNetwork[w.network], r.contradicts); j >= 0 {
-			return nil, fmt.Errorf("[%d].%w", i, invalid("range", w.addresses, "overlaps "+byNetwork[w.network][j].String()+", which has another subnet or gateway"))
-		}
-		byNetwork[w.network] = append(byNetwork[w.network], r)
 	}
 	return byNetwork, nil
+}
+
+// with returns the list with a further item.
+func (l list) with(w written) (list, error) {
+	granted, err := w.privileges.Parse()
+	if err != nil {
+		return l, err
+	}
+	rule := ApplianceRule{Privileges: granted, Namespaces: w.namespaces}
+	if w.addresses == "" && !granted.IsEmpty() {
+		rule.Subnet, err = w.parseWithoutRange()
+		if err != nil {
+			return l, err
+		}
+		return l.withRule(rule)
+	}
+	r, err := w.parse()
+	if err != nil {
+		return l, err
+	}
+	if j := slices.IndexFunc(l.ranges, r.contradicts); j >= 0 {
+		return l, invalid("range", w.addresses, "overlaps "+l.ranges[j].String()+", which has another subnet or gateway")
+	}
+	l.ranges = append(l.ranges, r)
+	if granted.IsEmpty() {
+		return l, nil
+	}
+	rule.Subnet, rule.Range = r.Subnet, &r
+	return l.withRule(rule)
+}
+
+func (l list) withRule(rule ApplianceRule) (list, error) {
+	l.appliances = append(l.appliances, rule)
+	return l, cmp.Or(rule.checkRoutedPrefixes(), l.appliances.checkOwners(rule.VirtualMACs))
 }
 
 // decode reads the fields of one range. named says that it has to name its network.
@@ -79,39 +143,14 @@ func decode(fields map[string]json.RawMessage, named bool) (written, error) {
 	if named {
 		known["network"] = &w.network
 	}
-	names := slices.Sorted(maps.Keys(known))
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		into, ok := known[name]
-		if !ok {
-			if meant, ok := spelling.Nearest(name, names); ok {
-				return w, fmt.Errorf("%.60q: unknown field (did you mean %q?)", name, meant)
-			}
-			return w, fmt.Errorf("%.60q: unknown field (known: %s)", name, strings.Join(names, ", "))
-		}
-		if json.Unmarshal(fields[name], into) == nil {
-			continue
-		}
-		return w, fmt.Errorf("%s: invalid value %.100s: must be %s", name, fields[name], describeType(into))
+	maps.Copy(known, w.privileges.Fields())
+	if err := privileges.Decode(fields, known); err != nil {
+		return w, err
 	}
 	if named && (w.network == "" || strings.Contains(w.network, "/")) {
 		return w, invalid("network", w.network, "must be the name in the NAD's configuration, not the NAD's own")
 	}
 	return w, nil
-}
-
-// describeType says which values can be decoded into a field of written.
-func describeType(field any) string {
-	switch field.(type) {
-	case *[]string:
-		return "a list of strings"
-	case *bool:
-		return "true or false"
-	case **int:
-		return "a whole number"
-	case **string:
-		return "a string with a unit, such as 30d, 12h or 90m" // only keepFor has this type
-	}
-	return "a string"
 }
 
 func invalid(field, value, why string) error {
@@ -137,16 +176,35 @@ func (w written) parse() (Range, error) {
 	if r.Gateway, r.DNS, err = w.stations(r.Subnet); err != nil {
 		return r, err
 	}
-	if len(w.namespaces) == 0 {
-		return r, errors.New("namespaces: must list the namespaces that may use the range")
-	}
-	for _, namespace := range w.namespaces {
-		if len(validation.IsDNS1123Label(namespace)) > 0 {
-			return r, invalid("namespaces", namespace, "must be the name of a namespace")
-		}
+	if err := w.checkNamespaces(); err != nil {
+		return r, err
 	}
 	r.Adoption, err = w.adoption.parse()
 	return r, err
+}
+
+// parseWithoutRange checks an item that has only privileges, and returns its subnet, or the zero Prefix for none.
+func (w written) parseWithoutRange() (netip.Prefix, error) {
+	if w.gateway != "" || len(w.dns) > 0 || w.adoption != (writtenAdoption{}) {
+		return netip.Prefix{}, errors.New("range: must be set with gateway, dns or a setting of adoption")
+	}
+	subnet, err := netip.ParsePrefix(w.subnet)
+	if w.subnet != "" && (err != nil || subnet.Addr().Is4In6()) {
+		return netip.Prefix{}, invalid("subnet", w.subnet, "must be the network's subnet, such as 192.0.2.0/24")
+	}
+	return subnet.Masked(), w.checkNamespaces()
+}
+
+func (w written) checkNamespaces() error {
+	if len(w.namespaces) == 0 {
+		return errors.New("namespaces: must list the namespaces that may use the range")
+	}
+	for _, namespace := range w.namespaces {
+		if len(validation.IsDNS1123Label(namespace)) > 0 {
+			return invalid("namespaces", namespace, "must be the name of a namespace")
+		}
+	}
+	return nil
 }
 
 // stations parses the gateway and the DNS servers.

@@ -23,9 +23,9 @@ func TestGrant(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ namespace, addr, want string }{
-		{"a", "192.0.2.2", "&{192.0.2.0/24 192.0.2.1 [192.0.2.53]} <nil>"},
-		{"b", "192.0.2.30", "&{192.0.2.0/24 invalid IP []} <nil>"},
-		{"b", "2001:db8::10", "&{invalid Prefix invalid IP []} <nil>"},
+		{"a", "192.0.2.2", "&{192.0.2.0/24 192.0.2.1 [192.0.2.53] <nil>} <nil>"},
+		{"b", "192.0.2.30", "&{192.0.2.0/24 invalid IP [] <nil>} <nil>"},
+		{"b", "2001:db8::10", "&{invalid Prefix invalid IP [] <nil>} <nil>"},
 		{"b", "192.0.2.29", "outside the static ranges of namespace b: 192.0.2.30-192.0.2.255, 2001:db8::10"},
 		{"a", "2001:db8::10", "outside the static ranges of namespace a"},
 		{"c", "192.0.2.30", "namespace c may not use 192.0.2.30"},
