@@ -64,14 +64,21 @@ type Entry struct {
 	// the previous entry. A pointer to the zero value removes it.
 	Adoption *Adoption
 	Claims   Claims
+	// Stations are the further DHCP clients behind the NIC, the oldest first.
+	Stations []Station
+	// Admission answers Stations. If it is nil, Networks.With keeps that of the previous entry. A pointer to the zero
+	// value removes it.
+	Admission *Admission
 }
 
-// FollowLease copies the lease, with its addresses, gateways and routes, from another entry of the same DHCP client.
+// FollowLease copies the lease, with its addresses, gateways and routes, and the stations from another entry of the same
+// DHCP client.
 func (e *Entry) FollowLease(other Entry) {
 	other.DHCP.IPv6 = e.DHCP.IPv6 // the attachment keeps its own address families
 	other.DHCP.IPv6Only = e.DHCP.IPv6Only
 	other.DHCP.StaticOnly = e.DHCP.StaticOnly
 	e.Addrs, e.Gateways, e.Routes, e.DHCP = other.Addrs, other.Gateways, other.Routes, other.DHCP
+	e.Stations = other.Stations
 }
 
 // Leased returns the IPv4 address; the zero Prefix if there is none.
@@ -181,6 +188,8 @@ type wireEntry struct {
 	Static    *Static    `json:"static,omitempty"`
 	Adoption  *Adoption  `json:"adoption,omitzero"`
 	Claims    Claims     `json:"claims,omitzero"`
+	Stations  []Station  `json:"stations,omitempty"`
+	Admission *Admission `json:"admission,omitzero"`
 }
 
 // maxEntries limits how many logical ports a pod can get through its annotation, since
@@ -279,6 +288,10 @@ func parseEntry(raw json.RawMessage) (Entry, error) {
 	if e.MAC, err = ParseMAC(w.MAC); err != nil {
 		return Entry{}, fmt.Errorf("field mac_address: %w", err)
 	}
+	if err := validateStations(w.Stations, e.MAC.String()); err != nil {
+		return Entry{}, fmt.Errorf("field stations: %w", err)
+	}
+	e.Stations, e.Admission = w.Stations, w.Admission
 	if len(w.IPs) == 0 && w.IP != "" {
 		w.IPs = []string{w.IP}
 	}
@@ -327,6 +340,9 @@ func (n Networks) With(key string, entry Entry) (Networks, error) {
 	if entry.Adoption == nil {
 		entry.Adoption = adoptionIn(old)
 	}
+	if entry.Admission == nil {
+		entry.Admission = admissionIn(old)
+	}
 	merged, err := json.Marshal(entry.toWire())
 	if err == nil {
 		merged, err = entrySchema.keepUnknownFields(merged, old)
@@ -366,7 +382,7 @@ func (e *Entry) toWire() wireEntry {
 	w := wireEntry{
 		IPs: Texts(e.AllAddrs()), MAC: e.MAC.String(), Gateways: Texts(e.Gateways), Routes: e.Routes,
 		Role: e.Role, IPAMMode: e.IPAMMode, DHCP: e.DHCP, Migration: e.Migration, NIC: e.NIC, Static: e.Static,
-		Adoption: e.Adoption, Claims: e.Claims,
+		Adoption: e.Adoption, Claims: e.Claims, Stations: e.Stations, Admission: e.Admission,
 	}
 	if len(w.IPs) == 1 {
 		w.IP = w.IPs[0]

@@ -29,6 +29,7 @@ var entrySchema = objectSchema{
 		"static":    {keys: jsonkeys.Of[Static]()},
 		"adoption":  {keys: jsonkeys.Of[Adoption]()},
 		"claims":    {keys: jsonkeys.Of[Claims]()},
+		"admission": {keys: jsonkeys.Of[Admission]()},
 	},
 }
 

@@ -245,6 +245,29 @@ const (
 	// Remedy: [Remove `use_vmac`](../guides/virtual-ips.md#dont-use-a-virtual-mac-address) from `keepalived.conf`.
 	VirtualMACDropped = "VirtualMACDropped"
 
+	// A further station behind the guest's NIC has got a lease.
+	//
+	// Type: Normal
+	// Object: Pod
+	// Remedy: Nothing, if the guest should have this station.
+	StationLeased = "StationLeased"
+
+	// A further station behind the guest's NIC can't use the network any more, because its lease has ended or it no
+	// longer answers. Its next DHCP message admits it again.
+	//
+	// Type: Normal
+	// Object: Pod
+	// Remedy: Nothing, if the station was stopped.
+	StationRemoved = "StationRemoved"
+
+	// OVN drops the frames of a further station behind the guest's NIC. The NIC has as many stations as are granted,
+	// or another port or host has the station's MAC address.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Follow the message: give the station another MAC address, or have a cluster administrator raise `stations`.
+	StationRejected = "StationRejected"
+
 	// OVN drops packets that the pod or guest forwards for other addresses.
 	//
 	// Type: Warning
