@@ -168,6 +168,15 @@ func subtractPrefixes(p netip.Prefix, excluded []netip.Prefix) []netip.Prefix {
 	return append(subtractPrefixes(lower, excluded), subtractPrefixes(upper, excluded)...)
 }
 
+// SubnetOf returns the subnet of an interface's address. DHCPv6 assigns addresses without a prefix length, so that of an
+// IPv6 address is at least a /64.
+func SubnetOf(addr netip.Prefix) netip.Prefix {
+	if addr.Addr().Is6() {
+		addr = netip.PrefixFrom(addr.Addr(), min(addr.Bits(), StaticIPv6Bits))
+	}
+	return addr.Masked()
+}
+
 // PrefixesCover reports whether one of the prefixes has all addresses of p.
 func PrefixesCover(prefixes []netip.Prefix, p netip.Prefix) bool {
 	return slices.ContainsFunc(prefixes, func(wide netip.Prefix) bool { return wide.Bits() <= p.Bits() && wide.Contains(p.Addr()) })

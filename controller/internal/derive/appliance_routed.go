@@ -3,7 +3,50 @@
 
 package derive
 
-// routedExtension returns what its routed prefixes add to a port. They have no effect yet.
-func (pp *podPorts) routedExtension(admittedPort) portExtension {
-	return portExtension{}
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// routedExtension returns what its routed prefixes add to a port. The subnets of the link are cut out of them, so port
+// security itself keeps a router from using a neighbor's address. They are not in the column addresses, and so in no
+// address set.
+func (pp *podPorts) routedExtension(port admittedPort) portExtension {
+	e := port.entry
+	var ipv4, ipv6 []netip.Prefix
+	for _, p := range e.static.Privileges().Forwardable(port.knownSubnets()...) {
+		// A prefix of a family that the port doesn't have would switch that family on.
+		switch {
+		case p.Addr().Is4() && pp.networks.portHasIPv4(e, port.network):
+			ipv4 = append(ipv4, p)
+		case p.Addr().Is6() && pp.networks.portHasIPv6(e, port.network):
+			ipv6 = append(ipv6, p)
+		}
+	}
+	x := portExtension{sources: slices.Concat(ipv4, ipv6)}
+	if len(ipv4) == 0 {
+		return x
+	}
+	guards := pp.networks.policyNetwork(port.network)
+	on, name := pp.networks.topology(port.network).Switch, port.key.PortName()
+	x.acls = append(x.acls, guards.RouterARPGuard(on, name, ipv4))
+	if port.pod.guestSetsIPv4(e) {
+		x.acls = append(x.acls, guards.ForwardingGuest(on, name, e.mac, ipv4))
+	}
+	return x
+}
+
+// knownSubnets returns the addresses that the port's entry and the network's topology show to be on the link. They
+// matter only where the administrator has left a subnet out of the grant.
+func (port admittedPort) knownSubnets() []netip.Prefix {
+	subnets := port.layout.subnets()
+	for _, p := range port.entry.addrs {
+		subnets = append(subnets, podnet.SubnetOf(p))
+	}
+	for _, a := range slices.Concat(port.addrs, port.entry.gateways, port.entry.static.VirtualIPs()) {
+		subnets = append(subnets, netip.PrefixFrom(a, a.BitLen()))
+	}
+	return subnets
 }

@@ -44,6 +44,10 @@ func (l layer2Layout) gatewayAndServer() []netip.Addr {
 	return []netip.Addr{l.router.Gateway.Addr(), l.router.Server}
 }
 
+func (l layer2Layout) subnets() []netip.Prefix {
+	return []netip.Prefix{l.router.Subnet(), l.router.Uplink.Masked()}
+}
+
 func (l layer2Layout) checkMAC(mac string) error {
 	if mac == l.router.GatewayMAC().String() {
 		return errors.New("the network's router has it")

@@ -28,6 +28,8 @@ type topologyLayout interface {
 	checkAddress(a netip.Addr) error
 	// gatewayAndServer returns the addresses of the gateway and the DHCP server, if they are known without a lease.
 	gatewayAndServer() []netip.Addr
+	// subnets returns the subnets of the network's link and uplink, if they are known without a lease.
+	subnets() []netip.Prefix
 	// hasNodePorts reports whether a node daemon needs a logical port of its own to send packets on the network.
 	hasNodePorts() bool
 }
@@ -44,6 +46,7 @@ func (localnetLayout) addPortIDs(map[string]string)    {}
 func (localnetLayout) disabledPortAddresses() []string { return nil }
 func (localnetLayout) checkAddress(netip.Addr) error   { return nil }
 func (localnetLayout) gatewayAndServer() []netip.Addr  { return nil }
+func (localnetLayout) subnets() []netip.Prefix         { return nil }
 func (localnetLayout) hasNodePorts() bool              { return false }
 
 func (l localnetLayout) checkMAC(mac string) error {
