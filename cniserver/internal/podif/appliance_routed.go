@@ -4,12 +4,107 @@
 package podif
 
 import (
+	"net"
+	"net/netip"
+	"slices"
+
 	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 )
 
-// routedRules returns the rules for an attachment with routed prefixes.
-func routedRules(state.Attachment) [][]expr.Any {
-	return nil
+// addressField is the place of an IP address in a frame.
+type addressField struct {
+	base   expr.PayloadBase
+	offset uint32
+}
+
+var (
+	ipv4Source     = addressField{expr.PayloadBaseNetworkHeader, 12}
+	ipv6Source     = addressField{expr.PayloadBaseNetworkHeader, 8}
+	neighborTarget = addressField{expr.PayloadBaseTransportHeader, 8}
+)
+
+// routedRules returns the rules that keep a router from claiming by neighbor discovery the IPv6 addresses that it
+// forwards. Port security allows that, and OVN lets neighbor discovery pass before any ACL.
+func routedRules(a state.Attachment) (rules [][]expr.Any) {
+	if a.IPv6 == nil {
+		return nil // port security drops all IPv6
+	}
+	grant := a.Static.Privileges()
+	notRouted := append([]netip.Prefix{netip.MustParsePrefix("::/128"), netip.MustParsePrefix("fe80::/10")}, grant.OnLink...)
+	isType := func(kind byte) []expr.Any {
+		return []expr.Any{
+			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_ICMPV6),
+			load(expr.PayloadBaseTransportHeader, 0, 1), compare(expr.CmpOpEq, kind),
+		}
+	}
+	for _, routed := range grant.RoutedPrefixes {
+		if routed.Addr().Is6() {
+			rules = append(rules,
+				rule(expr.VerdictDrop, hasEtherType(unix.ETH_P_IPV6), isType(neighborAdvertisement), neighborTarget.isIn(routed, notRouted...)),
+				rule(expr.VerdictDrop, hasEtherType(unix.ETH_P_IPV6), isType(neighborSolicitation), ipv6Source.isIn(routed, notRouted...)),
+			)
+		}
+	}
+	return rules
+}
+
+// forwardedIPv4Rules returns the rules that let a router's forwarded packets pass its source filter. lease is the guest's
+// address, or the zero Prefix.
+func forwardedIPv4Rules(a state.Attachment, lease netip.Prefix) (rules [][]expr.Any) {
+	grant := a.Static.Privileges()
+	onLink := append(slices.Clone(grant.OnLink), lease.Masked())
+	for _, routed := range grant.RoutedPrefixes {
+		if routed.Addr().Is4() {
+			rules = append(rules, rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IP), ipv4Source.isIn(routed, onLink...)))
+		}
+	}
+	return rules
+}
+
+// isIn returns nftables expressions that match if the field has an address of p that is in none of the exceptions.
+func (f addressField) isIn(p netip.Prefix, exceptions ...netip.Prefix) []expr.Any {
+	var match []expr.Any
+	if p.Bits() > 0 {
+		match = f.compareWith(expr.CmpOpEq, p)
+	}
+	for _, exception := range exceptions {
+		if exception.Overlaps(p) {
+			match = append(match, f.compareWith(expr.CmpOpNeq, exception)...)
+		}
+	}
+	return match
+}
+
+// compareWith returns nftables expressions that compare the leading bits of the field with a prefix. They load no more
+// than these bits' bytes, because the size of a rule is limited.
+func (f addressField) compareWith(op expr.CmpOp, p netip.Prefix) []expr.Any {
+	length := max(1, (p.Bits()+7)/8)
+	match := []expr.Any{load(f.base, f.offset, uint32(length))}
+	if p.Bits() != 8*length {
+		match = append(match, mask(net.CIDRMask(p.Bits(), p.Addr().BitLen())[:length]...))
+	}
+	return append(match, compare(op, p.Addr().AsSlice()[:length]...))
+}
+
+// forwardedSampleRules returns the rule that shows the node a few of the packets that a guest forwards without a grant, which
+// the source filter at the pod's end would hide. They are addressed to the guest itself, so OVN delivers them to nobody.
+// further are the guest's addresses besides its lease.
+func forwardedSampleRules(a state.Attachment, lease netip.Prefix, further []netip.Addr) [][]expr.Any {
+	if !lease.IsValid() {
+		return nil // the node can't tell what is forwarded
+	}
+	all := netip.PrefixFrom(netip.IPv4Unspecified(), 0)
+	notForwarded := []netip.Prefix{lease.Masked(), netip.PrefixFrom(netip.IPv4Unspecified(), 32)}
+	for _, addr := range further {
+		notForwarded = append(notForwarded, netip.PrefixFrom(addr, addr.BitLen()))
+	}
+	return [][]expr.Any{rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IP), ipv4Source.isIn(all, notForwarded...), []expr.Any{
+		load(expr.PayloadBaseLLHeader, 6, 6), compare(expr.CmpOpEq, a.HardwareAddr()...),
+		&expr.Limit{Type: expr.LimitTypePkts, Rate: 2, Unit: expr.LimitTimeSecond},
+		&expr.Immediate{Register: 1, Data: a.HardwareAddr()},
+		&expr.Payload{OperationType: expr.PayloadWrite, SourceRegister: 1, Base: expr.PayloadBaseLLHeader, Offset: 0, Len: 6},
+	})}
 }

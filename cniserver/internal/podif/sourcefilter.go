@@ -31,7 +31,7 @@ const dhcpServerPort = 67
 const arpSenderOffset = 14
 
 // filterGuestSource keeps a guest that OVN answers from using any IPv4 address but that of the node's current lease, its
-// virtual IPs and its adopted addresses.
+// virtual IPs, its adopted addresses and its routed prefixes.
 func (g *Guard) filterGuestSource(a state.Attachment, netns *Netns) error {
 	if !a.OVNAnswersGuest() || !g.keeper.Holds(a.Key()) {
 		return nil // the guest is elsewhere
@@ -47,12 +47,18 @@ func (g *Guard) filterGuestSource(a state.Attachment, netns *Netns) error {
 		isAllowed := func(addr netip.Addr) bool { return addr == lease.Addr.Addr() || slices.Contains(further, addr) }
 		return installRules(a, netns, sourceFilterSuffix, endedLeaseRules(slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed)))
 	}
-	return installRules(a, netns, sourceFilterSuffix, append(adoptableARPRules(a), sourceRules(lease.Addr.Addr(), further...)...))
+	return installRules(a, netns, sourceFilterSuffix, slices.Concat(
+		adoptableARPRules(a),
+		dhcpClientRules(),
+		forwardedIPv4Rules(a, lease.Addr),
+		forwardedSampleRules(a, lease.Addr, further),
+		sourceRules(lease.Addr.Addr(), further...),
+	))
 }
 
 // endedLeaseRules returns the rules that drop ARP and IPv4 from some addresses, except for DHCP.
 func endedLeaseRules(ended []netip.Addr) [][]expr.Any {
-	rules := [][]expr.Any{acceptDHCPRule()}
+	rules := dhcpClientRules()
 	for _, addr := range ended {
 		rules = append(rules, dropSourceRules(compare(expr.CmpOpEq, addr.AsSlice()...))...)
 	}
@@ -97,8 +103,16 @@ func (g *Guard) UpdateSourceFilter(a state.Attachment) {
 	}
 }
 
-// sourceRules returns the rules that drop ARP and IPv4 from all addresses but 0.0.0.0, own and further. DHCP passes, so
-// that a guest which renews the old address gets a NAK.
+// dhcpClientRules let DHCP pass from any address, so that a guest which renews the old address gets a NAK.
+func dhcpClientRules() [][]expr.Any {
+	// Older kernels mistake the data of a later fragment for its UDP header.
+	return [][]expr.Any{rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IP), matchIPv4Fragment(expr.CmpOpEq, 0), []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_UDP),
+		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpServerPort)...),
+	})}
+}
+
+// sourceRules returns the rules that drop ARP and IPv4 from all addresses but 0.0.0.0, own and further.
 func sourceRules(own netip.Addr, further ...netip.Addr) [][]expr.Any {
 	var foreign []expr.Any
 	for _, allowed := range append([]netip.Addr{netip.IPv4Unspecified(), own}, further...) {
@@ -106,15 +120,7 @@ func sourceRules(own netip.Addr, further ...netip.Addr) [][]expr.Any {
 			foreign = append(foreign, compare(expr.CmpOpNeq, allowed.AsSlice()...))
 		}
 	}
-	return append([][]expr.Any{acceptDHCPRule()}, dropSourceRules(foreign...)...)
-}
-
-func acceptDHCPRule() []expr.Any {
-	// Older kernels mistake the data of a later fragment for its UDP header.
-	return rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IP), matchIPv4Fragment(expr.CmpOpEq, 0), []expr.Any{
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_UDP),
-		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpServerPort)...),
-	})
+	return dropSourceRules(foreign...)
 }
 
 // dropSourceRules returns the rules that drop ARP and IPv4 if all comparisons hold for the source address.
