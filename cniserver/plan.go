@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -147,6 +149,22 @@ func newAdd(in planInput, kind state.AddressKind, static *podnet.Static) *state.
 	return a
 }
 
+// hasNetAdmin reports whether a container of a pod is privileged, or adds the capability NET_ADMIN.
+func hasNetAdmin(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers), func(c corev1.Container) bool {
+		security := c.SecurityContext
+		if security == nil {
+			return false
+		}
+		if security.Privileged != nil && *security.Privileged {
+			return true
+		}
+		return security.Capabilities != nil && slices.ContainsFunc(security.Capabilities.Add, func(added corev1.Capability) bool {
+			return strings.TrimPrefix(string(added), "CAP_") == "NET_ADMIN" || added == "ALL"
+		})
+	})
+}
+
 // newAttachment returns the part of an attachment's record that is the same for all kinds of attachment.
 func newAttachment(in planInput) state.Attachment {
 	conf := in.conf
@@ -163,7 +181,7 @@ func newAttachment(in planInput) state.Attachment {
 			Network: conf.Name, NADKey: in.request.NADKey, MAC: in.mac.String(), IPAM: leases.ResolveIPAM(conf.DHCP, in.call.args),
 			Topology: conf.Link().Topology, PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID, MTU: conf.MTU,
 		},
-		Endpoint: state.Endpoint{VM: in.guest.VM, SourceVM: in.guest.SourceVM},
+		Endpoint: state.Endpoint{VM: in.guest.VM, SourceVM: in.guest.SourceVM, NetAdmin: in.guest.VM == "" && hasNetAdmin(in.pod)},
 		Addressing: state.Addressing{
 			DefaultRoute: in.request.DefaultRoute, RouteMetric: conf.DHCP.Priority, Router: conf.AllowDHCPServer, RouterKnown: true,
 		},

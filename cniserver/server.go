@@ -18,6 +18,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/forwarding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
@@ -132,20 +133,21 @@ func (c Config) check() error {
 
 // Server answers the CNI shim's calls. Its attacher runs the steps of an ADD and a DEL.
 type Server struct {
-	cfg       Config
-	missing   []string // capabilities
-	stateLock *os.File
-	metrics   serverMetrics
-	serving   atomic.Bool // calls are accepted
-	adds      *addQueues
-	postponed wire.Postponed
-	preparer  *addPreparer
-	ports     *portlimit.Gate
-	comparer  *attachmentChecker
-	retries   *backgroundRetrier
-	evidence  *diag.Collector
-	handoffs  *vfio.Handoffs
-	frames    *framebudget.Budget
+	cfg        Config
+	missing    []string // capabilities
+	stateLock  *os.File
+	metrics    serverMetrics
+	serving    atomic.Bool // calls are accepted
+	adds       *addQueues
+	postponed  wire.Postponed
+	preparer   *addPreparer
+	ports      *portlimit.Gate
+	comparer   *attachmentChecker
+	retries    *backgroundRetrier
+	evidence   *diag.Collector
+	forwarding *forwarding.Monitor
+	handoffs   *vfio.Handoffs
+	frames     *framebudget.Budget
 	// keeper holds the DHCPv4 leases, and keeper6 the DHCPv6 leases.
 	keeper, keeper6 *dhcp.Keeper
 	updater         *leases.Updater
@@ -228,6 +230,7 @@ func (s *Server) Run(ctx context.Context) error {
 	start(s.keeper.Run)
 	start(s.keeper6.Run)
 	start(s.guests.Run)
+	start(s.forwarding.Run)
 	g.Go(func() error { return s.retries.run(ctx) })
 	g.Go(func() error { return s.recheckMACs(ctx) })
 	g.Go(func() error { return s.restorer.run(ctx) })

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/forwarding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
@@ -62,16 +63,19 @@ func (s *Server) createComponents() (err error) {
 	s.static = &static.Steps{Attachments: s.attachments, Pods: pods, Interfaces: s.interfaces, Timeout: cfg.InstallTimeout}
 	s.macChecker = leases.NewMACChecker(pods, s.vswitch, s.leases, cfg.NodeName)
 	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.guard, cfg.Log)
+	s.forwarding = forwarding.NewMonitor(forwarding.Config{
+		Attachments: s.attachments, Lease: s.leases.Get, Count: s.vswitch.DroppedForOtherAddresses, Event: s.pods.Event, Log: cfg.Log,
+	})
 	s.guests = guest.NewTracker(guest.Config{
 		Attachments: s.attachments, Pods: s.pods, Switch: s.vswitch, Keeper: s.keeper,
-		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Guard: s.guard, Log: cfg.Log,
+		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Guard: s.guard, Forwarding: s.forwarding, Log: cfg.Log,
 	})
 	s.ports = portlimit.New(portlimit.Config{
 		MaxPorts: cfg.MaxPorts, OVNRunDir: cfg.OVNRunDir, OVSDB: cfg.OVSDB, Switch: s.vswitch, Attachments: s.attachments, Log: cfg.Log,
 	})
 	s.evidence = diag.NewCollector(diag.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, Unprivileged: checkPrivilege(s.missing),
-		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType, Ports: s.ports,
+		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType, Ports: s.ports, Forwarding: s.forwarding,
 		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace,
 	})
 

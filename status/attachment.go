@@ -45,8 +45,10 @@ type Attachment struct {
 	Claimed []string `json:"claimed,omitempty"`
 	// VirtualIPs are shared with other pods.
 	VirtualIPs []string `json:"virtualIPs,omitempty"`
-	Gateway    string   `json:"gateway,omitempty"`
-	Server     string   `json:"server,omitempty"`
+	// RoutedPrefixes are granted to a router. It may forward their addresses, except for those on the link.
+	RoutedPrefixes []string `json:"routedPrefixes,omitempty"`
+	Gateway        string   `json:"gateway,omitempty"`
+	Server         string   `json:"server,omitempty"`
 	// IPv6DNS and IPv6Search are the DNS servers and the search list that a DHCPv6 server names.
 	IPv6DNS    []string `json:"ipv6DNS,omitempty"`
 	IPv6Search []string `json:"ipv6Search,omitempty"`
@@ -183,6 +185,7 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 	}
 	if e.Static.Granted() {
 		a.Static, a.VirtualIPs = podnet.Texts(e.Static.Addrs), podnet.Texts(e.Static.Virtual)
+		a.RoutedPrefixes = podnet.Texts(e.Static.Privileges().RoutedPrefixes)
 	}
 	if e.DHCP.Server.IsValid() {
 		a.Server = e.DHCP.Server.String()

@@ -167,6 +167,9 @@ func (t *table) row(a Attachment) []string {
 	for _, virtual := range a.VirtualIPs {
 		addresses = append(addresses, "+"+virtual)
 	}
+	for _, routed := range a.RoutedPrefixes {
+		addresses = append(addresses, ">"+routed)
+	}
 	lease := a.Lease
 	if own, _, _ := strings.Cut(a.Address, "/"); slices.Contains(a.Static, own) || (a.StaticOnly || a.IPv6Only && len(a.Static) > 0) && lease == podnet.StateBound {
 		lease = "static"

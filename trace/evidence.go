@@ -129,6 +129,8 @@ type Node struct {
 	Check   *Check   `json:"check,omitempty"`
 	Lease   *Lease   `json:"lease,omitempty"`
 	Dropped *Dropped `json:"dropped,omitempty"`
+	// Forwarded is nil unless port security has lately dropped packets that the attachment forwards.
+	Forwarded *Forwarded `json:"forwarded,omitempty"`
 	// Add is the last ADD since the daemon started, nil if there was none.
 	Add *Add `json:"add,omitempty"`
 	// Gateway is the reply to an ARP request from the pod's own address to the next hop, Inform that to a

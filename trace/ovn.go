@@ -165,13 +165,15 @@ func lookAtPortSecurity(a *attachment) Finding {
 		return unknown("no information from the controller")
 	case a.missingAddress(c.Port).IsValid():
 		return failed("see the controller's log, and the pod's Events", "the annotation has %s, but the port still has %q", a.missingAddress(c.Port), c.Port.Addresses)
+	case a.Node != nil && a.Node.Forwarded != nil:
+		return a.droppedForwarding(a.Node.Forwarded, c.Port)
 	case a.Node != nil && a.Node.Dropped != nil && !a.entry.Adoption.Grants(a.Node.Dropped.Address):
 		return warning("remove the address from the guest, make it a virtual IP (docs/guides/virtual-ips.md), or give the virtual machine another interface for it",
-			"the guest also used %s at %s, which port security drops; the port may send from %q", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), c.Port.PortSecurity)
+			"the guest also used %s at %s, which port security drops; %s", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), a.allowedSources(c.Port))
 	case a.entry.DHCP.State == podnet.StateOpen && podnet.VMName(a.Subject) != "":
-		return ok("the port is open, with %q; ACLs restrict the guest until its address is confirmed", c.Port.PortSecurity)
+		return ok("the port is open, with %q; ACLs restrict the guest until its address is confirmed%s", a.withoutRoutedPrefixes(c.Port.PortSecurity), clause(a.privileges()))
 	default:
-		return ok("the port may send from %q", c.Port.PortSecurity)
+		return ok("%s", a.allowedSources(c.Port))
 	}
 }
 

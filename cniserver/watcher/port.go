@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"time"
 
@@ -29,10 +30,18 @@ type Port struct {
 	MAC net.HardwareAddr
 	// IPv6 says that the guest may have IPv6. Other hosts' advertisements are then watched, too.
 	IPv6 bool
-	// OnlyVirtualMAC says that nothing is of interest but frames from virtual MAC addresses of VRRP.
+	// OnlyVirtualMAC says that nothing is of interest but frames from virtual MAC addresses of VRRP, and the
+	// packets that Sources asks for.
 	OnlyVirtualMAC bool
 	// FurtherMACs are other MAC addresses that the guest may send from. Their frames are ignored.
 	FurtherMACs []net.HardwareAddr
+	// Sources, unless it is nil, returns the addresses that the guest is expected to send from now. Packets from other
+	// addresses are reported as Forwarded, but only in the families that the result has. It is called every few seconds,
+	// and before such a report.
+	Sources func() []netip.Prefix
+
+	// expected holds the sources that the socket's filter ignores. While it is empty, the filter ignores all.
+	expected []netip.Prefix
 }
 
 func (p Port) check() error {
@@ -81,7 +90,8 @@ type portSocket struct {
 	// missed is when answers to the guest's duplicate address probes may last have been missed.
 	missed time.Time
 	// checkGone is when to check whether the interface is gone, or zero unless it is down.
-	checkGone time.Time
+	checkGone  time.Time
+	forwarding forwardingWatch
 }
 
 func openPortSocket(p Port) (*portSocket, error) {
@@ -90,13 +100,16 @@ func openPortSocket(p Port) (*portSocket, error) {
 		enabled &^= announcements
 	}
 	if p.OnlyVirtualMAC {
-		enabled = virtualMACs
+		enabled = virtualMACs | forwarded
 	}
 	fd, err := openSocket(p.Interface, portFilter(p, enabled))
 	if err != nil {
 		return nil, err
 	}
 	t := &portSocket{Port: p, file: os.NewFile(uintptr(fd), p.Interface), fd: fd, enabled: enabled, listener: frameInterpreter{mac: p.MAC}, muted: map[frameClass]time.Time{}, quotas: map[frameClass]*rate.Limiter{}}
+	if p.Sources != nil {
+		t.forwarding.nextUpdate = time.Unix(1, 0) // at once
+	}
 	for c := frameClass(1); c < allClasses; c <<= 1 {
 		t.quotas[c] = rate.NewLimiter(quotaRate, quotaBurst)
 	}
@@ -141,7 +154,11 @@ func (t *portSocket) readFrame(clock func() time.Time, buf []byte, report func(S
 		}
 		return t.mute(now, c)
 	}
+	if c == forwarded {
+		return t.handleForwarded(now, forwardedSource(buf[:n]), report)
+	}
 	seen := t.listener.interpretFrame(now, buf[:n], toGuest)
+	t.forwarding.noteClaim(seen)
 	if asks, ok := seen.(Neighbor); seen == nil || ok && asks.Tentative && now.Sub(t.missed) < missedFor {
 		return nil // the probe may be older than the answer that was missed
 	}
@@ -174,7 +191,7 @@ func (t *portSocket) mute(now time.Time, c frameClass) error {
 }
 
 // runTimers checks whether the interface is gone, and unblocks the kinds of frames that exceeded their rate limit when
-// their time is up. It returns false if the interface is gone.
+// their time is up. It also updates the expected sources. It returns false if the interface is gone.
 func (t *portSocket) runTimers(now time.Time, report func(Sighting)) (there bool, err error) {
 	if !t.checkGone.IsZero() && !now.Before(t.checkGone) {
 		if interfaceGone(t.fd) {
@@ -193,7 +210,7 @@ func (t *portSocket) runTimers(now time.Time, report func(Sighting)) (there bool
 		}
 		delete(t.muted, c)
 		t.enabled |= c
-		if c == virtualMACs {
+		if c == virtualMACs || c == forwarded {
 			continue // the first such frame has already been reported
 		}
 		lost := lostFrames(t.fd)
@@ -206,12 +223,15 @@ func (t *portSocket) runTimers(now time.Time, report func(Sighting)) (there bool
 		report(Overrun{Class: c.String(), Discarded: t.discarded + lost})
 		t.discarded = 0
 	}
-	return true, nil
+	if now.Before(t.forwarding.nextUpdate) {
+		return true, nil
+	}
+	return true, t.updateSources(now)
 }
 
 // nextTimerTime returns when runTimers has something to do, or the zero Time if that never happens.
 func (t *portSocket) nextTimerTime() time.Time {
-	at := t.checkGone
+	at := earlier(t.checkGone, t.forwarding.nextUpdate)
 	for _, until := range t.muted {
 		at = earlier(at, until)
 	}

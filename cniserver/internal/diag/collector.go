@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/forwarding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
@@ -45,6 +46,7 @@ type Collector struct {
 	leases      *leases.Manager
 	surveyor    *networkProber
 	ports       *portlimit.Gate
+	forwarding  *forwarding.Monitor
 	check       func(context.Context, state.Attachment) *trace.Check
 }
 
@@ -61,6 +63,7 @@ type Config struct {
 	Switch                *vswitch.Switch
 	Leases                *leases.Manager
 	Ports                 *portlimit.Gate
+	Forwarding            *forwarding.Monitor
 	// Check runs a CNI CHECK.
 	Check func(context.Context, state.Attachment) *trace.Check
 }
@@ -75,6 +78,7 @@ func NewCollector(cfg Config) *Collector {
 		vswitch:      cfg.Switch,
 		leases:       cfg.Leases,
 		ports:        cfg.Ports,
+		forwarding:   cfg.Forwarding,
 		check:        cfg.Check,
 		surveyor:     &networkProber{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
 	}
@@ -111,6 +115,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 		n.Lease = c.leaseOf(a)
 		n.Dropped = c.recentlyUsedUnassignedAddress(a)
 		all.Go(func() { n.Check = c.check(ctx, a) })
+		all.Go(func() { n.Forwarded = c.forwarding.Trace(ctx, a) })
 	}
 	if lease, ok := c.leases.Get(a); attached && ok {
 		n.Address = lease.Addr

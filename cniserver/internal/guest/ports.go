@@ -41,6 +41,8 @@ type guestPorts struct {
 	runTask func(ctx context.Context, key string, e portTask) (left portTask, err error)
 	// neighbor is called with the IPv6 observations at the ports of guests that run here.
 	neighbor func(watcher.Observation)
+	// forwarded is called with the source of a packet that a port may not forward.
+	forwarded func(key string, source netip.Addr)
 	// now returns the time by the keeper's clock.
 	now func() time.Time
 	// changed is the queue of the keys of ports that may have work to do.
@@ -147,6 +149,10 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 		return
 	}
 	g.log.Debug("observed traffic at a guest's port", "key", o.Key, "what", fmt.Sprintf("%T %[1]v", o.Seen))
+	if packet, ok := o.Seen.(watcher.Forwarded); ok {
+		g.forwarded(o.Key, packet.Source)
+		return
+	}
 	if p.mayAdopt() {
 		g.adopting.Add(o.Key)
 		if p.interceptForAdoption(o.At, o.Seen) {

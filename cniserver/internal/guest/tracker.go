@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/forwarding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
@@ -38,6 +39,7 @@ type Tracker struct {
 	ipv6        *ipv6.Guests
 	leases      *leases.Manager
 	guard       *podif.Guard
+	forwarding  *forwarding.Monitor
 	log         *slog.Logger
 }
 
@@ -52,7 +54,9 @@ type Config struct {
 	Releaser *leases.Releaser
 	IPv6     *ipv6.Guests
 	Guard    *podif.Guard
-	Log      *slog.Logger
+	// Forwarding is told of the packets that guests and pods forward without a grant.
+	Forwarding *forwarding.Monitor
+	Log        *slog.Logger
 }
 
 // NewTracker returns a Tracker that watches no port yet.
@@ -66,9 +70,11 @@ func NewTracker(cfg Config) *Tracker {
 		ipv6:        cfg.IPv6,
 		leases:      cfg.Leases,
 		guard:       cfg.Guard,
+		forwarding:  cfg.Forwarding,
 		log:         cfg.Log,
 	}
 	g.ports = newGuestPorts(cfg.Log, cfg.Keeper.Now, g.runTask, cfg.IPv6.Observe)
+	g.ports.forwarded = cfg.Forwarding.NoteSent
 	return g
 }
 
@@ -151,7 +157,14 @@ func (g *Tracker) Resume(a state.Attachment) error {
 	w.State.Unseen = a.HasVF()
 	w.State.StaticOnly = a.StaticOnly
 	adoption := newPortAdoption(g.keeper.Now(), a, func() netip.Addr { return g.answeredAddr(a.Key()) })
-	return g.ports.watch(watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), IPv6: a.IPv6 != nil}, w, adoption, a.Static.VirtualIPs()...)
+	port := watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), IPv6: a.IPv6 != nil}
+	port.Sources = g.sourcesOf(a.Key())
+	return g.ports.watch(port, w, adoption, a.Static.VirtualIPs()...)
+}
+
+// sourcesOf returns the watcher.Port.Sources of an attachment.
+func (g *Tracker) sourcesOf(key string) func() []netip.Prefix {
+	return func() []netip.Prefix { return g.forwarding.Sources(key) }
 }
 
 // ResumeAll resumes watching the ports that the daemon watched before its restart.

@@ -85,6 +85,8 @@ type Endpoint struct {
 	Answered bool `json:"answered,omitempty"`
 	// Chooses says that the guest may choose its IPv4 address: see MayChooseAddress.
 	Chooses bool `json:"chooses,omitempty"`
+	// NetAdmin says that a container of a plain pod can configure the pod's network.
+	NetAdmin bool `json:"net_admin,omitempty"`
 	// Device is the attachment's virtual function, or nil for a veth pair. With a virtual function, HostIfName is its
 	// representor.
 	Device *Device `json:"device,omitempty"`

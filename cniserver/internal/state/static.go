@@ -35,3 +35,8 @@ func (a Attachment) StaticIPv6() netip.Prefix {
 func (a Attachment) IsVirtualIP(addr netip.Addr) bool {
 	return slices.Contains(a.Static.VirtualIPs(), addr)
 }
+
+// MayForward reports whether the pod's object suggests that it is a router.
+func (a Attachment) MayForward() bool {
+	return a.NetAdmin || a.Static != nil && (a.Static.Appliance != nil || len(a.Static.Virtual) > 0)
+}

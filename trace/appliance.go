@@ -1,0 +1,75 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package trace
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+)
+
+// Forwarded says that port security drops packets that an attachment forwards, or that it is expected to forward.
+type Forwarded struct {
+	// Source is the address that the attachment has sent a packet from. It is the zero Addr if the dropped packets were on
+	// their way to the attachment, and then their address isn't known.
+	Source netip.Addr `json:"source,omitzero"`
+	// Time is when that was last noticed.
+	Time time.Time `json:"time"`
+}
+
+// droppedForwarding is the finding about packets that an attachment may not forward.
+func (a *attachment) droppedForwarding(dropped *Forwarded, port *Port) Finding {
+	remedy := selection.RoutingAdvice(a.Namespace, dropped.Source, a.entry.AllAddrs()) + " (docs/guides/appliances.md)"
+	if dropped.Source.IsValid() {
+		return warning(remedy, "it sent packets from %s at %s, which port security drops; %s", dropped.Source, localTime(dropped.Time), a.allowedSources(port))
+	}
+	return warning(remedy, "packets for other addresses than its own are sent to it, which port security drops; %s", a.allowedSources(port))
+}
+
+// allowedSources describes a port's port security, and the privileges of an appliance.
+func (a *attachment) allowedSources(port *Port) string {
+	return fmt.Sprintf("the port may send from %q%s", a.withoutRoutedPrefixes(port.PortSecurity), clause(a.privileges()))
+}
+
+// withoutRoutedPrefixes returns port security without the parts of the routed prefixes, of which there can be hundreds.
+func (a *attachment) withoutRoutedPrefixes(security []string) []string {
+	if len(a.entry.Static.Privileges().RoutedPrefixes) == 0 {
+		return security
+	}
+	var short []string
+	for _, element := range security {
+		words := slices.DeleteFunc(strings.Fields(element), func(word string) bool {
+			p, err := netip.ParsePrefix(word)
+			return err == nil && p.Bits() > 0
+		})
+		short = append(short, strings.Join(words, " "))
+	}
+	return short
+}
+
+// privileges describes what an appliance is granted. It returns "" for an attachment that has asked for nothing.
+func (a *attachment) privileges() string {
+	if !a.entry.Static.Granted() || a.entry.Static.Appliance == nil {
+		return ""
+	}
+	grant := a.entry.Static.Privileges()
+	var parts []string
+	if len(grant.RoutedPrefixes) > 0 {
+		parts = append(parts, fmt.Sprintf("routedPrefixes %v except %v", grant.RoutedPrefixes, grant.OnLink))
+	}
+	if len(grant.VirtualMACs) > 0 {
+		parts = append(parts, fmt.Sprintf("virtualMACs %v", grant.VirtualMACs))
+	}
+	if grant.Stations > 0 {
+		parts = append(parts, fmt.Sprintf("%d stations", grant.Stations))
+	}
+	if len(parts) == 0 {
+		return "it has asked for an appliance's privileges, but none that it can use were granted when it started"
+	}
+	return "it is granted " + strings.Join(parts, ", ")
+}
