@@ -89,7 +89,7 @@ func (s *ovnSite) measure(ctx context.Context, t *table) error {
 	t.add(pod.beside("a pod under a policy", "minimal rows", minimal, 1.2)...)
 	t.add(pod.beside("a pod under a policy, step for step", "minimal rows in the same steps", minimalInSteps, 0)...)
 	t.add(pod.recomputeRows("a pod under a policy", "minimal rows", minimal)...)
-	return nil
+	return s.measureAppliances(ctx, t, guest, bare)
 }
 
 // prepare makes a change that isn't measured, unless it is nil, and waits until OVN has followed it.

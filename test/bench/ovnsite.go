@@ -70,7 +70,7 @@ func (s *ovnSite) put(name, objects string) error {
 }
 
 func (s *ovnSite) startController(program string) (*process, error) {
-	cmd := exec.Command(program, "controller", "--objects", s.objects(), "--nb", s.NB, "--sb", s.SB)
+	cmd := exec.Command(program, "controller", "--objects", s.objects(), "--nb", s.NB, "--sb", s.SB, "--static-ranges", applianceGrants())
 	return start(cmd, filepath.Join(s.Dir, "controller.log"))
 }
 
