@@ -31,6 +31,9 @@ type Interface struct {
 	Virtual string
 	// Guest means that a virtual machine's guest has the address.
 	Guest bool
+	// FurtherAddresses and FurtherSecurity are the words that an appliance's privileges add to the port's addresses and to
+	// its port security.
+	FurtherAddresses, FurtherSecurity string
 }
 
 // Parts of the names in Facts: each interface leaves something in each of these places.
@@ -60,8 +63,8 @@ func Expected(interfaces []Interface) Facts {
 			f[Lease+i.Addr] = i.MAC
 		}
 		f[Annotation+i.Entry] = Set(i.MAC, addrs)
-		f[Northbound+i.Port] = Set(i.MAC, addrs)
-		f[Security+i.Port] = Set(i.MAC, addrs, i.LinkLocal, i.Virtual)
+		f[Northbound+i.Port] = Set(i.MAC, addrs, i.FurtherAddresses)
+		f[Security+i.Port] = Set(i.MAC, addrs, i.LinkLocal, i.Virtual, i.FurtherSecurity)
 		if i.Guest && i.Static { // the guest may probe for its address
 			f[Security+i.Port] = Set(f[Security+i.Port], "0.0.0.0")
 		}

@@ -32,7 +32,7 @@ func (c *chaosRun) facts(ctx context.Context) (want, got chaos.Facts, err error)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, read := range []func(context.Context, chaos.Facts) error{c.addAnnotationFacts, c.addNorthboundFacts, c.addSouthboundFacts, c.addNodeFacts, c.addAddressFacts} {
+	for _, read := range []func(context.Context, chaos.Facts) error{c.addAnnotationFacts, c.addNorthboundFacts, c.addSouthboundFacts, c.addNodeFacts, c.addAddressFacts, c.addPrefixSetFacts} {
 		if err := read(ctx, got); err != nil {
 			return nil, nil, err
 		}
@@ -110,6 +110,9 @@ func (c *chaosRun) interfaces(got chaos.Facts) (all []chaos.Interface, err error
 						i.Addr = e.Addr.Addr().String()
 					}
 				}
+			}
+			for _, privilege := range p.privileges {
+				privilege.extend(p, &i)
 			}
 			all = append(all, i)
 		}

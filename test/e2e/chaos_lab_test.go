@@ -185,6 +185,9 @@ func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 	topology := setup.chosen()
 	options := site.Options{Lab: lab.Options{Nodes: chaosNodes, NBServers: 3, SBServers: setup.sbServers, DNSMasqArgs: quickRenewalArgs}}
 	topology.prepare(t, &options)
+	for _, privilege := range topology.privileges {
+		addStaticRanges(&options, privilege.grants)
+	}
 	var w kubeWorld
 	if setup.api {
 		options.ControllerArgs = append(options.ControllerArgs, "--leader-elect-lease-duration", "3s")
@@ -242,6 +245,9 @@ func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 	}
 	for _, i := range []int{0, 1, chaosPods - 2, chaosPods - 1} {
 		c.pods[i].virtual = topology.virtual
+	}
+	for _, i := range chaosAppliances {
+		c.pods[i].privileges = topology.privileges
 	}
 	return c
 }

@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
@@ -38,10 +39,12 @@ type workload struct {
 	// static and virtual are what the first interface asks for.
 	static  string
 	virtual []string
-	podName string   // of the latest pod
-	made    int      // number of pods and sandboxes so far
-	now     *sandbox // nil while there is none
-	former  []*sandbox
+	// privileges are what the workload gets by asking for all; nil if it doesn't ask.
+	privileges []chaosPrivilege
+	podName    string   // of the latest pod
+	made       int      // number of pods and sandboxes so far
+	now        *sandbox // nil while there is none
+	former     []*sandbox
 	// identity selects the client identifier of the guest's DHCP client. repeated counts the calls that failed.
 	identity, repeated int
 }
@@ -126,6 +129,9 @@ func (p *workload) put(ctx context.Context, node int) (*corev1.Pod, error) {
 		pod.Annotations = map[string]string{podnet.SelectionAnnotation: p.run.topology.selection}
 	}
 	requestStaticAddresses(pod.Annotations, strings.Fields(p.static), p.virtual)
+	if p.privileges != nil {
+		pod.Annotations[selection.ApplianceAnnotation] = "true"
+	}
 	p.podName = pod.Name
 	return pod, p.run.retry(ctx, func() error {
 		err := p.run.PutPod(pod)

@@ -39,6 +39,8 @@ type chaosTopology struct {
 	virtual []string
 	// adopters is the number of further machines whose guests adopt static addresses.
 	adopters int
+	// privileges are granted to the pods' namespace.
+	privileges []chaosPrivilege
 	// uplinkNode returns the node through which the pods of a node reach the physical network.
 	uplinkNode func(node int) int
 	// residents start the attachments that need a network of their own.
@@ -63,6 +65,9 @@ var chaosTopologies = map[string]chaosTopology{
 		adopters:  2,
 		ownFacts:  (*chaosRun).addLocalnetFacts,
 
+		privileges: []chaosPrivilege{
+			localnetRouters,
+		},
 		uplinkNode: func(node int) int { return node },
 		residents:  []func(*chaosRun) pingSource{(*chaosRun).startAnsweredGuest, (*chaosRun).startIPv6OnlyPod},
 	},
@@ -80,6 +85,9 @@ var chaosTopologies = map[string]chaosTopology{
 		virtual:   []string{"10.50.0.30"},
 		ownFacts:  (*chaosRun).addLayer2Facts,
 
+		privileges: []chaosPrivilege{
+			layer2Routers,
+		},
 		uplinkNode: func(int) int { return 0 },
 	},
 }

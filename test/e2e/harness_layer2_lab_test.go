@@ -30,7 +30,7 @@ const (
 )
 
 // overlayRanges is a value of --static-ranges for an overlay, outside the pool of its DHCP server.
-const overlayRanges = `[{network: lan, range: 10.50.0.10-10.50.0.49, subnet: 10.50.0.0/24, gateway: 10.50.0.1, namespaces: [default]}]`
+const overlayRanges = `- {network: lan, range: 10.50.0.10-10.50.0.49, subnet: 10.50.0.0/24, gateway: 10.50.0.1, namespaces: [default]}`
 
 // openOverlayRanges is overlayRanges with a range that is open to adoption, for a namespace of its own.
 var openOverlayRanges = strings.TrimSuffix(overlayRanges, "]") +
