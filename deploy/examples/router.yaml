@@ -2,13 +2,15 @@
 # See docs/guides/appliances.md.
 #
 # The branch's subnets are behind the router as "lan" sees it, and everything else is behind it as "branch" sees it.
-# A cluster administrator grants that in the Helm values:
+# A cluster administrator grants that in the Helm values, together with the branch's static addresses:
 #
 # staticRanges:
 # - {network: lan, routedPrefixes: [10.2.0.0/16], subnet: 10.1.192.0/24, namespaces: [default]}
 # - {network: lan, routedPrefixes: ["2001:db8:2::/48"], subnet: "2001:db8:1::/64", namespaces: [default]}
 # - {network: branch, routedPrefixes: [0.0.0.0/0], subnet: 10.2.0.0/24, namespaces: [default]}
 # - {network: branch, routedPrefixes: ["::/0"], subnet: "2001:db8:2::/64", namespaces: [default]}
+# - {network: branch, range: 10.2.0.1-10.2.0.49, subnet: 10.2.0.0/24, namespaces: [default]}
+# - {network: branch, range: "2001:db8:2::1-2001:db8:2::4f", subnet: "2001:db8:2::/64", namespaces: [default]}
 apiVersion: kubevirt.io/v1
 kind: VirtualMachine
 metadata: {name: router, namespace: default}
@@ -19,6 +21,7 @@ spec:
       labels: {app: router}
       annotations:
         ovn-dhcp-ipam/appliance: "true"
+        ovn-dhcp-ipam/static-addresses: '{"branch": ["10.2.0.1", "2001:db8:2::1"]}'
     spec:
       domain:
         memory: {guest: 1Gi}

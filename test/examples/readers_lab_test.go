@@ -102,6 +102,7 @@ func readPod(data []byte) error {
 	network.Annotations = maps.Clone(pod.Annotations)
 	delete(network.Annotations, selection.StaticAnnotation)
 	delete(network.Annotations, selection.VirtualAnnotation)
+	delete(network.Annotations, selection.ApplianceAnnotation)
 	_, staticErr := selection.Parse(pod.Annotations, cmp.Or(pod.Namespace, "default")).StaticRequest("")
 	_, err := podnet.ParseBandwidth(pod.Annotations)
 	return errors.Join(

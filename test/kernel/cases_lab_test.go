@@ -56,6 +56,7 @@ var listedCases = slices.Concat(
 		"TestMigration/23.03",          // migration
 		"TestIPv6/newer_OVN_with_VLAN", // SLAAC
 		"TestDHCPv6",                   // the filter for DHCPv6
+		"TestRouter",                   // the rules for routed prefixes, the filter for forwarded packets, and the counters of flows
 		"TestStaticAcrossZones",        // static and virtual IPs
 		"TestOverlay",                  // layer2
 	),
