@@ -52,7 +52,7 @@ annotationKey: ""
 
 # The ranges from which namespaces may take static addresses and virtual IPs, for networks that you define with NADs. An item
 # looks like `{network: lan, range: 192.0.2.10-192.0.2.49, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [default]}`.
-# See docs/guides/static-addresses.md.
+# See docs/guides/static-addresses.md. Items also grant privileges to routers, firewalls and nested guests. See docs/guides/appliances.md.
 staticRanges: []
 
 vfio:
