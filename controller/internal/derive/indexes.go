@@ -14,6 +14,7 @@ type portIndexes struct {
 	byMAC, byIP  index[rowgroup.Key]
 	byClient     index[rowgroup.Key] // by DHCP client identifier, unless it is the default one
 	byRequest    index[rowgroup.Key] // by the static addresses that are requested, but not yet granted or rejected
+	byVirtualMAC index[rowgroup.Key] // by the virtual MAC addresses that are granted
 	byPod, byNAD index[rowgroup.Key]
 	// attachedNADs holds the element "" for each NAD that has attached pods, in any zone. Pods whose annotation has a
 	// backup copy of their port's row (see portRecord) don't count.
@@ -28,6 +29,7 @@ func newPortIndexes(d *graph) *portIndexes {
 		byIP:          facts.NewIndex[rowgroup.Key](d),
 		byClient:      facts.NewIndex[rowgroup.Key](d),
 		byRequest:     facts.NewIndex[rowgroup.Key](d),
+		byVirtualMAC:  facts.NewIndex[rowgroup.Key](d),
 		byPod:         facts.NewIndex[rowgroup.Key](d),
 		attachedNADs:  facts.NewIndex[string](d),
 		nadsByGateway: facts.NewIndex[string](d),
@@ -56,6 +58,9 @@ func (x *portIndexes) indexEntry(e annotationEntry, n int) {
 	}
 	for _, a := range e.grantedStaticAddrs() {
 		x.byIP.Add(a.String(), e.key, n)
+	}
+	for _, mac := range e.static.Privileges().VirtualMACs {
+		x.byVirtualMAC.Add(mac, e.key, n)
 	}
 	for _, a := range e.gateways {
 		x.nadsByGateway.Add(a.String(), e.key.NAD(), n)

@@ -67,7 +67,7 @@ func localnetPort(name, switchName string, conf *podnet.NetConf) nbdb.Port {
 		Name:       name,
 		Switch:     switchName,
 		Type:       typeLocalnet,
-		Addresses:  []string{"unknown"},
+		Addresses:  []string{unknownAddress},
 		Options:    map[string]string{optionNetworkName: conf.PhysicalNetworkName},
 		Tag:        conf.VLANID,
 		TagRequest: conf.VLANID,

@@ -4,6 +4,7 @@
 package derive
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 
@@ -118,7 +119,7 @@ func (pp *podPorts) admitToNetwork(k rowgroup.Key, p *pod, e annotationEntry, st
 		return reject(podevent.NameCollision, "attachment %s gets no port, since the port of attachment %s has the same name", k.NADKey(), other.NADKey())
 	}
 	layout := pp.networks.layoutOf(status.conf)
-	if err := layout.checkMAC(e.mac); err != nil {
+	if err := cmp.Or(layout.checkMAC(e.mac), pp.arbiter.checkNotVirtualMAC(k, e.mac, network)); err != nil {
 		return reject(podevent.MACAddressInUse, "MAC address %s is in use on network %q: %v", e.mac, network, err)
 	}
 	if holder, found := pp.arbiter.macHolder(k, e.mac, network); found {
