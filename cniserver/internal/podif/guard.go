@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/google/nftables"
@@ -54,7 +53,7 @@ func (g *Guard) Install(_ context.Context, a *state.Add, netns *Netns) error {
 			return err
 		}
 	}
-	if err := installRules(a.Attachment, netns, "", leaseIndependentFilterRules(a.Attachment)); err != nil {
+	if err := installLeaseIndependentRules(a.Attachment, netns); err != nil {
 		g.LogFailure(a.Attachment, err)
 	}
 	return nil
@@ -68,7 +67,11 @@ func (g *Guard) LogFailure(a state.Attachment, err error) {
 // Ensure makes the kernel drop what a pod must not send. It can be repeated at any time after the ADD, to
 // repair what others have done to the node's nftables.
 func (g *Guard) Ensure(a state.Attachment, netns *Netns) error {
-	return errors.Join(g.filterGuestSource(a, netns), installRules(a, netns, "", leaseIndependentFilterRules(a)))
+	return errors.Join(g.filterGuestSource(a, netns), installLeaseIndependentRules(a, netns))
+}
+
+func installLeaseIndependentRules(a state.Attachment, netns *Netns) error {
+	return errors.Join(installRules(a, netns, "", leaseIndependentFilterRules(a)), installBackupFilter(a, netns))
 }
 
 // leaseIndependentFilterRules returns the nftables rules of an attachment that don't depend on its lease.
@@ -87,7 +90,7 @@ func installRules(a state.Attachment, netns *Netns, suffix string, rules [][]exp
 	if a.IsPassthrough() {
 		return onNode
 	}
-	inPod := installPodEndRules(a, netns, suffix, rules)
+	inPod := installPodEndRules(a, netns, suffix, nftables.ChainHookEgress, rules)
 	// Linux has had the egress hook only since 5.16. With the kernel's datapath, the node's end of a veth pair is
 	// enough.
 	if errors.Is(inPod, unix.EOPNOTSUPP) && !a.HasVF() && vswitch.HasKernelDatapath() {
@@ -99,7 +102,7 @@ func installRules(a state.Attachment, netns *Netns, suffix string, rules [][]exp
 // installPodEndRules writes a chain for each name that the pod's interface gets. In older kernels a chain stays with its
 // device, and can't name one that is missing. In newer ones it stays with the name, so a chain must already exist for
 // the name that KubeVirt will give: the guest must not send unfiltered frames until the daemon notices the rename.
-func installPodEndRules(a state.Attachment, netns *Netns, suffix string, rules [][]expr.Any) error {
+func installPodEndRules(a state.Attachment, netns *Netns, suffix string, hook *nftables.ChainHook, rules [][]expr.Any) error {
 	link, err := netns.podEnd(a)
 	if err != nil {
 		return err
@@ -108,9 +111,9 @@ func installPodEndRules(a state.Attachment, netns *Netns, suffix string, rules [
 	if err != nil {
 		return err
 	}
-	failed := replaceChain(a.IfName+suffix, link.Attrs().Name, nftables.ChainHookEgress, rules, inPod)
+	failed := replaceChain(a.IfName+suffix, link.Attrs().Name, hook, rules, inPod)
 	if later := podEndNames(a)[0]; later != a.IfName {
-		err := replaceChain(later+suffix, later, nftables.ChainHookEgress, rules, inPod)
+		err := replaceChain(later+suffix, later, hook, rules, inPod)
 		if !errors.Is(err, unix.ENOENT) {
 			failed = errors.Join(failed, err)
 		}
@@ -143,8 +146,12 @@ func deleteStaleChainsInPod(a state.Attachment, netns *Netns) error {
 	if err != nil {
 		return nil // the kernel has no such chains
 	}
+	var stale []string
+	for _, name := range podEndNames(a) {
+		stale = append(stale, name, name+sourceFilterSuffix, name+backupInSuffix, name+backupOutSuffix)
+	}
 	for _, chain := range chains {
-		if chain.Table.Name == guardTable && slices.Contains(podEndNames(a), strings.TrimSuffix(chain.Name, sourceFilterSuffix)) {
+		if chain.Table.Name == guardTable && slices.Contains(stale, chain.Name) {
 			conn.DelChain(chain)
 		}
 	}
@@ -236,16 +243,11 @@ func compare(op expr.CmpOp, data ...byte) expr.Any { return &expr.Cmp{Register: 
 
 // replaceChain attaches a chain with these rules to a hook of an interface, replacing any earlier chain of that name.
 func replaceChain(name, ifname string, hook *nftables.ChainHook, rules [][]expr.Any, where ...nftables.ConnOption) error {
-	conn, err := nftables.New(append(where, nftables.AsLasting())...)
+	conn, table, err := openGuardTable(where...)
 	if err != nil {
-		return fmt.Errorf("nftables: %w", err)
+		return err
 	}
 	defer closeLater(conn)
-	table := conn.AddTable(&nftables.Table{Name: guardTable, Family: nftables.TableFamilyNetdev})
-	// A kernel without nf_tables answers a batch once, but Flush waits for an answer to each message of it.
-	if err := conn.Flush(); err != nil {
-		return fmt.Errorf("write nftables table %s: %w", guardTable, err)
-	}
 	chain := conn.AddChain(&nftables.Chain{
 		Name: name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: nftables.ChainPriorityFilter, Device: ifname,
 	})
@@ -257,6 +259,21 @@ func replaceChain(name, ifname string, hook *nftables.ChainHook, rules [][]expr.
 		return fmt.Errorf("write nftables chain %s: %w", ifname, err)
 	}
 	return nil
+}
+
+// openGuardTable creates guardTable if it is missing. The caller closes the connection.
+func openGuardTable(where ...nftables.ConnOption) (*nftables.Conn, *nftables.Table, error) {
+	conn, err := nftables.New(append(where, nftables.AsLasting())...)
+	if err != nil {
+		return nil, nil, fmt.Errorf("nftables: %w", err)
+	}
+	table := conn.AddTable(&nftables.Table{Name: guardTable, Family: nftables.TableFamilyNetdev})
+	// A kernel without nf_tables answers a batch once, but Flush waits for an answer to each message of it.
+	if err := conn.Flush(); err != nil {
+		closeLater(conn)
+		return nil, nil, fmt.Errorf("write nftables table %s: %w", guardTable, err)
+	}
+	return conn, table, nil
 }
 
 // closeLater closes a connection in the background. After a change, closing takes the kernel several milliseconds,

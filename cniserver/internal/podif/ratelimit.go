@@ -57,21 +57,26 @@ func rateLimitRules(a state.Attachment) [][]expr.Any {
 // dhcpRateRule returns the rule that limits datagrams to the port of DHCP servers. Unicasts count too, since they can
 // make the server reply to the relay. If server is set, the pod may send for many clients, so only what it sends from
 // the port of clients counts.
-//
-// The rule doesn't use the kernel's parser, which skips frames that Open vSwitch accepts: those that the sender has
-// labeled with another protocol, or that have a wrong IP version. transportHeaderRules drops messages behind IPv4 options.
 func dhcpRateRule(server bool) []expr.Any {
+	match := matchToDHCPServer()
+	if server {
+		match = append(match, load(expr.PayloadBaseNetworkHeader, destinationPortOffset-2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv4.ClientPort)...))
+	}
+	return dhcpLimit.dropExcess(hasEtherType(unix.ETH_P_IP), match)
+}
+
+// matchToDHCPServer matches an IPv4 packet with a datagram to the port of DHCP servers.
+//
+// It doesn't use the kernel's parser, which skips frames that Open vSwitch accepts: those that the sender has
+// labeled with another protocol, or that have a wrong IP version. transportHeaderRules drops messages behind IPv4 options.
+func matchToDHCPServer() []expr.Any {
 	const udp = 20 // the length of an IPv4 header without options
-	match := []expr.Any{
+	return []expr.Any{
 		load(expr.PayloadBaseNetworkHeader, 9, 1), compare(expr.CmpOpEq, unix.IPPROTO_UDP),
 		load(expr.PayloadBaseNetworkHeader, udp+2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv4.ServerPort)...),
 		load(expr.PayloadBaseNetworkHeader, 0, 1), mask(0x0f), compare(expr.CmpOpEq, udp/4),
 		load(expr.PayloadBaseNetworkHeader, 6, 2), mask(bigEndian(fragmentOffset)...), compare(expr.CmpOpEq, 0, 0),
 	}
-	if server {
-		match = append(match, load(expr.PayloadBaseNetworkHeader, udp, 2), compare(expr.CmpOpEq, bigEndian(dhcpv4.ClientPort)...))
-	}
-	return dhcpLimit.dropExcess(hasEtherType(unix.ETH_P_IP), match)
 }
 
 // arpRateRule returns the rule that limits ARP. A router sends it to ovn-controller whenever the sender's address is new
