@@ -67,7 +67,7 @@ func (s *Server) applyMACCheckResult(ctx context.Context, a state.Attachment, re
 	if result.UsedBy != "" {
 		s.pods.Event(ctx, a, corev1.EventTypeWarning, podevent.MACAddressInUse, fmt.Sprintf(
 			"MAC address %s is in use on network %s by %s, which could not be found when the pod started: interface %s is removed",
-			a.MAC, a.Network, result.UsedBy, a.IfName))
+			result.MAC, a.Network, result.UsedBy, a.IfName))
 		return s.undo(ctx, a, s.steps(nil))
 	}
 	if !result.Final {

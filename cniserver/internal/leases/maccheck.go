@@ -92,30 +92,44 @@ type hostSnapshot struct {
 // pod's first frame that host would become unreachable for all others. An address that derives from the pod's name is
 // unique, and needs no check. Nor does that of a guest which migrates from a pod in this cluster: it was checked there.
 // On an overlay the controller knows all hosts, and rejects their addresses. If the gateway can't be found now,
-// Recheck checks the address later.
+// Recheck checks the address later. The same holds for the virtual MAC addresses, once the controller has granted them.
 func (s *MACChecker) Check(ctx context.Context, a *state.Add) error {
 	on := a.Segment()
-	if on.IsRouted() || s.pods.HasDerivedMAC(a.Attachment) {
+	if on.IsRouted() || s.pods.HasDerivedMAC(a.Attachment) && len(a.VirtualMACs()) == 0 {
 		return nil
 	}
 	if a.Guest.SourcePod != "" {
 		a.MACUnchecked = (a.LeasesIPv4() || a.GuestSetsIPv4()) && !a.Guest.Entry.Leased().IsValid() && !a.Conf.AllowDHCPServer
 		return nil
 	}
-	where := hostSearch{on: on, ipv6: !a.HasIPv4(), staticOnly: a.StaticOnly}
+	there, err := s.checkHosts(ctx, a, hostSearch{on: on, ipv6: !a.HasIPv4(), staticOnly: a.StaticOnly})
+	if err != nil {
+		return err
+	}
+	// A workload that may serve DHCP is not checked again, because it may be the server that Recheck would find.
+	startsUnconfirmed := a.Offline || a.AddressKind() == state.GuestChosen
+	a.MACUnchecked = (there.silentGateway || startsUnconfirmed && len(there.hosts) == 0) && !a.Conf.AllowDHCPServer
+	return s.checkIPv6Routers(ctx, a)
+}
+
+// checkHosts returns the hosts that a search finds, or an error if one of them has a MAC address of the attachment.
+func (s *MACChecker) checkHosts(ctx context.Context, a *state.Add, where hostSearch) (hostSnapshot, error) {
+	on := where.on
 	lease := a.Lease
-	if earlier, ok := s.leaseInPlaceOfOffer(a); ok {
+	if earlier, ok := s.leaseInPlaceOfOffer(a); ok && !where.ipv6 {
 		lease = earlier
 		where.unasked = true
 	}
 	unlock, err := s.locks.Lock(ctx, on.String(), nil)
 	if err != nil {
-		return err
+		return hostSnapshot{}, err
 	}
 	defer unlock()
 	known, _ := s.known.Load(where)
 	there, _ := known.(hostSnapshot)
-	hasMAC := func(x infrastructureHost) bool { return bytes.Equal(x.mac, a.HWAddr) }
+	hasMAC := func(x infrastructureHost) bool {
+		return bytes.Equal(x.mac, a.HWAddr) || takesVirtualMACOf(a.Attachment, x)
+	}
 	if gateways := gatewaysAsLease(a.Attachment); !lease.Addr.IsValid() && gateways.Addr.IsValid() {
 		lease = gateways // a guest that may be static doesn't wait for an offer
 	}
@@ -125,20 +139,18 @@ func (s *MACChecker) Check(ctx context.Context, a *state.Add) error {
 	if slices.ContainsFunc(there.hosts, hasMAC) || time.Since(there.at) >= hostsTTL || there.partial && lease.Addr.IsValid() {
 		there, err = s.findHosts(ctx, where, lease)
 		if err != nil {
-			return fmt.Errorf("find the MAC addresses of the gateway and the DHCP servers on %s: %w", on, err)
+			return there, fmt.Errorf("find the MAC addresses of the gateway and the DHCP servers on %s: %w", on, err)
 		}
 		s.known.Store(where, there)
 	}
 	if i := slices.IndexFunc(there.hosts, hasMAC); i >= 0 {
 		x := there.hosts[i]
-		// Remedy: Change `mac` in the pod's network selection. It belongs to the gateway, the DHCP server or another host.
-		return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: MAC address %s is already in use on network %s by the %s, %s",
-			a.Namespace, a.Pod, a.HWAddr, a.Network, x.role, x.addr))
+		// Remedy: Change `mac` in the pod's network selection, or have another virtual MAC address granted. It belongs to the
+		// gateway, the DHCP server or another host.
+		return there, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("pod %s/%s: MAC address %s is already in use on network %s by the %s, %s",
+			a.Namespace, a.Pod, x.mac, a.Network, x.role, x.addr))
 	}
-	// A workload that may serve DHCP is not checked again, because it may be the server that Recheck would find.
-	startsUnconfirmed := a.Offline || a.AddressKind() == state.GuestChosen
-	a.MACUnchecked = (there.silentGateway || startsUnconfirmed && len(there.hosts) == 0) && !a.Conf.AllowDHCPServer
-	return nil
+	return there, nil
 }
 
 // findHosts looks for gateways and servers from the bridge of their physical network. lease is the pod's new lease, if it

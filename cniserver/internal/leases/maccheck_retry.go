@@ -17,6 +17,8 @@ import (
 type MACResult struct {
 	// UsedBy describes the host that has the same MAC address. It is empty if there is none.
 	UsedBy string
+	// MAC is the address that the host has: the attachment's own, or a virtual one.
+	MAC string
 	// Final says that the gateway and the servers are known now, so the check need not be repeated.
 	Final bool
 }
@@ -32,30 +34,35 @@ func (s *MACChecker) Recheck(ctx context.Context, on state.Segment, unchecked []
 	}
 	results := map[string]MACResult{}
 	for _, a := range unchecked {
-		usedBy, err := s.hostWithMAC(ctx, a, there.hosts)
+		result, err := s.hostWithMAC(ctx, a, there.hosts)
 		if err != nil {
 			return nil, err
 		}
-		results[a.Key()] = MACResult{UsedBy: usedBy, Final: len(there.hosts) > 0 && !there.silentGateway}
+		result.Final = len(there.hosts) > 0 && !there.silentGateway
+		results[a.Key()] = result
 	}
 	return results, nil
 }
 
-// hostWithMAC describes the host that has an attachment's MAC address, or returns "" if there is none. It skips the
+// hostWithMAC describes the host that has a MAC address of an attachment, if there is one. It skips the
 // attachment itself, which is running by now and may be one of the hosts, such as the network's DNS server.
-func (s *MACChecker) hostWithMAC(ctx context.Context, a state.Attachment, hosts []infrastructureHost) (string, error) {
+func (s *MACChecker) hostWithMAC(ctx context.Context, a state.Attachment, hosts []infrastructureHost) (MACResult, error) {
 	for _, x := range hosts {
+		found := MACResult{UsedBy: fmt.Sprintf("the %s, %s", x.role, x.addr), MAC: x.mac.String()}
+		if takesVirtualMACOf(a, x) {
+			return found, nil
+		}
 		if x.mac.String() != a.MAC || slices.Contains(a.Static.All(), x.addr) {
 			continue
 		}
 		pod, err := s.pods.PodOf(ctx, a)
 		if pod == nil {
-			return "", err
+			return MACResult{}, err
 		}
 		e, _, _ := s.pods.Annotation().Entry(pod, a.NADKey) // an unreadable entry has no address
 		if !slices.ContainsFunc(e.AllAddrs(), func(p netip.Prefix) bool { return p.Addr() == x.addr }) {
-			return fmt.Sprintf("the %s, %s", x.role, x.addr), nil
+			return found, nil
 		}
 	}
-	return "", nil
+	return MACResult{}, nil
 }

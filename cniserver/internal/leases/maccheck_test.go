@@ -64,8 +64,8 @@ func TestGuestIsNoRivalOfItself(t *testing.T) {
 	a.Namespace, a.Pod = pod.Namespace, pod.Name
 	for addr, want := range map[string]string{"192.0.2.3": "", "192.0.2.4": "the DNS server, 192.0.2.4"} {
 		got, err := s.hostWithMAC(t.Context(), a, []infrastructureHost{{role: "DNS server", addr: netip.MustParseAddr(addr), mac: a.HardwareAddr()}})
-		if got != want || err != nil {
-			t.Errorf("with a server at %s: %q, %v, want %q", addr, got, err, want)
+		if got.UsedBy != want || err != nil {
+			t.Errorf("with a server at %s: %q, %v, want %q", addr, got.UsedBy, err, want)
 		}
 	}
 }
