@@ -43,6 +43,8 @@ type Attachment struct {
 	Adopted []string `json:"adopted,omitempty"`
 	// Claimed are addresses that the guest uses, and that the controller has neither granted nor rejected yet.
 	Claimed []string `json:"claimed,omitempty"`
+	// VirtualMACs are the virtual MAC addresses that go with VirtualIPs.
+	VirtualMACs []string `json:"virtualMACs,omitempty"`
 	// VirtualIPs are shared with other pods.
 	VirtualIPs []string `json:"virtualIPs,omitempty"`
 	// RoutedPrefixes are granted to a router. It may forward their addresses, except for those on the link.
@@ -184,6 +186,7 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 		a.Lease = LeasePending
 	}
 	if e.Static.Granted() {
+		a.VirtualMACs = e.Static.Privileges().VirtualMACs
 		a.Static, a.VirtualIPs = podnet.Texts(e.Static.Addrs), podnet.Texts(e.Static.Virtual)
 		a.RoutedPrefixes = podnet.Texts(e.Static.Privileges().RoutedPrefixes)
 	}

@@ -164,7 +164,7 @@ func (t *table) row(a Attachment) []string {
 	for _, claimed := range a.Claimed {
 		addresses = append(addresses, "?"+claimed)
 	}
-	for _, virtual := range a.VirtualIPs {
+	for _, virtual := range slices.Concat(a.VirtualIPs, a.VirtualMACs) {
 		addresses = append(addresses, "+"+virtual)
 	}
 	for _, routed := range a.RoutedPrefixes {
