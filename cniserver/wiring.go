@@ -67,6 +67,7 @@ func (s *Server) createComponents() (err error) {
 		Attachments: s.attachments, Lease: s.leases.Get, Count: s.vswitch.DroppedForOtherAddresses, Event: s.pods.Event, Log: cfg.Log,
 	})
 	s.guests = guest.NewTracker(guest.Config{
+		OVNVersion:  func() string { return s.ports.OVNVersion() },
 		Attachments: s.attachments, Pods: s.pods, Switch: s.vswitch, Keeper: s.keeper,
 		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Guard: s.guard, Forwarding: s.forwarding, Log: cfg.Log,
 	})

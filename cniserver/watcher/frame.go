@@ -21,6 +21,7 @@ import (
 // can send what it likes.
 type frameInterpreter struct {
 	mac      net.HardwareAddr
+	further  []net.HardwareAddr // Port.FurtherMACs
 	requests pendingRequests
 	// granted is the lease in the latest ACK.
 	granted dhcp.Lease
@@ -120,7 +121,7 @@ func (l *frameInterpreter) interpretARP(b []byte) Sighting {
 		return nil
 	}
 	if hw := b[8:14]; !bytes.Equal(hw, l.mac) {
-		return ForeignMAC{slices.Clone(hw)}
+		return l.interpretOtherSender(hw)
 	}
 	sender, target := netip.AddrFrom4([4]byte(b[14:18])), netip.AddrFrom4([4]byte(b[24:28]))
 	return ARP{Sender: sender, Target: target, Gratuitous: sender == target}

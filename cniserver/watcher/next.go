@@ -119,6 +119,8 @@ func (n *stateTransition) reportBadTraffic(seen Sighting) {
 	switch e := seen.(type) {
 	case ForeignMAC:
 		n.reportForeignMAC(e.MAC)
+	case VirtualARP:
+		n.reportVirtualARP(e.MAC)
 	case ServerTraffic:
 		n.addRateLimitedWarning(ReasonServerTraffic, "guest acts as a DHCP server: its answers to clients are dropped")
 	case Overrun:

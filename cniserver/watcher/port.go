@@ -106,7 +106,7 @@ func openPortSocket(p Port) (*portSocket, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &portSocket{Port: p, file: os.NewFile(uintptr(fd), p.Interface), fd: fd, enabled: enabled, listener: frameInterpreter{mac: p.MAC}, muted: map[frameClass]time.Time{}, quotas: map[frameClass]*rate.Limiter{}}
+	t := &portSocket{Port: p, file: os.NewFile(uintptr(fd), p.Interface), fd: fd, enabled: enabled, listener: frameInterpreter{mac: p.MAC, further: p.FurtherMACs}, muted: map[frameClass]time.Time{}, quotas: map[frameClass]*rate.Limiter{}}
 	if p.Sources != nil {
 		t.forwarding.nextUpdate = time.Unix(1, 0) // at once
 	}

@@ -44,11 +44,32 @@ func filterFromVirtualMAC(own net.HardwareAddr, enabled frameClass) []bpf.Instru
 	}, ofFamily...)
 }
 
+// VirtualARP is ARP from the guest's own MAC address that names one of Port.FurtherMACs as the sender, as that of CARP
+// does. State.Next reports it as dropped, so a caller whose OVN lets it pass must leave it out.
+type VirtualARP struct{ MAC net.HardwareAddr }
+
+func (VirtualARP) sighting() {}
+
+// interpretOtherSender returns what ARP from the guest's own MAC address means if it names another one as the sender.
+func (l *frameInterpreter) interpretOtherSender(sender net.HardwareAddr) Sighting {
+	if slices.ContainsFunc(l.further, func(mac net.HardwareAddr) bool { return slices.Equal(mac, sender) }) {
+		return VirtualARP{slices.Clone(sender)}
+	}
+	return ForeignMAC{slices.Clone(sender)}
+}
+
+func (n *stateTransition) reportVirtualARP(mac net.HardwareAddr) {
+	n.addRateLimitedWarning(ReasonVirtualMAC, fmt.Sprintf("the guest names its virtual MAC address %s in ARP that it sends from its own MAC address, "+
+		"which OVN before 26.03 drops: upgrade OVN, or make the guest send ARP from the virtual MAC address", mac))
+}
+
 // reportForeignMAC reports frames from a MAC address that is not the port's.
 func (n *stateTransition) reportForeignMAC(mac net.HardwareAddr) {
 	if isVRRPMAC(mac) {
 		n.addRateLimitedWarning(ReasonVirtualMAC, fmt.Sprintf("port security drops the frames from %s, a virtual MAC address of VRRP: "+
-			"remove use_vmac, use_vmac_addr and vmac_xmit_base from keepalived.conf, so that keepalived uses the interface's own MAC address", mac))
+			"remove use_vmac, use_vmac_addr and vmac_xmit_base from keepalived.conf, so that keepalived uses the interface's own MAC address; "+
+			`or have a cluster administrator grant {virtualMACs: ["%[1]s"], namespaces: [NAMESPACE]}, and ask for that and for a virtual IP with `+
+			"the annotations ovn-dhcp-ipam/appliance and ovn-dhcp-ipam/virtual-ips (docs/guides/appliances.md)", mac))
 		return
 	}
 	n.addRateLimitedWarning(ReasonForeignMAC, fmt.Sprintf("guest sends frames from MAC address %s, which is not its own: port security drops them", mac))

@@ -238,11 +238,13 @@ const (
 	// Remedy: Look for a bridge, bond or nested VM in the guest. These are not supported.
 	ForeignMACDropped = "ForeignMACDropped"
 
-	// OVN drops frames from a virtual MAC address of VRRP. Plain pods get this Event too, if they have a virtual IP.
+	// OVN drops frames from a virtual MAC address of VRRP or CARP that is not granted. Plain pods get this Event too, if they
+	// have a virtual IP. With a grant, OVN before 26.03 still drops ARP that has the address only inside.
 	//
 	// Type: Warning
 	// Object: Pod
-	// Remedy: [Remove `use_vmac`](../guides/virtual-ips.md#dont-use-a-virtual-mac-address) from `keepalived.conf`.
+	// Remedy: [Ask for the address](../guides/appliances.md#share-a-virtual-mac-address), or
+	// [remove `use_vmac`](../guides/virtual-ips.md#a-virtual-mac-address-needs-a-grant) from `keepalived.conf`.
 	VirtualMACDropped = "VirtualMACDropped"
 
 	// A further station behind the guest's NIC has got a lease.

@@ -68,7 +68,7 @@ func (g *Tracker) watchWithoutAddressTracking(a state.Attachment) error {
 	if a.SourceVM == "" || a.HasVF() {
 		return g.watchForVRRPMACs(a)
 	}
-	port := watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr()}
+	port := watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), FurtherMACs: a.VirtualMACs()}
 	return g.ports.watch(port, state.GuestPort{State: watcher.NewState(g.keeper.Now()), Awaited: true}, nil)
 }
 

@@ -45,6 +45,8 @@ type guestPorts struct {
 	forwarded func(key string, source netip.Addr)
 	// now returns the time by the keeper's clock.
 	now func() time.Time
+	// ovnVersion, unless it is nil, is Config.OVNVersion.
+	ovnVersion func() string
 	// changed is the queue of the keys of ports that may have work to do.
 	changed workqueue.TypedDelayingInterface[string]
 	// adopting is the queue of the keys of ports whose adoption may have work to do. The Tracker runs it.
@@ -151,6 +153,9 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 	g.log.Debug("observed traffic at a guest's port", "key", o.Key, "what", fmt.Sprintf("%T %[1]v", o.Seen))
 	if packet, ok := o.Seen.(watcher.Forwarded); ok {
 		g.forwarded(o.Key, packet.Source)
+		return
+	}
+	if g.isAllowedVirtualARP(o.Seen) {
 		return
 	}
 	if p.mayAdopt() {

@@ -48,6 +48,8 @@ type Config struct {
 	Attachments *state.Store
 	Pods        *podapi.Writer
 	Switch      *vswitch.Switch
+	// OVNVersion returns the version of the node's ovn-controller, or "" if it isn't known.
+	OVNVersion func() string
 	// Keeper holds the DHCPv4 leases.
 	Keeper   *dhcp.Keeper
 	Leases   *leases.Manager
@@ -75,6 +77,7 @@ func NewTracker(cfg Config) *Tracker {
 	}
 	g.ports = newGuestPorts(cfg.Log, cfg.Keeper.Now, g.runTask, cfg.IPv6.Observe)
 	g.ports.forwarded = cfg.Forwarding.NoteSent
+	g.ports.ovnVersion = cfg.OVNVersion
 	return g
 }
 
@@ -157,7 +160,7 @@ func (g *Tracker) Resume(a state.Attachment) error {
 	w.State.Unseen = a.HasVF()
 	w.State.StaticOnly = a.StaticOnly
 	adoption := newPortAdoption(g.keeper.Now(), a, func() netip.Addr { return g.answeredAddr(a.Key()) })
-	port := watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), IPv6: a.IPv6 != nil}
+	port := watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), FurtherMACs: a.VirtualMACs(), IPv6: a.IPv6 != nil}
 	port.Sources = g.sourcesOf(a.Key())
 	return g.ports.watch(port, w, adoption, a.Static.VirtualIPs()...)
 }

@@ -35,6 +35,7 @@ type Config struct {
 type Gate struct {
 	cfg         Config
 	limit       atomic.Pointer[portLimit]
+	version     atomic.Value  // of ovn-controller, as a string
 	versionRead chan struct{} // closed after the first attempt to read OVN's version
 	// backlogFile is the path of the sysctl net.core.netdev_max_backlog.
 	backlogFile string

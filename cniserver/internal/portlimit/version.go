@@ -27,18 +27,15 @@ const (
 // Run follows the version of ovn-controller until ctx ends. While ovn-controller doesn't answer, the last known version
 // is used. ovn-controller writes its version to no table of Open vSwitch, so Run asks on its control socket.
 func (g *Gate) Run(ctx context.Context) error {
-	if g.cfg.MaxPorts != 0 {
-		close(g.versionRead)
-		return nil
-	}
+	needed := g.cfg.MaxPorts == 0 // otherwise only OVNVersion uses it
 	err := g.updateLimitFromOVNVersion(ctx)
 	close(g.versionRead)
-	if err != nil && ctx.Err() == nil {
+	if err != nil && needed && ctx.Err() == nil {
 		g.cfg.Log.Warn("can't read OVN's version, so no port limit is enforced; will retry; check --ovn-run-dir, or set --max-ports", "err", err)
 	}
 	for {
 		interval := askInterval
-		if err != nil {
+		if err != nil && needed {
 			interval = retryInterval
 		}
 		if err := backoff.Sleep(ctx, interval); err != nil {
@@ -48,11 +45,18 @@ func (g *Gate) Run(ctx context.Context) error {
 	}
 }
 
+// OVNVersion returns the last known version of ovn-controller, such as "25.03.0", or "" if there is none.
+func (g *Gate) OVNVersion() string {
+	version, _ := g.version.Load().(string)
+	return version
+}
+
 func (g *Gate) updateLimitFromOVNVersion(ctx context.Context) error {
 	version, err := findOVNControllerVersion(ctx, ovnRunDirs(g.cfg.OVNRunDir, g.cfg.OVSDB))
 	if err != nil {
 		return err
 	}
+	g.version.Store(version)
 	l := limitFor(g.cfg.MaxPorts, version)
 	if old := g.limit.Swap(&l); *old != l {
 		g.cfg.Log.Info("port limit chosen", "ovn", version, "ports", l.ports, "enforced", l.enforced)
