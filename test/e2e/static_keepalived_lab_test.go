@@ -39,8 +39,13 @@ func (w *world) vrrpExample() vrrpExample {
 	w.t.Helper()
 	data, err := os.ReadFile("../../deploy/examples/virtual-ip.yaml")
 	w.must(err)
-	e := vrrpExample{virtual: []netip.Addr{netip.MustParseAddr("10.1.192.30"), netip.MustParseAddr("2001:db8:1::30")}}
-	for text := range strings.SplitSeq(string(data), "\n---\n") {
+	return w.parseVRRPExample(string(data), netip.MustParseAddr("10.1.192.30"), netip.MustParseAddr("2001:db8:1::30"))
+}
+
+func (w *world) parseVRRPExample(objects string, virtual ...netip.Addr) vrrpExample {
+	w.t.Helper()
+	e := vrrpExample{virtual: virtual}
+	for text := range strings.SplitSeq(objects, "\n---\n") {
 		var object struct {
 			Kind     string
 			Metadata metav1.ObjectMeta
@@ -83,6 +88,7 @@ func (w *world) enableIPv6(changes map[string]any) {
 // vrrpRouter is a guest with keepalived.
 type vrrpRouter struct {
 	*launcherPod
+	guest      *lab.Guest
 	keepalived *lab.Keepalived
 	config     string
 	mac        net.HardwareAddr
@@ -103,6 +109,16 @@ type vrrpGroup struct {
 	clients        []vrrpClient
 	// priority is the highest that a router has had.
 	priority int
+	// virtualMAC is nil if the master uses its own MAC address for the virtual IPs.
+	virtualMAC net.HardwareAddr
+}
+
+// masterMAC returns the MAC address at which clients reach the virtual IPs.
+func (g *vrrpGroup) masterMAC() net.HardwareAddr {
+	if g.virtualMAC != nil {
+		return g.virtualMAC
+	}
+	return g.master.mac
 }
 
 // bootGroup applies an example. It starts the guests, but not their keepalived. The clients are the physical network's
@@ -128,7 +144,7 @@ func (h worldNode) bootRouter(m *kubevirt.Machine, config string) *vrrpRouter {
 	guest := h.startGuest(nic)
 	h.waitForDHCPEvent(guest, nic.addr, "bound", 1)
 	h.waitForReachable(nic.addr.Addr().String())
-	return &vrrpRouter{launcherPod: l, keepalived: h.Lab.Keepalived(guest.Netns), config: config, mac: nic.mac, own: nic.addr}
+	return &vrrpRouter{launcherPod: l, guest: guest, keepalived: h.Lab.Keepalived(guest.Netns), config: config, mac: nic.mac, own: nic.addr}
 }
 
 func (r *vrrpRouter) withPriority(priority int) string {
@@ -195,7 +211,7 @@ func (g *vrrpGroup) failOver(stop bool) {
 	g.t.Helper()
 	// Nobody checks a stale neighbor that isn't used. So only the new master's announcement can change it.
 	g.waitForClientCommand("", func(addr, device string) string {
-		return fmt.Sprintf("ip neigh replace %s dev %s lladdr %s nud stale", addr, device, g.master.mac)
+		return fmt.Sprintf("ip neigh replace %s dev %s lladdr %s nud stale", addr, device, g.masterMAC())
 	})
 	g.master, g.backup = g.backup, g.master
 	g.priority++
@@ -207,7 +223,7 @@ func (g *vrrpGroup) failOver(stop bool) {
 		g.must(g.master.keepalived.Reload(g.master.withPriority(g.priority)))
 	}
 	g.waitForHolders(g.master)
-	g.waitForClientCommand(g.master.mac.String(), func(addr, _ string) string { return "ip neigh show " + addr })
+	g.waitForClientCommand(g.masterMAC().String(), func(addr, _ string) string { return "ip neigh show " + addr })
 	g.waitForAnswers()
 }
 

@@ -1,0 +1,97 @@
+# Two virtual machines that share an IPv4 address and VRRP's virtual MAC address by keepalived, and a policy that lets
+# VRRP pass. See docs/guides/appliances.md.
+#
+# The last byte of the MAC address is virtual_router_id in hexadecimal. A cluster administrator grants both addresses in
+# the Helm values:
+#
+# staticRanges:
+# - {network: lan, range: 10.1.192.30, subnet: 10.1.192.0/24, virtualMACs: ["00:00:5e:00:01:33"], namespaces: [default]}
+#
+# Each guest gets this file on a disk. Copy it to /etc/keepalived.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: keepalived, namespace: default}
+data:
+  keepalived.conf: |
+    vrrp_instance proxy {
+      version 3
+      interface eth0
+      virtual_router_id 51
+      use_vmac
+      priority 100
+      advert_int 0.2
+      virtual_ipaddress {
+        10.1.192.30/32
+      }
+    }
+---
+apiVersion: kubevirt.io/v1
+kind: VirtualMachine
+metadata: {name: proxy-a, namespace: default}
+spec:
+  runStrategy: Always
+  template:
+    metadata:
+      labels: {app: proxy}
+      annotations:
+        ovn-dhcp-ipam/virtual-ips: '{"lan": ["10.1.192.30"]}'
+        ovn-dhcp-ipam/appliance: "true"
+    spec:
+      domain:
+        memory: {guest: 1Gi}
+        devices: # add your disks
+          disks:
+          - {name: keepalived, disk: {bus: virtio}}
+          interfaces:
+          - {name: lan, bridge: {}}
+      networks:
+      - {name: lan, multus: {networkName: lan}}
+      volumes:
+      - {name: keepalived, configMap: {name: keepalived}}
+---
+apiVersion: kubevirt.io/v1
+kind: VirtualMachine
+metadata: {name: proxy-b, namespace: default}
+spec:
+  runStrategy: Always
+  template:
+    metadata:
+      labels: {app: proxy}
+      annotations:
+        ovn-dhcp-ipam/virtual-ips: '{"lan": ["10.1.192.30"]}'
+        ovn-dhcp-ipam/appliance: "true"
+    spec:
+      domain:
+        memory: {guest: 1Gi}
+        devices: # add your disks
+          disks:
+          - {name: keepalived, disk: {bus: virtio}}
+          interfaces:
+          - {name: lan, bridge: {}}
+      networks:
+      - {name: lan, multus: {networkName: lan}}
+      volumes:
+      - {name: keepalived, configMap: {name: keepalived}}
+---
+apiVersion: k8s.cni.cncf.io/v1beta1
+kind: MultiNetworkPolicy
+metadata:
+  name: proxy
+  namespace: default
+  annotations:
+    k8s.v1.cni.cncf.io/policy-for: lan
+spec:
+  podSelector:
+    matchLabels: {app: proxy}
+  policyTypes: [Ingress, Egress]
+  ingress:
+  - from: # VRRP. It has no ports, so the rule must not list any.
+    - podSelector:
+        matchLabels: {app: proxy}
+  - from: # the clients
+    - podSelector:
+        matchLabels: {app: client}
+    - ipBlock: {cidr: 10.1.192.1/32}
+  egress: # add a rule for what else the machines must reach, such as backends and DNS
+  - to: # VRRP
+    - ipBlock: {cidr: 224.0.0.18/32}
