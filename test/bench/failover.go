@@ -18,14 +18,17 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-const failoverRanges = "[{network: lan, range: 10.1.192.30, subnet: 10.1.192.0/24, namespaces: [default]}]"
+const failoverRanges = `
+- {network: lan, range: 10.1.192.30, subnet: 10.1.192.0/24, namespaces: [default]}
+- {network: lan, range: 10.1.192.32, subnet: 10.1.192.0/24, virtualMACs: ["00:00:5e:00:01:03"], namespaces: [default]}`
 
-// keepalivedConf takes a router ID and a virtual IP. When the master resigns, the backup waits for VRRP's skew time, which is
+// keepalivedConf takes a router ID, further settings and a virtual IP. When the master resigns, the backup waits for VRRP's skew time, which is
 // 122 ms with this priority and interval (RFC 5798, 6.1).
 const keepalivedConf = `vrrp_instance bench {
   version 3
   interface eth0
   virtual_router_id %d
+  %s
   priority 100
   advert_int 0.2
   virtual_ipaddress {
@@ -39,7 +42,9 @@ type vrrpPair struct {
 	lab     *lab.Lab
 	id      int
 	virtual netip.Addr
-	routers []*lab.Keepalived
+	// hasVirtualMAC says that the master uses the virtual MAC address of the router ID.
+	hasVirtualMAC bool
+	routers       []*lab.Keepalived
 	// downtimes have the longest time without an answer from the virtual IP, for each failover.
 	downtimes times.Times
 }
@@ -73,13 +78,19 @@ func (b *bench) failover(ctx context.Context) (err error) {
 	t := table{title: fmt.Sprintf("keepalived in two guests whose master stops %d times: two nodes, OVN, a DHCP server", failovers)}
 	t.add(latency("longest time without an answer from the virtual IP, to a ping every 10 ms", ours.downtimes, "on a Linux bridge", bridged.downtimes).
 		withGoal(judged("≤ 100 ms more", more <= 100*time.Millisecond)))
+	if err := b.measureVirtualMAC(ctx, s, &t, ours, failovers); err != nil {
+		return err
+	}
 	return t.print()
 }
 
 // addOnNode adds a guest whose pod asks for the virtual IP.
 func (p *vrrpPair) addOnNode(ctx context.Context, s *site.Site, node int) error {
-	machine := kubevirt.New("default", fmt.Sprint("vm", node), "lan")
+	machine := kubevirt.New("default", fmt.Sprint("vm", p.id, "-", node), "lan")
 	machine.Annotations = map[string]string{"ovn-dhcp-ipam/virtual-ips": fmt.Sprintf(`{"lan": "%s"}`, p.virtual)}
+	if p.hasVirtualMAC {
+		machine.Annotations["ovn-dhcp-ipam/appliance"] = "true"
+	}
 	pod := machine.Start(s.Lab.Nodes[node].Name)
 	if err := s.PutPod(pod); err != nil {
 		return err
@@ -129,7 +140,11 @@ func (p *vrrpPair) boot(ctx context.Context, netns, ifname string, mac net.Hardw
 }
 
 func (p *vrrpPair) start(ctx context.Context, router *lab.Keepalived) error {
-	return router.Start(ctx, fmt.Sprintf(keepalivedConf, p.id, p.virtual))
+	settings := ""
+	if p.hasVirtualMAC {
+		settings = "use_vmac"
+	}
+	return router.Start(ctx, fmt.Sprintf(keepalivedConf, p.id, settings, p.virtual))
 }
 
 // master waits until exactly one router has the virtual IP, and returns it.
