@@ -28,6 +28,7 @@ type applianceKind struct {
 func applianceKinds() []applianceKind {
 	return []applianceKind{
 		routerKind(),
+		virtualMACKind(),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/containernetworking/plugins/pkg/ns"
@@ -18,6 +19,20 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
+
+// virtualMACKind gives each member a virtual IP of its own, since only a limited number can share one.
+func virtualMACKind() applianceKind {
+	const mac = "00:00:5e:00:01:33"
+	return applianceKind{
+		name:   "a member with a virtual MAC address",
+		grants: fmt.Sprintf("- {network: %s, range: 10.254.0.1-10.254.127.128, subnet: 10.0.0.0/8, virtualMACs: [%q], namespaces: [default]}\n", network, mac),
+		start: func(s *ovnSite, ctx context.Context, a attachment) error {
+			virtual := "10.254." + strings.SplitN(a.addr, ".", 3)[2]
+			_, err := s.startAppliance(ctx, a, fmt.Sprintf(`{"virtual_ips":[%q],"appliance":{"virtual_macs":[%q]}}`, virtual, mac))
+			return err
+		},
+	}
+}
 
 // measureVirtualMAC adds a pair with a virtual MAC address to the site of the pair plain. It measures its failovers, and the
 // throughput of an ordinary pod before and after that: OVN offers a member all that the pod sends to the outside.
