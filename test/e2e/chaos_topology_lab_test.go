@@ -67,6 +67,7 @@ var chaosTopologies = map[string]chaosTopology{
 
 		privileges: []chaosPrivilege{
 			localnetRouters,
+			virtualMACPrivilege(),
 		},
 		uplinkNode: func(node int) int { return node },
 		residents:  []func(*chaosRun) pingSource{(*chaosRun).startAnsweredGuest, (*chaosRun).startIPv6OnlyPod},
@@ -87,6 +88,7 @@ var chaosTopologies = map[string]chaosTopology{
 
 		privileges: []chaosPrivilege{
 			layer2Routers,
+			virtualMACPrivilege(),
 		},
 		uplinkNode: func(int) int { return 0 },
 	},
