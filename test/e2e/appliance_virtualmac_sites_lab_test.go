@@ -65,6 +65,7 @@ func testVirtualMACOnOneNode(t *testing.T) {
 	g.removePolicy()
 	g.testBackupGetsOnlyItsOwn()
 	g.testVirtualMACInsideARP()
+	g.testGatewayWithoutPrefixes()
 
 	plain := w.podWithStaticAddresses("default", "plain", 0, "", exampleVirtualIP.String())
 	plain.Annotations[selection.ApplianceAnnotation] = "true"
@@ -217,4 +218,14 @@ func (g *vrrpGroup) testVirtualMACInsideARP() {
 		g.t.Errorf("OVN %s lets ARP with the virtual MAC address inside pass, although the Event says otherwise", g.ovnVersion())
 	}
 	g.waitForPodEvent(g.backup.pod, podevent.VirtualMACDropped, "OVN before 26.03")
+}
+
+// testGatewayWithoutPrefixes makes the group the physical network's router to an address that is not granted.
+func (g *vrrpGroup) testGatewayWithoutPrefixes() {
+	g.t.Helper()
+	behind := netip.MustParseAddr("10.8.0.1")
+	g.must(runCommand(g.Lab.InPhys(g.t.Context(), "ip", "route", "add", behind.String(), "via", g.virtual[0].String())))
+	pings := g.startPings(physicalNetwork, behind)
+	g.waitForReport(g.master.worldNode.node, g.traceArgs(g.master.pod, 0), "packets for other addresses than its own are sent to it")
+	g.must(pings.Stop())
 }

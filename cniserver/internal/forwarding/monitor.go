@@ -124,13 +124,9 @@ func (m *Monitor) readCounters(ctx context.Context) {
 	if len(routers) == 0 {
 		return
 	}
-	var macs []net.HardwareAddr
-	for _, a := range routers {
-		macs = append(macs, a.HardwareAddr())
-	}
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
-	counts, err := m.cfg.Count(ctx, macs)
+	counts, err := m.count(ctx, routers...)
 	if err != nil {
 		m.cfg.Log.Debug("can't read how many forwarded packets are dropped", "err", err)
 		return
@@ -197,16 +193,37 @@ func (m *Monitor) Trace(ctx context.Context, a state.Attachment) *trace.Forwarde
 	return nil
 }
 
+// count returns each attachment's number of dropped packets. That includes those for its virtual MAC addresses, to which
+// hosts send if a group of members is their gateway.
+func (m *Monitor) count(ctx context.Context, attachments ...state.Attachment) ([]uint64, error) {
+	var macs []net.HardwareAddr
+	var owners []int
+	for i, a := range attachments {
+		for _, mac := range append(a.VirtualMACs(), a.HardwareAddr()) {
+			macs = append(macs, mac)
+			owners = append(owners, i)
+		}
+	}
+	byMAC, err := m.cfg.Count(ctx, macs)
+	if err != nil {
+		return nil, err
+	}
+	counts := make([]uint64, len(attachments))
+	for i, n := range byMAC {
+		counts[owners[i]] += n
+	}
+	return counts, nil
+}
+
 // counterGrows reports whether packets for other addresses are being dropped now.
 func (m *Monitor) counterGrows(ctx context.Context, a state.Attachment) bool {
-	macs := []net.HardwareAddr{a.HardwareAddr()}
-	before, err := m.cfg.Count(ctx, macs)
+	before, err := m.count(ctx, a)
 	if err != nil || before[0] == 0 {
 		return false
 	}
 	if err := backoff.Sleep(ctx, traceInterval); err != nil {
 		return false
 	}
-	after, err := m.cfg.Count(ctx, macs)
+	after, err := m.count(ctx, a)
 	return err == nil && after[0] > before[0]
 }
