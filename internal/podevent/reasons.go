@@ -274,7 +274,7 @@ const (
 	//
 	// Type: Warning
 	// Object: Pod
-	// Remedy: If it is a router, have a cluster administrator grant `routedPrefixes`, and ask for them with the
+	// Remedy: If it is a router, have a cluster administrator [grant `routedPrefixes`](../guides/appliances.md#forward-packets), and ask for them with the
 	// annotation `ovn-dhcp-ipam/appliance`. Otherwise let it translate the addresses (NAT).
 	ForwardedTrafficDropped = "ForwardedTrafficDropped"
 

@@ -64,29 +64,25 @@ func forwardedIPv4Rules(a state.Attachment, lease netip.Prefix) (rules [][]expr.
 	return rules
 }
 
-// isIn returns nftables expressions that match if the field has an address of p that is in none of the exceptions.
+// isIn returns nftables expressions that match if the field has an address of p that is in none of the exceptions. They
+// compare ranges, because a rule has no room for a mask for each of 32 subnets.
 func (f addressField) isIn(p netip.Prefix, exceptions ...netip.Prefix) []expr.Any {
-	var match []expr.Any
-	if p.Bits() > 0 {
-		match = f.compareWith(expr.CmpOpEq, p)
-	}
+	match := []expr.Any{load(f.base, f.offset, uint32(p.Addr().BitLen()/8)), compareWithPrefix(expr.CmpOpEq, p)}
 	for _, exception := range exceptions {
 		if exception.Overlaps(p) {
-			match = append(match, f.compareWith(expr.CmpOpNeq, exception)...)
+			match = append(match, compareWithPrefix(expr.CmpOpNeq, exception))
 		}
 	}
 	return match
 }
 
-// compareWith returns nftables expressions that compare the leading bits of the field with a prefix. They load no more
-// than these bits' bytes, because the size of a rule is limited.
-func (f addressField) compareWith(op expr.CmpOp, p netip.Prefix) []expr.Any {
-	length := max(1, (p.Bits()+7)/8)
-	match := []expr.Any{load(f.base, f.offset, uint32(length))}
-	if p.Bits() != 8*length {
-		match = append(match, mask(net.CIDRMask(p.Bits(), p.Addr().BitLen())[:length]...))
+// compareWithPrefix returns an nftables expression that tests whether the previously loaded address is in a prefix.
+func compareWithPrefix(op expr.CmpOp, p netip.Prefix) expr.Any {
+	last := p.Addr().AsSlice()
+	for i, bits := range net.CIDRMask(p.Bits(), p.Addr().BitLen()) {
+		last[i] |= ^bits
 	}
-	return append(match, compare(op, p.Addr().AsSlice()[:length]...))
+	return &expr.Range{Op: op, Register: 1, FromData: p.Addr().AsSlice(), ToData: last}
 }
 
 // forwardedSampleRules returns the rule that shows the node a few of the packets that a guest forwards without a grant, which

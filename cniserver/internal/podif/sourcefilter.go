@@ -39,21 +39,26 @@ func (g *Guard) filterGuestSource(a state.Attachment, netns *Netns) error {
 	g.sourceFilterMu.Lock()
 	defer g.sourceFilterMu.Unlock()
 	lease, _ := g.keeper.Lease(a.Key())
+	return installRules(a, netns, sourceFilterSuffix, sourceFilterRules(a, lease.Addr))
+}
+
+// sourceFilterRules returns the rules of filterGuestSource. lease is the zero Prefix if the node has lost it.
+func sourceFilterRules(a state.Attachment, lease netip.Prefix) [][]expr.Any {
 	further := a.Static.VirtualIPs()
 	for _, adopted := range a.Adoption.Addrs() {
 		further = append(further, adopted.Addr())
 	}
 	if a.IsOpenToAdoption() && len(a.EndedLeases) < state.MaxEndedLeases {
-		isAllowed := func(addr netip.Addr) bool { return addr == lease.Addr.Addr() || slices.Contains(further, addr) }
-		return installRules(a, netns, sourceFilterSuffix, endedLeaseRules(slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed)))
+		isAllowed := func(addr netip.Addr) bool { return addr == lease.Addr() || slices.Contains(further, addr) }
+		return endedLeaseRules(slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed))
 	}
-	return installRules(a, netns, sourceFilterSuffix, slices.Concat(
+	return slices.Concat(
 		adoptableARPRules(a),
 		dhcpClientRules(),
-		forwardedIPv4Rules(a, lease.Addr),
-		forwardedSampleRules(a, lease.Addr, further),
-		sourceRules(lease.Addr.Addr(), further...),
-	))
+		forwardedIPv4Rules(a, lease),
+		forwardedSampleRules(a, lease, further),
+		sourceRules(lease.Addr(), further...),
+	)
 }
 
 // endedLeaseRules returns the rules that drop ARP and IPv4 from some addresses, except for DHCP.
