@@ -103,6 +103,9 @@ func readPod(data []byte) error {
 	delete(network.Annotations, selection.StaticAnnotation)
 	delete(network.Annotations, selection.VirtualAnnotation)
 	delete(network.Annotations, selection.ApplianceAnnotation)
+	if pod.Kind == "" {
+		delete(pod.Annotations, staticrange.Annotation)
+	}
 	_, staticErr := selection.Parse(pod.Annotations, cmp.Or(pod.Namespace, "default")).StaticRequest("")
 	_, err := podnet.ParseBandwidth(pod.Annotations)
 	return errors.Join(
