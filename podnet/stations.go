@@ -35,6 +35,8 @@ type Admission struct {
 	Admitted []string `json:"admitted,omitempty"`
 	// Rejected are the other stations. Each stays until the node daemon removes the station from the entry.
 	Rejected []RejectedStation `json:"rejected,omitempty"`
+	// Conflicting are those of the admitted stations that may not use their address, because another client has it.
+	Conflicting []string `json:"conflicting,omitempty"`
 }
 
 // RejectedStation says why a port can't have a station.
@@ -49,6 +51,31 @@ func (a *Admission) IsZero() bool { return a == nil || len(a.Admitted)+len(a.Rej
 
 // Admits reports whether the port has the station with a MAC address. a may be nil.
 func (a *Admission) Admits(mac string) bool { return a != nil && slices.Contains(a.Admitted, mac) }
+
+// Equal reports whether both give the same answers in the same order. Either may be nil.
+func (a *Admission) Equal(other *Admission) bool {
+	if a.IsZero() || other.IsZero() {
+		return a.IsZero() == other.IsZero()
+	}
+	return slices.Equal(a.Admitted, other.Admitted) && slices.Equal(a.Rejected, other.Rejected) && slices.Equal(a.Conflicting, other.Conflicting)
+}
+
+// Rejection returns why the port can't have the station with a MAC address, or "" if it is not rejected. a may be nil.
+func (a *Admission) Rejection(mac string) string {
+	if a == nil {
+		return ""
+	}
+	i := slices.IndexFunc(a.Rejected, func(r RejectedStation) bool { return r.MAC == mac })
+	if i < 0 {
+		return ""
+	}
+	return a.Rejected[i].Message
+}
+
+// HasConflict reports whether the station with a MAC address may not use its address. a may be nil.
+func (a *Admission) HasConflict(mac string) bool {
+	return a != nil && slices.Contains(a.Conflicting, mac)
+}
 
 // validateStations returns an error if no node daemon can have listed the stations for an attachment with the MAC address own.
 func validateStations(stations []Station, own string) error {

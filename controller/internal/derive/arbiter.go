@@ -164,7 +164,7 @@ func (arb *addressArbiter) addressesWonBy(k rowgroup.Key, e annotationEntry, net
 // being deleted or its lease has expired.
 func (arb *addressArbiter) stillWantsIP(k rowgroup.Key, a netip.Addr) bool {
 	p, e, ok := arb.objects.annotationEntryOf(k)
-	return ok && arb.wantsIP(p, e, a) && !arb.objects.isTerminatingOnDeadNode(k) && !arb.leaseExpiredOnDeadNode(p, e)
+	return ok && arb.wantsIP(p, e, a) && !arb.objects.isTerminatingOnDeadNode(k) && !arb.leaseExpiredOnDeadNode(p, e.clientWithAddr(a))
 }
 
 // addressHolder returns the port that has a stronger claim to an IP address than port k, which wants the address.
@@ -249,7 +249,10 @@ func (arb *addressArbiter) hasRowWhileOtherHasBackup(a, b rowgroup.Key) bool {
 // claimOfMAC returns a port's claim to a MAC address.
 func (arb *addressArbiter) claimOfMAC(k rowgroup.Key, mac string) addressClaim {
 	p, e, ok := arb.objects.annotationEntryOf(k)
-	c := addressClaim{wants: ok && e.mac == mac, has: arb.networks.lastKnownPort(k).mac == mac, weak: arb.objects.isTerminatingOnDeadNode(k), hadLease: e.hadLease()}
+	if e.listsStation(mac) {
+		return arb.claimOfStation(p, e, mac)
+	}
+	c := addressClaim{wants: ok && e.mac == mac, has: arb.networks.lastKnownPort(k).hasMAC(mac), weak: arb.objects.isTerminatingOnDeadNode(k), hadLease: e.hadLease()}
 	c.has = c.has || c.wants && arb.nicHasMatchingPort(p, e, func(row rowSummary) bool { return row.mac == mac })
 	return c
 }
@@ -269,32 +272,34 @@ func (arb *addressArbiter) nicHasMatchingPort(p *pod, e annotationEntry, inRow f
 // claimOfClientID returns a port's claim to a DHCP client identifier. For a default identifier, this is the claim to the
 // MAC address that it contains. An identifier that a guest has chosen is a weaker claim than a configured one.
 func (arb *addressArbiter) claimOfClientID(k rowgroup.Key, id string) addressClaim {
-	p, e, ok := arb.objects.annotationEntryOf(k)
+	p, nic, ok := arb.objects.annotationEntryOf(k)
+	e := nic.clientThat(func(c annotationEntry) bool { return c.clientID() == id })
 	if ok && e.ClientID == "" && e.clientID() == id {
 		return arb.claimOfMAC(k, e.mac)
 	}
-	c := addressClaim{wants: ok && e.clientID() == id, has: arb.networks.lastKnownPort(k).clientID == id, weak: ok && p.vm != "" || arb.objects.isTerminatingOnDeadNode(k), hadLease: e.hadLease()}
-	c.has = c.has || c.wants && arb.nicHasMatchingPort(p, e, func(row rowSummary) bool { return row.clientID == id })
+	c := addressClaim{wants: ok && e.clientID() == id, has: arb.networks.lastKnownPort(k).hasClientID(id), weak: ok && p.vm != "" || arb.objects.isTerminatingOnDeadNode(k), hadLease: e.hadLease()}
+	c.has = c.has || c.wants && arb.nicHasMatchingPort(p, nic, func(row rowSummary) bool { return row.hasClientID(id) })
 	return c
 }
 
 func (arb *addressArbiter) claimOfIP(k rowgroup.Key, a netip.Addr) addressClaim {
-	p, e, ok := arb.objects.annotationEntryOf(k)
-	if ok && arb.wantsIP(p, e, a) {
+	p, nic, ok := arb.objects.annotationEntryOf(k)
+	if ok && arb.wantsIP(p, nic, a) {
+		e := nic.clientWithAddr(a)
 		// As long as the node is alive, the state of the DHCPv4 lease doesn't affect IPv6 addresses or static addresses
 		// that the controller has granted.
 		leased := a.Is4() && !slices.Contains(e.grantedStaticAddrs(), a)
 		unconfirmed := leased && (p.hasUnconfirmedGuestAddress(e) || e.State == podnet.StateLost || arb.usesOthersClientID(k, p, e))
-		return addressClaim{wants: true, has: arb.hasIP(p, e, a), weak: unconfirmed || arb.leaseExpiredOnDeadNode(p, e) || arb.objects.isTerminatingOnDeadNode(k)}
+		return addressClaim{wants: true, has: arb.hasIP(p, nic, a), weak: unconfirmed || arb.leaseExpiredOnDeadNode(p, e) || arb.objects.isTerminatingOnDeadNode(k)}
 	}
 	// The pod doesn't want the address, but its row may still have it.
 	return addressClaim{has: arb.rows.Get(k).hasAddr(a), weak: true}
 }
 
-// wantsIP reports whether a pod's annotation lists an IP address for an attachment that may use it, or says that the
-// controller has granted it to the attachment as a static address or virtual IP.
+// wantsIP reports whether a pod's annotation lists an IP address for an attachment that may use it or for one of its
+// stations, or says that the controller has granted it to the attachment as a static address or virtual IP.
 func (arb *addressArbiter) wantsIP(p *pod, e annotationEntry, a netip.Addr) bool {
-	return e.hasAddr(a) && !arb.usesStaticRangeWithoutGrant(p, e, a) || slices.Contains(e.grantedStaticAddrs(), a)
+	return e.clientWithAddr(a).hasAddr(a) && !arb.usesStaticRangeWithoutGrant(p, e, a) || slices.Contains(e.grantedStaticAddrs(), a)
 }
 
 // hasIP reports whether the port of an active pod already has an address that it wants. If a VM has the address in one
@@ -311,6 +316,7 @@ func (arb *addressArbiter) hasIP(p *pod, e annotationEntry, a netip.Addr) bool {
 // address in the pod's annotation proves that a port exists there. The grant of a static address doesn't prove that,
 // because two zones may have granted the address at the same moment.
 func (arb *addressArbiter) portHasIP(p *pod, e annotationEntry, a netip.Addr) bool {
+	e = e.clientWithAddr(a)
 	if !e.usesAddr(a) {
 		return false
 	}

@@ -104,7 +104,7 @@ func (arb *addressArbiter) checkAddressFree(k rowgroup.Key, e annotationEntry, n
 	}
 	holder, taken := arb.firstConflictingPort(k, network, arb.otherClaimants(e, a), func(other rowgroup.Key) bool {
 		competitor, theirs, ok := arb.objects.annotationEntryOf(other)
-		return ok && arb.wantsIP(competitor, theirs, a) && !arb.leaseExpiredOnDeadNode(competitor, theirs) && !arb.objects.isTerminatingOnDeadNode(other)
+		return ok && arb.wantsIP(competitor, theirs, a) && !arb.leaseExpiredOnDeadNode(competitor, theirs.clientWithAddr(a)) && !arb.objects.isTerminatingOnDeadNode(other)
 	})
 	if taken {
 		return addressInUseError(a, holder)

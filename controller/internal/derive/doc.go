@@ -132,6 +132,9 @@
 // between zones, the source port's controller goes first. It then writes migration.yielded_to, the UID of the target pod,
 // into the annotation, and the other controller waits for that.
 //
+// A NIC may have further stations, each with a MAC address and a lease of its own (input_stations.go, arbiter_stations.go).
+// Each is an element of the port's columns, and is open or pinned like a guest.
+//
 // A network whose guests may choose their address has a learner: a router whose port on the switch makes ovn-controller
 // fill MAC_Binding (learner.go). [AddressLearner.EvaluateBindings] checks the bindings of a MAC address, by the rules in
 // learner_check.go.

@@ -86,19 +86,24 @@ func (g *spoofingGuards) addressSetsOfGuestPort(k rowgroup.Key, network string) 
 	if desired := g.podPorts.desiredPort(k); !desired.Keep {
 		next = summarizeRows(k, desired.Rows)
 	}
-	if now.needsAntiSpoofingACLs() && now.mac != next.mac { // the previous MAC address stays restricted until the row has changed
-		out = append(out, membership{group, open, now.mac})
+	for _, client := range now.clients() {
+		if client.needsAntiSpoofingACLs() && !next.hasMAC(client.mac) { // a previous MAC address stays restricted until the row has changed
+			out = append(out, membership{group, open, client.mac})
+		}
 	}
 	out = append(out, g.learner.unseenMemberships(k, network, next)...)
-	if !next.needsAntiSpoofingACLs() {
-		return out
-	}
-	out = append(out, membership{group, open, next.mac})
-	if g.learner.learnsAddressOf(k) {
-		return append(out, membership{group, guard.ChoosingGuests().Name, next.mac})
-	}
-	for _, a := range next.ownIPv4() {
-		out = append(out, aclSlotMembership(network, next.mac, a.String()))
+	for _, client := range next.clients() {
+		if !client.needsAntiSpoofingACLs() {
+			continue
+		}
+		out = append(out, membership{group, open, client.mac})
+		if client.mac == next.mac && g.learner.learnsAddressOf(k) { // a station never chooses its address
+			out = append(out, membership{group, guard.ChoosingGuests().Name, client.mac})
+			continue
+		}
+		for _, a := range client.ownIPv4() {
+			out = append(out, aclSlotMembership(network, client.mac, a.String()))
+		}
 	}
 	return out
 }
@@ -116,14 +121,21 @@ func (g *spoofingGuards) reservedAddressMembers(k rowgroup.Key, p *pod, e annota
 		if !p.hasUnconfirmedGuestAddress(e) {
 			taken, _, _ = g.arbiter.allowedAddresses(k, e, network)
 		}
+		for _, station := range g.arbiter.existingStations(p, e, network) {
+			if !p.hasUnconfirmedGuestAddress(station.entry) {
+				taken = append(taken, station.addrs...)
+			}
+		}
 		taken = append(taken, e.static.VirtualIPs()...)
 		taken = append(taken, e.gateways...)
 		taken = append(taken, e.Server)
 		taken = append(taken, g.networks.layoutOfPort(k).gatewayAndServer()...)
 	} else if h := g.rows.Get(k); g.podPorts.desiredPort(k).Keep {
 		taken = parseIPv4List(h.virtual)
-		if !h.open {
-			taken = append(taken, h.ownIPv4()...)
+		for _, client := range h.clients() {
+			if !client.open {
+				taken = append(taken, client.ownIPv4()...)
+			}
 		}
 	}
 	var out []membership

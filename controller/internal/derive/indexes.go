@@ -68,16 +68,16 @@ func (x *portIndexes) indexEntry(e annotationEntry, n int) {
 	if e.Server.IsValid() {
 		x.nadsByGateway.Add(e.Server.String(), e.key.NAD(), n)
 	}
+	for _, station := range e.stations {
+		x.indexEntry(station, n)
+	}
 }
 
 // indexRow adds a port under the names, addresses and client identifier of its existing row if n is 1, and removes it if
 // n is -1.
 func (x *portIndexes) indexRow(k rowgroup.Key, h rowSummary, n int) {
 	x.indexByPodAndNAD(k.PodName(), k, n)
-	x.byMAC.Add(h.mac, k, n)
-	if h.clientID != "" {
-		x.byClient.Add(h.clientID, k, n)
-	}
+	h.indexClients(k, x.byMAC, x.byClient, n)
 	for _, a := range h.allAddrs() {
 		x.byIP.Add(a, k, n)
 	}

@@ -31,6 +31,9 @@ type annotationEntry struct {
 	static    *podnet.Static
 	adoption  *podnet.Adoption
 	claims    podnet.Claims
+	// stations are the further DHCP clients that the node has listed, admitted or not: see input_stations.go.
+	stations  []annotationEntry
+	admission *podnet.Admission
 	// record is the backup copy of the port's database row in the pod's annotation, whichever controller wrote it. It
 	// is nil if there is none.
 	record *portRecord
@@ -60,12 +63,18 @@ func parseEntry(annotation podnet.AnnotationKey, networks podnet.Networks, nadKe
 	if e.Migration != nil {
 		out.yieldedTo = string(e.Migration.YieldedTo)
 	}
-	id := strings.ToLower(out.ClientID)
-	out.ClientID = ""
-	if id != out.clientID() {
-		out.ClientID = id
-	}
+	out.setClientID(out.ClientID)
+	out.stations, out.admission = stationEntries(e), e.Admission
 	return out
+}
+
+// setClientID sets ClientID to an identifier in hexadecimal, or to "" if that is the default.
+func (e *annotationEntry) setClientID(id string) {
+	id = strings.ToLower(id)
+	e.ClientID = ""
+	if id != e.clientID() {
+		e.ClientID = id
+	}
 }
 
 // clientID returns the DHCP client identifier in hexadecimal. The default is the hardware type of
@@ -131,10 +140,11 @@ func (e annotationEntry) lastLeasedAddr() netip.Addr {
 	return e.Former
 }
 
-// sameLease reports whether two attachments have the same addresses and the same lease.
+// sameLease reports whether two attachments have the same addresses, the same lease and the same stations.
 func (e annotationEntry) sameLease(other annotationEntry) bool {
 	return slices.Equal(e.addrs, other.addrs) && slices.Equal(e.gateways, other.gateways) && e.Server == other.Server &&
-		e.clientID() == other.clientID() && e.State == other.State && e.Expires.Equal(other.Expires) && e.Answer.Equal(other.Answer)
+		e.clientID() == other.clientID() && e.State == other.State && e.Expires.Equal(other.Expires) && e.Answer.Equal(other.Answer) &&
+		slices.EqualFunc(e.stations, other.stations, func(a, b annotationEntry) bool { return a.mac == b.mac && a.sameLease(b) })
 }
 
 // hadLease reports whether the attachment has or had a lease, which proves that its port has existed. Any tenant can

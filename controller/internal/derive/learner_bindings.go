@@ -88,10 +88,10 @@ func (l *AddressLearner) EvaluateBindings(now time.Time, network, mac string, ob
 }
 
 // portWithMAC returns the port that has a MAC address on a network, if exactly one has it. Ports that only want the
-// address, and disabled ports, don't count, because they can't have sent anything.
+// address, and disabled ports, don't count, because they can't have sent anything. Nor do a port's stations, which must use DHCP.
 func (l *AddressLearner) portWithMAC(network, mac string) (k rowgroup.Key, ok bool) {
 	for other := range l.rows.byMAC.Get(mac) {
-		if l.networks.networkOfPort(other) != network || l.rows.Get(other).disabled {
+		if l.networks.networkOfPort(other) != network || l.rows.Get(other).disabled || l.rows.Get(other).mac != mac {
 			continue
 		}
 		if ok {

@@ -156,7 +156,7 @@ func (sl *storedLeases) leaseInAnnotation(k rowgroup.Key, conf *podnet.NetConf) 
 // isAddressInUse reports whether the annotation entry of any pod on a network lists an address.
 func (sl *storedLeases) isAddressInUse(network string, a netip.Addr) bool {
 	for port := range sl.ports.byIP.Get(a.String()) {
-		if _, e, ok := sl.objects.annotationEntryOf(port); ok && e.hasAddr(a) && sl.networks.networkOfPort(port) == network {
+		if _, e, ok := sl.objects.annotationEntryOf(port); ok && e.clientWithAddr(a).hasAddr(a) && sl.networks.networkOfPort(port) == network {
 			return true
 		}
 	}

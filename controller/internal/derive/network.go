@@ -144,7 +144,7 @@ func (nets *networks) lastKnownPort(k rowgroup.Key) rowSummary {
 	if r == nil {
 		return h
 	}
-	return rowSummary{present: true, network: r.Network, mac: r.MAC, clientID: r.ClientID, addrs: r.Addresses, virtual: r.VirtualIPs, disabled: r.Disabled}
+	return rowSummary{present: true, network: r.Network, mac: r.MAC, clientID: r.ClientID, addrs: r.Addresses, virtual: r.VirtualIPs, stations: r.Stations, disabled: r.Disabled}
 }
 
 // nadStatusOfPort returns the status of a port's NAD. If the NAD is not served but the pod's annotation has a backup

@@ -109,7 +109,7 @@ func (pa *previousAddresses) rememberRemovedAddresses(old, now *pod) {
 func (pa *previousAddresses) usedByOtherClient(c DHCPClient, a netip.Addr) bool {
 	for port := range pa.ports.byIP.Get(a.String()) {
 		_, e, ok := pa.objects.annotationEntryOf(port)
-		if ok && e.mac != c.mac && e.hasAddr(a) && pa.networks.networkOfPort(port) == c.network {
+		if ok && e.mac != c.mac && e.clientWithAddr(a).hasAddr(a) && pa.networks.networkOfPort(port) == c.network {
 			return true
 		}
 	}

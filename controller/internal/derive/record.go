@@ -85,6 +85,7 @@ func (pr *portRecords) recordFor(k rowgroup.Key, p *pod, row rowSummary) *portRe
 		ClientID:   row.clientID,
 		Addresses:  row.addrs,
 		VirtualIPs: row.virtual,
+		Stations:   row.stations,
 		Disabled:   row.disabled,
 		Policies:   strings.Join(slices.Sorted(pr.policies.retained.Get(namespaceOnNetwork{row.network, k.Namespace()}.String())), " "),
 	}
@@ -103,6 +104,6 @@ func (pr *portRecords) needsRecord(k rowgroup.Key, p *pod, e annotationEntry, ro
 	}
 	return pr.policies.retained.Has(namespaceOnNetwork{row.network, k.Namespace()}.String()) ||
 		p.hasPortNameCollision(k) ||
-		pr.arbiter.hasAddressConflict(k, e, row.network) ||
+		slices.ContainsFunc(e.clients(), func(c annotationEntry) bool { return pr.arbiter.hasAddressConflict(k, c, row.network) }) ||
 		!row.disabled && pr.migrations.waitsForSourceZone(p, e)
 }

@@ -34,6 +34,7 @@ type portRecord struct {
 	ClientID   string `json:"client_id,omitempty"`
 	Addresses  string `json:"addresses,omitempty"`
 	VirtualIPs string `json:"virtual_ips,omitempty"`
+	Stations   string `json:"stations,omitempty"`
 	Disabled   bool   `json:"disabled,omitempty"`
 	// Policies lists the names of the namespace's policies that stay on the network although their NAD is deleted or
 	// rejected, separated by spaces.

@@ -83,10 +83,7 @@ func (rows *existingRows) indexRows(k rowgroup.Key, h rowSummary, n int) {
 	}
 	rows.portGauge.WithLabelValues(h.portSecurityMetricLabel()).Add(float64(n))
 	rows.indexPortOnNetwork(k, h.network, n)
-	rows.byMAC.Add(h.mac, k, n)
-	if h.clientID != "" {
-		rows.byClient.Add(h.clientID, k, n)
-	}
+	h.indexClients(k, rows.byMAC, rows.byClient, n)
 	if h.dhcpOptionsUUID != "" {
 		rows.byOptions.Add(h.dhcpOptionsUUID, k, n)
 	}

@@ -22,6 +22,8 @@ type rowSummary struct {
 	mac, addrs, virtual string
 	// clientID is a port's DHCP client identifier; "" for the default.
 	clientID string
+	// stations is the value of stationsKey, and openStations the result of openStationsOf. Read both through stationRows.
+	stations, openStations string
 	// open means that port_security allows the port all IPv4 addresses. disabled means that OVN forwards nothing for the
 	// port.
 	open, disabled bool
@@ -93,6 +95,7 @@ func summarizeRows(k rowgroup.Key, owned nbdb.Rows) rowSummary {
 		h.network, h.clientID, h.bound = NetworkIn(p.ExternalIDs), p.ExternalIDs[clientIDKey], p.Up
 		h.plugin = p.ExternalIDs[PluginKey]
 		h.virtual = p.ExternalIDs[virtualKey]
+		h.stations, h.openStations = p.ExternalIDs[stationsKey], openStationsOf(p)
 		h.dhcpOptionsUUID = p.DHCPv4Options
 		h.disabled = p.Enabled != nil && !*p.Enabled
 		guest = p.Options[optionNoAnnouncement] == "true"
@@ -119,9 +122,9 @@ func (h rowSummary) settings() networkSettings {
 	return h.networkSettings.Value()
 }
 
-// allAddrs returns a port's own addresses and its virtual IPs.
+// allAddrs returns a port's own addresses, its virtual IPs and the addresses of its stations.
 func (h rowSummary) allAddrs() []string {
-	return append(strings.Fields(h.addrs), strings.Fields(h.virtual)...)
+	return slices.Concat(strings.Fields(h.addrs), strings.Fields(h.virtual), h.stationAddrs())
 }
 
 func (h rowSummary) hasAddr(a netip.Addr) bool { return slices.Contains(h.allAddrs(), a.String()) }

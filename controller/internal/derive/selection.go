@@ -39,7 +39,7 @@ func newPortPolicyMatcher(st *State) *portPolicyMatcher {
 type policyView struct {
 	network string // "" if no policy or QoS can select the port
 	port    string // the row's name; "" for a port in another zone
-	// addrs are the port's own addresses, and virtual its virtual IPs.
+	// addrs are the port's own addresses, and virtual its virtual IPs and the addresses of its stations.
 	addrs, virtual []string
 	// unknownAddresses means that the pod may use addresses that are not known.
 	unknownAddresses bool
@@ -66,7 +66,7 @@ func (sel *portPolicyMatcher) policyViewOf(k rowgroup.Key) policyView {
 		e, _ := p.entry(k)
 		out.attaching = p.vm == "" && p.isAttaching(e)
 	case d.Keep && row.present:
-		out.addrs, out.virtual = strings.Fields(row.addrs), strings.Fields(row.virtual)
+		out.addrs, out.virtual = strings.Fields(row.addrs), append(strings.Fields(row.virtual), row.stationAddrs()...)
 		out.unknownAddresses = row.unknownAddresses
 	case sel.objects.locationOf(p) != inOurZone:
 		if r := sel.networks.nads.Get(k.NAD()); r.conf != nil && (!row.present || row.network == r.network) {
@@ -87,6 +87,7 @@ func (sel *portPolicyMatcher) addressesInOtherZone(k rowgroup.Key, network strin
 	}
 	addrs, _, _ := sel.arbiter.allowedAddresses(k, e, network)
 	shared, _ := sel.arbiter.allowedVirtualIPs(k, e, network)
+	shared = append(shared, addressesOf(sel.arbiter.existingStations(p, e, network))...)
 	return podnet.Texts(addrs), podnet.Texts(shared)
 }
 

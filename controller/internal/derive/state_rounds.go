@@ -126,7 +126,8 @@ func (st *State) membershipsOf(k rowgroup.Key) []membership {
 	if p == nil || network == "" {
 		return out
 	}
-	if p.guestSetsIPv4(e) && st.objects.locationOf(p) == inOurZone || p.vm != "" && h.needsAntiSpoofingACLs() {
+	mayOpen := p.guestSetsIPv4(e) || e.maxStations() > 0
+	if mayOpen && st.objects.locationOf(p) == inOurZone || p.vm != "" && h.needsAntiSpoofingACLs() || h.openStations != "" {
 		out = append(out, st.guards.addressSetsOfGuestPort(k, network)...)
 	}
 	if known {
