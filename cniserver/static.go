@@ -31,6 +31,11 @@ func staticRequest(r podRequest, g state.Guest, ipv6Only bool) (*podnet.Static, 
 	return request, err
 }
 
+// asksForStations reports whether a request, which may be nil, explicitly asks for further stations.
+func asksForStations(request *podnet.Static) bool {
+	return request != nil && request.Appliance != nil && request.Appliance.Stations > 0
+}
+
 // checkStatic returns an error if an ADD's request contradicts its other settings.
 func checkStatic(a *state.Add) error {
 	if a.StaticOnly && a.LeasesIPv4() {
@@ -41,6 +46,10 @@ func checkStatic(a *state.Add) error {
 	all := a.Static.All()
 	if i := slices.IndexFunc(all, netip.Addr.Is6); i >= 0 && a.IPv6 == nil && !a.IsMigrationTarget() {
 		return fmt.Errorf("%s needs IPv6 on the network: set ipam.ipv6 or the network's annotation ovn-dhcp-ipam/ipv6, and for a virtual machine don't set learn to off", all[i])
+	}
+	if asksForStations(a.Static) && (a.HasVF() || !a.WatchesPort()) && !a.IsMigrationTarget() {
+		// Remedy: Remove `stations` from the annotation, or give the VM a NIC without SR-IOV on a network without `learn: off`.
+		return fmt.Errorf("further stations behind %s need a NIC without a virtual function, on a network without learn: off, because the node has to see their DHCP messages", a.NADKey)
 	}
 	if own := a.Static.IPv4(); own.IsValid() && a.RequiredAddr.IsValid() && !a.IsMigrationTarget() {
 		return selection.Blame(fmt.Errorf("annotation %s asks for %s, and ips in the network selection asks the DHCP server for %s: remove one", selection.StaticAnnotation, own, a.RequiredAddr))

@@ -69,7 +69,7 @@ func (s *Server) createComponents() (err error) {
 	s.guests = guest.NewTracker(guest.Config{
 		OVNVersion:  func() string { return s.ports.OVNVersion() },
 		Attachments: s.attachments, Pods: s.pods, Switch: s.vswitch, Keeper: s.keeper,
-		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Guard: s.guard, Forwarding: s.forwarding, Log: cfg.Log,
+		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Guard: s.guard, Forwarding: s.forwarding, MACChecker: s.macChecker, Log: cfg.Log,
 	})
 	s.ports = portlimit.New(portlimit.Config{
 		MaxPorts: cfg.MaxPorts, OVNRunDir: cfg.OVNRunDir, OVSDB: cfg.OVSDB, Switch: s.vswitch, Attachments: s.attachments, Log: cfg.Log,

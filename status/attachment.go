@@ -69,7 +69,9 @@ type Attachment struct {
 	Port         string `json:"port"`
 	PortSecurity string `json:"portSecurity"`
 	// Binding says whether OVN has bound the port on the pod's node. It is empty if that is not known.
-	Binding  string    `json:"binding,omitempty"`
+	Binding string `json:"binding,omitempty"`
+	// Stations are the further DHCP clients behind the NIC of a virtual machine.
+	Stations []Station `json:"stations,omitempty"`
 	Problems []Problem `json:"problems,omitempty"`
 }
 
@@ -132,7 +134,7 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 		case err == nil && e.IPAMMode == podnet.IPAMTypeDHCP:
 			a := newAttachment(pod, key, e, slices.Concat(recorded[key], problems))
 			if a.VM != "" && podnet.LauncherOf(pod, networks).Awaited() {
-				a.PortSecurity = SecurityDisabled
+				a.disablePort()
 			}
 			out = append(out, a)
 		}
@@ -172,6 +174,7 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 		a.Lease = cmp.Or(e.DHCP.State, LeaseExternal)
 	}
 	a.setAdopted(e)
+	a.Stations = stationsOf(e)
 	if e.DHCP.State == podnet.StateOpen {
 		a.PortSecurity = SecurityOpen
 	}

@@ -128,6 +128,9 @@ func (t *table) Print(attachments []Attachment) error {
 	}
 	for _, a := range attachments {
 		rows = append(rows, t.row(a))
+		for _, s := range a.Stations {
+			rows = append(rows, t.row(a.stationLine(s)))
+		}
 	}
 	for _, row := range rows {
 		for i, cell := range row {

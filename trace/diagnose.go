@@ -103,7 +103,7 @@ func Diagnose(now time.Time, e Evidence) []Finding {
 		a.add = n.Add
 	}
 	var findings []Finding
-	for _, p := range places(a.layout) {
+	for _, p := range append(places(a.layout), a.stationPlaces()...) {
 		f := p.look(a)
 		f.Place = p.name
 		findings = append(findings, f)

@@ -60,7 +60,10 @@ const (
 // drops frames with a VLAN tag, even one that only sets a priority: the kernel has removed the tag from the data, and
 // OVN drops such frames. A server's broadcast to another client wakes no goroutine, however many ports it goes to.
 func portFilter(p Port, enabled frameClass) []bpf.Instruction {
-	fromGuest := slices.Concat(dropFrom(p.FurtherMACs), filterForwarded(p, enabled), filterFromGuest(p.MAC, enabled))
+	fromGuest := slices.Concat(dropFrom(p.FurtherMACs), filterStations(p), filterForwarded(p, enabled), filterFromGuest(p.MAC, enabled))
+	if p.HearsClients {
+		keepWholeFrames(fromGuest)
+	}
 	toGuest := filterToGuest(p.MAC, enabled)
 	return slices.Concat(
 		[]bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtVLANTagPresent}},

@@ -27,6 +27,8 @@ type frameInterpreter struct {
 	granted dhcp.Lease
 	// suspectUntil is the time until which replies that the guest could have forged are ignored.
 	suspectUntil time.Time
+	// hearsClients is Port.HearsClients.
+	hearsClients bool
 }
 
 // classify returns the class of a frame, without looking at the frame's payload.
@@ -71,6 +73,9 @@ func (l *frameInterpreter) interpretFrame(now time.Time, frame []byte, toGuest b
 		return l.interpretReply(now, d.Payload, source, addrFromBytes(frame[ether.HeaderLen:][12:16]))
 	}
 	if !bytes.Equal(source, l.mac) {
+		if l.hearsClients && asksForLease(frame) {
+			return NewClient{slices.Clone(source)}
+		}
 		if group := frame[0]&1 != 0 && !bytes.Equal(frame[:6], ether.Broadcast()); group && !isVRRPMAC(source) {
 			// A hypervisor that puts the pod's interface on a bridge gives it another MAC address.
 			// The pod's kernel joins multicast groups from there (RFC 3376, RFC 3810).

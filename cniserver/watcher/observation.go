@@ -36,7 +36,7 @@ func Announces(s Sighting) bool {
 }
 
 // Sighting is the input of State.Next: something that was seen on a port's wire, or Probed, Learned, SecondAddress,
-// Abandoned, Adopted, Present or Tick, which the caller creates. Except for ForeignMAC, the guest's frames were sent from its
+// Abandoned, Adopted, Present or Tick, which the caller creates. Except for ForeignMAC and NewClient, the guest's frames were sent from its
 // own MAC address. Nothing else that they say is verified.
 type Sighting interface{ sighting() }
 

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/bpf"
@@ -39,9 +40,15 @@ type Port struct {
 	// addresses are reported as Forwarded, but only in the families that the result has. It is called every few seconds,
 	// and before such a report.
 	Sources func() []netip.Prefix
+	// HearsClients says that the guest may have stations, whose first messages are reported as NewClient.
+	HearsClients bool
+	// IsStation says that MAC is that of a station. The frames from all other MAC addresses are ignored.
+	IsStation bool
 
 	// expected holds the sources that the socket's filter ignores. While it is empty, the filter ignores all.
 	expected []netip.Prefix
+	// stations are the MAC addresses of the last Watcher.SetStations.
+	stations []net.HardwareAddr
 }
 
 func (p Port) check() error {
@@ -92,6 +99,8 @@ type portSocket struct {
 	// checkGone is when to check whether the interface is gone, or zero unless it is down.
 	checkGone  time.Time
 	forwarding forwardingWatch
+	// nextStations is set by other goroutines, and nil unless Port.stations has to change.
+	nextStations atomic.Pointer[[]net.HardwareAddr]
 }
 
 func openPortSocket(p Port) (*portSocket, error) {
@@ -102,6 +111,9 @@ func openPortSocket(p Port) (*portSocket, error) {
 	if p.OnlyVirtualMAC {
 		enabled = virtualMACs | forwarded
 	}
+	if p.IsStation {
+		enabled = stationClasses
+	}
 	fd, err := openSocket(p.Interface, portFilter(p, enabled))
 	if err != nil {
 		return nil, err
@@ -110,6 +122,7 @@ func openPortSocket(p Port) (*portSocket, error) {
 	if p.Sources != nil {
 		t.forwarding.nextUpdate = time.Unix(1, 0) // at once
 	}
+	t.listener.hearsClients = p.HearsClients
 	for c := frameClass(1); c < allClasses; c <<= 1 {
 		t.quotas[c] = rate.NewLimiter(quotaRate, quotaBurst)
 	}

@@ -72,5 +72,7 @@ func (n *stateTransition) reportForeignMAC(mac net.HardwareAddr) {
 			"the annotations ovn-dhcp-ipam/appliance and ovn-dhcp-ipam/virtual-ips (docs/guides/appliances.md)", mac))
 		return
 	}
-	n.addRateLimitedWarning(ReasonForeignMAC, fmt.Sprintf("guest sends frames from MAC address %s, which is not its own: port security drops them", mac))
+	n.addRateLimitedWarning(ReasonForeignMAC, fmt.Sprintf("guest sends frames from MAC address %s, which is not its own: port security drops them; "+
+		"for nested VMs or containers that use DHCP, a cluster administrator can grant {stations: N, namespaces: [NAMESPACE]}, and the VM asks for that with "+
+		"the annotation ovn-dhcp-ipam/appliance; this needs a localnet network and no SR-IOV (docs/guides/appliances.md)", mac))
 }

@@ -134,6 +134,9 @@ func (w *Watcher) readPort(t *portSocket) {
 			return
 		}
 		if err == nil {
+			err = t.applyStations() // after the deadline is set, so that a later SetStations ends the read
+		}
+		if err == nil {
 			err = t.readFrame(w.cfg.Now, buf, report)
 		}
 		there, timersErr := t.runTimers(w.cfg.Now(), report)

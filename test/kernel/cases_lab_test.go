@@ -59,6 +59,7 @@ var listedCases = slices.Concat(
 		"TestDHCPv6",                   // the filter for DHCPv6
 		"TestRouter",                   // the rules for routed prefixes, the filter for forwarded packets, and the counters of flows
 		"TestStaticAcrossZones",        // static and virtual IPs
+		"TestStations",                 // the filters and the nftables set for further stations
 		"TestOverlay",                  // layer2
 	),
 )

@@ -24,6 +24,12 @@
 // adoption_sources.go finds addresses that the guest uses without ARP, and adoption_lease.go gives up a lease that the
 // node keeps for a guest which doesn't need it.
 //
+// # Stations
+//
+// If a NIC may have further stations, what its port hears from other MAC addresses goes to a [stations.NIC]
+// (stations_ports.go). Each station has a socket of its own on the same interface. A third queue writes the stations, and
+// starts their checks, probes, releases and announcements (stations.go).
+//
 // # Migration
 //
 // The port of a migration's target is watched from the ADD on, for the frames by which a guest announces itself

@@ -51,6 +51,7 @@ func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 		e, _, _ := networks.Entry(a.NADKey)                // an unreadable entry has no address
 		if e.MAC.String() == a.MAC && e.DHCP.State != "" { // without a state, the entry is older than what the ADD has read
 			g.ports.onEntry(key, e)
+			g.stations.onEntry(key, e)
 		}
 		if a.Watched == nil {
 			continue
@@ -118,6 +119,9 @@ func (g *Tracker) publishMigrationArrival(ctx context.Context, key string) error
 	port.StaticOnly = a.StaticOnly
 	if !a.GuestSetsIPv4() {
 		port = withoutAddressLearning(port)
+	}
+	if err := g.inheritStations(ctx, a, entry); err != nil {
+		return err
 	}
 	g.ipv6.InheritAddresses(a, entry)
 	g.ports.resumeAfterMigration(key, port)

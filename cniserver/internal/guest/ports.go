@@ -43,6 +43,8 @@ type guestPorts struct {
 	neighbor func(watcher.Observation)
 	// forwarded is called with the source of a packet that a port may not forward.
 	forwarded func(key string, source netip.Addr)
+	// interceptForStations reports whether it has handled an observation, because that is about a guest's stations.
+	interceptForStations func(watcher.Observation) bool
 	// now returns the time by the keeper's clock.
 	now func() time.Time
 	// ovnVersion, unless it is nil, is Config.OVNVersion.
@@ -59,6 +61,7 @@ type guestPorts struct {
 func newGuestPorts(log *slog.Logger, now func() time.Time, runTask func(context.Context, string, portTask) (portTask, error), neighbor func(watcher.Observation)) *guestPorts {
 	g := &guestPorts{log: log, runTask: runTask, neighbor: neighbor, now: now, changed: workqueue.NewTypedDelayingQueue[string](), ports: map[string]*guestPort{}}
 	g.adopting = workqueue.NewTypedDelayingQueue[string]()
+	g.interceptForStations = func(watcher.Observation) bool { return false }
 	g.watcher = watcher.New(watcher.Config{Report: g.handleObservation, Now: now, Log: log})
 	return g
 }
@@ -141,7 +144,7 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p, ok := g.ports[o.Key]
-	if !ok {
+	if !ok || g.interceptForStations(o) {
 		return
 	}
 	if _, gone := o.Seen.(watcher.Gone); gone {

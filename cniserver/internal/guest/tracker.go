@@ -31,6 +31,7 @@ import (
 // annotation and Open vSwitch from what is seen at their ports.
 type Tracker struct {
 	ports       *guestPorts
+	stations    *stationPorts
 	attachments *state.Store
 	pods        *podapi.Writer
 	vswitch     *vswitch.Switch
@@ -40,6 +41,7 @@ type Tracker struct {
 	leases      *leases.Manager
 	guard       *podif.Guard
 	forwarding  *forwarding.Monitor
+	macChecker  *leases.MACChecker
 	log         *slog.Logger
 }
 
@@ -58,6 +60,7 @@ type Config struct {
 	Guard    *podif.Guard
 	// Forwarding is told of the packets that guests and pods forward without a grant.
 	Forwarding *forwarding.Monitor
+	MACChecker *leases.MACChecker
 	Log        *slog.Logger
 }
 
@@ -72,12 +75,15 @@ func NewTracker(cfg Config) *Tracker {
 		ipv6:        cfg.IPv6,
 		leases:      cfg.Leases,
 		guard:       cfg.Guard,
+		macChecker:  cfg.MACChecker,
 		forwarding:  cfg.Forwarding,
 		log:         cfg.Log,
 	}
 	g.ports = newGuestPorts(cfg.Log, cfg.Keeper.Now, g.runTask, cfg.IPv6.Observe)
 	g.ports.forwarded = cfg.Forwarding.NoteSent
 	g.ports.ovnVersion = cfg.OVNVersion
+	g.stations = newStationPorts(g.ports.watcher, cfg.Keeper.Now, cfg.Log)
+	g.ports.interceptForStations = g.stations.intercept
 	return g
 }
 
@@ -87,6 +93,8 @@ func (g *Tracker) Run(ctx context.Context) error {
 	group.Go(func() error { return g.ports.watcher.Run(ctx) })
 	group.Go(func() error { return g.ports.run(ctx) })
 	group.Go(func() error { return g.runAdoption(ctx) })
+	group.Go(func() error { return g.stations.watcher.Run(ctx) })
+	group.Go(func() error { return g.runStations(ctx) })
 	return group.Wait()
 }
 
@@ -148,6 +156,7 @@ func withoutAddressLearning(port watcher.State) watcher.State {
 // Forget stops watching an attachment's port.
 func (g *Tracker) Forget(_ context.Context, a state.Attachment) error {
 	g.ports.stopWatching(a.Key())
+	g.stations.forget(a.Key())
 	return nil
 }
 
@@ -162,7 +171,14 @@ func (g *Tracker) Resume(a state.Attachment) error {
 	adoption := newPortAdoption(g.keeper.Now(), a, func() netip.Addr { return g.answeredAddr(a.Key()) })
 	port := watcher.Port{Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), FurtherMACs: a.VirtualMACs(), IPv6: a.IPv6 != nil}
 	port.Sources = g.sourcesOf(a.Key())
-	return g.ports.watch(port, w, adoption, a.Static.VirtualIPs()...)
+	port.HearsClients = a.MaxStations() > 0
+	if err := g.ports.watch(port, w, adoption, a.Static.VirtualIPs()...); err != nil {
+		return err
+	}
+	if !w.Awaited {
+		g.stations.follow(a, false)
+	}
+	return nil
 }
 
 // sourcesOf returns the watcher.Port.Sources of an attachment.
@@ -311,6 +327,7 @@ func (g *Tracker) publishPortState(ctx context.Context, a state.Attachment, p wa
 		}
 		e := now.WithIPv6(podapi.GuestEntry(a, p))
 		e.Claims = now.Claims
+		e.Stations = g.pods.StationsOf(now)
 		return g.pods.Annotation().WithEntry(old, a.NADKey, g.pods.WithWallClock(e))
 	})
 	switch {

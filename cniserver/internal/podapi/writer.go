@@ -53,14 +53,18 @@ func (w *Writer) PublishMAC(ctx context.Context, a *state.Add) error {
 // PublishAddress writes the lease's address into the pod's annotation. The controller then restricts the logical port
 // to that address, except for a guest that asks the DHCP server itself.
 func (w *Writer) PublishAddress(ctx context.Context, a *state.Add) error {
+	e := LeasedEntry(a.Attachment, a.Lease, a.Routes)
 	if a.Guest.Migrating && (a.LeasesIPv4() || a.GuestSetsIPv4()) {
-		e := GuestEntry(a.Attachment, a.MigratedState.Published)
+		e = GuestEntry(a.Attachment, a.MigratedState.Published)
 		if a.OVNAnswersGuest() && a.Guest.SourcePod != "" {
 			e.FollowLease(a.Guest.Entry)
 		}
-		return w.writeEntryForAdd(ctx, a, e)
 	}
-	return w.writeEntryForAdd(ctx, a, LeasedEntry(a.Attachment, a.Lease, a.Routes))
+	e.Stations = nil
+	if a.Guest.Migrating && a.MaxStations() > 0 {
+		e.Stations = a.Guest.Entry.Stations
+	}
+	return w.writeEntryForAdd(ctx, a, e)
 }
 
 // writeEntryForAdd writes an ADD's entry into the pod's annotation. It doesn't read the pod again if the ADD has just read it.
@@ -88,9 +92,13 @@ func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry) func(old string
 		if w.attachments.IsRemoved(a.Key()) {
 			return old, nil
 		}
-		if now, ok := w.attachments.Get(a.Key()); ok {
+		now, ok := w.attachments.Get(a.Key())
+		if ok {
 			e = now.WithIPv6(e)
 			e.Claims = now.Claims
+		}
+		if ok && now.State == state.Live { // until then, the ADD knows the stations of a guest that will migrate here
+			e.Stations = w.StationsOf(now)
 		}
 		return w.annotation.WithEntry(old, a.NADKey, w.WithWallClock(e))
 	}

@@ -252,6 +252,9 @@ func replaceChain(name, ifname string, hook *nftables.ChainHook, rules [][]expr.
 		Name: name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: nftables.ChainPriorityFilter, Device: ifname,
 	})
 	conn.FlushChain(chain)
+	if err := addEqualBytesSet(conn, table, rules); err != nil {
+		return fmt.Errorf("write nftables set %s: %w", equalBytesSet, err)
+	}
 	for _, rule := range rules {
 		conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule})
 	}

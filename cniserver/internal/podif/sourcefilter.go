@@ -53,6 +53,7 @@ func sourceFilterRules(a state.Attachment, lease netip.Prefix) [][]expr.Any {
 		return endedLeaseRules(slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed))
 	}
 	return slices.Concat(
+		stationSourceRules(a),
 		adoptableARPRules(a),
 		dhcpClientRules(),
 		forwardedIPv4Rules(a, lease),

@@ -92,6 +92,8 @@ type Endpoint struct {
 	Device *Device `json:"device,omitempty"`
 	// Watched is set while the node watches the guest's port to see which address the guest really has.
 	Watched *GuestPort `json:"watched,omitempty"`
+	// Stations are the further DHCP clients behind a guest's NIC, the oldest first.
+	Stations []Station `json:"stations,omitempty"`
 	// OnStoredLease is when the VM started with its previous lease because no DHCP server granted one, by the keeper's
 	// clock, or zero if it did not.
 	OnStoredLease time.Time `json:"on_stored_lease,omitzero"`

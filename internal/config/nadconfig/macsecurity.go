@@ -16,7 +16,7 @@ const macSecurityKey = "macSecurityMode"
 
 // WhyMACSecurity says why MAC security can't be disabled on a DHCP network.
 const WhyMACSecurity = "leases, port security and policies rely on each port sending only from its own MAC address; " +
-	"for guests with several MAC addresses, use a network of OVN-Kubernetes without IPAM"
+	"for guests with several MAC addresses, a cluster administrator can grant stations or virtualMACs (docs/guides/appliances.md)"
 
 // checkMACSecurity returns an error if a plugin's configuration asks for anything but port security.
 func checkMACSecurity(plugin jsonobject.Object) error {

@@ -63,6 +63,6 @@ var (
 	// rate limit of its port, so a probe that can't be sent doesn't count as unanswered.
 	Adoption = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, NDWait: 150 * time.Millisecond, Rounds: 1, FailOnSendError: true}
 
-	// GuestAddress is for ProbeInOrder, when the node asks a guest whether it still has its IPv4 address.
+	// GuestAddress is for ProbeInOrder and FindSilent, when the node asks a guest whether it still has its IPv4 address.
 	GuestAddress = Policy{Tries: 3, ARPWait: 300 * time.Millisecond}
 )

@@ -1,0 +1,59 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podapi
+
+import (
+	"context"
+	"encoding/hex"
+	"net"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// StationsOf returns an attachment's stations for its entry in the annotation.
+func (w *Writer) StationsOf(a state.Attachment) (stations []podnet.Station) {
+	for _, s := range a.Stations {
+		e := s.Entry()
+		if !e.Expires.IsZero() {
+			e.Expires = w.wallClock(e.Expires).UTC().Truncate(time.Second)
+		}
+		stations = append(stations, e)
+	}
+	return stations
+}
+
+// UpdateStations updates the stations in the attachment's entry, if there is one, and leaves the rest. It returns the
+// entry, or the zero Entry.
+func (w *Writer) UpdateStations(ctx context.Context, a state.Attachment) (written podnet.Entry, err error) {
+	err = w.Annotate(ctx, a, func(old string) (string, error) {
+		e, ok, err := podnet.EntryIn(old, a.NADKey)
+		if !ok || err != nil || w.attachments.IsReplaced(a) {
+			return old, nil // as in UpdateIPv6
+		}
+		e.Stations = w.StationsOf(a)
+		written = e
+		return w.annotation.WithEntry(old, a.NADKey, e)
+	})
+	return written, ignoreNotFound(err)
+}
+
+// MigratedStations returns the stations of a guest that has migrated here, from the entry into which the controller has
+// copied them. If there are more than limit, the oldest stay.
+func MigratedStations(now time.Time, e podnet.Entry, limit int, toLeaseClock func(time.Time) time.Time) (stations []state.Station) {
+	for _, s := range e.Stations[:min(len(e.Stations), limit)] {
+		lease := dhcp.Lease{Addr: s.Addr, Gateway: s.Gateway, Server: s.Server}
+		lease.HardwareAddr, _ = net.ParseMAC(s.MAC) // both were checked when the entry was read
+		lease.ClientID, _ = hex.DecodeString(s.ClientID)
+		if !s.Expires.IsZero() {
+			lease.Expires = toLeaseClock(s.Expires)
+		}
+		admitted := s.Addr.IsValid() || e.Admission.Admits(s.MAC) // the source lists an address only for an admitted station
+		stations = append(stations, state.Station{MAC: s.MAC, Admitted: admitted, Port: watcher.Migrated(now, s.State, lease)})
+	}
+	return stations
+}

@@ -1,0 +1,89 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package watcher
+
+import (
+	"bytes"
+	"encoding/binary"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+	"golang.org/x/net/bpf"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+)
+
+// A guest may have further DHCP clients behind its NIC, called stations. The guest's own Port reports the first message of
+// each as a NewClient. The caller then watches the station as another Port on the same interface.
+
+// NewClient is a DISCOVER, REQUEST or BOOTP request from a MAC address that is not the port's. Its chaddr is that address.
+// Only a Port with HearsClients reports it; any other reports a ForeignMAC.
+type NewClient struct{ MAC net.HardwareAddr }
+
+func (NewClient) sighting() {}
+
+// stationClasses are the kinds of frames that matter for a station, which has no IPv6.
+const stationClasses = replies | messages | arpAndForeign
+
+// SetStations makes a watched port ignore the frames from these MAC addresses, in place of those of the previous call. The
+// port keeps its socket, and so its pending requests. A few more of these frames may still be reported.
+func (w *Watcher) SetStations(key string, macs []net.HardwareAddr) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	t := w.taps[key]
+	if t == nil {
+		return
+	}
+	macs = slices.DeleteFunc(slices.Clone(macs), func(mac net.HardwareAddr) bool { return len(mac) != 6 })
+	t.nextStations.Store(&macs)
+	_ = t.file.SetReadDeadline(time.Unix(1, 0)) // wakes readPort
+}
+
+// applyStations changes the socket's filter if SetStations was called.
+func (t *portSocket) applyStations() error {
+	macs := t.nextStations.Swap(nil)
+	if macs == nil {
+		return nil
+	}
+	t.stations = *macs
+	return ether.AttachFilter(t.fd, portFilter(t.Port, t.enabled))
+}
+
+// filterStations returns BPF instructions that drop the guest's frames that another Port on the interface is responsible for.
+func filterStations(p Port) []bpf.Instruction {
+	if !p.IsStation {
+		return dropFrom(p.stations)
+	}
+	return slices.Concat(
+		[]bpf.Instruction{bpf.LoadAbsolute{Off: 6, Size: 4}},
+		dropUnless(bpf.JumpEqual, binary.BigEndian.Uint32(p.MAC)),
+		[]bpf.Instruction{bpf.LoadAbsolute{Off: 10, Size: 2}},
+		dropUnless(bpf.JumpEqual, uint32(binary.BigEndian.Uint16(p.MAC[4:]))),
+	)
+}
+
+// keepWholeFrames changes a filter that keeps only the head of some frames, such as those from other MAC addresses.
+func keepWholeFrames(filter []bpf.Instruction) {
+	for i := range filter {
+		if filter[i] == (bpf.RetConstant{Val: frameHead}) {
+			filter[i] = bpf.RetConstant{Val: wholeFrame}
+		}
+	}
+}
+
+// asksForLease reports whether a frame is a DHCP client's request for a lease, in the name of the frame's sender.
+func asksForLease(frame []byte) bool {
+	d, ok := ether.ParseDatagram(frame)
+	if !ok || d.To != dhcpv4.ServerPort {
+		return false
+	}
+	m, err := dhcp.Decode(withMagicCookie(d.Payload))
+	if err != nil || m.OpCode != dhcpv4.OpcodeBootRequest || !bytes.Equal(m.ClientHWAddr, frame[6:12]) {
+		return false
+	}
+	return slices.Contains([]dhcpv4.MessageType{dhcpv4.MessageTypeDiscover, dhcpv4.MessageTypeRequest, bootp}, m.MessageType())
+}

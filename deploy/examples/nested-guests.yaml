@@ -1,0 +1,41 @@
+# A virtual machine whose nested VMs or macvlan containers get leases of their own on the network "lan", and a policy that
+# admits them to a pod. See docs/guides/appliances.md.
+#
+# A cluster administrator grants that in the Helm values:
+#
+# staticRanges:
+# - {network: lan, stations: 3, namespaces: [default]}
+apiVersion: kubevirt.io/v1
+kind: VirtualMachine
+metadata: {name: hypervisor, namespace: default}
+spec:
+  runStrategy: Always
+  template:
+    metadata:
+      labels: {app: hypervisor}
+      annotations:
+        ovn-dhcp-ipam/appliance: "true"
+    spec:
+      domain:
+        memory: {guest: 8Gi}
+        devices: # add your disks
+          interfaces:
+          - {name: lan, bridge: {}}
+      networks:
+      - {name: lan, multus: {networkName: lan}}
+---
+apiVersion: k8s.cni.cncf.io/v1beta1
+kind: MultiNetworkPolicy
+metadata:
+  name: images
+  namespace: default
+  annotations:
+    k8s.v1.cni.cncf.io/policy-for: lan
+spec:
+  podSelector:
+    matchLabels: {app: images}
+  policyTypes: [Ingress]
+  ingress:
+  - from: # the VM and all its stations
+    - podSelector:
+        matchLabels: {app: hypervisor}

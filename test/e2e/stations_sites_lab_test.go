@@ -1,0 +1,68 @@
+//go:build lab && sites
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+)
+
+func TestSiteStationsAcrossZones(t *testing.T) {
+	t.Parallel()
+	example := readNestedGuestsExample(t)
+	a, b := startTwoZonesWith(t, example.options(1))
+	testStations(a, b, example)
+}
+
+// TestSiteStationsOfAnsweredGuest has a guest that OVN answers, while its stations ask the site's server.
+func TestSiteStationsOfAnsweredGuest(t *testing.T) {
+	t.Parallel()
+	example := readNestedGuestsExample(t)
+	w := newWorld(t, example.options(2))
+	a, b := worldNode{w, 0}, worldNode{w, 1}
+	w.setIPAM(podnet.IPAM{Answer: podnet.AnswerOVN})
+	h := a.startHypervisor(example)
+	s := h.startStation(1)
+	addr := h.waitForPinned(s, 1)
+	if lease := w.lease(s.MAC.String()); lease == nil {
+		t.Error("the site's server has no lease for the station")
+	}
+	h.vm, h.at = migrate(h.guest, h.vm, a, b, "target"), b
+	b.waitForMACLearned(s.MAC)
+	w.waitForReachable(addr.String())
+	h.waitForPinned(h.startStation(2), 1)
+	w.must(h.guest.Renew())
+	w.waitForDHCPEvent(h.guest, h.addr, "renew", 1)
+	h.waitForElement(s.MAC, addr.String()+" 0.0.0.0")
+	w.assertMatchesParsed()
+}
+
+// TestSiteStationsCycle has a guest whose containers vanish without a RELEASE. They must not use up the server's pool.
+func TestSiteStationsCycle(t *testing.T) {
+	t.Parallel()
+	const granted, started = 3, 8
+	example := readNestedGuestsExample(t)
+	w := newWorld(t, example.options(1))
+	h := worldNode{w, 0}.startHypervisor(example)
+	var all []*lab.Guest
+	for n := range byte(started) {
+		s := h.startStation(n)
+		h.waitForPinned(s, 1)
+		w.must(s.Stop(t.Context()))
+		all = append(all, s)
+	}
+	w.eventually(func() string {
+		leased := slices.DeleteFunc(slices.Clone(all), func(s *lab.Guest) bool { return w.lease(s.MAC.String()) == nil })
+		if len(leased) != granted {
+			return fmt.Sprintf("the server has leases for %d stations, want %d", len(leased), granted)
+		}
+		return ""
+	})
+}
