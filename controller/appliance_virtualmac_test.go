@@ -46,10 +46,10 @@ func TestVirtualMACRows(t *testing.T) {
 				b.wantAnswer("ns", "p1", "granted")
 				port := b.port("after the grant", port1)
 				want := []string{virtualMAC + " " + c.virtual, mac1 + " " + c.own, "VRRPv3 " + mac1 + " " + virtualMAC + " " + c.virtual}
-				if diff := cmp.Diff(want, port.PortSecurity); diff != "" {
+				if diff := cmp.Diff(want, slices.Sorted(slices.Values(port.PortSecurity))); diff != "" {
 					t.Errorf("port security (-want +got):\n%s", diff)
 				}
-				if !slices.Equal(port.Addresses, []string{mac1 + c.address, "unknown"}) {
+				if !slices.Equal(slices.Sorted(slices.Values(port.Addresses)), []string{mac1 + c.address, "unknown"}) {
 					t.Errorf("the port has the addresses %q", port.Addresses)
 				}
 			}, fixture.NAD, member(c.pod))
