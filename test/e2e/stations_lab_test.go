@@ -24,6 +24,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -214,6 +215,7 @@ func testStations(a, b worldNode, example nestedGuestsExample) {
 	b.markMigrationCompleted(h.vm)
 	a.deleteLauncher(source, corev1.PodSucceeded)
 	a.waitForPingReplies("after the migration", pings, 3)
+	a.must(pings.Stop())
 	h.waitForElement(second.MAC, secondAddr.String()+" 0.0.0.0")
 	a.waitForReachable(secondAddr.String())
 	a.waitForPing(third.Netns, images.addr.String())
@@ -222,15 +224,17 @@ func testStations(a, b worldNode, example nestedGuestsExample) {
 	b.must(b.StopNode(b.node, syscall.SIGKILL))
 	b.must(b.StartNode(b.t.Context(), b.node))
 	before := h.listed(second.MAC)
+	a.must(second.Renew())
+	a.waitForDHCPEvent(second, before.Addr, "renew", 1)
 	b.eventually(func() string {
 		if now := h.listed(second.MAC); now.Expires.After(before.Expires) && now.Addr == before.Addr {
 			return ""
 		}
-		a.must(second.Renew())
 		return fmt.Sprintf("no renewal of %v is in the entry", before)
 	})
 
 	// One more station is rejected until another has gone.
+	thirdAddr := h.waitForLease(third, 2)
 	fourth := h.startStation(4)
 	b.waitForPodEvent(h.pod, podevent.StationRejected, fourth.MAC.String()+" is rejected: the NIC has all 3 stations")
 	b.waitForReport(b.node, b.traceArgs(h.pod, 0), "3 of 3 granted stations are bound", "the NIC has all 3 stations")
@@ -239,8 +243,10 @@ func testStations(a, b worldNode, example nestedGuestsExample) {
 	h.waitForElement(third.MAC, "")
 	b.waitForPodEvent(h.pod, podevent.StationRemoved, third.MAC.String())
 	a.eventually(func() string {
-		if lease := a.lease(third.MAC.String()); lease != nil {
-			return fmt.Sprintf("the server still has the lease %v", lease)
+		leases, err := a.Lab.DHCP.Leases()
+		a.must(err)
+		if slices.ContainsFunc(leases, func(l lab.DHCPLease) bool { return l.Addr == thirdAddr && l.MAC.String() == third.MAC.String() }) {
+			return fmt.Sprintf("the server still has the station's lease of %s", thirdAddr)
 		}
 		return ""
 	})
@@ -279,6 +285,8 @@ func testStationsStayWithinGrant(h *hypervisor, victim *member, first, second ne
 		"ARP for the gateway":        arpFrame(broadcast, bound, bound, gateway, gateway),
 		"a DHCP server":              offerFrame(broadcast, bound, first, "bound offer"),
 	})
+	// KubeVirt's bridge learns only from the guest, so it would keep the frames for the forged MAC addresses from OVN.
+	w.runIn(h.netns, "ip", "link", "set", kubevirt.LinksOf(h.call.IfName).Bridge, "type", "bridge", "fdb_flush")
 	w.waitForPodEvent(h.pod, podevent.ForeignMACDropped, "not one of its stations")
 
 	w.eventually(func() string {
@@ -298,8 +306,9 @@ func testStationsStayWithinGrant(h *hypervisor, victim *member, first, second ne
 		"a DHCP server":        offerFrame(broadcast, open, w.hostPrefix(9).Addr(), "open offer"),
 	})
 
-	// With the victim's client identifier, the station gets the victim's lease. With its own, it recovers.
-	third := h.startStation(3, "-C", "-x", "0x3d:01"+hex.EncodeToString(victim.mac))
+	// With the victim's client identifier, the station gets the victim's lease. With its own, it recovers. It asks for
+	// broadcast replies: for a unicast reply, dnsmasq would write the station into the ARP cache of its host, the gateway.
+	third := h.startStation(3, "-B", "-C", "-x", "0x3d:01"+hex.EncodeToString(victim.mac))
 	if got := h.waitForLease(third, 1); got != victim.addr {
 		w.t.Fatalf("with the victim's client identifier, the station got %s and not %s", got, victim.addr)
 	}

@@ -125,6 +125,7 @@ func (n *NIC) FinishProbe(now time.Time, p Probe, silent []netip.Addr) {
 			n.apply(now, s, watcher.Abandoned{Addr: addr})
 		case p.forRoom && n.lacksRoom():
 			n.retire(s, "it doesn't answer ARP, and a new station needs its place")
+			n.nextProbeForRoom = now // several containers may have restarted with new MAC addresses
 		case s.misses >= maxMisses:
 			n.retire(s, fmt.Sprintf("it hasn't answered ARP for %v", maxMisses*probeInterval))
 		}
