@@ -32,7 +32,7 @@ func (c *chaosRun) facts(ctx context.Context) (want, got chaos.Facts, err error)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, read := range []func(context.Context, chaos.Facts) error{c.addAnnotationFacts, c.addNorthboundFacts, c.addSouthboundFacts, c.addNodeFacts, c.addAddressFacts, c.addPrefixSetFacts} {
+	for _, read := range []func(context.Context, chaos.Facts) error{c.addAnnotationFacts, c.addNorthboundFacts, c.addSouthboundFacts, c.addNodeFacts, c.addAddressFacts, c.addPrefixSetFacts, c.addStationFacts} {
 		if err := read(ctx, got); err != nil {
 			return nil, nil, err
 		}
@@ -261,6 +261,9 @@ func (c *chaosRun) checkReachability(ctx context.Context) error {
 		case p.now == nil:
 		case p.machine:
 			ping(p.now.guest.Netns, "eth0", c.Lab.Phys.Gateway)
+			if p.now.station != nil {
+				ping(p.now.station.Netns, "eth0", c.Lab.Phys.Gateway)
+			}
 		default:
 			for ifname := range p.now.results {
 				to := c.Lab.Phys.Gateway

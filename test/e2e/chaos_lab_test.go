@@ -428,6 +428,11 @@ func (c *chaosRun) renewGuests(ctx context.Context) error {
 			if err := p.now.guest.Renew(); err != nil {
 				return err
 			}
+			if p.now.station != nil {
+				if err := p.now.station.Renew(); err != nil {
+					return err
+				}
+			}
 			if router := c.topology.router6; router.IsValid() {
 				// OVN drops this if the address is new to the daemon.
 				_ = c.Lab.InNetns(ctx, p.now.guest.Netns, "ping", "-c1", "-w1", router.Addr().String()).Run()

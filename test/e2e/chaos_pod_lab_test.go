@@ -56,6 +56,7 @@ type sandbox struct {
 	netns   string
 	results map[string]*types100.Result
 	guest   *lab.Guest // nil for a plain pod
+	station *lab.Guest // behind the guest's NIC; nil if there is none
 	bound   int        // how often the guest was given an address
 }
 
@@ -243,7 +244,7 @@ func (p *workload) retireSandbox(ctx context.Context) (*sandbox, error) {
 	if old.guest == nil {
 		return old, nil
 	}
-	return old, errors.Join(old.guest.Stop(ctx), p.run.Lab.DelNetns(old.guest.Netns))
+	return old, errors.Join(p.removeStation(ctx, old), old.guest.Stop(ctx), p.run.Lab.DelNetns(old.guest.Netns))
 }
 
 // takeDown deletes a sandbox's interfaces. netnsFirst says whether its network namespace goes before them.
@@ -316,6 +317,9 @@ func (p *workload) boot(ctx context.Context) error {
 	}
 	g.ClientArgs = append(duidArgs(byte(p.number*chaos.Identities+p.identity)), "-t", "1000", "-T", "1")
 	if err := g.Start(ctx); err != nil {
+		return err
+	}
+	if err := p.replaceStation(ctx); err != nil {
 		return err
 	}
 	p.now.bound++

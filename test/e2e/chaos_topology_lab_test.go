@@ -68,6 +68,7 @@ var chaosTopologies = map[string]chaosTopology{
 		privileges: []chaosPrivilege{
 			localnetRouters,
 			virtualMACPrivilege(),
+			localnetStations,
 		},
 		uplinkNode: func(node int) int { return node },
 		residents:  []func(*chaosRun) pingSource{(*chaosRun).startAnsweredGuest, (*chaosRun).startIPv6OnlyPod},
