@@ -53,7 +53,7 @@ type vrrpPair struct {
 func (b *bench) failover(ctx context.Context) (err error) {
 	failovers := b.sized(10, 1)
 	progress("starting OVN, two nodes and a DHCP server")
-	s, err := site.Start(ctx, site.Options{Bin: b.bin, Lab: lab.Options{Nodes: 2}, ControllerArgs: []string{"--static-ranges", failoverRanges}})
+	s, err := site.Start(ctx, site.Options{Bin: b.bin, Lab: lab.Options{Nodes: 2}, ControllerArgs: []string{"--static-ranges", failoverRanges + stationGrants}})
 	if err != nil {
 		return err
 	}
@@ -79,6 +79,9 @@ func (b *bench) failover(ctx context.Context) (err error) {
 	t.add(latency("longest time without an answer from the virtual IP, to a ping every 10 ms", ours.downtimes, "on a Linux bridge", bridged.downtimes).
 		withGoal(judged("≤ 100 ms more", more <= 100*time.Millisecond)))
 	if err := b.measureVirtualMAC(ctx, s, &t, ours, failovers); err != nil {
+		return err
+	}
+	if err := b.measureStationThroughput(ctx, s, &t); err != nil {
 		return err
 	}
 	return t.print()

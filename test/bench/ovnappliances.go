@@ -29,6 +29,7 @@ func applianceKinds() []applianceKind {
 	return []applianceKind{
 		routerKind(),
 		virtualMACKind(),
+		hypervisorKind(),
 	}
 }
 
@@ -71,7 +72,7 @@ func (s *ovnSite) measureAppliances(ctx context.Context, t *table, guest, bare o
 		}
 		t.add(neighbor.recomputeRows("a pod beside "+kind.name, "a bare port", bare)...)
 	}
-	return nil
+	return s.measureStations(ctx, t, guest)
 }
 
 // startAppliance is startGuest for a virtual machine whose entry has request in its field "static". It returns the
