@@ -235,7 +235,8 @@ const (
 	//
 	// Type: Warning
 	// Object: Pod
-	// Remedy: Look for a bridge, bond or nested VM in the guest. These are not supported.
+	// Remedy: Look for a bridge, bond or nested VM in the guest. Those that use DHCP can be granted
+	// [stations](../guides/appliances.md#bridge-further-stations).
 	ForeignMACDropped = "ForeignMACDropped"
 
 	// OVN drops frames from a virtual MAC address of VRRP or CARP that is not granted. Plain pods get this Event too, if they
