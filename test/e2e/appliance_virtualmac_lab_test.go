@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -134,21 +135,30 @@ func (g *vrrpGroup) reaches(from, to *station, frame []byte) (arrived bool) {
 func (g *vrrpGroup) testBackupGetsOnlyItsOwn() {
 	g.t.Helper()
 	client, backup := g.clientStation(), g.stationOf(g.backup)
+	nic := g.backup.nics["nic1"]
+	beforeFilter := g.openStation(nic.netns, kubevirt.LinksOf(nic.call.IfName).Port, backup.mac, backup.addr)
 	tries := 0
-	backupGets := func(to net.HardwareAddr, addr netip.Addr) bool {
+	// gets sends many frames, because a marker can overtake one.
+	gets := func(at *station, to net.HardwareAddr, addr netip.Addr) (got bool) {
 		tries++
-		return g.reaches(client, backup, udpFrame(to, client.mac, client.addr, addr, [2]uint16{9, 9}, fmt.Sprint("try ", tries)))
+		frame := udpFrame(to, client.mac, client.addr, addr, [2]uint16{9, 9}, fmt.Sprint("try ", tries))
+		for range 10 {
+			got = g.reaches(client, at, frame) || got
+		}
+		return got
 	}
 	g.eventually(func() string { // after a stall, the backup is a master for a moment
 		switch {
-		case !backupGets(backup.mac, backup.addr):
+		case !gets(backup, backup.mac, backup.addr):
 			return "the backup doesn't get a frame for its own addresses"
-		case backupGets(g.virtualMAC, g.virtual[0]):
+		case !gets(beforeFilter, g.virtualMAC, g.virtual[0]):
+			return "OVN doesn't send the backup's pod a frame for the master, so the filter isn't tested"
+		case gets(backup, g.virtualMAC, g.virtual[0]):
 			return "the backup gets a frame for the master"
 		}
 		return ""
 	})
-	if backupGets(net.HardwareAddr{2, 0, 0, 0, 0, 99}, backup.addr) {
+	if gets(beforeFilter, net.HardwareAddr{2, 0, 0, 0, 0, 99}, backup.addr) {
 		g.t.Error("a member gets a frame for a host outside the cluster")
 	}
 }
