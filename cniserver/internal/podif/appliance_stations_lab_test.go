@@ -55,3 +55,29 @@ func TestStationRules(t *testing.T) {
 		}
 	}
 }
+
+// TestStationGetsGuestsEndedLease has the server give a station the address that the node has lost for its guest.
+func TestStationGetsGuestsEndedLease(t *testing.T) {
+	a := cnitest.EnterPod(t, 1500, 0)
+	a.MAC = "02:00:00:00:00:01"
+	granted := &podnet.ApplianceGrant{Privileges: podnet.Privileges{Stations: 1}}
+	a.Static = &podnet.Static{Appliance: &podnet.Appliance{All: true}, Grant: &podnet.Grant{Appliance: granted}}
+	ended := netip.MustParseAddr("192.0.2.7")
+	pod, node := listenOn(t, "net1"), listenOn(t, "other")
+	gateway, station := net.HardwareAddr{2, 0, 0, 0, 0, 2}, net.HardwareAddr{2, 0, 0, 0, 0, 3}
+	for _, open := range []bool{false, true} {
+		a.Adoption = &podnet.Adoption{Open: open}
+		a.AddEndedLease(ended)
+		if err := replaceChain("net1", "net1", nftables.ChainHookEgress, sourceFilterRules(a, netip.MustParsePrefix("192.0.2.8/24"))); err != nil {
+			t.Fatal(err)
+		}
+		for _, sender := range []net.HardwareAddr{a.HardwareAddr(), station} {
+			frame := slices.Concat(gateway, sender, []byte{8, 0, 0x45, 0, 0, 20, 0, 0, 0, 0, 1, 253, 0, 0}, ended.AsSlice(), make([]byte, 4))
+			_, err := pod.WriteTo(frame, &packet.Addr{HardwareAddr: gateway})
+			passes := !errors.Is(err, unix.ENOBUFS) && slices.Equal(awaitDestination(t, node, frame), gateway)
+			if want := slices.Equal(sender, station); passes != want {
+				t.Errorf("with an open range %t, the packet from %s passes: %t, want %t", open, sender, passes, want)
+			}
+		}
+	}
+}

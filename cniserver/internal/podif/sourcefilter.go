@@ -50,7 +50,7 @@ func sourceFilterRules(a state.Attachment, lease netip.Prefix) [][]expr.Any {
 	}
 	if a.IsOpenToAdoption() && len(a.EndedLeases) < state.MaxEndedLeases {
 		isAllowed := func(addr netip.Addr) bool { return addr == lease.Addr() || slices.Contains(further, addr) }
-		return endedLeaseRules(slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed))
+		return slices.Concat(stationSourceRules(a), endedLeaseRules(slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed)))
 	}
 	return slices.Concat(
 		stationSourceRules(a),
