@@ -24,6 +24,8 @@ type portAdoption struct {
 	lease    keptLease
 	// static are the attachment's own static addresses.
 	static []netip.Addr
+	// routed are the addresses that the guest may forward.
+	routed []netip.Prefix
 	// stopListening ends the port's sourceListener. It is nil if there is none.
 	stopListening func()
 	// answeredAddr returns the address of the lease that the node keeps for the guest, or the zero Addr.
@@ -39,6 +41,7 @@ func newPortAdoption(now time.Time, a state.Attachment, answeredAddr func() neti
 		published:    a.Claims,
 		lease:        keptLease{unused: a.LeaseUnused},
 		static:       a.Static.All(),
+		routed:       a.Static.Privileges().Forwardable(),
 		answeredAddr: answeredAddr,
 	}
 }

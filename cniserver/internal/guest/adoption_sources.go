@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // A guest can send from an address without any ARP or neighbor discovery from it: it has resolved its peer from another
@@ -72,13 +73,18 @@ func (g *Tracker) isUnknownSource(key string, addr netip.Addr) (unknown bool) {
 	if !addr.IsGlobalUnicast() || a.IPv6 != nil && slices.ContainsFunc(a.IPv6.Addrs, func(p netip.Prefix) bool { return p.Addr() == addr }) {
 		return false
 	}
-	g.ports.withAdoption(key, func(p *guestPort, _ time.Time) {
-		ad := p.adoption
-		isOwn := ad.Offer().Grants(addr) || slices.Contains(ad.static, addr) || p.isLeased(addr)
-		isIgnored := addr.Is6() && ad.NoIPv6 && !ad.Covers(addr)
-		unknown = !isOwn && !isIgnored
-	})
+	g.ports.withAdoption(key, func(p *guestPort, _ time.Time) { unknown = p.isUnknownSource(addr) })
 	return unknown
+}
+
+// isUnknownSource reports whether an address is neither known as the guest's own nor one that adoption ignores.
+func (p *guestPort) isUnknownSource(addr netip.Addr) bool {
+	ad := p.adoption
+	isOwn := ad.Offer().Grants(addr) || slices.Contains(ad.static, addr) || p.isLeased(addr)
+	// A router would answer for the addresses of its other interfaces, which it may send from but not claim by ARP.
+	isRouted := podnet.PrefixesCover(ad.routed, netip.PrefixFrom(addr, addr.BitLen()))
+	isIgnored := (isRouted || addr.Is6() && ad.NoIPv6) && !ad.Covers(addr)
+	return !isOwn && !isIgnored
 }
 
 // sourceListener samples the source addresses of a guest's IP packets at the node's end of its interface.
