@@ -147,6 +147,8 @@ var longTests = map[string][]string{
 		"TestCycles",
 		"TestMigrationByQEMU",
 		"TestMigrationWithChangedNICsBetweenZones",
+		// TestKeepalived has failovers without a virtual MAC address, and TestBackupFilter has the backup's rules.
+		"TestVirtualMAC",
 		// The suite quick runs these without the race detector, and the other suites run them on OVN 25.03.
 		"TestMigration/23.03",
 		"TestNativeDHCP/23.03",
@@ -193,6 +195,7 @@ var sequentialPackages = []string{
 	"./cniserver/internal/cnierr",
 	"./cniserver/internal/cniresult",
 	"./cniserver/internal/sriov",
+	"./cniserver/internal/stations",
 	"./controller/internal/acllog",
 	"./controller/internal/derive",
 	"./controller/internal/facts",
