@@ -27,7 +27,7 @@ import (
 var sequences = flag.Int("sequences", 100, "how many random sequences of events TestIncrementalMatchesFullSync goes through")
 
 // TestIncrementalMatchesFullSync changes leased, static, virtual and adopted addresses, MAC addresses, client identifiers, nodes, zones, labels, NADs,
-// topologies, chassis, static ranges, migrations, policies, their logging, port bindings and what OVN hears from guests at random, and has the database refuse some rows
+// topologies, chassis, static ranges, the grants and stations of appliances, migrations, policies, their logging, port bindings and what OVN hears from guests at random, and has the database refuse some rows
 // for a while. The rows must always be those that a new controller would make: it writes nothing. Half of the sequences
 // check that after each step, the others only at the end, so that one controller sees them all.
 //
@@ -37,12 +37,17 @@ var sequences = flag.Int("sequences", 100, "how many random sequences of events 
 func TestIncrementalMatchesFullSync(t *testing.T) {
 	removable := sets.New[string]()
 	var checks, erasures int
+	withPrivilege := map[string]int{}
 	adoptions := &adoptionTally{}
 	for seed := range uint64(seed.Count(*sequences)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			sb := &southboundFake{}
-			adopting := seed%4 >= 2
+			adopting, granting := seed%4 >= 2, seed%3 == 0
+			var grants string
+			if granting {
+				grants = ", {network: red, " + randomGrant + ", namespaces: [a]}, {network: blue, " + randomGrant + ", namespaces: [a]}"
+			}
 			share := 1 + int(seed/4%2)
 			configure := func(cfg *Config, m *memory) {
 				cfg.Learn = podnet.LearnAll
@@ -50,12 +55,12 @@ func TestIncrementalMatchesFullSync(t *testing.T) {
 				// With this keepFor, no record expires while the controllers are compared.
 				cfg.StaticRanges = fmt.Sprintf(`[{network: red, range: 192.0.2.2-192.0.2.3, subnet: 192.0.2.0/24, namespaces: [a, b],
   adopt: %[1]v, keepFor: 6m40s, addressesPerNamespace: %[2]d},
-{network: blue, range: "2001:db8::1", subnet: "2001:db8::/64", namespaces: [a], adopt: %[1]v, keepFor: 0s}]`, adopting, share)
+{network: blue, range: "2001:db8::1", subnet: "2001:db8::/64", namespaces: [a], adopt: %[1]v, keepFor: 0s}%[3]s]`, adopting, share, grants)
 			}
 			w := newWorld(random, sb)
-			w.adopting = adopting
+			w.adopting, w.granting = adopting, granting
 			zone, red := oneOf(random, "", "z1"), randomNetwork(random, "red")
-			if adopting { // with a random network, few sequences would get as far as a record
+			if adopting || granting { // with a random network, few sequences would get as far as a record or a station
 				red = edited(fixture.NAD, "namespace: ns", "namespace: a", "name: net", "name: red", "ns/net", "a/red", `"net"`, `"red"`)
 			}
 			prepare := func(l *loop, m *memory) {
@@ -103,6 +108,12 @@ func TestIncrementalMatchesFullSync(t *testing.T) {
 					if fault := b.adoptionFault(derived, share); fault != "" {
 						t.Fatalf("%s:\n%s\nafter the events:\n%s", fault, rows, strings.Join(events, "\n---\n"))
 					}
+					if fault := b.applianceFault(derived); fault != "" {
+						t.Fatalf("%s:\n%s\nafter the events:\n%s", fault, rows, strings.Join(events, "\n---\n"))
+					}
+					for _, name := range b.privilegesInUse() {
+						withPrivilege[name]++
+					}
 					adoptions.countAnswers(b)
 					b.start()
 					time.Sleep(unboundAfter + maxRetry)
@@ -127,6 +138,10 @@ func TestIncrementalMatchesFullSync(t *testing.T) {
 	t.Logf("adoptions: %v", adoptions.counts)
 	if missing := adoptions.missing(); checks > 500 && len(missing) > 0 {
 		t.Errorf("these never happened: %q", missing)
+	}
+	t.Logf("checks at which a privilege was in use: %v", withPrivilege)
+	if checks > 500 && len(withPrivilege) < 3 {
+		t.Error("one of the three privileges was never in use")
 	}
 	if checks > 100 && erasures < checks/2 {
 		t.Error("too few moments were quiet")
@@ -163,10 +178,12 @@ type world struct {
 	chassis map[string]string
 	// adopting means that ranges are open to adoption, and guests claim addresses.
 	adopting bool
+	// granting means that the networks grant privileges, and pods ask for them.
+	granting bool
 }
 
 func newWorld(random *rand.Rand, sb *southboundFake) world {
-	return world{random, sb, map[string][]string{}, map[string][]any{}, map[string]string{"n1": "one shared", "n2": "two shared"}, false}
+	return world{random, sb, map[string][]string{}, map[string][]any{}, map[string]string{"n1": "one shared", "n2": "two shared"}, false, false}
 }
 
 // allChassis returns the arguments for setChassis.
@@ -199,6 +216,9 @@ func zonedNode(name, zone, ready string) string {
 func (w world) event(b *bench) string {
 	pick, random := w.pick, w.random
 	name := pick("p1", "p2", "p3")
+	if w.granting && random.IntN(2) == 0 {
+		return w.applianceEvent(b, name)
+	}
 	if w.adopting && random.IntN(2) == 0 {
 		return w.adoptionEvent(b, name)
 	}

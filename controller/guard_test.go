@@ -63,10 +63,12 @@ func (b *bench) misguardedPort(derived map[string]nbdb.Rows) string {
 			if p.ExternalIDs["pod"] == "" || p.Enabled != nil {
 				continue
 			}
-			security := strings.Fields(p.PortSecurity[0])
-			m := member{policy.Network{Name: p.ExternalIDs[nbdb.NetworkKey]}.OpenGuests().Name, security[0]}
-			ports[m] = p.Name
-			open[m] = open[m] || security[1] == "0.0.0.0/0" && p.Options["disable_garp_rarp"] != ""
+			for _, element := range p.PortSecurity {
+				security := strings.Fields(element)
+				m := member{policy.Network{Name: p.ExternalIDs[nbdb.NetworkKey]}.OpenGuests().Name, security[0]}
+				ports[m] = p.Name
+				open[m] = open[m] || security[1] == "0.0.0.0/0" && p.Options["disable_garp_rarp"] != ""
+			}
 		}
 	}
 	sets := b.db.All().AddressSets

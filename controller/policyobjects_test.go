@@ -140,7 +140,7 @@ spec: {config: '{"name":"%[1]s","type":"ovn-k8s-cni-overlay","netAttachDefName":
 `, name, oneOf(random, "s", "t"))
 }
 
-func oneOf(random *rand.Rand, choices ...string) string { return choices[random.IntN(len(choices))] }
+func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
 
 // randomChange returns a change that creates, changes or removes an object.
 func randomChange(random *rand.Rand) string {
