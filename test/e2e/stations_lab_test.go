@@ -178,6 +178,16 @@ func (h *hypervisor) assertOnlyArrives(victim *member, frames map[string][]byte)
 	}
 }
 
+// assertGatewayHasNoEntry checks that the gateway's ARP cache doesn't map an address to a MAC address.
+func (w *world) assertGatewayHasNoEntry(addr netip.Addr, mac net.HardwareAddr) {
+	w.t.Helper()
+	out, err := w.Lab.InPhys(w.t.Context(), "ip", "neigh", "show", addr.String()).Output()
+	w.must(err)
+	if strings.Contains(string(out), mac.String()) {
+		w.t.Errorf("the gateway sends the packets for %s to %s: %s", addr, mac, out)
+	}
+}
+
 // TestStations runs the example for nested guests with macvlan containers.
 func TestStations(t *testing.T) {
 	t.Parallel()
@@ -307,11 +317,12 @@ func testStationsStayWithinGrant(h *hypervisor, victim *member, first, second ne
 	})
 
 	// With the victim's client identifier, the station gets the victim's lease. With its own, it recovers. It asks for
-	// broadcast replies: for a unicast reply, dnsmasq would write the station into the ARP cache of its host, the gateway.
-	third := h.startStation(3, "-B", "-C", "-x", "0x3d:01"+hex.EncodeToString(victim.mac))
+	// unicast replies, for which dnsmasq would write the station into the ARP cache of its host, the gateway.
+	third := h.startStation(3, "-C", "-x", "0x3d:01"+hex.EncodeToString(victim.mac))
 	if got := h.waitForLease(third, 1); got != victim.addr {
 		w.t.Fatalf("with the victim's client identifier, the station got %s and not %s", got, victim.addr)
 	}
+	w.assertGatewayHasNoEntry(victim.addr, open)
 	h.waitForElement(open, "0.0.0.0")
 	h.assertOnlyArrives(victim, map[string][]byte{
 		"allowed":              datagram(bound, first, "bound as itself"),

@@ -6,6 +6,7 @@
 package e2e
 
 import (
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"testing"
@@ -42,6 +43,25 @@ func TestSiteStationsOfAnsweredGuest(t *testing.T) {
 	w.waitForDHCPEvent(h.guest, h.addr, "renew", 1)
 	h.waitForElement(s.MAC, addr.String()+" 0.0.0.0")
 	w.assertMatchesParsed()
+}
+
+// TestSiteGuestWithAnothersClientID has a guest without privileges send a pod's client identifier. The node doesn't change
+// its messages, so only dnsmasq's dhcp-ignore-clid keeps the pod from losing its gateway.
+func TestSiteGuestWithAnothersClientID(t *testing.T) {
+	t.Parallel()
+	w := newSiteWorld(t)
+	w.startServer(lab.SiteConfig{Kind: lab.ServerDnsmasq, ByMAC: true})
+	victim := w.attachMember("default", "victim", 0, nil)
+	v := w.startVM(w.machineOnLAN("guest"), 0)
+	g := w.bootGuestOnline(v)
+	w.must(g.Stop(t.Context()))
+	w.waitForPing("sandbox-default-victim", w.Lab.Phys.Gateway.String())
+	stopPings := w.startLosslessPings("sandbox-default-victim", w.Lab.Phys.Gateway)
+	g.ClientArgs = []string{"-C", "-x", "0x3d:01" + hex.EncodeToString(victim.mac)}
+	w.must(g.Start(t.Context()))
+	w.waitForDHCPEvent(g, v.addr, "bound", 2)
+	w.assertGatewayHasNoEntry(victim.addr, v.mac)
+	stopPings()
 }
 
 // TestSiteStationsCycle has a guest whose containers vanish without a RELEASE. They must not use up the server's pool.

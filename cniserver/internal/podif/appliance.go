@@ -11,8 +11,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 )
 
-// applianceRules returns the rules that keep an attachment within its privileges where OVN can't. They only drop, so the
-// rules after them apply to all other frames.
+// applianceRules returns the rules that keep an attachment within its privileges where OVN can't. They accept nothing, so
+// the rules after them apply to all frames that they don't drop.
 func applianceRules(a state.Attachment) [][]expr.Any {
-	return slices.Concat(routedRules(a), virtualMACRules(a), stationRules(a))
+	return slices.Concat(routedRules(a), virtualMACRules(a), stationRules(a), broadcastReplyRules(a))
 }

@@ -38,7 +38,7 @@ func TestStationRules(t *testing.T) {
 		if differing >= 0 {
 			chaddr[differing] ^= 4
 		}
-		m, err := dhcpv4.NewDiscovery(chaddr)
+		m, err := dhcpv4.NewDiscovery(chaddr, dhcpv4.WithBroadcast(true)) // so that it arrives unchanged
 		if err != nil {
 			t.Fatal(err)
 		}
