@@ -85,7 +85,7 @@ func (s *staticRanges) grantRequest(network, namespace string, request *podnet.S
 	}
 	grant.Appliance, err = s.appliancesOf(network).Grant(namespace, request, ranges)
 	if err != nil {
-		return nil, fmt.Errorf("network %q: %w", network, err)
+		return nil, err
 	}
 	return grant, nil
 }

@@ -37,6 +37,9 @@ func parseAppliance(value, namespace string, attachments []string, nadKey string
 	requests := map[string]*podnet.Appliance{}
 	for _, name := range slices.Sorted(maps.Keys(written)) {
 		key, err := resolveNADKey(name, namespace, attachments)
+		if err != nil && isPrivilege(name) {
+			return nil, fmt.Errorf(`key %[1]q: name the network first, as in {%[2]q: {%[1]q: ...}}`, name, nadKey)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -49,6 +52,11 @@ func parseAppliance(value, namespace string, attachments []string, nadKey string
 		}
 	}
 	return requests[nadKey], nil
+}
+
+// isPrivilege reports whether a key is the field of a privilege.
+func isPrivilege(key string) bool {
+	return new(privileges.Written).Fields()[key] != nil
 }
 
 // parseApplianceOfNAD parses what ApplianceAnnotation says about one attachment. It returns nil if that asks for nothing.

@@ -28,7 +28,7 @@ func RoutingAdvice(namespace string, forwarded netip.Addr, own []netip.Prefix) s
 		subnet = quotedIPv6(podnet.SubnetOf(own[i]))
 	}
 	return fmt.Sprintf("to forward them, have a cluster administrator add {routedPrefixes: [%s], subnet: %s, namespaces: [%s]} to the network's "+
-		`static ranges, and restart the pod with the annotation %s: "true"`, prefix, subnet, namespace, ApplianceAnnotation)
+		`static ranges if they lack it, and restart the pod with the annotation %s: "true"`, prefix, subnet, namespace, ApplianceAnnotation)
 }
 
 // quotedIPv6 returns a prefix as a YAML value.

@@ -52,6 +52,10 @@ func (s Selections) StaticRequest(nadKey string) (*podnet.Static, error) {
 	if len(request.All()) == 0 && appliance == nil {
 		return nil, nil
 	}
+	if appliance != nil && len(appliance.VirtualMACs) > 0 && len(request.Virtual) == 0 {
+		return nil, fmt.Errorf("annotation %s: %s: only a member of a virtual IP can have a virtual MAC address: ask for one with the annotation %s",
+			ApplianceAnnotation, nadKey, VirtualAnnotation)
+	}
 	if err := request.Validate(); err != nil {
 		return nil, fmt.Errorf("annotations %s and %s: %s: %w", StaticAnnotation, VirtualAnnotation, nadKey, err)
 	}

@@ -4,6 +4,7 @@
 package staticrange
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -28,7 +29,7 @@ func (r ApplianceRule) checkRoutedPrefixes() error {
 	for _, p := range r.RoutedPrefixes {
 		switch {
 		case !r.Subnet.IsValid():
-			return fmt.Errorf("subnet: must be set with routedPrefixes, so that no router can send from a neighbor's address in %s", p)
+			return errors.New("subnet: must be set with routedPrefixes: name the network's own subnet, so that no router can send from a neighbor's address")
 		case p.Addr().Is4() != r.Subnet.Addr().Is4():
 			return invalid("routedPrefixes", p.String(), "must be of the same family as the subnet "+r.Subnet.String()+": write an item for each family")
 		case podnet.PrefixesCover([]netip.Prefix{r.Subnet}, p):
@@ -73,7 +74,7 @@ func (all Appliances) Grant(namespace string, request *podnet.Static, ranges Ran
 		grant.Privileges = allowed
 	}
 	if err := checkWithin(grant.Privileges, allowed); err != nil {
-		return nil, fmt.Errorf("namespace %s %w; a cluster administrator can grant more in the network's static ranges", namespace, err)
+		return nil, fmt.Errorf("namespace %s %w; a cluster administrator can grant more in the network's static ranges (docs/guides/appliances.md)", namespace, err)
 	}
 	if err := all.checkOwners(grant.VirtualMACs); err != nil { // the annotation and the installation's settings add up
 		return nil, err
@@ -107,18 +108,25 @@ func (all Appliances) allowed(namespace string, virtual []netip.Addr) podnet.Pri
 func checkWithin(wanted, allowed podnet.Privileges) error {
 	for _, p := range wanted.RoutedPrefixes {
 		if !podnet.PrefixesCover(allowed.RoutedPrefixes, p) {
-			return fmt.Errorf("may not route %s: its routedPrefixes are %v", p, allowed.RoutedPrefixes)
+			return fmt.Errorf("may not route %s: its routedPrefixes are %s", p, listOrNone(allowed.RoutedPrefixes))
 		}
 	}
 	for _, mac := range wanted.VirtualMACs {
 		if !slices.Contains(allowed.VirtualMACs, mac) {
-			return fmt.Errorf("may not use %s: its virtualMACs for the pod's virtual IPs are %v", mac, allowed.VirtualMACs)
+			return fmt.Errorf("may not use %s: its virtualMACs for the pod's virtual IPs are %s", mac, listOrNone(allowed.VirtualMACs))
 		}
 	}
 	if wanted.Stations > allowed.Stations {
 		return fmt.Errorf("may not have %d stations behind a NIC: its limit is %d", wanted.Stations, allowed.Stations)
 	}
 	return nil
+}
+
+func listOrNone[T any](list []T) string {
+	if len(list) == 0 {
+		return "none"
+	}
+	return fmt.Sprint(list)
 }
 
 // subnets returns all subnets that the network's items name, for any namespace.

@@ -32,6 +32,9 @@ type written struct {
 // separator matches the start of a second YAML document, which would be ignored.
 var separator = regexp.MustCompile(`(?m)^[^#\n].*\n(?:.*\n)*---(\s|$)`)
 
+// bareIPv6 matches a value such as ::/0 in brackets or braces, where YAML allows it only in quotes.
+var bareIPv6 = regexp.MustCompile(`[\[, ]::`)
+
 // list is the items of one network. An item can be both a range and an ApplianceRule.
 type list struct {
 	ranges     Ranges
@@ -78,12 +81,15 @@ func parse(text string, named bool) (map[string]list, error) {
 		return nil, errors.New(`must be one list: remove "---"`)
 	}
 	data, err := yaml.YAMLToJSONStrict([]byte(text))
+	if err != nil && bareIPv6.MatchString(text) {
+		return nil, fmt.Errorf(`%w; put an IPv6 address or prefix that begins with "::" in quotes, as in ["::/0"]`, err)
+	}
 	if err != nil {
 		return nil, err
 	}
 	var items []map[string]json.RawMessage
 	if json.Unmarshal(data, &items) != nil {
-		return nil, fmt.Errorf("invalid value %.100q: must be a list of objects with range, subnet and namespaces", text)
+		return nil, fmt.Errorf("invalid value %.100q: must be a list of objects, each with namespaces, and with range and subnet or with a privilege", text)
 	}
 	byNetwork := map[string]list{}
 	for i, fields := range items {
@@ -106,7 +112,10 @@ func (l list) with(w written) (list, error) {
 		return l, err
 	}
 	rule := ApplianceRule{Privileges: granted, Namespaces: w.namespaces}
-	if w.addresses == "" && !granted.IsEmpty() {
+	if w.addresses == "" && granted.IsEmpty() {
+		return l, errors.New("range: must be set, unless the item grants routedPrefixes, virtualMACs or at least 1 of stations; remove an item that grants nothing")
+	}
+	if w.addresses == "" {
 		rule.Subnet, err = w.parseWithoutRange()
 		if err != nil {
 			return l, err
@@ -142,6 +151,9 @@ func decode(fields map[string]json.RawMessage, named bool) (written, error) {
 	}
 	if named {
 		known["network"] = &w.network
+	}
+	if !named && fields["network"] != nil {
+		return w, errors.New("network: remove this field: only the Helm value and the flag have it, since the annotation belongs to one network")
 	}
 	maps.Copy(known, w.privileges.Fields())
 	if err := privileges.Decode(fields, known); err != nil {
@@ -186,18 +198,22 @@ func (w written) parse() (Range, error) {
 // parseWithoutRange checks an item that has only privileges, and returns its subnet, or the zero Prefix for none.
 func (w written) parseWithoutRange() (netip.Prefix, error) {
 	if w.gateway != "" || len(w.dns) > 0 || w.adoption != (writtenAdoption{}) {
-		return netip.Prefix{}, errors.New("range: must be set with gateway, dns or a setting of adoption")
+		return netip.Prefix{}, errors.New("range: must be set with gateway, dns or a setting of adoption; an item with only privileges needs none of them")
 	}
 	subnet, err := netip.ParsePrefix(w.subnet)
-	if w.subnet != "" && (err != nil || subnet.Addr().Is4In6()) {
+	switch {
+	case w.subnet == "":
+	case err != nil, subnet.Addr().Is4In6(), subnet.IsSingleIP():
 		return netip.Prefix{}, invalid("subnet", w.subnet, "must be the network's subnet, such as 192.0.2.0/24")
+	case subnet.Addr().Is6() && subnet.Bits() != podnet.StaticIPv6Bits:
+		return netip.Prefix{}, invalid("subnet", w.subnet, "an IPv6 subnet must have a prefix length of 64")
 	}
 	return subnet.Masked(), w.checkNamespaces()
 }
 
 func (w written) checkNamespaces() error {
 	if len(w.namespaces) == 0 {
-		return errors.New("namespaces: must list the namespaces that may use the range")
+		return errors.New("namespaces: must list the namespaces that may use the range or the privileges")
 	}
 	for _, namespace := range w.namespaces {
 		if len(validation.IsDNS1123Label(namespace)) > 0 {
