@@ -100,6 +100,40 @@ func TestPodNeedsStaticAddressWithoutServer(t *testing.T) {
 	}
 }
 
+// TestPlanStations checks that an ADD rejects an explicit request for stations where the node can't see their DHCP messages.
+func TestPlanStations(t *testing.T) {
+	const explicit = `{"lan": {"stations": 2}}`
+	vf := &vfio.Device{Address: "0000:3b:10.2", VF: true, Driver: "iavf", Netdev: "ens1f0v2", PF: "0000:3b:00.0", IOMMUGroup: "7"}
+	passedThrough := *vf
+	passedThrough.Driver, passedThrough.Netdev = vfio.DriverVFIO, ""
+	for name, test := range map[string]struct {
+		request                    string
+		vf                         *vfio.Device
+		learnOff, target, rejected bool
+	}{
+		"a veth pair":                 {request: explicit},
+		"a virtual function":          {request: explicit, vf: vf, rejected: true},
+		"one that is passed through":  {request: explicit, vf: &passedThrough, rejected: true},
+		"learn: off":                  {request: explicit, learnOff: true, rejected: true},
+		"the target of a migration":   {request: explicit, learnOff: true, target: true},
+		"all, on a virtual function":  {request: "true", vf: vf},
+		"all, with learn: off":        {request: "true", learnOff: true},
+		"routing with learn: off too": {request: `{"lan": {"routedPrefixes": ["10.8.0.0/16"]}}`, learnOff: true},
+	} {
+		in := plainInput()
+		in.guest.VM, in.guest.Target, in.vf = "vm1", test.target, test.vf
+		in.request.NADKey = "ns/lan"
+		in.request.selections = selection.Parse(map[string]string{podnet.SelectionAnnotation: "lan", selection.ApplianceAnnotation: test.request}, "ns")
+		if test.learnOff {
+			in.conf.Learn = podnet.LearnOff
+		}
+		_, _, err := plan(in)
+		if (err != nil) != test.rejected || err != nil && !strings.Contains(err.Error(), "further stations behind ns/lan need") {
+			t.Errorf("%s: got the error %v, want a rejection: %t", name, err, test.rejected)
+		}
+	}
+}
+
 func TestPlan(t *testing.T) {
 	vf := func(change func(*vfio.Device)) *vfio.Device {
 		d := &vfio.Device{Address: "0000:3b:10.2", VF: true, Driver: "iavf", Netdev: "ens1f0v2", PF: "0000:3b:00.0", IOMMUGroup: "7"}
