@@ -40,10 +40,23 @@ type ovnWaiter struct {
 func (o *ovnWaiter) awaitPort(ctx context.Context, a *state.Add) error {
 	wait, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
+	rejected := make(chan error, 1)
+	go func() {
+		err := o.awaitVirtualMACRejection(wait, a.Attachment)
+		rejected <- err
+		if err != nil {
+			cancel()
+		}
+	}()
 	err := o.vswitch.AwaitInstalled(wait, a.Attachment)
 	a.Installed = time.Now()
+	cancel()
+	rejection := <-rejected
 	if err == nil || ctx.Err() != nil {
 		return err
+	}
+	if rejection != nil {
+		return rejection
 	}
 	problems, problemsErr := o.pods.Problems(ctx, a)
 	if len(problems) > 0 {

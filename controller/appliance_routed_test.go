@@ -54,13 +54,14 @@ func (b *bench) routerACLs() (acls []string) {
 }
 
 func TestRouterPortSecurity(t *testing.T) {
-	for name, c := range map[string]struct{ address, allowed, denied string }{
-		"in the named subnet": {"192.0.2.1/24", "192.0.2.1 192.0.3.1 10.0.0.1 198.51.100.2", "192.0.2.2 192.0.2.254 127.0.0.1 169.254.0.1 224.0.0.1 2001:db8:1::1"},
-		"in another subnet":   {"198.51.100.1/24", "198.51.100.1 10.0.0.1", "192.0.2.2 198.51.100.2"},
+	for name, c := range map[string]struct{ address, allowed, denied, problem string }{
+		"in the named subnet": {"192.0.2.1/24", "192.0.2.1 192.0.3.1 10.0.0.1 198.51.100.2", "192.0.2.2 192.0.2.254 127.0.0.1 169.254.0.1 224.0.0.1 2001:db8:1::1", ""},
+		"in another subnet":   {"198.51.100.1/24", "198.51.100.1 10.0.0.1", "192.0.2.2 198.51.100.2", "has an address in 198.51.100.0/24, but the static ranges named only"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRanges(t, routerGrants, func(b *bench) {
 				b.wantAnswer("ns", "p1", "granted")
+				b.wantProblem("after the grant", c.problem)
 				port := b.port("after the grant", port1)
 				for _, text := range strings.Fields(c.allowed + " " + c.denied) {
 					addr := netip.MustParseAddr(text)

@@ -337,8 +337,9 @@ const (
 	// Remedy: Rename the network or one of the NADs. `a-b` and `a.b` map to the same name in OVN.
 	NameCollision = "NameCollision"
 
-	// The port was not created, because another port on the network has its MAC address. The node daemon reports this
-	// too, when it removes a pod's interface because the gateway or a DHCP server turned out to have that MAC address.
+	// The port was not created, because another port on the network has its MAC address, or that is granted as a virtual
+	// MAC address. The node daemon reports this too, when it removes a pod's interface because the gateway or a DHCP
+	// server turned out to have that MAC address.
 	//
 	// Type: Warning
 	// Object: Pod
@@ -376,12 +377,14 @@ const (
 	// Remedy: Fix the guest's configuration, or the server's pool.
 	AddressRefused = "AddressRefused"
 
-	// The pod has an address from a static range that the controller has not granted to it, or a granted address that
-	// the ranges no longer allow. It keeps the address.
+	// The pod has an address from a static range that the controller has not granted to it, or a granted address or
+	// privilege that the ranges no longer allow. It keeps them. Or it is a router with an address in a subnet that the
+	// ranges don't name.
 	//
 	// Type: Warning
 	// Object: Pod
-	// Remedy: [Correct the ranges](../guides/static-addresses.md#change-or-withdraw-a-range).
+	// Remedy: [Correct the ranges](../guides/static-addresses.md#change-or-withdraw-a-range), or
+	// [name the router's subnet](../guides/appliances.md#forward-packets).
 	StaticRangeMismatch = "StaticRangeMismatch"
 
 	// The controller can't read or write the record of an adopted address, and retries. Until it succeeds, the guest

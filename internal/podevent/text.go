@@ -58,6 +58,9 @@ func NetworkInMessage(message string) string {
 	return strings.TrimRight(name, ":;,")
 }
 
+// AsVirtualMAC ends the message of a MACAddressInUse problem if the address is granted to the members of a virtual IP.
+const AsVirtualMAC = "as a virtual MAC address"
+
 // ReportedOnPod precedes the controller's problems where the error of an ADD quotes them.
 const ReportedOnPod = "reported on the pod"
 

@@ -207,10 +207,7 @@ func (w *world) testVirtualMACIsNotTaken(gatewayMAC string) {
 
 	taker := w.podWithStaticAddresses("other", "taker", 0, "", "")
 	taker.Annotations[podnet.SelectionAnnotation] = fmt.Sprintf(`[{"name": "lan", "mac": "%s"}]`, exampleVirtualMAC)
-	_, err := w.CNI(w.t.Context(), 0, w.prepareAdd(taker, otherLAN))
-	if err == nil || !strings.Contains(err.Error(), "it is granted to namespace default as a virtual MAC address") {
-		w.t.Errorf("the ADD of a pod with the virtual MAC address as its own returns %v", err)
-	}
+	w.assertCallFails(0, w.prepareAdd(taker, otherLAN), types.ErrInvalidNetworkConfig, "it is granted to namespace default as a virtual MAC address")
 
 	rival := w.podWithStaticAddresses("default", "rival", 0, "", "10.1.192.31")
 	rival.Annotations[selection.ApplianceAnnotation] = "true"

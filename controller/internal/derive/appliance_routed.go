@@ -38,6 +38,20 @@ func (pp *podPorts) routedExtension(port admittedPort) portExtension {
 	return x
 }
 
+// unnamedSubnet returns the subnet of an address of a router if the administrator has not named it, although prefixes of its
+// family are routed.
+func unnamedSubnet(e annotationEntry) (subnet netip.Prefix, found bool) {
+	grant := e.static.Privileges()
+	for _, p := range e.addrs {
+		a := p.Addr()
+		routesFamily := slices.ContainsFunc(grant.RoutedPrefixes, func(routed netip.Prefix) bool { return routed.Addr().Is4() == a.Is4() })
+		if routesFamily && a.IsGlobalUnicast() && !podnet.PrefixesCover(grant.OnLink, netip.PrefixFrom(a, a.BitLen())) {
+			return podnet.SubnetOf(p), true
+		}
+	}
+	return netip.Prefix{}, false
+}
+
 // knownSubnets returns the addresses that the port's entry and the network's topology show to be on the link. They
 // matter only where the administrator has left a subnet out of the grant.
 func (port admittedPort) knownSubnets() []netip.Prefix {

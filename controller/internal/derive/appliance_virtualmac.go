@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -88,10 +89,10 @@ func (arb *addressArbiter) checkNotVirtualMAC(k rowgroup.Key, mac, network strin
 		return nil
 	}
 	if owners := arb.ranges.appliancesOf(network).OwnersOf(mac); len(owners) > 0 {
-		return fmt.Errorf("it is granted to namespace %s as a virtual MAC address", owners[0])
+		return fmt.Errorf("it is granted to namespace %s %s", owners[0], podevent.AsVirtualMAC)
 	}
 	if member, found := arb.firstConflictingPort(k, network, arb.ports.byVirtualMAC.Get(mac), arb.stillHasGrant); found {
-		return fmt.Errorf("it is a virtual MAC address of pod %s (attachment %s)", member.PodName(), member.NADKey())
+		return fmt.Errorf("pod %s (attachment %s) has it %s", member.PodName(), member.NADKey(), podevent.AsVirtualMAC)
 	}
 	return nil
 }

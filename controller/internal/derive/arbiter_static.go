@@ -209,11 +209,17 @@ func (arb *addressArbiter) staticRangeProblems(k rowgroup.Key, p *pod, e annotat
 		return problems
 	}
 	if _, err := arb.ranges.grantRequest(network, k.Namespace(), e.static); err != nil {
-		report(podevent.StaticRangeMismatch, "the pod keeps its addresses, but its next start will fail: %v", err)
+		report(podevent.StaticRangeMismatch, "the pod keeps what it was granted, but its next start will fail: %v", err)
 		return problems
 	}
 	if err := arb.checkStillPrivileged(k, e, network); err != nil {
 		report(podevent.StaticRangeMismatch, "the pod keeps its privileges only until its next start: %v", err)
+		return problems
+	}
+	if subnet, found := unnamedSubnet(e); found {
+		report(podevent.StaticRangeMismatch, "the router has an address in %s, but the static ranges named only the subnets %v when it started; "+
+			"subnet must be the network's own, not one behind the router: have a cluster administrator name each subnet of the network, and restart the pod",
+			subnet, e.static.Privileges().OnLink)
 	}
 	return problems
 }
