@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Forwarded says that port security drops packets that an attachment forwards, or that it is expected to forward.
@@ -29,6 +30,32 @@ func (a *attachment) droppedForwarding(dropped *Forwarded, port *Port) Finding {
 		return warning(remedy, "it sent packets from %s at %s, which port security drops; %s", dropped.Source, localTime(dropped.Time), a.allowedSources(port))
 	}
 	return warning(remedy, "packets for other addresses than its own are sent to it, which port security drops; %s", a.allowedSources(port))
+}
+
+// isApplianceWithoutPrivileges reports whether the attachment has asked for privileges, and the pod has got none on any
+// network. It is normal for an appliance to have them only on some.
+func (a *attachment) isApplianceWithoutPrivileges() bool {
+	if !a.entry.Static.Granted() || a.entry.Static.Appliance == nil {
+		return false
+	}
+	networks, _ := podnet.AnnotationKeyOf(a.Subject).Networks(a.Subject) // a.entry was read from them
+	for _, key := range networks.Keys() {
+		e, _, _ := networks.Entry(key) // an entry that can't be read has no privileges
+		if !e.Static.Privileges().IsEmpty() {
+			return false
+		}
+	}
+	return true
+}
+
+// grantAdvice is the remedy for an attachment that isApplianceWithoutPrivileges.
+func (a *attachment) grantAdvice() string {
+	network := "the network"
+	if a.conf != nil {
+		network = "network " + a.conf.Name
+	}
+	return fmt.Sprintf("have a cluster administrator grant them to namespace %s in the static ranges of %s, then %s; "+
+		"only a virtual machine can use stations, and only a member of a virtual IP virtualMACs (docs/guides/appliances.md)", a.Namespace, network, a.recreate())
 }
 
 // allowedSources describes a port's port security, and the privileges of an appliance.

@@ -236,7 +236,7 @@ func lookAtAddress(a *attachment) Finding {
 		return warning("nothing for this address; docs/reference/events.md explains the reasons", "%s", list(advisories))
 	}
 	if a.requestChanged() {
-		return warning("to apply it, "+a.recreate(), "the request for static addresses or virtual IPs has changed since the pod started")
+		return warning("to apply it, "+a.recreate(), "the request for static addresses, virtual IPs or privileges has changed since the pod started")
 	}
 	return ok("nobody else claims it")
 }

@@ -156,6 +156,7 @@ func lookAtBinding(a *attachment) Finding {
 }
 
 func lookAtPortSecurity(a *attachment) Finding {
+	droppedMAC := a.lastEventAboutMAC(podevent.ForeignMACDropped, podevent.VirtualMACDropped)
 	switch c := a.Controller; {
 	case c != nil && c.Port != nil && c.Port.Disabled:
 		return skipped("the port gets its addresses when the guest has migrated to this pod")
@@ -170,6 +171,10 @@ func lookAtPortSecurity(a *attachment) Finding {
 	case a.Node != nil && a.Node.Dropped != nil && !a.entry.Adoption.Grants(a.Node.Dropped.Address):
 		return warning("remove the address from the guest, make it a virtual IP (docs/guides/virtual-ips.md), or give the virtual machine another interface for it",
 			"the guest also used %s at %s, which port security drops; %s", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), a.allowedSources(c.Port))
+	case droppedMAC != "":
+		return warning("do what the Event says, if that MAC address is still in use", "%s; an Event says: %s", a.allowedSources(c.Port), droppedMAC)
+	case a.isApplianceWithoutPrivileges():
+		return warning(a.grantAdvice(), "%s", a.allowedSources(c.Port))
 	case a.entry.DHCP.State == podnet.StateOpen && podnet.VMName(a.Subject) != "":
 		return ok("the port is open, with %q; ACLs restrict the guest until its address is confirmed%s", a.withoutRoutedPrefixes(c.Port.PortSecurity), clause(a.privileges()))
 	default:

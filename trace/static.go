@@ -17,18 +17,33 @@ func (a *attachment) isStatic() bool {
 	return a.entry.Static.IPv4().IsValid() || a.stuckAt(StepAwaitGrant) || a.stuckAt(StepClaimStatic)
 }
 
-// requestChanged reports whether the pod's annotations ask for other static addresses or virtual IPs than its ADD did.
+// requestChanged reports whether the pod's annotations ask for other static addresses, virtual IPs or privileges than its ADD did.
 func (a *attachment) requestChanged() bool {
 	request, err := selection.Parse(a.Subject.Annotations, a.Subject.Namespace).StaticRequest(a.NADKey)
 	return a.hasEntry && (err != nil || !request.SameRequest(a.entry.Static))
+}
+
+// requestAdvice is the remedy for a request that the controller has not granted.
+func (a *attachment) requestAdvice() string {
+	const (
+		forAddresses  = "ask for a free address of a range that names the pod's namespace: see docs/guides/static-addresses.md"
+		forPrivileges = "ask only for privileges that are granted to the pod's namespace, and that it can use: see docs/guides/appliances.md"
+	)
+	request, _ := selection.Parse(a.Subject.Annotations, a.Subject.Namespace).StaticRequest(a.NADKey) // nil after an error
+	switch {
+	case request == nil || request.Appliance == nil:
+		return forAddresses
+	case len(request.All()) == 0:
+		return forPrivileges
+	}
+	return forAddresses + "; " + forPrivileges
 }
 
 // staticLease is lookAtLease for an attachment that isStatic.
 func (a *attachment) staticLease() Finding {
 	switch {
 	case a.stuckAt(StepAwaitGrant):
-		return failed("ask for a free address of a range that names the pod's namespace: see docs/guides/static-addresses.md",
-			"%s", cmp.Or(a.add.Error, "the ADD is waiting for the controller's grant"))
+		return failed(a.requestAdvice(), "%s", cmp.Or(a.add.Error, "the ADD is waiting for the controller's grant"))
 	case a.stuckAt(StepClaimStatic) && a.add.Error != "":
 		return failed("choose another address, or take it from the host that uses it", "%s", a.add.Error)
 	case !a.entry.Leased().IsValid():

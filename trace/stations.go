@@ -25,6 +25,10 @@ func lookAtStations(a *attachment) Finding {
 	if a.guestIsElsewhere() {
 		return skipped("the port gets its stations when the guest has migrated to this pod")
 	}
+	if a.Node != nil && a.Node.StationsUnseen {
+		return warning("if the guest has stations, give it a NIC without SR-IOV on a network without learn: off (docs/guides/appliances.md)",
+			"stations are granted, but none can be admitted, because the node doesn't see the DHCP messages of this NIC")
+	}
 	var bound, troubles, remedies []string
 	for _, s := range a.entry.Stations {
 		trouble, remedy := describeStationTrouble(s, a.entry.Admission)
@@ -34,7 +38,7 @@ func lookAtStations(a *attachment) Finding {
 		}
 		troubles, remedies = append(troubles, trouble), append(remedies, remedy)
 	}
-	if message := a.lastStationRejection(); message != "" {
+	if message := a.lastEventAboutMAC(podevent.StationRejected); message != "" {
 		troubles, remedies = append(troubles, message), append(remedies, "do what the message says, if the station still exists")
 	}
 	count := fmt.Sprintf("%d of %d granted stations are bound", len(bound), a.entry.Static.Privileges().Stations)
@@ -59,14 +63,16 @@ func describeStationTrouble(s podnet.Station, admission *podnet.Admission) (trou
 	return "", ""
 }
 
-// lastStationRejection returns the message of the newest Event about a rejected station, or "". A rejected station leaves
-// the entry at once. The Event is ignored if its station has been admitted since.
-func (a *attachment) lastStationRejection() string {
+// lastEventAboutMAC returns the message of the newest Event about a further MAC address on this network that has one of the
+// reasons, or "". Only Events show such addresses, since a rejected station leaves the entry at once. An Event is ignored
+// if its address has become a station since.
+func (a *attachment) lastEventAboutMAC(reasons ...string) string {
 	for _, event := range slices.Backward(a.Events) {
-		message, found := strings.CutPrefix(event, podevent.StationRejected+": ")
-		isListed := func(s podnet.Station) bool { return strings.Contains(message, s.MAC) }
-		if found && !slices.ContainsFunc(a.entry.Stations, isListed) {
-			return message
+		p := podevent.ParseProblem(event)
+		isListed := func(s podnet.Station) bool { return strings.Contains(p.Message, s.MAC) }
+		onNetwork := a.conf == nil || strings.Contains(p.Message, "network "+a.conf.Name+": ")
+		if slices.Contains(reasons, p.Reason) && onNetwork && !slices.ContainsFunc(a.entry.Stations, isListed) {
+			return p.Message
 		}
 	}
 	return ""

@@ -114,6 +114,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	if attached {
 		n.Lease = c.leaseOf(a)
 		n.Dropped = c.recentlyUsedUnassignedAddress(a)
+		n.StationsUnseen = a.MaxStations() < a.Static.Privileges().Stations
 		all.Go(func() { n.Check = c.check(ctx, a) })
 		all.Go(func() { n.Forwarded = c.forwarding.Trace(ctx, a) })
 	}
