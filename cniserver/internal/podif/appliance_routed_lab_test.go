@@ -73,6 +73,8 @@ func TestRouterRules(t *testing.T) {
 	expect("advertisement beside the link", all6, advertisement("2001:db8:32:2::1"), nil)
 	many6 := leaseIndependentFilterRules(grant(most("2001:db8:%d::/49"), most("2001:db8:%d::/63")))
 	expect("advertisement in the last prefix", many6, advertisement("2001:db8:32:7000::1"), nil)
+	// Whether the largest grant fits into a socket's default buffers depends on the kernel. This fits on none.
+	expect("more rules than any grant needs", slices.Repeat(many6, 8), advertisement("2001:db8:32:7000::1"), nil)
 
 	lease := netip.MustParsePrefix("10.1.0.7/23")
 	router := grant([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/9")}, most("10.%d.0.0/23"))

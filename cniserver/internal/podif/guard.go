@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
@@ -266,7 +267,7 @@ func replaceChain(name, ifname string, hook *nftables.ChainHook, rules [][]expr.
 
 // openGuardTable creates guardTable if it is missing. The caller closes the connection.
 func openGuardTable(where ...nftables.ConnOption) (*nftables.Conn, *nftables.Table, error) {
-	conn, err := nftables.New(append(where, nftables.AsLasting())...)
+	conn, err := nftables.New(append(where, nftables.AsLasting(), nftables.WithSockOptions(enlargeBuffers))...)
 	if err != nil {
 		return nil, nil, fmt.Errorf("nftables: %w", err)
 	}
@@ -277,6 +278,13 @@ func openGuardTable(where ...nftables.ConnOption) (*nftables.Conn, *nftables.Tab
 		return nil, nil, fmt.Errorf("write nftables table %s: %w", guardTable, err)
 	}
 	return conn, table, nil
+}
+
+// enlargeBuffers makes room for the longest chain. Its rules are sent in one batch, and the kernel echoes and acknowledges
+// each before any answer is read. The sizes are only limits, and take no memory.
+func enlargeBuffers(conn *netlink.Conn) error {
+	const size = 4 << 20
+	return errors.Join(conn.SetWriteBuffer(size), conn.SetReadBuffer(size))
 }
 
 // closeLater closes a connection in the background. After a change, closing takes the kernel several milliseconds,
