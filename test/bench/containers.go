@@ -66,7 +66,7 @@ func (c *containers) come(prefix string, n int) ([]pod, error) {
 	pods := make([]pod, n)
 	for i := range pods {
 		name := fmt.Sprintf("%s-%d", prefix, i)
-		pods[i] = c.Pod("default", name, c.node, name) // the Kubernetes API gives it another UID
+		pods[i] = c.Pod(c.network.Namespace, name, c.node, name) // the Kubernetes API gives it another UID
 		if err := c.PutPod(pods[i]); err != nil {
 			return nil, err
 		}

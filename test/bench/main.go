@@ -53,6 +53,8 @@ func (b *bench) parts() []session.Part {
 		{Name: "leases", Measure: b.leases},
 		{Name: "shim", Measure: b.shim},
 		{Name: "add", Measure: b.add},
+		{Name: "burst", Measure: b.addBurst},
+		{Name: "northd", Measure: b.addAmongPorts},
 		{Name: "overlay", Measure: b.overlay},
 		{Name: "learn", Measure: b.learn},
 		{Name: "boot", Measure: b.boot},
