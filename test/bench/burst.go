@@ -47,7 +47,7 @@ func (s *system) burst(ctx context.Context, n int) error {
 		ratio:     times.Ratio(last.Sub(began), created),
 	}
 	if len(s.pods) == 0 {
-		r.goal = "≥ 300 pods/s"
+		r.goal = judged("≥ 300 pods/s", rate(last.Sub(began)) >= 300)
 	}
 	s.table.add(r)
 	s.pods = append(s.pods, fresh...)

@@ -32,6 +32,7 @@ type system struct {
 	// first has the figures at the smallest size, with which the others are compared.
 	first struct {
 		announced, cost           float64
+		relabeling                time.Duration
 		readdressed, readdressing time.Duration
 	}
 	// policies is the number of policies.

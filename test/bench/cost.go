@@ -45,7 +45,7 @@ func (s *system) cost(ctx context.Context) error {
 		return nil
 	}
 	r.yardstick, r.ratio = fmt.Sprintf("at the first size %.2f ms", s.first.cost), each/s.first.cost
-	s.table.add(r.withGoal("ratio about 1"))
+	s.table.add(r.atMost(flatRatio))
 	return nil
 }
 

@@ -55,11 +55,12 @@ func (s *system) latency(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	goal := "≤ 1.00 ms"
+	median := times.Milliseconds(announced.seen.Median())
+	goal := judged("≤ 1.00 ms", median <= 1)
 	if at := s.first.announced; at > 0 {
-		goal = fmt.Sprintf("≤ 1.5 × %.2f ms", at)
+		goal = judged(fmt.Sprintf("≤ 1.5 × %.2f ms", at), median <= 1.5*at)
 	} else {
-		s.first.announced = times.Milliseconds(announced.seen.Median())
+		s.first.announced = median
 	}
 	at := fmt.Sprintf(", %d ports", len(s.pods))
 	s.table.add(

@@ -56,8 +56,8 @@ func (b *bench) learn(ctx context.Context) (err error) {
 	}
 	t := table{title: "Guests that change their address: the Kubernetes API, one node, OVN, a DHCP server"}
 	t.add(
-		latency("ACK → address in the port", l.got, "bare port changed", l.bare).withGoal("≤ 150 ms"),
-		latency("gratuitous ARP → address in the port", l.heard, "bare port changed", l.bare).withGoal("≤ 150 ms"),
+		latency("ACK → address in the port", l.got, "bare port changed", l.bare).within(150*time.Millisecond, l.got),
+		latency("gratuitous ARP → address in the port", l.heard, "bare port changed", l.bare).within(150*time.Millisecond, l.heard),
 	)
 	return t.print()
 }

@@ -106,7 +106,7 @@ func (b *bench) migrationIn(ctx context.Context, zones, migrations int, t *table
 }
 
 // goal returns a goal, and how many migrations have missed it.
-func goal[T cmp.Ordered](text string, got []T, most T) string {
+func goal[T cmp.Ordered](text string, got []T, most T) verdict {
 	missed := 0
 	for _, v := range got {
 		if v > most {
@@ -114,9 +114,9 @@ func goal[T cmp.Ordered](text string, got []T, most T) string {
 		}
 	}
 	if missed == 0 {
-		return text
+		return judged(text, true)
 	}
-	return fmt.Sprintf("%s: MISSED by %d of %d", text, missed, len(got))
+	return judged(fmt.Sprintf("%s (%d of %d are above)", text, missed, len(got)), false)
 }
 
 func list(numbers []int) string { return strings.Trim(fmt.Sprint(numbers), "[]") }

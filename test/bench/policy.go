@@ -121,9 +121,16 @@ func (s *system) relabel(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	used := row{figure: fmt.Sprintf("CPU for a pod's label, %d pods", n), got: fmt.Sprintf("%.2f ms", times.Milliseconds(cpu))}
+	if first := s.first.relabeling; first != 0 {
+		used.yardstick, used.ratio = fmt.Sprintf("at the first size %.2f ms", times.Milliseconds(first)), times.Ratio(cpu, first)
+		used = used.atMost(flatRatio)
+	} else {
+		s.first.relabeling = cpu
+	}
 	s.table.add(
-		latency(fmt.Sprintf("pod's label seen → address set changed, %d pods", n), seen, "bare set changed", byHand).withGoal("≤ 5 ms"),
-		row{figure: fmt.Sprintf("CPU for a pod's label, %d pods", n), got: fmt.Sprintf("%.2f ms", times.Milliseconds(cpu)), goal: "flat"},
+		latency(fmt.Sprintf("pod's label seen → address set changed, %d pods", n), seen, "bare set changed", byHand).within(5*time.Millisecond, seen),
+		used,
 	)
 	return nil
 }
@@ -261,8 +268,9 @@ func (s *system) readdressUnder(ctx context.Context, policies int) error {
 	r := row{figure: fmt.Sprintf("annotation seen → address in port and sets, %d pods, %d policies", len(s.pods), policies), got: percentiles(followed.seen)}
 	c := row{figure: fmt.Sprintf("CPU for an address, %d pods, %d policies", len(s.pods), policies), got: fmt.Sprintf("%.2f ms", times.Milliseconds(cpu))}
 	if first := s.first.readdressed; first != 0 {
-		r.yardstick, r.ratio, r.goal = "at the first size "+fmt.Sprintf("%.2f ms", times.Milliseconds(first)), times.Ratio(followed.seen.Median(), first), "ratio ≤ 2"
-		c.yardstick, c.ratio, c.goal = "at the first size "+fmt.Sprintf("%.2f ms", times.Milliseconds(s.first.readdressing)), times.Ratio(cpu, s.first.readdressing), "ratio ≤ 2"
+		r.yardstick, r.ratio = "at the first size "+fmt.Sprintf("%.2f ms", times.Milliseconds(first)), times.Ratio(followed.seen.Median(), first)
+		c.yardstick, c.ratio = "at the first size "+fmt.Sprintf("%.2f ms", times.Milliseconds(s.first.readdressing)), times.Ratio(cpu, s.first.readdressing)
+		r, c = r.atMost(2), c.atMost(2)
 	}
 	s.first.readdressed, s.first.readdressing = followed.seen.Median(), cpu
 	s.table.add(r, c)

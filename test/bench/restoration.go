@@ -6,6 +6,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 )
@@ -34,6 +35,6 @@ func (s *system) restoration(ctx context.Context) error {
 		return err
 	}
 	r := latency(fmt.Sprintf("row removed by hand → there again, %d ports", len(s.pods)), restored, "bare port made", insert)
-	s.table.add(r.withGoal("≤ 1000 ms"))
+	s.table.add(r.within(time.Second, restored))
 	return nil
 }

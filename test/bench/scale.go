@@ -174,11 +174,11 @@ func (large costsAtSize) beside(small costsAtSize) []row {
 		if value(small) > 0 {
 			r.ratio = value(large) / value(small)
 		}
-		return r.withGoal("no growth")
+		return r.withGoal(judged(fmt.Sprintf("≤ %v ×", flatRatio), value(large) <= flatRatio*value(small)))
 	}
 	return []row{
 		latency(fmt.Sprintf("one change at %d ports: request to port", large.ports), large.change, atSmall, small.change).
-			withGoal("no growth").charted("One change among 100,000 ports"),
+			atMost(flatRatio).charted("One change among 100,000 ports"),
 		compare(fmt.Sprintf("one change at %d ports: CPU", large.ports), "%.2f ms", func(c costsAtSize) float64 {
 			return times.Milliseconds(c.changeCPU)
 		}),

@@ -35,7 +35,7 @@ func (b *bench) shim(ctx context.Context) error {
 		}
 	}
 	t := table{title: "The CNI plugin"}
-	t.add(latency("VERSION", shim, "hello-world program", hello).withGoal("ratio ≤ 3"))
+	t.add(latency("VERSION", shim, "hello-world program", hello).atMost(3))
 	size, err := os.Stat(plugin)
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (b *bench) shim(ctx context.Context) error {
 	}
 	t.add(row{
 		figure: "size", got: megabytes(size.Size()), yardstick: "hello-world program " + megabytes(helloSize.Size()),
-		ratio: float64(size.Size()) / float64(helloSize.Size()), goal: "< 12 MB",
+		ratio: float64(size.Size()) / float64(helloSize.Size()), goal: judged("< 12 MB", size.Size() < 12e6),
 	})
 	return t.print()
 }

@@ -23,8 +23,11 @@ type step struct {
 	times times.Times
 }
 
-// steps returns the steps of some ADDs, from the node daemon's log. It waits for their lines: the daemon logs an ADD
-// only after the plugin has read the result and hung up, so the plugin can end before the line is written.
+// tookNoTime reports whether a step had nothing to do: even its 95th percentile is below a tenth of a millisecond.
+func (s step) tookNoTime() bool { return s.times.Quantile(0.95) < 100*time.Microsecond }
+
+// steps returns the steps of some ADDs that took any time, from the node daemon's log. It waits for their lines: the daemon
+// logs an ADD only after the plugin has read the result and hung up, so the plugin can end before the line is written.
 func (c *containers) steps(ctx context.Context, adds calls) (steps []step, rest times.Times, err error) {
 	ctx, cancel := context.WithTimeout(ctx, poll.Timeout)
 	defer cancel()
@@ -36,7 +39,7 @@ func (c *containers) steps(ctx context.Context, adds calls) (steps []step, rest 
 		steps, rest, err = stepsOf(adds, string(log))
 		return err
 	})
-	return steps, rest, err
+	return slices.DeleteFunc(steps, step.tookNoTime), rest, err
 }
 
 // stepsOf returns the steps of some ADDs in their order, and the time of each ADD that is not in any step.

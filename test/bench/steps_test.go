@@ -70,3 +70,25 @@ func TestStepsOfAnAddThatIsLoggedLate(t *testing.T) {
 		}
 	})
 }
+
+func TestStepsThatTookNoTimeAreLeftOut(t *testing.T) {
+	const log = `level=INFO msg="CNI call" command=ADD sandbox=a took=4ms steps="never 0s, rarely 2µs, plug 3ms" err=<nil>
+level=INFO msg="CNI call" command=ADD sandbox=b took=9ms steps="never 40µs, rarely 5ms, plug 3ms" err=<nil>
+`
+	node := &lab.Node{Dir: t.TempDir()}
+	if err := os.WriteFile(filepath.Join(node.Dir, "node.log"), []byte(log), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := &containers{installation: &installation{Site: &site.Site{Lab: &lab.Lab{Nodes: []*lab.Node{node}}}}}
+	steps, _, err := c.steps(t.Context(), calls{"a": 10 * time.Millisecond, "b": 10 * time.Millisecond})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, s := range steps {
+		names = append(names, s.name)
+	}
+	if want := []string{"rarely", "plug"}; !slices.Equal(names, want) {
+		t.Errorf("steps %q, want %q", names, want)
+	}
+}

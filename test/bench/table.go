@@ -21,8 +21,8 @@ type row struct {
 	// yardstick is what got is compared with; "" for nothing. ratio is got divided by it.
 	yardstick string
 	ratio     float64
-	// goal is the intended figure.
-	goal string
+	// goal is the intended figure, and whether it was reached.
+	goal verdict
 	// chart is a short label, with which test/bench/chart draws the ratio; "" for none.
 	chart string
 	// work is how long a fixed piece of work took meanwhile: see speed.
@@ -35,7 +35,7 @@ func latency(figure string, got times.Times, name string, yardstick times.Times)
 }
 
 // withGoal adds the goal.
-func (r row) withGoal(goal string) row {
+func (r row) withGoal(goal verdict) row {
 	r.goal = goal
 	return r
 }
@@ -51,12 +51,28 @@ func (r row) within(limit time.Duration, got times.Times) row {
 	return r.withGoal(judged(fmt.Sprintf("≤ %v", limit), got.Median() <= limit))
 }
 
-// judged returns a goal with a mark if it is not met.
-func judged(goal string, met bool) string {
-	if met {
-		return goal
+// atMost adds a limit for the ratio as the goal.
+func (r row) atMost(ratio float64) row {
+	return r.withGoal(judged(fmt.Sprintf("≤ %v ×", ratio), r.ratio <= ratio))
+}
+
+// flatRatio is the highest ratio between a large size and a small one that still counts as no growth.
+const flatRatio = 1.2
+
+// verdict is a goal and whether it was missed. The zero value means that a row has no goal.
+type verdict struct {
+	text   string
+	missed bool
+}
+
+// judged returns the verdict on a goal.
+func judged(goal string, met bool) verdict { return verdict{text: goal, missed: !met} }
+
+func (v verdict) String() string {
+	if v.missed {
+		return v.text + ", MISSED"
 	}
-	return goal + ", MISSED"
+	return v.text
 }
 
 // percentiles returns the median and the 95th percentile.
@@ -82,13 +98,18 @@ func (t *table) add(rows ...row) {
 	}
 }
 
+// saved returns the row for a run's file and summary.
+func (r row) saved(title string) figures.Figure {
+	return figures.Figure{
+		Table: title, Name: r.figure, Got: r.got, Yardstick: r.yardstick, Ratio: r.ratio,
+		Goal: r.goal.text, Missed: r.goal.missed, Chart: r.chart, Work: r.work,
+	}
+}
+
 // print records the figures, and prints the table without columns that no row uses.
 func (t *table) print() error {
 	for _, r := range t.rows {
-		err := session.Record(figures.Figure{
-			Table: t.title, Name: r.figure, Got: r.got, Yardstick: r.yardstick, Ratio: r.ratio, Goal: r.goal, Chart: r.chart, Work: r.work,
-		})
-		if err != nil {
+		if err := session.Record(r.saved(t.title)); err != nil {
 			return err
 		}
 	}
@@ -105,7 +126,7 @@ func (t *table) print() error {
 			}
 			return fmt.Sprintf("%.2f", r.ratio)
 		}},
-		{"goal", func(r row) string { return r.goal }},
+		{"goal", func(r row) string { return r.goal.String() }},
 	}
 	// One write, since parts may run side by side.
 	var text strings.Builder

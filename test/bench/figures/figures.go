@@ -43,6 +43,8 @@ type Figure struct {
 	Yardstick string  `json:"yardstick,omitempty"`
 	Ratio     float64 `json:"ratio,omitempty"`
 	Goal      string  `json:"goal,omitempty"`
+	// Missed is set if the figure has a goal and doesn't meet it.
+	Missed bool `json:"missed,omitempty"`
 	// Chart is the figure's label in the chart. Without one it isn't drawn.
 	Chart string `json:"chart,omitempty"`
 	// Work is how long a fixed piece of work took meanwhile, if that was measured.

@@ -59,7 +59,10 @@ func (r row) saved(title string) figures.Figure {
 			others = append(others, columns()[column]+" "+r.got[column])
 		}
 	}
-	return figures.Figure{Table: title, Name: r.figure, Got: r.got[product], Yardstick: strings.Join(others, "; "), Ratio: r.ratio, Goal: r.goal}
+	return figures.Figure{
+		Table: title, Name: r.figure, Got: r.got[product], Yardstick: strings.Join(others, "; "), Ratio: r.ratio,
+		Goal: r.goal, Missed: r.goal != "" && !r.met,
+	}
 }
 
 // print records the figures, and prints them.

@@ -48,8 +48,8 @@ func (s *Session) AddFlags(flags *flag.FlagSet) {
 	flags.StringVar(&s.Save, "save", "", "save the figures, the hardware and the versions in this `file`")
 }
 
-// Run measures the parts that are named, as Choose selects them, and prints a summary. It returns
-// an error if one has failed.
+// Run measures the parts that are named, as Choose selects them, and prints a summary and the goals
+// that were missed. It returns an error if a part has failed.
 //
 // Each part's process is this program with the same arguments. There, Run measures that part and exits.
 func (s *Session) Run(parts []Part, names []string) error {
@@ -76,6 +76,7 @@ func (s *Session) Run(parts []Part, names []string) error {
 	fmt.Printf("%v; load average %s\n", run.Machine, run.Machine.Load)
 	run.Parts = s.measureAll(ctx, chosen)
 	failed := summarize(os.Stdout, run.Parts)
+	listMissedGoals(os.Stdout, run.Parts)
 	if ctx.Err() != nil && len(failed) == len(chosen) {
 		return errors.New("interrupted before a part had ended; nothing is saved")
 	}

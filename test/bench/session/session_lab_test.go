@@ -59,6 +59,7 @@ func faultyParts() []Part {
 		part("silent", func() error { return nil }),
 		part("hang", func() error { time.Sleep(time.Hour); return nil }),
 		part("good", func() error { return Record(figures.Figure{Name: "pods", Got: "7", Ratio: math.Inf(1)}) }),
+		part("slow", func() error { return Record(figures.Figure{Name: "ADD", Got: "2 s", Goal: "≤ 1 s", Missed: true}) }),
 	}
 }
 
@@ -101,6 +102,14 @@ func TestFailedPartsDontStopOthers(t *testing.T) {
 	}
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(run.Parts[0].Logs), "good-*")); len(left) > 0 {
 		t.Errorf("the part that has succeeded has left %v", left)
+	}
+}
+
+// TestOutputEndsWithMissedGoals also checks that a missed goal leaves the exit status 0.
+func TestOutputEndsWithMissedGoals(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), os.Args[0], asBenchmark, "-logs", t.TempDir(), "slow", "good").Output()
+	if err != nil || !strings.HasSuffix(strings.Join(strings.Fields(string(out)), " "), "slow ADD 2 s ≤ 1 s") {
+		t.Errorf("error %v, output:\n%s", err, out)
 	}
 }
 
