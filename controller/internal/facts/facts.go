@@ -106,21 +106,26 @@ func (f *Map[N, V, K]) Set(name N, v V, exists bool) bool {
 	default:
 		f.existing--
 	}
-	x = f.at(name)
+	if x == nil {
+		x = f.at(name)
+	}
 	x.value, x.exists = v, exists
-	f.Changed(name)
+	f.changed(name, x)
 	f.readers.tell(f.to, nil)
 	return true
 }
 
 // Changed makes all readers of a thing due.
 func (f *Map[N, V, K]) Changed(name N) {
-	x := f.by[name]
-	if x == nil {
-		return
+	if x := f.by[name]; x != nil {
+		f.changed(name, x)
 	}
+}
+
+func (f *Map[N, V, K]) changed(name N, x *fact[V, K]) {
 	x.readers.tell(f.to, nil)
-	if x.readers = (readers[K]{}); !x.exists { // those that still depend on it will read it again
+	x.readers = readers[K]{} // those that still depend on it will read it again
+	if !x.exists {
 		delete(f.by, name)
 	}
 }

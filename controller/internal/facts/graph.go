@@ -26,6 +26,8 @@ type Graph[K comparable] struct {
 type derivation[K comparable] struct {
 	key   K
 	ended bool
+	// listed is set only while compact removes duplicates.
+	listed bool
 }
 
 // NewGraph returns an empty Graph. It calls onDue whenever it marks a derivation as due.
@@ -84,43 +86,4 @@ func (g *Graph[K]) Run(k K, do func()) {
 	}
 	do()
 	g.current = outer
-}
-
-// readers are the derivations to run again when what they have read changes.
-type readers[K comparable] struct {
-	bag[*derivation[K]]
-	sweepAt int // size of others at which the derivations that have ended are dropped
-}
-
-func (r *readers[K]) note(d *derivation[K]) {
-	if d == nil || r.count(d) > 0 {
-		return
-	}
-	if r.n > 0 && r.first.ended {
-		r.add(r.first, -r.n)
-	}
-	if r.add(d, 1); len(r.others) < max(16, r.sweepAt) {
-		return
-	}
-	maps.DeleteFunc(r.others, func(d *derivation[K], _ int) bool { return d.ended })
-	r.sweepAt = 2 * len(r.others)
-}
-
-// tell makes the readers due that a change concerns; if concerns is nil, all of them.
-func (r *readers[K]) tell(to *Graph[K], concerns func(K) bool) {
-	for d := range r.all {
-		if !d.ended && (concerns == nil || concerns(d.key)) {
-			to.MarkDue(d.key)
-		}
-	}
-}
-
-// ended reports whether all readers have ended.
-func (r *readers[K]) ended() bool {
-	for d := range r.all {
-		if !d.ended {
-			return false
-		}
-	}
-	return true
 }

@@ -24,7 +24,7 @@ func (x Index[E, K]) Add(value string, k E, n int) {
 	f.value.add(k, n)
 	f.exists = f.value.n > 0
 	if (before == 0) != (before+n == 0) {
-		x.elements.Changed(value)
+		x.elements.changed(value, f)
 	}
 	if had != f.exists {
 		x.any.Changed(value)
