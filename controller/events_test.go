@@ -81,7 +81,7 @@ func TestIncrementalMatchesFullSync(t *testing.T) {
 							time.Sleep(unboundAfter) // long enough to remove ports that OVN had bound
 						}
 					}
-					b.db.refuseGroup("")
+					b.db.refuseNoGroup()
 					if step == steps-1 {
 						events = append(events, b.removeStrandedPods()...)
 					}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -196,11 +197,18 @@ func (s *rowStore) clear() {
 	s.watch = sync.Once{}
 }
 
-// refuseGroup makes the database refuse changes to a group of rows, such as rowgroup.KindPort; "" stands for none.
-func (s *rowStore) refuseGroup(group string) {
+// refuseGroup makes the database refuse changes to a group of rows, such as rowgroup.KindPort.
+func (s *rowStore) refuseGroup(group rowgroup.Kind) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.refuse = func(c nbdb.Change) bool { return group != "" && strings.HasPrefix(c.Key, group+"/") }
+	s.refuse = func(c nbdb.Change) bool { return strings.HasPrefix(c.Key, group.String()+"/") }
+}
+
+// refuseNoGroup takes refuseGroup back.
+func (s *rowStore) refuseNoGroup() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.refuse = func(nbdb.Change) bool { return false }
 }
 
 // setUp sets a port's column up, as ovn-northd does when the port is bound or released.

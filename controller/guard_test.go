@@ -156,7 +156,7 @@ func TestFormerMACStaysGuarded(t *testing.T) {
 		if !b.guards(mac1) {
 			t.Error("the open port is not guarded")
 		}
-		b.db.refuseGroup("")
+		b.db.refuseNoGroup()
 		time.Sleep(2 * maxRetry)
 		if b.guards(mac1) || !b.guards(mac2) {
 			t.Errorf("afterwards: former guarded: %v, present guarded: %v", b.guards(mac1), b.guards(mac2))

@@ -53,7 +53,7 @@ spec: {config: '{"name":"red","type":"ovn-k8s-cni-overlay","netAttachDefName":"a
 			var events []string
 			for range 40 {
 				event := w.event(b)
-				b.db.refuseGroup("")
+				b.db.refuseNoGroup()
 				if !visible.MatchString(event) {
 					continue
 				}

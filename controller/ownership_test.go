@@ -191,12 +191,12 @@ func TestNetworkChangesPluginType(t *testing.T) {
 }
 
 func TestPolicyReportsRefusedSharedRows(t *testing.T) {
-	for _, group := range []string{rowgroup.KindDeny, rowgroup.KindSet} {
+	for _, group := range []rowgroup.Kind{rowgroup.KindDeny, rowgroup.KindSet} {
 		startBench(t, func(b *bench) {
 			b.db.refuseGroup(group)
 			b.change(everybody)
 			b.wantProblem("while refused", "MultiNetworkPolicy ns/peers: "+ReasonRefused)
-			b.db.refuseGroup("")
+			b.db.refuseNoGroup()
 			settle()
 			b.wantProblem("afterwards", "")
 		}, fixture.NAD, fixture.Pod("p1", mac1, "192.0.2.7/24"))

@@ -73,7 +73,7 @@ func TestRejectedRowsAreRecorded(t *testing.T) {
 		b.db.refuseGroup(rowgroup.KindPort)
 		b.m.set(t, fixture.Pod("p1", mac1, "192.0.2.1/24"))
 		b.wantRecorded("while rejected", "p1", ReasonRefused)
-		b.db.refuseGroup("")
+		b.db.refuseNoGroup()
 		time.Sleep(maxRetry)
 		b.wantRecorded("after the retry", "p1", "")
 	}, fixture.NAD)

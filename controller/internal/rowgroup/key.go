@@ -5,6 +5,7 @@ package rowgroup
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,50 +14,74 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
+// Kind says what a group of rows is for. The numbers are not stored anywhere: rows have the names.
+type Kind uint8
+
 // Kinds of groups.
 const (
 	// KindNetwork is a network's switch, and everything else that belongs
 	// to the network as a whole.
-	KindNetwork = "network"
+	KindNetwork Kind = iota + 1
 	// KindPort is the port of one attachment of a pod.
-	KindPort = "port"
+	KindPort
 	// KindNodePort is the port of a node's daemon on a layer2 network.
-	KindNodePort = "node"
+	KindNodePort
 	// KindPolicy is a policy on a network: the port group of its pods, and its ACLs.
-	KindPolicy = "policy"
+	KindPolicy
 	// KindDeny is the default deny for a namespace on a network in one direction: the port group
 	// of the pods that policies isolate, and the ACLs that isolate them.
-	KindDeny = "deny"
+	KindDeny
 	// KindSet is an address set of a network.
-	KindSet = "set"
+	KindSet
 	// KindOptions is a row of DHCP_Options, with which OVN answers guests of a network.
-	KindOptions = "dhcp"
+	KindOptions
 	// KindQoS is a QoS on a network.
-	KindQoS = "qos"
+	KindQoS
 	// KindLease is the stored lease of a virtual machine's MAC address on a network.
-	KindLease = "lease"
+	KindLease
 
 	// These groups have no rows, but others are derived from them: the status of all NADs, the
 	// networks that a policy or QoS applies to, and the policies and QoS that apply to a port.
-	kindNADs          = "nads"
-	kindCompilePolicy = "compile-policy"
-	kindCompileQoS    = "compile-qos"
-	KindSelection     = "selection"
+	kindNADs
+	kindCompilePolicy
+	kindCompileQoS
+	KindSelection
 
 	// KindAdoption is the record of an adopted address. It has no rows, since it is stored outside OVN.
-	KindAdoption = "adoption"
+	KindAdoption
 )
+
+// kindNames has the text with which the keys of each kind begin.
+var kindNames = [...]string{
+	KindNetwork:       "network",
+	KindPort:          "port",
+	KindNodePort:      "node",
+	KindPolicy:        "policy",
+	KindDeny:          "deny",
+	KindSet:           "set",
+	KindOptions:       "dhcp",
+	KindQoS:           "qos",
+	KindLease:         "lease",
+	kindNADs:          "nads",
+	kindCompilePolicy: "compile-policy",
+	kindCompileQoS:    "compile-qos",
+	KindSelection:     "selection",
+	KindAdoption:      "adoption",
+}
+
+// String returns the text with which the keys of this kind begin.
+func (k Kind) String() string { return kindNames[k] }
 
 // Key names a group of rows. The controller has a dozen copies of each port's, so it is small: its parts are
 // cut from one text when they are asked for.
 type Key struct {
-	Kind string
+	Kind Kind
 	// owner is the kind and the parts, with a slash before each. Only the first part can have slashes of its own.
 	owner string
 }
 
-func newKey(kind string, parts ...string) Key {
-	return Key{kind, kind + "/" + strings.Join(parts, "/")}
+func newKey(kind Kind, parts ...string) Key {
+	return Key{kind, kind.String() + "/" + strings.Join(parts, "/")}
 }
 
 // parts returns the network or NAD key, the namespace and the name, as far as a key of this kind has them.
@@ -125,7 +150,7 @@ func (k Key) Name() string {
 }
 
 // Network returns the key of a network's own rows.
-func Network(name string) Key { return Key{KindNetwork, KindNetwork + "/" + name} }
+func Network(name string) Key { return Key{KindNetwork, KindNetwork.String() + "/" + name} }
 
 // Port returns the key of the port of a pod's attachment.
 func Port(nadKey, namespace, pod string) Key { return newKey(KindPort, nadKey, namespace, pod) }
@@ -240,7 +265,8 @@ func (k Key) String() string { return k.owner }
 // Parse parses what String returns. It returns false for an owner that
 // this version doesn't know.
 func Parse(owner string) (Key, bool) {
-	kind, _, _ := strings.Cut(owner, "/")
+	name, _, _ := strings.Cut(owner, "/")
+	kind := Kind(max(0, slices.Index(kindNames[:], name)))
 	k := Key{kind, owner}
 	first, _, _ := k.parts()
 	valid := false
