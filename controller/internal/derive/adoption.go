@@ -146,7 +146,7 @@ func (nic *adoptingNIC) grant(a netip.Addr, from staticrange.Range) {
 
 // deriveAdoption returns what to do about the adopted addresses of an attachment that may have a port.
 func (ad *adoptions) deriveAdoption(k rowgroup.Key, p *pod, e annotationEntry, network string) adoptionOutcome {
-	if !ad.enabled {
+	if !ad.enabled || p.vm == "" && e.adoption.IsZero() {
 		return adoptionOutcome{}
 	}
 	nic := &adoptingNIC{pod: p, entry: e, holder: holderOf(e, network)}

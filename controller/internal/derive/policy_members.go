@@ -65,3 +65,22 @@ func (ps *policyObjects) membershipsFor(k rowgroup.Key, port policyView, labels 
 	}
 	return out
 }
+
+// anySelects reports whether a policy or an address set of a network selects a pod. If none does, membershipsFor returns
+// nothing for the pod's ports on that network.
+func (ps *policyObjects) anySelects(network, namespace string, labels map[string]string) bool {
+	namespaceLabels := ps.objects.namespaceLabels(namespace)
+	for _, p := range selectorCandidatesForPod(ps, ps.policiesByPods, namespaceOnNetwork{network, namespace}, labels) {
+		if p.policy().Pods.Matches(namespace, namespaceLabels, labels) {
+			return true
+		}
+	}
+	for _, scope := range []string{namespace, ""} {
+		for _, s := range selectorCandidatesForPod(ps, ps.setsByPods, namespaceOnNetwork{network, scope}, labels) {
+			if s.Selector.Matches(namespace, namespaceLabels, labels) {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -93,6 +93,9 @@ func (sel *portPolicyMatcher) addressesInOtherZone(k rowgroup.Key, network strin
 
 // policyMemberships returns the port groups and address sets of policies and QoS that a port belongs to.
 func (sel *portPolicyMatcher) policyMemberships(k rowgroup.Key) (out []membership) {
+	if sel.isUnselected(k) {
+		return nil
+	}
 	port := sel.policyViewOf(k)
 	if port.network == "" {
 		return nil
@@ -100,4 +103,20 @@ func (sel *portPolicyMatcher) policyMemberships(k rowgroup.Key) (out []membershi
 	labels := sel.objects.pods.Get(k.PodName()).labels
 	sel.derivations.Run(rowgroup.Selection(k), func() { out = sel.policies.membershipsFor(k, port, labels) })
 	return out
+}
+
+// isUnselected reports whether it is certain, without deriving a plain pod's port, that no policy, QoS or address set
+// selects it. That needs the port's network to be known: its NAD and its row, if it has one, must agree on it.
+func (sel *portPolicyMatcher) isUnselected(k rowgroup.Key) bool {
+	p := sel.objects.pods.Get(k.PodName())
+	if p == nil || !p.active || p.vm != "" {
+		return false
+	}
+	status, row := sel.networks.nads.Get(k.NAD()), sel.rows.Get(k)
+	if status.conf == nil || row.present && row.network != status.network {
+		return false
+	}
+	var selected bool
+	sel.derivations.Run(rowgroup.Selection(k), func() { selected = sel.policies.anySelects(status.network, k.Namespace(), p.labels) })
+	return !selected
 }
