@@ -41,6 +41,9 @@ func (r *record) differ(want *record, removable func(in reference, key string) b
 	if r.members != nil {
 		d.added, d.removed = (*want.members).differ(*r.members)
 	}
+	if r.table.inStep != nil && r.table.inStep(r.row, want.row) {
+		return d
+	}
 	haveModel, wantModel := r.model(), want.model()
 	if haveModel.EqualsModel(wantModel) {
 		return d
@@ -62,6 +65,16 @@ func (r *record) differ(want *record, removable func(in reference, key string) b
 		d.mutateMap(column, changed, stale)
 	}
 	return d
+}
+
+// portInStep reports whether an existing port has exactly the wanted value in each column that we write.
+func portInStep(have, want row) bool {
+	a, b := have.(*Port), want.(*Port)
+	sameEnabled := (a.Enabled == nil) == (b.Enabled == nil) && valueOf(a.Enabled) == valueOf(b.Enabled)
+	return a.Name == b.Name && a.Owner == b.Owner && a.Type == b.Type &&
+		a.Tag == b.Tag && a.TagRequest == b.TagRequest && a.DHCPv4Options == b.DHCPv4Options && sameEnabled &&
+		slices.Equal(a.Addresses, b.Addresses) && slices.Equal(a.PortSecurity, b.PortSecurity) &&
+		maps.Equal(a.Options, b.Options) && maps.Equal(a.ExternalIDs, b.ExternalIDs)
 }
 
 // sameValue reports whether two fields of models are the same value in the database.

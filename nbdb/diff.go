@@ -84,6 +84,9 @@ func Diff(key string, have, want Rows) (Change, error) {
 	c := Change{Key: key}
 	var parents []*record // rows of ours that others can be on
 	for _, t := range allTables {
+		if t.rows.len(&have)+t.rows.len(&want) == 0 {
+			continue
+		}
 		t.rows.clone(&want) // diff changes them
 		rows := t.records(&have)
 		edits, err := t.diff(key, rows, t.records(&want))

@@ -65,7 +65,7 @@ func (f *Fake) All() Rows {
 	var rows Rows
 	for _, t := range allTables {
 		for _, uuid := range slices.Sorted(maps.Keys(state[t.name])) {
-			s.read(&rows, t, now.Row(t.name, uuid).(rowModel))
+			s.read(&rows, t, now.Row(t.name, uuid))
 		}
 	}
 	for _, r := range rows.records() {

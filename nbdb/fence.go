@@ -48,7 +48,7 @@ func (s *Session) take(ctx context.Context, f Fence) ([]operation, error) {
 	row := HashedName(id)
 	uuid, exists := rowUUID(addressSetTable, row), false
 	have := map[string]string{}
-	for _, r := range s.session.Find(addressSetTable, named(row)) {
+	for _, r := range s.find(addressSetTable, "", row) {
 		fence := r.(*nb.AddressSet)
 		uuid, exists = fence.UUID, true
 		maps.Copy(have, fence.ExternalIDs)

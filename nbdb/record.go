@@ -42,11 +42,11 @@ func (r *record) model() rowModel {
 	return r.row.toModel(ids)
 }
 
-// add appends the row for a model, without Members. It moves the keys that the row has fields for
+// add appends the row for one of a session's, without Members. It moves the keys that the row has fields for
 // from external_ids to these fields.
-func (t *table) add(rows *Rows, m rowModel) header {
+func (t *table) add(rows *Rows, stored any) header {
+	m, ids := modelOf(stored)
 	h := t.rows.add(rows, m).header()
-	ids := maps.Clone(m.GetExternalIDs())
 	*h.uuid = m.GetUUID()
 	*h.owner = ids[OwnerKey]
 	delete(ids, OwnerKey)
@@ -56,4 +56,14 @@ func (t *table) add(rows *Rows, m rowModel) header {
 	}
 	*h.ids = ids
 	return h
+}
+
+// modelOf returns the model of a session's row, and its external_ids in a map that the caller may change.
+func modelOf(stored any) (rowModel, map[string]string) {
+	if packed, ok := stored.(*packedPort); ok {
+		m := packed.Unpack().(rowModel)
+		return m, m.GetExternalIDs()
+	}
+	m := stored.(rowModel)
+	return m, maps.Clone(m.GetExternalIDs())
 }

@@ -14,7 +14,6 @@ import (
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // Session is one connection to the database, with a copy of the rows. When Apply has returned, Rows has
@@ -45,14 +44,14 @@ type connection interface {
 // on. If a row changes groups, it calls changed with both keys. When a port appears that a port group
 // should have but had to do without, it calls changed with that group's key. changed must return quickly.
 func (s *Session) Watch(changed func(key string)) {
-	s.session.Follow(func(_ string, before, after any) {
+	s.session.Follow(func(table string, before, after any) {
 		for _, row := range []any{before, after} {
 			if key := owner(row); isGroup(key) {
 				changed(key)
 			}
 		}
-		if port, ok := after.(*nb.LogicalSwitchPort); ok && before == nil {
-			s.missing.portCreated(port.Name, changed)
+		if table == portTable && before == nil {
+			s.missing.portCreated(identify(after).name, changed)
 		}
 	})
 }

@@ -40,6 +40,11 @@ type table struct {
 	marked bool
 	// refersToRoot is set if a row can keep another one of its group from being deleted.
 	refersToRoot bool
+	// inStep, if it is set, recognizes most rows that need no change, without the cost of comparing their models column
+	// by column. A start compares all ports.
+	inStep func(have, want row) bool
+	// pack is as ovsdb.Table.Pack.
+	pack func(row any) ovsdb.Packed
 }
 
 // rowModel is a pointer to a model of package nb.
@@ -103,7 +108,7 @@ var northbound = sync.OnceValue(func() *ovsdb.Database {
 		monitored = append(monitored, ovsdb.Table{
 			Name: t.name, Row: t.rows.empty, Columns: t.columns, Optional: t.optional, Keys: handles, Selected: t.selected,
 			LargeSet: t.members, NewSet: func() ovsdb.Set { return &Members{} },
-			OptionalTable: t.optionalTable, Where: t.where(),
+			OptionalTable: t.optionalTable, Where: t.where(), Pack: t.pack,
 		})
 	}
 	return ovsdb.MustDatabase(schema(), monitored...)

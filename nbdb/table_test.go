@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // filledRows returns one row of each table. No field is zero, and no two have the same value.
@@ -55,6 +57,49 @@ func TestColumns(t *testing.T) {
 	want.Ports[0].Switch = "" // not stored
 	if d := cmp.Diff(want, got, cmp.Comparer(func(a, b *Members) bool { return a == b })); d != "" {
 		t.Errorf("rows from their models (-want +got):\n%s", d)
+	}
+}
+
+// TestPortInStep checks that the quick comparison of ports notices a difference in each field that is written.
+func TestPortInStep(t *testing.T) {
+	want := filledRows(t).Ports[0]
+	for field := range reflect.TypeFor[Port]().Fields() {
+		have := want
+		reflect.ValueOf(&have).Elem().FieldByIndex(field.Index).SetZero()
+		ignored := slices.Contains([]string{"UUID", "Switch", "Up"}, field.Name)
+		if got := portInStep(&have, &want); got != ignored {
+			t.Errorf("portInStep = %t for a port without %s", got, field.Name)
+		}
+	}
+}
+
+// TestPackedPort checks that packing keeps each monitored column of a port.
+func TestPackedPort(t *testing.T) {
+	filled := filledRows(t)
+	for _, r := range (&Rows{Ports: append(filled.Ports, Port{})}).records() {
+		want := r.model().(*nb.LogicalSwitchPort)
+		want.UUID = *r.uuid
+		if d := cmp.Diff(want, packPort(want).Unpack()); d != "" {
+			t.Errorf("unpacked port (-want +got):\n%s", d)
+		}
+	}
+}
+
+// TestNameThatLooksLikeKey checks that a row is not taken for one of the group whose key is its name, or the other way round.
+func TestNameThatLooksLikeKey(t *testing.T) {
+	var db Fake
+	change, err := Diff("set/a", Rows{}, Rows{AddressSets: []AddressSet{{Name: "set/b"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Apply(t.Context(), change); err != nil {
+		t.Fatal(err)
+	}
+	if got := db.Rows("set/b", Rows{AddressSets: []AddressSet{{Name: "set/a"}}}); !got.Empty() {
+		t.Errorf("found rows of another group, with another name:\n%s", got)
+	}
+	if got := db.Rows("set/a", Rows{}); len(got.AddressSets) != 1 {
+		t.Errorf("rows of the group:\n%s", got)
 	}
 }
 

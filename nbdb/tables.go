@@ -30,6 +30,8 @@ var allTables = []*table{
 		},
 		readOnly: []string{"up"},
 		parents:  []reference{{switchTable, "ports"}},
+		inStep:   portInStep,
+		pack:     packPort,
 	},
 	{
 		name:            nb.PortGroupTable,

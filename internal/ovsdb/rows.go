@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// rows is a copy of tables. A row is a pointer to its Table's model. It is never
+// rows is a copy of tables. A row is a pointer to its Table's model, or what Table.Pack makes of that. It is never
 // changed, but replaced. Callers must not change it either.
 type rows struct {
 	mu        sync.RWMutex
@@ -107,7 +107,10 @@ func (r *rows) Find(table string, keys ...string) []any {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	t := r.tables[table]
-	var uuids []string
+	if len(t.found) == 0 {
+		return nil
+	}
+	uuids := make([]string, 0, 4) // usually enough, and not on the heap
 	for _, key := range keys {
 		uuids = append(uuids, t.found[key]...)
 	}

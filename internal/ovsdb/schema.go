@@ -34,10 +34,16 @@ type Table struct {
 	Where []libovsdb.Condition
 	// Keys returns the keys by which Find finds a row. It may be nil.
 	Keys func(row any) []string
+	// Pack, if it is set, returns a smaller form of a model, for a table with many rows. The copy has that in place of
+	// the model. A HostSession doesn't pack, since its models share their maps and slices with the host's.
+	Pack func(row any) Packed
 	// Selected has a HostSession ask the server for the rows, so the host's client needs neither a model nor a monitor
 	// of the table. Without a monitor, what others change is noticed only by Resync.
 	Selected bool
 }
+
+// Packed is a result of Table.Pack. Unpack returns a model that is equal to the packed one.
+type Packed interface{ Unpack() any }
 
 // Set holds a Table.LargeSet. Toggle is called with the elements that were added or removed.
 type Set interface{ Toggle(elements []string) }

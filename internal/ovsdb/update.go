@@ -71,26 +71,31 @@ func (t *table) decode(p parser, uuid string) (rowChange, error) {
 }
 
 // insert reads each column straight into a new model. A session begins with an insertion of every row.
-func (c *rowChange) insert(p parser) (err error) {
+func (c *rowChange) insert(p parser) error {
 	t := c.table
-	c.after, err = t.db.Model.NewModel(t.Name)
+	row, err := t.db.Model.NewModel(t.Name)
 	if err != nil {
 		return err
 	}
-	fields, err := t.db.Model.NewModelInfo(c.after)
+	fields, err := t.db.Model.NewModelInfo(row)
 	if err != nil {
 		return err
 	}
 	if err := fields.SetField("_uuid", c.uuid); err != nil {
 		return err
 	}
-	return c.readColumns(p, func(column string) error {
+	err = c.readColumns(p, func(column string) error {
 		value, err := p.native(fields.Metadata.TableSchema.Column(column))
 		if err != nil {
 			return err
 		}
 		return fields.SetField(column, value)
 	})
+	if err != nil {
+		return err
+	}
+	c.after = t.pack(row)
+	return nil
 }
 
 func (c *rowChange) modify(p parser) error {
@@ -103,14 +108,32 @@ func (c *rowChange) modify(p parser) error {
 		return err
 	}
 	var result updates.ModelUpdates
-	if err := result.AddRowUpdate2(c.table.db.Model, c.table.Name, c.uuid, c.before, libovsdb.RowUpdate2{Modify: &row}); err != nil {
+	if err := result.AddRowUpdate2(c.table.db.Model, c.table.Name, c.uuid, unpack(c.before), libovsdb.RowUpdate2{Modify: &row}); err != nil {
 		return err
 	}
-	c.after = result.GetModel(c.table.Name, c.uuid)
-	if c.after == nil { // only the large set has changed
+	changed := result.GetModel(c.table.Name, c.uuid)
+	if changed == nil { // only the large set has changed
 		c.after = c.before
+		return nil
 	}
+	c.after = c.table.pack(changed)
 	return nil
+}
+
+// pack returns the form in which the copy has a model.
+func (t *table) pack(row any) any {
+	if t.Pack == nil {
+		return row
+	}
+	return t.Pack(row)
+}
+
+// unpack returns the model for a row of the copy.
+func unpack(row any) any {
+	if packed, ok := row.(Packed); ok {
+		return packed.Unpack()
+	}
+	return row
 }
 
 // readColumns calls read for each column of the model, which has to read the value. It keeps the elements of the large set.
