@@ -25,7 +25,7 @@ func (b *bench) largeRestart(ctx context.Context) error {
 			}
 			took, peak, cpu := cost.rows(s.attached, reading)
 			took.goal = judged("≤ 2.5 ×", took.ratio <= 2.5)
-			peak.goal = judged("≤ 400 MiB", cost.peak <= 400)
+			peak.goal = judged("≤ 300 MiB", cost.peak <= 300)
 			t.add(took.charted("Restart with 50,000 ports"), peak, cpu)
 			return t.print()
 		})
