@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -70,18 +71,17 @@ func (l *loop) watchAdoptions(ctx context.Context) error {
 		report(fmt.Errorf("the Leases were not listed within %v; the controller's log says why", adoptionsListTimeout))
 	})
 	defer slow.Stop()
-	for wait := minRetry; ; wait = min(2*wait, maxRetry) {
+	for failures := 0; ; failures++ {
 		err := l.watchAdoptionsOnce(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		slow.Stop()
+		wait := backoff.Delay(minRetry, maxRetry, failures)
 		l.log.Warn("can't watch the records of adopted addresses; trying again", "retry", wait, "err", err)
 		report(fmt.Errorf("watch Leases: %w", err))
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(wait):
+		if err := backoff.Sleep(ctx, wait); err != nil {
+			return err
 		}
 	}
 }
