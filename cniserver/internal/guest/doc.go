@@ -7,7 +7,7 @@
 // guest's. ports.go has the [watcher.State] of each port, and a queue of ports with work to do. That work
 // doesn't block the watcher. A port has one task at a time, the latest state wins, and what fails is retried.
 //
-// A task writes the attachment's record in the state directory first, then Events, the annotation and Open vSwitch.
+// A task writes the attachment's record in the state directory first, then the annotation, Events and Open vSwitch.
 // Last, it releases a lease that the ADD got and the guest doesn't use. That RELEASE is sent from the bridge, since
 // port security restricts the guest's port to the other address. The daemon resolves the next hop from a MAC address of
 // its own, so that the guest's frames still reach the guest.

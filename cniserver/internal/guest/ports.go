@@ -24,6 +24,8 @@ const (
 	tasksAtATime = 8
 	// taskTimeout bounds one task.
 	taskTimeout = 30 * time.Second
+	// publishTimeout bounds a task's write of the annotation, so that time remains for its Events.
+	publishTimeout = 20 * time.Second
 	// recordInterval is the minimum time between two writes of a port's state to disk, unless something urgent is to be done.
 	recordInterval = time.Second
 	// A task that fails is tried again after firstRetry, and then at growing intervals. These are at most longestRetry,

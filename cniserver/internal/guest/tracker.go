@@ -237,14 +237,11 @@ func (g *Tracker) runTask(ctx context.Context, key string, t portTask) (left por
 			return t, err
 		}
 	}
-	for _, event := range t.events {
-		g.recordEvent(ctx, a, event)
-	}
 	left = portTask{publish: t.publish, unused: t.unused}
+	if err := g.reportPortState(ctx, a, t); err != nil {
+		return left, err
+	}
 	if t.publish {
-		if err := g.publishPortState(ctx, a, t.state.Published); err != nil {
-			return left, err
-		}
 		left.publish, left.changed = false, true // so that the record says that it is published
 	}
 	if t.unused != nil {
@@ -306,10 +303,28 @@ func (g *Tracker) recordEvent(ctx context.Context, a state.Attachment, e watcher
 	g.pods.Event(ctx, a, kind, e.Reason, fmt.Sprintf("network %s: %s", a.Network, e.Message))
 }
 
-// publishPortState writes the state of a guest's port into the annotation and Open
-// vSwitch. If the controller has learned another address meanwhile,
-// the port gets that instead, unless the guest's current address is already confirmed.
-func (g *Tracker) publishPortState(ctx context.Context, a state.Attachment, p watcher.Publication) error {
+// reportPortState makes a task's writes to the annotation, the Events and Open vSwitch, in this order. The guest waits only
+// for the annotation. The Events are created even if that write fails, because a retry doesn't repeat them.
+func (g *Tracker) reportPortState(ctx context.Context, a state.Attachment, t portTask) (err error) {
+	published := false
+	if t.publish {
+		published, err = g.publishPortState(ctx, a, t.state.Published)
+	}
+	for _, event := range t.events {
+		g.recordEvent(ctx, a, event)
+	}
+	if !published {
+		return err
+	}
+	return g.vswitch.SyncAddresses(ctx, g.attachments, a, t.state.Published.Addr)
+}
+
+// publishPortState writes the state of a guest's port into the annotation, and reports whether the annotation has it
+// now. If the controller has learned another address meanwhile, the port gets that instead, unless the guest's current
+// address is already confirmed.
+func (g *Tracker) publishPortState(ctx context.Context, a state.Attachment, p watcher.Publication) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
 	learns := a.MayLearnAddress()
 	var learned *dhcp.Lease
 	err := g.pods.Annotate(ctx, a, func(old string) (string, error) {
@@ -332,14 +347,14 @@ func (g *Tracker) publishPortState(ctx context.Context, a state.Attachment, p wa
 	})
 	switch {
 	case errors.Is(err, state.ErrSuperseded), apierrors.IsNotFound(err):
-		return nil
+		return false, nil
 	case err != nil:
-		return err
+		return false, err
 	case learned != nil:
 		g.ports.onAddressLearned(a.Key(), *learned)
-		return nil
+		return false, nil
 	}
-	return g.vswitch.SyncAddresses(ctx, g.attachments, a, p.Addr)
+	return true, nil
 }
 
 // releaseUnusedLease releases the lease that an ADD got for a guest which has another one now. The RELEASE is sent from the
