@@ -31,6 +31,7 @@ func (w *Writer) StationsOf(a state.Attachment) (stations []podnet.Station) {
 // entry, or the zero Entry.
 func (w *Writer) UpdateStations(ctx context.Context, a state.Attachment) (written podnet.Entry, err error) {
 	err = w.Annotate(ctx, a, func(old string) (string, error) {
+		written = podnet.Entry{} // an earlier call may have seen an outdated value
 		e, ok, err := podnet.EntryIn(old, a.NADKey)
 		if !ok || err != nil || w.attachments.IsReplaced(a) {
 			return old, nil // as in UpdateIPv6

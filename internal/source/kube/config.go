@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -42,6 +43,8 @@ type Client struct {
 	component string
 	log       *slog.Logger
 	tooMany   *record.EventSourceObjectSpamFilter
+	// watchedPods holds the pods of FollowPods or of a Source, once either runs.
+	watchedPods atomic.Pointer[store]
 }
 
 // api is the access to the API that daemons and persons have.
@@ -78,7 +81,7 @@ func New(cfg Config) (*Client, error) {
 	// Each change of a watch would be compressed on its own. That takes more time than it saves.
 	config.DisableCompression = true
 	access, err := newAPI(config, cfg.Component)
-	return &Client{access, cfg.Component, cfg.Log, newEventFilter(clock.RealClock{})}, err
+	return &Client{api: access, component: cfg.Component, log: cfg.Log, tooMany: newEventFilter(clock.RealClock{})}, err
 }
 
 // ForClients returns a Client on the clients of a program that embeds the controller. It has no RESTConfig.

@@ -60,7 +60,29 @@ func annotationPatch(pod *corev1.Pod, annotation, value string) []patchOp {
 // AnnotatePod implements controller.AnnotatePod. It sends a JSON Patch that the server refuses if
 // the pod's UID or the annotation has changed meanwhile. Then it starts over, until ctx ends. If
 // the pod is gone, or has another UID, the error is that of a pod that does not exist.
+//
+// The first patch is based on the watch's copy of the pod, if there is one. That saves a read, for which a guest would
+// wait after its ACK or its migration.
 func (c *Client) AnnotatePod(ctx context.Context, namespace, name string, uid types.UID, annotation string, change func(old string) (string, error)) error {
+	watched := c.watchedPod(namespace, name)
+	if watched != nil && !watched.patched.Load() && podnet.UID(watched.pod()) == uid {
+		return c.AnnotateReadPod(ctx, watched.pod(), annotation, change)
+	}
+	return c.readAndAnnotatePod(ctx, namespace, name, uid, annotation, change)
+}
+
+// watchedPod returns a pod as the Client's watch has last reported it, or nil.
+func (c *Client) watchedPod(namespace, name string) *keptPod {
+	pods := c.watchedPods.Load()
+	if pods == nil {
+		return nil
+	}
+	pod, _ := pods.object(namespace, name).(*keptPod)
+	return pod
+}
+
+// readAndAnnotatePod is AnnotatePod with a read before each patch.
+func (c *Client) readAndAnnotatePod(ctx context.Context, namespace, name string, uid types.UID, annotation string, change func(old string) (string, error)) error {
 	var refused error // why the patch of the value refusedOf was refused
 	var refusedOf string
 	for {
@@ -95,14 +117,14 @@ func (c *Client) AnnotatePod(ctx context.Context, namespace, name string, uid ty
 }
 
 // AnnotateReadPod is the optional method of cniserver.Pods. Only a patch that the server accepts shows that
-// pod is still current, so in all other cases it starts over like AnnotatePod.
+// pod is still current, so in all other cases it reads the pod and starts over.
 func (c *Client) AnnotateReadPod(ctx context.Context, pod *corev1.Pod, annotation string, change func(old string) (string, error)) error {
 	old := pod.Annotations[annotation]
 	value, err := change(old)
 	if err == nil && value != old && c.patchAnnotation(ctx, pod, annotation, value) == nil {
 		return nil
 	}
-	return c.AnnotatePod(ctx, pod.Namespace, pod.Name, podnet.UID(pod), annotation, change)
+	return c.readAndAnnotatePod(ctx, pod.Namespace, pod.Name, podnet.UID(pod), annotation, change)
 }
 
 // patchAnnotation sends annotationPatch.
@@ -110,6 +132,9 @@ func (c *Client) patchAnnotation(ctx context.Context, pod *corev1.Pod, annotatio
 	patch, err := json.Marshal(annotationPatch(pod, annotation, value))
 	if err != nil {
 		return fmt.Errorf("annotate pod %s/%s: %w", pod.Namespace, pod.Name, err)
+	}
+	if watched := c.watchedPod(pod.Namespace, pod.Name); watched != nil {
+		watched.patched.Store(true)
 	}
 	// A node may write only a pod's status. That includes the annotations.
 	//
@@ -254,5 +279,6 @@ func (c *Client) FollowPods(ctx context.Context, node string, changed func(*core
 			changed(pod)
 		}
 	}
+	c.watchedPods.Store(pods.store)
 	return pods.run(ctx)
 }

@@ -161,6 +161,7 @@ func (s *Source) Run(ctx context.Context, changed func(kind, namespace, name str
 	sink := s.events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: s.client.typed.CoreV1().Events("")})
 	defer sink.Stop()
 	defer s.events.Shutdown()
+	s.client.watchedPods.Store(s.followed["Pod"].store)
 	var unfilled atomic.Int32
 	unfilled.Store(int32(len(s.followed)))
 	filled := func() {
