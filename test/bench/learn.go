@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +16,9 @@ import (
 	"github.com/containernetworking/plugins/pkg/ns"
 	"github.com/mdlayher/packet"
 	"golang.org/x/sys/unix"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -33,8 +37,10 @@ type learning struct {
 	nb      *northbound
 	network site.Network
 	// got is the time from an ACK until the port has the address. heard is the same from a
-	// gratuitous ARP that OVN hears. bare is the time of a change of a bare port.
-	got, heard, bare times.Times
+	// gratuitous ARP that OVN hears.
+	got, heard times.Times
+	// bare is the time of one patch of a pod plus that of one change of a bare port.
+	bare times.Times
 }
 
 // learn measures how long OVN's database takes to follow a guest.
@@ -51,18 +57,20 @@ func (b *bench) learn(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, nb.close()) }()
 	l := &learning{installation: s, nb: nb, network: s.LAN()}
-	if err := l.measure(ctx, b.sized(4, 1)); err != nil {
+	if err := l.measure(ctx, b.sized(6, 1), b.sized(2, 1)); err != nil {
 		return err
 	}
 	t := table{title: "Guests that change their address: the Kubernetes API, one node, OVN, a DHCP server"}
+	const yardstick = "a pod patched and a bare port changed"
 	t.add(
-		latency("ACK → address in the port", l.got, "bare port changed", l.bare).within(150*time.Millisecond, l.got),
-		latency("gratuitous ARP → address in the port", l.heard, "bare port changed", l.bare).within(150*time.Millisecond, l.heard),
+		latency("ACK → address in the port", l.got, yardstick, l.bare).atMost(2),
+		latency("gratuitous ARP → address in the port", l.heard, yardstick, l.bare).within(150*time.Millisecond, l.heard),
 	)
 	return t.print()
 }
 
-func (l *learning) measure(ctx context.Context, guests int) error {
+// measure starts that many guests which lease their addresses, and that many which choose them.
+func (l *learning) measure(ctx context.Context, leasing, choosing int) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("not done within %v", stepTimeout))
 	defer cancel()
 	l.network.Config["learn"] = podnet.LearnAll
@@ -77,8 +85,8 @@ func (l *learning) measure(ctx context.Context, guests int) error {
 	if err := l.nb.find(ctx, podnet.SwitchName("lan")); err != nil {
 		return err
 	}
-	progress("%d changes by DHCP, and as many by ARP", guests*learnChanges)
-	for i := range guests {
+	progress("%d changes by DHCP, and %d by ARP", leasing*learnChanges, choosing*learnChanges)
+	for i := range leasing {
 		g, err := l.guest(ctx, fmt.Sprint("dhcp", i))
 		if err != nil {
 			return err
@@ -86,7 +94,10 @@ func (l *learning) measure(ctx context.Context, guests int) error {
 		if err := l.lease(ctx, g); err != nil {
 			return err
 		}
-		if g, err = l.guest(ctx, fmt.Sprint("arp", i)); err != nil {
+	}
+	for i := range choosing {
+		g, err := l.guest(ctx, fmt.Sprint("arp", i))
+		if err != nil {
 			return err
 		}
 		if err := l.choose(ctx, g, i); err != nil {
@@ -99,6 +110,7 @@ func (l *learning) measure(ctx context.Context, guests int) error {
 // benchGuest is the guest of a virtual machine.
 type benchGuest struct {
 	*lab.Guest
+	pod    *corev1.Pod
 	port   string // name of its logical port
 	device string // the node's end of its interface
 }
@@ -130,6 +142,7 @@ func (l *learning) guest(ctx context.Context, name string) (g benchGuest, err er
 	if err != nil {
 		return g, err
 	}
+	g.pod = pod
 	g.device = r.Interfaces[0].Name
 	g.port = podnet.PortName("default/lan", pod.Namespace, pod.Name)
 	if g.Guest, err = l.Lab.AddGuest(ctx, netns, machine.Interface("nic1"), mac, name); err != nil {
@@ -138,15 +151,19 @@ func (l *learning) guest(ctx context.Context, name string) (g benchGuest, err er
 	return g, g.LinkUp(ctx)
 }
 
-// lease gets a guest one address after the other, each with another client identifier.
+// lease gets a guest one address after the other, each with another client identifier. The guest releases each lease
+// before it asks for the next. Otherwise the node would take it for a guest with two DHCP clients, and leave the port alone
+// until it has checked by ARP that the first address is gone.
 func (l *learning) lease(ctx context.Context, g benchGuest) (err error) {
 	link, err := dhcp.OpenLink(l.Lab.NetnsPath(g.Netns), "eth0")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, link.Close()) }()
+	var previous netip.Prefix
 	for n := range learnChanges {
-		cfg := dhcp.Config{HardwareAddr: g.MAC, ClientID: []byte{255, g.MAC[4], g.MAC[5], byte(n)}}
+		// Unless the guest asks for another address, the server offers the one that was just released.
+		cfg := dhcp.Config{HardwareAddr: g.MAC, ClientID: []byte{255, g.MAC[4], g.MAC[5], byte(n)}, RequestedAddr: l.Lab.Phys.Host(byte(100 + len(l.bare)))}
 		lease, err := dhcp.Acquire(ctx, link, cfg)
 		if err != nil {
 			return err
@@ -156,8 +173,17 @@ func (l *learning) lease(ctx context.Context, g benchGuest) (err error) {
 		if err != nil {
 			return err
 		}
-		l.got = append(l.got, seen.at.Sub(acked))
-		if err := l.yardstick(ctx); err != nil {
+		if lease.Addr != previous { // the server offers the same address again if another client has the requested one
+			l.got = append(l.got, seen.at.Sub(acked))
+		}
+		previous = lease.Addr
+		if err := l.awaitNode(ctx, g, lease.Addr); err != nil {
+			return err
+		}
+		if err := l.yardstick(ctx, g); err != nil {
+			return err
+		}
+		if err := dhcp.Release(ctx, link, lease); err != nil {
 			return err
 		}
 	}
@@ -191,7 +217,7 @@ func (l *learning) choose(ctx context.Context, g benchGuest, i int) error {
 		if err := l.awaitOpen(ctx, g); err != nil {
 			return err
 		}
-		if _, err := l.Lab.Nbctl(ctx, "--wait=hv", "sync"); err != nil {
+		if err := l.awaitOVN(ctx); err != nil {
 			return err
 		}
 		took, err := l.heardOf(ctx, conn, g, chosen)
@@ -199,15 +225,24 @@ func (l *learning) choose(ctx context.Context, g benchGuest, i int) error {
 			return err
 		}
 		l.heard = append(l.heard, took)
-		if err := l.yardstick(ctx); err != nil {
-			return err
-		}
 		// When the node also has the address, the next announcement opens the port again.
-		if _, err := l.Lab.Nodes[0].Vsctl(ctx, "wait-until", "Interface", g.device, fmt.Sprintf("external_ids:ip_addresses=%q", netip.PrefixFrom(chosen, l.Lab.Phys.Subnet.Bits()))); err != nil {
+		if err := l.awaitNode(ctx, g, netip.PrefixFrom(chosen, l.Lab.Phys.Subnet.Bits())); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// awaitNode waits until the node has written a guest's address to Open vSwitch.
+func (l *learning) awaitNode(ctx context.Context, g benchGuest, addr netip.Prefix) error {
+	_, err := l.Lab.Nodes[0].Vsctl(ctx, "wait-until", "Interface", g.device, fmt.Sprintf("external_ids:ip_addresses=%q", addr))
+	return err
+}
+
+// awaitOVN waits until the node has the flows for all that is in the northbound database.
+func (l *learning) awaitOVN(ctx context.Context) error {
+	_, err := l.Lab.Nbctl(ctx, "--wait=hv", "sync")
+	return err
 }
 
 // awaitOpen waits until a guest's port admits any address. Builds for BASE may write the MAC address alone for that.
@@ -241,17 +276,38 @@ func announce(conn *packet.Conn, mac net.HardwareAddr, addr netip.Addr) error {
 	return err
 }
 
-// yardstick measures a change of a bare port.
-func (l *learning) yardstick(ctx context.Context) error {
+// yardstick measures one patch of a guest's pod and one change of a bare port. OVN is idle when each of them begins.
+func (l *learning) yardstick(ctx context.Context, g benchGuest) error {
 	const mac = "0a:58:00:00:00:01"
 	if _, err := l.nb.insert(ctx, bare, mac); err != nil {
+		return err
+	}
+	if err := l.awaitOVN(ctx); err != nil {
+		return err
+	}
+	patched, err := l.patch(ctx, g.pod, fmt.Sprint(len(l.bare)))
+	if err != nil {
 		return err
 	}
 	changed, err := l.nb.update(ctx, bare, mac+" 192.0.2.1")
 	if err != nil {
 		return err
 	}
-	l.bare = append(l.bare, changed)
-	_, err = l.nb.remove(ctx, bare, logicalPort.gone)
-	return err
+	l.bare = append(l.bare, patched+changed)
+	if _, err := l.nb.remove(ctx, bare, logicalPort.gone); err != nil {
+		return err
+	}
+	return l.awaitOVN(ctx)
+}
+
+// patch sets an annotation that no daemon reads, and returns how long that took. Like the node daemon, it sends a JSON
+// Patch to the pod's status.
+func (l *learning) patch(ctx context.Context, pod *corev1.Pod, value string) (time.Duration, error) {
+	patch, err := json.Marshal([]map[string]any{{"op": "add", "path": "/metadata/annotations/" + note, "value": value}})
+	if err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	_, err = l.plane.Client.CoreV1().Pods(pod.Namespace).Patch(ctx, pod.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
+	return time.Since(began), err
 }

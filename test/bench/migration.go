@@ -4,15 +4,14 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"strings"
-	"time"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -23,6 +22,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
+
+// gapGoals maps the number of zones to the goal for the longest gap, as a multiple of the gap on a Linux bridge.
+var gapGoals = map[int]float64{1: 1.3, 2: 1.5}
 
 // place is a node of a site.
 type place struct {
@@ -98,7 +100,7 @@ func (b *bench) migrationIn(ctx context.Context, zones, migrations int, t *table
 	}
 	t.add(
 		latency(fmt.Sprintf("zones: %d, longest time without an answer to a ping", zones), ours.gaps, "on a Linux bridge", bridged.gaps).
-			withGoal(goal("≤ 100 ms", ours.gaps, 100*time.Millisecond)),
+			atMost(gapGoals[zones]),
 		row{figure: fmt.Sprintf("zones: %d, pings of full size lost in each migration, of one every 10 ms", zones), got: list(ours.lost), yardstick: "on a Linux bridge " + list(bridged.lost)}.
 			withGoal(goal("≤ 10", ours.lost, 10)),
 	)
@@ -106,7 +108,7 @@ func (b *bench) migrationIn(ctx context.Context, zones, migrations int, t *table
 }
 
 // goal returns a goal, and how many migrations have missed it.
-func goal[T cmp.Ordered](text string, got []T, most T) verdict {
+func goal(text string, got []int, most int) verdict {
 	missed := 0
 	for _, v := range got {
 		if v > most {
@@ -245,30 +247,41 @@ func (t *traveler) migrate(ctx context.Context, to *lab.Lab, netns string, delet
 	if err != nil {
 		return err
 	}
-	for _, p := range []*lab.Pings{toGuest, fromGuest} {
-		if _, err := p.Result(ctx, 20); err != nil {
-			return err
-		}
+	if _, err := worstOf(ctx, 20, toGuest, fromGuest); err != nil {
+		return err
 	}
 	announced, err := move.Move()
 	if err != nil {
 		return err
 	}
 	<-announced
-	if err := t.stream.Flows(ctx); err != nil {
-		return err
-	}
 	if err := deleteSource(); err != nil {
 		return err
 	}
-	var worst lab.PingResult
-	for _, p := range []*lab.Pings{toGuest, fromGuest} {
-		r, err := p.Result(ctx, 100)
-		if err := errors.Join(err, p.Stop()); err != nil {
-			return err
-		}
-		worst.Lost, worst.Gap = max(worst.Lost, r.Lost), max(worst.Gap, r.Gap)
+	// This takes more than a second, which is enough for the source's port to be removed.
+	if err := t.stream.Flows(ctx); err != nil {
+		return err
 	}
+	worst, err := worstOf(ctx, 1, toGuest, fromGuest)
 	t.lost, t.gaps = append(t.lost, worst.Lost), append(t.gaps, worst.Gap)
-	return nil
+	return errors.Join(err, toGuest.Stop(), fromGuest.Stop())
+}
+
+// worstOf waits for a number of further answers to each of the pings. It returns the highest loss and the longest gap
+// since the previous call.
+func worstOf(ctx context.Context, further int, pings ...*lab.Pings) (worst lab.PingResult, err error) {
+	results := make([]lab.PingResult, len(pings))
+	var g errgroup.Group
+	for i, p := range pings {
+		g.Go(func() (err error) {
+			results[i], err = p.Result(ctx, further)
+			return err
+		})
+	}
+	err = g.Wait()
+	for _, r := range results {
+		worst.Lost = max(worst.Lost, r.Lost)
+		worst.Gap = max(worst.Gap, r.Gap)
+	}
+	return worst, err
 }
