@@ -35,9 +35,9 @@ var utilities = []string{"internal/backoff", "internal/net/eui64", "internal/net
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.
 var allowed = map[string][]string{
-	"controller":                    {"controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
+	"controller":                    {"internal/packed", "controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
 	"controller/internal/ownership": {"controller/internal/derive", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
-	"controller/internal/derive":    {"controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/nadconfig", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
+	"controller/internal/derive":    {"internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/nadconfig", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
 	"controller/internal/problem":   {"controller/internal/object", "controller/internal/collections"},
 	"controller/internal/rowgroup":  {"controller/internal/object", "controller/policy", "podnet"},
 	"controller/internal/fixture":   {"controller/internal/object", "sbdb"},
@@ -93,6 +93,7 @@ var allowed = map[string][]string{
 	"internal/net/neigh":               {"internal/net/ether", "internal/framebudget", "internal/net/rawlink"},
 	"internal/podevent":                {},
 	"internal/plugintype":              {},
+	"internal/packed":                  {},
 	plaintext:                          {},
 	"dhcp":                             {"internal/net/dhcpecho", "internal/net/ether", "internal/store", "internal/ipamoption", "internal/metrics", "internal/framebudget", "internal/net/neigh", "internal/net/rawlink"},
 	"dhcp/cnirpc":                      {"dhcp", "internal/keylock", "internal/ipamoption", "internal/unixsocket", "internal/framebudget", "internal/ifconfig", "internal/store"},
@@ -103,7 +104,7 @@ var allowed = map[string][]string{
 	"internal/parse":                   {},
 	"internal/annotation":              {"podnet"},
 	"informersource":                   {"controller", "internal/source/kube"},
-	"internal/source/kube":             {"internal/config/selection", "podnet", "internal/adopted"},
+	"internal/source/kube":             {"internal/packed", "internal/config/selection", "podnet", "internal/adopted"},
 	"trace":                            {"internal/config/cudn", "internal/config/nadconfig", "podnet", "internal/annotation/leaseend", "internal/config/selection", "internal/adopted"},
 	"status":                           {"podnet", "internal/annotation/leaseend", "internal/config/podnic", "internal/adopted"},
 	"models/generate":                  {"internal/nbschema"},

@@ -28,7 +28,7 @@ type allPods struct{ *cache.ListWatch }
 // IsWatchListSemanticsUnSupported keeps a reflector from asking for a streaming list.
 func (allPods) IsWatchListSemanticsUnSupported() bool { return true }
 
-func (c *Client) allPods(trim func(*corev1.Pod) *keptPod) allPods {
+func (c *Client) allPods(trim func(*corev1.Pod) runtime.Object) allPods {
 	core := c.typed.CoreV1().RESTClient()
 	list := func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
 		if options.ResourceVersion == "0" {
@@ -42,7 +42,7 @@ func (c *Client) allPods(trim func(*corev1.Pod) *keptPod) allPods {
 			return nil, err
 		}
 		defer body.Close()
-		return readPodList(bufio.NewReader(body), trim)
+		return readPodList(bufio.NewReaderSize(body, 256<<10), trim)
 	}
 	watch := cache.NewListWatchFromClient(core, "pods", "", fields.Everything()).WatchFuncWithContext
 	return allPods{&cache.ListWatch{ListWithContextFunc: list, WatchFuncWithContext: watch}}
@@ -57,7 +57,7 @@ const (
 )
 
 // readPodList reads a PodList, and returns the pods for which trim doesn't return nil.
-func readPodList(from *bufio.Reader, trim func(*corev1.Pod) *keptPod) (*metav1.List, error) {
+func readPodList(from *bufio.Reader, trim func(*corev1.Pod) runtime.Object) (*metav1.List, error) {
 	left, err := skipToList(from)
 	if err != nil {
 		return nil, fmt.Errorf("read a list of pods: %w", err)
@@ -81,8 +81,8 @@ func readPodList(from *bufio.Reader, trim func(*corev1.Pod) *keptPod) (*metav1.L
 // podListBuilder collects the fields of a PodList.
 type podListBuilder struct {
 	list *metav1.List
-	trim func(*corev1.Pod) *keptPod
-	// data and pod are used again for each item. Decoding copies what it takes from data, and a keptPod doesn't
+	trim func(*corev1.Pod) runtime.Object
+	// data and pod are used again for each item. Decoding copies what it takes from data, and what trim returns doesn't
 	// point into pod.
 	data []byte
 	pod  corev1.Pod

@@ -33,7 +33,7 @@ func encodedPods(t testing.TB) (data []byte, trailer int) {
 }
 
 func readPods(data []byte) (*metav1.List, error) {
-	return readPodList(bufio.NewReader(bytes.NewReader(data)), func(pod *corev1.Pod) *keptPod {
+	return readPodList(bufio.NewReader(bytes.NewReader(data)), func(pod *corev1.Pod) runtime.Object {
 		if pod.Name == "skipped" {
 			return nil
 		}

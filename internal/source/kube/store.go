@@ -4,7 +4,6 @@
 package kube
 
 import (
-	"maps"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
@@ -36,11 +35,13 @@ func (s *store) object(namespace, name string) any {
 
 // pod returns one of the pods, or nil if there is none.
 func (s *store) pod(namespace, name string) *corev1.Pod {
-	p, ok := s.object(namespace, name).(*keptPod)
-	if !ok {
-		return nil
+	switch p := s.object(namespace, name).(type) {
+	case *keptPod:
+		return p.pod()
+	case packedPod:
+		return p.Unpack()
 	}
-	return p.pod()
+	return nil
 }
 
 func (s *store) Add(object any) error    { return s.put(object, s.trim(object)) }
@@ -68,7 +69,8 @@ func (s *store) put(object, kept any) error {
 	return nil
 }
 
-// Replace replaces all objects. It calls changed for each of them, and for those that are gone.
+// Replace replaces all objects. It calls changed for those that are gone, and for the others unless trim has returned the
+// object that is already stored.
 func (s *store) Replace(objects []any, _ string) error {
 	now := make(map[cache.ObjectName]any, len(objects))
 	for _, object := range objects {
@@ -83,12 +85,16 @@ func (s *store) Replace(objects []any, _ string) error {
 		now[name] = kept
 	}
 	s.mu.Lock()
-	gone := s.objects
+	previous := s.objects
 	s.objects = now
 	s.mu.Unlock()
-	maps.DeleteFunc(gone, func(name cache.ObjectName, _ any) bool { return now[name] != nil })
-	for _, names := range []map[cache.ObjectName]any{gone, now} {
-		for name := range names {
+	for name := range previous {
+		if now[name] == nil {
+			s.changed(name.Namespace, name.Name)
+		}
+	}
+	for name, kept := range now {
+		if kept != previous[name] {
 			s.changed(name.Namespace, name.Name)
 		}
 	}
@@ -98,8 +104,11 @@ func (s *store) Replace(objects []any, _ string) error {
 
 // nameOf returns the name of an object that is kept. It spares a pod the copy of all its metadata.
 func nameOf(kept any) (cache.ObjectName, error) {
-	if pod, ok := kept.(*keptPod); ok {
+	switch pod := kept.(type) {
+	case *keptPod:
 		return cache.NewObjectName(pod.namespace, pod.name), nil
+	case packedPod:
+		return cache.NewObjectName(pod.Name()), nil
 	}
 	return cache.ObjectToName(kept)
 }

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -41,22 +42,24 @@ func trim(object any) any {
 // never had an entry for a secondary network, and run no virtual machine, then seem not to exist. Call it before Run.
 func (s *Source) ForAnnotation(key podnet.AnnotationKey) *Source {
 	pods := newStore()
-	trimPod := func(pod *corev1.Pod) *keptPod {
+	trimPod := func(pod *corev1.Pod) runtime.Object {
+		previous := pods.object(pod.Namespace, pod.Name)
 		// A port outlasts its entry for a moment, and its pod's labels keep it under the policies.
-		if !mayHavePorts(pod, key) && pods.object(pod.Namespace, pod.Name) == nil {
+		if !mayHavePorts(pod, key) && previous == nil {
 			return nil
 		}
-		return keepForController(pod, key)
+		kept := keepForController(pod, key)
+		if s.author.zone == "" {
+			return kept
+		}
+		return pack(kept, previous)
 	}
 	pods.trim = func(object any) any {
 		pod, ok := object.(*corev1.Pod)
 		if !ok {
 			return object
 		}
-		if kept := trimPod(pod); kept != nil {
-			return kept
-		}
-		return nil
+		return trimPod(pod)
 	}
 	run := func(ctx context.Context) error {
 		return s.client.reflect(ctx, "Pod", &corev1.Pod{}, s.client.allPods(trimPod), pods)

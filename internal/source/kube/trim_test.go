@@ -4,6 +4,7 @@
 package kube
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"testing"
@@ -89,6 +90,34 @@ func TestSourceKeepsPodAfterItsEntry(t *testing.T) {
 	}
 	if pod := source.Pod("shop", "web"); pod != nil || len(*changed) != 4 {
 		t.Errorf("after %d reports the pod is %v, want 4 and none", len(*changed), pod)
+	}
+}
+
+// TestZonePacksPods checks that a zone's source returns the same pod as any other, and stores and reports an unchanged pod only once.
+func TestZonePacksPods(t *testing.T) {
+	central, centralPods, _ := podStore("")
+	zone, zonePods, changed := podStore("")
+	zone.author.zone = "node1"
+	pod := podWith(map[string]string{"app": "web2"}, map[string]string{podnet.Annotation: `{"shop/lan":{"mac_address":"0a:00:00:00:00:01"}}`, "unread": "x"})
+	if err := errors.Join(centralPods.Add(pod), zonePods.Add(pod)); err != nil {
+		t.Fatal(err)
+	}
+	if d := cmp.Diff(central.Pod("shop", "web"), zone.Pod("shop", "web")); d != "" {
+		t.Errorf("(-central +zone):\n%s", d)
+	}
+	first := zone.PackedPod("shop", "web")
+	if err := zonePods.Replace([]any{pod.DeepCopy()}, ""); err != nil {
+		t.Fatal(err)
+	}
+	if again := zone.PackedPod("shop", "web"); first == nil || again != first {
+		t.Errorf("the packed pod is %p after the first list and %p after the second, want the same one", first, again)
+	}
+	pod.Labels = map[string]string{"app": "web3"}
+	if err := zonePods.Update(pod); err != nil {
+		t.Fatal(err)
+	}
+	if got := zone.Pod("shop", "web").Labels["app"]; got != "web3" || len(*changed) != 2 {
+		t.Errorf("after %d reports the label is %q, want 2 and web3", len(*changed), got)
 	}
 }
 
