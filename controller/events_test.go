@@ -33,6 +33,8 @@ var sequences = flag.Int("sequences", 100, "how many random sequences of events 
 //
 // A new controller overlooks whatever nbdb.Diff overlooks. So the rows are also compared with the derived ones directly.
 //
+// That includes the ports of other zones that the controller has seen no need to derive.
+//
 // After each check the database is erased, and the same rows must return.
 func TestIncrementalMatchesFullSync(t *testing.T) {
 	removable := sets.New[string]()
@@ -94,6 +96,7 @@ func TestIncrementalMatchesFullSync(t *testing.T) {
 					}
 					rows, before := b.db.String(), b.db.transactions
 					b.stop()
+					b.deriveAllPorts()
 					derived := b.derivedRows()
 					if d := b.differenceFrom(derived); d != "" {
 						t.Fatalf("rows (-derived +stored):\n%s\nafter the events:\n%s", d, strings.Join(events, "\n---\n"))

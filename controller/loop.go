@@ -20,13 +20,15 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // loop keeps the rows in step. It runs in the goroutine of prepare and then in that of run, except where a method says otherwise.
 type loop struct {
 	source     FullSource
-	features   databaseFeatures // of the present session
+	packedPod  func(namespace, name string) *packed.Pod // see packedPodsOf
+	features   databaseFeatures                         // of the present session
 	annotation podnet.AnnotationKey
 	log        *slog.Logger
 	pending    *pending
@@ -71,6 +73,7 @@ func newLoop(cfg Config, p *pending) *loop {
 	problems.Recorded = cfg.AnnotatePod != nil
 	return &loop{
 		source:          source,
+		packedPod:       packedPodsOf(cfg.Source),
 		annotation:      cfg.AnnotationKey,
 		log:             cfg.Log,
 		pending:         p,
@@ -99,10 +102,33 @@ func (l *loop) prepare(ctx context.Context) error {
 	case <-l.pending.synced:
 	}
 	l.state.BeginRound(time.Now())
-	l.lookAtAll(l.pending.takeObjects())
+	parts := inParts(l.pending.takeObjects())
+	for i := range parts {
+		l.lookAtAll(parts[i])
+		parts[i] = nil
+	}
 	l.awaitAdoptions(ctx)
 	close(l.prepared)
 	return nil
+}
+
+// inParts divides objects into small sets, with all nodes in the first. A set can be freed once it has been read, so the
+// names of all pods are no longer in memory when the state has reached its full size.
+func inParts(objects map[object.Ref]bool) []map[object.Ref]bool {
+	const partSize = 800
+	nodes := map[object.Ref]bool{}
+	parts := []map[object.Ref]bool{nodes, {}}
+	for o := range objects {
+		if o.Kind == object.KindNode {
+			nodes[o] = true
+			continue
+		}
+		if len(parts[len(parts)-1]) == partSize {
+			parts = append(parts, map[object.Ref]bool{})
+		}
+		parts[len(parts)-1][o] = true
+	}
+	return parts
 }
 
 // run works on one session with the database until ctx ends or the session fails.
@@ -226,7 +252,7 @@ func (l *loop) lookAtAll(objects map[object.Ref]bool) {
 func (l *loop) look(o object.Ref) {
 	switch o.Kind {
 	case object.KindPod:
-		update := l.state.SetPod(o, l.source.Pod(o.Namespace, o.Name))
+		update := l.storePod(o)
 		l.forget(update.Guests)
 		l.problems.Set(o.String(), update.Problems)
 		if update.Attached {

@@ -37,6 +37,7 @@
 //	spoofingGuards guard*.go the ACLs that limit what ports may send
 //	portPolicyMatcher selection.go which policies and QoS select a port
 //	nodeDaemonPorts nodeport.go the ports of node daemons on layer2 networks
+//	remotePorts remote.go which ports of other zones have to be derived
 //	switches switch.go the rows of a network as a whole
 //
 // An entry is the part of a pod's annotation that describes one attachment. A guest is the operating system in a VM, and
@@ -123,6 +124,9 @@
 // A zone's database holds the addresses of other zones only where its own rules need them: as the peers of a policy or QoS
 // that selects one of its ports (policy_idle.go), and as pinned addresses while one of its ports can become open
 // (guard.go). Stored leases are the exception (lease.go).
+//
+// Most pods of other zones stay packed, and only their addresses are indexed (input_podstore.go). Their ports are derived
+// only while such a rule needs them (remote.go).
 //
 // An [Observer] is in no zone and sees no rows. It reports which addresses pods have for certain (observer.go).
 //

@@ -4,6 +4,8 @@
 package derive
 
 import (
+	"iter"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 )
@@ -15,7 +17,10 @@ type portIndexes struct {
 	byClient     index[rowgroup.Key] // by DHCP client identifier, unless it is the default one
 	byRequest    index[rowgroup.Key] // by the static addresses that are requested, but not yet granted or rejected
 	byVirtualMAC index[rowgroup.Key] // by the virtual MAC addresses that are granted
-	byPod, byNAD index[rowgroup.Key]
+	byPod        index[rowgroup.Key] // without the ports that packed pods want
+	byNAD        index[rowgroup.Key] // by nadInNamespace
+	// namespacesByNAD maps a NAD to the namespaces that have ports on it.
+	namespacesByNAD index[string]
 	// attachedNADs holds the element "" for each NAD that has attached pods, in any zone. Pods whose annotation has a
 	// backup copy of their port's row (see portRecord) don't count.
 	attachedNADs index[string]
@@ -23,24 +28,52 @@ type portIndexes struct {
 	nadsByGateway index[string]
 }
 
-func newPortIndexes(d *graph) *portIndexes {
+func newPortIndexes(d *graph, zone string) *portIndexes {
+	newAddressIndex := facts.NewIndex[rowgroup.Key, rowgroup.Key]
+	if zone != "" && zone != noZone { // most addresses are in other zones, and nothing asks for them
+		newAddressIndex = facts.NewCompactIndex[rowgroup.Key, rowgroup.Key]
+	}
 	return &portIndexes{
-		byMAC:         facts.NewIndex[rowgroup.Key](d),
-		byIP:          facts.NewIndex[rowgroup.Key](d),
-		byClient:      facts.NewIndex[rowgroup.Key](d),
-		byRequest:     facts.NewIndex[rowgroup.Key](d),
-		byVirtualMAC:  facts.NewIndex[rowgroup.Key](d),
-		byPod:         facts.NewIndex[rowgroup.Key](d),
-		attachedNADs:  facts.NewIndex[string](d),
-		nadsByGateway: facts.NewIndex[string](d),
-		byNAD:         facts.NewIndex[rowgroup.Key](d),
+		byMAC:           newAddressIndex(d),
+		byIP:            newAddressIndex(d),
+		byClient:        newAddressIndex(d),
+		byRequest:       facts.NewIndex[rowgroup.Key](d),
+		byVirtualMAC:    facts.NewIndex[rowgroup.Key](d),
+		byPod:           facts.NewIndex[rowgroup.Key](d),
+		attachedNADs:    facts.NewIndex[string](d),
+		nadsByGateway:   facts.NewIndex[string](d),
+		byNAD:           facts.NewIndex[rowgroup.Key](d),
+		namespacesByNAD: facts.NewIndex[string](d),
 	}
 }
 
 // indexByPodAndNAD adds a port under its pod and its NAD if n is 1, and removes it if n is -1.
 func (x *portIndexes) indexByPodAndNAD(pod string, k rowgroup.Key, n int) {
 	x.byPod.Add(pod, k, n)
-	x.byNAD.Add(k.NAD(), k, n)
+	x.indexByNAD(k, n)
+}
+
+// indexByNAD adds a port under its NAD if n is 1, and removes it if n is -1.
+func (x *portIndexes) indexByNAD(k rowgroup.Key, n int) {
+	nad, namespace := k.NAD(), k.Namespace()
+	x.byNAD.Add(nadInNamespace(nad, namespace), k, n)
+	x.namespacesByNAD.Add(nad, namespace, n)
+}
+
+// nadInNamespace returns the value under which byNAD has the ports of a namespace's pods on a NAD.
+func nadInNamespace(nad, namespace string) string { return nad + "/" + namespace }
+
+// onNAD returns the ports on a NAD, in all namespaces.
+func (x *portIndexes) onNAD(nad string) iter.Seq[rowgroup.Key] {
+	return func(yield func(rowgroup.Key) bool) {
+		for namespace := range x.namespacesByNAD.Get(nad) {
+			for k := range x.byNAD.Get(nadInNamespace(nad, namespace)) {
+				if !yield(k) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // indexEntry adds a port under the addresses and the client identifier in its annotation entry if n is 1, and removes it

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -23,11 +24,11 @@ type sourceObjects struct {
 	annotation podnet.AnnotationKey // the pod annotation that describes a pod's attachments
 
 	nads       *factMap[string, *nad] // by namespace/name
-	pods       *factMap[string, *pod] // by namespace/name, of all zones
+	pods       *podStore
 	nodes      *factMap[string, *node]
 	namespaces *factMap[string, map[string]string] // labels, by name
 
-	podsByVM, podsByNode index[string]
+	podsByVM, podsByNode index[string] // without the packed pods
 	allNodes, liveNodes  index[string] // node names, all under the key ""
 }
 
@@ -37,7 +38,7 @@ func newSourceObjects(d *graph, o Options) *sourceObjects {
 		zone:       o.Zone,
 		annotation: o.AnnotationKey,
 		nads:       facts.NewMap[string, *nad](d, (*nad).same),
-		pods:       facts.NewMap[string, *pod](d, (*pod).same),
+		pods:       newPodStore(d, o.AnnotationKey),
 		nodes:      facts.NewMap[string, *node](d, (*node).same),
 		namespaces: facts.NewMap[string, map[string]string](d, maps.Equal),
 		podsByVM:   facts.NewIndex[string](d),
@@ -76,6 +77,9 @@ func (s *sourceObjects) annotationEntryOf(k rowgroup.Key) (p *pod, e annotationE
 	e, ok = p.entry(k)
 	return p, e, ok && e.err == nil
 }
+
+// packedPodOf returns a port's pod if it is packed, and otherwise nil. The running derivation doesn't depend on it.
+func (s *sourceObjects) packedPodOf(k rowgroup.Key) *packed.Pod { return s.pods.packed[k.PodName()] }
 
 // namespaceLabels returns the labels of a namespace. Kubernetes gives each namespace a label with its
 // name. This label is returned even if the controller sees no such Namespace.

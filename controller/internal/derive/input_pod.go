@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -42,6 +43,8 @@ type pod struct {
 	err error
 	// entries is nil when the annotation can't be read at all.
 	entries []annotationEntry
+	// packed is the form in which the pod is stored; nil if it is stored as it is. See podStore.
+	packed *packed.Pod
 }
 
 func parsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *pod {

@@ -145,7 +145,7 @@ func (l *AddressLearner) knownSubnet(e annotationEntry, network string) netip.Pr
 		return p
 	}
 	for _, n := range l.networks.served.Get(network) {
-		for k := range l.ports.byNAD.Get(n.name) {
+		for k := range l.ports.onNAD(n.name) {
 			if _, e, ok := l.objects.annotationEntryOf(k); ok && e.ipv4Prefix().IsValid() {
 				return e.ipv4Prefix()
 			}

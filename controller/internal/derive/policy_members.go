@@ -18,6 +18,26 @@ import (
 // peers.
 func pendingPortsListName(group string) string { return "awaited by " + group }
 
+// peerMatcher returns a function that reports whether any address set on a network selects a pod of another zone that is
+// in a namespace and has these labels. The running derivation depends on all sets that might.
+func (ps *policyObjects) peerMatcher(network, namespace string) func(labels map[string]string) bool {
+	namespaceLabels := ps.objects.namespaceLabels(namespace)
+	places := []namespaceOnNetwork{{network, namespace}, {network, ""}}
+	for _, at := range places {
+		ps.selectorReaders.DependOn(at)
+	}
+	return func(labels map[string]string) bool {
+		for _, at := range places {
+			for _, s := range selectorCandidatesForPod(ps, ps.setsByPods, at, labels) {
+				if !s.local && s.Selector.Matches(namespace, namespaceLabels, labels) {
+					return true
+				}
+			}
+		}
+		return false
+	}
+}
+
 // membershipsFor returns what a port is a member of: the port groups of the policies that select its pod, and the
 // address sets that select it.
 func (ps *policyObjects) membershipsFor(k rowgroup.Key, port policyView, labels map[string]string) (out []membership) {

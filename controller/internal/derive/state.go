@@ -70,6 +70,7 @@ type State struct {
 	guards      *spoofingGuards
 	selections  *portPolicyMatcher
 	nodePorts   *nodeDaemonPorts
+	remote      *remotePorts
 	switches    *switches
 }
 
@@ -80,7 +81,7 @@ func New(o Options) *State {
 	st := &State{derivations: d}
 	st.objects = newSourceObjects(d, o)
 	st.rows = newExistingRows(d)
-	st.ports = newPortIndexes(d)
+	st.ports = newPortIndexes(d, o.Zone)
 	st.members = newGroupMemberships(d)
 	st.gateways = newGatewayChassisFinder(d, st.objects, o.NoSouthbound)
 	st.networks = newNetworks(st)
@@ -101,6 +102,7 @@ func New(o Options) *State {
 	st.guards = newSpoofingGuards(st)
 	st.selections = newPortPolicyMatcher(st)
 	st.nodePorts = newNodeDaemonPorts(st)
+	st.remote = newRemotePorts(st)
 	st.switches = newSwitches(st)
 	d.Begin(rowgroup.NADStatus())
 	return st

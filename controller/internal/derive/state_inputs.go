@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -29,10 +30,29 @@ type PodUpdate struct {
 
 // SetPod stores a pod; nil means that it is gone.
 func (st *State) SetPod(o object.Ref, from *corev1.Pod) PodUpdate {
-	var p *pod
-	if from != nil {
-		p = parsePod(from, st.objects.annotation)
+	if from == nil {
+		return st.setPod(o, nil)
 	}
+	p := parsePod(from, st.objects.annotation)
+	if st.objects.mayPack(p) {
+		p.packed = packed.NewPod(from)
+	}
+	return st.setPod(o, p)
+}
+
+// SetPackedPod is like SetPod for a pod that exists. If it keeps the pod packed, it shares the memory with the caller.
+func (st *State) SetPackedPod(o object.Ref, from *packed.Pod) PodUpdate {
+	if st.objects.pods.packed[from.Key()] == from && !st.objects.nodes.Peek(from.Node()).inZone(st.objects.zone) {
+		return PodUpdate{} // as after most changes of a pod's status
+	}
+	p := parsePod(from.Unpack(), st.objects.annotation)
+	if st.objects.mayPack(p) {
+		p.packed = from
+	}
+	return st.setPod(o, p)
+}
+
+func (st *State) setPod(o object.Ref, p *pod) PodUpdate {
 	name := o.NamespacedName()
 	update := PodUpdate{Guests: st.learner.guestUpdates(st.objects.pods.Get(name), p)}
 	st.storePod(name, p)
@@ -46,7 +66,7 @@ func (st *State) SetPod(o object.Ref, from *corev1.Pod) PodUpdate {
 // storePod stores a pod; nil means that it is gone.
 func (st *State) storePod(name string, p *pod) {
 	old := st.objects.pods.Get(name)
-	if !st.objects.pods.Set(name, p, p != nil) {
+	if !st.objects.pods.set(name, p) {
 		return
 	}
 	if p != nil {
@@ -60,12 +80,13 @@ func (st *State) storePod(name string, p *pod) {
 
 // indexPod adds a pod to the indexes if n is 1, and removes it if n is -1.
 func (st *State) indexPod(name string, p *pod, n int) {
-	st.objects.indexPod(name, p, n)
+	if p.packed == nil {
+		st.objects.indexPod(name, p, n)
+		st.indexPorts(name, p, n)
+	} else {
+		st.indexPortsOfPackedPod(p, n)
+	}
 	for _, e := range p.entries {
-		st.ports.indexByPodAndNAD(name, e.key, n)
-		if n > 0 {
-			st.derivations.Begin(e.key)
-		}
 		if !p.active || e.err != nil {
 			continue
 		}
@@ -76,6 +97,26 @@ func (st *State) indexPod(name string, p *pod, n int) {
 		}
 		st.ports.indexEntry(e, n)
 		st.adopted.needed = st.adopted.needed || len(e.adoptedGrants()) > 0
+	}
+}
+
+// indexPorts adds a pod's ports to the indexes and starts their derivations if n is 1, and removes them if n is -1.
+func (st *State) indexPorts(name string, p *pod, n int) {
+	for _, e := range p.entries {
+		st.ports.indexByPodAndNAD(name, e.key, n)
+		if n > 0 {
+			st.derivations.Begin(e.key)
+		}
+	}
+}
+
+// indexPortsOfPackedPod is like indexPorts, but leaves it to remotePorts which derivations start.
+func (st *State) indexPortsOfPackedPod(p *pod, n int) {
+	for _, e := range p.entries {
+		st.ports.indexByNAD(e.key, n)
+		if n > 0 {
+			st.remote.add(e.key, p.packed)
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 // due to be derived again.
 func (st *State) BeginRound(now time.Time) {
 	clear(st.podPorts.derived)
+	st.objects.pods.releaseRecent()
 	st.derivations.Advance(now)
 }
 
@@ -25,7 +26,7 @@ func (st *State) BeginRound(now time.Time) {
 // compares them with the database.
 func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
 	d := st.derivations
-	st.adopted.beginWait(st.objects.pods)
+	st.adopted.beginWait(st.objects.pods.parsed)
 	for k := range keys {
 		d.MarkDue(k)
 	}
@@ -46,6 +47,9 @@ func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
 			}
 			if k.Kind == rowgroup.KindAdoption {
 				d.Run(k, func() { st.adoptions.maintain(k) })
+			}
+			if k.Kind == rowgroup.KindRemotePorts {
+				d.Run(k, func() { st.remote.beginNeeded(k) })
 			}
 			if k.IsPort() || k.Kind == rowgroup.KindSelection && d.Has(k) {
 				st.deriveMemberships(k.Port(), keys)
@@ -90,6 +94,7 @@ func (st *State) Derive(k rowgroup.Key, plan func(Outcome) (write bool)) {
 		if !plan(out) && st.needsNoMoreRows(k, out) {
 			st.derivations.End(k)
 			st.derivations.End(rowgroup.Selection(k))
+			st.objects.pods.release(k.PodName())
 		}
 	})
 }
@@ -115,6 +120,8 @@ func (st *State) DueAt(k rowgroup.Key, t time.Time) { st.derivations.DueAt(k, t)
 // NextDue returns the earliest time at which any rows are scheduled to be derived again. ok is false if none are.
 func (st *State) NextDue() (t time.Time, ok bool) { return st.derivations.NextDue() }
 
+// membershipsOf returns what a port is a member of. A new membership for ports of other zones must also be covered by
+// remotePorts.neededLabels.
 func (st *State) membershipsOf(k rowgroup.Key) []membership {
 	out := st.selections.policyMemberships(k)
 	p, e, ok := st.objects.annotationEntryOf(k)
@@ -181,7 +188,7 @@ func (st *State) needsNoMoreRows(k rowgroup.Key, now Outcome) bool {
 	switch p := st.objects.pods.Peek(k.PodName()); {
 	case k.IsPort() && p != nil:
 		_, wanted := p.entry(k)
-		return !wanted
+		return !wanted || st.remote.isUnneeded(k)
 	case k.Kind == rowgroup.KindQoS:
 		return st.policies.compiled.Peek(k).object == nil
 	}

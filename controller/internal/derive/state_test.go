@@ -29,7 +29,7 @@ func dump(st *State) string {
 	for _, p := range st.networks.nadProblems() {
 		lines = append(lines, fmt.Sprintf("%s: %s: %s\n", p.Object, p.Reason, p.Message))
 	}
-	for name, p := range st.objects.pods.All() {
+	for name, p := range st.objects.pods.parsed.All() {
 		if st.objects.locationOf(p) != inOurZone {
 			continue
 		}

@@ -10,16 +10,37 @@ import "iter"
 type Index[E, K comparable] struct {
 	elements *Map[string, bag[E], K]
 	any      *Signals[string, K] // the readers of whether a value has any elements
+	// lone is nil unless NewCompactIndex has made the Index. It takes the place of elements for the values that have one
+	// element and no reader.
+	lone map[string]E
 }
 
 // NewIndex returns an empty Index.
 func NewIndex[E, K comparable](to *Graph[K]) Index[E, K] {
-	return Index[E, K]{NewMap[string, bag[E]](to, nil), NewSignals[string](to)}
+	return Index[E, K]{elements: NewMap[string, bag[E]](to, nil), any: NewSignals[string](to)}
+}
+
+// NewCompactIndex returns an Index that takes less memory if most of its values have one element and are never read.
+func NewCompactIndex[E, K comparable](to *Graph[K]) Index[E, K] {
+	x := NewIndex[E](to)
+	x.lone = map[string]E{}
+	return x
+}
+
+// expand moves a value from lone to elements, and returns the latter.
+func (x Index[E, K]) expand(value string) *Map[string, bag[E], K] {
+	if e, ok := x.lone[value]; ok {
+		delete(x.lone, value)
+		f := x.elements.at(value)
+		f.value.add(e, 1)
+		f.exists = true
+	}
+	return x.elements
 }
 
 // Add adds an element under a value n times. A negative n removes it.
 func (x Index[E, K]) Add(value string, k E, n int) {
-	f := x.elements.at(value)
+	f := x.expand(value).at(value)
 	had, before := f.exists, f.value.count(k)
 	f.value.add(k, n)
 	f.exists = f.value.n > 0
@@ -29,13 +50,22 @@ func (x Index[E, K]) Add(value string, k E, n int) {
 	if had != f.exists {
 		x.any.Changed(value)
 	}
+	if x.lone != nil && f.value.n == 1 && len(f.value.others) == 0 && f.readers.ended() {
+		x.lone[value] = f.value.first
+		delete(x.elements.by, value)
+	}
 }
 
 // Get returns the elements under a value, and records that the running derivation reads them.
 func (x Index[E, K]) Get(value string) iter.Seq[E] {
-	x.elements.DependOn(value)
+	x.DependOn(value)
+	return x.Peek(value)
+}
+
+// Peek returns the elements under a value to a caller that doesn't depend on them.
+func (x Index[E, K]) Peek(value string) iter.Seq[E] {
 	return func(yield func(E) bool) {
-		elements := x.elements.Peek(value)
+		elements := x.expand(value).Peek(value)
 		elements.all(yield)
 	}
 }
@@ -43,20 +73,20 @@ func (x Index[E, K]) Get(value string) iter.Seq[E] {
 // Has reports whether a value has any elements. The running derivation depends on this answer alone.
 func (x Index[E, K]) Has(value string) bool {
 	x.any.DependOn(value)
-	return x.elements.Peek(value).n > 0
+	return x.expand(value).Peek(value).n > 0
 }
 
 // HasOnly reports whether an element is the only one under a value, and records a read like Get.
 func (x Index[E, K]) HasOnly(value string, e E) bool {
-	elements := x.elements.Get(value)
+	elements := x.expand(value).Get(value)
 	return len(elements.others) == 0 && elements.count(e) > 0
 }
 
 // PeekLen returns the number of elements under a value. The running derivation doesn't depend on it.
 func (x Index[E, K]) PeekLen(value string) int {
-	elements := x.elements.Peek(value)
+	elements := x.expand(value).Peek(value)
 	return min(elements.n, 1) + len(elements.others)
 }
 
 // DependOn records that the running derivation reads the elements under a value.
-func (x Index[E, K]) DependOn(value string) { x.elements.DependOn(value) }
+func (x Index[E, K]) DependOn(value string) { x.expand(value).DependOn(value) }

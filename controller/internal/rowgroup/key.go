@@ -47,6 +47,9 @@ const (
 	kindCompileQoS
 	KindSelection
 
+	// KindRemotePorts has no rows. It is the decision which ports of other zones this zone's rules need.
+	KindRemotePorts
+
 	// KindAdoption is the record of an adopted address. It has no rows, since it is stored outside OVN.
 	KindAdoption
 )
@@ -66,6 +69,7 @@ var kindNames = [...]string{
 	kindCompilePolicy: "compile-policy",
 	kindCompileQoS:    "compile-qos",
 	KindSelection:     "selection",
+	KindRemotePorts:   "remote-ports",
 	KindAdoption:      "adoption",
 }
 
@@ -167,6 +171,15 @@ func Selection(port Key) Key {
 	return port
 }
 
+// RemotePorts returns the key of the decision about the ports that a namespace's pods have on a NAD in other zones.
+func RemotePorts(nad, namespace string) Key { return newKey(KindRemotePorts, nad, namespace, "") }
+
+// RemoteNAD returns the NAD of a key that RemotePorts has made.
+func (k Key) RemoteNAD() string {
+	nad, _, _ := k.parts()
+	return nad
+}
+
 // NodePort returns the key of a node's port on a network.
 func NodePort(network, node string) Key { return newKey(KindNodePort, network, node) }
 
@@ -230,7 +243,7 @@ func Compile(o object.Ref) Key {
 
 // HasRows reports whether groups of this kind have rows in the database.
 func (k Key) HasRows() bool {
-	return k.Kind != kindNADs && !k.IsCompile() && k.Kind != KindSelection && k.Kind != KindAdoption
+	return k.Kind != kindNADs && !k.IsCompile() && k.Kind != KindSelection && k.Kind != KindRemotePorts && k.Kind != KindAdoption
 }
 
 // IsCompile reports whether Compile has made the key.
