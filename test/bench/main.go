@@ -69,6 +69,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "trace", Measure: b.trace},
 		{Name: "restart", Measure: b.largeRestart},
 		{Name: "zone", Measure: b.zone},
+		{Name: "largezone", Measure: b.largeZone},
 		{Name: "foreign", Measure: b.foreign},
 		{Name: "scale", Measure: b.scale, OnlyNamed: true},
 		{Name: "pod", Measure: b.onePod},

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 )
 
 const (
@@ -62,7 +63,12 @@ func policyResource() schema.GroupVersionResource {
 
 // addPolicy creates a policy on the network that allows ingress from a peer.
 func (s *system) addPolicy(ctx context.Context, name string, pods, peer map[string]any) error {
-	_, err := s.plane.Dynamic.Resource(policyResource()).Namespace(namespace).Create(ctx, &unstructured.Unstructured{Object: map[string]any{
+	return createPolicy(ctx, s.plane, namespace, name, pods, peer)
+}
+
+// createPolicy is addPolicy for the network of any namespace.
+func createPolicy(ctx context.Context, plane *kube.ControlPlane, namespace, name string, pods, peer map[string]any) error {
+	_, err := plane.Dynamic.Resource(policyResource()).Namespace(namespace).Create(ctx, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": policyResource().GroupVersion().String(), "kind": "MultiNetworkPolicy",
 		"metadata": map[string]any{"namespace": namespace, "name": name, "annotations": map[string]any{"k8s.v1.cni.cncf.io/policy-for": network}},
 		"spec":     map[string]any{"podSelector": pods, "ingress": []any{map[string]any{"from": []any{peer}}}},

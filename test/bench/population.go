@@ -27,6 +27,8 @@ type population struct {
 	template *corev1.Pod
 	// attached and others count the pods with and without an attachment to one of the networks.
 	attached, others int
+	// groupOf returns the label "group" of the i-th attached pod. Without it, pods have no such label.
+	groupOf func(i int) string
 }
 
 // populate creates nodes and networks. Pods will be like the one given.
@@ -102,6 +104,9 @@ func (p *population) attachedPod(i int) *corev1.Pod {
 	pod := p.pod(i, a.pod)
 	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, podnet.SelectionAnnotation, network)
 	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, annotation, p.leased(i, a))
+	if p.groupOf != nil {
+		pod.Labels[group] = p.groupOf(i)
+	}
 	return pod
 }
 
