@@ -4,8 +4,6 @@
 package kube
 
 import (
-	"sync/atomic"
-
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -26,9 +24,6 @@ type keptPod struct {
 	owners []metav1.OwnerReference
 	node   string
 	phase  corev1.PodPhase
-	// patched says that this process has sent a patch for the pod since the watch reported it, so this copy is probably
-	// outdated. Otherwise a watch that lags behind would cause one rejected patch for each write.
-	patched atomic.Bool
 }
 
 type annotation struct{ name, value string }

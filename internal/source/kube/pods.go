@@ -65,20 +65,20 @@ func annotationPatch(pod *corev1.Pod, annotation, value string) []patchOp {
 // wait after its ACK or its migration.
 func (c *Client) AnnotatePod(ctx context.Context, namespace, name string, uid types.UID, annotation string, change func(old string) (string, error)) error {
 	watched := c.watchedPod(namespace, name)
-	if watched != nil && !watched.patched.Load() && podnet.UID(watched.pod()) == uid {
-		return c.AnnotateReadPod(ctx, watched.pod(), annotation, change)
+	if watched != nil && podnet.UID(watched) == uid {
+		return c.AnnotateReadPod(ctx, watched, annotation, change)
 	}
 	return c.readAndAnnotatePod(ctx, namespace, name, uid, annotation, change)
 }
 
-// watchedPod returns a pod as the Client's watch has last reported it, or nil.
-func (c *Client) watchedPod(namespace, name string) *keptPod {
+// watchedPod returns a pod as the Client's watch has last reported it, or nil. It also returns nil if the Client has
+// patched the pod since. Otherwise a watch that lags behind would cause one rejected patch for each write.
+func (c *Client) watchedPod(namespace, name string) *corev1.Pod {
 	pods := c.watchedPods.Load()
-	if pods == nil {
+	if pods == nil || pods.isPatched(namespace, name) {
 		return nil
 	}
-	pod, _ := pods.object(namespace, name).(*keptPod)
-	return pod
+	return pods.pod(namespace, name)
 }
 
 // readAndAnnotatePod is AnnotatePod with a read before each patch.
@@ -133,8 +133,8 @@ func (c *Client) patchAnnotation(ctx context.Context, pod *corev1.Pod, annotatio
 	if err != nil {
 		return fmt.Errorf("annotate pod %s/%s: %w", pod.Namespace, pod.Name, err)
 	}
-	if watched := c.watchedPod(pod.Namespace, pod.Name); watched != nil {
-		watched.patched.Store(true)
+	if watched := c.watchedPods.Load(); watched != nil {
+		watched.markPatched(pod.Namespace, pod.Name)
 	}
 	// A node may write only a pod's status. That includes the annotations.
 	//

@@ -19,6 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
@@ -81,10 +82,10 @@ func TestOptionalPodMethods(t *testing.T) {
 			return c.FollowPods(ctx, "", func(*corev1.Pod) {})
 		})
 	})
-	t.Run("a controller's watch saves a read", func(t *testing.T) {
+	t.Run("the watch of a zone's controller saves a read", func(t *testing.T) {
 		installCRD(t, cluster, "k8s.cni.cncf.io_network-attachment-definitions.yaml")
 		testAnnotateWatchedPod(t, cluster, "b", func(ctx context.Context, c *Client) error {
-			return c.NewSource("").Run(ctx, func(string, string, string) {}, func() {})
+			return c.NewSource("zone").ForAnnotation(podnet.Annotation).Run(ctx, func(string, string, string) {}, func() {})
 		})
 	})
 }
@@ -96,7 +97,7 @@ func testAnnotateWatchedPod(t *testing.T, cluster *kube.ControlPlane, name strin
 	reset := func(string) (string, error) { return "0", nil }
 	pods := cluster.Client.CoreV1().Pods("default")
 	set := func(value string) *corev1.Pod {
-		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"key":%q}}}`, value)
+		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, podnet.Annotation, value)
 		pod, err := pods.Patch(t.Context(), name, types.MergePatchType, patch, metav1.PatchOptions{})
 		if err != nil {
 			t.Fatal(err)
@@ -142,14 +143,14 @@ func testAnnotateWatchedPod(t *testing.T, cluster *kube.ControlPlane, name strin
 		go func() { ended <- watch(watching, client) }()
 		poll.Eventually(t, poll.True("the watch has reported the pod", func() bool {
 			watched := client.watchedPod("default", name)
-			return watched != nil && watched.pod().Annotations["key"] == "0"
+			return watched != nil && watched.Annotations[podnet.Annotation] == "0"
 		}))
 		stop()
 		<-ended
 		set(test.meanwhile)
 
 		for range test.times {
-			err := client.AnnotatePod(t.Context(), "default", name, uid, "key", test.change)
+			err := client.AnnotatePod(t.Context(), "default", name, uid, podnet.Annotation, test.change)
 			if test.otherUID && !apierrors.IsNotFound(err) || !test.otherUID && err != nil {
 				t.Errorf("%s: the error is %v", test.name, err)
 			}
@@ -158,7 +159,7 @@ func testAnnotateWatchedPod(t *testing.T, cluster *kube.ControlPlane, name strin
 			t.Errorf("%s: requests %q, want %q", test.name, got, test.requests)
 		}
 		now, err := pods.Get(t.Context(), name, metav1.GetOptions{})
-		if err != nil || now.Annotations["key"] != test.want {
+		if err != nil || now.Annotations[podnet.Annotation] != test.want {
 			t.Errorf("%s: annotations %v, error %v; want %q", test.name, now.Annotations, err, test.want)
 		}
 	}

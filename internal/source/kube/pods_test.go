@@ -67,3 +67,30 @@ func TestEventFilter(t *testing.T) {
 		t.Errorf("%d Events after ten minutes, want 2", n)
 	}
 }
+
+func TestWatchedPodIsUsedAgainAfterReport(t *testing.T) {
+	pods := newStore()
+	pods.changed = func(string, string) {}
+	pods.filled = func() {}
+	client := &Client{}
+	client.watchedPods.Store(pods)
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p"}}
+	for name, report := range map[string]func() error{
+		"change": func() error { return pods.Update(pod) },
+		"list":   func() error { return pods.Replace([]any{pod}, "") },
+	} {
+		if err := pods.Add(pod); err != nil {
+			t.Fatal(err)
+		}
+		pods.markPatched("ns", "p")
+		if client.watchedPod("ns", "p") != nil {
+			t.Errorf("the pod is used again before the %s", name)
+		}
+		if err := report(); err != nil {
+			t.Fatal(err)
+		}
+		if client.watchedPod("ns", "p") == nil {
+			t.Errorf("the pod is not used again after the %s", name)
+		}
+	}
+}

@@ -22,9 +22,13 @@ type store struct {
 
 	mu      sync.RWMutex
 	objects map[cache.ObjectName]any
+	// patched holds the objects for which this process has sent a patch since the reflector last reported them.
+	patched map[cache.ObjectName]bool
 }
 
-func newStore() *store { return &store{trim: trim, objects: map[cache.ObjectName]any{}} }
+func newStore() *store {
+	return &store{trim: trim, objects: map[cache.ObjectName]any{}, patched: map[cache.ObjectName]bool{}}
+}
 
 // object returns one of the objects, or nil if there is none.
 func (s *store) object(namespace, name string) any {
@@ -44,6 +48,22 @@ func (s *store) pod(namespace, name string) *corev1.Pod {
 	return nil
 }
 
+// markPatched records that the stored copy of an object, if there is one, is probably outdated until the next report.
+func (s *store) markPatched(namespace, name string) {
+	key := cache.NewObjectName(namespace, name)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.objects[key] != nil {
+		s.patched[key] = true
+	}
+}
+
+func (s *store) isPatched(namespace, name string) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.patched[cache.NewObjectName(namespace, name)]
+}
+
 func (s *store) Add(object any) error    { return s.put(object, s.trim(object)) }
 func (s *store) Update(object any) error { return s.put(object, s.trim(object)) }
 func (s *store) Delete(object any) error { return s.put(object, nil) }
@@ -57,6 +77,7 @@ func (s *store) put(object, kept any) error {
 	}
 	s.mu.Lock()
 	before := s.objects[name]
+	delete(s.patched, name)
 	if kept == nil {
 		delete(s.objects, name)
 	} else {
@@ -87,6 +108,7 @@ func (s *store) Replace(objects []any, _ string) error {
 	s.mu.Lock()
 	previous := s.objects
 	s.objects = now
+	clear(s.patched)
 	s.mu.Unlock()
 	for name := range previous {
 		if now[name] == nil {
