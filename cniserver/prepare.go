@@ -114,8 +114,8 @@ func (p *addPreparer) checkNode(ctx context.Context, a *state.Add, in planInput)
 	if err := p.resolveVF(ctx, a, in); err != nil {
 		return nil, err
 	}
-	if err := p.vswitch.NodeAccessTo(a.Segment()).Check(ctx); err != nil {
-		return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
+	if err := p.checkBridge(ctx, a.Segment()); err != nil {
+		return nil, err
 	}
 	if err := p.macChecker.Check(ctx, a); err != nil {
 		return nil, err
@@ -128,6 +128,16 @@ func (p *addPreparer) checkNode(ctx context.Context, a *state.Add, in planInput)
 		return nil, errors.Join(err, netns.Close())
 	}
 	return netns, nil
+}
+
+// checkBridge rejects a segment for which the node has no bridge. If ctx ends before Open vSwitch's database answers,
+// the error doesn't blame the configuration, so that the runtime is told to try again.
+func (p *addPreparer) checkBridge(ctx context.Context, on state.Segment) error {
+	err := p.vswitch.NodeAccessTo(on).Check(ctx)
+	if err == nil || errors.Is(err, ctx.Err()) {
+		return err
+	}
+	return cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
 }
 
 // resolveVF finds the representor of the attachment's virtual function, if it has one. For a function on vfio-pci it

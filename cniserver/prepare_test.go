@@ -6,11 +6,18 @@ package cniserver
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/containernetworking/cni/pkg/types"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 )
 
 func TestCheckAllotted(t *testing.T) {
@@ -35,6 +42,24 @@ func TestCheckAllotted(t *testing.T) {
 		err := p.checkDeviceOwner(t.Context(), pod, c.device)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
+		}
+	}
+}
+
+// TestTimeoutAtBridgeCheck lets an ADD run out of time while there is no session with Open vSwitch's database. The
+// configuration is not to blame for that.
+func TestTimeoutAtBridgeCheck(t *testing.T) {
+	disconnected, err := vswitch.New("unix:"+t.TempDir()+"/db.sock", "node1", "plugin", nil, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &addPreparer{vswitch: disconnected}
+	for _, timeout := range []time.Duration{0, time.Millisecond} { // before the check, and during it
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		_, err := p.checkNode(ctx, &state.Add{}, planInput{})
+		cancel()
+		if err == nil || cnierr.Convert(err).Code != types.ErrTryAgainLater {
+			t.Errorf("timeout %v: got the error %v, want one with code %d", timeout, err, types.ErrTryAgainLater)
 		}
 	}
 }
