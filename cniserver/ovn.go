@@ -153,8 +153,9 @@ const maxFirstARPDelay = 25 * time.Millisecond
 // firstARPDelay returns how long to wait before the first ARP request, so that OVN has allowed the leased address on
 // the port. install is how long OVN took to install the port. A request that comes too early makes the wait longer:
 // Open vSwitch caches the decision to drop it, and keeps dropping until it has revalidated its flows. Allowing the
-// address passes through the same OVN components as installing the port, but is less work.
-func firstARPDelay(install time.Duration) time.Duration { return min(install/3, maxFirstARPDelay) }
+// address passes through the same OVN components as installing the port, but rarely takes a quarter of the time:
+// the API server has answered already, no interface is created, and ovs-vswitchd opens no port.
+func firstARPDelay(install time.Duration) time.Duration { return min(install/4, maxFirstARPDelay) }
 
 // findAddressConflict returns the reported problem that says that another pod has addr. The reason alone isn't enough: the
 // problem may be about another attachment of the pod, or about the address that its previous sandbox had.

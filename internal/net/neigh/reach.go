@@ -47,10 +47,11 @@ func AwaitNextHopReply(ctx context.Context, c rawlink.Conn, sender net.HardwareA
 	return q.askUntilAnswered(ctx)
 }
 
-// askUntilAnswered retransmits the request at growing intervals until the target replies.
+// askUntilAnswered retransmits the request at growing intervals until the target replies. They double only with every
+// second request, because on average half of the last interval passes after OVN has begun to let the port send.
 func (q *Query) askUntilAnswered(ctx context.Context) (net.HardwareAddr, error) {
 	for try := 1; ; try++ {
-		if err := q.ask(ctx, backoff.Delay(firstReachWait, longestReachWait, try)); !errors.Is(err, rawlink.ErrNoAnswer) {
+		if err := q.ask(ctx, backoff.Delay(firstReachWait, longestReachWait, try/2)); !errors.Is(err, rawlink.ErrNoAnswer) {
 			return q.TargetMAC, err
 		}
 	}
