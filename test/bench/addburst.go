@@ -20,6 +20,10 @@ import (
 // burstGoal is the most that a burst of ADDs should take of the time of as many bare ports and their DORAs.
 const burstGoal = 2
 
+// bareDORAsAtOnce is how many bare ports make their DORAs at the same time. If all did, their retransmissions
+// would make the yardstick longer.
+const bareDORAsAtOnce = 4
+
 // addBursts is a series of bursts on one node. Each starts on a node without pods.
 type addBursts struct {
 	*barePorts
@@ -78,7 +82,7 @@ func (b *bench) addBurst(ctx context.Context) (err error) {
 	return t.print()
 }
 
-// measureBare installs bare ports together, and then makes all their DORAs at once.
+// measureBare installs bare ports together, and then makes their DORAs.
 func (s *addBursts) measureBare(ctx context.Context, prefix string) error {
 	ports, err := s.prepare(prefix, s.size)
 	if err != nil {
@@ -97,13 +101,26 @@ func (s *addBursts) measureBare(ctx context.Context, prefix string) error {
 	}
 	s.installs = append(s.installs, installed.Sub(began))
 	s.leases = append(s.leases, time.Since(installed))
-	return s.remove(ctx, ports)
+	if err := s.remove(ctx, ports); err != nil {
+		return err
+	}
+	return s.forgetLeases(ctx)
+}
+
+// forgetLeases empties the DHCP server's pool of leases, so that the ADDs find it as the bare ports did.
+func (s *addBursts) forgetLeases(ctx context.Context) error {
+	server := s.Lab.DHCP
+	if err := errors.Join(server.Stop(), server.ForgetLeases()); err != nil {
+		return err
+	}
+	return server.Start(ctx)
 }
 
 func (s *addBursts) leaseAll(ctx context.Context, ports []barePort) error {
 	ctx, cancel := context.WithTimeout(ctx, poll.Timeout)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(bareDORAsAtOnce)
 	for _, p := range ports {
 		g.Go(func() error {
 			_, err := s.lease(ctx, p)
