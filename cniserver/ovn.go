@@ -21,7 +21,15 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// ADDs take turns at polling by ARP until OVN lets their address pass. OVN pins the ports in about the order in which
+// the ADDs come, so the first request of those that have waited is usually answered.
+const (
+	pollsAtOnce     = 2
+	longestPollTurn = 500 * time.Millisecond
 )
 
 // ovnWaiter waits until OVN has installed a port and lets its address pass. If that fails, the error includes the problems
@@ -34,6 +42,10 @@ type ovnWaiter struct {
 	timeout     time.Duration
 	log         *slog.Logger
 	closing     sync.WaitGroup // sockets that are being closed
+	// polls paces the ADDs that poll by ARP until OVN lets their address pass.
+	polls state.Pacer
+	// isNodeBusy reports whether so many ADDs are in progress that Open vSwitch may lag behind.
+	isNodeBusy func() bool
 }
 
 // awaitPort waits until the logical port is installed on this node.
@@ -119,9 +131,14 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 	return nil
 }
 
-// reachNextHop calls dhcp.Reach. It returns early if the controller reports that another pod has the address, and conflict is
-// then that problem.
+// reachNextHop calls dhcp.Reach in the ADD's turn. It returns early if the controller reports that another pod has the
+// address, and conflict is then that problem.
 func (o *ovnWaiter) reachNextHop(ctx context.Context, a *state.Add, link *dhcp.Link, way dhcp.Lease) (hop netip.Addr, hw net.HardwareAddr, conflict podevent.Problem, err error) {
+	done := o.polls.Wait(ctx, a.Segment())
+	defer done()
+	if o.isNodeBusy() {
+		ctx = framebudget.Busy(ctx)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	found := make(chan podevent.Problem, 1)
 	go func() {

@@ -83,6 +83,17 @@ func (q *addQueues) addToQueue(ctx context.Context, name string) (*addQueue, err
 	return one, nil
 }
 
+// isBusy reports whether more than busyAdds ADDs wait or run, in all queues together.
+func (q *addQueues) isBusy() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	members := 0
+	for _, one := range q.queues {
+		members += one.members
+	}
+	return members > busyAdds
+}
+
 // waitingCount returns how many ADDs wait in all queues.
 func (q *addQueues) waitingCount() (waiting int) {
 	q.mu.Lock()

@@ -150,3 +150,26 @@ func TestQueues(t *testing.T) {
 		}
 	})
 }
+
+// TestBusyCountsAllQueues starts the ADDs of a drain, each in a namespace of its own.
+func TestBusyCountsAllQueues(t *testing.T) {
+	q := &addQueues{limit: 4, queues: map[string]*addQueue{}}
+	var leave func()
+	for i := range busyAdds + 1 {
+		if q.isBusy() {
+			t.Fatalf("the node is busy with %d ADDs", i)
+		}
+		var err error
+		leave, err = q.waitForTurn(t.Context(), string(rune('a'+i)))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !q.isBusy() {
+		t.Errorf("the node isn't busy with %d ADDs", busyAdds+1)
+	}
+	leave()
+	if q.isBusy() {
+		t.Error("the node is still busy after an ADD has ended")
+	}
+}

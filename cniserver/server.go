@@ -42,6 +42,7 @@ const (
 	firstUndoRetry  = time.Second      // until the first attempt to undo what is left
 	retriesAtOnce   = 16               // attempts to undo attachments at the same time
 	addsAtOnce      = 64               // ADDs at the same time, of each namespace on each network
+	busyAdds        = 8                // ADDs in progress beyond which the node counts as busy
 	receiveTimeout  = 10 * time.Second // for a request to arrive
 	stopTimeout     = 20 * time.Second // for calls under way when the server stops
 )

@@ -80,7 +80,10 @@ func (s *Server) createComponents() (err error) {
 		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace,
 	})
 
-	s.ovn = &ovnWaiter{vswitch: s.vswitch, pods: pods, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: cfg.Log}
+	s.ovn = &ovnWaiter{
+		vswitch: s.vswitch, pods: pods, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: cfg.Log,
+		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.isBusy,
+	}
 	s.restorer = &annotationRestorer{
 		attachments: s.attachments, pods: s.pods, leases: s.leases, log: cfg.Log,
 		changed: workqueue.NewTypedDelayingQueue[string](),

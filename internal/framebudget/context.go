@@ -16,6 +16,7 @@ type Account struct {
 	network    string
 	charged    bool
 	persistent bool
+	busy       bool
 	// repeats is true until the first frame of a repeated operation has asked for its turn.
 	repeats *atomic.Bool
 }
@@ -61,6 +62,14 @@ func Persistent(ctx context.Context) context.Context {
 	return context.WithValue(ctx, accountKey{}, a)
 }
 
+// Busy tells senders that the node's virtual switch may lag behind. A frame that hasn't left the node may then be
+// queued rather than dropped, and its retransmissions would leave together with it.
+func Busy(ctx context.Context) context.Context {
+	a := From(ctx)
+	a.busy = true
+	return context.WithValue(ctx, accountKey{}, a)
+}
+
 // Repeated is for an operation that has failed before. Its first frame is charged as a retransmission.
 func Repeated(ctx context.Context) context.Context {
 	a := From(ctx)
@@ -71,6 +80,9 @@ func Repeated(ctx context.Context) context.Context {
 
 // IsPersistent reports whether the Account is from Persistent.
 func (a Account) IsPersistent() bool { return a.persistent }
+
+// IsBusy reports whether the Account is from Busy.
+func (a Account) IsBusy() bool { return a.busy }
 
 // IsCharged reports whether retransmissions may have to wait.
 func (a Account) IsCharged() bool { return a.charged }

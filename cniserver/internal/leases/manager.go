@@ -35,6 +35,8 @@ type Manager struct {
 	// probe enables an ARP probe before a pod uses its address: see Config.Probe.
 	probe bool
 	log   *slog.Logger
+	// exchanges paces the DHCP exchanges of pods' ADDs.
+	exchanges state.Pacer
 }
 
 // Config is what a Manager needs.
@@ -65,6 +67,7 @@ func NewManager(cfg Config) *Manager {
 		handoffs:    cfg.Handoffs,
 		probe:       cfg.Probe,
 		log:         cfg.Log,
+		exchanges:   state.Pacer{AtOnce: exchangesAtOnce, LongestTurn: longestExchangeTurn},
 	}
 }
 

@@ -8,10 +8,19 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+)
+
+// Pods that start together take turns at DHCP. Otherwise their broadcasts queue up in Open vSwitch until the clients
+// retransmit, and dnsmasq offers one address to several of them. Each NAK then makes a client wait for the frame
+// budget. If the server is slow or silent, 20 exchanges a second still begin.
+const (
+	exchangesAtOnce     = 4
+	longestExchangeTurn = 200 * time.Millisecond
 )
 
 // podDHCPSource is the addressSource of state.PodDHCP. The lease keeper talks to the server through the pod's interface.
@@ -28,6 +37,8 @@ func (s podDHCPSource) acquire(ctx context.Context, a *state.Add) error {
 		cfg.RequestedAddr = s.m.readControllerHints(ctx, a).Former
 	}
 	cfg.Selected = func(offer dhcp.Lease) error { return checkOffer(a, offer) }
+	done := s.m.exchanges.Wait(ctx, a.Segment())
+	defer done()
 	stop, err := podif.CopyDHCPReplies(a.Attachment, s.m.attachments.All())
 	if err != nil {
 		s.m.log.Debug("can't copy DHCP replies from another port; the client may have to ask again", "pod", a.Namespace+"/"+a.Pod, "err", err)

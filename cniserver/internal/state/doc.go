@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package state defines the node's record of each attachment, the [Store] that keeps and locks the records, and the
-// data that the steps of an ADD pass on ([Add]).
+// data that the steps of an ADD pass on ([Add]). A [Pacer] makes the ADDs on a [Segment] take turns.
 //
 // An [Attachment] is stored as JSON, in the state directory and in Open vSwitch, and other versions of the
 // daemon read it. So its JSON names must not change, and a new field must work when it is absent. An [Add] is

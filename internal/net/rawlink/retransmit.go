@@ -16,6 +16,9 @@ import (
 // replyAfterEgress is how long to wait for the reply to a frame that has left the node, before sending it again.
 const replyAfterEgress = 100 * time.Millisecond
 
+// longestQueueing is how long a busy virtual switch may hold a frame before it forwards or drops it.
+const longestQueueing = 250 * time.Millisecond
+
 // errMaySend ends the wait of a frame that the node's limit on sent frames now allows.
 var errMaySend = errors.New("turn to send")
 
@@ -54,6 +57,12 @@ func (r *Retransmitter) awaitFrameBudget(ctx context.Context, c Conn, wait time.
 		}
 		return errMaySend
 	}
+	account := framebudget.From(ctx)
+	if r.Egress != nil && account.IsBusy() {
+		if err := Await(ctx, c, longestQueueing-time.Since(r.lastSent), accept); !errors.Is(err, ErrNoAnswer) {
+			return err
+		}
+	}
 	if r.Egress != nil {
 		if !r.Egress.HasLeft() {
 			return errMaySend
@@ -63,7 +72,6 @@ func (r *Retransmitter) awaitFrameBudget(ctx context.Context, c Conn, wait time.
 			return err
 		}
 	}
-	account := framebudget.From(ctx)
 	if account.IsPersistent() {
 		wait = math.MaxInt64
 	}

@@ -58,3 +58,29 @@ func TestDroppedFramesAreFree(t *testing.T) {
 		}
 	})
 }
+
+// TestQueuedFrameIsNotRepeated polls every 10 ms on a busy node, whose switch forwards the first frame after 200 ms.
+func TestQueuedFrameIsNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		budget, err := framebudget.New(0, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx := framebudget.Busy(framebudget.For(framebudget.NewContext(t.Context(), budget), "physnet", "default"))
+		untilReply, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		defer cancel()
+		requests := Retransmitter{Egress: &EgressWatch{ctx: ctx}}
+		ask := func(ctx context.Context) error {
+			return requests.Transmit(ctx, silentConn{}, func() error { return nil }, 10*time.Millisecond, func([]byte) bool { return true })
+		}
+		for errors.Is(ask(untilReply), ErrNoAnswer) {
+		}
+		if requests.Sent() != 1 {
+			t.Errorf("%d requests were sent while the first was queued, want 1", requests.Sent())
+		}
+		// If the switch has dropped the frame after all, the sender asks again.
+		if err := ask(ctx); !errors.Is(err, ErrNoAnswer) || requests.Sent() != 2 {
+			t.Errorf("got %v after %d requests, want no answer to 2", err, requests.Sent())
+		}
+	})
+}
