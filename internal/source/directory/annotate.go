@@ -28,7 +28,7 @@ import (
 // GetPod returns a pod as it is in the directory now. If there is no such pod, apierrors.IsNotFound
 // holds for the error.
 func (d *Dir) GetPod(_ context.Context, namespace, name string) (*corev1.Pod, error) {
-	if err := d.scan(); err != nil {
+	if err := d.refreshPod(Key{"Pod", namespace, name}, ""); err != nil {
 		return nil, err
 	}
 	if pod := d.Pod(namespace, name); pod != nil {
@@ -150,7 +150,7 @@ func (doc *document) encode() ([]byte, error) {
 }
 
 // refreshPod brings the copy of one pod up to date. It reads the whole directory only if the pod is not in the file
-// where it was last seen, so that a write doesn't cost more in a large directory.
+// where it was last seen, so that a call doesn't cost more in a large directory. The uid "" stands for any.
 func (d *Dir) refreshPod(key Key, uid types.UID) error {
 	d.mu.Lock()
 	name := d.holder(key)
@@ -158,7 +158,7 @@ func (d *Dir) refreshPod(key Key, uid types.UID) error {
 		d.read(name)
 	}
 	pod := d.entry(key).pod
-	found := pod != nil && podnet.UID(pod) == uid && d.holder(key) == name
+	found := pod != nil && (uid == "" || podnet.UID(pod) == uid) && d.holder(key) == name
 	d.mu.Unlock()
 	if found {
 		return nil

@@ -48,3 +48,21 @@ func TestEventReadsNoOtherFiles(t *testing.T) {
 		t.Errorf("got the Events %v (%v), want one", events, err)
 	}
 }
+
+func TestGetPodReadsNoOtherFiles(t *testing.T) {
+	dir := t.TempDir()
+	put(t, dir, "web.json", pod("ns", "web", "u1"))
+	d := open(t, dir)
+	put(t, dir, "web.json", pod("ns", "web", "newer"))
+	put(t, dir, "other.json", pod("ns", "other", "u2"))
+	web, err := d.GetPod(t.Context(), "ns", "web")
+	if err != nil || web.UID != "newer" {
+		t.Errorf("got %v (%v), want the pod as it is now", web, err)
+	}
+	if d.Pod("ns", "other") != nil {
+		t.Error("GetPod has read another pod's file")
+	}
+	if _, err := d.GetPod(t.Context(), "ns", "other"); err != nil {
+		t.Errorf("a pod in a new file: %v", err)
+	}
+}
