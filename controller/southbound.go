@@ -58,6 +58,7 @@ type learning struct {
 	recalls  map[observedMAC]recall
 	expiries map[observedMAC]*time.Timer // see ageMACBindings
 	unbound  map[rowgroup.Key]time.Time  // since when ports have not been bound
+	keyCheck time.Time                   // see nextKeyCheck
 }
 
 // recall says when to look again at what was heard of a MAC address, because it was

@@ -26,7 +26,7 @@ func (l *loop) tunnelKeyProblems(now time.Time, k rowgroup.Key) []problem.Proble
 	shortage := l.keyShortage(l.state.PortsOnSwitch(k))
 	if shortage == "" {
 		delete(l.learning.unbound, k)
-		l.state.DueAt(k, now.Add(bindWithin)) // later ports may get the last keys first
+		l.state.DueAt(k, l.nextKeyCheck(now)) // later ports may get the last keys first
 		return nil
 	}
 	if l.unboundFor(now, k) < bindWithin || !l.state.Exists(k) {
@@ -34,6 +34,15 @@ func (l *loop) tunnelKeyProblems(now time.Time, k rowgroup.Key) []problem.Proble
 	}
 	message := fmt.Sprintf("OVN has no tunnel key left for port %s of attachment %s: %s", k.PortName(), k.NADKey(), shortage)
 	return []problem.Problem{problem.New(object.Pod(k.PodName()), ReasonTunnelKeysExhausted, message)}
+}
+
+// nextKeyCheck returns when the ports without a Port_Binding are checked again. They share that time. While ovn-northd
+// is stopped or behind, thousands of ports with a time each would keep the loop busy with a round for each.
+func (l *loop) nextKeyCheck(now time.Time) time.Time {
+	if !l.learning.keyCheck.After(now) {
+		l.learning.keyCheck = now.Add(bindWithin)
+	}
+	return l.learning.keyCheck
 }
 
 // keyShortage says why a switch with this many pods lacks tunnel keys; "" if it doesn't, or if that isn't known.
