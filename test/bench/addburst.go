@@ -53,16 +53,12 @@ func (b *bench) addBurst(ctx context.Context) (err error) {
 	if _, _, err := c.live(ctx, "first", 1, 1, nil); err != nil {
 		return err
 	}
-	bursts := &addBursts{size: b.sized(100, 2)}
+	bursts := &addBursts{barePorts: &barePorts{containers: c}, size: b.sized(100, 2)}
 	bursts.daemons, err = findOVNDaemons(s.Lab, time.Duration(b.sized(200, 20))*time.Millisecond)
 	if err != nil {
 		return err
 	}
-	bursts.barePorts, err = c.dialBarePorts(ctx)
-	if err != nil {
-		return err
-	}
-	defer bursts.close()
+	defer bursts.closing.Wait()
 	rounds := b.sized(3, 1)
 	for round := range rounds {
 		progress("%d bare ports at once, and then as many ADDs", bursts.size)

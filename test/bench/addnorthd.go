@@ -8,7 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"syscall"
 	"time"
+
+	"github.com/google/uuid"
+	"github.com/ovn-org/libovsdb/ovsdb"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -35,7 +39,7 @@ func (b *bench) addAmongPorts(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	c := &containers{installation: s, network: s.LAN(), samples: b.sized(7, 1)}
+	c := &containers{installation: s, network: s.LAN(), samples: b.sized(5, 1)}
 	c.network.Namespace = p.tenant(0)
 	c.network.Config["name"] = p.tenant(0)
 	if err := s.PutNetwork(c.network); err != nil {
@@ -58,25 +62,63 @@ func (b *bench) addAmongPorts(ctx context.Context) (err error) {
 }
 
 // fillBeforeNorthd has the controller write the ports of so many pods while ovn-northd is stopped, which then computes
-// its flows only once.
+// its flows only once. The controller is stopped while the pods are stored, since a watch that is resumed would miss
+// some, and again until the ports are bound, since it would report each as a problem.
 func (s *installation) fillBeforeNorthd(ctx context.Context, p *population, ports int) error {
 	progress("writing %d ports", ports)
 	startNorthd, err := s.Lab.Kill("central/ovn-northd")
 	if err != nil {
 		return err
 	}
-	if err := p.grow(ctx, ports, 0); err != nil {
+	if err := errors.Join(s.StopController(0, syscall.SIGTERM), p.grow(ctx, ports, 0), s.StartController()); err != nil {
 		return err
 	}
-	if err := awaitPortsOf(ctx, s.Lab.NB, p); err != nil {
+	if err := errors.Join(awaitPortsOf(ctx, s.Lab.NB, p), s.StopController(1, syscall.SIGTERM)); err != nil {
 		return err
 	}
 	progress("starting ovn-northd")
-	if err := startNorthd(); err != nil {
+	register, bind := chassisOperations(p)
+	if _, err := transactOnce(ctx, s.Lab.SB, "OVN_Southbound", register); err != nil {
 		return err
 	}
-	_, err = s.Lab.Nbctl(ctx, "--timeout=600", "--wait=hv", "sync")
+	if err := errors.Join(startNorthd(), s.awaitNorthd(ctx)); err != nil {
+		return err
+	}
+	progress("binding the ports")
+	results, err := transactOnce(ctx, s.Lab.SB, "OVN_Southbound", bind)
+	if err != nil {
+		return err
+	}
+	bound := 0
+	for _, result := range results {
+		bound += result.Count
+	}
+	if bound != ports {
+		return fmt.Errorf("%d of %d ports are bound", bound, ports)
+	}
+	return errors.Join(s.StartController(), s.awaitNorthd(ctx))
+}
+
+// awaitNorthd waits until the southbound database has all changes of the northbound one.
+func (s *installation) awaitNorthd(ctx context.Context) error {
+	_, err := s.Lab.Nbctl(ctx, "--timeout=600", "--wait=sb", "sync")
 	return err
+}
+
+// chassisOperations returns what the ovn-controllers of a population's nodes would write to the southbound database:
+// their chassis, and that they have bound their ports.
+func chassisOperations(p *population) (register, bind []ovsdb.Operation) {
+	for i := range p.nodes {
+		chassis, encap := ovsdb.UUID{GoUUID: uuid.NewString()}, ovsdb.UUID{GoUUID: uuid.NewString()}
+		register = append(register,
+			insertion("Encap", encap.GoUUID, ovsdb.Row{"type": "geneve", "ip": attachmentOf(i).addr, "chassis_name": p.node(i)}),
+			insertion("Chassis", chassis.GoUUID, ovsdb.Row{"name": p.node(i), "hostname": p.node(i), "encaps": encap}))
+		bind = append(bind, ovsdb.Operation{
+			Op: ovsdb.OperationUpdate, Table: "Port_Binding", Row: ovsdb.Row{"chassis": chassis, "up": true},
+			Where: []ovsdb.Condition{ovsdb.NewCondition("requested_chassis", ovsdb.ConditionEqual, chassis)},
+		})
+	}
+	return register, bind
 }
 
 // awaitPortsOf waits until the northbound database has the ports of all attached pods.
@@ -96,11 +138,8 @@ func awaitPortsOf(ctx context.Context, endpoint string, p *population) (err erro
 
 // addBesideBarePorts makes ADDs and bare ports by turns, each when OVN rests.
 func (c *containers) addBesideBarePorts(ctx context.Context, daemons *ovnDaemons) ([]row, error) {
-	bare, err := c.dialBarePorts(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer bare.close()
+	bare := &barePorts{containers: c}
+	defer bare.closing.Wait()
 	pods, err := c.come("added", c.samples+1)
 	if err != nil {
 		return nil, err
@@ -111,6 +150,9 @@ func (c *containers) addBesideBarePorts(ctx context.Context, daemons *ovnDaemons
 	}
 	// The first pod isn't measured: ovn-controller has to compute the flows of the whole network for it.
 	progress("the node's first pod")
+	if err := daemons.settle(ctx); err != nil {
+		return nil, err
+	}
 	if _, err := c.call(ctx, "ADD", pods[:1], 1); err != nil {
 		return nil, err
 	}

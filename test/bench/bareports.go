@@ -13,9 +13,6 @@ import (
 	"sync"
 
 	"github.com/containernetworking/plugins/pkg/ns"
-	"github.com/go-logr/logr"
-	"github.com/ovn-org/libovsdb/client"
-	"github.com/ovn-org/libovsdb/model"
 	"github.com/ovn-org/libovsdb/ovsdb"
 	"github.com/vishvananda/netlink"
 
@@ -28,7 +25,6 @@ import (
 // no table, so its times are those of OVN, the kernel and the DHCP server.
 type barePorts struct {
 	*containers
-	nb, ovs client.Client
 	closing sync.WaitGroup // sockets that are being closed
 }
 
@@ -41,49 +37,14 @@ type barePort struct {
 // bareInterface is the end of a bare port's veth pair in its network namespace.
 const bareInterface = "net1"
 
-// dialBarePorts connects to the databases. The caller has to close the result.
-func (c *containers) dialBarePorts(ctx context.Context) (*barePorts, error) {
-	nb, err := dialDatabase(ctx, c.Lab.NB, "OVN_Northbound")
-	if err != nil {
-		return nil, err
-	}
-	ovs, err := dialDatabase(ctx, c.Lab.Nodes[c.node].OVSDB, "Open_vSwitch")
-	if err != nil {
-		nb.Close()
-		return nil, err
-	}
-	return &barePorts{containers: c, nb: nb, ovs: ovs}, nil
+// writeNorthbound and writeOVS make one transaction.
+func (b *barePorts) writeNorthbound(ctx context.Context, ops ...ovsdb.Operation) error {
+	_, err := transactOnce(ctx, b.Lab.NB, "OVN_Northbound", ops)
+	return err
 }
 
-func (b *barePorts) close() {
-	b.closing.Wait()
-	b.nb.Close()
-	b.ovs.Close()
-}
-
-// dialDatabase returns a client that monitors nothing.
-func dialDatabase(ctx context.Context, endpoint, name string) (client.Client, error) {
-	database, err := model.NewClientDBModel(name, nil)
-	if err != nil {
-		return nil, err
-	}
-	c, err := client.NewOVSDBClient(database, client.WithEndpoint(endpoint), client.WithLogger(new(logr.Discard())))
-	if err != nil {
-		return nil, err
-	}
-	if err := c.Connect(ctx); err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", endpoint, err)
-	}
-	return c, nil
-}
-
-// commit makes one transaction.
-func commit(ctx context.Context, c client.Client, ops ...ovsdb.Operation) error {
-	results, err := c.Transact(ctx, ops...)
-	if err != nil {
-		return err
-	}
-	_, err = ovsdb.CheckOperationResults(results, ops)
+func (b *barePorts) writeOVS(ctx context.Context, ops ...ovsdb.Operation) error {
+	_, err := transactOnce(ctx, b.Lab.Nodes[b.node].OVSDB, "Open_vSwitch", ops)
 	return err
 }
 
@@ -102,7 +63,7 @@ func (b *barePorts) prepare(prefix string, n int) ([]barePort, error) {
 // install writes the ports in one transaction for each database, and waits until OVN has installed all of them. As
 // during an ADD, they may send only DHCP and ARP probes, and OVN works on the logical ports while the devices are created.
 func (b *barePorts) install(ctx context.Context, ports ...barePort) error {
-	if err := commit(ctx, b.nb, b.insertLogicalPorts(ports)...); err != nil {
+	if err := b.writeNorthbound(ctx, b.insertLogicalPorts(ports)...); err != nil {
 		return fmt.Errorf("write bare logical ports: %w", err)
 	}
 	for _, p := range ports {
@@ -110,10 +71,10 @@ func (b *barePorts) install(ctx context.Context, ports ...barePort) error {
 			return fmt.Errorf("create the veth pair of %s: %w", p.name, err)
 		}
 	}
-	if err := commit(ctx, b.ovs, insertOVSPorts(ports)...); err != nil {
+	if err := b.writeOVS(ctx, insertOVSPorts(ports)...); err != nil {
 		return fmt.Errorf("write bare OVS ports: %w", err)
 	}
-	if err := commit(ctx, b.ovs, awaitInstalled(ports)...); err != nil {
+	if err := b.writeOVS(ctx, awaitInstalled(ports)...); err != nil {
 		return fmt.Errorf("wait until OVN has installed bare ports: %w", err)
 	}
 	return nil
@@ -126,7 +87,7 @@ func (b *barePorts) insertLogicalPorts(ports []barePort) []ovsdb.Operation {
 		id := fmt.Sprint("port", i)
 		ops = append(ops, ovsdb.Operation{Op: ovsdb.OperationInsert, Table: portTable, UUIDName: id, Row: ovsdb.Row{
 			"name": p.name, "addresses": p.mac.String(), "port_security": p.mac.String() + " " + noAddress,
-			"options": onePair("requested-chassis", b.Lab.Nodes[b.node].Chassis),
+			"options": pairs("requested-chassis", b.Lab.Nodes[b.node].Chassis),
 		}})
 		inserted.GoSet = append(inserted.GoSet, ovsdb.UUID{GoUUID: id})
 	}
@@ -139,7 +100,7 @@ func insertOVSPorts(ports []barePort) []ovsdb.Operation {
 	for i, p := range ports {
 		iface, port := fmt.Sprint("interface", i), fmt.Sprint("port", i)
 		ops = append(ops,
-			ovsdb.Operation{Op: ovsdb.OperationInsert, Table: "Interface", UUIDName: iface, Row: ovsdb.Row{"name": p.name, "external_ids": onePair("iface-id", p.name)}},
+			ovsdb.Operation{Op: ovsdb.OperationInsert, Table: "Interface", UUIDName: iface, Row: ovsdb.Row{"name": p.name, "external_ids": pairs("iface-id", p.name)}},
 			ovsdb.Operation{Op: ovsdb.OperationInsert, Table: "Port", UUIDName: port, Row: ovsdb.Row{"name": p.name, "interfaces": ovsdb.UUID{GoUUID: iface}}})
 		inserted.GoSet = append(inserted.GoSet, ovsdb.UUID{GoUUID: port})
 	}
@@ -160,7 +121,7 @@ func awaitInstalled(ports []barePort) []ovsdb.Operation {
 	for _, p := range ports {
 		ops = append(ops, ovsdb.Operation{
 			Op: ovsdb.OperationWait, Table: "Interface", Timeout: new(int(poll.Timeout.Milliseconds())),
-			Where: append(byName(p.name), ovsdb.NewCondition("external_ids", ovsdb.ConditionIncludes, onePair("ovn-installed", "true"))),
+			Where: append(byName(p.name), ovsdb.NewCondition("external_ids", ovsdb.ConditionIncludes, pairs("ovn-installed", "true"))),
 			Until: string(ovsdb.WaitConditionEqual), Columns: []string{"name"}, Rows: []ovsdb.Row{{"name": p.name}},
 		})
 	}
@@ -170,8 +131,6 @@ func awaitInstalled(ports []barePort) []ovsdb.Operation {
 func byName(name string) []ovsdb.Condition {
 	return []ovsdb.Condition{ovsdb.NewCondition("name", ovsdb.ConditionEqual, name)}
 }
-
-func onePair(key, value string) ovsdb.OvsMap { return ovsdb.OvsMap{GoMap: map[any]any{key: value}} }
 
 // addVeth connects a port's network namespace to the node, and sets both ends up. Neither end gets IPv6, whose
 // messages would be further work for Open vSwitch.
@@ -227,7 +186,7 @@ func (b *barePorts) lease(ctx context.Context, p barePort) (lease dhcp.Lease, er
 // pin writes the leased address into the logical port, and waits until the gateway answers ARP from that address.
 func (b *barePorts) pin(ctx context.Context, p barePort, lease dhcp.Lease) error {
 	addresses := p.mac.String() + " " + lease.Addr.Addr().String()
-	err := commit(ctx, b.nb, ovsdb.Operation{
+	err := b.writeNorthbound(ctx, ovsdb.Operation{
 		Op: ovsdb.OperationUpdate, Table: portTable, Where: byName(p.name), Row: ovsdb.Row{"addresses": addresses, "port_security": addresses},
 	})
 	if err != nil {
