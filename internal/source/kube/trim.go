@@ -41,7 +41,7 @@ func trim(object any) any {
 // ForAnnotation has s leave out what a controller with this annotation doesn't read, and returns s. Pods that have
 // never had an entry for a secondary network, and run no virtual machine, then seem not to exist. Call it before Run.
 func (s *Source) ForAnnotation(key podnet.AnnotationKey) *Source {
-	pods := newStore()
+	pods, labels := newStore(), newSharedLabels()
 	trimPod := func(pod *corev1.Pod) runtime.Object {
 		previous := pods.object(pod.Namespace, pod.Name)
 		// A port outlasts its entry for a moment, and its pod's labels keep it under the policies.
@@ -50,6 +50,7 @@ func (s *Source) ForAnnotation(key podnet.AnnotationKey) *Source {
 		}
 		kept := keepForController(pod, key)
 		if s.author.zone == "" {
+			kept.labels = labels.share(kept.labels)
 			return kept
 		}
 		return pack(kept, previous)
