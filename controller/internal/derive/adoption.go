@@ -200,7 +200,7 @@ func (ad *adoptions) awaitRecords(nic *adoptingNIC) {
 		return
 	}
 	nic.holdsPort = e.adoption.IsZero() && !nic.pod.wasAttached(e) && !ad.rows.Get(e.key).present
-	if err := ad.adopted.readErr; err != nil && (nic.holdsPort || len(e.claims.Addrs) > 0) {
+	if err := ad.adopted.readErr; err != nil && (nic.holdsPort || len(e.claims().Addrs) > 0) {
 		nic.report(podevent.AdoptionNotRecorded, "can't read the records of adopted addresses: %v", err)
 	}
 }
@@ -254,7 +254,7 @@ func (ad *adoptions) grantRecords(nic *adoptingNIC) {
 	e := nic.entry
 	for _, r := range ad.adopted.heldBy(nic.holder) {
 		from, err := nic.ranges.Adoptable(nic.holder.Namespace, r.Addr)
-		if err == nil && ad.checkUsable(nic, r.Addr) == nil && !slices.Contains(e.claims.Addrs, r.Addr) {
+		if err == nil && ad.checkUsable(nic, r.Addr) == nil && !slices.Contains(e.claims().Addrs, r.Addr) {
 			nic.grant(r.Addr, from)
 		}
 	}

@@ -29,7 +29,7 @@ func (ad *adoptions) followGuest(nic *adoptingNIC) {
 	abandoned, tooOften := ad.abandonedAddrs(nic)
 	var acceptable []netip.Addr
 	var granted, undecided bool
-	for _, a := range nic.entry.claims.Addrs {
+	for _, a := range nic.entry.claims().Addrs {
 		err := ad.answerClaim(nic, a, abandoned)
 		switch {
 		case nic.want.Grants(a):
@@ -76,8 +76,8 @@ func (nic *adoptingNIC) reject(a netip.Addr, err error, tooOften bool) {
 // may not give up another one yet.
 func (ad *adoptions) abandonedAddrs(nic *adoptingNIC) (addrs []netip.Addr, tooOften bool) {
 	recorded := false
-	for _, a := range nic.entry.claims.Abandoned {
-		if nic.want.Grants(a) && !slices.Contains(nic.entry.claims.Addrs, a) {
+	for _, a := range nic.entry.claims().Abandoned {
+		if nic.want.Grants(a) && !slices.Contains(nic.entry.claims().Addrs, a) {
 			addrs = append(addrs, a)
 			recorded = recorded || ad.adopted.get(nic.holder.Network, a) != nil
 		}

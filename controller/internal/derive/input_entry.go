@@ -27,10 +27,10 @@ type annotationEntry struct {
 	podnet.DHCPStatus
 	// yieldedTo is the UID of the migration's target pod for which this port was disabled, or "" if there is none.
 	yieldedTo string
-	nic       podnet.NIC
-	static    *podnet.Static
-	adoption  *podnet.Adoption
-	claims    podnet.Claims
+	// vm is read through nic and claims. It is nil if both are empty, as they are for a plain pod.
+	vm       *vmFields
+	static   *podnet.Static
+	adoption *podnet.Adoption
 	// stations are the further DHCP clients that the node has listed, admitted or not: see input_stations.go.
 	stations  []annotationEntry
 	admission *podnet.Admission
@@ -43,6 +43,26 @@ type annotationEntry struct {
 	err error
 }
 
+// vmFields are the large fields that only the entry of a VM has.
+type vmFields struct {
+	nic    podnet.NIC
+	claims podnet.Claims
+}
+
+func (e annotationEntry) nic() podnet.NIC {
+	if e.vm == nil {
+		return podnet.NIC{}
+	}
+	return e.vm.nic
+}
+
+func (e annotationEntry) claims() podnet.Claims {
+	if e.vm == nil {
+		return podnet.Claims{}
+	}
+	return e.vm.claims
+}
+
 func parseEntry(annotation podnet.AnnotationKey, networks podnet.Networks, nadKey string) annotationEntry {
 	e, _, err := networks.Entry(nadKey)
 	if err == nil && e.IPAMMode != podnet.IPAMTypeDHCP {
@@ -52,7 +72,10 @@ func parseEntry(annotation podnet.AnnotationKey, networks podnet.Networks, nadKe
 	if err != nil {
 		return annotationEntry{err: err}
 	}
-	out := annotationEntry{mac: e.MAC.String(), gateways: e.Gateways, DHCPStatus: e.DHCP, nic: e.NIC, static: e.Static, claims: e.Claims}
+	out := annotationEntry{mac: e.MAC.String(), gateways: e.Gateways, DHCPStatus: e.DHCP, static: e.Static}
+	if e.NIC != (podnet.NIC{}) || !e.Claims.IsZero() {
+		out.vm = &vmFields{e.NIC, e.Claims}
+	}
 	for _, prefix := range e.Addrs {
 		if !out.hasAddr(prefix.Addr()) {
 			out.addrs = append(out.addrs, prefix)

@@ -82,7 +82,7 @@ func parsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *pod {
 			e.record = records[nadKey]
 			e.report = reports[nadKey]
 			out.entries = append(out.entries, e)
-			out.sourceVM = cmp.Or(out.sourceVM, e.nic.Origin)
+			out.sourceVM = cmp.Or(out.sourceVM, e.nic().Origin)
 		}
 	}
 	return out

@@ -32,8 +32,8 @@ type networks struct {
 	otherOwners *factMap[string, string]
 	// unsupported maps a topology to the reason why this installation can't have networks with it.
 	unsupported *factMap[string, string]
-	// routerMACs maps the uplink MAC address of a layer2 network's router, on its VLAN, to that network.
-	routerMACs *factMap[macOnVLAN, string]
+	// routerMACs maps the uplink MAC address of a layer2 network's router, within its group, to that network.
+	routerMACs *factMap[macGroup, map[string]string]
 	disputes   *factMap[string, networkConflict] // by network
 	// changed means that the NADs were evaluated again, and the controller has not yet reported their problems.
 	changed bool
@@ -63,7 +63,7 @@ func newNetworks(st *State) *networks {
 		unsupported: facts.NewMap[string, string](st.derivations, nil),
 		gateways:    st.gateways,
 		disputes:    facts.NewMap[string, networkConflict](st.derivations, deepEqual),
-		routerMACs:  facts.NewMap[macOnVLAN, string](st.derivations, equal),
+		routerMACs:  facts.NewMap[macGroup, map[string]string](st.derivations, deepEqual),
 	}
 	if st.objects.plugin == DefaultPluginType {
 		nets.idPrefix = "k8s.ovn.org/"

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 )
@@ -110,20 +111,26 @@ func (u uplinkReservations) reserve(n *nad) {
 	}
 }
 
-// macOnVLAN is a MAC address on a VLAN.
-type macOnVLAN struct {
+// macGroup names the MAC addresses on a VLAN that have the same last byte. A port depends on the routers of its group,
+// since a fact for each address would take memory for every port, and one for the VLAN would make all of its ports due.
+type macGroup struct {
 	vlan
-	mac string
+	lastByte string
+}
+
+func macGroupOf(on vlan, mac string) macGroup {
+	return macGroup{on, mac[strings.LastIndexByte(mac, ':')+1:]}
 }
 
 // routerMACs maps the uplink MAC address of each router that exists or is about to be created to the router's network.
-func (u uplinkReservations) routerMACs() map[macOnVLAN]string {
-	routers := map[macOnVLAN]string{}
+func (u uplinkReservations) routerMACs() map[macGroup]map[string]string {
+	routers := map[macGroup]map[string]string{}
 	for _, claims := range []map[vlan][]uplinkAddresses{u.existing, u.reserved} {
 		for on, all := range claims {
 			for _, c := range all {
 				router := topology.Router{Uplink: netip.PrefixFrom(c.address, c.address.BitLen())}
-				routers[macOnVLAN{on, router.UplinkMAC().String()}] = c.network
+				mac := router.UplinkMAC().String()
+				collections.Put(routers, macGroupOf(on, mac), mac, c.network)
 			}
 		}
 	}
@@ -154,7 +161,7 @@ func (nets *networks) checkRouterMAC(on vlan, mac string) error {
 	if !strings.HasPrefix(mac, routerMACPrefix) {
 		return nil // most ports return here, and so add no dependency that has to be tracked
 	}
-	if network := nets.routerMACs.Get(macOnVLAN{on, mac}); network != "" {
+	if network := nets.routerMACs.Get(macGroupOf(on, mac))[mac]; network != "" {
 		return fmt.Errorf("the router of network %q has it on the same VLAN", network)
 	}
 	return nil

@@ -22,8 +22,8 @@ func (nets *networks) sameNICIn(e annotationEntry, other *pod) (annotationEntry,
 // linkOf returns the link to which an attachment's NIC is connected. Pod annotations written by older versions don't
 // record it, so it is then taken from the NAD.
 func (nets *networks) linkOf(e annotationEntry) podnet.NIC {
-	if e.nic.Network != "" {
-		return e.nic
+	if e.nic().Network != "" {
+		return e.nic()
 	}
 	r := nets.nadStatusOfPort(e.key)
 	if r.conf == nil {

@@ -21,7 +21,7 @@ import (
 
 // existingRows summarizes and indexes our rows in the northbound database, as last seen.
 type existingRows struct {
-	*factMap[rowgroup.Key, rowSummary]
+	*factMap[rowgroup.Key, storedSummary] // read through Get and Peek
 	// These indexes return the keys of ports.
 	byMAC, byClient, byNetwork index[rowgroup.Key]
 	byOptions                  index[rowgroup.Key] // by the UUID of their DHCP_Options row
@@ -42,7 +42,7 @@ type existingRows struct {
 
 func newExistingRows(d *graph) *existingRows {
 	return &existingRows{
-		factMap:            facts.NewMap[rowgroup.Key, rowSummary](d, nil),
+		factMap:            facts.NewMap[rowgroup.Key, storedSummary](d, nil),
 		byMAC:              facts.NewIndex[rowgroup.Key](d),
 		byClient:           facts.NewIndex[rowgroup.Key](d),
 		byNetwork:          facts.NewIndex[rowgroup.Key](d),
@@ -67,6 +67,12 @@ func newPortGauge() *prometheus.GaugeVec {
 		Help: "Ports of pods in the northbound database, by what port security allows: pinned (only their own addresses), dhcp (only DHCP) or open.",
 	}, []string{"security"})
 }
+
+// Get returns the summary of a group's rows, and records that the running derivation reads it.
+func (rows *existingRows) Get(k rowgroup.Key) rowSummary { return rows.factMap.Get(k).summary() }
+
+// Peek returns the summary of a group's rows to a caller that doesn't depend on it.
+func (rows *existingRows) Peek(k rowgroup.Key) rowSummary { return rows.factMap.Peek(k).summary() }
 
 // indexRows adds existing rows to the indexes if n is 1, and removes them if n is -1.
 func (rows *existingRows) indexRows(k rowgroup.Key, h rowSummary, n int) {

@@ -41,6 +41,28 @@ type rowSummary struct {
 	leaseJSON string
 }
 
+// storedSummary is the compact form of a rowSummary. Apart from their addresses and client identifiers, most ports of a
+// network have the same summary, so they share it.
+type storedSummary struct {
+	mac, addrs, clientID string
+	rest                 unique.Handle[rowSummary]
+}
+
+func (h rowSummary) stored() storedSummary {
+	rest := h
+	rest.mac, rest.addrs, rest.clientID = "", "", ""
+	return storedSummary{mac: h.mac, addrs: h.addrs, clientID: h.clientID, rest: unique.Make(rest)}
+}
+
+func (s storedSummary) summary() rowSummary {
+	if s.rest == (unique.Handle[rowSummary]{}) {
+		return rowSummary{}
+	}
+	h := s.rest.Value()
+	h.mac, h.addrs, h.clientID = s.mac, s.addrs, s.clientID
+	return h
+}
+
 // portTraits say how to treat an existing port that can't be derived, or is no longer wanted.
 type portTraits struct {
 	// sendsRelease means that a DHCP RELEASE may have to pass the port after its pod has ended.

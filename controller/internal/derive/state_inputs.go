@@ -223,7 +223,7 @@ func (st *State) storeRows(k rowgroup.Key, now rowSummary) {
 	if now.present {
 		st.derivations.Begin(k)
 	}
-	st.rows.Set(k, now, now.present)
+	st.rows.Set(k, now.stored(), now.present)
 	if now.present {
 		st.indexRows(k, now, +1) // add before removing, so that an unchanged element doesn't appear to change
 	} else {
