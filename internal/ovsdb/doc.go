@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package ovsdb keeps sessions with OVSDB servers. A session is one connection, with a copy of tables
-// as generated models. It is never repaired: the first error ends it, and the next session starts
+// as generated models, or in a smaller form (Table.Pack). It is never repaired: the first error ends it, and the next session starts
 // without rows. A message that doesn't fit, such as the change of a row that isn't there, is such an error.
 //
 // # Why the connection is our own

@@ -128,15 +128,18 @@ func (r *rpc) write(stream io.Writer) error {
 func (r *rpc) read(stream io.Reader) error {
 	for messages := newMessageDecoder(stream); ; {
 		text, err := messages.ReadValue()
-		if err == nil {
-			err = r.takeText(text)
-		}
 		if err != nil {
 			return fmt.Errorf("read from the server: %w", err)
 		}
-		if len(text) > 1<<20 { // a decoder's buffer never shrinks
+		if len(text) > 1<<20 {
+			// A decoder's buffer never shrinks, and can be more than twice as large as the message. So it is dropped
+			// before the message's rows take memory too.
+			text = bytes.Clone(text)
 			stream = io.MultiReader(bytes.NewReader(bytes.Clone(messages.UnreadBuffer())), stream)
 			messages = newMessageDecoder(stream)
+		}
+		if err := r.takeText(text); err != nil {
+			return fmt.Errorf("read from the server: %w", err)
 		}
 	}
 }
