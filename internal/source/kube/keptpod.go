@@ -4,6 +4,8 @@
 package kube
 
 import (
+	"unique"
+
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -31,25 +33,28 @@ type annotation struct{ name, value string }
 // keep returns what is kept of a pod, with the annotations that are wanted. decodePod must decode all that it reads.
 func keep(pod *corev1.Pod, wanted func(annotation string) bool) *keptPod {
 	kept := &keptPod{
-		namespace: pod.Namespace,
+		namespace: shared(pod.Namespace),
 		name:      pod.Name,
 		uid:       pod.UID,
 		created:   pod.CreationTimestamp,
 		deleted:   pod.DeletionTimestamp,
 		labels:    pod.Labels,
-		node:      pod.Spec.NodeName,
-		phase:     pod.Status.Phase,
+		node:      shared(pod.Spec.NodeName),
+		phase:     shared(pod.Status.Phase),
 	}
 	if virtualMachineOf(pod) != nil {
 		kept.owners = pod.OwnerReferences
 	}
 	for name, value := range pod.Annotations {
 		if wanted(name) {
-			kept.annotations = append(kept.annotations, annotation{name, value})
+			kept.annotations = append(kept.annotations, annotation{shared(name), value})
 		}
 	}
 	return kept
 }
+
+// shared returns a text that many pods have, in memory that most of them share.
+func shared[T ~string](text T) T { return unique.Make(text).Value() }
 
 func anyAnnotation(string) bool { return true }
 

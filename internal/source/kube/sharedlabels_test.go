@@ -13,10 +13,10 @@ import (
 // TestSharedLabels checks that equal labels become one map, and that each pod keeps its own labels even if there are more
 // different ones than are remembered.
 func TestSharedLabels(t *testing.T) {
-	shared := newSharedLabels()
-	for i := range 2 * len(shared.byHash) {
+	labels := newSharedLabels()
+	for i := range 2 * len(labels.byHash) {
 		want := map[string]string{"app": "web", "version": strconv.Itoa(i)}
-		first, second := shared.share(maps.Clone(want)), shared.share(maps.Clone(want))
+		first, second := labels.share(maps.Clone(want)), labels.share(maps.Clone(want))
 		if !maps.Equal(first, want) {
 			t.Fatalf("labels %v have become %v", want, first)
 		}
