@@ -49,3 +49,25 @@ func TestManyWantOneMAC(t *testing.T) {
 		t.Errorf("a change of one pod derives %d groups", n)
 	}
 }
+
+// TestUnselectedPortIsDerivedOnce checks that the memberships of a port need its rows only while a policy selects its pod.
+func TestUnselectedPortIsDerivedOnce(t *testing.T) {
+	const policy = `
+kind: MultiNetworkPolicy
+metadata: {namespace: ns, name: web, annotations: {k8s.v1.cni.cncf.io/policy-for: net}}
+spec: {podSelector: {matchLabels: {app: web}}}
+`
+	for labels, selected := range map[string]bool{"app: web": true, "app: db": false} {
+		m := source{}
+		m.set(t, fixture.NAD)
+		m.set(t, policy)
+		m.set(t, strings.Replace(fixture.Pod("p", mac1, "192.0.2.7/24"), "metadata:", "metadata:\n  labels: {"+labels+"}", 1))
+		st := load(m, DefaultPluginType, "")
+		port := rowgroup.Port("ns/net", "ns", "p")
+		st.DeriveDue(map[rowgroup.Key]bool{port: true})
+		_, derived := st.podPorts.derived[port]
+		if member := len(st.PortGroups(port)) > 0; derived != selected || member != selected {
+			t.Errorf("with the label %s: derived = %t, in a port group = %t, want both %t", labels, derived, member, selected)
+		}
+	}
+}
