@@ -34,7 +34,7 @@ func runController(ctx context.Context, args []string) error {
 	flags.set.StringVar(&cfg.Zone, "zone", "", "serve only the nodes of this `zone`; set it if each zone has its own northbound database")
 	flags.set.BoolVar(&withNetworks, "networks", true, "create NetworkAttachmentDefinitions from ClusterUserDefinedNetworks in the Kubernetes API; set it to false if OVN-Kubernetes' cluster manager creates them")
 	flags.set.BoolVar(&elect, "leader-elect", true, "elect a leader among the controllers; has no effect with --objects")
-	flags.set.StringVar(&election.Namespace, "leader-elect-resource-namespace", defaultNamespace, "`namespace` of the leader election's Lease, and of the Leases that record adopted addresses")
+	flags.set.StringVar(&election.Namespace, "leader-elect-resource-namespace", defaultNamespace, "`namespace` of the leader election's Lease, and of the Leases that record adopted addresses or carry the conditions of zones")
 	flags.set.DurationVar(&election.Duration, "leader-elect-lease-duration", 15*time.Second, "how long to wait before replacing an unresponsive leader")
 	log, err := flags.parse(args)
 	if err != nil {
@@ -51,7 +51,7 @@ func runController(ctx context.Context, args []string) error {
 	election.Labels = installation.ElectionLabels(flags.annotationKey)
 	flags.completeController(cfg, from, metrics, log)
 	if source, ok := cfg.Source.(*kube.Source); ok {
-		source.WithAdoptionsIn(election.Namespace)
+		source.WithAdoptionsIn(election.Namespace).WithRelayIn(election.Namespace)
 		if withNetworks {
 			source.WithClusterNetworks()
 		}

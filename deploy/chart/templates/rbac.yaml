@@ -131,7 +131,7 @@ rules:
   verbs: [get, create, patch]
 {{- end }}
 ---
-# In the installation's namespace: the leader election, adopted addresses, and the record of the annotation's key.
+# In the installation's namespace: the leader election, adopted addresses, the zones' conditions, and the record of the annotation's key.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -43,17 +43,22 @@ func (s *Source) WatchAdoptions(ctx context.Context, changed func(name string, l
 		lease, _ := leases.object(namespace, name).(*coordinationv1.Lease)
 		changed(name, lease)
 	}
+	return s.client.followLeases(ctx, s.adoptionLeases(), adopted.Selector, leases)
+}
+
+// followLeases keeps a store in step with the Leases that match a label selector, until ctx ends.
+func (c *Client) followLeases(ctx context.Context, api typedcoordinationv1.LeaseInterface, selector string, leases *store) error {
 	labelled := &cache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, options metav1.ListOptions) (runtime.Object, error) {
-			options.LabelSelector = adopted.Selector
-			return s.adoptionLeases().List(ctx, options)
+			options.LabelSelector = selector
+			return api.List(ctx, options)
 		},
 		WatchFuncWithContext: func(ctx context.Context, options metav1.ListOptions) (watch.Interface, error) {
-			options.LabelSelector = adopted.Selector
-			return s.adoptionLeases().Watch(ctx, options)
+			options.LabelSelector = selector
+			return api.Watch(ctx, options)
 		},
 	}
-	return s.client.reflect(ctx, "Lease", &coordinationv1.Lease{}, cache.ToListWatcherWithWatchListSemantics(labelled, s.client.typed), leases)
+	return c.reflect(ctx, "Lease", &coordinationv1.Lease{}, cache.ToListWatcherWithWatchListSemantics(labelled, c.typed), leases)
 }
 
 // CreateAdoption implements controller.AdoptionStore.

@@ -5,9 +5,6 @@ package kube
 
 import (
 	"context"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -20,7 +17,6 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // What OVN-Kubernetes writes into status.status of a NetworkQoS.
@@ -83,7 +79,10 @@ func workOff(ctx context.Context, queue workqueue.TypedDelayingInterface[objectN
 // server refuses it, for example because the CRD has no status, there is no second try.
 func (s *Source) writeCondition(ctx context.Context, name objectName) bool {
 	object := s.Object(name.kind, name.Namespace, name.Name)
-	if object == nil {
+	if object == nil && s.relay != nil {
+		s.relay.forget(name)
+	}
+	if object == nil || s.client.lacksStatus(optional()[name.kind][0].GroupResource()) {
 		return true
 	}
 	s.mu.Lock()
@@ -91,11 +90,18 @@ func (s *Source) writeCondition(ctx context.Context, name objectName) bool {
 	judged := s.judged[name]
 	unserved := s.unserved[name]
 	s.mu.Unlock()
+	if !unserved && judged != revisionOf(object) {
+		return true // the controller reports again
+	}
+	v := verdictOn(object, s.author, problems)
+	v.Withdrawn = unserved
+	if s.relays(name.kind) && s.relay.deliver(object, v) {
+		return true
+	}
 	var err error
-	switch {
-	case unserved:
+	if unserved {
 		err = s.withdrawCondition(ctx, object)
-	case judged == revisionOf(object): // otherwise the controller reports again
+	} else {
 		err = s.updateStatus(ctx, object, problems)
 	}
 	switch {
@@ -105,6 +111,11 @@ func (s *Source) writeCondition(ctx context.Context, name objectName) bool {
 		return false
 	}
 	s.client.log.Warn("can't write a condition", "kind", name.kind, "object", name.String(), "err", err)
+	return isRefusal(err)
+}
+
+// isRefusal reports whether the API server would answer the same write with the same error.
+func isRefusal(err error) bool {
 	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsForbidden(err) ||
 		apierrors.IsMethodNotSupported(err) || apierrors.IsRequestEntityTooLargeError(err)
 }
@@ -134,6 +145,13 @@ func (s *Source) updateStatus(ctx context.Context, object *unstructured.Unstruct
 
 // applyStatus replaces a field manager's part of an object's status. nil removes it.
 func (s *Source) applyStatus(ctx context.Context, object *unstructured.Unstructured, manager string, status map[string]any) error {
+	options := metav1.ApplyOptions{FieldManager: manager, Force: true}
+	_, err := s.resourceOf(object).ApplyStatus(ctx, object.GetName(), statusPatch(object, status), options)
+	return err
+}
+
+// statusPatch returns what is applied to give an object a status, which may be nil.
+func statusPatch(object *unstructured.Unstructured, status map[string]any) *unstructured.Unstructured {
 	patch := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": object.GetAPIVersion(),
 		"kind":       object.GetKind(),
@@ -142,8 +160,7 @@ func (s *Source) applyStatus(ctx context.Context, object *unstructured.Unstructu
 	if status != nil {
 		patch.Object["status"] = status
 	}
-	_, err := s.resourceOf(object).ApplyStatus(ctx, object.GetName(), patch, metav1.ApplyOptions{FieldManager: manager, Force: true})
-	return err
+	return patch
 }
 
 func (s *Source) resourceOf(object *unstructured.Unstructured) dynamic.ResourceInterface {
@@ -154,7 +171,7 @@ func (s *Source) resourceOf(object *unstructured.Unstructured) dynamic.ResourceI
 // statusOf returns the part of an object's status that says whether a zone has applied it. changed
 // is false if the object has that status already.
 func statusOf(object *unstructured.Unstructured, by author, problems map[string]string, now time.Time) (status map[string]any, changed bool) {
-	condition := ready(by, object, problems)
+	condition := verdictOn(object, by, problems).condition(by, object.GetKind())
 	var before struct {
 		Status     string             `json:"status"`
 		Conditions []metav1.Condition `json:"conditions"`
@@ -179,32 +196,6 @@ func statusOf(object *unstructured.Unstructured, by author, problems map[string]
 		status["status"], changed = whole, changed || before.Status != whole
 	}
 	return status, changed
-}
-
-// ready returns the condition of a policy or QoS in a zone, without the time of its transition.
-func ready(by author, object *unstructured.Unstructured, problems map[string]string) metav1.Condition {
-	out := metav1.Condition{
-		Type:               by.conditionType(object.GetKind()),
-		Status:             metav1.ConditionTrue,
-		ObservedGeneration: object.GetGeneration(),
-		Reason:             podevent.Success,
-		Message:            "The rules are in OVN's northbound database.",
-	}
-	if object.GetKind() == kindQoS {
-		out.Message = "The rules are in OVN's northbound database while a selected pod has an address."
-	}
-	if len(problems) > 0 {
-		var messages []string
-		if by.speaksForZone(object.GetKind()) {
-			messages = append(messages, qosNotApplied) // the cluster manager knows a failure by this text alone
-		}
-		for _, reason := range slices.Sorted(maps.Keys(problems)) {
-			messages = append(messages, reason+": "+problems[reason])
-		}
-		out.Status, out.Reason = metav1.ConditionFalse, podevent.Failed
-		out.Message = cut(strings.Join(messages, "; "), maxConditionMessage)
-	}
-	return out
 }
 
 // cut makes a text a plain line of at most so many bytes.

@@ -10,6 +10,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,8 @@ type Client struct {
 	tooMany   *record.EventSourceObjectSpamFilter
 	// watchedPods holds the pods of FollowPods or of a Source, once either runs.
 	watchedPods atomic.Pointer[store]
+	// withoutStatus maps a schema.GroupResource to whether its CRD is known to have no status subresource.
+	withoutStatus sync.Map
 }
 
 // api is the access to the API that daemons and persons have.

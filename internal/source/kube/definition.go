@@ -5,6 +5,7 @@ package kube
 
 import (
 	"context"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -29,7 +30,9 @@ func (c *Client) watchDefinition(ctx context.Context, resources []schema.GroupVe
 	definitions := newStore()
 	definitions.filled = func() {
 		definition, _ := definitions.object("", name).(*unstructured.Unstructured)
-		served(firstDefined(definition, resources))
+		resource := firstDefined(definition, resources)
+		c.withoutStatus.Store(resources[0].GroupResource(), !resource.Empty() && !definesStatus(definition, resource.Version))
+		served(resource)
 	}
 	definitions.changed = func(string, string) { definitions.filled() }
 	return c.reflect(ctx, "CustomResourceDefinition", &unstructured.Unstructured{}, from, definitions)
@@ -65,6 +68,20 @@ func firstDefined(definition *unstructured.Unstructured, resources []schema.Grou
 		}
 	}
 	return schema.GroupVersionResource{}
+}
+
+// definesStatus reports whether a version in a definition has the status subresource.
+func definesStatus(definition *unstructured.Unstructured, version string) bool {
+	return slices.ContainsFunc(objectsAt(definition.Object, "spec", "versions"), func(v map[string]any) bool {
+		_, found, _ := unstructured.NestedFieldNoCopy(v, "subresources", "status")
+		return found && v["name"] == version
+	})
+}
+
+// lacksStatus reports whether the objects of a resource are known to have no status that could be written.
+func (c *Client) lacksStatus(resource schema.GroupResource) bool {
+	lacks, _ := c.withoutStatus.Load(resource)
+	return lacks == true
 }
 
 func isEstablished(definition *unstructured.Unstructured) bool {

@@ -28,6 +28,8 @@ import (
 const (
 	// restoreAfter limits how often a condition is restored, should somebody keep erasing it.
 	restoreAfter = time.Second
+	// readyInZone precedes the zone in the type of a condition.
+	readyInZone = "Ready-In-Zone-"
 )
 
 // author is the controller for which conditions are written.
@@ -50,11 +52,16 @@ func (a author) prefix(kind string) string {
 }
 
 func (a author) conditionType(kind string) string {
-	return fitName(a.prefix(kind)+"Ready-In-Zone-"+cmp.Or(a.zone, "global"), maxConditionType)
+	return fitName(a.prefix(kind)+readyInZone+cmp.Or(a.zone, "global"), maxConditionType)
 }
 
 func (a author) manager(kind string) string {
 	return fitName(a.prefix(kind)+"ovn-dhcp-ipam-"+cmp.Or(a.zone, "global"), maxFieldManager)
+}
+
+// collectorManager is the field manager of the collector, whichever zone that is. No zone's manager has this name.
+func (a author) collectorManager(kind string) string {
+	return fitName(a.prefix(kind)+"ovn-dhcp-ipam.collector", maxFieldManager)
 }
 
 // Limits of the API. A zone is named after its node, in up to 253 characters.
@@ -97,6 +104,9 @@ func conditionIndex(object *unstructured.Unstructured, by author) int {
 func (s *Source) restoreCondition(name objectName) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.relays(name.kind) {
+		s.conditions.Add(name) // the relay has to see each status, and limits its writes itself
+	}
 	object := s.Object(name.kind, name.Namespace, name.Name)
 	if object == nil || s.unserved[name] || s.judged[name] != revisionOf(object) {
 		delete(s.judged, name)
@@ -119,24 +129,39 @@ func (s *Source) withdrawSharedCondition(ctx context.Context, object *unstructur
 
 // withdrawCondition removes our condition, if we have written one.
 func (s *Source) withdrawCondition(ctx context.Context, object *unstructured.Unstructured) error {
-	// The cache has no managedFields, and the controller may list but not get.
+	live, err := s.readWhole(ctx, object)
+	if err != nil || live == nil {
+		return err
+	}
+	kind := object.GetKind()
+	switch {
+	case isManagedBy(live, s.author.collectorManager(kind)) && !s.author.speaksForZone(kind):
+		return s.cutOutCondition(ctx, live, s.author)
+	case isManagedBy(live, s.author.manager(kind)):
+		return s.removeCondition(ctx, live, s.author)
+	}
+	return nil
+}
+
+// readWhole reads an object with its managedFields and the conditions of all zones, which the cache lacks. It returns nil
+// if the object is gone.
+func (s *Source) readWhole(ctx context.Context, object *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	// The controller may list but not get.
 	byName := fields.OneTermEqualSelector("metadata.name", object.GetName())
 	list, err := s.resourceOf(object).List(ctx, metav1.ListOptions{FieldSelector: byName.String()})
 	if err != nil || len(list.Items) == 0 {
-		return err
+		return nil, err
 	}
-	live := &list.Items[0]
-	manager := s.author.manager(object.GetKind())
-	if !slices.ContainsFunc(live.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool { return f.Manager == manager }) {
-		return nil
-	}
-	return s.removeCondition(ctx, live, s.author)
+	return &list.Items[0], nil
+}
+
+func isManagedBy(object *unstructured.Unstructured, manager string) bool {
+	return slices.ContainsFunc(object.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool { return f.Manager == manager })
 }
 
 // removeCondition removes an author's part of the status.
 func (s *Source) removeCondition(ctx context.Context, object *unstructured.Unstructured, by author) error {
-	index := conditionIndex(object, by)
-	if index < 0 {
+	if conditionIndex(object, by) < 0 {
 		return nil
 	}
 	err := s.applyStatus(ctx, object, by.manager(object.GetKind()), nil)
@@ -144,9 +169,18 @@ func (s *Source) removeCondition(ctx context.Context, object *unstructured.Unstr
 		return err
 	}
 	// The condition was written over ovnkube-controller's, whose remaining fields are no valid condition.
+	return s.cutOutCondition(ctx, object, by)
+}
+
+// cutOutCondition removes an author's condition, whichever field managers have written it.
+func (s *Source) cutOutCondition(ctx context.Context, object *unstructured.Unstructured, by author) error {
+	index := conditionIndex(object, by)
+	if index < 0 {
+		return nil
+	}
 	patch := fmt.Appendf(nil, `[{"op":"test","path":"/status/conditions/%[1]d/type","value":%[2]q},{"op":"remove","path":"/status/conditions/%[1]d"}]`,
 		index, by.conditionType(object.GetKind()))
-	_, err = s.resourceOf(object).Patch(ctx, object.GetName(), types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
+	_, err := s.resourceOf(object).Patch(ctx, object.GetName(), types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
 	if apierrors.IsInvalid(err) {
 		return errors.New("the conditions have changed meanwhile") // this is tried again
 	}

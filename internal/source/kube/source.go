@@ -4,6 +4,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"sync"
@@ -49,6 +50,7 @@ type Source struct {
 	lasting    workqueue.TypedDelayingInterface[objectName] // objects whose problems are to be reported again
 
 	adoptionNamespace string // see WithAdoptionsIn
+	relay             *relay // nil if the zone writes its own conditions: see WithRelayIn
 
 	mu       sync.Mutex
 	reported map[objectName]report
@@ -66,6 +68,10 @@ type report struct {
 type objectName struct {
 	kind string
 	cache.ObjectName
+}
+
+func (o objectName) compare(other objectName) int {
+	return cmp.Or(cmp.Compare(o.kind, other.kind), cmp.Compare(o.Namespace, other.Namespace), cmp.Compare(o.Name, other.Name))
 }
 
 // followed has the objects of one kind, and the function that follows them.
@@ -183,6 +189,9 @@ func (s *Source) Run(ctx context.Context, changed func(kind, namespace, name str
 	}
 	g.Go(func() error { return s.writeConditions(ctx) })
 	g.Go(func() error { return s.reportAgain(ctx) })
+	if s.relay != nil {
+		g.Go(func() error { return s.relay.run(ctx) })
+	}
 	return g.Wait()
 }
 

@@ -37,6 +37,19 @@ func (s *store) object(namespace, name string) any {
 	return s.objects[cache.NewObjectName(namespace, name)]
 }
 
+// namesIn returns the names of the objects in a namespace.
+func (s *store) namesIn(namespace string) []string {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	var names []string
+	for name := range s.objects {
+		if name.Namespace == namespace {
+			names = append(names, name.Name)
+		}
+	}
+	return names
+}
+
 // pod returns one of the pods, or nil if there is none.
 func (s *store) pod(namespace, name string) *corev1.Pod {
 	switch p := s.object(namespace, name).(type) {

@@ -1,0 +1,66 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+)
+
+// The collector is the zone that holds a certain Lease. This is no leader election, in which each node would poll the
+// Lease for ever. The holder never renews it, and another zone takes it only when a condition of its own is overdue.
+// Two collectors at a time do no harm, since each write names the resourceVersion on which it is based.
+
+// collectInTurn collects whenever this zone holds the collector's Lease, until ctx ends.
+func (r *relay) collectInTurn(ctx context.Context) {
+	isOverdue := false
+	for {
+		isOurs, err := r.claimTurn(ctx, isOverdue)
+		if err != nil && ctx.Err() == nil && !apierrors.IsConflict(err) && !apierrors.IsAlreadyExists(err) {
+			r.source.client.log.Warn("can't find out which zone collects the conditions", "err", err)
+		}
+		if !isOurs {
+			isOverdue = awaitSignal(ctx, r.overdue)
+			if !isOverdue {
+				return
+			}
+			continue
+		}
+		r.source.client.log.Info("collecting the conditions of all zones")
+		newCollector(r).run(ctx)
+		isOverdue = false
+		select {
+		case <-r.overdue: // this concerned our own turn
+		default:
+		}
+		if backoff.Sleep(ctx, retryInterval) != nil {
+			return
+		}
+	}
+}
+
+// claimTurn reports whether this zone holds the collector's Lease. It takes the Lease if there is none. If a condition
+// is overdue, it also takes it from a holder that has had enough time.
+func (r *relay) claimTurn(ctx context.Context, isOverdue bool) (isOurs bool, err error) {
+	want := r.newLease(r.collectorLeaseName())
+	lease, err := r.leases().Get(ctx, want.Name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err):
+		_, err = r.leases().Create(ctx, want, metav1.CreateOptions{})
+		return err == nil, err
+	case err != nil:
+		return false, err
+	case holderOf(lease) == holderOf(want):
+		return true, nil
+	case !isOverdue || ageOf(lease) < r.times.patience:
+		return false, nil
+	}
+	want.ResourceVersion = lease.ResourceVersion
+	_, err = r.leases().Update(ctx, want, metav1.UpdateOptions{})
+	return err == nil, err
+}

@@ -1,0 +1,218 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/tools/cache"
+)
+
+// Every zone watches every policy and QoS, and the API server can't leave changes of the status out of a watch. If each
+// zone wrote its own condition, the watch events would grow with the square of the zones. So a zone puts its verdict
+// into a Lease of its own (relay_lease.go), which only one zone watches. That zone is the collector (collector.go), and
+// it writes the conditions of all zones at once. A zone in which the object selects no pod doesn't even write its
+// Lease, because the collector can tell that itself (relay_selection.go).
+//
+// Each zone remains responsible for its condition. It sees the status, and takes the next of these steps whenever the
+// condition hasn't appeared in time. So no condition depends on a particular node, and an idle cluster makes no requests.
+type deliveryStep int
+
+const (
+	// stepSilent relies on the collector to find that the object selects no pod in this zone.
+	stepSilent deliveryStep = iota
+	// stepSend puts the verdict into the zone's Lease.
+	stepSend
+	// stepTakeOver makes this zone the collector, unless another zone has just become that.
+	stepTakeOver
+	// stepDirect writes the condition into the object, as a controller without a relay does.
+	stepDirect
+)
+
+// relayTimes are the waits of a relay. Tests shorten them.
+type relayTimes struct {
+	// The collector writes when no verdict on an object has come for the time quiet, and at the latest the time longest
+	// after the first.
+	quiet, longest time.Duration
+	// patience is how long a zone waits after a step. It is well above longest.
+	patience time.Duration
+}
+
+// after returns how long a zone waits for its condition after a step. A new collector gets more time, and each zone gives
+// it a different time, because the API server is very slow with many simultaneous writes to one object.
+func (t relayTimes) after(step deliveryStep) time.Duration {
+	switch step {
+	case stepTakeOver:
+		return 2*t.patience + rand.N(2*t.patience)
+	case stepDirect:
+		return min(t.patience, discoveryInterval) // a write that has failed is tried again after that interval
+	}
+	return t.patience
+}
+
+// delivery is a verdict on its way into an object's status.
+type delivery struct {
+	verdict verdict
+	began   time.Time
+	step    deliveryStep
+	due     time.Time // of the next step
+	arrived bool      // whether the status has shown the verdict
+}
+
+// relay gets the conditions of one zone into the status of policies and QoS.
+type relay struct {
+	source    *Source
+	namespace string // of the Leases
+	times     relayTimes
+
+	start   func()        // closes started
+	started chan struct{} // closed with the first policy or QoS; a cluster without any needs no Leases
+	unsent  chan struct{} // signals that the zone's Lease is out of date
+	overdue chan struct{} // signals that the collector seems to be gone
+
+	registered atomic.Bool               // whether the zone's Lease exists
+	rejected   atomic.Bool               // whether the API has rejected the Lease, which ends the use of the relay
+	collector  atomic.Pointer[collector] // nil unless this zone collects
+
+	mu         sync.Mutex
+	deliveries map[objectName]*delivery
+	selectors  map[objectName]selectorHistory
+}
+
+// WithRelayIn has the conditions of all zones written together, by way of Leases in a namespace, and returns s. The
+// namespace must be the same in all zones. Without zones it has no effect. Call it before Run.
+func (s *Source) WithRelayIn(namespace string) *Source {
+	if s.author.zone == "" {
+		return s
+	}
+	started := make(chan struct{})
+	s.relay = &relay{
+		source:     s,
+		namespace:  namespace,
+		times:      relayTimes{quiet: time.Second, longest: 10 * time.Second, patience: 20 * time.Second},
+		start:      sync.OnceFunc(func() { close(started) }),
+		started:    started,
+		unsent:     make(chan struct{}, 1),
+		overdue:    make(chan struct{}, 1),
+		deliveries: map[objectName]*delivery{},
+		selectors:  map[objectName]selectorHistory{},
+	}
+	return s
+}
+
+// relays reports whether the conditions of a kind go through the relay. One that takes the place of ovnkube-controller's
+// doesn't: only the zone's own field manager tells the two apart.
+func (s *Source) relays(kind string) bool {
+	return s.relay != nil && !s.relay.rejected.Load() && !s.author.speaksForZone(kind)
+}
+
+// run keeps the zone's Lease up to date, and collects when it is this zone's turn, until ctx ends.
+func (r *relay) run(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-r.started:
+	}
+	var running sync.WaitGroup
+	running.Go(func() { r.sendVerdicts(ctx) })
+	running.Go(func() { r.collectInTurn(ctx) })
+	running.Wait()
+	return ctx.Err()
+}
+
+// deliver takes the step that is due for the zone's verdict on an object. It returns false if that is a direct write,
+// which is left to the caller. It is called after each change of the object or the verdict, and when a step is due.
+func (r *relay) deliver(object *unstructured.Unstructured, v verdict) (handled bool) {
+	r.start()
+	name := objectName{object.GetKind(), cache.MetaObjectToName(object)}
+	shown := conditionOf(object, r.source.author)
+	now := time.Now()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.selectors[name] = r.selectors[name].with(object)
+	d := r.deliveries[name]
+	isSame := d != nil && d.verdict == v
+	switch {
+	case v.isShownBy(shown, r.source.author, object) && isSame:
+		d.arrived = true
+		return true
+	case v.isShownBy(shown, r.source.author, object):
+		r.cancel(name)
+		return true
+	case isSame && d.arrived && shown != nil:
+		return true // another controller has overwritten the condition, and two writers must not take turns
+	case !isSame || d.arrived:
+		d = &delivery{verdict: v, began: now, step: r.firstStep(name, v, shown)}
+		r.deliveries[name] = d
+		if c := r.collector.Load(); c != nil {
+			c.schedule(name) // no Lease changes if all zones are silent
+		}
+	case now.Before(d.due):
+		r.awaitNextStep(name, d)
+		return true
+	default:
+		d.step = min(d.step+1, stepDirect)
+	}
+	d.due = now.Add(r.times.after(d.step))
+	r.awaitNextStep(name, d)
+	switch d.step {
+	case stepSend:
+		signal(r.unsent)
+	case stepTakeOver:
+		signal(r.overdue)
+	}
+	return d.step != stepDirect
+}
+
+// firstStep returns stepSilent if the collector will come to the same verdict by itself. r.mu is held.
+func (r *relay) firstStep(name objectName, v verdict, shown *metav1.Condition) deliveryStep {
+	previous := r.deliveries[name]
+	if previous != nil && previous.verdict.revision() == v.revision() {
+		return stepSend // the Lease may still have the previous verdict, which the collector would prefer
+	}
+	if !v.isReady() || !r.registered.Load() {
+		return stepSend
+	}
+	if r.source.reachOf(name, r.selectors[name]).spares(r.source.author.zone, shown) {
+		return stepSilent
+	}
+	return stepSend
+}
+
+func (r *relay) awaitNextStep(name objectName, d *delivery) {
+	if d.step != stepDirect {
+		r.source.conditions.AddAfter(name, time.Until(d.due))
+	}
+}
+
+// cancel ends the delivery of a verdict that no longer holds, if there is one. r.mu is held.
+func (r *relay) cancel(name objectName) {
+	d := r.deliveries[name]
+	if d != nil && d.step != stepSilent {
+		signal(r.unsent)
+	}
+	delete(r.deliveries, name)
+}
+
+// forget drops what is known of an object that is gone. A verdict in the Lease names the object's UID, and so can stay.
+func (r *relay) forget(name objectName) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.deliveries, name)
+	delete(r.selectors, name)
+}
+
+// signal wakes the reader of a channel with a capacity of one.
+func signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
