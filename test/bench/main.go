@@ -71,6 +71,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "zone", Measure: b.zone},
 		{Name: "largezone", Measure: b.largeZone},
 		{Name: "foreign", Measure: b.foreign},
+		{Name: "conditions", Measure: b.conditions},
 		{Name: "scale", Measure: b.scale, OnlyNamed: true},
 		{Name: "pod", Measure: b.onePod},
 		{Name: "cycles", Measure: b.cycles},
