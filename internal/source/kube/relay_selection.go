@@ -4,12 +4,13 @@
 package kube
 
 import (
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
 )
 
 // The rules of a policy or QoS are only in the zones of the pods that it selects. A change has nothing to add to or remove
@@ -22,8 +23,8 @@ type revisionSelector struct {
 	pods     labels.Selector // nil in the zero value
 }
 
-func (s revisionSelector) matches(pod *corev1.Pod) bool {
-	return s.pods != nil && s.pods.Matches(labels.Set(pod.Labels))
+func (s revisionSelector) matches(podLabels labels.Set) bool {
+	return s.pods != nil && s.pods.Matches(podLabels)
 }
 
 // selectorHistory holds the selectors of the last two revisions of an object that a zone has judged.
@@ -65,13 +66,36 @@ type reach struct {
 // reachOf finds the zones of the pods that an object selects now or has selected before its latest change.
 func (s *Source) reachOf(name objectName, history selectorHistory) reach {
 	r := reach{since: history.previous.revision.generation, zones: sets.New[string]()}
-	for _, podName := range s.followed["Pod"].namesIn(name.Namespace) {
-		pod := s.Pod(name.Namespace, podName)
-		if pod != nil && (history.current.matches(pod) || history.previous.matches(pod)) {
-			r.zones.Insert(s.zonesOfNode(pod.Spec.NodeName)...)
-		}
+	isSelected := func(pod labels.Set) bool { return history.current.matches(pod) || history.previous.matches(pod) }
+	for node := range nodesOfSelected(s.followed["Pod"].objectsIn(name.Namespace), isSelected) {
+		r.zones.Insert(s.zonesOfNode(node)...)
 	}
 	return r
+}
+
+// nodesOfSelected returns the nodes of those stored pods whose labels are selected. Each node's controller calls it for
+// each change of a policy, so it unpacks only the labels of a packed pod, and equal labels only once.
+func nodesOfSelected(pods []any, isSelected func(labels.Set) bool) sets.Set[string] {
+	nodes := sets.New[string]()
+	known := map[packed.Map]bool{}
+	for _, pod := range pods {
+		switch pod := pod.(type) {
+		case *keptPod:
+			if isSelected(pod.labels) {
+				nodes.Insert(pod.node)
+			}
+		case packedPod:
+			selected, ok := known[pod.Labels()]
+			if !ok {
+				selected = isSelected(pod.Labels().Unpack())
+				known[pod.Labels()] = selected
+			}
+			if selected {
+				nodes.Insert(pod.Node())
+			}
+		}
+	}
+	return nodes
 }
 
 // spares reports whether the change leaves nothing to do in a zone that shows this condition, which may be nil. A zone
