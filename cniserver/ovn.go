@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -93,13 +94,13 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 		return err
 	}
 	defer o.closing.Go(func() { _ = link.Close() }) // closing the socket takes longer than the rest of this function
-	wait, cancel := context.WithTimeout(ctx, o.timeout)
-	defer cancel()
-	select {
-	case <-time.After(firstARPDelay(a.Installed.Sub(a.Started))):
-	case <-wait.Done():
+	if err := backoff.Sleep(ctx, firstARPDelay(a.Installed.Sub(a.Started))); err != nil {
+		return err
 	}
-	hop, hw, conflict, err := o.reachNextHop(wait, a, link, way)
+	polling, done := o.beginPolling(ctx, a.Segment())
+	hop, hw, conflict, err := o.reachNextHop(polling, a, link, way)
+	timedOut := polling.Err() != nil
+	done()
 	if err == nil && hop.Is6() {
 		return nil // the kernel has the router's MAC address from its advertisement
 	}
@@ -123,7 +124,7 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 		// A pod that holds the address but is being removed counts as a conflict only after the timeout. Without a next
 		// hop, reachNextHop returns before the timeout.
 		holder := o.checkAddressHolder(ctx, problem, way.Addr.Addr())
-		if holder == holderKeeps || holder == holderLeaving && wait.Err() != nil {
+		if holder == holderKeeps || holder == holderLeaving && timedOut {
 			return o.declineLease(ctx, a, problem)
 		}
 	}
@@ -131,14 +132,23 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 	return nil
 }
 
-// reachNextHop calls dhcp.Reach in the ADD's turn. It returns early if the controller reports that another pod has the
-// address, and conflict is then that problem.
-func (o *ovnWaiter) reachNextHop(ctx context.Context, a *state.Add, link *dhcp.Link, way dhcp.Lease) (hop netip.Addr, hw net.HardwareAddr, conflict podevent.Problem, err error) {
-	done := o.polls.Wait(ctx, a.Segment())
-	defer done()
+// beginPolling waits for an ADD's turn at polling by ARP, and returns the context for the polls. Its timeout starts only
+// now, so that the time in the queue doesn't shorten the wait for OVN or the watch for a conflict.
+func (o *ovnWaiter) beginPolling(ctx context.Context, on state.Segment) (polling context.Context, done func()) {
+	endTurn := o.polls.Wait(ctx, on)
 	if o.isNodeBusy() {
 		ctx = framebudget.Busy(ctx)
 	}
+	polling, cancel := context.WithTimeout(ctx, o.timeout)
+	return polling, func() {
+		cancel()
+		endTurn()
+	}
+}
+
+// reachNextHop calls dhcp.Reach. It returns early if the controller reports that another pod has the address, and conflict is
+// then that problem.
+func (o *ovnWaiter) reachNextHop(ctx context.Context, a *state.Add, link *dhcp.Link, way dhcp.Lease) (hop netip.Addr, hw net.HardwareAddr, conflict podevent.Problem, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	found := make(chan podevent.Problem, 1)
 	go func() {

@@ -6,7 +6,10 @@ package cniserver
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -27,4 +30,22 @@ func TestAddressConflict(t *testing.T) {
 			t.Errorf("findAddressConflict(%q) = %q, %v, want %v", problem, got, ok, want)
 		}
 	}
+}
+
+// TestQueueDoesNotShortenPolling has an ADD wait for its turn for longer than it may poll, on a simulated clock.
+func TestQueueDoesNotShortenPolling(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const turn = 2 * time.Second
+		o := &ovnWaiter{timeout: time.Second, polls: state.Pacer{AtOnce: 1, LongestTurn: turn}, isNodeBusy: func() bool { return true }}
+		start := time.Now()
+		for _, wantQueued := range []time.Duration{0, turn} {
+			polling, done := o.beginPolling(t.Context(), state.Segment{})
+			t.Cleanup(done)
+			deadline, _ := polling.Deadline()
+			queued, left := time.Since(start), time.Until(deadline)
+			if queued != wantQueued || left != o.timeout {
+				t.Errorf("after %v in the queue, %v are left for polling; want %v and %v", queued, left, wantQueued, o.timeout)
+			}
+		}
+	})
 }

@@ -11,8 +11,17 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// longestWaitForTurn is the time after which an ADD goes on without a turn, well within its timeouts.
+// longestWaitForTurn is the time after which an ADD goes on without a turn.
 const longestWaitForTurn = 5 * time.Second
+
+// timeForQueue returns longestWaitForTurn, or less so that an ADD with a short timeout keeps most of its remaining time.
+func timeForQueue(ctx context.Context) time.Duration {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return longestWaitForTurn
+	}
+	return min(longestWaitForTurn, time.Until(deadline)/8)
+}
 
 // Pacer makes the ADDs on each segment take turns at an exchange of frames, first come, first served. A turn that
 // lasts too long ends by itself, while its exchange goes on. So ADDs that get no answer slow the others down, but don't
@@ -32,12 +41,12 @@ type turns struct {
 	members int // ADDs that wait for a turn or have one
 }
 
-// Wait returns when it is the caller's turn, after longestWaitForTurn, or when ctx ends. The caller calls done when its exchange is over.
+// Wait returns when it is the caller's turn, after timeForQueue, or when ctx ends. The caller calls done when its exchange is over.
 func (p *Pacer) Wait(ctx context.Context, on Segment) (done func()) {
 	if p.AtOnce == 0 {
 		return func() {}
 	}
-	ctx, cancel := context.WithTimeout(ctx, longestWaitForTurn)
+	ctx, cancel := context.WithTimeout(ctx, timeForQueue(ctx))
 	defer cancel()
 	t := p.join(on)
 	if err := t.Acquire(ctx, 1); err != nil {

@@ -24,7 +24,8 @@ func TestPacer(t *testing.T) {
 		"quick answers":  {100 * ms, 10 * ms, time.Hour, oneSegment, []time.Duration{0, 0, 10 * ms, 10 * ms, 20 * ms}},
 		"no answers":     {100 * ms, time.Minute, time.Hour, oneSegment, []time.Duration{0, 0, 100 * ms, 100 * ms, 200 * ms}},
 		"long queue":     {4 * time.Second, time.Minute, time.Hour, oneSegment, []time.Duration{0, 0, 4 * time.Second, 4 * time.Second, longestWaitForTurn}},
-		"cancelled":      {100 * ms, time.Minute, 30 * ms, oneSegment, []time.Duration{0, 0, 30 * ms, 30 * ms, 30 * ms}},
+		"short timeout":  {100 * ms, time.Minute, 240 * ms, oneSegment, []time.Duration{0, 0, 30 * ms, 30 * ms, 30 * ms}},
+		"timed out":      {100 * ms, time.Minute, 0, oneSegment, []time.Duration{0, 0, 0, 0, 0}},
 		"other segments": {100 * ms, time.Minute, time.Hour, func(add int) Segment { return Segment{VLAN: add / 3} }, []time.Duration{0, 0, 100 * ms, 0, 0}},
 	} {
 		t.Run(name, func(t *testing.T) {
