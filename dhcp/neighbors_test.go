@@ -4,6 +4,7 @@
 package dhcp
 
 import (
+	"bytes"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -33,4 +34,27 @@ func TestReachReturnsSoonAfterPortOpens(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestReachWhenPortIsPinnedLate has OVN allow the address just as Reach gives up and probes the next hop. From then on
+// the port drops ARP from 0.0.0.0, so the probes get no reply although the next hop is there.
+func TestReachWhenPortIsPinnedLate(t *testing.T) {
+	const arpReply = 2
+	reply := ether.ARPFrame(arpReply, clientHW, serverHW, serverIP, clientHW, leasedIP)
+	request := ether.ARPRequest(clientHW, leasedIP, serverIP)
+	synctest.Test(t, func(t *testing.T) {
+		pinned := false
+		w := newWire(t, func(s sent) [][]byte {
+			isProbe := !bytes.Equal(s.frame, request)
+			pinned = pinned || isProbe
+			if isProbe || !pinned {
+				return nil
+			}
+			return [][]byte{reply}
+		})
+		_, hw, err := reachNextHop(t.Context(), w, clientHW, Lease{Addr: netip.PrefixFrom(leasedIP, 24), Server: serverIP})
+		if err != nil || !bytes.Equal(hw, serverHW) {
+			t.Errorf("got %v and %v, want %v", hw, err, serverHW)
+		}
+	})
 }

@@ -36,7 +36,12 @@ func Resolve(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, targe
 	if err := c.SelectFamily(target); err != nil {
 		return nil, err
 	}
-	q := Query{Conn: c, SenderMAC: sender, SenderIP: probeSourceAddr(sender, target), Target: target}
+	return resolveFrom(ctx, c, sender, probeSourceAddr(sender, target), target)
+}
+
+// resolveFrom is Resolve with requests from senderIP. It doesn't call SelectFamily.
+func resolveFrom(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, senderIP, target netip.Addr) (net.HardwareAddr, error) {
+	q := Query{Conn: c, SenderMAC: sender, SenderIP: senderIP, Target: target}
 	err := q.Resolve(ctx)
 	if errors.Is(err, rawlink.ErrNoAnswer) {
 		return nil, fmt.Errorf("%w: %s", ErrSilent, target)

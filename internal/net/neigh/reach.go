@@ -41,10 +41,16 @@ func AwaitNextHopReply(ctx context.Context, c rawlink.Conn, sender net.HardwareA
 	if err == nil || limited.Err() == nil || ctx.Err() != nil {
 		return mac, err
 	}
-	if _, err := Resolve(ctx, c, sender, nextHop); err != nil {
+	_, err = Resolve(ctx, c, sender, nextHop)
+	if err == nil {
+		return q.askUntilAnswered(ctx)
+	}
+	if !errors.Is(err, ErrSilent) {
 		return nil, err
 	}
-	return q.askUntilAnswered(ctx)
+	// OVN may have allowed senderIP since the last request, and then it drops ARP probes instead. This is a new Query,
+	// because the frame budget may skip all retransmissions of the old one.
+	return resolveFrom(ctx, c, sender, senderIP, nextHop)
 }
 
 // askUntilAnswered retransmits the request at growing intervals until the target replies. They double only with every
