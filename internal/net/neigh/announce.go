@@ -16,9 +16,8 @@ import (
 )
 
 const (
-	// Announce sends a request every fastAnnounceInterval during fastAnnouncePeriod, and then every slowAnnounceInterval.
+	// The interval between the requests of Announce grows from fastAnnounceInterval to slowAnnounceInterval.
 	fastAnnounceInterval = 10 * time.Millisecond
-	fastAnnouncePeriod   = time.Second
 	slowAnnounceInterval = 100 * time.Millisecond
 	// extraAnnouncements is how many requests follow the first reply, for switches that missed the earlier ones.
 	extraAnnouncements = 3
@@ -33,17 +32,13 @@ func Announce(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, send
 	q := Query{Conn: c, SenderMAC: sender, SenderIP: senderIP, Target: target}
 	stop := q.skipRateLimitWhileDropped(ctx)
 	defer stop()
-	wait := fastAnnounceInterval
 	for began := time.Now(); ; {
-		err := q.ask(ctx, wait)
+		err := q.ask(ctx, announceInterval(time.Since(began)))
 		if err == nil {
 			break
 		}
 		if !errors.Is(err, rawlink.ErrNoAnswer) {
 			return err
-		}
-		if time.Since(began) > fastAnnouncePeriod {
-			wait = slowAnnounceInterval
 		}
 	}
 	for range extraAnnouncements {
@@ -55,6 +50,12 @@ func Announce(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, send
 		}
 	}
 	return nil
+}
+
+// announceInterval returns a tenth of the time that has passed, within the limits. So the interval adds little to a
+// guest's outage, and the requests stay well within the quota of the port's watcher, which counts them as the guest's.
+func announceInterval(passed time.Duration) time.Duration {
+	return min(max(passed/10, fastAnnounceInterval), slowAnnounceInterval)
 }
 
 // AnnounceToRouters is Announce for a network without IPv4. It sends router solicitations, from the link-local
