@@ -12,7 +12,6 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/workqueue"
 )
@@ -57,8 +56,6 @@ func (c *collector) run(ctx context.Context) {
 	ctx, endTurn := context.WithCancel(ctx)
 	defer endTurn()
 	defer c.queue.ShutDown()
-	c.relay.collector.Store(c)
-	defer c.relay.collector.Store(nil)
 	filled := make(chan struct{})
 	leases := newStore()
 	leases.filled = func() { close(filled) }
@@ -166,7 +163,7 @@ func (c *collector) write(ctx context.Context, name objectName) error {
 	c.mu.Lock()
 	zones := maps.Clone(c.zones)
 	c.mu.Unlock()
-	news := zoneNews{plugin: s.author.plugin, verdicts: map[string]*verdict{}, withNodes: s.zonesWithNodes(), reach: c.reachIfReady(name, live)}
+	news := zoneNews{plugin: s.author.plugin, verdicts: map[string]*verdict{}, withNodes: s.zonesWithNodes()}
 	for _, zone := range zones {
 		news.add(holderOf(zone.Lease), zone.verdicts[name].verdict, live)
 	}
@@ -187,22 +184,6 @@ func (c *collector) write(ctx context.Context, name objectName) error {
 	return nil
 }
 
-// reachIfReady returns the reach of an object's latest change. It returns nil unless the collector's own zone has found no
-// problem with that revision: a mistake in the object concerns all zones, whichever pods it selects.
-func (c *collector) reachIfReady(name objectName, object *unstructured.Unstructured) *reach {
-	s := c.source
-	s.mu.Lock()
-	isReady := s.judged[name] == revisionOf(object) && !s.unserved[name] && len(s.reported[name].messages) == 0
-	s.mu.Unlock()
-	if !isReady {
-		return nil
-	}
-	c.relay.mu.Lock()
-	history := c.relay.selectors[name].with(object)
-	c.relay.mu.Unlock()
-	return new(s.reachOf(name, history))
-}
-
 // deleteAbandoned deletes the Leases of zones whose nodes were removed. After an error, the next write tries again.
 func (c *collector) deleteAbandoned(ctx context.Context, zones map[string]zoneLease, withNodes sets.Set[string]) {
 	for name, zone := range zones {
@@ -215,4 +196,19 @@ func (c *collector) deleteAbandoned(ctx context.Context, zones map[string]zoneLe
 			return
 		}
 	}
+}
+
+// zonesWithNodes returns the zones that have a node, by the rule of controller.Config.Zone.
+func (s *Source) zonesWithNodes() sets.Set[string] {
+	const zoneAnnotation = "k8s.ovn.org/zone-name"
+	zones := sets.New[string]()
+	for _, name := range s.followed["Node"].namesIn("") {
+		node := s.Node(name)
+		if node != nil && node.Annotations[zoneAnnotation] != "" {
+			zones.Insert(node.Annotations[zoneAnnotation])
+			continue
+		}
+		zones.Insert("global", name)
+	}
+	return zones
 }

@@ -26,15 +26,13 @@ type zoneNews struct {
 	// Other zones have no controller, or one that writes its own condition, as earlier releases do.
 	verdicts  map[string]*verdict
 	withNodes sets.Set[string]
-	// reach is nil if the collector can't speak for zones that are silent.
-	reach *reach
 }
 
 // add adds a zone with a Lease. sent may be the zero value, or concern another revision of the object.
 func (n zoneNews) add(zone string, sent verdict, object *unstructured.Unstructured) {
 	n.verdicts[zone] = nil
 	if sent.revision() == revisionOf(object) {
-		sent.Failure = cut(sent.Failure, maxConditionMessage)
+		sent.Failure = cut(sent.Failure, maxZoneMessage)
 		n.verdicts[zone] = &sent
 	}
 }
@@ -57,9 +55,10 @@ func (n zoneNews) mergeInto(object *unstructured.Unstructured, now time.Time) st
 	for _, zone := range slices.Sorted(maps.Keys(n.verdicts)) {
 		by := author{zone: zone, plugin: n.plugin}
 		shown := meta.FindStatusCondition(before, by.conditionType(kind))
-		v := n.verdictOf(zone, shown, object)
+		v := n.verdicts[zone]
 		switch {
-		case v == nil && shown != nil && n.withNodes.Has(zone):
+		case v == nil && shown != nil && (n.withNodes.Has(zone) || shown.ObservedGeneration == object.GetGeneration()):
+			obsolete.Delete(shown.Type) // a running zone without a node would send it again
 			update.conditions = append(update.conditions, *shown)
 		case v != nil && v.Withdrawn:
 			obsolete.Insert(by.conditionType(kind))
@@ -79,17 +78,6 @@ func (n zoneNews) mergeInto(object *unstructured.Unstructured, now time.Time) st
 		}
 	}
 	return update
-}
-
-// verdictOf returns the verdict that a zone has sent, or that follows because the change spares the zone; else nil.
-func (n zoneNews) verdictOf(zone string, shown *metav1.Condition, object *unstructured.Unstructured) *verdict {
-	if sent := n.verdicts[zone]; sent != nil {
-		return sent
-	}
-	if n.reach == nil || !n.withNodes.Has(zone) || !n.reach.spares(zone, shown) {
-		return nil
-	}
-	return &verdict{UID: object.GetUID(), Generation: object.GetGeneration()}
 }
 
 // ofRemovedZones returns the types of our conditions whose zone has no node.

@@ -4,6 +4,7 @@
 package kube
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -51,31 +52,29 @@ func TestCollectorWritesOnceForAllZones(t *testing.T) {
 
 func TestMergeOfOneZone(t *testing.T) {
 	const ours, theirs = "ovn-dhcp-Ready-In-Zone-a", "Ready-In-Zone-a"
-	spared := &reach{since: 4}
+	ready := verdict{UID: "u", Generation: 5}
 	for _, test := range []struct {
 		name     string
 		shown    string // the zone's condition before, as STATUS@GENERATION
 		sent     verdict
-		reach    *reach
 		noNode   bool
 		earlier  bool // whether an earlier release has written the condition without a prefix
 		want     string
 		wantGone []string
 	}{
-		{name: "new and spared", reach: spared, want: "True@5"},
-		{name: "changed and spared", shown: "True@4", reach: spared, want: "True@5"},
-		{name: "affected", shown: "True@4", reach: &reach{since: 4, zones: sets.New("a")}, want: "True@4"},
-		{name: "has missed a generation", shown: "True@3", reach: spared, want: "True@3"},
-		{name: "the previous selector is unknown", shown: "True@4", reach: &reach{}, want: "True@4"},
-		{name: "has had a problem", shown: "False@4", reach: spared, want: "False@4"},
-		{name: "the collector's zone has a problem", shown: "True@4", want: "True@4"},
-		{name: "a failure counts though spared", sent: verdict{UID: "u", Generation: 5, Failure: "no"}, reach: spared, want: "False@5"},
+		{name: "new", sent: ready, want: "True@5"},
+		{name: "changed", shown: "True@4", sent: ready, want: "True@5"},
+		{name: "new, and the zone is silent"},
+		{name: "changed, and the zone is silent", shown: "True@4", want: "True@4"},
+		{name: "has had a problem", shown: "False@4", want: "False@4"},
+		{name: "failure", sent: verdict{UID: "u", Generation: 5, Failure: "no"}, want: "False@5"},
 		{name: "verdict on another generation", sent: verdict{UID: "u", Generation: 4}},
 		{name: "verdict on a deleted namesake", sent: verdict{UID: "other", Generation: 5}},
 		{name: "withdrawn", shown: "True@5", sent: verdict{UID: "u", Generation: 5, Withdrawn: true}, wantGone: []string{ours}},
-		{name: "node removed", shown: "True@4", reach: spared, noNode: true, wantGone: []string{ours}},
+		{name: "node removed", shown: "True@4", noNode: true, wantGone: []string{ours}},
+		{name: "has reported that it has no node", shown: "False@5", noNode: true, want: "False@5"},
 		{name: "reports that it has no node", shown: "True@5", sent: verdict{UID: "u", Generation: 5, Failure: "no"}, noNode: true, want: "False@5"},
-		{name: "earlier release", reach: spared, earlier: true, want: "True@5", wantGone: []string{theirs}},
+		{name: "earlier release", sent: ready, earlier: true, want: "True@5", wantGone: []string{theirs}},
 	} {
 		conditions := []any{map[string]any{"type": theirs}}
 		if status, generation, ok := strings.Cut(test.shown, "@"); ok {
@@ -87,7 +86,7 @@ func TestMergeOfOneZone(t *testing.T) {
 		if test.earlier {
 			qos.SetManagedFields([]metav1.ManagedFieldsEntry{{Manager: "ovn-dhcp-ipam-a"}})
 		}
-		news := zoneNews{plugin: "ovn-dhcp", verdicts: map[string]*verdict{}, withNodes: sets.New("a", "without-controller"), reach: test.reach}
+		news := zoneNews{plugin: "ovn-dhcp", verdicts: map[string]*verdict{}, withNodes: sets.New("a", "without-controller")}
 		if test.noNode {
 			news.withNodes.Delete("a")
 		}
@@ -113,12 +112,13 @@ func TestVerdictsThatDontFitWait(t *testing.T) {
 		name := objectName{kindPolicy, cache.NewObjectName("ns", fmt.Sprint(i))}
 		r.deliveries[name] = &delivery{verdict: verdict{Failure: strings.Repeat("x", maxConditionMessage)}, step: stepSend}
 	}
-	// Six fit. The second write has the other four, and then two of the failures that have arrived.
-	for _, wantComplete := range []bool{false, true} {
+	// Six fit, and the second write has the other four.
+	for _, want := range []int{6, 4} {
+		wantComplete := want == 4
 		annotation, isComplete := r.pendingVerdicts()
 		sent, err := verdictsIn(&coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{relayKey: annotation}}})
-		if err != nil || len(sent) != 6 || isComplete != wantComplete {
-			t.Fatalf("%d verdicts, complete: %t, error %v; want 6 and %t", len(sent), isComplete, err, wantComplete)
+		if err != nil || len(sent) != want || isComplete != wantComplete {
+			t.Fatalf("%d verdicts, complete: %t, error %v; want %d and %t", len(sent), isComplete, err, want, wantComplete)
 		}
 		for name := range sent {
 			r.deliveries[name].arrived = true
@@ -128,5 +128,29 @@ func TestVerdictsThatDontFitWait(t *testing.T) {
 		if !d.arrived {
 			t.Errorf("the verdict on %s was never sent", name)
 		}
+	}
+}
+
+func TestFailuresDontDelayOtherVerdicts(t *testing.T) {
+	r := (&Source{author: author{zone: "a"}}).WithRelayIn("ns").relay
+	for i := range 200 {
+		name := objectName{kindPolicy, cache.NewObjectName("careless", fmt.Sprint(i))}
+		r.deliveries[name] = &delivery{verdict: verdict{Failure: strings.Repeat("x", 2000)}, step: stepSend}
+	}
+	r.deliveries[objectName{kindPolicy, cache.NewObjectName("other", "valid")}] = &delivery{step: stepSend}
+	if annotation, _ := r.pendingVerdicts(); !strings.Contains(annotation, `"valid"`) {
+		t.Error("the failures of one namespace have displaced the verdict on another's policy")
+	}
+}
+
+// The collector writes the conditions of all zones or none, and a mistake in an object fails in all of them.
+func TestFailuresOf500ZonesFitIntoAnObject(t *testing.T) {
+	const etcdLimit = 1536 << 10
+	policy := &unstructured.Unstructured{Object: map[string]any{"kind": kindPolicy}}
+	by := author{zone: "worker-123.example.org"}
+	v := verdictOn(policy, by, map[string]string{"Wrong": strings.Repeat("x", 5000)})
+	condition, err := json.Marshal(v.condition(by, kindPolicy))
+	if size := 500 * len(condition); err != nil || size > etcdLimit {
+		t.Errorf("the conditions take %d bytes (error %v), want at most %d", size, err, etcdLimit)
 	}
 }

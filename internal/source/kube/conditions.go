@@ -25,8 +25,12 @@ const (
 	qosNotApplied = "NetworkQoS Destinations not correctly applied"
 )
 
-// maxConditionMessage is the API's limit for the message of a condition.
-const maxConditionMessage = 32768
+const (
+	// maxConditionMessage is the API's limit for the message of a condition.
+	maxConditionMessage = 32768
+	// maxZoneMessage is the limit with zones. Each of them repeats a mistake in an object, which etcd limits to 1.5 MiB.
+	maxZoneMessage = 2000
+)
 
 // SetServed records whether a policy or QoS concerns our networks, and reports whether that is new. An object
 // that doesn't loses its condition, which would claim that its rules are in effect.

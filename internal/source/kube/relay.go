@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/tools/cache"
 )
@@ -18,18 +17,18 @@ import (
 // Every zone watches every policy and QoS, and the API server can't leave changes of the status out of a watch. If each
 // zone wrote its own condition, the watch events would grow with the square of the zones. So a zone puts its verdict
 // into a Lease of its own (relay_lease.go), which only one zone watches. That zone is the collector (collector.go), and
-// it writes the conditions of all zones at once. A zone in which the object selects no pod doesn't even write its
-// Lease, because the collector can tell that itself (relay_selection.go).
+// it writes the conditions of all zones at once.
+//
+// Every zone sends a verdict, even if the object selects none of its pods. A true condition promises that a pod which
+// starts or gets a label afterwards is protected, and only the zone knows that it has the object.
 //
 // Each zone remains responsible for its condition. It sees the status, and takes the next of these steps whenever the
 // condition hasn't appeared in time. So no condition depends on a particular node, and an idle cluster makes no requests.
 type deliveryStep int
 
 const (
-	// stepSilent relies on the collector to find that the object selects no pod in this zone.
-	stepSilent deliveryStep = iota
 	// stepSend puts the verdict into the zone's Lease.
-	stepSend
+	stepSend deliveryStep = iota
 	// stepTakeOver makes this zone the collector, unless another zone has just become that.
 	stepTakeOver
 	// stepDirect writes the condition into the object, as a controller without a relay does.
@@ -77,13 +76,10 @@ type relay struct {
 	unsent  chan struct{} // signals that the zone's Lease is out of date
 	overdue chan struct{} // signals that the collector seems to be gone
 
-	registered atomic.Bool               // whether the zone's Lease exists
-	rejected   atomic.Bool               // whether the API has rejected the Lease, which ends the use of the relay
-	collector  atomic.Pointer[collector] // nil unless this zone collects
+	rejected atomic.Bool // whether the API has rejected the Lease, which ends the use of the relay
 
 	mu         sync.Mutex
 	deliveries map[objectName]*delivery
-	selectors  map[objectName]selectorHistory
 }
 
 // WithRelayIn has the conditions of all zones written together, by way of Leases in a namespace, and returns s. The
@@ -102,7 +98,6 @@ func (s *Source) WithRelayIn(namespace string) *Source {
 		unsent:     make(chan struct{}, 1),
 		overdue:    make(chan struct{}, 1),
 		deliveries: map[objectName]*delivery{},
-		selectors:  map[objectName]selectorHistory{},
 	}
 	return s
 }
@@ -136,7 +131,6 @@ func (r *relay) deliver(object *unstructured.Unstructured, v verdict) (handled b
 	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.selectors[name] = r.selectors[name].with(object)
 	d := r.deliveries[name]
 	isSame := d != nil && d.verdict == v
 	switch {
@@ -149,11 +143,8 @@ func (r *relay) deliver(object *unstructured.Unstructured, v verdict) (handled b
 	case isSame && d.arrived && shown != nil:
 		return true // another controller has overwritten the condition, and two writers must not take turns
 	case !isSame || d.arrived:
-		d = &delivery{verdict: v, began: now, step: r.firstStep(name, v, shown)}
+		d = &delivery{verdict: v, began: now, step: stepSend}
 		r.deliveries[name] = d
-		if c := r.collector.Load(); c != nil {
-			c.schedule(name) // no Lease changes if all zones are silent
-		}
 	case now.Before(d.due):
 		r.awaitNextStep(name, d)
 		return true
@@ -171,21 +162,6 @@ func (r *relay) deliver(object *unstructured.Unstructured, v verdict) (handled b
 	return d.step != stepDirect
 }
 
-// firstStep returns stepSilent if the collector will come to the same verdict by itself. r.mu is held.
-func (r *relay) firstStep(name objectName, v verdict, shown *metav1.Condition) deliveryStep {
-	previous := r.deliveries[name]
-	if previous != nil && previous.verdict.revision() == v.revision() {
-		return stepSend // the Lease may still have the previous verdict, which the collector would prefer
-	}
-	if !v.isReady() || !r.registered.Load() {
-		return stepSend
-	}
-	if r.source.reachOf(name, r.selectors[name]).spares(r.source.author.zone, shown) {
-		return stepSilent
-	}
-	return stepSend
-}
-
 func (r *relay) awaitNextStep(name objectName, d *delivery) {
 	if d.step != stepDirect {
 		r.source.conditions.AddAfter(name, time.Until(d.due))
@@ -194,8 +170,7 @@ func (r *relay) awaitNextStep(name objectName, d *delivery) {
 
 // cancel ends the delivery of a verdict that no longer holds, if there is one. r.mu is held.
 func (r *relay) cancel(name objectName) {
-	d := r.deliveries[name]
-	if d != nil && d.step != stepSilent {
+	if r.deliveries[name] != nil {
 		signal(r.unsent)
 	}
 	delete(r.deliveries, name)
@@ -206,7 +181,6 @@ func (r *relay) forget(name objectName) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.deliveries, name)
-	delete(r.selectors, name)
 }
 
 // signal wakes the reader of a channel with a capacity of one.

@@ -53,22 +53,21 @@ func TestRelay(t *testing.T) {
 	const never = time.Hour
 
 	for _, kind := range []string{kindPolicy, kindQoS} {
-		t.Run("only affected zones and the collector write to a "+kind, func(t *testing.T) {
+		t.Run("only the collector writes to a "+kind, func(t *testing.T) {
 			w := newRelayWorld(t, cluster, kind, "few", never)
 			w.startZones("a", "b", "c", "d")
 			w.selectPodsOn("b")
 			w.report(nil, "a", "b", "c", "d")
 			w.waitFor("a=True@1 b=True@1 c=True@1 d=True@1")
-			w.assertWriters("a: status", "b: Lease")
+			w.assertWriters("a: Lease", "a: status", "b: Lease", "c: Lease", "d: Lease")
 
-			// The zone that loses the rules speaks for itself, like the one that gets them.
 			w.selectPodsOn("c")
 			w.report(nil, "a", "d")
 			w.waitFor("a=True@2 b=True@1 c=True@1 d=True@2")
 			w.report(nil, "b")
 			w.report(map[string]string{"Wrong": "here"}, "c")
 			w.waitFor("a=True@2 b=True@2 c=False@2 d=True@2")
-			w.assertWriters("a: status", "b: Lease", "c: Lease")
+			w.assertWriters("a: Lease", "a: status", "b: Lease", "c: Lease", "d: Lease")
 
 			w.must(cluster.Client.CoordinationV1().Leases(w.namespace).Delete(t.Context(), w.zones["c"].relay.zoneLeaseName(), metav1.DeleteOptions{}))
 			w.report(nil, "c")
@@ -82,6 +81,35 @@ func TestRelay(t *testing.T) {
 			w.assertWriters("a: Lease", "a: status", "b: Lease", "c: Lease", "d: Lease")
 		})
 	}
+
+	// A pod can get a selected label, or start, at any moment. It is protected only if its zone has the policy.
+	t.Run("a zone that hasn't applied a policy isn't ready, even without a selected pod", func(t *testing.T) {
+		w := newRelayWorld(t, cluster, kindPolicy, "behind", never)
+		w.startZones("a", "b", "c")
+		w.stop("b")
+		w.selectPodsOn("a")
+		w.report(nil, "a")
+		w.waitFor("a=True@1")
+		w.report(nil, "c")
+		w.waitFor("a=True@1 c=True@1")
+
+		w.selectPodsOn("a", "d")
+		w.report(nil, "a")
+		w.waitFor("a=True@2 c=True@1")
+	})
+
+	t.Run("a long failure doesn't stay in the Lease", func(t *testing.T) {
+		w := newRelayWorld(t, cluster, kindPolicy, "long", never)
+		w.startZones("a")
+		w.selectPodsOn("a")
+		w.report(map[string]string{"Wrong": strings.Repeat("<\"\x1b\n\xffä", 10_000)}, "a")
+		w.waitFor("a=False@1")
+		r := w.zones["a"].relay
+		poll.Eventually(t, poll.True("an empty Lease", func() bool {
+			lease, err := r.leases().Get(t.Context(), r.zoneLeaseName(), metav1.GetOptions{})
+			return err == nil && lease.Annotations[relayKey] == "[]"
+		}))
+	})
 
 	t.Run("upgrade and removed node", func(t *testing.T) {
 		w := newRelayWorld(t, cluster, kindQoS, "upgrade", never)
@@ -129,7 +157,7 @@ func TestRelay(t *testing.T) {
 		w.report(nil, "b", "c")
 		w.waitFor("b=True@1 c=True@1")
 		poll.Eventually(t, poll.True("a new collector", func() bool {
-			return w.zones["b"].relay.collector.Load() != nil || w.zones["c"].relay.collector.Load() != nil
+			return slices.Contains([]string{"b", "c"}, w.holderOf(w.zones["b"].relay.collectorLeaseName()))
 		}))
 	})
 
@@ -256,23 +284,26 @@ func (w *relayWorld) start(zone, leasesIn string) {
 
 func (w *relayWorld) stop(zone string) { w.stops[zone]() }
 
-// startZones starts zones with a relay, and waits until the collector knows them all. The first zone is the collector.
+// startZones starts zones with a relay, and waits until they have Leases. The first zone is the collector.
 func (w *relayWorld) startZones(zones ...string) {
 	for _, zone := range zones {
 		w.start(zone, w.namespace)
 		r := w.zones[zone].relay
 		r.start()
-		poll.Eventually(w.t, poll.True("the collector has the zone's Lease", func() bool {
-			c := w.zones[zones[0]].relay.collector.Load()
-			if c == nil {
-				return false
-			}
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			return c.zones[r.zoneLeaseName()].Lease != nil && r.registered.Load()
+		poll.Eventually(w.t, poll.True("the Leases of the zone and the collector", func() bool {
+			return w.holderOf(r.zoneLeaseName()) == zone && w.holderOf(r.collectorLeaseName()) == zones[0]
 		}))
 	}
 	w.since = time.Now()
+}
+
+// holderOf returns the zone that holds a Lease, or "" if the Lease can't be read.
+func (w *relayWorld) holderOf(name string) string {
+	lease, err := w.cluster.Client.CoordinationV1().Leases(w.namespace).Get(w.t.Context(), name, metav1.GetOptions{})
+	if err != nil {
+		return ""
+	}
+	return holderOf(lease)
 }
 
 // selectPodsOn creates or changes the object, so that it selects the pods of some nodes.
@@ -289,7 +320,7 @@ func (w *relayWorld) selectPodsOn(nodes ...string) {
 	w.must(err)
 }
 
-// report has the controllers of some zones report on the latest revision, and waits until their relays have taken note.
+// report has the controllers of some zones report on the latest revision.
 func (w *relayWorld) report(problems map[string]string, zones ...string) {
 	for _, zone := range zones {
 		s := w.zones[zone]
@@ -298,14 +329,6 @@ func (w *relayWorld) report(problems map[string]string, zones ...string) {
 			return seen != nil && revisionOf(seen) == revisionOf(w.object)
 		}))
 		w.must(s.Report(w.t.Context(), w.kind, w.namespace, "one", problems))
-		poll.Eventually(w.t, poll.True("the relay has the revision", func() bool {
-			if s.relay == nil {
-				return true
-			}
-			s.relay.mu.Lock()
-			defer s.relay.mu.Unlock()
-			return s.relay.selectors[w.name()].current.revision == revisionOf(w.object)
-		}))
 	}
 }
 

@@ -4,11 +4,11 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -29,6 +29,9 @@ const (
 	relayKey = "ovn-dhcp-ipam/conditions"
 	// maxVerdictBytes keeps that list below the API's limit for annotations. What doesn't fit waits for the next write.
 	maxVerdictBytes = 200_000
+	// maxIdleBytes is the size up to which a list stays in the Lease after its verdicts have arrived, which saves a write
+	// for each change. A longer list is cleared, because the collector keeps the Leases of all zones in memory.
+	maxIdleBytes = 2000
 	// sendPause is the least time between two writes of a zone's Lease, so that one write takes many verdicts.
 	sendPause = 200 * time.Millisecond
 )
@@ -57,43 +60,39 @@ func verdictsIn(lease *coordinationv1.Lease) (map[objectName]sentVerdict, error)
 }
 
 // pendingVerdicts returns the annotation with the verdicts that the collector has yet to write. isComplete is false if
-// some didn't fit. Failures and withdrawals stay after they have arrived, as far as there is room, so that the collector
-// doesn't take the zone's silence for success.
+// some didn't fit. The shortest come first, so that one tenant's failures don't delay the conditions of others.
 func (r *relay) pendingVerdicts() (annotation string, isComplete bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var pending, lasting []sentVerdict
-	for _, name := range slices.SortedFunc(maps.Keys(r.deliveries), objectName.compare) {
-		d := r.deliveries[name]
-		v := sentVerdict{name.kind, name.Namespace, name.Name, d.verdict, d.began.UnixMilli()}
-		switch {
-		case d.step != stepSilent && !d.arrived:
-			pending = append(pending, v)
-		case !v.isReady():
-			lasting = append(lasting, v)
+	var pending []string
+	for name, d := range r.deliveries {
+		if !d.arrived {
+			text, _ := json.Marshal(sentVerdict{name.kind, name.Namespace, name.Name, d.verdict, d.began.UnixMilli()}) // can't fail with strings and numbers
+			pending = append(pending, string(text))
 		}
 	}
-	var list []string
-	size := 0
-	for _, v := range slices.Concat(pending, lasting) {
-		text, _ := json.Marshal(v) // can't fail with strings and numbers
+	slices.SortFunc(pending, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) })
+	count, size := 0, 0
+	for _, text := range pending {
 		size += len(text) + 1
 		if size > maxVerdictBytes {
 			break
 		}
-		list = append(list, string(text))
+		count++
 	}
-	return "[" + strings.Join(list, ",") + "]", len(list) >= len(pending)
+	return "[" + strings.Join(pending[:count], ",") + "]", count == len(pending)
 }
 
 // sendVerdicts creates the zone's Lease and keeps it up to date, until ctx ends or the API rejects it.
 func (r *relay) sendVerdicts(ctx context.Context) {
+	recheck := time.AfterFunc(r.times.longest, func() { signal(r.unsent) })
+	recheck.Stop()
+	defer recheck.Stop()
 	var lease *coordinationv1.Lease
 	for {
 		verdicts, isComplete := r.pendingVerdicts()
 		var err error
 		lease, err = r.writeLease(ctx, lease, verdicts)
-		r.registered.Store(err == nil)
 		pause := sendPause
 		switch {
 		case ctx.Err() != nil:
@@ -108,6 +107,8 @@ func (r *relay) sendVerdicts(ctx context.Context) {
 		case !isComplete:
 			pause = r.times.longest
 			signal(r.unsent)
+		case len(verdicts) > maxIdleBytes:
+			recheck.Reset(r.times.longest)
 		}
 		if backoff.Sleep(ctx, pause) != nil || !awaitSignal(ctx, r.unsent) {
 			return

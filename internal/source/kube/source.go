@@ -4,7 +4,6 @@
 package kube
 
 import (
-	"cmp"
 	"context"
 	"math/rand/v2"
 	"sync"
@@ -68,10 +67,6 @@ type report struct {
 type objectName struct {
 	kind string
 	cache.ObjectName
-}
-
-func (o objectName) compare(other objectName) int {
-	return cmp.Or(cmp.Compare(o.kind, other.kind), cmp.Compare(o.Namespace, other.Namespace), cmp.Compare(o.Name, other.Name))
 }
 
 // followed has the objects of one kind, and the function that follows them.

@@ -4,8 +4,6 @@
 package kube
 
 import (
-	"maps"
-	"slices"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
@@ -23,35 +21,33 @@ type store struct {
 	first   sync.Once
 
 	mu      sync.RWMutex
-	objects byNamespace
+	objects map[cache.ObjectName]any
 	// patched holds the objects for which this process has sent a patch since the reflector last reported them.
 	patched map[cache.ObjectName]bool
 }
 
 func newStore() *store {
-	return &store{trim: trim, objects: byNamespace{}, patched: map[cache.ObjectName]bool{}}
+	return &store{trim: trim, objects: map[cache.ObjectName]any{}, patched: map[cache.ObjectName]bool{}}
 }
 
 // object returns one of the objects, or nil if there is none.
 func (s *store) object(namespace, name string) any {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.objects[namespace][name]
+	return s.objects[cache.NewObjectName(namespace, name)]
 }
 
 // namesIn returns the names of the objects in a namespace.
 func (s *store) namesIn(namespace string) []string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return slices.Collect(maps.Keys(s.objects[namespace]))
-}
-
-// objectsIn returns the objects in a namespace.
-func (s *store) objectsIn(namespace string) []any {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	objects := s.objects[namespace]
-	return slices.AppendSeq(make([]any, 0, len(objects)), maps.Values(objects))
+	var names []string
+	for name := range s.objects {
+		if name.Namespace == namespace {
+			names = append(names, name.Name)
+		}
+	}
+	return names
 }
 
 // pod returns one of the pods, or nil if there is none.
@@ -70,7 +66,7 @@ func (s *store) markPatched(namespace, name string) {
 	key := cache.NewObjectName(namespace, name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.objects.get(key) != nil {
+	if s.objects[key] != nil {
 		s.patched[key] = true
 	}
 }
@@ -93,9 +89,13 @@ func (s *store) put(object, kept any) error {
 		return err
 	}
 	s.mu.Lock()
-	before := s.objects.get(name)
+	before := s.objects[name]
 	delete(s.patched, name)
-	s.objects.set(name, kept)
+	if kept == nil {
+		delete(s.objects, name)
+	} else {
+		s.objects[name] = kept
+	}
 	s.mu.Unlock()
 	if before != nil || kept != nil {
 		s.changed(name.Namespace, name.Name)
@@ -106,7 +106,7 @@ func (s *store) put(object, kept any) error {
 // Replace replaces all objects. It calls changed for those that are gone, and for the others unless trim has returned the
 // object that is already stored.
 func (s *store) Replace(objects []any, _ string) error {
-	now := byNamespace{}
+	now := make(map[cache.ObjectName]any, len(objects))
 	for _, object := range objects {
 		kept := s.trim(object)
 		if kept == nil {
@@ -116,20 +116,20 @@ func (s *store) Replace(objects []any, _ string) error {
 		if err != nil {
 			return err
 		}
-		now.set(name, kept)
+		now[name] = kept
 	}
 	s.mu.Lock()
 	previous := s.objects
 	s.objects = now
 	clear(s.patched)
 	s.mu.Unlock()
-	for name := range previous.all {
-		if now.get(name) == nil {
+	for name := range previous {
+		if now[name] == nil {
 			s.changed(name.Namespace, name.Name)
 		}
 	}
-	for name, kept := range now.all {
-		if kept != previous.get(name) {
+	for name, kept := range now {
+		if kept != previous[name] {
 			s.changed(name.Namespace, name.Name)
 		}
 	}
@@ -151,37 +151,4 @@ func nameOf(kept any) (cache.ObjectName, error) {
 // Transformer has a reflector trim the objects that it collects before it calls Replace.
 func (s *store) Transformer() cache.TransformFunc {
 	return func(object any) (any, error) { return s.trim(object), nil }
-}
-
-// byNamespace holds objects by their namespace and then their name, so that reading one namespace doesn't cost more in a
-// large cluster.
-type byNamespace map[string]map[string]any
-
-// get returns an object, or nil if there is none.
-func (b byNamespace) get(name cache.ObjectName) any { return b[name.Namespace][name.Name] }
-
-// set stores an object. nil removes it.
-func (b byNamespace) set(name cache.ObjectName, object any) {
-	if object == nil {
-		delete(b[name.Namespace], name.Name)
-		if len(b[name.Namespace]) == 0 {
-			delete(b, name.Namespace)
-		}
-		return
-	}
-	if b[name.Namespace] == nil {
-		b[name.Namespace] = map[string]any{}
-	}
-	b[name.Namespace][name.Name] = object
-}
-
-// all yields each object with its name.
-func (b byNamespace) all(yield func(cache.ObjectName, any) bool) {
-	for namespace, objects := range b {
-		for name, object := range objects {
-			if !yield(cache.NewObjectName(namespace, name), object) {
-				return
-			}
-		}
-	}
 }

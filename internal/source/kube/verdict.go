@@ -35,12 +35,14 @@ func verdictOn(object *unstructured.Unstructured, by author, problems map[string
 	for _, reason := range slices.Sorted(maps.Keys(problems)) {
 		messages = append(messages, reason+": "+problems[reason])
 	}
-	return verdict{UID: object.GetUID(), Generation: object.GetGeneration(), Failure: cut(strings.Join(messages, "; "), maxConditionMessage)}
+	limit := maxConditionMessage
+	if by.zone != "" {
+		limit = maxZoneMessage
+	}
+	return verdict{UID: object.GetUID(), Generation: object.GetGeneration(), Failure: cut(strings.Join(messages, "; "), limit)}
 }
 
 func (v verdict) revision() revision { return revision{v.UID, v.Generation} }
-
-func (v verdict) isReady() bool { return !v.Withdrawn && v.Failure == "" }
 
 // condition returns the condition of a verdict that isn't withdrawn, without the time of its transition.
 func (v verdict) condition(by author, kind string) metav1.Condition {
