@@ -55,7 +55,7 @@ func addEqualBytesSet(conn *nftables.Conn, table *nftables.Table, rules [][]expr
 		pairs = append(pairs, nftables.SetElement{Key: []byte{byte(b), 0, 0, 0, byte(b), 0, 0, 0}}) // each field fills a register
 	}
 	pairOfBytes := nftables.MustConcatSetType(nftables.TypeInetProto, nftables.TypeInetProto)
-	return conn.AddSet(&nftables.Set{Table: table, Name: equalBytesSet, KeyType: pairOfBytes}, pairs)
+	return addSet(conn, nftables.Set{Table: table, Name: equalBytesSet, KeyType: pairOfBytes}, pairs)
 }
 
 // stationSourceRules returns the rule that exempts the frames of stations from the filter on a guest's source addresses.

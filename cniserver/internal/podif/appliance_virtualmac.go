@@ -84,8 +84,8 @@ func addElsewhereSet(name string, netns *Netns) error {
 		return err
 	}
 	defer closeLater(conn)
-	set := &nftables.Set{Table: table, Name: name, KeyType: nftables.TypeEtherAddr, Dynamic: true, HasTimeout: true, Timeout: elsewhereTimeout}
-	if err := errors.Join(conn.AddSet(set, nil), conn.Flush()); err != nil {
+	set := nftables.Set{Table: table, Name: name, KeyType: nftables.TypeEtherAddr, Dynamic: true, HasTimeout: true, Timeout: elsewhereTimeout}
+	if err := errors.Join(addSet(conn, set, nil), conn.Flush()); err != nil {
 		return fmt.Errorf("write nftables set %s: %w", name, err)
 	}
 	return nil

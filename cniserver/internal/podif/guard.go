@@ -265,6 +265,13 @@ func replaceChain(name, ifname string, hook *nftables.ChainHook, rules [][]expr.
 	return nil
 }
 
+// addSet adds the only set of a batch. A set's ID has to be unique within its batch alone. Without one, the library would
+// take it from a global counter that has no lock.
+func addSet(conn *nftables.Conn, set nftables.Set, elements []nftables.SetElement) error {
+	set.ID = 1
+	return conn.AddSet(&set, elements)
+}
+
 // openGuardTable creates guardTable if it is missing. The caller closes the connection.
 func openGuardTable(where ...nftables.ConnOption) (*nftables.Conn, *nftables.Table, error) {
 	conn, err := nftables.New(append(where, nftables.AsLasting(), nftables.WithSockOptions(enlargeBuffers))...)
