@@ -33,8 +33,8 @@ const (
 const overlayRanges = `- {network: lan, range: 10.50.0.10-10.50.0.49, subnet: 10.50.0.0/24, gateway: 10.50.0.1, namespaces: [default]}`
 
 // openOverlayRanges is overlayRanges with a range that is open to adoption, for a namespace of its own.
-var openOverlayRanges = strings.TrimSuffix(overlayRanges, "]") +
-	`, {network: lan, range: 10.50.0.50-10.50.0.59, subnet: 10.50.0.0/24, gateway: 10.50.0.1, adopt: true, addressesPerNIC: 2, namespaces: [tenant]}]`
+const openOverlayRanges = overlayRanges + `
+- {network: lan, range: 10.50.0.50-10.50.0.59, subnet: 10.50.0.0/24, gateway: 10.50.0.1, adopt: true, addressesPerNIC: 2, namespaces: [tenant]}`
 
 // newOverlay starts a site whose network is a layer2 network. o must have gateway nodes.
 func newOverlay(t *testing.T, o site.Options) *world {
