@@ -28,6 +28,7 @@ import (
 type loop struct {
 	source     FullSource
 	packedPod  func(namespace, name string) *packed.Pod // see packedPodsOf
+	revisions  revisionRecorder                         // nil if the source is none
 	features   databaseFeatures                         // of the present session
 	annotation podnet.AnnotationKey
 	log        *slog.Logger
@@ -71,9 +72,11 @@ func newLoop(cfg Config, p *pending) *loop {
 	source := resolveSource(cfg.Source, cfg.Log)
 	problems := problem.NewReporter(source, cfg.Log, m.reported, m.problems)
 	problems.Recorded = cfg.AnnotatePod != nil
+	revisions, _ := cfg.Source.(revisionRecorder)
 	return &loop{
 		source:          source,
 		packedPod:       packedPodsOf(cfg.Source),
+		revisions:       revisions,
 		annotation:      cfg.AnnotationKey,
 		log:             cfg.Log,
 		pending:         p,
@@ -271,9 +274,7 @@ func (l *loop) look(o object.Ref) {
 		l.state.SetClusterNetwork(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name))
 		l.setLearners() // a range may have been opened to adoption
 	case object.KindPolicy, object.KindQoS:
-		if l.state.SetPolicy(o, l.source.Object(o.Kind, o.Namespace, o.Name)) {
-			l.changed[o] = true
-		}
+		l.storePolicyObject(o)
 	}
 }
 

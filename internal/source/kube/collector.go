@@ -160,6 +160,11 @@ func (c *collector) write(ctx context.Context, name objectName) error {
 	if err != nil || live == nil {
 		return err
 	}
+	// The object is read first, so that any write of a later collector makes ours a conflict.
+	isOurs, err := c.relay.hasTurn(ctx)
+	if err != nil || !isOurs {
+		return err
+	}
 	c.mu.Lock()
 	zones := maps.Clone(c.zones)
 	c.mu.Unlock()

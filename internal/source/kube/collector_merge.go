@@ -32,7 +32,7 @@ type zoneNews struct {
 func (n zoneNews) add(zone string, sent verdict, object *unstructured.Unstructured) {
 	n.verdicts[zone] = nil
 	if sent.revision() == revisionOf(object) {
-		sent.Failure = cut(sent.Failure, maxZoneMessage)
+		sent.Failure = cutZoneMessage(sent.Failure)
 		n.verdicts[zone] = &sent
 	}
 }

@@ -148,9 +148,14 @@ func TestFailuresOf500ZonesFitIntoAnObject(t *testing.T) {
 	const etcdLimit = 1536 << 10
 	policy := &unstructured.Unstructured{Object: map[string]any{"kind": kindPolicy}}
 	by := author{zone: "worker-123.example.org"}
-	v := verdictOn(policy, by, map[string]string{"Wrong": strings.Repeat("x", 5000)})
-	condition, err := json.Marshal(v.condition(by, kindPolicy))
-	if size := 500 * len(condition); err != nil || size > etcdLimit {
-		t.Errorf("the conditions take %d bytes (error %v), want at most %d", size, err, etcdLimit)
+	for _, character := range []string{"x", "<", `"`, "\x1b"} {
+		v := verdictOn(policy, by, map[string]string{"Wrong": strings.Repeat(character, 5000)})
+		condition, err := json.Marshal(v.condition(by, kindPolicy))
+		if size := 500 * len(condition); err != nil || size > etcdLimit {
+			t.Errorf("with %q, the conditions take %d bytes (error %v), want at most %d", character, size, err, etcdLimit)
+		}
+		if cutZoneMessage(v.Failure) != v.Failure {
+			t.Errorf("with %q, the collector changes the zone's message", character)
+		}
 	}
 }

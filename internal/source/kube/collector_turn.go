@@ -14,7 +14,8 @@ import (
 
 // The collector is the zone that holds a certain Lease. This is no leader election, in which each node would poll the
 // Lease for ever. The holder never renews it, and another zone takes it only when a condition of its own is overdue.
-// Two collectors at a time do no harm, since each write names the resourceVersion on which it is based.
+// A collector that has been replaced may not know that yet, and then has outdated verdicts. So it checks the Lease before
+// each write.
 
 // collectInTurn collects whenever this zone holds the collector's Lease, until ctx ends.
 func (r *relay) collectInTurn(ctx context.Context) {
@@ -42,6 +43,15 @@ func (r *relay) collectInTurn(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// hasTurn asks the API server whether this zone holds the collector's Lease.
+func (r *relay) hasTurn(ctx context.Context) (bool, error) {
+	lease, err := r.leases().Get(ctx, r.collectorLeaseName(), metav1.GetOptions{})
+	if err != nil {
+		return false, err
+	}
+	return holderOf(lease) == r.source.author.zone, nil
 }
 
 // claimTurn reports whether this zone holds the collector's Lease. It takes the Lease if there is none. If a condition

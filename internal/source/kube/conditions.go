@@ -5,6 +5,7 @@ package kube
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -28,9 +29,23 @@ const (
 const (
 	// maxConditionMessage is the API's limit for the message of a condition.
 	maxConditionMessage = 32768
-	// maxZoneMessage is the limit with zones. Each of them repeats a mistake in an object, which etcd limits to 1.5 MiB.
+	// maxZoneMessage is the limit with zones, for the message in JSON. Each zone repeats a mistake in an object, which
+	// etcd limits to 1.5 MiB.
 	maxZoneMessage = 2000
 )
+
+// SetCompiled records which revision of a policy or QoS the controller's next reports are about. nil means that the object
+// is gone. Without this call, a report is about the revision in the cache.
+func (s *Source) SetCompiled(kind, namespace, name string, from *unstructured.Unstructured) {
+	o := objectName{kind, cache.NewObjectName(namespace, name)}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if from == nil {
+		delete(s.compiled, o)
+		return
+	}
+	s.compiled[o] = revisionOf(from)
+}
 
 // SetServed records whether a policy or QoS concerns our networks, and reports whether that is new. An object
 // that doesn't loses its condition, which would claim that its rules are in effect.
@@ -121,7 +136,15 @@ func (s *Source) writeCondition(ctx context.Context, name objectName) bool {
 // isRefusal reports whether the API server would answer the same write with the same error.
 func isRefusal(err error) bool {
 	return apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsForbidden(err) ||
-		apierrors.IsMethodNotSupported(err) || apierrors.IsRequestEntityTooLargeError(err)
+		apierrors.IsMethodNotSupported(err) || isTooLarge(err)
+}
+
+// isTooLarge reports whether a request exceeds a limit of the API server or of etcd. The API server passes etcd's errors
+// on as internal errors, which differ from others only in their text.
+func isTooLarge(err error) bool {
+	return apierrors.IsRequestEntityTooLargeError(err) ||
+		strings.Contains(err.Error(), "etcdserver: request is too large") ||
+		strings.Contains(err.Error(), "trying to send message larger than max")
 }
 
 // updateStatus writes the condition for these problems, unless the object has it.

@@ -98,6 +98,53 @@ func TestRelay(t *testing.T) {
 		w.waitFor("a=True@2 c=True@1")
 	})
 
+	t.Run("a report is about the generation that the controller has read", func(t *testing.T) {
+		w := newRelayWorld(t, cluster, kindPolicy, "overtaken", never)
+		w.start("a", "")
+		a := w.zones["a"]
+		w.selectPodsOn("a")
+		a.SetCompiled(w.kind, w.namespace, "one", w.object)
+		w.selectPodsOn("b")
+		w.report(nil, "a")
+		a.writeCondition(t.Context(), w.name())
+		w.waitFor("")
+		a.SetCompiled(w.kind, w.namespace, "one", w.object)
+		w.report(nil, "a")
+		w.waitFor("a=True@2")
+	})
+
+	t.Run("a collector that has been replaced writes nothing", func(t *testing.T) {
+		w := newRelayWorld(t, cluster, kindPolicy, "replaced", never)
+		w.startZones("a", "b")
+		w.selectPodsOn("a")
+		w.report(map[string]string{"Wrong": "here"}, "a", "b")
+		w.waitFor("a=False@1 b=False@1")
+		replaced := newCollector(w.zones["b"].relay)
+		defer replaced.queue.ShutDown()
+		for zone, s := range w.zones {
+			outdated := sentVerdict{verdict: verdictOn(w.object, s.author, nil)}
+			replaced.zones[zone] = zoneLease{s.relay.newLease(zone), map[objectName]sentVerdict{w.name(): outdated}}
+		}
+		w.must(replaced.write(t.Context(), w.name()))
+		w.waitFor("a=False@1 b=False@1")
+	})
+
+	t.Run("conditions that don't fit into etcd are not sent again", func(t *testing.T) {
+		w := newRelayWorld(t, cluster, kindPolicy, "large", never)
+		w.selectPodsOn("a")
+		v := verdict{Failure: strings.Repeat("x", maxConditionMessage)}
+		for _, zones := range []int{50, 70} { // above the limit of etcd, and above that of its client
+			var conditions []metav1.Condition
+			for zone := range zones {
+				conditions = append(conditions, transition(nil, v.condition(author{zone: fmt.Sprint(zone)}, w.kind), time.Now()))
+			}
+			err := w.source("a", w.namespace).applyCollected(t.Context(), w.object, conditions)
+			if err == nil || !isTooLarge(err) || !isRefusal(err) {
+				t.Errorf("%d long conditions give the error %v, want a refusal because of their size", zones, err)
+			}
+		}
+	})
+
 	t.Run("a long failure doesn't stay in the Lease", func(t *testing.T) {
 		w := newRelayWorld(t, cluster, kindPolicy, "long", never)
 		w.startZones("a")

@@ -4,6 +4,7 @@
 package kube
 
 import (
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -35,11 +36,23 @@ func verdictOn(object *unstructured.Unstructured, by author, problems map[string
 	for _, reason := range slices.Sorted(maps.Keys(problems)) {
 		messages = append(messages, reason+": "+problems[reason])
 	}
-	limit := maxConditionMessage
+	failure := cut(strings.Join(messages, "; "), maxConditionMessage)
 	if by.zone != "" {
-		limit = maxZoneMessage
+		failure = cutZoneMessage(failure)
 	}
-	return verdict{UID: object.GetUID(), Generation: object.GetGeneration(), Failure: cut(strings.Join(messages, "; "), limit)}
+	return verdict{UID: object.GetUID(), Generation: object.GetGeneration(), Failure: failure}
+}
+
+// cutZoneMessage makes a text a plain line that has at most maxZoneMessage bytes in JSON, where a character such as "<"
+// takes six.
+func cutZoneMessage(text string) string {
+	for limit := maxZoneMessage; ; limit -= limit / 8 {
+		short := cut(text, limit)
+		encoded, _ := json.Marshal(short) // can't fail with a string
+		if len(encoded) <= maxZoneMessage+len(`""`) {
+			return short
+		}
+	}
 }
 
 func (v verdict) revision() revision { return revision{v.UID, v.Generation} }
