@@ -43,8 +43,9 @@ func (b *bench) cycles(ctx context.Context) (err error) {
 	if err := s.PutNetwork(c.network); err != nil {
 		return err
 	}
-	// The first pods make the daemon create what it creates only once.
-	first, more, atOnce := b.sized(200, 2), b.sized(1000, 2), b.sized(addParallel, 2)
+	// The first pods make the daemon create what it creates only once, and fill its list of recent ADDs, whose
+	// length is limited.
+	first, more, atOnce := b.sized(1000, 2), b.sized(1000, 2), b.sized(addParallel, 2)
 	before, err := c.usageAfter(ctx, "first", first, atOnce)
 	if err != nil {
 		return err
