@@ -58,7 +58,11 @@ func (l *Lab) AddMachine(ctx context.Context, pod, ifname string, mac net.Hardwa
 	g.command = func() *exec.Cmd {
 		// With csum=off the guest computes all checksums: Open vSwitch's userspace datapath
 		// forwards frames as they are.
-		return nsenter(context.Background(), []string{"--net=" + g.pod}, filepath.Join(qemu, "bin/qemu-system-x86_64"), append([]string{
+		//
+		// The boot needs about ten seconds of one processor. With only an equal share among the labs' many processes,
+		// it can take minutes, so QEMU gets a higher priority. If that is not permitted, nice only prints a warning.
+		return nsenter(context.Background(), []string{"--net=" + g.pod}, "nice", append([]string{
+			"-n", "-10", filepath.Join(qemu, "bin/qemu-system-x86_64"),
 			"-L", share + "/qemu", "-L", share + "/seabios",
 			"-nodefaults", "-no-user-config", "-no-reboot", "-display", "none", "-serial", "stdio",
 			"-machine", "q35", "-accel", "tcg", "-cpu", "max", "-smp", "1", "-m", "256",
