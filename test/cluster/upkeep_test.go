@@ -87,6 +87,10 @@ func upkeep(t *testing.T, form, node string) {
 	remove(t)
 	t.Cleanup(func() { remove(t) })
 	install, from := "test/cluster/install.sh "+form+" ", olderVersion(t)
+	if from != "" {
+		// The older version brings its own CRDs, and Helm doesn't replace those that an earlier test's controller has created.
+		shell(t, "kubectl delete --ignore-not-found --filename "+from+"/chart/crds")
+	}
 	shell(t, install+from)
 	all := workloads(t)
 	newer := "node " + node + " ovs-vswitchd --version | grep 'Open vSwitch) 3.5'"
