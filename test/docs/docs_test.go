@@ -49,7 +49,7 @@ func TestIndex(t *testing.T) {
 
 // TestReleasedLinks checks that the paths in the alerts and messages of earlier versions lead to the manual.
 func TestReleasedLinks(t *testing.T) {
-	released := strings.Split(strings.TrimSpace(read(t, "test/docs/testdata/released-links.txt")), "\n")[1:]
+	released := readList(t, "test/docs/testdata/released-links.txt")
 	index := linksOf(t, "docs/README.md")
 	for _, link := range released {
 		if err := check(checkout, link); err != nil {
@@ -71,6 +71,15 @@ func TestReleasedLinks(t *testing.T) {
 		isReleased := slices.ContainsFunc(released, func(link string) bool { return strings.HasPrefix(link, page) })
 		if !isReleased && page != "docs/README.md" {
 			t.Errorf("%s belongs in a folder: the site hides the pages directly in docs/", page)
+		}
+	}
+}
+
+// TestReleasedPages checks that the pages and headings that a release names stay, even if today's code no longer names them.
+func TestReleasedPages(t *testing.T) {
+	for _, link := range readList(t, "test/docs/testdata/released-pages.txt") {
+		if err := check(checkout, link); err != nil {
+			t.Error(err)
 		}
 	}
 }
@@ -183,6 +192,12 @@ func glob(t *testing.T, patterns ...string) (files []string) {
 		files = append(files, matches...)
 	}
 	return files
+}
+
+// readList returns the lines of a file after the first, which is a comment.
+func readList(t *testing.T, file string) []string {
+	t.Helper()
+	return strings.Split(strings.TrimSpace(read(t, file)), "\n")[1:]
 }
 
 func read(t *testing.T, file string) string {
