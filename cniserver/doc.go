@@ -18,6 +18,9 @@
 //   - leases: acquiring, updating and releasing leases
 //   - static: the grant of static addresses and virtual IPs, and the probe for duplicates
 //   - ipv6: the IPv6 addresses of pods and guests
+//   - stations: which further DHCP clients a guest's NIC has
+//   - adoption: which addresses the node claims for a guest
+//   - forwarding: reports of forwarded packets that port security drops
 //   - guest: what virtual machines do after the ADD
 //   - portlimit: the limit on the node's ports
 //   - diag: the node's answers to "ovn-dhcp-ipam trace"
