@@ -48,6 +48,7 @@ type sandbox struct {
 	// LinkID identifies the interface in the records of the dhcp command.
 	LinkID                string `json:",omitempty"`
 	GuestRenews, HasGuest bool
+	Sender                *sender `json:",omitempty"`
 	podInterface
 }
 

@@ -98,6 +98,9 @@ func (s testSite) relocate(recorded recording, addInterface func(sandbox)) recor
 		box.Call.Netns = path
 		addInterface(box)
 		s.configureInterface(box.Call, box.podInterface)
+		if box.Sender != nil {
+			s.addSender(box, *box.Sender)
+		}
 		if box.LinkID != "" {
 			pairs = append(pairs, strconv.Quote(box.LinkID), strconv.Quote(s.linkID(box.Call)))
 		}

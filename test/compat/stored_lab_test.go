@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"golang.org/x/tools/txtar"
+	coordinationv1 "k8s.io/api/coordination/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -95,7 +96,7 @@ func checkUpgrade(t *testing.T, name string, archive []byte) {
 // TestStoredDataWithoutStateDirectory has the current build go by the records in Open vSwitch alone.
 func TestStoredDataWithoutStateDirectory(t *testing.T) {
 	t.Parallel()
-	for _, file := range []string{"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2"} {
+	for _, file := range []string{"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2", "85ba8c5a/stored", "85ba8c5a/stored-layer2"} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
 			s, sandboxes := replay(t, readFile(t, "testdata/"+file+".txtar"))
@@ -132,13 +133,24 @@ func (s testSite) call(command string, box sandbox) error {
 
 // facts returns a line for each stored value.
 func (s testSite) facts(sandboxes []sandbox) []string {
-	facts := slices.Concat(rowFacts(s.northboundRows()), rowFacts(s.vswitchRows()), recordFacts(s.t, s.StateDir(0)))
+	facts := slices.Concat(rowFacts(s.northboundRows()), rowFacts(s.vswitchRows()), recordFacts(s.t, s.StateDir(0)), s.adoptionFacts())
 	for _, box := range sandboxes {
 		pod, err := s.GetPod("default", box.Pod)
 		must(s.t, err)
 		for _, value := range decodeAll[any](s.t, []byte(pod.Annotations[annotation])) {
 			facts = append(facts, jsonFacts("annotation of "+box.Pod+" ", value)...)
 		}
+	}
+	return facts
+}
+
+// adoptionFacts returns the facts in the records of adopted addresses.
+func (s testSite) adoptionFacts() []string {
+	var facts []string
+	for _, path := range s.glob(s.Objects, "adopted-*.json") {
+		lease := decodeAll[coordinationv1.Lease](s.t, readFile(s.t, path))[0]
+		record := decodeAll[any](s.t, []byte(lease.Annotations["ovn-dhcp-ipam/adopted-address"]))[0]
+		facts = append(facts, jsonFacts(lease.Name+" ", record)...)
 	}
 	return facts
 }
@@ -186,6 +198,9 @@ func (s testSite) checkKept(stored, now []string, replaced ...*regexp.Regexp) {
 func (s testSite) awaitGateway(sandboxes []sandbox) {
 	gateway := s.Lab.Phys.Gateway.String()
 	for _, box := range sandboxes {
+		if box.Sender != nil {
+			poll.Eventually(s.t, func() error { return s.ping(box.Sender.netns(box), "-I", box.Sender.Addr, gateway) })
+		}
 		if box.HasGuest {
 			continue
 		}
@@ -351,6 +366,9 @@ func (s testSite) attachAgain(box sandbox) error {
 	}
 	if got := result.Interfaces[1].Mac; got != box.MAC {
 		return fmt.Errorf("MAC address of pod %s = %s, want %s", box.Pod, got, box.MAC)
+	}
+	if box.Sender != nil && box.Leased == "" && (len(result.IPs) != 1 || result.IPs[0].Address.IP.String() != box.Sender.Addr) {
+		return fmt.Errorf("addresses of pod %s = %v, want the adopted %s", box.Pod, result.IPs, box.Sender.Addr)
 	}
 	return s.call("DEL", box)
 }

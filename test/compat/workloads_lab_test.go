@@ -25,6 +25,8 @@ type workload struct {
 	// static and virtual are the static address and the virtual IP that the pod requests.
 	static, virtual string
 	vm, vf          bool
+	// sender is a further source of packets behind the port.
+	sender *sender
 }
 
 var bandwidthLimits = map[string]string{"kubernetes.io/ingress-bandwidth": "20M", "kubernetes.io/egress-bandwidth": "10M"}
@@ -43,6 +45,9 @@ var basicWorkloads = []workload{
 var localnetSetup = setup{
 	RouterAdvertisements: true,
 	StaticRanges: `[{network: lan, range: 10.1.192.10-10.1.192.49, subnet: 10.1.192.0/24, gateway: 10.1.192.1, dns: [10.1.192.1], namespaces: [default]}, ` +
+		`{network: imported, range: 10.1.192.50-10.1.192.59, subnet: 10.1.192.0/24, gateway: 10.1.192.1, adopt: true, namespaces: [default]}, ` +
+		`{network: lan, routedPrefixes: [10.2.0.0/16], subnet: 10.1.192.0/24, stations: 3, namespaces: [default]}, ` +
+		`{network: vrrp, range: 10.1.192.60, subnet: 10.1.192.0/24, virtualMACs: ["00:00:5e:00:01:33"], namespaces: [default]}, ` +
 		`{network: dhcp6, range: "2001:db8:1::10-2001:db8:1::4f", subnet: "2001:db8:1::/64", namespaces: [default]}]`,
 }
 
@@ -54,7 +59,13 @@ var localnetWorkloads = slices.Concat(basicWorkloads, []workload{
 	{name: "fixed6", network: "dhcp6", static: ipv6Prefix + "20"},
 	{name: "slaac", network: "slaac"},
 	{name: "vf", network: "lan", vf: true},
+	{name: "adopted", network: "imported", vm: true, sender: &sender{Addr: "10.1.192.50"}},
+	{name: "router", network: "lan", annotations: appliance, sender: &sender{Addr: "10.2.0.1", Routed: true}},
+	{name: "vrrp", network: "vrrp", annotations: appliance, virtual: "10.1.192.60", sender: &sender{Addr: "10.1.192.60", MAC: "00:00:5e:00:01:33"}},
+	{name: "nested", network: "lan", annotations: appliance, vm: true, sender: &sender{MAC: "02:57:00:00:00:01"}},
 })
+
+var appliance = map[string]string{"ovn-dhcp-ipam/appliance": "true"}
 
 var layer2Setup = setup{
 	Layer2:       true,
@@ -76,6 +87,7 @@ var layer2Workloads = []workload{
 // ipamFields holds the fields that each network adds to its "ipam".
 var ipamFields = map[string]map[string]any{
 	"answered": {"answer": "ovn"},
+	"imported": {"ipv4": "static"},
 	"dual":     {"ipv6": "dhcp"},
 	"dhcp6":    {"ipv4": "off", "ipv6": "dhcp"},
 	"slaac":    {"ipv4": "off", "ipv6": "slaac"},
@@ -107,13 +119,16 @@ func (s testSite) attachWorkload(w workload) sandbox {
 	if w.network == "dual" {
 		s.awaitIPv6Port()
 	}
-	if w.virtual != "" {
+	if w.virtual != "" && w.sender == nil {
 		s.inPod(box.Call.ContainerID, "ip", "addr", "add", w.virtual+"/32", "dev", box.Call.IfName)
 	}
 	box.podInterface = s.readInterface(box.Call)
-	box.NoLease = w.static != "" || ipam["ipv6"] == "slaac"
+	box.NoLease = w.static != "" || ipam["ipv6"] == "slaac" || ipam["ipv4"] == "static"
 	box.HasGuest = w.vm
 	box.GuestRenews = w.vm && !box.NoLease && ipam["answer"] == nil
+	if w.sender != nil {
+		box.Sender = new(s.addSender(box, *w.sender))
+	}
 	return box
 }
 
@@ -144,11 +159,15 @@ func (s testSite) attach(pod *corev1.Pod, network site.Network) sandbox {
 	result, err := s.CNI(s.t.Context(), 0, call)
 	must(s.t, err)
 	hostLink := strings.Fields(string(s.onNode("ip", "-brief", "link", "show", result.Interfaces[0].Name)))
-	return sandbox{
+	box := sandbox{
 		Pod: pod.Name, Call: call, NetnsInode: inode,
 		HostIfName: result.Interfaces[0].Name, HostMAC: hostLink[2],
-		MAC: result.Interfaces[1].Mac, Leased: result.IPs[0].Address.IP.String(),
+		MAC: result.Interfaces[1].Mac,
 	}
+	if len(result.IPs) > 0 { // a guest that adopts its address starts without one
+		box.Leased = result.IPs[0].Address.IP.String()
+	}
+	return box
 }
 
 func (s testSite) awaitIPv6Port() {
