@@ -2,7 +2,7 @@
 # Copyright The ovn-dhcp-ipam Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-# Writes install.yaml, and carries rights, admission policies and alerts into the Helm chart. The
+# Writes install.yaml, and carries rights, admission policies, the FlowSchema and alerts into the Helm chart. The
 # chart's other templates are not generated; test/install compares them with the overlays. It needs kubectl.
 set -eu
 cd "$(dirname "$0")"
@@ -41,6 +41,9 @@ done
 
 # shellcheck disable=SC2094 # as above
 template monitoring/token.yaml monitoring-token.yaml .Values.monitoring <monitoring/token.yaml
+
+# shellcheck disable=SC2094 # as above
+template base/flowschema.yaml flowschema.yaml "$with_controller" <base/flowschema.yaml
 
 # The alerts have Prometheus' templates in them, which Helm must not expand.
 {

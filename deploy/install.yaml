@@ -716,3 +716,39 @@ spec:
     rollingUpdate:
       maxUnavailable: 10%
     type: RollingUpdate
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  name: ovn-dhcp-ipam
+spec:
+  distinguisherMethod:
+    type: ByUser
+  matchingPrecedence: 500
+  priorityLevelConfiguration:
+    name: system
+  rules:
+  - nonResourceRules:
+    - nonResourceURLs:
+      - '*'
+      verbs:
+      - '*'
+    resourceRules:
+    - apiGroups:
+      - '*'
+      clusterScope: true
+      namespaces:
+      - '*'
+      resources:
+      - '*'
+      verbs:
+      - '*'
+    subjects:
+    - kind: ServiceAccount
+      serviceAccount:
+        name: ovn-dhcp-ipam-node
+        namespace: ovn-dhcp-ipam
+    - kind: ServiceAccount
+      serviceAccount:
+        name: ovn-dhcp-ipam-controller
+        namespace: ovn-dhcp-ipam

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/podresources"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp/cnirpc"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -26,6 +27,7 @@ func runNode(ctx context.Context, args []string) error {
 	flags.addSource(true)
 	cfg, metrics := addNodeFlags(flags), flags.addMetrics()
 	flags.set.StringVar(&metrics.secure, "metrics-secure-bind-address", "", "also serve metrics over HTTPS on `HOST:PORT`, to clients whose Kubernetes token is authorized to get /metrics; leave empty to disable")
+	dhcpSocket := flags.set.String("dhcp-socket", cnirpc.DefaultSocket, "Unix `socket` on which the CNI dhcp plugin's daemon must listen for this daemon to be ready, unless --dhcp is internal; leave empty to skip the check")
 	log, err := flags.parse(args)
 	if err != nil {
 		return err
@@ -41,7 +43,9 @@ func runNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	metrics.ready, metrics.api = server.Ready, from.kube
+	delegation := &dhcpPluginCheck{plugin: cfg.ExternalDHCP, socket: *dhcpSocket, log: log}
+	metrics.ready = func(ctx context.Context) error { return errors.Join(server.Ready(ctx), delegation.ready(ctx)) }
+	metrics.api = from.kube
 	return metrics.run(ctx, whileMounted(nodeSocketDirectories(cfg), server.Run))
 }
 

@@ -5,5 +5,6 @@ resources:
 - namespace.yaml
 - rbac.yaml
 - admission.yaml
+- flowschema.yaml
 - node.yaml
 - controller.yaml

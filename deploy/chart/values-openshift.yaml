@@ -13,3 +13,6 @@ seLinuxOptions: {type: spc_t}
 nonRootSockets: true
 # The Prometheus of user workload monitoring may find the daemons in every namespace.
 prometheusServiceAccount: ""
+node:
+  # OpenShift's OVN-Kubernetes leaves this port free.
+  localPort: 9411

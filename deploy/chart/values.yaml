@@ -55,6 +55,18 @@ annotationKey: ""
 # See docs/guides/static-addresses.md. Items also grant privileges to routers, firewalls and nested guests. See docs/guides/appliances.md.
 staticRanges: []
 
+dhcpPlugin:
+  # Delegates the leases of pods to the CNI `dhcp` plugin in `paths.cniBin`, as OKEP-6224 describes. See
+  # docs/guides/cni-dhcp-daemon.md.
+  enabled: false
+  # Whether the chart runs a daemon for that plugin beside each node daemon. If you don't set it, it follows
+  # `dhcpPlugin.enabled`. Set it to `false` if the nodes already run one.
+  # daemon:
+  # Extra flags for that daemon, as in `node.args`.
+  args: []
+  # Replaces that daemon's default, which requests 10m CPU and 45Mi memory.
+  resources: {}
+
 vfio:
   # Gives the node daemon what it needs for virtual functions on `vfio-pci`. See docs/guides/sr-iov.md.
   enabled: false
@@ -97,8 +109,9 @@ node:
   affinity: {}
   # The pods' priority class.
   priorityClassName: system-node-critical
-  # The port for readiness and metrics on the host's 127.0.0.1.
-  localPort: 9411
+  # The port for readiness and metrics on the host's 127.0.0.1. If you don't set it, it is 9411 with `in-place`. Otherwise it
+  # is 9413, because OVN-Kubernetes' cluster manager can have 9411 on all addresses.
+  # localPort:
 
 # With `interconnect`, a controller runs beside each node daemon, and the chart rejects `replicas`, `nodeSelector`,
 # `tolerations` and `affinity` here.

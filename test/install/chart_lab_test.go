@@ -109,6 +109,10 @@ func TestValuesTakeEffect(t *testing.T) {
 			{node, `..volumes[?(@.name=="ovs")]`, ""},
 			{node, `..volumes[?(@.name=="var-run-ovs")].hostPath.path`, "/var/run/ovs"},
 		},
+		"--set form=beside-ovn-kubernetes": {
+			{node, "..containers[0].args[2]", "--metrics-bind-address=127.0.0.1:9413"},
+			{node, "..httpGet.port", "9413"},
+		},
 		"-f chart/values-k3s.yaml": {
 			{node, cniBin, "/var/lib/rancher/k3s/data/cni"},
 		},
@@ -158,6 +162,8 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"overlay=dhcp,vfio.enabled=true":             "vfio.enabled",
 		"overlay=dhcp,services.enabled=true":         "services.enabled",
 		"overlay=interconnect,controller.replicas=3": "controller.replicas",
+		"form=dhcp,dhcpPlugin.enabled=true":          "dhcpPlugin.enabled",
+		"dhcpPlugin.daemon=stock":                    "/dhcpPlugin/daemon",
 		"form=layer2":                                "/form",
 		"form=dhcp,overlay=in-place":                 `form is "dhcp", but overlay, its previous name, is "in-place"`,
 	} {
@@ -238,7 +244,7 @@ func TestChartIsAccepted(t *testing.T) {
 		"chart/values-k3s.yaml", "chart/values-ovn-kubernetes.yaml", "chart/values-openshift.yaml", "../test/install/testdata/custom-values.yaml",
 	} {
 		// The released values name a form, which would override that of the file.
-		helm("upgrade", "ipam", "chart", "--reuse-values", "--values", file, "--set", "overlay=,vfio.enabled=true,services.enabled=true")
+		helm("upgrade", "ipam", "chart", "--reuse-values", "--values", file, "--set", "overlay=,dhcpPlugin.enabled=true,vfio.enabled=true,services.enabled=true")
 	}
 	node := tool(t, "kubectl", "--kubeconfig", kubeconfig, "--namespace", "network", "get", "daemonset/ovn-dhcp-ipam-node",
 		"-o", "jsonpath={..hostPID} {..containers[0].image}")

@@ -54,7 +54,7 @@ func isWithin(path, directory string) bool {
 // TestNoWorkloadMountsTooMuch checks the chart. Other tests check that the overlays and components equal it.
 func TestNoWorkloadMountsTooMuch(t *testing.T) {
 	t.Parallel()
-	const all = " --set vfio.enabled=true,services.enabled=true"
+	const all = " --set dhcpPlugin.enabled=true,vfio.enabled=true,services.enabled=true"
 	for _, flags := range []string{
 		"--set overlay=dhcp", "--set overlay=in-place" + all, "--set overlay=beside-ovn-kubernetes" + all, "--set overlay=interconnect" + all,
 		"-f chart/values-k3s.yaml", "-f chart/values-openshift.yaml", "-f chart/values-ovn-kubernetes.yaml",

@@ -1,16 +1,26 @@
-{{- if eq (include "ovn-dhcp-ipam.form" .) "dhcp" }}
+{{- $alone := eq (include "ovn-dhcp-ipam.form" .) "dhcp" }}
+{{- if $alone }}
 {{- if .Values.updateNetworkStatus }}
 {{- fail "updateNetworkStatus is for the node daemon, which the form dhcp doesn't have" }}
 {{- end }}
 {{- if (.Values.vfio).enabled }}
 {{- fail "vfio.enabled is for the node daemon, which the form dhcp doesn't have" }}
 {{- end }}
+{{- range $name, $value := .Values.dhcpPlugin }}
+{{- if $value }}
+{{- fail (printf "dhcpPlugin.%s is for the forms with a node daemon; in the form dhcp, the values below \"node\" configure the DHCP daemon" $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if or $alone (include "ovn-dhcp-ipam.runsPluginDaemon" .) }}
+{{- $daemon := ternary .Values.node .Values.dhcpPlugin $alone }}
+{{- $args := $daemon.args | default list }}
 {{- $mounts := dict }}
-{{- if not (include "ovn-dhcp-ipam.flagValue" (list .Values.node.args "--socket")) }}
+{{- if not (include "ovn-dhcp-ipam.flagValue" (list $args "--socket")) }}
 {{- $_ := set $mounts "/var/run/cni" (dict) }}
 {{- end }}
 {{- include "ovn-dhcp-ipam.addNetnsMount" (list $mounts .Values) }}
-{{- include "ovn-dhcp-ipam.addArgumentMounts" (list $mounts .Values.node.args) }}
+{{- include "ovn-dhcp-ipam.addArgumentMounts" (list $mounts $args) }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -41,11 +51,11 @@ spec:
         args:
         - dhcp
         - --socket=/var/run/cni/dhcp.sock
-        {{- with .Values.node.args }}
+        {{- with $args }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
         resources:
-          {{- with .Values.node.resources }}
+          {{- with $daemon.resources }}
           {{- toYaml . | nindent 10 }}
           {{- else }}
           requests: {cpu: 10m, memory: 45Mi}

@@ -5,7 +5,8 @@
 {{- $ovsInRun := include "ovn-dhcp-ipam.belowRun" $ovsRun }}
 {{- $mounts := dict }}
 {{- include "ovn-dhcp-ipam.addNodeMounts" (list $mounts .Values) }}
-{{- $localPort := .Values.node.localPort | default 9411 }}
+{{- $localPort := .Values.node.localPort | default (ternary 9411 9413 (eq (include "ovn-dhcp-ipam.form" .) "in-place")) }}
+{{- $plugins := include "ovn-dhcp-ipam.pluginMountPath" . }}
 {{- $vfio := (.Values.vfio).enabled }}
 apiVersion: apps/v1
 kind: DaemonSet
@@ -77,6 +78,9 @@ spec:
         {{- with .Values.annotationKey }}
         - --annotation-key={{ . }}
         {{- end }}
+        {{- if (.Values.dhcpPlugin).enabled }}
+        - --dhcp=external
+        {{- end }}
         {{- if .Values.updateNetworkStatus }}
         - --update-network-status
         {{- end }}
@@ -127,6 +131,9 @@ spec:
         - {name: state, mountPath: /var/lib/ovn-dhcp-ipam}
         - {name: pod-resources, mountPath: /var/lib/kubelet/pod-resources, readOnly: true}
         - {name: sysctl-net, mountPath: /host/proc/sys/net}
+        {{- if and $plugins (not (hasKey $mounts $plugins)) }}
+        - {name: cni-bin, mountPath: {{ $plugins }}, readOnly: true}
+        {{- end }}
         {{- if not $ovsInRun }}
         - {name: ovs, mountPath: /host/ovs, readOnly: true}
         {{- end }}

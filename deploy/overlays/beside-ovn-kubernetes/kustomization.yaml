@@ -11,6 +11,10 @@ patches:
     - {op: add, path: /spec/template/spec/containers/0/args/-, value: --plugin-type=ovn-dhcp}
     - {op: replace, path: /spec/template/spec/initContainers/0/env/0/value, value: beside-ovn-kubernetes}
     - {op: replace, path: /spec/template/spec/containers/0/env/0/value, value: beside-ovn-kubernetes}
+    # OVN-Kubernetes' cluster manager can have port 9411 on all addresses of the host.
+    - {op: test, path: /spec/template/spec/containers/0/args/2, value: "--metrics-bind-address=127.0.0.1:9411"}
+    - {op: replace, path: /spec/template/spec/containers/0/args/2, value: "--metrics-bind-address=127.0.0.1:9413"}
+    - {op: replace, path: /spec/template/spec/containers/0/readinessProbe/httpGet/port, value: 9413}
     # The plugin ovn-dhcp has its socket in a directory of its own.
     - {op: test, path: /spec/template/spec/volumes/4/name, value: var-run-ovn-kubernetes}
     - {op: replace, path: /spec/template/spec/volumes/4, value: {name: var-run-ovn-dhcp, hostPath: {path: /var/run/ovn-dhcp, type: DirectoryOrCreate}}}
