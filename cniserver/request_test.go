@@ -19,8 +19,8 @@ import (
 func TestRequestOf(t *testing.T) {
 	const mac = "02:00:00:00:00:01"
 	for _, test := range []struct{ name, defaultNetwork, networks, ifname, macArg, want string }{
-		{"default and secondary", "infra/lan", "infra/lan", "eth0", "", "{infra/lan  false}"},
-		{"default in Multus' namespace", "lan", "infra/lan", "eth0", "", "{infra/lan  false}"},
+		{"default and secondary", "infra/lan", "infra/lan", "eth0", "", "{infra/lan  true}"},
+		{"default in Multus' namespace", "lan", "infra/lan", "eth0", "", "{infra/lan  true}"},
 		{"default as JSON", `[{"name":"lan","mac":"` + mac + `","default-route":["10.0.0.1"]}]`, "", "eth0", "", mac + " true"},
 		{"secondary beside it", `[{"name":"lan","mac":"` + mac + `"}]`, "infra/lan", "net1", "", "{infra/lan  false}"},
 		{"argument", "", "", "net1", mac, mac},

@@ -40,6 +40,8 @@ type Element struct {
 	fields jsonobject.Object
 	// isDefault is true for an element of DefaultNetworkAnnotation.
 	isDefault bool
+	// hasDefaultRoute is set by Selections.For if the attachment provides the pod's default route.
+	hasDefaultRoute bool
 }
 
 // normalizeKeys gives each known field its usual case, since Multus ignores case. It modifies and returns fields.
@@ -67,7 +69,7 @@ func (e Element) Check() (ignored []string, err error) {
 			return nil, fmt.Errorf("duplicate field %q", f.Key)
 		case f.Key == "ipam-claim-reference" && !isEmpty(f.Value):
 			ignored = append(ignored, `field "ipam-claim-reference" is ignored: the DHCP server assigns the addresses`)
-		case f.Key == "default-route" && isEmpty(f.Value) && string(f.Value) != "null":
+		case f.Key == "default-route" && isEmpty(f.Value) && string(f.Value) != "null" && !e.hasDefaultRoute:
 			ignored = append(ignored, `field "default-route" is empty, so this network provides no default route: list the gateway's address`)
 		}
 		seen[f.Key] = true

@@ -81,18 +81,24 @@ func (s Selections) For(nad, ifname string) (Element, podnet.Request, error) {
 	if err != nil {
 		return Element{}, podnet.Request{}, err
 	}
+	request.DefaultRoute = request.DefaultRoute || s.routesByDefault(ifname)
 	i := slices.IndexFunc(elements, func(e Element) bool { return e.NADKey == request.NADKey })
 	if i < 0 {
 		return Element{}, request, nil
 	}
-	return elements[i], request, nil
+	element := elements[i]
+	element.hasDefaultRoute = request.DefaultRoute
+	return element, request, nil
 }
 
 // elementsForInterface returns the network selection elements that may have requested an interface: that of the default
 // network if it has this interface name, and otherwise those of the secondary networks.
 func (s Selections) elementsForInterface(nad, ifname string) ([]Element, error) {
-	if len(s.defaults) != 1 || cmp.Or(s.defaults[0].Interface, DefaultInterface) != ifname {
+	if !s.isDefaultNetwork(ifname) {
 		return s.secondary, s.err
+	}
+	if len(s.defaults) != 1 {
+		return nil, s.err
 	}
 	namespace, _, _ := strings.Cut(nad, "/")
 	defaults := s.defaultNetworkElements(namespace)
