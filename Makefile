@@ -197,7 +197,7 @@ shellcheck: packages-shellcheck ## run shellcheck on new and changed scripts
 
 .PHONY: govulncheck
 govulncheck: ## look for known vulnerabilities in the code that the commands call; needs the Internet
-	$(STATIC) go run $(GOVULNCHECK) ./cmd/...
+	GOTOOLCHAIN=go$$(cat .go-version) $(STATIC) go run $(GOVULNCHECK) ./cmd/...
 
 .PHONY: docs
 docs: packages-docs ## build the manual as a site into bin/site/

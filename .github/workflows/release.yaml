@@ -21,7 +21,7 @@ jobs:
     steps:
     - uses: actions/checkout@v4
     - uses: actions/setup-go@v5
-      with: {go-version-file: go.mod}
+      with: {go-version-file: .go-version}
     - name: Make everything
       run: make release VERSION="$GITHUB_REF_NAME"
     - name: Publish the image and the chart
@@ -32,6 +32,8 @@ jobs:
         crane auth login ghcr.io --username "$GITHUB_ACTOR" --password "$TOKEN"
         crane push bin/image/oci "ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:$GITHUB_REF_NAME"
         helm push bin/release/ovn-dhcp-ipam-*.tgz oci://ghcr.io/ovn-dhcp-ipam/charts
+    - name: Tag the nested Go modules
+      run: deploy/tag-modules.sh "$GITHUB_REF_NAME" origin
     - name: Release
       env: {GH_TOKEN: "${{ github.token }}"}
       run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes bin/release/*

@@ -29,8 +29,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// toolchain is the compiler: another one gives other programs.
-const toolchain = "go1.26.8"
+// goVersionFile names the compiler: another one gives other programs. The workflows test with the same one.
+const goVersionFile = "../../.go-version"
 
 // programs are the commands that the image has, in its root directory.
 var programs = []string{"ovn-dhcp-ipam", "ovn-k8s-cni-overlay"}
@@ -163,6 +163,11 @@ func compile(arch, folder string) error {
 	if err != nil {
 		return err
 	}
+	version, err := os.ReadFile(goVersionFile)
+	if err != nil {
+		return err
+	}
+	toolchain := "go" + strings.TrimSpace(string(version))
 	args := []string{"build", "-trimpath", "-buildvcs=true", "-tags=grpcnotrace", "-ldflags=-s -w", "-o", folder + "/"}
 	for _, program := range programs {
 		args = append(args, "./cmd/"+program)

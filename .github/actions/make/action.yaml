@@ -14,7 +14,7 @@ runs:
   using: composite
   steps:
   - uses: actions/setup-go@v5
-    with: {go-version-file: go.mod, cache: false}
+    with: {go-version-file: .go-version, cache: false}
   - uses: actions/cache@v4
     with:
       path: ${{ runner.temp }}/cache
