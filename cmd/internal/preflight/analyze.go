@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -125,11 +124,16 @@ func (a *analysis) ovnKubernetes() {
 	case installation.MultiNodeZones:
 		a.todo("Each zone needs a controller of its own, which the chart doesn't have: see docs/installation/ovn-kubernetes.md.")
 	}
-	if ovnkube != nil && ovnkube.Namespace == "openshift-ovn-kubernetes" {
+	if c.isOpenShift() {
 		a.helm.valuesFile = "values-openshift.yaml"
 		return
 	}
 	a.helm.valuesFile = cmp.Or(a.helm.valuesFile, "values-ovn-kubernetes.yaml")
+}
+
+func (c Cluster) isOpenShift() bool {
+	ovnkube := c.ovnkubeNode()
+	return ovnkube != nil && ovnkube.Namespace == "openshift-ovn-kubernetes"
 }
 
 func (a *analysis) image() {
@@ -194,20 +198,6 @@ func (a *analysis) multusMemory(limit *resource.Quantity) {
 	const needed = "300Mi"
 	if !limit.IsZero() && limit.Cmp(resource.MustParse(needed)) < 0 {
 		a.todo("Raise Multus' memory limit from %s to %s: pods that wait for DHCP can exhaust it (docs/installation/helm.md).", limit, needed)
-	}
-}
-
-func (a *analysis) crds() {
-	c := a.cluster
-	if c.CNIResourcesErr != nil {
-		a.unknown("CRDs", "%v", c.CNIResourcesErr)
-		return
-	}
-	if !slices.Contains(c.CNIResources, "network-attachment-definitions") {
-		a.todo("Install Multus: the API has no NetworkAttachmentDefinitions.")
-	}
-	if c.OVNKubernetes.Present() && !slices.Contains(c.CNIResources, "multi-networkpolicies") {
-		a.found("MultiNetworkPolicy", "no CRD; only policies need it (docs/installation/ovn-kubernetes.md)")
 	}
 }
 

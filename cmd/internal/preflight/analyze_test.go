@@ -81,7 +81,7 @@ func TestAnalyze(t *testing.T) {
 				daemonSet("openshift-multus", "multus", corev1.Container{Image: "release@sha256:12", Args: []string{"exec multus-daemon"}}),
 			}},
 			form: installation.Interconnect,
-			want: []string{"values-openshift.yaml", "paths.ovnRun=/var/run/ovn-ic", "paths.cniBin=/var/lib/cni/bin", "thick", "Multus' version"},
+			want: []string{"values-openshift.yaml", "paths.ovnRun=/var/run/ovn-ic", "paths.cniBin=/var/lib/cni/bin", "thick", "Multus' version", "useMultiNetworkPolicy", "k8s.ovn.org_networkqoses.yaml"},
 		},
 		"k3s with a CSI driver": {
 			cluster: Cluster{Version: "v1.33.1+k3s1", DaemonSets: []appsv1.DaemonSet{

@@ -43,7 +43,7 @@ type Cluster struct {
 	KubeOVNController    []corev1.Container
 	KubeOVNControllerErr error
 
-	// CNIResources are the resources of k8s.cni.cncf.io that the API serves.
+	// CNIResources are the resources and subresources that the API serves for NADs, policies and QoS.
 	CNIResources    []string
 	CNIResourcesErr error
 
@@ -131,8 +131,8 @@ func databases(ctx context.Context, client kubernetes.Interface, namespace strin
 
 func cniResources(client kubernetes.Interface) ([]string, error) {
 	var names []string
-	for _, version := range []string{"v1", "v1beta1", "v1beta2"} {
-		list, err := client.Discovery().ServerResourcesForGroupVersion("k8s.cni.cncf.io/" + version)
+	for _, version := range []string{"k8s.cni.cncf.io/v1", "k8s.cni.cncf.io/v1beta1", "k8s.cni.cncf.io/v1beta2", "k8s.ovn.org/v1alpha1"} {
+		list, err := client.Discovery().ServerResourcesForGroupVersion(version)
 		if apierrors.IsNotFound(err) {
 			continue
 		}
