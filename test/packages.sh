@@ -2,13 +2,14 @@
 # Copyright The ovn-dhcp-ipam Authors
 # SPDX-License-Identifier: Apache-2.0
 #
-#   packages.sh [demo|test|lab|system|race|docs|shellcheck]
+#   packages.sh [demo|test|lab|system|race|docs|shellcheck|ovn-kubernetes]
 #
 # Installs the distribution's packages that "make demo", "make test", "make
 # test-lab" or "make test-system" needs, on Debian and its kin. Each of these needs
 # those of the ones before it too; the default is system. race is only the C
 # compiler that Go's race detector needs, and docs and shellcheck are only what the
-# targets of those names need. It does nothing if the programs are there.
+# targets of those names need. ovn-kubernetes is system, and what OVN-Kubernetes'
+# image runs on its host. It does nothing if the programs are there.
 # Services of the packages that it installs are neither started nor enabled: the
 # lab runs its own.
 set -eu
@@ -26,8 +27,9 @@ demo) groups='demo' ;;
 test) groups='demo test' ;;
 lab) groups='demo test race lab' ;;
 system) groups='demo test race lab system' ;;
+ovn-kubernetes) groups='demo test race lab system ovn-kubernetes' ;;
 race | docs | shellcheck) groups=$1 ;;
-*) fail "\"$1\" is not demo, test, lab, system, race, docs or shellcheck" ;;
+*) fail "\"$1\" is not demo, test, lab, system, race, docs, shellcheck or ovn-kubernetes" ;;
 esac
 
 # A group, a package, and a program or file that tells that the package is there.
@@ -73,6 +75,7 @@ race libc6-dev /usr/include/stdlib.h
 system xz-utils xz
 system zstd zstd
 system docker-registry docker-registry
+ovn-kubernetes iptables iptables
 docs mkdocs /usr/bin/mkdocs
 docs mkdocs-material /usr/share/mkdocs/themes/material
 docs npm npm

@@ -14,7 +14,10 @@
 # work on the cluster, "node n1 COMMAND" runs a command on a node, "machine reboot n1"
 # reboots one, "phys COMMAND" runs one on the physical network, and "control COMMAND" one in
 # the network of the control plane and the registry. LEASE_TIME is how
-# long the DHCP server's leases are, 12h by default.
+# long the DHCP server's leases are, 12h by default, and a file in DIR/reservations with "MAC,ADDRESS" reserves an address.
+#
+# With POD_NETWORK=ovn-kubernetes the cluster has no OVN and no pod network until ovn-kubernetes.sh
+# installs them. Its nodes then have one NIC, which is on the physical network.
 #
 # All of it is in namespaces of its own, and ends with one process. With LIFELINE=yes that
 # one ends, too, when standard input does.
@@ -22,6 +25,7 @@ set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$here/nodes.sh"
 PATH=$PATH:/usr/sbin:/sbin
+POD_NETWORK=${POD_NETWORK:-bridge}
 
 fail() { echo "cluster.sh: $*" >&2; exit 1; }
 
@@ -30,13 +34,19 @@ settings='vm.overcommit_memory kernel.panic kernel.panic_on_oops kernel.keys.roo
 
 up() {
 	[ ! -e "$dir" ] || fail "$dir exists; \"cluster.sh down $dir\" removes it"
+	[[ $POD_NETWORK =~ ^(bridge|ovn-kubernetes)$ ]] || fail "POD_NETWORK=\"$POD_NETWORK\" is neither bridge nor ovn-kubernetes"
 	tools=$("$here/../tools/build.sh" | tail -n 1)
-	mkdir -p "$dir"/{bin,images,log,run}
+	mkdir -p "$dir"/{bin,images,log,reservations,run}
+	if [ "$POD_NETWORK" = ovn-kubernetes ]; then
+		ln -s "$("$here/../ovn26.sh")" "$dir/ovs"
+		CGO_ENABLED=0 go build -C "$here" -trimpath -o "$dir/systemd/" ./systemdpeer
+		tools+=:$dir/systemd
+	fi
 	"$here/busybox.sh" "$dir/images/busybox.tar"
 	for image; do cp "$image" "$dir/images/"; done
 	# shellcheck disable=SC2086 # a list of words
 	sysctl $settings | sed 's/ = /=/' >"$dir/settings"
-	printf 'export CLUSTER=%q TOOLS=%q LEASE_TIME=%q\n' "$dir" "$tools" "${LEASE_TIME:-12h}" >"$dir/options"
+	printf 'export CLUSTER=%q TOOLS=%q LEASE_TIME=%q POD_NETWORK=%q\n' "$dir" "$tools" "${LEASE_TIME:-12h}" "$POD_NETWORK" >"$dir/options"
 	[ -n "${LIFELINE-}" ] || exec </dev/null
 	setsid unshare --mount --net --uts --pid --fork --kill-child --mount-proc \
 		"$here/control.sh" "$dir" "${LIFELINE-}" >>"$dir/log/control.log" 2>&1 <&0 &
@@ -67,8 +77,8 @@ commands() {
 	cat >"$dir/env" <<-END
 		export CLUSTER='$dir' PATH='$dir/bin':\$PATH:/usr/sbin:/sbin
 		export KUBECONFIG='$dir/pki/admin.conf'
-		export OVN_NB_DB=tcp:172.31.77.1:6641 OVN_SB_DB=tcp:172.31.77.1:6642
 	END
+	[ "$POD_NETWORK" = ovn-kubernetes ] || echo "export OVN_NB_DB=tcp:$control:6641 OVN_SB_DB=tcp:$control:6642" >>"$dir/env"
 }
 
 down() {

@@ -9,6 +9,7 @@ package cluster
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -44,8 +45,13 @@ func TestMain(m *testing.M) {
 }
 
 // main runs the tests in a cluster whose nodes have the product's image. The cluster ends
-// with this process.
+// with this process. With the flag -cluster, the tests use a running cluster instead, and keep it.
 func main(m *testing.M) (status int, err error) {
+	flag.StringVar(&dir, "cluster", "", "the absolute path of a running cluster's folder")
+	flag.Parse()
+	if dir != "" {
+		return m.Run(), nil
+	}
 	work, err := os.MkdirTemp("", "cluster")
 	if err != nil {
 		return 0, err

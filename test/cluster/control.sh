@@ -33,7 +33,7 @@ user() { # NAME SUBJECT: writes a kubeconfig
 		kind: Config
 		current-context: cluster
 		contexts: [{name: cluster, context: {cluster: cluster, user: $1}}]
-		clusters: [{name: cluster, cluster: {server: "https://$api", certificate-authority-data: $(base64 -w 0 "$keys/ca.crt")}}]
+		clusters: [{name: cluster, cluster: {server: "https://$control", certificate-authority-data: $(base64 -w 0 "$keys/ca.crt")}}]
 		users: [{name: $1, user: {client-certificate-data: $(base64 -w 0 "$keys/$1.crt"), client-key-data: $(base64 -w 0 "$keys/$1.key")}}]
 	END
 }
@@ -66,12 +66,44 @@ networks() {
 	ip netns add phys
 	ip -n phys link set lo up
 	ip -n phys link add br0 type bridge
-	ip -n phys address add 10.1.192.1/24 dev br0
+	ip -n phys address add "$gateway/24" dev br0
 	ip -n phys link set br0 up
 	ip netns exec phys ethtool -K br0 tx off >/dev/null
+}
+
+# router connects the physical network to the control plane, for nodes that have no other NIC.
+router() {
+	ip link add router master nodes up type veth peer name control netns phys
+	ip -n phys address add "${control%.*}.2/24" dev control
+	ip -n phys link set control up
+	ip netns exec phys sysctl -q -w net.ipv4.ip_forward=1
+	ip route add "${gateway%.*}.0/24" via "${control%.*}.2"
+}
+
+# vlan gives the physical network the interface vlan100. Open vSwitch tags its frames, since a kernel may lack VLAN devices.
+vlan() {
+	local -x OVS_RUNDIR=$CLUSTER/run
+	ip -n phys link add trunk master br0 up type veth peer name trunk-ovs
+	ip -n phys link set trunk-ovs arp off up
+	ovsdb-tool create "$CLUSTER/run/vlan.db" /usr/share/openvswitch/vswitch.ovsschema
+	service vlan ovsdb-server --remote="punix:$CLUSTER/run/db.sock" -vconsole:warn -vsyslog:off "$CLUSTER/run/vlan.db"
+	service vlan nsenter --net=/run/netns/phys ovs-vswitchd -vconsole:warn -vsyslog:off
+	ovs-vsctl --retry --timeout=120 add-br vlan100 -- set Bridge vlan100 datapath_type=netdev -- set Port vlan100 tag=100 \
+		-- add-port vlan100 trunk-ovs trunks=100
+	ip -n phys address add 10.1.100.1/24 dev vlan100
+	ip -n phys link set vlan100 up
+}
+
+# webhook forwards OVN-Kubernetes' webhook from n1. Its chart expects the API server to run on that node.
+webhook() {
+	service webhook busybox nc -ll -p 9443 -e "$(command -v nsenter)" --net=/run/netns/n1 busybox nc 127.0.0.1 9443
+}
+
+dhcp() { # OPTION...
 	service dnsmasq nsenter --net=/run/netns/phys dnsmasq --keep-in-foreground --conf-file=/dev/null --port=0 \
 		--interface=br0 --bind-interfaces --no-ping --dhcp-authoritative --dhcp-range="10.1.192.100,10.1.192.200,$LEASE_TIME" \
-		--dhcp-leasefile="$CLUSTER/leases" --log-dhcp --log-facility=- --user=root --pid-file=
+		--dhcp-leasefile="$CLUSTER/leases" --log-dhcp --log-facility=- --user=root --pid-file= \
+		--dhcp-hostsdir="$CLUSTER/reservations" "$@"
 }
 
 ovn() {
@@ -113,7 +145,7 @@ kubernetes() {
 		--service-account-issuer https://kubernetes.default.svc --service-account-key-file "$keys/tokens.pub" \
 		--service-account-signing-key-file "$keys/tokens.key" --service-cluster-ip-range 10.96.0.0/24 \
 		--authorization-mode Node,RBAC --enable-admission-plugins NodeRestriction --allow-privileged \
-		--endpoint-reconciler-type none --kubelet-preferred-address-types InternalIP \
+		--kubelet-preferred-address-types InternalIP \
 		--enable-aggregator-routing --proxy-client-cert-file "$keys/aggregator.crt" --proxy-client-key-file "$keys/aggregator.key" \
 		--requestheader-client-ca-file "$keys/ca.crt" --requestheader-allowed-names aggregator \
 		--requestheader-username-headers X-Remote-User --requestheader-group-headers X-Remote-Group \
@@ -121,7 +153,8 @@ kubernetes() {
 		--kubelet-client-certificate "$keys/admin.crt" --kubelet-client-key "$keys/admin.key"
 	until kubectl get --raw /readyz >/dev/null 2>&1; do sleep 0.2; done
 	service kube-controller-manager kube-controller-manager --kubeconfig "$keys/controller-manager.conf" --leader-elect=false \
-		--use-service-account-credentials --service-account-private-key-file "$keys/tokens.key" --root-ca-file "$keys/ca.crt"
+		--use-service-account-credentials --service-account-private-key-file "$keys/tokens.key" --root-ca-file "$keys/ca.crt" \
+		--cluster-signing-cert-file "$keys/ca.crt" --cluster-signing-key-file "$keys/ca.key"
 	service kube-scheduler kube-scheduler --kubeconfig "$keys/scheduler.conf" --leader-elect=false
 	kubectl apply -f "$here/multus.yaml" -f "$here/../../deploy/crds/k8s.cni.cncf.io_network-attachment-definitions.yaml"
 }
@@ -131,7 +164,15 @@ say "making credentials"
 credentials
 say "starting networks and OVN"
 networks
-ovn
+if [ "$POD_NETWORK" = ovn-kubernetes ]; then
+	router
+	vlan
+	webhook
+	dhcp --interface=vlan100 --dhcp-range="10.1.100.100,10.1.100.200,$LEASE_TIME"
+else
+	dhcp
+	ovn
+fi
 registry
 say "starting Kubernetes"
 kubernetes

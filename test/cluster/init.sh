@@ -32,7 +32,7 @@ mount -o remount,bind,ro "$disk/usr"
 devices
 mount --bind "$CLUSTER/images" "$disk/cluster"
 path=
-[ ! -d "$disk/newer" ] || path=/newer/bin: # after "machine.sh upgrade"
+[ ! -d "$disk/newer" ] || path=/newer/bin: # after "machine.sh upgrade", and under OVN-Kubernetes
 IFS=: read -ra folders <<<"$TOOLS"
 for folder in "${folders[@]}"; do
 	mkdir -p "$disk/tools/$(basename "$folder")"
@@ -48,4 +48,4 @@ echo "$path/usr/sbin:/usr/bin:/sbin:/bin" >"$disk/etc/path"
 cp "$here/services.sh" "$disk/etc/services.sh"
 cd "$disk"
 pivot_root . old
-exec chroot . /bin/bash /etc/services.sh boot "$node" "$control"
+exec chroot . /bin/bash /etc/services.sh boot "$node" "$control" "$gateway"

@@ -22,7 +22,7 @@ number=${node#n} disk=$CLUSTER/nodes/$node
 
 # install makes the disk.
 install() {
-	mkdir -p "$disk"/{usr,proc,sys,dev,run,tmp,root,old,cluster,tools,etc/cni/net.d,opt/cni/bin,var/lib,var/log,var/tmp}
+	mkdir -p "$disk"/{usr,proc,sys,dev,run,tmp,root,old,cluster,tools,etc/cni/net.d,etc/kubernetes,opt/cni/bin,var/lib,var/log,var/tmp}
 	ln -s /run "$disk/var/run"
 	local link
 	for link in bin sbin lib64; do ln -s "usr/$link" "$disk/$link"; done
@@ -36,7 +36,7 @@ install() {
 	tr -d - </proc/sys/kernel/random/uuid >"$disk/etc/machine-id"
 	cp "$CLUSTER/pki/ca.crt" "$disk/etc/ca.crt"
 	cp "$CLUSTER/pki/ca.crt" "$disk/etc/ssl/certs/cluster.pem" # for the registry
-	cp "$CLUSTER/pki/$node.conf" "$disk/etc/kubelet.conf"
+	cp "$CLUSTER/pki/$node.conf" "$disk/etc/kubernetes/kubelet.conf"
 	cp "$CLUSTER/pki/multus.conf" "$disk/etc/cni/net.d/multus.kubeconfig"
 	local program
 	for program in multus multus-shim multus-daemon bridge host-local loopback macvlan dhcp; do
@@ -44,20 +44,25 @@ install() {
 	done
 	cp "$here/runc.sh" "$disk/etc/runc.sh"
 	sed "s/@GROUP@/$(group "$node")/" "$here/kubelet.yaml" >"$disk/etc/kubelet.yaml"
+	echo "$POD_NETWORK" >"$disk/etc/pod-network"
+	[ ! -e "$CLUSTER/ovs" ] || cp -a "$CLUSTER/ovs/." "$disk/newer"
 	configure_cni thin /opt/cni/bin
 }
 
 # configure_cni KIND FOLDER. Thick Multus is the DaemonSet of multus-thick.yaml, which writes 00-multus.conf itself.
 configure_cni() {
-	local configs=$disk/etc/cni/net.d
-	cat >"$configs/10-default.conf" <<-END
-		{"cniVersion": "1.0.0", "name": "default", "type": "bridge", "bridge": "cni0", "isGateway": true, "isDefaultGateway": true,
-		 "ipam": {"type": "host-local", "subnet": "10.244.$number.0/24"}}
-	END
+	local configs=$disk/etc/cni/net.d default='"clusterNetwork": "/etc/cni/net.d/10-ovn-kubernetes.conf"'
+	if [ "$POD_NETWORK" = bridge ]; then
+		cat >"$configs/10-default.conf" <<-END
+			{"cniVersion": "1.0.0", "name": "default", "type": "bridge", "bridge": "cni0", "isGateway": true, "isDefaultGateway": true,
+			 "ipam": {"type": "host-local", "subnet": "10.244.$number.0/24"}}
+		END
+		default="\"delegates\": [$(cat "$configs/10-default.conf")]"
+	fi
 	rm -f "$configs/00-multus.conf"
 	[ "$1" = thick ] || cat >"$configs/00-multus.conf" <<-END
 		{"cniVersion": "1.0.0", "name": "multus", "type": "multus", "kubeconfig": "/etc/cni/net.d/multus.kubeconfig",
-		 "logLevel": "verbose", "logFile": "/var/log/multus.log", "delegates": [$(cat "$configs/10-default.conf")]}
+		 "logLevel": "verbose", "logFile": "/var/log/multus.log", $default}
 	END
 	sed "s|/opt/cni/bin|$2|" "$here/containerd.toml" >"$disk/etc/containerd.toml"
 	echo "$2" >"$disk/etc/cni/bin-dir"
@@ -73,23 +78,40 @@ cni() { # KIND FOLDER
 	restart containerd
 }
 
-boot() {
-	[ -d "$disk" ] || install
-	make_cgroups "$node"
-	ip netns add "$node"
-	ip -n "$node" link set lo up
+# plug_management connects eth0 to the network of the control plane.
+plug_management() {
 	ip link add "$node" type veth peer name eth0 netns "$node"
 	ip link set "$node" master nodes up
 	ip -n "$node" address add "${control%.*}.1$number/24" dev eth0
 	ip -n "$node" link set eth0 up
 	ip -n "$node" route add default via "$control"
 	ip route replace "10.244.$number.0/24" via "${control%.*}.1$number"
-	ip -n phys link add "$node" type veth peer name phys0 netns "$node"
+}
+
+plug_physical() { # INTERFACE
+	ip -n phys link add "$node" type veth peer name "$1" netns "$node"
 	ip -n phys link set "$node" master br0 up
-	ip -n "$node" link set phys0 up
+	ip -n "$node" link set "$1" up
 	# The userspace datapath passes frames on as they are.
 	ip netns exec phys ethtool -K "$node" tx off >/dev/null
-	ip netns exec "$node" ethtool -K phys0 tx off >/dev/null
+	ip netns exec "$node" ethtool -K "$1" tx off >/dev/null
+}
+
+boot() {
+	[ -d "$disk" ] || install
+	make_cgroups "$node"
+	ip netns add "$node"
+	ip -n "$node" link set lo up
+	if [ "$POD_NETWORK" = ovn-kubernetes ]; then
+		plug_physical eth0
+		echo "${gateway%.*}.1$number" >"$disk/etc/address"
+		# With version 2 of cgroups, ovnkube-node doesn't start unless it finds one of this name.
+		[ ! -e /sys/fs/cgroup/cgroup.controllers ] || mkdir -p "/sys/fs/cgroup/$(group "$node")/kubelet.service"
+	else
+		plug_management
+		plug_physical phys0
+		echo "${control%.*}.1$number" >"$disk/etc/address"
+	fi
 	setsid nsenter --net="/run/netns/$node" unshare --mount --uts --pid --fork --propagation private \
 		"$here/init.sh" "$node" "$disk" >>"$CLUSTER/log/$node.log" 2>&1 </dev/null &
 	local unshare=$! try

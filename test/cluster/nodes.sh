@@ -6,6 +6,7 @@
 nodes='n1 n2'
 control=172.31.77.1 # of the control plane and OVN's databases; n1 has .11, and so on
 api=10.96.0.1       # of the service "kubernetes"
+gateway=10.1.192.1  # of the physical network; under OVN-Kubernetes, n1 has .11 there instead
 
 # runs reports whether a process runs; one that nobody has reaped yet has no command line.
 runs() { # PID

@@ -3,10 +3,10 @@
 #
 # The services of a node:
 #
-#   services.sh boot NODE CONTROL      start all, as the node's process 1
+#   services.sh boot NODE CONTROL GATEWAY   start all, as the node's process 1
 #   services.sh start|stop|restart SERVICE
-#   services.sh upgrade FOLDER         go on with the programs of that folder, those of OVN and Open vSwitch
-#   services.sh zone                   start OVN's databases and northd on the node, and use them
+#   services.sh upgrade FOLDER              go on with the programs of that folder, those of OVN and Open vSwitch
+#   services.sh zone                        start OVN's databases and northd on the node, and use them
 
 PATH=$(cat /etc/path)
 export PATH HOME=/root
@@ -17,8 +17,9 @@ start() { # SERVICE
 	ovs-vswitchd) set -- "$1" unix:/run/openvswitch/db.sock --pidfile -vconsole:warn -vsyslog:off ;;
 	ovn-controller) set -- "$1" unix:/run/openvswitch/db.sock --pidfile -vconsole:warn -vsyslog:off ;;
 	containerd) set -- "$1" --config /etc/containerd.toml ;;
-	kubelet) set -- "$1" --config /etc/kubelet.yaml --kubeconfig /etc/kubelet.conf --hostname-override "$(hostname)" \
-		--node-ip "$(ip -4 -o address show dev eth0 | sed 's/.* inet \([^/]*\).*/\1/')" ;;
+	kubelet) set -- "$1" --config /etc/kubelet.yaml --kubeconfig /etc/kubernetes/kubelet.conf --hostname-override "$(hostname)" \
+		--node-ip "$(cat /etc/address)" ;;
+	systemdpeer) ;;
 	*) echo "there is no service $1" >&2; return 1 ;;
 	esac
 	setsid "$@" >>"/var/log/$1.log" 2>&1 </dev/null &
@@ -71,21 +72,46 @@ start_databases() { # FOLDER
 	ovn-nbctl --db="unix:$sockets/ovnnb_db.sock" --wait=sb --timeout=60 sync
 }
 
-boot() { # NODE CONTROL
-	umount --lazy /old
-	mount --make-rshared /
-	mkdir -p /run/openvswitch /run/ovn /run/lock /var/lib/openvswitch /var/log/openvswitch
-	[ -e /var/lib/openvswitch/conf.db ] || ovsdb-tool create /var/lib/openvswitch/conf.db /usr/share/openvswitch/vswitch.ovsschema
-	start ovsdb-server
-	ovs-vsctl --no-wait init -- set Open_vSwitch . external_ids:system-id="$1" external_ids:hostname="$1" \
+# plain_ovn connects the node to the central databases, and bridges its second NIC.
+plain_ovn() { # NODE CONTROL
+	ovs-vsctl --no-wait set Open_vSwitch . external_ids:system-id="$1" external_ids:hostname="$1" \
 		external_ids:ovn-remote="tcp:$2:6642" external_ids:ovn-encap-type=geneve \
-		external_ids:ovn-encap-ip="$(ip -4 -o address show dev eth0 | sed 's/.* inet \([^/]*\).*/\1/')" \
-		external_ids:ovn-bridge-datapath-type=netdev external_ids:ovn-bridge-mappings=physnet:br-ex \
-		-- --may-exist add-br br-ex -- set Bridge br-ex datapath_type=netdev -- --may-exist add-port br-ex phys0 \
-		-- --may-exist add-br br-int -- set Bridge br-int datapath_type=netdev fail_mode=secure other_config:disable-in-band=true
+		external_ids:ovn-encap-ip="$(cat /etc/address)" external_ids:ovn-bridge-mappings=physnet:br-ex \
+		-- --may-exist add-br br-ex -- set Bridge br-ex datapath_type=netdev -- --may-exist add-port br-ex phys0
 	start ovs-vswitchd
 	ip link set br-ex up
 	start ovn-controller
+}
+
+# ovn_kubernetes prepares the node for ovnkube-node, which would create breth0 with the kernel's datapath.
+ovn_kubernetes() { # NODE GATEWAY
+	ovs-vsctl --no-wait set Open_vSwitch . external_ids:system-id="$(sed -E 's/(.{8})(.{4})(.{4})(.{4})/\1-\2-\3-\4-/' /etc/machine-id)" \
+		-- --may-exist add-br breth0 -- --may-exist add-port breth0 eth0 \
+		-- set Bridge breth0 datapath_type=netdev external_ids:bridge-uplink=eth0 other_config:hwaddr="02:00:00:00:00:1${1#n}"
+	# The userspace datapath only copies a port's frames, so the kernel would answer them too.
+	nft 'table netdev uplink { chain ingress { type filter hook ingress device eth0 priority 0; policy drop; }; }'
+	start ovs-vswitchd
+	until ip link set breth0 up; do sleep 0.1; done
+	ip address add "$(cat /etc/address)/24" dev breth0
+	ip route add default via "$2"
+	mkdir /run/systemd
+	start systemdpeer
+}
+
+boot() { # NODE CONTROL GATEWAY
+	umount --lazy /old
+	mount --make-rshared /
+	mkdir -p /run/openvswitch /run/ovn /run/lock /var/lib/openvswitch /var/log/openvswitch
+	local schema=/usr/share/openvswitch/vswitch.ovsschema
+	[ ! -d /newer ] || schema=/newer/root$schema
+	[ -e /var/lib/openvswitch/conf.db ] || ovsdb-tool create /var/lib/openvswitch/conf.db "$schema"
+	start ovsdb-server
+	ovs-vsctl --no-wait init -- set Open_vSwitch . external_ids:ovn-bridge-datapath-type=netdev \
+		-- --may-exist add-br br-int -- set Bridge br-int datapath_type=netdev fail_mode=secure other_config:disable-in-band=true
+	case $(cat /etc/pod-network) in
+	bridge) plain_ovn "$1" "$2" ;;
+	ovn-kubernetes) ovn_kubernetes "$1" "$3" ;;
+	esac
 	start containerd
 	local image
 	for image in /cluster/*.tar; do
