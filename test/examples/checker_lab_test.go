@@ -128,7 +128,7 @@ func (c *checker) checkDocument(data []byte) error {
 	case kindPodNetworks:
 		return readPodNetworks(data)
 	case kindValues:
-		return c.run(data, "helm", "template", root+"deploy/chart", "--values=-")
+		return errors.Join(readValues(data), c.run(data, "helm", "template", root+"deploy/chart", "--values=-"))
 	case "Pod", kindMetadata:
 		return readPod(data) // not for the API server: a pod for --objects needs no containers
 	}

@@ -68,6 +68,7 @@ func testMistakes(t *testing.T, c *checker) {
 		{"docs/installation/image.md", "repository:", "repo:", "repo"},
 		{"docs/guides/fixed-address.md", "hostname:", "hostName:", "hostName"},
 		{"docs/guides/virtual-ips.md", "10.1.192.30", "10.1.192.300", "10.1.192.300"},
+		{"docs/guides/import-vms.md", "10.1.192.0/24", "10.1.193.0/24", "10.1.193.0/24"},
 		{"deploy/examples/static-address.yaml", "subnet:", "subnets:", "subnets"},
 		{"docs/reference/diagnostics.md", `"expires"`, `"expiry"`, "expiry"},
 		{"deploy/examples/multi-network-policy.yaml", "policy-for", "policyfor", "policy-for"},

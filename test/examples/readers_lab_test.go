@@ -7,6 +7,7 @@ package examples
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -86,6 +87,16 @@ func readNetwork(network *v1.ClusterUserDefinedNetwork) error {
 		}
 	}
 	return readConfig("", render(network))
+}
+
+// readValues reads the static ranges in the chart's values as the controller does.
+func readValues(data []byte) error {
+	var values map[string]json.RawMessage
+	if err := json.Unmarshal(data, &values); err != nil {
+		return err
+	}
+	_, err := staticrange.ParseByNetwork(string(values["staticRanges"]))
+	return err
 }
 
 // readPod reads a pod, or bare metadata. That may also belong to a network, so the annotations are read both ways.
