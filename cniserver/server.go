@@ -239,6 +239,7 @@ func (s *Server) Run(ctx context.Context) error {
 	g.Go(func() error { return s.bindings.run(ctx) })
 	g.Go(func() error { return s.monitor.run(ctx) })
 	g.Go(func() error { return s.portUpgrader.run(ctx) })
+	g.Go(func() error { return s.guard.ReportDrops(ctx, s.attachments, s.pods) })
 	g.Go(func() error { return s.ipv6.Run(ctx) })
 	g.Go(func() error {
 		return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, func(pod *corev1.Pod) {

@@ -286,6 +286,14 @@ const (
 	// Remedy: If the guest should be a DHCP server, set `allowDHCPServer` in the NAD.
 	DHCPServerBlocked = "DHCPServerBlocked"
 
+	// The pod or guest serves or relays DHCP, or asks for the lease of another MAC address. These messages are
+	// [dropped](../concepts/node-filters.md#messages-to-dhcp-servers).
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: If you trust the workload, set `allowDHCPServer` in the NAD. Then recreate the pod, or migrate the VM.
+	DHCPMessageDropped = "DHCPMessageDropped"
+
 	// The guest sends more DHCP or ARP frames than the node inspects. Address changes may be detected late.
 	//
 	// Type: Warning

@@ -28,7 +28,7 @@ const (
 // broadcastReplyRules returns the rules that set the broadcast flag in the DHCP messages of an appliance's clients that
 // have no address. The rules have no verdict.
 func broadcastReplyRules(a state.Attachment) [][]expr.Any {
-	mayServe, _ := a.AllowsDHCPServer()
+	mayServe := a.AllowsDHCPServer()
 	if a.Static.Privileges().IsEmpty() || mayServe || a.Segment().IsRouted() { // on layer2, the server answers OVN's relay
 		return nil
 	}

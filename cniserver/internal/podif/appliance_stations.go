@@ -22,8 +22,7 @@ const equalBytesSet = "equal-bytes"
 // stationRules returns the rules that drop a DHCP message whose chaddr is not its sender's MAC address. They name no
 // station, so they are in place before any is admitted. dhcpv4Rules has the other rules for DHCP messages.
 func stationRules(a state.Attachment) (rules [][]expr.Any) {
-	mayServe, _ := a.AllowsDHCPServer()
-	if a.Static.Privileges().Stations == 0 || mayServe {
+	if a.Static.Privileges().Stations == 0 || a.AllowsDHCPServer() {
 		return nil
 	}
 	isMessage := slices.Concat(
@@ -32,7 +31,7 @@ func stationRules(a state.Attachment) (rules [][]expr.Any) {
 		matchIPv4Fragment(expr.CmpOpEq, 0), []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)},
 	)
 	for i := range uint32(6) {
-		rules = append(rules, rule(expr.VerdictDrop, isMessage, []expr.Any{
+		rules = append(rules, reportedDrop(isMessage, []expr.Any{
 			&expr.Payload{DestRegister: unix.NFT_REG32_00, Base: expr.PayloadBaseLLHeader, Offset: sourceMACOffset + i, Len: 1},
 			&expr.Payload{DestRegister: unix.NFT_REG32_01, Base: expr.PayloadBaseNetworkHeader, Offset: chaddrOffset + i, Len: 1},
 			&expr.Lookup{SourceRegister: unix.NFT_REG32_00, SetName: equalBytesSet, Invert: true},

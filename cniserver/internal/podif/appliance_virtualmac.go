@@ -19,11 +19,11 @@ import (
 // virtualMACRules returns the rules that keep an attachment from being a DHCP client with a virtual MAC address. Port
 // security allows DHCP from every MAC address of a port, and dhcpv4Rules checks chaddr only for the port's own.
 func virtualMACRules(a state.Attachment) (rules [][]expr.Any) {
-	if mayServe, _ := a.AllowsDHCPServer(); mayServe {
+	if a.AllowsDHCPServer() {
 		return nil // it may relay, so no chaddr is checked
 	}
 	for _, mac := range a.VirtualMACs() {
-		rules = append(rules, rule(expr.VerdictDrop, isFromMAC(mac), hasEtherType(unix.ETH_P_IP), matchToDHCPServer()))
+		rules = append(rules, reportedDrop(isFromMAC(mac), hasEtherType(unix.ETH_P_IP), matchToDHCPServer()))
 	}
 	return rules
 }

@@ -48,35 +48,38 @@ const (
 func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 	var rules [][]expr.Any
 	plain := slices.Concat(hasEtherType(unix.ETH_P_IP), matchIPv4Field(0, expr.CmpOpEq, 0x45), matchIPv4Fragment(expr.CmpOpEq, 0))
-	add := func(verdict expr.VerdictKind, matches ...[]expr.Any) {
-		rules = append(rules, rule(verdict, plain, slices.Concat(matches...)))
+	accept := func(matches ...[]expr.Any) {
+		rules = append(rules, rule(expr.VerdictAccept, plain, slices.Concat(matches...)))
 	}
-	allowed, known := a.AllowsDHCPServer()
-	if allowed {
-		add(expr.VerdictAccept)
+	isMessage := []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)} // by the frame's length, as raw sockets see it
+	drop := func(matches ...[]expr.Any) {
+		rules = append(rules, reportedDrop(plain, isMessage, slices.Concat(matches...)))
+	}
+	if a.AllowsDHCPServer() {
+		accept()
 		return rules
 	}
-	add(expr.VerdictAccept, matchIPv4Field(destinationPortOffset, expr.CmpOpNeq, bigEndian(dhcpv4.ServerPort)...))
+	if !a.IsVM() && !a.MaySpeakForOtherClients() {
+		// OVN drops what a server sends to clients, so this rule only counts it. A guest's watcher reports it by itself.
+		toClient := matchIPv4Field(destinationPortOffset, expr.CmpOpEq, bigEndian(dhcpv4.ClientPort)...)
+		rules = append(rules, slices.Concat(toClient, plain, countForReport()))
+	}
+	accept(matchIPv4Field(destinationPortOffset, expr.CmpOpNeq, bigEndian(dhcpv4.ServerPort)...))
 
 	noAddress := make([]byte, 4)
-	isMessage := []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)} // by the frame's length, as raw sockets see it
 	isReply := matchIPv4Field(opOffset, expr.CmpOpNeq, byte(dhcpv4.OpcodeBootRequest))
-	isRelayed := matchIPv4Field(giaddrOffset, expr.CmpOpNeq, noAddress...)
-	hasYiaddr := matchIPv4Field(yiaddrOffset, expr.CmpOpNeq, noAddress...)
-	if known {
-		add(expr.VerdictDrop, isMessage, isReply)
-		add(expr.VerdictDrop, isMessage, isRelayed)
-	} else { // an upgrade must not cut off a running server or relay agent
-		add(expr.VerdictAccept, isReply)
-		add(expr.VerdictAccept, isRelayed, matchIPv4Field(yiaddrOffset, expr.CmpOpEq, noAddress...))
+	if a.MaySpeakForOtherClients() {
+		accept(isReply)
+	} else {
+		drop(isReply)
+		drop(matchIPv4Field(giaddrOffset, expr.CmpOpNeq, noAddress...))
+		// Port security drops a frame from another MAC address. The node's watcher of the guest's port has to see it first,
+		// to report that address.
+		drop(isFromMAC(a.HardwareAddr()), matchIPv4Field(chaddrOffset, expr.CmpOpNeq, a.HardwareAddr()...))
 	}
-	// Port security drops a frame from another MAC address. The node's watcher of the guest's port has to see it first,
-	// to report that address.
-	isFromPort := []expr.Any{load(expr.PayloadBaseLLHeader, sourceMACOffset, 6), compare(expr.CmpOpEq, a.HardwareAddr()...)}
-	add(expr.VerdictDrop, isMessage, isFromPort, matchIPv4Field(chaddrOffset, expr.CmpOpNeq, a.HardwareAddr()...))
-	add(expr.VerdictAccept, matchDHCPRequest())
-	add(expr.VerdictDrop, isMessage, hasYiaddr)
-	add(expr.VerdictAccept)
+	accept(matchDHCPRequest())
+	drop(matchIPv4Field(yiaddrOffset, expr.CmpOpNeq, noAddress...))
+	accept()
 	return rules
 }
 
@@ -91,7 +94,7 @@ func matchDHCPRequest() []expr.Any {
 
 // dhcpv6RelayRule returns the rule that drops RELAY-FORW and RELAY-REPL messages.
 func dhcpv6RelayRule() []expr.Any {
-	return rule(expr.VerdictDrop, hasEtherType(unix.ETH_P_IPV6), []expr.Any{
+	return reportedDrop(hasEtherType(unix.ETH_P_IPV6), []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_UDP),
 		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv6.DefaultServerPort)...),
 		load(expr.PayloadBaseTransportHeader, 8, 1),

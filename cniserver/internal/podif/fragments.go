@@ -35,15 +35,14 @@ func transportHeaderRules(a state.Attachment) [][]expr.Any {
 		load(expr.PayloadBaseLLHeader, 14, 6), compare(expr.CmpOpEq, 0xaa, 0xaa, 3, 0, 0, 0),
 	})
 	rules := [][]expr.Any{snap}
-	server, _ := a.AllowsDHCPServer()
 	switch {
-	case !server:
+	case !a.AllowsDHCPServer():
 		rules = append(rules, ipv4UDPRules(a, dhcpv4.ServerPort, dhcpv4.ClientPort)...)
 	case a.OVNAnswersGuest(): // OVN keeps its messages to servers off the physical network
 		rules = append(rules, ipv4UDPRules(a, dhcpv4.ServerPort, dhcpv4.ServerPort)...)
 	}
 	if a.IPv6 != nil { // otherwise port security drops all IPv6
-		rules = append(rules, ipv6FragmentRules(server)...)
+		rules = append(rules, ipv6FragmentRules(a)...)
 	}
 	return rules
 }
@@ -78,9 +77,9 @@ func ipv4UDPRules(a state.Attachment, first, last uint16) [][]expr.Any {
 }
 
 // ipv6FragmentRules returns the rules that drop fragments of neighbor discovery (RFC 6980), first fragments without
-// the transport header (RFC 7112), and packets whose extension headers the kernel can't follow. Unless server is set,
-// they also drop first fragments to DHCP's ports, and the messages of DHCPv6 relay agents.
-func ipv6FragmentRules(server bool) [][]expr.Any {
+// the transport header (RFC 7112), and packets whose extension headers the kernel can't follow. Unless the attachment may
+// send them, they also drop first fragments to DHCP's ports, and the messages of DHCPv6 relay agents.
+func ipv6FragmentRules(a state.Attachment) [][]expr.Any {
 	var rules [][]expr.Any
 	add := func(verdict expr.VerdictKind, match ...expr.Any) {
 		rules = append(rules, rule(verdict, hasEtherType(unix.ETH_P_IPV6), match))
@@ -91,14 +90,14 @@ func ipv6FragmentRules(server bool) [][]expr.Any {
 	protocol := &expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1} // a rule ends here if the kernel has found none
 
 	add(expr.VerdictAccept, fragmentHeader(2, 2, 0), mask(0xff, 0xf8), compare(expr.CmpOpNeq, 0, 0)) // the offset
-	if !server {
+	if !a.MaySpeakForOtherClients() {
 		rules = append(rules, dhcpv6RelayRule())
 	}
 	add(expr.VerdictAccept, fragmentHeader(0, 1, unix.NFT_EXTHDR_F_PRESENT), compare(expr.CmpOpEq, 0), protocol)
 
 	add(expr.VerdictDrop, protocol, compare(expr.CmpOpEq, unix.IPPROTO_ICMPV6),
 		load(expr.PayloadBaseTransportHeader, 0, 1), compare(expr.CmpOpGte, routerSolicitation), compare(expr.CmpOpLte, redirect))
-	if !server {
+	if !a.AllowsDHCPServer() {
 		for _, port := range []uint16{dhcpv4.ClientPort, dhcpv6.DefaultClientPort, dhcpv6.DefaultServerPort} {
 			add(expr.VerdictDrop, protocol, compare(expr.CmpOpEq, unix.IPPROTO_UDP), load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(port)...))
 		}

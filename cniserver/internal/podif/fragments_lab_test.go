@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,6 +71,7 @@ func testFragmentRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 	for _, kind := range []struct{ server, answered bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		a := state.Attachment{OnNetwork: state.OnNetwork{MAC: from.String()}}
 		a.IPv6, a.Router = &state.IPv6{}, kind.server
+		a.RouterKnown = true
 		if kind.answered {
 			a.VM = "vm1"
 			a.SetAddressKind(state.GuestOVN)
@@ -110,14 +112,18 @@ func testFragmentRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 		check(fmt.Sprintf("%+v: from another MAC address", kind), b.FromClient(nested), true)
 	}
 
-	// v0.3.0 recorded allowDHCPServer only for attachments with IPv6, and for guests.
+	// The attachments of v0.3.0 may go on speaking for other clients, but not invite an echo.
+	isForOther := func(d disguise.Datagram) bool { return strings.HasSuffix(d.Name, "for another client") }
+	echoes := slices.DeleteFunc(b.Forged(v4), isForOther)
+	forOthers := slices.DeleteFunc(b.Forged(v4), func(d disguise.Datagram) bool { return !isForOther(d) })
 	for _, c := range []struct {
 		record string
 		relays bool
 	}{
-		{`{"mac": "02:00:00:00:00:01", "router_known": true}`, false},
-		{`{"mac": "02:00:00:00:00:01", "watched": {}}`, false},
+		{`{"mac": "02:00:00:00:00:01", "watched": {}}`, true},
+		{`{"mac": "02:00:00:00:00:01", "ipv6": {}}`, true},
 		{`{"mac": "02:00:00:00:00:01"}`, true},
+		{`{"mac": "02:00:00:00:00:01", "ipv6": {}, "router_known": true}`, false},
 	} {
 		var a state.Attachment
 		if err := json.Unmarshal([]byte(c.record), &a); err != nil {
@@ -127,8 +133,14 @@ func testFragmentRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 			t.Fatal(err)
 		}
 		check(c.record, b.FromClient(v4), true)
-		check(c.record, b.FromRelay(v4), c.relays)
-		check(c.record, slices.Concat(b.Forged(v4), fragments(v4, 68)), false)
+		if hasCounted(nil, ifname) {
+			t.Errorf("%s: a client's messages count as dropped", c.record)
+		}
+		check(c.record, slices.Concat(b.FromRelay(v4), b.FromRelay(v6), forOthers), c.relays)
+		if got := hasCounted(nil, ifname); got == c.relays {
+			t.Errorf("%s: messages for other clients count as dropped: %v", c.record, got)
+		}
+		check(c.record, slices.Concat(echoes, fragments(v4, 68)), false)
 	}
 	for _, label := range []int{unix.ETH_P_IPV6, unix.ETH_P_ARP} {
 		liar := listenFor(t, "net1", label)

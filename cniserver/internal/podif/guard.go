@@ -40,6 +40,8 @@ type Guard struct {
 	log     *slog.Logger
 	// sourceFilterMu is held while rules for a lease are written, so that the rules for the newest lease are written last.
 	sourceFilterMu sync.Mutex
+	// dropped holds the keys of the attachments whose dropped DHCP messages ReportDrops has yet to see.
+	dropped sync.Map
 }
 
 // NewGuard returns a Guard. keeper has the IPv4 leases to which guests are confined.
@@ -68,6 +70,7 @@ func (g *Guard) LogFailure(a state.Attachment, err error) {
 // Ensure makes the kernel drop what a pod must not send. It can be repeated at any time after the ADD, to
 // repair what others have done to the node's nftables.
 func (g *Guard) Ensure(a state.Attachment, netns *Netns) error {
+	g.noteDrops(a, netns) // the new rules count from zero
 	return errors.Join(g.filterGuestSource(a, netns), installLeaseIndependentRules(a, netns))
 }
 

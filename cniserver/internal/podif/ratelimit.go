@@ -42,8 +42,7 @@ func (l rateLimit) dropExcess(matches ...[]expr.Any) []expr.Any {
 
 // rateLimitRules returns the rules that limit what a port can make ovn-controller and the DHCP server do.
 func rateLimitRules(a state.Attachment) [][]expr.Any {
-	server, known := a.AllowsDHCPServer()
-	mayServe := server || !known && !a.Segment().IsRouted() // an upgrade must not slow down a server on a VLAN
+	mayServe := a.AllowsDHCPServer() || a.MaySpeakForOtherClients() && !a.Segment().IsRouted() // an upgrade must not slow down a server on a VLAN
 	rules := [][]expr.Any{dhcpRateRule(mayServe), arpRateRule(a)}
 	if a.IPv6 == nil {
 		return rules // port security drops all IPv6

@@ -56,6 +56,7 @@ func testRateRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 	}
 	plain := state.Attachment{OnNetwork: state.OnNetwork{MAC: from.String()}}
 	plain.IPv6 = &state.IPv6{}
+	plain.RouterKnown = true
 	server, routed, choosing, upgraded := plain, plain, plain, plain
 	choosing.Chooses = true
 	upgraded.Watched = &state.GuestPort{}

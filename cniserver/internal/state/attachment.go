@@ -133,7 +133,8 @@ type Addressing struct {
 	// IPv6 is set if the pod has IPv6 on the network. Router says that the pod may act as a router or DHCP server.
 	IPv6   *IPv6 `json:"ipv6,omitempty"`
 	Router bool  `json:"router,omitempty"`
-	// RouterKnown is false in the records of v0.3.0 and earlier, which set Router only together with IPv6.
+	// RouterKnown is false in the records of v0.3.0 and earlier, which set Router only together with IPv6. Only
+	// an ADD sets it, so it tells those attachments apart after any number of upgrades.
 	RouterKnown bool `json:"router_known,omitempty"`
 	// IPv6Only says that the attachment has no IPv4. It is part of the stored form of the AddressKind. Use HasIPv4 to
 	// read it.
@@ -149,11 +150,14 @@ type Addressing struct {
 func (a Attachment) Key() string { return Key(a.ContainerID, a.IfName) }
 
 // AllowsDHCPServer reports whether the network had allowDHCPServer at the ADD. An older record may not say so.
-func (a Attachment) AllowsDHCPServer() (allowed, known bool) {
-	if a.Router || a.Watched != nil && a.Watched.AllowDHCPServer {
-		return true, true
-	}
-	return false, a.RouterKnown || a.IPv6 != nil || a.Watched != nil
+func (a Attachment) AllowsDHCPServer() bool {
+	return a.Router || a.Watched != nil && a.Watched.AllowDHCPServer
+}
+
+// MaySpeakForOtherClients reports whether the pod or guest may relay DHCP, answer a relay agent, and lease addresses for
+// other MAC addresses. Up to v0.3.0 every attachment could, and it keeps that right until its DEL.
+func (a Attachment) MaySpeakForOtherClients() bool {
+	return a.AllowsDHCPServer() || !a.RouterKnown
 }
 
 // HardwareAddr returns the attachment's MAC address, or zeros if the record is corrupt.
