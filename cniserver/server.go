@@ -157,6 +157,8 @@ type Server struct {
 	bindings        *bindingChecker
 	monitor         *attachmentMonitor
 	portUpgrader    *portUpgrader
+	// hiddenNetns holds the attachments whose network namespace was hidden when Run began.
+	hiddenNetns []state.Attachment
 	*attacher
 }
 
@@ -226,6 +228,11 @@ func (s *Server) Run(ctx context.Context) error {
 		s.log.Warn("can't restore lost records of attachments; will retry", "err", recoverErr)
 	}
 	s.disableNodeEndIPStacks()
+	s.hiddenNetns = s.findHiddenNetns()
+	g.Go(func() error {
+		s.reportHiddenNetns(ctx)
+		return nil
+	})
 	start(s.attachments.SyncLater)
 	start(s.handoffs.SyncLater)
 	start(s.keeper.Run)

@@ -44,7 +44,8 @@ func (s *Server) handleStatus(ctx context.Context, c cniCall) error {
 }
 
 // Ready returns an error, which says why, while the server can't serve an ADD on any network: it
-// doesn't run, lacks capabilities, or has no Open vSwitch.
+// doesn't run, lacks capabilities, or has no Open vSwitch. It also does while it can't see the network
+// namespaces of running pods.
 func (s *Server) Ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -52,6 +53,9 @@ func (s *Server) Ready(ctx context.Context) error {
 		return errors.New("CNI calls are not served")
 	}
 	if err := checkPrivilege(s.missing); err != nil {
+		return err
+	}
+	if err := s.checkNetnsVisible(); err != nil {
 		return err
 	}
 	return s.vswitch.Ping(ctx)

@@ -48,6 +48,12 @@ func runDHCP(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	// The daemon's pod has no readiness probe, so only an exit stops a rollout. On a host, the directory may really be gone.
+	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+		if err := server.CheckMounts(); err != nil {
+			return err
+		}
+	}
 	listener, err := cnirpc.Listen(cfg.HostPrefix + socket)
 	if err != nil {
 		return err

@@ -294,6 +294,14 @@ const (
 	// Remedy: If you trust the workload, set `allowDHCPServer` in the NAD. Then recreate the pod, or migrate the VM.
 	DHCPMessageDropped = "DHCPMessageDropped"
 
+	// The node daemon's container doesn't mount the directory of the pod's network namespace. The daemon is not ready, and
+	// doesn't renew the pod's lease.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Before the lease ends, set [`paths.netns`](chart-values.md) to the directory in the message, or roll back.
+	NetworkNamespaceNotMounted = "NetworkNamespaceNotMounted"
+
 	// The guest sends more DHCP or ARP frames than the node inspects. Address changes may be detected late.
 	//
 	// Type: Warning

@@ -29,6 +29,8 @@ metadata:
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-dhcp}
+  # A daemon that can't see the pods' network namespaces exits at once, and that must stop the rollout.
+  minReadySeconds: 10
   updateStrategy:
     type: RollingUpdate
     # Never maxSurge: two daemons can't have one state directory.
@@ -54,6 +56,7 @@ spec:
         {{- with $args }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+        terminationMessagePolicy: FallbackToLogsOnError
         resources:
           {{- with $daemon.resources }}
           {{- toYaml . | nindent 10 }}

@@ -13,6 +13,8 @@ metadata:
 spec:
   selector:
     matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-dhcp}
+  # A daemon that can't see the pods' network namespaces exits at once, and that must stop the rollout.
+  minReadySeconds: 10
   updateStrategy:
     type: RollingUpdate
     # Never maxSurge: two daemons can't have one state directory.
@@ -31,6 +33,7 @@ spec:
       - name: dhcp
         image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.4.0
         args: [dhcp, --socket=/var/run/cni/dhcp.sock]
+        terminationMessagePolicy: FallbackToLogsOnError
         resources:
           requests: {cpu: 10m, memory: 45Mi}
         securityContext:
