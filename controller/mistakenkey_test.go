@@ -88,23 +88,6 @@ func TestMistakenKeyLeavesRunningPods(t *testing.T) {
 	}
 }
 
-func TestDisabledMACSecurityLeavesRunningPods(t *testing.T) {
-	startBench(t, func(b *bench) {
-		before := b.db.String()
-		b.change(nadWith(`"vlanID":310,"macSecurityMode":"disabled"`))
-		b.change(fixture.Pod("p2", mac2, ""))
-		b.stop()
-		b.start()
-		b.wantProblem("while it is disabled", `new attachments are rejected: network configuration: macSecurityMode: Invalid value: "disabled"`)
-		if d := cmp.Diff(before, b.db.String()); d != "" {
-			b.t.Errorf("the key has changed rows (-before +after):\n%s", d)
-		}
-		b.change(nadWith(`"vlanID":310,"macSecurityMode":"enabled"`))
-		b.wantNetworkAnd("when it is enabled", port1, "ns.net_ns_p2")
-		b.wantProblem("when it is enabled", "")
-	}, nadWith(`"vlanID":310`), fixture.Pod("p1", mac1, "192.0.2.1/24"))
-}
-
 func TestMisspeltTypeLeavesRunningPods(t *testing.T) {
 	const policy = `
 apiVersion: k8s.cni.cncf.io/v1beta1

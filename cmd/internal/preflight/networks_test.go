@@ -36,7 +36,7 @@ func TestLayer2NADs(t *testing.T) {
 func TestDHCPNetworksOfOVNKubernetes(t *testing.T) {
 	const config = `{"name":"lan","type":"ovn-k8s-cni-overlay","netAttachDefName":"shop/lan","topology":"localnet","macSecurityMode":"disabled","ipam":{"type":"dhcp"}}`
 	c := Cluster{NADs: []NAD{{Name: "shop/lan", Config: config}}}
-	contains(t, Analyze(c, Options{}).Text(), "Correct NetworkAttachmentDefinition shop/lan", `macSecurityMode: Invalid value: "disabled"`)
+	contains(t, Analyze(c, Options{}).Text(), `macSecurityMode: "disabled" is ignored`)
 
 	c.OVNKubernetes = installation.OVNKubernetes{Evidence: "node gw1", Zones: installation.ZonePerNode}
 	text := Analyze(c, Options{}).Text()

@@ -74,7 +74,11 @@ func checkKeys(d configDocument) (mistakes []Mistake, unknown []string) {
 }
 
 // isHarmless reports whether a misspelled or misplaced key only repeats the value of the correct key, or its default.
+// A mistake in macSecurityKey is always harmless, because the correct key changes nothing either.
 func (c *keyChecker) isHarmless(m Mistake) bool {
+	if m.Meant == c.prefix+macSecurityKey {
+		return true
+	}
 	if m.meantScope == nil {
 		return false
 	}

@@ -18,15 +18,13 @@ const macSecurityKey = "macSecurityMode"
 const WhyMACSecurity = "leases, port security and policies rely on each port sending only from its own MAC address; " +
 	"for guests with several MAC addresses, a cluster administrator can grant stations or virtualMACs (docs/guides/appliances.md)"
 
-// checkMACSecurity returns an error if a plugin's configuration asks for anything but port security.
-func checkMACSecurity(plugin jsonobject.Object) error {
+// macSecurityWarning returns a warning if a plugin's configuration asks for anything but port security.
+func macSecurityWarning(plugin jsonobject.Object) string {
 	value := plugin.Get(macSecurityKey)
 	if value == nil || slices.Contains(emptyValues, string(value)) || stringValue(value) == "enabled" {
-		return nil
+		return ""
 	}
-	// Error: network configuration: macSecurityMode: Invalid value: …
-	// Remedy: Remove the key from the NAD. DHCP networks always have [MAC security](configuration.md#mac-security).
-	return fmt.Errorf(`network configuration: %s: Invalid value: %s: must be "enabled" or unset: %s`, macSecurityKey, formatValue(value), WhyMACSecurity)
+	return fmt.Sprintf("%s: %s is ignored, and MAC security stays on: %s", macSecurityKey, formatValue(value), WhyMACSecurity)
 }
 
 // formatValue returns a JSON value in a form that is short and safe to print.

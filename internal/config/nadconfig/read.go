@@ -43,9 +43,9 @@ type Config struct {
 	Mistakes []Mistake
 	// Meant holds the settings with all mistakes corrected. It is nil if there are none, or the result is invalid.
 	Meant *podnet.NetConf
-	// Unsupported is set if the configuration asks for a feature of OVN-Kubernetes that DHCP networks can't have.
-	// As with a mistake, new attachments are rejected, and Conf stays as it is for the running pods.
-	Unsupported error
+	// Unsupported is a warning if the configuration asks for a feature of OVN-Kubernetes that DHCP networks can't have.
+	// The network works without it.
+	Unsupported string
 	// Unknown lists the paths of the other keys that have no effect.
 	Unknown []string
 
@@ -72,7 +72,7 @@ func Read(name, config, pluginType string) Config {
 	}
 	c.Mistakes, c.Unknown = checkKeys(doc)
 	written := doc.ourPluginConfig()
-	c.Unsupported = checkMACSecurity(written)
+	c.Unsupported = macSecurityWarning(written)
 	c.Conf, c.Err = parsePlugin(name, written, pluginType)
 	if len(c.Mistakes) > 0 {
 		c.Meant, _ = parsePlugin(name, correctMistakes(written, c.Mistakes), pluginType)
@@ -124,17 +124,24 @@ func parseNetConf(name string, plugin json.RawMessage, pluginType string) (*podn
 // because they often cause the invalid values.
 func (c Config) Refusal() error {
 	if len(c.Mistakes) == 0 {
-		return cmp.Or(c.Err, c.Unsupported)
+		return c.Err
 	}
 	return errors.New("network configuration: " + joinFirstFew(c.Mistakes, "; ", Mistake.String))
 }
 
 // Warning names the keys that have no effect; "" if there are none.
 func (c Config) Warning() string {
-	if len(c.Unknown) == 0 {
+	var warnings []string
+	if c.Unsupported != "" {
+		warnings = append(warnings, c.Unsupported)
+	}
+	if len(c.Unknown) > 0 {
+		warnings = append(warnings, "these keys have no effect: "+joinFirstFew(c.Unknown, ", ", quoteASCII))
+	}
+	if len(warnings) == 0 {
 		return ""
 	}
-	return "network configuration: these keys have no effect: " + joinFirstFew(c.Unknown, ", ", quoteASCII)
+	return "network configuration: " + strings.Join(warnings, "; ")
 }
 
 // maxNamed is how many keys a message names. An Event's message has at most 1,024 bytes.

@@ -67,11 +67,8 @@ var readCases = []struct {
 	{name: "typographic quotes", config: `{“name”:1}`, refusal: `column 2: invalid character U+201C '“' looking`, vlan: -1},
 	{name: "no-break space", config: "{\u00a0}", refusal: `column 2: invalid character U+00A0 looking`, vlan: -1},
 	{name: "MAC security enabled", config: single(`"macSecurityMode":"enabled",` + dhcp)},
-	{name: "MAC security disabled", config: single(`"vlanID":7,"macSecurityMode":"disabled",` + dhcp), refusal: `macSecurityMode: Invalid value: "disabled": must be "enabled" or unset: leases`, vlan: 7},
-	{name: "MAC security in a list", config: list("", `"MACSecurityMode":"Disabled",`+dhcp, ""), refusal: `macSecurityMode: Invalid value: "Disabled"`},
-	{name: "MAC security as a boolean", config: single(`"macSecurityMode":false,` + dhcp), refusal: `macSecurityMode: Invalid value: false`},
-	{name: "MAC security in ipam", config: single(`"ipam":{"type":"dhcp","macSecurityMode":"disabled"}`), refusal: `"ipam.macSecurityMode": did you mean "macSecurityMode"?`},
-	{name: "MAC security of a CUDN", config: single(`"macSecurity":{"mode":"Disabled"},` + dhcp), refusal: `"macSecurity": did you mean "macSecurityMode"?`},
+	{name: "MAC security in ipam", config: single(`"ipam":{"type":"dhcp","macSecurityMode":"disabled"}`), warning: `"ipam.macSecurityMode"`},
+	{name: "MAC security of a CUDN", config: single(`"macSecurity":{"mode":"Disabled"},` + dhcp), warning: `"macSecurity"`},
 	{name: "DHCP", config: single(`"ipam":{"type":"DHCP"}`), refusal: `ipam.type: Invalid value: "DHCP"`, vlan: -1},
 }
 
@@ -146,4 +143,19 @@ func FuzzRead(f *testing.F) {
 			t.Errorf("Warning() = %q has a control character", c.Warning())
 		}
 	})
+}
+
+// Earlier versions ignored the key, so no use of it may stop new pods.
+func TestMACSecurityOnlyWarns(t *testing.T) {
+	for _, config := range []string{
+		single(`"macSecurityMode":"disabled",` + dhcp),
+		single(`"macSecurityMode":false,"colour":"red",` + dhcp),
+		single(`"macSecurityMode":"enabled","macSecurityMode":"disabled",` + dhcp),
+		list("", `"MACSecurityMode":"Disabled",`+dhcp, ""),
+	} {
+		c := Read("default/lan", config, "")
+		if c.Refusal() != nil || !strings.Contains(c.Warning(), "is ignored, and MAC security stays on") {
+			t.Errorf("%s: Refusal() = %v, Warning() = %q", config, c.Refusal(), c.Warning())
+		}
+	}
 }
