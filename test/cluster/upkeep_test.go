@@ -55,24 +55,24 @@ func expiries(t *testing.T) map[string]int {
 	return ends
 }
 
-// olderVersion returns the folder deploy of the revision older, whose image is then on the nodes. It returns "" if the
+// olderVersion returns the folder deploy of a revision, whose image is then on the nodes. It returns "" if the
 // repository lacks that revision, as a shallow clone does.
-func olderVersion(t *testing.T) string {
+func olderVersion(t *testing.T, revision string) string {
 	t.Helper()
-	if _, err := try("git cat-file -e " + older + "^{commit}"); err != nil {
+	if _, err := try("git cat-file -e " + revision + "^{commit}"); err != nil {
 		return ""
 	}
-	shell(t, `
-		[ ! -e "$CLUSTER/images/older.tar" ] || exit 0
-		git clone --quiet --no-checkout . "$CLUSTER/older"
-		cd "$CLUSTER/older"
-		git checkout --quiet --detach `+older+`
-		GOFLAGS= go run -C deploy/image . --arch $(go env GOARCH) --name ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:older
-		sed -i 's|\(image: ghcr.io/.*\):.*|\1:older|' deploy/install.yaml
-		sed -i 's|^appVersion: .*|appVersion: older|' deploy/chart/Chart.yaml
-		mv bin/image/image.tar "$CLUSTER/images/older.tar"
-		for node in n1 n2; do node $node ctr --namespace k8s.io images import /cluster/older.tar; done`)
-	return filepath.Join(dir, "older/deploy")
+	shell(t, "revision="+revision+`
+		[ ! -e "$CLUSTER/images/$revision.tar" ] || exit 0
+		git clone --quiet --no-checkout . "$CLUSTER/$revision"
+		cd "$CLUSTER/$revision"
+		git checkout --quiet --detach $revision
+		GOFLAGS= go run -C deploy/image . --arch $(go env GOARCH) --name ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:at-$revision
+		sed -i 's|\(image: ghcr.io/.*\):.*|\1:at-'$revision'|' deploy/install.yaml
+		sed -i 's|^appVersion: .*|appVersion: at-'$revision'|' deploy/chart/Chart.yaml
+		mv bin/image/image.tar "$CLUSTER/images/$revision.tar"
+		for node in n1 n2; do node $node ctr --namespace k8s.io images import /cluster/$revision.tar; done`)
+	return filepath.Join(dir, revision, "deploy")
 }
 
 // TestHelm and TestManifest have the same happen to both forms of the installation.
@@ -86,7 +86,7 @@ func upkeep(t *testing.T, form, node string) {
 	logs(t)
 	remove(t)
 	t.Cleanup(func() { remove(t) })
-	install, from := "test/cluster/install.sh "+form+" ", olderVersion(t)
+	install, from := "test/cluster/install.sh "+form+" ", olderVersion(t, older)
 	if from != "" {
 		// The older version brings its own CRDs, and Helm doesn't replace those that an earlier test's controller has created.
 		shell(t, "kubectl delete --ignore-not-found --filename "+from+"/chart/crds")

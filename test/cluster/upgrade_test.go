@@ -1,0 +1,177 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build cluster
+
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// lastRelease is the commit of v0.4.0.
+const lastRelease = "85ba8c5a"
+
+const (
+	helmUpgrade  = "helm upgrade --namespace ovn-dhcp-ipam ovn-dhcp-ipam "
+	awaitRollout = `
+		for workload in $(kubectl -n ovn-dhcp-ipam get daemonsets,deployments -o name); do
+			kubectl -n ovn-dhcp-ipam rollout status $workload --timeout 300s
+		done`
+)
+
+// TestUpgradeUnderTraffic upgrades from the last release's chart and image, while a host outside pings each pod.
+func TestUpgradeUnderTraffic(t *testing.T) {
+	released := olderVersion(t, lastRelease)
+	if released == "" {
+		t.Skipf(`NOT TESTED: the repository lacks revision %s to upgrade from; "git fetch --unshallow" gets it`, lastRelease)
+	}
+	remove(t)
+	t.Run("in-place", func(t *testing.T) {
+		all := upgradeUnderTraffic(t, released, "databases.northbound=$OVN_NB_DB,databases.southbound=$OVN_SB_DB", "network.yaml")
+		t.Run("wrong paths.netns", func(t *testing.T) { upgradeWithWrongNetnsPath(t, all) })
+	})
+	t.Run("interconnect", func(t *testing.T) {
+		useZones(t)
+		upgradeUnderTraffic(t, released, "form=interconnect", "network-beside-ovn-kubernetes.yaml")
+	})
+}
+
+// upgradeUnderTraffic installs a release with values and an example's network, upgrades it in both ways, and returns the pods.
+func upgradeUnderTraffic(t *testing.T, released, values, network string) []attached {
+	t.Cleanup(func() { remove(t) })
+	shell(t, helmUpgrade+released+"/chart --install --create-namespace --set "+values+awaitRollout)
+	shell(t, "kubectl apply -f "+released+"/examples/"+network)
+	all := workloads(t)
+	logs(t)
+	var pings []*outsidePing
+	for _, p := range all {
+		pings = append(pings, startOutsidePing(t, p))
+	}
+	for _, step := range []struct {
+		command    string
+		isReleased bool
+	}{
+		{helmUpgrade + "deploy/chart --set " + values, false},
+		{"helm rollback --namespace ovn-dhcp-ipam ovn-dhcp-ipam", true},
+		{helmUpgrade + "deploy/chart --reuse-values", false},
+	} {
+		began := time.Now()
+		shell(t, step.command+awaitRollout)
+		awaitImages(t, step.isReleased)
+		t.Logf("%s: %v", step.command, time.Since(began).Round(time.Second))
+	}
+	renewed(t, all)
+	time.Sleep(pingsInFlight * pingInterval) // so that every request up to here counts
+	for _, ping := range pings {
+		ping.checkNoLoss(t)
+	}
+	unchanged(t, all)
+	shell(t, "kubectl delete pod db-0 --wait; kubectl wait --for=create pod/db-0; kubectl wait --for=condition=Ready --timeout 300s pod/db-0")
+	all = pods(t, "network=lan")
+	reach(t, all)
+	return all
+}
+
+// awaitImages waits until all of the product's pods have the last release's image, or until none has.
+func awaitImages(t *testing.T, isReleased bool) {
+	t.Helper()
+	eventually(t, func() string {
+		images := shell(t, "kubectl -n ovn-dhcp-ipam get pods -o jsonpath='{.items[*].spec.containers[*].image}'")
+		for image := range strings.FieldsSeq(images) {
+			if strings.HasSuffix(image, lastRelease) != isReleased {
+				return "a pod still has the image " + image
+			}
+		}
+		return ""
+	})
+}
+
+// upgradeWithWrongNetnsPath checks that a rollout stops at the first daemon that can't see the pods' network namespaces,
+// and that the value in the Event lets it finish.
+func upgradeWithWrongNetnsPath(t *testing.T, all []attached) {
+	const remedy = "paths.netns=/var/run/netns"
+	shell(t, helmUpgrade+"deploy/chart --reuse-values --set paths.netns=/var/run/elsewhere")
+	eventually(t, func() string {
+		events := shell(t, "kubectl get events --field-selector reason=NetworkNamespaceNotMounted")
+		if !strings.Contains(events, remedy) {
+			return "no Event has the remedy: " + events
+		}
+		return ""
+	})
+	if out, err := try("kubectl -n ovn-dhcp-ipam rollout status daemonset/ovn-dhcp-ipam-node --timeout 15s"); err == nil {
+		t.Errorf("the rollout has finished: %s", out)
+	}
+	status := shell(t, "kubectl -n ovn-dhcp-ipam get daemonset/ovn-dhcp-ipam-node -o jsonpath='{.status.updatedNumberScheduled} updated, {.status.numberReady} ready'")
+	if want := "1 updated, 1 ready"; status != want {
+		t.Errorf("node daemons: %s, want %s", status, want)
+	}
+	shell(t, helmUpgrade+"deploy/chart --reuse-values --set "+remedy+awaitRollout)
+	unchanged(t, all)
+}
+
+const (
+	pingInterval = 100 * time.Millisecond
+	// pingsInFlight is how many of the last requests don't count, since ping ends without waiting for their replies.
+	pingsInFlight = 50
+)
+
+// outsidePing is a running ping from the physical network to a pod.
+type outsidePing struct {
+	pod attached
+	// stop ends the ping. Only then can output be read.
+	stop   func() error
+	output strings.Builder
+}
+
+func startOutsidePing(t *testing.T, pod attached) *outsidePing {
+	t.Helper()
+	shell(t, "phys ping -c 1 -w 60 "+pod.address)
+	// The ping is in another PID namespace, so a shell there interrupts it when its input ends.
+	script := fmt.Sprintf("ping -n -i %g %s & read -r line; kill -INT $!; wait", pingInterval.Seconds(), pod.address)
+	cmd := exec.Command(filepath.Join(dir, "bin/phys"), "sh", "-c", script)
+	p := &outsidePing{pod: pod}
+	cmd.Stdout = &p.output
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	p.stop = sync.OnceValue(func() error { return errors.Join(input.Close(), cmd.Wait()) })
+	t.Cleanup(func() { _ = p.stop() }) // checkNoLoss reports the error
+	return p
+}
+
+// checkNoLoss ends the ping. Each request must have been answered.
+func (p *outsidePing) checkNoLoss(t *testing.T) {
+	t.Helper()
+	err := p.stop()
+	output := p.output.String()
+	summary := regexp.MustCompile(`(\d+) packets transmitted`).FindStringSubmatch(output)
+	if err != nil || summary == nil {
+		t.Fatalf("ping to %s: %v\n%s", p.pod.name, err, output)
+	}
+	sent, _ := strconv.Atoi(summary[1]) // it has only digits
+	counted := sent - pingsInFlight
+	var lost []int
+	for n := 1; n <= counted; n++ {
+		if !strings.Contains(output, fmt.Sprintf("icmp_seq=%d ttl=", n)) {
+			lost = append(lost, n)
+		}
+	}
+	t.Logf("%s on %s: %d of %d pings lost", p.pod.name, p.pod.node, len(lost), counted)
+	if len(lost) > 0 || counted < 1 {
+		t.Errorf("%s didn't answer the requests %v", p.pod.name, lost)
+	}
+}
