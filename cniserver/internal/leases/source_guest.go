@@ -115,7 +115,7 @@ func (m *Manager) discoverGuestLease(ctx context.Context, a *state.Add, cfg dhcp
 }
 
 // nodePortAdvice names the switch setting that drops requests from the node's own port.
-const nodePortAdvice = "a switch drops such requests if its DHCP snooping verifies MAC addresses"
+const nodePortAdvice = "a switch drops such requests if its DHCP snooping verifies MAC addresses; see ipam.borrowVF in docs/guides/sr-iov.md"
 
 // hiddenLeaseAdvice names the server setting with which an ADD finds the lease of any guest.
 const hiddenLeaseAdvice = `ISC dhcpd finds a guest's earlier lease by MAC address only with "ignore-client-uids true;"`
