@@ -73,10 +73,15 @@ func (u uplinkReservations) findConflict(n *nad) string {
 		competitors = slices.Concat(u.existing[on], competitors)
 	}
 	for _, other := range competitors {
-		if what := c.overlap(other, s.NextHop); what != "" {
-			u.disputes.addRejectedNAD(other.network, u.nets.nadHasPods(n))
-			return what + inUse + fmt.Sprintf("network %q: each network needs its own", other.network)
+		what := c.overlap(other, s.NextHop)
+		if what == "" {
+			continue
 		}
+		if c.address != other.address && u.isInDatabase(on, c) && u.isInDatabase(on, other) {
+			continue // v0.3.0 allowed subnets to overlap, and an upgrade must not end either network
+		}
+		u.disputes.addRejectedNAD(other.network, u.nets.nadHasPods(n))
+		return what + inUse + fmt.Sprintf("network %q: each network needs its own", other.network)
 	}
 	port, found := u.portWithAddress(on, c.address)
 	if !found {
@@ -89,6 +94,13 @@ func (u uplinkReservations) findConflict(n *nad) string {
 	}
 	u.disputes.addPort(u.nets.lastKnownPort(port).network, port)
 	return fmt.Sprintf("ipam.relay.address: %s%spod %s: choose an address outside the VLAN's DHCP pool and static ranges", c.address, inUse, port.PodName())
+}
+
+// isInDatabase reports whether the northbound database has a router with these addresses on a VLAN.
+func (u uplinkReservations) isInDatabase(on vlan, c uplinkAddresses) bool {
+	s := u.nets.rows.Get(rowgroup.Network(c.network)).settings()
+	stored, ok := s.uplinkAddresses(c.network)
+	return ok && stored == c && s.vlan() == on
 }
 
 // portWithAddress returns the port of a localnet network that has an address on a VLAN.
