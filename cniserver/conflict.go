@@ -35,13 +35,15 @@ const (
 	maxDeclines = 2
 )
 
-// conflictError reports that the controller has rejected a pod's address, because another pod has it.
+// conflictError reports that the controller has rejected a pod's address, because a node or another pod has it.
 type conflictError struct {
 	addr netip.Addr
 	// server is the DHCP server that leased the address. It is the zero Addr if the pod has no IPv4 lease.
 	server netip.Addr
 	// problem is what the controller has reported.
 	problem string
+	// reserved says that the address is a node's.
+	reserved bool
 	// started is when the ADD began.
 	started time.Time
 	// declined says that a DECLINE was sent, so the server may now lease another address.
@@ -49,6 +51,10 @@ type conflictError struct {
 }
 
 func (e *conflictError) Error() string {
+	if e.reserved {
+		// Remedy: Keep [the nodes' addresses](addresses.md#addresses-of-nodes) out of the DHCP server's pool, and out of `ips`.
+		return fmt.Sprintf("the pod was given the address of a node: %q", e.problem)
+	}
 	if !e.server.IsValid() {
 		return fmt.Sprintf("another pod has the address: %q", e.problem)
 	}
@@ -82,6 +88,7 @@ func retryAfterDecline(ctx context.Context, attach func(last *conflictError) err
 // declineLease declines the ADD's lease if the ADD can use another address. It returns the error that ends this attempt.
 func (o *ovnWaiter) declineLease(ctx context.Context, a *state.Add, problem podevent.Problem) error {
 	conflict := &conflictError{addr: a.Lease.Addr.Addr(), problem: problem.String(), started: a.Started}
+	_, conflict.reserved = o.rejections.ofLease(a)
 	if a.LeasesIPv4() {
 		conflict.server = a.Lease.Server
 	}
@@ -103,6 +110,9 @@ func (o *ovnWaiter) awaitAddressConflict(ctx context.Context, a *state.Add, chec
 		case <-time.After(handoverTime * time.Duration(max(1, check))):
 		case <-ctx.Done():
 			return podevent.Problem{}, false
+		}
+		if problem, ok := o.rejections.ofLease(a); ok {
+			return problem, true
 		}
 		if !inUse() {
 			continue

@@ -42,6 +42,7 @@ type ovnWaiter struct {
 	attachments *state.Store
 	timeout     time.Duration
 	log         *slog.Logger
+	rejections  addRejections
 	closing     sync.WaitGroup // sockets that are being closed
 	// polls paces the ADDs that poll by ARP until OVN lets their address pass.
 	polls state.Pacer
@@ -53,23 +54,10 @@ type ovnWaiter struct {
 func (o *ovnWaiter) awaitPort(ctx context.Context, a *state.Add) error {
 	wait, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	rejected := make(chan error, 1)
-	go func() {
-		err := o.awaitVirtualMACRejection(wait, a.Attachment)
-		rejected <- err
-		if err != nil {
-			cancel()
-		}
-	}()
 	err := o.vswitch.AwaitInstalled(wait, a.Attachment)
 	a.Installed = time.Now()
-	cancel()
-	rejection := <-rejected
 	if err == nil || ctx.Err() != nil {
 		return err
-	}
-	if rejection != nil {
-		return rejection
 	}
 	problems, problemsErr := o.pods.Problems(ctx, a)
 	if len(problems) > 0 {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/forwarding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/hostaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
@@ -49,7 +50,7 @@ const (
 
 // Config is what a Server needs. All fields but AnnotationKey, ExternalDHCP, Probe, Learn, Representors,
 // MaxFrameRate, Allotted, Sysfs, Proc, AllowBorrowingManagedVFs, PluginDir, MaxPorts, OVNRunDir,
-// UpdateNetworkStatus and Metrics are required.
+// UpdateNetworkStatus, PublishNodeAddresses and Metrics are required.
 type Config struct {
 	// Socket is the path of the Unix socket to listen on. Its directory is created if need be, for root only.
 	Socket string
@@ -104,6 +105,9 @@ type Config struct {
 	// reports that to the trace command. If PluginDir is empty, the server doesn't check.
 	PluginDir string
 	Pods      Pods
+	// PublishNodeAddresses keeps the annotation ovn-dhcp-ipam/node-addresses of a Node at a value until ctx ends. The
+	// controllers give no pod the addresses in it. If it is nil, they know only those that the Node names otherwise.
+	PublishNodeAddresses func(ctx context.Context, node, value string)
 	// Metrics is where the server's metrics are registered. If it is nil, they are not registered.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
@@ -221,6 +225,9 @@ func (s *Server) Run(ctx context.Context) error {
 		})
 	}
 	start(s.vswitch.Run)
+	if publish := s.cfg.PublishNodeAddresses; publish != nil {
+		start(hostaddr.Publisher{Node: s.cfg.NodeName, Switch: s.vswitch, Publish: publish, Log: s.log}.Run)
+	}
 	start(s.ports.Run)
 	start(s.ports.WatchBacklog)
 	recoverErr := s.retries.recordRecoverer.recoverRecords(ctx)
@@ -250,6 +257,7 @@ func (s *Server) Run(ctx context.Context) error {
 	g.Go(func() error { return s.ipv6.Run(ctx) })
 	g.Go(func() error {
 		return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, func(pod *corev1.Pod) {
+			s.ovn.rejections.onPodUpdate(pod, s.cfg.AnnotationKey)
 			s.restorer.onPodUpdate(pod)
 			s.statusUpdater.onPodUpdate(pod)
 			s.bindings.onPodUpdate(pod)

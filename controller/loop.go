@@ -28,6 +28,7 @@ import (
 type loop struct {
 	source     FullSource
 	packedPod  func(namespace, name string) *packed.Pod // see packedPodsOf
+	published  func(node string) string                 // see publishedAddressesIn
 	revisions  revisionRecorder                         // nil if the source is none
 	features   databaseFeatures                         // of the present session
 	annotation podnet.AnnotationKey
@@ -76,6 +77,7 @@ func newLoop(cfg Config, p *pending) *loop {
 	return &loop{
 		source:          source,
 		packedPod:       packedPodsOf(cfg.Source),
+		published:       publishedAddressesIn(cfg.Source),
 		revisions:       revisions,
 		annotation:      cfg.AnnotationKey,
 		log:             cfg.Log,
@@ -309,6 +311,7 @@ func (l *loop) reportNADs() {
 func (l *loop) lookAtNode(name string) {
 	node := l.source.Node(name)
 	l.zone.setNode(name, node)
+	l.storeNodeAddresses(name, node)
 	for _, pod := range l.state.SetNode(name, node) {
 		l.look(pod)
 	}

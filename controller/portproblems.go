@@ -41,7 +41,7 @@ func (l *loop) setOutage(network, why string) {
 func (l *loop) portProblems(k rowgroup.Key) []entryproblem.Problem {
 	var out []entryproblem.Problem
 	for _, p := range l.problems.From(object.Pod(k.PodName()), k.String(), observedOf(k)) {
-		out = append(out, entryproblem.Problem{Reason: p.Reason, Message: p.Message, Advisory: p.Advisory || entryproblem.IsAdvisory(p.Reason)})
+		out = append(out, entryproblem.Problem{Reason: p.Reason, Message: p.Message, Advisory: p.Advisory || entryproblem.IsAdvisory(p.Reason), Reserved: p.Reserved})
 	}
 	return out
 }

@@ -231,6 +231,13 @@ rules:
   - nodes
   verbs:
   - list
+  - watch
+- apiGroups:
+  - ""
+  resources:
+  - nodes/status
+  verbs:
+  - patch
 - apiGroups:
   - ""
   resourceNames:
@@ -537,6 +544,44 @@ spec:
     name: after
 ---
 apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: ovn-dhcp-ipam-nodes
+spec:
+  failurePolicy: Fail
+  matchConditions:
+  - expression: request.userInfo.username == "system:serviceaccount:ovn-dhcp-ipam:ovn-dhcp-ipam-node"
+    name: node-daemon
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - ""
+      apiVersions:
+      - v1
+      operations:
+      - UPDATE
+      resources:
+      - nodes/status
+  validations:
+  - expression: request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([])
+      == [object.metadata.name]
+    message: the daemon runs on another node
+  - expression: variables.after.all(k, k == "ovn-dhcp-ipam/node-addresses" || k in
+      variables.before && variables.before[k] == variables.after[k]) && variables.before.all(k,
+      k in variables.after)
+    message: of the annotations only ovn-dhcp-ipam/node-addresses may be changed
+  - expression: object.?status == oldObject.?status && object.metadata.?labels.orValue({})
+      == oldObject.metadata.?labels.orValue({}) && object.metadata.?finalizers.orValue([])
+      == oldObject.metadata.?finalizers.orValue([]) && object.metadata.?ownerReferences.orValue([])
+      == oldObject.metadata.?ownerReferences.orValue([])
+    message: neither status nor labels nor finalizers nor owners may be changed
+  variables:
+  - expression: oldObject.metadata.?annotations.orValue({})
+    name: before
+  - expression: object.metadata.?annotations.orValue({})
+    name: after
+---
+apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: ovn-dhcp-ipam-annotation
@@ -551,6 +596,15 @@ metadata:
   name: ovn-dhcp-ipam-daemons
 spec:
   policyName: ovn-dhcp-ipam-daemons
+  validationActions:
+  - Deny
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: ovn-dhcp-ipam-nodes
+spec:
+  policyName: ovn-dhcp-ipam-nodes
   validationActions:
   - Deny
 ---

@@ -136,6 +136,8 @@ func (c *common) parse(args []string) (*slog.Logger, error) {
 type source struct {
 	pods   cniserver.Pods
 	follow func(zone string) controller.Source
+	// publish is cniserver.Config.PublishNodeAddresses.
+	publish func(ctx context.Context, node, value string)
 	// cluster returns the identity of the cluster.
 	cluster func(ctx context.Context) (string, error)
 	// kube is nil with a directory of objects.
@@ -164,6 +166,7 @@ func (c *common) source(component string, log *slog.Logger) (source, error) {
 		dir.SetPluginType(c.pluginType)
 		return source{
 			pods:    dir,
+			publish: dir.PublishNodeAddresses,
 			follow:  func(string) controller.Source { return dir },
 			cluster: func(context.Context) (string, error) { return machineID() },
 		}, nil
@@ -173,7 +176,8 @@ func (c *common) source(component string, log *slog.Logger) (source, error) {
 		return source{}, fmt.Errorf("no access to the Kubernetes API; set --kubeconfig, or --objects to use a directory: %w", err)
 	}
 	return source{
-		pods: client,
+		pods:    client,
+		publish: client.PublishNodeAddresses,
 		follow: func(zone string) controller.Source {
 			return client.NewSource(zone).ForPlugin(c.pluginType).ForAnnotation(c.annotationKey)
 		},

@@ -96,6 +96,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 // newServer returns the node daemon's server. It finds out what the flags leave open.
 func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from source, metrics *metricsServer, log *slog.Logger) (*cniserver.Server, error) {
 	cfg.Log, cfg.Pods, cfg.Metrics = log, from.pods, metrics.registry
+	cfg.PublishNodeAddresses = from.publish
 	var err error
 	if cfg.NodeName == "" {
 		if cfg.NodeName, err = os.Hostname(); err != nil {

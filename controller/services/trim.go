@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -34,7 +35,10 @@ func trimmer(key podnet.AnnotationKey) cache.TransformFunc {
 			}
 		case *corev1.Node:
 			ready := slices.DeleteFunc(o.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type != corev1.NodeReady })
-			return &corev1.Node{ObjectMeta: identity(o.ObjectMeta), Status: corev1.NodeStatus{Conditions: ready}}, nil
+			kept := &corev1.Node{ObjectMeta: identity(o.ObjectMeta), Status: corev1.NodeStatus{Conditions: ready, Addresses: o.Status.Addresses}}
+			kept.Annotations = maps.Clone(o.Annotations)
+			maps.DeleteFunc(kept.Annotations, func(key, _ string) bool { return !nodeaddr.IsEvidence(key) })
+			return kept, nil
 		}
 		return object, nil
 	}

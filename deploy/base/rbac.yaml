@@ -27,10 +27,14 @@ rules:
 - apiGroups: [resource.k8s.io]
   resources: [resourceslices]
   verbs: [list]
-# Whether the cluster has OVN-Kubernetes.
+# Whether the cluster has OVN-Kubernetes, and whether the node's addresses are published.
 - apiGroups: [""]
   resources: [nodes]
-  verbs: [list]
+  verbs: [list, watch]
+# The annotation with these addresses.
+- apiGroups: [""]
+  resources: [nodes/status]
+  verbs: [patch]
 # The annotation's key.
 - apiGroups: [""]
   resources: [configmaps]

@@ -353,7 +353,7 @@ const (
 	// Remedy: Rename the network or one of the NADs. `a-b` and `a.b` map to the same name in OVN.
 	NameCollision = "NameCollision"
 
-	// The port was not created, because another port on the network has its MAC address, or that is granted as a virtual
+	// The port was not created, because a node or another port on the network has its MAC address, or that is granted as a virtual
 	// MAC address. The node daemon reports this too, when it removes a pod's interface because the gateway or a DHCP
 	// server turned out to have that MAC address.
 	//
@@ -369,7 +369,7 @@ const (
 	// Remedy: Use `fromArg` in the NAD's `ipam.provide` to give each pod its own identifier.
 	DHCPClientIDInUse = "DHCPClientIDInUse"
 
-	// Another pod has this pod's address, so OVN doesn't let this pod use it. A confirmed lease wins; otherwise the
+	// A node or another pod has this pod's address, so OVN doesn't let this pod use it. A node wins, then a confirmed lease; otherwise the
 	// address stays where it is.
 	//
 	// Type: Warning

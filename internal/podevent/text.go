@@ -59,6 +59,7 @@ func NetworkInMessage(message string) string {
 }
 
 // AsVirtualMAC ends the message of a MACAddressInUse problem if the address is granted to the members of a virtual IP.
+// Older node daemons look for it.
 const AsVirtualMAC = "as a virtual MAC address"
 
 // ReportedOnPod precedes the controller's problems where the error of an ADD quotes them.

@@ -27,7 +27,7 @@ const topology = "internal/config/topology"
 const plaintext = "internal/plaintext"
 
 // vocabulary lists the packages of shared names, which every package may import.
-var vocabulary = []string{"internal/podevent", "internal/plugintype", "internal/annotation/entryproblem"}
+var vocabulary = []string{"internal/podevent", "internal/plugintype", "internal/annotation/entryproblem", "internal/annotation/nodeaddr"}
 
 // utilities lists the small helpers without imports from this module, which every package may import.
 var utilities = []string{"internal/backoff", "internal/net/eui64", "internal/net/nldump"}
@@ -64,11 +64,12 @@ var allowed = map[string][]string{
 	cni + "forwarding":   {cni + "state", "cniserver/watcher", "dhcp", "podnet", "trace", "internal/config/selection"},
 	cni + "guest":        {cni + "forwarding", cni + "adoption", cni + "stations", "internal/net/ether", cni + "ipv6", cni + "leases", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet", "internal/framebudget", "internal/net/neigh", "internal/net/rawlink"},
 	cni + "static":       {cni + "cnierr", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "podnet", "internal/net/neigh", "internal/net/rawlink"},
+	cni + "hostaddr":     {cni + "vswitch"},
 	cni + "portlimit":    {cni + "state", cni + "vswitch", "podnet", "trace"},
 	cni + "diag":         {cni + "forwarding", cni + "portlimit", cni + "leases", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace", "internal/framebudget", "internal/config/selection", "internal/net/ether", "internal/net/neigh", "internal/net/rawlink"},
 	cni + "cnitest":      {cni + "state", "dhcp", "podnet", "vfio"},
 	"cniserver": {
-		cni + "cnierr", cni + "cniresult", cni + "diag", cni + "portlimit", cni + "fault", cni + "forwarding", cni + "guest", cni + "ipv6",
+		cni + "cnierr", cni + "cniresult", cni + "diag", cni + "portlimit", cni + "fault", cni + "forwarding", cni + "guest", cni + "hostaddr", cni + "ipv6",
 		cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "sriov", cni + "state", cni + "static", cni + "vswitch",
 		"cniserver/wire", "dhcp", "internal/framebudget", "internal/metrics", "internal/config/nadconfig", "internal/config/selection", "internal/store", "internal/unixsocket", "podnet", "trace", "vfio",
 	},

@@ -53,6 +53,7 @@ func TestAdmission(t *testing.T) {
 	}
 	node := withToken(t, plane, pods["daemon"])
 	controller := withToken(t, plane, pods["controller"])
+	t.Run("nodes", func(t *testing.T) { testNodeAdmission(t, plane, node) })
 
 	annotate := func(key, value string) string {
 		return fmt.Sprintf(`[{"op": "add", "path": "/metadata/annotations/%s", "value": %q}]`, key, value)

@@ -48,7 +48,7 @@ func New(endpoint, node, plugin string, with prometheus.Registerer, log *slog.Lo
 		Database: ovsdb.MustDatabase(ovs.Schema(),
 			ovsdb.Table{Name: ovs.OpenvSwitchTable, Row: &ovs.OpenvSwitch{}, Columns: []string{"external_ids"}},
 			ovsdb.Table{Name: ovs.BridgeTable, Row: &ovs.Bridge{}, Columns: []string{"name", "datapath_type", "external_ids", "ports"}},
-			ovsdb.Table{Name: ovs.PortTable, Row: &ovs.Port{}, Columns: []string{"name", "interfaces"}},
+			ovsdb.Table{Name: ovs.PortTable, Row: &ovs.Port{}, Columns: []string{"name", "interfaces", "tag"}},
 			ovsdb.Table{Name: ovs.InterfaceTable, Row: &ovs.Interface{}, Columns: []string{"name", "external_ids", "error", "ofport"}},
 			ovsdb.Table{Name: ovs.QoSTable, Row: &ovs.QoS{}, Columns: []string{"external_ids"}},
 		),

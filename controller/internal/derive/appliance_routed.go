@@ -4,9 +4,13 @@
 package derive
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -25,7 +29,7 @@ func (pp *podPorts) routedExtension(port admittedPort) portExtension {
 			ipv6 = append(ipv6, p)
 		}
 	}
-	x := portExtension{sources: slices.Concat(ipv4, ipv6)}
+	x := portExtension{sources: slices.Concat(ipv4, ipv6), problems: port.routedOnLinkProblems()}
 	if len(ipv4) == 0 {
 		return x
 	}
@@ -36,6 +40,20 @@ func (pp *podPorts) routedExtension(port admittedPort) portExtension {
 		x.acls = append(x.acls, guards.ForwardingGuest(on, name, e.mac, ipv4))
 	}
 	return x
+}
+
+// routedOnLinkProblems returns a problem if a routed prefix loses a subnet that only the controller knows to be on the link,
+// such as that of the nodes. Nobody expects a default route to include these.
+func (port admittedPort) routedOnLinkProblems() []problem.Problem {
+	grant := port.entry.static.Privileges()
+	for _, subnet := range port.layout.subnets() {
+		isCut := func(routed netip.Prefix) bool { return routed.Bits() > 0 && routed.Overlaps(subnet) }
+		if slices.ContainsFunc(grant.RoutedPrefixes, isCut) && !podnet.PrefixesCover(grant.OnLink, subnet) {
+			message := fmt.Sprintf("network %q: the router can't forward from %s, because a node or the network's own router has an address in it", port.network, subnet)
+			return []problem.Problem{problem.New(object.Pod(port.key.PodName()), podevent.StaticRangeMismatch, message)}
+		}
+	}
+	return nil
 }
 
 // unnamedSubnet returns the subnet of an address of a router if the administrator has not named it, although prefixes of its

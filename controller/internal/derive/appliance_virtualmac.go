@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -32,9 +34,9 @@ const (
 // because the ACLs for open ports know only the port's own MAC address.
 func (pp *podPorts) virtualMACExtension(port admittedPort, virtual []netip.Addr, routed []netip.Prefix) portExtension {
 	e := port.entry
-	macs := e.static.Privileges().VirtualMACs
+	macs, problems := port.usableVirtualMACs()
 	if len(macs) == 0 || len(virtual) == 0 {
-		return portExtension{}
+		return portExtension{problems: problems}
 	}
 	// element returns the words of an element, followed by what a port may send from with these virtual MAC addresses.
 	element := func(words, macs []string) string {
@@ -44,11 +46,24 @@ func (pp *podPorts) virtualMACExtension(port admittedPort, virtual []netip.Addr,
 		}
 		return strings.Join(slices.Concat(words, macs, podnet.Texts(addrs), podnet.Texts(routed)), " ")
 	}
-	x := portExtension{addresses: []string{unknownAddress}, security: []string{element([]string{vrrpElement, e.mac}, macs)}}
+	x := portExtension{addresses: []string{unknownAddress}, security: []string{element([]string{vrrpElement, e.mac}, macs)}, problems: problems}
 	for _, mac := range macs {
 		x.security = append(x.security, element(nil, []string{mac}))
 	}
 	return x
+}
+
+// usableVirtualMACs returns the granted virtual MAC addresses that no node has begun to use, and a problem for each other.
+func (port admittedPort) usableVirtualMACs() (macs []string, problems []problem.Problem) {
+	for _, mac := range port.entry.static.Privileges().VirtualMACs {
+		if err := port.layout.checkMAC(mac); err != nil {
+			message := fmt.Sprintf("OVN doesn't let this pod use virtual MAC address %s on network %q: %v", mac, port.network, err)
+			problems = append(problems, problem.New(object.Pod(port.key.PodName()), podevent.AddressRefused, message))
+			continue
+		}
+		macs = append(macs, mac)
+	}
+	return macs, problems
 }
 
 // linkLocalAddresses returns the IPv6 link-local addresses that are derived from valid MAC addresses.
@@ -60,9 +75,12 @@ func linkLocalAddresses(macs []string) (addrs []netip.Addr) {
 	return addrs
 }
 
-// checkVirtualMACsFree returns an error if a port keeps port k from using one of these virtual MAC addresses.
+// checkVirtualMACsFree returns an error if a node or a port keeps port k from using one of these virtual MAC addresses.
 func (arb *addressArbiter) checkVirtualMACsFree(k rowgroup.Key, network string, macs []string) error {
 	for _, mac := range macs {
+		if err := arb.networks.layoutOfPort(k).checkMAC(mac); err != nil {
+			return fmt.Errorf("virtual MAC address %s is in use: %w", mac, err)
+		}
 		isOwnOf := func(port rowgroup.Key) bool { return arb.alreadyUsesMAC(port, mac) }
 		if isOwnOf(k) {
 			return fmt.Errorf("virtual MAC address %s is the attachment's own MAC address", mac)

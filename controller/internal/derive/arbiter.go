@@ -6,6 +6,7 @@ package derive
 import (
 	"cmp"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"iter"
 	"net"
@@ -83,10 +84,19 @@ func portsWithClientID(clientID, named string, byClient, byMAC index[rowgroup.Ke
 				return
 			}
 		}
-		if id, err := hex.DecodeString(named); err == nil && len(id) == 7 && id[0] == 1 {
-			byMAC.Get(net.HardwareAddr(id[1:]).String())(yield)
+		if mac, ok := macInClientID(named); ok {
+			byMAC.Get(mac)(yield)
 		}
 	}
+}
+
+// macInClientID returns the MAC address in a DHCP client identifier of the default form.
+func macInClientID(clientID string) (mac string, ok bool) {
+	id, err := hex.DecodeString(clientID)
+	if err != nil || len(id) != 7 || id[0] != 1 {
+		return "", false
+	}
+	return net.HardwareAddr(id[1:]).String(), true
 }
 
 // allowedAddresses returns those of an attachment's addresses that its port may use, IPv4 first, and the problems with
@@ -94,6 +104,12 @@ func portsWithClientID(clientID, named string, byClient, byMAC index[rowgroup.Ke
 // another port holds the attachment's DHCP client identifier. The port then gets no address, because the lease belongs
 // to that other port.
 func (arb *addressArbiter) allowedAddresses(k rowgroup.Key, e annotationEntry, network string) (addrs []netip.Addr, problems []problem.Problem, clientTaken bool) {
+	if mac, ok := macInClientID(e.ClientID); ok {
+		if err := arb.networks.layoutOfPort(k).checkMAC(mac); err != nil {
+			message := fmt.Sprintf("the DHCP client identifier names MAC address %s, which is in use on network %q: %v", mac, network, err)
+			return nil, []problem.Problem{problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, message)}, true
+		}
+	}
 	if holder, ok := arb.clientIDHolder(k, e, network); ok {
 		id, _ := hex.DecodeString(e.clientID()) // the message shows only the part that can be decoded
 		return nil, []problem.Problem{problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, fmt.Sprintf(
@@ -120,8 +136,7 @@ func (arb *addressArbiter) addressesWonBy(k rowgroup.Key, e annotationEntry, net
 			continue
 		}
 		if err := arb.networks.layoutOfPort(k).checkAddress(a); err != nil {
-			problems = append(problems, problem.New(object.Pod(k.PodName()), podevent.AddressRefused,
-				fmt.Sprintf("OVN doesn't let this pod use address %s on network %q: %v", a, network, err)))
+			problems = append(problems, unusableAddressProblem(k, network, a, err))
 			continue
 		}
 		if err := arb.checkNotAdopted(e, network, a); err != nil {
@@ -158,6 +173,18 @@ func (arb *addressArbiter) addressesWonBy(k rowgroup.Key, e annotationEntry, net
 		}
 	}
 	return addrs, problems
+}
+
+// unusableAddressProblem returns the problem with an address that no pod on a network may use. A node's address is reported
+// as being in use, so that an ADD declines its lease and gets another.
+func unusableAddressProblem(k rowgroup.Key, network string, a netip.Addr, why error) problem.Problem {
+	message := fmt.Sprintf("OVN doesn't let this pod use address %s on network %q: %v", a, network, why)
+	if _, ofNode := errors.AsType[nodeAddressError](why); !ofNode {
+		return problem.New(object.Pod(k.PodName()), podevent.AddressRefused, message)
+	}
+	inUse := problem.New(object.Pod(k.PodName()), podevent.AddressInUse, message)
+	inUse.Reserved = a.String()
+	return inUse.With(podevent.Fact{Attachment: k.NADKey(), Address: a})
 }
 
 // stillWantsIP reports whether a port still wants an IP address. A pod on a dead node no longer does once the pod is

@@ -18,6 +18,7 @@
 //	sourceObjects input_*.go the NADs, pods, nodes and namespaces
 //	existingRows rows*.go what is in the database
 //	portIndexes indexes.go the ports by MAC address, IP address, pod and NAD
+//	nodeAddresses nodeaddresses.go the nodes' own MAC and IP addresses, which no port may have
 //	groupMemberships memberships.go the members of port groups and address sets
 //	gatewayChassisFinder gateways.go the gateway chassis of layer2 networks
 //	networks network*.go which NADs are served, and the networks that they define

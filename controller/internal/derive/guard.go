@@ -57,6 +57,9 @@ func (g *spoofingGuards) antiSpoofingRows(n *nad) nbdb.Rows {
 		if ranges := g.ranges.ipv4Prefixes(n.conf.Name); len(ranges) > 0 {
 			rows.ACLs = append(rows.ACLs, guard.StaticRangeGuard(on, ranges))
 		}
+		nodes := g.learner.nodeGuardRows(n.conf.Name)
+		rows.AddressSets = append(rows.AddressSets, nodes.AddressSets...)
+		rows.ACLs = append(rows.ACLs, nodes.ACLs...)
 	}
 	if group := guard.AnsweredPorts(); g.members.hasMembers(group.Name) {
 		rows.PortGroups = append(rows.PortGroups, group)

@@ -41,6 +41,7 @@ type AddressLearner struct {
 	objects     *sourceObjects
 	rows        *existingRows
 	ports       *portIndexes
+	nodeAddrs   *nodeAddresses
 	members     *groupMemberships
 	networks    *networks
 	ranges      *staticRanges
@@ -60,6 +61,7 @@ func newLearner(st *State, o Options) *AddressLearner {
 		objects:     st.objects,
 		rows:        st.rows,
 		ports:       st.ports,
+		nodeAddrs:   st.nodeAddrs,
 		members:     st.members,
 		networks:    st.networks,
 		ranges:      st.ranges,

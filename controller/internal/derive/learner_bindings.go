@@ -125,6 +125,7 @@ func (l *AddressLearner) newAddressCheck(k rowgroup.Key, e annotationEntry, netw
 	for _, p := range e.addrs {
 		s.own = append(s.own, p.Addr())
 	}
+	s.nodeErr = l.checkNoNodeMayHave(network, ip)
 	s.subnet = l.knownSubnet(e, network)
 	for other := range l.ports.byIP.Get(ip.String()) {
 		if c := l.arbiter.claimOfIP(other, ip); other != k && (c.wants || c.has) && l.networks.networkOfPort(other) == network {

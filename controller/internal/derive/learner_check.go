@@ -30,6 +30,8 @@ type addressCheck struct {
 	server   netip.Addr
 	// holder is the pod of another port that has the address; "" for none.
 	holder string
+	// nodeErr is set if a node has the address.
+	nodeErr error
 	// static holds the network's static ranges, whose addresses a port may use only with the controller's permission.
 	static staticrange.Ranges
 	// staticErr is set if the annotation with the ranges is invalid, so that static may be incomplete.
@@ -51,6 +53,8 @@ func (s addressCheck) check(now time.Time, ip netip.Addr) (accept bool, reason s
 		return false, "" // nothing new, IPv6, or a probe (RFC 5227)
 	case ip.IsMulticast() || ip.IsLoopback() || ip.IsLinkLocalUnicast():
 		return reject("it is a multicast, loopback or link-local address")
+	case s.nodeErr != nil:
+		return reject("%v", s.nodeErr)
 	case !s.subnet.IsValid():
 		return reject("the network's subnet is not known, since no pod on it has an IPv4 address")
 	case !s.subnet.Contains(ip):

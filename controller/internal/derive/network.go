@@ -24,6 +24,7 @@ type networks struct {
 	objects     *sourceObjects
 	rows        *existingRows
 	ports       *portIndexes
+	nodeAddrs   *nodeAddresses
 	gateways    *gatewayChassisFinder
 
 	nads   *factMap[string, nadStatus]  // by NAD, those of ours only
@@ -57,6 +58,7 @@ func newNetworks(st *State) *networks {
 		objects:     st.objects,
 		rows:        st.rows,
 		ports:       st.ports,
+		nodeAddrs:   st.nodeAddrs,
 		nads:        facts.NewMap[string, nadStatus](st.derivations, nadStatus.same),
 		served:      facts.NewMap[string, servedNADs](st.derivations, servedNADs.same),
 		otherOwners: facts.NewMap[string, string](st.derivations, nil),

@@ -44,16 +44,28 @@ type localnetLayout struct {
 func (localnetLayout) whyUnsupported() string          { return "" }
 func (localnetLayout) addPortIDs(map[string]string)    {}
 func (localnetLayout) disabledPortAddresses() []string { return nil }
-func (localnetLayout) checkAddress(netip.Addr) error   { return nil }
 func (localnetLayout) gatewayAndServer() []netip.Addr  { return nil }
-func (localnetLayout) subnets() []netip.Prefix         { return nil }
 func (localnetLayout) hasNodePorts() bool              { return false }
 
 func (l localnetLayout) checkMAC(mac string) error {
 	if l.conf == nil {
 		return nil
 	}
-	return l.nets.checkRouterMAC(vlan{l.conf.PhysicalNetworkName, l.conf.VLANID}, mac)
+	return l.nets.checkReservedMAC(vlanOf(l.conf), mac)
+}
+
+func (l localnetLayout) checkAddress(a netip.Addr) error {
+	if l.conf == nil {
+		return nil
+	}
+	return l.nets.checkNodeIP(vlanOf(l.conf), a)
+}
+
+func (l localnetLayout) subnets() []netip.Prefix {
+	if l.conf == nil {
+		return nil
+	}
+	return l.nets.nodeSubnetsOn(vlanOf(l.conf))
 }
 
 func (l localnetLayout) siteRows(pods nbdb.Switch) Outcome {

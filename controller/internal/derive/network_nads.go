@@ -109,6 +109,7 @@ func (nets *networks) updateNADStatus() {
 	nets.routerMACs.SetAll(now.uplinks.routerMACs())
 	for network := range now.networks {
 		nets.derivations.Begin(rowgroup.Network(network))
+		nets.derivations.Begin(rowgroup.NodeAddresses(network))
 	}
 }
 

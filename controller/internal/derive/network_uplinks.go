@@ -4,6 +4,7 @@
 package derive
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -11,7 +12,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // routerMACPrefix is the prefix of the MAC addresses of all routers of layer2 networks.
@@ -21,6 +24,12 @@ const routerMACPrefix = "0a:58:"
 type vlan struct {
 	physicalNetwork string
 	id              int
+}
+
+func vlanOf(conf *podnet.NetConf) vlan { return vlan{conf.PhysicalNetworkName, conf.VLANID} }
+
+func (v vlan) String() string {
+	return fmt.Sprintf("physical network %q, VLAN %d", v.physicalNetwork, v.id)
 }
 
 // uplinkAddresses holds the addresses that a layer2 network's router needs on a VLAN, and that no other router there may
@@ -58,7 +67,7 @@ type uplinkReservations struct {
 	disputes           networkConflicts
 }
 
-// findConflict returns a message that names the network or pod which already uses an address that a NAD's router needs,
+// findConflict returns a message that names the network, node or pod which already uses an address that a NAD's router needs,
 // or "" if there is none. It also records the conflict in u.disputes.
 func (u uplinkReservations) findConflict(n *nad) string {
 	s := n.settings()
@@ -67,7 +76,10 @@ func (u uplinkReservations) findConflict(n *nad) string {
 		return ""
 	}
 	on := s.vlan()
-	inUse := fmt.Sprintf(" is in use on physical network %q, VLAN %d, by ", on.physicalNetwork, on.id)
+	inUse := fmt.Sprintf(" is in use on %s, by ", on)
+	if err := u.nets.checkNodeIP(on, c.address); err != nil {
+		return fmt.Sprintf("ipam.relay.address: %s is in use on %s: %v, and the router needs an address of its own", c.address, on, err)
+	}
 	competitors := u.reserved[on]
 	if !slices.Contains(u.existing[on], c) { // of two existing routers that overlap, one must be served
 		competitors = slices.Concat(u.existing[on], competitors)
@@ -179,12 +191,24 @@ func (nets *networks) checkRouterMAC(on vlan, mac string) error {
 	return nil
 }
 
-// checkPortLacksRouterMAC returns an error if an existing port of a localnet network has the MAC address of a router.
-func (nets *networks) checkPortLacksRouterMAC(k rowgroup.Key) error {
+// checkReservedMAC returns an error if a node, or a router on the VLAN, has a MAC address.
+func (nets *networks) checkReservedMAC(on vlan, mac string) error {
+	return cmp.Or(nets.nodeAddrs.checkMAC(mac), nets.checkRouterMAC(on, mac))
+}
+
+// checkNodeIP returns an error if a node is likely to have an IP address on a VLAN.
+func (nets *networks) checkNodeIP(on vlan, a netip.Addr) error {
+	return nets.nodeAddrs.checkIP(on, a, nodeaddr.Likely)
+}
+
+func (nets *networks) nodeSubnetsOn(on vlan) []netip.Prefix { return nets.nodeAddrs.subnetsOn(on) }
+
+// checkPortLacksReservedMAC returns an error if an existing port of a localnet network has the MAC address of a node or router.
+func (nets *networks) checkPortLacksReservedMAC(k rowgroup.Key) error {
 	h := nets.rows.Get(k)
 	s := nets.rows.Get(rowgroup.Network(h.network)).settings()
-	if s.Topology != "" {
+	if !h.present || s.Topology != "" {
 		return nil
 	}
-	return nets.checkRouterMAC(s.vlan(), h.mac)
+	return nets.checkReservedMAC(s.vlan(), h.mac)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -60,7 +61,10 @@ func (o *Observer) SetNAD(name string, nad *unstructured.Unstructured) {
 }
 
 // SetNode stores a node; nil means that it is gone.
-func (o *Observer) SetNode(name string, node *corev1.Node) { o.st.SetNode(name, node) }
+func (o *Observer) SetNode(name string, node *corev1.Node) {
+	o.st.SetNode(name, node)
+	_ = o.st.SetNodeAddresses(name, nodeaddr.EvidenceIn(node)) // the controllers log what is invalid
+}
 
 // SetClusterNetwork stores a ClusterUserDefinedNetwork; nil means that it is gone.
 func (o *Observer) SetClusterNetwork(name string, network *unstructured.Unstructured) {

@@ -56,7 +56,7 @@ func (pp *podPorts) desiredPort(k rowgroup.Key) Outcome {
 	known := pp.derived
 	out, ok := known[k]
 	if !ok {
-		out = pp.removeIfRouterMAC(k, pp.derivePort(k))
+		out = pp.removeIfReservedMAC(k, pp.derivePort(k))
 		if len(known) < maxDerivedPorts {
 			known[k] = out
 		}
@@ -64,13 +64,13 @@ func (pp *podPorts) desiredPort(k rowgroup.Key) Outcome {
 	return out
 }
 
-// removeIfRouterMAC changes an outcome that keeps an existing port into one that deletes it, if the port has the MAC
-// address of a router.
-func (pp *podPorts) removeIfRouterMAC(k rowgroup.Key, out Outcome) Outcome {
+// removeIfReservedMAC changes an outcome that keeps an existing port into one that deletes it, if the port has the MAC
+// address of a node or router.
+func (pp *podPorts) removeIfReservedMAC(k rowgroup.Key, out Outcome) Outcome {
 	if !out.Keep {
 		return out
 	}
-	if err := pp.networks.checkPortLacksRouterMAC(k); err != nil {
+	if err := pp.networks.checkPortLacksReservedMAC(k); err != nil {
 		h := pp.rows.Get(k)
 		message := fmt.Sprintf("MAC address %s is in use on network %q: %v", h.mac, h.network, err)
 		return Outcome{Problems: append(out.Problems, problem.New(object.Pod(k.PodName()), podevent.MACAddressInUse, message))}
@@ -96,9 +96,9 @@ func (pp *podPorts) derivePort(k rowgroup.Key) Outcome {
 
 // awaitsRelease reports whether a port that is no longer wanted should be kept until its pod's DHCP RELEASE has passed.
 // A guest sends none when its pod ends, and neither does a pod on a dead node. A port that has the MAC address of a
-// router is never kept.
+// node or router is never kept.
 func (pp *podPorts) awaitsRelease(k rowgroup.Key) bool {
-	if pp.networks.checkPortLacksRouterMAC(k) != nil {
+	if pp.networks.checkPortLacksReservedMAC(k) != nil {
 		return false
 	}
 	return pp.rows.Get(k).sendsRelease && !pp.arbiter.vmWaitsForMAC(k) && !pp.objects.isTerminatingOnDeadNode(k)

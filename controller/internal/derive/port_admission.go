@@ -120,7 +120,9 @@ func (pp *podPorts) admitToNetwork(k rowgroup.Key, p *pod, e annotationEntry, st
 	}
 	layout := pp.networks.layoutOf(status.conf)
 	if err := cmp.Or(layout.checkMAC(e.mac), pp.arbiter.checkNotVirtualMAC(k, e.mac, network)); err != nil {
-		return reject(podevent.MACAddressInUse, "MAC address %s is in use on network %q: %v", e.mac, network, err)
+		out = rejectPort(k, false, podevent.MACAddressInUse, "MAC address %s is in use on network %q: %v", e.mac, network, err)
+		out.Problems[0].Reserved = e.mac
+		return admittedPort{}, out, false
 	}
 	if holder, found := pp.arbiter.macHolder(k, e.mac, network); found {
 		return reject(podevent.MACAddressInUse, "MAC address %s is in use on network %q by pod %s (attachment %s)",

@@ -51,6 +51,7 @@ type State struct {
 	objects     *sourceObjects
 	rows        *existingRows
 	ports       *portIndexes
+	nodeAddrs   *nodeAddresses
 	members     *groupMemberships
 	gateways    *gatewayChassisFinder
 	networks    *networks
@@ -82,6 +83,7 @@ func New(o Options) *State {
 	st.objects = newSourceObjects(d, o)
 	st.rows = newExistingRows(d)
 	st.ports = newPortIndexes(d, o.Zone)
+	st.nodeAddrs = newNodeAddresses(d, st.ports)
 	st.members = newGroupMemberships(d)
 	st.gateways = newGatewayChassisFinder(d, st.objects, o.NoSouthbound)
 	st.networks = newNetworks(st)

@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -155,6 +156,12 @@ func (st *State) SetNAD(o object.Ref, from *unstructured.Unstructured) NADInfo {
 // the caller has to store again with SetPod.
 func (st *State) SetNode(name string, from *corev1.Node) (pods []object.Ref) {
 	return st.objects.setNode(name, from)
+}
+
+// SetNodeAddresses stores what is known about a node's own addresses. It returns an error if that has changed and is
+// partly invalid. The valid parts count even then.
+func (st *State) SetNodeAddresses(name string, evidence nodeaddr.Evidence) error {
+	return st.nodeAddrs.set(name, evidence)
 }
 
 // SetChassis stores the sorted names of all chassis, by their host names.

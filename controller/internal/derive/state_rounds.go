@@ -48,6 +48,9 @@ func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
 			if k.Kind == rowgroup.KindAdoption {
 				d.Run(k, func() { st.adoptions.maintain(k) })
 			}
+			if k.Kind == rowgroup.KindNodeAddresses {
+				d.Run(k, func() { st.learner.updateNodeAddressSet(k) })
+			}
 			if k.Kind == rowgroup.KindRemotePorts {
 				d.Run(k, func() { st.remote.beginNeeded(k) })
 			}

@@ -90,3 +90,6 @@ func (x Index[E, K]) PeekLen(value string) int {
 
 // DependOn records that the running derivation reads the elements under a value.
 func (x Index[E, K]) DependOn(value string) { x.expand(value).DependOn(value) }
+
+// Changed makes the readers of a value's elements due, although the elements are the same.
+func (x Index[E, K]) Changed(value string) { x.elements.Changed(value) }

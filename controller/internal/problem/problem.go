@@ -19,6 +19,8 @@ type Problem struct {
 	Fact podevent.Fact
 	// Advisory says that an attachment works in spite of this problem, although others with its reason stop one.
 	Advisory bool
+	// Reserved is as in entryproblem.Problem.
+	Reserved string
 }
 
 // New returns a problem of an object.

@@ -52,6 +52,9 @@ const (
 
 	// KindAdoption is the record of an adopted address. It has no rows, since it is stored outside OVN.
 	KindAdoption
+
+	// KindNodeAddresses has no rows. It is the list of the nodes' addresses that a network's guests can't choose.
+	KindNodeAddresses
 )
 
 // kindNames has the text with which the keys of each kind begin.
@@ -71,6 +74,7 @@ var kindNames = [...]string{
 	KindSelection:     "selection",
 	KindRemotePorts:   "remote-ports",
 	KindAdoption:      "adoption",
+	KindNodeAddresses: "node-addresses",
 }
 
 // String returns the text with which the keys of this kind begin.
@@ -92,7 +96,7 @@ func newKey(kind Kind, parts ...string) Key {
 func (k Key) parts() (first, namespace, name string) {
 	_, first, _ = strings.Cut(k.owner, "/")
 	switch k.Kind {
-	case KindNetwork:
+	case KindNetwork, KindNodeAddresses:
 		return first, "", ""
 	case KindSet, KindOptions, KindNodePort, KindAdoption:
 		first, name = cutLast(first)
@@ -180,6 +184,9 @@ func (k Key) RemoteNAD() string {
 	return nad
 }
 
+// NodeAddresses returns the key of the list of the nodes' addresses on a network.
+func NodeAddresses(network string) Key { return newKey(KindNodeAddresses, network) }
+
 // NodePort returns the key of a node's port on a network.
 func NodePort(network, node string) Key { return newKey(KindNodePort, network, node) }
 
@@ -243,7 +250,7 @@ func Compile(o object.Ref) Key {
 
 // HasRows reports whether groups of this kind have rows in the database.
 func (k Key) HasRows() bool {
-	return k.Kind != kindNADs && !k.IsCompile() && k.Kind != KindSelection && k.Kind != KindRemotePorts && k.Kind != KindAdoption
+	return k.Kind != kindNADs && !k.IsCompile() && k.Kind != KindSelection && k.Kind != KindRemotePorts && k.Kind != KindAdoption && k.Kind != KindNodeAddresses
 }
 
 // IsCompile reports whether Compile has made the key.

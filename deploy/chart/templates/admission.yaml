@@ -110,4 +110,44 @@ metadata:
 spec:
   policyName: ovn-dhcp-ipam-annotation
   validationActions: [Deny]
+---
+# A node's daemon publishes that node's addresses, and may change nothing else of any Node.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: ovn-dhcp-ipam-nodes
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [nodes/status]}
+  matchConditions:
+  - name: node-daemon
+    expression: request.userInfo.username == "system:serviceaccount:{{ .Release.Namespace }}:ovn-dhcp-ipam-node"
+  variables:
+  - name: before
+    expression: 'oldObject.metadata.?annotations.orValue({})'
+  - name: after
+    expression: 'object.metadata.?annotations.orValue({})'
+  validations:
+  - expression: request.userInfo.?extra["authentication.kubernetes.io/node-name"].orValue([]) == [object.metadata.name]
+    message: the daemon runs on another node
+  - expression: >-
+      variables.after.all(k, k == "ovn-dhcp-ipam/node-addresses" || k in variables.before && variables.before[k] == variables.after[k]) &&
+      variables.before.all(k, k in variables.after)
+    message: of the annotations only ovn-dhcp-ipam/node-addresses may be changed
+  - expression: >-
+      object.?status == oldObject.?status &&
+      object.metadata.?labels.orValue({}) == oldObject.metadata.?labels.orValue({}) &&
+      object.metadata.?finalizers.orValue([]) == oldObject.metadata.?finalizers.orValue([]) &&
+      object.metadata.?ownerReferences.orValue([]) == oldObject.metadata.?ownerReferences.orValue([])
+    message: neither status nor labels nor finalizers nor owners may be changed
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: ovn-dhcp-ipam-nodes
+spec:
+  policyName: ovn-dhcp-ipam-nodes
+  validationActions: [Deny]
 {{- end }}

@@ -46,6 +46,9 @@ type Problem struct {
 	Message string `json:"message"`
 	// Advisory says that the attachment works in spite of the problem.
 	Advisory bool `json:"advisory,omitempty"`
+	// Reserved is the attachment's MAC or IP address if no pod can have that address, for example because it is a node's.
+	// Unlike a conflict with another pod, which may be ending, that isn't worth waiting for.
+	Reserved string `json:"reserved,omitempty"`
 }
 
 // Limits that keep the annotation small.

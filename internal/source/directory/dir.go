@@ -44,6 +44,8 @@ type Dir struct {
 	unsaved map[string]time.Time
 	// leaseWatches holds the running calls of WatchAdoptions.
 	leaseWatches map[*leaseWatch]bool
+	// nodeAddresses holds what the node daemons have published, by node.
+	nodeAddresses map[string]string
 
 	pluginType string
 	networks   map[string]int                     // 1 for each ClusterUserDefinedNetwork
@@ -65,15 +67,16 @@ func (k Key) String() string {
 // and goes on.
 func Open(path string, log *slog.Logger) (*Dir, error) {
 	d := &Dir{
-		path:         filepath.Clean(path),
-		log:          log,
-		files:        map[string]file{},
-		index:        map[Key][]string{},
-		leaseWatches: map[*leaseWatch]bool{},
-		pluginType:   plugintype.OVNKubernetes,
-		networks:     map[string]int{},
-		namespaces:   map[string]int{corev1.NamespaceDefault: 1},
-		rendered:     map[Key]*unstructured.Unstructured{},
+		path:          filepath.Clean(path),
+		log:           log,
+		files:         map[string]file{},
+		index:         map[Key][]string{},
+		leaseWatches:  map[*leaseWatch]bool{},
+		nodeAddresses: map[string]string{},
+		pluginType:    plugintype.OVNKubernetes,
+		networks:      map[string]int{},
+		namespaces:    map[string]int{corev1.NamespaceDefault: 1},
+		rendered:      map[Key]*unstructured.Unstructured{},
 	}
 	if err := d.scan(); err != nil {
 		return nil, err
@@ -91,7 +94,11 @@ func (d *Dir) scan() error {
 	present := map[string]bool{}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	for node := range d.nodeAddresses {
+		d.readNodeAddresses(nodeAddressesPrefix + node) // its file may be gone
+	}
 	for _, e := range entries {
+		d.readNodeAddresses(e.Name())
 		if isObjectFile(e.Name()) && !e.IsDir() {
 			present[e.Name()] = true
 			d.read(e.Name())
@@ -108,7 +115,10 @@ func (d *Dir) scan() error {
 func (d *Dir) refresh(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.read(name)
+	d.readNodeAddresses(name)
+	if isObjectFile(name) {
+		d.read(name)
+	}
 }
 
 // note adds an object to the changes that Run has to report. The caller holds d.mu.

@@ -51,8 +51,8 @@ func (d *Dir) watch(ctx context.Context, changed func(kind, namespace, name stri
 		case <-ctx.Done():
 			return ctx.Err()
 		case event := <-w.Events:
-			if name := filepath.Base(event.Name); event.Name != d.path && isObjectFile(name) {
-				d.refresh(name)
+			if event.Name != d.path {
+				d.refresh(filepath.Base(event.Name))
 			}
 		case err := <-w.Errors:
 			if !errors.Is(err, fsnotify.ErrEventOverflow) {
@@ -90,5 +90,9 @@ const rescanInterval = 2 * time.Second
 func (d *Dir) keys() []Key {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return sets.KeySet(d.index).Union(sets.KeySet(d.rendered)).UnsortedList()
+	keys := sets.KeySet(d.index).Union(sets.KeySet(d.rendered))
+	for node := range d.nodeAddresses {
+		keys.Insert(Key{"Node", "", node})
+	}
+	return keys.UnsortedList()
 }

@@ -1,0 +1,64 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+)
+
+// PublishNodeAddresses implements cniserver.Config.PublishNodeAddresses. It watches the Node, since a kubelet that
+// registers again creates it without the annotation.
+func (c *Client) PublishNodeAddresses(ctx context.Context, node, value string) {
+	named := fields.OneTermEqualSelector("metadata.name", node)
+	nodes := c.follow("Node", &corev1.Node{}, cache.NewListWatchFromClient(c.typed.CoreV1().RESTClient(), "nodes", "", named))
+	changed := make(chan struct{}, 1)
+	nodes.filled = func() {}
+	nodes.changed = func(_, _ string) {
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	}
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { _ = nodes.run(ctx) }) // it ends only with ctx
+	isOutdated := func() bool {
+		n, exists := nodes.object("", node).(*corev1.Node)
+		return exists && n.Annotations[nodeaddr.Annotation] != value
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+		for try := 0; isOutdated(); try++ {
+			if err := c.annotateNode(ctx, node, nodeaddr.Annotation, value); err != nil && ctx.Err() == nil {
+				c.log.Warn("can't publish the node's addresses, so pods may be able to take them; will retry", "node", node, "err", err)
+			}
+			if backoff.Sleep(ctx, backoff.Delay(time.Second, time.Minute, try)) != nil {
+				return
+			}
+		}
+	}
+}
+
+// annotateNode sets an annotation through the Node's status, which gives no access to its spec.
+func (c *Client) annotateNode(ctx context.Context, node, annotation, value string) error {
+	patch, _ := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]string{annotation: value}}}) // strings can always be encoded
+	_, err := c.typed.CoreV1().Nodes().Patch(ctx, node, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
+	return err
+}

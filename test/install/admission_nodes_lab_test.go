@@ -1,0 +1,72 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
+	source "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+)
+
+// testNodeAdmission checks that the daemon of node n1 keeps its addresses published, and can change nothing else of a Node.
+func testNodeAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kubernetes.Clientset) {
+	nodes := plane.Client.CoreV1().Nodes()
+	register := func(name string) {
+		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"kept": "yes"}}}
+		if _, err := nodes.Create(t.Context(), node, metav1.CreateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	register("n1")
+	register("n2")
+	for _, c := range []struct{ node, patch, want string }{
+		{"n2", `{"metadata":{"annotations":{"ovn-dhcp-ipam/node-addresses":"[]"}}}`, "another node"},
+		{"n1", `{"metadata":{"annotations":{"ovn-dhcp-ipam/protect-addresses":"false"}}}`, "of the annotations only"},
+		{"n1", `{"metadata":{"annotations":{"kept":null}}}`, "of the annotations only"},
+		{"n1", `{"metadata":{"labels":{"a":"b"}}}`, "labels"},
+		{"n1", `{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Node","name":"gone","uid":"1"}]}}`, "owners"},
+		{"n1", `{"status":{"phase":"Terminated"}}`, "neither status"},
+	} {
+		poll.Eventually(t, func() error { // the API server begins to apply a policy some time after it is made
+			dryRun := metav1.PatchOptions{DryRun: []string{metav1.DryRunAll}}
+			_, err := daemon.CoreV1().Nodes().Patch(t.Context(), c.node, types.MergePatchType, []byte(c.patch), dryRun, "status")
+			if !strings.Contains(fmt.Sprint(err), c.want) {
+				return fmt.Errorf("patch %s of node %s: %v, want a rejection that says %q", c.patch, c.node, err, c.want)
+			}
+			return nil
+		})
+	}
+
+	const value = `[{"mac":"02:00:00:00:00:01"}]`
+	var publishing sync.WaitGroup
+	defer publishing.Wait()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	publishing.Go(func() { source.ForClients(daemon, nil, slog.Default()).PublishNodeAddresses(ctx, "n1", value) })
+	isPublished := poll.True("the published addresses", func() bool {
+		node, err := nodes.Get(ctx, "n1", metav1.GetOptions{})
+		return err == nil && node.Annotations[nodeaddr.Annotation] == value
+	})
+	poll.Eventually(t, isPublished)
+	if err := nodes.Delete(ctx, "n1", metav1.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	register("n1")
+	poll.Eventually(t, isPublished)
+}
