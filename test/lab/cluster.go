@@ -22,10 +22,10 @@ type cluster struct {
 }
 
 // newCluster prepares the servers of a database. Their files are named after file.
-func (l *Lab) newCluster(name, file string, servers int) *cluster {
-	c := &cluster{lab: l, name: name}
+func (z *Zone) newCluster(name, file string, servers int) *cluster {
+	c := &cluster{lab: z.lab, name: name}
 	for i := range servers {
-		d := &database{lab: l, dir: l.centralDir(), name: file, command: l.centralCommand}
+		d := &database{lab: z.lab, dir: z.dir, name: file, command: z.centralCommand}
 		if servers > 1 {
 			d.name = fmt.Sprint(file, i+1)
 		}

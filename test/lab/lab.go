@@ -33,6 +33,8 @@ type Options struct {
 	OVN string
 	// Nodes is the number of nodes, 1 to 100. 0 means 1.
 	Nodes int
+	// ZonePerNode gives each node its own databases and ovn-northd, as OVN-Kubernetes does.
+	ZonePerNode bool
 	// NodeNetns is the path of an existing network namespace, with its devices, for the only
 	// node. "" means a new one.
 	NodeNetns string
@@ -106,6 +108,8 @@ func (o Options) withDefaults(p Phys) (Options, error) {
 		return o, fmt.Errorf("overlay gateways: %d is not between 0 and %d, the number of nodes", o.OverlayGateways, o.Nodes)
 	case o.OverlayGateways > 0 && o.Beside != nil:
 		return o, errors.New("beside another lab: there is no overlay")
+	case o.OverlayGateways > 0 && o.ZonePerNode:
+		return o, errors.New("with a zone for each node: there is no overlay")
 	case o.VLAN < 0 || o.VLAN > 4094:
 		return o, fmt.Errorf("vlan: %d is not between 1 and 4094", o.VLAN)
 	case !p.Subnet.Contains(o.RangeFirst) || !p.Subnet.Contains(o.RangeLast) || o.RangeLast.Less(o.RangeFirst):
@@ -120,9 +124,9 @@ func (o Options) withDefaults(p Phys) (Options, error) {
 type Lab struct {
 	// Dir is the absolute path of the lab's directory.
 	Dir string
-	// NB and SB are the endpoints of OVN's databases, "unix:PATH", or a comma-separated list for
-	// a cluster. SB is "" if there is no southbound database.
-	NB, SB string
+	// Zone is the first of Zones, and the only one without Options.ZonePerNode.
+	*Zone
+	Zones []*Zone
 	// Nodes are named "node1", "node2", and so on.
 	Nodes []*Node
 	Phys  Phys
@@ -134,8 +138,6 @@ type Lab struct {
 	log        *slog.Logger
 	release    release
 	datapath   datapath
-	northbound *cluster
-	southbound *cluster     // nil if there is none
 	phys       *namespace   // nil if there is none
 	sharesPhys bool         // phys and DHCP are those of Options.Beside
 	joined     atomic.Int32 // number of interfaces that JoinPhys has made
@@ -218,14 +220,9 @@ func start(ctx context.Context, o Options) (*Lab, error) {
 		lock:     lock,
 		pods:     map[string]bool{},
 	}
-	l.northbound = l.newCluster("OVN_Northbound", "ovnnb_db", o.NBServers)
-	l.NB = l.northbound.endpoints()
+	l.Zone = l.addZone(o)
 	if !o.NBOnly {
 		l.Phys = phys
-	}
-	if !o.NBOnly || o.BareSB {
-		l.southbound = l.newCluster("OVN_Southbound", "ovnsb_db", o.SBServers)
-		l.SB = l.southbound.endpoints()
 	}
 	l.stop = sync.OnceValue(l.stopAll)
 	l.alive, l.fail = context.WithCancelCause(context.Background())
@@ -256,9 +253,6 @@ func (l *Lab) up(ctx context.Context, o Options) error {
 	began := time.Now()
 	ctx, cancel := l.bounded(ctx)
 	defer cancel()
-	if err := os.Mkdir(l.centralDir(), 0o755); err != nil {
-		return err
-	}
 	var err error
 	if o.NBOnly {
 		err = l.startDatabases(ctx)
@@ -292,6 +286,9 @@ func (l *Lab) upSite(ctx context.Context, o Options) error {
 		if err != nil {
 			return fmt.Errorf("node%d: %w", first+i, err)
 		}
+		if o.ZonePerNode && i > 0 {
+			n.Zone = l.addZone(o)
+		}
 		l.Nodes = append(l.Nodes, n)
 		if err := n.stackUplink(ctx, o.Uplink); err != nil {
 			return fmt.Errorf("%s: %w", n.Name, err)
@@ -301,7 +298,9 @@ func (l *Lab) upSite(ctx context.Context, o Options) error {
 		l.Overlay.Gateways = l.Nodes[:o.OverlayGateways]
 	}
 	g, gctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return l.startCentral(gctx) })
+	for _, z := range l.Zones {
+		g.Go(func() error { return z.startCentral(gctx) })
+	}
 	if !l.sharesPhys {
 		g.Go(func() error { return l.startPhys(gctx) })
 	}
@@ -311,18 +310,17 @@ func (l *Lab) upSite(ctx context.Context, o Options) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	var joined []string
 	for _, n := range l.Nodes {
 		if err := n.StartController(); err != nil {
 			return err
 		}
-		joined = append(joined, "--", "wait-until", "Chassis", n.Chassis)
 	}
-	if _, err := l.Sbctl(ctx, joined[1:]...); err != nil {
-		return err
+	for _, z := range l.Zones {
+		if err := z.awaitNodes(ctx); err != nil {
+			return err
+		}
 	}
-	_, err := l.Nbctl(ctx, "--wait=hv", "sync")
-	return err
+	return nil
 }
 
 // Stop ends every process in the lab, including those of Command, InPhys and InNetns, and
@@ -394,10 +392,4 @@ func (l *Lab) namespaces() []string {
 		paths = append(paths, l.phys.path())
 	}
 	return paths
-}
-
-// Env returns the environment variables, as NAME=VALUE, with which ovn-nbctl, ovn-sbctl and
-// ovn-appctl are of the lab's version and find the lab.
-func (l *Lab) Env() []string {
-	return append([]string{"OVN_NB_DB=" + l.NB, "OVN_SB_DB=" + l.SB, "OVN_RUNDIR=" + l.centralDir()}, l.release.env()...)
 }

@@ -44,6 +44,8 @@ type Node struct {
 	OVSDB string
 	// Chassis is the name of the node's row in the southbound database.
 	Chassis string
+	// Zone has the databases that the node uses.
+	Zone *Zone
 
 	lab    *Lab
 	ns     *namespace
@@ -63,6 +65,7 @@ func (l *Lab) newNode(i int, netns string, gateway bool) (_ *Node, err error) {
 		Name:    name,
 		Dir:     dir,
 		Chassis: name,
+		Zone:    l.Zone,
 		lab:     l,
 		encap:   netip.PrefixFrom(netip.AddrFrom4([4]byte{172, 31, 0, byte(i)}), 24),
 		wiring:  l.wiringOf(name, gateway),
@@ -96,7 +99,7 @@ func (n *Node) startOVS(ctx context.Context) error {
 		"set", "Open_vSwitch", ".",
 		"external_ids:system-id=" + n.Chassis,
 		"external_ids:hostname=" + n.Name,
-		"external_ids:ovn-remote=" + n.lab.SB,
+		"external_ids:ovn-remote=" + n.Zone.SB,
 		"external_ids:ovn-encap-type=geneve",
 		"external_ids:ovn-encap-ip=" + n.encap.Addr().String(),
 		"external_ids:ovn-bridge-datapath-type=" + string(n.lab.datapath),
