@@ -48,6 +48,31 @@ func (c *ControlPlane) InstallCRDs(ctx context.Context) error {
 	return c.awaitServed(ctx, resources)
 }
 
+// schemalessCRD is a format for a resource, its group, its kind and its version.
+const schemalessCRD = `
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: %[1]s.%[2]s}
+spec:
+  group: %[2]s
+  scope: Namespaced
+  names: {plural: %[1]s, kind: %[3]s}
+  versions:
+  - {name: %[4]s, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}`
+
+// installSchemalessCRD defines a namespaced kind whose objects may have any fields.
+func (c *ControlPlane) installSchemalessCRD(ctx context.Context, kind schema.GroupVersionKind) error {
+	r := ResourceOf(kind)
+	var crd unstructured.Unstructured
+	if err := yaml.Unmarshal(fmt.Appendf(nil, schemalessCRD, r.Resource, r.Group, kind.Kind, r.Version), &crd.Object); err != nil {
+		return err
+	}
+	if err := c.Apply(ctx, &crd); err != nil {
+		return err
+	}
+	return c.awaitServed(ctx, []schema.GroupVersionResource{r})
+}
+
 func crdResource() schema.GroupVersionResource {
 	return schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
 }

@@ -14,6 +14,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -59,6 +60,21 @@ func (c *ControlPlane) SeedPods(ctx context.Context, pods []*corev1.Pod) error {
 		_, err := c.Client.CoreV1().Pods(last.Namespace).Get(ctx, last.Name, metav1.GetOptions{ResourceVersion: "0"})
 		return err
 	})
+}
+
+// SeedCustomObject stores an object of another project, such as KubeVirt, with the UID that it has. The API would choose
+// another one. The object's kind gets a CRD without a schema.
+func (c *ControlPlane) SeedCustomObject(ctx context.Context, u *unstructured.Unstructured) error {
+	if err := c.installSchemalessCRD(ctx, u.GroupVersionKind()); err != nil {
+		return err
+	}
+	value, err := u.MarshalJSON()
+	if err != nil {
+		return err
+	}
+	r := ResourceOf(u.GroupVersionKind())
+	key := fmt.Appendf(nil, "/registry/%s/%s/%s/%s", r.Group, r.Resource, u.GetNamespace(), u.GetName())
+	return c.transact(ctx, []etcdOperation{{etcdPut{key, value}}})
 }
 
 func (c *ControlPlane) transact(ctx context.Context, operations []etcdOperation) error {

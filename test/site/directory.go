@@ -17,7 +17,7 @@ import (
 // directory keeps the objects as files.
 type directory string
 
-func (d directory) flags(string) ([]string, error) { return []string{"--objects", string(d)}, nil }
+func (d directory) flags(identity) ([]string, error) { return []string{"--objects", string(d)}, nil }
 
 func (d directory) putPod(pod *corev1.Pod) (*corev1.Pod, error) {
 	return pod, d.put("pod", pod.Namespace, pod.Name, pod)
@@ -33,12 +33,7 @@ func (d directory) getPod(namespace, name string) (*corev1.Pod, error) {
 }
 
 func (d directory) putNetwork(namespace, name, config string) error {
-	return d.put("nad", namespace, name, map[string]any{
-		"apiVersion": "k8s.cni.cncf.io/v1",
-		"kind":       "NetworkAttachmentDefinition",
-		"metadata":   map[string]any{"namespace": namespace, "name": name},
-		"spec":       map[string]any{"config": config},
-	})
+	return d.put("nad", namespace, name, nadObject(namespace, name, config))
 }
 
 // remove takes no lock, like a user who runs rm. The daemons must not write the file again.

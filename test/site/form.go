@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // besideType is the plugin type beside OVN-Kubernetes.
@@ -15,6 +15,20 @@ const besideType = "ovn-dhcp"
 
 func (s *Site) besideOVNKubernetes() bool {
 	return s.options.Form != "" && s.options.Form != "in-place"
+}
+
+// Form returns the form in which the product is installed.
+func (s *Site) Form() string { return s.options.Form }
+
+// PluginType returns the type that the site's NADs have.
+func (s *Site) PluginType() string { return filepath.Base(s.plugin()) }
+
+// Annotation returns the key of the pods' annotation in a new installation of the site's form.
+func (s *Site) Annotation() string {
+	if s.besideOVNKubernetes() {
+		return podnet.OwnAnnotation
+	}
+	return podnet.Annotation
 }
 
 // formArgs returns the flags of both daemons for Options.Form.
@@ -44,7 +58,9 @@ func (s *Site) installPlugin() error {
 	return os.Symlink(s.binary("ovn-k8s-cni-overlay"), s.plugin())
 }
 
-func (s *Site) cniSocket(n *lab.Node) string {
+// CNISocket returns the socket of the i-th node's daemon, by a path that is also valid outside the node.
+func (s *Site) CNISocket(i int) string {
+	n := s.Lab.Nodes[i]
 	if s.besideOVNKubernetes() {
 		return filepath.Join(n.Dir, besideType, "cni-server.sock")
 	}

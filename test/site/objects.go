@@ -9,13 +9,15 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 )
 
 // objects stores a site's pods and NADs.
 type objects interface {
-	// flags returns a daemon's flags for the store. The daemon acts as the service account of that name.
-	flags(account string) ([]string, error)
+	// flags returns a daemon's flags for the store.
+	flags(id identity) ([]string, error)
 	// putPod creates or replaces a pod and returns it as it is stored.
 	putPod(pod *corev1.Pod) (*corev1.Pod, error)
 	getPod(namespace, name string) (*corev1.Pod, error)
@@ -23,6 +25,17 @@ type objects interface {
 	putNetwork(namespace, name, config string) error
 	// remove removes a "pod" or a "nad".
 	remove(kind, namespace, name string) error
+}
+
+var nadKind = schema.GroupVersionKind{Group: "k8s.cni.cncf.io", Version: "v1", Kind: "NetworkAttachmentDefinition"}
+
+func nadObject(namespace, name, config string) *unstructured.Unstructured {
+	u := &unstructured.Unstructured{Object: map[string]any{
+		"metadata": map[string]any{"namespace": namespace, "name": name},
+		"spec":     map[string]any{"config": config},
+	}}
+	u.SetGroupVersionKind(nadKind)
+	return u
 }
 
 // Network is a NAD.

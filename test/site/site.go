@@ -48,6 +48,11 @@ type Options struct {
 	Form string
 	// RBAC is the manifest of the daemons' rights in the API.
 	RBAC string
+	// Overlays is the folder deploy/overlays. If it is set, the API gets the overlay of Form in place of RBAC, with its
+	// admission policies, and each daemon has a token that names its node.
+	Overlays string
+	// Components names the folders of deploy/components that are added to the overlay.
+	Components []string
 }
 
 // Site is a running site.
@@ -61,7 +66,7 @@ type Site struct {
 
 	options     Options
 	objects     objects
-	controllers []*daemon
+	controllers [][]*daemon // by number, and then by zone
 	nodes       []*daemon
 	clocks      []*lab.Clock // boot clocks of the nodes' daemons; nil means the machine's
 }
@@ -128,11 +133,12 @@ func Start(ctx context.Context, o Options) (s *Site, err error) {
 		s.objects = directory(s.Objects)
 		err = os.Mkdir(s.Objects, 0o755)
 	default:
-		s.objects = cluster{o.Kube}
-		err = cluster{o.Kube}.install(ctx, o.RBAC)
+		c := &cluster{ControlPlane: o.Kube, shipped: o.Overlays != ""}
+		s.objects = c
+		err = c.install(ctx, o)
 	}
-	if c, ok := s.objects.(cluster); ok && err == nil {
-		err = c.join(ctx, l)
+	if c, ok := s.objects.(*cluster); ok && err == nil {
+		err = c.join(ctx, l, o.Lab.ZonePerNode)
 	}
 	if err != nil {
 		return s, err
@@ -174,62 +180,8 @@ func (s *Site) stopDaemons() error {
 	return errors.Join(errs...)
 }
 
-// StartController starts a controller; the first is number 0.
-func (s *Site) StartController() error {
-	source, err := s.objects.flags("ovn-dhcp-ipam-controller")
-	if err != nil {
-		return err
-	}
-	args := slices.Concat([]string{"controller", "--nb", s.Lab.NB, "--sb", s.Lab.SB, "--log-level", "debug", "--socket", s.ControllerSocket(len(s.controllers))}, source, s.formArgs(), s.options.ControllerArgs)
-	cmd := exec.Command(s.binary("ovn-dhcp-ipam"), s.supported(args)...)
-	d, err := start(cmd, filepath.Join(s.Lab.Dir, fmt.Sprintf("controller%d.log", len(s.controllers))))
-	if err != nil {
-		return err
-	}
-	s.controllers = append(s.controllers, d)
-	return nil
-}
-
-// ControllerSocket returns the socket on which a controller answers questions.
-func (s *Site) ControllerSocket(i int) string {
-	return filepath.Join(s.Lab.Dir, fmt.Sprintf("controller%d.sock", i))
-}
-
-// StopController ends a controller with a signal, if it still runs, and waits until it has
-// ended. With SIGTERM, an exit status other than 0 is an error. So is a crash, with any signal.
-func (s *Site) StopController(i int, sig syscall.Signal) error {
-	d := s.controllers[i]
-	s.controllers[i] = nil
-	return d.stop(sig)
-}
-
-// SignalController sends a signal to a controller.
-func (s *Site) SignalController(i int, sig syscall.Signal) error {
-	return s.controllers[i].Cmd.Process.Signal(sig)
-}
-
-// ControllerPID returns the process ID of a running controller.
-func (s *Site) ControllerPID(i int) int { return s.controllers[i].Cmd.Process.Pid }
-
 // NodePID returns the process ID of the i-th node's running daemon.
 func (s *Site) NodePID(i int) int { return s.nodes[i].Cmd.Process.Pid }
-
-// ControllerRuns reports whether a controller has not ended yet.
-func (s *Site) ControllerRuns(i int) bool {
-	select {
-	case <-s.controllers[i].Ended:
-		return false
-	default:
-		return true
-	}
-}
-
-// ControllerEnded waits until a controller has ended by itself. A crash is an error.
-func (s *Site) ControllerEnded(ctx context.Context, i int) error {
-	d := s.controllers[i]
-	s.controllers[i] = nil
-	return d.awaitEnd(ctx)
-}
 
 // StateDir returns the directory with the records of the i-th node's daemon.
 func (s *Site) StateDir(i int) string { return filepath.Join(s.Lab.Nodes[i].Dir, "state") }
@@ -241,7 +193,7 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 	if s.options.Standalone {
 		command = []string{"standalone", "--nb", s.Lab.NB}
 	}
-	source, err := s.objects.flags("ovn-dhcp-ipam-node")
+	source, err := s.objects.flags(identity{nodeAccount, n.Name})
 	if err != nil {
 		return err
 	}
@@ -262,7 +214,7 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 		return err
 	}
 	return s.nodes[i].await(ctx, func() bool {
-		conn, err := net.Dial("unix", s.cniSocket(n))
+		conn, err := net.Dial("unix", s.CNISocket(i))
 		return err == nil && conn.Close() == nil
 	})
 }

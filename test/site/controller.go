@@ -1,0 +1,117 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+)
+
+// StartController starts a controller; the first is number 0. With a zone for each node, a number stands for one
+// process in each zone, and these are started, signaled and stopped together.
+func (s *Site) StartController() error {
+	i := len(s.controllers)
+	s.controllers = append(s.controllers, nil)
+	for zone := range s.Lab.Zones {
+		args, err := s.controllerArgs(i, zone)
+		if err != nil {
+			return err
+		}
+		d, err := start(exec.Command(s.binary("ovn-dhcp-ipam"), s.supported(args)...), s.controllerFile(i, zone, ".log"))
+		if err != nil {
+			return err
+		}
+		s.controllers[i] = append(s.controllers[i], d)
+	}
+	return nil
+}
+
+func (s *Site) controllerArgs(i, zone int) ([]string, error) {
+	id := identity{account: controllerAccount}
+	if len(s.Lab.Nodes) > 0 {
+		id.node = s.Lab.Nodes[zone].Name
+	}
+	source, err := s.objects.flags(id)
+	if err != nil {
+		return nil, err
+	}
+	z := s.Lab.Zones[zone]
+	args := []string{"controller", "--nb", z.NB, "--sb", z.SB, "--log-level", "debug", "--socket", s.controllerFile(i, zone, ".sock")}
+	if s.options.Overlays != "" && s.besideOVNKubernetes() {
+		args = append(args, "--networks=false")
+	}
+	if s.options.Lab.ZonePerNode {
+		args = append(args, "--zone="+id.node, "--leader-elect=false")
+	}
+	args = slices.Concat(args, source, s.formArgs(), s.options.ControllerArgs)
+	if zone > 0 {
+		// The controllers share a network namespace, so only the first zone's can have the address.
+		args = append(args, "--metrics-bind-address", "")
+	}
+	return args, nil
+}
+
+func (s *Site) controllerFile(i, zone int, extension string) string {
+	name := fmt.Sprint("controller", i)
+	if zone > 0 {
+		name += "-" + s.Lab.Nodes[zone].Name
+	}
+	return filepath.Join(s.Lab.Dir, name+extension)
+}
+
+// ControllerSocket returns the socket on which a controller of the first zone answers questions.
+func (s *Site) ControllerSocket(i int) string { return s.controllerFile(i, 0, ".sock") }
+
+// ControllerSocketFor is ControllerSocket for the zone of a node.
+func (s *Site) ControllerSocketFor(i, node int) string {
+	return s.controllerFile(i, slices.Index(s.Lab.Zones, s.Lab.Nodes[node].Zone), ".sock")
+}
+
+// StopController ends a controller with a signal, if it still runs, and waits until it has
+// ended. With SIGTERM, an exit status other than 0 is an error. So is a crash, with any signal.
+func (s *Site) StopController(i int, sig syscall.Signal) error {
+	err := s.inEachZone(i, func(d *daemon) error { return d.stop(sig) })
+	s.controllers[i] = nil
+	return err
+}
+
+// SignalController sends a signal to a controller.
+func (s *Site) SignalController(i int, sig syscall.Signal) error {
+	return s.inEachZone(i, func(d *daemon) error { return d.Cmd.Process.Signal(sig) })
+}
+
+// ControllerPID returns the process ID of a running controller of the first zone.
+func (s *Site) ControllerPID(i int) int { return s.controllers[i][0].Cmd.Process.Pid }
+
+// ControllerRuns reports whether a controller has not ended yet in any zone.
+func (s *Site) ControllerRuns(i int) bool {
+	for _, d := range s.controllers[i] {
+		select {
+		case <-d.Ended:
+			return false
+		default:
+		}
+	}
+	return true
+}
+
+// ControllerEnded waits until a controller has ended by itself. A crash is an error.
+func (s *Site) ControllerEnded(ctx context.Context, i int) error {
+	err := s.inEachZone(i, func(d *daemon) error { return d.awaitEnd(ctx) })
+	s.controllers[i] = nil
+	return err
+}
+
+func (s *Site) inEachZone(i int, do func(*daemon) error) error {
+	var errs []error
+	for _, d := range s.controllers[i] {
+		errs = append(errs, do(d))
+	}
+	return errors.Join(errs...)
+}
