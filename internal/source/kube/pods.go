@@ -83,8 +83,8 @@ func (c *Client) watchedPod(namespace, name string) *corev1.Pod {
 
 // readAndAnnotatePod is AnnotatePod with a read before each patch.
 func (c *Client) readAndAnnotatePod(ctx context.Context, namespace, name string, uid types.UID, annotation string, change func(old string) (string, error)) error {
-	var refused error // why the patch of the value refusedOf was refused
-	var refusedOf string
+	var rejection error // why the patch of the pod's rejectedVersion was rejected
+	var rejectedVersion string
 	for {
 		pod, err := c.GetPod(ctx, namespace, name)
 		if err != nil {
@@ -93,10 +93,11 @@ func (c *Client) readAndAnnotatePod(ctx context.Context, namespace, name string,
 		if podnet.UID(pod) != uid {
 			return apierrors.NewNotFound(schema.GroupResource{Resource: "pods"}, name)
 		}
-		old := pod.Annotations[annotation]
-		if refused != nil && old == refusedOf {
-			return refused // the annotation has not changed, so another try would fail, too
+		// Only the version shows that another try would fail too. The annotation may have changed, and changed back.
+		if rejection != nil && pod.ResourceVersion == rejectedVersion {
+			return rejection
 		}
+		old := pod.Annotations[annotation]
 		value, err := change(old)
 		if err != nil || value == old {
 			return err
@@ -106,7 +107,7 @@ func (c *Client) readAndAnnotatePod(ctx context.Context, namespace, name string,
 		// that another try doesn't change, such as by a policy of the cluster.
 		switch {
 		case apierrors.IsInvalid(err):
-			refused, refusedOf = err, old
+			rejection, rejectedVersion = err, pod.ResourceVersion
 		case !apierrors.IsConflict(err):
 			return err
 		}
