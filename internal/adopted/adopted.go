@@ -20,6 +20,7 @@ import (
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // Key is the label that every record's Lease has with the value "true", and the annotation that holds the Record.
@@ -50,6 +51,8 @@ type Record struct {
 
 	// Version is the resourceVersion of the Lease, on which an update or a deletion depends.
 	Version string `json:"-"`
+	// UID is that of the Lease. Without it, the API server would answer an update of a deleted Lease by creating it again.
+	UID types.UID `json:"-"`
 }
 
 // Expired reports whether the record's time has run out.
@@ -74,6 +77,7 @@ func (r Record) Lease() *coordinationv1.Lease {
 		ObjectMeta: metav1.ObjectMeta{
 			Name:            Name(r.Network, r.Addr),
 			ResourceVersion: r.Version,
+			UID:             r.UID,
 			Labels:          map[string]string{Key: "true"},
 			Annotations:     map[string]string{Key: string(text)},
 		},
@@ -83,7 +87,7 @@ func (r Record) Lease() *coordinationv1.Lease {
 
 // FromLease returns the record in a Lease.
 func FromLease(lease *coordinationv1.Lease) (Record, error) {
-	r := Record{Version: lease.ResourceVersion}
+	r := Record{Version: lease.ResourceVersion, UID: lease.UID}
 	if err := json.Unmarshal([]byte(lease.Annotations[Key]), &r); err != nil {
 		return Record{}, fmt.Errorf("annotation %s of Lease %s: %w", Key, lease.Name, err)
 	}
