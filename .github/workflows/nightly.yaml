@@ -31,6 +31,8 @@ jobs:
         - {target: chaos, variables: TOPOLOGY=layer2}
         - {target: e2e, variables: OVN=25.03}
         - {target: e2e, variables: OVN=newest}
+        - {target: e2e, variables: FORM=interconnect}
+        - {target: e2e, variables: FORM=interconnect OVN=newest}
         - {target: fuzz, variables: FUZZTIME=20m}
     steps:
     - uses: actions/checkout@v4

@@ -18,7 +18,6 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/yaml"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
@@ -35,7 +34,7 @@ func TestImportExample(t *testing.T) {
 	example := w.applyImportExample()
 	dbAddr, webAddr := w.hostPrefix(20), w.hostPrefix(21)
 	db := w.startImported(w.machineOf(example.machine), 0)
-	traceDB := []string{"trace", "vm/db", "--node-socket", wire.SocketPath(wire.OVNKubernetes), "--controller-socket", w.ControllerSocket(0)}
+	traceDB := []string{"trace", "vm/db", "--node-socket", w.CNISocket(0), "--controller-socket", w.ControllerSocket(0)}
 	w.waitForAdminReport(traceDB, "it may adopt one of 10.1.192.10-10.1.192.49")
 	db.useAddress(dbAddr)
 	db.waitForAdopted(dbAddr)
@@ -67,7 +66,7 @@ func TestImportExample(t *testing.T) {
 	}
 	heir.waitForAdopted(dbAddr)
 
-	w.applyObject("k8s.ovn.org/v1", "clusteruserdefinednetworks", strings.Replace(example.network, "keepFor: 30d", "keepFor: 2s\n        addressesPerNIC: 2", 1))
+	w.apply(strings.Replace(example.network, "keepFor: 30d", "keepFor: 2s\n        addressesPerNIC: 2", 1))
 	w.eventually(func() string {
 		if r, _ := web.entry().Adoption.RangeOf(webAddr.Addr()); r.PerNIC != 2 {
 			return "the controller has not read the changed range"
@@ -95,8 +94,8 @@ func (w kubeWorld) applyImportExample() importExample {
 	}
 	example := importExample{objects[0], objects[1], objects[2]}
 	w.must(w.Delete("nad", "default", "lan"))
-	w.applyObject("k8s.ovn.org/v1", "clusteruserdefinednetworks", example.network)
-	w.applyObject("k8s.cni.cncf.io/v1beta1", "multi-networkpolicies", example.policy)
+	w.apply(example.network)
+	w.apply(example.policy)
 	w.lan = site.Network{Namespace: "default", Name: "servers"}
 	w.eventually(func() string {
 		nad, err := w.nads().Get(w.t.Context(), "servers", metav1.GetOptions{})
@@ -169,8 +168,8 @@ func (w kubeWorld) testTenantRightsOnRecords(addr netip.Addr) {
 	grant := func(user, namespace, rule string) {
 		const group = "rbac.authorization.k8s.io"
 		header := fmt.Sprintf("apiVersion: %s/v1, metadata: {namespace: %s, name: %s}", group, namespace, user)
-		w.applyObject(group+"/v1", "roles", fmt.Sprintf("{kind: Role, %s, rules: [%s]}", header, rule))
-		w.applyObject(group+"/v1", "rolebindings", fmt.Sprintf("{kind: RoleBinding, %s, subjects: [{kind: User, name: %s}], roleRef: {apiGroup: %s, kind: Role, name: %[2]s}}", header, user, group))
+		w.apply(fmt.Sprintf("{kind: Role, %s, rules: [%s]}", header, rule))
+		w.apply(fmt.Sprintf("{kind: RoleBinding, %s, subjects: [{kind: User, name: %s}], roleRef: {apiGroup: %s, kind: Role, name: %[2]s}}", header, user, group))
 	}
 	grant("tenant", "default", `{apiGroups: ["*"], resources: ["*"], verbs: ["*"]}`)
 	grant("viewer", "default", `{apiGroups: [""], resources: [pods], verbs: [list]}`)

@@ -123,7 +123,7 @@ func (v *importedVM) waitForNodeProblems(n int) {
 	v.w.eventually(func() string {
 		pod, err := v.w.GetPod(v.pod.Namespace, v.pod.Name)
 		v.w.must(err)
-		if report := entryproblem.Node.Read(pod.Annotations[podnet.Annotation])[v.nadKey()]; len(report.Problems) != n {
+		if report := entryproblem.Node.Read(pod.Annotations[v.w.Annotation()])[v.nadKey()]; len(report.Problems) != n {
 			return fmt.Sprintf("the node reports %v, want %d problems", report.Problems, n)
 		}
 		return ""

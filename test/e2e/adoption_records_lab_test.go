@@ -18,11 +18,12 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 	coordinationv1 "k8s.io/api/coordination/v1"
-	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
 // TestAdoptionRecords checks in two zones that an adopted address is remembered, and has one owner.
@@ -44,6 +45,31 @@ func TestAdoptionRecords(t *testing.T) {
 		}
 	}
 	runCases(t, zones, cases)
+}
+
+// adoptionRecords returns the records of adopted addresses, by the names of their Leases or files.
+func (w *world) adoptionRecords() map[string]adopted.Record {
+	w.t.Helper()
+	if w.controlPlane == nil {
+		return w.adoptionFiles()
+	}
+	leases, err := w.controlPlane.Client.CoordinationV1().Leases(site.Namespace).List(w.t.Context(), metav1.ListOptions{LabelSelector: adopted.Key})
+	w.must(err)
+	records := map[string]adopted.Record{}
+	for _, lease := range leases.Items {
+		records[lease.Name], err = adopted.FromLease(&lease)
+		w.must(err)
+	}
+	return records
+}
+
+func (w *world) deleteAdoptionRecord(name string) {
+	w.t.Helper()
+	if w.controlPlane == nil {
+		w.must(os.Remove(name))
+		return
+	}
+	w.deleteObject("Lease", site.Namespace, name)
 }
 
 // adoptionFiles returns the records of adopted addresses in the directory of objects, by their paths.
@@ -71,7 +97,7 @@ func (w *world) waitForAdoptionRecords(want ...string) {
 	w.t.Helper()
 	w.eventually(func() string {
 		var got []string
-		for _, r := range w.adoptionFiles() {
+		for _, r := range w.adoptionRecords() {
 			state := "stopped"
 			if r.Expires.IsZero() {
 				state = "running"
@@ -86,15 +112,15 @@ func (w *world) waitForAdoptionRecords(want ...string) {
 	})
 }
 
-// releaseAllAdopted removes the file of each record once its VM has stopped, as an administrator can.
+// releaseAllAdopted deletes each record once its VM has stopped, as an administrator can.
 func (w *world) releaseAllAdopted() {
 	w.t.Helper()
 	w.eventually(func() string {
-		for path, r := range w.adoptionFiles() {
+		for name, r := range w.adoptionRecords() {
 			if r.Expires.IsZero() {
 				return fmt.Sprintf("VM %s still has %s", r.VM, r.Addr)
 			}
-			w.must(os.Remove(path))
+			w.deleteAdoptionRecord(name)
 		}
 		return ""
 	})
@@ -111,14 +137,7 @@ func (h worldNode) startAdopting(namespace, name string, host byte) *importedVM 
 // editEntry changes the NIC's entry behind the daemons' backs.
 func (v *importedVM) editEntry(edit func(*podnet.Entry)) {
 	v.w.t.Helper()
-	v.w.must(v.w.ChangePod(v.pod.Namespace, v.pod.Name, func(pod *corev1.Pod) {
-		value := pod.Annotations[podnet.Annotation]
-		e, _, err := podnet.EntryIn(value, v.nadKey())
-		v.w.must(err)
-		edit(&e)
-		pod.Annotations[podnet.Annotation], err = podnet.AnnotationKey(podnet.Annotation).WithEntry(value, v.nadKey(), e)
-		v.w.must(err)
-	}))
+	v.w.editEntry(v.pod, v.nadKey(), edit)
 }
 
 // assertGatewayLacksNeighbor checks that no ARP of a guest has reached the physical network's gateway.

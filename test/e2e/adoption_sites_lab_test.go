@@ -30,7 +30,7 @@ func TestSiteImportedGuests(t *testing.T) {
 	w := newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2}, ControllerArgs: []string{"--static-ranges", ranges}})
 	w.setIPAM(podnet.IPAM{IPv4: podnet.IPv4Static})
 	policy := policyYAML("admins", "{podSelector: {matchLabels: {imported: 'true'}}, policyTypes: [Ingress], ingress: [{from: [{podSelector: {matchLabels: {admin: 'true'}}}]}]}")
-	w.applyObject("k8s.cni.cncf.io/v1beta1", "multi-networkpolicies", policy)
+	w.apply(policy)
 	addr := func(i int) netip.Prefix { return w.hostPrefix(byte(10 + i%guests)) }
 	isAdmin := func(i int) bool { return i%2 == 0 }
 	var vms []*importedVM

@@ -109,7 +109,7 @@ func TestRouter(t *testing.T) {
 	s.waitForTCP(client, web)
 	s.waitForTCP(web, client)
 	w.waitForReport(0, w.traceArgs(router.pod, 0), "it is granted routedPrefixes [0.0.0.0/0 ::/0] except [10.2.0.0/24 2001:db8:2::/64]")
-	w.waitForReport(0, []string{"status", "--objects", w.Objects}, ">10.2.0.0/16,>2001:db8:2::/48")
+	w.waitForReport(0, []string{"status", w.sourceFlag}, ">10.2.0.0/16,>2001:db8:2::/48")
 	w.assertNoEvent(router.pod, podevent.ForwardedTrafficDropped)
 	s.testOrdinaryStartIsIncremental()
 

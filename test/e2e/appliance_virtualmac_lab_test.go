@@ -67,7 +67,7 @@ func TestVirtualMAC(t *testing.T) {
 	g := bootVirtualMACGroup(objects, exampleVirtualIP, worldNode{w, 0}, worldNode{w, 1})
 	g.testFailovers(10) // the pod among the clients is beside the master and beside the backup in turn
 	g.waitForVirtualMACResolved()
-	w.waitForReport(0, []string{"status", "--objects", w.Objects}, "+10.1.192.30,+"+exampleVirtualMAC.String())
+	w.waitForReport(0, []string{"status", w.sourceFlag}, "+10.1.192.30,+"+exampleVirtualMAC.String())
 
 	g.failOver(false)
 	g.removePolicy()

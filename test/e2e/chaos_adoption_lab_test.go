@@ -81,7 +81,7 @@ func (c *chaosRun) useOwnAddresses(ctx context.Context) error {
 // A stopped one must keep its record. If it has stopped before an adoption was seen to end, it may have any one record.
 func (c *chaosRun) addRecordFacts(ctx context.Context, want, got chaos.Facts) error {
 	want.AddPort(podnet.LocalnetPortName(adoptionNetwork), "unknown", "")
-	args := append([]string{"adopted", "-A", "-o", "json"}, c.sourceArgs...)
+	args := []string{"adopted", "-A", "-o", "json", c.sourceFlag}
 	out, runErr := c.Lab.Nodes[0].Command(ctx, c.plainProduct(), args...).Output()
 	var list struct {
 		Items []struct {

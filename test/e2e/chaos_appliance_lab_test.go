@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -56,7 +57,7 @@ func addStaticRanges(o *site.Options, items string) {
 // addPrefixSetFacts adds the address sets that have a prefix. None is expected, since selectors don't match what a
 // router forwards.
 func (c *chaosRun) addPrefixSetFacts(ctx context.Context, got chaos.Facts) error {
-	rows, err := listRows(ctx, c.Lab.Nbctl, "name,addresses", "Address_Set")
+	rows, err := listRows(ctx, c.inAllZones((*lab.Zone).Nbctl), "name,addresses", "Address_Set")
 	for _, row := range rows {
 		if strings.Contains(row[1], "/") {
 			got["prefixes in address set "+row[0]] = row[1]

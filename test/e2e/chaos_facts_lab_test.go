@@ -23,6 +23,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
 
 // facts returns what must be there and what is there.
@@ -137,7 +138,7 @@ func (c *chaosRun) addAnnotationFacts(_ context.Context, got chaos.Facts) error 
 		if err != nil {
 			return err
 		}
-		networks, err := podnet.ParseNetworks(pod.Annotations[podnet.Annotation])
+		networks, err := podnet.ParseNetworks(pod.Annotations[c.Annotation()])
 		if err != nil {
 			return err
 		}
@@ -161,7 +162,7 @@ func addrsOf(prefixes []netip.Prefix) string {
 }
 
 func (c *chaosRun) addNorthboundFacts(ctx context.Context, got chaos.Facts) error {
-	rows, err := listRows(ctx, c.Lab.Nbctl, "name,addresses,port_security", "Logical_Switch_Port")
+	rows, err := listRows(ctx, c.inAllZones((*lab.Zone).Nbctl), "name,addresses,port_security", "Logical_Switch_Port")
 	for _, row := range rows {
 		got.AddPort(row[0], row[1], row[2])
 	}
@@ -169,7 +170,7 @@ func (c *chaosRun) addNorthboundFacts(ctx context.Context, got chaos.Facts) erro
 }
 
 func (c *chaosRun) addSouthboundFacts(ctx context.Context, got chaos.Facts) error {
-	rows, err := listRows(ctx, c.Lab.Sbctl, "logical_port,chassis,type", "Port_Binding")
+	rows, err := listRows(ctx, c.inAllZones((*lab.Zone).Sbctl), "logical_port,chassis,type", "Port_Binding")
 	for _, row := range rows {
 		if row[2] == "" {
 			got[chaos.Southbound+row[0]] = c.chassis[row[1]]
@@ -282,6 +283,21 @@ func (c *chaosRun) checkReachability(ctx context.Context) error {
 
 // ctl is Nbctl, Sbctl or Vsctl.
 type ctl func(ctx context.Context, args ...string) (string, error)
+
+// inAllZones returns a ctl that joins the outputs of all zones.
+func (c *chaosRun) inAllZones(run func(*lab.Zone, context.Context, ...string) (string, error)) ctl {
+	return func(ctx context.Context, args ...string) (string, error) {
+		var outputs []string
+		for _, zone := range c.Lab.Zones {
+			out, err := run(zone, ctx, args...)
+			if err != nil {
+				return "", err
+			}
+			outputs = append(outputs, out)
+		}
+		return strings.Join(outputs, "\n"), nil
+	}
+}
 
 // listRows returns some columns of all rows of a table.
 func listRows(ctx context.Context, run ctl, columns, table string) ([][]string, error) {

@@ -174,8 +174,6 @@ type chaosRun struct {
 	tunnel    tunnelLosses
 	story     *roundLog
 	residents residents
-	// sourceArgs tell status and trace where the objects are.
-	sourceArgs []string
 	// defects counts the defects that status and trace were checked with.
 	defects int
 }
@@ -222,17 +220,11 @@ func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 		}
 	})
 	var err error
-	c.chassis, err = c.rowNames(c.Lab.Sbctl, "Chassis")
+	c.chassis, err = c.rowNames(c.inAllZones((*lab.Zone).Sbctl), "Chassis")
 	c.must(err)
 	for _, n := range c.Lab.Nodes {
 		c.before[n.Name], err = n.Links()
 		c.must(err)
-	}
-	c.sourceArgs = []string{"--objects", c.Objects}
-	if setup.api {
-		admin, err := c.api.Kubeconfig("admin", "system:masters")
-		c.must(err)
-		c.sourceArgs = []string{"--kubeconfig", admin}
 	}
 	for i := range chaosPods {
 		c.pods = append(c.pods, &workload{run: c, number: i, name: fmt.Sprintf("pod%d", i), network: c.lan, machine: i >= chaosPods-chaosMachines})

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
@@ -109,11 +108,8 @@ func (c *chaosRun) waitForTrueReports(ctx context.Context, defect chaos.Defect, 
 // pingAndTrace returns the report on an attachment without the part of status.
 func (c *chaosRun) pingAndTrace(ctx context.Context, a pingSource) (chaos.Report, error) {
 	report := chaos.Report{Pings: c.ping(ctx, a) == nil}
-	args := []string{
-		"trace", "pod", "default/" + a.pod, "--network", a.nadKey, "-o", "json",
-		"--node-socket", wire.SocketPath(wire.OVNKubernetes), "--controller-socket", c.ControllerSocket(c.outages.currentController()),
-	}
-	out, runErr := c.Lab.Nodes[a.node].Command(ctx, c.plainProduct(), append(args, c.sourceArgs...)...).Output()
+	args := c.traceArgsOn(a.node, a.pod, c.outages.currentController(), "--network", a.nadKey, "-o", "json")
+	out, runErr := c.Lab.Nodes[a.node].Command(ctx, c.plainProduct(), args...).Output()
 	type tracedNetwork struct {
 		Network  string
 		Findings []trace.Finding
@@ -150,7 +146,7 @@ func (c *chaosRun) ping(ctx context.Context, a pingSource) error {
 
 // statusProblems returns what "status --problems" lists, by the String of each attachment.
 func (c *chaosRun) statusProblems(ctx context.Context) (map[string]string, error) {
-	args := append([]string{"status", "-A", "--problems", "-o", "json"}, c.sourceArgs...)
+	args := []string{"status", "-A", "--problems", "-o", "json", c.sourceFlag}
 	out, runErr := c.Lab.Nodes[0].Command(ctx, c.plainProduct(), args...).Output()
 	var list struct{ Items []status.Attachment }
 	err := json.Unmarshal(out, &list)

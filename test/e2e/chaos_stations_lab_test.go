@@ -96,7 +96,7 @@ func (c *chaosRun) addStationFacts(_ context.Context, got chaos.Facts) error {
 	if err != nil {
 		return err
 	}
-	e, _, err := podnet.EntryIn(pod.Annotations[podnet.Annotation], "default/lan")
+	e, _, err := podnet.EntryIn(pod.Annotations[c.Annotation()], "default/lan")
 	mac := p.now.station.MAC.String()
 	isListed := len(e.Stations) == 1 && e.Stations[0].MAC == mac && e.Stations[0].Addr.Addr().String() == p.stationAddress()
 	if !isListed || !e.Admission.Equal(&podnet.Admission{Admitted: []string{mac}}) {

@@ -59,11 +59,11 @@ func TestInvalidADDs(t *testing.T) {
 		{"a metric", func(c *site.Call) {
 			c.Config = conf(map[string]any{"ipam": map[string]any{"type": "dhcp", "priority": -5}})
 		}, 7, []string{"ipam.priority", "-5"}},
-		{"another UID", func(c *site.Call) { c.Args = strings.Replace(c.Args, "uid-web", "uid-old", 1) }, 3, []string{"K8S_POD_UID", "uid-old", "uid-web"}},
+		{"another UID", func(c *site.Call) { c.Args = strings.Replace(c.Args, string(pod.UID), "uid-old", 1) }, 3, []string{"K8S_POD_UID", "uid-old", string(pod.UID)}},
 		{"no pod of this name", func(c *site.Call) { c.Args = strings.Replace(c.Args, "=web;", "=gone;", 1) }, 3, []string{"default/gone"}},
 		{"no pod at all", func(c *site.Call) { c.Args = "" }, 4, []string{"CNI_ARGS", "K8S_POD_NAME"}},
 		{"another node's pod", func(c *site.Call) {
-			c.Args = strings.ReplaceAll(strings.Replace(c.Args, "=web;", "=other;", 1), "uid-web", "uid-other")
+			c.Args = strings.ReplaceAll(strings.Replace(c.Args, "=web;", "=other;", 1), string(pod.UID), string(other.UID))
 		}, 4, []string{"spec.nodeName", "node7"}},
 		{"a device's name that is none", func(c *site.Call) { c.Config = conf(map[string]any{"deviceID": "../0000:3b:10.2"}) }, 7, []string{"deviceID", "../0000:3b:10.2"}},
 		{"a device that is not there", func(c *site.Call) { c.Config = conf(map[string]any{"deviceID": "ffff:3b:10.2"}) }, 7, []string{"deviceID", "ffff:3b:10.2"}},
@@ -126,7 +126,7 @@ func TestBrokenAnnotation(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	broken := w.Pod("default", "broken", 0, "uid-broken")
-	broken.Annotations = map[string]string{"k8s.ovn.org/pod-networks": `{"default/lan":{"mac_address":"zz"}}`}
+	broken.Annotations = map[string]string{w.Annotation(): `{"default/lan":{"mac_address":"zz"}}`}
 	w.must(w.PutPod(broken))
 	pod, netns := w.newPod("web", 0)
 	w.callCNI(0, w.Attach("ADD", pod, w.lan, netns))

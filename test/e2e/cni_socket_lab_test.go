@@ -14,8 +14,6 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -27,14 +25,14 @@ func TestSocket(t *testing.T) {
 	w.waitForStatusOK(status)
 
 	// The socket's mode lets all users connect. The plugin is copied to where all users can run it.
-	dir := filepath.Join(w.Lab.Nodes[0].Dir, "ovn-kubernetes")
+	dir := filepath.Join(w.Lab.Nodes[0].Dir, "cni")
 	program, err := os.ReadFile(w.binary("ovn-k8s-cni-overlay"))
 	w.must(err)
-	w.must(os.WriteFile(filepath.Join(dir, "ovn-k8s-cni-overlay"), program, 0o755))
-	w.must(os.Chmod(filepath.Join(dir, "cni"), 0o755))
-	w.must(os.Chmod(filepath.Join(dir, "cni", "ovn-cni-server.sock"), 0o666))
+	w.must(os.WriteFile(filepath.Join(dir, w.PluginType()), program, 0o755))
+	w.must(os.Chmod(filepath.Dir(w.CNISocket(0)), 0o755))
+	w.must(os.Chmod(w.CNISocket(0), 0o666))
 	for user, want := range map[string]string{"0": "", "65534": "does not answer"} {
-		cmd := w.Lab.Nodes[0].Command(t.Context(), "setpriv", "--reuid", user, "--regid", user, "--clear-groups", "/run/ovn-kubernetes/ovn-k8s-cni-overlay")
+		cmd := w.Lab.Nodes[0].Command(t.Context(), "setpriv", "--reuid", user, "--regid", user, "--clear-groups", "/run/cni/"+w.PluginType())
 		cmd.Env = append(cmd.Env, "CNI_COMMAND=STATUS", "CNI_PATH=/", "GORACE=atexit_sleep_ms=0")
 		cmd.Stdin = bytes.NewReader(status)
 		out, err := cmd.CombinedOutput()
@@ -61,9 +59,6 @@ func TestSocket(t *testing.T) {
 // testWaitingADDs makes more ADDs than the daemon works on at once. None of them gets beyond its first step.
 func (w *world) testWaitingADDs() {
 	w.t.Helper()
-	lock, err := os.OpenFile(filepath.Join(w.Objects, ".lock"), os.O_CREATE|os.O_RDWR, 0o644)
-	w.must(err)
-	defer lock.Close()
 	netns := w.addNetns("busy")
 	var calls []site.Call
 	for i := range 70 {
@@ -74,7 +69,8 @@ func (w *world) testWaitingADDs() {
 		call.IfName = fmt.Sprint("net", i)
 		calls = append(calls, call)
 	}
-	w.must(unix.Flock(int(lock.Fd()), unix.LOCK_EX)) // blocks all changes of annotations
+	thaw := w.freezeObjects()
+	defer thaw()
 	for _, call := range calls {
 		defer w.post(call).Close()
 	}

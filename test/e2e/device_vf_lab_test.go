@@ -222,7 +222,7 @@ func TestVFInUse(t *testing.T) {
 		if i == 0 {
 			networks, err := podnet.Networks{}.With("default/lan", podnet.Entry{MAC: net.HardwareAddr{2, 0, 0, 0, 0, 1}})
 			w.must(err)
-			pod.Annotations[podnet.Annotation] = networks.String()
+			pod.Annotations[w.Annotation()] = networks.String()
 			w.must(w.PutPod(pod))
 			delete(before, "NB ports") // the controller makes a port from the annotation
 		}

@@ -15,7 +15,6 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -43,7 +42,7 @@ func TestEventData(t *testing.T) {
 
 	// The node daemon's Events name their network in an annotation.
 	api := w.api.Client.CoreV1()
-	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:null}}}`, podnet.Annotation)
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:null}}}`, w.Annotation())
 	_, err := api.Pods("default").Patch(t.Context(), "first", ktypes.MergePatchType, patch, metav1.PatchOptions{})
 	w.must(err)
 	w.eventually(func() string {

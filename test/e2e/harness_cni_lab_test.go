@@ -14,7 +14,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -153,7 +152,7 @@ func peek(conn *net.UnixConn) (string, error) {
 // dial connects to the socket of node 0's daemon.
 func (w *world) dial() *net.UnixConn {
 	w.t.Helper()
-	socket := filepath.Join(w.Lab.Nodes[0].Dir, "ovn-kubernetes/cni/ovn-cni-server.sock")
+	socket := w.CNISocket(0)
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: socket, Net: "unix"})
 	w.must(err)
 	w.must(conn.SetDeadline(time.Now().Add(time.Minute)))
@@ -202,7 +201,7 @@ const faultVariable = "OVN_DHCP_IPAM_FAULT"
 // over.
 func (w *world) waitForRepairRound() {
 	w.t.Helper()
-	postponed := wire.PostponedAt(filepath.Join(w.Lab.Nodes[0].Dir, "ovn-kubernetes/cni/ovn-cni-server.sock"))
+	postponed := wire.PostponedAt(w.CNISocket(0))
 	unknown := wire.Attachment{ContainerID: "unknown", IfName: "net1"}
 	for range 2 {
 		w.must(postponed.Put(unknown))

@@ -70,10 +70,15 @@ func readEvents(objects, file string) (eventList, error) {
 	return list.Items, nil
 }
 
-// problems returns the present problems that the controller reports on an object in the directory, such as
-// "pod.default.web".
+// problems returns what the controller has reported on an object, such as "pod.default.web". The directory has only the
+// present problems. The Kubernetes API has all Events, including those of solved problems.
 func (w *world) problems(object string) eventList {
 	w.t.Helper()
+	if w.controlPlane != nil {
+		kinds := map[string]string{"pod": "Pod", "networkattachmentdefinition": "NetworkAttachmentDefinition"}
+		parts := strings.SplitN(object, ".", 3)
+		return w.eventsOn(kinds[parts[0]], parts[1], parts[2])
+	}
 	problems, err := readEvents(w.Objects, object+".json")
 	w.must(err)
 	return problems
@@ -136,7 +141,7 @@ func (w *world) waitForWarning(kind, name, reason, text string) {
 	})
 }
 
-// waitForProblem waits until the controller has reported a problem on an object in the directory.
+// waitForProblem waits until the controller has reported a problem on an object, such as "pod.default.web".
 func (w *world) waitForProblem(object, reason, text string) {
 	w.t.Helper()
 	w.waitForEventIn(object, reason, text, func() eventList { return w.problems(object) })

@@ -13,8 +13,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
@@ -55,18 +53,6 @@ func (w kubeWorld) nads() dynamic.ResourceInterface {
 	return w.api.Dynamic.Resource(schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"}).Namespace("default")
 }
 
-// applyObject creates or changes an object in the API.
-func (w kubeWorld) applyObject(groupVersion, resource, text string) {
-	w.t.Helper()
-	u := &unstructured.Unstructured{}
-	w.must(yaml.Unmarshal([]byte(text), &u.Object))
-	gv, err := schema.ParseGroupVersion(groupVersion)
-	w.must(err)
-	_, err = w.api.Dynamic.Resource(gv.WithResource(resource)).Namespace(u.GetNamespace()).
-		Apply(w.t.Context(), u.GetName(), u, metav1.ApplyOptions{FieldManager: "user", Force: true})
-	w.must(err)
-}
-
 // runProduct runs ovn-dhcp-ipam to its end, as the administrator.
 func (w kubeWorld) runProduct(args ...string) (string, error) {
 	w.t.Helper()
@@ -86,14 +72,14 @@ func (w kubeWorld) applyNetworkExample(file string, config map[string]any) *core
 	w.must(err)
 	network, podText, _ := strings.Cut(string(example), "\n---\n")
 	w.must(w.Delete("nad", "default", "lan"))
-	w.applyObject("k8s.ovn.org/v1", "clusteruserdefinednetworks", network)
 	w.lan = w.lanWith(config)
-	w.eventually(func() string {
-		if w.nbctl("--bare", "--columns=name", "find", "Logical_Switch", "name=cluster_udn_lan_ovn_localnet_switch") == "" {
-			return "the network has no switch"
-		}
-		return ""
-	})
+	if w.hasZonePerNode() {
+		// Beside OVN-Kubernetes, users write a NAD in place of the example's ClusterUserDefinedNetwork.
+		w.must(w.PutNetwork(w.lan))
+	} else {
+		w.apply(network)
+	}
+	w.waitForSwitch("cluster_udn_lan_ovn_localnet_switch")
 	pod := &corev1.Pod{}
 	w.must(yaml.UnmarshalStrict([]byte(podText), pod))
 	pod.Spec.NodeName = w.Lab.Nodes[0].Name

@@ -151,19 +151,6 @@ func startTwoNodes(t *testing.T) (worldNode, worldNode) {
 	return worldNode{w, 0}, worldNode{w, 1}
 }
 
-func startTwoZones(t *testing.T) (worldNode, worldNode) { return startTwoZonesWith(t, site.Options{}) }
-
-// startTwoZonesWith starts two zones with one node each. o.Lab is that of the first, which has the physical network.
-func startTwoZonesWith(t *testing.T, o site.Options) (worldNode, worldNode) {
-	inZone := func(zone string) []string { return append([]string{"--zone", zone}, o.ControllerArgs...) }
-	a := newWorld(t, site.Options{ControllerArgs: inZone("a"), Lab: o.Lab})
-	b := newWorld(t, site.Options{ControllerArgs: inZone("b"), Beside: a.Site})
-	for zone, w := range map[string]*world{"a": a, "b": b} {
-		w.apply(fmt.Sprintf("{apiVersion: v1, kind: Node, metadata: {name: %s, annotations: {k8s.ovn.org/zone-name: %s}}}", w.Lab.Nodes[0].Name, zone))
-	}
-	return worldNode{a, 0}, worldNode{b, 0}
-}
-
 // runCases runs cases, one after the other, on the same two nodes.
 func runCases(t *testing.T, nodes func(*testing.T) (worldNode, worldNode), cases map[string]func(a, b worldNode)) {
 	t.Parallel()

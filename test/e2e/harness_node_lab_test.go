@@ -35,11 +35,13 @@ func (w *world) snapshot(node int) map[string]string {
 	ports := strings.Fields(w.vsctl(node, "list-ports", "br-int"))
 	// ovn-controller makes its patch ports when it first needs them.
 	ports = slices.DeleteFunc(ports, func(name string) bool { return strings.HasPrefix(name, "patch-") })
+	logicalPorts := strings.Fields(w.nbctl("--bare", "--columns=name", "list", "Logical_Switch_Port"))
+	slices.Sort(logicalPorts)
 	return map[string]string{
 		"links":     strings.Join(links, " "),
 		"OVS ports": strings.Join(ports, " "),
 		"records":   strings.Join(records, " "),
-		"NB ports":  w.nbctl("--bare", "--columns=name", "list", "Logical_Switch_Port"),
+		"NB ports":  strings.Join(slices.Compact(logicalPorts), " "),
 	}
 }
 

@@ -60,11 +60,24 @@ func (w *world) entry(pod *corev1.Pod, key string) (podnet.Entry, bool) {
 	w.t.Helper()
 	now, err := w.GetPod(pod.Namespace, pod.Name)
 	w.must(err)
-	networks, err := podnet.ParseNetworks(now.Annotations[podnet.Annotation])
+	networks, err := podnet.ParseNetworks(now.Annotations[w.Annotation()])
 	w.must(err)
 	e, ok, err := networks.Entry(key)
 	w.must(err)
 	return e, ok
+}
+
+// editEntry changes an entry of a pod's annotation behind the daemons' backs.
+func (w *world) editEntry(pod *corev1.Pod, key string, edit func(*podnet.Entry)) {
+	w.t.Helper()
+	w.must(w.ChangePod(pod.Namespace, pod.Name, func(pod *corev1.Pod) {
+		value := pod.Annotations[w.Annotation()]
+		e, _, err := podnet.EntryIn(value, key)
+		w.must(err)
+		edit(&e)
+		pod.Annotations[w.Annotation()], err = podnet.AnnotationKey(w.Annotation()).WithEntry(value, key, e)
+		w.must(err)
+	}))
 }
 
 // member is a pod on the network.

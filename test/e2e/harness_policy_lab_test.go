@@ -10,33 +10,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
-
-	"github.com/google/renameio/v2"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
-
-func (w *world) objectFile(kind, namespace, name string) string {
-	return filepath.Join(w.Objects, strings.ToLower(kind)+"."+namespace+"."+name+".yaml")
-}
-
-// apply creates or replaces the objects of a YAML stream.
-func (w *world) apply(stream string) {
-	w.t.Helper()
-	for doc := range strings.SplitSeq(stream, "\n---\n") {
-		u := &unstructured.Unstructured{}
-		w.must(yaml.Unmarshal([]byte(doc), &u.Object))
-		w.must(renameio.WriteFile(w.objectFile(u.GetKind(), u.GetNamespace(), u.GetName()), []byte(doc), 0o644, renameio.WithTempDir(w.Objects)))
-	}
-}
-
-func (w *world) deleteObject(kind, namespace, name string) {
-	w.t.Helper()
-	w.must(os.Remove(w.objectFile(kind, namespace, name)))
-}
 
 // policyYAML returns a MultiNetworkPolicy of namespace default for the network.
 func policyYAML(name, spec string) string {

@@ -36,5 +36,15 @@ func (w *world) waitForReport(node int, args []string, texts ...string) (out str
 
 // traceArgs returns the arguments to trace a pod. controller counts the controller's restarts.
 func (w *world) traceArgs(pod *corev1.Pod, controller int) []string {
-	return []string{"trace", "pod", "default/" + pod.Name, "--objects", w.Objects, "--controller-socket", w.ControllerSocket(controller)}
+	return w.traceArgsOn(w.nodeOf(pod), pod.Name, controller)
+}
+
+// traceArgsOn is traceArgs for a pod of the namespace default on a node, followed by further arguments.
+func (w *world) traceArgsOn(node int, pod string, controller int, more ...string) []string {
+	args := []string{"trace", "pod", "default/" + pod, w.sourceFlag, "--controller-socket", w.ControllerSocketFor(controller, node)}
+	if w.controlPlane != nil {
+		// No kubelet runs that could reach the daemon in a pod.
+		args = append(args, "--node-socket", w.CNISocket(node))
+	}
+	return append(args, more...)
 }

@@ -128,12 +128,14 @@ func (w *world) waitForSinglePort(v *vm) {
 // controller.
 func (w *world) stopVMAndServerWithoutController(v *vm, g *lab.Guest) {
 	w.t.Helper()
-	w.eventually(func() string {
-		if rows := w.nbctl("list", "DHCP_Options"); !strings.Contains(rows, v.addr.String()) {
-			return "no stored lease in " + rows
-		}
-		return ""
-	})
+	for node := range w.Lab.Nodes {
+		w.eventually(func() string {
+			if rows := w.nbctlOn(node, "list", "DHCP_Options"); !strings.Contains(rows, v.addr.String()) {
+				return "no stored lease in " + rows
+			}
+			return ""
+		})
+	}
 	w.must(w.StopController(0, syscall.SIGKILL))
 	w.must(g.Stop(w.t.Context()))
 	worldNode{w, v.node}.deleteLauncher(v, corev1.PodSucceeded)

@@ -8,7 +8,6 @@ package e2e
 import (
 	"maps"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -24,13 +23,16 @@ type world struct {
 	lan site.Network
 	// controlPlane is the Kubernetes API that holds the objects. It is nil if they are in a directory.
 	controlPlane *kube.ControlPlane
+	// sourceFlag tells status and trace where the objects are.
+	sourceFlag string
 	// vms makes newPod create launcher pods, for virtual machines of the given names.
 	vms bool
 	// probed and marks count the probes and markers so far.
 	probed, marks uint16
 }
 
-// newWorld starts a site. Its network is the lab's overlay if there is one, and else the physical network.
+// newWorld starts a site. Its network is the lab's overlay if there is one, and else the physical network. The run
+// may choose another form of installation than o has; see applyForm.
 func newWorld(t *testing.T, o site.Options) *world {
 	t.Helper()
 	bin, err := binaries()
@@ -38,8 +40,10 @@ func newWorld(t *testing.T, o site.Options) *world {
 		t.Fatal(err)
 	}
 	o.Bin, o.RBAC = bin, "../../deploy/base/rbac.yaml"
+	applyForm(t, &o)
 	s := site.New(t, o)
 	w := &world{Site: s, t: t, controlPlane: o.Kube}
+	w.sourceFlag = w.findSourceFlag()
 	if s.Lab.Overlay != nil {
 		w.joinOverlay()
 	} else {
@@ -53,12 +57,7 @@ func (w *world) joinLAN() {
 	w.t.Helper()
 	w.lan = w.LAN()
 	w.must(w.PutNetwork(w.lan))
-	w.eventually(func() string {
-		if w.nbctl("--bare", "--columns=name", "find", "Logical_Switch", "name=lan_ovn_localnet_switch") == "" {
-			return "the controller has not made the network's switch"
-		}
-		return ""
-	})
+	w.waitForSwitch("lan_ovn_localnet_switch")
 }
 
 func (w *world) must(err error) {
@@ -84,13 +83,6 @@ func (w *world) lanWith(changes map[string]any) site.Network {
 	n.Config = maps.Clone(n.Config)
 	maps.Copy(n.Config, changes)
 	return n
-}
-
-func (w *world) nbctl(args ...string) string {
-	w.t.Helper()
-	out, err := w.Lab.Nbctl(w.t.Context(), args...)
-	w.must(err)
-	return strings.TrimSpace(out)
 }
 
 // binary returns the path of one of the product's commands.

@@ -52,7 +52,7 @@ func TestOwnAnnotation(t *testing.T) {
 	w.eventually(func() string {
 		for _, command := range [][]string{
 			{"status"},
-			{"trace", "pod", "web", "--controller-socket", w.ControllerSocket(0), "--node-socket", filepath.Join(w.Lab.Nodes[0].Dir, "ovn-dhcp/cni-server.sock")},
+			{"trace", "pod", "web", "--controller-socket", w.ControllerSocket(0), "--node-socket", w.CNISocket(0)},
 		} {
 			if out, err := w.runProduct(command...); err != nil || !strings.Contains(out, addr) {
 				return fmt.Sprintf("%s: %v, want address %s:\n%s", command[0], err, addr, out)

@@ -22,7 +22,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -158,7 +157,7 @@ func (w *world) startOnEmptyVLAN() func(kubeWorld) {
 
 // testModes6 attaches a pod in each mode. The first is the example's, which a policy denies everything from the start.
 func (w kubeWorld) testModes6(example *corev1.Pod) []*pod6 {
-	w.applyObject("k8s.cni.cncf.io/v1beta1", "multi-networkpolicies", `
+	w.apply(`
 apiVersion: k8s.cni.cncf.io/v1beta1
 kind: MultiNetworkPolicy
 metadata: {namespace: default, name: deny, annotations: {k8s.v1.cni.cncf.io/policy-for: lan}}
@@ -272,9 +271,7 @@ func (w *world) callCheck6(p *pod6) error {
 }
 
 func (w kubeWorld) runTrace6(p *pod6) (string, error) {
-	admin, err := w.api.Kubeconfig("admin", "system:masters")
-	w.must(err)
-	args := []string{"trace", "pod", "default/" + p.pod.Name, "--kubeconfig", admin, "--node-socket", wire.SocketPath(wire.OVNKubernetes), "--controller-socket", w.ControllerSocket(0)}
+	args := w.traceArgs(p.pod, 0)
 	out, err := w.Lab.Nodes[p.node].Command(w.t.Context(), w.binary("ovn-dhcp-ipam"), args...).CombinedOutput()
 	return string(out), err
 }
@@ -437,7 +434,7 @@ func (w kubeWorld) testRestart6(pods []*pod6) {
 		return ""
 	})
 
-	w.must(w.ChangePod("default", leased.pod.Name, func(pod *corev1.Pod) { delete(pod.Annotations, podnet.Annotation) }))
+	w.must(w.ChangePod("default", leased.pod.Name, func(pod *corev1.Pod) { delete(pod.Annotations, w.Annotation()) }))
 	w.changePhysAddr("add", netip.MustParsePrefix("2001:db8:2::1/64"))
 	w.waitForAddresses6(slaac, 2)
 	w.waitForWarning("Pod", leased.pod.Name, "PodNetworksRestored", "dhcp")

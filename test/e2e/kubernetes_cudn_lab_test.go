@@ -51,7 +51,7 @@ func (w kubeWorld) testAnnotationMatchesGuest() {
 func (w kubeWorld) testPolicyFollowsLabel(web, client *member) {
 	w.t.Helper()
 	stations := map[string]*station{"web": web.station, "client": client.station}
-	w.applyObject("k8s.cni.cncf.io/v1beta1", "multi-networkpolicies", policyYAML("p", "{podSelector: {matchLabels: {app: web}}, ingress: [{from: [{podSelector: {matchLabels: {app: client}}}]}]}"))
+	w.apply(policyYAML("p", "{podSelector: {matchLabels: {app: web}}, ingress: [{from: [{podSelector: {matchLabels: {app: client}}}]}]}"))
 	w.waitForTraffic("another label", stations, map[string]bool{"client>web tcp/80": false, "web>client tcp/80": true})
 	w.setAppLabel(client, "client")
 	w.waitForTraffic("the label that is let in", stations, map[string]bool{"client>web tcp/80": true})
@@ -70,8 +70,8 @@ func (w kubeWorld) setAppLabel(m *member, app string) {
 // testQoSFollowsLabel changes the label by which a NetworkQoS selects the network. The packets' DSCP must follow.
 func (w kubeWorld) testQoSFollowsLabel(web, client *member) {
 	w.t.Helper()
-	w.applyObject("k8s.ovn.org/v1alpha1", "networkqoses", "{apiVersion: k8s.ovn.org/v1alpha1, kind: NetworkQoS, metadata: {namespace: default, name: q}, spec: {priority: 1, "+
-		"podSelector: {matchLabels: {app: web}}, networkSelectors: [{networkSelectionType: ClusterUserDefinedNetworks, "+
+	w.apply("{apiVersion: k8s.ovn.org/v1alpha1, kind: NetworkQoS, metadata: {namespace: default, name: q}, spec: {priority: 1, " +
+		"podSelector: {matchLabels: {app: web}}, networkSelectors: [{networkSelectionType: ClusterUserDefinedNetworks, " +
 		"clusterUserDefinedNetworkSelector: {networkSelector: {matchLabels: {use: office}}}}], egress: [{dscp: 20}]}}")
 	const dscp20 = 20 << 2
 	for _, step := range []struct {
@@ -91,7 +91,7 @@ func (w kubeWorld) declareNetwork(use string) {
 	if w.Lab.Phys.VLAN != 0 {
 		vlan = fmt.Sprintf(", vlan: {mode: Access, access: {id: %d}}", w.Lab.Phys.VLAN)
 	}
-	w.applyObject("k8s.ovn.org/v1", "clusteruserdefinednetworks", fmt.Sprintf("{apiVersion: k8s.ovn.org/v1, kind: ClusterUserDefinedNetwork, metadata: {name: lan, labels: {use: %s}}, "+
+	w.apply(fmt.Sprintf("{apiVersion: k8s.ovn.org/v1, kind: ClusterUserDefinedNetwork, metadata: {name: lan, labels: {use: %s}}, "+
 		"spec: {namespaceSelector: {}, network: {topology: Localnet, localnet: {role: Secondary, physicalNetworkName: %s, ipam: {mode: DHCP}%s}}}}", use, w.Lab.Phys.Network, vlan))
 	w.eventually(func() string {
 		nad, err := w.nads().Get(w.t.Context(), "lan", metav1.GetOptions{})

@@ -31,7 +31,7 @@ func TestMultus(t *testing.T) {
 	t.Parallel()
 	w := newKubeWorld(t, site.Options{ControllerArgs: []string{"--networks=false"}})
 	before := w.snapshot(0)
-	w.applyObject("k8s.ovn.org/v1", "clusteruserdefinednetworks", "{apiVersion: k8s.ovn.org/v1, kind: ClusterUserDefinedNetwork, metadata: {name: theirs}, "+
+	w.apply("{apiVersion: k8s.ovn.org/v1, kind: ClusterUserDefinedNetwork, metadata: {name: theirs}, " +
 		"spec: {namespaceSelector: {}, network: {topology: Localnet, localnet: {role: Secondary, physicalNetworkName: physnet, ipam: {mode: DHCP}}}}}")
 	second := w.LAN()
 	second.Name = "second"

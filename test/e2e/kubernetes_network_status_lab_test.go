@@ -23,7 +23,11 @@ import (
 // add that address, and add it again after a writer has put back a stale copy, as a hot-plug can.
 func TestNetworkStatus(t *testing.T) {
 	t.Parallel()
-	w := newKubeWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: routerAdvertisementArgs}, NodeArgs: []string{"--update-network-status"}})
+	w := newKubeWorld(t, site.Options{
+		Lab:        lab.Options{DNSMasqArgs: routerAdvertisementArgs},
+		NodeArgs:   []string{"--update-network-status"},
+		Components: []string{"network-status"},
+	})
 	w.setIPAM(podnet.IPAM{IPv6: podnet.IPv6SLAAC})
 	multus, err := w.installMultus()
 	w.must(err)

@@ -31,7 +31,7 @@ func TestSiteOverlayTrace(t *testing.T) {
 	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 3, OverlayGateways: 2}})
 	_, addr := resultAddresses(t, w.callCNI(noGateway, w.prepareAdd(w.podWithStaticAddresses("default", "web", noGateway, "", ""), w.lan)))
 	w.waitForHealthyOverlayTrace()
-	w.waitForReport(noGateway, []string{"status", "--objects", w.Objects}, addr.String(), "bound")
+	w.waitForReport(noGateway, []string{"status", w.sourceFlag}, addr.String(), "bound")
 
 	for _, fault := range []struct {
 		name string
@@ -58,7 +58,7 @@ func TestSiteOverlayTrace(t *testing.T) {
 }
 
 func (w *world) overlayTraceCommand(pod string, args ...string) *exec.Cmd {
-	args = append([]string{"trace", "pod", "default/" + pod, "--objects", w.Objects, "--controller-socket", w.ControllerSocket(0)}, args...)
+	args = w.traceArgsOn(noGateway, pod, 0, args...)
 	cmd := w.Lab.Nodes[noGateway].Command(w.t.Context(), w.binary("ovn-dhcp-ipam"), args...)
 	cmd.Env = append(cmd.Environ(), w.Lab.Env()...)
 	return cmd

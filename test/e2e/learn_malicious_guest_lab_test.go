@@ -10,7 +10,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -27,7 +26,6 @@ import (
 	"github.com/mdlayher/packet"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/directory"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -36,7 +34,6 @@ import (
 // learningWorld is a site with a network on which OVN learns guests' addresses from ARP.
 type learningWorld struct {
 	*world
-	objects *directory.Dir
 	// outside is the gateway and DHCP server on the physical network.
 	outside *station
 	// uplinks are the nodes' ports on the physical network.
@@ -51,14 +48,12 @@ func newLearningWorld(t *testing.T, o lab.Options) *learningWorld {
 	c := &learningWorld{world: newWorld(t, site.Options{Lab: o, ControllerArgs: []string{"--metrics-bind-address", metricsAddress}})}
 	c.lan = c.lanWith(map[string]any{"learn": podnet.LearnAll})
 	c.must(c.PutNetwork(c.lan))
-	var err error
-	c.objects, err = directory.Open(c.Objects, slog.New(slog.DiscardHandler))
-	c.must(err)
 	port := podnet.LearnerPortName("lan")
 	c.eventually(func() string {
-		return cmp.Diff(port, c.nbctl("--bare", "--columns=name", "find", "Logical_Router_Port", "name="+port))
+		return cmp.Diff(port, c.nbctlOn(0, "--bare", "--columns=name", "find", "Logical_Router_Port", "name="+port))
 	})
-	c.learner, err = net.ParseMAC(strings.Trim(c.nbctl("get", "Logical_Router_Port", port, "mac"), `"`))
+	var err error
+	c.learner, err = net.ParseMAC(strings.Trim(c.nbctlOn(0, "get", "Logical_Router_Port", port, "mac"), `"`))
 	c.must(err)
 	c.outside = c.openStationIn(c.Lab.PhysNetns(), c.Lab.Phys.Bridge, nil, c.Lab.Phys.Gateway)
 	c.outside.mac = c.outside.conn.LocalAddr().(*packet.Addr).HardwareAddr
@@ -121,19 +116,7 @@ func (c *learningWorld) reopen(m *clientlessVM) {
 	for i := range c.Lab.Nodes {
 		c.must(c.StopNode(i, syscall.SIGTERM))
 	}
-	c.must(c.objects.AnnotatePod(c.t.Context(), m.pod.Namespace, m.pod.Name, m.pod.UID, podnet.Annotation, func(old string) (string, error) {
-		networks, err := podnet.ParseNetworks(old)
-		if err != nil {
-			return "", err
-		}
-		e, _, err := networks.Entry("default/lan")
-		if err != nil {
-			return "", err
-		}
-		e.DHCP.State = podnet.StateOpen
-		networks, err = networks.With("default/lan", e)
-		return networks.String(), err
-	}))
+	c.editEntry(m.pod, "default/lan", func(e *podnet.Entry) { e.DHCP.State = podnet.StateOpen })
 	c.eventually(func() string { return cmp.Diff(openPortSecurity(m.mac), c.nbctl("lsp-get-port-security", m.port)) })
 	c.nbctl("--wait=hv", "sync")
 }
@@ -175,21 +158,6 @@ func (c *learningWorld) assertNotLearned(what string, m *clientlessVM, claims ..
 			c.t.Errorf("the learner believes %s that it has %s", what, claim)
 		}
 	}
-}
-
-// waitForPodProblem waits until a pod has a problem with this reason and text.
-func (c *learningWorld) waitForPodProblem(pod *corev1.Pod, reason, text string) {
-	c.t.Helper()
-	c.eventually(func() string {
-		problems, err := c.objects.PodProblems(c.t.Context(), pod.Namespace, pod.Name, time.Time{})
-		c.must(err)
-		for _, p := range problems {
-			if strings.HasPrefix(p, reason+": ") && strings.Contains(p, text) {
-				return ""
-			}
-		}
-		return fmt.Sprintf("no problem %s %q of %s among %q", reason, text, pod.Name, problems)
-	})
 }
 
 // controllerMetric returns the value of one of the controller's metrics.
@@ -336,8 +304,8 @@ func (c *learningWorld) testInvalidAddressesRejected(mallory *clientlessVM, ever
 		{netip.MustParseAddr("169.254.1.1"), "multicast, loopback or link-local"},
 	} {
 		c.sendClaim(mallory, claim.addr)
-		c.waitForPodProblem(mallory.pod, "AddressRefused", claim.addr.String()+", claimed by ARP, is not accepted: ")
-		c.waitForPodProblem(mallory.pod, "AddressRefused", claim.why)
+		c.waitForPodEvent(mallory.pod, "AddressRefused", claim.addr.String()+", claimed by ARP, is not accepted: ")
+		c.waitForPodEvent(mallory.pod, "AddressRefused", claim.why)
 	}
 	c.eventually(func() string {
 		got := c.controllerMetric(`ovn_dhcp_ipam_controller_problems_total{kind="Pod",reason="AddressRefused"}`)
@@ -470,7 +438,7 @@ func (c *learningWorld) testTooManyChanges(m, neighbour *clientlessVM) {
 	c.reopen(m)
 	for n := range byte(5) {
 		c.sendClaim(m, c.hostAddr(60+n))
-		c.waitForPodProblem(m.pod, "AddressRefused", c.hostAddr(60+n).String()+", claimed by ARP, is not accepted: the port's address has already changed 6 times")
+		c.waitForPodEvent(m.pod, "AddressRefused", c.hostAddr(60+n).String()+", claimed by ARP, is not accepted: the port's address has already changed 6 times")
 	}
 	c.waitForLearnedAddress(m, c.hostAddr(50+most-1), false)
 	c.waitForPing(neighbour.netns, c.hostAddr(2).String())
@@ -522,7 +490,7 @@ func TestLearningSurvivesARPFlood(t *testing.T) {
 	c.must(stop())
 	flooded := time.Since(began)
 	t.Logf("flood of ARP for %v: not listened to after %v, another guest's two addresses learned after %v; %d rows at its end", flooded, deaf, heard, c.waitForFewerBindings(100))
-	c.waitForPodProblem(mallory.pod, "TooManyAddresses", "uses more than")
+	c.waitForPodEvent(mallory.pod, "TooManyAddresses", "uses more than")
 	if diff := c.addressMismatch(mallory, mallory.addr, false); diff != "" {
 		t.Errorf("after the flood:\n%s", diff)
 	}
@@ -606,7 +574,7 @@ func TestPortBindingsAndAnnouncements(t *testing.T) {
 	away, here := c.Lab.Nodes[1], c.Lab.Nodes[0]
 	c.must(away.StopController())
 	pod := c.Pod("default", "stranded", 1, "uid-stranded")
-	pod.Annotations = map[string]string{podnet.Annotation: `{"default/lan":{"mac_address":"02:00:00:00:00:42","role":"secondary","ipam_mode":"dhcp"}}`}
+	pod.Annotations = map[string]string{c.Annotation(): `{"default/lan":{"mac_address":"02:00:00:00:00:42","role":"secondary","ipam_mode":"dhcp"}}`}
 	c.must(c.PutPod(pod))
 
 	c.must(here.StopController())
@@ -626,13 +594,16 @@ func TestPortBindingsAndAnnouncements(t *testing.T) {
 	}
 
 	port := podnet.PortName("default/lan", "default", "stranded")
-	c.waitForPodProblem(pod, "PortNotBound", "port "+port+" of attachment default/lan should be bound on chassis "+away.Name+", but is still unbound")
+	c.waitForPodEvent(pod, "PortNotBound", "port "+port+" of attachment default/lan should be bound on chassis "+away.Name+", but is still unbound")
+	if c.hasZonePerNode() {
+		return // A zone of one node has no wrong chassis.
+	}
 	c.must(here.StopController()) // it would release the binding
 	chassis, err := c.Lab.Sbctl(t.Context(), "--bare", "--columns=_uuid", "find", "Chassis", "hostname="+here.Name)
 	c.must(err)
 	_, err = c.Lab.Sbctl(t.Context(), "set", "Port_Binding", port, "chassis="+strings.TrimSpace(chassis))
 	c.must(err)
-	c.waitForPodProblem(pod, "PortNotBound", "should be bound on chassis "+away.Name+", but is bound on chassis "+here.Chassis)
+	c.waitForPodEvent(pod, "PortNotBound", "should be bound on chassis "+away.Name+", but is bound on chassis "+here.Chassis)
 }
 
 // waitForLearnedAnnouncement waits until OVN has announced a guest of the first node, and the learner has heard it.

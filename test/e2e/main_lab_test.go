@@ -61,5 +61,9 @@ func buildCommands(args ...string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	// Beside OVN-Kubernetes, the runtime looks for the plugin under this name.
+	if err := os.Symlink("ovn-k8s-cni-overlay", filepath.Join(bin, "ovn-dhcp")); err != nil {
+		return "", err
+	}
 	return bin, site.Build(context.Background(), bin, append(args, "-tags", "faultinjection")...)
 }

@@ -239,18 +239,13 @@ func (w *world) attachTargetFromOtherCluster(v *vm) *vm {
 // TestMigrationBetweenZones migrates a guest to a node in another OVN zone, and back.
 func TestMigrationBetweenZones(t *testing.T) {
 	t.Parallel()
-	zone := func(name string) []string { return []string{"--zone", name} }
-	a := newWorld(t, site.Options{ControllerArgs: zone("a")})
-	b := newWorld(t, site.Options{ControllerArgs: zone("b"), Beside: a.Site})
-	for zone, w := range map[string]*world{"a": a, "b": b} {
-		w.apply(fmt.Sprintf("{apiVersion: v1, kind: Node, metadata: {name: %s, annotations: {k8s.ovn.org/zone-name: %s}}}", w.Lab.Nodes[0].Name, zone))
-	}
+	a, b := startTwoZones(t)
 	v := a.newVM("vm1", 0)
 	g := a.startGuest(v)
 	a.waitForDHCPEvent(g, v.addr, "bound", 1)
 	u := a.startTraffic(g, v)
-	there := u.migrate(g, v, worldNode{a, 0}, worldNode{b, 0}, "there")
-	back := u.migrate(g, there, worldNode{b, 0}, worldNode{a, 0}, "back")
+	there := u.migrate(g, v, a, b, "there")
+	back := u.migrate(g, there, b, a, "back")
 	u.stopAndAssertLeaseKept()
 	a.waitForSinglePort(back)
 }

@@ -13,7 +13,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -184,18 +183,18 @@ func testOlderEntries(a, b worldNode) {
 	source.changePod(func(pod *corev1.Pod) {
 		m.Select(pod)
 		var entries map[string]map[string]any
-		a.must(json.Unmarshal([]byte(pod.Annotations[podnet.Annotation]), &entries))
+		a.must(json.Unmarshal([]byte(pod.Annotations[a.Annotation()]), &entries))
 		for _, e := range entries {
 			delete(e, "nic")
 		}
 		data, err := json.Marshal(entries)
 		a.must(err)
-		pod.Annotations[podnet.Annotation] = string(data)
+		pod.Annotations[a.Annotation()] = string(data)
 	})
 	a.eventually(func() string {
 		pod, err := a.GetPod("default", source.pod.Name)
 		a.must(err)
-		if value := pod.Annotations[podnet.Annotation]; strings.Count(value, `"interface"`) != 2 {
+		if value := pod.Annotations[a.Annotation()]; strings.Count(value, `"interface"`) != 2 {
 			return "the entries don't name their interfaces: " + value
 		}
 		return ""

@@ -55,7 +55,7 @@ func testMigrationPastRival(a, b worldNode) {
 	rival := b.Pod("other", "rival", b.node, "rival")
 	rival.CreationTimestamp = metav1.NewTime(time.Now().Add(-time.Hour))
 	// The entry is that of an ADD which waits for its port.
-	rival.Annotations = map[string]string{podnet.Annotation: fmt.Sprintf(`{"default/lan":{"mac_address":%q,"ipam_mode":"dhcp"}}`, g.MAC)}
+	rival.Annotations = map[string]string{b.Annotation(): fmt.Sprintf(`{"default/lan":{"mac_address":%q,"ipam_mode":"dhcp"}}`, g.MAC)}
 	b.must(b.PutPod(rival))
 	source.handOver(g, "nic1", source.launchTarget(b))
 }

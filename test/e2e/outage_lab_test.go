@@ -9,13 +9,11 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
@@ -57,12 +55,7 @@ func TestDelAlwaysSucceeds(t *testing.T) {
 		}},
 		{name: "database-frozen", outage: func(*corev1.Pod, string) func() { return w.freezeOVS("db") }},
 		{name: "vswitchd-frozen", outage: func(*corev1.Pod, string) func() { return w.freezeOVS("ovs-vswitchd") }},
-		{name: "api-frozen", outage: func(*corev1.Pod, string) func() {
-			lock, err := os.OpenFile(filepath.Join(w.Objects, ".lock"), os.O_RDWR|os.O_CREATE, 0o600)
-			w.must(err)
-			w.must(unix.Flock(int(lock.Fd()), unix.LOCK_EX))
-			return func() { w.must(lock.Close()) }
-		}},
+		{name: "api-frozen", outage: func(*corev1.Pod, string) func() { return w.freezeObjects() }},
 		{name: "server-gone", kept: true, outage: func(*corev1.Pod, string) func() {
 			w.must(w.Lab.DHCP.Stop())
 			return func() { w.must(w.Lab.DHCP.Start(t.Context())) }
@@ -120,7 +113,7 @@ func TestPluggedAfterPostponedDel(t *testing.T) {
 	w.callCNI(0, del)
 	w.must(w.StartNode(t.Context(), 0))
 	_, addr := resultAddresses(t, w.callCNI(0, add))
-	socket := filepath.Join(w.Lab.Nodes[0].Dir, "ovn-kubernetes/cni/ovn-cni-server.sock")
+	socket := w.CNISocket(0)
 	if postponed, err := wire.PostponedAt(socket).All(); err != nil || len(postponed) != 0 {
 		t.Errorf("DELs that are still to be done: %v, %v", postponed, err)
 	}

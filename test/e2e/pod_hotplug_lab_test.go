@@ -79,7 +79,7 @@ func TestHotPlug(t *testing.T) {
 	w.callCNI(0, call("DEL", "net3"))
 	now, err := w.GetPod(pod.Namespace, pod.Name)
 	w.must(err)
-	if left, ok := now.Annotations[podnet.Annotation]; ok {
+	if left, ok := now.Annotations[w.Annotation()]; ok {
 		t.Errorf("annotation %s is left", left)
 	}
 	w.waitForCleanup(0, before)

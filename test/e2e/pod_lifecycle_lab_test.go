@@ -101,7 +101,7 @@ func (w *world) testPath() {
 		object, err := w.GetPod("default", p.name)
 		w.must(err)
 		var annotation map[string]map[string]any
-		w.must(json.Unmarshal([]byte(object.Annotations[podnet.Annotation]), &annotation))
+		w.must(json.Unmarshal([]byte(object.Annotations[w.Annotation()]), &annotation))
 		entry := annotation["default/lan"]
 		delete(entry, "dhcp")
 		if diff := cmp.Diff(map[string]any{

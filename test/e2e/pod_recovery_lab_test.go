@@ -77,7 +77,7 @@ func TestAnnotationRestored(t *testing.T) {
 	_, addr := resultAddresses(t, w.callCNI(0, w.Attach("ADD", pod, w.lan, netns)))
 	w.waitForPodAddress(pod, netns, addr)
 	stale := before.DeepCopy()
-	stale.Annotations = map[string]string{podnet.Annotation: `{"default/lan":{"ip_addresses":["10.1.192.7/24"],"mac_address":"02:00:00:00:00:07","ipam_mode":"dhcp"}}`}
+	stale.Annotations = map[string]string{w.Annotation(): `{"default/lan":{"ip_addresses":["10.1.192.7/24"],"mac_address":"02:00:00:00:00:07","ipam_mode":"dhcp"}}`}
 	for what, change := range map[string]*corev1.Pod{"removed": before, "an older one": stale} {
 		w.must(w.PutPod(change.DeepCopy()))
 		w.waitForPodEvent(pod, "PodNetworksRestored", "default/lan")
@@ -130,7 +130,7 @@ func TestDeadNode(t *testing.T) {
 	for _, pod := range []*corev1.Pod{replacement, moved} {
 		w.waitForReport(1, w.traceArgs(pod, 0), "nobody else claims it", "all in order")
 	}
-	w.waitForReport(1, []string{"status", "--problems", "--objects", w.Objects}, "No attachments found")
+	w.waitForReport(1, []string{"status", "--problems", w.sourceFlag}, "No attachments found")
 	w.must(w.Delete("pod", "default", stranded.Name))
 	w.must(w.Delete("pod", "default", "stranded-static"))
 }
@@ -238,7 +238,7 @@ func TestKubeletStaticPod(t *testing.T) {
 	w.must(w.PutPod(pod))
 	netns := w.addNetns("static")
 	call := w.Attach("ADD", pod, w.lan, netns)
-	call.Args = strings.Replace(call.Args, "uid-of-the-mirror", "0123456789abcdef", 1)
+	call.Args = strings.Replace(call.Args, string(pod.UID), "0123456789abcdef", 1)
 	_, addr := resultAddresses(t, w.callCNI(0, call))
 	w.waitForPodAddress(pod, netns, addr)
 	// Somebody deletes the mirror pod, and kubelet creates another one. The static pod itself runs on.

@@ -255,7 +255,7 @@ func (w *world) setAddresses(m *member, addresses ...string) {
 		}
 	}
 	w.editPod(m, func(pod *corev1.Pod) {
-		networks, err := podnet.ParseNetworks(pod.Annotations[podnet.Annotation])
+		networks, err := podnet.ParseNetworks(pod.Annotations[w.Annotation()])
 		w.must(err)
 		e, _, err := networks.Entry("default/lan")
 		w.must(err)
@@ -265,6 +265,6 @@ func (w *world) setAddresses(m *member, addresses ...string) {
 		}
 		networks, err = networks.With("default/lan", e)
 		w.must(err)
-		pod.Annotations[podnet.Annotation] = networks.String()
+		pod.Annotations[w.Annotation()] = networks.String()
 	})
 }

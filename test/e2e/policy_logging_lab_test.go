@@ -62,8 +62,8 @@ func TestPolicyLogging(t *testing.T) {
 	example, err := os.ReadFile("../../deploy/examples/policy-logging.yaml")
 	w.must(err)
 	namespace, dbPolicy, _ := strings.Cut(string(example), "\n---\n")
-	w.applyObject("v1", "namespaces", namespace)
-	w.applyObject("k8s.cni.cncf.io/v1beta1", "multi-networkpolicies", dbPolicy)
+	w.apply(namespace)
+	w.apply(dbPolicy)
 	web := w.attachMember("shop", "web", 0, map[string]string{"app": "web"}).station
 	db := w.attachMember("shop", "db", 0, map[string]string{"app": "db"}).station
 

@@ -136,7 +136,7 @@ func (f *floodLab) putPod(network string, i int) string {
 	}
 	value, err := podnet.WithEntry("", "default/"+network, entry)
 	f.must(err)
-	pod.Annotations = map[string]string{podnet.Annotation: value}
+	pod.Annotations = map[string]string{f.Annotation(): value}
 	f.must(f.PutPod(pod))
 	return podnet.PortName("default/"+network, "default", name)
 }

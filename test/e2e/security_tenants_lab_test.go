@@ -278,7 +278,12 @@ func (x *tenantWorld) testNetworkRedefinition() {
 	}
 	x.must(x.PutNetwork(x.lan))
 	x.must(x.PutNetwork(x.named))
-	x.eventually(func() string { return x.problems("pod.default.victim").String() })
+	x.eventually(func() string {
+		if out := x.runReport(0, "status", "--problems", "-o", "wide", x.sourceFlag); strings.Contains(out, "NetworkUnusable") {
+			return out
+		}
+		return ""
+	})
 	if diff := x.victimPortMismatch(); diff != "" {
 		x.t.Errorf("when the NADs are there again:\n%s", diff)
 	}

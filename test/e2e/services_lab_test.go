@@ -149,7 +149,7 @@ func (w kubeWorld) testEndpointsDuringMigration() {
 // forbidSlices creates a quota, and gives it the status that kube-controller-manager would.
 func (w kubeWorld) forbidSlices() {
 	const none = `{"count/endpointslices.discovery.k8s.io": "0"}`
-	w.applyObject("v1", "resourcequotas", "{apiVersion: v1, kind: ResourceQuota, metadata: {namespace: default, name: slices}, spec: {hard: "+none+"}}")
+	w.apply("{apiVersion: v1, kind: ResourceQuota, metadata: {namespace: default, name: slices}, spec: {hard: " + none + "}}")
 	status := []byte(`{"status": {"hard": ` + none + `, "used": ` + none + `}}`)
 	_, err := w.api.Client.CoreV1().ResourceQuotas("default").Patch(w.t.Context(), "slices", types.MergePatchType, status, metav1.PatchOptions{}, "status")
 	w.must(err)
@@ -238,13 +238,11 @@ func (w kubeWorld) waitForServiceEvents(last string) {
 	})
 }
 
-// applyFile applies a manifest whose resources are named after their kinds.
+// applyFile applies a manifest.
 func (w kubeWorld) applyFile(path string) {
 	w.t.Helper()
 	for _, text := range w.documents(path) {
-		var of metav1.TypeMeta
-		w.must(yaml.Unmarshal([]byte(text), &of))
-		w.applyObject(of.APIVersion, strings.ToLower(of.Kind)+"s", text)
+		w.apply(text)
 	}
 }
 
@@ -259,7 +257,7 @@ func (w kubeWorld) startWriter(name string) *lab.Process {
 	w.t.Helper()
 	kubeconfig, err := w.api.Kubeconfig(servicesUser)
 	w.must(err)
-	cmd := exec.CommandContext(w.t.Context(), w.binary("ovn-dhcp-ipam"), "services", "--kubeconfig", kubeconfig, "--form", "beside-ovn-kubernetes")
+	cmd := exec.CommandContext(w.t.Context(), w.binary("ovn-dhcp-ipam"), "services", "--kubeconfig", kubeconfig, "--form", w.Form())
 	p, err := lab.StartProcess(cmd, filepath.Join(w.Lab.Dir, "services-"+name+".log"))
 	w.must(err)
 	w.t.Cleanup(func() {

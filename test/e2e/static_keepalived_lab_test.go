@@ -270,7 +270,7 @@ func TestKeepalived(t *testing.T) {
 	}
 	g := bootGroup(e, worldNode{w, 0}, worldNode{w, 1})
 	g.testFailovers(10)
-	w.waitForReport(0, []string{"status", "--objects", w.Objects}, "+10.1.192.30", "+2001:db8:1::30")
+	w.waitForReport(0, []string{"status", w.sourceFlag}, "+10.1.192.30", "+2001:db8:1::30")
 	g.useVirtualMAC()
 	w.testPodsWithVirtualMAC(e.config)
 }

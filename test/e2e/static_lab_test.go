@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -36,7 +37,12 @@ func (w *world) assertNoDHCPv4From(mac fmt.Stringer) {
 // its addresses.
 func TestStaticAddresses(t *testing.T) {
 	t.Parallel()
-	w := newKubeWorld(t, site.Options{ControllerArgs: []string{"--learn", "all"}, NodeArgs: []string{"--learn", "all"}})
+	o := site.Options{ControllerArgs: []string{"--learn", "all"}, NodeArgs: []string{"--learn", "all"}}
+	if formOf(t, o) == installation.Interconnect {
+		// Beside OVN-Kubernetes, the example's range is a flag.
+		addStaticRanges(&o, strings.ReplaceAll(lanRanges, "network: lan", "network: cluster_udn_lan"))
+	}
+	w := newKubeWorld(t, o)
 	db := w.applyNetworkExample("static-address.yaml", map[string]any{"name": "cluster_udn_lan"})
 	call := w.prepareAdd(db, w.lan)
 	mac, addr := resultAddresses(t, w.callCNI(0, call))
@@ -73,7 +79,7 @@ func (w kubeWorld) putTenantNAD() site.Network {
 	w.must(err)
 	own := w.lan
 	own.Namespace = "tenant"
-	w.applyObject("k8s.cni.cncf.io/v1", "network-attachment-definitions", fmt.Sprintf(`
+	w.apply(fmt.Sprintf(`
 apiVersion: k8s.cni.cncf.io/v1
 kind: NetworkAttachmentDefinition
 metadata:

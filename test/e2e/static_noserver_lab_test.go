@@ -30,6 +30,7 @@ func TestNetworkWithoutServer(t *testing.T) {
 		Lab:            lab.Options{Nodes: 2},
 		ControllerArgs: []string{"--static-ranges", lanRanges},
 		NodeArgs:       []string{"--update-network-status"},
+		Components:     []string{"network-status"},
 	})
 	serverLog := w.Lab.DHCP.Log()
 	w.lan = w.lanWith(map[string]any{"learn": podnet.LearnAll})
@@ -48,7 +49,7 @@ func TestNetworkWithoutServer(t *testing.T) {
 	entry, _ := w.entry(v.pod, "default/lan")
 	v.mac = entry.MAC
 	w.waitForReport(0, w.traceArgs(v.pod, 0), "the network has none", "no accepted static address")
-	w.waitForReport(0, []string{"status", "--objects", w.Objects}, " pending ")
+	w.waitForReport(0, []string{"status", w.sourceFlag}, " pending ")
 
 	db := w.podWithStaticAddresses("default", "db", 0, "10.1.192.20", "")
 	w.assertAddGives(0, w.prepareAdd(db, w.lan), w.hostPrefix(20))

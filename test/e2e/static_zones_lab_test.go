@@ -57,7 +57,7 @@ func testStaticAddressOfPod(a, b worldNode) {
 	}
 	a.waitForReachable("10.1.192.20")
 	a.waitForReachable("2001:db8:1::20")
-	a.waitForReport(0, []string{"status", "--objects", a.Objects}, "10.1.192.20/24,2001:db8:1::20/64", " static ")
+	a.waitForReport(0, []string{"status", a.sourceFlag}, "10.1.192.20/24,2001:db8:1::20/64", " static ")
 	b.assertCallFails(0, b.prepareAdd(b.podWithStaticAddresses("default", "second-db", 0, "10.1.192.20", ""), b.lan), types.ErrInvalidNetworkConfig, "10.1.192.20 is in use by pod default/db")
 
 	// A new daemon doesn't take the address for a lease whose record is lost.

@@ -204,7 +204,7 @@ func testStations(a, b worldNode, example nestedGuestsExample) {
 	first, second := h.startStation(1), h.startStation(2)
 	firstAddr, secondAddr := h.waitForPinned(first, 1), h.waitForPinned(second, 1)
 	a.waitForPodEvent(h.pod, podevent.StationLeased, fmt.Sprintf("%s has %s", first.MAC, firstAddr))
-	a.waitForReport(a.node, []string{"status", "--objects", a.Objects}, "default/lan+station", firstAddr.String()+"/24", secondAddr.String()+"/24")
+	a.waitForReport(a.node, []string{"status", a.sourceFlag}, "default/lan+station", firstAddr.String()+"/24", secondAddr.String()+"/24")
 
 	// The policy admits the stations by the VM's label, and no other pod.
 	a.waitForPing(first.Netns, images.addr.String())

@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -35,7 +34,7 @@ func TestReportsAfterRenewals(t *testing.T) {
 	flushed, flushedNetns, _ := attach("flushed") // with dnsmasq's long lease, so that no renewal repairs it
 	w.runIn(flushedNetns, "ip", "addr", "flush", "dev", "net1")
 	w.waitForReport(0, w.traceArgs(flushed, 0), "FAILED   interface", "address of interface net1", "restores the address")
-	w.waitForReport(0, []string{"status", "--problems", "-o", "wide", "--objects", w.Objects}, "InterfaceBroken: address of interface net1")
+	w.waitForReport(0, []string{"status", "--problems", "-o", "wide", w.sourceFlag}, "InterfaceBroken: address of interface net1")
 	w.callCNI(0, w.Attach("DEL", flushed, w.lan, flushedNetns))
 
 	kea, err := w.Lab.StartKea(t.Context(), leaseTime)
@@ -70,12 +69,12 @@ func TestReportsAfterRenewals(t *testing.T) {
 			t.Errorf("a short lease's renewal was written: %+v", now.DHCP)
 		}
 	}
-	w.waitForReport(0, []string{"status", "--objects", w.Objects}, "bound   unknown")
+	w.waitForReport(0, []string{"status", w.sourceFlag}, "bound   unknown")
 
 	// The renewal that makes it a long lease is written, and status shows its end.
 	w.must(kea.SetLeaseTime(t.Context(), time.Hour))
 	w.eventually(func() string {
-		out := w.runReport(0, "status", "--objects", w.Objects, "-o", "json")
+		out := w.runReport(0, "status", w.sourceFlag, "-o", "json")
 		var list struct{ Items []status.Attachment }
 		w.must(json.Unmarshal([]byte(out), &list))
 		if len(list.Items) != 1 || list.Items[0].Expiry != "exact" || (time.Until(list.Items[0].Expires)-time.Hour).Abs() > waitTimeout {
@@ -137,12 +136,12 @@ func (w kubeWorld) testDaemonsInOtherNamespace(run func(user string, args ...str
 // testTraceWrongVLANOfCUDN checks that trace doesn't advise an edit that the controller would revert.
 func (w kubeWorld) testTraceWrongVLANOfCUDN() {
 	w.t.Helper()
-	w.applyObject("k8s.ovn.org/v1", "clusteruserdefinednetworks", "{apiVersion: k8s.ovn.org/v1, kind: ClusterUserDefinedNetwork, metadata: {name: mistyped}, spec: {namespaceSelector: {}, "+
+	w.apply("{apiVersion: k8s.ovn.org/v1, kind: ClusterUserDefinedNetwork, metadata: {name: mistyped}, spec: {namespaceSelector: {}, " +
 		"network: {topology: Localnet, localnet: {role: Secondary, physicalNetworkName: physnet, ipam: {mode: DHCP}, vlan: {mode: Access, access: {id: 77}}}}}}")
 	kubeconfig, err := w.api.Kubeconfig("boss", "system:masters")
 	w.must(err)
 	w.waitForReport(0, []string{
 		"trace", "pod", "default/waiting", "--network", "default/mistyped", "-o", "json", "--kubeconfig", kubeconfig,
-		"--node-socket", wire.SocketPath(wire.OVNKubernetes), "--controller-socket", w.ControllerSocket(0),
+		"--node-socket", w.CNISocket(0), "--controller-socket", w.ControllerSocket(0),
 	}, "wrong VLAN?", "delete ClusterUserDefinedNetwork mistyped", "spec.network.localnet.vlan")
 }

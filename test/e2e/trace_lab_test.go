@@ -43,7 +43,7 @@ func newTraceWorld(t *testing.T, controllerArgs ...string) (*traceWorld, net.Har
 	w := &traceWorld{plugins: plugins, world: newWorld(t, site.Options{
 		NodeArgs: append([]string{"--cni-bin-dir", plugins, "--add-timeout", "25s"}, metricsArgs...), ControllerArgs: controllerArgs,
 	})}
-	w.must(os.WriteFile(filepath.Join(plugins, "ovn-k8s-cni-overlay"), nil, 0o755))
+	w.must(os.WriteFile(filepath.Join(plugins, w.PluginType()), nil, 0o755))
 	w.healthy = w.preparePodOn("healthy", "lan")
 	mac, _ := resultAddresses(t, w.callCNI(0, w.healthy))
 	w.waitForHealthyTrace()
@@ -255,8 +255,7 @@ func (w *traceWorld) testSlowSwitch() {
 func (w *traceWorld) command(pod string, args ...string) *exec.Cmd {
 	bin, err := binaries()
 	w.must(err)
-	return w.Lab.Nodes[0].Command(w.t.Context(), filepath.Join(bin, "ovn-dhcp-ipam"), append([]string{"trace", "pod", "default/" + pod,
-		"--objects", w.Objects, "--controller-socket", w.ControllerSocket(w.controller)}, args...)...)
+	return w.Lab.Nodes[0].Command(w.t.Context(), filepath.Join(bin, "ovn-dhcp-ipam"), w.traceArgsOn(0, pod, w.controller, args...)...)
 }
 
 // trace runs the command for a pod, and returns what it finds.
@@ -405,7 +404,7 @@ func (w *traceWorld) causeRejectedNAD() (string, func()) {
 }
 
 func (w *traceWorld) causeNoPlugin() (string, func()) {
-	plugin := filepath.Join(w.plugins, "ovn-k8s-cni-overlay")
+	plugin := filepath.Join(w.plugins, w.PluginType())
 	w.must(os.Remove(plugin))
 	w.preparePodOn("uncalled", "lan")
 	return "uncalled", func() { w.must(os.WriteFile(plugin, nil, 0o755)) }

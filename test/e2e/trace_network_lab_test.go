@@ -105,10 +105,10 @@ func (w *world) setUplinkMTU(node int, device string, mtu int) {
 
 func (w *world) traceNetworkArgs(name string, more ...string) []string {
 	var sockets []string
-	for _, n := range w.Lab.Nodes {
-		sockets = append(sockets, filepath.Join(n.Dir, "ovn-kubernetes/cni/ovn-cni-server.sock"))
+	for i := range w.Lab.Nodes {
+		sockets = append(sockets, w.CNISocket(i))
 	}
-	args := []string{"trace", "network", name, "--objects", w.Objects, "--controller-socket", w.ControllerSocket(0), "--node-socket", strings.Join(sockets, ",")}
+	args := []string{"trace", "network", name, w.sourceFlag, "--controller-socket", w.ControllerSocket(0), "--node-socket", strings.Join(sockets, ",")}
 	return append(args, more...)
 }
 

@@ -98,7 +98,10 @@ func TestStatus(t *testing.T) {
 	selecting := func(name, node, networks string) *corev1.Pod {
 		pod := w.Pod("default", name, 0, "")
 		pod.Spec.NodeName = node
-		pod.Annotations = map[string]string{podnet.SelectionAnnotation: "lan", podnet.Annotation: networks}
+		pod.Annotations = map[string]string{podnet.SelectionAnnotation: "lan"}
+		if networks != "" {
+			pod.Annotations[w.Annotation()] = networks
+		}
 		w.must(w.PutPod(pod))
 		return pod
 	}
@@ -194,5 +197,7 @@ func TestStatus(t *testing.T) {
 		t.Errorf("trace without a kubelet: %v\n%s", err, out)
 	}
 	w.testDaemonsInOtherNamespace(run)
-	w.testTraceWrongVLANOfCUDN()
+	if !w.hasZonePerNode() { // There, ClusterUserDefinedNetworks are OVN-Kubernetes'.
+		w.testTraceWrongVLANOfCUDN()
+	}
 }

@@ -90,7 +90,7 @@ func TestVM(t *testing.T) {
 	v.call.Command = "DEL"
 	w.callCNI(0, v.call)
 	w.must(w.Delete("pod", "default", v.pod.Name))
-	before["NB ports"] = "lan_ovn_localnet_port\n\ndefault.lan_default_web"
+	before["NB ports"] = "default.lan_default_web lan_ovn_localnet_port"
 	w.waitForCleanup(0, before)
 	w.attachMember("default", "later", 0, nil) // the server has handled any earlier RELEASE then
 	if log := w.Lab.DHCP.Log(); strings.Contains(log, "DHCPRELEASE") || w.lease(v.mac.String()) == nil {

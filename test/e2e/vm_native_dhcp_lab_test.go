@@ -356,12 +356,12 @@ func (w *answeringWorld) waitForDHCPOptions(dns string) {
 	port := "default.lan_default_" + v.pod.Name
 	var options string
 	w.eventually(func() string {
-		rows := strings.Fields(w.nbctl("dhcp-options-list"))
+		rows := strings.Fields(w.nbctlOn(v.node, "dhcp-options-list"))
 		if got := w.nbctl("--bare", "--columns=dhcpv4_options", "find", "Logical_Switch_Port", "name="+port); len(rows) != 1 || got != rows[0] {
 			return fmt.Sprintf("rows %q, the port has %q", rows, got)
 		}
 		var err error // the row may have been replaced by now
-		if options, err = w.Lab.Nbctl(w.t.Context(), "dhcp-options-get-options", rows[0]); err != nil || !strings.Contains(options, "dns_server={"+dns+"}") {
+		if options, err = w.Lab.Nodes[v.node].Zone.Nbctl(w.t.Context(), "dhcp-options-get-options", rows[0]); err != nil || !strings.Contains(options, "dns_server={"+dns+"}") {
 			return fmt.Sprintf("options %s, %v", options, err)
 		}
 		if got, want := w.nbctl("lsp-get-addresses", port), v.mac.String()+" "+v.addr.Addr().String(); got != want {

@@ -65,7 +65,7 @@ func TestAnsweredVMStartsWhileServerIsDown(t *testing.T) {
 	third := w.prepareSandbox(first.machine, w.putLauncher(first.machine, 0), 0)
 	w.addWithoutAddress(third)
 	w.waitForPodEvent(third.pod, "StartedWithoutLease", "the address is in use by")
-	w.waitForReport(0, []string{"status", "--objects", w.Objects}, "pending", "StartedWithoutLease")
+	w.waitForReport(0, []string{"status", w.sourceFlag}, "pending", "StartedWithoutLease")
 	w.changePhysAddr("del", first.addr)
 	w.must(w.Lab.DHCP.Start(t.Context()))
 	g = w.startGuest(third)
@@ -99,7 +99,7 @@ func TestVMStartsWithoutLease(t *testing.T) {
 	w := newOutageWorld(t, map[string]any{"startWithoutLease": true})
 	w.must(w.Lab.DHCP.Stop())
 	m, forged := w.machineOnLAN("vm1"), w.hostPrefix(77)
-	m.Annotations = map[string]string{podnet.Annotation: fmt.Sprintf(
+	m.Annotations = map[string]string{w.Annotation(): fmt.Sprintf(
 		`{"default/lan":{"mac_address":%q,"ipam_mode":"dhcp","dhcp":{"former":%q,"stored_lease":{"address":%q}}}}`,
 		podnet.DeriveVMMAC("site", "default", "vm1", "default/lan"), forged.Addr(), forged)}
 	v := w.prepareSandbox(m, w.putLauncher(m, 0), 0)

@@ -202,6 +202,9 @@ func (j *job) configure(r request) {
 		j.env = append(j.env, "LAB_OVN=system")
 		j.flags = append(j.flags, "-skip="+mainJobSkips)
 	}
+	if kind == kindE2E && slices.Max(r.suites) >= kube {
+		j.env = append(j.env, testenv.InterconnectEnv+"="+strings.Join(interconnectTests, " "))
+	}
 	j.selectTests(r)
 }
 
@@ -244,7 +247,7 @@ func (j *job) skip(tests []string) {
 // selectE2E limits a job to the end-to-end tests of the request's suites, except for the omitted ones.
 func (j *job) selectE2E(r request, omitted []string) {
 	var included, others []string
-	for _, test := range slices.Concat(slices.Sorted(maps.Keys(e2eSuites)), longest) {
+	for _, test := range slices.Concat(slices.Sorted(maps.Keys(e2eSuites)), interconnectTests, longest) {
 		switch {
 		case slices.Contains(omitted, test):
 		case r.includes(suiteOf(e2e, test)):

@@ -56,7 +56,7 @@ func selects(t *testing.T, r request, pkg, test string) bool {
 }
 
 func TestEveryTestIsInExactlyOneSlowSuite(t *testing.T) {
-	tests := slices.Concat(mainJob, slices.Collect(maps.Keys(e2eSuites)), longTests[e2e], longTests["./dhcp"], longTests["./test/vfio"],
+	tests := slices.Concat(mainJob, interconnectTests, slices.Collect(maps.Keys(e2eSuites)), longTests[e2e], longTests["./dhcp"], longTests["./test/vfio"],
 		[]string{"TestNew", "TestMultusAgain", "TestChaos/Kubernetes", "TestMigration/25.03", "TestMigration/23.03.1"})
 	for _, pkg := range slices.Concat(slices.Collect(maps.Values(somePackages))...) {
 		for _, test := range tests {

@@ -67,7 +67,7 @@ var mainJob = []string{
 // longest lists the end-to-end tests that keep a lab for minutes. They start before the others.
 var longest = []string{"TestChaos", "TestFaults", "TestFaultsOfNewerSandbox", "TestFaultsOfVM"}
 
-// packageSuites and e2eSuites name the tests that need more than the suite lab provides. Every test that they don't
+// packageSuites, e2eSuites and interconnectTests name the tests that need more than the suite lab provides. Every test that they don't
 // name is in the suite lab. longTests and sequentialPackages then move tests to the suite long. So each test with the build
 // tag lab, or without a tag, is in exactly one of the suites lab, kube, system and long.
 var (
@@ -90,44 +90,46 @@ var (
 		"./test/vfio":              system,
 	}
 	e2eSuites = map[string]suite{
-		"TestAPIServerRestarts":           kube,
-		"TestConcurrentAnnotationWriters": kube,
-		"TestCNIDHCPAddressChanges":       kube,
-		"TestCNIDHCPDaemon":               kube,
-		"TestCNIDHCPEndedAdd":             kube,
-		"TestCNIDHCPGonePods":             kube,
-		"TestCNIDHCPHostPrefix":           kube,
-		"TestCNIDHCPHostPrefixChanges":    kube,
-		"TestCNIDHCPManyDels":             kube,
-		"TestCNIDHCPSocket":               kube,
-		"TestCNIDHCPTwoOnABridge":         kube,
-		"TestChaos":                       kube,
-		"TestClusterUserDefinedNetwork":   kube,
-		"TestDeviceFromDRA":               kube,
-		"TestEventData":                   kube,
-		"TestEvents":                      kube,
-		"TestExternalDHCP":                kube,
-		"TestFrozenLeader":                kube,
-		"TestImportExample":               kube,
-		"TestIPv6Only":                    kube,
-		"TestMissingKubeletAtStart":       kube,
-		"TestMultus":                      kube,
-		"TestNetworkStatus":               kube,
-		"TestNodeReadsFewPods":            kube,
-		"TestOwnAnnotation":               kube,
-		"TestPath":                        kube,
-		"TestChainedPlugins":              kube,
-		"TestPodReplacedDuringAdd":        kube,
-		"TestPolicyLogging":               kube,
-		"TestRebootWithoutAPI":            kube,
-		"TestRebuiltClusterKeepsMACs":     kube,
-		"TestSelectionThroughMultus":      kube,
-		"TestServices":                    kube,
-		"TestStaticAddresses":             kube,
-		"TestStatus":                      kube,
-		"TestVMSelections":                kube,
-		"TestVMWithExternalDHCP":          kube,
-		"TestWrongForm":                   kube,
+		"TestAnnotationWriteOutlastsOtherWriter": kube,
+		"TestAPIServerRestarts":                  kube,
+		"TestConcurrentAnnotationWriters":        kube,
+		"TestCNIDHCPAddressChanges":              kube,
+		"TestCNIDHCPDaemon":                      kube,
+		"TestCNIDHCPEndedAdd":                    kube,
+		"TestCNIDHCPGonePods":                    kube,
+		"TestCNIDHCPHostPrefix":                  kube,
+		"TestCNIDHCPHostPrefixChanges":           kube,
+		"TestCNIDHCPManyDels":                    kube,
+		"TestCNIDHCPSocket":                      kube,
+		"TestCNIDHCPTwoOnABridge":                kube,
+		"TestChaos":                              kube,
+		"TestClusterUserDefinedNetwork":          kube,
+		"TestDeviceFromDRA":                      kube,
+		"TestEventData":                          kube,
+		"TestEvents":                             kube,
+		"TestExternalDHCP":                       kube,
+		"TestFrozenLeader":                       kube,
+		"TestImportExample":                      kube,
+		"TestIPv6Only":                           kube,
+		"TestMissingKubeletAtStart":              kube,
+		"TestMultus":                             kube,
+		"TestNetworkStatus":                      kube,
+		"TestNodeReadsFewPods":                   kube,
+		"TestOwnAnnotation":                      kube,
+		"TestPath":                               kube,
+		"TestChainedPlugins":                     kube,
+		"TestPodReplacedDuringAdd":               kube,
+		"TestPolicyLogging":                      kube,
+		"TestRebootWithoutAPI":                   kube,
+		"TestRebuiltClusterKeepsMACs":            kube,
+		"TestSelectionThroughMultus":             kube,
+		"TestServices":                           kube,
+		"TestSourceContract":                     kube,
+		"TestStaticAddresses":                    kube,
+		"TestStatus":                             kube,
+		"TestVMSelections":                       kube,
+		"TestVMWithExternalDHCP":                 kube,
+		"TestWrongForm":                          kube,
 
 		"TestMigrationByQEMU": system,
 		"TestVMInQEMU":        system,
@@ -218,6 +220,9 @@ var sequentialPackages = []string{
 // suiteOf returns the least of the suites lab, kube and system that provides what a top-level test of a package needs. The
 // test is in that suite unless it is in the suite long.
 func suiteOf(pkg, test string) suite {
+	if pkg == e2e && slices.Contains(interconnectTests, test) {
+		return max(kube, e2eSuites[test])
+	}
 	if pkg == e2e {
 		return max(lab, e2eSuites[test])
 	}
