@@ -38,7 +38,10 @@ func (s *Server) createComponents() (err error) {
 	if err != nil {
 		return err
 	}
-	s.handoffs, err = vfio.New(vfio.Config{Sysfs: cfg.Sysfs, Proc: cfg.Proc, Dir: filepath.Join(cfg.StateDir, "handoffs"), Metrics: cfg.Metrics, Log: cfg.Log})
+	s.handoffs, err = vfio.New(vfio.Config{
+		Sysfs: cfg.Sysfs, Proc: cfg.Proc, Dir: filepath.Join(cfg.StateDir, "handoffs"), Metrics: cfg.Metrics, Log: cfg.Log,
+		Netlink: isolatingNetlink{log: cfg.Log},
+	})
 	if err != nil {
 		return err
 	}

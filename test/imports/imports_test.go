@@ -48,7 +48,7 @@ var allowed = map[string][]string{
 
 	// The layers of the node daemon, lowest first. A new package there needs a rule of its own.
 	"cniserver/internal": {},
-	cni + "netdev":       {"internal/net/ipstack"},
+	cni + "netdev":       {"dhcp", "internal/net/ipstack", "internal/net/rawlink"},
 	cni + "cnierr":       {},
 	cni + "fault":        {},
 	cni + "state":        {cni + "cnierr", cni + "netdev", "cniserver/watcher", "dhcp", "internal/keylock", "internal/store", "podnet", "internal/framebudget", "internal/ifconfig"},

@@ -31,7 +31,7 @@ var listedCases = slices.Concat(
 	// Address notifications from other namespaces.
 	casesOf("./cniserver/internal/ipv6", "TestAddressEvents"),
 	// The link settings and the nftables table that isolate the node's port.
-	casesOf("./cniserver/internal/netdev", "TestIsolate", "TestDisableIPStack"),
+	casesOf("./cniserver/internal/netdev", "TestIsolate", "TestIsolateBorrowed", "TestDisableIPStack"),
 	// Addresses, routes, rules and MTU; the filter for copied replies; the nftables rules for IPv6, DHCP, fragments and rates.
 	casesOf("./cniserver/internal/podif", "TestReconfigure", "TestReconfigureKeepsChanges", "TestCopyReplies", "TestGuard/node's_end", "TestFragmentRules/node's_end", "TestRateRules/node's_end"),
 	// nftables has had its egress hook since Linux 5.16.

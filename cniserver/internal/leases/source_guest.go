@@ -14,6 +14,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -96,8 +97,13 @@ func (m *Manager) discoverGuestLease(ctx context.Context, a *state.Add, cfg dhcp
 	}
 	switch a.DHCPPath().Way {
 	case state.WayHandoff:
-		return m.handoffs.Borrow(ctx, a.Device.PCI, a.HWAddr, func(ctx context.Context, netdev string) error {
-			return ask(ctx, dhcp.Client{IfName: netdev})
+		return m.handoffs.Borrow(ctx, a.Device.PCI, a.HWAddr, func(ctx context.Context, ifname string) error {
+			link, err := netdev.OpenIsolated(ifname)
+			if err != nil {
+				return err
+			}
+			defer link.Close()
+			return ask(ctx, dhcp.Client{IfName: ifname, Link: link})
 		})
 	case state.WayNodePort:
 		// The frames have the source address of the node's port, and ask for broadcast replies. So it doesn't

@@ -10,7 +10,14 @@ import (
 	"strings"
 
 	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/nldump"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
 // isolationPrefix, followed by an interface's name, names the nftables table that isolates the interface.
@@ -23,19 +30,59 @@ func isolationTable(ifname string) *nftables.Table {
 // ErrNoNftables means that Isolate could only call DisableIPStack, because the kernel lacks nftables.
 var ErrNoNftables = errors.New("the kernel has no nftables for network devices")
 
-// Isolate reserves an interface, which must still be down, for packet sockets. It calls DisableIPStack, and makes nftables drop
-// all incoming frames, even if another program changes the interface's sysctls. Packet sockets for all protocols get
-// their frames before nftables' ingress hook.
+// ownMark is the packet mark that tells the daemon's frames from those of other programs on the node.
+const ownMark = 0x44
+
+// OpenIsolated opens a link whose frames pass the filters of Isolate and IsolateBorrowed.
+func OpenIsolated(ifname string) (*dhcp.Link, error) {
+	link, err := rawlink.Open("", ifname, rawlink.Options{Mark: ownMark})
+	return (*dhcp.Link)(link), err
+}
+
+// Isolate reserves an interface for OpenIsolated. It calls DisableIPStack, and makes nftables drop all incoming frames,
+// even if another program changes the interface's sysctls. Packet sockets for all protocols get their frames before
+// nftables' ingress hook. From Linux 5.16 on, nftables also drops what other programs send.
+//
+// Call it as soon as the interface exists. Some hosts, such as Flatcar, run a DHCP client on each new interface.
 func Isolate(ifname string) error {
-	if err := DisableIPStack(ifname); err != nil {
+	err := dropForeignFrames(ifname, true)
+	if errors.Is(err, unix.EOPNOTSUPP) {
+		err = dropForeignFrames(ifname, false)
+	}
+	if err := unconfigure(ifname); err != nil {
 		return err
 	}
-	err := dropIngress(ifname)
 	if IsMissingInNftables(err) {
 		err = fmt.Errorf("%w: %w", ErrNoNftables, err)
 	}
 	if err != nil {
 		return fmt.Errorf("isolate interface %s by nftables: %w", ifname, err)
+	}
+	return nil
+}
+
+// unconfigure calls DisableIPStack, and removes the IPv4 addresses of a DHCP client that was faster than the filters.
+// The kernel removes their routes with them.
+func unconfigure(ifname string) error {
+	if err := DisableIPStack(ifname); err != nil {
+		return err
+	}
+	link, err := netlink.LinkByName(ifname)
+	if err != nil {
+		return fmt.Errorf("interface %s: %w", ifname, err)
+	}
+	if link.Attrs().RawFlags&unix.IFF_UP == 0 {
+		return nil // No client can have run yet. This saves listing all addresses of the node.
+	}
+	addrs, err := nldump.Retry(func() ([]netlink.Addr, error) { return netlink.AddrList(link, netlink.FAMILY_V4) })
+	if err != nil {
+		return fmt.Errorf("list the addresses of interface %s: %w", ifname, err)
+	}
+	for _, addr := range addrs {
+		err := netlink.AddrDel(link, &addr)
+		if err != nil && !errors.Is(err, unix.EADDRNOTAVAIL) {
+			return fmt.Errorf("remove address %s from interface %s: %w", addr.IPNet, ifname, err)
+		}
 	}
 	return nil
 }
@@ -47,7 +94,7 @@ func IsMissingInNftables(err error) bool {
 	return slices.ContainsFunc(missing, func(target error) bool { return errors.Is(err, target) })
 }
 
-func dropIngress(ifname string) error {
+func dropForeignFrames(ifname string, withEgress bool) error {
 	conn, err := nftables.New()
 	if err != nil {
 		return err
@@ -63,7 +110,25 @@ func dropIngress(ifname string) error {
 		Name: "ingress", Table: table, Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookIngress,
 		Priority: nftables.ChainPriorityFirst, Device: ifname, Policy: new(nftables.ChainPolicyDrop),
 	})
+	if withEgress {
+		addEgressChain(conn, table, ifname)
+	}
 	return conn.Flush()
+}
+
+// addEgressChain lets only frames with ownMark out. It clears the mark, which Open vSwitch would otherwise pass on.
+func addEgressChain(conn *nftables.Conn, table *nftables.Table, ifname string) {
+	chain := conn.AddChain(&nftables.Chain{
+		Name: "egress", Table: table, Type: nftables.ChainTypeFilter, Hooknum: nftables.ChainHookEgress,
+		Priority: nftables.ChainPriorityFirst, Device: ifname, Policy: new(nftables.ChainPolicyDrop),
+	})
+	conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyMARK, Register: 1},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: binaryutil.NativeEndian.PutUint32(ownMark)},
+		&expr.Immediate{Register: 1, Data: binaryutil.NativeEndian.PutUint32(0)},
+		&expr.Meta{Key: expr.MetaKeyMARK, Register: 1, SourceRegister: true},
+		&expr.Verdict{Kind: expr.VerdictAccept},
+	}})
 }
 
 // IsolatedInterfaces returns the interfaces for which Isolate has left rules, whether or not they still exist.

@@ -65,7 +65,7 @@ func TestIsolate(t *testing.T) {
 			t.Errorf("the port has addresses: %s", addrs)
 		}
 	}
-	port, err := dhcp.OpenLink("", "port")
+	port, err := netdev.OpenIsolated("port")
 	must(t, err)
 	defer port.Close()
 	if _, err := dhcp.Resolve(t.Context(), port, port.HardwareAddr(), node.Addr()); err != nil {

@@ -68,5 +68,8 @@ func (b localnetAccess) WithLink(ctx context.Context, own net.HardwareAddr, do f
 	}); err != nil {
 		return fmt.Errorf("wait for internal port %s on bridge %s: %w", port, name, err)
 	}
-	return b.v.withInternalPortLink(port, do)
+	if err := b.v.isolateFromIPStack(port); err != nil {
+		return err
+	}
+	return withInternalPortLink(port, do)
 }

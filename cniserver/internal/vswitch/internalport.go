@@ -31,16 +31,12 @@ type internalPort struct {
 	logical string
 }
 
-// withInternalPortLink isolates an internal port's interface, sets it up, and calls do with its link. Open vSwitch creates
-// the interface down, so the node's IP stack never gets a frame from it.
-func (v *Switch) withInternalPortLink(name string, do func(*dhcp.Link) error) error {
-	if err := v.isolateFromIPStack(name); err != nil {
-		return err
-	}
+// withInternalPortLink sets up the interface of an internal port, which must be isolated, and calls do with its link.
+func withInternalPortLink(name string, do func(*dhcp.Link) error) error {
 	if err := netdev.SetUp(&netlink.Handle{}, name); err != nil {
 		return err
 	}
-	link, err := dhcp.OpenLink("", name)
+	link, err := netdev.OpenIsolated(name)
 	if err != nil {
 		return err
 	}

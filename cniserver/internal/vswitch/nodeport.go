@@ -67,10 +67,10 @@ func (p overlayAccess) WithLink(ctx context.Context, _ net.HardwareAddr, do func
 	if err := p.bindNodePort(ctx, name); err != nil {
 		return err
 	}
-	return p.v.withInternalPortLink(name, do)
+	return withInternalPortLink(name, do)
 }
 
-// bindNodePort adds the internal port unless it is there, and waits until OVN has installed it.
+// bindNodePort adds the internal port unless it is there, isolates it, and waits until OVN has installed it.
 func (p overlayAccess) bindNodePort(ctx context.Context, name string) error {
 	if err := p.v.unbound.lastError(p.logical); err != nil {
 		return err
@@ -97,13 +97,24 @@ func (p overlayAccess) bindNodePort(ctx context.Context, name string) error {
 func (p overlayAccess) awaitInstalled(ctx context.Context, name string) error {
 	limited, cancel := context.WithTimeout(ctx, bindTimeout)
 	defer cancel()
-	err := p.v.awaitInterface(limited, name, func(i *ovs.Interface) bool { return hasOpenFlowPort(i) && i.ExternalIDs[idInstalled] == "true" })
+	err := p.isolateAndAwaitFlows(limited, name)
 	if err == nil || limited.Err() == nil || ctx.Err() != nil {
 		return err
 	}
 	err = fmt.Errorf("the node's own port %s was not installed within %v: the network is gone, or the controller or ovn-controller is not running", p.logical, bindTimeout)
 	p.v.unbound.remember(p.logical, err)
 	return err
+}
+
+// isolateAndAwaitFlows isolates the port while OVN is still installing it, to be ahead of the host's DHCP client.
+func (p overlayAccess) isolateAndAwaitFlows(ctx context.Context, name string) error {
+	if err := p.v.awaitInterface(ctx, name, hasOpenFlowPort); err != nil {
+		return err
+	}
+	if err := p.v.isolateFromIPStack(name); err != nil {
+		return err
+	}
+	return p.v.awaitInterface(ctx, name, func(i *ovs.Interface) bool { return i.ExternalIDs[idInstalled] == "true" })
 }
 
 // releaseNodePort ends a call of WithLink. The last user removes the port, in the background if its caller can't wait.

@@ -52,13 +52,15 @@ type Options struct {
 	// reply to a renewal by unicast. The kernel doesn't count packet sockets as listeners, so without a bound UDP
 	// socket it would answer with ICMP "port unreachable".
 	LeasedAddr netip.Addr
+	// Mark is the packet mark (SO_MARK) of the frames that the Link sends, or 0 for none.
+	Mark int
 }
 
 // Open opens the interface ifname in the network namespace at netnsPath, or in the current one if netnsPath is
 // empty. It changes nothing on the interface, which need not be up yet.
 func Open(netnsPath, ifname string, opts Options) (*Link, error) {
 	l := &Link{name: ifname, buf: make([]byte, 2048), ipv6: opts.IPv6, clientPort: -1}
-	open := func() error { return l.openSockets(opts.LeasedAddr) }
+	open := func() error { return l.openSockets(opts) }
 	var err error
 	if netnsPath == "" {
 		err = open()
@@ -72,15 +74,18 @@ func Open(netnsPath, ifname string, opts Options) (*Link, error) {
 }
 
 // openSockets opens the Link's sockets in the calling thread's network namespace.
-func (l *Link) openSockets(leased netip.Addr) error {
+func (l *Link) openSockets(opts Options) error {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0) // protocol 0 receives nothing until it is bound
 	if err != nil {
 		return fmt.Errorf("open packet socket: %w", err)
 	}
 	l.socket = os.NewFile(uintptr(fd), "packet socket on "+l.name)
 	err = l.bind(fd)
-	if err == nil && leased.IsValid() {
-		err = l.bindClientPort(leased)
+	if err == nil && opts.Mark != 0 {
+		err = os.NewSyscallError("set SO_MARK", unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, opts.Mark))
+	}
+	if err == nil && opts.LeasedAddr.IsValid() {
+		err = l.bindClientPort(opts.LeasedAddr)
 	}
 	if err == nil {
 		l.raw, err = l.socket.SyscallConn()
