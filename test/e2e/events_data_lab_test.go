@@ -11,8 +11,8 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 	"github.com/insomniacslk/dhcp/dhcpv4"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -42,9 +42,7 @@ func TestEventData(t *testing.T) {
 
 	// The node daemon's Events name their network in an annotation.
 	api := w.api.Client.CoreV1()
-	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:null}}}`, w.Annotation())
-	_, err := api.Pods("default").Patch(t.Context(), "first", ktypes.MergePatchType, patch, metav1.PatchOptions{})
-	w.must(err)
+	w.must(w.ChangePod("default", "first", func(pod *corev1.Pod) { delete(pod.Annotations, w.Annotation()) }))
 	w.eventually(func() string {
 		events, err := api.Events("default").List(t.Context(), metav1.ListOptions{FieldSelector: "reason=PodNetworksRestored"})
 		w.must(err)

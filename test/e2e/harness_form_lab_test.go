@@ -35,6 +35,7 @@ var optOuts = map[string]optOut{
 	"TestConcurrentAnnotationWriters": {reason: "it shares OVN-Kubernetes' annotation, and a new installation beside it has its own"},
 	"TestFrozenLeader":                {installation.Beside, "the controllers of zones elect no leader"},
 	"TestClusterUserDefinedNetwork":   {installation.InPlace, needsOurNADs},
+	"TestNodeReadsFewPods":            {installation.InPlace, "it counts the search for OVN-Kubernetes in a cluster that doesn't have it"},
 	"TestImportExample":               {installation.InPlace, needsOurNADs},
 }
 

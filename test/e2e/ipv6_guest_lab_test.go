@@ -114,7 +114,12 @@ func (w *world) testGuestStealsIPv6(mallory, victim *dualGuest, web *dualPod) {
 	}
 	guests := w.guestAddrs6(victim)[0]
 	speak(guests)
-	w.waitForProblem("pod.default."+mallory.vm.pod.Name, "AddressInUse", "")
+	rejection := "AddressInUse"
+	if w.hasZonePerNode() {
+		// From another zone, the victim answers the node's probe like any host, so the controller isn't asked.
+		rejection = "IPv6AddressDuplicate"
+	}
+	w.waitForPodEvent(mallory.vm.pod, rejection, guests.Addr().String())
 	security := strings.Fields(w.nbctl("lsp-get-port-security", mallory.vm.port()))
 	for _, stolen := range []netip.Prefix{asked, silent, pods, guests} {
 		if slices.Contains(security, stolen.Addr().String()) {

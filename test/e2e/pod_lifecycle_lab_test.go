@@ -121,13 +121,17 @@ func (w *world) testPath() {
 			}
 			return ""
 		})
+		networkKey := "k8s.ovn.org/network"
+		if w.hasZonePerNode() {
+			networkKey = "ovn-dhcp-ipam/network" // OVN-Kubernetes would delete a row with its own key.
+		}
 		for column, want := range map[string]string{
 			"port_security":                     p.mac + " " + ip.String(),
 			"options:requested-chassis":         w.Lab.Nodes[i].Name,
 			"options:iface-id-ver":              p.uid,
 			"external_ids:namespace":            "default",
 			"external_ids:pod":                  "true",
-			"external_ids:k8s.ovn.org/network":  "lan",
+			"external_ids:" + networkKey:        "lan",
 			"external_ids:k8s.ovn.org/nad":      "default/lan",
 			"external_ids:k8s.ovn.org/topology": "localnet",
 			"dhcpv4_options":                    "[]",
