@@ -40,7 +40,7 @@ func testNodeAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kubernete
 		{"n1", `{"metadata":{"annotations":{"ovn-dhcp-ipam/protect-addresses":"false"}}}`, "of the annotations only"},
 		{"n1", `{"metadata":{"annotations":{"kept":null}}}`, "of the annotations only"},
 		{"n1", `{"metadata":{"labels":{"a":"b"}}}`, "labels"},
-		{"n1", `{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Node","name":"gone","uid":"1"}]}}`, "owners"},
+		{"n1", `{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Node","name":"gone","uid":"1"}]}}`, "owner"}, // an admission plugin may reject it before the policy
 		{"n1", `{"status":{"phase":"Terminated"}}`, "neither status"},
 	} {
 		poll.Eventually(t, func() error { // the API server begins to apply a policy some time after it is made
