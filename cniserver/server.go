@@ -66,8 +66,8 @@ type Config struct {
 	AnnotationKey podnet.AnnotationKey
 	// OVSDB is the endpoint of the node's Open_vSwitch database.
 	OVSDB string
-	// MaxPorts is how many ports the node may have on one VLAN of a bridge. 0 stands for the limit that was
-	// measured for the node's OVN, and -1 for no limit.
+	// MaxPorts is how many ports the node may have on one VLAN of a bridge. 0 stands for the limit
+	// of the node's OVN, and -1 for no limit.
 	MaxPorts int
 	// OVNRunDir is the directory of ovn-controller's control socket. If it is empty, the server looks near the socket
 	// of OVSDB.

@@ -56,7 +56,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 	flags.set.StringVar(&cfg.NodeName, "node-name", "", "`name` of this node in Kubernetes (default: the hostname)")
 	flags.set.StringVar(&cfg.ClusterID, "cluster-id", "", "cluster `ID` used to derive MAC addresses (default: the UID of the kube-system namespace, or the machine ID with --objects)")
 	flags.set.StringVar(&cfg.OVSDB, "ovs-db", "unix:/var/run/openvswitch/db.sock", "`endpoint` of the Open_vSwitch database")
-	flags.set.IntVar(&cfg.MaxPorts, "max-ports", 0, "maximum `number` of ports on one VLAN of this node, or -1 for no limit (default: the limit measured for the node's OVN version; other versions only get a warning)")
+	flags.set.IntVar(&cfg.MaxPorts, "max-ports", 0, "maximum `number` of ports on one VLAN of this node, or -1 for no limit (default: the limit for the node's OVN version)")
 	flags.set.StringVar(&cfg.OVNRunDir, "ovn-run-dir", "", "`directory` of ovn-controller's control socket, used to read OVN's version (default: the directory of --ovs-db, then ovn and ovn-ic next to it)")
 	flags.set.DurationVar(&cfg.AddTimeout, "add-timeout", 45*time.Second, "timeout for a CNI ADD; must be longer than --install-timeout")
 	flags.set.DurationVar(&cfg.InstallTimeout, "install-timeout", 20*time.Second, "how long an ADD waits for OVN to install the port")

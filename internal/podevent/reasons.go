@@ -107,12 +107,12 @@ const (
 	// `--pod-resources=` disables the check and this Event.
 	DeviceOwnerUnchecked = "DeviceOwnerUnchecked"
 
-	// The node has 200 or more ports on this VLAN, and the [port limit](limits.md#ports-per-node) of its OVN version is
-	// unknown.
+	// The node has 200 or more ports on this VLAN, and the [port limit](limits.md#ports-per-node) is unknown, because
+	// ovn-controller has not reported its version.
 	//
 	// Type: Warning
 	// Object: Pod
-	// Remedy: Spread the pods over more nodes, or measure the limit and set `--max-ports`.
+	// Remedy: Check `--ovn-run-dir`, or set `--max-ports`.
 	ManyPortsOnNode = "ManyPortsOnNode"
 
 	// The node's `net.core.netdev_max_backlog` is [too small for its ports](limits.md#the-kernels-backlog), so pods can

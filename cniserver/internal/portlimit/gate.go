@@ -116,9 +116,10 @@ func (g *Gate) segmentsByNetwork() map[string]state.Segment {
 func (g *Gate) networks(inventory vswitch.Inventory, segments map[string]state.Segment) map[string]network {
 	networks := map[string]network{}
 	uplinks := inventory.Uplinks()
+	routers := inventory.GatewayRouters()
 	for name, on := range segments {
 		s := segmentOf(inventory, on)
-		networks[name] = network{segment: s, label: on.Label(), ports: map[string]bool{}, uplinks: uplinks[s.bridge]}
+		networks[name] = network{segment: s, label: on.Label(), ports: map[string]bool{}, uplinks: uplinks[s.bridge], routers: routers[s.bridge]}
 	}
 	for name, port := range inventory.LogicalPorts() {
 		if n, ok := networks[name]; ok {

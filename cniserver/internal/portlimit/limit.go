@@ -13,33 +13,27 @@
 // The package also warns when the kernel's backlog is too small for the copies of a few broadcasts.
 package portlimit
 
-import "fmt"
+import (
+	"fmt"
 
-// portLimit says how many ports the node may have on one VLAN of a bridge, or on one overlay. The zero value allows any number.
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+)
+
+// portLimit says how many ports the node may have on one VLAN of a bridge, or on one overlay.
 type portLimit struct {
-	ports int
+	ports int // 0 allows any number
 	// enforced is false if reaching the limit only causes a warning.
 	enforced bool
 	// batch is how many ports of one network OVN serves before it starts a new budget of resubmits. 0 means that all
 	// ports share one budget.
 	batch int
+	// perPort is how many resubmits a port takes.
+	perPort int
 	// origin says where the number comes from.
 	origin string
 }
 
-// measuredLimits holds the limits by OVN's version. Patch releases differ. TestSitePortLimit checks these numbers and the
-// costs below.
-var measuredLimits = map[string]portLimit{
-	"23.03.1": {ports: 310},
-	"25.03.0": {ports: 251, batch: 103},
-	"26.03.1": {ports: 211},
-	"26.03.2": {ports: 211},
-}
-
 const (
-	// warnFrom is the number of ports that causes a warning with OVN versions whose limit was not measured. It is below
-	// every measured limit.
-	warnFrom = 200
 	// networkCost is how many ports each further network on the same VLAN counts as.
 	networkCost = 5
 	// overlayCost is how many ports an overlay's router, node port and tunnels count as. Only the userspace datapath
@@ -49,25 +43,13 @@ const (
 	// spareResubmits left, and a port costs at least portResubmits.
 	spareResubmits = 6
 	portResubmits  = 13
+	// OVN-Kubernetes' first gateway router takes up to firstRouterResubmits, because it gets a request for the node's address
+	// twice, and answers within the same budget. The router of each primary user-defined network takes furtherRouterResubmits
+	// if it answers too. Newer releases prevent that with the port flag no-flood, but a restart of ovs-vswitchd loses it for a while.
+	// TestSitePortLimitBesideGateway checks both.
+	firstRouterResubmits   = 450
+	furtherRouterResubmits = 240
 )
-
-// limitFor returns the limit for Config.MaxPorts and OVN's version, which is "" if it isn't known.
-func limitFor(maxPorts int, version string) portLimit {
-	l, ok := measuredLimits[version]
-	switch {
-	case maxPorts < 0:
-		return portLimit{origin: "turned off by --max-ports"}
-	case maxPorts > 0:
-		return portLimit{ports: maxPorts, enforced: true, origin: "set by --max-ports"}
-	case version == "":
-		return portLimit{ports: warnFrom, origin: "ovn-controller has not reported its version; check --ovn-run-dir"}
-	case !ok:
-		return portLimit{ports: warnFrom, origin: fmt.Sprintf("OVN %s has not been measured", version)}
-	}
-	l.enforced = true
-	l.origin = "measured for OVN " + version
-	return l
-}
 
 // segment is a broadcast domain on the node.
 type segment struct {
@@ -95,6 +77,8 @@ type network struct {
 	ports map[string]bool
 	// uplinks is how many uplinks of overlays its bridge has. Open vSwitch's database doesn't have their VLANs.
 	uplinks int
+	// routers are OVN-Kubernetes' gateway routers on its bridge.
+	routers vswitch.GatewayRouters
 }
 
 // broadcastCosts returns the resubmits that a broadcast takes on each VLAN or overlay, as an equivalent number of ports.
@@ -103,6 +87,7 @@ func (l portLimit) broadcastCosts(networks map[string]network) map[segment]int {
 	onSegment := map[segment]int{}
 	onBridge := map[string]int{}
 	uplinks := map[string]int{}
+	routers := map[string]vswitch.GatewayRouters{}
 	for _, n := range networks {
 		ports := len(n.ports)
 		if ports == 0 {
@@ -119,13 +104,28 @@ func (l portLimit) broadcastCosts(networks map[string]network) map[segment]int {
 		onSegment[n.segment]++
 		onBridge[n.bridge]++
 		uplinks[n.bridge] = n.uplinks
+		routers[n.bridge] = n.routers
 	}
 	for s, sharing := range onSegment {
 		counts[s] += (sharing - 1 + uplinks[s.bridge]) * networkCost
 		excess := onBridge[s.bridge] - sharing - spareResubmits
+		if r := routers[s.bridge]; r.VLAN == s.vlan {
+			counts[s] += l.routerCost(r.Count)
+		} else {
+			excess += r.Count
+		}
 		counts[s] += (excess + portResubmits - 1) / portResubmits
 	}
 	return counts
+}
+
+// routerCost returns how many ports the gateway routers on a VLAN count as.
+func (l portLimit) routerCost(routers int) int {
+	if routers == 0 {
+		return 0
+	}
+	resubmits := firstRouterResubmits + (routers-1)*furtherRouterResubmits
+	return (resubmits + l.perPort - 1) / l.perPort
 }
 
 // admitPort adds a port to one of the networks. It returns an error if that takes any segment beyond an enforced limit.

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 )
 
 func networkOf(bridge string, vlan, ports int) network {
@@ -29,21 +31,26 @@ func TestAdmit(t *testing.T) {
 		others           []network
 		refusal, warning string
 	}{
-		"last port":            {version: "23.03.1", ports: 309},
-		"full":                 {version: "23.03.1", ports: 310, refusal: "310 ports, and the limit is 310 (measured for OVN 23.03.1)"},
-		"replaced port":        {version: "23.03.1", ports: 320, port: "7"},
-		"same VLAN":            {version: "23.03.1", ports: 5, others: []network{networkOf("br-ex", 0, 300)}, refusal: "310 ports"},
-		"other bridge":         {version: "23.03.1", others: []network{networkOf("br-2", 0, 310)}},
-		"other VLANs":          {version: "23.03.1", others: crowded[:spareResubmits]},
-		"one VLAN too many":    {version: "23.03.1", others: crowded, refusal: "VLAN 100"},
-		"batches":              {version: "25.03.0", ports: 499},
-		"batches on one VLAN":  {version: "25.03.0", ports: 81, others: []network{networkOf("br-ex", 0, 80), networkOf("br-ex", 0, 80)}, refusal: "251 ports"},
-		"unmeasured, few":      {version: "23.03.2", ports: 198},
-		"unmeasured, 200th":    {version: "23.03.2", ports: 199, warning: "OVN 23.03.2 has not been measured"},
-		"unknown version":      {ports: 900, warning: "901 ports"},
-		"raised by the flag":   {version: "23.03.1", maxPorts: 312, ports: 311},
-		"enforced by the flag": {maxPorts: 10, ports: 10, refusal: "set by --max-ports"},
-		"turned off":           {version: "23.03.1", maxPorts: -1, ports: 900},
+		"last port":             {version: "23.03.1", ports: 309},
+		"full":                  {version: "23.03.1", ports: 310, refusal: "310 ports, and the limit is 310 (measured for OVN 23.03.1)"},
+		"replaced port":         {version: "23.03.1", ports: 320, port: "7"},
+		"same VLAN":             {version: "23.03.1", ports: 5, others: []network{networkOf("br-ex", 0, 300)}, refusal: "310 ports"},
+		"other bridge":          {version: "23.03.1", others: []network{networkOf("br-2", 0, 310)}},
+		"other VLANs":           {version: "23.03.1", others: crowded[:spareResubmits]},
+		"one VLAN too many":     {version: "23.03.1", others: crowded, refusal: "VLAN 100"},
+		"batches":               {version: "25.03.0", ports: 499},
+		"batches on one VLAN":   {version: "25.03.0", ports: 81, others: []network{networkOf("br-ex", 0, 80), networkOf("br-ex", 0, 80)}, refusal: "251 ports"},
+		"24.03, last port":      {version: "24.03.6", ports: 280},
+		"24.03":                 {version: "24.03.6", ports: 281, refusal: "limit is 281 (calculated for OVN 24.03.6)"},
+		"24.09 of a vendor":     {version: "24.09.3-22.el9fdp", ports: 281, refusal: "limit is 281"},
+		"25.03 without batches": {version: "25.03.2", ports: 246, refusal: "limit is 246"},
+		"25.09":                 {version: "25.09.1", ports: 232, refusal: "limit is 232"},
+		"development version":   {version: "25.09.90", ports: 157, refusal: "limit is 157"},
+		"future series":         {version: "27.03.0", ports: 157, refusal: "limit is 157 (a cautious"},
+		"unknown version":       {ports: 900, warning: "901 ports"},
+		"raised by the flag":    {version: "23.03.1", maxPorts: 312, ports: 311},
+		"enforced by the flag":  {maxPorts: 10, ports: 10, refusal: "set by --max-ports"},
+		"turned off":            {version: "23.03.1", maxPorts: -1, ports: 900},
 	} {
 		t.Run(name, func(t *testing.T) {
 			networks := map[string]network{"lan": networkOf("br-ex", 0, test.ports)}
@@ -77,6 +84,26 @@ func TestAdmitOnOverlay(t *testing.T) {
 		}
 		if _, err := l.admitPort(networks, name, "extra"); !errors.Is(err, ErrFull) || !strings.Contains(err.Error(), refusal) {
 			t.Errorf("one more port of %s: got %v, want %q", name, err, refusal)
+		}
+	}
+}
+
+func TestCalculatedLimitsAreBelowMeasured(t *testing.T) {
+	for version, measured := range measuredLimits {
+		if l := limitFor(0, seriesOf(version)+".89"); l.ports >= measured.ports || l.ports < measured.ports-10 {
+			t.Errorf("the series of %s has the limit %d, want a little less than %d", version, l.ports, measured.ports)
+		}
+	}
+}
+
+// TestAdmitBesideGatewayRouter has the 196th port, with which pods can't resolve their node on OVN-Kubernetes.
+func TestAdmitBesideGatewayRouter(t *testing.T) {
+	for vlan, wantFull := range map[int]bool{0: true, 7: false} {
+		n := networkOf("breth0", vlan, 195)
+		n.routers = vswitch.GatewayRouters{Count: 1}
+		_, err := limitFor(0, "26.03.1").admitPort(map[string]network{"lan": n}, "lan", "new")
+		if errors.Is(err, ErrFull) != wantFull {
+			t.Errorf("VLAN %d: error = %v, want a full node: %v", vlan, err, wantFull)
 		}
 	}
 }

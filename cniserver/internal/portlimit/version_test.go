@@ -36,7 +36,7 @@ func TestUpdateVersion(t *testing.T) {
 	}{
 		{"ovn-controller 23.03.1\nOpen vSwitch Library 3.1.0\n", 310},
 		{"something else", 310},
-		{"ovn-controller 24.09.1\nOpen vSwitch Library 3.4.0\n", warnFrom},
+		{"ovn-controller 24.09.1\nOpen vSwitch Library 3.4.0\n", 281},
 	} {
 		go func() {
 			conn, err := running.Accept()

@@ -16,7 +16,10 @@ import (
 )
 
 // Inventory reads the daemon's current copy of the Open vSwitch database. Its methods never wait for the server.
-type Inventory struct{ session *ovsdb.Session }
+type Inventory struct {
+	session *ovsdb.Session
+	node    string
+}
 
 // Inventory waits until the daemon's copy of the Open vSwitch database has all ports that the daemon has added.
 func (v *Switch) Inventory(ctx context.Context) (Inventory, error) {
@@ -24,7 +27,7 @@ func (v *Switch) Inventory(ctx context.Context) (Inventory, error) {
 	if err != nil {
 		return Inventory{}, err
 	}
-	return Inventory{s}, s.CatchUp(ctx)
+	return Inventory{s, v.node}, s.CatchUp(ctx)
 }
 
 // LogicalPorts returns the network and the logical port of each interface that OVN has bound or can bind.
@@ -58,4 +61,24 @@ func (in Inventory) Uplinks() map[string]int {
 		}
 	}
 	return uplinks
+}
+
+// GatewayRouters describes the gateway routers that OVN-Kubernetes has on a bridge: one for the cluster's network, and one
+// for each primary user-defined network.
+type GatewayRouters struct{ Count, VLAN int }
+
+// GatewayRouters returns the gateway routers of each bridge. OVN-Kubernetes names a router's localnet port after the bridge
+// and the node (GetPatchPortName in its source), and tags the bridge's own port with the routers' VLAN.
+func (in Inventory) GatewayRouters() map[string]GatewayRouters {
+	suffix := "_" + in.node + "-to-" + integrationBridge
+	routers := map[string]GatewayRouters{}
+	for _, port := range ovsdb.Select(in.session, ovs.PortTable, func(p *ovs.Port) bool { return strings.HasSuffix(p.Name, suffix) }) {
+		for _, bridge := range ovsdb.Select(in.session, ovs.BridgeTable, func(b *ovs.Bridge) bool { return slices.Contains(b.Ports, port.UUID) }) {
+			routers[bridge.Name] = GatewayRouters{Count: routers[bridge.Name].Count + 1}
+		}
+	}
+	for _, own := range ovsdb.Select(in.session, ovs.PortTable, func(p *ovs.Port) bool { return p.Tag != nil && routers[p.Name].Count > 0 }) {
+		routers[own.Name] = GatewayRouters{Count: routers[own.Name].Count, VLAN: *own.Tag}
+	}
+	return routers
 }
