@@ -131,6 +131,8 @@ type Node struct {
 	Dropped *Dropped `json:"dropped,omitempty"`
 	// Forwarded is nil unless port security has lately dropped packets that the attachment forwards.
 	Forwarded *Forwarded `json:"forwarded,omitempty"`
+	// NodePorts is nil unless the question asks for packets, and the bridge diverts some ports or can't be read.
+	NodePorts *NodePorts `json:"nodePorts,omitempty"`
 	// StationsUnseen says that the NIC is granted stations, but that the node can't see their DHCP messages.
 	StationsUnseen bool `json:"stationsUnseen,omitempty"`
 	// Add is the last ADD since the daemon started, nil if there was none.

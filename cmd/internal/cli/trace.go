@@ -56,7 +56,7 @@ func traceAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 		e := collect(ctx, from, d, pod, key, o.packet)
 		t := tracedAttachment{Pod: pod.Namespace + "/" + pod.Name, Network: key, Findings: trace.Diagnose(time.Now(), e), Needs: trace.Needs(e)}
 		if o.packet {
-			t.Packets = o.tools.follow(ctx, trace.Packets(e))
+			t.Packets = append(o.tools.follow(ctx, trace.Packets(e)), e.InboundFindings()...)
 		}
 		traces = append(traces, t)
 	}

@@ -118,6 +118,9 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 		all.Go(func() { n.Check = c.check(ctx, a) })
 		all.Go(func() { n.Forwarded = c.forwarding.Trace(ctx, a) })
 	}
+	if attached && q.Packet && !a.Segment().IsRouted() {
+		all.Go(func() { n.NodePorts = c.nodePorts(ctx, a) })
+	}
 	if lease, ok := c.leases.Get(a); attached && ok {
 		n.Address = lease.Addr
 		// Don't send probes from a guest's address: the guest would receive the replies, and mistake them for replies
