@@ -272,6 +272,7 @@ func usesOf() map[string]map[string]use {
 			"get virtualmachineinstances":          readKubeVirt("VirtualMachineInstance"),
 			"get virtualmachineinstancemigrations": readKubeVirt("VirtualMachineInstanceMigration"),
 			"list nodes":                           checkForm, "get configmaps": checkForm,
+			"watch nodes": publishAddresses, "patch nodes/status": publishAddresses,
 			"list resourceslices": {"find a device from DRA", func(ctx context.Context, _ *rightsWorld, c *Client) error {
 				_, err := c.ResourceSlices(ctx, "node1", "driver.example.com")
 				return err
@@ -311,6 +312,32 @@ func usesOf() map[string]map[string]use {
 		},
 	}
 }
+
+// publishAddresses publishes the addresses of a node that registers twice.
+var publishAddresses = use{"publish a node's addresses", func(ctx context.Context, w *rightsWorld, c *Client) error {
+	name, nodes := w.name(), w.cluster.Client.CoreV1().Nodes()
+	var publishing sync.WaitGroup
+	defer publishing.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	publishing.Go(func() { c.PublishNodeAddresses(ctx, name, "[]") })
+	isPublished := poll.True("the annotation", func() bool {
+		node, err := nodes.Get(ctx, name, metav1.GetOptions{})
+		return err == nil && len(node.Annotations) > 0
+	})
+	for range 2 {
+		if _, err := nodes.Create(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}); err != nil {
+			return err
+		}
+		if err := poll.Wait(ctx, isPublished); err != nil {
+			return err
+		}
+		if err := nodes.Delete(ctx, name, metav1.DeleteOptions{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}}
 
 // recordAdoption creates, updates and deletes the record of an adopted address, and follows that through the watch.
 var recordAdoption = use{"record an adopted address", func(ctx context.Context, w *rightsWorld, c *Client) error {
