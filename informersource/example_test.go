@@ -8,7 +8,6 @@ import (
 	"log"
 	"log/slog"
 
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
@@ -19,11 +18,10 @@ import (
 
 // What the host has already.
 var (
-	ctx           context.Context
-	client        kubernetes.Interface
-	dynamicClient dynamic.Interface
-	factory       informers.SharedInformerFactory
-	nadInformer   cache.SharedIndexInformer
+	ctx         context.Context
+	client      kubernetes.Interface
+	factory     informers.SharedInformerFactory
+	nadInformer cache.SharedIndexInformer
 )
 
 // The controller runs on the host's informers. This host has none for policies and QoS, so the source watches these.
@@ -35,7 +33,6 @@ func Example() {
 	}
 	err := informersource.Configure(&cfg, informersource.Host{
 		Client:                       client,
-		Dynamic:                      dynamicClient,
 		Pods:                         factory.Core().V1().Pods().Informer(),
 		Nodes:                        factory.Core().V1().Nodes().Informer(),
 		Namespaces:                   factory.Core().V1().Namespaces().Informer(),

@@ -31,7 +31,8 @@ import (
 type Host struct {
 	// Client writes Events and the annotations of pods.
 	Client kubernetes.Interface
-	// Dynamic writes conditions, and watches the kinds that have no informer.
+	// Dynamic writes conditions, and watches the kinds that have no informer. If it is nil, the connection of Client
+	// is used, which must then not be a fake.
 	Dynamic dynamic.Interface
 	// AdoptionNamespace is where Client keeps the Leases that record adopted addresses. It must be the same in all
 	// zones, and tenants must not be able to write there. If it is empty, no address is adopted.
@@ -39,7 +40,7 @@ type Host struct {
 
 	// Pods need spec.nodeName and status.phase.
 	Pods cache.SharedInformer
-	// Nodes need the condition Ready.
+	// Nodes need status.addresses and the condition Ready.
 	Nodes cache.SharedInformer
 	// Namespaces need only their metadata.
 	Namespaces cache.SharedInformer
@@ -65,7 +66,11 @@ func Configure(cfg *controller.Config, host Host) error {
 	if err := host.validate(); err != nil {
 		return fmt.Errorf("informersource: %w", err)
 	}
-	client := kube.ForClients(host.Client, host.Dynamic, cfg.Log)
+	dynamicClient, err := host.dynamicClient()
+	if err != nil {
+		return fmt.Errorf("informersource: %w", err)
+	}
+	client := kube.ForClients(host.Client, dynamicClient, cfg.Log)
 	source := client.NewSource(cfg.Zone).ForPlugin(cfg.PluginType).WithAdoptionsIn(host.AdoptionNamespace)
 	for _, in := range host.inputs() {
 		if in.informer != nil {
@@ -97,8 +102,8 @@ func (h Host) inputs() []input {
 }
 
 func (h Host) validate() error {
-	if h.Client == nil || h.Dynamic == nil {
-		return errors.New("fields Host.Client and Host.Dynamic must be set")
+	if h.Client == nil {
+		return errors.New("field Host.Client must be set")
 	}
 	for _, in := range h.inputs() {
 		if in.informer != nil {

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -203,7 +204,7 @@ func TestMissingFields(t *testing.T) {
 		wantError(t, Configure(&controller.Config{}, complete), "Config.Log")
 		for field, unset := range map[string]func(*Host){
 			"Client":                       func(h *Host) { h.Client = nil },
-			"Dynamic":                      func(h *Host) { h.Dynamic = nil },
+			"Dynamic":                      func(h *Host) { h.Client, h.Dynamic = kubernetes.New(nil), nil },
 			"Pods":                         func(h *Host) { h.Pods = nil },
 			"Nodes":                        func(h *Host) { h.Nodes = nil },
 			"Namespaces":                   func(h *Host) { h.Namespaces = nil },
