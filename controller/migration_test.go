@@ -180,7 +180,8 @@ func (v *moving) enabled() []string {
 			if pod == nil || pod.Status.Phase != "Running" || v.isDead(pod.Spec.NodeName) {
 				continue
 			}
-			if slices.Contains(p.Addresses, mac1+" "+guestAddress) && (p.Enabled == nil || *p.Enabled) {
+			isolated := p.ExternalIDs["ovn-dhcp-ipam/isolated"] != ""
+			if slices.Contains(p.Addresses, mac1+" "+guestAddress) && (p.Enabled == nil || *p.Enabled) && !isolated {
 				names = append(names, name)
 			}
 		}

@@ -31,7 +31,7 @@ var ruleKeys = []string{
 var managedKeys = map[reference][]string{
 	{nb.LogicalSwitchTable, externalIDs}:     {NetworkKey, "k8s.ovn.org/role", "k8s.ovn.org/topology"},
 	{nb.LogicalSwitchPortTable, externalIDs}: {NetworkKey, "k8s.ovn.org/nad", "k8s.ovn.org/topology", "namespace", "pod"},
-	{nb.LogicalSwitchPortTable, "options"}:   {"iface-id-ver", "requested-chassis", "disable_garp_rarp", "disable_arp_nd_rsp", "network_name", "router-port"},
+	{nb.LogicalSwitchPortTable, "options"}:   {"iface-id-ver", "requested-chassis", "disable_garp_rarp", "disable_arp_nd_rsp", "force_fdb_lookup", "network_name", "router-port"},
 	{nb.PortGroupTable, externalIDs}:         ruleKeys,
 	{nb.AddressSetTable, externalIDs}:        ruleKeys,
 	{nb.ACLTable, externalIDs}:               ruleKeys,

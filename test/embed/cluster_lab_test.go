@@ -40,28 +40,48 @@ type cluster struct {
 }
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, lab: lab.New(t, lab.Options{}), api: kube.New(t, kube.Options{}), requests: map[string]int{}}
+	c := newEmptyCluster(t, lab.Options{})
+	c.startZone("")
+	return c
+}
+
+// newZones returns a view of one cluster for each of its two nodes. Each node is a zone, with its own OVN and program.
+func newZones(t *testing.T, ovn string) (a, b *cluster) {
+	a = newEmptyCluster(t, lab.Options{OVN: ovn})
+	b = &cluster{t: t, lab: lab.New(t, lab.Options{OVN: ovn, Beside: a.lab}), api: a.api, requests: map[string]int{}}
+	a.startZone(a.lab.Nodes[0].Name)
+	b.startZone(b.lab.Nodes[0].Name)
+	return a, b
+}
+
+// newEmptyCluster returns a cluster that has no Node yet, and in which the program doesn't run.
+func newEmptyCluster(t *testing.T, o lab.Options) *cluster {
+	c := &cluster{t: t, lab: lab.New(t, o), api: kube.New(t, kube.Options{}), requests: map[string]int{}}
 	c.must(c.api.InstallCRDs(t.Context()))
 	role, err := os.ReadFile("rbac.yaml")
 	c.must(err)
 	c.create("clusterroles", string(role))
 	c.create("clusterrolebindings", `{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: embed},
   roleRef: {kind: ClusterRole, name: embed}, subjects: [{kind: User, name: embed}]}`)
+	c.createNAD("lan", `{"type":"dhcp"}`)
+	return c
+}
+
+// startZone registers the lab's node, and runs the program on the lab's database.
+func (c *cluster) startZone(zone string) {
+	t := c.t
 	c.create("nodes", fmt.Sprintf(`{apiVersion: v1, kind: Node, metadata: {name: %s, annotations: {k8s.ovn.org/node-chassis-id: %q}}}`,
 		c.lab.Nodes[0].Name, c.lab.Nodes[0].Chassis))
-	c.createNAD("lan", `{"type":"dhcp"}`)
-
 	config, err := c.api.Config("embed")
 	c.must(err)
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return countingTransport{c, next} })
 	ended := make(chan error, 1)
-	go func() { ended <- run(t.Context(), config, c.lab.NB) }()
+	go func() { ended <- run(t.Context(), config, c.lab.NB, zone) }()
 	t.Cleanup(func() {
 		if err := <-ended; !errors.Is(err, context.Canceled) {
 			t.Errorf("run() = %v, want context.Canceled", err)
 		}
 	})
-	return c
 }
 
 type countingTransport struct {

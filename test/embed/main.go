@@ -18,7 +18,6 @@ import (
 	nadclient "github.com/k8snetworkplumbingwg/network-attachment-definition-client/pkg/client/clientset/versioned"
 	nadinformers "github.com/k8snetworkplumbingwg/network-attachment-definition-client/pkg/client/informers/externalversions"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -32,12 +31,13 @@ import (
 func main() {
 	kubeconfig := flag.String("kubeconfig", "", "kubeconfig `file`")
 	nb := flag.String("nb", "unix:/var/run/ovn/ovnnb_db.sock", "`endpoint` of OVN's northbound database")
+	zone := flag.String("zone", "", "`name` of the database's zone, if the cluster has several")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	config, err := clientcmd.BuildConfigFromFlags("", *kubeconfig)
 	if err == nil {
-		err = run(ctx, config, *nb)
+		err = run(ctx, config, *nb, *zone)
 	}
 	if err != nil && ctx.Err() == nil {
 		fmt.Fprintln(os.Stderr, "embed:", err)
@@ -46,7 +46,7 @@ func main() {
 }
 
 // run is the program. It has the same typed informers as ovnkube-controller with NetworkQoS turned off.
-func run(ctx context.Context, config *rest.Config, nb string) error {
+func run(ctx context.Context, config *rest.Config, nb, zone string) error {
 	ctx, stopInformers := context.WithCancel(ctx)
 	defer stopInformers()
 	client, err := kubernetes.NewForConfig(config)
@@ -62,10 +62,9 @@ func run(ctx context.Context, config *rest.Config, nb string) error {
 	}
 	defer nbClient.Close()
 
-	cfg := controller.Config{NBClient: ovnkube.New(nbClient), Log: slog.Default()}
+	cfg := controller.Config{NBClient: ovnkube.New(nbClient), Zone: zone, Log: slog.Default()}
 	err = informersource.Configure(&cfg, informersource.Host{
 		Client:                       client,
-		Dynamic:                      dynamic.NewForConfigOrDie(config),
 		Pods:                         core.Core().V1().Pods().Informer(),
 		Nodes:                        core.Core().V1().Nodes().Informer(),
 		Namespaces:                   core.Core().V1().Namespaces().Informer(),

@@ -6,7 +6,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -16,11 +18,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/containernetworking/plugins/pkg/ns"
+	"github.com/insomniacslk/dhcp/dhcpv4"
+	"github.com/insomniacslk/dhcp/dhcpv4/nclient4"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
 
@@ -29,7 +35,7 @@ const (
 	podMAC      = "0a:11:22:33:44:55"
 )
 
-// ovnkubeNode imitates the CNI server of OVN-Kubernetes (c192e876) for a plain pod on a DHCP network: cmdAdd and
+// ovnkubeNode imitates the CNI server of OVN-Kubernetes (c192e876) for a pod on a DHCP network: cmdAdd and
 // cmdDel in pkg/cni/cni.go, ConfigureOVS, and dhcp_linux.go. The CNI plugin dhcp and its daemon are real.
 type ovnkubeNode struct {
 	*cluster
@@ -82,12 +88,13 @@ func (n *ovnkubeNode) plug(s sandbox) {
 	ctx := n.t.Context()
 	netns, err := n.lab.AddNetns(s.id)
 	n.must(err)
-	n.writeEntry(s.pod, `"ip_addresses":null`)
-	n.run(n.node.Command(ctx, "ip", "link", "add", s.id, "up", "type", "veth", "peer", "name", "net1", "address", podMAC, "netns", netns))
+	mac := n.chooseMAC(s.pod)
+	n.writeEntry(s.pod, mac, `"ip_addresses":null`)
+	n.run(n.node.Command(ctx, "ip", "link", "add", s.id, "up", "type", "veth", "peer", "name", "net1", "address", mac, "netns", netns))
 	n.run(n.lab.InNetns(ctx, s.id, "ip", "link", "set", "net1", "up"))
 	n.run(n.lab.InNetns(ctx, s.id, "ethtool", "-K", "net1", "tx", "off")) // for the lab's userspace datapath
 	n.vsctl("add-port", "br-int", s.id, "--", "set", "Interface", s.id,
-		"external_ids:attached_mac="+podMAC,
+		"external_ids:attached_mac="+mac,
 		"external_ids:iface-id="+s.logicalPort(),
 		"external_ids:iface-id-ver="+string(s.pod.UID),
 		"external_ids:sandbox="+s.id,
@@ -109,8 +116,58 @@ func (n *ovnkubeNode) lease(s sandbox) netip.Addr {
 	n.must(json.Unmarshal(n.callPlugin("ADD", s), &result))
 	ip := result.IPs[0]
 	n.run(n.lab.InNetns(n.t.Context(), s.id, "ip", "addr", "add", ip.Address.String(), "dev", "net1"))
-	n.writeEntry(s.pod, fmt.Sprintf(`"ip_addresses":[%[1]q],"ip_address":%[1]q,"gateway_ips":[%[2]q],"gateway_ip":%[2]q`, ip.Address, ip.Gateway))
+	n.writeLease(s.pod, ip.Address, ip.Gateway)
 	return ip.Address.Addr()
+}
+
+// discover is the second half of the ADD of a virtual machine's pod, also of a migration's target. Like
+// acquireDHCPLease, it makes one exchange through the pod's interface, and only reports the result.
+func (n *ovnkubeNode) discover(s sandbox) (addr netip.Prefix, gateway netip.Addr) {
+	n.t.Helper()
+	var client *nclient4.Client
+	n.must(ns.WithNetNSPath(n.lab.NetnsPath(s.id), func(ns.NetNS) (err error) {
+		client, err = nclient4.New("net1", nclient4.WithTimeout(10*time.Second), nclient4.WithRetry(2))
+		return err
+	}))
+	defer client.Close()
+	id := dhcpv4.OptClientIdentifier(append([]byte{1}, client.InterfaceAddr()...))
+	lease, err := client.Request(n.t.Context(), dhcpv4.WithOption(id))
+	n.must(err)
+	leased := net.IPNet{IP: lease.ACK.YourIPAddr, Mask: lease.ACK.SubnetMask()}
+	addr, err = netip.ParsePrefix(leased.String())
+	n.must(err)
+	if routers := lease.ACK.Router(); len(routers) > 0 {
+		gateway, _ = netip.AddrFromSlice(routers[0].To4())
+	}
+	n.writeLease(s.pod, addr, gateway)
+	return addr, gateway
+}
+
+// chooseMAC follows allocateDHCPMACAnnotation: the entry's address comes first, then the requested one, then a random
+// one. Plain pods get podMAC in place of a random address.
+func (n *ovnkubeNode) chooseMAC(pod *corev1.Pod) string {
+	nics := kubevirt.Attachments(pod)
+	if len(nics) == 0 {
+		return podMAC
+	}
+	random := sha256.Sum256([]byte(pod.UID))
+	return cmp.Or(n.annotatedMAC(pod), nics[0].MAC, append(net.HardwareAddr{2}, random[:5]...).String())
+}
+
+// annotatedMAC returns the MAC address that a pod's entry has now, or "" if there is no entry.
+func (c *cluster) annotatedMAC(pod *corev1.Pod) string {
+	pod, err := c.api.Client.CoreV1().Pods(pod.Namespace).Get(c.t.Context(), pod.Name, metav1.GetOptions{})
+	c.must(err)
+	var entries map[string]struct {
+		MAC string `json:"mac_address"`
+	}
+	c.must(json.Unmarshal([]byte(cmp.Or(pod.Annotations[podNetworks], "{}")), &entries))
+	return entries["default/lan"].MAC
+}
+
+func (n *ovnkubeNode) writeLease(pod *corev1.Pod, addr netip.Prefix, gateway netip.Addr) {
+	addresses := fmt.Sprintf(`"ip_addresses":[%[1]q],"ip_address":%[1]q,"gateway_ips":[%[2]q],"gateway_ip":%[2]q`, addr, gateway)
+	n.writeEntry(pod, n.annotatedMAC(pod), addresses)
 }
 
 // del leaves the entry in the annotation.
@@ -122,8 +179,8 @@ func (n *ovnkubeNode) del(s sandbox) {
 }
 
 // writeEntry replaces the entry. Like MarshalPodAnnotation, it drops the fields that OVN-Kubernetes doesn't know.
-func (n *ovnkubeNode) writeEntry(pod *corev1.Pod, addresses string) {
-	value := fmt.Sprintf(`{"default/lan":{%s,"mac_address":%q,"role":"secondary","ipam_mode":"dhcp"}}`, addresses, podMAC)
+func (n *ovnkubeNode) writeEntry(pod *corev1.Pod, mac, addresses string) {
+	value := fmt.Sprintf(`{"default/lan":{%s,"mac_address":%q,"role":"secondary","ipam_mode":"dhcp"}}`, addresses, mac)
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, podNetworks, value)
 	_, err := n.api.Client.CoreV1().Pods(pod.Namespace).Patch(n.t.Context(), pod.Name, types.MergePatchType, patch, metav1.PatchOptions{}, "status")
 	n.must(err)

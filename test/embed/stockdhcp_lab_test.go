@@ -69,13 +69,18 @@ func (c *cluster) checkPinned(s sandbox, addr netip.Addr) {
 
 func (c *cluster) checkNoSpoofing(s sandbox) {
 	c.t.Helper()
+	c.checkNoSpoofingOn(s, "net1")
+}
+
+func (c *cluster) checkNoSpoofingOn(s sandbox, device string) {
+	c.t.Helper()
 	other := c.lab.Phys.Host(77)
 	prefix := netip.PrefixFrom(other, c.lab.Phys.Subnet.Bits()).String()
-	c.run(c.lab.InNetns(c.t.Context(), s.id, "ip", "addr", "add", prefix, "dev", "net1"))
+	c.run(c.lab.InNetns(c.t.Context(), s.id, "ip", "addr", "add", prefix, "dev", device))
 	if c.reachesGateway(s, other) {
 		c.t.Errorf("sandbox %s reaches the gateway from %s, which it hasn't leased", s.id, other)
 	}
-	c.run(c.lab.InNetns(c.t.Context(), s.id, "ip", "addr", "del", prefix, "dev", "net1"))
+	c.run(c.lab.InNetns(c.t.Context(), s.id, "ip", "addr", "del", prefix, "dev", device))
 }
 
 func (c *cluster) reachesGateway(s sandbox, from netip.Addr) bool {

@@ -39,11 +39,15 @@ const settingsKey = "ovn-dhcp-ipam/settings"
 const (
 	typeLocalnet      = "localnet"
 	optionNetworkName = "network_name"
-	// optionNoAnnouncement stops OVN from sending gratuitous ARP and RARP for a port. It is set on the ports of guests.
+	// optionNoAnnouncement stops OVN from sending gratuitous ARP and RARP for a port. The ports of all guests have it,
+	// even if its value is "false".
 	optionNoAnnouncement = "disable_garp_rarp"
 	// optionNoARPResponder stops OVN from answering ARP and neighbor discovery for a port. It is set on the port of a
 	// guest whose address is not confirmed, and on ports with adopted addresses. OVN supports it since 24.03.
 	optionNoARPResponder = "disable_arp_nd_rsp"
+	// optionNoUnicastLookup has OVN treat the MAC address of a port that also has unknownAddress like that of no port.
+	// OVN supports it since 24.09.
+	optionNoUnicastLookup = "force_fdb_lookup"
 )
 
 // NetworkOfRows returns the network that the existing northbound rows with key k are on, or "" if the rows don't name

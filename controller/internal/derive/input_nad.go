@@ -41,6 +41,8 @@ type nad struct {
 	warning string
 	// otherPlugins describes the plugins that are chained with ours.
 	otherPlugins nadconfig.OtherPlugins
+	// hasDevices means that each attachment gets a device, such as a virtual function, from a device plugin.
+	hasDevices bool
 }
 
 func parseNAD(u *unstructured.Unstructured, pluginType string) *nad {
@@ -55,6 +57,7 @@ func parseNAD(u *unstructured.Unstructured, pluginType string) *nad {
 	n.err = read.Refusal()
 	n.warning = read.Warning()
 	n.otherPlugins = read.OtherPlugins
+	n.hasDevices = u.GetAnnotations()["k8s.v1.cni.cncf.io/resourceName"] != ""
 	return n
 }
 
@@ -72,7 +75,7 @@ func (n *nad) mayBeTypoOf(pluginType string) bool {
 func (n *nad) settings() networkSettings { return settingsOf(n.conf) }
 
 func (n *nad) same(other *nad) bool {
-	return n.config == other.config && n.created.Equal(other.created) &&
+	return n.config == other.config && n.created.Equal(other.created) && n.hasDevices == other.hasDevices &&
 		maps.Equal(n.source.GetLabels(), other.source.GetLabels()) &&
 		equality.Semantic.DeepEqual(n.source.GetOwnerReferences(), other.source.GetOwnerReferences())
 }

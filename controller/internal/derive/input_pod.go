@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -37,6 +38,8 @@ type pod struct {
 	sourceVM string
 	// launcher is what podnet.GuestPod needs to know about a virtual machine's pod.
 	launcher podnet.Launcher
+	// nics names the interfaces of a virtual machine's pod that ovnkube-node may have attached. It is nil for other pods.
+	nics *podnic.Pod
 	// active means that the pod is scheduled and has not completed. terminating means that it is being deleted.
 	active, terminating bool
 	// err is why the annotation, or one key in it, can't be read.
@@ -85,6 +88,9 @@ func parsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *pod {
 			out.sourceVM = cmp.Or(out.sourceVM, e.nic().Origin)
 		}
 	}
+	if out.vm != "" && slices.ContainsFunc(out.entries, annotationEntry.mayBeFromOVNKubeNode) {
+		out.nics = new(podnic.Of(p, annotation))
+	}
 	return out
 }
 
@@ -125,7 +131,7 @@ func (p *pod) annotationProblems(o object.Ref) []problem.Problem {
 func (p *pod) same(other *pod) bool {
 	return p.uid == other.uid && p.node == other.node && p.created.Equal(other.created) &&
 		p.annotation == other.annotation && p.active == other.active && p.terminating == other.terminating && p.vm == other.vm &&
-		p.launcher.Arrived == other.launcher.Arrived &&
+		p.launcher.Arrived == other.launcher.Arrived && deepEqual(p.nics, other.nics) &&
 		slices.Equal(p.delegated, other.delegated) &&
 		maps.Equal(p.labels, other.labels)
 }

@@ -45,6 +45,8 @@ type migrationState struct {
 	// edit changes the annotation of the port's pod once the port's row is written. It is nil if there is nothing to
 	// change.
 	edit EntryEdit
+	// answerWith is the source pod's entry while ovnkube-node waits for a DHCP answer on this port, and otherwise nil.
+	answerWith *annotationEntry
 }
 
 func (mig *migrations) stateOf(k rowgroup.Key, p *pod, e annotationEntry) migrationState {
@@ -61,6 +63,9 @@ func (mig *migrations) stateOf(k rowgroup.Key, p *pod, e annotationEntry) migrat
 		return migrationState{disabled: true} // the guest comes from another cluster
 	}
 	other := mig.objects.pods.Get(guest)
+	if out, ok := mig.stateOfOVNKubeTarget(p, e, other); ok {
+		return out
+	}
 	theirs, ok := mig.networks.sameNICIn(e, other)
 	if !ok {
 		return migrationState{} // the pod that runs the guest doesn't have this NIC on the same link

@@ -36,6 +36,9 @@ func (pp *podPorts) portOutcome(port admittedPort, problems []problem.Problem) O
 	if migration.disabled {
 		out.Rows = withPortDisabled(out.Rows, e.mac, port.layout.disabledPortAddresses())
 	}
+	if p.isOVNKubeTarget(e) {
+		pp.adaptToOVNKubeTarget(&out.Rows, port, migration)
+	}
 	shared := virtual
 	for _, extension := range pp.extensionsOf(port, virtual) {
 		extension.addTo(&out, e.mac)

@@ -120,7 +120,7 @@ func summarizeRows(k rowgroup.Key, owned nbdb.Rows) rowSummary {
 		h.stations, h.openStations = p.ExternalIDs[stationsKey], openStationsOf(p)
 		h.dhcpOptionsUUID = p.DHCPv4Options
 		h.disabled = p.Enabled != nil && !*p.Enabled
-		guest = p.Options[optionNoAnnouncement] == "true"
+		guest = p.Options[optionNoAnnouncement] != ""
 		security := ownElements(p, p.PortSecurity)
 		own := slices.Concat(ownElements(p, p.Addresses), security)
 		if len(own) > 0 && own[0] == placeholderMAC {
@@ -131,6 +131,9 @@ func summarizeRows(k rowgroup.Key, owned nbdb.Rows) rowSummary {
 			h.mac, h.addrs, _ = strings.Cut(own[0], " ")
 		}
 		h.open = allowsAnyIPv4(security)
+		if p.ExternalIDs[isolatedKey] != "" {
+			h.disabled, h.addrs = true, ""
+		}
 	}
 	h.portTraits = portTraitsOf(h, guest)
 	return h
