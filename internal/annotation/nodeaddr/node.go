@@ -23,6 +23,9 @@ const (
 	hostCIDRsAnnotation  = "k8s.ovn.org/host-cidrs"
 	primaryAnnotation    = "k8s.ovn.org/node-primary-ifaddr"
 	masqueradeAnnotation = "k8s.ovn.org/node-masquerade-subnet"
+	// The egress IPs in these two are left out of hostCIDRsAnnotation.
+	bridgeEgressAnnotation = "k8s.ovn.org/bridge-egress-ips"
+	nicEgressAnnotation    = "k8s.ovn.org/secondary-host-egress-ips"
 )
 
 // Evidence holds the parts of a Node that say something about its addresses. It is comparable, so that the other changes
@@ -31,9 +34,9 @@ type Evidence struct {
 	// Published is the value of Annotation.
 	Published string
 
-	protect, gateway, hostCIDRs, primary, masquerade string
-	// status holds the IP addresses of status.addresses, separated by spaces.
-	status string
+	protect, gateway, hostCIDRs, primary, masquerade, bridgeEgress, nicEgress string
+	// internal and external hold the IP addresses of status.addresses, each followed by a space.
+	internal, external string
 }
 
 // EvidenceIn returns what a Node, which may be nil, says about its addresses.
@@ -42,16 +45,21 @@ func EvidenceIn(n *corev1.Node) Evidence {
 		return Evidence{}
 	}
 	e := Evidence{
-		Published:  n.Annotations[Annotation],
-		protect:    n.Annotations[ProtectAnnotation],
-		gateway:    n.Annotations[gatewayAnnotation],
-		hostCIDRs:  n.Annotations[hostCIDRsAnnotation],
-		primary:    n.Annotations[primaryAnnotation],
-		masquerade: n.Annotations[masqueradeAnnotation],
+		Published:    n.Annotations[Annotation],
+		protect:      n.Annotations[ProtectAnnotation],
+		gateway:      n.Annotations[gatewayAnnotation],
+		hostCIDRs:    n.Annotations[hostCIDRsAnnotation],
+		primary:      n.Annotations[primaryAnnotation],
+		masquerade:   n.Annotations[masqueradeAnnotation],
+		bridgeEgress: n.Annotations[bridgeEgressAnnotation],
+		nicEgress:    n.Annotations[nicEgressAnnotation],
 	}
 	for _, a := range n.Status.Addresses {
-		if a.Type == corev1.NodeInternalIP || a.Type == corev1.NodeExternalIP {
-			e.status += a.Address + " "
+		switch a.Type {
+		case corev1.NodeInternalIP:
+			e.internal += a.Address + " "
+		case corev1.NodeExternalIP:
+			e.external += a.Address + " "
 		}
 	}
 	return e
@@ -59,7 +67,10 @@ func EvidenceIn(n *corev1.Node) Evidence {
 
 // IsEvidence reports whether EvidenceIn reads an annotation.
 func IsEvidence(annotation string) bool {
-	return slices.Contains([]string{Annotation, ProtectAnnotation, gatewayAnnotation, hostCIDRsAnnotation, primaryAnnotation, masqueradeAnnotation}, annotation)
+	return slices.Contains([]string{
+		Annotation, ProtectAnnotation, gatewayAnnotation, hostCIDRsAnnotation, primaryAnnotation, masqueradeAnnotation,
+		bridgeEgressAnnotation, nicEgressAnnotation,
+	}, annotation)
 }
 
 // Of returns the interfaces of a node. If a part of the evidence is invalid, it returns an error together with what the
@@ -104,15 +115,35 @@ type dualStack struct {
 // unplacedAddresses returns the addresses from those parts of the evidence that name no interface.
 func (e Evidence) unplacedAddresses() (all []netip.Prefix, err error) {
 	var primary dualStack
-	err = errors.Join(decode(hostCIDRsAnnotation, e.hostCIDRs, &all), decode(primaryAnnotation, e.primary, &primary))
+	var bridgeEgress, nicEgress []netip.Addr
+	status, err := e.statusAddresses()
+	err = errors.Join(err,
+		decode(hostCIDRsAnnotation, e.hostCIDRs, &all),
+		decode(primaryAnnotation, e.primary, &primary),
+		decode(bridgeEgressAnnotation, e.bridgeEgress, &bridgeEgress),
+		decode(nicEgressAnnotation, e.nicEgress, &nicEgress),
+	)
 	all = append(all, primary.IPv4, primary.IPv6)
-	for text := range strings.FieldsSeq(e.status) {
+	for _, a := range slices.Concat(status, bridgeEgress, nicEgress) {
+		all = append(all, netip.PrefixFrom(a, a.BitLen()))
+	}
+	return all, err
+}
+
+// statusAddresses returns the node's own addresses in status.addresses. An external one may belong to a router that does
+// NAT for the node, and that router may be a workload. So it counts only if nothing lists the addresses of the interfaces.
+func (e Evidence) statusAddresses() (all []netip.Addr, err error) {
+	texts := e.internal
+	if e.Published == "" && e.hostCIDRs == "" {
+		texts += e.external
+	}
+	for text := range strings.FieldsSeq(texts) {
 		a, invalid := netip.ParseAddr(text)
 		if invalid != nil {
 			err = errors.Join(err, fmt.Errorf("status.addresses: %w", invalid))
 			continue
 		}
-		all = append(all, netip.PrefixFrom(a, a.BitLen()))
+		all = append(all, a)
 	}
 	return all, err
 }

@@ -67,3 +67,33 @@ func TestPresence(t *testing.T) {
 		})
 	}
 }
+
+func TestAddressesBesideTheInterfaces(t *testing.T) {
+	const addr = "198.51.100.7"
+	for name, c := range map[string]struct {
+		annotation, value string
+		external, want    bool
+	}{
+		"egress IP on the bridge":           {"k8s.ovn.org/bridge-egress-ips", `["198.51.100.7"]`, false, true},
+		"egress IP on another NIC":          {"k8s.ovn.org/secondary-host-egress-ips", `["198.51.100.7"]`, false, true},
+		"external IP, interfaces unknown":   {Annotation, "", true, true},
+		"external IP on an interface":       {Annotation, `[{"ips":["198.51.100.7/24"]}]`, true, true},
+		"external IP behind NAT":            {Annotation, `[{"ips":["192.0.2.2/24"]}]`, true, false},
+		"external IP behind NAT, no daemon": {hostCIDRsAnnotation, `["192.0.2.2/24"]`, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			node := &corev1.Node{}
+			node.Annotations = map[string]string{c.annotation: c.value}
+			if c.external {
+				node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeExternalIP, Address: addr}}
+			}
+			interfaces, err := Of(EvidenceIn(node))
+			if err != nil || anyHas(interfaces, netip.MustParseAddr(addr)) != c.want {
+				t.Errorf("interfaces = %s, error = %v; want %s among them: %v", Format(interfaces), err, addr, c.want)
+			}
+			if !IsEvidence(c.annotation) {
+				t.Errorf("IsEvidence(%q) = false", c.annotation)
+			}
+		})
+	}
+}
