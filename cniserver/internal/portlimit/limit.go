@@ -128,6 +128,14 @@ func (l portLimit) routerCost(routers int) int {
 	return (resubmits + l.perPort - 1) / l.perPort
 }
 
+// routerNote returns the end of a message about a full segment, or "" if its bridge's gateway routers are not on it.
+func (l portLimit) routerNote(routers vswitch.GatewayRouters, s segment) string {
+	if routers.Count == 0 || routers.VLAN != s.vlan {
+		return ""
+	}
+	return fmt.Sprintf("; OVN-Kubernetes' gateway routers (%d) count as %d of these ports, so another VLAN has more room", routers.Count, l.routerCost(routers.Count))
+}
+
 // admitPort adds a port to one of the networks. It returns an error if that takes any segment beyond an enforced limit.
 // A port that the network already has costs nothing.
 func (l portLimit) admitPort(networks map[string]network, name, port string) (warning string, err error) {
@@ -137,7 +145,7 @@ func (l portLimit) admitPort(networks map[string]network, name, port string) (wa
 	for s, count := range after {
 		if l.enforced && count > l.ports && count > before[s] {
 			return "", fmt.Errorf("%w: its attachments on %s count as %d ports, and the limit is %d (%s); this one would make %d, and with too many Open vSwitch drops broadcasts for all of them; "+
-				"run the pod on another node, or change the node daemon's --max-ports", ErrFull, s, before[s], l.ports, l.origin, count)
+				"run the pod on another node, or change the node daemon's --max-ports%s", ErrFull, s, before[s], l.ports, l.origin, count, l.routerNote(networks[name].routers, s))
 		}
 	}
 	s := networks[name].segment

@@ -107,3 +107,13 @@ func TestAdmitBesideGatewayRouter(t *testing.T) {
 		}
 	}
 }
+
+func TestRejectionNamesGatewayRouters(t *testing.T) {
+	n := networkOf("breth0", 0, 0)
+	n.routers = vswitch.GatewayRouters{Count: 16}
+	_, err := limitFor(0, "26.03.1").admitPort(map[string]network{"lan": n}, "lan", "new")
+	const want = "gateway routers (16) count as 214 of these ports"
+	if !errors.Is(err, ErrFull) || !strings.Contains(err.Error(), want) {
+		t.Errorf("error = %v, want a full node and %q", err, want)
+	}
+}
