@@ -6,6 +6,7 @@ package vswitch
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -78,7 +79,7 @@ func (v *Switch) Ping(ctx context.Context) error {
 		deadline, _ := ctx.Deadline()
 		err = conn.SetDeadline(deadline)
 		if err == nil {
-			_, err = io.ReadFull(conn, make([]byte, 8)) // the header of its hello
+			err = exchangeHellos(conn)
 		}
 		err = errors.Join(err, conn.Close())
 	}
@@ -86,4 +87,17 @@ func (v *Switch) Ping(ctx context.Context) error {
 		return fmt.Errorf("ovs-vswitchd does not answer (is it running?): %w", err)
 	}
 	return nil
+}
+
+// exchangeHellos completes OpenFlow's handshake. ovs-vswitchd logs a warning for each client that leaves before that.
+func exchangeHellos(conn io.ReadWriter) error {
+	if _, err := conn.Write(openFlowMessage(openFlowHello, nil)); err != nil {
+		return err
+	}
+	header := make([]byte, openFlowHeaderLen)
+	if _, err := io.ReadFull(conn, header); err != nil {
+		return err
+	}
+	_, err := io.CopyN(io.Discard, conn, int64(binary.BigEndian.Uint16(header[2:]))-openFlowHeaderLen)
+	return err
 }
