@@ -26,7 +26,7 @@ took = && echo "== $(1) took $$SECONDS seconds"
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## build the commands into bin/
@@ -78,6 +78,13 @@ test-kubevirt: ## run virtual machines on your own KubeVirt, with software emula
 	@$(MAKE) --no-print-directory root packages qemu tools
 	KUBEVIRT="$$(realpath "$(KUBEVIRT)")" $(STATIC) go test -vet off -tags cluster,kubevirt -count 1 -timeout 3h -v \
 		-run '^TestKubeVirt$$/($(value RUN))' ./test/cluster
+
+.PHONY: test-ovn-kubernetes
+test-ovn-kubernetes: ## follow the quickstart beside your own OVN-Kubernetes, on two real nodes (OVN_KUBERNETES=DIR, RUN=PATTERN)
+	@test/cluster/ovn-kubernetes.sh check "$(OVN_KUBERNETES)"
+	@$(MAKE) --no-print-directory root packages-ovn-kubernetes ovn26 tools
+	OVN_KUBERNETES="$$(realpath "$(OVN_KUBERNETES)")" POD_NETWORK=ovn-kubernetes $(STATIC) go test -C test/cluster -vet off \
+		-tags cluster,ovnkubernetes -count 1 -timeout 3h -v -run '^TestOVNKubernetes$$/($(value RUN))'
 
 .PHONY: interop ovnkube
 interop: ovnkube needs-kube ## run beside your own binaries of OVN-Kubernetes (OVNKUBE=DIR)
@@ -168,7 +175,7 @@ test-unit: ## run the tests that need no root and no OVN (PKG, RUN)
 	$(STATIC) go test -vet off $(if $(value RUN),-run '$(value RUN)') $(if $(PKG),./$(PKG:./%=%),./...)
 
 # With all of these build tags, one pass covers every test.
-TAGS := lab,guest,cluster,interop,sites,kernel,kubevirt
+TAGS := lab,guest,cluster,interop,sites,kernel,kubevirt,ovnkubernetes
 
 .PHONY: vet
 vet: ## check the format, and run go vet
@@ -299,10 +306,10 @@ kube-tools:
 cni-tools:
 	@test/tools/build.sh dhcp >/dev/null
 
-.PHONY: packages packages-demo packages-test packages-lab packages-race packages-docs packages-shellcheck
+.PHONY: packages packages-demo packages-test packages-lab packages-race packages-docs packages-shellcheck packages-ovn-kubernetes
 packages:
 	@test/packages.sh
-packages-demo packages-test packages-lab packages-race packages-docs packages-shellcheck:
+packages-demo packages-test packages-lab packages-race packages-docs packages-shellcheck packages-ovn-kubernetes:
 	@test/packages.sh $(@:packages-%=%)
 
 .PHONY: clean

@@ -14,7 +14,11 @@ export PATH HOME=/root
 start() { # SERVICE
 	case $1 in
 	ovsdb-server) set -- "$1" /var/lib/openvswitch/conf.db --remote=punix:/run/openvswitch/db.sock --pidfile -vconsole:warn -vsyslog:off ;;
-	ovs-vswitchd) set -- "$1" unix:/run/openvswitch/db.sock --pidfile -vconsole:warn -vsyslog:off ;;
+	ovs-vswitchd)
+		set -- "$1" unix:/run/openvswitch/db.sock --pidfile -vconsole:warn -vsyslog:off
+		# A node behind breth0 is lost without it. So it restarts after a crash, as on a real node, and logs a backtrace.
+		[ "$(cat /etc/pod-network)" = bridge ] || set -- "$@" --monitor --log-file
+		;;
 	ovn-controller) set -- "$1" unix:/run/openvswitch/db.sock --pidfile -vconsole:warn -vsyslog:off ;;
 	containerd) set -- "$1" --config /etc/containerd.toml ;;
 	kubelet) set -- "$1" --config /etc/kubelet.yaml --kubeconfig /etc/kubernetes/kubelet.conf --hostname-override "$(hostname)" \
@@ -32,7 +36,8 @@ start() { # SERVICE
 }
 
 stop() { # SERVICE
-	kill "$(cat "/run/$1.service")"
+	# A monitor ends with the daemon that Open vSwitch's own file names.
+	kill "$(cat "/run/openvswitch/$1.pid" 2>/dev/null || cat "/run/$1.service")"
 	# One whose parent is slow to reap it has no command line any more.
 	while [ -n "$(tr -d '\0' <"/proc/$(cat "/run/$1.service")/cmdline")" ]; do sleep 0.05; done 2>/dev/null
 }

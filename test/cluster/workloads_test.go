@@ -48,7 +48,8 @@ func netnsOf(t *testing.T, pod string) string {
 	return ""
 }
 
-// bridgeGuest applies the bridge binding to a pod's interface. The guest's NIC is net1 in the pod itself.
+// bridgeGuest applies the bridge binding to a pod's interface. The guest's NIC is net1 in the pod itself, so the bridge
+// must not answer ARP requests for its address.
 func bridgeGuest(t *testing.T, pod attached, ifname string) {
 	t.Helper()
 	netns := netnsOf(t, pod.name)
@@ -58,6 +59,7 @@ func bridgeGuest(t *testing.T, pod attached, ifname string) {
 	links := kubevirt.LinksOf(ifname)
 	shell(t, fmt.Sprintf(`nsenter --net=%s sh -ec '
 		ip link add %s master %s up type veth peer name net1 address %s
+		sysctl -q -w net.ipv4.conf.all.arp_ignore=1
 		ethtool -K net1 tx off
 		ip link set net1 up'`, netns, links.Tap, links.Bridge, pod.mac))
 }
