@@ -10,6 +10,8 @@
 
 PATH=$(cat /etc/path)
 export PATH HOME=/root
+# The folders that these name are not on the node, and runc would need them.
+unset TMPDIR XDG_RUNTIME_DIR
 
 start() { # SERVICE
 	case $1 in
