@@ -27,7 +27,7 @@ type portLimit struct {
 	// batch is how many ports of one network OVN serves before it starts a new budget of resubmits. 0 means that all
 	// ports share one budget.
 	batch int
-	// perPort is how many resubmits a port takes.
+	// perPort is how many resubmits a port takes. It is 0 with --max-ports, which doesn't count gateway routers.
 	perPort int
 	// origin says where the number comes from.
 	origin string
@@ -104,7 +104,9 @@ func (l portLimit) broadcastCosts(networks map[string]network) map[segment]int {
 		onSegment[n.segment]++
 		onBridge[n.bridge]++
 		uplinks[n.bridge] = n.uplinks
-		routers[n.bridge] = n.routers
+		if l.perPort > 0 {
+			routers[n.bridge] = n.routers
+		}
 	}
 	for s, sharing := range onSegment {
 		counts[s] += (sharing - 1 + uplinks[s.bridge]) * networkCost
@@ -130,7 +132,7 @@ func (l portLimit) routerCost(routers int) int {
 
 // routerNote returns the end of a message about a full segment, or "" if its bridge's gateway routers are not on it.
 func (l portLimit) routerNote(routers vswitch.GatewayRouters, s segment) string {
-	if routers.Count == 0 || routers.VLAN != s.vlan {
+	if l.perPort == 0 || routers.Count == 0 || routers.VLAN != s.vlan {
 		return ""
 	}
 	return fmt.Sprintf("; OVN-Kubernetes' gateway routers (%d) count as %d of these ports, so another VLAN has more room", routers.Count, l.routerCost(routers.Count))

@@ -117,3 +117,14 @@ func TestRejectionNamesGatewayRouters(t *testing.T) {
 		t.Errorf("error = %v, want a full node and %q", err, want)
 	}
 }
+
+func TestMaxPortsLeavesOutGatewayRouters(t *testing.T) {
+	for ports, wantFull := range map[int]bool{19: false, 20: true} {
+		n := networkOf("breth0", 0, ports)
+		n.routers = vswitch.GatewayRouters{Count: 16}
+		_, err := limitFor(20, "26.03.1").admitPort(map[string]network{"lan": n}, "lan", "new")
+		if errors.Is(err, ErrFull) != wantFull {
+			t.Errorf("with %d ports: error = %v, want a full node: %v", ports, err, wantFull)
+		}
+	}
+}

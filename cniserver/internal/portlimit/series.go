@@ -44,14 +44,13 @@ const (
 
 // limitFor returns the limit for Config.MaxPorts and OVN's version, which is "" if it isn't known.
 func limitFor(maxPorts int, version string) portLimit {
-	l := limitOfVersion(version)
 	switch {
 	case maxPorts < 0:
-		return portLimit{perPort: l.perPort, origin: "turned off by --max-ports"}
+		return portLimit{origin: "turned off by --max-ports"}
 	case maxPorts > 0:
-		return portLimit{ports: maxPorts, enforced: true, perPort: l.perPort, origin: "set by --max-ports"}
+		return portLimit{ports: maxPorts, enforced: true, origin: "set by --max-ports"}
 	}
-	return l
+	return limitOfVersion(version)
 }
 
 func limitOfVersion(version string) portLimit {
