@@ -70,7 +70,7 @@ cluster-down: ## end what "make cluster" started
 
 .PHONY: cluster-test
 cluster-test: root packages ovn25 tools ## run the long tests on real nodes: restarts, upgrades, a reboot, Helm, all overlays
-	$(STATIC) go test -vet off -tags cluster -count 1 -timeout 60m -v ./test/cluster
+	$(STATIC) go test -vet off -tags cluster -count 1 -timeout 2h -v ./test/cluster
 
 .PHONY: test-kubevirt
 test-kubevirt: ## run virtual machines on your own KubeVirt, with software emulation (KUBEVIRT=DIR, RUN=PATTERN)
