@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 )
 
@@ -66,4 +67,33 @@ func (c *common) setUpNode(ctx context.Context, from source, node string, log *s
 	}
 	c.annotationKey, err = cluster.AwaitAnnotationKey(ctx)
 	return err
+}
+
+// withNodeSettings finds out the annotation's key and the cluster's ID, and then runs the node daemon.
+func (c *common) withNodeSettings(ctx context.Context, from source, cfg *cniserver.Config, log *slog.Logger, daemon func(context.Context) error) error {
+	if from.kube == nil && c.form == "" {
+		return daemon(ctx)
+	}
+	// Resolve may still run while the daemon does, so it works on copies.
+	flags := *c
+	node := cfg.NodeName
+	start := installation.NodeStart{
+		StateDir:   cfg.StateDir,
+		Configured: installation.NodeSettings{Form: c.form, AnnotationKey: c.annotationKey, ClusterID: cfg.ClusterID},
+		Log:        log,
+	}
+	start.Resolve = func(ctx context.Context) (installation.NodeSettings, error) {
+		settings := start.Configured
+		err := flags.setUpNode(ctx, from, node, log)
+		settings.AnnotationKey = flags.annotationKey
+		if err == nil && settings.ClusterID == "" {
+			settings.ClusterID, err = from.cluster(ctx)
+		}
+		return settings, err
+	}
+	return start.Run(ctx, func(ctx context.Context, settings installation.NodeSettings) error {
+		c.annotationKey = settings.AnnotationKey
+		cfg.ClusterID = settings.ClusterID
+		return daemon(ctx)
+	})
 }

@@ -36,17 +36,16 @@ func runNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := flags.setUpNode(ctx, from, cfg.NodeName, log); err != nil {
-		return err
-	}
-	server, err := newServer(ctx, cfg, flags, from, metrics, log)
-	if err != nil {
-		return err
-	}
-	delegation := &dhcpPluginCheck{plugin: cfg.ExternalDHCP, socket: *dhcpSocket, log: log}
-	metrics.ready = func(ctx context.Context) error { return errors.Join(server.Ready(ctx), delegation.ready(ctx)) }
-	metrics.api = from.kube
-	return metrics.run(ctx, whileMounted(nodeSocketDirectories(cfg), server.Run))
+	return flags.withNodeSettings(ctx, from, cfg, log, func(ctx context.Context) error {
+		server, err := newServer(ctx, cfg, flags, from, metrics, log)
+		if err != nil {
+			return err
+		}
+		delegation := &dhcpPluginCheck{plugin: cfg.ExternalDHCP, socket: *dhcpSocket, log: log}
+		metrics.ready = func(ctx context.Context) error { return errors.Join(server.Ready(ctx), delegation.ready(ctx)) }
+		metrics.api = from.kube
+		return metrics.run(ctx, whileMounted(nodeSocketDirectories(cfg), server.Run))
+	})
 }
 
 func addNodeFlags(flags *common) *cniserver.Config {

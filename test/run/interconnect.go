@@ -25,6 +25,9 @@ var interconnectTests = []string{
 	"TestMigrationToAnotherCluster",
 	"TestMigrationToAnotherNamespace",
 	"TestMigrationWithChangedNICs",
+	// Nodes
+	"TestNodeAddresses",
+	"TestRebootWithoutAPI",
 	// Policies
 	"TestLeaseUnderDeny",
 	"TestPolicies",

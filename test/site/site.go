@@ -24,6 +24,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // Options describe a site.
@@ -213,6 +214,8 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 	if err := os.WriteFile(filepath.Join(n.Dir, "node.pid"), fmt.Appendln(nil, s.nodes[i].Cmd.Process.Pid), 0o644); err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, poll.Timeout)
+	defer cancel()
 	return s.nodes[i].await(ctx, func() bool {
 		conn, err := net.Dial("unix", s.CNISocket(i))
 		return err == nil && conn.Close() == nil
