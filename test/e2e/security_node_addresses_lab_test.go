@@ -64,6 +64,8 @@ func TestNodeAddresses(t *testing.T) {
 	leasing := w.podSelecting("leasing", fmt.Sprintf(`"ips":[%q]`, inPool))
 	w.assertCallFails(0, w.prepareAdd(leasing, w.lan), types.ErrInternal, held)
 
+	w.testLeaseOfNodeAddress()
+
 	v := w.newVM("chooser", 0)
 	stop := w.startStaticAddress(w.startGuest(v), elsewhere)
 	defer stop()
@@ -80,6 +82,24 @@ func TestNodeAddresses(t *testing.T) {
 			t.Errorf("the outside host has the neighbor %q, which is not the node", neighbor)
 		}
 	}
+}
+
+// testLeaseOfNodeAddress gives the second node the address that a pod has leased. The pod's successor must get another.
+func (w *world) testLeaseOfNodeAddress() {
+	pod, netns := w.newPod("displaced", 0)
+	_, taken := resultAddresses(w.t, w.callCNI(0, w.Attach("ADD", pod, w.lan, netns)))
+	w.runOnNode(1, "ip", "addr", "add", taken.String(), "dev", "br-ex")
+	w.waitForPodEvent(pod, podevent.AddressInUse, taken.Addr().String())
+	w.callCNI(0, w.Attach("DEL", pod, w.lan, netns))
+	w.must(w.Delete("pod", pod.Namespace, pod.Name))
+
+	successor := w.Pod(pod.Namespace, pod.Name, 0, "uid-successor")
+	w.must(w.PutPod(successor))
+	_, addr := resultAddresses(w.t, w.callCNI(0, w.Attach("ADD", successor, w.lan, w.addNetns("successor"))))
+	if addr == taken {
+		w.t.Fatalf("the successor has the node's address %s", taken)
+	}
+	w.waitForReachable(addr.Addr().String())
 }
 
 // TestNodeSubnetOnOtherVLAN has a VLAN that reuses the subnet which the node has without a tag.

@@ -145,13 +145,15 @@ func (pa *previousAddresses) addressToRequest(k rowgroup.Key, p *pod, e annotati
 		return nil
 	}
 	c := DHCPClient{network, k.Namespace(), e.mac}
+	// A node may have got the address meanwhile. The client would decline it, and then ask for it again.
+	isUsable := func(a netip.Addr) bool { return pa.networks.layoutOfPort(k).checkAddress(a) == nil }
 	if p.vm != "" && !pa.written.Get(k) {
-		if lease := pa.leases.storedLease(rowgroup.Lease(network, k.Namespace(), e.mac)); lease != nil {
+		if lease := pa.leases.storedLease(rowgroup.Lease(network, k.Namespace(), e.mac)); lease != nil && isUsable(lease.Addr.Addr()) {
 			return &PreviousAddress{Client: c, Addr: lease.Addr.Addr(), Lease: lease}
 		}
 	}
 	// An address from an old row may be an adopted one, which no DHCP server has leased.
-	if a := pa.Get(c); a.IsValid() && !pa.usedByOtherClient(c, a) && !pa.ranges.isOpen(network, a) {
+	if a := pa.Get(c); a.IsValid() && isUsable(a) && !pa.usedByOtherClient(c, a) && !pa.ranges.isOpen(network, a) {
 		return &PreviousAddress{Client: c, Addr: a}
 	}
 	return nil
