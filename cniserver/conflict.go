@@ -95,7 +95,7 @@ func (o *ovnWaiter) declineLease(ctx context.Context, a *state.Add, problem pode
 	if !o.leases.MayDecline(a) {
 		return conflict
 	}
-	o.log.Warn("the DHCP server has leased an address that another pod has; declining it", "pod", a.Namespace+"/"+a.Pod, "address", conflict.addr, "server", conflict.server)
+	o.log.Warn("the DHCP server has leased an address that a node or another pod has; declining it", "pod", a.Namespace+"/"+a.Pod, "address", conflict.addr, "server", conflict.server)
 	err := o.leases.Decline(ctx, a)
 	conflict.declined = err == nil
 	return errors.Join(conflict, err)

@@ -197,7 +197,7 @@ func localTime(t time.Time) string { return t.Local().Format(time.DateTime) }
 
 // lookAtAddress checks that nobody but the pod has the address.
 func lookAtAddress(a *attachment) Finding {
-	remedy := "check for lost leases on the DHCP server, a second server, and a guest with a static address"
+	remedy := "check for lost leases on the DHCP server, a second server, a node's address in the pool, and a guest with a static address"
 	if a.entry.Static != nil || a.isStaticOnly() || a.isAdopted() {
 		remedy = "find out why the other pod has the address; if it is static or a virtual IP, see docs/guides/static-addresses.md"
 	}

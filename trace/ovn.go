@@ -102,7 +102,7 @@ func (a *Add) quotesProblems() bool {
 func (a *attachment) portName() string { return podnet.PortName(a.NADKey, a.Namespace, a.Pod) }
 
 func lookAtPort(a *attachment) Finding {
-	const remedy = "docs/operations/troubleshooting.md explains the reasons"
+	const remedy = "docs/reference/events.md says what to do for each reason"
 	refused := a.problems(func(reason string) bool {
 		return !aboutAddresses(reason) && reason != podevent.PortNotBound
 	})

@@ -359,7 +359,7 @@ const (
 	//
 	// Type: Warning
 	// Object: Pod
-	// Remedy: Check `mac` in the network selection of each pod that the message names.
+	// Remedy: Change or remove `mac` in the network selection, or `macAddress` in the VM, of this pod or the one that the message names.
 	MACAddressInUse = "MACAddressInUse"
 
 	// The port was not created, because another port on the network has its DHCP client identifier.
@@ -374,7 +374,7 @@ const (
 	//
 	// Type: Warning
 	// Object: Pod
-	// Remedy: Check the DHCP server, and look for a guest with a static address.
+	// Remedy: Check the DHCP server, keep the nodes' addresses out of its pool, and look for a guest with a static address.
 	AddressInUse = "AddressInUse"
 
 	// Another pod also claims this pod's address. This pod keeps it, and the other one gets
@@ -382,7 +382,7 @@ const (
 	//
 	// Type: Warning
 	// Object: Pod
-	// Remedy: Check the DHCP server, and look for a guest with a static address.
+	// Remedy: Check the DHCP server, keep the nodes' addresses out of its pool, and look for a guest with a static address.
 	AddressContested = "AddressContested"
 
 	// An address that the guest claimed through ARP or neighbor discovery was rejected. On [layer2](../guides/layer2.md),
