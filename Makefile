@@ -165,10 +165,13 @@ test-busy: root ## run test without Go's result cache, beside two loops that onl
 
 .PHONY: e2e
 e2e: OVN ?= 25.03
-e2e: needs-system $(if $(filter newest,$(OVN)),ovn26) ## run test/e2e on one version of OVN (OVN=25.03, newest or a folder; FORM=interconnect; RUN=PATTERN)
-	@case "$(FORM)" in ""|interconnect) ;; *) echo 'FORM="$(FORM)" is neither empty nor interconnect' >&2; exit 1 ;; esac
+e2e: form needs-system $(if $(filter newest,$(OVN)),ovn26) ## run test/e2e on one version of OVN (OVN=25.03, newest or a folder; FORM=interconnect; RUN=PATTERN)
 	@case "$(OVN)" in 25.03|newest) ;; *) test -x "$(OVN)/bin/ovn-northd" -a -n "$(OVN)" || { echo 'OVN="$(OVN)" is not 25.03, newest or a folder with bin/ovn-northd' >&2; exit 1; } ;; esac
 	TEST_INTERCONNECT=$(if $(FORM),all) LAB_OVN="$(or $(filter 25.03 newest,$(OVN)),$(abspath $(OVN)))" $(STATIC) go test -vet off -tags lab -count 1 -timeout 2h -parallel 6 -run '$(value RUN)' ./test/e2e
+
+.PHONY: form
+form:
+	@case "$(FORM)" in ""|interconnect) ;; *) echo 'FORM="$(FORM)" is neither empty nor interconnect' >&2; exit 1 ;; esac
 
 .PHONY: test-unit
 test-unit: ## run the tests that need no root and no OVN (PKG, RUN)
