@@ -59,7 +59,7 @@ func TestOVNKubernetes(t *testing.T) {
 	t.Log(shell(t, `
 		kubectl -n ovn-kubernetes exec daemonset/ovnkube-node -c ovn-northd -- sh -c 'cat /root/git_info; ovn-northd --version'
 		node n1 ovs-vswitchd --version
-		grep died "$CLUSTER"/nodes/*/var/log/openvswitch/ovs-vswitchd.log || echo "ovs-vswitchd has not crashed"`))
+		grep 'died.*restarting' "$CLUSTER"/nodes/*/var/log/openvswitch/ovs-vswitchd.log || echo "ovs-vswitchd has not crashed"`))
 }
 
 // install installs OVN-Kubernetes and runs the quickstart's commands. It leaves out what a kept cluster already has.
