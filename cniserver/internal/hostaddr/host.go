@@ -56,9 +56,9 @@ func (h host) placeOf(link netlink.Link) vswitch.Placement {
 		return place
 	}
 	switch link.Type() {
-	case "device", "bond", "team", "veth":
+	case "device", "dsa", "bond", "team", "veth":
 		return vswitch.Placement{}
-	case "vlan", "macvlan", "ipvlan":
+	case "vlan", "macvlan", "ipvlan", "macsec":
 		return h.placeOfStacked(link)
 	case "bridge":
 		return h.placeOfBridge(link)

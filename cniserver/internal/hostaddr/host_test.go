@@ -36,11 +36,12 @@ func TestInterfaces(t *testing.T) {
 	add("kube-ipvs0", &netlink.Dummy{}, 0, 0)
 	add("veth1234", &netlink.Veth{}, 0, add("docker0", &netlink.Bridge{}, 0, 0))
 	add("bond0.8", &netlink.Vlan{VlanId: 8}, add("bond0", &netlink.Bond{}, 0, 0), add("br0", &netlink.Bridge{}, 0, 0))
+	add("wan.sec", &netlink.GenericLink{LinkType: "macsec"}, add("wan", &netlink.GenericLink{LinkType: "dsa"}, 0, 0), 0)
 	var got []string
 	for _, i := range h.interfaces() {
 		got = append(got, fmt.Sprintf("%s %d %v", names[i.MAC], i.VLAN, i.PhysicalNetworks))
 	}
-	want := []string{"bond0 0 []", "bond0.8 8 []", "br-ex 0 [lan]", "br-ex.7 7 [lan]", "br0 8 []", "storage 9 [lan]", "vrrp 7 [lan]"}
+	want := []string{"bond0 0 []", "bond0.8 8 []", "br-ex 0 [lan]", "br-ex.7 7 [lan]", "br0 8 []", "storage 9 [lan]", "vrrp 7 [lan]", "wan 0 []", "wan.sec 0 []"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("interfaces (-want +got):\n%s", diff)
 	}
