@@ -75,7 +75,6 @@ func (c *common) withNodeSettings(ctx context.Context, from source, cfg *cniserv
 		return daemon(ctx)
 	}
 	// Resolve may still run while the daemon does, so it works on copies.
-	flags := *c
 	node := cfg.NodeName
 	start := installation.NodeStart{
 		StateDir:   cfg.StateDir,
@@ -84,6 +83,7 @@ func (c *common) withNodeSettings(ctx context.Context, from source, cfg *cniserv
 	}
 	start.Resolve = func(ctx context.Context) (installation.NodeSettings, error) {
 		settings := start.Configured
+		flags := common{form: settings.Form, namespace: c.namespace, annotationKey: settings.AnnotationKey}
 		err := flags.setUpNode(ctx, from, node, log)
 		settings.AnnotationKey = flags.annotationKey
 		if err == nil && settings.ClusterID == "" {
