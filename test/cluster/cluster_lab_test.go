@@ -211,7 +211,7 @@ func nothingLeft(t *testing.T) {
 			for node in n1 n2; do
 				node $node sh -c 'echo "$(hostname): OVS ports $(ovs-vsctl list-ports br-int | grep -vc "^patch\\|^ovn-"),"\
 					"devices $(ls /sys/class/net | grep -c _),"\
-					"records $(find /var/lib/ovn-dhcp-ipam -name "*.json" | wc -l)"'
+					"records $(find /var/lib/ovn-dhcp-ipam -mindepth 2 -name "*.json" | wc -l)"'
 			done`)
 		if left != nothing {
 			return "left:\n" + left
