@@ -20,10 +20,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// On each network, an address belongs to one port at a time. A port that already has the address keeps it. Otherwise it
+// On each segment, an address belongs to one port at a time. A port that already has the address keeps it. Otherwise it
 // goes to the older pod or, if the pods are equally old, to the first by namespace and name.
 
-// addressArbiter decides which port may use a MAC address, a DHCP client identifier or an IP address on a network.
+// addressArbiter decides which port may use a MAC address, a DHCP client identifier or an IP address on a segment.
 type addressArbiter struct {
 	derivations *graph
 	objects     *sourceObjects
@@ -229,15 +229,49 @@ type addressClaim struct {
 // strongerClaimant returns the one of ports that has a stronger claim to an address than port k, which wants the
 // address. If there are several, it returns the first by Key.Compare.
 func (arb *addressArbiter) strongerClaimant(k rowgroup.Key, network string, ports iter.Seq[rowgroup.Key], claimOf func(rowgroup.Key) addressClaim) (rowgroup.Key, bool) {
-	return arb.firstConflictingPort(k, network, ports, func(other rowgroup.Key) bool { return arb.hasPrecedence(other, claimOf(other), k, claimOf(k)) })
+	return arb.firstConflictingPort(k, network, ports, func(other rowgroup.Key) bool {
+		theirs, ours := claimOf(other), claimOf(k)
+		if arb.networks.networkOfPort(other) != network && theirs.weak == ours.weak {
+			// Up to v0.4.0 each network had owners of its own, so both ports may be running with the address. Then both keep it.
+			if arb.isRunningWith(k, ours) {
+				return false
+			}
+			if arb.isRunningWith(other, theirs) {
+				return true
+			}
+		}
+		return arb.hasPrecedence(other, theirs, k, ours)
+	})
 }
 
-// firstConflictingPort returns the first of ports, by Key.Compare, that is on the network and for which conflicts
+// isRunningWith reports whether a port has an address that it still wants, and its ADD has succeeded.
+func (arb *addressArbiter) isRunningWith(k rowgroup.Key, claim addressClaim) bool {
+	p, e, ok := arb.objects.annotationEntryOf(k)
+	return ok && claim.wants && claim.has && p.wasAttached(e)
+}
+
+// sharedMACProblems returns a problem if a port is running with the same MAC address as one of another network on its segment.
+func (arb *addressArbiter) sharedMACProblems(k rowgroup.Key, mac, network string) []problem.Problem {
+	if arb.ports.byMAC.HasOnly(mac, k) {
+		return nil
+	}
+	other, found := arb.firstConflictingPort(k, network, arb.ports.byMAC.Get(mac), func(other rowgroup.Key) bool {
+		return arb.networks.networkOfPort(other) != network && arb.isRunningWith(other, arb.claimOfMAC(other, mac))
+	})
+	if !found {
+		return nil
+	}
+	return []problem.Problem{problem.New(object.Pod(k.PodName()), podevent.AddressContested, fmt.Sprintf(
+		"pod %s (attachment %s) also has MAC address %s on the VLAN of network %q: both keep it until one of them restarts, but may get each other's traffic",
+		other.PodName(), other.NADKey(), mac, network))}
+}
+
+// firstConflictingPort returns the first of ports, by Key.Compare, that is on the network's segment and for which conflicts
 // returns true. It skips k and the other ports of k's VM.
 func (arb *addressArbiter) firstConflictingPort(k rowgroup.Key, network string, ports iter.Seq[rowgroup.Key], conflicts func(other rowgroup.Key) bool) (rowgroup.Key, bool) {
 	var found []rowgroup.Key
 	for other := range ports {
-		if other != k && arb.networks.networkOfPort(other) == network && !arb.objects.sameVM(other, k) && conflicts(other) {
+		if other != k && arb.networks.isOnSegmentOf(other, network) && !arb.objects.sameVM(other, k) && conflicts(other) {
 			found = append(found, other)
 		}
 	}
@@ -365,7 +399,7 @@ func (arb *addressArbiter) usesOthersClientID(k rowgroup.Key, p *pod, e annotati
 func (arb *addressArbiter) vmWaitsForMAC(k rowgroup.Key) bool {
 	h := arb.rows.Get(k)
 	for other := range arb.ports.byMAC.Get(h.mac) {
-		if p, e, ok := arb.objects.annotationEntryOf(other); ok && other != k && p.vm != "" && e.mac == h.mac && arb.networks.networkOfPort(other) == h.network {
+		if p, e, ok := arb.objects.annotationEntryOf(other); ok && other != k && p.vm != "" && e.mac == h.mac && arb.networks.isOnSegmentOf(other, h.network) {
 			return true
 		}
 	}

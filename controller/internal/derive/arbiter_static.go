@@ -138,7 +138,7 @@ func (arb *addressArbiter) checkNotGrantedTwice(k rowgroup.Key, e annotationEntr
 	return nil
 }
 
-// portsSharingVirtualIP returns the other ports on an attachment's network that may use a virtual IP and share it with
+// portsSharingVirtualIP returns the other ports on an attachment's segment that may use a virtual IP and share it with
 // that attachment.
 func (arb *addressArbiter) portsSharingVirtualIP(e annotationEntry, a netip.Addr) (members []rowgroup.Key) {
 	if !e.sharesVirtualIP(e, a) {
@@ -146,7 +146,7 @@ func (arb *addressArbiter) portsSharingVirtualIP(e annotationEntry, a netip.Addr
 	}
 	for other := range arb.ports.byIP.Get(a.String()) {
 		_, theirs, ok := arb.objects.annotationEntryOf(other)
-		if ok && other != e.key && theirs.static.Granted() && e.sharesVirtualIP(theirs, a) && arb.networks.networkOfPort(other) == arb.networks.networkOfPort(e.key) {
+		if ok && other != e.key && theirs.static.Granted() && e.sharesVirtualIP(theirs, a) && arb.networks.isOnSegmentOf(other, arb.networks.networkOfPort(e.key)) {
 			members = append(members, other)
 		}
 	}

@@ -98,11 +98,11 @@ func (arb *addressArbiter) checkStationMAC(k rowgroup.Key, mac, network string) 
 	return nil
 }
 
-// otherNICWithMAC returns another port of k's pod that has a stronger claim to a MAC address on a network. macHolder skips
+// otherNICWithMAC returns another port of k's pod that has a stronger claim to a MAC address on a segment. macHolder skips
 // all ports of the same VM.
 func (arb *addressArbiter) otherNICWithMAC(k rowgroup.Key, mac, network string) (rowgroup.Key, bool) {
 	for _, other := range slices.SortedFunc(arb.ports.byMAC.Get(mac), rowgroup.Key.Compare) {
-		isOtherNIC := other != k && other.PodName() == k.PodName() && arb.networks.networkOfPort(other) == network
+		isOtherNIC := other != k && other.PodName() == k.PodName() && arb.networks.isOnSegmentOf(other, network)
 		if isOtherNIC && arb.hasPrecedence(other, arb.claimOfMAC(other, mac), k, arb.claimOfMAC(k, mac)) {
 			return other, true
 		}

@@ -46,11 +46,11 @@
 //
 // # Conflicts and bad input
 //
-// Port names, MAC addresses, DHCP client identifiers and IP addresses have one owner on a network at a time. Two ports may
-// want the same one, the names of two networks or NADs may collide, or two NADs may define one network differently. The
-// one that is already in the database then wins, or else the older one. The other is rejected, and gets a problem. A pod
-// on a dead node loses all of these once it is being deleted, and loses its IP address once its lease has expired
-// (arbiter_expiry.go).
+// A port's name has one owner at a time, and so have MAC addresses, DHCP client identifiers and IP addresses on a segment
+// (network_segment.go). Two ports may want the same one, the names of two networks or NADs may collide, or two NADs may
+// define one network differently. The one that is already in the database then wins, or else the older one. The other is
+// rejected, and gets a problem. A pod on a dead node loses all of these once it is being deleted, and loses its IP
+// address once its lease has expired (arbiter_expiry.go).
 //
 // A network with pods keeps its settings until all NADs that have pods on it agree on new ones. The settings are stored
 // on its switch, under ovn-dhcp-ipam/settings (network_settings.go).

@@ -128,7 +128,7 @@ func (l *AddressLearner) newAddressCheck(k rowgroup.Key, e annotationEntry, netw
 	s.nodeErr = l.checkNoNodeMayHave(network, ip)
 	s.subnet = l.knownSubnet(e, network)
 	for other := range l.ports.byIP.Get(ip.String()) {
-		if c := l.arbiter.claimOfIP(other, ip); other != k && (c.wants || c.has) && l.networks.networkOfPort(other) == network {
+		if c := l.arbiter.claimOfIP(other, ip); other != k && (c.wants || c.has) && l.networks.isOnSegmentOf(other, network) {
 			s.holder = other.PodName()
 		}
 	}

@@ -153,10 +153,10 @@ func (sl *storedLeases) leaseInAnnotation(k rowgroup.Key, conf *podnet.NetConf) 
 	return lease, true
 }
 
-// isAddressInUse reports whether the annotation entry of any pod on a network lists an address.
+// isAddressInUse reports whether the annotation entry of any pod on a network's segment lists an address.
 func (sl *storedLeases) isAddressInUse(network string, a netip.Addr) bool {
 	for port := range sl.ports.byIP.Get(a.String()) {
-		if _, e, ok := sl.objects.annotationEntryOf(port); ok && e.clientWithAddr(a).hasAddr(a) && sl.networks.networkOfPort(port) == network {
+		if _, e, ok := sl.objects.annotationEntryOf(port); ok && e.clientWithAddr(a).hasAddr(a) && sl.networks.isOnSegmentOf(port, network) {
 			return true
 		}
 	}

@@ -104,12 +104,12 @@ func (pa *previousAddresses) rememberRemovedAddresses(old, now *pod) {
 	}
 }
 
-// usedByOtherClient reports whether the pod of another client on c's network has an address. Client c must not request
+// usedByOtherClient reports whether the pod of another client on c's segment has an address. Client c must not request
 // such an address: a DHCP server that has lost its database would lease it, and the controller would then reject it.
 func (pa *previousAddresses) usedByOtherClient(c DHCPClient, a netip.Addr) bool {
 	for port := range pa.ports.byIP.Get(a.String()) {
 		_, e, ok := pa.objects.annotationEntryOf(port)
-		if ok && e.mac != c.mac && e.clientWithAddr(a).hasAddr(a) && pa.networks.networkOfPort(port) == c.network {
+		if ok && e.mac != c.mac && e.clientWithAddr(a).hasAddr(a) && pa.networks.isOnSegmentOf(port, c.network) {
 			return true
 		}
 	}
