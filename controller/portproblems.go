@@ -41,7 +41,7 @@ func (l *loop) setOutage(network, why string) {
 func (l *loop) portProblems(k rowgroup.Key) []entryproblem.Problem {
 	var out []entryproblem.Problem
 	for _, p := range l.problems.From(object.Pod(k.PodName()), k.String(), observedOf(k)) {
-		out = append(out, entryproblem.Problem{Reason: p.Reason, Message: p.Message, Advisory: p.Advisory || entryproblem.IsAdvisory(p.Reason), Reserved: p.Reserved})
+		out = append(out, entryproblem.Problem{Reason: p.Reason, Message: p.Message, Advisory: p.Advisory || entryproblem.IsAdvisory(p.Reason), Reserved: p.Reserved, Fact: p.Fact})
 	}
 	return out
 }
@@ -84,13 +84,17 @@ func (l *loop) recordProblems() {
 }
 
 // writeReport writes a report into a port's entry. All reports share one worker, so that a fault of many ports
-// doesn't delay the writes that ADDs and migrations wait for.
+// doesn't delay the writes that ADDs and migrations wait for. An ADD also waits for the rejection of its address, so
+// these reports have a second worker. If it overtakes the first, the stale write makes the port due again.
 func (l *loop) writeReport(k rowgroup.Key, report entryproblem.Report) {
 	queued := l.reports.put(k, podReport{l.state.PodUID(k), report})
-	if queued {
+	worker := "problems"
+	if slices.ContainsFunc(report.Problems, func(p entryproblem.Problem) bool { return p.Fact.IsRejection() }) {
+		worker = "rejections"
+	} else if queued {
 		return
 	}
-	l.learning.tasks.add("problems", func(ctx context.Context) {
+	l.learning.tasks.add(worker, func(ctx context.Context) {
 		latest := l.reports.take(k)
 		if latest == nil {
 			return
@@ -112,7 +116,7 @@ func (l *loop) writeReport(k rowgroup.Key, report entryproblem.Report) {
 func (l *loop) recordedProblem(k rowgroup.Key, reason string) []problem.Problem {
 	for _, p := range l.state.RecordedProblems(k) {
 		if p.Reason == reason {
-			return []problem.Problem{problem.New(object.Pod(k.PodName()), reason, p.Message)}
+			return []problem.Problem{problem.New(object.Pod(k.PodName()), reason, p.Message).With(p.Fact)}
 		}
 	}
 	return nil

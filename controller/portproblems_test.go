@@ -5,6 +5,7 @@ package controller
 
 import (
 	"context"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
@@ -124,4 +126,38 @@ func TestOnlyPresentProblemsAreWritten(t *testing.T) {
 			t.Errorf("%d writes, want the one that was under way and its withdrawal", got)
 		}
 	}, overlayNAD, nodeYAML("n1", "True"), nodeYAML("n2", "True"), fixture.Pod("p1", mac1, "192.0.2.10/24"), fixture.Pod("p2", mac2, "192.0.2.11/24"))
+}
+
+// An ADD decides by the facts of a rejection, which must not wait behind the reports of other pods.
+func TestRejectionsHaveFactsAndOvertakeReports(t *testing.T) {
+	startWithSouthbound(t, func(b *bench, _ *southboundFake) {
+		slow := make(chan struct{})
+		defer close(slow)
+		b.stop()
+		prepare := b.prepare
+		b.prepare = func(l *loop, m *memory) {
+			prepare(l, m)
+			l.learning.annotate = func(ctx context.Context, namespace, name string, uid types.UID, annotation string, change func(string) (string, error)) error {
+				if name == "p1" {
+					<-slow
+				}
+				return m.annotatePod(ctx, namespace, name, uid, annotation, change)
+			}
+		}
+		b.start()
+		b.setChassis("n2 two other") // the report of this outage hangs
+		b.m.set(t, fixture.Pod("p2", mac2, "192.0.2.10/24"))
+		b.m.set(t, fixture.Pod("p3", mac1, "192.0.2.11/24"))
+		synctest.Wait()
+		holder := podevent.Holder{Namespace: "ns", Pod: "p1", Attachment: "ns/net"}
+		for pod, want := range map[string]podevent.Fact{
+			"p2": {Attachment: "ns/net", Address: netip.MustParseAddr("192.0.2.10"), Holder: holder},
+			"p3": {Attachment: "ns/net", MAC: mac1, Holder: holder},
+		} {
+			got := entryproblem.Controller.Read(b.m.Pod("ns", pod).Annotations[podnet.Annotation])["ns/net"].Problems
+			if len(got) == 0 || got[0].Fact != want {
+				t.Errorf("%s has the problems %+v, want one with %+v", pod, got, want)
+			}
+		}
+	}, overlayNAD, nodeYAML("n1", "True"), nodeYAML("n2", "True"), fixture.Pod("p1", mac1, "192.0.2.10/24"))
 }

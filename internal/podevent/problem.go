@@ -10,15 +10,22 @@ import (
 )
 
 // Fact says in machine-readable form which attachment and address one problem of a pod is about. The controller reports
-// all problems of a pod that have the same reason in one Event, so an Event can have several facts. AddressInUse and
-// PortNotBound have them.
+// all problems of a pod that have the same reason in one Event, so an Event can have several facts. The pod's
+// annotation has the same facts, so they are stored data: new fields must be optional. AddressInUse, MACAddressInUse,
+// DHCPClientIDInUse and PortNotBound have them.
 type Fact struct {
 	// Attachment is the NAD key of the pod's attachment.
 	Attachment string `json:"attachment"`
-	// Address is the address that the pod may not use, and Holder is the attachment that has it.
-	Address netip.Addr `json:"address,omitzero"`
-	Holder  Holder     `json:"holder,omitzero"`
+	// Address, MAC or ClientID is what the pod may not use. ClientID is a DHCP client identifier in hexadecimal.
+	Address  netip.Addr `json:"address,omitzero"`
+	MAC      string     `json:"mac,omitempty"`
+	ClientID string     `json:"client_id,omitempty"`
+	// Holder is the attachment that has it. It is the zero value if that is no pod's, but for example a node's.
+	Holder Holder `json:"holder,omitzero"`
 }
+
+// IsRejection reports whether the fact names something that the attachment may not use. An ADD may be waiting for it.
+func (f Fact) IsRejection() bool { return f.Address.IsValid() || f.MAC != "" || f.ClientID != "" }
 
 // Holder identifies the attachment of another pod that has an address.
 type Holder struct {

@@ -111,22 +111,23 @@ func (pp *podPorts) admitWithoutNAD(k rowgroup.Key, e annotationEntry, format st
 // valid attachment. It also holds a new port back until the pod's previous address is in its annotation.
 func (pp *podPorts) admitToNetwork(k rowgroup.Key, p *pod, e annotationEntry, status nadStatus) (port admittedPort, out Outcome, ok bool) {
 	network := status.network
-	reject := func(reason, format string, args ...any) (admittedPort, Outcome, bool) {
-		return admittedPort{}, rejectPort(k, false, reason, format, args...), false
-	}
 	pp.rows.DependOn(rowgroup.Network(network)) // the port can be created once its switch exists
 	if other, found := pp.portNameCollision(p, k); found {
-		return reject(podevent.NameCollision, "attachment %s gets no port, since the port of attachment %s has the same name", k.NADKey(), other.NADKey())
+		out = rejectPort(k, false, podevent.NameCollision, "attachment %s gets no port, since the port of attachment %s has the same name", k.NADKey(), other.NADKey())
+		return admittedPort{}, out, false
 	}
 	layout := pp.networks.layoutOf(status.conf)
 	if err := cmp.Or(layout.checkMAC(e.mac), pp.arbiter.checkNotVirtualMAC(k, e.mac, network)); err != nil {
 		out = rejectPort(k, false, podevent.MACAddressInUse, "MAC address %s is in use on network %q: %v", e.mac, network, err)
 		out.Problems[0].Reserved = e.mac
+		out.Problems[0].Fact = podevent.Fact{Attachment: k.NADKey(), MAC: e.mac}
 		return admittedPort{}, out, false
 	}
 	if holder, found := pp.arbiter.macHolder(k, e.mac, network); found {
-		return reject(podevent.MACAddressInUse, "MAC address %s is in use on network %q by pod %s (attachment %s)",
+		out = rejectPort(k, false, podevent.MACAddressInUse, "MAC address %s is in use on network %q by pod %s (attachment %s)",
 			e.mac, network, holder.PodName(), holder.NADKey())
+		out.Problems[0].Fact = podevent.Fact{Attachment: k.NADKey(), MAC: e.mac, Holder: asHolder(holder)}
+		return admittedPort{}, out, false
 	}
 	addrs, problems, clientTaken := pp.arbiter.allowedAddresses(k, e, network)
 	if clientTaken {
@@ -168,4 +169,9 @@ func (pp *podPorts) portNameCollision(p *pod, k rowgroup.Key) (rowgroup.Key, boo
 // port is left unchanged, which is for cases in which too little is known to change or delete it.
 func rejectPort(k rowgroup.Key, keep bool, reason, format string, args ...any) Outcome {
 	return Outcome{Keep: keep, Problems: []problem.Problem{problem.New(object.Pod(k.PodName()), reason, fmt.Sprintf(format, args...))}}
+}
+
+// asHolder names a port in the facts of another port's problem.
+func asHolder(k rowgroup.Key) podevent.Holder {
+	return podevent.Holder{Namespace: k.Namespace(), Pod: k.Pod(), Attachment: k.NADKey()}
 }

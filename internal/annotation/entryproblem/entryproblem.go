@@ -49,6 +49,8 @@ type Problem struct {
 	// Reserved is the attachment's MAC or IP address if no pod can have that address, for example because it is a node's.
 	// Unlike a conflict with another pod, which may be ending, that isn't worth waiting for.
 	Reserved string `json:"reserved,omitempty"`
+	// Fact has what a program needs to know about the problem. Older controllers don't write it.
+	Fact podevent.Fact `json:"facts,omitzero"`
 }
 
 // Limits that keep the annotation small.
@@ -57,18 +59,22 @@ const (
 	maxMessage  = 500 // bytes
 )
 
-// Trim returns problems in the form in which they are stored: short, few, and the advisory ones last.
+// Trim returns problems in the form in which they are stored: short and few. The rejections come first, because
+// an ADD decides by them, and the advisory problems last.
 func Trim(problems []Problem) []Problem {
-	var faults, advisories []Problem
+	var rejections, faults, advisories []Problem
 	for _, p := range problems {
 		p.Message = plaintext.Shorten(plaintext.Line(p.Message), maxMessage)
-		if p.Advisory {
+		switch {
+		case p.Advisory:
 			advisories = append(advisories, p)
-		} else {
+		case p.Fact.IsRejection():
+			rejections = append(rejections, p)
+		default:
 			faults = append(faults, p)
 		}
 	}
-	return append(faults, advisories...)[:min(len(problems), maxProblems)]
+	return slices.Concat(rejections, faults, advisories)[:min(len(problems), maxProblems)]
 }
 
 // Read returns the valid reports in the value of a pod's annotation, by NAD key.
@@ -100,7 +106,7 @@ func (f Field) Write(annotation, nadKey string, r Report) (string, error) {
 	}
 	delete(fields, string(f))
 	if len(r.Problems) > 0 {
-		fields[string(f)], _ = json.Marshal(r) // strings and booleans can't fail to marshal
+		fields[string(f)], _ = json.Marshal(r) // strings, addresses and booleans can't fail to marshal
 	}
 	entries[nadKey], _ = json.Marshal(fields) // nor can what was read as JSON
 	text, err := json.Marshal(entries)
