@@ -563,6 +563,48 @@ func TestAdoptedAddressMigrates(t *testing.T) {
 	}
 }
 
+func TestAdoptedAddressMigratesAfterItsRangeHasChanged(t *testing.T) {
+	network := func(ranges string) string {
+		return fmt.Sprintf("kind: ClusterUserDefinedNetwork\nmetadata: {name: c, annotations: {ovn-dhcp-ipam/static-ranges: %q}}", ranges)
+	}
+	const open = "[{range: 192.0.2.10-192.0.2.19, subnet: 192.0.2.0/24, namespaces: [ns], adopt: true}]"
+	for name, ranges := range map[string]string{
+		"closed":               edited(open, "adopt: true", "adopt: false"),
+		"narrowed":             edited(open, "2.10-", "2.15-"),
+		"of another namespace": edited(open, "[ns]", "[peer]"),
+		"removed":              "[]",
+		"invalid":              "a mistake",
+	} {
+		for _, restarts := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, restart %t", name, restarts), func(t *testing.T) {
+				withRanges(t, "", func(b *bench) {
+					source := b.startAdopter("ns", 1)
+					source.adopt(10)
+					b.change(network(ranges))
+					if restarts { // the target appears while the records can't be read
+						b.stop()
+						b.m.failWith(errors.New("forbidden"))
+						b.start()
+					}
+					b.change(edited(adopterPod("ns", 2), `address":"`+mac2+`"`, `address":"`+mac1+`"`, "name: vm2", "name: vm1, kubevirt.io/migrationJobUID: job"))
+					target := adopter{b: b, namespace: "ns", name: "p2", mac: mac1}
+					if !target.entry().Adoption.Grants(hostAddr(10)) {
+						b.wantRows("while the target lacks the address", "cluster_udn_c_ovn_localnet_port", "cluster_udn_c_ovn_localnet_switch", port1)
+					}
+					b.m.failWith(nil)
+					time.Sleep(maxRetry)
+					target.edit(func(e *podnet.Entry) {
+						e.DHCP.State = podnet.StateBound
+						e.Migration = &podnet.Migration{Arrived: true}
+					})
+					source.stop()
+					target.wantAdopted(10)
+				}, edited(fixture.NAD, `"net"`, `"cluster_udn_c"`), network(open))
+			})
+		}
+	}
+}
+
 func TestGuestArrivesInAnotherNamespaceWithoutController(t *testing.T) {
 	withRanges(t, openRange(""), func(b *bench) {
 		source := b.startAdopter("ns", 1)

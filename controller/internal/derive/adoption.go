@@ -164,8 +164,11 @@ func (ad *adoptions) deriveAdoption(k rowgroup.Key, p *pod, e annotationEntry, n
 }
 
 func (ad *adoptions) deriveGuest(nic *adoptingNIC) {
-	if !nic.ranges.AnyOpen() && nic.entry.adoption.IsZero() {
-		return
+	source, migrating := ad.migrationSource(nic)
+	// A grant outlasts its range, whether it is in the NIC's own entry or in that of its migration's source.
+	needsRecords := nic.ranges.AnyOpen() || len(nic.entry.adoptedGrants()) > 0 || len(source.adoptedGrants()) > 0
+	if !needsRecords && (nic.entry.adoption.IsZero() || !ad.adopted.synced) {
+		return // nothing makes the controller read the store, so an offer is withdrawn without it
 	}
 	if !ad.adopted.synced {
 		ad.awaitRecords(nic)
@@ -173,7 +176,7 @@ func (ad *adoptions) deriveGuest(nic *adoptingNIC) {
 	}
 	nic.want.Open = nic.ranges.AnyOpen()
 	nic.want.Ranges = nic.ranges.OpenTo(nic.holder.Namespace)
-	if source, ok := ad.migrationSource(nic); ok {
+	if migrating {
 		ad.inheritGrants(nic, source)
 		return
 	}
@@ -195,10 +198,6 @@ func (ad *adoptions) awaitRecords(nic *adoptingNIC) {
 	if !e.adoption.IsZero() {
 		nic.want = *e.adoption
 	}
-	if len(nic.want.Granted) == 0 && !nic.ranges.AnyOpen() {
-		nic.want = podnet.Adoption{} // nothing makes the controller read the store, so the offer is withdrawn without it
-		return
-	}
 	nic.holdsPort = e.adoption.IsZero() && !nic.pod.wasAttached(e) && !ad.rows.Get(e.key).present
 	if err := ad.adopted.readErr; err != nil && (nic.holdsPort || len(e.claims().Addrs) > 0) {
 		nic.report(podevent.AdoptionNotRecorded, "can't read the records of adopted addresses: %v", err)
@@ -215,8 +214,11 @@ func (ad *adoptions) migrationSource(nic *adoptingNIC) (source annotationEntry, 
 		return annotationEntry{}, false
 	}
 	ok = ad.networks.anyOtherPodOfNIC(nic.pod, nic.entry, func(other *pod, theirs annotationEntry) bool {
+		if !ad.runsGuest(other, theirs) {
+			return false
+		}
 		source = theirs
-		return ad.runsGuest(other, theirs)
+		return true
 	})
 	return source, ok
 }
