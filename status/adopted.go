@@ -4,31 +4,25 @@
 package status
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// allIPv6 returns the IPv6 addresses of an entry, including the adopted ones.
-func allIPv6(e podnet.Entry) []string {
-	return podnet.Texts(podnet.Entry{Addrs: e.AllAddrs()}.IPv6())
-}
-
 // setAdopted adds the addresses that the guest has adopted or claimed. An adopted IPv4 address takes the place of a
 // missing lease.
-func (a *Attachment) setAdopted(e podnet.Entry) {
-	adopted := e.Adoption.Addrs()
-	a.Adopted = podnet.Texts(adopted)
-	a.Claimed = podnet.Texts(e.Adoption.Unanswered(e.Claims))
-	first := slices.IndexFunc(adopted, func(p netip.Prefix) bool { return p.Addr().Is4() })
-	if first < 0 || e.Leased().IsValid() {
+func (a *Attachment) setAdopted(e podnet.Entry, addresses portaddr.List) {
+	a.Adopted = podnet.Texts(addresses.From(portaddr.Adopted, portaddr.Confirmed).Prefixes())
+	a.Claimed = podnet.Texts(addresses.From(portaddr.Adopted, portaddr.Requested).Addrs())
+	ipv4 := addresses.Own().IPv4()
+	if len(ipv4) == 0 || ipv4[0].Source != portaddr.Adopted {
 		return
 	}
-	a.Address = adopted[first].String()
+	a.Address = ipv4[0].Prefix.String()
 	a.PortSecurity = SecurityAddress
 	a.setEnd(leaseend.End{Kind: leaseend.Never})
 	if gateway := e.Adoption.Gateway(); gateway.IsValid() {

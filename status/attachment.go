@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -165,15 +166,19 @@ func entryOfOVNKubernetes(pod *corev1.Pod, key string) podnet.Entry {
 func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Problem) Attachment {
 	a := Attachment{
 		Namespace: pod.Namespace, Pod: pod.Name, Node: pod.Spec.NodeName, VM: podnet.VMName(pod),
-		Network: key, Port: podnet.PortName(key, pod.Namespace, pod.Name), MAC: e.MAC.String(), IPv6: allIPv6(e),
+		Network: key, Port: podnet.PortName(key, pod.Namespace, pod.Name), MAC: e.MAC.String(),
 		Lease: cmp.Or(e.DHCP.State, LeasePending), PortSecurity: SecurityDHCP,
 	}
+	addresses := portaddr.OfNIC(e, a.VM != "")
+	a.IPv6 = podnet.Texts(addresses.Own().IPv6().Prefixes())
+	a.Static = podnet.Texts(addresses.From(portaddr.Static, portaddr.Granted, portaddr.Confirmed).Addrs())
+	a.VirtualIPs = podnet.Texts(addresses.From(portaddr.Virtual, portaddr.Confirmed).Addrs())
 	a.setEnd(leaseend.Of(e, a.VM != ""))
 	if leased := e.Leased(); leased.IsValid() {
 		a.Address, a.PortSecurity = leased.String(), SecurityAddress
 		a.Lease = cmp.Or(e.DHCP.State, LeaseExternal)
 	}
-	a.setAdopted(e)
+	a.setAdopted(e, addresses)
 	a.Stations = stationsOf(e)
 	if e.DHCP.State == podnet.StateOpen {
 		a.PortSecurity = SecurityOpen
@@ -190,7 +195,6 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 	}
 	if e.Static.Granted() {
 		a.VirtualMACs = e.Static.Privileges().VirtualMACs
-		a.Static, a.VirtualIPs = podnet.Texts(e.Static.Addrs), podnet.Texts(e.Static.Virtual)
 		a.RoutedPrefixes = podnet.Texts(e.Static.Privileges().RoutedPrefixes)
 	}
 	if e.DHCP.Server.IsValid() {

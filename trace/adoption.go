@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -20,15 +21,27 @@ const (
 	unansweredRemedy = "run this command again; if that lasts, see the controller's log, and check that it may watch and create Leases in its namespace"
 )
 
+// addresses returns the addresses of the attachment's own MAC address.
+func (a *attachment) addresses() portaddr.List {
+	return portaddr.OfNIC(a.entry, a.Subject != nil && podnet.VMName(a.Subject) != "")
+}
+
 // ipv4 returns the leased or static IPv4 address, or else the oldest adopted one. It returns the zero Prefix for none.
-func (a *attachment) ipv4() netip.Prefix { return podnet.Entry{Addrs: a.entry.AllAddrs()}.Leased() }
+func (a *attachment) ipv4() netip.Prefix {
+	own := a.addresses().Own().IPv4()
+	if len(own) == 0 {
+		return netip.Prefix{}
+	}
+	return own[0].Prefix
+}
 
 // ipv6 returns the IPv6 addresses, including the adopted ones.
-func (a *attachment) ipv6() []netip.Prefix { return podnet.Entry{Addrs: a.entry.AllAddrs()}.IPv6() }
+func (a *attachment) ipv6() []netip.Prefix { return a.addresses().Own().IPv6().Prefixes() }
 
 // adopted returns the adopted addresses of one family.
 func (a *attachment) adopted(inFamily func(netip.Addr) bool) []netip.Prefix {
-	return slices.DeleteFunc(a.entry.Adoption.Addrs(), func(p netip.Prefix) bool { return !inFamily(p.Addr()) })
+	adopted := a.addresses().From(portaddr.Adopted, portaddr.Confirmed).Prefixes()
+	return slices.DeleteFunc(adopted, func(p netip.Prefix) bool { return !inFamily(p.Addr()) })
 }
 
 // isAdopted reports whether the address that the attachment needs in order to work is an adopted one.
@@ -65,7 +78,7 @@ func (a *attachment) rejections() []string {
 }
 
 func (a *attachment) unansweredClaims() []netip.Addr {
-	return a.entry.Adoption.Unanswered(a.entry.Claims)
+	return a.addresses().From(portaddr.Adopted, portaddr.Requested).Addrs()
 }
 
 func (a *attachment) describeClaims() string {

@@ -98,7 +98,7 @@ func (ar *adoptionRecords) beginWait(pods *factMap[string, *pod]) {
 	ar.earlierGrants = map[grantToPod]bool{}
 	for _, p := range pods.All() {
 		for _, e := range p.entries {
-			for _, a := range e.grantedStaticAddrs() {
+			for _, a := range e.grantedAddrs() {
 				ar.earlierGrants[grantToPod{p.uid, e.key, a}] = true
 			}
 		}

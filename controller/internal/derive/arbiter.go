@@ -16,8 +16,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // On each segment, an address belongs to one port at a time. A port that already has the address keeps it. Otherwise it
@@ -116,11 +116,10 @@ func (arb *addressArbiter) allowedAddresses(k rowgroup.Key, e annotationEntry, n
 				"DHCP client identifier %q is in use on network %q by pod %s (attachment %s): the server gives both the same lease", id, network, holder.PodName(), holder.NADKey()))},
 			true
 	}
-	p := arb.objects.pods.Get(k.PodName())
 	var wanted []netip.Addr
-	for _, prefix := range e.ownAddrs() {
-		if a := prefix.Addr(); !arb.usesStaticRangeWithoutGrant(p, e, a) && !slices.Contains(e.static.VirtualIPs(), a) {
-			wanted = append(wanted, a)
+	for _, a := range e.clientAddresses().Own() {
+		if !arb.usesStaticRangeWithoutGrant(k, a) {
+			wanted = append(wanted, a.Addr())
 		}
 	}
 	addrs, problems = arb.addressesWonBy(k, e, network, wanted)
@@ -168,7 +167,7 @@ func (arb *addressArbiter) addressesWonBy(k rowgroup.Key, e annotationEntry, net
 			continue
 		}
 		addrs = append(addrs, a)
-		if competitor, ok := arb.firstConflictingPort(k, network, arb.otherClaimants(e, a), func(other rowgroup.Key) bool { return arb.stillWantsIP(other, a) }); ok {
+		if competitor, ok := arb.otherUserOfIP(e, network, a); ok {
 			problems = append(problems, conflict(podevent.AddressContested, "is also claimed by pod %s (attachment %s): this pod keeps it", competitor))
 		}
 	}
@@ -187,11 +186,17 @@ func unusableAddressProblem(k rowgroup.Key, network string, a netip.Addr, why er
 	return inUse.With(podevent.Fact{Attachment: k.NADKey(), Address: a})
 }
 
-// stillWantsIP reports whether a port still wants an IP address. A pod on a dead node no longer does once the pod is
-// being deleted or its lease has expired.
-func (arb *addressArbiter) stillWantsIP(k rowgroup.Key, a netip.Addr) bool {
+// stillWantsIP reports whether a port wants an IP address, and has not abandoned it.
+func (arb *addressArbiter) stillWantsIP(k rowgroup.Key, ip netip.Addr) bool {
 	p, e, ok := arb.objects.annotationEntryOf(k)
-	return ok && arb.wantsIP(p, e, a) && !arb.objects.isTerminatingOnDeadNode(k) && !arb.leaseExpiredOnDeadNode(p, e.clientWithAddr(a))
+	a, wanted := arb.wantedAddress(e, ip)
+	return ok && wanted && !arb.isAbandoned(p, e.clientWithMAC(a.MAC))
+}
+
+// otherUserOfIP returns another port on the segment that still wants an IP address, and doesn't share it with e. An
+// attachment that doesn't have the address yet can't get it then, whatever its source.
+func (arb *addressArbiter) otherUserOfIP(e annotationEntry, network string, ip netip.Addr) (rowgroup.Key, bool) {
+	return arb.firstConflictingPort(e.key, network, arb.otherClaimants(e, ip), func(other rowgroup.Key) bool { return arb.stillWantsIP(other, ip) })
 }
 
 // addressHolder returns the port that has a stronger claim to an IP address than port k, which wants the address.
@@ -343,24 +348,27 @@ func (arb *addressArbiter) claimOfClientID(k rowgroup.Key, id string) addressCla
 	return c
 }
 
-func (arb *addressArbiter) claimOfIP(k rowgroup.Key, a netip.Addr) addressClaim {
+// claimOfIP returns a port's claim to an IP address.
+func (arb *addressArbiter) claimOfIP(k rowgroup.Key, ip netip.Addr) addressClaim {
 	p, nic, ok := arb.objects.annotationEntryOf(k)
-	if ok && arb.wantsIP(p, nic, a) {
-		e := nic.clientWithAddr(a)
-		// As long as the node is alive, the state of the DHCPv4 lease doesn't affect IPv6 addresses or static addresses
-		// that the controller has granted.
-		leased := a.Is4() && !slices.Contains(e.grantedStaticAddrs(), a)
-		unconfirmed := leased && (p.hasUnconfirmedGuestAddress(e) || e.State == podnet.StateLost || arb.usesOthersClientID(k, p, e))
-		return addressClaim{wants: true, has: arb.hasIP(p, nic, a), weak: unconfirmed || arb.leaseExpiredOnDeadNode(p, e) || arb.objects.isTerminatingOnDeadNode(k)}
+	a, wanted := arb.wantedAddress(nic, ip)
+	if !ok || !wanted {
+		// The pod doesn't want the address, but its row may still have it.
+		return addressClaim{has: arb.rows.Get(k).hasAddr(ip), weak: true}
 	}
-	// The pod doesn't want the address, but its row may still have it.
-	return addressClaim{has: arb.rows.Get(k).hasAddr(a), weak: true}
+	e := nic.clientWithMAC(a.MAC)
+	unconfirmed := a.FollowsLease() && (a.Phase != portaddr.Confirmed || arb.usesOthersClientID(k, p, e))
+	return addressClaim{wants: true, has: arb.hasIP(p, nic, ip), weak: unconfirmed || arb.isAbandoned(p, e)}
 }
 
-// wantsIP reports whether a pod's annotation lists an IP address for an attachment that may use it or for one of its
-// stations, or says that the controller has granted it to the attachment as a static address or virtual IP.
-func (arb *addressArbiter) wantsIP(p *pod, e annotationEntry, a netip.Addr) bool {
-	return e.clientWithAddr(a).hasAddr(a) && !arb.usesStaticRangeWithoutGrant(p, e, a) || slices.Contains(e.grantedStaticAddrs(), a)
+// wantedAddress returns an IP address from a port's list, if the attachment or one of its stations may ask to use it.
+func (arb *addressArbiter) wantedAddress(e annotationEntry, ip netip.Addr) (portaddr.Address, bool) {
+	for _, a := range e.portAddresses() {
+		if a.Addr() == ip && isClaimed(a) && !arb.usesStaticRangeWithoutGrant(e.key, a) {
+			return a, true
+		}
+	}
+	return portaddr.Address{}, false
 }
 
 // hasIP reports whether the port of an active pod already has an address that it wants. If a VM has the address in one
@@ -421,11 +429,7 @@ func (arb *addressArbiter) hasAddressConflict(k rowgroup.Key, e annotationEntry,
 			return true
 		}
 	}
-	addrs := e.grantedStaticAddrs()
-	for _, prefix := range e.addrs {
-		addrs = append(slices.Clip(addrs), prefix.Addr())
-	}
-	for _, a := range addrs {
+	for _, a := range e.clientAddresses().Where(isClaimed).Addrs() {
 		if arb.ports.byIP.HasOnly(a.String(), k) {
 			continue
 		}

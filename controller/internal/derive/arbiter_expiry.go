@@ -34,3 +34,8 @@ func (arb *addressArbiter) leaseExpiredOnDeadNode(p *pod, e annotationEntry) boo
 	}
 	return arb.derivations.Passed(latestLeaseExpiry(p, e, arb.objects.nodes.Get(p.node).deadSince))
 }
+
+// isAbandoned reports whether a client's pod is on a dead node, and is being deleted or has an expired lease.
+func (arb *addressArbiter) isAbandoned(p *pod, e annotationEntry) bool {
+	return arb.leaseExpiredOnDeadNode(p, e) || arb.objects.isTerminatingOnDeadNode(e.key)
+}

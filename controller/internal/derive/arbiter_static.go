@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -57,7 +58,9 @@ func (arb *addressArbiter) answerStaticRequest(k rowgroup.Key, p *pod, e annotat
 // awaitsAdoptions reports whether an entry requests an address that a stopped VM may have adopted, while the records of
 // adopted addresses haven't been read.
 func (arb *addressArbiter) awaitsAdoptions(e annotationEntry, network string) bool {
-	return !arb.adopted.synced && slices.ContainsFunc(e.pendingStaticAddrs(), func(a netip.Addr) bool { return arb.ranges.isOpen(network, a) })
+	return !arb.adopted.synced && slices.ContainsFunc(e.clientAddresses(), func(a portaddr.Address) bool {
+		return awaitsStaticGrant(a) && arb.ranges.isOpen(network, a.Addr())
+	})
 }
 
 func staticAnswerEdit(request *podnet.Static, grant *podnet.Grant, refusal error) EntryEdit {
@@ -102,10 +105,7 @@ func (arb *addressArbiter) checkAddressFree(k rowgroup.Key, e annotationEntry, n
 	if arb.sharingPortHasVirtualIP(e, a) {
 		return nil // the pods that share it already have it, so any other claimant is rejected
 	}
-	holder, taken := arb.firstConflictingPort(k, network, arb.otherClaimants(e, a), func(other rowgroup.Key) bool {
-		competitor, theirs, ok := arb.objects.annotationEntryOf(other)
-		return ok && arb.wantsIP(competitor, theirs, a) && !arb.leaseExpiredOnDeadNode(competitor, theirs.clientWithAddr(a)) && !arb.objects.isTerminatingOnDeadNode(other)
-	})
+	holder, taken := arb.otherUserOfIP(e, network, a)
 	if taken {
 		return addressInUseError(a, holder)
 	}
@@ -170,33 +170,34 @@ func addressInUseError(a netip.Addr, holder rowgroup.Key) error {
 // addresses, without the controller's permission. This can happen only with IPv6, where the node accepts any address of
 // a guest that no other host defends. IPv4 addresses that are learned from ARP are checked before they reach the pod's
 // annotation. An address that is derived from the guest's MAC address is allowed in any range.
-func (arb *addressArbiter) usesStaticRangeWithoutGrant(p *pod, e annotationEntry, a netip.Addr) bool {
-	if p.vm == "" || !a.Is6() || slices.Contains(e.grantedStaticAddrs(), a) || podnet.MACOf(a).String() == e.mac {
+func (arb *addressArbiter) usesStaticRangeWithoutGrant(k rowgroup.Key, a portaddr.Address) bool {
+	if a.Source != portaddr.DynamicIPv6 || arb.objects.pods.Get(k.PodName()).vm == "" || podnet.MACOf(a.Addr()).String() == a.MAC {
 		return false
 	}
-	return arb.ranges.forNetwork(arb.networks.networkOfPort(e.key)).Contains(a)
+	return arb.ranges.forNetwork(arb.networks.networkOfPort(k)).Contains(a.Addr())
 }
 
 // allowedVirtualIPs returns those of an attachment's virtual IPs that its port may use, and the problems with the rest.
 func (arb *addressArbiter) allowedVirtualIPs(k rowgroup.Key, e annotationEntry, network string) (addrs []netip.Addr, problems []problem.Problem) {
-	return arb.addressesWonBy(k, e, network, e.static.VirtualIPs())
+	return arb.addressesWonBy(k, e, network, e.clientAddresses().From(portaddr.Virtual, portaddr.Confirmed).Addrs())
 }
 
 // staticRangeProblems returns the mismatches between an attachment's addresses and the ranges that its network reserves
 // for static addresses.
-func (arb *addressArbiter) staticRangeProblems(k rowgroup.Key, p *pod, e annotationEntry, network string) []problem.Problem {
+func (arb *addressArbiter) staticRangeProblems(k rowgroup.Key, e annotationEntry, network string) []problem.Problem {
 	var problems []problem.Problem
 	report := func(reason, format string, args ...any) {
 		problems = append(problems, problem.New(object.Pod(k.PodName()), reason, fmt.Sprintf("network %q: ", network)+fmt.Sprintf(format, args...)))
 	}
 	ranges := arb.ranges.forNetwork(network)
-	for _, prefix := range e.addrs {
-		switch a := prefix.Addr(); {
-		case !ranges.Contains(a), slices.Contains(e.static.All(), a):
-		case arb.usesStaticRangeWithoutGrant(p, e, a):
+	own := e.clientAddresses().Own()
+	for _, address := range own {
+		switch a := address.Addr(); {
+		case address.HasGrant(), !ranges.Contains(a), slices.Contains(e.static.All(), a):
+		case arb.usesStaticRangeWithoutGrant(k, address):
 			report(podevent.AddressRefused, "the guest uses %s, which is in a static range and was not granted to it: OVN doesn't let it use the address", a)
-			problems[len(problems)-1].Advisory = slices.ContainsFunc(e.addrs, func(other netip.Prefix) bool {
-				return other.Addr().IsGlobalUnicast() && !arb.usesStaticRangeWithoutGrant(p, e, other.Addr())
+			problems[len(problems)-1].Advisory = slices.ContainsFunc(own, func(other portaddr.Address) bool {
+				return other.Addr().IsGlobalUnicast() && !arb.usesStaticRangeWithoutGrant(k, other)
 			})
 		default:
 			report(podevent.StaticRangeMismatch, "the pod has %s without a grant, and keeps it; a static range must not overlap the DHCP server's pool", a)

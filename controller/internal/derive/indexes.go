@@ -83,14 +83,13 @@ func (x *portIndexes) indexEntry(e annotationEntry, n int) {
 	if e.ClientID != "" {
 		x.byClient.Add(e.ClientID, e.key, n)
 	}
-	for _, a := range e.addrs {
-		x.byIP.Add(a.Addr().String(), e.key, n)
-	}
-	for _, a := range e.pendingStaticAddrs() {
-		x.byRequest.Add(a.String(), e.key, n)
-	}
-	for _, a := range e.grantedStaticAddrs() {
-		x.byIP.Add(a.String(), e.key, n)
+	for _, a := range e.clientAddresses() {
+		switch {
+		case isClaimed(a):
+			x.byIP.Add(a.Addr().String(), e.key, n)
+		case awaitsStaticGrant(a):
+			x.byRequest.Add(a.Addr().String(), e.key, n)
+		}
 	}
 	for _, mac := range e.static.Privileges().VirtualMACs {
 		x.byVirtualMAC.Add(mac, e.key, n)

@@ -18,9 +18,11 @@ import (
 // annotationEntry is what a pod's annotation says about one of its attachments.
 type annotationEntry struct {
 	key rowgroup.Key
-	mac string
+	// isVM means that the pod runs a virtual machine.
+	isVM bool
+	mac  string
 	// addrs are the attachment's IP addresses, IPv4 first and without duplicates. Each has the prefix length of its
-	// subnet. Adopted addresses are not among them: see ownAddrs.
+	// subnet. Adopted addresses are not among them: see input_addresses.go.
 	addrs    []netip.Prefix
 	gateways []netip.Addr
 	// DHCPStatus is as in the annotation, but its ClientID is in lower case, and empty for the default.
@@ -77,7 +79,7 @@ func parseEntry(annotation podnet.AnnotationKey, networks podnet.Networks, nadKe
 		out.vm = &vmFields{e.NIC, e.Claims}
 	}
 	for _, prefix := range e.Addrs {
-		if !out.hasAddr(prefix.Addr()) {
+		if !slices.ContainsFunc(out.addrs, func(p netip.Prefix) bool { return p.Addr() == prefix.Addr() }) {
 			out.addrs = append(out.addrs, prefix)
 		}
 	}
@@ -114,16 +116,6 @@ func (e annotationEntry) ipv4Prefix() netip.Prefix {
 	return netip.Prefix{}
 }
 
-// hasAddr reports whether an address is among ownAddrs.
-func (e annotationEntry) hasAddr(a netip.Addr) bool {
-	return slices.ContainsFunc(e.addrs, func(p netip.Prefix) bool { return p.Addr() == a }) || e.adoption.Grants(a)
-}
-
-// ownAddrs returns addrs and the adopted addresses, IPv4 first.
-func (e annotationEntry) ownAddrs() []netip.Prefix {
-	return podnet.Entry{Addrs: e.addrs, Adoption: e.adoption}.AllAddrs()
-}
-
 // adoptedGrants returns the addresses that the entry's guest has adopted.
 func (e annotationEntry) adoptedGrants() []podnet.AdoptedAddress {
 	if e.adoption == nil {
@@ -139,11 +131,6 @@ func (e annotationEntry) hasAdoptedIPv4() bool {
 // mayAdopt reports whether the entry's guest has adopted an address or may adopt one.
 func (e annotationEntry) mayAdopt() bool {
 	return e.adoption != nil && len(e.adoption.Ranges)+len(e.adoption.Granted) > 0
-}
-
-// usesAddr reports whether an address is one of the attachment's own, or a virtual IP that the controller allows it.
-func (e annotationEntry) usesAddr(a netip.Addr) bool {
-	return e.hasAddr(a) || slices.Contains(e.static.VirtualIPs(), a)
 }
 
 // leasesIPv4 reports whether the attachment gets an IPv4 address by DHCP.
@@ -184,34 +171,6 @@ func (e annotationEntry) hadLease() bool {
 func (e annotationEntry) awaitsUnicastOffer() bool {
 	noStatus := e.DHCPStatus == podnet.DHCPStatus{Former: e.Former} // Former doesn't count, because the controller writes it
 	return e.State == podnet.StateOpen || noStatus && len(e.addrs) == 0
-}
-
-// pendingStaticAddrs returns the static addresses and virtual IPs that a pod has requested for this attachment, as long as
-// the controller has neither granted nor rejected the request.
-func (e annotationEntry) pendingStaticAddrs() []netip.Addr {
-	if e.static == nil || e.static.Granted() || e.static.Refusal != "" {
-		return nil
-	}
-	return e.static.All()
-}
-
-// grantedStaticAddrs returns the static addresses, virtual IPs and adopted addresses that the controller has allowed this attachment to use.
-func (e annotationEntry) grantedStaticAddrs() []netip.Addr {
-	var addrs []netip.Addr
-	if e.static.Granted() {
-		addrs = slices.Clip(e.static.All())
-	}
-	for _, granted := range e.adoptedGrants() {
-		addrs = append(addrs, granted.Addr.Addr())
-	}
-	return addrs
-}
-
-// sharesVirtualIP reports whether two attachments may share an address: both request it as a virtual IP, and their pods
-// are in the same namespace.
-func (e annotationEntry) sharesVirtualIP(other annotationEntry, a netip.Addr) bool {
-	isVirtual := func(s *podnet.Static) bool { return s != nil && slices.Contains(s.Virtual, a) }
-	return isVirtual(e.static) && isVirtual(other.static) && e.key.Namespace() == other.key.Namespace()
 }
 
 // leaseOutlastsPod reports whether a guest's address comes from a lease that the pod's DEL won't release. chooses means

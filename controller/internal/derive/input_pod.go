@@ -81,7 +81,7 @@ func parsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *pod {
 			out.err = fmt.Errorf("annotation %s: key %q is not namespace/name or namespace/name/number", annotation, nadKey)
 		default:
 			e := parseEntry(annotation, networks, nadKey)
-			e.setKey(rowgroup.Port(nadKey, p.Namespace, p.Name))
+			e.setPort(rowgroup.Port(nadKey, p.Namespace, p.Name), out.vm != "")
 			e.record = records[nadKey]
 			e.report = reports[nadKey]
 			out.entries = append(out.entries, e)

@@ -117,6 +117,6 @@ func (s *sourceObjects) mayPack(p *pod) bool {
 	}
 	return !slices.ContainsFunc(p.entries, func(e annotationEntry) bool {
 		writtenByUs := e.record != nil && e.record.Zone == s.zone || e.report.Zone == s.zone // and has to be removed
-		return writtenByUs || len(e.grantedStaticAddrs()) > 0
+		return writtenByUs || len(e.grantedAddrs()) > 0
 	})
 }

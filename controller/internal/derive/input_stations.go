@@ -33,11 +33,11 @@ func stationEntries(e podnet.Entry) (stations []annotationEntry) {
 	return stations
 }
 
-// setKey sets the port of an entry and of its stations.
-func (e *annotationEntry) setKey(k rowgroup.Key) {
-	e.key = k
+// setPort sets the port of an entry and of its stations, and whether it is a VM's.
+func (e *annotationEntry) setPort(k rowgroup.Key, isVM bool) {
+	e.key, e.isVM = k, isVM
 	for i := range e.stations {
-		e.stations[i].key = k
+		e.stations[i].setPort(k, isVM)
 	}
 }
 
@@ -57,6 +57,11 @@ func (e annotationEntry) clientThat(test func(annotationEntry) bool) annotationE
 // clientWithAddr returns the client that uses an address, or else the entry itself.
 func (e annotationEntry) clientWithAddr(a netip.Addr) annotationEntry {
 	return e.clientThat(func(c annotationEntry) bool { return c.usesAddr(a) })
+}
+
+// clientWithMAC returns the client that has a MAC address, or else the entry itself.
+func (e annotationEntry) clientWithMAC(mac string) annotationEntry {
+	return e.clientThat(func(c annotationEntry) bool { return c.mac == mac })
 }
 
 // listsStation reports whether one of the entry's stations has a MAC address.

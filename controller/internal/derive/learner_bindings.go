@@ -127,6 +127,7 @@ func (l *AddressLearner) newAddressCheck(k rowgroup.Key, e annotationEntry, netw
 	}
 	s.nodeErr = l.checkNoNodeMayHave(network, ip)
 	s.subnet = l.knownSubnet(e, network)
+	// ARP proves no right to an address. So it displaces no other port, not even one on a dead node or of the same VM.
 	for other := range l.ports.byIP.Get(ip.String()) {
 		if c := l.arbiter.claimOfIP(other, ip); other != k && (c.wants || c.has) && l.networks.isOnSegmentOf(other, network) {
 			s.holder = other.PodName()

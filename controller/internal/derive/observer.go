@@ -168,8 +168,7 @@ func (o *Observer) isMACRejected(e annotationEntry) bool {
 // same VM don't count.
 func (o *Observer) uncontestedAddresses(k rowgroup.Key, e annotationEntry) (addrs []netip.Addr) {
 	isCompetitor := func(other rowgroup.Key) bool { return other != k && !o.st.objects.sameVM(other, k) }
-	for _, p := range e.ownAddrs() {
-		a := p.Addr()
+	for _, a := range e.clientAddresses().Own().Addrs() {
 		if !slices.ContainsFunc(slices.Collect(o.st.ports.byIP.Get(a.String())), isCompetitor) {
 			addrs = append(addrs, a)
 		}

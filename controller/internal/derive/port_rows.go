@@ -30,7 +30,7 @@ func (pp *podPorts) portOutcome(port admittedPort, problems []problem.Problem) O
 	migration := pp.migrations.stateOf(k, p, e)
 	out := Outcome{
 		Rows:     pp.portRows(k, p, e, port.addrs, virtual, network),
-		Problems: slices.Concat(problems, contested, pp.arbiter.sharedMACProblems(k, e.mac, network), pp.arbiter.staticRangeProblems(k, p, e, network)),
+		Problems: slices.Concat(problems, contested, pp.arbiter.sharedMACProblems(k, e.mac, network), pp.arbiter.staticRangeProblems(k, e, network)),
 		Edit:     migration.edit.then(pp.arbiter.answerStaticRequest(k, p, e, network)),
 	}
 	if migration.disabled {

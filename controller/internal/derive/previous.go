@@ -119,7 +119,7 @@ func (pa *previousAddresses) usedByOtherClient(c DHCPClient, a netip.Addr) bool 
 // rememberAddressOfRow remembers the address of an existing port whose pod was deleted or created again
 // while no controller was running.
 func (pa *previousAddresses) rememberAddressOfRow(k rowgroup.Key, row rowSummary) {
-	if _, e, ok := pa.objects.annotationEntryOf(k); ok && len(e.ownAddrs()) > 0 {
+	if _, e, ok := pa.objects.annotationEntryOf(k); ok && len(e.clientAddresses().Own()) > 0 {
 		return
 	}
 	for _, a := range row.ownIPv4() {
