@@ -107,14 +107,15 @@ func (arb *addressArbiter) allowedAddresses(k rowgroup.Key, e annotationEntry, n
 	if mac, ok := macInClientID(e.ClientID); ok {
 		if err := arb.networks.layoutOfPort(k).checkMAC(mac); err != nil {
 			message := fmt.Sprintf("the DHCP client identifier names MAC address %s, which is in use on network %q: %v", mac, network, err)
-			return nil, []problem.Problem{problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, message)}, true
+			inUse := problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, message)
+			return nil, []problem.Problem{inUse.With(podevent.Fact{Attachment: k.NADKey(), ClientID: e.clientID()})}, true
 		}
 	}
 	if holder, ok := arb.clientIDHolder(k, e, network); ok {
 		id, _ := hex.DecodeString(e.clientID()) // the message shows only the part that can be decoded
-		return nil, []problem.Problem{problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, fmt.Sprintf(
-				"DHCP client identifier %q is in use on network %q by pod %s (attachment %s): the server gives both the same lease", id, network, holder.PodName(), holder.NADKey()))},
-			true
+		inUse := problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, fmt.Sprintf(
+			"DHCP client identifier %q is in use on network %q by pod %s (attachment %s): the server gives both the same lease", id, network, holder.PodName(), holder.NADKey()))
+		return nil, []problem.Problem{inUse.With(podevent.Fact{Attachment: k.NADKey(), ClientID: e.clientID(), Holder: asHolder(holder)})}, true
 	}
 	var wanted []netip.Addr
 	for _, a := range e.clientAddresses().Own() {
@@ -161,9 +162,7 @@ func (arb *addressArbiter) addressesWonBy(k rowgroup.Key, e annotationEntry, net
 		if holder, ok := arb.addressHolder(k, e, network, a); ok {
 			// Older node daemons parse this message: see podevent's text.go.
 			inUse := conflict(podevent.AddressInUse, "is in use by pod %s (attachment %s): OVN doesn't let this pod use it", holder)
-			pod := object.Pod(holder.PodName())
-			by := podevent.Holder{Namespace: pod.Namespace, Pod: pod.Name, Attachment: holder.NADKey()}
-			problems = append(problems, inUse.With(podevent.Fact{Attachment: k.NADKey(), Address: a, Holder: by}))
+			problems = append(problems, inUse.With(podevent.Fact{Attachment: k.NADKey(), Address: a, Holder: asHolder(holder)}))
 			continue
 		}
 		addrs = append(addrs, a)
