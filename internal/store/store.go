@@ -55,6 +55,9 @@ type Store[T any] struct {
 
 	mu      sync.Mutex
 	records map[string]stored[T]
+	// groupOf names the group of a record, and groups has the keys in each group. Both are nil until GroupBy.
+	groupOf func(T) string
+	groups  map[string][]string
 	// unsynced has the keys whose files have to be synced. unwritten has the keys whose files
 	// differ from the records, with the reason.
 	unsynced  map[string]struct{}
@@ -221,7 +224,7 @@ func (s *Store[T]) write(key string, record T, kept bool) (began bool, err error
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
-		s.records[key] = stored[T]{record, size}
+		s.set(key, stored[T]{record, size})
 		s.written(key)
 		return false, nil
 	}
@@ -232,7 +235,7 @@ func (s *Store[T]) write(key string, record T, kept bool) (began bool, err error
 	}
 	if there {
 		old.size = maxFile // there may be a part of a version behind it
-		s.records[key] = old
+		s.set(key, old)
 	}
 	return began, err
 }
@@ -271,6 +274,7 @@ func (s *Store[T]) erase(key string) error {
 	err := os.Remove(s.path(key))
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.leaveGroup(key)
 	delete(s.records, key)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("record %s: %w", key, err)

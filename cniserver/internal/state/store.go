@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/containernetworking/cni/pkg/types"
 	"github.com/vishvananda/netlink"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
@@ -38,6 +40,7 @@ func Open(dir string, log *slog.Logger) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	records.GroupBy(func(a Attachment) string { return podGroup(a.Namespace, a.Pod) })
 	s := &Store{Store: records}
 	for key, a := range records.All() {
 		if a.Replaced {
@@ -45,6 +48,17 @@ func Open(dir string, log *slog.Logger) (*Store, error) {
 		}
 	}
 	return s, nil
+}
+
+// podGroup names the group of records that a pod's attachments are in. It uses the pod's name and not its UID, so that
+// the group also has the attachments that replace these, or that these replace.
+func podGroup(namespace, name string) string { return namespace + "/" + name }
+
+// OfPod returns the attachments of a pod, without those of other pods that have or had its name. Its cost doesn't
+// depend on the number of pods.
+func (s *Store) OfPod(pod *corev1.Pod) []Attachment {
+	named := s.Group(podGroup(pod.Namespace, pod.Name))
+	return slices.DeleteFunc(named, func(a Attachment) bool { return a.UID != podnet.UID(pod) })
 }
 
 // Put writes a record like store.Store.Put, but never clears the flag Replaced.
@@ -98,9 +112,9 @@ func (s *Store) GetLive(key string) (a Attachment, ok bool, err error) {
 	return a, ok && a.State == Live, nil
 }
 
-// hasSuccessor reports whether by(a, old) is true for any attachment a that is not being undone.
+// hasSuccessor reports whether by(a, old) is true for any attachment a that has old's pod name and is not being undone.
 func (s *Store) hasSuccessor(old Attachment, by func(a, old Attachment) bool) bool {
-	for _, other := range s.All() {
+	for _, other := range s.Group(podGroup(old.Namespace, old.Pod)) {
 		if other.State != Leaving && by(other, old) {
 			return true
 		}
