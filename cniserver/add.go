@@ -67,7 +67,7 @@ func (s *Server) attemptAdd(ctx context.Context, c cniCall, config nadconfig.Con
 	defer s.ports.Release(a.Attachment)
 	defer func() {
 		if left, ok := s.attachments.Get(a.Key()); ok && left.State != state.Live {
-			s.retries.retrySoon() // the ADD has failed, and could not be undone completely
+			s.retries.retrySoon(a.Key()) // the ADD has failed, and could not be undone completely
 		}
 	}()
 	if err := s.runSteps(ctx, a, netns); err != nil {

@@ -6,11 +6,8 @@ package cniserver
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
@@ -20,41 +17,19 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// restoreInterval is the minimum time between two checks of an attachment's entry in the pod's annotation, so that the
-// daemon doesn't fight with a user or controller that keeps changing it.
-const restoreInterval = time.Second
-
 // annotationRestorer restores entries of this node's attachments that a user or another controller has changed in a pod's
 // annotation, or removed from it. Until then, OVN cuts the pod off.
 type annotationRestorer struct {
 	attachments *state.Store
 	pods        *podapi.Writer
 	leases      *leases.Manager
-	log         *slog.Logger
-	// changed holds the keys of attachments whose annotation entry has to be checked.
-	changed workqueue.TypedDelayingInterface[string]
 }
 
-// run restores the entries that onPodUpdate has queued, until ctx ends. A pod whose annotation is written all the time
-// doesn't hold up other pods.
-func (r *annotationRestorer) run(ctx context.Context) error {
-	return r.attachments.ProcessQueue(ctx, r.changed, r.log, "can't restore a pod's annotation; will retry", r.restoreEntry)
+// needsRestoring reports whether restoreEntry has work in this version of an attachment's pod.
+func (r *annotationRestorer) needsRestoring(pod *corev1.Pod, a state.Attachment) bool {
+	annotation := r.pods.Annotation().Value(pod)
+	return r.isEntryWrong(a, annotation) || r.pods.EntryLacksNICFields(a, annotation)
 }
-
-// onPodUpdate queues the attachments of a pod whose annotation entries have to be restored.
-func (r *annotationRestorer) onPodUpdate(pod *corev1.Pod) {
-	for key, a := range r.attachments.All() {
-		if a.Namespace != pod.Namespace || a.Pod != pod.Name || a.UID != podnet.UID(pod) {
-			continue
-		}
-		if annotation := r.pods.Annotation().Value(pod); r.isEntryWrong(a, annotation) || r.pods.EntryLacksNICFields(a, annotation) {
-			r.enqueue(key)
-		}
-	}
-}
-
-// enqueue schedules a check of an attachment's annotation entry.
-func (r *annotationRestorer) enqueue(key string) { r.changed.AddAfter(key, restoreInterval) }
 
 // restoreEntry writes an attachment's annotation entry again if it is still wrong.
 func (r *annotationRestorer) restoreEntry(ctx context.Context, a state.Attachment) error {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
@@ -38,7 +37,7 @@ func guestAttached(t *testing.T) (state.Attachment, *corev1.Pod, *annotationRest
 	wallClock := func(t time.Time) time.Time { return t }
 	events := prometheus.NewCounterVec(prometheus.CounterOpts{}, []string{"type", "reason"})
 	return a, pod, &annotationRestorer{
-		attachments: records, leases: &leases.Manager{}, log: log, changed: workqueue.NewTypedDelayingQueue[string](),
+		attachments: records, leases: &leases.Manager{},
 		pods: podapi.NewWriter(podapi.NewReader(cnitest.Pods{pod}, podnet.Annotation, ""), records, wallClock, events, log),
 	}
 }
@@ -49,9 +48,10 @@ func TestRestoredSoon(t *testing.T) {
 	for _, wrong := range []string{"", olderAnnotation} {
 		synctest.Test(t, func(t *testing.T) {
 			a, pod, r := guestAttached(t)
-			go r.run(t.Context())
+			s := &Server{attacher: &attacher{attachments: r.attachments, pods: r.pods}, restorer: r}
+			checks := runChecks(t, s, checkOf(t, s, checkEntry))
 			pod.Annotations[podnet.Annotation] = wrong
-			r.onPodUpdate(pod)
+			checks.OnPodUpdate(pod)
 			time.Sleep(2 * time.Second)
 			synctest.Wait()
 			if now := pod.Annotations[podnet.Annotation]; r.isEntryWrong(a, now) {

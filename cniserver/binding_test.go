@@ -4,16 +4,18 @@
 package cniserver
 
 import (
+	"context"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
@@ -24,7 +26,7 @@ func TestBindingIsCheckedAfterArrival(t *testing.T) {
 	records := cnitest.NewStore(t)
 	pod := kubevirt.New("ns", "vm", "lan").Target("node1", "node2")
 	pod.Status.Phase = corev1.PodRunning
-	a := state.Attachment{State: state.Live, ContainerID: "c", IfName: "pod1", UID: pod.UID}
+	a := state.Attachment{State: state.Live, ContainerID: "c", IfName: "pod1", Namespace: pod.Namespace, Pod: pod.Name, UID: pod.UID}
 	a.VM = "vm"
 	if err := records.Put(a.Key(), a); err != nil {
 		t.Fatal(err)
@@ -32,12 +34,18 @@ func TestBindingIsCheckedAfterArrival(t *testing.T) {
 	reader := podapi.NewReader(cnitest.Pods{pod}, podnet.Annotation, "")
 	pods := podapi.NewWriter(reader, records, time.Time.UTC, nil, slog.New(slog.DiscardHandler))
 	synctest.Test(t, func(t *testing.T) {
-		b := &bindingChecker{attachments: records, pods: pods, queue: workqueue.NewTypedDelayingQueue[string]()}
-		defer b.queue.ShutDown()
-		checksAfterUpdate := func() int {
-			b.onPodUpdate(pod)
+		s := &Server{attacher: &attacher{attachments: records, pods: pods}}
+		var runs atomic.Int32
+		binding := checkOf(t, s, checkBinding)
+		binding.Run = reconcile.Once(func(context.Context, state.Attachment) error {
+			runs.Add(1)
+			return nil
+		})
+		checks := runChecks(t, s, binding)
+		checksAfterUpdate := func() int32 {
+			checks.OnPodUpdate(pod)
 			time.Sleep(2 * bindingTimeout)
-			return b.queue.Len()
+			return runs.Load()
 		}
 		if n := checksAfterUpdate(); n != 0 {
 			t.Errorf("%d checks are due before the arrival", n)

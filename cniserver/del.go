@@ -23,7 +23,7 @@ func (s *Server) handleDel(ctx context.Context, c cniCall) error {
 	if err == nil {
 		return nil
 	}
-	defer s.retries.retrySoon()
+	defer s.retries.retrySoon(c.key())
 	s.log.Warn("can't detach a pod completely; will retry", "pod", c.args["K8S_POD_NAMESPACE"]+"/"+c.args["K8S_POD_NAME"], "sandbox", c.containerID, "ifname", c.ifname, "err", err)
 	if a, ok := s.attachments.Get(c.key()); ok && a.State == state.Leaving && s.attachments.Failure(c.key()) == nil {
 		return nil // backgroundRetrier finds the attachment's record, even after a restart

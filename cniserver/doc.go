@@ -10,6 +10,7 @@
 //
 //   - netdev, cnierr, fault: netlink helpers, CNI error codes, fault injection
 //   - state: the record of each attachment, its kinds, and its lock
+//   - reconcile: the queue that runs the checks of attachments after their ADDs
 //   - cniresult: the result of an ADD
 //   - sriov: whether an ADD borrows a virtual function
 //   - podapi: the pod's annotation and Events
@@ -71,8 +72,8 @@
 // An ADD ends early when a step fails, when the caller hangs up or doesn't read the result (caller.go), and when a DEL
 // or a newer sandbox's ADD arrives. Its steps are then undone in reverse. An undo works from the record alone, succeeds
 // if there is nothing to undo, and touches only what the record's sandbox owns. One that fails doesn't stop the others.
-// The record stays until all is undone and the lease is released. retries.go tries again after a second, then at
-// growing intervals of at most 10 seconds, and at the daemon's start, when it also undoes the ADDs that were
+// The record stays until all is undone and the lease is released. A check (retries.go) tries again after a second,
+// then at growing intervals of at most 10 seconds, and at the daemon's start, when it also undoes the ADDs that were
 // interrupted.
 //
 // A DEL undoes the same steps, and continues if the caller hangs up. It succeeds for the runtime even if a step fails,
@@ -81,7 +82,13 @@
 //
 // # Repair
 //
-// annotation_repair.go rewrites annotation entries that a user or another controller has changed or removed. If the
-// state directory is lost or is an older copy, recover.go restores the records from their copies in Open vSwitch.
-// upgrade.go protects the ports of older versions from ovnkube-node's clean-ups.
+// After its ADD, an attachment is kept right by the checks in checks.go, which one reconciler runs. A check becomes due
+// when the pod changes, when the survey every 10 seconds finds work for it, or at the time that its last run returned.
+// The checks restore an annotation entry that someone has changed or removed, update Multus' network-status, report a
+// guest that KubeVirt hasn't connected, protect the ports of older versions from ovnkube-node's clean-ups, finish
+// removals, resume leases whose records are lost, and follow IPv6 addresses. Package guest has queues of its own.
+//
+// Three loops look at the whole node. If the state directory is lost or is an older copy, recover.go restores the records
+// from their copies in Open vSwitch before each survey. monitor.go inspects a few attachments in each round, and
+// recheck.go searches each segment for the gateways that ADDs couldn't find.
 package cniserver

@@ -66,7 +66,7 @@ func (s *Server) inspectGuestLink(a state.Attachment) error {
 		return nil
 	}
 	var unconnected error
-	if s.bindings.isUnconnected(a) {
+	if s.isUnconnected(a) {
 		unconnected = fmt.Errorf("no bridge connects interface %s to the guest: use the binding bridge or managedTap", a.IfName)
 	}
 	return cmp.Or(podif.CheckCarrier(a), unconnected)

@@ -6,6 +6,7 @@ package cniserver
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"testing"
 
@@ -29,7 +30,7 @@ func TestMonitorRecordsPresentProblems(t *testing.T) {
 		{"fault outlasts a restart", [][]entryproblem.Problem{down}, down},
 		{"repair during a restart", [][]entryproblem.Problem{nil}, nil},
 	} {
-		m := &attachmentMonitor{attachments: r.attachments, pods: r.pods, log: r.log, recorded: map[podEntry][]entryproblem.Problem{}}
+		m := &attachmentMonitor{attachments: r.attachments, pods: r.pods, log: slog.New(slog.DiscardHandler), recorded: map[podEntry][]entryproblem.Problem{}}
 		for _, found := range test.rounds {
 			m.inspect = func(context.Context, state.Attachment) []entryproblem.Problem { return found }
 			m.onPodUpdate(pod)

@@ -59,11 +59,10 @@ func TestNetworkStatusUpdateIsRetried(t *testing.T) {
 	}
 	api := &flakyPods{Pods: cnitest.Pods{pod}}
 	writer := podapi.NewWriter(podapi.NewReader(api, "", "cluster"), attachments, nil, nil, log)
-	updater := newStatusUpdater(true, attachments, writer, log)
-	updater.onPodUpdate(pod)
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
-	running.Go(func() { _ = updater.run(t.Context()) })
+	s := &Server{cfg: Config{UpdateNetworkStatus: true}, attacher: &attacher{attachments: attachments, pods: writer}}
+	unlock, _ := attachments.TryLock(a.Key()) // the update must not need the lock
+	defer unlock()
+	runChecks(t, s, checkOf(t, s, checkNetworkStatus)).OnPodUpdate(pod)
 	poll.Eventually(t, func() error {
 		api.mu.Lock()
 		defer api.mu.Unlock()
@@ -72,7 +71,7 @@ func TestNetworkStatusUpdateIsRetried(t *testing.T) {
 		}
 		return nil
 	})
-	if err := updater.update(t.Context(), a.Key()); err != nil || api.writes != 2 {
+	if err := s.updateNetworkStatus(t.Context(), a); err != nil || api.writes != 2 {
 		t.Errorf("after an update of a current pod: error %v and %d writes, want the rejected and the successful one", err, api.writes)
 	}
 }

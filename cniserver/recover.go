@@ -21,13 +21,12 @@ const recoverTimeout = 2 * time.Second
 
 // recordRecoverer restores lost records of attachments from Open vSwitch.
 type recordRecoverer struct {
-	attachments  *state.Store
-	vswitch      *vswitch.Switch
-	interfaces   *podif.Interfaces
-	guests       *guest.Tracker
-	ipv6         *ipv6.Tracker
-	portUpgrader *portUpgrader
-	log          *slog.Logger
+	attachments *state.Store
+	vswitch     *vswitch.Switch
+	interfaces  *podif.Interfaces
+	guests      *guest.Tracker
+	ipv6        *ipv6.Tracker
+	log         *slog.Logger
 }
 
 // recoverRecords restores the records of attachments that have a port but no record, because StateDir was lost or is an older
@@ -48,6 +47,5 @@ func (r *recordRecoverer) restoreRecord(a state.Attachment) error {
 	if err := r.attachments.Put(a.Key(), a); err != nil || a.State != state.Live {
 		return err
 	}
-	r.portUpgrader.enqueue(a)
 	return errors.Join(r.ipv6.Resync(a), r.guests.Resume(a))
 }

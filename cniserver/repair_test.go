@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
@@ -51,8 +50,7 @@ func newRepairNode(t *testing.T) *repairNode {
 	pods := podapi.NewWriter(podapi.NewReader(cnitest.Pods{n.pod}, podnet.Annotation, ""), records, n.keeper.WallClock, metrics.events, log)
 	manager := leases.NewManager(leases.Config{Keeper: n.keeper, Keeper6: newKeeper(), Attachments: records, Pods: pods, Log: log})
 	n.attacher = &attacher{attachments: records, pods: pods, leases: manager, times: metrics.steps, log: log}
-	n.restorer = &annotationRestorer{attachments: records, pods: pods, leases: manager, log: log, changed: workqueue.NewTypedDelayingQueue[string]()}
-	t.Cleanup(n.restorer.changed.ShutDown)
+	n.restorer = &annotationRestorer{attachments: records, pods: pods, leases: manager}
 	return n
 }
 

@@ -6,15 +6,13 @@ package cniserver
 import (
 	"context"
 	"log/slog"
-	"time"
-
-	"golang.org/x/sync/errgroup"
-	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
 // backgroundRetrier finishes in the background what CNI calls could not do, and undoes attachments whose DEL never came.
@@ -24,17 +22,15 @@ type backgroundRetrier struct {
 	leases          *leases.Manager
 	interfaces      *podif.Interfaces
 	recordRecoverer *recordRecoverer
-	restorer        *annotationRestorer
+	reconciler      *reconcile.Reconciler
 	// undo undoes an attachment, and remove does a DEL, for a caller that holds the attachment's lock.
 	undo   func(context.Context, state.Attachment) error
 	remove func(context.Context, wire.Attachment) error
-	// again receives an item whenever run should retry all pending work.
-	again workqueue.TypedRateLimitingInterface[string]
-	log   *slog.Logger
+	log    *slog.Logger
 }
 
 // onInterfaceGone undoes an attachment whose interface disappeared without a DEL, for example when the node rebooted. If
-// the node still shows the interface, retryPending undoes the attachment once the interface has disappeared there too.
+// the node still shows the interface, finishRemoval undoes the attachment once the interface has disappeared there too.
 func (r *backgroundRetrier) onInterfaceGone(ctx context.Context, key string) {
 	unlock, err := r.attachments.Lock(ctx, key, nil)
 	if err != nil {
@@ -50,111 +46,64 @@ func (r *backgroundRetrier) onInterfaceGone(ctx context.Context, key string) {
 		return
 	}
 	if a.State != state.Live {
-		return // retryPending undoes it anyway
+		return // finishRemoval undoes it anyway
 	}
 	// A lease keeper reports a missing interface only once, so the record has to remember it.
 	a.InterfaceMissing = true
 	_, _ = r.attachments.Keep(key, a) // if the disk fails, SyncLater reports that and tries again
 	if !r.needsUndo(a) {
 		r.log.Warn("can't find a pod's interface, though it may still exist; not detaching the pod until it is gone from the node", "pod", a.Namespace+"/"+a.Pod, "netns", a.Netns, "ifname", a.IfName)
-		r.retrySoon()
+		r.retrySoon(key)
 		return
 	}
 	if err := r.undo(ctx, a); err != nil {
 		r.log.Warn("can't detach a pod whose interface is gone; will retry", "key", key, "err", err)
-		r.retrySoon()
+		r.retrySoon(key)
 	}
 }
 
-// run retries the work that has failed, at growing intervals, until ctx ends. Most outages are short, so the intervals
-// start over when something new fails.
+// retrySoon schedules another attempt to remove an attachment.
+func (r *backgroundRetrier) retrySoon(key string) {
+	r.reconciler.Schedule(checkRemoval, key, firstUndoRetry)
+}
+
+// run looks for the work that no event announces, until ctx ends: lost records, postponed DELs, and whatever the checks
+// survey. The first rounds follow each other faster, since Open vSwitch may be starting too.
 func (r *backgroundRetrier) run(ctx context.Context) error {
-	defer context.AfterFunc(ctx, r.again.ShutDown)()
-	r.again.Add("")
-	for {
-		item, ended := r.again.Get()
-		if ended {
-			return ctx.Err()
+	for round := 0; ; round++ {
+		if err := r.recordRecoverer.recoverRecords(ctx); err != nil && ctx.Err() == nil {
+			r.log.Warn("can't restore lost records of attachments; will retry", "err", err)
 		}
-		r.retryPending(ctx)
-		r.again.Done(item)
-		r.again.AddRateLimited(item)
-	}
-}
-
-// retrySoon resets the back-off, so that run retries after the shortest interval.
-func (r *backgroundRetrier) retrySoon() {
-	r.again.Forget("")
-	r.again.AddRateLimited("")
-}
-
-// retryPending restores lost records, undoes the attachments that need it, runs postponed DELs, and resumes the leases that
-// no keeper renews.
-func (r *backgroundRetrier) retryPending(ctx context.Context) {
-	if err := r.recordRecoverer.recoverRecords(ctx); err != nil && ctx.Err() == nil {
-		r.log.Warn("can't restore lost records of attachments; will retry", "err", err)
-	}
-	var g errgroup.Group
-	g.SetLimit(retriesAtOnce)
-	try := func(what string, on wire.Attachment, do func(context.Context, wire.Attachment) error) {
-		g.Go(func() error {
-			if err := r.withLockIfFree(ctx, on, do); err != nil && ctx.Err() == nil {
-				r.log.Warn(what, "sandbox", on.ContainerID, "ifname", on.IfName, "err", err)
-			}
-			return nil
-		})
-	}
-	postponed, err := r.postponed.All()
-	if err != nil {
-		r.log.Warn("can't read the postponed DELs", "err", err)
-	}
-	for _, on := range postponed {
-		try("can't carry out a postponed DEL; will retry", on, r.runPostponedDel)
-	}
-	for _, a := range r.attachments.All() {
-		on := wire.Attachment{ContainerID: a.ContainerID, IfName: a.IfName}
-		switch {
-		case r.postponed.Has(on): // its postponed DEL does everything
-		case r.needsUndo(a):
-			try("can't remove an attachment; will retry", on, r.withRecord(r.retryUndo))
-		case r.leases.HasLeaseWithoutKeeper(a):
-			try("can't resume a lease; will retry", on, r.withRecord(r.resumeLease))
+		postponed, err := r.postponed.All()
+		if err != nil {
+			r.log.Warn("can't read the postponed DELs", "err", err)
+		}
+		for _, on := range postponed {
+			r.reconciler.Start(checkRemoval, state.Key(on.ContainerID, on.IfName))
+		}
+		r.reconciler.Survey()
+		if err := backoff.Sleep(ctx, backoff.Delay(firstUndoRetry, state.RetryInterval, round)); err != nil {
+			return err
 		}
 	}
-	_ = g.Wait() // each has logged its error
 }
 
-// withLockIfFree calls do while it holds the attachment's lock. If the lock is taken, for example by a slow ADD, that is no
-// error: the attachment is left for the next round.
-func (r *backgroundRetrier) withLockIfFree(ctx context.Context, on wire.Attachment, do func(context.Context, wire.Attachment) error) error {
-	if err := ctx.Err(); err != nil {
+// finishRemoval runs an attachment's postponed DEL, or else undoes the attachment if that is still necessary.
+func (r *backgroundRetrier) finishRemoval(ctx context.Context, a state.Attachment) error {
+	on := wire.Attachment{ContainerID: a.ContainerID, IfName: a.IfName}
+	if r.postponed.Has(on) {
+		return r.remove(context.WithoutCancel(ctx), on)
+	}
+	if _, recorded := r.attachments.Get(a.Key()); !recorded {
+		return nil
+	}
+	if err := r.retryUndo(ctx, a); err != nil {
 		return err
 	}
-	unlock, ok := r.attachments.TryLock(state.Key(on.ContainerID, on.IfName))
-	if !ok {
-		return nil
+	if left, ok := r.attachments.Get(a.Key()); ok && (left.ReleasePending || left.InterfaceMissing) {
+		return reconcile.ErrNotYet
 	}
-	defer unlock()
-	return do(ctx, on)
-}
-
-// withRecord returns a function that calls do with an attachment's record, if it still has one.
-func (r *backgroundRetrier) withRecord(do func(context.Context, state.Attachment) error) func(context.Context, wire.Attachment) error {
-	return func(ctx context.Context, on wire.Attachment) error {
-		a, ok := r.attachments.Get(state.Key(on.ContainerID, on.IfName))
-		if !ok {
-			return nil
-		}
-		return do(ctx, a)
-	}
-}
-
-// runPostponedDel runs a postponed DEL, unless a later ADD has already run it.
-func (r *backgroundRetrier) runPostponedDel(ctx context.Context, on wire.Attachment) error {
-	if !r.postponed.Has(on) {
-		return nil
-	}
-	return r.remove(context.WithoutCancel(ctx), on)
+	return nil
 }
 
 // needsUndo reports whether an attachment has to be undone: its ADD was interrupted, an undo has failed, or its interface
@@ -192,17 +141,18 @@ func (r *backgroundRetrier) retryUndo(ctx context.Context, a state.Attachment) e
 	return r.undo(ctx, a)
 }
 
-// resumeLease hands a lease whose stored record was lost back to the lease keeper, which renews it from then on.
-func (r *backgroundRetrier) resumeLease(ctx context.Context, a state.Attachment) error {
-	if !r.leases.HasLeaseWithoutKeeper(a) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, resumeTimeout)
-	defer cancel()
-	r.log.Warn("a lease has no record; requesting it again", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName)
-	defer r.restorer.enqueue(a.Key()) // the annotation was not repaired while the lease was unknown
-	return r.leases.Resume(ctx, a)
+// needsLeaseResumed reports whether no keeper renews the lease of an attachment that is to stay.
+func (r *backgroundRetrier) needsLeaseResumed(a state.Attachment) bool {
+	on := wire.Attachment{ContainerID: a.ContainerID, IfName: a.IfName}
+	return r.leases.HasLeaseWithoutKeeper(a) && !r.postponed.Has(on) && !r.needsUndo(a)
 }
 
-// resumeTimeout is the time limit of resumeLease.
-const resumeTimeout = 10 * time.Second
+// resumeLease hands a lease whose stored record was lost back to the lease keeper, which renews it from then on.
+func (r *backgroundRetrier) resumeLease(ctx context.Context, a state.Attachment) error {
+	if !r.needsLeaseResumed(a) {
+		return nil
+	}
+	r.log.Warn("a lease has no record; requesting it again", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName)
+	defer r.reconciler.Schedule(checkEntry, a.Key(), restoreInterval) // the annotation was not repaired while the lease was unknown
+	return r.leases.Resume(ctx, a)
+}

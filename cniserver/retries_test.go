@@ -4,21 +4,21 @@
 package cniserver
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"k8s.io/client-go/util/workqueue"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 )
 
 // TestIsDue checks which attachments are undone without a DEL. If a pod's network
@@ -71,28 +71,56 @@ func TestIsDue(t *testing.T) {
 	}
 }
 
-// TestQueueWaitsForSlowAdd has background work come up for an attachment whose ADD takes long.
-// The work must be done after the ADD, without a warning.
-func TestQueueWaitsForSlowAdd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		records := cnitest.NewStore(t)
-		a := state.Attachment{State: state.Adding, ContainerID: "c1", IfName: "net1"}
-		if err := records.Put(a.Key(), a); err != nil {
-			t.Fatal(err)
-		}
-		unlock, _ := records.TryLock(a.Key())
-		time.AfterFunc(45*time.Second, unlock)
-		queue := workqueue.NewTypedDelayingQueue[string]()
-		queue.Add(a.Key())
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-		defer cancel()
-		var logged bytes.Buffer
-		err := records.ProcessQueue(ctx, queue, slog.New(slog.NewTextHandler(&logged, nil)), "failed", func(context.Context, state.Attachment) error {
-			cancel()
-			return nil
+// TestRemovalIsRetried fails the first four attempts to remove an attachment, with a record and without one. The pauses
+// between them must grow, however often the work is found again meanwhile.
+func TestRemovalIsRetried(t *testing.T) {
+	for name, recorded := range map[string]bool{"undo": true, "postponed DEL": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { testRemovalIsRetried(t, recorded) })
 		})
-		if !errors.Is(err, context.Canceled) || logged.Len() > 0 {
-			t.Errorf("ended with %v, and logged %q", err, &logged)
+	}
+}
+
+func testRemovalIsRetried(t *testing.T, recorded bool) {
+	records, postponed := cnitest.NewStore(t), wire.Postponed(t.TempDir())
+	a := state.Attachment{State: state.Leaving, ContainerID: "c1", IfName: "net1"}
+	on := wire.Attachment{ContainerID: a.ContainerID, IfName: a.IfName}
+	var mu sync.Mutex
+	var attempts []time.Duration
+	began := time.Now()
+	attempt := func(got wire.Attachment) error {
+		mu.Lock()
+		defer mu.Unlock()
+		attempts = append(attempts, time.Since(began))
+		if len(attempts) <= 4 {
+			return errors.New("the database is down")
 		}
-	})
+		return errors.Join(records.Delete(state.Key(got.ContainerID, got.IfName)), postponed.Delete(got))
+	}
+	r := &backgroundRetrier{attachments: records, postponed: postponed, log: slog.New(slog.DiscardHandler)}
+	var err error
+	if recorded {
+		r.undo = func(context.Context, state.Attachment) error { return attempt(on) }
+		err = records.Put(a.Key(), a)
+	} else {
+		r.remove = func(_ context.Context, got wire.Attachment) error { return attempt(got) }
+		err = postponed.Put(on)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &Server{attacher: &attacher{attachments: records}, retries: r}
+	r.reconciler = runChecks(t, s, checkOf(t, s, checkRemoval))
+	r.retrySoon(a.Key())
+	for range 30 {
+		time.Sleep(1100 * time.Millisecond)
+		r.reconciler.Survey()
+		r.reconciler.Start(checkRemoval, a.Key())
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	want := []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second, 16 * time.Second}
+	if !slices.Equal(attempts, want) {
+		t.Errorf("attempts after %v, want %v", attempts, want)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
@@ -40,8 +42,6 @@ const (
 	undoStepTimeout = 5 * time.Second  // for one undo step, so that the others have their time
 	delTimeout      = 20 * time.Second // for one DEL, less than the plugin waits
 	gcTimeout       = 90 * time.Second // for all of a GC
-	firstUndoRetry  = time.Second      // until the first attempt to undo what is left
-	retriesAtOnce   = 16               // attempts to undo attachments at the same time
 	addsAtOnce      = 64               // ADDs at the same time, of each namespace on each network
 	busyAdds        = 8                // ADDs in progress beyond which the node counts as busy
 	receiveTimeout  = 10 * time.Second // for a request to arrive
@@ -157,10 +157,10 @@ type Server struct {
 	keeper, keeper6 *dhcp.Keeper
 	updater         *leases.Updater
 	restorer        *annotationRestorer
-	statusUpdater   *statusUpdater
-	bindings        *bindingChecker
+	reconciler      *reconcile.Reconciler
 	monitor         *attachmentMonitor
-	portUpgrader    *portUpgrader
+	// unconnected holds the keys of the attachments for which a GuestNotConnected Event was created.
+	unconnected sync.Map
 	// hiddenNetns holds the attachments whose network namespace was hidden when Run began.
 	hiddenNetns []state.Attachment
 	*attacher
@@ -248,19 +248,14 @@ func (s *Server) Run(ctx context.Context) error {
 	start(s.forwarding.Run)
 	g.Go(func() error { return s.retries.run(ctx) })
 	g.Go(func() error { return s.recheckMACs(ctx) })
-	g.Go(func() error { return s.restorer.run(ctx) })
-	g.Go(func() error { return s.statusUpdater.run(ctx) })
-	g.Go(func() error { return s.bindings.run(ctx) })
+	g.Go(func() error { return s.reconciler.Run(ctx) })
 	g.Go(func() error { return s.monitor.run(ctx) })
-	g.Go(func() error { return s.portUpgrader.run(ctx) })
 	g.Go(func() error { return s.guard.ReportDrops(ctx, s.attachments, s.pods) })
 	g.Go(func() error { return s.ipv6.Run(ctx) })
 	g.Go(func() error {
 		return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, func(pod *corev1.Pod) {
 			s.ovn.rejections.onPodUpdate(pod, s.cfg.AnnotationKey)
-			s.restorer.onPodUpdate(pod)
-			s.statusUpdater.onPodUpdate(pod)
-			s.bindings.onPodUpdate(pod)
+			s.reconciler.OnPodUpdate(pod)
 			s.monitor.onPodUpdate(pod)
 			s.guests.OnPodUpdate(pod)
 		})

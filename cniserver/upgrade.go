@@ -5,68 +5,44 @@ package cniserver
 
 import (
 	"context"
-	"log/slog"
+	"time"
 
-	"k8s.io/client-go/util/workqueue"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// portUpgrader upgrades, once each, the ports that were created by versions without vswitch.ShieldedSandboxKey. It also
-// restores what ovnkube-node has already removed from these ports.
-type portUpgrader struct {
-	attachments *state.Store
-	pods        *podapi.Writer
-	interfaces  *podif.Interfaces
-	leases      *leases.Manager
-	vswitch     *vswitch.Switch
-	queue       workqueue.TypedDelayingInterface[string]
-	log         *slog.Logger
+// needsPortUpgrade reports whether an attachment's port was created by a version without vswitch.ShieldedSandboxKey.
+func (s *Server) needsPortUpgrade(a state.Attachment) bool {
+	return a.SandboxKey == "" && a.State == state.Live && !s.attachments.IsReplaced(a)
 }
 
-func (s *portUpgrader) run(ctx context.Context) error {
-	for _, a := range s.attachments.All() {
-		s.enqueue(a)
-	}
-	return s.attachments.ProcessQueue(ctx, s.queue, s.log, "can't protect an OVS port from being deleted by OVN-Kubernetes; will retry", s.upgradePort)
-}
-
-func (s *portUpgrader) enqueue(a state.Attachment) {
-	if a.SandboxKey == "" {
-		s.queue.Add(a.Key())
-	}
-}
-
-func (s *portUpgrader) upgradePort(ctx context.Context, a state.Attachment) error {
-	if a.SandboxKey != "" || a.State != state.Live || s.attachments.IsReplaced(a) {
-		return nil
+// upgradePort upgrades such a port, once. It also restores what ovnkube-node has already removed from it.
+func (s *Server) upgradePort(ctx context.Context, a state.Attachment) (next time.Duration, err error) {
+	if !s.needsPortUpgrade(a) {
+		return reconcile.Done, nil
 	}
 	pod, err := s.pods.PodOf(ctx, a)
 	if err != nil {
-		return err
+		return reconcile.Done, err
 	}
 	if pod == nil {
-		s.queue.AddAfter(a.Key(), state.RetryInterval) // until its DEL comes, or a static pod's new mirror pod
-		return nil
+		return state.RetryInterval, nil // until its DEL comes, or a static pod's new mirror pod
 	}
 	limits, _ := podnet.ParseBandwidth(pod.Annotations) // a value that became invalid after the ADD counts as no limit
 	a.SandboxKey = vswitch.SandboxKeyFor(pod, limits)
 	if a.SandboxKey == vswitch.ShieldedSandboxKey {
 		if err := s.protectPortFromOVNKubeCleanup(ctx, a, limits); err != nil {
-			return err
+			return reconcile.Done, err
 		}
 	}
-	return s.attachments.Put(a.Key(), a)
+	return reconcile.Done, s.attachments.Put(a.Key(), a)
 }
 
 // protectPortFromOVNKubeCleanup sets vswitch.ShieldedSandboxKey and the bandwidth limit on an attachment's port.
 // It can be repeated after any error.
-func (s *portUpgrader) protectPortFromOVNKubeCleanup(ctx context.Context, a state.Attachment, limits podnet.Bandwidth) error {
+func (s *Server) protectPortFromOVNKubeCleanup(ctx context.Context, a state.Attachment, limits podnet.Bandwidth) error {
 	exists, err := s.vswitch.HasInterface(ctx, a.HostIfName)
 	if err != nil {
 		return err

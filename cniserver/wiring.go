@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/forwarding"
@@ -18,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/static"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -55,6 +55,7 @@ func (s *Server) createComponents() (err error) {
 	}
 
 	s.pods = podapi.NewWriter(pods, s.attachments, s.keeper.WallClock, s.metrics.events, cfg.Log)
+	s.reconciler = reconcile.New(s.attachments, cfg.Log)
 	devices := podif.NewDevices(s.handoffs, s.attachments, pods, cfg.Representors, cfg.Log)
 	s.interfaces = podif.NewInterfaces(devices, s.vswitch)
 	s.guard = podif.NewGuard(s.keeper, devices, cfg.Log)
@@ -65,7 +66,7 @@ func (s *Server) createComponents() (err error) {
 	})
 	s.static = &static.Steps{Attachments: s.attachments, Pods: pods, Interfaces: s.interfaces, Timeout: cfg.InstallTimeout}
 	s.macChecker = leases.NewMACChecker(pods, s.vswitch, s.leases, cfg.NodeName)
-	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.guard, cfg.Log)
+	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.guard, s.reconciler, cfg.Log)
 	s.forwarding = forwarding.NewMonitor(forwarding.Config{
 		Attachments: s.attachments, Lease: s.leases.Get, Count: s.vswitch.DroppedForOtherAddresses, Event: s.pods.Event, Log: cfg.Log,
 	})
@@ -87,26 +88,17 @@ func (s *Server) createComponents() (err error) {
 		vswitch: s.vswitch, pods: pods, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: cfg.Log,
 		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.isBusy,
 	}
-	s.restorer = &annotationRestorer{
-		attachments: s.attachments, pods: s.pods, leases: s.leases, log: cfg.Log,
-		changed: workqueue.NewTypedDelayingQueue[string](),
-	}
-	s.statusUpdater = newStatusUpdater(cfg.UpdateNetworkStatus, s.attachments, s.pods, cfg.Log)
-	s.bindings = &bindingChecker{attachments: s.attachments, pods: s.pods, log: cfg.Log, queue: workqueue.NewTypedDelayingQueue[string]()}
+	s.restorer = &annotationRestorer{attachments: s.attachments, pods: s.pods, leases: s.leases}
 	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, log: cfg.Log, recorded: map[podEntry][]entryproblem.Problem{}}
-	s.portUpgrader = &portUpgrader{
-		attachments: s.attachments, pods: s.pods, interfaces: s.interfaces, leases: s.leases, vswitch: s.vswitch, log: cfg.Log,
-		queue: workqueue.NewTypedDelayingQueue[string](),
-	}
 	s.retries = &backgroundRetrier{
-		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, restorer: s.restorer, log: cfg.Log,
-		again:           workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](firstUndoRetry, state.RetryInterval)),
-		recordRecoverer: &recordRecoverer{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, ipv6: s.ipv6, portUpgrader: s.portUpgrader, log: cfg.Log},
+		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, reconciler: s.reconciler, log: cfg.Log,
+		recordRecoverer: &recordRecoverer{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, ipv6: s.ipv6, log: cfg.Log},
 		undo:            func(ctx context.Context, a state.Attachment) error { return s.undo(ctx, a, s.steps(nil)) },
 		remove:          s.detachWithLockHeld,
 	}
 	s.preparer = &addPreparer{cfg: cfg, missing: s.missing, attachments: s.attachments, pods: s.pods, devices: devices, vswitch: s.vswitch, macChecker: s.macChecker, ports: s.ports}
 	s.comparer = &attachmentChecker{leases: s.leases, interfaces: s.interfaces, vswitch: s.vswitch, pods: s.pods, restorer: s.restorer, log: cfg.Log}
+	s.reconciler.Register(s.checks()...)
 	return nil
 }
 

@@ -38,10 +38,8 @@ func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 	networks, _ := g.pods.Annotation().Networks(pod) // unreadable networks count as none
 	arrived := podnet.LauncherOf(pod, networks).Arrived
 	absent := g.pods.GuestAbsent(pod)
-	for key, a := range g.attachments.All() {
-		if a.UID != podnet.UID(pod) {
-			continue
-		}
+	for _, a := range g.attachments.OfPod(pod) {
+		key := a.Key()
 		if arrived {
 			g.ports.onGuestArrived(key)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -74,7 +75,7 @@ func TestArrivalDoesNotUndoDel(t *testing.T) {
 			api := hookedPods{Pods: cnitest.Pods{pod}, before: func() { must(records.Delete(a.Key())) }}
 			pods := podapi.NewWriter(podapi.NewReader(api, podnet.Annotation, ""), records, keeper.WallClock, nil, log)
 			manager := leases.NewManager(leases.Config{Keeper: keeper, Attachments: records, Pods: pods, Log: log})
-			guests := ipv6.NewTracker(records, pods, nil, manager, nil, nil, log).Guests()
+			guests := ipv6.NewTracker(records, pods, nil, manager, nil, nil, reconcile.New(records, log), log).Guests()
 			tracker := NewTracker(Config{Attachments: records, Pods: pods, Keeper: keeper, Leases: manager, IPv6: guests, Log: log})
 
 			_, err = tracker.runTask(t.Context(), a.Key(), todo)

@@ -6,7 +6,7 @@
 //
 // A pod's kernel makes most of its addresses, after the ADD. One netlink socket in the daemon's own network
 // namespace receives the changes in all pods. So nothing keeps the namespace of a deleted pod alive, and no pod
-// needs a goroutine. An event only queues the attachment. The [Tracker] then reads what the interface has,
+// needs a goroutine. An event only makes a check of the attachment due. The [Tracker] then reads what the interface has,
 // removes routes that don't belong there, and publishes the difference.
 //
 // DHCPv6 leases have a Keeper of their own, in the directory leases-ipv6. Only on a network without IPv4 does an

@@ -65,7 +65,7 @@ func (t *Tracker) OnLeaseChange(ctx context.Context, key string, old, now dhcp.L
 	if !ok || err != nil {
 		return err
 	}
-	defer t.changed.AddAfter(key, ipv6Delay)
+	defer t.scheduleSync(key, ipv6Delay)
 	t.pods.WarnIgnoredOptions(ctx, a, old, now)
 	flushed := a.IPv6 != nil && !slices.Contains(a.IPv6.Addrs, now.Addr) && !slices.Contains(a.IPv6.Duplicates, now.Addr.Addr())
 	if old.Addr == now.Addr && !flushed && !old.Acquired.IsZero() { // otherwise an earlier call may have removed the address

@@ -17,12 +17,12 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -57,8 +57,7 @@ type Tracker struct {
 	guests      *Guests
 	information *statelessDHCPClient
 	log         *slog.Logger
-	// changed is the queue of the keys of attachments to sync.
-	changed workqueue.TypedDelayingInterface[string]
+	reconciler  *reconcile.Reconciler
 
 	mu        sync.Mutex
 	podStates map[string]*podState // by the attachment's key
@@ -77,16 +76,45 @@ type podState struct {
 	guardFailed bool
 }
 
-// NewTracker returns a Tracker. keeper6 has the DHCPv6 leases, and must report their changes to OnLeaseChange.
-func NewTracker(a *state.Store, p *podapi.Writer, v *vswitch.Switch, l *leases.Manager, keeper6 *dhcp.Keeper, g *podif.Guard, log *slog.Logger) *Tracker {
+// NewTracker returns a Tracker. keeper6 has the DHCPv6 leases, and must report their changes to OnLeaseChange. The
+// caller registers the Tracker's Checks with r.
+func NewTracker(a *state.Store, p *podapi.Writer, v *vswitch.Switch, l *leases.Manager, keeper6 *dhcp.Keeper, g *podif.Guard, r *reconcile.Reconciler, log *slog.Logger) *Tracker {
 	i := &Tracker{
 		attachments: a, pods: p, vswitch: v, leases: l, keeper6: keeper6, guard: g, log: log,
-		changed: workqueue.NewTypedDelayingQueue[string](), podStates: map[string]*podState{},
+		reconciler: r, podStates: map[string]*podState{},
 	}
 	i.events = newAddressMonitor(i.onAddressEvent, log)
-	i.information = newStatelessDHCPClient(a, p, func(key string) { i.changed.AddAfter(key, ipv6Delay) }, log)
-	i.guests = &Guests{attachments: a, scheduleSync: i.changed.AddAfter, onRejected: i.onAddressEvent, guests: map[string]*guestAddresses{}}
+	i.information = &statelessDHCPClient{pods: p, reconciler: r}
+	i.guests = &Guests{attachments: a, scheduleSync: i.scheduleSync, onRejected: i.onAddressEvent, guests: map[string]*guestAddresses{}}
 	return i
+}
+
+// These are the names of the Tracker's checks.
+const (
+	checkAddresses   reconcile.Name = "sync IPv6 addresses"
+	checkInformation reconcile.Name = "request DHCPv6 information"
+)
+
+// Checks returns the Tracker's work on single attachments. The Tracker itself makes them due.
+func (t *Tracker) Checks() []reconcile.Check {
+	return []reconcile.Check{
+		{
+			Name: checkAddresses, Run: reconcile.Once(t.syncAttachment),
+			Failure: "can't update a pod's IPv6 addresses; will retry",
+		},
+		{
+			Name: checkInformation, Run: t.information.requestInformation,
+			Unlocked: true, // a silent server must delay no DEL
+			Timeout:  informationTimeout, FirstRetry: firstInformation, LongestRetry: longestInformation,
+			Failure: "can't get a pod's DNS servers by DHCPv6, although a router advertises that they are available; will retry",
+			LogOnce: true,
+		},
+	}
+}
+
+// scheduleSync makes syncAttachment due for an attachment after a delay.
+func (t *Tracker) scheduleSync(key string, after time.Duration) {
+	t.reconciler.Schedule(checkAddresses, key, after)
 }
 
 // Guests returns the addresses of guests, for the component that watches their ports.
@@ -109,7 +137,7 @@ func (t *Tracker) onAddressEvent(key string, duplicate netip.Addr) {
 		}
 		t.mu.Unlock()
 	}
-	t.changed.AddAfter(key, ipv6Delay)
+	t.scheduleSync(key, ipv6Delay)
 }
 
 // mergeDuplicateAddrs returns the addresses that a pod or guest can't use, because other hosts have them, without those
@@ -147,7 +175,7 @@ func (t *Tracker) postponeIfRateLimited(key string) bool {
 	if t.podStateOf(key).changes.Allow() {
 		return false
 	}
-	t.changed.AddAfter(key, changeInterval)
+	t.scheduleSync(key, changeInterval)
 	return true
 }
 
@@ -158,7 +186,7 @@ func (t *Tracker) watchAddresses(a state.Attachment, netns *podif.Netns) error {
 			return fmt.Errorf("watch the IPv6 addresses of interface %s: %w", a.IfName, err)
 		}
 	}
-	t.changed.AddAfter(a.Key(), ipv6Delay) // picks up changes from before the watch began
+	t.scheduleSync(a.Key(), ipv6Delay) // picks up changes from before the watch began
 	return nil
 }
 
@@ -214,15 +242,11 @@ func (t *Tracker) isNewNftablesFailure(key string, err error) bool {
 	return n.guardFailed && !known
 }
 
-// Run listens for changes and handles them until ctx ends.
+// Run listens for changes, and schedules their syncs, until ctx ends.
 func (t *Tracker) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return t.events.run(ctx) })
 	g.Go(func() error { return t.resyncLoop(ctx) })
-	g.Go(func() error { return t.information.run(ctx) })
-	g.Go(func() error {
-		return t.attachments.ProcessQueue(ctx, t.changed, t.log, "can't update a pod's IPv6 addresses; will retry", t.syncAttachment)
-	})
 	return g.Wait()
 }
 

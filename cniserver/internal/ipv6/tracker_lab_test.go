@@ -70,7 +70,7 @@ func TestOrphanedLease(t *testing.T) {
 			t.Errorf("%s: the annotation has %v (%v), want %v", when, e.Addrs, err, want)
 		}
 	}
-	tracker := NewTracker(records, pods, sw, manager, nil, nil, log)
+	tracker := NewTracker(records, pods, sw, manager, nil, nil, nil, log)
 	must(tracker.publishAddresses(ctx, a, &state.IPv6{Mode: podnet.IPv6SLAAC, Addrs: want[1:]}))
 	check("after a change of IPv6 addresses")
 

@@ -6,6 +6,7 @@ package state
 import (
 	"net"
 	"net/netip"
+	"strings"
 	"time"
 
 	ktypes "k8s.io/apimachinery/pkg/types"
@@ -171,6 +172,12 @@ func (a Attachment) HardwareAddr() net.HardwareAddr {
 
 // Key returns the key of the attachment of a container's interface.
 func Key(containerID, ifname string) string { return containerID + ":" + ifname }
+
+// SplitKey is the reverse of Key. Neither a container's ID nor an interface's name can have a colon.
+func SplitKey(key string) (containerID, ifname string) {
+	containerID, ifname, _ = strings.Cut(key, ":")
+	return containerID, ifname
+}
 
 // Replaces reports whether a is newer than old and for the same attachment of a pod: in a newer sandbox, or
 // for a newer pod with the same name. The annotation's entry, and with it the logical port, then belongs to a.

@@ -6,7 +6,6 @@ package state
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -35,7 +34,7 @@ func (s *Store) WithLock(ctx context.Context, key string, timeout time.Duration,
 }
 
 const (
-	// Workers is how many attachments of a queue are worked on at the same time. WorkTimeout bounds
+	// Workers is how many attachments a check works on at the same time. WorkTimeout bounds
 	// each, so that a slow one doesn't hold up the others.
 	Workers     = 4
 	WorkTimeout = 10 * time.Second
@@ -44,22 +43,6 @@ const (
 	// UndoTimeout bounds the undo of work that has failed, such as an ADD.
 	UndoTimeout = 15 * time.Second
 )
-
-// ProcessQueue calls work for the attachments whose keys come from queue, while it holds their locks, until ctx ends.
-// It logs an error with the message failure, and tries again later.
-func (s *Store) ProcessQueue(ctx context.Context, queue workqueue.TypedDelayingInterface[string], log *slog.Logger, failure string, work func(context.Context, Attachment) error) error {
-	return RunWorkers(ctx, queue, Workers, func(key string) {
-		err := s.WithLock(ctx, key, WorkTimeout, work)
-		switch {
-		case err == nil || ctx.Err() != nil:
-		case errors.Is(err, ErrBusy): // nothing has failed
-			queue.Add(key)
-		default:
-			log.Warn(failure, "key", key, "err", err)
-			queue.AddAfter(key, RetryInterval)
-		}
-	})
-}
 
 // RunWorkers calls work for the keys that come from queue until ctx ends. It makes up to n calls at the same time, and
 // never two for one key.

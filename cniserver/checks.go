@@ -1,0 +1,80 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
+)
+
+// These are the names of the checks in this package.
+const (
+	checkEntry         reconcile.Name = "restore entry"
+	checkNetworkStatus reconcile.Name = "update network-status"
+	checkBinding       reconcile.Name = "check binding"
+	checkOlderPort     reconcile.Name = "upgrade port"
+	checkRemoval       reconcile.Name = "finish removal"
+	checkLostLease     reconcile.Name = "resume lease"
+)
+
+const (
+	// restoreInterval is the minimum time between two checks of an attachment's entry in the pod's annotation, so that
+	// the daemon doesn't fight with a user or controller that keeps changing it.
+	restoreInterval = time.Second
+	// statusDelay is how long a stale network-status waits for its update. Addresses that arrive together then cost one
+	// write, and so does each second of a dispute with another writer.
+	statusDelay = time.Second
+	// longestStatusRetry is the longest pause after a failed update. An admission policy may reject every one.
+	longestStatusRetry = 5 * time.Minute
+	// bindingTimeout is how long KubeVirt may take to connect an interface of a running pod to the guest.
+	bindingTimeout = 30 * time.Second
+	// firstUndoRetry is the time until the first attempt to undo what a CNI call has left. Most outages are short.
+	firstUndoRetry = time.Second
+	// retriesAtOnce is how many attachments are removed, or have their leases resumed, at the same time.
+	retriesAtOnce = 16
+)
+
+// checks returns what the node does for an attachment after its ADD, and when each check becomes due. Unless a check
+// says otherwise, it holds the attachment's lock, and is repeated state.RetryInterval after a failure.
+func (s *Server) checks() []reconcile.Check {
+	checks := []reconcile.Check{
+		{
+			Name: checkEntry, Run: reconcile.Once(s.restorer.restoreEntry),
+			DueOnUpdate: s.restorer.needsRestoring, UpdateDelay: restoreInterval,
+			Failure: "can't restore a pod's annotation; will retry",
+		},
+		{
+			Name: checkNetworkStatus, Run: reconcile.Once(s.updateNetworkStatus),
+			DueOnUpdate: s.needsNetworkStatusUpdate, UpdateDelay: statusDelay,
+			Unlocked:   true, // a slow API server must delay no DEL
+			FirstRetry: statusDelay, LongestRetry: longestStatusRetry,
+			Failure: "can't update the addresses in a pod's network-status; will retry (the admission policy ovn-dhcp-ipam-daemons must allow that annotation)",
+		},
+		{
+			Name: checkBinding, Run: s.warnIfGuestUnconnected,
+			DueOnUpdate: s.expectsBinding, UpdateDelay: bindingTimeout,
+			Failure: "can't check a guest's binding; will retry",
+		},
+		{
+			Name: checkOlderPort, Run: s.upgradePort,
+			DueOnSurvey: s.needsPortUpgrade,
+			Failure:     "can't protect an OVS port from being deleted by OVN-Kubernetes; will retry",
+		},
+		{
+			Name: checkRemoval, Run: reconcile.Once(s.retries.finishRemoval),
+			DueOnSurvey:   s.retries.needsUndo,
+			WithoutRecord: true, // a postponed DEL may find only a port
+			AtOnce:        retriesAtOnce, FirstRetry: firstUndoRetry,
+			Failure: "can't remove an attachment; will retry",
+		},
+		{
+			Name: checkLostLease, Run: reconcile.Once(s.retries.resumeLease),
+			DueOnSurvey: s.retries.needsLeaseResumed,
+			AtOnce:      retriesAtOnce, FirstRetry: firstUndoRetry,
+			Failure: "can't resume a lease; will retry",
+		},
+	}
+	return append(checks, s.ipv6.Checks()...)
+}
