@@ -10,7 +10,6 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -31,8 +30,6 @@ const (
 type adopting struct {
 	needed, listed       chan struct{} // closed once the store has to be watched, and once it has been read
 	setNeeded, setListed func()
-	// edits holds the last edit of each port's entry, while it is being written.
-	edits map[rowgroup.Key]*derive.AdoptionEdit
 }
 
 func newAdopting() adopting {
@@ -42,7 +39,6 @@ func newAdopting() adopting {
 		listed:    listed,
 		setNeeded: sync.OnceFunc(func() { close(needed) }),
 		setListed: sync.OnceFunc(func() { close(listed) }),
-		edits:     map[rowgroup.Key]*derive.AdoptionEdit{},
 	}
 }
 
@@ -131,37 +127,27 @@ func (l *loop) maintainAdoptions() {
 
 // adopt takes the next step in the adoption of a port's addresses.
 func (l *loop) adopt(k rowgroup.Key, step derive.AdoptionStep) {
-	if step.Edit != nil {
-		l.editAdoption(k, step.Edit)
-	}
+	l.setEdit(k, adoptionEdit, l.adoptionEdit(k, step.Edit))
 	if step.Write != nil {
 		l.writeAdoption(k.String(), step.Write)
 	}
 }
 
-// editAdoption writes the controller's part of a port's entry. It tries again until that is written or there is another edit.
-func (l *loop) editAdoption(k rowgroup.Key, edit *derive.AdoptionEdit) {
-	if edit.Equal(l.adopting.edits[k]) {
-		return
+// adoptionEdit returns the edit that answers a guest's claims and counts the answers, or nil if answer is nil.
+func (l *loop) adoptionEdit(k rowgroup.Key, answer *derive.AdoptionEdit) *edit {
+	if answer == nil {
+		return nil
 	}
-	l.adopting.edits[k] = edit
 	var granted, rejected int
-	apply := func(e *podnet.Entry) { granted, rejected = edit.Apply(e) }
-	l.annotatePod(k, writeTimeout, apply, func(ctx context.Context, err error) {
-		switch {
-		case err == nil:
+	e := l.entryEdit(k, func(e *podnet.Entry) { granted, rejected = answer.Apply(e) })
+	e.value = answer
+	e.done = func(err error) {
+		if err == nil {
 			l.metrics.claims.WithLabelValues("granted").Add(float64(granted))
 			l.metrics.claims.WithLabelValues("rejected").Add(float64(rejected))
-		case ctx.Err() == nil && !apierrors.IsNotFound(err):
-			l.log.Warn("can't write adopted addresses into the pod's annotation; trying again", "pod", k.PodName(), "nad", k.NADKey(), "err", err)
 		}
-		l.pending.call(func(Database) {
-			if l.adopting.edits[k] == edit {
-				delete(l.adopting.edits, k)
-			}
-			l.state.DueAt(k, time.Now().Add(minRetry)) // also after a success, since an equal edit may have been skipped
-		})
-	})
+	}
+	return e
 }
 
 // writeAdoption writes a record, beside the loop. about is as in tasks.add.

@@ -4,6 +4,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -12,11 +13,12 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 )
 
-// formerTimeout limits the write of a previous address, for which the port waits.
-const formerTimeout = 2 * time.Second
+// This file is the controller's only writer of pods' annotations. The loop says which edit of each kind a port needs
+// now, and the writer makes all of a port's edits in one request. It never repeats an edit. After a failure it has the
+// port derived again, which gives the edits that are still needed.
 
 // AnnotatePod changes one annotation of the pod that has this podnet.UID. change returns the new
 // value for the present one; "" means that the annotation is not set. What others write at the same
@@ -24,80 +26,158 @@ const formerTimeout = 2 * time.Second
 // apierrors.IsNotFound.
 type AnnotatePod func(ctx context.Context, namespace, name string, uid types.UID, annotation string, change func(old string) (string, error)) error
 
-// annotatePod changes the annotation of a port's pod, beside the loop and within a time limit. Then it calls done, also
-// beside the loop.
-func (l *loop) annotatePod(k rowgroup.Key, limit time.Duration, edit derive.EntryEdit, done func(context.Context, error)) {
-	l.changeAnnotation(k, limit, func(old string) (string, error) { return withEntry(l.annotation, old, k, edit) }, done)
+// formerTimeout limits the write of a previous address, for which the port waits.
+const formerTimeout = 2 * time.Second
+
+// editKind says what an edit is about. The edits of one write are applied in this order.
+type editKind int
+
+const (
+	previousAddressEdit editKind = iota
+	adoptionEdit
+	afterRowsEdit
+	learnedAddressEdit
+	recordEdit
+	reportEdit
+	editKinds
+)
+
+// editNames has the name of each kind for the log.
+var editNames = [editKinds]string{
+	previousAddressEdit: "previous address",
+	adoptionEdit:        "adopted addresses",
+	afterRowsEdit:       "migration state, grant or admission",
+	learnedAddressEdit:  "learned address",
+	recordEdit:          "port record",
+	reportEdit:          "problems",
 }
 
-// changeAnnotation is annotatePod for a change of the whole value.
-func (l *loop) changeAnnotation(k rowgroup.Key, limit time.Duration, change func(old string) (string, error), done func(context.Context, error)) {
-	uid := l.state.PodUID(k)
-	l.learning.tasks.add(k.String(), func(ctx context.Context) {
-		writing, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		done(ctx, l.learning.annotate(writing, k.Namespace(), k.Pod(), uid, l.annotation.String(), change))
+// priority says which other writes an edit may have to wait for.
+type priority int
+
+const (
+	// background edits of all ports share one worker, so that a fault of many ports delays no other write.
+	background priority = iota
+	// rejection edits share another worker. An ADD may wait for one, but many ports can have one at the same time.
+	rejection
+	// immediate edits wait only for those of their own port.
+	immediate
+	priorities
+)
+
+// edit is a change of a port's entry.
+type edit struct {
+	priority priority
+	// apply returns the new value of the annotation. It runs beside the loop, and may be called more than once.
+	apply func(annotation string) (string, error)
+	// value is what the edit writes, or nil if that can't be compared. An edit is dropped while an equal one is written.
+	value any
+	// done may be nil. It is called in the loop with the result, unless the edit was replaced, withdrawn or dropped.
+	done func(error)
+}
+
+// entryEdit returns the immediate edit that makes a change in a port's entry, or nil if change is nil.
+func (l *loop) entryEdit(k rowgroup.Key, change derive.EntryEdit) *edit {
+	if change == nil {
+		return nil
+	}
+	apply := func(old string) (string, error) { return entry.Edit(l.annotation, old, k.NADKey(), change) }
+	return &edit{priority: immediate, apply: apply}
+}
+
+// setEdit says which edit of a kind a port needs now; nil for none. It replaces the one that is still waiting.
+func (l *loop) setEdit(k rowgroup.Key, kind editKind, e *edit) {
+	if e == nil || l.learning.annotate == nil {
+		l.edits.withdraw(k, kind)
+		return
+	}
+	l.scheduleWrite(l.edits.put(k, l.state.PodUID(k), kind, e))
+}
+
+// scheduleWrite adds a task for a port's waiting edits, if they need one. It may run beside the loop.
+func (l *loop) scheduleWrite(p *portEdits) {
+	at, needed := l.edits.schedule(p)
+	if !needed {
+		return
+	}
+	about := [priorities]string{background: "problems", rejection: "rejections", immediate: p.key.String()}[at]
+	l.learning.tasks.add(about, func(ctx context.Context) {
+		edits, ok := l.edits.beginWrite(p, at)
+		if !ok {
+			return
+		}
+		result := l.write(ctx, p, edits)
+		l.edits.endWrite(p)
+		if ctx.Err() != nil {
+			return
+		}
+		l.pending.call(func(Database) { l.handleWrite(p, edits, result) })
+		l.scheduleWrite(p)
 	})
 }
 
-// withEntry returns the value of an annotation after an edit of a port's entry, if there is one.
-func withEntry(annotation podnet.AnnotationKey, value string, k rowgroup.Key, edit derive.EntryEdit) (string, error) {
-	e, ok, err := annotation.EntryIn(value, k.NADKey())
-	if err != nil || !ok {
-		return value, err
-	}
-	edit(&e)
-	return annotation.WithEntry(value, k.NADKey(), e)
+// writeResult says what has become of the edits of one write.
+type writeResult struct {
+	errs    [editKinds]error
+	changed bool
 }
 
-// writePreviousAddress writes the previous address of a port's client into the pod's annotation. Then the port
-// is created, even if the write has failed.
-func (l *loop) writePreviousAddress(k rowgroup.Key, f derive.PreviousAddress) {
-	if l.writingPrevious[f.Client] {
-		return
+// write makes edits in one request. It runs beside the loop. An edit that fails doesn't stop the others: an invalid
+// entry, for example, still gets the report which says so.
+func (l *loop) write(ctx context.Context, p *portEdits, edits editSet) (result writeResult) {
+	timeout := writeTimeout
+	if edits[previousAddressEdit] != nil {
+		timeout = formerTimeout
 	}
-	l.writingPrevious[f.Client] = true
-	l.annotatePod(k, formerTimeout, f.Edit, func(_ context.Context, err error) {
-		if err != nil {
-			l.log.Warn("can't write the pod's previous address into its annotation; it may get another one", "pod", k.PodName(), "nad", k.NADKey(), "address", f.Addr, "err", err)
-		}
-		l.pending.call(func(Database) {
-			delete(l.writingPrevious, f.Client)
-			if apierrors.IsNotFound(err) {
-				// The address is for the pod that has taken the place of this one.
-				l.state.DueAt(k, time.Now().Add(minRetry))
-			} else {
-				l.state.ForgetPreviousAddress(k, f.Client)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := l.learning.annotate(ctx, p.key.Namespace(), p.key.Pod(), p.uid, l.annotation.String(), func(old string) (string, error) {
+		value := old
+		for kind, e := range edits {
+			if e == nil {
+				continue
 			}
-		})
+			edited, err := e.apply(value)
+			result.errs[kind] = err
+			if err == nil {
+				value = edited
+			}
+		}
+		result.changed = value != old
+		return value, nil
 	})
+	for kind := range edits {
+		result.errs[kind] = cmp.Or(err, result.errs[kind])
+	}
+	return result
 }
 
-// editEntry writes the state of a migration, or the answer to a request for static addresses, into a port's entry.
-// It tries again until the edit is written or there is another one.
-func (l *loop) editEntry(k rowgroup.Key, edit derive.EntryEdit) {
-	if edit == nil || l.learning.annotate == nil {
-		return
-	}
-	l.annotatePod(k, writeTimeout, edit, func(ctx context.Context, err error) {
-		if err == nil || ctx.Err() != nil {
-			return
+// handleWrite passes the result of a write to its edits, and decides when to derive the port again.
+func (l *loop) handleWrite(p *portEdits, edits editSet, result writeResult) {
+	k := p.key
+	repeated := l.edits.forget(p, edits)
+	for kind, e := range edits {
+		if e == nil {
+			continue
 		}
-		l.log.Warn("can't write a migration's state or a grant of static addresses into the pod's annotation; trying again", "pod", k.PodName(), "nad", k.NADKey(), "err", err)
-		l.pending.call(func(Database) { l.state.DueAt(k, time.Now().Add(minRetry)) })
-	})
-}
-
-// editRecord changes the record of a port in its entry. It tries again until the edit is written or there is another one.
-func (l *loop) editRecord(k rowgroup.Key, edit *derive.RecordEdit) {
-	if edit == nil || l.learning.annotate == nil {
-		return
-	}
-	l.changeAnnotation(k, writeTimeout, edit.Apply, func(ctx context.Context, err error) {
-		if err == nil || ctx.Err() != nil || apierrors.IsNotFound(err) {
-			return
+		err := result.errs[kind]
+		switch {
+		case err == nil && (result.changed || repeated):
+			// A new sandbox may replace the entry before the loop has read the edit. The pod then seems unchanged.
+			l.state.DueAt(k, time.Now().Add(minRetry))
+		case err == nil:
+		case apierrors.IsNotFound(err):
+			// The source will report that the pod is gone or replaced.
+		default:
+			l.log.Warn("can't write into the pod's annotation", "what", editNames[kind], "pod", k.PodName(), "nad", k.NADKey(), "err", err)
+			retry := minRetry
+			if e.priority == background || editKind(kind) == recordEdit {
+				retry = maxRetry // nothing waits for these
+			}
+			l.state.DueAt(k, time.Now().Add(retry))
 		}
-		l.log.Warn("can't write the record of a port into the pod's annotation; trying again", "pod", k.PodName(), "nad", k.NADKey(), "err", err)
-		l.pending.call(func(Database) { l.state.DueAt(k, time.Now().Add(maxRetry)) })
-	})
+		if e.done != nil {
+			e.done(err)
+		}
+	}
 }

@@ -45,4 +45,5 @@
 // This package has the API and the order of events (loop.go, sync.go). Below it, internal/derive decides which rows
 // should exist, internal/ownership which networks are ours, and internal/problem what to report. All of them run in the
 // loop's goroutine, and need no locks. Writes to annotations and to the southbound database run beside it (tasks.go).
+// All writes to annotations go through one writer (annotate.go), which merges the edits of a port.
 package controller

@@ -43,16 +43,15 @@ type loop struct {
 	zone       *zoneCheck
 	ownership  *ownership.Tracker
 
-	unwanted        map[rowgroup.Key]time.Time               // when rows were first seen to be unwanted
-	retries         workqueue.TypedRateLimiter[rowgroup.Key] // of what could not be written
-	changed         map[object.Ref]bool                      // policies and QoS that have changed in this round
-	learning        learning
-	adopting        adopting
-	flood           floodRepairs
-	writingPrevious map[derive.DHCPClient]bool // clients whose previous address is being written
-	checkedPorts    []rowgroup.Key             // ports whose problems may have changed in this round
-	outages         map[string]string          // why networks are cut off from the site
-	reports         waitingReports
+	unwanted     map[rowgroup.Key]time.Time               // when rows were first seen to be unwanted
+	retries      workqueue.TypedRateLimiter[rowgroup.Key] // of what could not be written
+	changed      map[object.Ref]bool                      // policies and QoS that have changed in this round
+	learning     learning
+	adopting     adopting
+	flood        floodRepairs
+	checkedPorts []rowgroup.Key    // ports whose problems may have changed in this round
+	outages      map[string]string // why networks are cut off from the site
+	edits        editQueue
 }
 
 func newLoop(cfg Config, p *pending) *loop {
@@ -75,27 +74,26 @@ func newLoop(cfg Config, p *pending) *loop {
 	problems.Recorded = cfg.AnnotatePod != nil
 	revisions, _ := cfg.Source.(revisionRecorder)
 	return &loop{
-		source:          source,
-		packedPod:       packedPodsOf(cfg.Source),
-		published:       publishedAddressesIn(cfg.Source),
-		revisions:       revisions,
-		annotation:      cfg.AnnotationKey,
-		log:             cfg.Log,
-		pending:         p,
-		prepared:        make(chan struct{}),
-		state:           state,
-		problems:        problems,
-		metrics:         m,
-		ownership:       ownership.NewTracker(cfg.PluginType, state, cfg.Log),
-		zone:            &zoneCheck{name: cfg.Zone, nodes: sets.New[string]()},
-		unwanted:        map[rowgroup.Key]time.Time{},
-		retries:         workqueue.NewTypedItemExponentialFailureRateLimiter[rowgroup.Key](minRetry, maxRetry),
-		changed:         map[object.Ref]bool{},
-		learning:        newLearning(cfg.AnnotatePod),
-		adopting:        newAdopting(),
-		flood:           newFloodRepairs(),
-		writingPrevious: map[derive.DHCPClient]bool{},
-		outages:         map[string]string{},
+		source:     source,
+		packedPod:  packedPodsOf(cfg.Source),
+		published:  publishedAddressesIn(cfg.Source),
+		revisions:  revisions,
+		annotation: cfg.AnnotationKey,
+		log:        cfg.Log,
+		pending:    p,
+		prepared:   make(chan struct{}),
+		state:      state,
+		problems:   problems,
+		metrics:    m,
+		ownership:  ownership.NewTracker(cfg.PluginType, state, cfg.Log),
+		zone:       &zoneCheck{name: cfg.Zone, nodes: sets.New[string]()},
+		unwanted:   map[rowgroup.Key]time.Time{},
+		retries:    workqueue.NewTypedItemExponentialFailureRateLimiter[rowgroup.Key](minRetry, maxRetry),
+		changed:    map[object.Ref]bool{},
+		learning:   newLearning(cfg.AnnotatePod),
+		adopting:   newAdopting(),
+		flood:      newFloodRepairs(),
+		outages:    map[string]string{},
 	}
 }
 

@@ -77,6 +77,7 @@ func (b *bench) start() {
 	if b.prepare != nil {
 		b.prepare(l, b.m)
 	}
+	checkOwners(b.t, l, b.m)
 	done := make(chan struct{})
 	go b.m.Run(ctx, p.addObject, p.setSynced)
 	go l.prepare(ctx)

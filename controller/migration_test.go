@@ -94,6 +94,7 @@ func (v *moving) start(z *zoneLoop) {
 	p := newPending()
 	z.db.changed = p.addOwner
 	l := newLoop(Config{Source: v.m, PluginType: DefaultPluginType, Zone: z.name, Log: slog.New(slog.DiscardHandler), AnnotatePod: v.m.annotatePod}, p)
+	checkOwners(v.t, l, v.m)
 	v.m.mu.Lock()
 	z.pending = p
 	v.m.changed = func(kind, namespace, name string) {

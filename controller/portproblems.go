@@ -4,11 +4,7 @@
 package controller
 
 import (
-	"context"
 	"slices"
-	"time"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
@@ -74,42 +70,27 @@ func (l *loop) recordProblems() {
 			continue
 		}
 		seen[k] = true
-		report, write := l.state.ProblemReportFor(k, l.problemsToRecord(k))
-		if write {
-			l.writeReport(k, report)
-		} else {
-			l.reports.withdraw(k)
-		}
+		l.setEdit(k, reportEdit, l.reportEdit(k))
 	}
 }
 
-// writeReport writes a report into a port's entry. All reports share one worker, so that a fault of many ports
-// doesn't delay the writes that ADDs and migrations wait for. An ADD also waits for the rejection of its address, so
-// these reports have a second worker. If it overtakes the first, the stale write makes the port due again.
-func (l *loop) writeReport(k rowgroup.Key, report entryproblem.Report) {
-	queued := l.reports.put(k, podReport{l.state.PodUID(k), report})
-	worker := "problems"
-	if slices.ContainsFunc(report.Problems, func(p entryproblem.Problem) bool { return p.Fact.IsRejection() }) {
-		worker = "rejections"
-	} else if queued {
-		return
+// reportEdit returns the edit that writes a port's problems into its entry, or nil if the entry is up to date.
+func (l *loop) reportEdit(k rowgroup.Key) *edit {
+	report, write := l.state.ProblemReportFor(k, l.problemsToRecord(k))
+	if !write {
+		return nil
 	}
-	l.learning.tasks.add(worker, func(ctx context.Context) {
-		latest := l.reports.take(k)
-		if latest == nil {
-			return
-		}
-		writing, cancel := context.WithTimeout(ctx, writeTimeout)
-		defer cancel()
-		err := l.learning.annotate(writing, k.Namespace(), k.Pod(), latest.uid, l.annotation.String(), func(old string) (string, error) {
-			return entryproblem.Controller.Write(old, k.NADKey(), latest.report)
-		})
-		if err == nil || ctx.Err() != nil || apierrors.IsNotFound(err) {
-			return
-		}
-		l.log.Warn("can't write the problems of a port into the pod's annotation; trying again", "pod", k.PodName(), "nad", k.NADKey(), "err", err)
-		l.pending.call(func(Database) { l.state.DueAt(k, time.Now().Add(maxRetry)) })
-	})
+	e := &edit{
+		priority: background,
+		apply:    func(old string) (string, error) { return entryproblem.Controller.Write(old, k.NADKey(), report) },
+		value:    report,
+	}
+	// An ADD decides by a rejection, and so may be waiting for it or for its withdrawal.
+	isRejection := func(p entryproblem.Problem) bool { return p.Fact.IsRejection() }
+	if slices.ContainsFunc(report.Problems, isRejection) || slices.ContainsFunc(l.state.RecordedProblems(k), isRejection) {
+		e.priority = rejection
+	}
+	return e
 }
 
 // recordedProblem returns the problem with a reason that a port's entry has, if any.

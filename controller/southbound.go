@@ -186,13 +186,15 @@ func (l *loop) act(now time.Time, h observedMAC, c derive.BindingDecision) {
 	maps.DeleteFunc(l.learning.accepted, func(_ rowgroup.Key, a acceptance) bool { return now.Sub(a.at) >= derive.ChangeWindow })
 	l.learning.accepted[c.Port] = acceptance{addr: c.Accept.Addr(), at: now}
 	l.log.Info("address learned", "pod", c.Port.PodName(), "nad", c.Port.NADKey(), "address", c.Accept)
-	l.annotatePod(c.Port, writeTimeout, c.Edit, func(ctx context.Context, err error) {
+	e := l.entryEdit(c.Port, c.Edit)
+	e.done = func(err error) {
 		if err != nil {
-			l.unwritten(ctx, fmt.Errorf("write the learned address of pod %s: %w", c.Port.PodName(), err), c.Port, h)
+			l.recallUnwritten(c.Port, h)
 			return
 		}
-		l.unlearn(ctx, map[observedMAC][]sbdb.MACBinding{h: c.Superseded})
-	})
+		l.learning.tasks.add(c.Port.String(), func(ctx context.Context) { l.unlearn(ctx, map[observedMAC][]sbdb.MACBinding{h: c.Superseded}) })
+	}
+	l.setEdit(c.Port, learnedAddressEdit, e)
 }
 
 // unlearn removes MAC bindings from learners. It runs beside the loop.
@@ -201,29 +203,28 @@ func (l *loop) unlearn(ctx context.Context, observed map[observedMAC][]sbdb.MACB
 	defer cancel()
 	all := slices.Concat(slices.Collect(maps.Values(observed))...)
 	for some := range slices.Chunk(all, 500) {
-		if err := l.learning.sb.RemoveMACBindings(writing, some...); err != nil {
-			l.unwritten(ctx, err, rowgroup.Key{}, slices.Collect(maps.Keys(observed))...)
+		err := l.learning.sb.RemoveMACBindings(writing, some...)
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			l.log.Warn("can't process what OVN has learned from ARP; trying again", "err", err)
+			l.pending.call(func(Database) { l.recallUnwritten(rowgroup.Key{}, slices.Collect(maps.Keys(observed))...) })
 			return
 		}
 	}
 }
 
-// unwritten makes the loop look again at what could not be written. port is the port that it
-// was about, or the zero key. It runs beside the loop.
-func (l *loop) unwritten(ctx context.Context, err error, port rowgroup.Key, all ...observedMAC) {
-	if ctx.Err() != nil {
-		return
+// recallUnwritten makes the loop look again at what could not be written. port is the port that it was about, or the
+// zero key.
+func (l *loop) recallUnwritten(port rowgroup.Key, all ...observedMAC) {
+	if a, ok := l.learning.accepted[port]; ok {
+		a.failed = true
+		l.learning.accepted[port] = a
 	}
-	l.log.Warn("can't process what OVN has learned from ARP; trying again", "err", err)
-	l.pending.call(func(Database) {
-		if a, ok := l.learning.accepted[port]; ok {
-			a.failed = true
-			l.learning.accepted[port] = a
-		}
-		for _, h := range all {
-			l.learning.recalls[h] = recall{time.Now().Add(minRetry), cmp.Or(port, l.learning.recalls[h].port)}
-		}
-	})
+	for _, h := range all {
+		l.learning.recalls[h] = recall{time.Now().Add(minRetry), cmp.Or(port, l.learning.recalls[h].port)}
+	}
 }
 
 // bound reports whether OVN has bound a port to a chassis. The northbound database decides if the

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -142,9 +144,7 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired derive.Outcome) (s step
 		l.suspended(k, err)
 		return s, false
 	}
-	if s.outcome.Previous != nil {
-		l.writePreviousAddress(k, *s.outcome.Previous)
-	}
+	l.setEdit(k, previousAddressEdit, l.previousAddressEdit(k, s.outcome.Previous))
 	l.adopt(k, s.outcome.Adoption)
 	l.setProblems(k, k.String(), slices.Concat(s.outcome.Problems, l.bindingProblems(time.Now(), k, s.outcome.Rows)))
 	if k.Kind == rowgroup.KindNetwork {
@@ -153,7 +153,7 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired derive.Outcome) (s step
 	l.checkFlooding(time.Now(), k, s.outcome.Rows)
 	if s.want, act = l.target(k, s.outcome); !act {
 		l.retries.Forget(k)
-		l.editRecord(k, s.outcome.Record)
+		l.setEdit(k, recordEdit, portRecordEdit(s.outcome.Record))
 		return s, false
 	}
 	var err error
@@ -163,11 +163,41 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired derive.Outcome) (s step
 	}
 	if s.change.Empty() {
 		l.retries.Forget(k)
-		l.editEntry(k, s.outcome.Edit)
-		l.editRecord(k, s.outcome.Record)
+		l.editAfterRows(s)
 		return s, false
 	}
 	return s, true
+}
+
+// previousAddressEdit returns the edit that tells the node the previous address of a port's client, or nil if previous is
+// nil. The port is created after the write, even if that has failed.
+func (l *loop) previousAddressEdit(k rowgroup.Key, previous *derive.PreviousAddress) *edit {
+	if previous == nil {
+		return nil
+	}
+	e := l.entryEdit(k, previous.Edit)
+	e.value = previous
+	e.done = func(err error) {
+		if !apierrors.IsNotFound(err) { // otherwise the address is for the pod that takes the place of this one
+			l.state.ForgetPreviousAddress(k, previous.Client)
+		}
+	}
+	return e
+}
+
+// editAfterRows sets the edits that may be written only when the database has a step's rows. The controller of another
+// zone, for example, enables its port as soon as it reads that ours has yielded.
+func (l *loop) editAfterRows(s step) {
+	l.setEdit(s.key, afterRowsEdit, l.entryEdit(s.key, s.outcome.Edit))
+	l.setEdit(s.key, recordEdit, portRecordEdit(s.outcome.Record))
+}
+
+// portRecordEdit returns the edit that changes the record of a port, or nil if record is nil.
+func portRecordEdit(record *derive.RecordEdit) *edit {
+	if record == nil {
+		return nil
+	}
+	return &edit{priority: immediate, apply: record.Apply, value: record}
 }
 
 // isNewNetwork reports whether a group is a network of which no row exists. A zone gets these before its first node.
@@ -228,8 +258,7 @@ func (l *loop) transact(ctx context.Context, db Database, steps []step) (refusal
 		l.log.Debug("rows written", "key", s.change.Key, "change", s.change)
 		l.retries.Forget(s.key)
 		l.state.RecordWrite(s.key, s.want)
-		l.editEntry(s.key, s.outcome.Edit)
-		l.editRecord(s.key, s.outcome.Record)
+		l.editAfterRows(s)
 	}
 	return nil, nil
 }

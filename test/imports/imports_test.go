@@ -35,9 +35,9 @@ var utilities = []string{"internal/backoff", "internal/net/eui64", "internal/net
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.
 var allowed = map[string][]string{
-	"controller":                    {"internal/packed", "controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
+	"controller":                    {"internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
 	"controller/internal/ownership": {"controller/internal/derive", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
-	"controller/internal/derive":    {"internal/annotation/portaddr", "internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/nadconfig", "internal/config/podnic", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
+	"controller/internal/derive":    {"internal/annotation/entry", "internal/annotation/portaddr", "internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/nadconfig", "internal/config/podnic", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
 	"controller/internal/problem":   {"controller/internal/object", "controller/internal/collections"},
 	"controller/internal/rowgroup":  {"controller/internal/object", "controller/policy", "podnet"},
 	"controller/internal/fixture":   {"controller/internal/object", "sbdb"},
@@ -86,7 +86,7 @@ var allowed = map[string][]string{
 	"nbdb":                             {"models/nb", "internal/nbschema", "internal/ovsdb"},
 	"nbdb/hostclient":                  {},
 	"sbdb":                             {"models/sb", "internal/ovsdb"},
-	"internal/annotation/entryproblem": {},
+	"internal/annotation/entryproblem": {"internal/annotation/entry"},
 	"cmd/internal/referencegen":        {"internal/podevent/catalog", "cniserver/wire"},
 	"internal/adopted":                 {},
 	"internal/backoff":                 {},

@@ -79,9 +79,6 @@ type AdoptionEdit struct {
 	adoption podnet.Adoption
 }
 
-// Equal reports whether two edits, which may be nil, have the same effect.
-func (edit *AdoptionEdit) Equal(other *AdoptionEdit) bool { return deepEqual(edit, other) }
-
 // Apply edits an entry, and returns how many of its claims are newly granted and rejected.
 func (edit *AdoptionEdit) Apply(e *podnet.Entry) (granted, rejected int) {
 	if e.MAC.String() != edit.mac {

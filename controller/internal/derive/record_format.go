@@ -4,9 +4,9 @@
 package derive
 
 import (
-	"encoding/json"
-	"strings"
+	"maps"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -15,9 +15,8 @@ import (
 // row as evidence if the database is lost. It exists only while it is needed (see portRecords.needsRecord), so an
 // ordinary pod costs no extra write.
 
-// recordField is the field of an annotation entry that holds a portRecord. Package podnet preserves it like any other
-// field that it doesn't know.
-const recordField = "port_record"
+// recordField is the field of an annotation entry that holds a portRecord.
+const recordField = entry.Extra[portRecord](entry.PortRecord)
 
 // portRecord is the copy of a port's row in the pod's annotation. It is a stored format, so new fields must be optional.
 type portRecord struct {
@@ -43,18 +42,10 @@ type portRecord struct {
 
 // parseRecords returns the valid backup copies of ports' rows in a pod's annotation, by NAD key.
 func parseRecords(annotation string) map[string]*portRecord {
-	if !strings.Contains(annotation, recordField) {
-		return nil
-	}
-	var entries map[string]map[string]json.RawMessage
-	_ = json.Unmarshal([]byte(annotation), &entries) // an entry that isn't a JSON object is skipped, and the others are still decoded
-	records := map[string]*portRecord{}
-	for nadKey, fields := range entries {
-		var r portRecord
-		if json.Unmarshal(fields[recordField], &r) == nil && r.Settings.netConf(r.Network, podnet.NADName(nadKey)) != nil {
-			records[nadKey] = &r
-		}
-	}
+	records := recordField.Read(annotation)
+	maps.DeleteFunc(records, func(nadKey string, r *portRecord) bool {
+		return r.Settings.netConf(r.Network, podnet.NADName(nadKey)) == nil
+	})
 	return records
 }
 
@@ -67,15 +58,5 @@ type RecordEdit struct {
 // Apply returns the value of a pod's annotation after the edit. It changes nothing if the attachment's entry is gone or
 // unreadable.
 func (edit RecordEdit) Apply(annotation string) (string, error) {
-	var entries, fields map[string]json.RawMessage
-	if json.Unmarshal([]byte(annotation), &entries) != nil || json.Unmarshal(entries[edit.nadKey], &fields) != nil || fields == nil {
-		return annotation, nil
-	}
-	delete(fields, recordField)
-	if edit.record != nil {
-		fields[recordField], _ = json.Marshal(edit.record) // strings, numbers and booleans can't fail to marshal
-	}
-	entries[edit.nadKey], _ = json.Marshal(fields) // values that were read as JSON can't fail to marshal
-	text, err := json.Marshal(entries)
-	return string(text), err
+	return recordField.Write(annotation, edit.nadKey, edit.record)
 }

@@ -5,15 +5,13 @@
 //
 // Events can't say whether an attachment works now: they expire, the API's rate limit drops some, and a daemon that
 // has restarted doesn't know which ones to withdraw. So each daemon keeps a field of the entry equal to what it finds.
-// The field exists only while there is a problem, so a healthy pod costs no write. Package podnet preserves it like any
-// field that it doesn't know.
+// The field exists only while there is a problem, so a healthy pod costs no write.
 package entryproblem
 
 import (
-	"encoding/json"
 	"slices"
-	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -23,8 +21,8 @@ type Field string
 
 // The fields of the controller and of the node daemon.
 const (
-	Controller Field = "port_problems"
-	Node       Field = "node_problems"
+	Controller Field = entry.PortProblems
+	Node       Field = entry.NodeProblems
 )
 
 // IsAdvisory reports whether the controller's problems with this reason never keep an attachment from working.
@@ -79,17 +77,15 @@ func Trim(problems []Problem) []Problem {
 
 // Read returns the valid reports in the value of a pod's annotation, by NAD key.
 func (f Field) Read(annotation string) map[string]Report {
-	if !strings.Contains(annotation, string(f)) {
-		return nil
-	}
-	var entries map[string]map[string]json.RawMessage
-	_ = json.Unmarshal([]byte(annotation), &entries) // an entry that is no object has no report, and hides no other
-	reports := map[string]Report{}
-	for nadKey, fields := range entries {
-		var r Report
-		if json.Unmarshal(fields[string(f)], &r) == nil && len(r.Problems) > 0 {
-			reports[nadKey] = r
+	var reports map[string]Report
+	for nadKey, r := range entry.Extra[Report](f).Read(annotation) {
+		if len(r.Problems) == 0 {
+			continue
 		}
+		if reports == nil {
+			reports = map[string]Report{}
+		}
+		reports[nadKey] = *r
 	}
 	return reports
 }
@@ -97,18 +93,8 @@ func (f Field) Read(annotation string) map[string]Report {
 // Write returns the value of a pod's annotation with a report in an entry. A report without problems removes the
 // field. Nothing changes if the entry is missing or unreadable.
 func (f Field) Write(annotation, nadKey string, r Report) (string, error) {
-	var entries, fields map[string]json.RawMessage
-	if json.Unmarshal([]byte(annotation), &entries) != nil || json.Unmarshal(entries[nadKey], &fields) != nil || fields == nil {
-		return annotation, nil
+	if len(r.Problems) == 0 {
+		return entry.Extra[Report](f).Write(annotation, nadKey, nil)
 	}
-	if len(r.Problems) == 0 && fields[string(f)] == nil {
-		return annotation, nil
-	}
-	delete(fields, string(f))
-	if len(r.Problems) > 0 {
-		fields[string(f)], _ = json.Marshal(r) // strings, addresses and booleans can't fail to marshal
-	}
-	entries[nadKey], _ = json.Marshal(fields) // nor can what was read as JSON
-	text, err := json.Marshal(entries)
-	return string(text), err
+	return entry.Extra[Report](f).Write(annotation, nadKey, &r)
 }
