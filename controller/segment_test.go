@@ -4,11 +4,16 @@
 package controller
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -111,4 +116,60 @@ func TestStaticAddressOfOtherNetworkOnSegment(t *testing.T) {
 	withRanges(t, virtualMACGrants, func(b *bench) {
 		b.wantAnswer("ns", "p1", "is in use by pod ns/p2")
 	}, fixture.NAD, secondNAD(onFirstSegment), onSecond(fixture.Pod("p2", mac2, "192.0.2.10/24")), entryPod("ns", 1, asksOwn))
+}
+
+// asTarget turns a pod into the target of a migration of the VM with a name.
+func asTarget(pod, vm string) string {
+	return strings.Replace(pod, "  annotations:", "  labels: {vm.kubevirt.io/name: "+vm+", kubevirt.io/migrationJobUID: job, kubevirt.io/nodeName: elsewhere}\n  annotations:", 1)
+}
+
+func (b *bench) wantPortExists(when, nad, pod string) {
+	b.t.Helper()
+	name := podnet.PortName(nad, "ns", pod)
+	if !slices.ContainsFunc(b.db.All().Ports, func(p nbdb.Port) bool { return p.Name == name }) {
+		b.t.Errorf("%s: port %s doesn't exist:\n%s", when, name, b.m.reported())
+	}
+}
+
+func TestRunningDuplicateMigrates(t *testing.T) {
+	withRanges(t, "[]", func(b *bench) {
+		b.change(secondNAD(onFirstSegment))
+		b.change(asTarget(fixture.Pod("target", mac1, ""), "p1"))
+		b.wantPortExists("in the migration", "ns/net", "target")
+	}, fixture.NAD, secondNAD(""), fixture.VM("p1", mac1, "192.0.2.1/24", "bound"), onSecond(fixture.VM("p2", mac1, "192.0.2.2/24", "bound")))
+}
+
+func TestMigrationToOtherNetworkOutranksCopy(t *testing.T) {
+	withRanges(t, "[]", func(b *bench) {
+		b.change(asGuest(fixture.Pod("copy", mac1, ""), ""))
+		b.change(onSecond(asTarget(fixture.Pod("target", mac1, ""), "p1")))
+		b.wantPortExists("in the migration", "ns/second", "target")
+	}, fixture.NAD, secondNAD(onFirstSegment), fixture.VM("p1", mac1, "192.0.2.1/24", "bound"))
+}
+
+func TestObserverLeavesOutRejectedAddress(t *testing.T) {
+	withRanges(t, "[]", func(b *bench) {
+		b.change(onSecond(fixture.Pod("p2", mac2, "192.0.2.1/24")))
+		observer := derive.NewObserver(derive.Options{PluginType: DefaultPluginType})
+		for nad, pod := range map[string]string{"net": "p1", "second": "p2"} {
+			observer.SetNAD("ns/"+nad, b.m.Object(object.KindNAD, "ns", nad))
+			observer.SetPod("ns/"+pod, b.m.Pod("ns", pod))
+		}
+		observer.Update(time.Now())
+		if first, second := observer.Attachments("ns/p1"), observer.Attachments("ns/p2"); len(first) != 1 || len(second) != 0 {
+			b.t.Errorf("the Observer gives the holder %v, and the rejected pod %v", first, second)
+		}
+	}, fixture.NAD, secondNAD(onFirstSegment), fixture.Pod("p1", mac1, "192.0.2.1/24"))
+}
+
+// The record of a stopped VM reserves its address only on its own network.
+func TestAdoptedAddressTakenOnOtherNetwork(t *testing.T) {
+	withRanges(t, openRange(""), func(b *bench) {
+		b.startAdopter("ns", 1).adopt(10)
+		b.change("- Pod ns/p1")
+		b.change(onSecond(fixture.Pod("p2", otherMAC, "192.0.2.10/24")))
+		guest := b.startAdopter("ns", 1)
+		b.wantAddressesOfPorts("after the VM's start", guest.mac, otherMAC+" 192.0.2.10")
+		b.wantProblem("after the VM's start", podevent.AddressInUse)
+	}, fixture.NAD, secondNAD(onFirstSegment))
 }

@@ -151,7 +151,7 @@ func (arb *addressArbiter) addressesWonBy(k rowgroup.Key, e annotationEntry, net
 			}
 			continue
 		}
-		if arb.ports.byIP.HasOnly(a.String(), k) || arb.reservation(network, a) != nil {
+		if arb.ports.byIP.HasOnly(a.String(), k) || arb.reservation(network, a) != nil && !arb.isUsedOnOtherNetwork(e, network, a) {
 			addrs = append(addrs, a)
 			continue
 		}
@@ -248,10 +248,14 @@ func (arb *addressArbiter) strongerClaimant(k rowgroup.Key, network string, port
 	})
 }
 
-// isRunningWith reports whether a port has an address that it still wants, and its ADD has succeeded.
+// isRunningWith reports whether a port has an address that it still wants, and its ADD has succeeded. For a
+// migration's target, the ADD of the source pod counts too.
 func (arb *addressArbiter) isRunningWith(k rowgroup.Key, claim addressClaim) bool {
 	p, e, ok := arb.objects.annotationEntryOf(k)
-	return ok && claim.wants && claim.has && p.wasAttached(e)
+	if !ok || !claim.wants || !claim.has {
+		return false
+	}
+	return p.wasAttached(e) || arb.networks.anyOtherPodOfNICOnSegment(p, e, (*pod).wasAttached)
 }
 
 // sharedMACProblems returns a problem if a port is running with the same MAC address as one of another network on its segment.
@@ -331,7 +335,7 @@ func (arb *addressArbiter) nicHasMatchingPort(p *pod, e annotationEntry, inRow f
 		attached := len(e.addrs) > 0 || p.vm != "" && e.State != "" || arb.objects.usedWithoutDatabase() && e.hadLease()
 		return inRow(arb.networks.lastKnownPort(e.key)) || attached && arb.objects.locationOf(p) != inOurZone
 	}
-	return has(p, e) || arb.networks.anyOtherPodOfNIC(p, e, has)
+	return has(p, e) || arb.networks.anyOtherPodOfNICOnSegment(p, e, has)
 }
 
 // claimOfClientID returns a port's claim to a DHCP client identifier. For a default identifier, this is the claim to the
@@ -377,7 +381,7 @@ func (arb *addressArbiter) hasIP(p *pod, e annotationEntry, a netip.Addr) bool {
 		return true // an Observer has no rows to check, and even a granted but unused static address may have come first
 	}
 	has := func(p *pod, e annotationEntry) bool { return arb.portHasIP(p, e, a) }
-	return has(p, e) || arb.networks.anyOtherPodOfNIC(p, e, has) || arb.sharingPortHasVirtualIP(e, a)
+	return has(p, e) || arb.networks.anyOtherPodOfNICOnSegment(p, e, has) || arb.sharingPortHasVirtualIP(e, a)
 }
 
 // portHasIP reports whether an attachment's own port has an IP address. The rows of other zones are not visible, but an

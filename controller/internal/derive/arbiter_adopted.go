@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
 )
 
-// In a range that is open to adoption, the record of an address outranks every other claim, whether its VM runs or not.
+// In a range that is open to adoption, the record of an address outranks every other claim on its network, whether its VM runs or not.
 
 // holderOf returns the holder of the addresses that an entry's NIC adopts.
 func holderOf(e annotationEntry, network string) adopted.Holder {
@@ -41,6 +42,15 @@ func (arb *addressArbiter) reservation(network string, a netip.Addr) *adoptionRe
 		return nil
 	}
 	return r
+}
+
+// isUsedOnOtherNetwork reports whether a port of another network on the segment wants an address. A record doesn't keep
+// such a port from the address, because it is stored for one network.
+func (arb *addressArbiter) isUsedOnOtherNetwork(e annotationEntry, network string, a netip.Addr) bool {
+	_, found := arb.firstConflictingPort(e.key, network, arb.otherClaimants(e, a), func(other rowgroup.Key) bool {
+		return arb.networks.networkOfPort(other) != network && arb.stillWantsIP(other, a)
+	})
+	return found
 }
 
 // mayBeReserved reports whether a port has to wait for an address until the records have been read. It needn't if it has

@@ -47,7 +47,7 @@ func (arb *addressArbiter) claimOfStation(p *pod, e annotationEntry, mac string)
 	has := func(p *pod, e annotationEntry) bool {
 		return arb.networks.lastKnownPort(e.key).hasMAC(mac) || e.admission.Admits(mac) && arb.objects.locationOf(p) != inOurZone
 	}
-	c := addressClaim{wants: true, has: has(p, e) || arb.networks.anyOtherPodOfNIC(p, e, has), hadLease: e.admission.Admits(mac)}
+	c := addressClaim{wants: true, has: has(p, e) || arb.networks.anyOtherPodOfNICOnSegment(p, e, has), hadLease: e.admission.Admits(mac)}
 	c.weak = !c.has && !c.hadLease || arb.objects.isTerminatingOnDeadNode(e.key)
 	return c
 }

@@ -35,13 +35,21 @@ func (nets *networks) linkOf(e annotationEntry) podnet.NIC {
 // anyOtherPodOfNIC reports whether test returns true for the annotation entry of e's NIC in another active pod of p's
 // VM, on the same network.
 func (nets *networks) anyOtherPodOfNIC(p *pod, e annotationEntry, test func(*pod, annotationEntry) bool) bool {
+	return nets.anyOtherPodOfNICOnSegment(p, e, func(other *pod, theirs annotationEntry) bool {
+		return nets.networkOfPort(theirs.key) == nets.networkOfPort(e.key) && test(other, theirs)
+	})
+}
+
+// anyOtherPodOfNICOnSegment is like anyOtherPodOfNIC, but includes the other networks of the segment. A migration can move
+// a NIC to one of these.
+func (nets *networks) anyOtherPodOfNICOnSegment(p *pod, e annotationEntry, test func(*pod, annotationEntry) bool) bool {
 	for _, name := range nets.objects.podsOfGuest(p) {
 		other := nets.objects.pods.Get(name)
 		if name == e.key.PodName() || !other.active {
 			continue
 		}
 		theirs, ok := nets.sameNICIn(e, other)
-		if ok && nets.networkOfPort(theirs.key) == nets.networkOfPort(e.key) && test(other, theirs) {
+		if ok && nets.isOnSegmentOf(theirs.key, nets.networkOfPort(e.key)) && test(other, theirs) {
 			return true
 		}
 	}
