@@ -35,8 +35,13 @@ func (p Problem) isAbout(nadKey string) bool {
 
 // replaces reports whether two Events are about the same problem. The node daemon reports on one attachment at a time.
 func (p Problem) replaces(other Problem) bool {
-	forOthers := p.origin == node && p.facts != "" && other.facts != "" && p.facts != other.facts
-	return other.Reason == p.Reason && other.network == p.network && !forOthers
+	if other.Reason != p.Reason || other.network != p.network {
+		return false
+	}
+	if p.origin != node || p.facts == "" || other.facts == "" {
+		return true
+	}
+	return podevent.Problem{Facts: p.facts}.Attachment() == podevent.Problem{Facts: other.facts}.Attachment()
 }
 
 // origin says who has created an Event, and so how far it tells the present state.

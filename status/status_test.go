@@ -286,6 +286,19 @@ func TestProblemsByAnnotation(t *testing.T) {
 	}
 }
 
+// A guest can make up any number of stations, and their Events must not push out other problems.
+func TestEventsAboutStationsReplaceEachOther(t *testing.T) {
+	var all Problems
+	for _, mac := range []string{"02:57:00:00:00:01", "02:57:00:00:00:02"} {
+		e := warning("web", podevent.StationRejected, "network lan: "+mac, now)
+		e.Annotations = podevent.Annotations([]podevent.Fact{{Attachment: "default/lan", MAC: mac}})
+		all.Add(e)
+	}
+	if got := all.byPod["web"]; len(got) != 1 {
+		t.Errorf("got %v, want only the last problem", got)
+	}
+}
+
 func TestBindingIgnoresWording(t *testing.T) {
 	for message, want := range map[string]string{
 		"port p of attachment default/lan should be bound": BindingFailed,

@@ -28,6 +28,7 @@ func TestDiagnoseAppliance(t *testing.T) {
 			`"static":{"appliance":{"all":true},"grant":{"appliance":{"stations":2}}}},` + e.Subject.Annotations[podnet.Annotation][1:]
 	}
 	event := func(text string) change { return func(e *Evidence) { e.Events = append(e.Events, text) } }
+	withFacts := func(facts string) change { return func(e *Evidence) { e.EventFacts = []string{facts} } }
 	rejected := func(e *Evidence) {
 		failing(e, StepAwaitGrant, "namespace default may not route 10.8.0.0/16")
 		e.Subject.Annotations = map[string]string{}
@@ -51,7 +52,17 @@ func TestDiagnoseAppliance(t *testing.T) {
 		"one that has become a station": {[]change{asks, granted(`"stations":2`), listed, event("ForeignMACDropped: network lan: " + station)}, "port security", ""},
 		"a rejected station":            {[]change{asks, granted(`"stations":2`), event("StationRejected: network lan: it is full")}, "stations", "it is full"},
 		"one of another NIC":            {[]change{asks, granted(`"stations":2`), event("StationRejected: network wan: it is full")}, "stations", ""},
-		"stations that can't be seen":   {[]change{asks, granted(`"stations":2`), unseen}, "stations", "learn: off"},
+		"facts name this NIC":           {[]change{event("ForeignMACDropped: in other words"), withFacts(`[{"attachment":"default/lan"}]`)}, "port security", "in other words"},
+		"facts name a second NIC":       {[]change{event("ForeignMACDropped: network lan: grant stations"), withFacts(`[{"attachment":"default/lan/1"}]`)}, "port security", ""},
+		"facts name a station": {[]change{
+			asks, granted(`"stations":2`), listed, event("ForeignMACDropped: network lan: in other words"),
+			withFacts(`[{"attachment":"default/lan","mac":"` + station + `"}]`),
+		}, "port security", ""},
+		"only the words name a station": {[]change{
+			asks, granted(`"stations":2`), listed, event("StationRejected: network lan: its address is that of " + station),
+			withFacts(`[{"attachment":"default/lan","mac":"02:57:00:00:00:02"}]`),
+		}, "stations", "its address is that of"},
+		"stations that can't be seen": {[]change{asks, granted(`"stations":2`), unseen}, "stations", "learn: off"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := healthy()

@@ -348,6 +348,8 @@ type Evidence struct {
 	NADOwner string
 	// Events are warnings on the pod, the newest last, each as "reason: message".
 	Events []string
+	// EventFacts has the annotation ovn-dhcp-ipam/facts of each of Events, or "" for one without it. It may be nil.
+	EventFacts []string
 	// Node and Controller are nil if they did not answer; NodeError and ControllerError
 	// say why. It may be that the user may not ask them.
 	Node            *Node

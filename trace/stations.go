@@ -63,15 +63,21 @@ func describeStationTrouble(s podnet.Station, admission *podnet.Admission) (trou
 	return "", ""
 }
 
-// lastEventAboutMAC returns the message of the newest Event about a further MAC address on this network that has one of the
+// lastEventAboutMAC returns the message of the newest Event about a further MAC address behind this NIC that has one of the
 // reasons, or "". Only Events show such addresses, since a rejected station leaves the entry at once. An Event is ignored
 // if its address has become a station since.
 func (a *attachment) lastEventAboutMAC(reasons ...string) string {
-	for _, event := range slices.Backward(a.Events) {
+	network := ""
+	if a.conf != nil {
+		network = a.conf.Name
+	}
+	for i, event := range slices.Backward(a.Events) {
 		p := podevent.ParseProblem(event)
-		isListed := func(s podnet.Station) bool { return strings.Contains(p.Message, s.MAC) }
-		onNetwork := a.conf == nil || strings.Contains(p.Message, "network "+a.conf.Name+": ")
-		if slices.Contains(reasons, p.Reason) && onNetwork && !slices.ContainsFunc(a.entry.Stations, isListed) {
+		if i < len(a.EventFacts) {
+			p.Facts = a.EventFacts[i]
+		}
+		isListed := func(s podnet.Station) bool { return p.IsAboutMAC(s.MAC) }
+		if slices.Contains(reasons, p.Reason) && p.IsAboutNIC(a.NADKey, network) && !slices.ContainsFunc(a.entry.Stations, isListed) {
 			return p.Message
 		}
 	}

@@ -12,7 +12,8 @@ import (
 // Fact says in machine-readable form which attachment and address one problem of a pod is about. The controller reports
 // all problems of a pod that have the same reason in one Event, so an Event can have several facts. The pod's
 // annotation has the same facts, so they are stored data: new fields must be optional. AddressInUse, MACAddressInUse,
-// DHCPClientIDInUse and PortNotBound have them.
+// DHCPClientIDInUse and PortNotBound have them. An Event of the node daemon has one, with the attachment and, if it is
+// about a station, that station's MAC address.
 type Fact struct {
 	// Attachment is the NAD key of the pod's attachment.
 	Attachment string `json:"attachment"`
@@ -89,6 +90,35 @@ func (p Problem) IsAboutAddress(addr netip.Addr) bool {
 		return messageHasWord(p.Message, addr.String())
 	}
 	return slices.ContainsFunc(facts, func(f Fact) bool { return f.Address == addr })
+}
+
+// IsAboutNIC reports whether a problem that a node daemon has reported concerns the pod's attachment with this NAD key,
+// which is on this network. "" stands for an unknown network.
+func (p Problem) IsAboutNIC(nadKey, network string) bool {
+	if attachment := p.Attachment(); attachment != "" {
+		return attachment == nadKey
+	}
+	return network == "" || NetworkInMessage(p.Message) == network
+}
+
+// Attachment returns the NAD key in the facts of a node daemon's problem, or "" if it has none.
+func (p Problem) Attachment() string { return p.nodeFact().Attachment }
+
+// IsAboutMAC reports whether a problem that a node daemon has reported concerns this further MAC address behind a NIC.
+func (p Problem) IsAboutMAC(mac string) bool {
+	if fact := p.nodeFact(); fact.MAC != "" {
+		return fact.MAC == mac
+	}
+	return messageHasWord(p.Message, mac)
+}
+
+// nodeFact returns the only Fact of a node daemon's Event, or the zero Fact.
+func (p Problem) nodeFact() Fact {
+	facts, ok := p.decodeFacts()
+	if !ok || len(facts) == 0 {
+		return Fact{}
+	}
+	return facts[0]
 }
 
 // HolderOf returns the attachment that has an address according to the problem, or false if the problem names none.

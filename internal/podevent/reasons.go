@@ -544,6 +544,27 @@ const (
 	// Object: Pod
 	// Remedy: Correct `ipam.relay.nodes`, or check those nodes, their ovn-controller and their `ovn-bridge-mappings`.
 	NoGatewayNode = "NoGatewayNode"
+
+	// The pod selects a NAD that doesn't exist.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Create the NAD, or correct the pod's network selection.
+	NetworkNotFound = "NetworkNotFound"
+
+	// The pod's node has no node daemon that is ready, so leases may not be renewed.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Read the log and the Events of the node daemon's pod. If the node has none, check the DaemonSet's node selector and tolerations.
+	NodeDaemonNotReady = "NodeDaemonNotReady"
+
+	// The controller that serves the pod's node is down or not ready, so OVN may not be updated.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Read the log and the Events of the controller's pod, and check its connection to the northbound database.
+	ControllerNotReady = "ControllerNotReady"
 )
 
 // Events of Kubernetes.

@@ -12,17 +12,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 )
 
 // A daemon that is down reports nothing, so status reads the daemons' health from their pods.
-
-// Reasons of the problems with daemons.
-const (
-	nodeDaemonNotReady = "NodeDaemonNotReady"
-	controllerNotReady = "ControllerNotReady"
-)
 
 // healthLasts is for how long status relies on one reading of the daemons' pods.
 const healthLasts = 30 * time.Second
@@ -115,10 +110,10 @@ func (h *health) add(pod *corev1.Pod) {
 func (h *health) problems(node string) []status.Problem {
 	var out []status.Problem
 	if why := noneReady(h.nodes[node], kube.NodeApp, node); why != "" {
-		out = append(out, status.Problem{Reason: nodeDaemonNotReady, Message: why + ", so leases may not be renewed"})
+		out = append(out, status.Problem{Reason: podevent.NodeDaemonNotReady, Message: why + ", so leases may not be renewed"})
 	}
 	if why := h.controllerProblem(node); why != "" {
-		out = append(out, status.Problem{Reason: controllerNotReady, Message: why + ", so OVN may not be updated"})
+		out = append(out, status.Problem{Reason: podevent.ControllerNotReady, Message: why + ", so OVN may not be updated"})
 	}
 	return out
 }

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
 
@@ -40,13 +41,13 @@ func TestDaemonHealth(t *testing.T) {
 	}{
 		{"node a ready, central b ready, central c pending", false, ""},
 		{"node a ready", false, ""},
-		{"node a ready", true, controllerNotReady},
-		{"node b ready, central b ready", false, nodeDaemonNotReady},
-		{"node a failing, central b ready", false, nodeDaemonNotReady},
-		{"node a ready, central a ready, central b failing", false, controllerNotReady},
-		{"node a ready, central b pending", false, controllerNotReady},
+		{"node a ready", true, podevent.ControllerNotReady},
+		{"node b ready, central b ready", false, podevent.NodeDaemonNotReady},
+		{"node a failing, central b ready", false, podevent.NodeDaemonNotReady},
+		{"node a ready, central a ready, central b failing", false, podevent.ControllerNotReady},
+		{"node a ready, central b pending", false, podevent.ControllerNotReady},
 		{"node a ready, zone a ready, zone b failing", false, ""},
-		{"node a ready, zone b ready", false, controllerNotReady},
+		{"node a ready, zone b ready", false, podevent.ControllerNotReady},
 	} {
 		h := newHealth()
 		h.deployed = test.deployed

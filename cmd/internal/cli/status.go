@@ -113,9 +113,6 @@ func (l *lister) readProblems(namespace, name string) {
 	}
 }
 
-// networkNotFound is the reason of the problem of a pod that selects a NAD that doesn't exist.
-const networkNotFound = "NetworkNotFound"
-
 // listedNAD is a NAD's configuration, or the error from reading it.
 type listedNAD struct {
 	nadconfig.Config
@@ -169,7 +166,7 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		}
 		if config.blocks(pod) {
 			message := fmt.Sprintf("NetworkAttachmentDefinition %s does not exist", podnet.NADName(a.Network))
-			found[i].Problems = append(found[i].Problems, status.Problem{Reason: networkNotFound, Message: message})
+			found[i].Problems = append(found[i].Problems, status.Problem{Reason: podevent.NetworkNotFound, Message: message})
 			continue
 		}
 		if err := config.Refusal(); err != nil && !a.Works() {

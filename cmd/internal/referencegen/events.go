@@ -33,7 +33,7 @@ In scripts, match on the reason and on these annotations of the Event, because m
 | Annotation | On | Value |
 | --- | --- | --- |
 | 'ovn-dhcp-ipam/network' | The node daemon's Events | The network's name. |
-| 'ovn-dhcp-ipam/facts' | 'AddressInUse', 'PortNotBound' | A JSON list with an object for each problem. 'attachment' is the key of the pod's attachment, such as 'default/lan'. 'AddressInUse' also has 'address', and a 'holder' with 'namespace', 'pod' and 'attachment'. |
+| 'ovn-dhcp-ipam/facts' | The node daemon's Events, 'AddressInUse', 'MACAddressInUse', 'DHCPClientIDInUse', 'PortNotBound' | A JSON list with an object for each problem. 'attachment' is the key of the pod's attachment, such as 'default/lan'. A rejection also has 'address', 'mac' or 'client_id', and, if a pod has that, a 'holder' with 'namespace', 'pod' and 'attachment'. An Event about a station has its 'mac'. |
 `
 
 // markdown replaces the apostrophes around code with backticks, which a raw string can't contain.

@@ -75,7 +75,7 @@ func (g *Tracker) processStations(ctx context.Context, key string, start func(fu
 	ctx, cancel := context.WithTimeout(ctx, taskTimeout)
 	defer cancel()
 	for _, event := range work.Events {
-		g.recordEvent(ctx, a, event)
+		g.recordEventAbout(ctx, a, event.MAC, event.Event)
 	}
 }
 

@@ -296,11 +296,16 @@ func (g *Tracker) savePortState(ctx context.Context, key string, t portTask) (a 
 }
 
 func (g *Tracker) recordEvent(ctx context.Context, a state.Attachment, e watcher.Event) {
+	g.recordEventAbout(ctx, a, "", e)
+}
+
+// recordEventAbout creates an Event about a further MAC address behind a guest's NIC; "" for none.
+func (g *Tracker) recordEventAbout(ctx context.Context, a state.Attachment, mac string, e watcher.Event) {
 	kind := corev1.EventTypeNormal
 	if e.Warning {
 		kind = corev1.EventTypeWarning
 	}
-	g.pods.Event(ctx, a, kind, e.Reason, fmt.Sprintf("network %s: %s", a.Network, e.Message))
+	g.pods.EventAboutMAC(ctx, a, mac, kind, e.Reason, fmt.Sprintf("network %s: %s", a.Network, e.Message))
 }
 
 // reportPortState makes a task's writes to the annotation, the Events and Open vSwitch, in this order. The guest waits only

@@ -59,15 +59,15 @@ func (w *Writer) WarnOmittedOptions(ctx context.Context, a state.Attachment, old
 
 // Event creates an Event on the pod. It only logs a failure: the caller must not repeat what the Event is about.
 func (w *Writer) Event(ctx context.Context, a state.Attachment, eventType, reason, message string) {
-	message = plaintext.Line(message)
-	w.events.WithLabelValues(eventType, reason).Inc()
-	err := w.createEvent(ctx, a, eventType, reason, message)
-	w.log.Info("event on a pod", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "reason", reason, "message", message, "err", err)
+	w.EventAboutMAC(ctx, a, "", eventType, reason, message)
 }
 
-// createEvent creates an Event, with the attachment and its network as annotations.
-func (w *Writer) createEvent(ctx context.Context, a state.Attachment, eventType, reason, message string) error {
-	annotations := podevent.Annotations([]podevent.Fact{{Attachment: a.NADKey}})
+// EventAboutMAC is like Event, but its facts also name a further MAC address behind the attachment, unless that is "".
+func (w *Writer) EventAboutMAC(ctx context.Context, a state.Attachment, mac, eventType, reason, message string) {
+	message = plaintext.Line(message)
+	w.events.WithLabelValues(eventType, reason).Inc()
+	annotations := podevent.Annotations([]podevent.Fact{{Attachment: a.NADKey, MAC: mac}})
 	annotations[podevent.NetworkAnnotation] = a.Network
-	return w.api.AnnotatedEvent(ctx, a.Namespace, a.Pod, a.UID, eventType, reason, message, annotations)
+	err := w.api.AnnotatedEvent(ctx, a.Namespace, a.Pod, a.UID, eventType, reason, message, annotations)
+	w.log.Info("event on a pod", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "reason", reason, "message", message, "err", err)
 }

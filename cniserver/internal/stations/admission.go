@@ -75,7 +75,7 @@ func (n *NIC) OnForeignFrame(now time.Time, mac string) {
 		return
 	}
 	n.foreignReported = now
-	n.warn(now, watcher.Event{Reason: podevent.ForeignMACDropped, Message: fmt.Sprintf(
+	n.warn(now, mac, watcher.Event{Reason: podevent.ForeignMACDropped, Message: fmt.Sprintf(
 		"guest sends frames from MAC address %s, which is not one of its stations: port security drops them; a station is admitted when it asks for a lease by DHCP", mac)})
 }
 
@@ -169,7 +169,7 @@ func (n *NIC) reject(now time.Time, mac, message string) *rejection {
 	if r.message == message && now.Sub(r.reported) < longestRetry {
 		return r
 	}
-	if n.warn(now, watcher.Event{Reason: podevent.StationRejected, Message: message}) {
+	if n.warn(now, mac, watcher.Event{Reason: podevent.StationRejected, Message: message}) {
 		r.message, r.reported = message, now
 	}
 	return r

@@ -154,6 +154,7 @@ func (n *NIC) retire(s *station, why string) {
 		n.released = append(n.released, s.Port.Lease)
 	}
 	if s.Admitted {
-		n.events = append(n.events, watcher.Event{Reason: podevent.StationRemoved, Message: fmt.Sprintf("station %s is removed: %s", s.MAC, why)})
+		message := fmt.Sprintf("station %s is removed: %s", s.MAC, why)
+		n.events = append(n.events, Event{watcher.Event{Reason: podevent.StationRemoved, Message: message}, s.MAC})
 	}
 }

@@ -58,7 +58,7 @@ type NIC struct {
 	// foreignReported is when a frame from an unknown MAC address was last reported.
 	foreignReported time.Time
 	// events and released wait for the next Advance.
-	events   []watcher.Event
+	events   []Event
 	released []dhcp.Lease
 }
 
@@ -85,7 +85,7 @@ type Work struct {
 	Probe *Probe
 	// Release holds the leases of removed stations.
 	Release []dhcp.Lease
-	Events  []watcher.Event
+	Events  []Event
 }
 
 // New returns a NIC that may have limit stations, with those from the attachment's record.
@@ -168,7 +168,7 @@ func (n *NIC) apply(now time.Time, s *station, seen watcher.Sighting) {
 	for _, e := range effects.Events {
 		if isAboutBadTraffic(e) {
 			e.Message = fmt.Sprintf("station %s: %s", s.MAC, e.Message)
-			n.warn(now, e)
+			n.warn(now, s.MAC, e)
 		}
 	}
 }
@@ -187,19 +187,25 @@ func (n *NIC) reportLease(s *station) {
 	}
 	s.reported = lease.Addr.Addr()
 	message := fmt.Sprintf("station %s has %s from DHCP server %s", s.MAC, s.reported, lease.Server)
-	n.events = append(n.events, watcher.Event{Reason: podevent.StationLeased, Message: message})
+	n.events = append(n.events, Event{watcher.Event{Reason: podevent.StationLeased, Message: message}, s.MAC})
+}
+
+// Event is an Event about the station, or the unknown sender, with a MAC address.
+type Event struct {
+	watcher.Event
+	MAC string
 }
 
 // warningsPerMinute limits the warnings about all stations of a NIC, since a guest can make up any number of stations.
 const warningsPerMinute = 10
 
 // warn creates a warning, and reports whether the limit has allowed that.
-func (n *NIC) warn(now time.Time, e watcher.Event) bool {
+func (n *NIC) warn(now time.Time, mac string, e watcher.Event) bool {
 	if !n.warnings.take(now) {
 		return false
 	}
 	e.Warning = true
-	n.events = append(n.events, e)
+	n.events = append(n.events, Event{e, mac})
 	return true
 }
 

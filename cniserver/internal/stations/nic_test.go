@@ -36,7 +36,7 @@ type node struct {
 
 	writeCount int
 	releases   []string
-	reports    []watcher.Event
+	reports    []Event
 }
 
 func newNode(t *testing.T, limit int) *node {
@@ -139,9 +139,14 @@ func (n *node) wantBound(when string, stations ...int) {
 
 func (n *node) wantEvents(count int, reason, text string) {
 	n.t.Helper()
-	matching := slices.DeleteFunc(slices.Clone(n.reports), func(e watcher.Event) bool { return e.Reason != reason || !strings.Contains(e.Message, text) })
+	matching := slices.DeleteFunc(slices.Clone(n.reports), func(e Event) bool { return e.Reason != reason || !strings.Contains(e.Message, text) })
 	if len(matching) != count {
 		n.t.Errorf("want %d Events %s with %q, got %v", count, reason, text, n.reports)
+	}
+	for _, e := range matching {
+		if e.MAC == "" {
+			n.t.Errorf("the Event %q has no MAC address for its facts", e.Message)
+		}
 	}
 }
 
@@ -252,7 +257,7 @@ func TestCyclingMACsIsLimited(t *testing.T) {
 			t.Fatalf("there are %d stations and %d rejections", len(n.entry.Stations), len(n.rejections))
 		}
 	}
-	leased := len(slices.DeleteFunc(slices.Clone(n.reports), func(e watcher.Event) bool { return e.Reason != podevent.StationLeased }))
+	leased := len(slices.DeleteFunc(slices.Clone(n.reports), func(e Event) bool { return e.Reason != podevent.StationLeased }))
 	if leased <= limit || leased > minutes*n.checks.limit || leased-len(n.releases) > limit {
 		t.Errorf("%d stations got a lease, and %d leases were released", leased, len(n.releases))
 	}
