@@ -62,8 +62,10 @@ func (s *Server) attemptAdd(ctx context.Context, c cniCall, config nadconfig.Con
 	}
 	defer netns.Close()
 	if last != nil {
-		a.Started = last.started // keep the first attempt's start: the controller may not report a conflict twice
+		a.Started = last.started // keep the first attempt's start: an older controller may not report a conflict twice
 	}
+	stopWatching := s.ovn.watchEntry(a, last != nil)
+	defer stopWatching()
 	defer s.ports.Release(a.Attachment)
 	defer func() {
 		if left, ok := s.attachments.Get(a.Key()); ok && left.State != state.Live {

@@ -8,29 +8,24 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	ktypes "k8s.io/apimachinery/pkg/types"
+	"github.com/containernetworking/cni/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// A DHCP server that has lost its database leases addresses that other pods still have. Only the controller knows which
-// pod may use an address, and it reports a conflict in an Event on the pod. Reading Events is expensive, so an ADD
-// reads them only if another host answers for its address. If there is a conflict, the ADD declines the lease, is
-// rolled back, and starts again.
+// A DHCP server that has lost its database leases addresses that other pods still have. If the controller rejects its
+// address, an ADD declines the lease, is rolled back, and starts again.
 
 const (
-	// handoverTime is how long an ADD waits before it first checks for a conflict. A DEL releases its lease shortly
-	// before it removes its entry from the annotation, and the server may lease the address again in between.
-	handoverTime = time.Second
-	// conflictChecks is how many times an ADD checks for a conflict if it can't test whether OVN lets its address pass.
-	// The number is limited because the host that answers may not be a pod, and then the controller reports nothing.
-	conflictChecks = 3
+	// answerTime is how long an ADD waits for a rejection if another host has answered for its address, and it can't test
+	// whether OVN lets the address pass. That host may not be a pod, and then the controller reports nothing.
+	answerTime = 4 * time.Second
 	// maxDeclines is how many times an ADD declines the same address. The first DECLINE may have been lost.
 	maxDeclines = 2
 )
@@ -86,9 +81,8 @@ func retryAfterDecline(ctx context.Context, attach func(last *conflictError) err
 }
 
 // declineLease declines the ADD's lease if the ADD can use another address. It returns the error that ends this attempt.
-func (o *ovnWaiter) declineLease(ctx context.Context, a *state.Add, problem podevent.Problem) error {
-	conflict := &conflictError{addr: a.Lease.Addr.Addr(), problem: problem.String(), started: a.Started}
-	_, conflict.reserved = o.rejections.ofLease(a)
+func (o *ovnWaiter) declineLease(ctx context.Context, a *state.Add, rejection *podapi.Rejection) error {
+	conflict := &conflictError{addr: rejection.Address, problem: rejection.Text, reserved: rejection.Reserved, started: a.Started}
 	if a.LeasesIPv4() {
 		conflict.server = a.Lease.Server
 	}
@@ -101,73 +95,34 @@ func (o *ovnWaiter) declineLease(ctx context.Context, a *state.Add, problem pode
 	return errors.Join(conflict, err)
 }
 
-// awaitAddressConflict waits until the controller reports that another pod has the ADD's address, and that pod is keeping it.
-// It checks at growing intervals, and reads Events only when inUse returns true. It returns false after the given
-// number of checks, or when ctx ends.
-func (o *ovnWaiter) awaitAddressConflict(ctx context.Context, a *state.Add, checks int, inUse func() bool) (problem podevent.Problem, ok bool) {
-	for check := range checks {
-		select {
-		case <-time.After(handoverTime * time.Duration(max(1, check))):
-		case <-ctx.Done():
-			return podevent.Problem{}, false
+// declineOnConflict is for an ADD that hasn't seen OVN let its address pass. It gives the controller time, as long as
+// patience, to reject the address, and returns nil only if no rejection stands then. It waits until the deadline for a
+// holder that is about to release the address.
+func (o *ovnWaiter) declineOnConflict(ctx context.Context, a *state.Add, addr netip.Addr, patience time.Duration, deadline time.Time) error {
+	wanted := podevent.Fact{Address: addr}
+	waiting, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if rejection := o.awaitRejection(waiting, a, wanted, func(context.Context) bool { return true }); rejection != nil {
+		return o.declineLease(ctx, a, rejection)
+	}
+	for {
+		rejection, err := o.pods.RejectionOf(ctx, a, wanted)
+		if err != nil {
+			// Remedy: Check that the node can reach the API server. The runtime repeats the ADD.
+			return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("can't read whether the controller lets the pod use address %s: %w", addr, err))
 		}
-		if problem, ok := o.rejections.ofLease(a); ok {
-			return problem, true
+		if rejection == nil {
+			return nil
 		}
-		if !inUse() {
-			continue
+		holder := o.checkHolder(ctx, rejection.Fact)
+		if holder == holderGone && rejection.MayBeOver {
+			return nil
 		}
-		problems, _ := o.pods.Problems(ctx, a) // after an error, the next check may succeed
-		problem, ok := findAddressConflict(problems, a.Lease.Addr.Addr())
-		if ok && o.checkAddressHolder(ctx, problem, a.Lease.Addr.Addr()) == holderKeeps {
-			return problem, true
+		if holder == holderKeeps || time.Now().After(deadline) {
+			return o.declineLease(ctx, a, rejection)
 		}
-	}
-	return podevent.Problem{}, false
-}
-
-// addressHolderState says whether the pod that the controller's AddressInUse Event names still has the address. That has to be
-// checked, because an Event remains after the conflict has ended.
-type addressHolderState int
-
-const (
-	holderKeeps   addressHolderState = iota // it keeps the address
-	holderLeaving                           // it has the address, but is probably about to release it
-	holderGone                              // it no longer has the address
-)
-
-// checkAddressHolder reads the pod that, according to a problem that the controller has reported, has an address. If the
-// problem names no pod, it assumes that the conflict still exists.
-func (o *ovnWaiter) checkAddressHolder(ctx context.Context, problem podevent.Problem, addr netip.Addr) addressHolderState {
-	holder, ok := problem.HolderOf(addr)
-	if !ok {
-		return holderKeeps
-	}
-	pod, err := o.pods.GetPod(ctx, holder.Namespace, holder.Pod)
-	if apierrors.IsNotFound(err) {
-		return holderGone
-	}
-	if err != nil {
-		return holderLeaving // the pod can't be read, so it is too early to decline
-	}
-	e, _, err := o.pods.Annotation().Entry(pod, holder.Attachment)
-	has := slices.ContainsFunc(e.AllAddrs(), func(p netip.Prefix) bool { return p.Addr() == addr })
-	granted := e.Static.Granted() && slices.Contains(e.Static.All(), addr)
-	if err == nil && !has && !granted {
-		return holderGone
-	}
-	if pod.DeletionTimestamp != nil || o.isBeingRemoved(podnet.UID(pod), holder.Attachment) {
-		return holderLeaving
-	}
-	return holderKeeps
-}
-
-// isBeingRemoved reports whether this node is removing an attachment of a pod, and has no newer one.
-func (o *ovnWaiter) isBeingRemoved(uid ktypes.UID, nadKey string) bool {
-	for _, a := range o.attachments.All() {
-		if a.UID == uid && a.NADKey == nadKey && a.State == state.Leaving && !o.attachments.IsEntryInherited(a) {
-			return true
+		if err := backoff.Sleep(ctx, handoverTime); err != nil {
+			return err
 		}
 	}
-	return false
 }

@@ -21,24 +21,32 @@ import (
 // TestCheckHolder checks that a pod which is about to release an address doesn't count as keeping it.
 func TestCheckHolder(t *testing.T) {
 	const (
-		problem = `AddressInUse: address 192.0.2.1 on network "lan" is in use by pod ns/db (attachment ns/lan): OVN doesn't let this pod use it`
 		entry   = `{"ns/lan":{"ip_addresses":["192.0.2.1/24"],"mac_address":"02:00:00:00:00:07"}}`
 		adopted = `{"ns/lan":{"ip_addresses":["192.0.2.1/24"],"mac_address":"02:00:00:00:00:07","ipam_mode":"dhcp","adoption":{"granted":[{"address":"192.0.2.1/24"}]}}}`
+		station = `{"ns/lan":{"mac_address":"02:00:00:00:00:08","ipam_mode":"dhcp","stations":[{"mac":"02:00:00:00:00:07","state":"bound","address":"192.0.2.1/24"}]}}`
 	)
+	db := podevent.Holder{Namespace: "ns", Pod: "db", Attachment: "ns/lan"}
+	rejections := []podevent.Fact{
+		{Address: netip.MustParseAddr("192.0.2.1"), Holder: db},
+		{MAC: "02:00:00:00:00:07", Holder: db},
+		{ClientID: "01020000000007", Holder: db},
+	}
 	holder := cnitest.Launcher("db", 0, entry)
 	deleted := holder.DeepCopy()
 	deleted.DeletionTimestamp = &metav1.Time{}
 	for name, test := range map[string]struct {
 		pod   *corev1.Pod
 		phase string
-		want  addressHolderState
+		want  holderState
 	}{
-		"runs":             {holder, state.Live, holderKeeps},
-		"is being deleted": {deleted, state.Live, holderLeaving},
-		"is in its DEL":    {holder, state.Leaving, holderLeaving},
-		"has adopted it":   {cnitest.Launcher("db", 0, adopted), state.Live, holderKeeps},
-		"has no entry":     {cnitest.Launcher("db", 0, "{}"), state.Live, holderGone},
-		"does not exist":   {cnitest.Launcher("other", 0, entry), state.Live, holderGone},
+		"runs":                 {holder, state.Live, holderKeeps},
+		"is being deleted":     {deleted, state.Live, holderLeaving},
+		"is in its DEL":        {holder, state.Leaving, holderLeaving},
+		"has adopted it":       {cnitest.Launcher("db", 0, adopted), state.Live, holderKeeps},
+		"has completed":        {cnitest.Completed(holder.DeepCopy()), state.Live, holderLeaving},
+		"has it for a station": {cnitest.Launcher("db", 0, station), state.Live, holderKeeps},
+		"has no entry":         {cnitest.Launcher("db", 0, "{}"), state.Live, holderGone},
+		"does not exist":       {cnitest.Launcher("other", 0, entry), state.Live, holderGone},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := &ovnWaiter{pods: podapi.NewReader(cnitest.Pods{test.pod}, podnet.Annotation, ""), attachments: cnitest.NewStore(t)}
@@ -46,8 +54,10 @@ func TestCheckHolder(t *testing.T) {
 			if err := o.attachments.Put(a.Key(), a); err != nil {
 				t.Fatal(err)
 			}
-			if got := o.checkAddressHolder(t.Context(), podevent.ParseProblem(problem), netip.MustParseAddr("192.0.2.1")); got != test.want {
-				t.Errorf("got %d, want %d", got, test.want)
+			for _, rejected := range rejections {
+				if got := o.checkHolder(t.Context(), rejected); got != test.want {
+					t.Errorf("%+v: got %d, want %d", rejected, got, test.want)
+				}
 			}
 		})
 	}

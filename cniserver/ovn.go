@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"net/netip"
 	"sync"
@@ -61,17 +60,20 @@ func (o *ovnWaiter) awaitPort(ctx context.Context, a *state.Add) error {
 	}
 	problems, problemsErr := o.pods.Problems(ctx, a)
 	if len(problems) > 0 {
-		return fmt.Errorf("%w; %w: %q", err, diag.ErrReportedOnPod, podevent.Lines(problems))
+		return fmt.Errorf("%w; %w: %q", err, diag.ErrReportedOnPod, problems)
 	}
 	return errors.Join(err, problemsErr)
 }
 
 // awaitAddressUsable waits until OVN lets the pod send from its address, so that the network works when the pod starts. If
-// the controller reports that another pod has the address, it declines the lease and fails. If no next hop answers, or
-// OVN takes longer, it only logs that, and the pod starts.
+// the controller rejects the address, it declines the lease and fails. If there is no rejection, but no next hop answers
+// or OVN takes longer, it only logs that, and the pod starts.
 func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns *podif.Netns) error {
+	if a.GuestAddressInUse {
+		return o.declineOnConflict(ctx, a, a.Lease.Addr.Addr(), answerTime, time.Now().Add(o.timeout))
+	}
 	if a.IsVM() {
-		return o.declineOnConflict(ctx, a, a.GuestAddressInUse) // the address is for the guest to use
+		return nil // the address is for the guest to use
 	}
 	way, err := netns.ReachabilityTarget(a.Attachment, a.Lease)
 	if err != nil {
@@ -86,7 +88,15 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 		return err
 	}
 	polling, done := o.beginPolling(ctx, a.Segment())
-	hop, hw, conflict, err := o.reachNextHop(polling, a, link, way)
+	deadline, _ := polling.Deadline()
+	var hop netip.Addr
+	var hw net.HardwareAddr
+	// Older controllers report a conflict only in an Event, which is worth reading if another host answers.
+	inUse := func(ctx context.Context) bool { return o.leases.IsAddressInUse(ctx, a) }
+	rejection, err := o.unlessRejected(polling, a, podevent.Fact{Address: way.Addr.Addr()}, inUse, func(ctx context.Context) (err error) {
+		hop, hw, err = dhcp.Reach(ctx, link, way)
+		return err
+	})
 	timedOut := polling.Err() != nil
 	done()
 	if err == nil && hop.Is6() {
@@ -98,26 +108,30 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 	if ctx.Err() != nil {
 		return err
 	}
-	if conflict.Reason != "" {
-		return o.declineLease(ctx, a, conflict)
+	if rejection != nil {
+		return o.declineLease(ctx, a, rejection)
 	}
-	if errors.Is(err, dhcp.ErrSilent) {
-		inUse := o.leases.IsAddressInUse(ctx, a)
-		if err := o.declineOnConflict(ctx, a, inUse); err != nil {
-			return err
-		}
+	var patience time.Duration
+	if !timedOut {
+		patience = o.patienceWithoutNextHop(ctx, a)
+	}
+	if err := o.declineOnConflict(ctx, a, way.Addr.Addr(), patience, deadline); err != nil {
+		return err
 	}
 	problems, problemsErr := o.pods.Problems(ctx, a)
-	if problem, ok := findAddressConflict(problems, way.Addr.Addr()); ok {
-		// A pod that holds the address but is being removed counts as a conflict only after the timeout. Without a next
-		// hop, reachNextHop returns before the timeout.
-		holder := o.checkAddressHolder(ctx, problem, way.Addr.Addr())
-		if holder == holderKeeps || holder == holderLeaving && timedOut {
-			return o.declineLease(ctx, a, problem)
-		}
-	}
-	o.log.Warn("can't confirm that OVN lets the pod use its address; continuing", "pod", a.Namespace+"/"+a.Pod, "address", way.Addr, "problems", podevent.Lines(problems), "err", errors.Join(err, problemsErr))
+	o.log.Warn("can't confirm that OVN lets the pod use its address; continuing", "pod", a.Namespace+"/"+a.Pod, "address", way.Addr, "problems", problems, "err", errors.Join(err, problemsErr))
 	return nil
+}
+
+// patienceWithoutNextHop returns how long an ADD waits for a rejection if it has no next hop to ask.
+func (o *ovnWaiter) patienceWithoutNextHop(ctx context.Context, a *state.Add) time.Duration {
+	switch {
+	case o.leases.IsAddressInUse(ctx, a):
+		return answerTime
+	case a.LeasesIPv4():
+		return handoverTime // the pod that has the address may answer no ARP
+	}
+	return 0
 }
 
 // beginPolling waits for an ADD's turn at polling by ARP, and returns the context for the polls. Its timeout starts only
@@ -134,34 +148,6 @@ func (o *ovnWaiter) beginPolling(ctx context.Context, on state.Segment) (polling
 	}
 }
 
-// reachNextHop calls dhcp.Reach. It returns early if the controller reports that another pod has the address, and conflict is
-// then that problem.
-func (o *ovnWaiter) reachNextHop(ctx context.Context, a *state.Add, link *dhcp.Link, way dhcp.Lease) (hop netip.Addr, hw net.HardwareAddr, conflict podevent.Problem, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	found := make(chan podevent.Problem, 1)
-	go func() {
-		defer cancel()
-		problem, _ := o.awaitAddressConflict(ctx, a, math.MaxInt, func() bool { return o.leases.IsAddressInUse(ctx, a) })
-		found <- problem
-	}()
-	hop, hw, err = dhcp.Reach(ctx, link, way)
-	cancel()
-	return hop, hw, <-found, err
-}
-
-// declineOnConflict is for an ADD that can't test whether OVN lets its address pass. If another host has answered for
-// the address, it waits a few seconds for the controller to report a conflict, and declines the lease if it does.
-func (o *ovnWaiter) declineOnConflict(ctx context.Context, a *state.Add, inUse bool) error {
-	if !inUse {
-		return nil
-	}
-	problem, found := o.awaitAddressConflict(ctx, a, conflictChecks, func() bool { return true })
-	if !found {
-		return ctx.Err()
-	}
-	return o.declineLease(ctx, a, problem)
-}
-
 // maxFirstARPDelay is about as long as Open vSwitch takes to revalidate the flows of a busy node.
 const maxFirstARPDelay = 25 * time.Millisecond
 
@@ -171,14 +157,3 @@ const maxFirstARPDelay = 25 * time.Millisecond
 // address passes through the same OVN components as installing the port, but rarely takes a quarter of the time:
 // the API server has answered already, no interface is created, and ovs-vswitchd opens no port.
 func firstARPDelay(install time.Duration) time.Duration { return min(install/4, maxFirstARPDelay) }
-
-// findAddressConflict returns the reported problem that says that another pod has addr. The reason alone isn't enough: the
-// problem may be about another attachment of the pod, or about the address that its previous sandbox had.
-func findAddressConflict(problems []podevent.Problem, addr netip.Addr) (podevent.Problem, bool) {
-	for _, problem := range problems {
-		if problem.Reason == podevent.AddressInUse && problem.IsAboutAddress(addr) {
-			return problem, true
-		}
-	}
-	return podevent.Problem{}, false
-}

@@ -4,45 +4,77 @@
 package cniserver
 
 import (
+	"cmp"
 	"context"
+	"encoding/hex"
 	"fmt"
+	"net"
+	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// addRejections tells the running ADDs when the controller reports that no pod can have one of their addresses, so that they
-// needn't wait for their timeout. The reports come from the watch of the node's pods, and so cost no request. The zero
-// value is ready for use.
+// Only the controller knows which port may use an IP address, a MAC address or a DHCP client identifier. It writes a
+// rejection into the attachment's entry, and withdraws it when the conflict ends. The watch of the node's pods tells an
+// ADD when to read its entry, so an ADD without a conflict makes no request for that.
+
+// handoverTime is how long an ADD waits before it accepts a rejection. A DEL releases its lease shortly before it removes
+// its entry from the annotation, and the server may lease the address again in between. The controller also needs a
+// moment to withdraw what it has reported on an earlier sandbox.
+const handoverTime = time.Second
+
+// addRejections tells the running ADDs when their entries have problems. The zero value is ready for use.
 type addRejections struct {
 	mu   sync.Mutex
 	adds map[*state.Add]*watchedAdd
 }
 
 type watchedAdd struct {
-	uid         ktypes.UID
-	nadKey, mac string
-	// problems are the controller's latest problems with the attachment.
-	problems []entryproblem.Problem
-	// macRejected ends when the MAC address is rejected. Its cause is the ADD's error.
-	macRejected context.Context
-	rejectMAC   context.CancelCauseFunc
+	// add is a copy of the ADD as it began, which can be read while a step changes the original.
+	add state.Add
+	// grace is how long the ADD waits before it accepts a rejection.
+	grace time.Duration
+	// hasProblems says whether the latest version of the entry has problems, and reported signals each version that does.
+	hasProblems atomic.Bool
+	reported    chan struct{}
 }
 
-// watch collects the reports about an ADD until stop is called.
-func (r *addRejections) watch(a *state.Add) (stop func()) {
-	w := &watchedAdd{uid: a.UID, nadKey: a.NADKey, mac: a.HardwareAddr().String()}
-	w.macRejected, w.rejectMAC = context.WithCancelCause(context.Background())
+func (w *watchedAdd) observe(problems []entryproblem.Problem) {
+	w.hasProblems.Store(len(problems) > 0)
+	if len(problems) == 0 {
+		return
+	}
+	select {
+	case w.reported <- struct{}{}:
+	default:
+	}
+}
+
+// watchEntry follows an ADD's entry until stop is called. An ADD that has declined an address already knows that the
+// server has lost leases, and may have to decline many more. So it doesn't wait for a handover.
+func (o *ovnWaiter) watchEntry(a *state.Add, hasDeclined bool) (stop func()) {
+	w := &watchedAdd{add: *a, grace: handoverTime, reported: make(chan struct{}, 1)}
+	if hasDeclined {
+		w.grace = 0
+	}
+	w.observe(o.pods.ProblemsIn(a.ReadPod, a.NADKey)) // the watch reports nothing if the ADD leaves the entry as it is
+	r := &o.rejections
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.adds == nil {
@@ -62,52 +94,148 @@ func (r *addRejections) onPodUpdate(pod *corev1.Pod, key podnet.AnnotationKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, w := range r.adds {
-		if w.uid != uid {
+		if w.add.UID == uid {
+			w.observe(reports[w.add.NADKey].Problems)
+		}
+	}
+}
+
+func (r *addRejections) of(a *state.Add) *watchedAdd {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.adds[a]
+}
+
+// awaitRejection waits until the controller rejects something in wanted, and its holder is not about to give it up. It
+// returns nil when ctx ends. It reads the pod when the entry has problems, or when suspect returns true, which it calls
+// at growing intervals.
+func (o *ovnWaiter) awaitRejection(ctx context.Context, a *state.Add, wanted podevent.Fact, suspect func(context.Context) bool) *podapi.Rejection {
+	w := o.rejections.of(a)
+	earliest := time.Now().Add(w.grace)
+	for check := 0; ; check++ {
+		select {
+		case <-w.reported:
+		case <-time.After(handoverTime * time.Duration(max(1, check))):
+		case <-ctx.Done():
+			return nil
+		}
+		if err := backoff.Sleep(ctx, time.Until(earliest)); err != nil {
+			return nil
+		}
+		if !w.hasProblems.Load() && !suspect(ctx) {
 			continue
 		}
-		w.problems = reports[w.nadKey].Problems
-		if problem, ok := w.rejectionOf(w.mac); ok {
-			// Remedy: Change or remove `mac` in the network selection, or `macAddress` in the VM's interface. It belongs to
-			// [a node](addresses.md#addresses-of-nodes), a router, or the members of a virtual IP, who
-			// [ask for a virtual MAC address](../guides/appliances.md#share-a-virtual-mac-address) with an annotation.
-			w.rejectMAC(cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("the pod needs a MAC address of its own; %w: %q", diag.ErrReportedOnPod, problem)))
+		rejection, _ := o.pods.RejectionOf(ctx, &w.add, wanted) // after an error, the next check may succeed
+		if rejection != nil && o.checkHolder(ctx, rejection.Fact) == holderKeeps {
+			return rejection
 		}
 	}
 }
 
-func (w *watchedAdd) rejectionOf(address string) (podevent.Problem, bool) {
-	i := slices.IndexFunc(w.problems, func(p entryproblem.Problem) bool { return p.Reserved == address })
-	if i < 0 {
-		return podevent.Problem{}, false
-	}
-	return podevent.NewProblem(w.problems[i].Reason, w.problems[i].Message, nil), true
-}
-
-// ofLease returns the controller's report that no pod can have the address which a watched ADD has leased.
-func (r *addRejections) ofLease(a *state.Add) (podevent.Problem, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.adds[a].rejectionOf(a.Lease.Addr.Addr().String())
-}
-
-// unlessMACRejected wraps a step that waits for the controller, so that it fails as soon as the MAC address is rejected.
-func (s *attacher) unlessMACRejected(wait func(context.Context, *state.Add) error) func(context.Context, *state.Add) error {
-	return func(ctx context.Context, a *state.Add) error {
-		rejected := s.ovn.rejections.macRejected(a)
-		ctx, cancel := context.WithCancel(ctx)
+// unlessRejected calls wait, and ends it early if awaitRejection returns a rejection.
+func (o *ovnWaiter) unlessRejected(ctx context.Context, a *state.Add, wanted podevent.Fact, suspect func(context.Context) bool, wait func(context.Context) error) (*podapi.Rejection, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	found := make(chan *podapi.Rejection, 1)
+	go func() {
 		defer cancel()
-		stop := context.AfterFunc(rejected, cancel)
-		defer stop()
-		err := wait(ctx, a)
-		if err != nil && rejected.Err() != nil {
-			return context.Cause(rejected)
+		found <- o.awaitRejection(ctx, a, wanted, suspect)
+	}()
+	err := func() error {
+		defer cancel()
+		return wait(ctx)
+	}()
+	return <-found, err
+}
+
+// unlessPortRejected wraps a step that waits for the controller, so that it fails as soon as the controller rejects the
+// MAC address or the DHCP client identifier, without which there is no port.
+func (o *ovnWaiter) unlessPortRejected(step func(context.Context, *state.Add) error) func(context.Context, *state.Add) error {
+	return func(ctx context.Context, a *state.Add) error {
+		wanted := podevent.Fact{MAC: a.HardwareAddr().String()}
+		if !a.IsVM() { // a guest gets its port in any case, and can then try another identifier
+			wanted.ClientID = clientIDOf(a.ClientID, a.HardwareAddr())
 		}
-		return err
+		never := func(context.Context) bool { return false }
+		rejection, err := o.unlessRejected(ctx, a, wanted, never, func(ctx context.Context) error { return step(ctx, a) })
+		if err == nil || rejection == nil {
+			return err
+		}
+		return portRejectionError(rejection)
 	}
 }
 
-func (r *addRejections) macRejected(a *state.Add) context.Context {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.adds[a].macRejected
+func portRejectionError(rejection *podapi.Rejection) error {
+	code := uint(types.ErrTryAgainLater) // the other pod may end
+	if rejection.Holder == (podevent.Holder{}) {
+		code = types.ErrInvalidNetworkConfig
+	}
+	if rejection.ClientID != "" {
+		// Remedy: Use `fromArg` in the NAD's `ipam.provide` to give each pod its own identifier.
+		return cnierr.WithCode(code, fmt.Errorf("the pod needs a DHCP client identifier of its own; %w: %q", diag.ErrReportedOnPod, rejection.Text))
+	}
+	// Remedy: Change or remove `mac` in the network selection, or `macAddress` in the VM's interface. It belongs to
+	// another pod, [a node](addresses.md#addresses-of-nodes), a router, or the members of a virtual IP, who
+	// [ask for a virtual MAC address](../guides/appliances.md#share-a-virtual-mac-address) with an annotation.
+	return cnierr.WithCode(code, fmt.Errorf("the pod needs a MAC address of its own; %w: %q", diag.ErrReportedOnPod, rejection.Text))
+}
+
+// clientIDOf returns a DHCP client's identifier in hexadecimal: the configured one, or else that of its MAC address.
+func clientIDOf(configured string, mac net.HardwareAddr) string {
+	return cmp.Or(configured, "01"+hex.EncodeToString(mac))
+}
+
+// holderState says whether a conflict is going to last.
+type holderState int
+
+const (
+	holderKeeps   holderState = iota // the holder keeps what the ADD wants
+	holderLeaving                    // it has it, but is probably about to release it
+	holderGone                       // it no longer has it
+)
+
+// checkHolder reads the pod that a rejection names as the holder. If it names no pod, the conflict lasts.
+func (o *ovnWaiter) checkHolder(ctx context.Context, rejected podevent.Fact) holderState {
+	holder := rejected.Holder
+	if holder == (podevent.Holder{}) {
+		return holderKeeps
+	}
+	pod, err := o.pods.GetPod(ctx, holder.Namespace, holder.Pod)
+	if apierrors.IsNotFound(err) {
+		return holderGone
+	}
+	if err != nil {
+		return holderLeaving // the pod can't be read, so it is too early to give up
+	}
+	e, _, err := o.pods.Annotation().Entry(pod, holder.Attachment)
+	if err == nil && !entryHas(e, rejected) {
+		return holderGone
+	}
+	completed := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
+	if completed || pod.DeletionTimestamp != nil || o.isBeingRemoved(podnet.UID(pod), holder.Attachment) {
+		return holderLeaving
+	}
+	return holderKeeps
+}
+
+// entryHas reports whether an attachment or one of its stations has what a rejection is about.
+func entryHas(e podnet.Entry, rejected podevent.Fact) bool {
+	has := func(p netip.Prefix) bool { return rejected.Rejects(podevent.Fact{Address: p.Addr()}) }
+	stationHas := func(s podnet.Station) bool {
+		mac, _ := net.ParseMAC(s.MAC) // a malformed one matches nothing
+		return rejected.Rejects(podevent.Fact{Address: s.Addr.Addr(), MAC: s.MAC, ClientID: clientIDOf(s.ClientID, mac)})
+	}
+	return rejected.Rejects(podevent.Fact{MAC: e.MAC.String(), ClientID: clientIDOf(e.DHCP.ClientID, e.MAC)}) ||
+		slices.ContainsFunc(e.AllAddrs(), has) ||
+		e.Static.Granted() && slices.Contains(e.Static.All(), rejected.Address) ||
+		slices.ContainsFunc(e.Stations, stationHas)
+}
+
+// isBeingRemoved reports whether this node is removing an attachment of a pod, and has no newer one.
+func (o *ovnWaiter) isBeingRemoved(uid ktypes.UID, nadKey string) bool {
+	for _, a := range o.attachments.All() {
+		if a.UID == uid && a.NADKey == nadKey && a.State == state.Leaving && !o.attachments.IsEntryInherited(a) {
+			return true
+		}
+	}
+	return false
 }

@@ -66,11 +66,11 @@ func (s *attacher) steps(netns *podif.Netns) []addStep {
 		// ADD fails before it acquires a lease.
 		{"open record", s.createRecord, s.leases.ReleaseUnlessRetrying},
 		{"announce MAC", s.pods.PublishMAC, s.pods.RemoveEntry},
-		{trace.StepAwaitGrant, s.unlessMACRejected(s.static.AwaitGrant), nil},
+		{trace.StepAwaitGrant, s.ovn.unlessPortRejected(s.static.AwaitGrant), nil},
 		{"plug", inPod(s.interfaces.Plug), s.interfaces.Unplug},
 		{"install guard", inPod(s.guard.Install), s.guard.Remove},
 		{"join OVS", s.vswitch.AddPort, s.vswitch.RemovePort},
-		{trace.StepAwaitOVN, s.unlessMACRejected(s.ovn.awaitPort), nil},
+		{trace.StepAwaitOVN, s.ovn.unlessPortRejected(s.ovn.awaitPort), nil},
 		{trace.StepClaimStatic, s.static.Claim, nil},
 		{trace.StepAcquireLease, s.leases.Acquire, s.leases.Release},
 		{"check virtual IPs", s.static.CheckVirtualIPs, nil},
@@ -129,8 +129,6 @@ func (s *attacher) markRecordLive(_ context.Context, a *state.Add) error {
 // runSteps runs all steps of an ADD in order. If one fails, it undoes that step and all before it.
 func (s *attacher) runSteps(ctx context.Context, a *state.Add, netns *podif.Netns) error {
 	ctx = a.WithFrameBudget(ctx)
-	stopWatching := s.ovn.rejections.watch(a)
-	defer stopWatching()
 	steps := s.steps(netns)
 	for i, step := range steps {
 		s.recent.BeginStep(a, step.name)

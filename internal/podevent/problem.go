@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // Fact says in machine-readable form which attachment and address one problem of a pod is about. The controller reports
@@ -27,6 +28,13 @@ type Fact struct {
 
 // IsRejection reports whether the fact names something that the attachment may not use. An ADD may be waiting for it.
 func (f Fact) IsRejection() bool { return f.Address.IsValid() || f.MAC != "" || f.ClientID != "" }
+
+// Rejects reports whether the fact is about the address, the MAC address or the client identifier in wanted.
+func (f Fact) Rejects(wanted Fact) bool {
+	return f.Address.IsValid() && f.Address == wanted.Address ||
+		f.MAC != "" && f.MAC == wanted.MAC ||
+		f.ClientID != "" && strings.EqualFold(f.ClientID, wanted.ClientID)
+}
 
 // Holder identifies the attachment of another pod that has an address.
 type Holder struct {
@@ -55,11 +63,13 @@ type Problem struct {
 	// Facts is the value of the Event's FactsAnnotation. It is empty if the Event is from an older controller, or has
 	// passed through a program that embeds a daemon and drops annotations.
 	Facts string
+	// Recorded says that the Event has RecordedAnnotation.
+	Recorded bool
 }
 
 // NewProblem returns the problem that an Event with these fields reports.
 func NewProblem(reason, message string, annotations map[string]string) Problem {
-	return Problem{Reason: reason, Message: message, Facts: annotations[FactsAnnotation]}
+	return Problem{Reason: reason, Message: message, Facts: annotations[FactsAnnotation], Recorded: annotations[RecordedAnnotation] != ""}
 }
 
 // String returns the problem as "reason: message".

@@ -107,7 +107,8 @@ func (w *world) assertLeaseKept(pod *corev1.Pod) {
 
 // startScriptedServer replaces dnsmasq with a server that offers one address, and answers a
 // REQUEST with a message of this kind.
-func (w *world) startScriptedServer(offer netip.Addr, kind dhcpv4.MessageType) (stop func()) {
+// changes are applied to each reply that has an address.
+func (w *world) startScriptedServer(offer netip.Addr, kind dhcpv4.MessageType, changes ...dhcpv4.Modifier) (stop func()) {
 	w.must(w.Lab.DHCP.Stop())
 	var server *server4.Server
 	gateway := w.Lab.Phys.Gateway.AsSlice()
@@ -124,6 +125,9 @@ func (w *world) startScriptedServer(offer netip.Addr, kind dhcpv4.MessageType) (
 				reply.UpdateOption(dhcpv4.OptSubnetMask(net.CIDRMask(24, 32)))
 				reply.UpdateOption(dhcpv4.OptRouter(gateway))
 				reply.UpdateOption(dhcpv4.OptIPAddressLeaseTime(time.Hour))
+				for _, change := range changes {
+					change(reply)
+				}
 			}
 			if err == nil {
 				_, _ = conn.WriteTo(reply.ToBytes(), &net.UDPAddr{IP: net.IPv4bcast, Port: dhcpv4.ClientPort})

@@ -17,6 +17,7 @@ import (
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent/catalog"
@@ -117,6 +118,10 @@ func (w *world) matchingEvents(events eventList, reason, text string) eventList 
 // waitForEventIn waits until list returns an Event with this reason whose message contains text.
 func (w *world) waitForEventIn(object, reason, text string, list func() eventList) {
 	w.t.Helper()
+	if w.eventsDropped {
+		w.t.Logf("not waiting for the Event %s on %s, because all Events are dropped", reason, object)
+		return
+	}
 	poll.Eventually(w.t, func() error {
 		events := list()
 		if len(w.matchingEvents(events, reason, text)) == 0 {
@@ -153,4 +158,37 @@ func (w *world) assertNoEvent(pod *corev1.Pod, reason string) {
 	if found := w.matchingEvents(w.podEvents(pod), reason, ""); len(found) > 0 {
 		w.t.Errorf("pod %s has unexpected Events:%v", pod.Name, found)
 	}
+}
+
+// dropEventsEnv is the environment variable that, unless it is empty, makes every site with an API server drop all Events.
+// With testenv.InterconnectEnv, that is nearly every site.
+const dropEventsEnv = "TEST_DROP_EVENTS"
+
+const rejectAllEvents = `
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: no-events}
+spec:
+  matchConstraints:
+    resourceRules: [{apiGroups: ["", events.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [events]}]
+  validations: [{expression: "false", reason: Forbidden}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: no-events}
+spec: {policyName: no-events, validationActions: [Deny]}`
+
+// dropEvents makes the API server reject every Event from now on. The world then no longer waits for Events.
+func (w *world) dropEvents() {
+	w.t.Helper()
+	w.apply(rejectAllEvents)
+	probe := &corev1.Event{ObjectMeta: metav1.ObjectMeta{Name: "probe"}, InvolvedObject: corev1.ObjectReference{Namespace: "default"}}
+	poll.Eventually(w.t, func() error {
+		_, err := w.controlPlane.Client.CoreV1().Events("default").Create(w.t.Context(), probe, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		if !apierrors.IsForbidden(err) {
+			return fmt.Errorf("the API server doesn't forbid Events yet; its error is %v", err)
+		}
+		return nil
+	})
+	w.eventsDropped = true
 }

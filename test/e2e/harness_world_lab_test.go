@@ -7,6 +7,7 @@ package e2e
 
 import (
 	"maps"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -27,6 +28,8 @@ type world struct {
 	sourceFlag string
 	// vms makes newPod create launcher pods, for virtual machines of the given names.
 	vms bool
+	// eventsDropped says that the API server rejects all Events.
+	eventsDropped bool
 	// probed and marks count the probes and markers so far.
 	probed, marks uint16
 }
@@ -44,6 +47,9 @@ func newWorld(t *testing.T, o site.Options) *world {
 	s := site.New(t, o)
 	w := &world{Site: s, t: t, controlPlane: o.Kube}
 	w.sourceFlag = w.findSourceFlag()
+	if o.Kube != nil && os.Getenv(dropEventsEnv) != "" {
+		w.dropEvents()
+	}
 	if s.Lab.Overlay != nil {
 		w.joinOverlay()
 	} else {

@@ -123,12 +123,15 @@ var (
 		"TestRebootWithoutAPI":                   kube,
 		"TestRebuiltClusterKeepsMACs":            kube,
 		"TestSelectionThroughMultus":             kube,
+		"TestServerLosesManyLeases":              kube,
 		"TestServices":                           kube,
 		"TestSourceContract":                     kube,
 		"TestStaticAddresses":                    kube,
 		"TestStatus":                             kube,
+		"TestTakenAddressWithoutAnswers":         kube,
 		"TestVMSelections":                       kube,
 		"TestVMWithExternalDHCP":                 kube,
+		"TestWithoutEvents":                      kube,
 		"TestWrongForm":                          kube,
 
 		"TestMigrationByQEMU": system,
@@ -149,6 +152,9 @@ var longTests = map[string][]string{
 		"TestCycles",
 		"TestMigrationByQEMU",
 		"TestMigrationWithChangedNICsBetweenZones",
+		// TestWithoutEvents declines addresses too, and TestEventData fails an ADD for one.
+		"TestServerLosesManyLeases",
+		"TestTakenAddressWithoutAnswers",
 		// TestKeepalived has failovers without a virtual MAC address, and TestBackupFilter has the backup's rules.
 		"TestVirtualMAC",
 		// The suite quick runs these without the race detector, and the other suites run them on OVN 25.03.

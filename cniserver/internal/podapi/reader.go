@@ -5,14 +5,12 @@ package podapi
 
 import (
 	"context"
-	"slices"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -46,14 +44,6 @@ func (r *Reader) GetPod(ctx context.Context, namespace, name string) (*corev1.Po
 // ListAll returns the pods of all namespaces.
 func (r *Reader) ListAll(ctx context.Context) ([]*corev1.Pod, error) {
 	return r.api.ListPods(ctx, corev1.NamespaceAll, nil)
-}
-
-// Problems returns what the controller has reported on a pod during an ADD.
-func (r *Reader) Problems(ctx context.Context, a *state.Add) ([]podevent.Problem, error) {
-	problems, err := r.api.readProblems(ctx, a.Namespace, a.Pod, a.Started)
-	// An ignored field is never why an ADD fails.
-	harmless := func(p podevent.Problem) bool { return p.Reason == podevent.NetworkSelectionIgnored }
-	return slices.DeleteFunc(problems, harmless), err
 }
 
 // PodOf returns the pod of an attachment, or nil if it is gone, even if a new pod has its name.

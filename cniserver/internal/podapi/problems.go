@@ -1,0 +1,76 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podapi
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// Rejection is the controller's answer that an attachment may not use an IP address, a MAC address or a DHCP client
+// identifier.
+type Rejection struct {
+	podevent.Fact
+	// Text is the problem as "reason: message". It is only for people.
+	Text string
+	// Reserved says that no pod can have the address, for example because it is a node's.
+	Reserved bool
+	// MayBeOver says that the answer is an older controller's Event, which remains after the conflict has ended.
+	MayBeOver bool
+}
+
+// ProblemsIn returns the controller's problems in a pod's entry. pod may be nil.
+func (r *Reader) ProblemsIn(pod *corev1.Pod, nadKey string) []entryproblem.Problem {
+	if pod == nil {
+		return nil
+	}
+	return entryproblem.Controller.Read(r.annotation.Value(pod))[nadKey].Problems
+}
+
+// RejectionOf reads an ADD's pod, and returns the controller's rejection of the address, the MAC address or the client
+// identifier in wanted. It returns nil if there is none. A problem about anything else doesn't count, since it may be
+// about an earlier sandbox or attempt.
+func (r *Reader) RejectionOf(ctx context.Context, a *state.Add, wanted podevent.Fact) (*Rejection, error) {
+	pod, err := r.PodOf(ctx, a.Attachment)
+	if err != nil {
+		return nil, err
+	}
+	problems := r.ProblemsIn(pod, a.NADKey)
+	for _, p := range problems {
+		if p.Fact.Rejects(wanted) {
+			return &Rejection{Fact: p.Fact, Text: textOf(p), Reserved: p.Reserved != ""}, nil
+		}
+	}
+	return r.rejectionByOlderController(ctx, a, problems, wanted.Address), nil
+}
+
+// Problems returns the controller's problems with an ADD's attachment, for an error to quote. If the entry has none, it
+// returns the Events since the ADD began: older controllers write nothing else, and no entry has a problem of the whole pod.
+func (r *Reader) Problems(ctx context.Context, a *state.Add) ([]string, error) {
+	pod, err := r.PodOf(ctx, a.Attachment)
+	if err != nil {
+		return nil, err
+	}
+	var texts []string
+	for _, p := range r.ProblemsIn(pod, a.NADKey) {
+		texts = append(texts, textOf(p))
+	}
+	if len(texts) > 0 {
+		return texts, nil
+	}
+	events, err := r.api.readProblems(ctx, a.Namespace, a.Pod, a.Started)
+	// An ignored field is never why an ADD fails.
+	harmless := func(p podevent.Problem) bool { return p.Reason == podevent.NetworkSelectionIgnored }
+	return podevent.Lines(slices.DeleteFunc(events, harmless)), err
+}
+
+func textOf(p entryproblem.Problem) string {
+	return podevent.NewProblem(p.Reason, p.Message, nil).String()
+}
