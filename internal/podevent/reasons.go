@@ -353,16 +353,16 @@ const (
 	// Remedy: Rename the network or one of the NADs. `a-b` and `a.b` map to the same name in OVN.
 	NameCollision = "NameCollision"
 
-	// The port was not created, because a node or another port on the network has its MAC address, or that is granted as a virtual
-	// MAC address. The node daemon reports this too, when it removes a pod's interface because the gateway or a DHCP
-	// server turned out to have that MAC address.
+	// The port was not created, because a node or another port on the VLAN or layer2 network has its MAC address, or that
+	// is granted as a virtual MAC address. The node daemon reports this too, when it removes a pod's interface because the
+	// gateway or a DHCP server turned out to have that MAC address.
 	//
 	// Type: Warning
 	// Object: Pod
 	// Remedy: Change or remove `mac` in the network selection, or `macAddress` in the VM, of this pod or the one that the message names.
 	MACAddressInUse = "MACAddressInUse"
 
-	// The port was not created, because another port on the network has its DHCP client identifier.
+	// The port was not created, because another port on the VLAN or layer2 network has its DHCP client identifier.
 	//
 	// Type: Warning
 	// Object: Pod
@@ -378,7 +378,7 @@ const (
 	AddressInUse = "AddressInUse"
 
 	// Another pod also claims this pod's address. This pod keeps it, and the other one gets
-	// [AddressInUse](#addressinuse).
+	// [AddressInUse](#addressinuse). Pods of two networks on one VLAN that already run with one MAC or IP address both keep it.
 	//
 	// Type: Warning
 	// Object: Pod
