@@ -7,6 +7,7 @@ import (
 	"context"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // EntryLacksNICFields reports whether a virtual machine's annotation entry lacks the fields that identify its NIC. Older versions
@@ -24,12 +25,10 @@ func (w *Writer) AddNICFieldsToEntry(ctx context.Context, a state.Attachment, an
 	if !w.EntryLacksNICFields(a, annotation) {
 		return nil
 	}
-	return ignoreNotFound(w.Annotate(ctx, a, func(old string) (string, error) {
-		if !w.EntryLacksNICFields(a, old) {
-			return old, nil
-		}
-		e, _, _ := w.annotation.EntryIn(old, a.NADKey) // EntryLacksNICFields has read it
+	_, err := w.editEntry(ctx, a, func(e *podnet.Entry) bool {
+		changed := e.NIC != a.NIC()
 		e.NIC = a.NIC()
-		return w.annotation.WithEntry(old, a.NADKey, e)
-	}))
+		return changed
+	})
+	return err
 }

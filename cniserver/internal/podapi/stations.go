@@ -29,18 +29,11 @@ func (w *Writer) StationsOf(a state.Attachment) (stations []podnet.Station) {
 
 // UpdateStations updates the stations in the attachment's entry, if there is one, and leaves the rest. It returns the
 // entry, or the zero Entry.
-func (w *Writer) UpdateStations(ctx context.Context, a state.Attachment) (written podnet.Entry, err error) {
-	err = w.Annotate(ctx, a, func(old string) (string, error) {
-		written = podnet.Entry{} // an earlier call may have seen an outdated value
-		e, ok, err := podnet.EntryIn(old, a.NADKey)
-		if !ok || err != nil || w.attachments.IsReplaced(a) {
-			return old, nil // as in UpdateIPv6
-		}
+func (w *Writer) UpdateStations(ctx context.Context, a state.Attachment) (podnet.Entry, error) {
+	return w.editEntry(ctx, a, func(e *podnet.Entry) bool {
 		e.Stations = w.StationsOf(a)
-		written = e
-		return w.annotation.WithEntry(old, a.NADKey, e)
+		return true
 	})
-	return written, ignoreNotFound(err)
 }
 
 // MigratedStations returns the stations of a guest that has migrated here, from the entry into which the controller has

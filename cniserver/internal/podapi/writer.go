@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -33,7 +34,35 @@ func NewWriter(pods *Reader, attachments *state.Store, wallClock func(time.Time)
 // Annotate sets the annotation of an attachment's pod to what change returns for its old value. change is
 // called again after a conflict.
 func (w *Writer) Annotate(ctx context.Context, a state.Attachment, change func(old string) (string, error)) error {
+	return w.annotate(ctx, a, nil, change)
+}
+
+// annotate makes every write of the node daemon to the annotation. If read is the attachment's pod, it isn't read again.
+func (w *Writer) annotate(ctx context.Context, a state.Attachment, read *corev1.Pod, change func(old string) (string, error)) error {
+	if read != nil && podnet.UID(read) == a.UID {
+		return w.api.AnnotateReadPod(ctx, read, w.annotation.String(), change)
+	}
 	return w.api.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, w.annotation.String(), change)
+}
+
+// editEntry changes a part of an attachment's entry, and returns the entry. edit reports whether the entry has to be
+// written, and is called again after a conflict. The result is the zero Entry if the pod is gone, a newer attachment has
+// the entry, or the entry is missing or unreadable: a missing one is restored whole, and the controller reports the other.
+func (w *Writer) editEntry(ctx context.Context, a state.Attachment, edit func(*podnet.Entry) (write bool)) (edited podnet.Entry, err error) {
+	err = w.Annotate(ctx, a, func(old string) (string, error) {
+		edited = podnet.Entry{} // an earlier call may have seen an outdated value
+		e, ok, err := w.annotation.EntryIn(old, a.NADKey)
+		if !ok || err != nil || w.attachments.IsReplaced(a) {
+			return old, nil
+		}
+		write := edit(&e)
+		edited = e
+		if !write {
+			return old, nil
+		}
+		return w.annotation.WithEntry(old, a.NADKey, e)
+	})
+	return edited, ignoreNotFound(err)
 }
 
 // PublishMAC writes the attachment's MAC address into the pod's annotation, and the controller then creates the logical
@@ -71,19 +100,11 @@ func (w *Writer) PublishAddress(ctx context.Context, a *state.Add) error {
 func (w *Writer) writeEntryForAdd(ctx context.Context, a *state.Add, e podnet.Entry) error {
 	pod := a.ReadPod
 	a.ReadPod = nil
-	if pod == nil || podnet.UID(pod) != a.UID {
-		return w.writeEntry(ctx, a.Attachment, e)
-	}
-	return w.api.AnnotateReadPod(ctx, pod, w.annotation.String(), w.entrySetter(a.Attachment, e))
+	return w.annotate(ctx, a.Attachment, pod, w.entrySetter(a.Attachment, e))
 }
 
-// writeEntry writes the attachment's entry into the pod's annotation. If a newer attachment has
-// that entry by then, the error is state.ErrSuperseded.
-func (w *Writer) writeEntry(ctx context.Context, a state.Attachment, e podnet.Entry) error {
-	return w.Annotate(ctx, a, w.entrySetter(a, e))
-}
-
-// entrySetter returns the change of the annotation that writeEntry makes.
+// entrySetter returns the change of the annotation that writes an attachment's whole entry. If a newer attachment has
+// that entry by then, its error is state.ErrSuperseded.
 func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry) func(old string) (string, error) {
 	return func(old string) (string, error) {
 		if w.attachments.IsReplaced(a) {
@@ -107,46 +128,39 @@ func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry) func(old string
 // UpdateIPv6 updates the IPv6 addresses and gateways in the attachment's annotation entry, if there is one, and leaves
 // the rest.
 func (w *Writer) UpdateIPv6(ctx context.Context, a state.Attachment) error {
-	return ignoreNotFound(w.Annotate(ctx, a, func(old string) (string, error) {
-		e, ok, err := podnet.EntryIn(old, a.NADKey)
-		if !ok || err != nil || w.attachments.IsReplaced(a) {
-			return old, nil // a missing entry is restored whole; the controller reports an unreadable one
-		}
-		return w.annotation.WithEntry(old, a.NADKey, a.WithIPv6(e))
-	}))
+	_, err := w.editEntry(ctx, a, func(e *podnet.Entry) bool {
+		*e = a.WithIPv6(*e)
+		return true
+	})
+	return err
 }
 
 // UpdateClaims updates the claims in the attachment's entry, if there is one, and leaves the rest.
 func (w *Writer) UpdateClaims(ctx context.Context, a state.Attachment) error {
-	return ignoreNotFound(w.Annotate(ctx, a, func(old string) (string, error) {
-		e, ok, err := podnet.EntryIn(old, a.NADKey)
-		if !ok || err != nil || w.attachments.IsReplaced(a) || e.Claims.Equal(a.Claims) {
-			return old, nil // as in UpdateIPv6
-		}
+	_, err := w.editEntry(ctx, a, func(e *podnet.Entry) bool {
+		changed := !e.Claims.Equal(a.Claims)
 		e.Claims = a.Claims
-		return w.annotation.WithEntry(old, a.NADKey, e)
-	}))
+		return changed
+	})
+	return err
 }
 
 // UpdateLeaseTimes copies the times of a renewed lease from an annotation entry to the attachment's entry, and leaves the rest.
 func (w *Writer) UpdateLeaseTimes(ctx context.Context, a state.Attachment, renewed podnet.Entry) error {
 	times := w.WithWallClock(renewed).DHCP
-	return ignoreNotFound(w.Annotate(ctx, a, func(old string) (string, error) {
-		e, ok, err := podnet.EntryIn(old, a.NADKey)
-		if !ok || err != nil || w.attachments.IsReplaced(a) {
-			return old, nil // as in UpdateIPv6
-		}
+	_, err := w.editEntry(ctx, a, func(e *podnet.Entry) bool {
 		e.DHCP.Expires = times.Expires
 		e.DHCP.Renews = times.Renews
 		e.DHCP.LeaseTime = times.LeaseTime
-		return w.annotation.WithEntry(old, a.NADKey, e)
-	}))
+		return true
+	})
+	return err
 }
 
 // UpdateEntry writes the attachment's entry into the pod's annotation. It does nothing if the pod is gone or
 // the attachment is removed. If a newer attachment has replaced it, the error is state.ErrSuperseded.
 func (w *Writer) UpdateEntry(ctx context.Context, a state.Attachment, e podnet.Entry) error {
-	return ignoreNotFound(w.writeEntry(ctx, a, e))
+	return ignoreNotFound(w.Annotate(ctx, a, w.entrySetter(a, e)))
 }
 
 // ignoreNotFound returns err, or nil if err says that the pod doesn't exist.
