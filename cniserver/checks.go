@@ -17,6 +17,7 @@ const (
 	checkOlderPort     reconcile.Name = "upgrade port"
 	checkRemoval       reconcile.Name = "finish removal"
 	checkLostLease     reconcile.Name = "resume lease"
+	checkRecordCopy    reconcile.Name = "copy record"
 )
 
 const (
@@ -74,6 +75,11 @@ func (s *Server) checks() []reconcile.Check {
 			DueOnSurvey: s.retries.needsLeaseResumed,
 			AtOnce:      retriesAtOnce, FirstRetry: firstUndoRetry,
 			Failure: "can't resume a lease; will retry",
+		},
+		{
+			Name: checkRecordCopy, Run: reconcile.Once(s.vswitch.UpdateRecord), // due as keepCopiesCurrent says
+			Unlocked: true, // a slow database must delay no migration
+			Failure:  "can't update the copy of an attachment's record in Open vSwitch; will retry",
 		},
 	}
 	return append(checks, s.ipv6.Checks()...)

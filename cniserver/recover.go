@@ -12,12 +12,26 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 )
 
 // recoverTimeout is how long recoverRecords waits for Open vSwitch.
 const recoverTimeout = 2 * time.Second
+
+// keepCopiesCurrent makes each change of a VM's record reach its copy in Open vSwitch, whichever source of addresses has
+// made it. A quiet guest never repeats what the node has seen of it, whereas a pod's interface can be read again.
+func keepCopiesCurrent(attachments *state.Store, reconciler *reconcile.Reconciler) {
+	attachments.OnWrite = func(a state.Attachment) {
+		if a.IsVM() && a.State == state.Live {
+			reconciler.Schedule(checkRecordCopy, a.Key(), 0)
+		}
+	}
+	for _, a := range attachments.All() { // the previous daemon may have left an older copy
+		attachments.OnWrite(a)
+	}
+}
 
 // recordRecoverer restores lost records of attachments from Open vSwitch.
 type recordRecoverer struct {

@@ -99,6 +99,7 @@ func (s *Server) createComponents() (err error) {
 	s.preparer = &addPreparer{cfg: cfg, missing: s.missing, attachments: s.attachments, pods: s.pods, devices: devices, vswitch: s.vswitch, macChecker: s.macChecker, ports: s.ports}
 	s.comparer = &attachmentChecker{leases: s.leases, interfaces: s.interfaces, vswitch: s.vswitch, pods: s.pods, restorer: s.restorer, log: cfg.Log}
 	s.reconciler.Register(s.checks()...)
+	keepCopiesCurrent(s.attachments, s.reconciler)
 	return nil
 }
 

@@ -32,6 +32,9 @@ type Store struct {
 	// replaced holds the keys of the attachments that Create has replaced. Their records say so too, but a goroutine
 	// that works on one may have an older copy.
 	replaced sync.Map
+	// OnWrite, unless it is nil, is called after each Put and Keep. It must be set before the first of them, and must not
+	// block.
+	OnWrite func(Attachment)
 }
 
 // Open reads the records in dir.
@@ -62,11 +65,21 @@ func (s *Store) OfPod(pod *corev1.Pod) []Attachment {
 }
 
 // Put writes a record like store.Store.Put, but never clears the flag Replaced.
-func (s *Store) Put(key string, a Attachment) error { return s.Store.Put(key, s.withReplacedFlag(a)) }
+func (s *Store) Put(key string, a Attachment) error {
+	defer s.notify(a)
+	return s.Store.Put(key, s.withReplacedFlag(a))
+}
 
 // Keep updates a record like store.Store.Keep, but never clears the flag Replaced.
 func (s *Store) Keep(key string, a Attachment) (began bool, err error) {
+	defer s.notify(a)
 	return s.Store.Keep(key, s.withReplacedFlag(a))
+}
+
+func (s *Store) notify(a Attachment) {
+	if s.OnWrite != nil {
+		s.OnWrite(a)
+	}
 }
 
 // withReplacedFlag returns a with the current value of the flag Replaced.

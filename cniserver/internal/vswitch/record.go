@@ -23,16 +23,49 @@ func (v *Switch) WriteRecord(ctx context.Context, a state.Attachment, addr netip
 	if err != nil {
 		return err
 	}
-	a.Snapshot = nil // it can be large, and would be outdated here
-	record, err := json.Marshal(a)
+	record, err := copyOf(a)
 	if err != nil {
 		return err
 	}
-	ids := map[string]string{v.idRecord: string(record)}
+	ids := map[string]string{v.idRecord: record}
 	if addrs := a.FormatAddrs(addr); addrs != "" {
 		ids[idAddresses] = addrs
 	}
 	if err := s.Commit(ctx, replaceExternalIDs(a.HostIfName, ids, idAddresses, v.idRecord)); err != nil {
+		return fmt.Errorf("set external_ids of OVS interface %s: %w", a.HostIfName, err)
+	}
+	return nil
+}
+
+// copyOf returns an attachment's record as Open vSwitch stores it. The end of the ADD doesn't change that text.
+func copyOf(a state.Attachment) (string, error) {
+	a.State, a.Reported = state.Live, true
+	a.Snapshot = nil // it can be large, and would be outdated here
+	record, err := json.Marshal(a)
+	return string(record), err
+}
+
+// UpdateRecord brings the copy of a live attachment's record up to date, and leaves its addresses alone.
+func (v *Switch) UpdateRecord(ctx context.Context, a state.Attachment) error {
+	if a.State != state.Live {
+		return nil
+	}
+	record, err := copyOf(a)
+	if err != nil {
+		return err
+	}
+	s, err := v.session(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.CatchUp(ctx); err != nil {
+		return err
+	}
+	iface := findInterface(s, a.HostIfName)
+	if iface == nil || !isOwnedBy(a, iface.ExternalIDs) || iface.ExternalIDs[v.idRecord] == record {
+		return nil
+	}
+	if err := s.Commit(ctx, replaceExternalIDs(a.HostIfName, map[string]string{v.idRecord: record}, v.idRecord)); err != nil {
 		return fmt.Errorf("set external_ids of OVS interface %s: %w", a.HostIfName, err)
 	}
 	return nil
@@ -111,16 +144,22 @@ func recordFromExternalIDs(ids map[string]string, idRecord string) (a state.Atta
 }
 
 // SyncAddresses writes the leased address of an attachment to Open vSwitch, together with its IPv6 and adopted
-// addresses. It writes again if the IPv6 addresses have changed meanwhile.
+// addresses. It writes again if the record has changed meanwhile, so that it leaves no older copy of it.
 func (v *Switch) SyncAddresses(ctx context.Context, records *state.Store, a state.Attachment, leased netip.Prefix) error {
 	for {
 		if err := v.WriteRecord(ctx, a, leased); err != nil {
 			return err
 		}
 		now, ok := records.Get(a.Key())
-		if !ok || now.FormatAddrs(leased) == a.FormatAddrs(leased) && now.IPv6.Equal(a.IPv6) {
+		if !ok || haveSameCopy(a, now) {
 			return nil
 		}
 		a = now
 	}
+}
+
+func haveSameCopy(a, b state.Attachment) bool {
+	ofA, _ := copyOf(a) // WriteRecord reports a record that can't be encoded
+	ofB, _ := copyOf(b)
+	return ofA == ofB
 }
