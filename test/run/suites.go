@@ -155,6 +155,14 @@ var longTests = map[string][]string{
 		// TestWithoutEvents declines addresses too, and TestEventData fails an ADD for one.
 		"TestServerLosesManyLeases",
 		"TestTakenAddressWithoutAnswers",
+		// TestLifecycle/lost_state_directory remains, and takes the same guests through two migrations.
+		"TestLifecycle/closed_ranges",
+		"TestLifecycle/controller_restart",
+		"TestLifecycle/lost_database",
+		"TestLifecycle/migration",
+		"TestLifecycle/narrowed_ranges",
+		"TestLifecycle/node_restart",
+		"TestLifecycle/removed_ranges",
 		// TestKeepalived has failovers without a virtual MAC address, and TestBackupFilter has the backup's rules.
 		"TestVirtualMAC",
 		// The suite quick runs these without the race detector, and the other suites run them on OVN 25.03.

@@ -115,3 +115,15 @@ func (s *Site) inEachZone(i int, do func(*daemon) error) error {
 	}
 	return errors.Join(errs...)
 }
+
+// SetControllerFlag changes the value of a flag in Options.ControllerArgs, for the controllers that are started later.
+func (s *Site) SetControllerFlag(name, value string) error {
+	args := slices.Clone(s.options.ControllerArgs)
+	i := slices.Index(args, name)
+	if i < 0 || i == len(args)-1 {
+		return fmt.Errorf("the controller's arguments %q have no value for %s", args, name)
+	}
+	args[i+1] = value
+	s.options.ControllerArgs = args
+	return nil
+}
