@@ -63,13 +63,11 @@ type Problem struct {
 	// Facts is the value of the Event's FactsAnnotation. It is empty if the Event is from an older controller, or has
 	// passed through a program that embeds a daemon and drops annotations.
 	Facts string
-	// Recorded says that the Event has RecordedAnnotation.
-	Recorded bool
 }
 
 // NewProblem returns the problem that an Event with these fields reports.
 func NewProblem(reason, message string, annotations map[string]string) Problem {
-	return Problem{Reason: reason, Message: message, Facts: annotations[FactsAnnotation], Recorded: annotations[RecordedAnnotation] != ""}
+	return Problem{Reason: reason, Message: message, Facts: annotations[FactsAnnotation]}
 }
 
 // String returns the problem as "reason: message".

@@ -6,6 +6,7 @@ package podapi
 import (
 	"context"
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
@@ -27,13 +28,14 @@ func (r *Reader) rejectionByOlderController(ctx context.Context, a *state.Add, i
 			return rejection
 		}
 	}
-	if len(inEntry) > 0 {
-		return nil
+	if slices.ContainsFunc(inEntry, func(p entryproblem.Problem) bool { return p.Fact != podevent.Fact{} }) {
+		return nil // the controller isn't an older one
 	}
+	// v0.4.0 writes all reports through one worker, so the entry can be minutes behind the Event.
 	events, _ := r.api.readProblems(ctx, a.Namespace, a.Pod, a.Started) // Events may be missing in any case
 	for _, event := range events {
 		rejection := rejectionIn(event, addr)
-		if rejection != nil && !event.Recorded {
+		if rejection != nil {
 			rejection.MayBeOver = true
 			return rejection
 		}

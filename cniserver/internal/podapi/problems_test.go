@@ -63,7 +63,7 @@ func TestRejectionOf(t *testing.T) {
 		"facts of a MAC address":     {problem: `{"facts":{"mac":"02:00:00:00:00:07","holder":{"pod":"web"}}}`, wantHolder: "web"},
 		"another address":            {problem: inUse + `,"facts":{"address":"192.0.2.9","holder":{"pod":"web"}}}`, events: []corev1.Event{old}},
 		"another MAC address":        {problem: `{"facts":{"mac":"02:00:00:00:00:09","holder":{"pod":"web"}}}`},
-		"withdrawn, but in an Event": {events: []corev1.Event{recorded}},
+		"older, the entry is behind": {events: []corev1.Event{recorded}, wantHolder: "db"},
 		"older, without facts":       {problem: inUse + "}", wantHolder: "db"},
 		"older, only an Event":       {events: []corev1.Event{old}, wantHolder: "db"},
 	} {
