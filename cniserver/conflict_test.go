@@ -50,7 +50,7 @@ func TestCheckHolder(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := &ovnWaiter{pods: podapi.NewReader(cnitest.Pods{test.pod}, podnet.Annotation, ""), attachments: cnitest.NewStore(t)}
-			a := state.Attachment{State: test.phase, ContainerID: "c1", IfName: "net1", UID: holder.UID, OnNetwork: state.OnNetwork{NADKey: "ns/lan"}}
+			a := state.Attachment{State: test.phase, ContainerID: "c1", IfName: "net1", Namespace: "ns", Pod: "db", UID: holder.UID, OnNetwork: state.OnNetwork{NADKey: "ns/lan"}}
 			if err := o.attachments.Put(a.Key(), a); err != nil {
 				t.Fatal(err)
 			}

@@ -9,7 +9,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,13 +17,13 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -207,35 +206,31 @@ func (o *ovnWaiter) checkHolder(ctx context.Context, rejected podevent.Fact) hol
 		return holderLeaving // the pod can't be read, so it is too early to give up
 	}
 	e, _, err := o.pods.Annotation().Entry(pod, holder.Attachment)
-	if err == nil && !entryHas(e, rejected) {
+	if err == nil && !entryHas(e, podnet.VMName(pod) != "", rejected) {
 		return holderGone
 	}
 	completed := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-	if completed || pod.DeletionTimestamp != nil || o.isBeingRemoved(podnet.UID(pod), holder.Attachment) {
+	if completed || pod.DeletionTimestamp != nil || o.isBeingRemoved(pod, holder.Attachment) {
 		return holderLeaving
 	}
 	return holderKeeps
 }
 
 // entryHas reports whether an attachment or one of its stations has what a rejection is about.
-func entryHas(e podnet.Entry, rejected podevent.Fact) bool {
-	has := func(p netip.Prefix) bool { return rejected.Rejects(podevent.Fact{Address: p.Addr()}) }
+func entryHas(e podnet.Entry, isVM bool, rejected podevent.Fact) bool {
+	isHeld := func(a portaddr.Address) bool { return a.IsUsed() || a.HasGrant() }
 	stationHas := func(s podnet.Station) bool {
 		mac, _ := net.ParseMAC(s.MAC) // a malformed one matches nothing
-		return rejected.Rejects(podevent.Fact{Address: s.Addr.Addr(), MAC: s.MAC, ClientID: clientIDOf(s.ClientID, mac)})
+		return rejected.Rejects(podevent.Fact{MAC: s.MAC, ClientID: clientIDOf(s.ClientID, mac)})
 	}
-	return rejected.Rejects(podevent.Fact{MAC: e.MAC.String(), ClientID: clientIDOf(e.DHCP.ClientID, e.MAC)}) ||
-		slices.ContainsFunc(e.AllAddrs(), has) ||
-		e.Static.Granted() && slices.Contains(e.Static.All(), rejected.Address) ||
+	return portaddr.OfPort(e, isVM).Has(rejected.Address, isHeld) ||
+		rejected.Rejects(podevent.Fact{MAC: e.MAC.String(), ClientID: clientIDOf(e.DHCP.ClientID, e.MAC)}) ||
 		slices.ContainsFunc(e.Stations, stationHas)
 }
 
 // isBeingRemoved reports whether this node is removing an attachment of a pod, and has no newer one.
-func (o *ovnWaiter) isBeingRemoved(uid ktypes.UID, nadKey string) bool {
-	for _, a := range o.attachments.All() {
-		if a.UID == uid && a.NADKey == nadKey && a.State == state.Leaving && !o.attachments.IsEntryInherited(a) {
-			return true
-		}
-	}
-	return false
+func (o *ovnWaiter) isBeingRemoved(pod *corev1.Pod, nadKey string) bool {
+	return slices.ContainsFunc(o.attachments.OfPod(pod), func(a state.Attachment) bool {
+		return a.NADKey == nadKey && a.State == state.Leaving && !o.attachments.IsEntryInherited(a)
+	})
 }

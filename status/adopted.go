@@ -23,7 +23,6 @@ func (a *Attachment) setAdopted(e podnet.Entry, addresses portaddr.List) {
 		return
 	}
 	a.Address = ipv4[0].Prefix.String()
-	a.PortSecurity = SecurityAddress
 	a.setEnd(leaseend.End{Kind: leaseend.Never})
 	if gateway := e.Adoption.Gateway(); gateway.IsValid() {
 		a.Gateway = gateway.String()

@@ -12,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
@@ -104,6 +105,8 @@ const (
 	SecurityDisabled = "disabled"
 )
 
+var securityNames = [...]string{portaddr.DHCPOnly: SecurityDHCP, portaddr.Open: SecurityOpen, portaddr.Pinned: SecurityAddress}
+
 // Values of Attachment.Binding. A port is bound when its pod gets an address. If it is not any more, the controller
 // reports a problem.
 const (
@@ -167,7 +170,7 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 	a := Attachment{
 		Namespace: pod.Namespace, Pod: pod.Name, Node: pod.Spec.NodeName, VM: podnet.VMName(pod),
 		Network: key, Port: podnet.PortName(key, pod.Namespace, pod.Name), MAC: e.MAC.String(),
-		Lease: cmp.Or(e.DHCP.State, LeasePending), PortSecurity: SecurityDHCP,
+		Lease: cmp.Or(e.DHCP.State, LeasePending),
 	}
 	addresses := portaddr.OfNIC(e, a.VM != "")
 	a.IPv6 = podnet.Texts(addresses.Own().IPv6().Prefixes())
@@ -175,14 +178,14 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 	a.VirtualIPs = podnet.Texts(addresses.From(portaddr.Virtual, portaddr.Confirmed).Addrs())
 	a.setEnd(leaseend.Of(e, a.VM != ""))
 	if leased := e.Leased(); leased.IsValid() {
-		a.Address, a.PortSecurity = leased.String(), SecurityAddress
+		a.Address = leased.String()
 		a.Lease = cmp.Or(e.DHCP.State, LeaseExternal)
 	}
 	a.setAdopted(e, addresses)
-	a.Stations = stationsOf(e)
-	if e.DHCP.State == podnet.StateOpen {
-		a.PortSecurity = SecurityOpen
-	}
+	reported := entryproblem.Controller.Read(podnet.AnnotationKeyOf(pod).Value(pod))[key]
+	allowed := portaddr.Allowed(e, a.VM != "", reported.Problems)
+	a.PortSecurity = nicSecurity(e, a.VM != "", allowed)
+	a.Stations = stationsOf(e, allowed)
 	if i := slices.IndexFunc(e.Gateways, netip.Addr.Is4); i >= 0 {
 		a.Gateway = e.Gateways[i].String()
 	}
@@ -225,6 +228,19 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 	return a
 }
 
+// nicSecurity returns the port security of an entry's own MAC address, in the family that the attachment needs in order
+// to work. allowed are the addresses that its port may use.
+func nicSecurity(e podnet.Entry, isVM bool, allowed portaddr.List) string {
+	if e.MAC == nil { // there is no entry, and so no port yet
+		return SecurityDHCP
+	}
+	own := allowed.OfMAC(e.MAC.String()).Own()
+	if !e.DHCP.IPv6Only {
+		own = own.IPv4()
+	}
+	return securityNames[portaddr.NICSecurity(isVM, e.DHCP, e.Addrs, own.Addrs())]
+}
+
 // setIPv6Only describes an attachment without IPv4 by its IPv6 addresses.
 func (a *Attachment) setIPv6Only(e podnet.Entry) {
 	a.IPv6Only = true
@@ -233,7 +249,6 @@ func (a *Attachment) setIPv6Only(e podnet.Entry) {
 	}
 	switch {
 	case len(a.IPv6) > 0:
-		a.PortSecurity = SecurityAddress
 	case a.VM != "": // its guest has yet to take an address
 		a.Lease = LeasePending
 	case a.Lease == podnet.StateBound:

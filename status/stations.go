@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -24,10 +25,13 @@ type Station struct {
 	PortSecurity string `json:"portSecurity"`
 }
 
-// stationsOf returns the stations of an entry.
-func stationsOf(e podnet.Entry) (stations []Station) {
+// stationsOf returns the stations of an entry. allowed are the addresses that its port may use.
+func stationsOf(e podnet.Entry, allowed portaddr.List) (stations []Station) {
 	for _, s := range e.Stations {
-		out := Station{MAC: s.MAC, Lease: LeasePending, Expires: s.Expires, PortSecurity: stationSecurity(s, e.Admission)}
+		out := Station{MAC: s.MAC, Lease: LeasePending, Expires: s.Expires, PortSecurity: SecurityDisabled}
+		if e.Admission.Admits(s.MAC) {
+			out.PortSecurity = securityNames[portaddr.StationSecurity(s.State, allowed.OfMAC(s.MAC).Addrs())]
+		}
 		if s.Addr.IsValid() {
 			out.Address, out.Lease = s.Addr.String(), s.State
 		}
@@ -40,18 +44,6 @@ func stationsOf(e podnet.Entry) (stations []Station) {
 		stations = append(stations, out)
 	}
 	return stations
-}
-
-func stationSecurity(s podnet.Station, admission *podnet.Admission) string {
-	switch {
-	case !admission.Admits(s.MAC):
-		return SecurityDisabled
-	case s.State == podnet.StateOpen:
-		return SecurityOpen
-	case admission.HasConflict(s.MAC):
-		return SecurityDHCP
-	}
-	return SecurityAddress
 }
 
 // disablePort records that the attachment's port, and so each of its stations, is disabled.

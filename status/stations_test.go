@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -30,7 +31,7 @@ func TestStationsHaveALineEach(t *testing.T) {
 	}
 	var out strings.Builder
 	printer := &table{w: &out, now: func() time.Time { return now }}
-	if err := printer.Print([]Attachment{{Namespace: "ns", Pod: "vm", Network: "ns/lan", Stations: stationsOf(e)}}); err != nil {
+	if err := printer.Print([]Attachment{{Namespace: "ns", Pod: "vm", Network: "ns/lan", Stations: stationsOf(e, portaddr.Allowed(e, true, nil))}}); err != nil {
 		t.Fatal(err)
 	}
 	var got []string

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -99,7 +100,7 @@ func (a *attachment) servers() Finding {
 
 // hasAddress reports whether the attachment has an address, and so works without a DHCP server for now.
 func (a *attachment) hasAddress() bool {
-	return a.entry.Leased().IsValid() && a.entry.DHCP.State != podnet.StateLost || len(a.adopted(netip.Addr.Is4)) > 0
+	return slices.ContainsFunc(a.addresses().Own().IPv4(), func(own portaddr.Address) bool { return own.Phase != portaddr.Lost })
 }
 
 // awaitsFirstLease reports whether a guest that OVN answers has had no lease since it started. Older daemons say

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -155,6 +156,8 @@ func lookAtBinding(a *attachment) Finding {
 	return ok("a chassis has bound the port")
 }
 
+const portBehindRemedy = "see the controller's log, and the pod's Events"
+
 func lookAtPortSecurity(a *attachment) Finding {
 	droppedMAC := a.lastEventAboutMAC(podevent.ForeignMACDropped, podevent.VirtualMACDropped)
 	switch c := a.Controller; {
@@ -164,8 +167,10 @@ func lookAtPortSecurity(a *attachment) Finding {
 		return pending("there is no address")
 	case c == nil || c.Port == nil:
 		return unknown("no information from the controller")
-	case a.missingAddress(c.Port).IsValid():
-		return failed("see the controller's log, and the pod's Events", "the annotation has %s, but the port still has %q", a.missingAddress(c.Port), c.Port.Addresses)
+	case !listsAddress(c.Port.Addresses, a.address()):
+		return failed(portBehindRemedy, "the annotation has %s, but the port still has %q", a.address(), c.Port.Addresses)
+	case len(a.missingAddresses(c.Port)) > 0:
+		return a.droppedAddresses(c.Port)
 	case a.Node != nil && a.Node.Forwarded != nil:
 		return a.droppedForwarding(a.Node.Forwarded, c.Port)
 	case a.Node != nil && a.Node.Dropped != nil && !a.entry.Adoption.Grants(a.Node.Dropped.Address):
@@ -182,19 +187,31 @@ func lookAtPortSecurity(a *attachment) Finding {
 	}
 }
 
-// missingAddress returns the attachment's address, or an adopted one, if a port lacks it. Otherwise it returns the zero Addr.
-func (a *attachment) missingAddress(port *Port) netip.Addr {
-	wanted := []netip.Addr{a.address()}
-	for _, p := range a.entry.Adoption.Addrs() {
-		wanted = append(wanted, p.Addr())
+// missingAddresses returns the confirmed addresses that a port lacks, although the controller has not rejected them. Only
+// the column port_security lists virtual IPs and the addresses of stations.
+func (a *attachment) missingAddresses(port *Port) portaddr.List {
+	reported := entryproblem.Controller.Read(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject))[a.NADKey]
+	allowed := portaddr.Allowed(a.entry, podnet.VMName(a.Subject) != "", reported.Problems)
+	return allowed.Where(func(address portaddr.Address) bool {
+		return address.Phase == portaddr.Confirmed && !listsAddress(slices.Concat(port.Addresses, port.PortSecurity), address.Addr())
+	})
+}
+
+// droppedAddresses is the finding about a port that lacks further addresses. That is a failure only if the controller has
+// granted one of them, because a workload doesn't depend on its stations, or on each IPv6 address that it has formed.
+func (a *attachment) droppedAddresses(port *Port) Finding {
+	missing := a.missingAddresses(port)
+	f := warning(portBehindRemedy, "the annotation has %s, but the port still has %q; %s",
+		strings.Join(podnet.Texts(missing.Addrs()), ", "), port.Addresses, a.allowedSources(port))
+	if slices.ContainsFunc(missing, portaddr.Address.HasGrant) {
+		f.Verdict = Failed
 	}
-	present := strings.Fields(strings.Join(port.Addresses, " "))
-	for _, addr := range wanted {
-		if !slices.Contains(present, addr.String()) {
-			return addr
-		}
-	}
-	return netip.Addr{}
+	return f
+}
+
+// listsAddress reports whether an element of a port's column addresses or port_security has an IP address.
+func listsAddress(column []string, addr netip.Addr) bool {
+	return slices.Contains(strings.Fields(strings.Join(column, " ")), addr.String())
 }
 
 func lookAtPolicies(a *attachment) Finding {

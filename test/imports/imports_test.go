@@ -27,7 +27,7 @@ const topology = "internal/config/topology"
 const plaintext = "internal/plaintext"
 
 // vocabulary lists the packages of shared names, which every package may import.
-var vocabulary = []string{"internal/podevent", "internal/plugintype", "internal/annotation/entryproblem", "internal/annotation/nodeaddr"}
+var vocabulary = []string{"internal/podevent", "internal/plugintype", "internal/annotation/entryproblem", "internal/annotation/nodeaddr", "internal/annotation/portaddr"}
 
 // utilities lists the small helpers without imports from this module, which every package may import.
 var utilities = []string{"internal/backoff", "internal/net/eui64", "internal/net/nldump"}
@@ -37,7 +37,7 @@ var utilities = []string{"internal/backoff", "internal/net/eui64", "internal/net
 var allowed = map[string][]string{
 	"controller":                    {"internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
 	"controller/internal/ownership": {"controller/internal/derive", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
-	"controller/internal/derive":    {"internal/annotation/entry", "internal/annotation/portaddr", "internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/nadconfig", "internal/config/podnic", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
+	"controller/internal/derive":    {"internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/nadconfig", "internal/config/podnic", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
 	"controller/internal/problem":   {"controller/internal/object", "controller/internal/collections"},
 	"controller/internal/rowgroup":  {"controller/internal/object", "controller/policy", "podnet"},
 	"controller/internal/fixture":   {"controller/internal/object", "sbdb"},
@@ -107,8 +107,8 @@ var allowed = map[string][]string{
 	"internal/annotation":              {"podnet"},
 	"informersource":                   {"controller", "internal/source/kube"},
 	"internal/source/kube":             {"internal/packed", "internal/config/selection", "podnet", "internal/adopted"},
-	"trace":                            {"internal/annotation/portaddr", "internal/config/cudn", "internal/config/nadconfig", "podnet", "internal/annotation/leaseend", "internal/config/selection", "internal/adopted"},
-	"status":                           {"internal/annotation/portaddr", "podnet", "internal/annotation/leaseend", "internal/config/podnic", "internal/adopted"},
+	"trace":                            {"internal/config/cudn", "internal/config/nadconfig", "podnet", "internal/annotation/leaseend", "internal/config/selection", "internal/adopted"},
+	"status":                           {"podnet", "internal/annotation/leaseend", "internal/config/podnic", "internal/adopted"},
 	"models/generate":                  {"internal/nbschema"},
 	"models":                           {},
 	"internal":                         {"internal/metrics"},

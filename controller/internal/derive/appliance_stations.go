@@ -48,12 +48,3 @@ func (pp *podPorts) stationsExtension(port admittedPort) (x portExtension) {
 	}
 	return x
 }
-
-// stationPortSecurity returns the IP addresses of a station's element in port_security. With noAddress it can probe by
-// ARP whether its address is in use.
-func stationPortSecurity(s admittedStation) string {
-	if s.entry.State == podnet.StateOpen {
-		return anyAddress
-	}
-	return strings.TrimSpace(joinAddrs(s.addrs) + " " + noAddress)
-}

@@ -164,15 +164,6 @@ func (e annotationEntry) hadLease() bool {
 	return e.State == podnet.StateBound || e.State == podnet.StateLost
 }
 
-// awaitsUnicastOffer reports whether the CNI dhcp plugin is acquiring the lease of a pod without a VM. That plugin
-// doesn't ask for broadcast replies. Our node daemon signals this case with StateOpen. ovnkube-node writes no DHCP
-// status at all: its entry in the pod's annotation simply has no address from the start of each ADD, including the ADD
-// of a new sandbox, until the lease is acquired.
-func (e annotationEntry) awaitsUnicastOffer() bool {
-	noStatus := e.DHCPStatus == podnet.DHCPStatus{Former: e.Former} // Former doesn't count, because the controller writes it
-	return e.State == podnet.StateOpen || noStatus && len(e.addrs) == 0
-}
-
 // leaseOutlastsPod reports whether a guest's address comes from a lease that the pod's DEL won't release. chooses means
 // that guests may choose their own address. Such an address has no expiry time, and so looks like an infinite lease.
 func (e annotationEntry) leaseOutlastsPod(chooses bool) bool {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -40,21 +41,31 @@ func (pp *podPorts) portSecurity(p *pod, e annotationEntry, addrs []netip.Addr, 
 	return parts
 }
 
-// ipv4PortSecurity returns the IPv4 part of port_security for a port with these addresses. It doesn't
-// limit the port to an unconfirmed address, which may not be the guest's.
+// ipv4PortSecurity returns the IPv4 part of port_security for a port with these addresses.
 func ipv4PortSecurity(p *pod, e annotationEntry, addrs []netip.Addr) string {
 	addrs = leadingIPv4(addrs)
+	isVM := p.vm != ""
+	probes := isVM && (e.Answer != nil || e.mayAdopt()) // other guests probe while their port is open
+	return formatIPv4Security(portaddr.NICSecurity(isVM, e.DHCPStatus, e.addrs, addrs), addrs, probes)
+}
+
+// formatIPv4Security returns the IPv4 addresses of an element of port_security. probes lets a pinned guest and its node
+// probe by ARP whether an address is in use.
+func formatIPv4Security(security portaddr.Security, addrs []netip.Addr, probes bool) string {
 	switch {
-	case p.guestSetsIPv4(e) && (p.hasUnconfirmedGuestAddress(e) || len(addrs) == 0), p.vm == "" && e.awaitsUnicastOffer() && len(addrs) == 0:
+	case security == portaddr.Open:
 		return anyAddress
-	case len(addrs) == 0:
+	case security == portaddr.DHCPOnly:
 		return noAddress
-	case p.vm != "" && (e.Answer != nil || e.mayAdopt()):
-		// noAddress lets the guest and its node probe by ARP whether an address is in use, because such a port does not
-		// always have anyAddress.
+	case probes:
 		return joinAddrs(addrs) + " " + noAddress
 	}
 	return joinAddrs(addrs)
+}
+
+// stationPortSecurity returns the IP addresses of a station's element in port_security.
+func stationPortSecurity(s admittedStation) string {
+	return formatIPv4Security(portaddr.StationSecurity(s.entry.State, s.addrs), s.addrs, true)
 }
 
 // ipv6PortSecurity returns the IPv6 part of port_security. It always includes the link-local address that is derived
