@@ -5,6 +5,7 @@ package cniserver
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -12,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
@@ -139,13 +139,8 @@ func (m *attachmentMonitor) nextBatch(keys []string) []string {
 func (m *attachmentMonitor) writeProblems(ctx context.Context, a state.Attachment, problems []entryproblem.Problem) {
 	writing, cancel := context.WithTimeout(ctx, state.WorkTimeout)
 	defer cancel()
-	err := m.pods.Annotate(writing, a, func(old string) (string, error) {
-		if m.attachments.IsReplaced(a) || m.attachments.IsRemoved(a.Key()) {
-			return old, nil
-		}
-		return entryproblem.Node.Write(old, a.NADKey, entryproblem.Report{Problems: problems})
-	})
-	if err != nil && ctx.Err() == nil && !apierrors.IsNotFound(err) {
+	err := m.pods.UpdateProblems(writing, a, problems)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, state.ErrSuperseded) {
 		m.log.Warn("can't write the problems of an attachment into the pod's annotation; will retry", "pod", a.Namespace+"/"+a.Pod, "err", err)
 	}
 }

@@ -6,15 +6,14 @@ package controller
 import (
 	"context"
 	"encoding/json"
-	"maps"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry/entrytest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -53,65 +52,14 @@ func withoutRepeatedKeys(annotation string) string {
 }
 
 // foreignChanges returns the fields that differ between two values of an annotation, and that the controller may not write.
-func foreignChanges(old, now string, isTarget bool) (paths []string) {
-	before, after := fieldsByEntry(old), fieldsByEntry(now)
-	if !slices.Equal(slices.Sorted(maps.Keys(before)), slices.Sorted(maps.Keys(after))) {
-		return []string{"the list of entries"}
-	}
-	for nadKey, was := range before {
-		is := after[nadKey]
-		applies := map[entry.Occasion]bool{
+func foreignChanges(old, now string, isTarget bool) []string {
+	return entrytest.ForeignChanges(entry.Controller, old, now, func(was, is entrytest.Values) map[entry.Occasion]bool {
+		return map[entry.Occasion]bool{
 			entry.Learning:  was["dhcp.state"] != podnet.StateBound && is["dhcp.state"] == podnet.StateBound,
 			entry.Adopting:  !reflect.DeepEqual(was["adoption.granted"], is["adoption.granted"]),
 			entry.Migrating: isTarget,
 		}
-		all := maps.Clone(was)
-		maps.Copy(all, is)
-		for path := range all {
-			row := rowOf(path)
-			allowed := row.Owner == entry.Controller || slices.ContainsFunc(row.Shared, func(o entry.Occasion) bool { return applies[o] })
-			if !allowed && !reflect.DeepEqual(was[path], is[path]) {
-				paths = append(paths, path)
-			}
-		}
-	}
-	return paths
-}
-
-// fieldsByEntry returns the values in each entry by their path. It first encodes a valid entry as the daemons do, since
-// that adds ip_address, for example.
-func fieldsByEntry(annotation string) map[string]map[string]any {
-	networks, _ := podnet.ParseNetworks(annotation)
-	for _, nadKey := range networks.Keys() {
-		annotation, _ = entry.Edit("", annotation, nadKey, func(*podnet.Entry) {})
-	}
-	var entries map[string]map[string]any
-	_ = json.Unmarshal([]byte(annotation), &entries)
-	byEntry := map[string]map[string]any{}
-	for nadKey, fields := range entries {
-		byEntry[nadKey] = map[string]any{}
-		for key, value := range fields {
-			object, isObject := value.(map[string]any)
-			if !isObject {
-				byEntry[nadKey][key] = value
-			}
-			for inner, value := range object {
-				byEntry[nadKey][key+"."+inner] = value
-			}
-		}
-	}
-	return byEntry
-}
-
-// rowOf returns the row of entry.Fields that applies to a path, or the zero Field.
-func rowOf(path string) entry.Field {
-	object, _, _ := strings.Cut(path, ".")
-	for _, wanted := range []string{path, object} {
-		if i := slices.IndexFunc(entry.Fields, func(f entry.Field) bool { return f.Path == wanted }); i >= 0 {
-			return entry.Fields[i]
-		}
-	}
-	return entry.Field{}
+	})
 }
 
 func TestForeignChangesAreFound(t *testing.T) {

@@ -127,6 +127,7 @@ var allowed = map[string][]string{
 	"test/vfio":                        {"test/vfio/card"},
 	"cmd/ovn-k8s-cni-overlay":          {"cniserver/wire"},
 
+	"internal/annotation/entry":         {"internal/annotation/entry", "podnet"},
 	"internal/annotation/networkstatus": {"internal/parse/jsonobject"},
 	"internal/config/podnic":            {"podnet", "internal/annotation/networkstatus"},
 }

@@ -5,13 +5,17 @@ package podapi
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/containernetworking/cni/pkg/types"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Rejection is the controller's answer that an attachment may not use an IP address, a MAC address or a DHCP client
@@ -69,6 +73,13 @@ func (r *Reader) Problems(ctx context.Context, a *state.Add) ([]string, error) {
 	// An ignored field is never why an ADD fails.
 	harmless := func(p podevent.Problem) bool { return p.Reason == podevent.NetworkSelectionIgnored }
 	return podevent.Lines(slices.DeleteFunc(events, harmless)), err
+}
+
+// StaticRejectionError returns the error of an ADD whose request for static addresses or privileges has this answer.
+func StaticRejectionError(answer *podnet.Static) error {
+	// Error: await grant: …
+	// Remedy: See [static addresses](../guides/static-addresses.md#if-the-pod-doesnt-start).
+	return cnierr.WithCode(types.ErrInvalidNetworkConfig, errors.New(podnet.Printable(answer.Refusal)))
 }
 
 func textOf(p entryproblem.Problem) string {

@@ -5,6 +5,8 @@ package podapi
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -31,18 +34,30 @@ func NewWriter(pods *Reader, attachments *state.Store, wallClock func(time.Time)
 	return &Writer{Reader: pods, attachments: attachments, wallClock: wallClock, events: events, log: log}
 }
 
+// errRemoved ends a write for an attachment that is being removed, and whose entry must not come back.
+var errRemoved = fmt.Errorf("the attachment has been removed: %w", state.ErrSuperseded)
+
 // Annotate sets the annotation of an attachment's pod to what change returns for its old value. change is
-// called again after a conflict.
+// called again after a conflict. If the attachment has been replaced or removed by then, the error is state.ErrSuperseded.
 func (w *Writer) Annotate(ctx context.Context, a state.Attachment, change func(old string) (string, error)) error {
 	return w.annotate(ctx, a, nil, change)
 }
 
-// annotate makes every write of the node daemon to the annotation. If read is the attachment's pod, it isn't read again.
+// annotate makes every change of the node daemon to an entry. If read is the attachment's pod, it isn't read again.
 func (w *Writer) annotate(ctx context.Context, a state.Attachment, read *corev1.Pod, change func(old string) (string, error)) error {
-	if read != nil && podnet.UID(read) == a.UID {
-		return w.api.AnnotateReadPod(ctx, read, w.annotation.String(), change)
+	whileOwner := func(old string) (string, error) {
+		if w.attachments.IsReplaced(a) {
+			return old, state.ErrSuperseded
+		}
+		if w.attachments.IsRemoved(a.Key()) {
+			return old, errRemoved
+		}
+		return change(old)
 	}
-	return w.api.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, w.annotation.String(), change)
+	if read != nil && podnet.UID(read) == a.UID {
+		return w.api.AnnotateReadPod(ctx, read, w.annotation.String(), whileOwner)
+	}
+	return w.api.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, w.annotation.String(), whileOwner)
 }
 
 // editEntry changes a part of an attachment's entry, and returns the entry. edit reports whether the entry has to be
@@ -52,7 +67,7 @@ func (w *Writer) editEntry(ctx context.Context, a state.Attachment, edit func(*p
 	err = w.Annotate(ctx, a, func(old string) (string, error) {
 		edited = podnet.Entry{} // an earlier call may have seen an outdated value
 		e, ok, err := w.annotation.EntryIn(old, a.NADKey)
-		if !ok || err != nil || w.attachments.IsReplaced(a) {
+		if !ok || err != nil {
 			return old, nil
 		}
 		write := edit(&e)
@@ -62,6 +77,9 @@ func (w *Writer) editEntry(ctx context.Context, a state.Attachment, edit func(*p
 		}
 		return w.annotation.WithEntry(old, a.NADKey, e)
 	})
+	if errors.Is(err, state.ErrSuperseded) {
+		return podnet.Entry{}, nil
+	}
 	return edited, ignoreNotFound(err)
 }
 
@@ -97,22 +115,26 @@ func (w *Writer) PublishAddress(ctx context.Context, a *state.Add) error {
 }
 
 // writeEntryForAdd writes an ADD's entry into the pod's annotation. It doesn't read the pod again if the ADD has just read it.
+// It fails if the controller has revoked the ADD's grant, which the write would otherwise bring back.
 func (w *Writer) writeEntryForAdd(ctx context.Context, a *state.Add, e podnet.Entry) error {
 	pod := a.ReadPod
 	a.ReadPod = nil
-	return w.annotate(ctx, a.Attachment, pod, w.entrySetter(a.Attachment, e))
+	set := w.entrySetter(a.Attachment, e)
+	return w.annotate(ctx, a.Attachment, pod, func(old string) (string, error) {
+		if !e.Static.Granted() {
+			return set(old)
+		}
+		current, _, _ := w.annotation.EntryIn(old, a.NADKey) // an entry that can't be read has no answer
+		if current.Static.SameRequest(e.Static) && current.Static.Refusal != "" {
+			return old, StaticRejectionError(current.Static)
+		}
+		return set(old)
+	})
 }
 
-// entrySetter returns the change of the annotation that writes an attachment's whole entry. If a newer attachment has
-// that entry by then, its error is state.ErrSuperseded.
+// entrySetter returns the change of the annotation that writes an attachment's whole entry.
 func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry) func(old string) (string, error) {
 	return func(old string) (string, error) {
-		if w.attachments.IsReplaced(a) {
-			return "", state.ErrSuperseded
-		}
-		if w.attachments.IsRemoved(a.Key()) {
-			return old, nil
-		}
 		now, ok := w.attachments.Get(a.Key())
 		if ok {
 			e = now.WithIPv6(e)
@@ -157,15 +179,22 @@ func (w *Writer) UpdateLeaseTimes(ctx context.Context, a state.Attachment, renew
 	return err
 }
 
+// UpdateProblems sets the problems that the node daemon has found with an attachment in its entry, if there is one.
+func (w *Writer) UpdateProblems(ctx context.Context, a state.Attachment, problems []entryproblem.Problem) error {
+	return ignoreNotFound(w.Annotate(ctx, a, func(old string) (string, error) {
+		return entryproblem.Node.Write(old, a.NADKey, entryproblem.Report{Problems: problems})
+	}))
+}
+
 // UpdateEntry writes the attachment's entry into the pod's annotation. It does nothing if the pod is gone or
 // the attachment is removed. If a newer attachment has replaced it, the error is state.ErrSuperseded.
 func (w *Writer) UpdateEntry(ctx context.Context, a state.Attachment, e podnet.Entry) error {
 	return ignoreNotFound(w.Annotate(ctx, a, w.entrySetter(a, e)))
 }
 
-// ignoreNotFound returns err, or nil if err says that the pod doesn't exist.
+// ignoreNotFound returns err, or nil if err says that the pod or the attachment no longer exists.
 func ignoreNotFound(err error) error {
-	if apierrors.IsNotFound(err) {
+	if apierrors.IsNotFound(err) || errors.Is(err, errRemoved) {
 		return nil
 	}
 	return err
@@ -184,7 +213,7 @@ func (w *Writer) WithWallClock(e podnet.Entry) podnet.Entry {
 
 // RemoveEntry removes the attachment's entry from the pod's annotation. The controller then removes the logical port.
 func (w *Writer) RemoveEntry(ctx context.Context, a state.Attachment) error {
-	return ignoreNotFound(w.Annotate(ctx, a, func(old string) (string, error) {
+	return ignoreNotFound(w.api.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, w.annotation.String(), func(old string) (string, error) {
 		if w.attachments.IsEntryInherited(a) {
 			return old, nil
 		}

@@ -63,7 +63,7 @@ func (s *Steps) AwaitGrant(ctx context.Context, a *state.Add) error {
 			a.Static = answer
 			return nil
 		case answer != nil:
-			return rejectionError(answer)
+			return podapi.StaticRejectionError(answer)
 		case time.Now().After(deadline):
 			return errors.Join(s.timeoutError(ctx, a), err)
 		}
@@ -83,12 +83,6 @@ func (s *Steps) readControllerAnswer(ctx context.Context, a *state.Add) (*podnet
 		return nil, err
 	}
 	return e.Static, nil
-}
-
-func rejectionError(answer *podnet.Static) error {
-	// Error: await grant: …
-	// Remedy: See [static addresses](../guides/static-addresses.md#if-the-pod-doesnt-start).
-	return cnierr.WithCode(types.ErrInvalidNetworkConfig, errors.New(podnet.Printable(answer.Refusal)))
 }
 
 func (s *Steps) timeoutError(ctx context.Context, a *state.Add) error {
@@ -124,7 +118,7 @@ func (s *Steps) Claim(ctx context.Context, a *state.Add) error {
 	}
 	// Another pod may have asked at the same moment. If the API fails now, the controller still lets only one have it.
 	if answer, _ := s.readControllerAnswer(ctx, a); answer != nil && !answer.Granted() {
-		return rejectionError(answer)
+		return podapi.StaticRejectionError(answer)
 	}
 	if own := a.StaticIPv6(); own.IsValid() && a.IPv6 != nil && !slices.Contains(a.IPv6.Addrs, own) {
 		a.IPv6 = &state.IPv6{Mode: a.IPv6.Mode, Addrs: append([]netip.Prefix{own}, a.IPv6.Addrs...)}

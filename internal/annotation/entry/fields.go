@@ -24,7 +24,9 @@ const (
 	Migrating Occasion = "migrating"
 	// Consuming is when the node daemon removes what the controller has written for an ADD, because that has its result.
 	Consuming Occasion = "consuming"
-	// Restoring is when the node daemon writes an entry from its record, and repeats the grant that it has received.
+	// Requesting is when an ADD writes its request, and removes the answer that an earlier sandbox has got.
+	Requesting Occasion = "requesting"
+	// Restoring is when the node daemon writes the entry of a running pod, and repeats the grant that its ADD has received.
 	Restoring Occasion = "restoring"
 )
 
@@ -62,8 +64,8 @@ var Fields = []Field{
 	{"static.addresses", Node, nil},
 	{"static.virtual_ips", Node, nil},
 	{"static.appliance", Node, nil},
-	{"static.grant", Controller, []Occasion{Restoring}},
-	{"static.refusal", Controller, nil},
+	{"static.grant", Controller, []Occasion{Requesting, Restoring}},
+	{"static.refusal", Controller, []Occasion{Requesting, Restoring}},
 
 	{"claims", Node, nil},
 	{"adoption", Controller, nil},
