@@ -40,6 +40,7 @@ type bench struct {
 }
 
 // sized returns a number of pods, ports or samples: the one that is measured, or the tiny one.
+// Every part must use it, because TestEveryPart runs them all at the tiny size.
 func (b *bench) sized(full, tiny int) int {
 	if b.tiny {
 		return tiny

@@ -3,6 +3,14 @@
 
 // Package compat checks that the interfaces and the stored data of released versions keep working.
 // docs/development/compatibility.md says how to record a release.
+//
+// The snapshot of a release's API consists of Go declarations without bodies, so it is independent of the compiler's
+// export format. Its stored data is in these recordings:
+//
+//   - stored.txtar has the kinds of workload, policy and QoS on localnet that workloads_lab_test.go lists.
+//   - stored-layer2.txtar has a layer2 network on OVN 25.03, since v0.3.0.
+//   - stored-dhcp.txtar has the state directory of the dhcp command, since v0.3.0.
+//   - stored-conditions.txtar has the Leases and conditions of two zones, since v0.4.0.
 package compat
 
 import (

@@ -124,6 +124,10 @@ func chaosFaults(setup chaosSetup) chaos.Faults {
 // set, the pods are in the Kubernetes API. RELAY=1 puts the DHCPv4 server behind a relay, and SB is the number of
 // southbound servers. TOPOLOGY=layer2 makes the network an overlay. Without any of these but SEED and KUBE, there is
 // one site with a directory and one with the API.
+//
+// A failure prints the differences, and the seed that reproduces them. TOPOLOGY=layer2 has no IPv6, and no VM with a
+// static or adopted address. There the userspace datapath may lose a RELEASE in a tunnel, which maxTunnelLosses allows
+// for.
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	first := seed.FromEnv(t)
