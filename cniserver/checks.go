@@ -81,6 +81,7 @@ func (s *Server) checks() []reconcile.Check {
 			Unlocked: true, // a slow database must delay no migration
 			Failure:  "can't update the copy of an attachment's record in Open vSwitch; will retry",
 		},
+		s.announcer.Check(),
 	}
 	return append(checks, s.ipv6.Checks()...)
 }

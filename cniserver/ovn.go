@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
@@ -39,6 +40,7 @@ type ovnWaiter struct {
 	pods        *podapi.Reader
 	leases      *leases.Manager
 	attachments *state.Store
+	announcer   *announce.Announcer
 	timeout     time.Duration
 	log         *slog.Logger
 	rejections  addRejections
@@ -65,9 +67,9 @@ func (o *ovnWaiter) awaitPort(ctx context.Context, a *state.Add) error {
 	return errors.Join(err, problemsErr)
 }
 
-// awaitAddressUsable waits until OVN lets the pod send from its address, so that the network works when the pod starts. If
-// the controller rejects the address, it declines the lease and fails. If there is no rejection, but no next hop answers
-// or OVN takes longer, it only logs that, and the pod starts.
+// awaitAddressUsable waits until OVN lets the pod send from its address, and announces it, so that the network works when
+// the pod starts. If the controller rejects the address, it declines the lease and fails. If there is no rejection, but
+// no next hop answers or OVN takes longer, it only logs that, and the pod starts.
 func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns *podif.Netns) error {
 	if a.GuestAddressInUse {
 		return o.declineOnConflict(ctx, a, a.Lease.Addr.Addr(), answerTime, time.Now().Add(o.timeout))
@@ -99,11 +101,11 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 	})
 	timedOut := polling.Err() != nil
 	done()
-	if err == nil && hop.Is6() {
-		return nil // the kernel has the router's MAC address from its advertisement
+	if err == nil && hop.Is6() { // the kernel has the router's MAC address from its advertisement
+		return o.announcer.AnnounceOnce(ctx, a, link)
 	}
 	if err == nil {
-		return netns.SetNeighbor(a.IfName, hop, hw)
+		return errors.Join(o.announcer.AnnounceOnce(ctx, a, link), netns.SetNeighbor(a.IfName, hop, hw))
 	}
 	if ctx.Err() != nil {
 		return err
@@ -120,7 +122,7 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 	}
 	problems, problemsErr := o.pods.Problems(ctx, a)
 	o.log.Warn("can't confirm that OVN lets the pod use its address; continuing", "pod", a.Namespace+"/"+a.Pod, "address", way.Addr, "problems", problems, "err", errors.Join(err, problemsErr))
-	return nil
+	return o.announcer.AnnounceUntilSeen(ctx, a, link)
 }
 
 // patienceWithoutNextHop returns how long an ADD waits for a rejection if it has no next hop to ask.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/fault"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
@@ -36,6 +37,7 @@ type attacher struct {
 	guard       *podif.Guard
 	vswitch     *vswitch.Switch
 	ovn         *ovnWaiter
+	announcer   *announce.Announcer
 	leases      *leases.Manager
 	static      *static.Steps
 	macChecker  *leases.MACChecker
@@ -80,7 +82,7 @@ func (s *attacher) steps(netns *podif.Netns) []addStep {
 		{"configure", inPod(s.applyLease), nil},
 		{trace.StepAcquireIPv6, inPod(s.ipv6.Acquire), nil}, // the undo of "acquire lease" releases it
 		{"publish address", s.pods.PublishAddress, nil},
-		{trace.StepAwaitAddress, inPod(s.ovn.awaitAddressUsable), nil},
+		{trace.StepAwaitAddress, inPod(s.ovn.awaitAddressUsable), s.announcer.Forget},
 		{"follow IPv6 addresses", inPod(s.ipv6.Track), s.ipv6.Forget},
 		{trace.StepLast, s.markRecordLive, nil},
 	}

@@ -41,6 +41,7 @@ var listedCases = slices.Concat(
 		"TestTaggedVLAN",               // lease, renewal and RELEASE
 		"TestUplinkDevices",            // a bond and a VLAN device, and a RELEASE through the bridge
 		"TestPolicedRelease",           // the filter that sees a RELEASE leave the node
+		"TestPodsAnnounceAddresses",    // the same filter for announcements
 		"TestRulesAtNodeEnd",           // nftables before the datapath
 		"TestCNIDHCPOnKernelDevices",   // the dhcp command
 		"TestOffloadedTraffic",         // TCP, fragments and bandwidth

@@ -29,6 +29,8 @@ var interconnectTests = []string{
 	// Nodes
 	"TestNodeAddresses",
 	"TestRebootWithoutAPI",
+	// Pods
+	"TestPodsAnnounceAddresses",
 	// Policies
 	"TestLeaseUnderDeny",
 	"TestPolicies",

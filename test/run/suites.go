@@ -163,6 +163,8 @@ var longTests = map[string][]string{
 		"TestLifecycle/narrowed_ranges",
 		"TestLifecycle/node_restart",
 		"TestLifecycle/removed_ranges",
+		// TestPodsAnnounceAddresses replaces pods too.
+		"TestJobsReuseSmallPool",
 		// TestKeepalived has failovers without a virtual MAC address, and TestBackupFilter has the backup's rules.
 		"TestVirtualMAC",
 		// The suite quick runs these without the race detector, and the other suites run them on OVN 25.03.

@@ -22,6 +22,10 @@ const (
 	NeighborAdvertisement = 136
 	neighborLen           = 24
 
+	// Flags of a neighbor advertisement.
+	flagSolicited = 0x40
+	flagOverride  = 0x20
+
 	// Messages of router discovery (RFC 4861, 4.1 and 4.2), and the length of an advertisement without options.
 	RouterSolicitation  = 133
 	RouterAdvertisement = 134
@@ -61,9 +65,12 @@ func SolicitationFrame(hw net.HardwareAddr, from, target netip.Addr) []byte {
 
 // AdvertisementFrame builds the answer to a neighbor solicitation for own.
 func AdvertisementFrame(hw, to net.HardwareAddr, own, asker netip.Addr) []byte {
-	const solicited, override = 0x40, 0x20
-	message := append([]byte{NeighborAdvertisement, 0, 0, 0, solicited | override, 0, 0, 0}, own.AsSlice()...)
-	return IPFrame(hw, to, own, asker, ProtocolICMPv6, 255, append(append(message, 2, 1), hw...), 2)
+	return advertisementFrame(hw, to, own, asker, flagSolicited|flagOverride)
+}
+
+func advertisementFrame(hw, to net.HardwareAddr, own, destination netip.Addr, flags byte) []byte {
+	message := append([]byte{NeighborAdvertisement, 0, 0, 0, flags, 0, 0, 0}, own.AsSlice()...)
+	return IPFrame(hw, to, own, destination, ProtocolICMPv6, 255, append(append(message, 2, 1), hw...), 2)
 }
 
 // ParseNeighbor returns the type, the target and the sender of a neighbor discovery message.

@@ -8,11 +8,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
+	"time"
 
 	"github.com/mdlayher/packet"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
@@ -60,6 +62,20 @@ func (w *EgressWatch) Stop() { w.stop() }
 
 // HasLeft reports whether the frame has left the node.
 func (w *EgressWatch) HasLeft() bool { return errors.Is(context.Cause(w.ctx), ErrFrameLeft) }
+
+// SendAndWatch is SendOnce for a frame that nothing answers. It reports whether the frame was seen to leave within wait.
+func SendAndWatch(ctx context.Context, c Conn, frame []byte, wait time.Duration) (left bool, err error) {
+	watch := WatchEgress(ctx, c, frame)
+	if watch == nil {
+		return false, SendOnce(ctx, c, frame)
+	}
+	defer watch.Stop()
+	if err := SendOnce(ctx, c, frame); err != nil {
+		return false, err
+	}
+	_ = backoff.Sleep(watch.Context(), wait) // it ends early if the frame leaves
+	return watch.HasLeft(), ctx.Err()
+}
 
 // indexInOwnNetns returns the interface's index in this process's network namespace, or 0 if it is in another one.
 func (l *Link) indexInOwnNetns() int {

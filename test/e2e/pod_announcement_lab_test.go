@@ -1,0 +1,116 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// cachingHost is a host on the physical network that trusts its neighbor cache for hours. It is not the gateway, which
+// learns a pod's MAC address from the ADD's own ARP request.
+type cachingHost struct {
+	w     *world
+	netns string
+}
+
+func (w *world) startCachingHost() cachingHost {
+	w.t.Helper()
+	netns := w.addNetns("neighbor")
+	w.must(w.Lab.JoinPhys(w.t.Context(), netns, "eth0"))
+	w.runIn(netns, "sh", "-ec", `
+		for family in ipv4 ipv6; do echo 14400000 >/proc/sys/net/$family/neigh/eth0/base_reachable_time_ms; done
+		ip link set eth0 up
+		ip address add 10.1.192.5/24 dev eth0
+		ip address add 2001:db8:1::5/64 dev eth0 nodad`)
+	return cachingHost{w, netns}
+}
+
+// rememberEarlierHolder gives IP addresses a MAC address in the cache that no longer exists.
+func (h cachingHost) rememberEarlierHolder(addrs ...string) {
+	h.w.t.Helper()
+	for _, addr := range addrs {
+		h.w.runIn(h.netns, "ip", "neighbor", "replace", addr, "dev", "eth0", "lladdr", "02:00:00:00:de:ad", "nud", "reachable")
+	}
+}
+
+// waitForHolder waits until the cache has a MAC address without the host's asking, and then pings the IP addresses.
+func (h cachingHost) waitForHolder(mac net.HardwareAddr, addrs ...string) {
+	h.w.t.Helper()
+	for _, addr := range addrs {
+		h.w.eventually(func() string {
+			if cached := h.w.runIn(h.netns, "ip", "neighbor", "show", addr); !strings.Contains(cached, mac.String()) {
+				return fmt.Sprintf("the neighbor has %q, want %s", cached, mac)
+			}
+			return ""
+		})
+		h.w.waitForPing(h.netns, addr) // for IPv6, the pod may still lack the route from a router advertisement
+	}
+}
+
+// TestPodsAnnounceAddresses gives quiet pods addresses of each source, which a neighbor knows under another MAC address.
+func TestPodsAnnounceAddresses(t *testing.T) {
+	t.Parallel()
+	const withoutGateway = "\n- {network: lan, range: 10.1.192.60, subnet: 10.1.192.0/24, namespaces: [default]}"
+	hosts := filepath.Join(t.TempDir(), "hosts")
+	server := []string{"--dhcp-hostsfile=" + hosts, "--enable-ra", "--dhcp-range=::100,::100,constructor:br0,64,10m", "--ra-param=br0,4,1800"}
+	w := newWorld(t, site.Options{
+		Lab:            lab.Options{Nodes: 2, DNSMasqArgs: append(server, quickRenewalArgs...)},
+		ControllerArgs: []string{"--static-ranges", lanRanges + withoutGateway},
+	})
+	w.changePhysAddr("add", netip.MustParsePrefix("2001:db8:1::1/64"))
+	w.setIPAM(podnet.IPAM{IPv6: podnet.IPv6DHCP})
+	host := w.startCachingHost()
+
+	host.rememberEarlierHolder("10.1.192.120", "2001:db8:1::100", "10.1.192.77")
+	mac, _ := resultAddresses(t, w.callCNI(0, w.prepareAdd(w.podSelecting("leased", `"ips":["10.1.192.120/24"]`), w.lan)))
+	host.waitForHolder(mac, "10.1.192.120", "2001:db8:1::100")
+
+	mac, _ = resultAddresses(t, w.callCNI(0, w.prepareAdd(w.podWithStaticAddresses("default", "renumbered", 0, "", ""), w.lan)))
+	w.must(w.Lab.DHCP.Stop())
+	w.must(os.WriteFile(hosts, []byte(mac.String()+",10.1.192.77\n"), 0o644))
+	w.must(w.Lab.DHCP.Start(t.Context()))
+	host.waitForHolder(mac, "10.1.192.77")
+
+	for i, static := range []string{"10.1.192.20 2001:db8:1::20", "10.1.192.60"} {
+		host.rememberEarlierHolder(strings.Fields(static)...)
+		for node := range 2 { // a pod on the other node replaces the first
+			call := w.prepareAdd(w.podWithStaticAddresses("default", fmt.Sprintf("static%d-%d", i, node), node, static, ""), w.lan)
+			mac, err := net.ParseMAC(w.callCNI(node, call).Interfaces[1].Mac)
+			w.must(err)
+			host.waitForHolder(mac, strings.Fields(static)...)
+			call.Command = "DEL"
+			w.callCNI(node, call)
+		}
+	}
+}
+
+// TestJobsReuseSmallPool has 48 short-lived pods share four addresses. A neighbor's first ping after each ADD must be
+// answered.
+func TestJobsReuseSmallPool(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	host := w.startCachingHost()
+	for job := range 48 {
+		addr := w.hostPrefix(120 + byte(job%4))
+		pod := w.podSelecting(fmt.Sprint("job", job), fmt.Sprintf(`"ips":[%q]`, addr))
+		call := w.prepareAdd(pod, w.lan)
+		w.assertAddGives(0, call, addr)
+		w.assertPing(host.netns, addr.Addr().String())
+		call.Command = "DEL"
+		w.callCNI(0, call)
+		w.waitForNoLease(pod)
+	}
+}
