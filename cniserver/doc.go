@@ -17,6 +17,7 @@
 //   - vswitch: ports in Open vSwitch
 //   - podif: the pod's interface, addresses, routes and nftables rules
 //   - leases: acquiring, updating and releasing leases
+//   - announce: announcements of the new addresses of pods
 //   - static: the grant of static addresses and virtual IPs, and the probe for duplicates
 //   - ipv6: the IPv6 addresses of pods and guests
 //   - stations: which further DHCP clients a guest's NIC has

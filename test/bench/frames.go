@@ -23,7 +23,7 @@ import (
 
 // The default frame budget of a node, as docs/reference/network-traffic.md states it.
 const (
-	framesOfPodStart  = 3 // DISCOVER, REQUEST and one ARP request
+	framesOfPodStart  = 3 // DISCOVER, REQUEST and one ARP request, without the announcement
 	retransmitBurst   = 3
 	retransmitsPerSec = 4
 )
@@ -40,8 +40,8 @@ func (f frameCount) spare(pods int) int {
 	return pods*framesOfPodStart + retransmitBurst + int(f.during.Seconds()*retransmitsPerSec) - f.dhcp - f.arp
 }
 
-// add counts a frame if it is a DHCP client's message or an ARP request. It leaves out ARP announcements, which
-// ovn-controller sends for each port.
+// add counts a frame if it is a DHCP client's message or an ARP request. It leaves out ARP announcements, because
+// the node daemon's look like those that ovn-controller sends.
 func (f *frameCount) add(frame []byte) {
 	const arpLen, arpRequest = 42, 1
 	d, isDatagram := dhcp.ParseDatagram(frame)

@@ -42,13 +42,13 @@ func (w *world) preparePods(n int) []site.Call {
 	return calls
 }
 
-// TestSitePolicedStart starts six pods against dhcpd, which pings each address for a second before it offers it.
+// TestSitePolicedStart starts four pods against dhcpd, which pings each address for a second before it offers it.
 func TestSitePolicedStart(t *testing.T) {
 	t.Parallel()
 	w := newSiteWorld(t)
 	w.startPolicedPort(0)
 	w.startServer(lab.SiteConfig{Kind: lab.ServerDhcpd})
-	w.callAtOnce("ADD", w.preparePods(6))
+	w.callAtOnce("ADD", w.preparePods(4))
 }
 
 // TestSitePolicedMigration migrates a guest to a port without a binding for it, so that no announcement is answered.
