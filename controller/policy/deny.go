@@ -15,6 +15,11 @@ const (
 	// no host beyond the link can reach. So only there is any source port let in.
 	matchDHCPv6Server = "ip6 && udp.dst==546 && (udp.src==547 || ip6.dst == fe80::/64)"
 	matchDHCPv6Client = "ip6 && udp.src==546 && udp.dst==547"
+	// A switch that snoops stops a multicast stream unless the pod answers its queries. These messages go to a group,
+	// and no router forwards them (RFC 3376, 4; RFC 3810, 5). Most releases of OVN let MLD past all ACLs, but 23.03.0
+	// doesn't for egress policies.
+	matchIGMP = "igmp && ip4.mcast && ip.ttl == 1"
+	matchMLD  = "icmp6.type == {130, 131, 132, 143} && ip6.mcast && ip.ttl == 1"
 )
 
 // DenyGroup returns the port group of all pods of a namespace that some policy isolates in a
@@ -23,7 +28,7 @@ func (n Network) DenyGroup(namespace string, d Direction) nbdb.PortGroup {
 	return n.portGroup(ownerNamespace, id{idName, namespace}, id{idDirection, string(d)})
 }
 
-// DefaultDeny returns the DenyGroup and its ACLs, which drop everything but ARP, neighbour discovery and DHCP.
+// DefaultDeny returns the DenyGroup and its ACLs, which drop everything but ARP, neighbour discovery, IGMP, MLD and DHCP.
 func (n Network) DefaultDeny(namespace string, d Direction) nbdb.Rows {
 	group := n.DenyGroup(namespace, d)
 	of := d.of(group.Name)
@@ -40,6 +45,7 @@ func (n Network) DefaultDeny(namespace string, d Direction) nbdb.Rows {
 		ACLs: []nbdb.ACL{
 			entry("defaultDeny", priorityDeny, of, actionDrop),
 			entry("arpAllow", priorityAllow, and(of, matchNeighbour), actionAllow),
+			entry("igmpAllow", priorityAllow, and(of, matchIGMP), actionAllow),
 			// This has to be allow-related: without such an ACL on the switch, OVN tracks no
 			// connections, and would drop the replies on connections that a pod has opened.
 			entry("dhcpAllow", priorityAllow, and(of, dhcp), actionAllowRelated),
@@ -47,6 +53,7 @@ func (n Network) DefaultDeny(namespace string, d Direction) nbdb.Rows {
 	}
 	rows.ACLs = append(rows.ACLs, n.untrackedDHCP(namespace, d)...)
 	if n.IPv6 {
+		rows.ACLs = append(rows.ACLs, entry("mldAllow", priorityAllow, and(of, matchMLD), actionAllow))
 		// A tracked connection would let the pod send back to whichever port a datagram came from.
 		rows.ACLs = append(rows.ACLs, entry("dhcpv6Allow", priorityAllow, and(of, dhcpv6), actionAllowStateless))
 	}
