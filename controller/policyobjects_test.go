@@ -159,6 +159,7 @@ func randomChange(random *rand.Rand) string {
 		return "- " + kind + " " + namespace + "/" + name
 	}
 	selector := func() string { return pick("{}", "{matchLabels: {team: s}}", "{matchLabels: {team: t}}") }
+	ports := func() string { return pick("", "{port: http}", "{port: http}, {port: admin}, {port: 80}") }
 	peer := func() string {
 		return pick("podSelector: "+selector(), "namespaceSelector: "+selector(), "podSelector: "+selector()+", namespaceSelector: "+selector())
 	}
@@ -174,8 +175,9 @@ func randomChange(random *rand.Rand) string {
 apiVersion: k8s.cni.cncf.io/v1beta1
 kind: MultiNetworkPolicy
 metadata: {namespace: %s, name: %s, annotations: {k8s.v1.cni.cncf.io/policy-for: "%s"}}
-spec: {podSelector: %s, policyTypes: [%s], ingress: [{from: [{%s}]}], egress: [{to: [{%s}]}]}
-`, namespace, name, pick("a/red", "a/blue", "a/red,a/blue"), selector(), pick("Ingress", "Egress", "Ingress, Egress", "Up"), peer(), peer())
+spec: {podSelector: %s, policyTypes: [%s], ingress: [{from: [{%s}], ports: [%s]}], egress: [{to: [%s], ports: [%s]}]}
+`, namespace, name, pick("a/red", "a/blue", "a/red,a/blue"), selector(), pick("Ingress", "Egress", "Ingress, Egress", "Up"),
+			peer(), ports(), pick("{"+peer()+"}", "{"+peer()+"}", "", "{ipBlock: {cidr: 192.0.2.12/30}}"), ports())
 	case object.KindQoS:
 		return fmt.Sprintf(`
 apiVersion: k8s.ovn.org/v1alpha1
@@ -197,9 +199,10 @@ metadata:
   uid: uid-%[1]s-%[2]d
   labels: {team: %[3]s}
   annotations: {k8s.ovn.org/pod-networks: '{"a/%[4]s":{"mac_address":"0a:00:00:00:00:%[5]s","ip_addresses":["192.0.2.%[5]s/24"],"ipam_mode":"dhcp"}%[6]s}'}
-spec: {nodeName: %[7]s}
+spec: {nodeName: %[7]s, containers: [{ports: [{name: %[9]s, containerPort: %[10]s}]}]}
 status: {phase: %[8]s}
-`, namespace, number, team, pick("red", "blue"), pick("10", "11", "12", "13", "14", "15"), pick("", "", "", "{"), pick("n1", "n2"), pick("Running", "Running", "Succeeded"))
+`, namespace, number, team, pick("red", "blue"), pick("10", "11", "12", "13", "14", "15"), pick("", "", "", "{"), pick("n1", "n2"), pick("Running", "Running", "Succeeded"),
+		pick("http", "http", "admin"), pick("80", "81"))
 }
 
 // TestPolicyObjectsOfOthers checks that there are no reports on objects for other networks. OVN-Kubernetes writes the
@@ -215,7 +218,7 @@ spec: {priority: 1, egress: [{dscp: 46}]}
 apiVersion: k8s.cni.cncf.io/v1beta1
 kind: MultiNetworkPolicy
 metadata: {namespace: ns, name: theirs, annotations: {k8s.v1.cni.cncf.io/policy-for: theirs}}
-spec: {podSelector: {}, ingress: [{ports: [{port: http}]}]}
+spec: {podSelector: {}, ingress: [{ports: [{port: 0}]}]}
 ---
 apiVersion: k8s.cni.cncf.io/v1beta1
 kind: MultiNetworkPolicy

@@ -38,7 +38,8 @@ type Host struct {
 	// zones, and tenants must not be able to write there. If it is empty, no address is adopted.
 	AdoptionNamespace string
 
-	// Pods need spec.nodeName and status.phase.
+	// Pods need spec.nodeName and status.phase. A named port in a policy matches only if they also have the ports of
+	// spec.containers, or for a sidecar, the ports and restartPolicy of spec.initContainers.
 	Pods cache.SharedInformer
 	// Nodes need status.addresses and the condition Ready.
 	Nodes cache.SharedInformer

@@ -66,6 +66,14 @@ func TestTypedAndDynamicGiveSameRows(t *testing.T) {
 	})
 }
 
+func TestNamedPortIsResolved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if rows := filledDatabase(t).String(); !strings.Contains(rows, "tcp.dst==9090") {
+			t.Errorf("no ACL has the number of the pod's port:\n%s", rows)
+		}
+	})
+}
+
 func TestInformersAreLeftAsTheyWere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, objects := range []map[string]runtime.Object{typedObjects(t), dynamicObjects(t)} {

@@ -91,7 +91,18 @@ func compile(u *unstructured.Unstructured) (Compiled, string) {
 			fmt.Fprintf(&b, "isolates: %s\n", d)
 		}
 	}
-	return p.Compile(networkFor(u)), b.String()
+	return withNumber(p.Compile(networkFor(u)), 8080), b.String()
+}
+
+// withNumber returns a policy's rows and sets for pods in which all named ports have one number.
+func withNumber(c Compiled, number int) Compiled {
+	c.Rows = c.Resolve(func(string) []int { return []int{number} })
+	for i, s := range c.Sets {
+		if s.IsTemplate() {
+			c.Sets[i].Row = s.ForNumber(number)
+		}
+	}
+	return c
 }
 
 // rows returns the rows of an object, with the address sets that they refer to.

@@ -50,6 +50,9 @@ const (
 	idBlock      = "ip-block-index"
 	idFamily     = "ip-family"
 	idRule       = "rule-index"
+	idNamedPort  = "named-port"
+	idWithin     = "ip-blocks"
+	idNumber     = "port-number"
 )
 
 // Values of idOwnerType.

@@ -5,7 +5,6 @@ package policy
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	networkingv1 "k8s.io/api/networking/v1"
@@ -156,58 +155,50 @@ type Compiled struct {
 	//
 	// Deprecated: Use Sources.
 	Source string
+	// NamedPorts are the ports that the ingress rules of a policy give by name. Those of its egress rules are in Sets.
+	NamedPorts []NamedPort
+
+	namedRules []namedRule
 }
 
 // Allows reports whether a policy allows anything in a direction.
 func (c Compiled) Allows(d Direction) bool {
+	if slices.ContainsFunc(c.namedRules, func(r namedRule) bool { return r.direction == d }) {
+		return true
+	}
 	return slices.ContainsFunc(c.Rows.ACLs, func(a nbdb.ACL) bool { return a.ExternalIDs[idDirection] == string(d) })
 }
 
 // Compile returns the port group for the ports of the policy's pods, and the ACLs for what the
-// policy allows. Network.DefaultDeny has the ACLs that deny the rest.
+// policy allows. Network.DefaultDeny has the ACLs that deny the rest, and Compiled.Resolve adds those for named ports.
 func (p *Policy) Compile(n Network) Compiled {
 	name := id{idName, p.Namespace + ":" + p.Name}
 	group := n.portGroup(ownerPolicy, name)
-	out := nbdb.Rows{PortGroups: []nbdb.PortGroup{group}}
-	var all []Set
+	c := Compiled{Rows: nbdb.Rows{PortGroups: []nbdb.PortGroup{group}}}
 	for _, d := range Directions() {
-		for i, rule := range p.rules[d] {
-			sets := rule.sets(n)
-			all = append(all, sets...)
-			for _, e := range rule.ends(n, d, references(sets)) {
-				for _, l := range rule.l4 {
-					ids := n.externalIDs(ownerPolicy, name, id{idDirection, string(d)}, id{idGress, strconv.Itoa(i)},
-						id{idProtocol, l.protocol}, id{idBlock, e.block})
-					match := and(e.match, l.match, d.of(group.Name))
-					out.ACLs = append(out.ACLs, policyACL(group.Name, d, priorityAllow, match, actionAllowRelated, ids))
-				}
-			}
+		for i, t := range p.rules[d] {
+			r := rule{traffic: t, network: n, policy: name, group: group.Name, direction: d, index: i}
+			c.addRule(r)
 		}
 	}
-	return Compiled{Rows: out, Sets: distinct(all)}
+	c.Sets = distinct(c.Sets)
+	return c
 }
 
-// end is a match for the peer's address, and the ACL's value of idBlock.
-type end struct{ block, match string }
-
-// ends returns the matches for the peers of a rule: any address, or the pods in address sets and
-// the address blocks. It returns none if the exceptions leave nothing of the blocks, or if the
-// network doesn't have their version of IP.
-func (t traffic) ends(n Network, d Direction, pods addresses) []end {
-	if t.any && n.IPv6 {
-		return []end{{blockNone, "(ip4 || ip6)"}}
+func (c *Compiled) addRule(r rule) {
+	sets := r.sets(r.network)
+	if len(r.l4) > 0 || r.direction == Ingress { // named ports have their own sets of destinations
+		c.Sets = append(c.Sets, sets...)
 	}
-	if t.any {
-		return []end{{blockNone, "ip4"}}
+	ends := r.ends(references(sets))
+	for _, e := range ends {
+		for _, l := range r.l4 {
+			c.Rows.ACLs = append(c.Rows.ACLs, r.allow(e, l).acl())
+		}
 	}
-	var out []end
-	if len(pods) > 0 {
-		out = append(out, end{blockNone, pods.match(d.peer())})
+	for _, port := range r.named {
+		c.addNamedRule(namedRule{rule: r, port: port, sources: ends})
 	}
-	if blocks := t.addBlocks(n, addresses{}); len(blocks) > 0 {
-		out = append(out, end{blockAll, blocks.match(d.peer())})
-	}
-	return out
 }
 
 // distinct returns the sets without repetitions, sorted by name.

@@ -9,10 +9,14 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"k8s.io/utils/ptr"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 )
 
 // l4 is a protocol and a match for some of its ports.
@@ -25,12 +29,17 @@ type l4 struct {
 // anyProtocol is OVN-Kubernetes' name for any protocol.
 const anyProtocol = "None"
 
-var protocols = map[string]string{"TCP": "tcp", "UDP": "udp", "SCTP": "sctp"}
+var protocols = map[corev1.Protocol]string{"TCP": "tcp", "UDP": "udp", "SCTP": "sctp"}
 
-// ports returns one match for each protocol in a list of ports.
-func (v *validator) ports(at *field.Path, specs []networkingv1.NetworkPolicyPort) []l4 {
+// ports returns one match for each protocol in a list of ports, and the ports that are given by name.
+func (v *validator) ports(at *field.Path, specs []networkingv1.NetworkPolicyPort) ([]l4, []namedport.Key) {
+	var named []namedport.Key
 	byProtocol := map[string][]portRange{}
 	for i, spec := range specs {
+		if isNamed(spec) {
+			named = append(named, v.namedPort(at.Index(i), spec))
+			continue
+		}
 		protocol, ports := v.port(at.Index(i), spec)
 		byProtocol[protocol] = append(byProtocol[protocol], ports)
 	}
@@ -39,23 +48,39 @@ func (v *validator) ports(at *field.Path, specs []networkingv1.NetworkPolicyPort
 		out = append(out, l4{protocol, portMatch(protocol, ports)})
 	}
 	slices.SortFunc(out, func(a, b l4) int { return strings.Compare(a.protocol, b.protocol) })
-	return out
+	slices.SortFunc(named, func(a, b namedport.Key) int { return strings.Compare(portID(a), portID(b)) })
+	return out, slices.Compact(named)
+}
+
+func isNamed(spec networkingv1.NetworkPolicyPort) bool {
+	return spec.Port != nil && spec.Port.Type == intstr.String
+}
+
+func (v *validator) namedPort(at *field.Path, spec networkingv1.NetworkPolicyPort) namedport.Key {
+	name := spec.Port.StrVal
+	if problems := validation.IsValidPortName(name); len(problems) > 0 {
+		v.note(at.Child("port"), name, "must be a number without quotes, or a name, which "+problems[0])
+	}
+	if spec.EndPort != nil {
+		v.note(at.Child("port"), name, "must be a number if endPort is set")
+	}
+	return namedport.Key{Protocol: v.protocol(at, spec), Name: name}
+}
+
+func (v *validator) protocol(at *field.Path, spec networkingv1.NetworkPolicyPort) corev1.Protocol {
+	protocol := ptr.Deref(spec.Protocol, corev1.ProtocolTCP)
+	if protocols[protocol] == "" {
+		v.note(at.Child("protocol"), string(protocol), "must be TCP, UDP or SCTP")
+	}
+	return protocol
 }
 
 // portRange has the ports from first to last. If first is 0, it has all ports.
 type portRange struct{ first, last int }
 
 func (v *validator) port(at *field.Path, spec networkingv1.NetworkPolicyPort) (protocol string, ports portRange) {
-	name := string(ptr.Deref(spec.Protocol, "TCP"))
-	protocol, ok := protocols[name]
-	if !ok {
-		v.note(at.Child("protocol"), name, "must be TCP, UDP or SCTP")
-	}
-	switch {
-	case spec.Port == nil:
-	case spec.Port.Type == intstr.String:
-		v.note(at.Child("port"), spec.Port.StrVal, "must be a number: named ports are not supported")
-	default:
+	protocol = protocols[v.protocol(at, spec)]
+	if spec.Port != nil {
 		ports.first = inRange(v, at.Child("port"), &spec.Port.IntVal, 1, 65535)
 	}
 	ports.last = inRange(v, at.Child("endPort"), spec.EndPort, 1, 65535)

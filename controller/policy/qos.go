@@ -110,6 +110,11 @@ func (v *validator) qosRule(at *field.Path, spec qosRuleSpec, namespace string) 
 	out := qosRule{traffic: allTraffic(), dscp: inRange(v, at.Child("dscp"), spec.DSCP, 0, maxDSCP)}
 	if c := spec.Classifier; c != nil {
 		out.traffic = v.traffic(at.Child("classifier"), "to", c.To, c.Ports, namespace)
+		for i, port := range c.Ports {
+			if isNamed(port) {
+				v.note(at.Child("classifier", "ports").Index(i).Child("port"), port.Port.StrVal, "must be a number: named ports are not supported")
+			}
+		}
 	}
 	if b := spec.Bandwidth; b != nil {
 		out.rate = inRange(v, at.Child("bandwidth", "rate"), b.Rate, 1, maxBandwidth)

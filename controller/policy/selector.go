@@ -6,6 +6,7 @@ package policy
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/selection"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -58,19 +60,31 @@ func (s *Selector) Matches(namespace string, namespaceLabels, podLabels map[stri
 type Set struct {
 	Selector *Selector
 	Row      nbdb.AddressSet
-	family   family
+	// Port is set if the set stands for the destinations of a named port. Row is then only the template of the
+	// rows that ForNumber returns.
+	Port   namedport.Key
+	family family
+	// within limits the set to the addresses in these blocks, unless it is empty.
+	within []netip.Prefix
 }
 
 // Holds reports whether the set takes this address of a selected pod.
 func (s Set) Holds(address string) bool {
-	return strings.Contains(address, ":") == (s.family == familyIPv6)
+	if strings.Contains(address, ":") != (s.family == familyIPv6) {
+		return false
+	}
+	if len(s.within) == 0 {
+		return true
+	}
+	addr, _ := netip.ParseAddr(address) // no block contains an invalid address
+	return slices.ContainsFunc(s.within, func(block netip.Prefix) bool { return block.Contains(addr) })
 }
 
 // sets returns the address sets that an owner has for a selector, one for each version of IP.
 func (n Network) sets(s *Selector, ownerType string, identity ...id) []Set {
 	var out []Set
 	for _, f := range n.families() {
-		out = append(out, Set{s, n.addressSet(f, ownerType, identity...), f})
+		out = append(out, Set{Selector: s, Row: n.addressSet(f, ownerType, identity...), family: f})
 	}
 	return out
 }

@@ -10,6 +10,8 @@ import (
 
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 )
 
 type traffic struct {
@@ -18,6 +20,8 @@ type traffic struct {
 	peers  []peer
 	blocks []netip.Prefix
 	l4     []l4
+	// named lists the ports that are given by name. They are not in l4.
+	named []namedport.Key
 }
 
 // peer is a selector of pods, and its place among all peers of its rule.
@@ -50,7 +54,8 @@ func (v *validator) traffic(at *field.Path, peersField string, peers []networkin
 		}
 	}
 	if len(ports) > 0 {
-		t.l4 = v.ports(at.Child("ports"), ports)
+		t.l4, t.named = v.ports(at.Child("ports"), ports)
+		v.count(at.Child("ports"), len(t.named)*(len(t.peers)+len(t.blocks))) // each name has rows of its own for the peers
 	}
 	slices.SortFunc(t.blocks, netip.Prefix.Compare)
 	t.blocks = slices.Compact(t.blocks)

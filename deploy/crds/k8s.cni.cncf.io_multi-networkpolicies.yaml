@@ -84,7 +84,7 @@ spec:
                             type: string
                             description: TCP, UDP or SCTP. Without it, TCP.
                           port:
-                            description: A number. Without it, all ports of the protocol.
+                            description: A number, or the name of a pod's port. Without it, all ports of the protocol.
                             x-kubernetes-int-or-string: true
                             anyOf:
                             - type: integer

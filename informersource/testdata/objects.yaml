@@ -6,7 +6,7 @@ Pod:
     managedFields: [{manager: kubectl}]
     annotations:
       k8s.ovn.org/pod-networks: '{"default/lan":{"ip_addresses":["192.0.2.7/24"],"mac_address":"0a:58:c0:00:02:07","ipam_mode":"dhcp"}}'
-  spec: {nodeName: n1}
+  spec: {nodeName: n1, containers: [{name: app, ports: [{name: metrics, containerPort: 9090}]}]}
 Node:
   apiVersion: v1
   metadata:
@@ -36,7 +36,7 @@ MultiNetworkPolicy:
     podSelector: {}
     egress: []
     ingress:
-    - {from: [], ports: [{port: 8080}]}
+    - {from: [], ports: [{port: 8080}, {port: metrics}]}
     - {from: [{podSelector: {}}, {namespaceSelector: {matchLabels: {team: a}}}], ports: []}
 NetworkQoS:
   apiVersion: k8s.ovn.org/v1alpha1

@@ -15,6 +15,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 )
 
 // Pod holds the parts of a pod that the controller reads. It is immutable.
@@ -27,6 +29,7 @@ type Pod struct {
 	labelTemplate, annotationTemplate unique.Handle[string]
 	created                           metav1.Time
 	placement                         unique.Handle[placement]
+	ports                             namedport.List
 	rare                              *rareFields // nil if they are all empty
 }
 
@@ -40,7 +43,7 @@ type rareFields struct {
 	owners  []metav1.OwnerReference
 }
 
-// NewPod packs a pod's name, UID, times of creation and deletion, labels, annotations, owners, node and phase.
+// NewPod packs a pod's name, UID, times of creation and deletion, labels, annotations, owners, node, named ports and phase.
 func NewPod(pod *corev1.Pod) *Pod {
 	key := pod.Namespace + "/" + pod.Name
 	labels, annotations := NewMap(pod.Labels), NewMap(pod.Annotations)
@@ -53,6 +56,7 @@ func NewPod(pod *corev1.Pod) *Pod {
 		annotationTemplate: annotations.template,
 		created:            pod.CreationTimestamp,
 		placement:          unique.Make(placement{pod.Spec.NodeName, pod.Status.Phase}),
+		ports:              namedport.Of(pod),
 	}
 	if pod.DeletionTimestamp != nil || len(pod.OwnerReferences) > 0 {
 		p.rare = &rareFields{pod.DeletionTimestamp, pod.OwnerReferences}
@@ -69,7 +73,7 @@ func (p *Pod) Unpack() *corev1.Pod {
 			Labels:            p.Labels().Unpack(),
 			Annotations:       p.annotations().Unpack(),
 		},
-		Spec:   corev1.PodSpec{NodeName: p.Node()},
+		Spec:   corev1.PodSpec{NodeName: p.Node(), Containers: p.ports.Containers()},
 		Status: corev1.PodStatus{Phase: p.placement.Value().phase},
 	}
 	pod.Namespace, pod.Name = p.Name()
@@ -100,5 +104,5 @@ func (p *Pod) annotations() Map { return Map{p.annotationTemplate, p.text[p.anno
 func (p *Pod) Equal(other *Pod) bool {
 	return p.text == other.text && p.uidAt == other.uidAt && p.created.Equal(&other.created) &&
 		p.Labels() == other.Labels() && p.annotations() == other.annotations() &&
-		p.placement == other.placement && reflect.DeepEqual(p.rare, other.rare)
+		p.placement == other.placement && p.ports == other.ports && reflect.DeepEqual(p.rare, other.rare)
 }

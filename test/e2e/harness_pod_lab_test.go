@@ -91,6 +91,13 @@ func (w *world) attachMember(namespace, name string, node int, labels map[string
 	w.t.Helper()
 	pod := w.Pod(namespace, name, node, "uid-"+name)
 	pod.Labels = labels
+	return w.attachAsMember(pod)
+}
+
+// attachAsMember creates a pod, and adds it to the network.
+func (w *world) attachAsMember(pod *corev1.Pod) *member {
+	w.t.Helper()
+	namespace, name, node := pod.Namespace, pod.Name, w.nodeOf(pod)
 	w.must(w.PutPod(pod))
 	netns := w.addNetns("sandbox-" + namespace + "-" + name)
 	mac, addr := resultAddresses(w.t, w.callCNI(node, w.Attach("ADD", pod, w.lan, netns)))

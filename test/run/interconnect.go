@@ -33,6 +33,7 @@ var interconnectTests = []string{
 	"TestPodsAnnounceAddresses",
 	// Policies
 	"TestLeaseUnderDeny",
+	"TestNamedPorts",
 	"TestPolicies",
 	"TestPolicyFollowsAddress",
 	"TestPolicyLogging",

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -28,6 +29,7 @@ type pod struct {
 	namespace  string
 	uid, node  string
 	labels     map[string]string
+	namedPorts namedport.List
 	created    time.Time
 	annotation string
 	// delegated lists the fields of the pod's network selection that only another CNI plugin can implement.
@@ -55,6 +57,7 @@ func parsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *pod {
 		namespace:   p.Namespace,
 		uid:         string(podnet.UID(p)),
 		labels:      p.Labels,
+		namedPorts:  namedport.Of(p),
 		node:        p.Spec.NodeName,
 		created:     p.CreationTimestamp.Time,
 		annotation:  annotation.Value(p),
@@ -132,7 +135,7 @@ func (p *pod) same(other *pod) bool {
 	return p.uid == other.uid && p.node == other.node && p.created.Equal(other.created) &&
 		p.annotation == other.annotation && p.active == other.active && p.terminating == other.terminating && p.vm == other.vm &&
 		p.launcher.Arrived == other.launcher.Arrived && deepEqual(p.nics, other.nics) &&
-		slices.Equal(p.delegated, other.delegated) &&
+		slices.Equal(p.delegated, other.delegated) && p.namedPorts == other.namedPorts &&
 		maps.Equal(p.labels, other.labels)
 }
 

@@ -403,12 +403,12 @@ func (ps *policyObjects) setPolicy(o object.Ref, from *unstructured.Unstructured
 
 // policiesOfPort returns the policies that apply to a port.
 func (ps *policyObjects) policiesOfPort(k rowgroup.Key) (out []trace.Policy) {
-	for _, m := range ps.members.byPort[k] {
-		p := ps.compiled.Get(m.row.group)
+	for _, group := range slices.Compact(ps.members.portGroups(k)) { // a port can be in several port groups of a policy
+		p := ps.compiled.Get(group)
 		if p.policy() == nil {
 			continue
 		}
-		summary := trace.Policy{Name: m.row.group.Namespace() + "/" + m.row.group.Name()}
+		summary := trace.Policy{Name: group.Namespace() + "/" + group.Name()}
 		for _, d := range policy.Directions() {
 			if p.policy().Isolates(d) {
 				summary.Isolates = append(summary.Isolates, string(d))

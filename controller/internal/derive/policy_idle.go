@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
 // The rules of a policy or QoS act on the ports that it selects. In a zone without such a port it is idle: the zone
@@ -31,15 +30,6 @@ func (ps *policyObjects) selectsNoLocalPort(c compiledPolicy) bool {
 		}
 	}
 	return true
-}
-
-// rows returns the rows of a policy. A policy that selects no port in this zone keeps only its empty port group, which
-// shows that the policy belongs on the network even if its NAD is deleted.
-func (c compiledPolicy) rows() nbdb.Rows {
-	if c.idle {
-		return nbdb.Rows{PortGroups: c.compiled.Rows.PortGroups}
-	}
-	return c.compiled.Rows
 }
 
 // addressSets returns the address sets that the zone needs for a policy or QoS. A QoS that selects no port in this zone

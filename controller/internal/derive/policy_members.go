@@ -40,47 +40,62 @@ func (ps *policyObjects) peerMatcher(network, namespace string) func(labels map[
 
 // membershipsFor returns what a port is a member of: the port groups of the policies that select its pod, and the
 // address sets that select it.
-func (ps *policyObjects) membershipsFor(k rowgroup.Key, port policyView, labels map[string]string) (out []membership) {
-	namespaceLabels := ps.objects.namespaceLabels(k.Namespace())
+func (ps *policyObjects) membershipsFor(k rowgroup.Key, port policyView, p *pod) (out []membership) {
+	namespaceLabels := ps.objects.namespaceLabels(p.namespace)
 	if port.port != "" {
-		isolated := map[policy.Direction]bool{}
-		for o, p := range selectorCandidatesForPod(ps, ps.policiesByPods, namespaceOnNetwork{port.network, k.Namespace()}, labels) {
-			if !p.policy().Pods.Matches(k.Namespace(), namespaceLabels, labels) {
-				continue
-			}
-			group := p.compiled.Rows.PortGroups[0].Name
-			if port.attaching {
-				group = pendingPortsListName(group)
-			}
-			out = append(out, membership{rowgroup.Policy(o, port.network), group, port.port})
-			for _, d := range policy.Directions() {
-				isolated[d] = isolated[d] || p.policy().Isolates(d)
-			}
-		}
-		for d, yes := range isolated {
-			if yes {
-				deny := ps.networks.policyNetwork(port.network).DenyGroup(k.Namespace(), d)
-				out = append(out, membership{rowgroup.Deny(port.network, k.Namespace(), d), deny.Name, port.port})
-			}
-		}
+		out = ps.portGroupMemberships(port, p, namespaceLabels)
 	}
 	addrs := slices.Concat(port.addrs, port.virtual)
 	if len(addrs) == 0 && !port.unknownAddresses {
 		return out
 	}
-	for _, namespace := range []string{k.Namespace(), ""} {
-		for name, s := range selectorCandidatesForPod(ps, ps.setsByPods, namespaceOnNetwork{port.network, namespace}, labels) {
-			if s.local && port.port == "" || !s.Selector.Matches(k.Namespace(), namespaceLabels, labels) {
+	for _, namespace := range []string{p.namespace, ""} {
+		for name, s := range selectorCandidatesForPod(ps, ps.setsByPods, namespaceOnNetwork{port.network, namespace}, p.labels) {
+			if s.local && port.port == "" || !s.selects(p, namespaceLabels) {
 				continue
 			}
+			key := rowgroup.AddressSet(port.network, name)
 			if port.unknownAddresses {
-				out = append(out, membership{rowgroup.AddressSet(port.network, name), unknownAddressesListName(name), k.PodName()})
+				out = append(out, membership{key, unknownAddressesListName(name), k.PodName()})
 			}
 			for _, a := range addrs {
-				if s.Holds(a) {
-					out = append(out, membership{rowgroup.AddressSet(port.network, name), name, a})
+				switch {
+				case !s.Holds(a):
+				case s.IsTemplate():
+					out = append(out, namedPortMemberships(membership{key, name, a}, p, s.Port)...)
+				default:
+					out = append(out, membership{key, name, a})
 				}
 			}
+		}
+	}
+	return out
+}
+
+// portGroupMemberships returns the port groups of the policies and default denies that apply to a port of this zone.
+func (ps *policyObjects) portGroupMemberships(port policyView, p *pod, namespaceLabels map[string]string) (out []membership) {
+	isolated := map[policy.Direction]bool{}
+	for o, c := range selectorCandidatesForPod(ps, ps.policiesByPods, namespaceOnNetwork{port.network, p.namespace}, p.labels) {
+		if !c.policy().Pods.Matches(p.namespace, namespaceLabels, p.labels) {
+			continue
+		}
+		for _, d := range policy.Directions() {
+			isolated[d] = isolated[d] || c.policy().Isolates(d)
+		}
+		key, group := rowgroup.Policy(o, port.network), c.compiled.Rows.PortGroups[0].Name
+		if port.attaching {
+			out = append(out, membership{key, pendingPortsListName(group), port.port})
+			continue
+		}
+		out = append(out, membership{key, group, port.port})
+		for _, named := range c.compiled.NamedPorts {
+			out = append(out, namedPortMemberships(membership{key, named.Group.Name, port.port}, p, named.Port)...)
+		}
+	}
+	for d, yes := range isolated {
+		if yes {
+			deny := ps.networks.policyNetwork(port.network).DenyGroup(p.namespace, d)
+			out = append(out, membership{rowgroup.Deny(port.network, p.namespace, d), deny.Name, port.port})
 		}
 	}
 	return out

@@ -6,7 +6,18 @@ package derive
 import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
+
+// policyRows returns the rows of a policy. A policy that selects no port in this zone keeps only its empty port group, which
+// shows that the policy belongs on the network even if its NAD is deleted.
+func (ps *policyObjects) policyRows(k rowgroup.Key) nbdb.Rows {
+	c := ps.compiled.Get(k)
+	if c.idle {
+		return nbdb.Rows{PortGroups: c.compiled.Rows.PortGroups}
+	}
+	return c.compiled.Resolve(ps.numbersOf)
+}
 
 // desiredDefaultDeny returns the port group of a namespace's pods that policies isolate in one direction,
 // and the ACLs that isolate them.

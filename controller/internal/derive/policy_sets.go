@@ -23,6 +23,16 @@ type sharedAddressSet struct {
 	local bool
 }
 
+// selects reports whether a pod's addresses may belong to the set.
+func (s *sharedAddressSet) selects(p *pod, namespaceLabels map[string]string) bool {
+	if s.IsTemplate() {
+		if _, ok := p.namedPorts.Number(s.Port); !ok {
+			return false
+		}
+	}
+	return s.Selector.Matches(p.namespace, namespaceLabels, p.labels)
+}
+
 // addAddressSetUsers adds a user of a set if n is 1, and removes one if n is -1. The set exists while it has users.
 // The set of a QoS keeps its name when its selector changes.
 func (ps *policyObjects) addAddressSetUsers(network string, s policy.Set, local bool, n int) {
@@ -60,7 +70,14 @@ func (ps *policyObjects) desiredAddressSet(k rowgroup.Key) Outcome {
 	if shared == nil {
 		return Outcome{}
 	}
-	return Outcome{Rows: nbdb.Rows{AddressSets: []nbdb.AddressSet{shared.Row}}}
+	if !shared.IsTemplate() {
+		return Outcome{Rows: nbdb.Rows{AddressSets: []nbdb.AddressSet{shared.Row}}}
+	}
+	var out Outcome
+	for _, number := range ps.numbersOf(shared.Row.Name) {
+		out.Rows.AddressSets = append(out.Rows.AddressSets, shared.ForNumber(number))
+	}
+	return out
 }
 
 // unknownAddressesListName returns the name of a member list that no database row uses. It lists the pods that an

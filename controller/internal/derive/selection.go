@@ -100,8 +100,8 @@ func (sel *portPolicyMatcher) policyMemberships(k rowgroup.Key) (out []membershi
 	if port.network == "" {
 		return nil
 	}
-	labels := sel.objects.pods.Get(k.PodName()).labels
-	sel.derivations.Run(rowgroup.Selection(k), func() { out = sel.policies.membershipsFor(k, port, labels) })
+	p := sel.objects.pods.Get(k.PodName())
+	sel.derivations.Run(rowgroup.Selection(k), func() { out = sel.policies.membershipsFor(k, port, p) })
 	return out
 }
 

@@ -11,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 )
 
 // keptPod is what is kept of a pod. An empty Pod alone would take more than a kilobyte.
@@ -26,6 +28,7 @@ type keptPod struct {
 	owners []metav1.OwnerReference
 	node   string
 	phase  corev1.PodPhase
+	ports  namedport.List
 }
 
 type annotation struct{ name, value string }
@@ -41,6 +44,7 @@ func keep(pod *corev1.Pod, wanted func(annotation string) bool) *keptPod {
 		labels:    pod.Labels,
 		node:      shared(pod.Spec.NodeName),
 		phase:     shared(pod.Status.Phase),
+		ports:     namedport.Of(pod),
 	}
 	if virtualMachineOf(pod) != nil {
 		kept.owners = pod.OwnerReferences
@@ -75,7 +79,11 @@ func (p *keptPod) metadata() metav1.ObjectMeta {
 }
 
 func (p *keptPod) pod() *corev1.Pod {
-	return &corev1.Pod{ObjectMeta: p.metadata(), Spec: corev1.PodSpec{NodeName: p.node}, Status: corev1.PodStatus{Phase: p.phase}}
+	return &corev1.Pod{
+		ObjectMeta: p.metadata(),
+		Spec:       corev1.PodSpec{NodeName: p.node, Containers: p.ports.Containers()},
+		Status:     corev1.PodStatus{Phase: p.phase},
+	}
 }
 
 // GetObjectMeta implements metav1.ObjectMetaAccessor. It returns a copy.

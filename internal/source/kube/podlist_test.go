@@ -57,10 +57,19 @@ func TestReadPodList(t *testing.T) {
 
 // TestDecodePod checks that a pod of a list keeps as much as one of a watch, whatever pod was decoded before it.
 func TestDecodePod(t *testing.T) {
+	validPort := func(p *corev1.ContainerPort, c randfill.Continue) {
+		c.FillNoCustom(p)
+		p.ContainerPort = 1 + c.Int31n(65535)
+	}
+	sidecar := func(p *corev1.ContainerRestartPolicy, c randfill.Continue) {
+		if c.Bool() {
+			*p = corev1.ContainerRestartPolicyAlways
+		}
+	}
 	var decoded corev1.Pod
 	for seed := range int64(50) {
 		var random, whole corev1.Pod
-		randfill.NewWithSeed(seed).NumElements(0, 2).Fill(&random)
+		randfill.NewWithSeed(seed).NumElements(0, 2).Funcs(validPort, sidecar).Fill(&random)
 		data, err := random.Marshal()
 		if err != nil {
 			t.Fatal(err)

@@ -1,0 +1,39 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
+)
+
+// numbersListName returns the name of a member list that no database row uses. It lists the numbers that a named port has
+// in the pods of a template (see package policy). It changes only with the first and the last pod that has a number.
+func numbersListName(template string) string { return "numbers of " + template }
+
+// namedPortMemberships turns the membership in a template into that in the row for the number which a named port has in
+// a pod, and notes that the number is in use. It returns nothing if the pod lacks the port.
+func namedPortMemberships(template membership, p *pod, port namedport.Key) []membership {
+	number, ok := p.namedPorts.Number(port)
+	if !ok {
+		return nil
+	}
+	return []membership{
+		{template.group, policy.NumberedRow(template.row, number), template.element},
+		{template.group, numbersListName(template.row), strconv.Itoa(number)},
+	}
+}
+
+// numbersOf implements policy.Numbers.
+func (ps *policyObjects) numbersOf(template string) (numbers []int) {
+	for text := range ps.members.membersOf(numbersListName(template)).All() {
+		number, _ := strconv.Atoi(text) // namedPortMemberships has written it
+		numbers = append(numbers, number)
+	}
+	slices.Sort(numbers)
+	return numbers
+}

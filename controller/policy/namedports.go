@@ -1,0 +1,159 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package policy
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+)
+
+// A named port can have another number in each destination pod. So the destinations are divided by that number: into
+// port groups for ingress, and into address sets for egress. A compiled policy has only the templates of these rows. Each
+// number in use gets a copy of the template and its own ACLs, so a further pod with that number changes only members.
+
+// NamedPort is a port that an ingress rule gives by name.
+type NamedPort struct {
+	Port namedport.Key
+	// Group is the template of the port groups for the policy's pods that have the port.
+	Group nbdb.PortGroup
+}
+
+// namedRule is the part of a rule that is about one named port.
+type namedRule struct {
+	rule
+	port namedport.Key
+	// sources and template, the name of NamedPort.Group, are used for ingress.
+	sources  []end
+	template string
+	// destinations are used for egress.
+	destinations []Set
+}
+
+// portID returns a port's value of idNamedPort.
+func portID(port namedport.Key) string { return protocols[port.Protocol] + "/" + port.Name }
+
+func (c *Compiled) addNamedRule(r namedRule) {
+	if r.direction == Egress {
+		r.destinations = r.destinationSets()
+		c.Sets = append(c.Sets, r.destinations...)
+		c.namedRules = append(c.namedRules, r)
+		return
+	}
+	group := r.network.portGroup(ownerPolicy, r.policy, id{idNamedPort, portID(r.port)})
+	if !slices.ContainsFunc(c.NamedPorts, func(p NamedPort) bool { return p.Port == r.port }) {
+		c.NamedPorts = append(c.NamedPorts, NamedPort{r.port, group})
+	}
+	r.template = group.Name
+	c.namedRules = append(c.namedRules, r)
+}
+
+// destinationSets returns the templates for the pods that an egress rule leads to. Only pods have named ports, so a rule
+// without peers leads to all pods of the network, and a block to those with an address in it.
+func (r namedRule) destinationSets() []Set {
+	port := id{idNamedPort, portID(r.port)}
+	allPods := &Selector{namespaces: new(everything()), pods: everything()}
+	var sets []Set
+	if r.any {
+		sets = r.network.sets(allPods, ownerSelector, id{idName, allPods.Key()}, port)
+	}
+	if len(r.blocks) > 0 {
+		within := id{idWithin, fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, r.blocks)))}
+		for _, set := range r.network.sets(allPods, ownerSelector, id{idName, allPods.Key()}, port, within) {
+			set.within = r.blocks
+			sets = append(sets, set)
+		}
+	}
+	for _, peer := range r.peers {
+		sets = append(sets, r.network.sets(peer.Selector, ownerSelector, id{idName, peer.Key()}, port)...)
+	}
+	for i := range sets {
+		sets[i].Port = r.port
+	}
+	return distinct(sets)
+}
+
+// NumberedRow returns the name of the copy of a template for the pods whose port has this number.
+func NumberedRow(template string, number int) string { return template + "_" + strconv.Itoa(number) }
+
+func numberedIDs(template map[string]string, number int) map[string]string {
+	ids := maps.Clone(template)
+	ids[idNumber] = strconv.Itoa(number)
+	ids[nbdb.IDKey] += ":" + ids[idNumber]
+	return ids
+}
+
+// IsTemplate reports whether the set stands for the destinations of a named port.
+func (s Set) IsTemplate() bool { return s.Port != namedport.Key{} }
+
+// ForNumber returns the row of a template for the pods whose port has this number.
+func (s Set) ForNumber(number int) nbdb.AddressSet {
+	return nbdb.AddressSet{Name: NumberedRow(s.Row.Name, number), ExternalIDs: numberedIDs(s.Row.ExternalIDs, number)}
+}
+
+// Numbers returns the numbers that a named port has in the pods of a template, which is given by its row's name.
+type Numbers func(template string) []int
+
+// Resolve returns Rows together with the port groups and ACLs for named ports.
+func (c Compiled) Resolve(numbersOf Numbers) nbdb.Rows {
+	rows := c.Rows
+	rows.PortGroups = slices.Clip(rows.PortGroups)
+	rows.ACLs = slices.Clip(rows.ACLs)
+	for _, p := range c.NamedPorts {
+		for _, number := range numbersOf(p.Group.Name) {
+			group := nbdb.PortGroup{Name: NumberedRow(p.Group.Name, number), ExternalIDs: numberedIDs(p.Group.ExternalIDs, number)}
+			rows.PortGroups = append(rows.PortGroups, group)
+		}
+	}
+	for _, a := range c.namedAllowances(numbersOf) {
+		rows.ACLs = append(rows.ACLs, a.acl())
+	}
+	return rows
+}
+
+func (c Compiled) namedAllowances(numbersOf Numbers) (out []allowance) {
+	for _, r := range c.namedRules {
+		if r.direction == Ingress {
+			out = append(out, r.allowIngress(numbersOf)...)
+		} else {
+			out = append(out, r.allowEgress(numbersOf)...)
+		}
+	}
+	return out
+}
+
+func (r namedRule) allowIngress(numbersOf Numbers) (out []allowance) {
+	for _, number := range numbersOf(r.template) {
+		for _, e := range r.sources {
+			a := r.allowNumber(e, number)
+			a.group = NumberedRow(r.template, number)
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+func (r namedRule) allowEgress(numbersOf Numbers) (out []allowance) {
+	byNumber := map[int][]Set{}
+	for _, template := range r.destinations {
+		for _, number := range numbersOf(template.Row.Name) {
+			byNumber[number] = append(byNumber[number], Set{Row: template.ForNumber(number), family: template.family})
+		}
+	}
+	for _, number := range slices.Sorted(maps.Keys(byNumber)) {
+		out = append(out, r.allowNumber(end{blockNone, references(byNumber[number])}, number))
+	}
+	return out
+}
+
+func (r namedRule) allowNumber(e end, number int) allowance {
+	protocol := protocols[r.port.Protocol]
+	ports := l4{protocol, portMatch(protocol, []portRange{{number, number}})}
+	return r.allow(e, ports, id{idNamedPort, portID(r.port)}, id{idNumber, strconv.Itoa(number)})
+}
