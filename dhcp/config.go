@@ -121,6 +121,9 @@ func (c Config) Check() error {
 // Configure sets the options to send and to request, as the ipam object of a CNI network configuration
 // says. args are the call's CNI_ARGS. An option that is provided without a value is not sent.
 func (c *Config) Configure(provide []ipamoption.Provide, request []ipamoption.Request, args map[string]string) error {
+	if ipamoption.SendsFQDN(provide, args) {
+		c.HostName = "" // the option replaces the default host name (RFC 4702, 3.1)
+	}
 	for i, p := range provide {
 		code, err := ipamoption.Code(p.Option)
 		if err != nil {

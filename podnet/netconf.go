@@ -237,7 +237,9 @@ func (i *IPAM) validate(path *field.Path) field.ErrorList {
 			errs = append(errs, field.Invalid(at.Child("option"), p.Option, err.Error()))
 		}
 		value, err := p.Bytes()
-		if err != nil {
+		if err != nil && p.Hex == "" {
+			errs = append(errs, field.Invalid(at.Child("value"), p.Value, err.Error()))
+		} else if err != nil {
 			errs = append(errs, field.Invalid(at.Child("hex"), p.Hex, err.Error()))
 		}
 		if len(value) > maxOptionLen {

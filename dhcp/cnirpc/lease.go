@@ -18,6 +18,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ipamoption"
 )
 
 // releaseTimeout limits a Release, including the wait for other calls before it.
@@ -92,6 +93,9 @@ func (s *Server) openClient(a pluginCall, hasRecord bool) (c dhcp.Client, err er
 	at := podInterface{Netns: a.netns, IfName: a.ifname, Priority: a.conf.IPAM.Priority}
 	at.Namespace = parseArgs(a.args)["K8S_POD_NAMESPACE"]
 	c.Netns, c.IfName = at.Netns, at.IfName
+	if warning := ipamoption.Warning(a.conf.IPAM.Provide); warning != "" {
+		s.cfg.Log.Warn("DHCP servers will misread an option", "network", a.conf.Name, "problem", warning)
+	}
 	c.Config, err = a.dhcpConfig()
 	if err != nil {
 		return c, err

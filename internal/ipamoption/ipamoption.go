@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package ipamoption has the DHCP options in the ipam object of a CNI network configuration. Their
-// names and fields are those of the CNI plugin dhcp.
+// names and fields are those of the CNI plugin dhcp, with the additions Hex and FQDN.
 package ipamoption
 
 import (
@@ -34,6 +34,9 @@ func (p Provide) In(args map[string]string) Provide {
 
 // Bytes returns the literal value as it is sent.
 func (p Provide) Bytes() ([]byte, error) {
+	if p.Option == FQDN && p.Value != "" && p.Hex == "" {
+		return encodeFQDN(p.Value)
+	}
 	if p.Hex == "" {
 		return []byte(p.Value), nil
 	}
@@ -61,6 +64,7 @@ var codes = map[string]uint8{
 	"vendor-class-identifier": 60,
 	"dhcp-client-identifier":  61,
 	"user-class":              77,
+	FQDN:                      codeFQDN,
 }
 
 // Code returns the code of an option that is given by its name, or by its number (1 to 254).

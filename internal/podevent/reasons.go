@@ -444,7 +444,7 @@ const (
 
 // Events of the controller about networks and policies.
 const (
-	// The keys in the message have no effect. The network still works.
+	// The keys in the message have no effect, or not the intended one. The network still works.
 	//
 	// Type: Warning
 	// Object: NetworkAttachmentDefinition

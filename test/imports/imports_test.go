@@ -102,7 +102,7 @@ var allowed = map[string][]string{
 	"dhcp/cnirpc":                      {"dhcp", "internal/keylock", "internal/ipamoption", "internal/unixsocket", "internal/framebudget", "internal/ifconfig", "internal/store"},
 	"vfio":                             {"internal/net/ipstack", "internal/store", "internal/keylock", "internal/metrics"},
 	"podnet":                           {"internal/parse/jsonkeys", "internal/ipamoption", "internal/parse/jsonerr", "internal/parse/spelling"},
-	"internal/config/nadconfig":        {"podnet", "internal/parse/jsonkeys", "internal/parse/jsonobject", "internal/parse/jsonerr", "internal/parse/spelling"},
+	"internal/config/nadconfig":        {"internal/ipamoption", "podnet", "internal/parse/jsonkeys", "internal/parse/jsonobject", "internal/parse/jsonerr", "internal/parse/spelling"},
 	"internal/config":                  {"podnet"},
 	"internal/parse":                   {},
 	"internal/annotation":              {"podnet"},

@@ -96,6 +96,7 @@ var (
 		"TestCNIDHCPAddressChanges":              kube,
 		"TestCNIDHCPDaemon":                      kube,
 		"TestCNIDHCPEndedAdd":                    kube,
+		"TestCNIDHCPFQDN":                        kube,
 		"TestCNIDHCPGonePods":                    kube,
 		"TestCNIDHCPHostPrefix":                  kube,
 		"TestCNIDHCPHostPrefixChanges":           kube,

@@ -141,3 +141,17 @@ func TestClientOnSegment(t *testing.T) {
 		}
 	}
 }
+
+// A client that sends its domain name must not also send a host name (RFC 4702, 3.1), unless the network asks for both.
+func TestFQDNReplacesHostName(t *testing.T) {
+	for provide, want := range map[string]string{
+		`{"option":"fqdn","fromArg":"K8S_POD_NAME"}`:                  "",
+		`{"option":"fqdn","fromArg":"NONE"}`:                          "web",
+		`{"option":"12","value":"db"},{"option":"fqdn","value":"db"}`: "db",
+	} {
+		got, err := ClientConfig(addingWith(t, `{"type":"dhcp","provide":[`+provide+`]}`))
+		if err != nil || got.HostName != want {
+			t.Errorf("%s: the host name is %q, %v, want %q", provide, got.HostName, err, want)
+		}
+	}
+}

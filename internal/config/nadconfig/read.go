@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ipamoption"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonobject"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -129,7 +130,7 @@ func (c Config) Refusal() error {
 	return errors.New("network configuration: " + joinFirstFew(c.Mistakes, "; ", Mistake.String))
 }
 
-// Warning names the keys that have no effect; "" if there are none.
+// Warning names the keys that have no effect, or not the intended one; "" if there are none.
 func (c Config) Warning() string {
 	var warnings []string
 	if c.Unsupported != "" {
@@ -137,6 +138,11 @@ func (c Config) Warning() string {
 	}
 	if len(c.Unknown) > 0 {
 		warnings = append(warnings, "these keys have no effect: "+joinFirstFew(c.Unknown, ", ", quoteASCII))
+	}
+	if c.Conf != nil {
+		if misread := ipamoption.Warning(c.Conf.DHCP.Provide); misread != "" {
+			warnings = append(warnings, misread)
+		}
 	}
 	if len(warnings) == 0 {
 		return ""
