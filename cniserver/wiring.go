@@ -73,6 +73,7 @@ func (s *Server) createComponents() (err error) {
 	})
 	s.guests = guest.NewTracker(guest.Config{
 		OVNVersion:  func() string { return s.ports.OVNVersion() },
+		ResumeLease: func(key string) { s.reconciler.Start(checkLostLease, key) },
 		Attachments: s.attachments, Pods: s.pods, Switch: s.vswitch, Keeper: s.keeper,
 		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Guard: s.guard, Forwarding: s.forwarding, MACChecker: s.macChecker, Log: cfg.Log,
 	})

@@ -34,15 +34,13 @@ const (
 	announcements
 	// virtualMACs are the guest's frames from virtual MAC addresses of VRRP, which can send a hundred in a second.
 	virtualMACs
-	// forwarded are the guest's IP packets from addresses outside Port.Sources.
-	forwarded
 
-	allClasses = replies | messages | arpAndForeign | neighbors | announcements | virtualMACs | forwarded
+	allClasses = replies | messages | arpAndForeign | neighbors | announcements | virtualMACs
 )
 
 func (c frameClass) String() string {
 	var out []string
-	for i, name := range []string{"replies to DHCP clients", "DHCP messages", "ARP or forged frames", "neighbor discovery", "advertisements from other hosts", "frames from a virtual MAC address", "forwarded packets"} {
+	for i, name := range []string{"replies to DHCP clients", "DHCP messages", "ARP or forged frames", "neighbor discovery", "advertisements from other hosts", "frames from a virtual MAC address"} {
 		if c&(1<<i) != 0 {
 			out = append(out, name)
 		}
@@ -60,7 +58,7 @@ const (
 // drops frames with a VLAN tag, even one that only sets a priority: the kernel has removed the tag from the data, and
 // OVN drops such frames. A server's broadcast to another client wakes no goroutine, however many ports it goes to.
 func portFilter(p Port, enabled frameClass) []bpf.Instruction {
-	fromGuest := slices.Concat(dropFrom(p.FurtherMACs), filterStations(p), filterForwarded(p, enabled), filterFromGuest(p.MAC, enabled))
+	fromGuest := slices.Concat(dropFrom(p.FurtherMACs), filterStations(p), filterFromGuest(p.MAC, enabled))
 	if p.HearsClients {
 		keepWholeFrames(fromGuest)
 	}

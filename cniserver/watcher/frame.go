@@ -44,8 +44,6 @@ func (l *frameInterpreter) classify(frame []byte, toGuest bool) frameClass {
 		return replies
 	case kind != 0 && isVRRPMAC(frame[6:12]) && !isVRRPMAC(l.mac):
 		return virtualMACs
-	case own && forwardedSource(frame).IsValid():
-		return forwarded
 	case own && kind == unix.ETH_P_IP:
 		return messages
 	case own && kind == unix.ETH_P_IPV6:

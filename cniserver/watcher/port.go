@@ -13,11 +13,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 	"golang.org/x/time/rate"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 )
 
 // Port is a guest's port.
@@ -45,8 +45,6 @@ type Port struct {
 	// IsStation says that MAC is that of a station. The frames from all other MAC addresses are ignored.
 	IsStation bool
 
-	// expected holds the sources that the socket's filter ignores. While it is empty, the filter ignores all.
-	expected []netip.Prefix
 	// stations are the MAC addresses of the last Watcher.SetStations.
 	stations []net.HardwareAddr
 }
@@ -98,7 +96,7 @@ type portSocket struct {
 	missed time.Time
 	// checkGone is when to check whether the interface is gone, or zero unless it is down.
 	checkGone  time.Time
-	forwarding forwardingWatch
+	forwarding sampler.Forwarding
 	// nextStations is set by other goroutines, and nil unless Port.stations has to change.
 	nextStations atomic.Pointer[[]net.HardwareAddr]
 }
@@ -109,19 +107,16 @@ func openPortSocket(p Port) (*portSocket, error) {
 		enabled &^= announcements
 	}
 	if p.OnlyVirtualMAC {
-		enabled = virtualMACs | forwarded
+		enabled = virtualMACs
 	}
 	if p.IsStation {
 		enabled = stationClasses
 	}
-	fd, err := openSocket(p.Interface, portFilter(p, enabled))
+	fd, err := ether.OpenPacketSocket(p.Interface, receiveBuffer, portFilter(p, enabled))
 	if err != nil {
 		return nil, err
 	}
 	t := &portSocket{Port: p, file: os.NewFile(uintptr(fd), p.Interface), fd: fd, enabled: enabled, listener: frameInterpreter{mac: p.MAC, further: p.FurtherMACs}, muted: map[frameClass]time.Time{}, quotas: map[frameClass]*rate.Limiter{}}
-	if p.Sources != nil {
-		t.forwarding.nextUpdate = time.Unix(1, 0) // at once
-	}
 	t.listener.hearsClients = p.HearsClients
 	for c := frameClass(1); c < allClasses; c <<= 1 {
 		t.quotas[c] = rate.NewLimiter(quotaRate, quotaBurst)
@@ -167,11 +162,13 @@ func (t *portSocket) readFrame(clock func() time.Time, buf []byte, report func(S
 		}
 		return t.mute(now, c)
 	}
-	if c == forwarded {
-		return t.handleForwarded(now, forwardedSource(buf[:n]), report)
-	}
 	seen := t.listener.interpretFrame(now, buf[:n], toGuest)
-	t.forwarding.noteClaim(seen)
+	switch seen := seen.(type) {
+	case ARP:
+		t.forwarding.NoteClaim(seen.Sender)
+	case Neighbor:
+		t.forwarding.NoteClaim(seen.Addr)
+	}
 	if asks, ok := seen.(Neighbor); seen == nil || ok && asks.Tentative && now.Sub(t.missed) < missedFor {
 		return nil // the probe may be older than the answer that was missed
 	}
@@ -204,7 +201,7 @@ func (t *portSocket) mute(now time.Time, c frameClass) error {
 }
 
 // runTimers checks whether the interface is gone, and unblocks the kinds of frames that exceeded their rate limit when
-// their time is up. It also updates the expected sources. It returns false if the interface is gone.
+// their time is up. It returns false if the interface is gone.
 func (t *portSocket) runTimers(now time.Time, report func(Sighting)) (there bool, err error) {
 	if !t.checkGone.IsZero() && !now.Before(t.checkGone) {
 		if interfaceGone(t.fd) {
@@ -223,7 +220,7 @@ func (t *portSocket) runTimers(now time.Time, report func(Sighting)) (there bool
 		}
 		delete(t.muted, c)
 		t.enabled |= c
-		if c == virtualMACs || c == forwarded {
+		if c == virtualMACs {
 			continue // the first such frame has already been reported
 		}
 		lost := lostFrames(t.fd)
@@ -236,15 +233,12 @@ func (t *portSocket) runTimers(now time.Time, report func(Sighting)) (there bool
 		report(Overrun{Class: c.String(), Discarded: t.discarded + lost})
 		t.discarded = 0
 	}
-	if now.Before(t.forwarding.nextUpdate) {
-		return true, nil
-	}
-	return true, t.updateSources(now)
+	return true, nil
 }
 
 // nextTimerTime returns when runTimers has something to do, or the zero Time if that never happens.
 func (t *portSocket) nextTimerTime() time.Time {
-	at := earlier(t.checkGone, t.forwarding.nextUpdate)
+	at := t.checkGone
 	for _, until := range t.muted {
 		at = earlier(at, until)
 	}
@@ -262,26 +256,6 @@ func earlier(a, b time.Time) time.Time {
 // receiveBuffer is the size in bytes of a port's receive buffer. The kernel doubles it,
 // which is enough for about a hundred frames.
 const receiveBuffer = 64 << 10
-
-// openSocket opens a packet socket for the frames that leave and enter the interface. It sees
-// incoming frames before a bridge or datapath takes them, and outgoing ones after that.
-func openSocket(ifname string, enabled []bpf.Instruction) (fd int, err error) {
-	// With protocol 0 the socket receives nothing until it is bound, which is after the filter is set.
-	fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
-	if err != nil {
-		return -1, fmt.Errorf("open packet socket: %w", err)
-	}
-	err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer)
-	if err != nil {
-		err = fmt.Errorf("set receive buffer: %w", err)
-	} else {
-		err = ether.BindPacketSocket(fd, ifname, enabled)
-	}
-	if err != nil {
-		return -1, errors.Join(err, unix.Close(fd))
-	}
-	return fd, nil
-}
 
 // receive waits for a frame, and reports whether the frame was on its way to the guest.
 func receive(socket *os.File, buf []byte) (n int, toGuest bool, err error) {

@@ -127,6 +127,11 @@ func (w *Watcher) readPort(t *portSocket) {
 			w.cfg.Report(Observation{Key: t.Key, At: w.cfg.Now(), Seen: s})
 		}
 	}
+	if t.Sources != nil {
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		w.readers.Go(func() { w.sampleForwarded(ctx, t, report) })
+	}
 	buf := make([]byte, frameSize)
 	for {
 		err := t.setReadDeadline(w.cfg.Now())

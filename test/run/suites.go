@@ -153,6 +153,7 @@ var longTests = map[string][]string{
 		"TestCycles",
 		"TestMigrationByQEMU",
 		"TestMigrationWithChangedNICsBetweenZones",
+		"TestMigrationWithLateController",
 		// TestWithoutEvents declines addresses too, and TestEventData fails an ADD for one.
 		"TestServerLosesManyLeases",
 		"TestTakenAddressWithoutAnswers",

@@ -18,7 +18,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // peerTimeout is how long the node asks for a guest's peer. After that, the guest asks again by itself.
@@ -107,23 +106,5 @@ func (g *Tracker) askForPeer(ctx context.Context, a state.Attachment, o adoption
 	}
 	if err != nil {
 		g.log.Debug("no answer to ARP from an adopted address", "key", a.Key(), "address", o.Addr, "peer", o.Peer, "err", err)
-	}
-}
-
-// announceAdopted is announce for a guest without a lease. It sends ARP requests from an adopted address until its gateway
-// answers. Without a gateway, it relies on QEMU's announcement.
-func (g *Tracker) announceAdopted(ctx context.Context, a state.Attachment, adopted podnet.AdoptedAddress) {
-	if !adopted.Gateway.IsValid() {
-		return
-	}
-	ctx, cancel := context.WithTimeout(framebudget.Urgent(a.WithFrameBudget(ctx)), announceTimeout)
-	defer cancel()
-	link, err := podif.OpenPodEnd(a)
-	if err == nil {
-		defer link.Close()
-		err = neigh.Announce(ctx, (*rawlink.Link)(link), a.HardwareAddr(), adopted.Addr.Addr(), adopted.Gateway)
-	}
-	if err != nil {
-		g.log.Warn("can't confirm that the physical network knows a migrated guest's new location", "key", a.Key(), "err", err)
 	}
 }

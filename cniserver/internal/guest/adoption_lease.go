@@ -6,7 +6,6 @@ package guest
 import (
 	"context"
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -32,48 +31,43 @@ type keptLease struct {
 	// due is when to ask the guest, or the zero Time if that is not planned. asking says that it is being asked.
 	due    time.Time
 	asking bool
-	// unneeded says that the guest has answered for witness, but not for the leased address.
-	unneeded bool
 }
 
 // onAdoptedAddressUsed plans to ask the guest, unless the matter is decided.
 func (l *keptLease) onAdoptedAddressUsed(now time.Time, addr netip.Addr) {
 	l.witness = addr
-	if l.unused && !l.unneeded && !l.asking && l.due.IsZero() {
+	if l.unused && !l.asking && l.due.IsZero() {
 		l.due = now.Add(clientStartTime)
 	}
 }
 
-// advanceKeptLease begins to ask a guest for the leased address, if that is due. The caller holds the ports' mutex.
-func (g *Tracker) advanceKeptLease(ctx context.Context, key string, ad *portAdoption, now time.Time, background *sync.WaitGroup) {
-	l := &ad.lease
-	if !l.unused || l.due.IsZero() {
-		return
+// advanceKeptLease begins to ask a guest for the leased address, if that is due.
+func (g *guestPorts) advanceKeptLease(p *guestPort, now time.Time) time.Time {
+	if !p.mayAdopt() || p.enabling || !p.adoption.lease.unused || p.adoption.lease.due.IsZero() {
+		return time.Time{}
 	}
-	if at := latest(l.due, ad.Settled()); now.Before(at) {
-		g.ports.adopting.AddAfter(key, at.Sub(now))
-		return
+	l := &p.adoption.lease
+	if at := latest(l.due, p.adoption.Settled()); now.Before(at) {
+		return at
 	}
 	l.due = time.Time{}
 	l.asking = true
 	witness := l.witness
-	background.Go(func() {
-		lacksLease := g.lacksKeptLease(ctx, key, witness)
-		g.ports.withAdoption(key, func(_ *guestPort, now time.Time) {
+	g.start(p, func(ctx context.Context, a state.Attachment) {
+		lacksLease := g.runner.lacksKeptLease(ctx, a, witness)
+		g.finish(p, func(now time.Time) {
 			l.asking = false
-			l.unneeded = lacksLease && !now.Before(ad.Settled()) // a guest that probes for an address doesn't answer for it
+			// A guest that probes for an address doesn't answer for it.
+			p.plan(portTask{giveUpLease: lacksLease && !now.Before(p.adoption.Settled())})
 		})
-		g.ports.adopting.Add(key)
 	})
+	return time.Time{}
 }
 
 // lacksKeptLease reports whether a guest certainly doesn't have the address of the node's lease. If that is unclear, the
 // guest's next use of an adopted address makes the node ask again.
-func (g *Tracker) lacksKeptLease(ctx context.Context, key string, witness netip.Addr) bool {
-	a, ok := g.attachments.Get(key)
-	if !ok {
-		return false
-	}
+func (g *Tracker) lacksKeptLease(ctx context.Context, a state.Attachment, witness netip.Addr) bool {
+	key := a.Key()
 	leased := g.answeredAddr(key)
 	if !leased.IsValid() {
 		return true // no server has answered so far
@@ -86,8 +80,11 @@ func (g *Tracker) lacksKeptLease(ctx context.Context, key string, witness netip.
 }
 
 // giveUpKeptLease releases the lease that the node keeps for a guest which has adopted an address instead. If that guest
-// ever runs a DHCP client, it asks the server itself.
+// ever runs a DHCP client, it asks the server itself. The caller holds the attachment's lock.
 func (g *Tracker) giveUpKeptLease(ctx context.Context, a state.Attachment) error {
+	if a.State != state.Live || !a.LeaseUnused || !state.HasAdoptedIPv4(a.Adoption) || g.attachments.IsReplaced(a) {
+		return nil
+	}
 	unused, _ := g.keeper.Lease(a.Key())
 	if err := g.keeper.Forget(ctx, a.Key()); err != nil {
 		return err
@@ -105,11 +102,11 @@ func (g *Tracker) giveUpKeptLease(ctx context.Context, a state.Attachment) error
 	}
 	g.keepRecord(a)
 	g.guard.RemoveSourceFilter(a)
-	g.ports.withAdoption(a.Key(), func(p *guestPort, _ time.Time) {
+	g.ports.update(a.Key(), func(p *guestPort, _ time.Time) {
 		p.state = port
-		p.todo = p.todo.mergeWith(portTask{changed: true, publish: true, unused: a.Watched.Unused})
+		p.adoption.lease.unused = false
+		p.plan(portTask{publish: true, unused: a.Watched.Unused})
 	})
-	g.ports.changed.Add(a.Key())
 	return nil
 }
 

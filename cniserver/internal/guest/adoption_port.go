@@ -17,7 +17,7 @@ import (
 // portAdoption is the part of a guestPort that is about adopted addresses.
 type portAdoption struct {
 	*adoption.Port
-	// published are the claims that the pod's annotation has, as far as the node knows.
+	// published are the claims that the pod's annotation has, or that a task is going to write.
 	published podnet.Claims
 	// outcomes have yet to be reported.
 	outcomes []adoption.Outcome
@@ -26,8 +26,6 @@ type portAdoption struct {
 	static []netip.Addr
 	// routed are the addresses that the guest may forward.
 	routed []netip.Prefix
-	// stopListening ends the port's sourceListener. It is nil if there is none.
-	stopListening func()
 	// answeredAddr returns the address of the lease that the node keeps for the guest, or the zero Addr.
 	answeredAddr func() netip.Addr
 }
@@ -51,9 +49,9 @@ func (p *guestPort) mayAdopt() bool {
 	return p.adoption != nil && !p.adoption.Offer().IsZero() && !p.awaited
 }
 
-// interceptForAdoption passes a sighting to the port's adoption. It returns true if the sighting is about an address
+// showToAdoption passes a sighting to the port's adoption. It returns true if the sighting is about an address
 // that is or could be adopted, and so means nothing for the guest's lease or its other IPv6 addresses.
-func (p *guestPort) interceptForAdoption(now time.Time, seen watcher.Sighting) bool {
+func (p *guestPort) showToAdoption(now time.Time, seen watcher.Sighting) bool {
 	ad := p.adoption
 	switch seen := seen.(type) {
 	case watcher.Discover, watcher.Request:
@@ -62,7 +60,7 @@ func (p *guestPort) interceptForAdoption(now time.Time, seen watcher.Sighting) b
 	case watcher.Ack:
 		ad.OnLease(now, seen.Lease.Addr.Addr())
 	case watcher.ARP:
-		return p.interceptARP(now, seen)
+		return p.showARPToAdoption(now, seen)
 	case watcher.Neighbor:
 		if seen.Tentative {
 			ad.OnProbe(now, seen.Addr)
@@ -72,7 +70,7 @@ func (p *guestPort) interceptForAdoption(now time.Time, seen watcher.Sighting) b
 	return false
 }
 
-func (p *guestPort) interceptARP(now time.Time, arp watcher.ARP) bool {
+func (p *guestPort) showARPToAdoption(now time.Time, arp watcher.ARP) bool {
 	ad := p.adoption
 	switch {
 	case arp.Sender.IsUnspecified():
@@ -88,9 +86,7 @@ func (p *guestPort) interceptARP(now time.Time, arp watcher.ARP) bool {
 	if !used || p.mayChooseAddress() && !ad.Covers(arp.Sender) {
 		return false
 	}
-	if p.state.Absent {
-		p.applySighting(now, watcher.Present{})
-	}
+	p.onGuestPresent(now)
 	if ad.Offer().Grants(arp.Sender) {
 		p.setHasAdopted(now, true)
 		ad.lease.onAdoptedAddressUsed(now, arp.Sender)
@@ -114,7 +110,7 @@ func (p *guestPort) doubtAboutOtherAddresses() string {
 		return ""
 	case p.state.Unseen:
 		return "if the guest has leased the address, the node has missed that behind the virtual function: set learn: all"
-	case p.enabling:
+	case p.announcing != nil:
 		return "if the guest has leased the address, the node has missed that during the migration: renew the lease"
 	}
 	return ""
@@ -143,8 +139,8 @@ func (p *guestPort) setHasAdopted(now time.Time, has bool) {
 	}
 }
 
-// applyEntry applies the controller's part of the port's entry.
-func (p *guestPort) applyEntry(now time.Time, e podnet.Entry) {
+// applyOffer applies the controller's part of the port's entry.
+func (p *guestPort) applyOffer(now time.Time, e podnet.Entry) {
 	ad := p.adoption
 	ad.published = e.Claims
 	ad.SetOffer(now, e.Adoption)
@@ -158,35 +154,4 @@ func (p *guestPort) applyEntry(now time.Time, e podnet.Entry) {
 		p.setHasAdopted(now, true)
 		ad.lease.onAdoptedAddressUsed(now, ad.outcomes[adopted].Addr)
 	}
-}
-
-// onEntry passes a port's entry in the pod's annotation to its adoption.
-func (g *guestPorts) onEntry(key string, e podnet.Entry) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	p, ok := g.ports[key]
-	if !ok || p.adoption == nil || e.Adoption.IsZero() && p.adoption.Offer().IsZero() && e.Claims.IsZero() {
-		return
-	}
-	p.applyEntry(g.now(), e)
-	g.changed.Add(key)
-	g.adopting.Add(key)
-}
-
-// withAdoption calls do with a port and the time, if the port is watched and follows its guest.
-func (g *guestPorts) withAdoption(key string, do func(p *guestPort, now time.Time)) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if p, ok := g.ports[key]; ok && p.adoption != nil {
-		do(p, g.now())
-	}
-}
-
-// queueAdoption queues a port whose guest may adopt addresses.
-func (g *guestPorts) queueAdoption(key string) {
-	g.withAdoption(key, func(p *guestPort, _ time.Time) {
-		if p.mayAdopt() {
-			g.adopting.Add(key)
-		}
-	})
 }

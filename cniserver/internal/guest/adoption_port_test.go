@@ -49,7 +49,7 @@ func TestWhichSightingsGoToAdoption(t *testing.T) {
 		p := &guestPort{adoption: newPortAdoption(now, a, func() netip.Addr { return ip("192.0.2.101") })}
 		p.state, _ = watcher.NewState(now).Next(now, watcher.Probed{Lease: cnitest.Lease("192.0.2.100")})
 		c.change(p)
-		if got := p.interceptForAdoption(now, c.seen); got != c.want {
+		if got := p.showToAdoption(now, c.seen); got != c.want {
 			t.Errorf("%s: intercepted is %t, want %t", c.name, got, c.want)
 		}
 	}
@@ -83,7 +83,7 @@ func TestDroppedAddressIsReportedOnce(t *testing.T) {
 		c.change(&a, &p.state)
 		p.adoption = newPortAdoption(now, a, func() netip.Addr { return netip.Addr{} })
 		for range 60 {
-			if !p.interceptForAdoption(now, c.seen) {
+			if !p.showToAdoption(now, c.seen) {
 				p.handleSighting(now, c.seen)
 			}
 			if p.claim != nil { // the guest still answers for its lease

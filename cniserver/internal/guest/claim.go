@@ -4,11 +4,11 @@
 package guest
 
 import (
-	"cmp"
 	"context"
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
@@ -28,6 +28,16 @@ const (
 	// checkInterval is the minimum time between two ARP checks of which address the guest on one port has.
 	checkInterval = time.Second
 )
+
+// claimChecks is the part of a guestPort that finds out by ARP which address the guest has.
+type claimChecks struct {
+	// claim waits to be checked, or is nil. A check begins no earlier than settled and nextCheck.
+	claim              *addressClaim
+	settled, nextCheck time.Time
+	checking           bool
+	checked            netip.Addr // the claimed address of the last check
+	second             secondLeaseCheck
+}
 
 // addressClaim is an observation at a guest's port that would replace the port's address, present, with the address claimed.
 type addressClaim struct {
@@ -111,66 +121,68 @@ func startsConflictDetection(seen watcher.Sighting) bool {
 	return false
 }
 
-// deferAddressClaim stores a guest's claim to a new address until it can be checked by ARP, and reports whether it did.
-// It ignores a claim that may be the guest's answer to the previous check.
-func (p *guestPort) deferAddressClaim(now time.Time, c *addressClaim) bool {
-	if !c.isLearnedByOVN() && c.claimed == p.checked && now.Before(p.nextCheck) {
-		return false
+// deferAddressClaim stores a guest's claim to a new address until it can be checked by ARP. It ignores a claim that may be
+// the guest's answer to the previous check.
+func (p *guestPort) deferAddressClaim(now time.Time, c *addressClaim) {
+	if c.isLearnedByOVN() || c.claimed != p.checked || !now.Before(p.nextCheck) {
+		p.claim = p.claim.mergeWith(c)
 	}
-	p.claim = p.claim.mergeWith(c)
-	return true
 }
 
-// addressClaimCheckTime returns when the guest's claim to a new address is to be checked by ARP, or the zero Time if
-// there is none.
-func (p *guestPort) addressClaimCheckTime() time.Time {
-	if p.claim == nil {
+// advanceClaimCheck starts the check of a new address or of a second lease, if one is due.
+func (g *guestPorts) advanceClaimCheck(p *guestPort, now time.Time) time.Time {
+	claimTime := latest(now, p.settled, p.nextCheck)
+	secondTime := p.secondLeaseCheckTime()
+	var c addressClaim
+	switch {
+	case p.checking, p.enabling:
 		return time.Time{}
+	case p.claim != nil && isDue(now, claimTime):
+		c = *p.claim
+		p.checked = c.claimed
+		p.claim = nil
+	case isDue(now, secondTime):
+		c = p.beginSecondLeaseCheck(now)
+	case p.claim != nil && !isDue(claimTime, secondTime):
+		return claimTime
+	default:
+		return secondTime
 	}
-	return latest(p.settled, p.nextCheck, p.state.Opened)
-}
-
-// beginAddressClaimCheck returns the task that checks the guest's claim to a new address. end cancels it.
-func (p *guestPort) beginAddressClaimCheck(now time.Time, end func()) portTask {
-	t := portTask{claim: p.claim}
-	p.checked = p.claim.claimed
-	p.claim = nil
+	p.checking = true
 	p.nextCheck = now.Add(checkInterval)
-	p.end = end
-	return t
+	g.start(p, func(ctx context.Context, a state.Attachment) {
+		result := g.runner.checkAddressClaim(ctx, a, c)
+		g.finish(p, func(now time.Time) { p.finishClaimCheck(now, c, result) })
+	})
+	return time.Time{}
 }
 
-// checkAddressClaim sends the guest an ARP probe for the port's current address, and moves the port to the newly
-// claimed address only if there is no answer.
-func (g *Tracker) checkAddressClaim(ctx context.Context, key string, c addressClaim) error {
-	a, ok := g.attachments.Get(key)
-	if !ok {
+// checkAddressClaim sends the guest an ARP probe for the port's current address, and returns what that shows, or nil.
+func (g *Tracker) checkAddressClaim(ctx context.Context, a state.Attachment, c addressClaim) watcher.Sighting {
+	var answered netip.Addr
+	link, err := rawlink.Open("", a.HostIfName, rawlink.Options{})
+	if err == nil {
+		defer link.Close()
+		answered, err = neigh.ProbeInOrder(ctx, link, link.HardwareAddr(), c.addressesToProbe(), neigh.GuestAddress)
+	}
+	if ctx.Err() != nil {
 		return nil
 	}
-	link, err := rawlink.Open("", a.HostIfName, rawlink.Options{})
 	if err != nil {
-		return err
+		g.log.Warn("can't ask a guest which address it has; its port keeps the present one", "key", a.Key(), "err", err)
+		return nil
 	}
-	defer link.Close()
-	answered, err := neigh.ProbeInOrder(ctx, link, link.HardwareAddr(), c.addressesToProbe(), neigh.GuestAddress)
-	if err := cmp.Or(err, ctx.Err()); err != nil {
-		return err
-	}
-	g.ports.applyAddressClaimResult(key, c, c.sightingForAnswer(answered))
-	return nil
+	return c.sightingForAnswer(answered)
 }
 
-// applyAddressClaimResult passes the result of checkAddressClaim to a port, unless the port's address has changed in
-// the meantime.
-func (g *guestPorts) applyAddressClaimResult(key string, c addressClaim, result watcher.Sighting) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	p, ok := g.ports[key]
+// finishClaimCheck applies the result of checkAddressClaim, unless the port's address has changed in the meantime.
+func (p *guestPort) finishClaimCheck(now time.Time, c addressClaim, result watcher.Sighting) {
+	p.checking = false
 	switch {
-	case !ok || result == nil || p.state.Lease.Addr.Addr() != c.present:
-	case c.kind == chosenAddress && g.now().Before(p.settled): // the guest may not have been able to answer
+	case result == nil || p.state.Lease.Addr.Addr() != c.present:
+	case c.kind == chosenAddress && now.Before(p.settled): // the guest may not have been able to answer
 		p.claim = c.mergeWith(p.claim)
 	default:
-		p.applySighting(g.now(), result)
+		p.applySighting(now, result)
 	}
 }

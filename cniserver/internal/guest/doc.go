@@ -4,8 +4,12 @@
 // Package guest acts on what the guests of virtual machines do after the ADD, as package watcher reports it.
 //
 // A port is watched until its DEL. Watching begins after the ADD's own DHCP exchange, which would look like the
-// guest's. ports.go has the [watcher.State] of each port, and a queue of ports with work to do. That work
-// doesn't block the watcher. A port has one task at a time, the latest state wins, and what fails is retried.
+// guest's. Each NIC has one owner, a guestPort, with three state machines that do no I/O: a [watcher.State] for its lease,
+// an [adoption.Port] and a [stations.NIC]. Frames, updates of the pod and timers change them, and put the port into the one
+// queue (ports.go). All that has to wait, such as a probe, runs as a job of its own, whose result changes the port again.
+//
+// One kind of job, the task, writes for all three (task.go, write.go). A port has one task at a time, the latest state wins,
+// and what fails is retried. The record says what is unfinished, and [Tracker.Resume] goes on from there.
 //
 // A task writes the attachment's record in the state directory first, then the annotation, Events and Open vSwitch.
 // Last, it releases a lease that the ADD got and the guest doesn't use. That RELEASE is sent from the bridge, since
@@ -19,26 +23,26 @@
 // # Adoption
 //
 // On a network with ranges that are open to adoption, sightings of addresses that aren't leased go to the port's
-// [adoption.Port] instead (adoption_port.go). A second queue runs its checks and writes its claims (adoption.go). The
+// [adoption.Port] instead (adoption_port.go). adoption.go starts its checks, and plans the writes of its claims. The
 // watcher's state only learns that the guest has an adopted IPv4 address, which binds the port without a lease.
-// adoption_sources.go finds addresses that the guest uses without ARP, and adoption_lease.go gives up a lease that the
+// sources.go finds addresses that the guest uses without ARP, and adoption_lease.go gives up a lease that the
 // node keeps for a guest which doesn't need it.
 //
 // # Stations
 //
 // If a NIC may have further stations, what its port hears from other MAC addresses goes to a [stations.NIC]
-// (stations_ports.go). Each station has a socket of its own on the same interface. A third queue writes the stations, and
-// starts their checks, probes, releases and announcements (stations.go).
+// (stations.go). Each station has a socket of its own on the same interface.
 //
 // # Migration
 //
 // The port of a migration's target is watched from the ADD on, for the frames by which a guest announces itself
 // ([watcher.Announces]). The [Tracker] then first writes migration.arrived into the annotation: the guest is
-// unreachable until the controller has seen that. It takes the lease's state from the annotation, and follows the guest
+// unreachable until the controller has seen that. It takes the NIC's addresses from the annotation, and follows the guest
 // from there. A NIC that is new in the target has no lease to take over. It is followed from the ADD on, but its guest
 // is absent ([watcher.State.Absent]) until the arrival, as in a pod that has not started yet.
 //
-// [dhcp.Announce] sends ARP requests for the next hop on behalf of the guest. OVN drops them while the port is
+// For each MAC address of the NIC, the node then sends ARP requests for a next hop, or else router solicitations
+// (announce.go). It repeats them for some minutes, even after a restart. OVN drops them while the port is
 // disabled, so the first answer shows that the port is enabled and that the switches have learned the new location. It
 // uses ARP because that passes policies which deny everything, while RARP doesn't.
 //

@@ -7,11 +7,9 @@ package guest
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"testing"
 
-	corev1 "k8s.io/api/core/v1"
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
@@ -20,20 +18,14 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// hookedPods calls before at the start of each request for a pod.
+// hookedPods calls before at the start of each write of an annotation.
 type hookedPods struct {
 	cnitest.Pods
 	before func()
-}
-
-func (p hookedPods) GetPod(ctx context.Context, namespace, name string) (*corev1.Pod, error) {
-	p.before()
-	return p.Pods.GetPod(ctx, namespace, name)
 }
 
 func (p hookedPods) AnnotatePod(ctx context.Context, namespace, name string, uid ktypes.UID, annotation string, change func(string) (string, error)) error {
@@ -42,50 +34,38 @@ func (p hookedPods) AnnotatePod(ctx context.Context, namespace, name string, uid
 }
 
 // TestArrivalDoesNotUndoDel deletes an attachment while a task for its migrated guest waits for the API.
-// The task must then neither write the annotation nor request a lease.
+// The task must then not write the annotation.
 func TestArrivalDoesNotUndoDel(t *testing.T) {
-	for name, todo := range map[string]portTask{
-		"annotation": {arrived: true},
-		"lease":      {announce: true, state: watcher.State{Lease: dhcp.Lease{HardwareAddr: []byte{2, 0, 0, 0, 0, 7}}}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			must := func(err error) {
-				t.Helper()
-				if err != nil {
-					t.Fatal(err)
-				}
-			}
-			a := cnitest.EnterPod(t, 1500, 0)
-			a.State, a.ContainerID, a.HostIfName = state.Live, "c", "other"
-			a.Namespace, a.Pod, a.UID = "ns", "p", "p"
-			a.NADKey, a.MAC = "ns/lan", "02:00:00:00:00:07"
-			a.Endpoint = state.Endpoint{VM: "vm1", Answered: true, Watched: &state.GuestPort{Awaited: true}}
-			records := cnitest.NewStore(t)
-			must(records.Put(a.Key(), a))
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	a := cnitest.EnterPod(t, 1500, 0)
+	a.State, a.ContainerID, a.HostIfName = state.Live, "c", "other"
+	a.Namespace, a.Pod, a.UID = "ns", "p", "p"
+	a.NADKey, a.MAC = "ns/lan", "02:00:00:00:00:07"
+	a.Endpoint = state.Endpoint{VM: "vm1", Answered: true, Watched: &state.GuestPort{Awaited: true}}
+	records := cnitest.NewStore(t)
+	must(records.Put(a.Key(), a))
 
-			log := slog.New(slog.DiscardHandler)
-			keeper, err := dhcp.NewKeeper(dhcp.KeeperConfig{
-				Dir: t.TempDir(), Log: log,
-				Speak: func(context.Context, string, func(*dhcp.Link) error) error {
-					return errors.New("a lease is requested after the DEL")
-				},
-			})
-			must(err)
-			pod := cnitest.Launcher("p", 0, "")
-			api := hookedPods{Pods: cnitest.Pods{pod}, before: func() { must(records.Delete(a.Key())) }}
-			pods := podapi.NewWriter(podapi.NewReader(api, podnet.Annotation, ""), records, keeper.WallClock, nil, log)
-			manager := leases.NewManager(leases.Config{Keeper: keeper, Attachments: records, Pods: pods, Log: log})
-			guests := ipv6.NewTracker(records, pods, nil, manager, nil, nil, reconcile.New(records, log), log).Guests()
-			tracker := NewTracker(Config{Attachments: records, Pods: pods, Keeper: keeper, Leases: manager, IPv6: guests, Log: log})
+	log := slog.New(slog.DiscardHandler)
+	keeper, err := dhcp.NewKeeper(dhcp.KeeperConfig{Dir: t.TempDir(), Log: log})
+	must(err)
+	pod := cnitest.Launcher("p", 0, "")
+	api := hookedPods{Pods: cnitest.Pods{pod}, before: func() { must(records.Delete(a.Key())) }}
+	pods := podapi.NewWriter(podapi.NewReader(api, podnet.Annotation, ""), records, keeper.WallClock, nil, log)
+	manager := leases.NewManager(leases.Config{Keeper: keeper, Attachments: records, Pods: pods, Log: log})
+	guests := ipv6.NewTracker(records, pods, nil, manager, nil, nil, reconcile.New(records, log), log).Guests()
+	tracker := NewTracker(Config{Attachments: records, Pods: pods, Keeper: keeper, Leases: manager, IPv6: guests, Log: log})
 
-			_, err = tracker.runTask(t.Context(), a.Key(), todo)
-			must(err)
-			if _, ok := records.Get(a.Key()); ok {
-				t.Fatal("the task has not used the API, so the DEL has not happened")
-			}
-			if left := pod.Annotations[podnet.Annotation]; left != "" {
-				t.Errorf("the pod has the annotation %s after the DEL", left)
-			}
-		})
+	_, err = tracker.runTask(t.Context(), a, portTask{arrived: true})
+	must(err)
+	if _, ok := records.Get(a.Key()); ok {
+		t.Fatal("the task has not used the API, so the DEL has not happened")
+	}
+	if left := pod.Annotations[podnet.Annotation]; left != "" {
+		t.Errorf("the pod has the annotation %s after the DEL", left)
 	}
 }

@@ -5,244 +5,259 @@ package guest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/adoption"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 const (
-	// tasksAtATime is how many ports are worked on at the same time.
-	tasksAtATime = 8
-	// taskTimeout bounds one task.
-	taskTimeout = 30 * time.Second
-	// publishTimeout bounds a task's write of the annotation, so that time remains for its Events.
-	publishTimeout = 20 * time.Second
-	// recordInterval is the minimum time between two writes of a port's state to disk, unless something urgent is to be done.
-	recordInterval = time.Second
-	// A task that fails is tried again after firstRetry, and then at growing intervals. These are at most longestRetry,
-	// or at most longestReleaseRetry if only a RELEASE remains.
-	firstRetry, longestRetry, longestReleaseRetry = time.Second, time.Minute, 10 * time.Minute
+	// jobTimeout bounds one job, such as a task or a probe.
+	jobTimeout = 30 * time.Second
+	// longestSleep is the maximum time between two looks at a port, so that run soon notices when the node was suspended.
+	longestSleep = time.Minute
 )
 
-// guestPorts restricts guests' ports, by port security, to the addresses that the guests are seen to have. It watches
-// the ports, updates the state of each from the watcher's observations, and runs the resulting tasks. These run
-// concurrently with the watcher, one at a time for each port.
+// jobRunner does the work that waits for the disk, the API or the network. The Tracker implements it.
+type jobRunner interface {
+	runTask(context.Context, state.Attachment, portTask) (left portTask, err error)
+	announce(context.Context, state.Attachment, announcementRound) (confirmed []string, err error)
+	sampleSources(context.Context, state.Attachment, *sampler.Forwarding)
+	checkAddressClaim(context.Context, state.Attachment, addressClaim) watcher.Sighting
+	checkAddress(context.Context, state.Attachment, adoption.Check) adoption.Result
+	askForPeer(context.Context, state.Attachment, adoption.Outcome)
+	lacksKeptLease(ctx context.Context, a state.Attachment, witness netip.Addr) bool
+	checkStation(context.Context, state.Attachment, stations.Check) stations.CheckResult
+	probeStations(context.Context, state.Attachment, stations.Probe) (silent []netip.Addr)
+	releaseStationLease(context.Context, state.Attachment, dhcp.Lease)
+}
+
+// guestPorts owns the state of all watched ports. Whatever happens to a port changes its state under one mutex, and puts it
+// into one queue. The queue's only reader starts the jobs that are due, and never waits for them.
 type guestPorts struct {
+	runner      jobRunner
+	attachments *state.Store
+	// watcher has a port for each NIC, by the attachment's key, and one for each station, by stationKey.
 	watcher *watcher.Watcher
 	log     *slog.Logger
-	// runTask runs a task. If it fails, it returns the unfinished part.
-	runTask func(ctx context.Context, key string, e portTask) (left portTask, err error)
 	// neighbor is called with the IPv6 observations at the ports of guests that run here.
 	neighbor func(watcher.Observation)
-	// forwarded is called with the source of a packet that a port may not forward.
-	forwarded func(key string, source netip.Addr)
-	// interceptForStations reports whether it has handled an observation, because that is about a guest's stations.
-	interceptForStations func(watcher.Observation) bool
 	// now returns the time by the keeper's clock.
 	now func() time.Time
 	// ovnVersion, unless it is nil, is Config.OVNVersion.
 	ovnVersion func() string
-	// changed is the queue of the keys of ports that may have work to do.
-	changed workqueue.TypedDelayingInterface[string]
-	// adopting is the queue of the keys of ports whose adoption may have work to do. The Tracker runs it.
-	adopting workqueue.TypedDelayingInterface[string]
+	// queue holds the keys of the ports that may have work to do.
+	queue workqueue.TypedDelayingInterface[string]
+	jobs  sync.WaitGroup
 
 	mu    sync.Mutex
 	ports map[string]*guestPort // by the attachment's key
 }
 
-func newGuestPorts(log *slog.Logger, now func() time.Time, runTask func(context.Context, string, portTask) (portTask, error), neighbor func(watcher.Observation)) *guestPorts {
-	g := &guestPorts{log: log, runTask: runTask, neighbor: neighbor, now: now, changed: workqueue.NewTypedDelayingQueue[string](), ports: map[string]*guestPort{}}
-	g.adopting = workqueue.NewTypedDelayingQueue[string]()
-	g.interceptForStations = func(watcher.Observation) bool { return false }
+func newGuestPorts(runner jobRunner, attachments *state.Store, now func() time.Time, neighbor func(watcher.Observation), log *slog.Logger) *guestPorts {
+	g := &guestPorts{
+		runner: runner, attachments: attachments, now: now, neighbor: neighbor, log: log,
+		queue: workqueue.NewTypedDelayingQueue[string](), ports: map[string]*guestPort{},
+	}
 	g.watcher = watcher.New(watcher.Config{Report: g.handleObservation, Now: now, Log: log})
 	return g
 }
 
-// watch begins to watch a port, with the state from the attachment's stored record. adoption may be nil.
-func (g *guestPorts) watch(p watcher.Port, w state.GuestPort, adoption *portAdoption, virtual ...netip.Addr) error {
-	port := &guestPort{adoption: adoption, state: w.State, awaited: w.Awaited, mayServeDHCP: w.AllowDHCPServer, virtual: virtual, todo: portTask{publish: w.Unpublished, unused: w.Unused}}
+// add adds a port, in place of any with the same key. Its frames are watched unless wire is nil.
+func (g *guestPorts) add(p *guestPort, wire *watcher.Port) error {
 	g.mu.Lock()
-	g.remove(p.Key)
-	g.ports[p.Key] = port
-	g.mu.Unlock()
-	if err := g.watcher.Watch(p); err != nil {
-		g.stopWatching(p.Key)
-		return err
+	defer g.mu.Unlock()
+	g.remove(p.key)
+	if wire != nil {
+		if err := g.watcher.Watch(*wire); err != nil {
+			return err
+		}
 	}
-	g.changed.Add(p.Key)
-	g.queueAdoption(p.Key)
+	g.ports[p.key] = p
+	if p.stations != nil {
+		g.watchStations(p, p.stations.MACs())
+	}
+	g.queue.Add(p.key)
 	return nil
 }
 
-// stopWatching stops watching a port, and cancels its task if one is under way.
+// stopWatching forgets a port, if there is one with that key, and cancels its jobs.
 func (g *guestPorts) stopWatching(key string) {
-	g.watcher.Forget(key)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if p, ok := g.ports[key]; ok && p.end != nil {
-		p.end()
-	}
 	g.remove(key)
 }
 
-// remove forgets a port, if there is one with that key. The caller holds g.mu.
+// remove is stopWatching for a caller that holds g.mu.
 func (g *guestPorts) remove(key string) {
-	if p, ok := g.ports[key]; ok && p.adoption != nil {
-		p.adoption.endListener()
+	p := g.ports[key]
+	if p == nil {
+		return
+	}
+	g.watcher.Forget(key)
+	g.watchStations(p, nil)
+	if p.cancelJobs != nil {
+		p.cancelJobs()
 	}
 	delete(g.ports, key)
 }
 
-// onGuestArrived records that the guest has migrated to a port, as the pod's object in the API says.
-func (g *guestPorts) onGuestArrived(key string) {
+// update calls change with a port and the time, and queues the port. It does nothing if there is no such port.
+func (g *guestPorts) update(key string, change func(p *guestPort, now time.Time)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if p, ok := g.ports[key]; ok && p.markGuestArrived() {
-		g.changed.Add(key)
+	if p := g.ports[key]; p != nil {
+		change(p, g.now())
+		g.queue.Add(key)
 	}
 }
 
-// onGuestPresent records that the guest runs in a port's pod, as the pod's object in the API says.
-func (g *guestPorts) onGuestPresent(key string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	p, ok := g.ports[key]
-	if ok && p.state.Absent && p.handleSighting(g.now(), watcher.Present{}) {
-		g.changed.Add(key)
-	}
-}
-
-// resumeAfterMigration begins to track the address of the guest that has migrated to a port, starting from the given state.
-func (g *guestPorts) resumeAfterMigration(key string, state watcher.State) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if p, ok := g.ports[key]; ok {
-		p.resumeAfterMigration(state)
-	}
-}
-
-// onAddressLearned records an address that the controller has learned for a port's guest.
-func (g *guestPorts) onAddressLearned(key string, lease dhcp.Lease) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	p, ok := g.ports[key]
-	if ok && lease.Addr.Addr() != p.state.Lease.Addr.Addr() && p.handleSighting(g.now(), watcher.Learned{Lease: lease}) {
-		g.changed.Add(key)
-	}
-}
-
-// handleObservation is called with what the watcher sees. It must not block, since the watcher waits for it.
+// handleObservation passes what the watcher has seen to the state machine that it is meant for. It must not block, since
+// the watcher waits for it.
 func (g *guestPorts) handleObservation(o watcher.Observation) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	p, ok := g.ports[o.Key]
-	if !ok || g.interceptForStations(o) {
-		return
-	}
-	if _, gone := o.Seen.(watcher.Gone); gone {
-		// A DEL follows. If the node was restarted, the daemon tears the attachment down without one.
-		g.log.Info("interface of a guest's port is gone", "key", o.Key)
-		g.remove(o.Key)
-		return
-	}
+	key, station, _ := strings.Cut(o.Key, " ")
 	g.log.Debug("observed traffic at a guest's port", "key", o.Key, "what", fmt.Sprintf("%T %[1]v", o.Seen))
-	if packet, ok := o.Seen.(watcher.Forwarded); ok {
-		g.forwarded(o.Key, packet.Source)
-		return
-	}
-	if g.isAllowedVirtualARP(o.Seen) {
-		return
-	}
-	if p.mayAdopt() {
-		g.adopting.Add(o.Key)
-		if p.interceptForAdoption(o.At, o.Seen) {
-			g.changed.Add(o.Key)
-			return
+	g.update(key, func(p *guestPort, _ time.Time) {
+		_, serves := o.Seen.(watcher.ServerTraffic)
+		switch {
+		case serves && p.mayServeDHCP, g.isAllowedVirtualARP(o.Seen):
+		case station == "":
+			g.handleNICObservation(p, o)
+		case p.stations != nil:
+			p.stations.OnSighting(o.At, station, o.Seen)
 		}
-	}
+	})
+}
+
+// handleNICObservation handles an observation that is not about a known station.
+func (g *guestPorts) handleNICObservation(p *guestPort, o watcher.Observation) {
+	isIPv6 := false
+	isDroppedProbe := false
 	switch seen := o.Seen.(type) {
-	case watcher.Neighbor, watcher.Taken:
-		if asks, ok := seen.(watcher.Neighbor); p.enabling && ok && asks.Tentative {
-			return // OVN doesn't forward the probe yet
+	case watcher.Gone:
+		// A DEL follows. If the node was restarted, the daemon tears the attachment down without one.
+		g.log.Info("interface of a guest's port is gone", "key", p.key)
+		g.remove(p.key)
+		return
+	case watcher.NewClient:
+		if p.stations != nil {
+			p.stations.OnNewClient(o.At, seen.MAC.String())
 		}
-		if !p.awaited {
-			g.neighbor(o)
+		return
+	case watcher.ForeignMAC:
+		if p.stations != nil && !podnet.IsVirtualMAC(seen.MAC) {
+			p.stations.OnForeignFrame(o.At, seen.MAC.String())
 			return
 		}
+	case watcher.ARP:
+		p.forwarded.NoteClaim(seen.Sender)
+	case watcher.Neighbor:
+		p.forwarded.NoteClaim(seen.Addr)
+		isIPv6 = true
+		isDroppedProbe = seen.Tentative && p.enabling
+	case watcher.Taken:
+		isIPv6 = true
 	}
-	if p.handleSighting(o.At, o.Seen) {
-		g.changed.Add(o.Key)
+	isForAdoption := false
+	if p.mayAdopt() {
+		isForAdoption = p.showToAdoption(o.At, o.Seen)
+	}
+	switch {
+	case isForAdoption, isDroppedProbe:
+	case isIPv6 && !p.awaited:
+		g.neighbor(o)
+	default:
+		p.handleSighting(o.At, o.Seen)
 	}
 }
 
-// run runs the ports' tasks and timers until ctx ends. It returns when all tasks have ended.
+// run advances the queued ports until ctx ends. It returns when all jobs have ended.
 func (g *guestPorts) run(ctx context.Context) error {
-	defer g.adopting.ShutDown()
-	return state.RunWorkers(ctx, g.changed, tasksAtATime, func(key string) { g.processPort(ctx, key) })
+	defer context.AfterFunc(ctx, g.queue.ShutDown)()
+	defer g.jobs.Wait()
+	for {
+		key, _ := g.queue.Get()
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		g.advance(ctx, key)
+		g.queue.Done(key)
+	}
 }
 
-// longestSleep is the maximum time between two checks of a port, so that run soon notices when the node was suspended.
-const longestSleep = time.Minute
-
-// nextDueTask returns a port with the task that is due there. If none is due, p is nil, and the port is queued again for
-// later.
-func (g *guestPorts) nextDueTask(key string, end func()) (p *guestPort, e portTask) {
+// advance runs a port's timers, starts the jobs that are due, and queues the port for when the next thing is due.
+func (g *guestPorts) advance(ctx context.Context, key string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	p = g.ports[key]
+	p := g.ports[key]
 	if p == nil {
-		return nil, e
+		return
+	}
+	if p.jobContext == nil {
+		p.jobContext, p.cancelJobs = context.WithCancel(ctx)
+	}
+	if p.needsSampler && !p.awaited {
+		p.needsSampler = false
+		a := p.record
+		g.jobs.Go(func() { g.runner.sampleSources(p.jobContext, a, &p.forwarded) })
+	}
+	// Each step returns when it is next due, or the zero Time. The last one writes what the others have changed.
+	steps := []func(*guestPort, time.Time) time.Time{
+		g.advanceAnnouncement, g.advanceLease, g.advanceClaimCheck, g.advanceAdoption, g.advanceKeptLease, g.advanceStations, g.advanceTask,
 	}
 	now, sleep := g.now(), longestSleep
-	if at := p.nextStateTimeout(); !at.IsZero() && !now.Before(at) {
-		p.handleSighting(now, watcher.Tick{})
-	}
-	due := p.nextTaskTime()
-	if !due.IsZero() && !due.After(now) {
-		return p, p.beginTask(end)
-	}
-	if at := p.addressClaimCheckTime(); !at.IsZero() && !at.After(now) {
-		return p, p.beginAddressClaimCheck(now, end)
-	}
-	if at := p.secondLeaseCheckTime(); !at.IsZero() && !at.After(now) {
-		return p, p.beginSecondLeaseCheck(now, end)
-	}
-	for _, at := range []time.Time{due, p.nextStateTimeout(), p.addressClaimCheckTime(), p.secondLeaseCheckTime()} {
-		if !at.IsZero() {
-			sleep = min(sleep, at.Sub(now))
+	for _, step := range steps {
+		if next := step(p, now); !next.IsZero() {
+			sleep = min(sleep, next.Sub(now))
 		}
 	}
-	g.changed.AddAfter(key, sleep)
-	return nil, e
+	g.queue.AddAfter(key, sleep)
 }
 
-// processPort runs a port's task, if one is due, and records its outcome.
-func (g *guestPorts) processPort(ctx context.Context, key string) {
-	ctx, cancel := context.WithTimeout(ctx, taskTimeout)
-	defer cancel()
-	p, e := g.nextDueTask(key, cancel)
-	if p == nil {
-		return
+// advanceLease runs the timers of the guest's own lease.
+func (g *guestPorts) advanceLease(p *guestPort, now time.Time) time.Time {
+	if p.awaited {
+		return time.Time{}
 	}
-	left, err := g.runTask(ctx, key, e)
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) && !errors.Is(err, state.ErrBusy) {
-		g.log.Warn("can't update a guest's port; will retry", "key", key, "err", err)
+	if isDue(now, p.state.Deadline()) {
+		p.applySighting(now, watcher.Tick{})
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	p.finishTask(g.now(), e, left, err)
-	if p.mayAdopt() { // the port may be enabled now, or have another address
-		g.adopting.Add(key)
-	}
-	g.changed.Add(key)
+	return p.state.Deadline()
 }
+
+// start runs a job in the background, with the attachment's present record, and returns the function that cancels it. A job
+// changes its port only through finish.
+func (g *guestPorts) start(p *guestPort, job func(context.Context, state.Attachment)) context.CancelFunc {
+	ctx, cancel := context.WithTimeout(p.jobContext, jobTimeout)
+	g.jobs.Go(func() {
+		defer cancel()
+		if a, ok := g.attachments.Get(p.key); ok {
+			job(ctx, a)
+		}
+	})
+	return cancel
+}
+
+// finish applies the result of a job, unless its port is gone, or a later ADD with the same key has replaced it.
+func (g *guestPorts) finish(p *guestPort, apply func(now time.Time)) {
+	g.update(p.key, func(current *guestPort, now time.Time) {
+		if current == p {
+			apply(now)
+		}
+	})
+}
+
+// isDue reports whether a time has come. The zero Time stands for never.
+func isDue(now, at time.Time) bool { return !at.IsZero() && !now.Before(at) }

@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -27,7 +28,8 @@ import (
 // followed has guestPorts whose tasks are only noted. failures says how many of the next ones fail.
 type followed struct {
 	*guestPorts
-	began time.Time
+	jobRunner // nil: the tests cause only the jobs that followed has methods for
+	began     time.Time
 
 	noting   sync.Mutex // guards the fields below
 	did      []string
@@ -37,18 +39,24 @@ type followed struct {
 	keepsAddress bool
 	// paused says that the guest answers no ARP at all.
 	paused bool
+	// unansweredRounds says how many of the next rounds of announcements fail.
+	unansweredRounds int
 }
 
 // runPorts runs a test in a synctest bubble, with one port whose lease was discovered by an ADD.
 func runPorts(t *testing.T, change func(*guestPort), test func(*followed)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &followed{began: time.Now()}
-		f.guestPorts = newGuestPorts(slog.New(slog.DiscardHandler), time.Now, f.note, func(o watcher.Observation) { f.heard = append(f.heard, o.Seen) })
+		records := cnitest.NewStore(t)
+		if err := records.Put("vm", state.Attachment{}); err != nil {
+			t.Fatal(err)
+		}
+		f.guestPorts = newGuestPorts(f, records, time.Now, func(o watcher.Observation) { f.heard = append(f.heard, o.Seen) }, slog.New(slog.DiscardHandler))
 		state, _ := watcher.NewState(time.Now()).Next(time.Now(), watcher.Probed{Lease: cnitest.Lease("192.0.2.10")})
-		port := &guestPort{state: state}
+		port := &guestPort{key: "vm", state: state}
 		change(port)
 		f.ports["vm"] = port
-		f.changed.Add("vm")
+		f.queue.Add("vm")
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- f.run(ctx) }()
@@ -61,12 +69,30 @@ func runPorts(t *testing.T, change func(*guestPort), test func(*followed)) {
 	})
 }
 
-// note is the follow function of guestPorts. It takes a while, as real tasks do.
-func (f *followed) note(ctx context.Context, key string, e portTask) (portTask, error) {
-	if c := e.claim; c != nil {
-		f.applyAddressClaimResult(key, *c, c.sightingForAnswer(f.answer(*c)))
-		return portTask{}, nil
+func (f *followed) checkAddressClaim(_ context.Context, _ state.Attachment, c addressClaim) watcher.Sighting {
+	return c.sightingForAnswer(f.answer(c))
+}
+
+// announce notes a round of announcements, which takes a while.
+func (f *followed) announce(context.Context, state.Attachment, announcementRound) ([]string, error) {
+	said := time.Since(f.began).String() + " announce"
+	time.Sleep(100 * time.Millisecond)
+	f.noting.Lock()
+	defer f.noting.Unlock()
+	f.did = append(f.did, said)
+	if f.unansweredRounds > 0 {
+		f.unansweredRounds--
+		return nil, context.DeadlineExceeded
 	}
+	return nil, nil
+}
+
+func (f *followed) onAddressLearned(key string, lease dhcp.Lease) {
+	f.update(key, func(p *guestPort, now time.Time) { p.onAddressLearned(now, lease) })
+}
+
+// runTask notes a task. It takes a while, as real tasks do.
+func (f *followed) runTask(ctx context.Context, _ state.Attachment, e portTask) (portTask, error) {
 	said := time.Since(f.began).String()
 	for _, event := range e.events {
 		said += " " + event.Reason
@@ -80,8 +106,8 @@ func (f *followed) note(ctx context.Context, key string, e portTask) (portTask, 
 	if e.arrived {
 		said += " arrived"
 	}
-	if e.announce {
-		said += " announce"
+	if e.unannounced {
+		said += " unannounced"
 	}
 	if e.dhcpMessage != nil {
 		said += fmt.Sprintf(" %T", e.dhcpMessage)
@@ -343,12 +369,13 @@ func TestGuestPortsAwaits(t *testing.T) {
 		f.handleSighting(watcher.RARP{}, watcher.RARP{}, watcher.Neighbor{Announces: true})
 		f.want(t, 2*time.Second, "2h0m0s arrived", "2h0m1.1s arrived")
 		before.Expires = time.Now().Add(time.Hour)
-		f.resumeAfterMigration("vm", watcher.Migrated(time.Now(), podnet.StateBound, before))
+		f.update("vm", func(p *guestPort, now time.Time) {
+			p.resumeAfterMigration(now, watcher.Migrated(now, podnet.StateBound, before), nil)
+		})
 		asks, uses := watcher.Neighbor{Tentative: true}, watcher.Neighbor{}
 		f.handleSighting(asks, uses) // OVN doesn't let the question pass yet, so it doesn't count
 		f.fail(1)                    // the way is open, but the annotation can't be written
-		f.changed.Add("vm")
-		f.want(t, 2*time.Second, "2h0m2s bound 192.0.2.10 announce", "2h0m3.1s bound 192.0.2.10")
+		f.want(t, 2*time.Second, "2h0m2s announce", "2h0m2.1s bound 192.0.2.10", "2h0m3.2s bound 192.0.2.10")
 		f.handleSighting(asks)
 		if diff := cmp.Diff([]watcher.Sighting{uses, asks}, f.heard, cmpopts.EquateComparable(netip.Addr{})); diff != "" {
 			t.Errorf("of IPv6 counts (-want +got):\n%s", diff)
@@ -372,7 +399,7 @@ func TestGuestPortsAwaits(t *testing.T) {
 	for _, seen := range []watcher.Sighting{watcher.Neighbor{Announces: true}, watcher.Discover{}, watcher.Request{}, watcher.ARP{Sender: before.Addr.Addr(), Gratuitous: true}, nil} {
 		runPorts(t, awaited, func(f *followed) {
 			if f.handleSighting(seen); seen == nil {
-				f.onGuestArrived("vm") // KubeVirt has said so
+				f.update("vm", func(p *guestPort, _ time.Time) { p.markGuestArrived() }) // KubeVirt has said so
 			}
 			f.want(t, time.Second, "0s arrived")
 		})
@@ -386,15 +413,15 @@ func TestAbsentGuestIsNotOverdue(t *testing.T) {
 		p.state.Lease.Expires = time.Now().Add(time.Hour)
 	}
 	for _, arrive := range []func(*followed){
-		func(f *followed) { f.onGuestPresent("vm") },
+		func(f *followed) { f.update("vm", (*guestPort).onGuestPresent) },
 		func(f *followed) { f.handleSighting(watcher.RARP{}) },
 		func(f *followed) { f.handleSighting(arpOf("192.0.2.77")) },
 	} {
 		runPorts(t, absent, func(f *followed) {
 			f.want(t, 10*time.Minute)
 			arrive(f)
-			f.want(t, 30*time.Second, "10m0s") // the record is written
-			f.onGuestPresent("vm")             // any later change of the pod
+			f.want(t, 30*time.Second, "10m0s")          // the record is written
+			f.update("vm", (*guestPort).onGuestPresent) // any later change of the pod
 			f.want(t, time.Minute, "11m0s PortSecurityOpen")
 		})
 	}

@@ -46,18 +46,15 @@ func (p *guestPort) secondLeaseCheckTime() time.Time {
 	return latest(p.second.due, p.nextCheck, p.settled, p.state.Opened)
 }
 
-// beginSecondLeaseCheck returns the task that checks by ARP whether a guest with a second lease still has its first
-// address. end cancels it.
-func (p *guestPort) beginSecondLeaseCheck(now time.Time, end func()) portTask {
+// beginSecondLeaseCheck returns the claim by which to check whether a guest with a second lease still has its first address.
+func (p *guestPort) beginSecondLeaseCheck(now time.Time) addressClaim {
 	present := p.state.Lease.Addr.Addr()
-	c := &addressClaim{seen: watcher.Abandoned{Addr: present}, present: present, claimed: p.state.Second.Addr.Addr(), kind: oldLease}
+	c := addressClaim{seen: watcher.Abandoned{Addr: present}, present: present, claimed: p.state.Second.Addr.Addr(), kind: oldLease}
 	if p.second.first {
 		c.kind = newLease
 	}
 	p.second = secondLeaseCheck{due: now.Add(secondLeaseInterval)}
-	p.nextCheck = now.Add(checkInterval)
-	p.end = end
-	return portTask{claim: c}
+	return c
 }
 
 // isFromSecondLease reports whether an observed frame is ARP from the address of the guest's second lease, such as its

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
-	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
@@ -16,8 +15,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// probeStations asks the guest for the addresses of some stations, and passes the result to their NIC.
-func (g *Tracker) probeStations(ctx context.Context, a state.Attachment, nic *stationNIC, p stations.Probe) {
+// probeStations asks the guest for the addresses of some stations, and returns those that it no longer has.
+func (g *Tracker) probeStations(ctx context.Context, a state.Attachment, p stations.Probe) []netip.Addr {
 	if own := g.settledAddress(a); own.IsValid() {
 		p.Witnesses = append([]netip.Addr{own}, p.Witnesses...)
 	}
@@ -25,7 +24,7 @@ func (g *Tracker) probeStations(ctx context.Context, a state.Attachment, nic *st
 	if err != nil {
 		g.log.Warn("can't find out whether a guest's stations still exist", "key", a.Key(), "err", err)
 	}
-	g.stations.finish(nic, func(now time.Time) { nic.FinishProbe(now, p, silent) })
+	return silent
 }
 
 // settledAddress returns the guest's own address if it may be probed, and otherwise the zero Addr.

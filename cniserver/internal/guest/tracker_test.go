@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -48,7 +49,7 @@ func TestEventsFollowAnnotation(t *testing.T) {
 		a := state.Attachment{State: state.Live}
 		a.Watched = &state.GuestPort{}
 		records := cnitest.NewStore(t)
-		if err := records.Put("vm", a); err != nil {
+		if err := records.Put(a.Key(), a); err != nil {
 			t.Fatal(err)
 		}
 		api := &hangingPods{}
@@ -57,9 +58,9 @@ func TestEventsFollowAnnotation(t *testing.T) {
 		pods := podapi.NewWriter(podapi.NewReader(api, podnet.Annotation, ""), records, time.Time.UTC, counter, log)
 		tracker := &Tracker{attachments: records, pods: pods, log: log}
 
-		ctx, cancel := context.WithTimeout(t.Context(), taskTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), jobTimeout)
 		defer cancel()
-		left, err := tracker.runTask(ctx, "vm", portTask{publish: true, events: []watcher.Event{{Reason: watcher.ReasonAddressChanged}}})
+		left, err := tracker.runTask(ctx, a, portTask{publish: true, events: []stations.Event{{Event: watcher.Event{Reason: watcher.ReasonAddressChanged}}}})
 		if want := []string{"annotation", watcher.ReasonAddressChanged}; !slices.Equal(api.writes, want) {
 			t.Errorf("writes %q, want %q", api.writes, want)
 		}

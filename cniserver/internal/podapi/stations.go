@@ -4,7 +4,6 @@
 package podapi
 
 import (
-	"context"
 	"encoding/hex"
 	"net"
 	"time"
@@ -25,15 +24,6 @@ func (w *Writer) StationsOf(a state.Attachment) (stations []podnet.Station) {
 		stations = append(stations, e)
 	}
 	return stations
-}
-
-// UpdateStations updates the stations in the attachment's entry, if there is one, and leaves the rest. It returns the
-// entry, or the zero Entry.
-func (w *Writer) UpdateStations(ctx context.Context, a state.Attachment) (podnet.Entry, error) {
-	return w.editEntry(ctx, a, func(e *podnet.Entry) bool {
-		e.Stations = w.StationsOf(a)
-		return true
-	})
 }
 
 // MigratedStations returns the stations of a guest that has migrated here, from the entry into which the controller has

@@ -157,16 +157,6 @@ func (w *Writer) UpdateIPv6(ctx context.Context, a state.Attachment) error {
 	return err
 }
 
-// UpdateClaims updates the claims in the attachment's entry, if there is one, and leaves the rest.
-func (w *Writer) UpdateClaims(ctx context.Context, a state.Attachment) error {
-	_, err := w.editEntry(ctx, a, func(e *podnet.Entry) bool {
-		changed := !e.Claims.Equal(a.Claims)
-		e.Claims = a.Claims
-		return changed
-	})
-	return err
-}
-
 // UpdateLeaseTimes copies the times of a renewed lease from an annotation entry to the attachment's entry, and leaves the rest.
 func (w *Writer) UpdateLeaseTimes(ctx context.Context, a state.Attachment, renewed podnet.Entry) error {
 	times := w.WithWallClock(renewed).DHCP

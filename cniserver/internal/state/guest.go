@@ -19,6 +19,8 @@ type GuestPort struct {
 	// Awaited says that the guest runs in another pod and will migrate to this one. Until then, State is what was known
 	// at the ADD.
 	Awaited bool `json:"awaited,omitempty"`
+	// Unannounced says that the guest has migrated here, and that the physical network may not know that yet.
+	Unannounced bool `json:"unannounced,omitempty"`
 	// AllowDHCPServer says that the guest may be a DHCP server.
 	AllowDHCPServer bool `json:"allow_dhcp_server,omitempty"`
 }

@@ -7,9 +7,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"golang.org/x/sync/errgroup"
-	"k8s.io/client-go/util/workqueue"
 )
 
 // ErrBusy reports that a call, such as an ADD that takes long, still holds the lock of an attachment.
@@ -43,23 +40,3 @@ const (
 	// UndoTimeout bounds the undo of work that has failed, such as an ADD.
 	UndoTimeout = 15 * time.Second
 )
-
-// RunWorkers calls work for the keys that come from queue until ctx ends. It makes up to n calls at the same time, and
-// never two for one key.
-func RunWorkers(ctx context.Context, queue workqueue.TypedInterface[string], n int, work func(key string)) error {
-	defer context.AfterFunc(ctx, queue.ShutDown)()
-	var g errgroup.Group
-	for range n {
-		g.Go(func() error {
-			for {
-				key, ended := queue.Get()
-				if ended {
-					return ctx.Err()
-				}
-				work(key)
-				queue.Done(key)
-			}
-		})
-	}
-	return g.Wait()
-}

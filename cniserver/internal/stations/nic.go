@@ -30,8 +30,6 @@ const (
 	baseWrites, writesPerStation = 12, 3
 	// repairDelay is how long an entry may differ from the last write. The pod's updates reach the node with a delay.
 	repairDelay = 2 * time.Second
-	// retryDelay is the time between a write that has failed and the next.
-	retryDelay = time.Second
 )
 
 // NIC holds the stations of one attachment. It is not safe for concurrent use.
@@ -47,9 +45,8 @@ type NIC struct {
 	nextProbeForRoom time.Time
 	rejections       []rejection
 
-	// changed says that the stations differ from the last write, and writeAt when they are written at the earliest.
+	// changed says that the stations differ from the last write.
 	changed bool
-	writeAt time.Time
 	// written is the last write. repairAt is when to repeat it because the entry differs, or the zero Time.
 	written  []podnet.Station
 	repairAt time.Time
@@ -77,7 +74,7 @@ type station struct {
 // Work is what the caller has to do for a NIC.
 type Work struct {
 	// Write says that Stations have to be written to the attachment's record and to the annotation. If that fails, the
-	// caller calls WriteFailed.
+	// caller tries again.
 	Write    bool
 	Stations []state.Station
 	// Check is nil, or has to be answered with FinishCheck. Probe is nil, or has to be answered with FinishProbe.
@@ -226,12 +223,6 @@ func sameExceptExpiry(a, b podnet.Station) bool {
 	return a == b
 }
 
-// WriteFailed makes a later Advance repeat the last write.
-func (n *NIC) WriteFailed(now time.Time) {
-	n.changed = true
-	n.writeAt = now.Add(retryDelay)
-}
-
 // Advance runs the timers that are due, and returns what there is to do.
 func (n *NIC) Advance(now time.Time) (w Work) {
 	for _, s := range slices.Clone(n.stations) {
@@ -267,7 +258,7 @@ func (n *NIC) nextWrite(now time.Time) time.Time {
 	if !n.changed && n.repairAt.IsZero() {
 		return time.Time{}
 	}
-	at := latest(n.writeAt, n.writes.next(now))
+	at := n.writes.next(now)
 	if !n.changed {
 		return latest(at, n.repairAt)
 	}

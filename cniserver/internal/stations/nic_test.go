@@ -207,8 +207,8 @@ func TestLeaseNeedsAdmission(t *testing.T) {
 	n.noController = true
 	n.podMAC = macOf(1)
 	n.start(1, 2)
-	n.WriteFailed(n.now)
-	n.wait(retryDelay)
+	n.OnEntry(n.now, podnet.Entry{}) // so that the stations are written again
+	n.wait(repairDelay)
 	if got := n.entry.Stations; len(got) != 2 || got[0].Addr.IsValid() || got[1].Addr.IsValid() {
 		t.Errorf("before the controller's answer, the entry has %v", got)
 	}

@@ -5,6 +5,7 @@ package ether
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"golang.org/x/net/bpf"
@@ -46,4 +47,24 @@ func AttachFilter(fd int, filter []bpf.Instruction) error {
 		return fmt.Errorf("attach filter: %w", err)
 	}
 	return nil
+}
+
+// OpenPacketSocket opens a packet socket for the frames that leave and enter the interface. It sees
+// incoming frames before a bridge or datapath takes them, and outgoing ones after that.
+func OpenPacketSocket(ifname string, receiveBuffer int, filter []bpf.Instruction) (fd int, err error) {
+	// With protocol 0 the socket receives nothing until it is bound, which is after the filter is set.
+	fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return -1, fmt.Errorf("open packet socket: %w", err)
+	}
+	err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer)
+	if err != nil {
+		err = fmt.Errorf("set receive buffer: %w", err)
+	} else {
+		err = BindPacketSocket(fd, ifname, filter)
+	}
+	if err != nil {
+		return -1, errors.Join(err, unix.Close(fd))
+	}
+	return fd, nil
 }

@@ -1,0 +1,208 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const (
+	// announceTimeout bounds one round of announcements. OVN has to enable the port first.
+	announceTimeout = 5 * time.Second
+	// Rounds follow each other at intervals that grow to longestAnnouncePause. After maxRounds, which take more than five
+	// minutes, the switches have forgotten the guest's previous location.
+	longestAnnouncePause = 15 * time.Second
+	maxRounds            = 20
+)
+
+// errLeaseUnknown reports that a guest from another cluster has no network, because its lease has not been found.
+var errLeaseUnknown = errors.New("the guest's lease is not known")
+
+// announcing is the progress of making the physical network learn that a NIC's MAC addresses are on this node now.
+type announcing struct {
+	// due is when the next round begins, or the zero Time during one.
+	due    time.Time
+	rounds int
+	// confirmed are the MAC addresses that need no further round.
+	confirmed []string
+}
+
+// announcementRound is one attempt to announce the MAC addresses that are not confirmed.
+type announcementRound struct {
+	snapshot
+	announcing
+}
+
+// advanceAnnouncement starts the next round of a port's announcements if that is due.
+func (g *guestPorts) advanceAnnouncement(p *guestPort, now time.Time) time.Time {
+	if p.announcing == nil {
+		return time.Time{}
+	}
+	if !isDue(now, p.announcing.due) {
+		return p.announcing.due
+	}
+	p.announcing.due = time.Time{}
+	round := announcementRound{p.snapshot(), *p.announcing}
+	g.start(p, func(ctx context.Context, a state.Attachment) {
+		confirmed, err := g.runner.announce(ctx, a, round)
+		if err != nil && ctx.Err() == nil && round.rounds == 1 {
+			g.log.Warn("can't confirm that the physical network knows a migrated guest's new location; will retry", "key", p.key, "err", err)
+		}
+		g.finish(p, func(now time.Time) { p.finishRound(now, confirmed, err) })
+	})
+	return time.Time{}
+}
+
+// finishRound records the result of a round of announcements, and plans the next one if it has failed.
+func (p *guestPort) finishRound(now time.Time, confirmed []string, err error) {
+	if p.enabling {
+		p.enabling = false
+		p.plan(portTask{publish: !p.state.Answered, edit: true, syncPort: true}) // Open vSwitch still has the addresses of the ADD
+	}
+	progress := p.announcing
+	progress.confirmed = append(progress.confirmed, confirmed...)
+	progress.due = now.Add(backoff.Delay(firstRetry, longestAnnouncePause, progress.rounds))
+	progress.rounds++
+	switch {
+	case err != nil && progress.rounds < maxRounds:
+	case errors.Is(err, errLeaseUnknown):
+		progress.due = now.Add(longestRetry)
+	default:
+		p.announcing = nil
+		p.plan(portTask{changed: true})
+	}
+}
+
+// announcement is a request from a MAC address, which all switches see. The peer's answer confirms it.
+type announcement struct {
+	mac        net.HardwareAddr
+	from, peer netip.Addr
+	// unanswered says that no peer is known. The request is then for the sender's own address.
+	unanswered bool
+}
+
+// announcementsOf returns an announcement for each MAC address of a NIC that has an IP address, whatever its source. own is
+// the state of the NIC's lease.
+func announcementsOf(a state.Attachment, own watcher.State) (all []announcement) {
+	entry := a.WithIPv6(podapi.GuestEntry(a, own.Publication()))
+	entry.Adoption = a.Adoption
+	add := func(mac net.HardwareAddr, addrs portaddr.List, lease dhcp.Lease) {
+		var choices []announcement
+		for _, addr := range addrs.Own() {
+			if addr.Addr().IsGlobalUnicast() {
+				choices = append(choices, announcementFrom(mac, addr, lease, a.Adoption))
+			}
+		}
+		if len(choices) > 0 {
+			answered := slices.IndexFunc(choices, func(c announcement) bool { return !c.unanswered })
+			all = append(all, choices[max(answered, 0)])
+		}
+	}
+	add(entry.MAC, portaddr.OfNIC(entry, true), own.Lease)
+	if len(all) == 0 && !a.HasIPv4() {
+		all = append(all, announcementToRouters(entry.MAC)) // the addresses of a guest from another cluster aren't known
+	}
+	for _, s := range a.Stations {
+		if e := s.Entry(); e.Addr.IsValid() {
+			client := portaddr.Client{MAC: e.MAC, State: e.State, GuestSetsIPv4: true, Addrs: []netip.Prefix{e.Addr}}
+			add(s.Port.Lease.HardwareAddr, client.List(), s.Port.Lease)
+		}
+	}
+	return all
+}
+
+// announcementFrom returns the announcement that one address allows. lease is that of the MAC address.
+func announcementFrom(mac net.HardwareAddr, addr portaddr.Address, lease dhcp.Lease, offer *podnet.Adoption) announcement {
+	if addr.Addr().Is6() {
+		return announcementToRouters(mac)
+	}
+	peer := lease.NextHop()
+	if addr.Source == portaddr.Adopted {
+		i := slices.IndexFunc(offer.Granted, func(granted podnet.AdoptedAddress) bool { return granted.Addr.Addr() == addr.Addr() })
+		peer = offer.Granted[i].Gateway
+	}
+	from := netip.IPv4Unspecified() // so that the ARP isn't mistaken for the guest's own use of the address
+	if addr.Phase == portaddr.Confirmed {
+		from = addr.Addr()
+	}
+	return announcement{mac: mac, from: from, peer: cmp.Or(peer, addr.Addr()), unanswered: !peer.IsValid()}
+}
+
+func announcementToRouters(mac net.HardwareAddr) announcement {
+	return announcement{mac: mac, from: ether.LinkLocal(mac), peer: netip.IPv6LinkLocalAllRouters()}
+}
+
+// announce runs one round. It returns the MAC addresses that need no further one, and an error if others do.
+func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announcementRound) (confirmed []string, err error) {
+	if a.State == state.Leaving || a.HasVF() {
+		return nil, nil // a guest with a virtual function announces itself
+	}
+	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), announceTimeout)
+	defer cancel()
+	if round.rounds == 0 {
+		ctx = framebudget.Urgent(ctx)
+	}
+	a = g.withSnapshot(a, round.snapshot)
+	own := round.state
+	if lease, ok := g.keeper.Lease(a.Key()); ok && a.NeedsLeaseKeeper() {
+		own = watcher.Migrated(g.keeper.Now(), podnet.StateBound, lease)
+	}
+	all := announcementsOf(a, own)
+	pending := slices.DeleteFunc(all, func(n announcement) bool { return slices.Contains(round.confirmed, n.mac.String()) })
+	errs := make([]error, len(pending))
+	var sending sync.WaitGroup
+	for i, n := range pending {
+		sending.Go(func() { errs[i] = n.send(ctx, a) })
+	}
+	// This node doesn't know the lease of a guest from another cluster.
+	lacksLease := a.SourceVM == "" && a.LeasesIPv4() && !own.Lease.Addr.IsValid() && !state.HasAdoptedIPv4(a.Adoption)
+	switch {
+	case lacksLease && a.OVNAnswersGuest():
+		err = errLeaseUnknown // the keeper asks for it
+	case lacksLease:
+		if cause := g.findMigratedGuestLease(ctx, a); cause != nil { // its messages also announce the guest
+			err = fmt.Errorf("%w: %w", errLeaseUnknown, cause)
+		}
+	}
+	sending.Wait()
+	for i, n := range pending {
+		if errs[i] == nil || n.unanswered {
+			confirmed = append(confirmed, n.mac.String())
+		} else {
+			err = errors.Join(err, fmt.Errorf("announce %s to %s: %w", n.mac, n.peer, errs[i]))
+		}
+	}
+	return confirmed, err
+}
+
+// send repeats an announcement through the attachment's port until it is answered, or ctx ends.
+func (n announcement) send(ctx context.Context, a state.Attachment) error {
+	link, err := podif.OpenPodEnd(a)
+	if err != nil {
+		return err
+	}
+	defer link.Close()
+	return neigh.Announce(ctx, (*rawlink.Link)(link), n.mac, n.from, n.peer)
+}
