@@ -57,14 +57,20 @@ func (b *bench) startAdopter(namespace string, n int, replacements ...string) ad
 func (g adopter) entry() podnet.Entry {
 	g.b.t.Helper()
 	synctest.Wait()
-	e, _, err := podnet.EntryIn(g.b.m.Pod(g.namespace, g.name).Annotations[podnet.Annotation], "ns/net")
+	e, _, err := podnet.EntryIn(g.b.m.Pod(g.namespace, g.name).Annotations[podnet.Annotation], g.key().NADKey())
 	if err != nil {
 		g.b.t.Fatal(err)
 	}
 	return e
 }
 
-func (g adopter) key() rowgroup.Key { return rowgroup.Port("ns/net", g.namespace, g.name) }
+func (g adopter) key() rowgroup.Key {
+	networks, err := podnet.ParseNetworks(g.b.m.Pod(g.namespace, g.name).Annotations[podnet.Annotation])
+	if err != nil {
+		g.b.t.Fatal(err)
+	}
+	return rowgroup.Port(networks.Keys()[0], g.namespace, g.name)
+}
 
 func (g adopter) edit(change func(*podnet.Entry)) {
 	g.b.t.Helper()
@@ -172,15 +178,24 @@ func inTwoZones(t *testing.T, ranges string, test func(one, two *bench)) {
 	(&bench{zone: "z1", configure: configure}).run(t, func(one *bench) {
 		two := &bench{t: one.t, m: one.m, db: &rowStore{}, zone: "z2", configure: configure}
 		two.start()
-		defer two.stop()
-		one.m.mu.Lock()
-		one.m.changed = func(kind, namespace, name string) {
-			one.pending.addObject(kind, namespace, name)
-			two.pending.addObject(kind, namespace, name)
-		}
-		one.m.mu.Unlock()
+		defer func() { two.stop() }()
+		connectZones(one, two)
 		test(one, two)
 	}, fixture.NAD, zonedNode("n1", "z1", "True"), zonedNode("n2", "z2", "True"))
+}
+
+// connectZones shows all objects and their changes to the running controllers of both zones.
+func connectZones(one, two *bench) {
+	one.m.mu.Lock()
+	defer one.m.mu.Unlock()
+	first, second := one.pending, two.pending
+	one.m.changed = func(kind, namespace, name string) {
+		first.addObject(kind, namespace, name)
+		second.addObject(kind, namespace, name)
+	}
+	for o := range one.m.objects {
+		one.m.changed(o.Kind, o.Namespace, o.Name)
+	}
 }
 
 func TestAdoptedAddressIsPinnedAndRemembered(t *testing.T) {

@@ -162,14 +162,16 @@ func TestObserverLeavesOutRejectedAddress(t *testing.T) {
 	}, fixture.NAD, secondNAD(onFirstSegment), fixture.Pod("p1", mac1, "192.0.2.1/24"))
 }
 
-// The record of a stopped VM reserves its address only on its own network.
+// Up to v0.4.0, a pod of another network could take the address of a stopped VM. It keeps that while it runs.
 func TestAdoptedAddressTakenOnOtherNetwork(t *testing.T) {
 	withRanges(t, openRange(""), func(b *bench) {
 		b.startAdopter("ns", 1).adopt(10)
 		b.change("- Pod ns/p1")
 		b.change(onSecond(fixture.Pod("p2", otherMAC, "192.0.2.10/24")))
+		b.change(secondNAD(onFirstSegment))
+		b.erase(true)
 		guest := b.startAdopter("ns", 1)
 		b.wantAddressesOfPorts("after the VM's start", guest.mac, otherMAC+" 192.0.2.10")
 		b.wantProblem("after the VM's start", podevent.AddressInUse)
-	}, fixture.NAD, secondNAD(onFirstSegment))
+	}, fixture.NAD, secondNAD(""))
 }

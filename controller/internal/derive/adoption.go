@@ -161,7 +161,7 @@ func (ad *adoptions) deriveAdoption(k rowgroup.Key, p *pod, e annotationEntry, n
 }
 
 func (ad *adoptions) deriveGuest(nic *adoptingNIC) {
-	source, migrating := ad.migrationSource(nic)
+	source, migrating := ad.networks.migrationSource(nic.pod, nic.entry)
 	// A grant outlasts its range, whether it is in the NIC's own entry or in that of its migration's source.
 	needsRecords := nic.ranges.AnyOpen() || len(nic.entry.adoptedGrants()) > 0 || len(source.adoptedGrants()) > 0
 	if !needsRecords && (nic.entry.adoption.IsZero() || !ad.adopted.synced) {
@@ -203,21 +203,6 @@ func (ad *adoptions) awaitRecords(nic *adoptingNIC) {
 
 func (ad *adoptions) runsGuest(p *pod, e annotationEntry) bool {
 	return ad.objects.podRunningGuest(p, "") == e.key.PodName()
-}
-
-// migrationSource returns the NIC's entry in the pod that runs the guest, if the NIC's own pod still waits for the guest.
-func (ad *adoptions) migrationSource(nic *adoptingNIC) (source annotationEntry, ok bool) {
-	if !nic.pod.launcher.Awaited() {
-		return annotationEntry{}, false
-	}
-	ok = ad.networks.anyOtherPodOfNIC(nic.pod, nic.entry, func(other *pod, theirs annotationEntry) bool {
-		if !ad.runsGuest(other, theirs) {
-			return false
-		}
-		source = theirs
-		return true
-	})
-	return source, ok
 }
 
 // inheritGrants gives a migration's target the grants of its source. In another namespace, it gets only those that the

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -131,7 +132,8 @@ func (ad *adoptions) answerClaim(nic *adoptingNIC, a netip.Addr, abandoned []net
 }
 
 // confirmClaim grants a claim whose record has just been created. Other zones may have granted the address as a static
-// one at the same moment, or have filled the namespace's share. The record is then deleted, and the claim checked anew.
+// one at the same moment, have recorded it for another network of the segment, or have filled the namespace's share.
+// The record is then deleted, and the claim checked anew.
 func (ad *adoptions) confirmClaim(nic *adoptingNIC, r *adoptionRecord) error {
 	from, err := ad.checkRange(nic, r.Addr)
 	if err != nil {
@@ -144,7 +146,10 @@ func (ad *adoptions) confirmClaim(nic *adoptingNIC, r *adoptionRecord) error {
 	if w := ad.adopted.pendingWrite(addrOf(r.Record)); w != nil {
 		beingDeleted = w.Verb == DeleteRecord
 	}
-	if beingDeleted || overShare || ad.arbiter.checkAddressFree(nic.entry.key, nic.entry, r.Network, r.Addr) != nil {
+	isSecond := slices.ContainsFunc(ad.arbiter.reservations(r.Network, r.Addr), func(other *adoptionRecord) bool {
+		return other.position <= r.position && !ad.arbiter.holdsRecord(nic.entry, other)
+	})
+	if beingDeleted || overShare || isSecond || ad.admitClaim(nic, r.Addr) != nil {
 		ad.write(nic, DeleteRecord, r.Record)
 		return errUndecided
 	}
@@ -184,25 +189,30 @@ func (ad *adoptions) checkLearning(nic *adoptingNIC, a netip.Addr) error {
 // checkNewRecord returns an error unless the NIC may get a record for an address. granted count toward the NIC's limit
 // even without a record, and abandoned count toward no limit.
 func (ad *adoptions) checkNewRecord(nic *adoptingNIC, a netip.Addr, granted, abandoned []netip.Addr) error {
-	network := nic.holder.Network
 	from, err := ad.checkRange(nic, a)
 	if err != nil {
 		return err
 	}
-	if err := ad.arbiter.checkNotAdopted(nic.entry, network, a); err != nil {
+	if err := ad.admitClaim(nic, a); err != nil {
 		return err
-	}
-	if err := ad.arbiter.checkAddressFree(nic.entry.key, nic.entry, network, a); err != nil {
-		return fmt.Errorf("%w: give the guest another address", err)
-	}
-	if ad.isGatewayOrServer(nic, a) {
-		return fmt.Errorf("%s is the address of a gateway or a DHCP server: give the guest another address", a)
 	}
 	ofNIC, ofNamespace := ad.checkNICLimit(nic, a, from, granted, abandoned), ad.checkNamespaceLimit(nic, a, from, abandoned)
 	if errors.Is(ofNIC, errUndecided) {
 		return cmp.Or(ofNamespace, ofNIC)
 	}
 	return cmp.Or(ofNIC, ofNamespace)
+}
+
+// admitClaim returns an error with the remedy if an address is not free for the NIC.
+func (ad *adoptions) admitClaim(nic *adoptingNIC, a netip.Addr) error {
+	err := ad.arbiter.admit(nic.entry, nic.holder.Network, portaddr.Request(portaddr.Adopted, a))
+	switch {
+	case errors.Is(err, errGatewayOrServer):
+		return fmt.Errorf("%s is the address of a gateway or a DHCP server: give the guest another address", a)
+	case errors.As(err, new(inUseError)), errors.As(err, new(unusableError)):
+		return fmt.Errorf("%w: give the guest another address", err)
+	}
+	return err
 }
 
 // checkRange returns the range from which the NIC may adopt an address.
@@ -227,16 +237,6 @@ func (ad *adoptions) checkUsable(nic *adoptingNIC, a netip.Addr) error {
 		return fmt.Errorf("%s is of an address family that the network doesn't have: set ipam.ipv4 or ipam.ipv6", a)
 	}
 	return nil
-}
-
-// isGatewayOrServer reports whether an address is that of a gateway or DHCP server on the NIC's network.
-func (ad *adoptions) isGatewayOrServer(nic *adoptingNIC, a netip.Addr) bool {
-	for nad := range ad.ports.nadsByGateway.Get(a.String()) {
-		if ad.networks.nads.Get(nad).network == nic.holder.Network {
-			return true
-		}
-	}
-	return slices.Contains(ad.networks.layoutOfPort(nic.entry.key).gatewayAndServer(), a)
 }
 
 // countRecords counts the addresses that have a record for which counts returns true, and those that are getting one.

@@ -67,6 +67,8 @@ type adoptionRecords struct {
 	attempts *factMap[addrOnNetwork, *writeAttempt]
 	// byHolder and byNamespace list the addresses that have a record or an attempt.
 	byHolder, byNamespace index[netip.Addr]
+	// networksByAddr lists the networks on which an address has a record or an attempt.
+	networksByAddr index[string]
 	// deletions holds the recent times at which a holder has lost a record, the oldest first.
 	deletions map[adopted.Holder][]time.Time
 
@@ -75,13 +77,14 @@ type adoptionRecords struct {
 
 func newAdoptionRecords(d *graph) *adoptionRecords {
 	return &adoptionRecords{
-		derivations: d,
-		byAddr:      facts.NewMap[addrOnNetwork, *adoptionRecord](d, nil),
-		byName:      map[string]addrOnNetwork{},
-		attempts:    facts.NewMap[addrOnNetwork, *writeAttempt](d, nil),
-		byHolder:    facts.NewIndex[netip.Addr](d),
-		byNamespace: facts.NewIndex[netip.Addr](d),
-		deletions:   map[adopted.Holder][]time.Time{},
+		derivations:    d,
+		byAddr:         facts.NewMap[addrOnNetwork, *adoptionRecord](d, nil),
+		byName:         map[string]addrOnNetwork{},
+		attempts:       facts.NewMap[addrOnNetwork, *writeAttempt](d, nil),
+		byHolder:       facts.NewIndex[netip.Addr](d),
+		byNamespace:    facts.NewIndex[netip.Addr](d),
+		networksByAddr: facts.NewIndex[string](d),
+		deletions:      map[adopted.Holder][]time.Time{},
 		gauge: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_controller_adopted_addresses",
 			Help: "Addresses that running and stopped VMs have adopted, in all zones, by the network that their static range names.",
@@ -182,6 +185,7 @@ func (ar *adoptionRecords) store(name string, r *adopted.Record) {
 
 // indexRecord adds a record to the indexes if n is 1, and removes it if n is -1.
 func (ar *adoptionRecords) indexRecord(r adopted.Record, n int) {
+	ar.networksByAddr.Add(r.Addr.String(), r.Network, n)
 	ar.byHolder.Add(holderKey(r.Holder), r.Addr, n)
 	ar.byNamespace.Add(namespaceKey(r.Holder), r.Addr, n)
 }

@@ -70,14 +70,16 @@ func (ad *adoptions) upkeepOf(r *adoptionRecord) *AdoptionWrite {
 }
 
 // portsOfHolder returns the ports of a record's NIC in active pods of VMs, in all zones. A port whose network isn't known
-// counts, so that a mistake in a NAD costs no running VM its record.
+// counts, so that a mistake in a NAD costs no running VM its record. So does one that has migrated to another network with the address.
 func (ad *adoptions) portsOfHolder(r *adoptionRecord) (ports []rowgroup.Key) {
 	for _, k := range slices.SortedFunc(ad.ports.byMAC.Get(r.MAC), rowgroup.Key.Compare) {
 		p, e, ok := ad.objects.annotationEntryOf(k)
 		if !ok || p.vm == "" || !ad.arbiter.holdsRecord(e, r) {
 			continue
 		}
-		if network := ad.networks.networkOfPort(k); network == r.Network || network == "" && e.adoption.Grants(r.Addr) {
+		network := ad.networks.networkOfPort(k)
+		mayBeOnSegment := network == "" || ad.networks.shareSegment(r.Network, network)
+		if network == r.Network || mayBeOnSegment && e.adoption.Grants(r.Addr) {
 			ports = append(ports, k)
 		}
 	}

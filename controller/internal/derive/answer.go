@@ -66,7 +66,7 @@ func (da *dhcpAnswers) groupsOfAnsweredPort(k rowgroup.Key, p *pod, e annotation
 		return nil
 	}
 	out := []membership{{rowgroup.Network(network), da.networks.policyNetwork(network).AnsweredPorts().Name, k.PortName()}}
-	if addrs, _, _ := da.arbiter.allowedAddresses(k, e, network); da.shouldAnswer(p, e, addrs) {
+	if allowed, _, _ := da.arbiter.allowedAddresses(e, network); da.shouldAnswer(p, e, allowed.Own().Addrs()) {
 		id := e.dhcpOptions(network).ExternalIDs[nbdb.OwnIDKey]
 		out = append(out, membership{rowgroup.DHCPOptions(network, id), id, k.String()})
 	}

@@ -39,13 +39,13 @@ type portExtension struct {
 	edit     EntryEdit
 }
 
-// extensionsOf returns what a port's privileges add to it. virtual are the virtual IPs that it may use.
-func (pp *podPorts) extensionsOf(port admittedPort, virtual []netip.Addr) []portExtension {
+// extensionsOf returns what a port's privileges add to it.
+func (pp *podPorts) extensionsOf(port admittedPort) []portExtension {
 	if port.entry.static.Privileges().IsEmpty() {
 		return nil
 	}
 	routed := pp.routedExtension(port)
-	return []portExtension{routed, pp.virtualMACExtension(port, virtual, routed.sources), pp.stationsExtension(port)}
+	return []portExtension{routed, pp.virtualMACExtension(port, port.virtual, routed.sources), pp.stationsExtension(port)}
 }
 
 // addTo adds the extension to the outcome of a port with the MAC address mac. A disabled port keeps its columns.

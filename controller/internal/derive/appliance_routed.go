@@ -36,7 +36,7 @@ func (pp *podPorts) routedExtension(port admittedPort) portExtension {
 	guards := pp.networks.policyNetwork(port.network)
 	on, name := pp.networks.topology(port.network).Switch, port.key.PortName()
 	x.acls = append(x.acls, guards.RouterARPGuard(on, name, ipv4))
-	if port.pod.guestSetsIPv4(e) {
+	if e.guestSetsIPv4() {
 		x.acls = append(x.acls, guards.ForwardingGuest(on, name, e.mac, ipv4))
 	}
 	return x

@@ -6,17 +6,14 @@ package derive
 import (
 	"cmp"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"iter"
 	"net"
-	"net/netip"
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -74,6 +71,26 @@ func (arb *addressArbiter) clientIDHolder(k rowgroup.Key, e annotationEntry, net
 	return arb.strongerClaimant(k, network, portsWithClientID(id, e.ClientID, arb.ports.byClient, arb.ports.byMAC), claims)
 }
 
+// clientIDProblems returns a problem if an attachment's DHCP client identifier belongs to a node, a router or another port.
+func (arb *addressArbiter) clientIDProblems(e annotationEntry, network string) []problem.Problem {
+	k := e.key
+	if mac, ok := macInClientID(e.ClientID); ok {
+		if err := arb.networks.layoutOfPort(k).checkMAC(mac); err != nil {
+			message := fmt.Sprintf("the DHCP client identifier names MAC address %s, which is in use on network %q: %v", mac, network, err)
+			inUse := problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, message)
+			return []problem.Problem{inUse.With(podevent.Fact{Attachment: k.NADKey(), ClientID: e.clientID()})}
+		}
+	}
+	holder, ok := arb.clientIDHolder(k, e, network)
+	if !ok {
+		return nil
+	}
+	id, _ := hex.DecodeString(e.clientID()) // the message shows only the part that can be decoded
+	inUse := problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, fmt.Sprintf(
+		"DHCP client identifier %q is in use on network %q by pod %s (attachment %s): the server gives both the same lease", id, network, holder.PodName(), holder.NADKey()))
+	return []problem.Problem{inUse.With(podevent.Fact{Attachment: k.NADKey(), ClientID: e.clientID(), Holder: asHolder(holder)})}
+}
+
 // portsWithClientID returns the ports that may use a DHCP client identifier. These are the ports that set it
 // explicitly. named is the identifier that the caller's own port sets, if any. If that has the default form, 01
 // followed by a MAC address, the ports with this MAC address are returned as well.
@@ -99,130 +116,14 @@ func macInClientID(clientID string) (mac string, ok bool) {
 	return net.HardwareAddr(id[1:]).String(), true
 }
 
-// allowedAddresses returns those of an attachment's addresses that its port may use, IPv4 first, and the problems with
-// the rest. If two ports want the same address, only one gets it, and both pods get a problem. clientTaken means that
-// another port holds the attachment's DHCP client identifier. The port then gets no address, because the lease belongs
-// to that other port.
-func (arb *addressArbiter) allowedAddresses(k rowgroup.Key, e annotationEntry, network string) (addrs []netip.Addr, problems []problem.Problem, clientTaken bool) {
-	if mac, ok := macInClientID(e.ClientID); ok {
-		if err := arb.networks.layoutOfPort(k).checkMAC(mac); err != nil {
-			message := fmt.Sprintf("the DHCP client identifier names MAC address %s, which is in use on network %q: %v", mac, network, err)
-			inUse := problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, message)
-			return nil, []problem.Problem{inUse.With(podevent.Fact{Attachment: k.NADKey(), ClientID: e.clientID()})}, true
-		}
-	}
-	if holder, ok := arb.clientIDHolder(k, e, network); ok {
-		id, _ := hex.DecodeString(e.clientID()) // the message shows only the part that can be decoded
-		inUse := problem.New(object.Pod(k.PodName()), podevent.DHCPClientIDInUse, fmt.Sprintf(
-			"DHCP client identifier %q is in use on network %q by pod %s (attachment %s): the server gives both the same lease", id, network, holder.PodName(), holder.NADKey()))
-		return nil, []problem.Problem{inUse.With(podevent.Fact{Attachment: k.NADKey(), ClientID: e.clientID(), Holder: asHolder(holder)})}, true
-	}
-	var wanted []netip.Addr
-	for _, a := range e.clientAddresses().Own() {
-		if !arb.usesStaticRangeWithoutGrant(k, a) {
-			wanted = append(wanted, a.Addr())
-		}
-	}
-	addrs, problems = arb.addressesWonBy(k, e, network, wanted)
-	return addrs, problems, false
-}
-
-// addressesWonBy returns those of the wanted addresses to which port k has the strongest claim, and a problem for each
-// address that is rejected or that another port also claims.
-func (arb *addressArbiter) addressesWonBy(k rowgroup.Key, e annotationEntry, network string, wanted []netip.Addr) (addrs []netip.Addr, problems []problem.Problem) {
-	ipv4, ipv6 := arb.networks.portHasIPv4(e, network), arb.networks.portHasIPv6(e, network)
-	for _, a := range wanted {
-		if a.Is4() && !ipv4 || a.Is6() && !ipv6 {
-			continue
-		}
-		if err := arb.networks.layoutOfPort(k).checkAddress(a); err != nil {
-			problems = append(problems, unusableAddressProblem(k, network, a, err))
-			continue
-		}
-		if err := arb.checkNotAdopted(e, network, a); err != nil {
-			inUse := problem.New(object.Pod(k.PodName()), podevent.AddressInUse, fmt.Sprintf("OVN doesn't let this pod use address %s on network %q: %v", a, network, err))
-			problems = append(problems, inUse.With(podevent.Fact{Attachment: k.NADKey(), Address: a}))
-			continue
-		}
-		if arb.mayBeReserved(e, network, a) {
-			if err := arb.adopted.readErr; err != nil {
-				problems = append(problems, problem.New(object.Pod(k.PodName()), podevent.AdoptionNotRecorded,
-					fmt.Sprintf("OVN doesn't let this pod use address %s on network %q yet, because the records of adopted addresses can't be read: %v", a, network, err)))
-			}
-			continue
-		}
-		if arb.ports.byIP.HasOnly(a.String(), k) || arb.reservation(network, a) != nil && !arb.isUsedOnOtherNetwork(e, network, a) {
-			addrs = append(addrs, a)
-			continue
-		}
-		conflict := func(reason, format string, other rowgroup.Key) problem.Problem {
-			return problem.New(object.Pod(k.PodName()), reason,
-				fmt.Sprintf("address %s on network %q "+format, a, network, other.PodName(), other.NADKey()))
-		}
-		if holder, ok := arb.addressHolder(k, e, network, a); ok {
-			// Older node daemons parse this message: see podevent's text.go.
-			inUse := conflict(podevent.AddressInUse, "is in use by pod %s (attachment %s): OVN doesn't let this pod use it", holder)
-			problems = append(problems, inUse.With(podevent.Fact{Attachment: k.NADKey(), Address: a, Holder: asHolder(holder)}))
-			continue
-		}
-		addrs = append(addrs, a)
-		if competitor, ok := arb.otherUserOfIP(e, network, a); ok {
-			problems = append(problems, conflict(podevent.AddressContested, "is also claimed by pod %s (attachment %s): this pod keeps it", competitor))
-		}
-	}
-	return addrs, problems
-}
-
-// unusableAddressProblem returns the problem with an address that no pod on a network may use. A node's address is reported
-// as being in use, so that an ADD declines its lease and gets another.
-func unusableAddressProblem(k rowgroup.Key, network string, a netip.Addr, why error) problem.Problem {
-	message := fmt.Sprintf("OVN doesn't let this pod use address %s on network %q: %v", a, network, why)
-	if _, ofNode := errors.AsType[nodeAddressError](why); !ofNode {
-		return problem.New(object.Pod(k.PodName()), podevent.AddressRefused, message)
-	}
-	inUse := problem.New(object.Pod(k.PodName()), podevent.AddressInUse, message)
-	inUse.Reserved = a.String()
-	return inUse.With(podevent.Fact{Attachment: k.NADKey(), Address: a})
-}
-
-// stillWantsIP reports whether a port wants an IP address, and has not abandoned it.
-func (arb *addressArbiter) stillWantsIP(k rowgroup.Key, ip netip.Addr) bool {
-	p, e, ok := arb.objects.annotationEntryOf(k)
-	a, wanted := arb.wantedAddress(e, ip)
-	return ok && wanted && !arb.isAbandoned(p, e.clientWithMAC(a.MAC))
-}
-
-// otherUserOfIP returns another port on the segment that still wants an IP address, and doesn't share it with e. An
-// attachment that doesn't have the address yet can't get it then, whatever its source.
-func (arb *addressArbiter) otherUserOfIP(e annotationEntry, network string, ip netip.Addr) (rowgroup.Key, bool) {
-	return arb.firstConflictingPort(e.key, network, arb.otherClaimants(e, ip), func(other rowgroup.Key) bool { return arb.stillWantsIP(other, ip) })
-}
-
-// addressHolder returns the port that has a stronger claim to an IP address than port k, which wants the address.
-func (arb *addressArbiter) addressHolder(k rowgroup.Key, e annotationEntry, network string, a netip.Addr) (rowgroup.Key, bool) {
-	return arb.strongerClaimant(k, network, arb.otherClaimants(e, a), func(k rowgroup.Key) addressClaim { return arb.claimOfIP(k, a) })
-}
-
-// otherClaimants returns the ports that have or want an IP address, except those that share it with e as a virtual IP.
-func (arb *addressArbiter) otherClaimants(e annotationEntry, a netip.Addr) iter.Seq[rowgroup.Key] {
-	return func(yield func(rowgroup.Key) bool) {
-		for other := range arb.ports.byIP.Get(a.String()) {
-			if _, theirs, ok := arb.objects.annotationEntryOf(other); ok && e.sharesVirtualIP(theirs, a) {
-				continue
-			}
-			if !yield(other) {
-				return
-			}
-		}
-	}
-}
-
 // addressClaim describes how strong a port's claim to a MAC address, DHCP client identifier or IP address is.
 type addressClaim struct {
 	// wants means that the pod is active and its annotation has the address.
 	wants bool
 	// has means that the port has the address already.
 	has bool
+	// presumed means that the port is in another zone, and that only its node says that it has the IP address.
+	presumed bool
 	// weak means that the port's right to the address is not yet confirmed, for example by a lease, is no longer
 	// confirmed, or has ended. Such a claim loses against any claim that is not weak.
 	weak bool
@@ -235,7 +136,7 @@ type addressClaim struct {
 func (arb *addressArbiter) strongerClaimant(k rowgroup.Key, network string, ports iter.Seq[rowgroup.Key], claimOf func(rowgroup.Key) addressClaim) (rowgroup.Key, bool) {
 	return arb.firstConflictingPort(k, network, ports, func(other rowgroup.Key) bool {
 		theirs, ours := claimOf(other), claimOf(k)
-		if arb.networks.networkOfPort(other) != network && theirs.weak == ours.weak {
+		if arb.networks.networkOfPort(other) != network && theirs.weak == ours.weak && !arb.startedInConflict(k) && !arb.startedInConflict(other) {
 			// Up to v0.4.0 each network had owners of its own, so both ports may be running with the address. Then both keep it.
 			if arb.isRunningWith(k, ours) {
 				return false
@@ -255,7 +156,16 @@ func (arb *addressArbiter) isRunningWith(k rowgroup.Key, claim addressClaim) boo
 	if !ok || !claim.wants || !claim.has {
 		return false
 	}
-	return p.wasAttached(e) || arb.networks.anyOtherPodOfNICOnSegment(p, e, (*pod).wasAttached)
+	return arb.networks.anyPodOfNIC(p, e, (*pod).wasAttached)
+}
+
+// startedInConflict reports whether the ADD of a port's NIC ran while another port wanted one of its addresses, and a
+// conflict still stands. Two zones may then each have admitted their port, and only one of these can stay.
+func (arb *addressArbiter) startedInConflict(k rowgroup.Key) bool {
+	p, e, ok := arb.objects.annotationEntryOf(k)
+	return ok && arb.networks.anyPodOfNIC(p, e, func(p *pod, e annotationEntry) bool {
+		return e.record != nil && e.record.PodUID == p.uid && e.record.StartedInConflict
+	})
 }
 
 // sharedMACProblems returns a problem if a port is running with the same MAC address as one of another network on its segment.
@@ -300,6 +210,8 @@ func (arb *addressArbiter) hasPrecedence(a rowgroup.Key, ofA addressClaim, b row
 		return false
 	case arb.objects.usedWithoutDatabase():
 		return true // without the database rows, an Observer can't tell which port has the address
+	case ofA.has && ofA.presumed != ofB.presumed:
+		return ofB.presumed
 	case ofA.has && (arb.hasRowWhileOtherHasBackup(a, b) || arb.hasRowWhileOtherHasBackup(b, a)):
 		return arb.hasRowWhileOtherHasBackup(a, b)
 	case !ofA.has && ofA.hadLease != ofB.hadLease:
@@ -335,7 +247,7 @@ func (arb *addressArbiter) nicHasMatchingPort(p *pod, e annotationEntry, inRow f
 		attached := len(e.addrs) > 0 || p.vm != "" && e.State != "" || arb.objects.usedWithoutDatabase() && e.hadLease()
 		return inRow(arb.networks.lastKnownPort(e.key)) || attached && arb.objects.locationOf(p) != inOurZone
 	}
-	return has(p, e) || arb.networks.anyOtherPodOfNICOnSegment(p, e, has)
+	return arb.networks.anyPodOfNIC(p, e, has)
 }
 
 // claimOfClientID returns a port's claim to a DHCP client identifier. For a default identifier, this is the claim to the
@@ -349,50 +261,6 @@ func (arb *addressArbiter) claimOfClientID(k rowgroup.Key, id string) addressCla
 	c := addressClaim{wants: ok && e.clientID() == id, has: arb.networks.lastKnownPort(k).hasClientID(id), weak: ok && p.vm != "" || arb.objects.isTerminatingOnDeadNode(k), hadLease: e.hadLease()}
 	c.has = c.has || c.wants && arb.nicHasMatchingPort(p, nic, func(row rowSummary) bool { return row.hasClientID(id) })
 	return c
-}
-
-// claimOfIP returns a port's claim to an IP address.
-func (arb *addressArbiter) claimOfIP(k rowgroup.Key, ip netip.Addr) addressClaim {
-	p, nic, ok := arb.objects.annotationEntryOf(k)
-	a, wanted := arb.wantedAddress(nic, ip)
-	if !ok || !wanted {
-		// The pod doesn't want the address, but its row may still have it.
-		return addressClaim{has: arb.rows.Get(k).hasAddr(ip), weak: true}
-	}
-	e := nic.clientWithMAC(a.MAC)
-	unconfirmed := a.FollowsLease() && (a.Phase != portaddr.Confirmed || arb.usesOthersClientID(k, p, e))
-	return addressClaim{wants: true, has: arb.hasIP(p, nic, ip), weak: unconfirmed || arb.isAbandoned(p, e)}
-}
-
-// wantedAddress returns an IP address from a port's list, if the attachment or one of its stations may ask to use it.
-func (arb *addressArbiter) wantedAddress(e annotationEntry, ip netip.Addr) (portaddr.Address, bool) {
-	for _, a := range e.portAddresses() {
-		if a.Addr() == ip && isClaimed(a) && !arb.usesStaticRangeWithoutGrant(e.key, a) {
-			return a, true
-		}
-	}
-	return portaddr.Address{}, false
-}
-
-// hasIP reports whether the port of an active pod already has an address that it wants. If a VM has the address in one
-// of its pods, it counts as having it in all of them, so no other pod can take the address during a migration.
-func (arb *addressArbiter) hasIP(p *pod, e annotationEntry, a netip.Addr) bool {
-	if arb.objects.usedWithoutDatabase() {
-		return true // an Observer has no rows to check, and even a granted but unused static address may have come first
-	}
-	has := func(p *pod, e annotationEntry) bool { return arb.portHasIP(p, e, a) }
-	return has(p, e) || arb.networks.anyOtherPodOfNICOnSegment(p, e, has) || arb.sharingPortHasVirtualIP(e, a)
-}
-
-// portHasIP reports whether an attachment's own port has an IP address. The rows of other zones are not visible, but an
-// address in the pod's annotation proves that a port exists there. The grant of a static address doesn't prove that,
-// because two zones may have granted the address at the same moment.
-func (arb *addressArbiter) portHasIP(p *pod, e annotationEntry, a netip.Addr) bool {
-	e = e.clientWithAddr(a)
-	if !e.usesAddr(a) {
-		return false
-	}
-	return arb.networks.lastKnownPort(e.key).hasAddr(a) || arb.objects.locationOf(p) != inOurZone && (e.hasAddr(a) || e.State != "")
 }
 
 // usesOthersClientID reports whether a guest got its address with the client identifier of another port.
@@ -417,7 +285,8 @@ func (arb *addressArbiter) vmWaitsForMAC(k rowgroup.Key) bool {
 	return false
 }
 
-// hasAddressConflict reports whether another port wants an attachment's MAC address, client identifier or IP address.
+// hasAddressConflict reports whether another port wants an attachment's MAC address, client identifier or IP address, or
+// another network reserves the IP address.
 func (arb *addressArbiter) hasAddressConflict(k rowgroup.Key, e annotationEntry, network string) bool {
 	if mac := e.mac; !arb.ports.byMAC.HasOnly(mac, k) {
 		_, found := arb.firstConflictingPort(k, network, arb.ports.byMAC.Get(mac), func(other rowgroup.Key) bool { return arb.claimOfMAC(other, mac).wants })
@@ -432,7 +301,11 @@ func (arb *addressArbiter) hasAddressConflict(k rowgroup.Key, e annotationEntry,
 			return true
 		}
 	}
-	for _, a := range e.clientAddresses().Where(isClaimed).Addrs() {
+	for _, claimed := range e.clientAddresses().Where(isClaimed) {
+		if ofNeighbor, _ := arb.findRival(e, network, claimed); ofNeighbor {
+			return true
+		}
+		a := claimed.Addr()
 		if arb.ports.byIP.HasOnly(a.String(), k) {
 			continue
 		}

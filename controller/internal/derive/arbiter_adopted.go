@@ -6,12 +6,12 @@ package derive
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
 )
 
-// In a range that is open to adoption, the record of an address outranks every other claim on its network, whether its VM runs or not.
+// In a range that is open to adoption, the record of an address outranks every other claim on its segment, whether its VM runs or not.
 
 // holderOf returns the holder of the addresses that an entry's NIC adopts.
 func holderOf(e annotationEntry, network string) adopted.Holder {
@@ -34,29 +34,26 @@ func (arb *addressArbiter) holdsRecord(e annotationEntry, r *adoptionRecord) boo
 	return arb.networks.anyOtherPodOfNIC(p, e, func(other *pod, _ annotationEntry) bool { return other.namespace == r.Namespace })
 }
 
-// reservation returns the record that reserves an address, or nil. A record outside the open ranges reserves nothing: its
-// VM wouldn't get the address at its next start, and a controller that starts without an open range reads no records.
-func (arb *addressArbiter) reservation(network string, a netip.Addr) *adoptionRecord {
-	r := arb.adopted.get(network, a)
-	if r == nil || !arb.ranges.isOpen(network, a) && arb.ranges.annotationError(network) == nil {
+// reservations returns the records that reserve an address on a network's segment. A record outside the open ranges reserves
+// nothing: its VM wouldn't get the address at its next start, and a controller that starts without an open range reads no records.
+func (arb *addressArbiter) reservations(network string, a netip.Addr) (records []*adoptionRecord) {
+	if !arb.adopted.synced {
 		return nil
 	}
-	return r
-}
-
-// isUsedOnOtherNetwork reports whether a port of another network on the segment wants an address. A record doesn't keep
-// such a port from the address, because it is stored for one network.
-func (arb *addressArbiter) isUsedOnOtherNetwork(e annotationEntry, network string, a netip.Addr) bool {
-	_, found := arb.firstConflictingPort(e.key, network, arb.otherClaimants(e, a), func(other rowgroup.Key) bool {
-		return arb.networks.networkOfPort(other) != network && arb.stillWantsIP(other, a)
-	})
-	return found
+	for _, on := range slices.Sorted(arb.adopted.networksByAddr.Get(a.String())) {
+		r := arb.adopted.get(on, a)
+		isOpen := arb.ranges.isOpen(on, a) || arb.ranges.annotationError(on) != nil
+		if r != nil && isOpen && arb.networks.shareSegment(network, on) {
+			records = append(records, r)
+		}
+	}
+	return records
 }
 
 // mayBeReserved reports whether a port has to wait for an address until the records have been read. It needn't if it has
 // the address already. A port whose row is lost or disabled may also use a grant that is older than the wait.
 func (arb *addressArbiter) mayBeReserved(e annotationEntry, network string, a netip.Addr) bool {
-	if !arb.adopted.awaited() || !arb.ranges.isOpen(network, a) {
+	if !arb.adopted.awaited() || !arb.ranges.isOpenOnSegment(network, a) {
 		return false
 	}
 	p := arb.objects.pods.Get(e.key.PodName())
@@ -67,9 +64,19 @@ func (arb *addressArbiter) mayBeReserved(e annotationEntry, network string, a ne
 	return row.present && !row.disabled || !arb.adopted.earlierGrants[grantToPod{p.uid, e.key, a}]
 }
 
-// checkNotAdopted returns an error if an address is reserved for another NIC than an entry's.
-func (arb *addressArbiter) checkNotAdopted(e annotationEntry, network string, a netip.Addr) error {
-	return arb.checkRecord(e, arb.reservation(network, a))
+// recordAgainst returns the record that reserves an address for another NIC than an entry's, or nil. Up to v0.4.0 each
+// network of a segment could get a record for the address. That of the entry's own network then decides.
+func (arb *addressArbiter) recordAgainst(e annotationEntry, network string, a netip.Addr) *adoptionRecord {
+	var deciding *adoptionRecord
+	for _, r := range arb.reservations(network, a) {
+		if deciding == nil || r.Network == network {
+			deciding = r
+		}
+	}
+	if deciding == nil || arb.holdsRecord(e, deciding) {
+		return nil
+	}
+	return deciding
 }
 
 // checkRecord returns an error if a record, which may be nil, belongs to another NIC than an entry's.

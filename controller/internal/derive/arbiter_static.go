@@ -5,6 +5,7 @@ package derive
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -34,20 +35,21 @@ func (arb *addressArbiter) answerStaticRequest(k rowgroup.Key, p *pod, e annotat
 		return nil
 	}
 	if e.static.Granted() {
-		if err := arb.checkNotGrantedTwice(k, e, network); err != nil {
+		if err := arb.checkNotGrantedTwice(e, network); err != nil {
 			return staticAnswerEdit(e.static, nil, err)
 		}
 		return nil
 	}
-	if grant := arb.grantOfMigrationSource(p, e); grant != nil {
-		return staticAnswerEdit(e.static, grant, nil)
+	source, migrating := arb.networks.migrationSource(p, e)
+	if migrating && source.key.Namespace() == k.Namespace() && source.static.Granted() && source.static.SameRequest(e.static) {
+		return staticAnswerEdit(e.static, source.static.Grant, nil)
 	}
 	if arb.awaitsAdoptions(e, network) {
 		return nil
 	}
 	grant, err := arb.ranges.grantRequest(network, k.Namespace(), e.static)
-	for _, a := range e.static.All() {
-		err = cmp.Or(err, arb.checkNotAdopted(e, network, a), arb.checkAddressFree(k, e, network, a))
+	for _, a := range e.clientAddresses().Where(awaitsStaticGrant) {
+		err = cmp.Or(err, arb.checkSharerLimit(e, a.Addr()), arb.admit(e, network, a))
 	}
 	if err == nil && grant.Appliance != nil {
 		err = arb.fitPrivileges(k, p, e, network, grant.Appliance)
@@ -59,7 +61,7 @@ func (arb *addressArbiter) answerStaticRequest(k rowgroup.Key, p *pod, e annotat
 // adopted addresses haven't been read.
 func (arb *addressArbiter) awaitsAdoptions(e annotationEntry, network string) bool {
 	return !arb.adopted.synced && slices.ContainsFunc(e.clientAddresses(), func(a portaddr.Address) bool {
-		return awaitsStaticGrant(a) && arb.ranges.isOpen(network, a.Addr())
+		return awaitsStaticGrant(a) && arb.ranges.isOpenOnSegment(network, a.Addr())
 	})
 }
 
@@ -77,45 +79,10 @@ func staticAnswerEdit(request *podnet.Static, grant *podnet.Grant, refusal error
 	}
 }
 
-// grantOfMigrationSource returns the permission to use static addresses that a migration's target pod p inherits from a
-// source pod in the same namespace, or nil if there is none.
-func (arb *addressArbiter) grantOfMigrationSource(p *pod, e annotationEntry) (grant *podnet.Grant) {
-	if !p.launcher.Awaited() {
-		return nil
-	}
-	arb.networks.anyOtherPodOfNIC(p, e, func(source *pod, theirs annotationEntry) bool {
-		if source.namespace == p.namespace && theirs.static.SameRequest(e.static) {
-			grant = theirs.static.Grant
-		}
-		return grant != nil
-	})
-	return grant
-}
-
-// checkAddressFree returns an error if an attachment can't have the static address or virtual IP that it requests, in
-// particular because another pod has the address or is about to get it.
-func (arb *addressArbiter) checkAddressFree(k rowgroup.Key, e annotationEntry, network string, a netip.Addr) error {
-	if err := arb.networks.layoutOfPort(k).checkAddress(a); err != nil {
-		return fmt.Errorf("no pod can have %s: %w", a, err)
-	}
-	sharers := arb.portsSharingVirtualIP(e, a)
-	if len(sharers) >= maxVirtualIPSharers {
-		return fmt.Errorf("%d pods share the virtual IP %s already, which is the limit", len(sharers), a)
-	}
-	if arb.sharingPortHasVirtualIP(e, a) {
-		return nil // the pods that share it already have it, so any other claimant is rejected
-	}
-	holder, taken := arb.otherUserOfIP(e, network, a)
-	if taken {
-		return addressInUseError(a, holder)
-	}
-	holder, taken = arb.firstConflictingPort(k, network, arb.ports.byRequest.Get(a.String()), func(other rowgroup.Key) bool {
-		competitor, theirs, _ := arb.objects.annotationEntryOf(other)
-		_, err := arb.ranges.grantRequest(network, other.Namespace(), theirs.static)
-		return err == nil && !e.sharesVirtualIP(theirs, a) && !arb.objects.onDeadNode(competitor) && arb.hasPrecedence(other, addressClaim{wants: true}, k, addressClaim{wants: true})
-	})
-	if taken {
-		return addressInUseError(a, holder)
+// checkSharerLimit returns an error if no further pod can share a virtual IP.
+func (arb *addressArbiter) checkSharerLimit(e annotationEntry, a netip.Addr) error {
+	if sharers := len(arb.portsSharingVirtualIP(e, a)); sharers >= maxVirtualIPSharers {
+		return fmt.Errorf("%d pods share the virtual IP %s already, which is the limit", sharers, a)
 	}
 	return nil
 }
@@ -123,16 +90,18 @@ func (arb *addressArbiter) checkAddressFree(k rowgroup.Key, e annotationEntry, n
 // checkNotGrantedTwice returns an error if a static address was granted to two pods that asked at the same moment, and the
 // other pod has the stronger claim. The CNI ADD reads the controller's answer in the pod's annotation once more before
 // it gets an address, but not afterwards, so a grant can be revoked only until then.
-func (arb *addressArbiter) checkNotGrantedTwice(k rowgroup.Key, e annotationEntry, network string) error {
+func (arb *addressArbiter) checkNotGrantedTwice(e annotationEntry, network string) error {
 	if e.State != "" {
 		return nil
 	}
-	for _, a := range e.static.All() {
-		if err := arb.checkNotAdopted(e, network, a); err != nil {
-			return err
+	for _, a := range e.clientAddresses() {
+		if !a.HasGrant() || a.Source == portaddr.Adopted {
+			continue
 		}
-		if holder, ok := arb.addressHolder(k, e, network, a); ok {
-			return addressInUseError(a, holder)
+		err := arb.admit(e, network, a)
+		_, unusable := errors.AsType[unusableError](err)
+		if err != nil && !unusable && !errors.Is(err, errRecordsUnread) {
+			return err
 		}
 	}
 	return nil
@@ -162,26 +131,6 @@ func (arb *addressArbiter) sharingPortHasVirtualIP(e annotationEntry, a netip.Ad
 	})
 }
 
-func addressInUseError(a netip.Addr, holder rowgroup.Key) error {
-	return fmt.Errorf("%s is in use by pod %s (attachment %s)", a, holder.PodName(), holder.NADKey())
-}
-
-// usesStaticRangeWithoutGrant reports whether a guest has taken an address from a range that is reserved for static
-// addresses, without the controller's permission. This can happen only with IPv6, where the node accepts any address of
-// a guest that no other host defends. IPv4 addresses that are learned from ARP are checked before they reach the pod's
-// annotation. An address that is derived from the guest's MAC address is allowed in any range.
-func (arb *addressArbiter) usesStaticRangeWithoutGrant(k rowgroup.Key, a portaddr.Address) bool {
-	if a.Source != portaddr.DynamicIPv6 || arb.objects.pods.Get(k.PodName()).vm == "" || podnet.MACOf(a.Addr()).String() == a.MAC {
-		return false
-	}
-	return arb.ranges.forNetwork(arb.networks.networkOfPort(k)).Contains(a.Addr())
-}
-
-// allowedVirtualIPs returns those of an attachment's virtual IPs that its port may use, and the problems with the rest.
-func (arb *addressArbiter) allowedVirtualIPs(k rowgroup.Key, e annotationEntry, network string) (addrs []netip.Addr, problems []problem.Problem) {
-	return arb.addressesWonBy(k, e, network, e.clientAddresses().From(portaddr.Virtual, portaddr.Confirmed).Addrs())
-}
-
 // staticRangeProblems returns the mismatches between an attachment's addresses and the ranges that its network reserves
 // for static addresses.
 func (arb *addressArbiter) staticRangeProblems(k rowgroup.Key, e annotationEntry, network string) []problem.Problem {
@@ -190,15 +139,10 @@ func (arb *addressArbiter) staticRangeProblems(k rowgroup.Key, e annotationEntry
 		problems = append(problems, problem.New(object.Pod(k.PodName()), reason, fmt.Sprintf("network %q: ", network)+fmt.Sprintf(format, args...)))
 	}
 	ranges := arb.ranges.forNetwork(network)
-	own := e.clientAddresses().Own()
-	for _, address := range own {
+	for _, address := range e.clientAddresses().Own() {
 		switch a := address.Addr(); {
 		case address.HasGrant(), !ranges.Contains(a), slices.Contains(e.static.All(), a):
-		case arb.usesStaticRangeWithoutGrant(k, address):
-			report(podevent.AddressRefused, "the guest uses %s, which is in a static range and was not granted to it: OVN doesn't let it use the address", a)
-			problems[len(problems)-1].Advisory = slices.ContainsFunc(own, func(other portaddr.Address) bool {
-				return other.Addr().IsGlobalUnicast() && !arb.usesStaticRangeWithoutGrant(k, other)
-			})
+		case errors.Is(arb.checkRivals(e, network, address), errInStaticRange): // allowedAddresses reports it
 		default:
 			report(podevent.StaticRangeMismatch, "the pod has %s without a grant, and keeps it; a static range must not overlap the DHCP server's pool", a)
 		}

@@ -47,7 +47,7 @@ func (arb *addressArbiter) claimOfStation(p *pod, e annotationEntry, mac string)
 	has := func(p *pod, e annotationEntry) bool {
 		return arb.networks.lastKnownPort(e.key).hasMAC(mac) || e.admission.Admits(mac) && arb.objects.locationOf(p) != inOurZone
 	}
-	c := addressClaim{wants: true, has: has(p, e) || arb.networks.anyOtherPodOfNICOnSegment(p, e, has), hadLease: e.admission.Admits(mac)}
+	c := addressClaim{wants: true, has: arb.networks.anyPodOfNIC(p, e, has), hadLease: e.admission.Admits(mac)}
 	c.weak = !c.has && !c.hadLease || arb.objects.isTerminatingOnDeadNode(e.key)
 	return c
 }
@@ -112,7 +112,8 @@ func (arb *addressArbiter) otherNICWithMAC(k rowgroup.Key, mac, network string) 
 
 // withAllowedAddress decides whether a station may use its address. The NIC itself and the older stations keep theirs.
 func (arb *addressArbiter) withAllowedAddress(nic, station annotationEntry, older []admittedStation, network string) admittedStation {
-	addrs, problems, clientTaken := arb.allowedAddresses(nic.key, station, network)
+	allowed, problems, clientTaken := arb.allowedAddresses(station, network)
+	addrs := allowed.Addrs()
 	if clientTaken {
 		station.ClientID = "" // the station needs its MAC address on the port to try another identifier
 	}
@@ -126,12 +127,6 @@ func (arb *addressArbiter) withAllowedAddress(nic, station annotationEntry, olde
 		problems[i].Advisory = true // the VM and its other stations work
 	}
 	return admittedStation{entry: station, addrs: addrs, problems: problems}
-}
-
-// existingStations returns the stations that a port has already, in whichever zone it is.
-func (arb *addressArbiter) existingStations(p *pod, e annotationEntry, network string) []admittedStation {
-	admitted, _ := arb.admitStations(p, e, network, false)
-	return admitted
 }
 
 // addressesOf returns the addresses that stations may use.

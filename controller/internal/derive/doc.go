@@ -52,6 +52,8 @@
 // rejected, and gets a problem. A pod on a dead node loses all of these once it is being deleted, and loses its IP
 // address once its lease has expired (arbiter_expiry.go).
 //
+// One admission decides about the IP addresses of all sources (arbiter_admission.go).
+//
 // A network with pods keeps its settings until all NADs that have pods on it agree on new ones. The settings are stored
 // on its switch, under ovn-dhcp-ipam/settings (network_settings.go).
 //
@@ -121,7 +123,8 @@
 // Each zone has its own northbound database and controller. The controller creates the switch and localnet port of every
 // network, and the ports of the pods on the zone's nodes. It knows the pods of all zones, so that no MAC address is used
 // twice. A pod in another zone counts as the owner of its MAC address once it has an IP address. If two pods arrive at
-// the same moment, the older one wins.
+// the same moment, the older one wins. In a conflict, each zone reads the other's decision in the port record and the problems
+// of the entry (arbiter_holder.go).
 //
 // A zone's database holds the addresses of other zones only where its own rules need them: as the peers of a policy or QoS
 // that selects one of its ports (policy_idle.go), and as pinned addresses while one of its ports can become open

@@ -5,6 +5,7 @@ package derive
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
@@ -47,6 +48,20 @@ func (g *spoofingGuards) hasGuests(network string) bool {
 	return g.members.hasMembers(guestPortsListName(network))
 }
 
+// guardedNetworksListName returns the name of a member list that no database row uses. It lists the networks whose guests
+// in this zone must be kept from sending from the addresses of a network's ports: the network itself, and those of its
+// segment on which guests may choose their addresses. Any other guest can send only from addresses that were admitted.
+func guardedNetworksListName(network string) string { return "guarded against " + network }
+
+// guardedNetworks returns the members of that list.
+func (g *spoofingGuards) guardedNetworks(network string) []string {
+	name := guardedNetworksListName(network)
+	if !g.members.hasMembers(name) {
+		return nil
+	}
+	return slices.Collect(g.members.membersOf(name).All())
+}
+
 // antiSpoofingRows returns the ACLs, port groups and address sets that keep a network's ports from harming other hosts.
 func (g *spoofingGuards) antiSpoofingRows(n *nad) nbdb.Rows {
 	names, guard := g.networks.topology(n.conf.Name), g.networks.policyNetwork(n.conf.Name)
@@ -54,7 +69,7 @@ func (g *spoofingGuards) antiSpoofingRows(n *nad) nbdb.Rows {
 	var rows nbdb.Rows
 	if g.hasGuests(n.conf.Name) {
 		rows = guard.GuestGuard(on, physical)
-		if ranges := g.ranges.ipv4Prefixes(n.conf.Name); len(ranges) > 0 {
+		if ranges := ipv4PrefixesOf(g.ranges.onSegment(n.conf.Name)); len(ranges) > 0 {
 			rows.ACLs = append(rows.ACLs, guard.StaticRangeGuard(on, ranges))
 		}
 		nodes := g.learner.nodeGuardRows(n.conf.Name)
@@ -80,7 +95,12 @@ func (g *spoofingGuards) addressSetsOfGuestPort(k rowgroup.Key, network string) 
 	group, guard := rowgroup.Network(network), g.networks.policyNetwork(network)
 	open := guard.OpenGuests().Name
 	g.derivations.Begin(rowgroup.Slots(network))
-	out := []membership{{group, guestPortsListName(network), k.PortName()}}
+	out := []membership{{group, guestPortsListName(network), k.PortName()}, {group, guardedNetworksListName(network), network}}
+	if g.learner.letsGuestsChoose(network) {
+		for _, other := range g.networks.neighbors.Get(network) {
+			out = append(out, membership{group, guardedNetworksListName(other), network})
+		}
+	}
 	for _, mac := range policy.OpenGuestsPadding() {
 		out = append(out, membership{group, open, mac})
 	}
@@ -116,17 +136,15 @@ func (g *spoofingGuards) addressSetsOfGuestPort(k rowgroup.Key, network string) 
 // well as virtual IPs and the addresses of gateways and DHCP servers. known is false if the port's annotation entry,
 // network or node is unknown. If its row is kept unchanged for that reason, the addresses are taken from the row.
 func (g *spoofingGuards) reservedAddressMembers(k rowgroup.Key, p *pod, e annotationEntry, network string, known bool) []membership {
-	if !g.hasGuests(network) {
+	guarded := g.guardedNetworks(network)
+	if len(guarded) == 0 {
 		return nil
 	}
 	var taken []netip.Addr
 	if known {
-		if !p.hasUnconfirmedGuestAddress(e) {
-			taken, _, _ = g.arbiter.allowedAddresses(k, e, network)
-		}
-		for _, station := range g.arbiter.existingStations(p, e, network) {
-			if !p.hasUnconfirmedGuestAddress(station.entry) {
-				taken = append(taken, station.addrs...)
+		for _, a := range g.arbiter.allowedOnPort(p, e, network) {
+			if a.IsOwn() && !e.clientWithMAC(a.MAC).hasUnconfirmedGuestAddress() {
+				taken = append(taken, a.Addr())
 			}
 		}
 		taken = append(taken, e.static.VirtualIPs()...)
@@ -142,10 +160,12 @@ func (g *spoofingGuards) reservedAddressMembers(k rowgroup.Key, p *pod, e annota
 		}
 	}
 	var out []membership
-	pinned := g.networks.policyNetwork(network).PinnedAddresses().Name
-	for _, a := range taken {
-		if a.Is4() {
-			out = append(out, membership{rowgroup.Network(network), pinned, a.String()})
+	for _, on := range guarded {
+		pinned := g.networks.policyNetwork(on).PinnedAddresses().Name
+		for _, a := range taken {
+			if a.Is4() {
+				out = append(out, membership{rowgroup.Network(on), pinned, a.String()})
+			}
 		}
 	}
 	return out

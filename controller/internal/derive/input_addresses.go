@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // clientAddresses returns the addresses of the entry's own MAC address.
@@ -14,12 +15,19 @@ func (e annotationEntry) clientAddresses() portaddr.List {
 	return portaddr.Client{
 		MAC:           e.mac,
 		State:         e.State,
-		GuestSetsIPv4: portaddr.GuestSetsIPv4(e.isVM, e.DHCPStatus),
+		GuestSetsIPv4: e.guestSetsIPv4(),
 		Addrs:         e.addrs,
 		Static:        e.static,
 		Adoption:      e.adoption,
 		Claims:        e.claims(),
 	}.List()
+}
+
+func (e annotationEntry) guestSetsIPv4() bool { return portaddr.GuestSetsIPv4(e.isVM, e.DHCPStatus) }
+
+// hasUnconfirmedGuestAddress reports whether it is not yet confirmed which IPv4 address a guest uses, so that its port is open.
+func (e annotationEntry) hasUnconfirmedGuestAddress() bool {
+	return e.guestSetsIPv4() && e.State != podnet.StateBound
 }
 
 // portAddresses returns the entry's addresses, followed by those of its stations.

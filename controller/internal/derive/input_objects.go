@@ -99,6 +99,14 @@ func (s *sourceObjects) ownPortRecord(p *pod, e annotationEntry) *portRecord {
 	return nil
 }
 
+// recordedRow returns what the controller of any zone has recorded of a port's row, or the zero summary.
+func (s *sourceObjects) recordedRow(p *pod, e annotationEntry) rowSummary {
+	if r := e.record; r != nil && r.Plugin == s.plugin && r.PodUID == p.uid {
+		return r.row()
+	}
+	return rowSummary{}
+}
+
 // portRecordOf returns the backup copy of a port's database row that this controller has written into the pod's
 // annotation, or nil if there is none.
 func (s *sourceObjects) portRecordOf(k rowgroup.Key) *portRecord {

@@ -97,14 +97,6 @@ func parsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *pod {
 	return out
 }
 
-// hasUnconfirmedGuestAddress reports whether the port security of an attachment must allow all IPv4 addresses, because
-// it is not yet confirmed which address the guest uses. This applies only to VMs. Any other pod has its address on its
-// interface as soon as the address is known, whereas a guest may or may not take it, unless OVN answers the guest's
-// DHCP requests.
-func (p *pod) hasUnconfirmedGuestAddress(e annotationEntry) bool {
-	return p.guestSetsIPv4(e) && e.State != podnet.StateBound
-}
-
 // isAttaching reports whether the CNI ADD of an attachment has yet to get an address. A migration's target pod doesn't
 // count, because its guest is already running.
 func (p *pod) isAttaching(e annotationEntry) bool {
@@ -139,20 +131,15 @@ func (p *pod) same(other *pod) bool {
 		maps.Equal(p.labels, other.labels)
 }
 
-// entry returns what the annotation says about an attachment; ok is false if it says nothing.
+// entry returns what the annotation says about an attachment; ok is false if it says nothing. Even then, e says
+// whether the pod is a VM's, so that its port stays guarded.
 func (p *pod) entry(k rowgroup.Key) (e annotationEntry, ok bool) {
 	for _, e := range p.entries {
 		if e.key == k {
 			return e, true
 		}
 	}
-	return annotationEntry{}, false
-}
-
-// guestSetsIPv4 reports whether a port's guest decides on its IPv4 address: it asks the site's DHCP server itself, or
-// has the address configured inside.
-func (p *pod) guestSetsIPv4(e annotationEntry) bool {
-	return p.vm != "" && e.Answer == nil && !e.IPv6Only
+	return annotationEntry{isVM: p.vm != ""}, false
 }
 
 // hasPortNameCollision reports whether the port of another of the pod's attachments would have the same name as k's.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 )
@@ -63,9 +64,9 @@ func (l *AddressLearner) EvaluateBindings(now time.Time, network, mac string, ob
 		}
 		return c
 	}
-	p, e, _ := l.objects.annotationEntryOf(k)
+	_, e, _ := l.objects.annotationEntryOf(k)
 	_, claimed := collections.Partition(observed, func(b sbdb.MACBinding) bool { return e.usesAddr(b.IP) })
-	if c.Flood || !p.hasUnconfirmedGuestAddress(e) {
+	if c.Flood || !e.hasUnconfirmedGuestAddress() {
 		// A port that is limited to its confirmed address can have used these addresses only before it was limited.
 		c.Useless = append(c.Useless, claimed...)
 		return c
@@ -115,28 +116,18 @@ func (l *AddressLearner) learnsAddressOf(k rowgroup.Key) bool {
 		return false
 	}
 	e, _ := p.entry(k)
-	return p.guestSetsIPv4(e) && !e.hasAdoptedIPv4() && l.guestsMayChooseAddress(cmp.Or(l.networks.nads.Get(k.NAD()).conf, n.conf))
+	return e.guestSetsIPv4() && !e.hasAdoptedIPv4() && l.guestsMayChooseAddress(cmp.Or(l.networks.nads.Get(k.NAD()).conf, n.conf))
 }
 
 // newAddressCheck collects what is needed to decide whether port k may have the address ip, which it has claimed by ARP.
 func (l *AddressLearner) newAddressCheck(k rowgroup.Key, e annotationEntry, network string, ip netip.Addr) addressCheck {
-	s := addressCheck{gateways: e.gateways, server: e.Server, changes: l.changes[k]}
-	s.static, s.staticErr = l.ranges.forNetwork(network), l.ranges.annotationError(network)
+	s := addressCheck{staticErr: l.ranges.annotationError(network), changes: l.changes[k]}
 	for _, p := range e.addrs {
 		s.own = append(s.own, p.Addr())
 	}
 	s.nodeErr = l.checkNoNodeMayHave(network, ip)
 	s.subnet = l.knownSubnet(e, network)
-	// ARP proves no right to an address. So it displaces no other port, not even one on a dead node or of the same VM.
-	for other := range l.ports.byIP.Get(ip.String()) {
-		if c := l.arbiter.claimOfIP(other, ip); other != k && (c.wants || c.has) && l.networks.isOnSegmentOf(other, network) {
-			s.holder = other.PodName()
-		}
-	}
-	// The address set PinnedAddresses also holds the gateways and DHCP servers of all other ports.
-	if taken := l.networks.policyNetwork(network).PinnedAddresses().Name; s.holder == "" && l.members.membersOf(taken).Has(ip.String()) {
-		s.gateways = append(slices.Clone(s.gateways), ip)
-	}
+	s.admissionErr = l.arbiter.admit(e, network, portaddr.Request(portaddr.Learned, ip))
 	return s
 }
 
@@ -196,7 +187,7 @@ func (l *AddressLearner) guestUpdates(old, now *pod) []GuestUpdate {
 	}
 	var updates []GuestUpdate
 	for _, e := range old.entries {
-		if !old.guestSetsIPv4(e) {
+		if !e.guestSetsIPv4() {
 			continue // nothing is learned about the port
 		}
 		u := GuestUpdate{Network: l.networks.networkOfPort(e.key), MAC: e.mac, before: e}

@@ -4,13 +4,13 @@
 package derive
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 )
 
 // ChangeWindow is the time within which a port may change its address by ARP at most maxChanges times.
@@ -25,16 +25,11 @@ type addressCheck struct {
 	own []netip.Addr
 	// subnet is the network's subnet. It is invalid until some pod on the network has a lease.
 	subnet netip.Prefix
-	// gateways and server are the addresses of the network's gateways and DHCP server, as given in leases.
-	gateways []netip.Addr
-	server   netip.Addr
-	// holder is the pod of another port that has the address; "" for none.
-	holder string
+	// admissionErr is the result of addressArbiter.admit.
+	admissionErr error
 	// nodeErr is set if a node has the address.
 	nodeErr error
-	// static holds the network's static ranges, whose addresses a port may use only with the controller's permission.
-	static staticrange.Ranges
-	// staticErr is set if the annotation with the ranges is invalid, so that static may be incomplete.
+	// staticErr is set if the annotation with the static ranges is invalid, so that they may be incomplete.
 	staticErr error
 	// changes are the times at which the port has changed its address.
 	changes []time.Time
@@ -48,6 +43,7 @@ func (s addressCheck) check(now time.Time, ip netip.Addr) (accept bool, reason s
 		return false, fmt.Sprintf("address %s, claimed by ARP, is not accepted: ", ip) + fmt.Sprintf(format, args...)
 	}
 	changes := len(withinChangeWindow(now, s.changes))
+	inUse, isInUse := errors.AsType[inUseError](s.admissionErr)
 	switch {
 	case slices.Contains(s.own, ip), !ip.Is4(), ip.IsUnspecified():
 		return false, "" // nothing new, IPv6, or a probe (RFC 5227)
@@ -61,16 +57,14 @@ func (s addressCheck) check(now time.Time, ip netip.Addr) (accept bool, reason s
 		return reject("it is outside the network's subnet, %s", s.subnet.Masked())
 	case s.subnet.Bits() < 31 && (ip == s.subnet.Masked().Addr() || !s.subnet.Contains(ip.Next())):
 		return reject("it is the network or broadcast address of %s", s.subnet.Masked())
-	case ip == s.server:
-		return reject("it is the DHCP server's")
-	case s.holder != "":
-		return reject("pod %s has it", s.holder)
-	case s.static.Contains(ip):
+	case isInUse:
+		return reject("pod %s has it", inUse.holder.PodName())
+	case errors.Is(s.admissionErr, errInStaticRange):
 		return reject("it is in a static range: ask for it with the annotation %s or %s", selection.StaticAnnotation, selection.VirtualAnnotation)
+	case s.admissionErr != nil:
+		return reject("%v", s.admissionErr)
 	case s.staticErr != nil:
 		return reject("it may be in a static range: %v", s.staticErr)
-	case slices.Contains(s.gateways, ip):
-		return reject("it is the gateway's")
 	case changes >= maxChanges:
 		return reject("the port's address has already changed %d times within %v", changes, ChangeWindow)
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 )
 
 func TestAddressCheck(t *testing.T) {
@@ -20,10 +22,8 @@ func TestAddressCheck(t *testing.T) {
 		return times
 	}
 	usual := addressCheck{
-		own:      []netip.Addr{netip.MustParseAddr("10.1.0.50")},
-		subnet:   netip.MustParsePrefix("10.1.0.50/24"),
-		gateways: []netip.Addr{netip.MustParseAddr("10.1.0.1")},
-		server:   netip.MustParseAddr("10.1.0.2"),
+		own:    []netip.Addr{netip.MustParseAddr("10.1.0.50")},
+		subnet: netip.MustParsePrefix("10.1.0.50/24"),
 	}
 	with := func(change func(s *addressCheck)) addressCheck {
 		s := usual
@@ -49,9 +49,9 @@ func TestAddressCheck(t *testing.T) {
 		{"the network", usual, "10.1.0.0", false, "network or broadcast"},
 		{"broadcast", usual, "10.1.0.255", false, "network or broadcast"},
 		{"the last of a /31", with(func(s *addressCheck) { s.subnet = netip.MustParsePrefix("10.1.0.76/31") }), "10.1.0.77", true, ""},
-		{"the gateway", usual, "10.1.0.1", false, "gateway's"},
-		{"the DHCP server", usual, "10.1.0.2", false, "DHCP server's"},
-		{"a neighbour's", with(func(s *addressCheck) { s.holder = "a/b" }), "10.1.0.77", false, "pod a/b has it"},
+		{"the gateway", with(func(s *addressCheck) { s.admissionErr = errGatewayOrServer }), "10.1.0.1", false, "gateway's"},
+		{"the DHCP server", with(func(s *addressCheck) { s.admissionErr = errGatewayOrServer }), "10.1.0.2", false, "DHCP server's"},
+		{"a neighbour's", with(func(s *addressCheck) { s.admissionErr = inUseError{holder: rowgroup.Port("a/net", "a", "b")} }), "10.1.0.77", false, "pod a/b has it"},
 		{"the sixth change", with(func(s *addressCheck) { s.changes = ago(1, 2, 3, 4, 5) }), "10.1.0.77", true, ""},
 		{"the seventh change", with(func(s *addressCheck) { s.changes = ago(1, 2, 3, 4, 5, 59) }), "10.1.0.77", false, "changed 6 times"},
 		{"the seventh in more than a minute", with(func(s *addressCheck) { s.changes = ago(1, 2, 3, 4, 5, 60) }), "10.1.0.77", true, ""},

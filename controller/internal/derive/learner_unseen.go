@@ -37,7 +37,7 @@ func unseenPortsKey(network string) string { return "unseen guests on " + networ
 
 // isUnseen reports whether an entry's guest may adopt an IPv4 address that only the learner can hear.
 func (l *AddressLearner) isUnseen(p *pod, e annotationEntry, network string) bool {
-	if l.disabled || !e.claims().Unseen || !p.guestSetsIPv4(e) || e.static != nil {
+	if l.disabled || !e.claims().Unseen || !e.guestSetsIPv4() || e.static != nil {
 		return false
 	}
 	return slices.ContainsFunc(l.ranges.forNetwork(network).OpenTo(p.namespace), func(r podnet.AdoptionRange) bool { return r.First.Is4() })

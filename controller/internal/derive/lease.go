@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -118,7 +119,7 @@ func (sl *storedLeases) storedLease(k rowgroup.Key) *podnet.StoredLease {
 	if lease == nil || !lease.Expires.IsZero() && sl.derivations.Passed(lease.Expires) {
 		return nil
 	}
-	if !reported && sl.isAddressInUse(k.Network(), lease.Addr.Addr()) {
+	if !reported && sl.arbiter.isListedByOtherNIC("", k.Network(), lease.Addr.Addr()) {
 		return nil
 	}
 	return lease
@@ -142,8 +143,8 @@ func (sl *storedLeases) leaseInAnnotation(k rowgroup.Key, conf *podnet.NetConf) 
 	if newest == nil {
 		return nil, false
 	}
-	addrs, _, _ := sl.arbiter.allowedAddresses(newestEntry.key, newestEntry, k.Network())
-	if newest.vm == "" || !slices.Contains(addrs, newestEntry.ipv4Prefix().Addr()) || !newestEntry.leaseOutlastsPod(sl.learner.guestsMayChooseAddress(conf)) {
+	allowed, _, _ := sl.arbiter.allowedAddresses(newestEntry, k.Network())
+	if newest.vm == "" || !allowed.Has(newestEntry.ipv4Prefix().Addr(), portaddr.Address.IsOwn) || !newestEntry.leaseOutlastsPod(sl.learner.guestsMayChooseAddress(conf)) {
 		return nil, true
 	}
 	lease = &podnet.StoredLease{Addr: newestEntry.ipv4Prefix(), Server: newestEntry.Server, Expires: newestEntry.Expires, Answer: newestEntry.Answer}
@@ -151,16 +152,6 @@ func (sl *storedLeases) leaseInAnnotation(k rowgroup.Key, conf *podnet.NetConf) 
 		lease.Gateway = newestEntry.gateways[i]
 	}
 	return lease, true
-}
-
-// isAddressInUse reports whether the annotation entry of any pod on a network's segment lists an address.
-func (sl *storedLeases) isAddressInUse(network string, a netip.Addr) bool {
-	for port := range sl.ports.byIP.Get(a.String()) {
-		if _, e, ok := sl.objects.annotationEntryOf(port); ok && e.clientWithAddr(a).hasAddr(a) && sl.networks.isOnSegmentOf(port, network) {
-			return true
-		}
-	}
-	return false
 }
 
 // parseLeaseRecord returns the lease in a leaseRecord's JSON. It returns nil if the record is invalid, or if the network

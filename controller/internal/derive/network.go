@@ -29,6 +29,8 @@ type networks struct {
 
 	nads   *factMap[string, nadStatus]  // by NAD, those of ours only
 	served *factMap[string, servedNADs] // by the network's name
+	// neighbors maps a network to the other networks on its segment, sorted.
+	neighbors *factMap[string, []string]
 	// otherOwners maps a network to a description of the other program that owns its rows (see package ownership).
 	otherOwners *factMap[string, string]
 	// unsupported maps a topology to the reason why this installation can't have networks with it.
@@ -61,6 +63,7 @@ func newNetworks(st *State) *networks {
 		nodeAddrs:   st.nodeAddrs,
 		nads:        facts.NewMap[string, nadStatus](st.derivations, nadStatus.same),
 		served:      facts.NewMap[string, servedNADs](st.derivations, servedNADs.same),
+		neighbors:   facts.NewMap[string, []string](st.derivations, slices.Equal),
 		otherOwners: facts.NewMap[string, string](st.derivations, nil),
 		unsupported: facts.NewMap[string, string](st.derivations, nil),
 		gateways:    st.gateways,
@@ -146,7 +149,7 @@ func (nets *networks) lastKnownPort(k rowgroup.Key) rowSummary {
 	if r == nil {
 		return h
 	}
-	return rowSummary{present: true, network: r.Network, mac: r.MAC, clientID: r.ClientID, addrs: r.Addresses, virtual: r.VirtualIPs, stations: r.Stations, disabled: r.Disabled}
+	return r.row()
 }
 
 // nadStatusOfPort returns the status of a port's NAD. If the NAD is not served but the pod's annotation has a backup

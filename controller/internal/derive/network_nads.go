@@ -105,6 +105,7 @@ func (nets *networks) updateNADStatus() {
 	now := nets.evaluateNADs()
 	nets.nads.SetAll(now.nads)
 	nets.served.SetAll(now.networks)
+	nets.neighbors.SetAll(neighborsAmong(now.networks))
 	nets.disputes.SetAll(now.disputes)
 	nets.routerMACs.SetAll(now.uplinks.routerMACs())
 	for network := range now.networks {

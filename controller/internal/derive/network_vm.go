@@ -32,17 +32,26 @@ func (nets *networks) linkOf(e annotationEntry) podnet.NIC {
 	return r.conf.Link()
 }
 
-// anyOtherPodOfNIC reports whether test returns true for the annotation entry of e's NIC in another active pod of p's
-// VM, on the same network.
-func (nets *networks) anyOtherPodOfNIC(p *pod, e annotationEntry, test func(*pod, annotationEntry) bool) bool {
-	return nets.anyOtherPodOfNICOnSegment(p, e, func(other *pod, theirs annotationEntry) bool {
-		return nets.networkOfPort(theirs.key) == nets.networkOfPort(e.key) && test(other, theirs)
-	})
+// migrationSource returns a NIC's entry in the pod that runs the guest, if the NIC's own pod p still waits for the guest.
+// A migration's target inherits its grants from that entry.
+func (nets *networks) migrationSource(p *pod, e annotationEntry) (source annotationEntry, ok bool) {
+	if !p.launcher.Awaited() {
+		return annotationEntry{}, false
+	}
+	guest := nets.objects.podRunningGuest(p, "")
+	if guest == "" {
+		return annotationEntry{}, false
+	}
+	source, ok = nets.sameNICIn(e, nets.objects.pods.Get(guest))
+	if !ok || !nets.isOnSegmentOf(source.key, nets.networkOfPort(e.key)) {
+		return annotationEntry{}, false
+	}
+	return source, true
 }
 
-// anyOtherPodOfNICOnSegment is like anyOtherPodOfNIC, but includes the other networks of the segment. A migration can move
-// a NIC to one of these.
-func (nets *networks) anyOtherPodOfNICOnSegment(p *pod, e annotationEntry, test func(*pod, annotationEntry) bool) bool {
+// anyOtherPodOfNIC reports whether test returns true for the annotation entry of e's NIC in another active pod of p's VM.
+// That may be on another network of the segment, since a migration can move a NIC there.
+func (nets *networks) anyOtherPodOfNIC(p *pod, e annotationEntry, test func(*pod, annotationEntry) bool) bool {
 	for _, name := range nets.objects.podsOfGuest(p) {
 		other := nets.objects.pods.Get(name)
 		if name == e.key.PodName() || !other.active {
@@ -54,4 +63,9 @@ func (nets *networks) anyOtherPodOfNICOnSegment(p *pod, e annotationEntry, test 
 		}
 	}
 	return false
+}
+
+// anyPodOfNIC is like anyOtherPodOfNIC, but includes p.
+func (nets *networks) anyPodOfNIC(p *pod, e annotationEntry, test func(*pod, annotationEntry) bool) bool {
+	return test(p, e) || nets.anyOtherPodOfNIC(p, e, test)
 }

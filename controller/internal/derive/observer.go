@@ -152,17 +152,8 @@ func (o *Observer) attachmentOf(k rowgroup.Key) Attachment {
 	if _, ok := o.st.arbiter.macHolder(k, e.mac, network); ok {
 		return Attachment{}
 	}
-	allowed, _, _ := o.st.arbiter.allowedAddresses(k, e, network)
-	out.Addrs = slices.DeleteFunc(allowed, func(a netip.Addr) bool { return o.isAddressRejected(e, a) })
+	out.Addrs = o.st.arbiter.allowedOnPort(p, e, network).OfMAC(e.mac).Own().Addrs()
 	return out
-}
-
-// isAddressRejected reports whether a controller says that a node or another port has an attachment's IP address. That is
-// how an Observer learns of a holder on another network of the segment.
-func (o *Observer) isAddressRejected(e annotationEntry, a netip.Addr) bool {
-	return e.report.Plugin == o.st.objects.plugin && slices.ContainsFunc(e.report.Problems, func(p entryproblem.Problem) bool {
-		return p.Reason == podevent.AddressInUse && p.Fact.Address == a && !p.Advisory
-	})
 }
 
 // isMACRejected reports whether a controller says that it gives an attachment no port because of its MAC address. That

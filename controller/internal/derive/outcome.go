@@ -30,8 +30,8 @@ type Outcome struct {
 	Adoption AdoptionStep
 	// Outage says why a network is cut off from the physical network; "" if it isn't, or if that is not known.
 	Outage string
-	// addrs are a port's own addresses, and virtual are its virtual IPs and the addresses of its stations. Policies match the port by both.
-	addrs, virtual []netip.Addr
+	// addrs are a port's own addresses, its virtual IPs and the addresses of its stations. Policies match the port by them.
+	addrs []netip.Addr
 }
 
 // EntryEdit changes a port's entry in its pod's annotation. It may be called more than once, and on any goroutine.

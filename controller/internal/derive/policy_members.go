@@ -4,8 +4,6 @@
 package derive
 
 import (
-	"slices"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 )
@@ -45,7 +43,7 @@ func (ps *policyObjects) membershipsFor(k rowgroup.Key, port policyView, p *pod)
 	if port.port != "" {
 		out = ps.portGroupMemberships(port, p, namespaceLabels)
 	}
-	addrs := slices.Concat(port.addrs, port.virtual)
+	addrs := port.addrs
 	if len(addrs) == 0 && !port.unknownAddresses {
 		return out
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -25,8 +26,8 @@ type admittedPort struct {
 	nad     *nad
 	network string
 	layout  topologyLayout
-	// addrs are those of the attachment's addresses that the port may use, IPv4 first.
-	addrs []netip.Addr
+	// addrs are those of the attachment's own addresses that the port may use, IPv4 first, and virtual those of its virtual IPs.
+	addrs, virtual []netip.Addr
 }
 
 // admitPort decides whether an attachment gets a port. If ok is false, out is the port's whole outcome. Otherwise out
@@ -129,7 +130,7 @@ func (pp *podPorts) admitToNetwork(k rowgroup.Key, p *pod, e annotationEntry, st
 		out.Problems[0].Fact = podevent.Fact{Attachment: k.NADKey(), MAC: e.mac, Holder: asHolder(holder)}
 		return admittedPort{}, out, false
 	}
-	addrs, problems, clientTaken := pp.arbiter.allowedAddresses(k, e, network)
+	allowed, problems, clientTaken := pp.arbiter.allowedAddresses(e, network)
 	if clientTaken {
 		if p.vm == "" {
 			return admittedPort{}, Outcome{Problems: problems}, false
@@ -139,7 +140,9 @@ func (pp *podPorts) admitToNetwork(k rowgroup.Key, p *pod, e annotationEntry, st
 	if previous := pp.previous.addressToRequest(k, p, e, network); previous != nil {
 		return admittedPort{}, Outcome{Keep: true, Problems: problems, Previous: previous}, false
 	}
-	return admittedPort{key: k, pod: p, entry: e, network: network, layout: layout, addrs: addrs}, Outcome{Problems: problems}, true
+	port = admittedPort{key: k, pod: p, entry: e, network: network, layout: layout}
+	port.addrs, port.virtual = allowed.Own().Addrs(), allowed.Where(portaddr.Address.IsShared).Addrs()
+	return port, Outcome{Problems: problems}, true
 }
 
 // portNameCollision returns another attachment of the pod whose port has the same name as k's and takes precedence. This

@@ -26,11 +26,10 @@ func (pp *podPorts) portOutcome(port admittedPort, problems []problem.Problem) O
 			"the guest on attachment %s uses more than %d addresses: its ARP is ignored for %v",
 			k.NADKey(), FloodLimit, FloodPause)))
 	}
-	virtual, contested := pp.arbiter.allowedVirtualIPs(k, e, network)
 	migration := pp.migrations.stateOf(k, p, e)
 	out := Outcome{
-		Rows:     pp.portRows(k, p, e, port.addrs, virtual, network),
-		Problems: slices.Concat(problems, contested, pp.arbiter.sharedMACProblems(k, e.mac, network), pp.arbiter.staticRangeProblems(k, e, network)),
+		Rows:     pp.portRows(k, p, e, port.addrs, port.virtual, network),
+		Problems: slices.Concat(problems, pp.arbiter.sharedMACProblems(k, e.mac, network), pp.arbiter.staticRangeProblems(k, e, network)),
 		Edit:     migration.edit.then(pp.arbiter.answerStaticRequest(k, p, e, network)),
 	}
 	if migration.disabled {
@@ -39,13 +38,13 @@ func (pp *podPorts) portOutcome(port admittedPort, problems []problem.Problem) O
 	if p.isOVNKubeTarget(e) {
 		pp.adaptToOVNKubeTarget(&out.Rows, port, migration)
 	}
-	shared := virtual
-	for _, extension := range pp.extensionsOf(port, virtual) {
+	addrs := slices.Concat(port.addrs, port.virtual)
+	for _, extension := range pp.extensionsOf(port) {
 		extension.addTo(&out, e.mac)
-		shared = slices.Concat(shared, extension.shared)
+		addrs = append(addrs, extension.shared...)
 	}
 	if !migration.disabled || migration.arrived {
-		out.addrs, out.virtual = port.addrs, shared
+		out.addrs = addrs
 	}
 	if port.nad != nil {
 		out.Problems = append(out.Problems, ignoredSelectionProblems(k, p, port.nad)...)
@@ -89,7 +88,7 @@ func (pp *podPorts) portRows(k rowgroup.Key, p *pod, e annotationEntry, addrs, v
 		// it. (OVN 23.03 doesn't know the option, and announces an address only once.)
 		rows.Ports[0].Options[optionNoAnnouncement] = "true"
 	}
-	if p.hasUnconfirmedGuestAddress(e) {
+	if e.hasUnconfirmedGuestAddress() {
 		// The lease may have been released or have expired, and another host may have the address now. Newer OVN would
 		// answer ARP for it even on the physical network, and so divert that host's traffic.
 		rows.Ports[0].Options[optionNoARPResponder] = "true"
@@ -102,7 +101,7 @@ func (pp *podPorts) portRows(k rowgroup.Key, p *pod, e annotationEntry, addrs, v
 	if security[0] == anyAddress && p.vm == "" { // the CNI dhcp plugin is acquiring the pod's lease
 		rows.ACLs = pp.networks.policyNetwork(network).AskingPort(on.Switch, name)
 	}
-	if shared := slices.DeleteFunc(slices.Clone(virtual), netip.Addr.Is6); len(shared) > 0 && p.guestSetsIPv4(e) { // even while port security limits the guest to its addresses, because adding an ACL is expensive
+	if shared := slices.DeleteFunc(slices.Clone(virtual), netip.Addr.Is6); len(shared) > 0 && e.guestSetsIPv4() { // even while port security limits the guest to its addresses, because adding an ACL is expensive
 		rows.ACLs = []nbdb.ACL{pp.networks.policyNetwork(network).SharingGuest(on.Switch, name, shared)}
 	}
 	return rows

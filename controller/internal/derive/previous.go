@@ -30,9 +30,9 @@ type DHCPClient struct{ network, namespace, mac string }
 type previousAddresses struct {
 	objects  *sourceObjects
 	rows     *existingRows
-	ports    *portIndexes
 	networks *networks
 	ranges   *staticRanges
+	arbiter  *addressArbiter
 	leases   *storedLeases
 
 	enabled bool // the caller can write annotations
@@ -49,9 +49,9 @@ func newPreviousAddresses(st *State, enabled bool) *previousAddresses {
 	return &previousAddresses{
 		objects:  st.objects,
 		rows:     st.rows,
-		ports:    st.ports,
 		networks: st.networks,
 		ranges:   st.ranges,
+		arbiter:  st.arbiter,
 		leases:   st.leases,
 		enabled:  enabled,
 		factMap:  facts.NewMap[DHCPClient, netip.Addr](st.derivations, nil),
@@ -97,23 +97,11 @@ func (pa *previousAddresses) rememberRemovedAddresses(old, now *pod) {
 		if c.network == "" || !e.lastLeasedAddr().IsValid() {
 			continue
 		}
-		rejected := pa.usedByOtherClient(c, e.lastLeasedAddr()) && !pa.rows.Get(e.key).hasAddr(e.lastLeasedAddr())
+		rejected := pa.arbiter.isListedByOtherNIC(c.mac, c.network, e.lastLeasedAddr()) && !pa.rows.Get(e.key).hasAddr(e.lastLeasedAddr())
 		if !rejected {
 			pa.remember(c, e.lastLeasedAddr())
 		}
 	}
-}
-
-// usedByOtherClient reports whether the pod of another client on c's segment has an address. Client c must not request
-// such an address: a DHCP server that has lost its database would lease it, and the controller would then reject it.
-func (pa *previousAddresses) usedByOtherClient(c DHCPClient, a netip.Addr) bool {
-	for port := range pa.ports.byIP.Get(a.String()) {
-		_, e, ok := pa.objects.annotationEntryOf(port)
-		if ok && e.mac != c.mac && e.clientWithAddr(a).hasAddr(a) && pa.networks.isOnSegmentOf(port, c.network) {
-			return true
-		}
-	}
-	return false
 }
 
 // rememberAddressOfRow remembers the address of an existing port whose pod was deleted or created again
@@ -153,7 +141,7 @@ func (pa *previousAddresses) addressToRequest(k rowgroup.Key, p *pod, e annotati
 		}
 	}
 	// An address from an old row may be an adopted one, which no DHCP server has leased.
-	if a := pa.Get(c); a.IsValid() && isUsable(a) && !pa.usedByOtherClient(c, a) && !pa.ranges.isOpen(network, a) {
+	if a := pa.Get(c); a.IsValid() && isUsable(a) && !pa.arbiter.isListedByOtherNIC(c.mac, c.network, a) && !pa.ranges.isOpen(network, a) {
 		return &PreviousAddress{Client: c, Addr: a}
 	}
 	return nil

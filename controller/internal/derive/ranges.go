@@ -19,6 +19,8 @@ import (
 // staticRanges holds the addresses that a cluster administrator has set aside for static use on each network. A NAD
 // can't change them.
 type staticRanges struct {
+	networks *networks
+
 	configured           map[string]staticrange.Ranges // in the installation's settings
 	configuredAppliances map[string]staticrange.Appliances
 	annotated            *factMap[string, annotatedRanges]
@@ -34,9 +36,9 @@ type annotatedRanges struct {
 	err        error
 }
 
-func newStaticRanges(d *graph, configured map[string]staticrange.Ranges, appliances map[string]staticrange.Appliances) *staticRanges {
+func newStaticRanges(d *graph, nets *networks, configured map[string]staticrange.Ranges, appliances map[string]staticrange.Appliances) *staticRanges {
 	same := func(a, b annotatedRanges) bool { return a.text == b.text }
-	return &staticRanges{configured: configured, configuredAppliances: appliances, annotated: facts.NewMap[string, annotatedRanges](d, same)}
+	return &staticRanges{networks: nets, configured: configured, configuredAppliances: appliances, annotated: facts.NewMap[string, annotatedRanges](d, same)}
 }
 
 // setClusterNetwork stores a ClusterUserDefinedNetwork; nil means that it is gone.
@@ -90,9 +92,18 @@ func (s *staticRanges) grantRequest(network, namespace string, request *podnet.S
 	return grant, nil
 }
 
-// ipv4Prefixes returns the IPv4 ranges that a network reserves for static addresses.
-func (s *staticRanges) ipv4Prefixes(network string) []netip.Prefix {
-	return ipv4PrefixesOf(s.forNetwork(network))
+// onSegment returns the ranges of a network, followed by those of the other networks on its segment.
+func (s *staticRanges) onSegment(network string) staticrange.Ranges {
+	ranges := s.forNetwork(network)
+	for _, other := range s.networks.neighbors.Get(network) {
+		ranges = append(ranges, s.forNetwork(other)...)
+	}
+	return ranges
+}
+
+// isOpenOnSegment reports whether any network on a network's segment lets guests adopt an address.
+func (s *staticRanges) isOpenOnSegment(network string, a netip.Addr) bool {
+	return slices.ContainsFunc(s.onSegment(network), func(r staticrange.Range) bool { return r.Adoption != nil && r.Contains(a) })
 }
 
 // openRanges returns those ranges of a network that are open to adoption.

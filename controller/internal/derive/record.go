@@ -48,7 +48,7 @@ func (pr *portRecords) recordEdit(k rowgroup.Key, out Outcome) *RecordEdit {
 	}
 	var want *portRecord
 	if row.present && row.plugin == pr.objects.plugin && pr.needsRecord(k, p, e, row) {
-		want = pr.recordFor(k, p, row)
+		want = pr.recordFor(k, p, e, row)
 	}
 	if deepEqual(want, e.record) {
 		return nil
@@ -67,7 +67,7 @@ func (pr *portRecords) mayEditRecord(p *pod, e annotationEntry) bool {
 
 // recordFor returns the backup copy of a port's row for the pod's annotation, or nil if the network's settings are not
 // known.
-func (pr *portRecords) recordFor(k rowgroup.Key, p *pod, row rowSummary) *portRecord {
+func (pr *portRecords) recordFor(k rowgroup.Key, p *pod, e annotationEntry, row rowSummary) *portRecord {
 	s := pr.rows.lastKnownSettings(row.network)
 	if nads := pr.networks.served.Get(row.network); len(nads) > 0 {
 		s = nads[0].settings()
@@ -75,6 +75,7 @@ func (pr *portRecords) recordFor(k rowgroup.Key, p *pod, row rowSummary) *portRe
 	if s.netConf(row.network, k.NAD()) == nil {
 		return nil
 	}
+	isStarting := !pr.networks.anyPodOfNIC(p, e, (*pod).wasAttached)
 	return &portRecord{
 		Plugin:     pr.objects.plugin,
 		Zone:       pr.objects.zone,
@@ -88,6 +89,8 @@ func (pr *portRecords) recordFor(k rowgroup.Key, p *pod, row rowSummary) *portRe
 		Stations:   row.stations,
 		Disabled:   row.disabled,
 		Policies:   strings.Join(slices.Sorted(pr.policies.retained.Get(namespaceOnNetwork{row.network, k.Namespace()}.String())), " "),
+
+		StartedInConflict: (isStarting || pr.arbiter.startedInConflict(k)) && pr.arbiter.hasAddressConflict(k, e, row.network),
 	}
 }
 

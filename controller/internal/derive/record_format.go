@@ -35,9 +35,18 @@ type portRecord struct {
 	VirtualIPs string `json:"virtual_ips,omitempty"`
 	Stations   string `json:"stations,omitempty"`
 	Disabled   bool   `json:"disabled,omitempty"`
+	// StartedInConflict means that the port was admitted while another one wanted one of its addresses. That tells it from
+	// a port that was already running beside a duplicate on another network.
+	StartedInConflict bool `json:"started_in_conflict,omitempty"`
+
 	// Policies lists the names of the namespace's policies that stay on the network although their NAD is deleted or
 	// rejected, separated by spaces.
 	Policies string `json:"policies,omitempty"`
+}
+
+// row returns the summary of the row that the record is a copy of.
+func (r *portRecord) row() rowSummary {
+	return rowSummary{present: true, network: r.Network, mac: r.MAC, clientID: r.ClientID, addrs: r.Addresses, virtual: r.VirtualIPs, stations: r.Stations, disabled: r.Disabled}
 }
 
 // parseRecords returns the valid backup copies of ports' rows in a pod's annotation, by NAD key.

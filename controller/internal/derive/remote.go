@@ -46,7 +46,7 @@ func (rp *remotePorts) neededLabels(nad, namespace string) func(packed.Map) bool
 	if status.conf == nil {
 		return func(packed.Map) bool { return false }
 	}
-	if rp.guards.hasGuests(status.network) || rp.networks.layoutOf(status.conf).hasNodePorts() {
+	if len(rp.guards.guardedNetworks(status.network)) > 0 || rp.networks.layoutOf(status.conf).hasNodePorts() {
 		return func(packed.Map) bool { return true }
 	}
 	isPeer := rp.policies.peerMatcher(status.network, namespace)

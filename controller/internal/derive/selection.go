@@ -4,8 +4,6 @@
 package derive
 
 import (
-	"strings"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -39,8 +37,8 @@ func newPortPolicyMatcher(st *State) *portPolicyMatcher {
 type policyView struct {
 	network string // "" if no policy or QoS can select the port
 	port    string // the row's name; "" for a port in another zone
-	// addrs are the port's own addresses, and virtual its virtual IPs and the addresses of its stations.
-	addrs, virtual []string
+	// addrs are the port's own addresses, its virtual IPs and the addresses of its stations.
+	addrs []string
 	// unknownAddresses means that the pod may use addresses that are not known.
 	unknownAddresses bool
 	// attaching means that the port belongs to a pod without a VM, and has yet to get its first address.
@@ -62,33 +60,30 @@ func (sel *portPolicyMatcher) policyViewOf(k rowgroup.Key) policyView {
 	switch d := sel.podPorts.desiredPort(k); {
 	case len(d.Rows.Ports) > 0:
 		row := d.Rows.Ports[0]
-		out = policyView{network: row.ExternalIDs[sel.networks.idPrefix+"network"], port: row.Name, addrs: podnet.Texts(d.addrs), virtual: podnet.Texts(d.virtual)}
+		out = policyView{network: row.ExternalIDs[sel.networks.idPrefix+"network"], port: row.Name, addrs: podnet.Texts(d.addrs)}
 		e, _ := p.entry(k)
 		out.attaching = p.vm == "" && p.isAttaching(e)
 	case d.Keep && row.present:
-		out.addrs, out.virtual = strings.Fields(row.addrs), append(strings.Fields(row.virtual), row.stationAddrs()...)
+		out.addrs = row.allAddrs()
 		out.unknownAddresses = row.unknownAddresses
 	case sel.objects.locationOf(p) != inOurZone:
 		if r := sel.networks.nads.Get(k.NAD()); r.conf != nil && (!row.present || row.network == r.network) {
 			out.network = r.network
-			out.addrs, out.virtual = sel.addressesInOtherZone(k, r.network)
+			out.addrs = sel.addressesInOtherZone(k, r.network)
 		}
 	}
 	return out
 }
 
-func (sel *portPolicyMatcher) addressesInOtherZone(k rowgroup.Key, network string) (own, virtual []string) {
+func (sel *portPolicyMatcher) addressesInOtherZone(k rowgroup.Key, network string) []string {
 	p, e, ok := sel.objects.annotationEntryOf(k)
 	if !ok {
-		return nil, nil
+		return nil
 	}
 	if s := sel.migrations.stateOf(k, p, e); s.disabled && !s.arrived {
-		return nil, nil
+		return nil
 	}
-	addrs, _, _ := sel.arbiter.allowedAddresses(k, e, network)
-	shared, _ := sel.arbiter.allowedVirtualIPs(k, e, network)
-	shared = append(shared, addressesOf(sel.arbiter.existingStations(p, e, network))...)
-	return podnet.Texts(addrs), podnet.Texts(shared)
+	return podnet.Texts(sel.arbiter.allowedOnPort(p, e, network).Addrs())
 }
 
 // policyMemberships returns the port groups and address sets of policies and QoS that a port belongs to.

@@ -87,7 +87,7 @@ func New(o Options) *State {
 	st.members = newGroupMemberships(d)
 	st.gateways = newGatewayChassisFinder(d, st.objects, o.NoSouthbound)
 	st.networks = newNetworks(st)
-	st.ranges = newStaticRanges(d, o.StaticRanges, o.Appliances)
+	st.ranges = newStaticRanges(d, st.networks, o.StaticRanges, o.Appliances)
 	st.adopted = newAdoptionRecords(d)
 	st.adopted.needed = st.ranges.anyConfiguredOpen()
 	st.arbiter = newAddressArbiter(st)

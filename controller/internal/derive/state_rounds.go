@@ -136,7 +136,7 @@ func (st *State) membershipsOf(k rowgroup.Key) []membership {
 	if p == nil || network == "" {
 		return out
 	}
-	mayOpen := p.guestSetsIPv4(e) || e.maxStations() > 0
+	mayOpen := e.guestSetsIPv4() || e.maxStations() > 0
 	if mayOpen && st.objects.locationOf(p) == inOurZone || p.vm != "" && h.needsAntiSpoofingACLs() || h.openStations != "" {
 		out = append(out, st.guards.addressSetsOfGuestPort(k, network)...)
 	}

@@ -30,6 +30,25 @@ const (
 	Virtual
 	// Adopted is an address from a static range that a guest has taken by using it.
 	Adopted
+	// Learned is an IPv4 address that a guest claims by ARP. It has this source only while the controller decides about
+	// it, and is listed as a Lease afterwards.
+	Learned
+)
+
+// Rival is a set of things that can outrank a port's claim to an address, however old that claim is.
+type Rival uint8
+
+const (
+	// AnyPort is every other port that has or wants the address, even one on a dead node or of the same VM.
+	AnyPort Rival = 1 << iota
+	// StaticRange is a static range with the address. It doesn't outrank what a plain pod has got from a server, or an
+	// address that is derived from the MAC address.
+	StaticRange
+	// AdoptionRecord is the record that another NIC has adopted the address, whether its VM runs or not.
+	AdoptionRecord
+	// GatewayOrServer is a gateway or DHCP server with the address. It outranks only requests, because a workload may
+	// itself become the gateway.
+	GatewayOrServer
 )
 
 // rules says how the addresses of each source are treated.
@@ -41,12 +60,15 @@ var rules = [...]struct {
 	// followsLease means that the address is only as certain as the DHCPv4 client's state. While that is open or lost, the
 	// claims of all other ports outrank it.
 	followsLease bool
+	// yieldsTo is what outranks the address on its segment.
+	yieldsTo Rival
 }{
-	Lease:       {followsLease: true},
-	DynamicIPv6: {},
-	Static:      {needsGrant: true},
-	Virtual:     {needsGrant: true, shared: true},
-	Adopted:     {needsGrant: true},
+	Lease:       {followsLease: true, yieldsTo: AdoptionRecord},
+	Learned:     {yieldsTo: AnyPort | StaticRange | GatewayOrServer},
+	DynamicIPv6: {yieldsTo: StaticRange | AdoptionRecord},
+	Static:      {needsGrant: true, yieldsTo: AdoptionRecord},
+	Virtual:     {needsGrant: true, shared: true, yieldsTo: AdoptionRecord},
+	Adopted:     {needsGrant: true, yieldsTo: AdoptionRecord | GatewayOrServer},
 }
 
 // Phase says how far an address has got.
@@ -77,6 +99,11 @@ type Address struct {
 	Phase  Phase
 }
 
+// Request returns an address that a port doesn't have yet, and asks for.
+func Request(source Source, a netip.Addr) Address {
+	return Address{Prefix: host(a), Source: source, Phase: Requested}
+}
+
 // Addr returns the address without its prefix length.
 func (a Address) Addr() netip.Addr { return a.Prefix.Addr() }
 
@@ -98,6 +125,14 @@ func (a Address) HasGrant() bool {
 
 // FollowsLease reports whether the right to the address depends on the DHCPv4 client's lease.
 func (a Address) FollowsLease() bool { return rules[a.Source].followsLease }
+
+// YieldsTo reports whether a rival outranks the address.
+func (a Address) YieldsTo(rival Rival) bool {
+	if rival == GatewayOrServer && a.Phase != Requested {
+		return false
+	}
+	return rules[a.Source].yieldsTo&rival != 0
+}
 
 // Client holds the fields of an entry that list the addresses of one MAC address: the NIC's, or a station's.
 type Client struct {

@@ -1,0 +1,190 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Every IP address passes admit, whatever its source: when a port asks for it, and for as long as the port has it. The table
+// in package portaddr says which checks apply to which source.
+
+var (
+	errInStaticRange   = errors.New("it is in a static range")
+	errGatewayOrServer = errors.New("it is the gateway's or the DHCP server's")
+	errRecordsUnread   = errors.New("the records of adopted addresses have not been read")
+)
+
+// unusableError says that no pod on a network can have an address.
+type unusableError struct {
+	addr netip.Addr
+	why  error
+}
+
+func (e unusableError) Error() string { return fmt.Sprintf("no pod can have %s: %v", e.addr, e.why) }
+
+// inUseError says that another port has an address, or is about to get it.
+type inUseError struct {
+	addr   netip.Addr
+	holder rowgroup.Key
+}
+
+func (e inUseError) Error() string {
+	return fmt.Sprintf("%s is in use by pod %s (attachment %s)", e.addr, e.holder.PodName(), e.holder.NADKey())
+}
+
+// admit returns an error if a client can't have an address on a network.
+func (arb *addressArbiter) admit(e annotationEntry, network string, a portaddr.Address) error {
+	if err := arb.networks.layoutOfPort(e.key).checkAddress(a.Addr()); err != nil {
+		return unusableError{a.Addr(), err}
+	}
+	if err := arb.checkRivals(e, network, a); err != nil {
+		return err
+	}
+	if a.YieldsTo(portaddr.AdoptionRecord) && arb.mayBeReserved(e, network, a.Addr()) {
+		return errRecordsUnread
+	}
+	if holder, ok := arb.holderOfIP(e, network, a); ok {
+		return inUseError{a.Addr(), holder}
+	}
+	return nil
+}
+
+// checkRivals returns an error if something outranks a client's claim to an address. A range or record of another network
+// takes no address from a port that has it, because it didn't apply to that port up to v0.4.0.
+func (arb *addressArbiter) checkRivals(e annotationEntry, network string, a portaddr.Address) error {
+	ofNeighbor, err := arb.findRival(e, network, a)
+	if !ofNeighbor {
+		return err
+	}
+	if p, nic, ok := arb.objects.annotationEntryOf(e.key); ok && arb.hasIP(p, nic, a.Addr()) {
+		return nil
+	}
+	return err
+}
+
+// findRival returns an error that describes the first of the rivals to which an address yields, or nil if there is none.
+// ofNeighbor means that it is a range or record of another network on the segment.
+func (arb *addressArbiter) findRival(e annotationEntry, network string, a portaddr.Address) (ofNeighbor bool, err error) {
+	ip := a.Addr()
+	if a.YieldsTo(portaddr.AnyPort) {
+		if holder, ok := arb.anyOtherPortWithIP(e.key, network, ip); ok {
+			return false, inUseError{ip, holder}
+		}
+	}
+	if a.YieldsTo(portaddr.StaticRange) && e.isVM && podnet.MACOf(ip).String() != e.mac && arb.ranges.onSegment(network).Contains(ip) {
+		return !arb.ranges.forNetwork(network).Contains(ip), errInStaticRange
+	}
+	if a.YieldsTo(portaddr.AdoptionRecord) {
+		if r := arb.recordAgainst(e, network, ip); r != nil {
+			return r.Network != network, arb.checkRecord(e, r)
+		}
+	}
+	if a.YieldsTo(portaddr.GatewayOrServer) && arb.isGatewayOrServer(e.key, network, ip) {
+		return false, errGatewayOrServer
+	}
+	return false, nil
+}
+
+// isGatewayOrServer reports whether an address is that of a gateway or DHCP server on a port's segment.
+func (arb *addressArbiter) isGatewayOrServer(k rowgroup.Key, network string, a netip.Addr) bool {
+	for nad := range arb.ports.nadsByGateway.Get(a.String()) {
+		if nad == k.NAD() || arb.networks.shareSegment(network, arb.networks.nads.Get(nad).network) {
+			return true
+		}
+	}
+	return slices.Contains(arb.networks.layoutOfPort(k).gatewayAndServer(), a)
+}
+
+// allowedAddresses returns those of a client's addresses that its port may use, and the problems with the rest. If two ports
+// want the same address, only one gets it, and both pods get a problem. clientTaken means that another port holds the DHCP
+// client identifier. The client then gets no address of its own, because the lease belongs to that other port.
+func (arb *addressArbiter) allowedAddresses(e annotationEntry, network string) (allowed portaddr.List, problems []problem.Problem, clientTaken bool) {
+	problems = arb.clientIDProblems(e, network)
+	clientTaken = len(problems) > 0
+	ipv4, ipv6 := arb.networks.portHasIPv4(e, network), arb.networks.portHasIPv6(e, network)
+	for _, a := range e.clientAddresses() {
+		ip := a.Addr()
+		if !a.IsUsed() || a.IsOwn() && clientTaken || ip.Is4() && !ipv4 || ip.Is6() && !ipv6 {
+			continue
+		}
+		if err := arb.admit(e, network, a); err != nil {
+			problems = append(problems, arb.rejectionProblems(e, network, ip, err)...)
+			continue
+		}
+		allowed = append(allowed, a)
+		problems = append(problems, arb.contestProblems(e, network, ip)...)
+	}
+	return allowed, problems, clientTaken
+}
+
+// allowedOnPort returns the addresses that a port and its present stations may use, in whichever zone it is.
+func (arb *addressArbiter) allowedOnPort(p *pod, e annotationEntry, network string) portaddr.List {
+	allowed, _, _ := arb.allowedAddresses(e, network)
+	stations, _ := arb.admitStations(p, e, network, false)
+	for _, s := range stations {
+		if len(s.addrs) > 0 {
+			allowed = append(allowed, s.entry.clientAddresses()...)
+		}
+	}
+	return slices.DeleteFunc(allowed, func(a portaddr.Address) bool { return arb.isRejectedByItsZone(p, e, a.Addr()) })
+}
+
+// rejectionProblems returns what to report about an error of admit for an address that a client uses.
+func (arb *addressArbiter) rejectionProblems(e annotationEntry, network string, ip netip.Addr, err error) []problem.Problem {
+	prefix := fmt.Sprintf("OVN doesn't let this pod use address %s on network %q", ip, network)
+	out := problem.New(object.Pod(e.key.PodName()), podevent.AddressInUse, fmt.Sprintf("%s: %v", prefix, err))
+	out.Fact = podevent.Fact{Attachment: e.key.NADKey(), Address: ip}
+	var inUse inUseError
+	var unusable unusableError
+	switch {
+	case errors.As(err, &inUse):
+		// Older node daemons parse this message: see podevent's text.go.
+		out.Message = fmt.Sprintf("address %s on network %q is in use by pod %s (attachment %s): OVN doesn't let this pod use it",
+			ip, network, inUse.holder.PodName(), inUse.holder.NADKey())
+		out.Fact.Holder = asHolder(inUse.holder)
+	case errors.As(err, &unusable):
+		out.Message = fmt.Sprintf("%s: %v", prefix, unusable.why)
+		if _, ofNode := errors.AsType[nodeAddressError](unusable.why); !ofNode {
+			return []problem.Problem{problem.New(out.Object, podevent.AddressRefused, out.Message)}
+		}
+		out.Reserved = ip.String() // a node's address counts as in use, so that an ADD declines its lease and gets another
+	case errors.Is(err, errInStaticRange):
+		out.Reason = podevent.AddressRefused
+		out.Message = fmt.Sprintf("network %q: the guest uses %s, which is in a static range and was not granted to it: OVN doesn't let it use the address", network, ip)
+		out.Advisory = slices.ContainsFunc(e.clientAddresses().Own(), func(other portaddr.Address) bool {
+			return other.Addr().IsGlobalUnicast() && arb.checkRivals(e, network, other) == nil
+		})
+	case errors.Is(err, errRecordsUnread):
+		if arb.adopted.readErr == nil {
+			return nil
+		}
+		message := fmt.Sprintf("%s yet, because the records of adopted addresses can't be read: %v", prefix, arb.adopted.readErr)
+		out = problem.New(out.Object, podevent.AdoptionNotRecorded, message)
+	}
+	return []problem.Problem{out}
+}
+
+// contestProblems returns a problem if another port wants an IP address that a client may use.
+func (arb *addressArbiter) contestProblems(e annotationEntry, network string, ip netip.Addr) []problem.Problem {
+	if arb.ports.byIP.HasOnly(ip.String(), e.key) {
+		return nil
+	}
+	other, ok := arb.otherUserOfIP(e, network, ip)
+	if !ok {
+		return nil
+	}
+	return []problem.Problem{problem.New(object.Pod(e.key.PodName()), podevent.AddressContested, fmt.Sprintf(
+		"address %s on network %q is also claimed by pod %s (attachment %s): this pod keeps it", ip, network, other.PodName(), other.NADKey()))}
+}

@@ -1,0 +1,152 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"iter"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// holderOfIP returns the port that keeps a client from having an IP address. Between two ports that both claim it, the stronger
+// claim wins. A request displaces no port, and loses against the request of an older pod.
+func (arb *addressArbiter) holderOfIP(e annotationEntry, network string, a portaddr.Address) (rowgroup.Key, bool) {
+	k, ip := e.key, a.Addr()
+	if a.Phase != portaddr.Requested {
+		if arb.ports.byIP.HasOnly(ip.String(), k) {
+			return rowgroup.Key{}, false
+		}
+		return arb.strongerClaimant(k, network, arb.otherClaimants(e, ip), func(k rowgroup.Key) addressClaim { return arb.claimOfIP(k, ip) })
+	}
+	if arb.sharingPortHasVirtualIP(e, ip) {
+		return rowgroup.Key{}, false // the pods that share it already have it, so any other claimant is rejected
+	}
+	if holder, ok := arb.otherUserOfIP(e, network, ip); ok {
+		return holder, true
+	}
+	return arb.firstConflictingPort(k, network, arb.ports.byRequest.Get(ip.String()), func(other rowgroup.Key) bool {
+		competitor, theirs, _ := arb.objects.annotationEntryOf(other)
+		_, err := arb.ranges.grantRequest(arb.networks.networkOfPort(other), other.Namespace(), theirs.static)
+		request := addressClaim{wants: true}
+		return err == nil && !e.sharesVirtualIP(theirs, ip) && !arb.objects.onDeadNode(competitor) && arb.hasPrecedence(other, request, k, request)
+	})
+}
+
+// anyOtherPortWithIP returns a port on the segment, other than k, whose entry or row has an IP address.
+func (arb *addressArbiter) anyOtherPortWithIP(k rowgroup.Key, network string, ip netip.Addr) (rowgroup.Key, bool) {
+	for _, other := range slices.SortedFunc(arb.ports.byIP.Get(ip.String()), rowgroup.Key.Compare) {
+		if other != k && arb.networks.isOnSegmentOf(other, network) {
+			return other, true
+		}
+	}
+	return rowgroup.Key{}, false
+}
+
+// isListedByOtherNIC reports whether an entry on the segment lists an IP address as its own, and doesn't have this MAC address.
+// No client should then ask for it: a DHCP server that has lost its database would lease it, and the controller reject it.
+func (arb *addressArbiter) isListedByOtherNIC(mac, network string, ip netip.Addr) bool {
+	for port := range arb.ports.byIP.Get(ip.String()) {
+		_, e, ok := arb.objects.annotationEntryOf(port)
+		if ok && e.mac != mac && e.portAddresses().Has(ip, portaddr.Address.IsOwn) && arb.networks.isOnSegmentOf(port, network) {
+			return true
+		}
+	}
+	return false
+}
+
+// otherUserOfIP returns another port on the segment that still wants an IP address, and doesn't share it with e. An
+// attachment that doesn't have the address yet can't get it then, whatever its source.
+func (arb *addressArbiter) otherUserOfIP(e annotationEntry, network string, ip netip.Addr) (rowgroup.Key, bool) {
+	return arb.firstConflictingPort(e.key, network, arb.otherClaimants(e, ip), func(other rowgroup.Key) bool { return arb.stillWantsIP(other, ip) })
+}
+
+// stillWantsIP reports whether a port wants an IP address, and has not abandoned it.
+func (arb *addressArbiter) stillWantsIP(k rowgroup.Key, ip netip.Addr) bool {
+	p, e, ok := arb.objects.annotationEntryOf(k)
+	a, wanted := arb.wantedAddress(e, ip)
+	return ok && wanted && !arb.isAbandoned(p, e.clientWithMAC(a.MAC))
+}
+
+// otherClaimants returns the ports that have or want an IP address, except those that share it with e as a virtual IP.
+func (arb *addressArbiter) otherClaimants(e annotationEntry, a netip.Addr) iter.Seq[rowgroup.Key] {
+	return func(yield func(rowgroup.Key) bool) {
+		for other := range arb.ports.byIP.Get(a.String()) {
+			if _, theirs, ok := arb.objects.annotationEntryOf(other); ok && e.sharesVirtualIP(theirs, a) {
+				continue
+			}
+			if !yield(other) {
+				return
+			}
+		}
+	}
+}
+
+// claimOfIP returns a port's claim to an IP address.
+func (arb *addressArbiter) claimOfIP(k rowgroup.Key, ip netip.Addr) addressClaim {
+	p, nic, ok := arb.objects.annotationEntryOf(k)
+	a, wanted := arb.wantedAddress(nic, ip)
+	if !ok || !wanted {
+		// The pod doesn't want the address, but its row may still have it.
+		return addressClaim{has: arb.rows.Get(k).hasAddr(ip), weak: true}
+	}
+	e := nic.clientWithMAC(a.MAC)
+	unconfirmed := a.FollowsLease() && (a.Phase != portaddr.Confirmed || arb.usesOthersClientID(k, p, e))
+	presumed := arb.objects.locationOf(p) != inOurZone && !arb.objects.recordedRow(p, nic).hasAddr(ip)
+	return addressClaim{wants: true, has: arb.hasIP(p, nic, ip), presumed: presumed, weak: unconfirmed || arb.isAbandoned(p, e)}
+}
+
+// wantedAddress returns an IP address from a port's list, if the attachment or one of its stations may ask to use it.
+func (arb *addressArbiter) wantedAddress(e annotationEntry, ip netip.Addr) (portaddr.Address, bool) {
+	for _, a := range e.portAddresses() {
+		if a.Addr() == ip && isClaimed(a) && arb.checkRivals(e, arb.networks.networkOfPort(e.key), a) == nil {
+			return a, true
+		}
+	}
+	return portaddr.Address{}, false
+}
+
+// hasIP reports whether the port of an active pod already has an address that it wants. If a VM has the address in one
+// of its pods, it counts as having it in all of them, so no other pod can take the address during a migration.
+func (arb *addressArbiter) hasIP(p *pod, e annotationEntry, a netip.Addr) bool {
+	if arb.objects.usedWithoutDatabase() {
+		return true // an Observer has no rows to check, and even a granted but unused static address may have come first
+	}
+	has := func(p *pod, e annotationEntry) bool { return arb.portHasIP(p, e, a) }
+	return arb.networks.anyPodOfNIC(p, e, has) || arb.sharingPortHasVirtualIP(e, a)
+}
+
+// portHasIP reports whether an attachment's own port has an IP address. The rows of other zones are not visible, so a port
+// there counts as having the addresses in its entry until its controller rejects them. A grant alone doesn't count,
+// because two zones may have granted the address at the same moment.
+func (arb *addressArbiter) portHasIP(p *pod, nic annotationEntry, a netip.Addr) bool {
+	e := nic.clientWithAddr(a)
+	switch {
+	case !e.usesAddr(a):
+		return false
+	case arb.networks.lastKnownPort(e.key).hasAddr(a):
+		return true
+	case arb.objects.locationOf(p) == inOurZone, p.launcher.Awaited(), arb.isRejectedByItsZone(p, nic, a):
+		return false
+	}
+	return e.hasAddr(a) || e.State != ""
+}
+
+// isRejectedByItsZone reports whether the controller of another zone says that its port doesn't have an IP address. A port
+// record lists all addresses of an enabled port, whereas a report has only the first few rejections.
+func (arb *addressArbiter) isRejectedByItsZone(p *pod, nic annotationEntry, a netip.Addr) bool {
+	if arb.objects.locationOf(p) == inOurZone {
+		return false
+	}
+	if row := arb.objects.recordedRow(p, nic); row.present && !row.disabled {
+		return !row.hasAddr(a)
+	}
+	return nic.report.Plugin == arb.objects.plugin && slices.ContainsFunc(nic.report.Problems, func(reported entryproblem.Problem) bool {
+		return reported.Fact.Address == a || reported.Reason == podevent.MACAddressInUse
+	})
+}
