@@ -29,7 +29,7 @@ func TestDeviceFromDRA(t *testing.T) {
 		return &podresources.PodResources{Namespace: "default", Name: pod, Containers: []*podresources.ContainerResources{container}}
 	}
 	socket, _ := kubelet.ServePodResources(t, claims("owner", "a", "vf-7"), claims("former", "b", "vf-7"), claims("named", "c", likeAddress))
-	api := kube.New(t, kube.Options{})
+	api := kube.New(t, kube.Options{Audit: dropsEvents()})
 	n := newNICIn(t, site.Options{
 		Kube:           api,
 		NodeArgs:       []string{representor, "--pod-resources", socket},

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -88,6 +89,9 @@ func (w *world) problems(object string) eventList {
 // eventsOn returns the Events of both daemons on an object, from the Kubernetes API or from the directory.
 func (w *world) eventsOn(kind, namespace, name string) eventList {
 	w.t.Helper()
+	if w.controlPlane != nil && dropsEvents() {
+		return w.droppedEventsOn(kind, namespace, name)
+	}
 	if w.controlPlane != nil {
 		selector := fmt.Sprintf("involvedObject.kind=%s,involvedObject.name=%s", kind, name)
 		list, err := w.controlPlane.Client.CoreV1().Events(namespace).List(w.t.Context(), metav1.ListOptions{FieldSelector: selector})
@@ -118,10 +122,6 @@ func (w *world) matchingEvents(events eventList, reason, text string) eventList 
 // waitForEventIn waits until list returns an Event with this reason whose message contains text.
 func (w *world) waitForEventIn(object, reason, text string, list func() eventList) {
 	w.t.Helper()
-	if w.eventsDropped {
-		w.t.Logf("not waiting for the Event %s on %s, because all Events are dropped", reason, object)
-		return
-	}
 	poll.Eventually(w.t, func() error {
 		events := list()
 		if len(w.matchingEvents(events, reason, text)) == 0 {
@@ -160,9 +160,23 @@ func (w *world) assertNoEvent(pod *corev1.Pod, reason string) {
 	}
 }
 
-// dropEventsEnv is the environment variable that, unless it is empty, makes every site with an API server drop all Events.
-// With testenv.InterconnectEnv, that is nearly every site.
-const dropEventsEnv = "TEST_DROP_EVENTS"
+// dropsEvents reports whether every site with an API server drops all Events. With testenv.InterconnectEnv, that is nearly
+// every site.
+func dropsEvents() bool { return os.Getenv("TEST_DROP_EVENTS") != "" }
+
+// droppedEventsOn returns the Events that the daemons have tried to create on an object, from the audit log. So a
+// scenario can wait for an Event that no daemon can read.
+func (w *world) droppedEventsOn(kind, namespace, name string) (events eventList) {
+	w.t.Helper()
+	requests, err := w.controlPlane.Requests(time.Time{})
+	w.must(err)
+	for _, r := range requests {
+		if e := r.Event; e != nil && e.InvolvedObject.Kind == kind && e.Namespace == namespace && e.InvolvedObject.Name == name {
+			events = append(events, *e)
+		}
+	}
+	return events
+}
 
 const rejectAllEvents = `
 apiVersion: admissionregistration.k8s.io/v1
@@ -178,7 +192,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: {name: no-events}
 spec: {policyName: no-events, validationActions: [Deny]}`
 
-// dropEvents makes the API server reject every Event from now on. The world then no longer waits for Events.
+// dropEvents makes the API server reject every Event from now on.
 func (w *world) dropEvents() {
 	w.t.Helper()
 	w.apply(rejectAllEvents)
@@ -190,5 +204,4 @@ func (w *world) dropEvents() {
 		}
 		return nil
 	})
-	w.eventsDropped = true
 }

@@ -76,7 +76,7 @@ func applyForm(t *testing.T, o *site.Options) {
 	o.Overlays = "../../deploy/overlays"
 	o.Lab.ZonePerNode = form == installation.Interconnect
 	if o.Kube == nil {
-		o.Kube = kube.New(t, kube.Options{})
+		o.Kube = kube.New(t, kube.Options{Audit: dropsEvents()})
 		// A test that was written for files doesn't wait for the Lease of a controller that it has killed.
 		o.ControllerArgs = append([]string{"--leader-elect=false"}, o.ControllerArgs...)
 	}

@@ -29,7 +29,7 @@ type kubeWorld struct {
 
 func newKubeWorld(t *testing.T, o site.Options) kubeWorld {
 	t.Helper()
-	o.Kube = kube.New(t, kube.Options{})
+	o.Kube = kube.New(t, kube.Options{Audit: dropsEvents()})
 	// A controller ends when it loses its Lease, which it can't renew while the API is away or slow.
 	o.ControllerArgs = append([]string{"--leader-elect-lease-duration", "5m"}, o.ControllerArgs...)
 	return kubeWorld{newWorld(t, o), o.Kube}

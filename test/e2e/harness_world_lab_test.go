@@ -7,7 +7,6 @@ package e2e
 
 import (
 	"maps"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -28,8 +27,6 @@ type world struct {
 	sourceFlag string
 	// vms makes newPod create launcher pods, for virtual machines of the given names.
 	vms bool
-	// eventsDropped says that the API server rejects all Events.
-	eventsDropped bool
 	// probed and marks count the probes and markers so far.
 	probed, marks uint16
 }
@@ -47,7 +44,7 @@ func newWorld(t *testing.T, o site.Options) *world {
 	s := site.New(t, o)
 	w := &world{Site: s, t: t, controlPlane: o.Kube}
 	w.sourceFlag = w.findSourceFlag()
-	if o.Kube != nil && os.Getenv(dropEventsEnv) != "" {
+	if o.Kube != nil && dropsEvents() {
 		w.dropEvents()
 	}
 	if s.Lab.Overlay != nil {

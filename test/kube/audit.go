@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 )
 
 // auditPolicy records each request once, at its end; a watch also at its start.
@@ -18,6 +20,7 @@ kind: Policy
 omitStages: [RequestReceived]
 rules:
 - {level: None, userGroups: ["system:masters"]}
+- {level: Request, verbs: [create], resources: [{resources: [events]}]}
 - {level: Metadata}
 `
 
@@ -42,6 +45,8 @@ type Request struct {
 	// Received is when the request came. Took is how long the answer took, or for a watch its first bytes.
 	Received time.Time
 	Took     time.Duration
+	// Event is set if the request tried to create one.
+	Event *corev1.Event
 }
 
 // auditEvent is an Event of audit.k8s.io/v1.
@@ -49,6 +54,7 @@ type auditEvent struct {
 	Stage, Verb, RequestURI                  string
 	User                                     struct{ Username string }
 	RequestReceivedTimestamp, StageTimestamp time.Time
+	RequestObject                            *corev1.Event
 }
 
 // Requests returns the requests that have come since a time, except those of administrators. It needs Options.Audit.
@@ -74,6 +80,7 @@ func (c *ControlPlane) Requests(since time.Time) ([]Request, error) {
 			User:     e.User.Username,
 			Verb:     e.Verb,
 			URI:      e.RequestURI,
+			Event:    e.RequestObject,
 			Received: e.RequestReceivedTimestamp,
 			Took:     e.StageTimestamp.Sub(e.RequestReceivedTimestamp),
 		})
