@@ -133,6 +133,24 @@ func TestRejectedAddressIsInNoSetOfOtherZone(t *testing.T) {
 	}
 }
 
+func TestRejectedStationLeavesAddressOfNICInSets(t *testing.T) {
+	inTwoZones(t, lifecycleRanges, func(one, two *bench) {
+		two.change(everybody + "\n---\n" + inSecondZone(fixture.Pod("p3", otherMAC, "192.0.2.3/24")))
+		g := one.startAdopter("ns", 1)
+		g.adopt(10)
+		g.edit(func(e *podnet.Entry) {
+			e.Static = &podnet.Static{Appliance: &podnet.Appliance{All: true}}
+			e.Stations = []podnet.Station{station(stationA, podnet.StateBound, 10)}
+		})
+		if !g.entry().Admission.HasConflict(stationA) {
+			t.Error("the station's address is not rejected")
+		}
+		if len(two.setsWith("192.0.2.10")) == 0 {
+			t.Error("the NIC's address is in no set of the other zone")
+		}
+	})
+}
+
 func TestOlderPodOfOtherZoneDisplacesNoHolder(t *testing.T) {
 	inTwoZones(t, "[]", func(one, two *bench) {
 		one.change(entryPod("ns", 2, hasLease))

@@ -147,6 +147,10 @@ func (arb *addressArbiter) isRejectedByItsZone(p *pod, nic annotationEntry, a ne
 		return !row.hasAddr(a)
 	}
 	return nic.report.Plugin == arb.objects.plugin && slices.ContainsFunc(nic.report.Problems, func(reported entryproblem.Problem) bool {
+		isAboutStation := reported.Advisory && reported.Reason == podevent.AddressInUse
+		if isAboutStation && nic.usesAddr(a) {
+			return false
+		}
 		return reported.Fact.Address == a || reported.Reason == podevent.MACAddressInUse
 	})
 }
