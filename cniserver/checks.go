@@ -18,6 +18,7 @@ const (
 	checkRemoval       reconcile.Name = "finish removal"
 	checkLostLease     reconcile.Name = "resume lease"
 	checkRecordCopy    reconcile.Name = "copy record"
+	checkGuestPod      reconcile.Name = "reread guest's pod"
 )
 
 const (
@@ -82,6 +83,11 @@ func (s *Server) checks() []reconcile.Check {
 			Failure:  "can't update the copy of an attachment's record in Open vSwitch; will retry",
 		},
 		s.announcer.Check(),
+		{
+			Name: checkGuestPod, Run: reconcile.Once(s.guests.RereadPod), // due when a lost record has been restored
+			Unlocked: true,
+			Failure:  "can't read the pod of a guest whose record was lost; will retry",
+		},
 	}
 	return append(checks, s.ipv6.Checks()...)
 }

@@ -40,6 +40,7 @@ type recordRecoverer struct {
 	interfaces  *podif.Interfaces
 	guests      *guest.Tracker
 	ipv6        *ipv6.Tracker
+	reconciler  *reconcile.Reconciler
 	log         *slog.Logger
 }
 
@@ -60,6 +61,9 @@ func (r *recordRecoverer) restoreRecord(a state.Attachment) error {
 	r.log.Warn("the record of an attachment was lost; restoring it from Open vSwitch", "pod", a.Namespace+"/"+a.Pod, "sandbox", a.ContainerID, "ifname", a.IfName, "state", a.State)
 	if err := r.attachments.Put(a.Key(), a); err != nil || a.State != state.Live {
 		return err
+	}
+	if a.IsVM() {
+		defer r.reconciler.Start(checkGuestPod, a.Key()) // without a record, the pod's updates were ignored
 	}
 	return errors.Join(r.ipv6.Resync(a), r.guests.Resume(a))
 }

@@ -95,7 +95,7 @@ func (s *Server) createComponents() (err error) {
 	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, log: cfg.Log, recorded: map[podEntry][]entryproblem.Problem{}}
 	s.retries = &backgroundRetrier{
 		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, reconciler: s.reconciler, log: cfg.Log,
-		recordRecoverer: &recordRecoverer{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, ipv6: s.ipv6, log: cfg.Log},
+		recordRecoverer: &recordRecoverer{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, ipv6: s.ipv6, reconciler: s.reconciler, log: cfg.Log},
 		undo:            func(ctx context.Context, a state.Attachment) error { return s.undo(ctx, a, s.steps(nil)) },
 		remove:          s.detachWithLockHeld,
 	}

@@ -153,7 +153,9 @@ var longTests = map[string][]string{
 		"TestCycles",
 		"TestMigrationByQEMU",
 		"TestMigrationWithChangedNICsBetweenZones",
+		"TestMigrationWithLateAddress",
 		"TestMigrationWithLateController",
+		"TestMigrationWithLateRecord",
 		// TestWithoutEvents declines addresses too, and TestEventData fails an ADD for one.
 		"TestServerLosesManyLeases",
 		"TestTakenAddressWithoutAnswers",

@@ -42,9 +42,9 @@
 // is absent ([watcher.State.Absent]) until the arrival, as in a pod that has not started yet.
 //
 // For each MAC address of the NIC, the node then sends ARP requests for a next hop, or else router solicitations
-// (announce.go). It repeats them for some minutes, even after a restart. OVN drops them while the port is
-// disabled, so the first answer shows that the port is enabled and that the switches have learned the new location. It
-// uses ARP because that passes policies which deny everything, while RARP doesn't.
+// (announce.go). OVN drops them while the port is disabled, so the first answer shows that the port is enabled and that the
+// switches have learned the new location. Until then the node repeats them for some minutes, even after a restart. It uses
+// ARP because that passes policies which deny everything, while RARP doesn't.
 //
 // # Guests that OVN answers
 //

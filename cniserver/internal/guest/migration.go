@@ -25,6 +25,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
+// sourceTimeout bounds the read of the source pod at an arrival, for which the guest waits.
+const sourceTimeout = 500 * time.Millisecond
+
 // migration is the part of a guestPort that follows a guest's way to it.
 type migration struct {
 	// awaited says that the node has not taken the guest over from another pod yet. hasArrived says that it is about to.
@@ -63,8 +66,15 @@ func (g *Tracker) takeOverGuest(ctx context.Context, a state.Attachment) error {
 	if a.State != state.Live && a.Watched == nil {
 		return fmt.Errorf("the ADD of pod %s/%s is in progress", a.Namespace, a.Pod)
 	}
+	// The controller copies what the guest has gained since the ADD, but it may be down or behind.
+	limited, cancel := context.WithTimeout(ctx, sourceTimeout)
+	defer cancel()
+	source, hasSource, err := g.pods.SourceEntry(limited, a)
+	if err != nil {
+		g.log.Warn("can't read the pod from which a guest has migrated; using the controller's copy of its addresses", "key", a.Key(), "err", err)
+	}
 	var entry podnet.Entry
-	err := g.pods.Annotate(ctx, a, func(old string) (_ string, err error) {
+	err = g.pods.Annotate(ctx, a, func(old string) (_ string, err error) {
 		var ok bool
 		entry, ok, err = podnet.EntryIn(old, a.NADKey)
 		if !ok || err != nil {
@@ -74,6 +84,9 @@ func (g *Tracker) takeOverGuest(ctx context.Context, a state.Attachment) error {
 			entry = g.pods.WithWallClock(a.WithIPv6(podapi.GuestEntry(a, a.Watched.State.Published)))
 		}
 		entry.Migration = cmp.Or(entry.Migration, &podnet.Migration{})
+		if hasSource && !entry.Migration.Arrived {
+			entry.FollowLease(source)
+		}
 		entry.Migration.Arrived = true
 		return g.pods.Annotation().WithEntry(old, a.NADKey, entry)
 	})

@@ -102,7 +102,10 @@ func (g *Tracker) Track(ctx context.Context, a *state.Add) error {
 	for _, e := range events {
 		g.recordEvent(ctx, a.Attachment, "", e)
 	}
-	a.Watched = &state.GuestPort{State: port, Awaited: a.Guest.Migrating, AllowDHCPServer: a.Conf.AllowDHCPServer}
+	a.Watched = &state.GuestPort{
+		State: port, AllowDHCPServer: a.Conf.AllowDHCPServer,
+		Awaited: a.Guest.Migrating, SourcePod: a.Guest.SourcePod, SourceNADKey: a.Guest.SourceNADKey,
+	}
 	return g.Resume(a.Attachment)
 }
 
@@ -226,5 +229,18 @@ func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 			}
 			p.onEntry(now, e)
 		})
+	}
+}
+
+// RereadPod makes up for the updates that an attachment has missed. It reads the pod until its annotation is unchanged, so
+// that an older version can't have the last word over one from the watch.
+func (g *Tracker) RereadPod(ctx context.Context, a state.Attachment) error {
+	for applied := ""; ; {
+		pod, err := g.pods.PodOf(ctx, a)
+		if err != nil || pod == nil || g.pods.Annotation().Value(pod) == applied {
+			return err
+		}
+		g.OnPodUpdate(pod)
+		applied = g.pods.Annotation().Value(pod)
 	}
 }

@@ -110,11 +110,12 @@ func (g *Tracker) withSnapshot(a state.Attachment, s snapshot) state.Attachment 
 	if a.AwaitsMigration() && !s.awaited && a.IPv6 != nil { // the migrated guest has kept its IPv6 addresses
 		a.IPv6 = g.ipv6.CurrentAddresses(a, g.keeper.Now())
 	}
-	a.Watched = &state.GuestPort{
-		State:           s.state,
-		Awaited:         s.awaited || s.enabling, // the rest of the node must not use a port that drops all frames
-		Unannounced:     s.unannounced,
-		AllowDHCPServer: a.Watched != nil && a.Watched.AllowDHCPServer,
+	if a.Watched != nil {
+		w := *a.Watched
+		w.State = s.state
+		w.Awaited = s.awaited || s.enabling // the rest of the node must not use a port that drops all frames
+		w.Unannounced = s.unannounced
+		a.Watched = &w
 	}
 	a.Adoption = s.record.Adoption
 	a.Claims = s.record.Claims

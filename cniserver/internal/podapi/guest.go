@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -65,6 +66,7 @@ func inheritNIC(g state.Guest, sourcePod string, nic podnic.NIC, conf *podnet.Ne
 		g.Migrating = true
 		g.Entry = nic.Entry
 		g.SourcePod = sourcePod
+		g.SourceNADKey = nic.Key
 	case nic.Entry.NIC.Network == "":
 		// An older version's annotation entry doesn't name its link. The controller knows both NADs, and copies the
 		// lease if it is valid here.
@@ -85,4 +87,18 @@ func (r *Reader) previousMAC(pod *corev1.Pod, pods []*corev1.Pod, ifname string,
 		}
 	}
 	return nil
+}
+
+// SourceEntry returns a NIC's present entry in the pod from which its guest migrates. ok is false if there is none.
+func (r *Reader) SourceEntry(ctx context.Context, a state.Attachment) (e podnet.Entry, ok bool, err error) {
+	if a.Watched == nil || a.Watched.SourcePod == "" {
+		return e, false, nil
+	}
+	namespace, vm, _ := strings.Cut(a.SourceVM, "/")
+	pod, err := r.GetPod(ctx, namespace, a.Watched.SourcePod)
+	if err != nil {
+		return e, false, ignoreNotFound(err)
+	}
+	e, _, err = r.annotation.Entry(pod, a.Watched.SourceNADKey)
+	return e, err == nil && podnet.VMName(pod) == vm && e.MAC.String() == a.MAC && e.DHCP.State != "", err
 }

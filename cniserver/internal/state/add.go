@@ -81,6 +81,8 @@ type Guest struct {
 	// zero unless that pod is in this cluster and has the NIC on the same link.
 	Entry     podnet.Entry
 	SourcePod string
+	// SourceNADKey is the key of Entry.
+	SourceNADKey string
 	// SourceVM is the "namespace/name" of the VM that the guest migrates from: see Endpoint.SourceVM.
 	SourceVM string
 	// Target says that KubeVirt has made the pod for a migration that is under way. The NIC may be a new one.

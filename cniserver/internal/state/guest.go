@@ -19,6 +19,10 @@ type GuestPort struct {
 	// Awaited says that the guest runs in another pod and will migrate to this one. Until then, State is what was known
 	// at the ADD.
 	Awaited bool `json:"awaited,omitempty"`
+	// SourcePod and SourceNADKey name the NIC's entry in that other pod, in the namespace of Endpoint.SourceVM. They are
+	// empty if the ADD has found no such entry.
+	SourcePod    string `json:"source_pod,omitempty"`
+	SourceNADKey string `json:"source_nad_key,omitempty"`
 	// Unannounced says that the guest has migrated here, and that the physical network may not know that yet.
 	Unannounced bool `json:"unannounced,omitempty"`
 	// AllowDHCPServer says that the guest may be a DHCP server.
