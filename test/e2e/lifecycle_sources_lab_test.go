@@ -26,6 +26,8 @@ const lifecycleRanges = `
 - {network: lan, range: 10.1.192.50-10.1.192.59, subnet: 10.1.192.0/24, gateway: 10.1.192.1, namespaces: [default]}
 - {network: lan, range: "2001:db8:1::50-2001:db8:1::59", subnet: "2001:db8:1::/64", namespaces: [default]}
 - {network: lan, stations: 3, namespaces: [default]}
+- {network: lan, routedPrefixes: [198.51.100.1/32], subnet: 10.1.192.0/24, namespaces: [default]}
+- {network: lan, routedPrefixes: ["2001:db8:9::1/128"], subnet: "2001:db8:1::/64", namespaces: [default]}
 - {network: no-server, range: 10.1.192.80, subnet: 10.1.192.0/24, gateway: 10.1.192.1, namespaces: [no-server]}
 - {network: answered, range: 10.1.192.70-10.1.192.79, subnet: 10.1.192.0/24, gateway: 10.1.192.1, namespaces: [answered], adopt: true}
 - {network: answered, stations: 3, namespaces: [answered]}`
@@ -53,7 +55,7 @@ type addressSource struct {
 	// namespace is a key of lifecycleNetworks.
 	namespace       string
 	static, virtual []string
-	hasStations     bool
+	isAppliance     bool
 	// setUp gives the guest its addresses.
 	setUp func(g *quietGuest)
 }
@@ -73,21 +75,23 @@ var addressSources = []addressSource{
 		g.lease()
 		g.addAddress(netip.MustParsePrefix("2001:db8:1::50/64"))
 	}},
-	{name: "virtual", namespace: "default", virtual: []string{"10.1.192.51", "2001:db8:1::51"}, setUp: func(g *quietGuest) {
+	{name: "virtual", namespace: "default", virtual: []string{"10.1.192.51", "2001:db8:1::51"}, isAppliance: true, setUp: func(g *quietGuest) {
 		g.lease()
 		g.addAddress(netip.MustParsePrefix("10.1.192.51/24"))
 		g.addAddress(netip.MustParsePrefix("2001:db8:1::51/64"))
+		g.route("198.51.100.1", "10.1.192.51")
+		g.route("2001:db8:9::1", "2001:db8:1::51")
 	}},
 	{name: "adopted", namespace: "imported", setUp: func(g *quietGuest) {
 		g.adopt("10.1.192.10/24")
 		g.adopt("2001:db8:1::10/64")
 	}},
 	{name: "adopter", namespace: "answered", setUp: func(g *quietGuest) { g.adopt("10.1.192.70/24") }},
-	{name: "stations", namespace: "default", hasStations: true, setUp: func(g *quietGuest) {
+	{name: "stations", namespace: "default", isAppliance: true, setUp: func(g *quietGuest) {
 		g.lease()
 		g.startStation(1)
 	}},
-	{name: "nested", namespace: "answered", hasStations: true, setUp: func(g *quietGuest) {
+	{name: "nested", namespace: "answered", isAppliance: true, setUp: func(g *quietGuest) {
 		g.lease()
 		g.startStation(2)
 	}},
@@ -109,7 +113,7 @@ func (w *world) startQuietGuest(source addressSource, network site.Network) *qui
 	m := kubevirt.New(source.namespace, source.name, source.namespace+"/lan")
 	m.Annotations = map[string]string{}
 	requestStaticAddresses(m.Annotations, source.static, source.virtual)
-	if source.hasStations {
+	if source.isAppliance {
 		m.Annotations[selection.ApplianceAnnotation] = "true"
 	}
 	g := &quietGuest{name: source.name, importedVM: &importedVM{home: &own, senders: map[netip.Prefix]func(){}}}
@@ -147,6 +151,16 @@ func (g *quietGuest) adopt(text string) {
 	addr := netip.MustParsePrefix(text)
 	g.useAddress(addr)
 	g.waitForEntry(text, func(e podnet.Entry) bool { return e.Adoption.Grants(addr.Addr()) && e.DHCP.State == podnet.StateBound })
+}
+
+// route gives the guest an address of a routed prefix, which the site reaches through the next hop.
+func (g *quietGuest) route(addr, nextHop string) {
+	w := g.home
+	w.t.Helper()
+	w.runIn(g.guest.Netns, "ip", "link", "set", "lo", "up")
+	w.runIn(g.guest.Netns, "ip", "addr", "add", addr, "dev", "lo")
+	w.must(runCommand(w.Lab.InPhys(w.t.Context(), "ip", "route", "add", addr, "via", nextHop)))
+	g.addrs = append(g.addrs, netip.MustParseAddr(addr))
 }
 
 // startStation starts a further DHCP client behind the guest's NIC, and waits until the entry has its lease.
