@@ -151,6 +151,16 @@ func TestRejectedStationLeavesAddressOfNICInSets(t *testing.T) {
 	})
 }
 
+func TestNewNICOfTargetHoldsAddressInOtherZone(t *testing.T) {
+	inTwoZones(t, "[]", func(one, two *bench) {
+		one.change(fixture.VM("source", otherMAC, "192.0.2.3/24", podnet.StateBound))
+		target := edited(entryPod("ns", 2, hasLease), `"broadcast":true`, `"state":"bound"`)
+		two.change(inSecondZone(asTarget(target, "source")))
+		one.change(entryPod("ns", 1, hasLease))
+		one.wantAddressesOfPorts("in the older pod's zone", mac1, "none")
+	})
+}
+
 func TestOlderPodOfOtherZoneDisplacesNoHolder(t *testing.T) {
 	inTwoZones(t, "[]", func(one, two *bench) {
 		one.change(entryPod("ns", 2, hasLease))

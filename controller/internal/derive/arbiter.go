@@ -122,7 +122,8 @@ type addressClaim struct {
 	wants bool
 	// has means that the port has the address already.
 	has bool
-	// presumed means that the port is in another zone, and that only its node says that it has the IP address.
+	// presumed means that no row is known to have the IP address: the port still awaits its guest, or is in another zone
+	// and has no port record.
 	presumed bool
 	// weak means that the port's right to the address is not yet confirmed, for example by a lease, is no longer
 	// confirmed, or has ended. Such a claim loses against any claim that is not weak.

@@ -97,7 +97,7 @@ func (arb *addressArbiter) claimOfIP(k rowgroup.Key, ip netip.Addr) addressClaim
 	}
 	e := nic.clientWithMAC(a.MAC)
 	unconfirmed := a.FollowsLease() && (a.Phase != portaddr.Confirmed || arb.usesOthersClientID(k, p, e))
-	presumed := arb.objects.locationOf(p) != inOurZone && !arb.objects.recordedRow(p, nic).hasAddr(ip)
+	presumed := arb.isCopyOfSource(p, nic) || arb.objects.locationOf(p) != inOurZone && !arb.objects.recordedRow(p, nic).hasAddr(ip)
 	return addressClaim{wants: true, has: arb.hasIP(p, nic, ip), presumed: presumed, weak: unconfirmed || arb.isAbandoned(p, e)}
 }
 
@@ -131,10 +131,16 @@ func (arb *addressArbiter) portHasIP(p *pod, nic annotationEntry, a netip.Addr) 
 		return false
 	case arb.networks.lastKnownPort(e.key).hasAddr(a):
 		return true
-	case arb.objects.locationOf(p) == inOurZone, p.launcher.Awaited(), arb.isRejectedByItsZone(p, nic, a):
+	case arb.objects.locationOf(p) == inOurZone, arb.isCopyOfSource(p, nic), arb.isRejectedByItsZone(p, nic, a):
 		return false
 	}
 	return e.hasAddr(a) || e.State != ""
+}
+
+// isCopyOfSource reports whether an entry only repeats the addresses of its migration's source.
+func (arb *addressArbiter) isCopyOfSource(p *pod, nic annotationEntry) bool {
+	_, migrating := arb.networks.migrationSource(p, nic)
+	return migrating
 }
 
 // isRejectedByItsZone reports whether the controller of another zone says that its port doesn't have an IP address. A port
