@@ -171,7 +171,7 @@ func (w *world) droppedEventsOn(kind, namespace, name string) (events eventList)
 	requests, err := w.controlPlane.Requests(time.Time{})
 	w.must(err)
 	for _, r := range requests {
-		if e := r.Event; e != nil && e.InvolvedObject.Kind == kind && e.Namespace == namespace && e.InvolvedObject.Name == name {
+		if e := r.Event; e != nil && e.InvolvedObject.Kind == kind && e.InvolvedObject.Namespace == namespace && e.InvolvedObject.Name == name {
 			events = append(events, *e)
 		}
 	}
