@@ -62,7 +62,8 @@ func Run(ctx context.Context, p Port, report func(Sample)) error {
 	if err != nil {
 		return fmt.Errorf("sample interface %s: %w", p.Interface, err)
 	}
-	s := &socket{Port: p, fd: fd, file: os.NewFile(uintptr(fd), p.Interface)}
+	s := &socket{Port: p, file: os.NewFile(uintptr(fd), p.Interface)}
+	s.attach = func(filter []bpf.Instruction) error { return ether.AttachFilter(fd, filter) }
 	defer s.file.Close()
 	stop := context.AfterFunc(ctx, func() { _ = s.file.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
@@ -77,8 +78,9 @@ func Run(ctx context.Context, p Port, report func(Sample)) error {
 // socket is the packet socket that samples a port.
 type socket struct {
 	Port
-	file   *os.File // wraps fd, so that the runtime can wait for it
-	fd     int
+	file *os.File
+	// attach replaces the socket's filter. filter is the present one.
+	attach func([]bpf.Instruction) error
 	filter []bpf.Instruction
 	// sampled are the sources of the window that ends at windowEnd.
 	sampled   []netip.Prefix
@@ -126,8 +128,15 @@ func (s *socket) updateFilter() error {
 	if slices.Equal(filter, s.filter) {
 		return nil
 	}
+	err := s.attach(filter)
+	if errors.Is(err, unix.ENOMEM) {
+		// The old and the new filter together exceed net.core.optmem_max, which is 20 KiB on older kernels. Sampling pauses
+		// until a refresh finds room, at the latest when the window ends.
+		filter = []bpf.Instruction{drop}
+		err = s.attach(filter)
+	}
 	s.filter = filter
-	return ether.AttachFilter(s.fd, filter)
+	return err
 }
 
 func covers(prefixes []netip.Prefix, addr netip.Addr) bool {
