@@ -96,7 +96,7 @@ func compile(u *unstructured.Unstructured) (Compiled, string) {
 
 // withNumber returns a policy's rows and sets for pods in which all named ports have one number.
 func withNumber(c Compiled, number int) Compiled {
-	c.Rows = c.Resolve(func(string) []int { return []int{number} })
+	c.Rows, _ = c.Resolve(func(string) []int { return []int{number} }) // the rows are valid in any case
 	for i, s := range c.Sets {
 		if s.IsTemplate() {
 			c.Sets[i].Row = s.ForNumber(number)

@@ -100,8 +100,10 @@ func (s Set) ForNumber(number int) nbdb.AddressSet {
 // Numbers returns the numbers that a named port has in the pods of a template, which is given by its row's name.
 type Numbers func(template string) []int
 
-// Resolve returns Rows together with the port groups and ACLs for named ports.
-func (c Compiled) Resolve(numbersOf Numbers) nbdb.Rows {
+// Resolve returns Rows together with the port groups and ACLs for named ports. The pods' owners choose how many numbers
+// a name has, so it leaves out the rules that would exceed maxElements. The rows are valid even then, and the error says
+// what is missing.
+func (c Compiled) Resolve(numbersOf Numbers) (nbdb.Rows, error) {
 	rows := c.Rows
 	rows.PortGroups = slices.Clip(rows.PortGroups)
 	rows.ACLs = slices.Clip(rows.ACLs)
@@ -111,21 +113,36 @@ func (c Compiled) Resolve(numbersOf Numbers) nbdb.Rows {
 			rows.PortGroups = append(rows.PortGroups, group)
 		}
 	}
-	for _, a := range c.namedAllowances(numbersOf) {
-		rows.ACLs = append(rows.ACLs, a.acl())
-	}
-	return rows
-}
-
-func (c Compiled) namedAllowances(numbersOf Numbers) (out []allowance) {
+	room := maxElements
 	for _, r := range c.namedRules {
-		if r.direction == Ingress {
-			out = append(out, r.allowIngress(numbersOf)...)
-		} else {
-			out = append(out, r.allowEgress(numbersOf)...)
+		room -= r.elements(numbersOf)
+		if room < 0 {
+			return rows, fmt.Errorf("the named ports allow nothing from port %q of %s rule %d on, because the pods' numbers for them make more than %d combinations with the peers; use numbers instead",
+				r.port.Name, r.direction, r.index, maxElements)
+		}
+		for _, a := range r.allowances(numbersOf) {
+			rows.ACLs = append(rows.ACLs, a.acl())
 		}
 	}
-	return out
+	return rows, nil
+}
+
+// elements returns how many combinations of a peer and a number the rule has.
+func (r namedRule) elements(numbersOf Numbers) (n int) {
+	if r.direction == Ingress {
+		return max(1, len(r.peers)+len(r.blocks)) * len(numbersOf(r.template))
+	}
+	for _, template := range r.destinations {
+		n += len(numbersOf(template.Row.Name))
+	}
+	return n
+}
+
+func (r namedRule) allowances(numbersOf Numbers) []allowance {
+	if r.direction == Ingress {
+		return r.allowIngress(numbersOf)
+	}
+	return r.allowEgress(numbersOf)
 }
 
 func (r namedRule) allowIngress(numbersOf Numbers) (out []allowance) {

@@ -4,19 +4,26 @@
 package derive
 
 import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
-// policyRows returns the rows of a policy. A policy that selects no port in this zone keeps only its empty port group, which
+// desiredPolicy returns the rows of a policy. A policy that selects no port in this zone keeps only its empty port group, which
 // shows that the policy belongs on the network even if its NAD is deleted.
-func (ps *policyObjects) policyRows(k rowgroup.Key) nbdb.Rows {
+func (ps *policyObjects) desiredPolicy(k rowgroup.Key) Outcome {
 	c := ps.compiled.Get(k)
+	problems := ps.incompleteAddressSetProblems(k)
 	if c.idle {
-		return nbdb.Rows{PortGroups: c.compiled.Rows.PortGroups}
+		return Outcome{Rows: nbdb.Rows{PortGroups: c.compiled.Rows.PortGroups}, Problems: problems}
 	}
-	return c.compiled.Resolve(ps.numbersOf)
+	rows, err := c.compiled.Resolve(ps.numbersOf)
+	if err != nil {
+		problems = append(problems, problem.New(k.PolicyObject(), podevent.InvalidPolicy, err.Error()))
+	}
+	return Outcome{Rows: rows, Problems: problems}
 }
 
 // desiredDefaultDeny returns the port group of a namespace's pods that policies isolate in one direction,

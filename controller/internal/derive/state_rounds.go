@@ -163,8 +163,7 @@ func (st *State) desiredRows(k rowgroup.Key) (out Outcome) {
 	case rowgroup.KindNodePort:
 		out = st.nodePorts.desiredDaemonPort(k)
 	case rowgroup.KindPolicy:
-		out.Rows = st.policies.policyRows(k)
-		out.Problems = st.policies.incompleteAddressSetProblems(k)
+		out = st.policies.desiredPolicy(k)
 	case rowgroup.KindDeny:
 		out = st.policies.desiredDefaultDeny(k)
 	case rowgroup.KindSet:
