@@ -100,8 +100,10 @@ func TestGuestChoosesNothingOfOtherNetwork(t *testing.T) {
 	}, fixture.LearningNAD, secondNAD(onFirstSegment), zonedNode("n1", "z1", "True"), zonedNode("n2", "z2", "True"), inSecondZone(onSecond(neighbor)))
 }
 
+// A running guest keeps forming temporary addresses, and another network's range may cover their whole prefix.
 func TestIPv6RangeOfOtherNetwork(t *testing.T) {
-	for fields, want := range map[string]string{onFirstSegment: mac2, "": mac2 + " 2001:db8::10"} {
+	want := mac2 + " 2001:db8::10"
+	for _, fields := range []string{onFirstSegment, ""} {
 		withRanges(t, testRanges, func(b *bench) {
 			b.startAdopter("ns", 2, "ns/net", "ns/second").edit(func(e *podnet.Entry) {
 				e.DHCP.IPv6 = true

@@ -83,8 +83,11 @@ func (arb *addressArbiter) findRival(e annotationEntry, network string, a portad
 			return false, inUseError{ip, holder}
 		}
 	}
-	if a.YieldsTo(portaddr.StaticRange) && e.isVM && podnet.MACOf(ip).String() != e.mac && arb.ranges.onSegment(network).Contains(ip) {
-		return !arb.ranges.forNetwork(network).Contains(ip), errInStaticRange
+	if a.YieldsTo(portaddr.StaticRange) && e.isVM && podnet.MACOf(ip).String() != e.mac && arb.ranges.forNetwork(network).Contains(ip) {
+		return false, errInStaticRange
+	}
+	if a.YieldsTo(portaddr.NeighborRange) && arb.ranges.onSegment(network).Contains(ip) {
+		return true, errInStaticRange
 	}
 	if a.YieldsTo(portaddr.AdoptionRecord) {
 		if r := arb.recordAgainst(e, network, ip); r != nil {

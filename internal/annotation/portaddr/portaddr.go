@@ -41,9 +41,12 @@ type Rival uint8
 const (
 	// AnyPort is every other port that has or wants the address, even one on a dead node or of the same VM.
 	AnyPort Rival = 1 << iota
-	// StaticRange is a static range with the address. It doesn't outrank what a plain pod has got from a server, or an
-	// address that is derived from the MAC address.
+	// StaticRange is a static range of the port's network with the address. It doesn't outrank what a plain pod has got
+	// from a server, or an address that is derived from the MAC address.
 	StaticRange
+	// NeighborRange is such a range of another network on the segment. One that covers a whole IPv6 prefix must not stop
+	// this network's guests from forming addresses there.
+	NeighborRange
 	// AdoptionRecord is the record that another NIC has adopted the address, whether its VM runs or not.
 	AdoptionRecord
 	// GatewayOrServer is a gateway or DHCP server with the address. It outranks only requests, because a workload may
@@ -64,7 +67,7 @@ var rules = [...]struct {
 	yieldsTo Rival
 }{
 	Lease:       {followsLease: true, yieldsTo: AdoptionRecord},
-	Learned:     {yieldsTo: AnyPort | StaticRange | GatewayOrServer},
+	Learned:     {yieldsTo: AnyPort | StaticRange | NeighborRange | GatewayOrServer},
 	DynamicIPv6: {yieldsTo: StaticRange | AdoptionRecord},
 	Static:      {needsGrant: true, yieldsTo: AdoptionRecord},
 	Virtual:     {needsGrant: true, shared: true, yieldsTo: AdoptionRecord},
