@@ -69,7 +69,7 @@ var allowed = map[string][]string{
 	cni + "hostaddr":     {cni + "vswitch"},
 	cni + "portlimit":    {cni + "state", cni + "vswitch", "podnet", "trace"},
 	cni + "diag":         {cni + "forwarding", cni + "portlimit", cni + "leases", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace", "internal/framebudget", "internal/config/selection", "internal/net/ether", "internal/net/neigh", "internal/net/rawlink"},
-	cni + "cnitest":      {cni + "state", "dhcp", "podnet", "vfio"},
+	cni + "cnitest":      {"internal/annotation/entry", "internal/annotation/entry/entrytest", cni + "state", "dhcp", "podnet", "vfio"},
 	"cniserver": {
 		cni + "announce", cni + "cnierr", cni + "cniresult", cni + "diag", cni + "portlimit", cni + "fault", cni + "forwarding", cni + "guest", cni + "hostaddr", cni + "ipv6",
 		cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "reconcile", cni + "sriov", cni + "state", cni + "static", cni + "vswitch",

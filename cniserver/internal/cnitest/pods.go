@@ -5,6 +5,7 @@ package cnitest
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	ktypes "k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry/entrytest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -56,13 +59,27 @@ func Completed(p *corev1.Pod) *corev1.Pod {
 	return p
 }
 
-// AnnotatePod changes a pod's annotation in place.
+// AnnotatePod changes a pod's annotation in place. It rejects a change to a field that entry.Fields never lets the node
+// daemon write.
 func (l Pods) AnnotatePod(ctx context.Context, namespace, name string, _ ktypes.UID, annotation string, change func(string) (string, error)) error {
 	pod, err := l.GetPod(ctx, namespace, name)
-	if err == nil {
-		pod.Annotations[annotation], err = change(pod.Annotations[annotation])
+	if err != nil {
+		return err
 	}
-	return err
+	old := pod.Annotations[annotation]
+	now, err := change(old)
+	if err != nil {
+		return err
+	}
+	if paths := entrytest.ForeignChanges(entry.Node, old, now, occasionsOfNode); len(paths) > 0 {
+		return fmt.Errorf("the node daemon has changed the controller's fields %v", paths)
+	}
+	pod.Annotations[annotation] = now
+	return nil
+}
+
+func occasionsOfNode(_, _ entrytest.Values) map[entry.Occasion]bool {
+	return map[entry.Occasion]bool{entry.Requesting: true, entry.Consuming: true, entry.Restoring: true}
 }
 
 // PodProblems returns none: there is no controller.
