@@ -57,6 +57,46 @@ func TestMigrationWithLateController(t *testing.T) {
 	}
 }
 
+// TestLateMigrationWithoutGateway has no host that answers a quiet guest's announcements, and OVN drops their first round.
+func TestLateMigrationWithoutGateway(t *testing.T) {
+	t.Parallel()
+	const ranges = "--static-ranges=[{network: lan, range: 10.1.192.20, subnet: 10.1.192.0/24, namespaces: [default]}]"
+	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}, ControllerArgs: []string{ranges}})
+	to := worldNode{w, 1}
+	machine := w.machineOnLAN("quiet")
+	machine.Annotations = map[string]string{}
+	requestStaticAddresses(machine.Annotations, []string{"10.1.192.20"}, nil)
+	source := w.startVM(machine, 0)
+	g := w.bootGuestOnline(source)
+	w.waitForReachable(source.addr.Addr().String())
+	w.pinOutsideHost(g)
+	target := to.attachTarget(source, "target")
+	m, err := g.PrepareMigration(t.Context(), w.Lab, target.netns, target.call.IfName)
+	w.must(err)
+
+	w.must(w.StopController(0, syscall.SIGKILL))
+	announced, err := m.Move()
+	w.must(err)
+	<-announced
+	w.eventually(func() string {
+		log, err := os.ReadFile(filepath.Join(w.Lab.Nodes[to.node].Dir, "node.log"))
+		w.must(err)
+		if !strings.Contains(string(log), "a migrated guest's new location; will retry") {
+			return "the node has not noticed that its announcements are dropped"
+		}
+		return ""
+	})
+	w.must(w.StartController())
+	to.waitForMACLearned(source.mac)
+	w.waitForReachable(source.addr.Addr().String())
+	w.eventually(func() string {
+		if copies := w.vsctl(to.node, "--columns=external_ids", "list", "Interface"); strings.Contains(copies, "unannounced") {
+			return "the node still announces the guest"
+		}
+		return ""
+	})
+}
+
 // waitForTakeOver waits until none of the node's attachments awaits a guest.
 func (h worldNode) waitForTakeOver() {
 	h.t.Helper()

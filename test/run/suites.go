@@ -153,6 +153,7 @@ var longTests = map[string][]string{
 		"TestCycles",
 		"TestMigrationByQEMU",
 		"TestMigrationWithChangedNICsBetweenZones",
+		"TestLateMigrationWithoutGateway",
 		"TestMigrationWithLateAddress",
 		"TestMigrationWithLateController",
 		"TestMigrationWithLateRecord",

@@ -36,8 +36,8 @@ const (
 	longestWatch             = 250 * time.Millisecond
 	// triesInAdd is how many tries an ADD makes before it lets the pod start. They take about a second.
 	triesInAdd = 7
-	// maxTries ends the tries after about two minutes, because no frame is seen on an uplink that bypasses the kernel.
-	maxTries = 15
+	// maxTries ends the tries after about half an hour, because no frame is seen on an uplink that bypasses the kernel.
+	maxTries = 70
 )
 
 // Announcer announces each address of a pod once.

@@ -99,7 +99,8 @@ func (p *guestPort) finishRound(now time.Time, confirmed []string, err error) {
 type announcement struct {
 	mac        net.HardwareAddr
 	from, peer netip.Addr
-	// unanswered says that no peer is known. The request is then for the sender's own address.
+	// unanswered says that no peer is known. The request is then for the sender's own address, and is confirmed when it is
+	// seen to leave Open vSwitch.
 	unanswered bool
 }
 
@@ -147,7 +148,7 @@ func announcementFrom(mac net.HardwareAddr, addr portaddr.Address, lease dhcp.Le
 	if addr.Phase == portaddr.Confirmed {
 		from = addr.Addr()
 	}
-	return announcement{mac: mac, from: from, peer: cmp.Or(peer, addr.Addr()), unanswered: !peer.IsValid()}
+	return announcement{mac: mac, from: from, peer: cmp.Or(peer, addr.Addr()), unanswered: !peer.IsValid() || peer == addr.Addr()}
 }
 
 func announcementToRouters(mac net.HardwareAddr) announcement {
@@ -188,7 +189,7 @@ func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announ
 	}
 	sending.Wait()
 	for i, n := range pending {
-		if errs[i] == nil || n.unanswered {
+		if errs[i] == nil {
 			confirmed = append(confirmed, n.mac.String())
 		} else {
 			err = errors.Join(err, fmt.Errorf("announce %s to %s: %w", n.mac, n.peer, errs[i]))
@@ -197,12 +198,15 @@ func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announ
 	return confirmed, err
 }
 
-// send repeats an announcement through the attachment's port until it is answered, or ctx ends.
+// send repeats an announcement through the attachment's port until it is confirmed, or ctx ends.
 func (n announcement) send(ctx context.Context, a state.Attachment) error {
 	link, err := podif.OpenPodEnd(a)
 	if err != nil {
 		return err
 	}
 	defer link.Close()
+	if n.unanswered {
+		return neigh.AnnounceUnanswered(ctx, (*rawlink.Link)(link), n.mac, n.from, n.peer)
+	}
 	return neigh.Announce(ctx, (*rawlink.Link)(link), n.mac, n.from, n.peer)
 }

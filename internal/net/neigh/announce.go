@@ -52,6 +52,20 @@ func Announce(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, send
 	return nil
 }
 
+// AnnounceUnanswered is Announce for an IPv4 target that no other host has. It sends requests until ctx ends, and succeeds if
+// one of them was seen to leave the virtual switch.
+func AnnounceUnanswered(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, senderIP, target netip.Addr) error {
+	watch := rawlink.WatchEgress(ctx, c, ether.ARPRequest(sender, senderIP, target))
+	if watch == nil {
+		return Announce(ctx, c, sender, senderIP, target)
+	}
+	defer watch.Stop()
+	if err := Announce(ctx, c, sender, senderIP, target); !watch.HasLeft() {
+		return err
+	}
+	return nil
+}
+
 // announceInterval returns a tenth of the time that has passed, within the limits. So the interval adds little to a
 // guest's outage, and the requests stay well within the quota of the port's watcher, which counts them as the guest's.
 func announceInterval(passed time.Duration) time.Duration {
