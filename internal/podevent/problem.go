@@ -114,7 +114,7 @@ func (p Problem) Attachment() string { return p.nodeFact().Attachment }
 
 // IsAboutMAC reports whether a problem that a node daemon has reported concerns this further MAC address behind a NIC.
 func (p Problem) IsAboutMAC(mac string) bool {
-	if fact := p.nodeFact(); fact.MAC != "" {
+	if fact := p.nodeFact(); fact.Attachment != "" {
 		return fact.MAC == mac
 	}
 	return messageHasWord(p.Message, mac)

@@ -107,8 +107,19 @@ func (p *guestPort) applySighting(now time.Time, seen watcher.Sighting) {
 	p.planSecondLeaseCheck(now, old)
 	p.plan(portTask{changed: differInPersistentFields(old, p.state), unused: effects.Unused, publish: effects.Publish != nil})
 	for _, event := range p.withoutAdoptionEvents(effects.Events) {
-		p.planEvent(event)
+		p.plan(portTask{events: []stations.Event{{Event: event, MAC: furtherMACOf(seen)}}})
 	}
+}
+
+// furtherMACOf returns the MAC address that a sighting is about, or "" if that is the NIC's own.
+func furtherMACOf(seen watcher.Sighting) string {
+	switch seen := seen.(type) {
+	case watcher.ForeignMAC:
+		return seen.MAC.String()
+	case watcher.VirtualARP:
+		return seen.MAC.String()
+	}
+	return ""
 }
 
 // onGuestPresent records that the guest runs in the port's pod.
