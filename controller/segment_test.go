@@ -59,7 +59,7 @@ func TestOneOwnerOnSegment(t *testing.T) {
 	const own = mac1 + " 192.0.2.1"
 	original := fixture.Pod("p1", mac1, "192.0.2.1/24")
 	for name, c := range map[string]struct{ original, copy, reason, rejected, admitted string }{
-		"MAC address of a pod": {original, fixture.Pod("p2", mac1, ""), podevent.MACAddressInUse, "none", mac1},
+		"MAC address of a pod": {original, fixture.Pod("p2", mac1, ""), `whose network "net" is on the same VLAN`, "none", mac1},
 		"MAC address of a VM":  {fixture.VM("p1", mac1, "192.0.2.1/24", "bound"), asGuest(fixture.Pod("p2", mac1, ""), ""), podevent.MACAddressInUse, "none", mac1},
 		"IP address":           {original, fixture.Pod("p2", mac2, "192.0.2.1/24"), podevent.AddressInUse, mac2, mac2 + " 192.0.2.1"},
 		"client identifier":    {withClientID(original), withClientID(fixture.Pod("p2", mac2, "")), podevent.DHCPClientIDInUse, "none", mac2},

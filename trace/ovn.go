@@ -228,7 +228,7 @@ func lookAtPolicies(a *attachment) Finding {
 	slices.Sort(names)
 	switch blocked := sets.List(isolated.Difference(allowed)); {
 	case slices.Equal(blocked, []string{"Ingress"}):
-		return warning("nothing if the pod is only a client; otherwise add an ingress rule", "Ingress: only DHCP, ARP and replies are allowed, by MultiNetworkPolicy %s", strings.Join(names, ", "))
+		return warning("nothing if the pod is only a client; otherwise add an ingress rule, or correct the policy if it has an InvalidPolicy Event", "Ingress: only DHCP, ARP and replies are allowed, by MultiNetworkPolicy %s", strings.Join(names, ", "))
 	case len(blocked) > 0:
 		return failed("add a rule to one of them, or take the pod out of their podSelector; if one has an InvalidPolicy Event, correct that first", "%s: only DHCP and ARP are allowed, by MultiNetworkPolicy %s", strings.Join(blocked, " and "), strings.Join(names, ", "))
 	case len(names) > 0:

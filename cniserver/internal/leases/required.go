@@ -42,7 +42,7 @@ func (m *Manager) acquireRequiredAddr(ctx context.Context, a *state.Add, source 
 		return err
 	}
 	if !errors.Is(err, errPrefixLength) {
-		err = fmt.Errorf("%w: if no node or other host has that address, reserve %s for MAC address %s on the server, or change ips in the network selection", selection.Blame(err), a.RequiredAddr, a.MAC)
+		err = fmt.Errorf("%w: if no pod, node or other host has that address, reserve %s for MAC address %s on the server, or change ips in the network selection", selection.Blame(err), a.RequiredAddr, a.MAC)
 	}
 	if !a.IsMigrationTarget() {
 		return cnierr.WithCode(types.ErrInvalidNetworkConfig, err)

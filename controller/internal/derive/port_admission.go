@@ -127,6 +127,9 @@ func (pp *podPorts) admitToNetwork(k rowgroup.Key, p *pod, e annotationEntry, st
 	if holder, found := pp.arbiter.macHolder(k, e.mac, network); found {
 		out = rejectPort(k, false, podevent.MACAddressInUse, "MAC address %s is in use on network %q by pod %s (attachment %s)",
 			e.mac, network, holder.PodName(), holder.NADKey())
+		if theirs := pp.networks.networkOfPort(holder); theirs != network && theirs != "" {
+			out.Problems[0].Message += fmt.Sprintf(", whose network %q is on the same VLAN", theirs)
+		}
 		out.Problems[0].Fact = podevent.Fact{Attachment: k.NADKey(), MAC: e.mac, Holder: asHolder(holder)}
 		return admittedPort{}, out, false
 	}
