@@ -29,6 +29,7 @@ const digestAnnotation = "ovn-dhcp-ipam/versions-sha256"
 // such a file has no digestAnnotation. When a CRD changes, add its new digest and keep the old one.
 var manifestDigests = []string{
 	"3b0d70b25343df68e11157de64e4ca14966e97705445ca6b72e92e6a7064eefb", // multi-networkpolicies.k8s.cni.cncf.io
+	"23b4d9205eb47770e4fd006e5bf44a9883f3bc37bf7a9b0bcdb26e72e50b124e", // multi-networkpolicies.k8s.cni.cncf.io
 	"32dc222c9fc56a2b7586b65012c55a76ca8506fd45bcf0f7e69db2a14bec1447", // clusteruserdefinednetworks.k8s.ovn.org
 	"31dcbe6ac9d6370dcec3e9465d8ed08cf59759869a3c570c4a3979416b24bd3f", // clusteruserdefinednetworks.k8s.ovn.org
 	"e801439e94d969cfbc91cc4d3a092ff75026419084843c8154e5e76c16317986", // userdefinednetworks.k8s.ovn.org
