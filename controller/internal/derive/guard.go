@@ -69,7 +69,11 @@ func (g *spoofingGuards) antiSpoofingRows(n *nad) nbdb.Rows {
 	var rows nbdb.Rows
 	if g.hasGuests(n.conf.Name) {
 		rows = guard.GuestGuard(on, physical)
-		if ranges := ipv4PrefixesOf(g.ranges.onSegment(n.conf.Name)); len(ranges) > 0 {
+		reserved := g.ranges.forNetwork(n.conf.Name)
+		if g.learner.letsGuestsChoose(n.conf.Name) { // only such guests can send from another network's ranges
+			reserved = g.ranges.onSegment(n.conf.Name)
+		}
+		if ranges := ipv4PrefixesOf(reserved); len(ranges) > 0 {
 			rows.ACLs = append(rows.ACLs, guard.StaticRangeGuard(on, ranges))
 		}
 		nodes := g.learner.nodeGuardRows(n.conf.Name)
