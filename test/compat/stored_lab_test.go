@@ -182,11 +182,15 @@ func jsonFacts(path string, value any) []string {
 	return facts
 }
 
+// recomputeMark matches the random value that makes ovn-northd recompute. Nothing reads it, and an upgrade that adds an ACL
+// may replace it.
+var recomputeMark = regexp.MustCompile(`^Logical_Switch \S+ external_ids: \[ovn-dhcp-ipam/recompute `)
+
 // checkKept checks that each stored fact still holds, unless a pattern of replaced matches it. Additions are allowed.
 func (s testSite) checkKept(stored, now []string, replaced ...*regexp.Regexp) {
 	s.t.Helper()
 	for _, fact := range stored {
-		isReplaced := recordCopy.MatchString(fact) || slices.ContainsFunc(replaced, func(r *regexp.Regexp) bool { return r.MatchString(fact) })
+		isReplaced := recordCopy.MatchString(fact) || recomputeMark.MatchString(fact) || slices.ContainsFunc(replaced, func(r *regexp.Regexp) bool { return r.MatchString(fact) })
 		if !isReplaced && !slices.Contains(now, fact) {
 			s.t.Errorf("lost or changed: %s", fact)
 		}
