@@ -31,6 +31,8 @@ import (
 var migrated = map[string][]*regexp.Regexp{
 	"0bccf8b": migratedBefore82dac3d,
 	"b0298c7": migratedBefore82dac3d,
+	// The guard of a network with learn: all also covers the static ranges of other networks on its VLAN now.
+	"85ba8c5a": {regexp.MustCompile(`^ACL 33ff2c92-\S+ match: `)},
 }
 
 var migratedBefore82dac3d = []*regexp.Regexp{
