@@ -93,6 +93,7 @@ func (r *ACL) toModel(ids map[string]string) rowModel {
 		Action:      r.Action,
 		Options:     r.Options,
 		Log:         r.Log,
+		Label:       r.Label,
 		Severity:    optional(r.Severity),
 		Meter:       optional(r.Meter),
 		ExternalIDs: ids,
@@ -109,6 +110,7 @@ func aclFromModel(m *nb.TieredACL) ACL {
 		Action:    m.Action,
 		Options:   m.Options,
 		Log:       m.Log,
+		Label:     m.Label,
 	}
 	if m.Log { // OVN-Kubernetes names its meter in all ACLs, which is no reason to rewrite them
 		acl.Severity = valueOf(m.Severity)

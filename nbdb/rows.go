@@ -141,6 +141,8 @@ type ACL struct {
 	// of the Meter that limits the lines; if there is no such row, nothing does. Without Log, neither is read.
 	Log             bool
 	Severity, Meter string
+	// Label, unless it is 0, is stored in the conntrack entries of the connections that the ACL allows.
+	Label int
 }
 
 // QoS is a row of table QoS.

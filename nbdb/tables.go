@@ -49,7 +49,7 @@ var allTables = []*table{
 	{
 		name:         aclTable,
 		rows:         rowsOf(func(r *Rows) *[]ACL { return &r.ACLs }, aclFromModel),
-		columns:      []string{"name", "direction", "priority", "match", "tier", "action", "options", externalIDs, "log", "severity", "meter"},
+		columns:      []string{"name", "direction", "priority", "match", "tier", "action", "options", externalIDs, "log", "severity", "meter", "label"},
 		optional:     []string{"tier"},
 		parents:      []reference{{nb.PortGroupTable, "acls"}, {switchTable, "acls"}},
 		storesParent: true,

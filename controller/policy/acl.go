@@ -24,8 +24,9 @@ func Directions() []Direction { return []Direction{Ingress, Egress} }
 
 // Priorities of the ACLs of policies.
 const (
-	priorityAllow = 1001
-	priorityDeny  = 1000
+	priorityStrayReset = 1002
+	priorityAllow      = 1001
+	priorityDeny       = 1000
 )
 
 // Actions of ACLs.
@@ -44,6 +45,14 @@ func (d Direction) of(group string) string {
 		return "outport == @" + group
 	}
 	return "inport == @" + group
+}
+
+// Opposite returns the direction of the replies.
+func (d Direction) Opposite() Direction {
+	if d == Ingress {
+		return Egress
+	}
+	return Ingress
 }
 
 // peer returns the end of a packet, source or destination, that has the peer's address.
@@ -95,7 +104,7 @@ func policyACL(group string, d Direction, priority int, match, action string, ex
 	if d == Egress {
 		out.Options = map[string]string{"apply-after-lb": "true"}
 	}
-	out.Name = "NP:" + externalIDs[idName] + ":" + string(d)
+	out.Name = "NP:" + externalIDs[idName] + ":" + externalIDs[idDirection]
 	if index, ok := externalIDs[idGress]; ok {
 		out.Name += ":" + index
 	}

@@ -91,7 +91,13 @@ func compile(u *unstructured.Unstructured) (Compiled, string) {
 			fmt.Fprintf(&b, "isolates: %s\n", d)
 		}
 	}
-	return withNumber(p.Compile(networkFor(u)), 8080), b.String()
+	c := p.Compile(networkFor(u))
+	if u.GetLabels()["pods"] == "migrated" {
+		migrated := p.MigratedRows(networkFor(u), c, func(string) []int { return []int{8080} })
+		c.Rows.PortGroups = append(c.Rows.PortGroups, migrated.PortGroups...)
+		c.Rows.ACLs = append(c.Rows.ACLs, migrated.ACLs...)
+	}
+	return withNumber(c, 8080), b.String()
 }
 
 // withNumber returns a policy's rows and sets for pods in which all named ports have one number.
@@ -153,6 +159,8 @@ func networkRows() map[string]nbdb.Rows {
 	return map[string]nbdb.Rows{
 		"default-deny-ingress":            testNetwork.DefaultDeny("ns", Ingress),
 		"default-deny-egress":             testNetwork.DefaultDeny("ns", Egress),
+		"migrated-deny-ingress-one-way":   testNetwork.MigratedDeny("ns", Ingress, true),
+		"migrated-deny-egress":            testNetwork.MigratedDeny("ns", Egress, false),
 		"guard-pods":                      {ACLs: testNetwork.PodGuard(podnet.SwitchName(testNetwork.Name), "physical", false)},
 		"dual-stack-default-deny-ingress": dualStack.DefaultDeny("ns6", Ingress),
 		"dual-stack-default-deny-egress":  dualStack.DefaultDeny("ns6", Egress),

@@ -113,18 +113,26 @@ func (c Compiled) Resolve(numbersOf Numbers) (nbdb.Rows, error) {
 			rows.PortGroups = append(rows.PortGroups, group)
 		}
 	}
+	allowances, err := c.namedAllowances(numbersOf)
+	for _, a := range allowances {
+		rows.ACLs = append(rows.ACLs, a.acl())
+	}
+	return rows, err
+}
+
+// namedAllowances returns what the named ports allow, up to maxElements. The error says which rules are left out.
+func (c Compiled) namedAllowances(numbersOf Numbers) ([]allowance, error) {
+	var out []allowance
 	room := maxElements
 	for _, r := range c.namedRules {
 		room -= r.elements(numbersOf)
 		if room < 0 {
-			return rows, fmt.Errorf("the named ports allow nothing from port %q of %s rule %d on, because the pods' numbers for them make more than %d combinations with the peers; use numbers instead",
+			return out, fmt.Errorf("the named ports allow nothing from port %q of %s rule %d on, because the pods' numbers for them make more than %d combinations with the peers; use numbers instead",
 				r.port.Name, r.direction, r.index, maxElements)
 		}
-		for _, a := range r.allowances(numbersOf) {
-			rows.ACLs = append(rows.ACLs, a.acl())
-		}
+		out = append(out, r.allowances(numbersOf)...)
 	}
-	return rows, nil
+	return out, nil
 }
 
 // elements returns how many combinations of a peer and a number the rule has.
@@ -170,7 +178,6 @@ func (r namedRule) allowEgress(numbersOf Numbers) (out []allowance) {
 }
 
 func (r namedRule) allowNumber(e end, number int) allowance {
-	protocol := protocols[r.port.Protocol]
-	ports := l4{protocol, portMatch(protocol, []portRange{{number, number}})}
+	ports := l4{protocols[r.port.Protocol], []portRange{{number, number}}}
 	return r.allow(e, ports, id{idNamedPort, portID(r.port)}, id{idNumber, strconv.Itoa(number)})
 }

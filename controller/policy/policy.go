@@ -172,17 +172,25 @@ func (c Compiled) Allows(d Direction) bool {
 // Compile returns the port group for the ports of the policy's pods, and the ACLs for what the
 // policy allows. Network.DefaultDeny has the ACLs that deny the rest, and Compiled.Resolve adds those for named ports.
 func (p *Policy) Compile(n Network) Compiled {
-	name := id{idName, p.Namespace + ":" + p.Name}
-	group := n.portGroup(ownerPolicy, name)
+	group := n.portGroup(ownerPolicy, p.id())
 	c := Compiled{Rows: nbdb.Rows{PortGroups: []nbdb.PortGroup{group}}}
-	for _, d := range Directions() {
-		for i, t := range p.rules[d] {
-			r := rule{traffic: t, network: n, policy: name, group: group.Name, direction: d, index: i}
-			c.addRule(r)
-		}
+	for _, r := range p.rulesOn(n, group.Name) {
+		c.addRule(r)
 	}
 	c.Sets = distinct(c.Sets)
 	return c
+}
+
+func (p *Policy) id() id { return id{idName, p.Namespace + ":" + p.Name} }
+
+// rulesOn returns the policy's rules for the ports of a port group.
+func (p *Policy) rulesOn(n Network, group string) (out []rule) {
+	for _, d := range Directions() {
+		for i, t := range p.rules[d] {
+			out = append(out, rule{traffic: t, network: n, policy: p.id(), group: group, direction: d, index: i})
+		}
+	}
+	return out
 }
 
 func (c *Compiled) addRule(r rule) {
@@ -191,10 +199,8 @@ func (c *Compiled) addRule(r rule) {
 		c.Sets = append(c.Sets, sets...)
 	}
 	ends := r.ends(references(sets))
-	for _, e := range ends {
-		for _, l := range r.l4 {
-			c.Rows.ACLs = append(c.Rows.ACLs, r.allow(e, l).acl())
-		}
+	for _, a := range r.allowances(ends) {
+		c.Rows.ACLs = append(c.Rows.ACLs, a.acl())
 	}
 	for _, port := range r.named {
 		c.addNamedRule(namedRule{rule: r, port: port, sources: ends})

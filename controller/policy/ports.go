@@ -19,11 +19,11 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 )
 
-// l4 is a protocol and a match for some of its ports.
+// l4 is a protocol and some of its ports.
 type l4 struct {
 	// protocol is OVN's name of the protocol, or "None" for any.
 	protocol string
-	match    string // "" if protocol is "None"
+	ports    []portRange // sorted; nil if protocol is "None"
 }
 
 // anyProtocol is OVN-Kubernetes' name for any protocol.
@@ -31,7 +31,7 @@ const anyProtocol = "None"
 
 var protocols = map[corev1.Protocol]string{"TCP": "tcp", "UDP": "udp", "SCTP": "sctp"}
 
-// ports returns one match for each protocol in a list of ports, and the ports that are given by name.
+// ports returns one l4 for each protocol in a list of ports, and the ports that are given by name.
 func (v *validator) ports(at *field.Path, specs []networkingv1.NetworkPolicyPort) ([]l4, []namedport.Key) {
 	var named []namedport.Key
 	byProtocol := map[string][]portRange{}
@@ -45,7 +45,8 @@ func (v *validator) ports(at *field.Path, specs []networkingv1.NetworkPolicyPort
 	}
 	var out []l4
 	for protocol, ports := range byProtocol {
-		out = append(out, l4{protocol, portMatch(protocol, ports)})
+		slices.SortFunc(ports, func(a, b portRange) int { return cmp.Or(a.first-b.first, a.last-b.last) })
+		out = append(out, l4{protocol, slices.Compact(ports)})
 	}
 	slices.SortFunc(out, func(a, b l4) int { return strings.Compare(a.protocol, b.protocol) })
 	slices.SortFunc(named, func(a, b namedport.Key) int { return strings.Compare(portID(a), portID(b)) })
@@ -94,26 +95,29 @@ func (v *validator) port(at *field.Path, spec networkingv1.NetworkPolicyPort) (p
 	return protocol, ports
 }
 
-// portMatch returns a match for packets to one of these ports.
-func portMatch(protocol string, ports []portRange) string {
+// match returns a match for packets that have one of the ports at an end, source or destination. It is "" for any protocol.
+func (l l4) match(end string) string {
+	if l.protocol == anyProtocol {
+		return ""
+	}
+	port := l.protocol + "." + end
 	var single, terms []string
-	slices.SortFunc(ports, func(a, b portRange) int { return cmp.Or(a.first-b.first, a.last-b.last) })
-	for _, p := range slices.Compact(ports) {
+	for _, p := range l.ports {
 		switch {
 		case p.first == 0:
-			return protocol
+			return l.protocol
 		case p.first == p.last:
 			single = append(single, fmt.Sprint(p.first))
 		default:
-			terms = append(terms, fmt.Sprintf("%d<=%s.dst<=%d", p.first, protocol, p.last))
+			terms = append(terms, fmt.Sprintf("%d<=%s<=%d", p.first, port, p.last))
 		}
 	}
 	switch len(single) {
 	case 0:
 	case 1:
-		terms = append([]string{protocol + ".dst==" + single[0]}, terms...)
+		terms = append([]string{port + "==" + single[0]}, terms...)
 	default:
-		terms = append([]string{protocol + ".dst=={" + strings.Join(single, ",") + "}"}, terms...)
+		terms = append([]string{port + "=={" + strings.Join(single, ",") + "}"}, terms...)
 	}
-	return and(protocol, either(terms))
+	return and(l.protocol, either(terms))
 }

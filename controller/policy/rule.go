@@ -43,6 +43,16 @@ func (r rule) ends(pods addresses) []end {
 	return out
 }
 
+// allowances returns what a rule allows, except for its named ports.
+func (r rule) allowances(ends []end) (out []allowance) {
+	for _, e := range ends {
+		for _, l := range r.l4 {
+			out = append(out, r.allow(e, l))
+		}
+	}
+	return out
+}
+
 // allowance is the part of a rule that one ACL allows.
 type allowance struct {
 	network   Network
@@ -60,7 +70,7 @@ func (r rule) allow(e end, l l4, further ...id) allowance {
 }
 
 func (a allowance) acl() nbdb.ACL {
-	match := and(a.peerMatch(a.direction), a.l4.match, a.direction.of(a.group))
+	match := and(a.peerMatch(a.direction), a.l4.match(destination), a.direction.of(a.group))
 	return policyACL(a.group, a.direction, priorityAllow, match, actionAllowRelated, a.network.externalIDs(ownerPolicy, a.identity...))
 }
 

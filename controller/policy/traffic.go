@@ -106,7 +106,7 @@ func (t traffic) addBlocks(n Network, to addresses) addresses {
 func (t traffic) protocols() string {
 	var terms []string
 	for _, l := range t.l4 {
-		terms = append(terms, l.match)
+		terms = append(terms, l.match(destination))
 	}
 	if len(terms) == 1 {
 		return terms[0]

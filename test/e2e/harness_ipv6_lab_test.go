@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -35,6 +36,13 @@ func (w *world) startDualPod(name string, node int, selection string) *dualPod {
 	pod := w.Pod("default", name, node, "uid-"+name)
 	pod.Labels = map[string]string{"app": name}
 	pod.Annotations = map[string]string{podnet.SelectionAnnotation: selection}
+	return w.attachDualPod(pod)
+}
+
+// attachDualPod creates a pod, and makes its ADD.
+func (w *world) attachDualPod(pod *corev1.Pod) *dualPod {
+	w.t.Helper()
+	name, node := pod.Name, w.nodeOf(pod)
 	w.must(w.PutPod(pod))
 	netns := w.addNetns("sandbox-" + name)
 	call := w.Attach("ADD", pod, w.lan, netns)
@@ -102,7 +110,12 @@ type dualGuest struct {
 // startDualGuest starts a VM and its guest, and waits until the guest has its IPv4 lease.
 func (w *world) startDualGuest(name string, node int) *dualGuest {
 	w.t.Helper()
-	v := w.newVM(name, node)
+	return w.bootDualGuest(w.newVM(name, node), name)
+}
+
+// bootDualGuest starts the guest of a VM, and waits until it has its IPv4 lease.
+func (w *world) bootDualGuest(v *vm, name string) *dualGuest {
+	w.t.Helper()
 	g, err := w.Lab.AddGuest(w.t.Context(), v.netns, v.call.IfName, v.mac, name)
 	w.must(err)
 	w.runIn(g.Netns, "ip", "link", "set", "eth0", "addrgenmode", "random")

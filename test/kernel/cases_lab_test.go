@@ -37,6 +37,8 @@ var listedCases = slices.Concat(
 	// nftables has had its egress hook since Linux 5.16.
 	onNewKernels(casesOf("./cniserver/internal/podif", "TestGuard/pod's_end", "TestFragmentRules/pod's_end", "TestRateRules/pod's_end", "TestRulesFollowRename", "TestRouterRules", "TestStationRules", "TestBroadcastReplyRules", "TestBackupFilter")),
 	onNewKernels(casesOf("./test/e2e", "TestVirtualMAC")), // failovers with a virtual MAC address, and its rules
+	// Conntrack picks up the connections of a migrated guest.
+	casesOf("./test/e2e", "TestConnectionsSurviveMigration/23.03"),
 	casesOf("./test/e2e",
 		"TestTaggedVLAN",               // lease, renewal and RELEASE
 		"TestUplinkDevices",            // a bond and a VLAN device, and a RELEASE through the bridge

@@ -36,6 +36,8 @@ type Machine struct {
 	// Labels and Annotations are copied to each new pod.
 	Labels, Annotations map[string]string
 	NICs                []NIC
+	// Ports are those of the machine's interfaces, which the pods' container declares.
+	Ports []corev1.ContainerPort
 	// OrdinalNames names the pods' interfaces net1, net2, as for a machine that has run since an old release.
 	OrdinalNames bool
 	// UID is that of the VirtualMachineInstance. It is new at each start, and the same over migrations.
@@ -127,7 +129,7 @@ func (m *Machine) render(node string) *corev1.Pod {
 			NodeName:      node,
 			Hostname:      m.hostname(),
 			RestartPolicy: corev1.RestartPolicyNever,
-			Containers:    []corev1.Container{{Name: "compute", Image: "virt-launcher"}},
+			Containers:    []corev1.Container{{Name: "compute", Image: "virt-launcher", Ports: m.Ports}},
 		},
 	}
 	maps.Copy(pod.Labels, m.Labels)

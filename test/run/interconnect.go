@@ -18,6 +18,7 @@ var interconnectTests = []string{
 	"TestStations",
 	"TestVirtualMAC",
 	// Migration
+	"TestConnectionsSurviveMigration",
 	"TestLifecycle",
 	"TestMigration",
 	"TestMigrationBetweenZones",

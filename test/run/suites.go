@@ -170,6 +170,11 @@ var longTests = map[string][]string{
 		"TestLifecycle/removed_ranges",
 		// TestPodsAnnounceAddresses replaces pods too.
 		"TestJobsReuseSmallPool",
+		// TestMigration has busy connections under a policy, and TestForms the ACLs for silent ones.
+		"TestConnectionsSurviveMigration",
+		// These check advice of the policy guide. TestPolicies has the rules that it uses.
+		"TestFirstPolicyAndOpenConnections",
+		"TestFlowsOfReusedAddress",
 		// TestKeepalived has failovers without a virtual MAC address, and TestBackupFilter has the backup's rules.
 		"TestVirtualMAC",
 		// The suite quick runs these without the race detector, and the other suites run them on OVN 25.03.

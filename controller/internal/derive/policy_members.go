@@ -86,14 +86,22 @@ func (ps *policyObjects) portGroupMemberships(port policyView, p *pod, namespace
 			continue
 		}
 		out = append(out, membership{key, group, port.port})
+		if p.launcher.Target {
+			out = append(out, membership{key, c.policy().MigratedGroup(c.network).Name, port.port})
+		}
 		for _, named := range c.compiled.NamedPorts {
 			out = append(out, namedPortMemberships(membership{key, named.Group.Name, port.port}, p, named.Port)...)
 		}
 	}
 	for d, yes := range isolated {
-		if yes {
-			deny := ps.networks.policyNetwork(port.network).DenyGroup(p.namespace, d)
-			out = append(out, membership{rowgroup.Deny(port.network, p.namespace, d), deny.Name, port.port})
+		if !yes {
+			continue
+		}
+		key, n := rowgroup.Deny(port.network, p.namespace, d), ps.networks.policyNetwork(port.network)
+		out = append(out, membership{key, n.DenyGroup(p.namespace, d).Name, port.port})
+		if p.launcher.Target {
+			migrated := n.MigratedDenyGroup(p.namespace, d, !isolated[d.Opposite()])
+			out = append(out, membership{key, migrated.Name, port.port})
 		}
 	}
 	return out

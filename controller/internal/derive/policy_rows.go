@@ -23,7 +23,7 @@ func (ps *policyObjects) desiredPolicy(k rowgroup.Key) Outcome {
 	if err != nil {
 		problems = append(problems, problem.New(k.PolicyObject(), podevent.InvalidPolicy, err.Error()))
 	}
-	return Outcome{Rows: rows, Problems: problems}
+	return Outcome{Rows: ps.withMigratedRules(rows, c), Problems: problems}
 }
 
 // desiredDefaultDeny returns the port group of a namespace's pods that policies isolate in one direction,
@@ -32,7 +32,8 @@ func (ps *policyObjects) desiredDefaultDeny(k rowgroup.Key) Outcome {
 	if !ps.isolating.Has(k.String()) {
 		return Outcome{}
 	}
-	return Outcome{Rows: ps.networks.policyNetwork(k.Network()).DefaultDeny(k.Namespace(), policy.Direction(k.Name()))}
+	n, d := ps.networks.policyNetwork(k.Network()), policy.Direction(k.Name())
+	return Outcome{Rows: ps.withMigratedDenies(n.DefaultDeny(k.Namespace(), d), n, k.Namespace(), d)}
 }
 
 // desiredQoS returns the rules of a QoS as long as it selects at least one source address.
