@@ -159,7 +159,6 @@ func lookAtBinding(a *attachment) Finding {
 const portBehindRemedy = "see the controller's log, and the pod's Events"
 
 func lookAtPortSecurity(a *attachment) Finding {
-	droppedMAC := a.lastEventAboutMAC(podevent.ForeignMACDropped, podevent.VirtualMACDropped)
 	switch c := a.Controller; {
 	case c != nil && c.Port != nil && c.Port.Disabled:
 		return skipped("the port gets its addresses when the guest has migrated to this pod")
@@ -169,21 +168,31 @@ func lookAtPortSecurity(a *attachment) Finding {
 		return unknown("no information from the controller")
 	case !listsAddress(c.Port.Addresses, a.address()):
 		return failed(portBehindRemedy, "the annotation has %s, but the port still has %q", a.address(), c.Port.Addresses)
-	case len(a.missingAddresses(c.Port)) > 0:
-		return a.droppedAddresses(c.Port)
+	default:
+		return a.lookAtFurtherAddresses(c.Port)
+	}
+}
+
+// lookAtFurtherAddresses is the finding about a port that has its first address.
+func (a *attachment) lookAtFurtherAddresses(port *Port) Finding {
+	missing := a.missingAddresses(port)
+	droppedMAC := a.lastEventAboutMAC(podevent.ForeignMACDropped, podevent.VirtualMACDropped)
+	switch {
+	case len(missing) > 0:
+		return a.droppedAddresses(port, missing)
 	case a.Node != nil && a.Node.Forwarded != nil:
-		return a.droppedForwarding(a.Node.Forwarded, c.Port)
+		return a.droppedForwarding(a.Node.Forwarded, port)
 	case a.Node != nil && a.Node.Dropped != nil && !a.entry.Adoption.Grants(a.Node.Dropped.Address):
 		return warning("remove the address from the guest, make it a virtual IP (docs/guides/virtual-ips.md), or give the virtual machine another interface for it",
-			"the guest also used %s at %s, which port security drops; %s", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), a.allowedSources(c.Port))
+			"the guest also used %s at %s, which port security drops; %s", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), a.allowedSources(port))
 	case droppedMAC != "":
-		return warning("do what the Event says, if that MAC address is still in use", "%s; an Event says: %s", a.allowedSources(c.Port), droppedMAC)
+		return warning("do what the Event says, if that MAC address is still in use", "%s; an Event says: %s", a.allowedSources(port), droppedMAC)
 	case a.isApplianceWithoutPrivileges():
-		return warning(a.grantAdvice(), "%s", a.allowedSources(c.Port))
+		return warning(a.grantAdvice(), "%s", a.allowedSources(port))
 	case a.entry.DHCP.State == podnet.StateOpen && podnet.VMName(a.Subject) != "":
-		return ok("the port is open, with %q; ACLs restrict the guest until its address is confirmed%s", a.withoutRoutedPrefixes(c.Port.PortSecurity), clause(a.privileges()))
+		return ok("the port is open, with %q; ACLs restrict the guest until its address is confirmed%s", a.withoutRoutedPrefixes(port.PortSecurity), clause(a.privileges()))
 	default:
-		return ok("%s", a.allowedSources(c.Port))
+		return ok("%s", a.allowedSources(port))
 	}
 }
 
@@ -199,8 +208,7 @@ func (a *attachment) missingAddresses(port *Port) portaddr.List {
 
 // droppedAddresses is the finding about a port that lacks further addresses. That is a failure only if the controller has
 // granted one of them, because a workload doesn't depend on its stations, or on each IPv6 address that it has formed.
-func (a *attachment) droppedAddresses(port *Port) Finding {
-	missing := a.missingAddresses(port)
+func (a *attachment) droppedAddresses(port *Port, missing portaddr.List) Finding {
 	f := warning(portBehindRemedy, "the annotation has %s, but the port still has %q; %s",
 		strings.Join(podnet.Texts(missing.Addrs()), ", "), port.Addresses, a.allowedSources(port))
 	if slices.ContainsFunc(missing, portaddr.Address.HasGrant) {
