@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 )
 
 // These are the names of the checks in this package.
@@ -78,9 +79,10 @@ func (s *Server) checks() []reconcile.Check {
 			Failure: "can't resume a lease; will retry",
 		},
 		{
-			Name: checkRecordCopy, Run: reconcile.Once(s.vswitch.UpdateRecord), // due as keepCopiesCurrent says
-			Unlocked: true, // a slow database must delay no migration
-			Failure:  "can't update the copy of an attachment's record in Open vSwitch; will retry",
+			Name: checkRecordCopy, Run: reconcile.Once(s.vswitch.UpdateRecord),
+			DueOnWrite: state.Attachment.IsLiveVM, // a quiet guest never repeats what the node has seen, whereas a pod can be read again
+			Unlocked:   true,                      // a slow database must delay no migration
+			Failure:    "can't update the copy of an attachment's record in Open vSwitch; will retry",
 		},
 		s.announcer.Check(),
 		{

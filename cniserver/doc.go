@@ -17,7 +17,7 @@
 //   - vswitch: ports in Open vSwitch
 //   - podif: the pod's interface, addresses, routes and nftables rules
 //   - leases: acquiring, updating and releasing leases
-//   - announce: announcements of the new addresses of pods
+//   - announce: announcements of the new addresses
 //   - static: the grant of static addresses and virtual IPs, and the probe for duplicates
 //   - ipv6: the IPv6 addresses of pods and guests
 //   - stations: which further DHCP clients a guest's NIC has
@@ -25,6 +25,7 @@
 //   - forwarding: reports of forwarded packets that port security drops
 //   - guest: what virtual machines do after the ADD
 //   - portlimit: the limit on the node's ports
+//   - hostaddr: the node's own addresses
 //   - diag: the node's answers to "ovn-dhcp-ipam trace"
 //
 // # ADD

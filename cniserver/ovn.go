@@ -71,11 +71,8 @@ func (o *ovnWaiter) awaitPort(ctx context.Context, a *state.Add) error {
 // the pod starts. If the controller rejects the address, it declines the lease and fails. If there is no rejection, but
 // no next hop answers or OVN takes longer, it only logs that, and the pod starts.
 func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns *podif.Netns) error {
-	if a.GuestAddressInUse {
-		return o.declineOnConflict(ctx, a, a.Lease.Addr.Addr(), answerTime, time.Now().Add(o.timeout))
-	}
 	if a.IsVM() {
-		return nil // the address is for the guest to use
+		return o.leaveAddressToGuest(ctx, a)
 	}
 	way, err := netns.ReachabilityTarget(a.Attachment, a.Lease)
 	if err != nil {
@@ -123,6 +120,16 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 	problems, problemsErr := o.pods.Problems(ctx, a)
 	o.log.Warn("can't confirm that OVN lets the pod use its address; continuing", "pod", a.Namespace+"/"+a.Pod, "address", way.Addr, "problems", problems, "err", errors.Join(err, problemsErr))
 	return o.announcer.AnnounceUntilSeen(ctx, a, link)
+}
+
+// leaveAddressToGuest is awaitAddressUsable for a VM. Its guest starts later, so the ADD waits for the controller only if
+// another host has answered for the address.
+func (o *ovnWaiter) leaveAddressToGuest(ctx context.Context, a *state.Add) error {
+	o.announcer.PlanForVM(a)
+	if !a.GuestAddressInUse {
+		return nil
+	}
+	return o.declineOnConflict(ctx, a, a.Lease.Addr.Addr(), answerTime, time.Now().Add(o.timeout))
 }
 
 // patienceWithoutNextHop returns how long an ADD waits for a rejection if it has no next hop to ask.

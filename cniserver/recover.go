@@ -20,19 +20,6 @@ import (
 // recoverTimeout is how long recoverRecords waits for Open vSwitch.
 const recoverTimeout = 2 * time.Second
 
-// keepCopiesCurrent makes each change of a VM's record reach its copy in Open vSwitch, whichever source of addresses has
-// made it. A quiet guest never repeats what the node has seen of it, whereas a pod's interface can be read again.
-func keepCopiesCurrent(attachments *state.Store, reconciler *reconcile.Reconciler) {
-	attachments.OnWrite = func(a state.Attachment) {
-		if a.IsVM() && a.State == state.Live {
-			reconciler.Schedule(checkRecordCopy, a.Key(), 0)
-		}
-	}
-	for _, a := range attachments.All() { // the previous daemon may have left an older copy
-		attachments.OnWrite(a)
-	}
-}
-
 // recordRecoverer restores lost records of attachments from Open vSwitch.
 type recordRecoverer struct {
 	attachments *state.Store

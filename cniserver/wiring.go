@@ -86,12 +86,12 @@ func (s *Server) createComponents() (err error) {
 		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace,
 	})
 
-	s.announcer = announce.New(s.attachments, s.leases.Get, s.reconciler)
+	s.restorer = &annotationRestorer{attachments: s.attachments, pods: s.pods, leases: s.leases}
+	s.announcer = announce.New(s.attachments, s.restorer.expectedEntryWithoutRoutes, s.reconciler)
 	s.ovn = &ovnWaiter{
 		vswitch: s.vswitch, pods: pods, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: cfg.Log,
 		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.isBusy, announcer: s.announcer,
 	}
-	s.restorer = &annotationRestorer{attachments: s.attachments, pods: s.pods, leases: s.leases}
 	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, log: cfg.Log, recorded: map[podEntry][]entryproblem.Problem{}}
 	s.retries = &backgroundRetrier{
 		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, reconciler: s.reconciler, log: cfg.Log,
@@ -102,7 +102,7 @@ func (s *Server) createComponents() (err error) {
 	s.preparer = &addPreparer{cfg: cfg, missing: s.missing, attachments: s.attachments, pods: s.pods, devices: devices, vswitch: s.vswitch, macChecker: s.macChecker, ports: s.ports}
 	s.comparer = &attachmentChecker{leases: s.leases, interfaces: s.interfaces, vswitch: s.vswitch, pods: s.pods, restorer: s.restorer, log: cfg.Log}
 	s.reconciler.Register(s.checks()...)
-	keepCopiesCurrent(s.attachments, s.reconciler)
+	s.reconciler.WatchRecords()
 	return nil
 }
 

@@ -70,6 +70,9 @@ func (l *frameInterpreter) interpretFrame(now time.Time, frame []byte, toGuest b
 		}
 		return l.interpretReply(now, d.Payload, source, addrFromBytes(frame[ether.HeaderLen:][12:16]))
 	}
+	if ether.IsAnnouncementFrame(frame) {
+		return nil // the node has sent it, so it doesn't show that the guest runs or uses the address
+	}
 	if !bytes.Equal(source, l.mac) {
 		if l.hearsClients && asksForLease(frame) {
 			return NewClient{slices.Clone(source)}

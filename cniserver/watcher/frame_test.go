@@ -115,6 +115,8 @@ func TestHearGuest(t *testing.T) {
 		{"server's nonsense", udp(guestMAC(), 67, 68, nil), ServerTraffic{}},
 		{"foreign DISCOVER", udp(other, 68, 67, message(dhcpv4.OpcodeBootRequest, dhcpv4.MessageTypeDiscover, 7)), ForeignMAC{other}},
 		{"ARP", arpFrame(guestMAC(), guestMAC(), "192.0.2.10", "192.0.2.1"), ARP{Sender: addr("192.0.2.10"), Target: addr("192.0.2.1")}},
+		{"node's announcement", ether.AnnouncementFrame(guestMAC(), addr("192.0.2.10")), nil},
+		{"node's advertisement", ether.AnnouncementFrame(guestMAC(), addr("2001:db8::10")), nil},
 		{"announcement", arpFrame(guestMAC(), guestMAC(), "192.0.2.10", "192.0.2.10"), ARP{Sender: addr("192.0.2.10"), Target: addr("192.0.2.10"), Gratuitous: true}},
 		{"probe", arpFrame(guestMAC(), guestMAC(), "0.0.0.0", "192.0.2.10"), ARP{Sender: addr("0.0.0.0"), Target: addr("192.0.2.10")}},
 		{"foreign IPv6 for a group", append([]byte{0x33, 0x33, 0, 0, 0, 0x16}, etherFrame(other, unix.ETH_P_IPV6, make([]byte, 60))[6:]...), nil},

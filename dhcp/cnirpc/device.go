@@ -86,6 +86,15 @@ func (p podInterface) open(root string) (*openedInterface, error) {
 	return &openedInterface{h, link}, nil
 }
 
+// openLink opens a packet socket on the interface. root is the path of the host's root directory.
+func (p podInterface) openLink(root string) (*dhcp.Link, error) {
+	path, err := dhcp.InRoot(root, p.Netns)
+	if err != nil {
+		return nil, err
+	}
+	return dhcp.OpenLink(path, p.IfName)
+}
+
 // isInterfaceGone reports whether an interface can't be opened because it, or its network namespace, does not exist any more.
 func isInterfaceGone(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.As(err, &ns.NSPathNotExistErr{}) || errors.As(err, &ns.NSPathNotNSErr{}) ||

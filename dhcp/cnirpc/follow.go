@@ -13,9 +13,17 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ifconfig"
 )
 
-// applyLease configures the interface with a lease that has changed. It is the Keeper's OnChange.
-func (s *Server) applyLease(_ context.Context, key string, old, now dhcp.Lease) error {
-	return s.withDevice(key, now, func(d *openedInterface, at podInterface) error { return s.replaceLease(key, d, at.Priority, old, now) })
+// applyLease configures the interface with a lease that has changed, and announces a new address. It is the Keeper's OnChange.
+func (s *Server) applyLease(ctx context.Context, key string, old, now dhcp.Lease) error {
+	return s.withDevice(key, now, func(d *openedInterface, at podInterface) error {
+		if err := s.replaceLease(key, d, at.Priority, old, now); err != nil {
+			return err
+		}
+		if now.Addr.Addr() != old.Addr.Addr() {
+			s.announce(ctx, key, at, now)
+		}
+		return nil
+	})
 }
 
 // removeLease removes a lease that has ended from the interface, which stays up. It is the Keeper's OnLost.

@@ -59,7 +59,8 @@ func (s *Server) allocate(ctx context.Context, args *skel.CmdArgs) (*types100.Re
 	if err != nil {
 		return nil, err
 	}
-	lease, err := s.keeper.Acquire(withNamespaceFrameBudget(ctx, client.Data), a.key, client)
+	budgeted := withNamespaceFrameBudget(ctx, client.Data)
+	lease, err := s.keeper.Acquire(budgeted, a.key, client)
 	if err != nil {
 		if cause := context.Cause(ctx); cause == errDeleted {
 			err = fmt.Errorf("%w: %w", cause, err)
@@ -68,6 +69,9 @@ func (s *Server) allocate(ctx context.Context, args *skel.CmdArgs) (*types100.Re
 			err = errors.Join(err, s.releaseLease(context.WithoutCancel(ctx), a.key))
 		}
 		return nil, err
+	}
+	if !hasRecord {
+		s.announce(budgeted, a.key, podInterface{Netns: a.netns, IfName: a.ifname}, lease)
 	}
 	return cniResult(lease, a.conf.IPAM.Priority), nil
 }
@@ -100,10 +104,7 @@ func (s *Server) openClient(a pluginCall, hasRecord bool) (c dhcp.Client, err er
 	if err != nil {
 		return c, err
 	}
-	path, err := dhcp.InRoot(s.cfg.HostPrefix, at.Netns)
-	if err == nil {
-		c.Link, err = dhcp.OpenLink(path, at.IfName)
-	}
+	c.Link, err = at.openLink(s.cfg.HostPrefix)
 	if err != nil {
 		return c, err
 	}

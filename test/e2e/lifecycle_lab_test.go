@@ -72,11 +72,22 @@ type lifecycleWorld struct {
 }
 
 func newLifecycleWorld(t *testing.T) *lifecycleWorld {
+	w := newLifecycleSite(t)
+	w.startGuests()
+	return w
+}
+
+// newLifecycleSite returns a lifecycleWorld whose guests have not started.
+func newLifecycleSite(t *testing.T) *lifecycleWorld {
 	w := &lifecycleWorld{world: newWorld(t, site.Options{
 		Lab:            lab.Options{Nodes: 2, DNSMasqArgs: dualStack},
 		ControllerArgs: []string{"--static-ranges", lifecycleRanges},
 	})}
 	w.changePhysAddr("add", outsideHost6)
+	return w
+}
+
+func (w *lifecycleWorld) startGuests() {
 	networks := map[string]site.Network{}
 	for _, namespace := range slices.Sorted(maps.Keys(lifecycleNetworks)) {
 		networks[namespace] = w.putFurtherNAD(namespace, "lan", lifecycleNetworks[namespace])
@@ -91,7 +102,6 @@ func newLifecycleWorld(t *testing.T) *lifecycleWorld {
 	for _, g := range w.guests {
 		g.fallQuiet()
 	}
-	return w
 }
 
 // migrateGuests migrates all guests to the other node. It calls meanwhile when the targets are attached, and the guests

@@ -11,9 +11,11 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -95,6 +97,54 @@ func TestPodsAnnounceAddresses(t *testing.T) {
 			w.callCNI(node, call)
 		}
 	}
+}
+
+// TestGuestsAnnounceAddresses gives guests addresses of each source, which a neighbor knows under another MAC address. No guest
+// announces anything itself.
+func TestGuestsAnnounceAddresses(t *testing.T) {
+	t.Parallel()
+	w := newLifecycleSite(t)
+	host := w.startCachingHost()
+	host.rememberEarlierHolder("2001:db8:1::10", "2001:db8:1::50")
+	for i := byte(10); i < 255; i++ {
+		host.rememberEarlierHolder(w.hostPrefix(i).Addr().String())
+	}
+	w.startGuests()
+	for _, g := range w.guests {
+		for _, addr := range portaddr.OfPort(g.entry(), true).Own() {
+			// The neighbor knows no earlier holder of a random IPv6 address, and a guest that adopts ignores its lease.
+			if addr.Source == portaddr.DynamicIPv6 || !slices.Contains(g.addrs, addr.Addr()) {
+				continue
+			}
+			mac, err := net.ParseMAC(addr.MAC)
+			w.must(err)
+			host.waitForHolder(mac, addr.Addr().String())
+		}
+	}
+}
+
+// TestCNIDHCPAnnouncesAddresses checks that the daemon for the CNI dhcp plugin announces a pod's first and next address.
+func TestCNIDHCPAnnouncesAddresses(t *testing.T) {
+	t.Parallel()
+	h := newCNIHost(t, quickRenewal...)
+	h.start()
+	host := h.startCachingHost()
+	// Within the lock time only gratuitous ARP changes the cache, and not the request for the server before a renewal.
+	h.runIn(host.netns, "sh", "-c", "echo 360000 >/proc/sys/net/ipv4/neigh/eth0/locktime")
+	host.rememberEarlierHolder("10.1.192.50", "10.1.192.51")
+	mac := net.HardwareAddr{2, 0, 0, 0, 0, 1}
+	reserve := func(addr string) {
+		h.must(h.Lab.DHCP.Stop())
+		h.must(os.WriteFile(h.reserved, []byte(mac.String()+","+addr+"\n"), 0o644))
+		h.must(h.Lab.DHCP.Start(t.Context()))
+	}
+	reserve("10.1.192.50")
+	conf := h.conf("macvlan", "eth0", nil)
+	conf["mac"] = mac.String()
+	h.attach(conf, "web")
+	host.waitForHolder(mac, "10.1.192.50")
+	reserve("10.1.192.51")
+	host.waitForHolder(mac, "10.1.192.51")
 }
 
 // TestJobsReuseSmallPool has 48 short-lived pods share four addresses. A neighbor's first ping after each ADD must be

@@ -157,6 +157,8 @@ var longTests = map[string][]string{
 		"TestMigrationWithLateAddress",
 		"TestMigrationWithLateController",
 		"TestMigrationWithLateRecord",
+		// TestPodsAnnounceAddresses remains.
+		"TestGuestsAnnounceAddresses",
 		// TestWithoutEvents declines addresses too, and TestEventData fails an ADD for one.
 		"TestServerLosesManyLeases",
 		"TestTakenAddressWithoutAnswers",

@@ -1,8 +1,9 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package announce reports a pod's new addresses to its neighbors, whose caches may still have the MAC address of an
-// earlier holder. Before version 26.03, OVN doesn't do that for a port that was created without an address.
+// Package announce reports the new addresses of pods and guests to their neighbors, whose caches may still have the MAC
+// address of an earlier holder. Before version 26.03, OVN doesn't do that for a port that was created without an address.
+// A guest may announce an address itself, but often before port security allows it.
 //
 // Port security drops an announcement until OVN has the address, and nothing answers one. So an announcement is repeated
 // until it is seen to leave Open vSwitch, and the physical network usually gets one frame for each address.
@@ -10,8 +11,7 @@ package announce
 
 import (
 	"context"
-	"maps"
-	"net/netip"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -22,80 +22,64 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 const checkName reconcile.Name = "announce addresses"
 
 const (
-	// The time between two tries doubles from firstPause to longestPause. A try watches for its frame for as long, but
-	// at most for longestWatch.
-	firstPause, longestPause = 20 * time.Millisecond, 30 * time.Second
-	longestWatch             = 250 * time.Millisecond
+	// longestWatch is the longest time for which a try watches for its frame.
+	longestWatch = 250 * time.Millisecond
 	// triesInAdd is how many tries an ADD makes before it lets the pod start. They take about a second.
 	triesInAdd = 7
-	// maxTries ends the tries after about half an hour, because no frame is seen on an uplink that bypasses the kernel.
-	maxTries = 70
 )
 
-// Announcer announces each address of a pod once.
+// Announcer announces each address of an attachment once.
 type Announcer struct {
 	attachments *state.Store
-	leaseOf     func(state.Attachment) (dhcp.Lease, bool)
+	entryOf     func(state.Attachment) podnet.Entry
 	reconciler  *reconcile.Reconciler
 
 	mu sync.Mutex
-	// tries counts the tries for each address, by the attachment's key. An announced address has maxTries.
-	tries map[string]map[netip.Addr]int
+	// schedules are indexed by the attachment's key.
+	schedules map[string]schedule
 }
 
-// New returns an Announcer. The present addresses count as announced, so that a restart of the daemon sends nothing.
-// The caller registers the Announcer's Check with r.
-func New(attachments *state.Store, leaseOf func(state.Attachment) (dhcp.Lease, bool), r *reconcile.Reconciler) *Announcer {
-	n := &Announcer{attachments: attachments, leaseOf: leaseOf, reconciler: r, tries: map[string]map[netip.Addr]int{}}
+// New returns an Announcer. entryOf returns an entry with an attachment's present lease and IPv6 addresses. The addresses
+// that are confirmed now count as announced, so that a restart of the daemon sends nothing. The caller registers the
+// Announcer's Check with r.
+func New(attachments *state.Store, entryOf func(state.Attachment) podnet.Entry, r *reconcile.Reconciler) *Announcer {
+	n := &Announcer{attachments: attachments, entryOf: entryOf, reconciler: r, schedules: map[string]schedule{}}
 	for key, a := range attachments.All() {
-		for addr := range n.pendingOfRunningPod(a) {
-			n.setTries(key, addr, maxTries)
+		for _, announcement := range n.pendingAfterAdd(a) {
+			n.record(key, announcement.finished())
 		}
 	}
 	return n
 }
 
-// addressesOf returns the addresses that a pod has to announce. An IPv6 address that is derived from the MAC address
-// can't have had another one, and a virtual IP is announced by the member that takes it.
-func addressesOf(a state.Attachment, lease dhcp.Lease) (addrs []netip.Addr) {
-	if lease.Addr.Addr().Is4() {
-		addrs = append(addrs, lease.Addr.Addr())
-	}
-	if a.IPv6 == nil {
-		return addrs
-	}
-	for _, p := range a.IPv6.Addrs {
-		if !podif.IsEUI64(p.Addr(), a.HardwareAddr()) {
-			addrs = append(addrs, p.Addr())
-		}
-	}
-	return addrs
-}
-
-// AnnounceOnce announces the addresses of an ADD that has seen OVN let them pass.
+// AnnounceOnce announces the addresses of a pod whose ADD has seen OVN let them pass.
 func (n *Announcer) AnnounceOnce(ctx context.Context, a *state.Add, link *dhcp.Link) error {
-	for addr := range n.pending(a.Attachment, a.Lease) {
-		if err := rawlink.SendOnce(ctx, (*rawlink.Link)(link), ether.AnnouncementFrame(a.HardwareAddr(), addr)); err != nil {
+	for _, announcement := range n.pendingInAdd(a) {
+		if err := rawlink.SendOnce(ctx, (*rawlink.Link)(link), ether.AnnouncementFrame(announcement.mac, announcement.Addr())); err != nil {
 			return err
 		}
-		n.setTries(a.Key(), addr, maxTries)
+		n.record(a.Key(), announcement.finished())
 	}
 	return nil
 }
 
-// AnnounceUntilSeen announces the addresses of any other ADD. If OVN takes too long, the Check goes on.
+// AnnounceUntilSeen announces the addresses of any other pod during its ADD. If OVN takes too long, the Check goes on.
 func (n *Announcer) AnnounceUntilSeen(ctx context.Context, a *state.Add, link *dhcp.Link) error {
 	for range triesInAdd {
-		next, err := n.try(ctx, a.Attachment, link, n.pending(a.Attachment, a.Lease))
-		if err != nil || next == reconcile.Done {
+		pending := n.pendingInAdd(a)
+		if len(pending) == 0 {
+			return nil
+		}
+		if err := n.try(ctx, a.Key(), link, pending); err != nil {
 			return err
 		}
 	}
@@ -103,89 +87,113 @@ func (n *Announcer) AnnounceUntilSeen(ctx context.Context, a *state.Add, link *d
 	return nil
 }
 
-// Check returns the check that announces the addresses that a pod gets after its ADD.
+// PlanForVM decides which addresses of a VM's ADD the Check announces. It leaves those to the guest that another host may
+// have: a leased one for which a host has answered, and adopted ones, which the guest may no longer use. The neighbors of a
+// migrating guest know its addresses already.
+func (n *Announcer) PlanForVM(a *state.Add) {
+	for _, announcement := range n.pendingInAdd(a) {
+		isInUse := announcement.Source == portaddr.Lease && a.GuestAddressInUse
+		if isInUse || announcement.Source == portaddr.Adopted || a.AwaitsMigration() {
+			n.record(a.Key(), announcement.finished())
+		}
+	}
+}
+
+// Check returns the check that announces a VM's addresses, and those that a pod gets after its ADD.
 func (n *Announcer) Check() reconcile.Check {
 	return reconcile.Check{
 		Name: checkName, Run: n.announceNew,
-		DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return len(n.pendingOfRunningPod(a)) > 0 },
-		UpdateDelay: firstPause,
-		Failure:     "can't announce a pod's address to its neighbors; will retry", LogOnce: true,
+		DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return len(n.pendingAfterAdd(a)) > 0 },
+		DueOnWrite:  state.Attachment.IsLiveVM,
+		UpdateDelay: firstPause, FirstRetry: firstPause,
+		Unlocked: true, // waiting for a frame must not delay the write that makes OVN let it pass
+		Failure:  "can't announce an address to its neighbors; will retry", LogOnce: true,
 	}
 }
 
 func (n *Announcer) announceNew(ctx context.Context, a state.Attachment) (next time.Duration, err error) {
-	pending := n.pendingOfRunningPod(a)
+	pending := n.pendingAfterAdd(a)
 	if len(pending) == 0 {
 		return reconcile.Done, nil
 	}
-	link, err := dhcp.OpenLink(a.Netns, a.IfName)
+	if wait := time.Until(pending[0].due); wait > 0 {
+		return wait, nil
+	}
+	due := slices.DeleteFunc(pending, func(p announcement) bool { return time.Now().Before(p.due) })
+	err = n.openAndTry(a.WithFrameBudget(ctx), a, due)
+	if err != nil && (a.IsVM() || n.attachments.IsRemoved(a.Key())) {
+		// KubeVirt takes the interface down and renames it just after the ADD, and a DEL removes it.
+		return reconcile.Done, errors.Join(reconcile.ErrNotYet, err)
+	}
+	return firstPause, err
+}
+
+func (n *Announcer) openAndTry(ctx context.Context, a state.Attachment, due []announcement) error {
+	link, err := podif.OpenPodEnd(a)
 	if err != nil {
-		return reconcile.Done, err
+		return err
 	}
 	defer link.Close()
-	return n.try(a.WithFrameBudget(ctx), a, link, pending)
+	return n.try(ctx, a.Key(), link, due)
 }
 
-// try sends one announcement for each pending address, and returns the pause before the next try, or reconcile.Done.
-func (n *Announcer) try(ctx context.Context, a state.Attachment, link *dhcp.Link, pending map[netip.Addr]int) (next time.Duration, err error) {
-	for addr, tries := range pending {
-		pause := backoff.Delay(firstPause, longestPause, tries)
-		frame := ether.AnnouncementFrame(a.HardwareAddr(), addr)
-		left, err := rawlink.SendAndWatch(ctx, (*rawlink.Link)(link), frame, min(pause, longestWatch))
+// try sends each announcement once, and records whether it has left Open vSwitch.
+func (n *Announcer) try(ctx context.Context, key string, link *dhcp.Link, due []announcement) error {
+	for _, announcement := range due {
+		outcome := announcement.dropped(time.Now())
+		frame := ether.AnnouncementFrame(announcement.mac, announcement.Addr())
+		left, err := rawlink.SendAndWatch(ctx, (*rawlink.Link)(link), frame, min(announcement.pause(), longestWatch))
 		if err != nil {
-			return reconcile.Done, err
+			return err
 		}
 		if left {
-			n.setTries(a.Key(), addr, maxTries)
-			continue
+			outcome = announcement.finished()
 		}
-		n.setTries(a.Key(), addr, tries+1)
-		if next == reconcile.Done || pause < next {
-			next = pause
-		}
+		n.record(key, outcome)
 	}
-	return next, nil
+	return nil
 }
 
-// pendingOfRunningPod is pending for an attachment whose ADD has ended. A VM has no pending addresses.
-func (n *Announcer) pendingOfRunningPod(a state.Attachment) map[netip.Addr]int {
-	if a.State != state.Live || a.IsVM() || n.attachments.IsReplaced(a) {
+// pendingInAdd returns the announcements for the result of an ADD.
+func (n *Announcer) pendingInAdd(a *state.Add) []announcement {
+	e := podnet.Entry{MAC: a.HardwareAddr(), Static: a.Static, DHCP: podnet.DHCPStatus{State: podnet.StateBound}}
+	if a.Lease.Addr.Addr().Is4() {
+		e.Addrs = append(e.Addrs, a.Lease.Addr)
+	}
+	return n.pending(a.Attachment, a.WithIPv6(e))
+}
+
+// pendingAfterAdd returns the announcements of an attachment whose ADD has ended. The node can't send through a guest's
+// virtual function, and must not attract the traffic of a guest that still runs elsewhere.
+func (n *Announcer) pendingAfterAdd(a state.Attachment) []announcement {
+	if a.State != state.Live || a.IsVM() && a.HasVF() || a.AwaitsMigration() || n.attachments.IsReplaced(a) {
 		return nil
 	}
-	lease, _ := n.leaseOf(a) // the zero Lease has no address
-	return n.pending(a, lease)
+	return n.pending(a, n.entryOf(a))
 }
 
-// pending returns the tries so far for each address that has yet to be announced. It forgets the addresses that the pod
-// has lost, since another host may use them before the pod gets them back.
-func (n *Announcer) pending(a state.Attachment, lease dhcp.Lease) map[netip.Addr]int {
-	addrs := addressesOf(a, lease)
+// pending updates an attachment's schedule with the addresses of an entry, and returns what is left to announce.
+func (n *Announcer) pending(a state.Attachment, e podnet.Entry) []announcement {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	tries := n.tries[a.Key()]
-	maps.DeleteFunc(tries, func(addr netip.Addr, _ int) bool { return !slices.Contains(addrs, addr) })
-	pending := map[netip.Addr]int{}
-	for _, addr := range addrs {
-		if tries[addr] < maxTries {
-			pending[addr] = tries[addr]
-		}
+	if n.attachments.IsRemoved(a.Key()) { // Forget may have been called already
+		return nil
 	}
-	return pending
+	s := n.schedules[a.Key()].withAddresses(time.Now(), a, a.PortAddresses(e))
+	n.schedules[a.Key()] = s
+	return s.pending()
 }
 
-func (n *Announcer) setTries(key string, addr netip.Addr, tries int) {
+func (n *Announcer) record(key string, outcome announcement) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.tries[key] == nil {
-		n.tries[key] = map[netip.Addr]int{}
-	}
-	n.tries[key][addr] = tries
+	n.schedules[key].record(outcome)
 }
 
 // Forget removes what is known of an attachment.
 func (n *Announcer) Forget(_ context.Context, a state.Attachment) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	delete(n.tries, a.Key())
+	delete(n.schedules, a.Key())
 	return nil
 }

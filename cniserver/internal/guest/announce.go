@@ -107,11 +107,10 @@ type announcement struct {
 // announcementsOf returns an announcement for each MAC address of a NIC that has an IP address, whatever its source. own is
 // the state of the NIC's lease.
 func announcementsOf(a state.Attachment, own watcher.State) (all []announcement) {
-	entry := a.WithIPv6(podapi.GuestEntry(a, own.Publication()))
-	entry.Adoption = a.Adoption
-	add := func(mac net.HardwareAddr, addrs portaddr.List, lease dhcp.Lease) {
+	addrs := a.PortAddresses(a.WithIPv6(podapi.GuestEntry(a, own.Publication())))
+	add := func(mac net.HardwareAddr, lease dhcp.Lease) {
 		var choices []announcement
-		for _, addr := range addrs.Own() {
+		for _, addr := range addrs.OfMAC(mac.String()).Own() {
 			if addr.Addr().IsGlobalUnicast() {
 				choices = append(choices, announcementFrom(mac, addr, lease, a.Adoption))
 			}
@@ -121,14 +120,13 @@ func announcementsOf(a state.Attachment, own watcher.State) (all []announcement)
 			all = append(all, choices[max(answered, 0)])
 		}
 	}
-	add(entry.MAC, portaddr.OfNIC(entry, true), own.Lease)
+	add(a.HardwareAddr(), own.Lease)
 	if len(all) == 0 && !a.HasIPv4() {
-		all = append(all, announcementToRouters(entry.MAC)) // the addresses of a guest from another cluster aren't known
+		all = append(all, announcementToRouters(a.HardwareAddr())) // the addresses of a guest from another cluster aren't known
 	}
 	for _, s := range a.Stations {
-		if e := s.Entry(); e.Addr.IsValid() {
-			client := portaddr.Client{MAC: e.MAC, State: e.State, GuestSetsIPv4: true, Addrs: []netip.Prefix{e.Addr}}
-			add(s.Port.Lease.HardwareAddr, client.List(), s.Port.Lease)
+		if mac, err := net.ParseMAC(s.MAC); err == nil {
+			add(mac, s.Port.Lease)
 		}
 	}
 	return all

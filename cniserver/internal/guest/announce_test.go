@@ -48,7 +48,7 @@ func TestEachSourceIsAnnounced(t *testing.T) {
 		"network without IPv4":    {other: state.Addressing{IPv6Only: true}, want: toRouters},
 		"stations": {
 			own:      withoutServer,
-			stations: []state.Station{{Admitted: true, Port: bound(leased)}, {Port: bound(leased)}},
+			stations: []state.Station{{MAC: "02:00:00:00:00:08", Admitted: true, Port: bound(leased)}, {MAC: "02:00:00:00:00:09", Port: bound(leased)}},
 			want:     "7 192.0.2.10 192.0.2.1, 8 192.0.2.10 192.0.2.2",
 		},
 	} {

@@ -36,6 +36,8 @@ type Check struct {
 	// block.
 	DueOnUpdate func(*corev1.Pod, state.Attachment) bool
 	UpdateDelay time.Duration
+	// DueOnWrite reports whether a write of the attachment's record makes the check due at once. It must not block.
+	DueOnWrite func(state.Attachment) bool
 	// DueOnSurvey reports whether the check has work that no event may announce. It is called without the attachment's
 	// lock, so Run has to look again.
 	DueOnSurvey func(state.Attachment) bool

@@ -56,7 +56,7 @@ func New(attachments *state.Store, log *slog.Logger) *Reconciler {
 	}
 }
 
-// Register adds checks to the table. All checks must be registered before Run, OnPodUpdate or Survey is called.
+// Register adds checks to the table. All checks must be registered before Run, OnPodUpdate, WatchRecords or Survey is called.
 func (r *Reconciler) Register(checks ...Check) {
 	for _, c := range checks {
 		c.AtOnce = cmp.Or(c.AtOnce, state.Workers)
@@ -92,6 +92,23 @@ func (r *Reconciler) OnPodUpdate(pod *corev1.Pod) {
 			if c.DueOnUpdate != nil && c.DueOnUpdate(pod, a) {
 				r.Schedule(c.Name, a.Key(), c.UpdateDelay)
 			}
+		}
+	}
+}
+
+// WatchRecords makes each write of a record schedule the checks that it calls for. The present records count as written,
+// because the previous daemon may have stopped before their checks.
+func (r *Reconciler) WatchRecords() {
+	r.attachments.OnWrite = r.onWrite
+	for _, a := range r.attachments.All() {
+		r.onWrite(a)
+	}
+}
+
+func (r *Reconciler) onWrite(a state.Attachment) {
+	for _, c := range r.checks {
+		if c.DueOnWrite != nil && c.DueOnWrite(a) {
+			r.Schedule(c.Name, a.Key(), 0)
 		}
 	}
 }

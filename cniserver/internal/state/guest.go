@@ -48,6 +48,9 @@ func (a Attachment) MayLearnAddress() bool {
 	return s.Published.State != podnet.StateBound && (s.Chooses || a.HasVF())
 }
 
+// IsLiveVM reports whether the attachment is a VM's, whose ADD has succeeded.
+func (a Attachment) IsLiveVM() bool { return a.IsVM() && a.State == Live }
+
 // AwaitsMigration reports whether the guest still runs in another pod, and will migrate to this one.
 func (a Attachment) AwaitsMigration() bool { return a.Watched != nil && a.Watched.Awaited }
 

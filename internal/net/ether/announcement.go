@@ -4,16 +4,29 @@
 package ether
 
 import (
+	"bytes"
 	"net"
 	"net/netip"
 )
+
+// announcementPadding follows the packet in an AnnouncementFrame. Hosts ignore a frame's padding.
+const announcementPadding = "ovn-dhcp-ipam"
 
 // AnnouncementFrame builds a frame that makes all neighbors that know an IP address update its MAC address: an ARP
 // announcement (RFC 5227, 2.3), or an unsolicited neighbor advertisement (RFC 4861, 7.2.6).
 func AnnouncementFrame(hw net.HardwareAddr, own netip.Addr) []byte {
 	if own.Is4() {
-		return ARPRequest(hw, own, own)
+		return append(ARPRequest(hw, own, own), announcementPadding...)
 	}
 	all := netip.IPv6LinkLocalAllNodes()
-	return advertisementFrame(hw, MulticastMAC(all), own, all, flagOverride)
+	return append(advertisementFrame(hw, MulticastMAC(all), own, all, flagOverride), announcementPadding...)
+}
+
+// IsAnnouncementFrame reports whether an ARP or IPv6 frame has the padding of AnnouncementFrame. Anyone can imitate that,
+// so it must earn the sender no right.
+func IsAnnouncementFrame(frame []byte) bool {
+	if len(frame) < HeaderLen || Type(frame) != TypeARP && Type(frame) != TypeIPv6 {
+		return false
+	}
+	return bytes.HasSuffix(frame, []byte(announcementPadding))
 }

@@ -1,0 +1,97 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package announce
+
+import (
+	"net"
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+)
+
+const (
+	// The time between two tries doubles from firstPause to longestPause.
+	firstPause, longestPause = 20 * time.Millisecond, 30 * time.Second
+	// maxTries ends the tries after about half an hour, because no frame is seen on an uplink that bypasses the kernel.
+	maxTries = 70
+	// declineTime is how long a guest's DHCP client gets to find out that another host has its new address (RFC 5227). An
+	// earlier announcement would take that host's traffic.
+	declineTime = 3 * time.Second
+)
+
+// announcement is the progress of announcing one address.
+type announcement struct {
+	portaddr.Address
+	mac net.HardwareAddr
+	// tries is maxTries when the address has been announced.
+	tries int
+	// due is the time of the next try.
+	due time.Time
+}
+
+// pause returns the time between the next try and the one after it.
+func (a announcement) pause() time.Duration { return backoff.Delay(firstPause, longestPause, a.tries) }
+
+// dropped returns the announcement after a try whose frame was not seen to leave.
+func (a announcement) dropped(sent time.Time) announcement {
+	a.due = sent.Add(a.pause())
+	a.tries++
+	return a
+}
+
+// finished returns an announcement that needs no further try.
+func (a announcement) finished() announcement {
+	a.tries = maxTries
+	return a
+}
+
+// schedule holds the announcements of one attachment, including the finished ones.
+type schedule []announcement
+
+// withAddresses returns the schedule for an attachment's present addresses. It forgets those that the attachment has lost,
+// since another host may use them before they come back. An IPv6 address that is derived from the MAC address can't have
+// had another one, and a virtual IP is announced by the member that takes it.
+func (s schedule) withAddresses(now time.Time, a state.Attachment, addrs portaddr.List) (next schedule) {
+	for _, addr := range addrs.Own() {
+		mac, err := net.ParseMAC(addr.MAC)
+		if err != nil || addr.Addr().Is6() && (!addr.Addr().IsGlobalUnicast() || podif.IsEUI64(addr.Addr(), mac)) {
+			continue
+		}
+		n := announcement{Address: addr, mac: mac, due: now}
+		if addr.Source == portaddr.Lease && (a.GuestSetsIPv4() || addr.MAC != a.MAC) {
+			n.due = now.Add(declineTime)
+		}
+		if i := s.index(addr); i >= 0 {
+			n.tries, n.due = s[i].tries, s[i].due
+		}
+		next = append(next, n)
+	}
+	return next
+}
+
+// pending returns the unfinished announcements of confirmed addresses, the earliest first.
+func (s schedule) pending() (pending []announcement) {
+	for _, a := range s {
+		if a.Phase == portaddr.Confirmed && a.tries < maxTries {
+			pending = append(pending, a)
+		}
+	}
+	slices.SortStableFunc(pending, func(a, b announcement) int { return a.due.Compare(b.due) })
+	return pending
+}
+
+// record stores the outcome of a try, unless the attachment has lost the address meanwhile.
+func (s schedule) record(outcome announcement) {
+	if i := s.index(outcome.Address); i >= 0 {
+		s[i] = outcome
+	}
+}
+
+func (s schedule) index(addr portaddr.Address) int {
+	return slices.IndexFunc(s, func(a announcement) bool { return a.MAC == addr.MAC && a.Addr() == addr.Addr() })
+}
