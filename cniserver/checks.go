@@ -6,6 +6,8 @@ package cniserver
 import (
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 )
@@ -19,6 +21,7 @@ const (
 	checkRemoval       reconcile.Name = "finish removal"
 	checkLostLease     reconcile.Name = "resume lease"
 	checkRecordCopy    reconcile.Name = "copy record"
+	checkSharing       reconcile.Name = "follow shared addresses"
 	checkGuestPod      reconcile.Name = "reread guest's pod"
 )
 
@@ -83,6 +86,14 @@ func (s *Server) checks() []reconcile.Check {
 			DueOnWrite: state.Attachment.IsLiveVM, // a quiet guest never repeats what the node has seen, whereas a pod can be read again
 			Unlocked:   true,                      // a slow database must delay no migration
 			Failure:    "can't update the copy of an attachment's record in Open vSwitch; will retry",
+		},
+		{
+			Name: checkSharing, Run: reconcile.Once(s.guard.FollowSharedAddresses),
+			DueOnWrite: s.attachments.SharesAddresses, WithSiblings: true,
+			// A pod's new lease changes its annotation, but not its record.
+			DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return s.attachments.SharesAddresses(a) },
+			Failure:     "can't update the nftables rules for the addresses of a pod's other interfaces or stations; will retry",
+			LogOnce:     true,
 		},
 		s.announcer.Check(),
 		{

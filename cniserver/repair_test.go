@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -49,7 +50,8 @@ func newRepairNode(t *testing.T) *repairNode {
 	metrics := newServerMetrics()
 	pods := podapi.NewWriter(podapi.NewReader(cnitest.Pods{n.pod}, podnet.Annotation, ""), records, n.keeper.WallClock, metrics.events, log)
 	manager := leases.NewManager(leases.Config{Keeper: n.keeper, Keeper6: newKeeper(), Attachments: records, Pods: pods, Log: log})
-	n.attacher = &attacher{attachments: records, pods: pods, leases: manager, times: metrics.steps, log: log}
+	guard := podif.NewGuard(nil, records, manager.Get, nil, log)
+	n.attacher = &attacher{attachments: records, pods: pods, guard: guard, leases: manager, times: metrics.steps, log: log}
 	n.restorer = &annotationRestorer{attachments: records, pods: pods, leases: manager}
 	return n
 }

@@ -125,7 +125,11 @@ func (s *attacher) applyLease(ctx context.Context, a *state.Add, netns *podif.Ne
 func (s *attacher) markRecordLive(_ context.Context, a *state.Add) error {
 	live := a.Attachment
 	live.State, live.Reported = state.Live, true
-	return s.attachments.Put(a.Key(), live)
+	if err := s.attachments.Put(a.Key(), live); err != nil {
+		return err
+	}
+	s.guard.JoinSiblings(live)
+	return nil
 }
 
 // runSteps runs all steps of an ADD in order. If one fails, it undoes that step and all before it.

@@ -59,7 +59,8 @@ func (s *Server) createComponents() (err error) {
 	s.reconciler = reconcile.New(s.attachments, cfg.Log)
 	devices := podif.NewDevices(s.handoffs, s.attachments, pods, cfg.Representors, cfg.Log)
 	s.interfaces = podif.NewInterfaces(devices, s.vswitch)
-	s.guard = podif.NewGuard(s.keeper, devices, cfg.Log)
+	leaseOf := func(a state.Attachment) (dhcp.Lease, bool) { return s.leases.Get(a) } // the lease manager needs the guard
+	s.guard = podif.NewGuard(s.keeper, s.attachments, leaseOf, devices, cfg.Log)
 	s.updater = leases.NewUpdater(s.attachments, s.pods, s.vswitch, s.guard, cfg.NodeName)
 	s.leases = leases.NewManager(leases.Config{
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Guard: s.guard,

@@ -65,7 +65,7 @@ func TestStationsGetNoAdoptedAddress(t *testing.T) {
 		b.wantStations("with the addresses of its VM and of a stopped one", "p1", stationA+" 0.0.0.0", stationB+" 0.0.0.0")
 
 		listStations(t, b.m, "p1", station(stationA, podnet.StateBound, 100), station(stationB, podnet.StateBound, 12))
-		b.wantStations("with free addresses", "p1", stationA+" 192.0.2.100 0.0.0.0", stationB+" 192.0.2.12 0.0.0.0")
+		b.wantStations("with free addresses", "p1", stationA+" 192.0.2.100 0.0.0.0 192.0.2.10 192.0.2.12", stationB+" 192.0.2.12 0.0.0.0 192.0.2.10 192.0.2.100")
 		other := b.startAdopter("ns", 3)
 		other.claim(12)
 		other.wantRejected("in use")

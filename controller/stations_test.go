@@ -117,7 +117,7 @@ func TestStationOpensAndIsPinned(t *testing.T) {
 		}
 
 		listStations(b.t, b.m, "p1", station(stationA, podnet.StateBound, 50))
-		b.wantStations("with a lease", "p1", stationA+" 192.0.2.50 0.0.0.0")
+		b.wantStations("with a lease", "p1", stationA+" 192.0.2.50 0.0.0.0 192.0.2.1")
 		if got := slices.Sorted(slices.Values(b.port("with a lease", "ns.net_ns_p1").Addresses)); !slices.Equal(got, []string{stationA, "0a:00:00:00:00:01 192.0.2.1"}) {
 			b.t.Errorf("the port has the addresses %q", got)
 		}
@@ -158,7 +158,7 @@ func TestStationTakesNothing(t *testing.T) {
 		"the VM's address":          {[]podnet.Station{station(stationA, podnet.StateBound, 1)}, []string{stationA + " 0.0.0.0"}, "", stationA},
 		"a sibling's address": {
 			[]podnet.Station{station(stationA, podnet.StateBound, 50), station(stationB, podnet.StateBound, 50)},
-			[]string{stationA + " 192.0.2.50 0.0.0.0", stationB + " 0.0.0.0"}, "", stationB,
+			[]string{stationA + " 192.0.2.50 0.0.0.0 192.0.2.1", stationB + " 0.0.0.0"}, "", stationB,
 		},
 		"a place beyond the limit": {
 			[]podnet.Station{open(stationA), open(stationB), open(stationC)},
@@ -192,7 +192,7 @@ func TestStationKeepsItsMAC(t *testing.T) {
 		listStations(b.t, b.m, "p2", station(stationA, podnet.StateOpen, 0))
 		b.m.set(b.t, strings.Replace(entryPod("ns", 1, `"ip_addresses":[]`), "0a:00:00:00:00:01", stationA, 1))
 		for _, when := range []string{"at first", "after the loss of the database"} {
-			b.wantStations(when, "p3", stationA+" 192.0.2.50 0.0.0.0")
+			b.wantStations(when, "p3", stationA+" 192.0.2.50 0.0.0.0 192.0.2.3")
 			b.wantStations(when, "p2")
 			if got := stationElements(b.db, "p1"); got != nil {
 				b.t.Errorf("%s: the pod has a port with %q", when, got)
@@ -215,7 +215,7 @@ func TestStationsMigrate(t *testing.T) {
 		t.Run(fmt.Sprint(len(zones), " zones"), func(t *testing.T) {
 			migrate(t, zones, func(v *moving) {
 				from, to := v.zones[0].db, v.zones[len(zones)-1].db
-				want := []string{stationA + " 192.0.2.50 0.0.0.0"}
+				want := []string{stationA + " 192.0.2.50 0.0.0.0 192.0.2.9"}
 				listStations(v.t, v.m, "pod1", station(stationA, podnet.StateBound, 50))
 				target := v.launch(1, true)
 				listStations(v.t, v.m, target)

@@ -60,7 +60,7 @@ func (a *attachment) grantAdvice() string {
 
 // allowedSources describes a port's port security, and the privileges of an appliance.
 func (a *attachment) allowedSources(port *Port) string {
-	return fmt.Sprintf("the port may send from %q%s", a.withoutRoutedPrefixes(port.PortSecurity), clause(a.privileges()))
+	return fmt.Sprintf("the port may send from %s%s", a.describeSecurity(port), clause(a.privileges()))
 }
 
 // withoutRoutedPrefixes returns port security without the parts of the routed prefixes, of which there can be hundreds.

@@ -190,7 +190,7 @@ func (a *attachment) lookAtFurtherAddresses(port *Port) Finding {
 	case a.isApplianceWithoutPrivileges():
 		return warning(a.grantAdvice(), "%s", a.allowedSources(port))
 	case a.entry.DHCP.State == podnet.StateOpen && podnet.VMName(a.Subject) != "":
-		return ok("the port is open, with %q; ACLs restrict the guest until its address is confirmed%s", a.withoutRoutedPrefixes(port.PortSecurity), clause(a.privileges()))
+		return ok("the port is open, with %s; ACLs restrict the guest until its address is confirmed%s", a.describeSecurity(port), clause(a.privileges()))
 	default:
 		return ok("%s", a.allowedSources(port))
 	}

@@ -48,7 +48,7 @@ func (n Network) asking() string {
 // Priorities of guards, above those of all policies.
 const (
 	priorityPhysical = 2005 - iota // what comes from the physical network
-	priorityServing                // DHCP servers and routers in pods
+	priorityServing                // DHCP servers and routers in pods, and answers to ARP for a sibling port
 	priorityAsking                 // DHCP clients without an address, and virtual IPs of open ports
 	priorityTaken                  // packets from somebody else's address, or from none
 	priorityOwn                    // what an open port may send

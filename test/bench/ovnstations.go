@@ -33,14 +33,17 @@ func (s *ovnSite) measureStations(ctx context.Context, t *table, guest ovnCosts)
 	}
 	var costs ovnCosts
 	var listed []string
+	shared := vm.addr
 	for range s.samples {
+		station := s.next()
 		err := s.daemons.measure(ctx, &costs, func() (err error) {
-			listed, err = s.startStation(ctx, vm, networks, listed)
+			listed, err = s.startStation(ctx, vm, station, networks, shared, listed)
 			return err
 		})
 		if err != nil {
 			return fmt.Errorf("a station: %w", err)
 		}
+		shared += " " + station.addr
 	}
 	t.add(costs.beside("a station", "an ordinary guest", guest, 0)...)
 	t.add(costs.recomputeRows("a station", "an ordinary guest", guest)...)
@@ -48,12 +51,11 @@ func (s *ovnSite) measureStations(ctx context.Context, t *table, guest ovnCosts)
 }
 
 // startStation adds a station to those in a guest's annotation as the node does: first open, and then with its lease. It
-// returns the new list.
-func (s *ovnSite) startStation(ctx context.Context, vm attachment, networks string, older []string) (listed []string, err error) {
-	a := s.next()
+// returns the new list. shared are the addresses of the guest and of the older stations.
+func (s *ovnSite) startStation(ctx context.Context, vm, a attachment, networks, shared string, older []string) (listed []string, err error) {
 	for _, step := range []struct{ station, security string }{
 		{fmt.Sprintf(`{"mac":%q,"state":"open"}`, a.mac), anyAddress},
-		{fmt.Sprintf(`{"mac":%q,"state":"bound","address":"%s/8"}`, a.mac, a.addr), a.addr + " " + noAddress},
+		{fmt.Sprintf(`{"mac":%q,"state":"bound","address":"%s/8"}`, a.mac, a.addr), a.addr + " " + noAddress + " " + shared},
 	} {
 		listed = append(slices.Clip(older), step.station)
 		if err := s.putGuest(vm, withEntryFields(networks, `"stations":[`+strings.Join(listed, ",")+"]")); err != nil {

@@ -29,6 +29,8 @@ type Interface struct {
 	// Static means that Addr is a static or adopted address instead. Virtual are the virtual IPs, separated by spaces.
 	Static  bool
 	Virtual string
+	// Shared are the addresses of the workload's other interfaces and stations, separated by spaces.
+	Shared string
 	// Guest means that a virtual machine's guest has the address.
 	Guest bool
 	// FurtherAddresses and FurtherSecurity are the words that an appliance's privileges add to the port's addresses and to
@@ -64,7 +66,7 @@ func Expected(interfaces []Interface) Facts {
 		}
 		f[Annotation+i.Entry] = Set(i.MAC, addrs)
 		f[Northbound+i.Port] = Set(i.MAC, addrs, i.FurtherAddresses)
-		f[Security+i.Port] = Set(i.MAC, addrs, i.LinkLocal, i.Virtual, i.FurtherSecurity)
+		f[Security+i.Port] = Set(i.MAC, addrs, i.LinkLocal, i.Virtual, i.Shared, i.FurtherSecurity)
 		if i.Guest && i.Static { // the guest may probe for its address
 			f[Security+i.Port] = Set(f[Security+i.Port], "0.0.0.0")
 		}

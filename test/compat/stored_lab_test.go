@@ -31,8 +31,12 @@ import (
 var migrated = map[string][]*regexp.Regexp{
 	"0bccf8b": migratedBefore82dac3d,
 	"b0298c7": migratedBefore82dac3d,
-	// The guard of a network with learn: all also covers the static ranges of other networks on its VLAN now.
-	"85ba8c5a": {regexp.MustCompile(`^ACL 33ff2c92-\S+ match: `)},
+	"85ba8c5a": {
+		// The guard of a network with learn: all also covers the static ranges of other networks on its VLAN now.
+		regexp.MustCompile(`^ACL 33ff2c92-\S+ match: `),
+		// A station may also use its VM's address now.
+		regexp.MustCompile(`^Logical_Switch_Port 61c985ee-\S+ port_security: 02:57:00:00:00:01 `),
+	},
 }
 
 var migratedBefore82dac3d = []*regexp.Regexp{

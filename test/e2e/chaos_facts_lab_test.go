@@ -81,6 +81,7 @@ func (c *chaosRun) interfaces(got chaos.Facts) (all []chaos.Interface, err error
 		if p.now == nil {
 			continue
 		}
+		var nics []chaos.Interface
 		for ifname, r := range p.now.results {
 			key := p.nadKey(ifname)
 			i := chaos.Interface{
@@ -112,6 +113,10 @@ func (c *chaosRun) interfaces(got chaos.Facts) (all []chaos.Interface, err error
 					}
 				}
 			}
+			nics = append(nics, i)
+		}
+		for _, i := range nics {
+			i.Shared = p.addressesSharedWith(i, nics)
 			for _, privilege := range p.privileges {
 				privilege.extend(p, &i)
 			}
@@ -124,6 +129,19 @@ func (c *chaosRun) interfaces(got chaos.Facts) (all []chaos.Interface, err error
 		}
 	}
 	return all, nil
+}
+
+// addressesSharedWith returns the addresses of the workload's station, and of all its interfaces but one.
+func (p *workload) addressesSharedWith(i chaos.Interface, nics []chaos.Interface) (shared string) {
+	if p.now.station != nil {
+		shared = p.stationAddress()
+	}
+	for _, other := range nics {
+		if other.Name != i.Name {
+			shared = chaos.Set(shared, other.Addr, other.Addr6, other.Own, other.Virtual)
+		}
+	}
+	return shared
 }
 
 func (c *chaosRun) addAnnotationFacts(_ context.Context, got chaos.Facts) error {

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -28,7 +29,12 @@ const chaosStationGrants = `
 var localnetStations = chaosPrivilege{chaosStationGrants, func(p *workload, i *chaos.Interface) {
 	if s := p.now.station; s != nil {
 		i.FurtherAddresses = chaos.Set(i.FurtherAddresses, s.MAC.String())
-		i.FurtherSecurity = chaos.Set(i.FurtherSecurity, s.MAC.String(), p.stationAddress(), "0.0.0.0")
+		i.FurtherSecurity = chaos.Set(i.FurtherSecurity, s.MAC.String(), p.stationAddress(), "0.0.0.0", i.Addr)
+		for _, virtual := range p.virtual {
+			if netip.MustParseAddr(virtual).Is4() {
+				i.FurtherSecurity = chaos.Set(i.FurtherSecurity, virtual)
+			}
+		}
 	}
 }}
 

@@ -19,7 +19,7 @@ func virtualMACPrivilege() chaosPrivilege {
 		if i.Virtual == "" {
 			return
 		}
-		element := chaos.Set(mac, i.Addr, i.Addr6, i.Own, i.Virtual, i.FurtherSecurity)
+		element := chaos.Set(mac, i.Addr, i.Addr6, i.Own, i.Virtual, i.Shared, i.FurtherSecurity)
 		if i.LinkLocal != "" {
 			element = chaos.Set(element, i.LinkLocal, podnet.LinkLocal(exampleVirtualMAC).String())
 		}

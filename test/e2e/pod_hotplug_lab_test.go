@@ -47,10 +47,6 @@ func TestHotPlug(t *testing.T) {
 			return ""
 		})
 	}
-	// By default, the kernel answers ARP for all of its addresses on every interface.
-	for _, key := range []string{"arp_ignore=1", "arp_announce=2", "rp_filter=0"} {
-		w.runIn(netns, "sysctl", "-qw", "net.ipv4.conf.all."+key)
-	}
 
 	selects(`[{"name":"lan","interface":"net1"}]`)
 	first, addr := resultAddresses(t, w.callCNI(0, call("ADD", "net1")))

@@ -22,6 +22,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
@@ -107,7 +108,8 @@ func (h *hypervisor) waitForLease(s *lab.Guest, n int) netip.Addr {
 	return e.Addr.Addr()
 }
 
-// waitForElement waits until port security allows a station exactly these addresses. "" means that it has no element.
+// waitForElement waits until port security allows a station exactly these addresses, followed by no others than those of
+// the guest and its stations. "" means that it has no element.
 func (h *hypervisor) waitForElement(mac net.HardwareAddr, addresses string) {
 	h.at.t.Helper()
 	h.at.eventually(func() string {
@@ -118,7 +120,12 @@ func (h *hypervisor) waitForElement(mac net.HardwareAddr, addresses string) {
 				got = strings.TrimSpace(rest)
 			}
 		}
-		if got != addresses {
+		e, _ := h.at.entry(h.pod, "default/lan")
+		ofGuest := podnet.Texts(portaddr.OfPort(e, true).Addrs())
+		further, ok := strings.CutPrefix(got, addresses)
+		isPinned := strings.HasSuffix(addresses, " 0.0.0.0")
+		isForeign := func(addr string) bool { return !isPinned || !slices.Contains(ofGuest, addr) }
+		if !ok || slices.ContainsFunc(strings.Fields(further), isForeign) {
 			return fmt.Sprintf("port security has %q, want %q for %s", security, addresses, mac)
 		}
 		return ""
@@ -286,15 +293,15 @@ func testStationsStayWithinGrant(h *hypervisor, victim *member, first, second ne
 		"the victim's chaddr":        w.clientFrame(bound, victim.mac, dhcpv4.MessageTypeInform, "victim's chaddr"),
 		"a sibling's chaddr":         w.clientFrame(bound, stationMAC(2), dhcpv4.MessageTypeInform, "sibling's chaddr"),
 		"the victim's address":       datagram(bound, victim.addr, "bound as victim"),
-		"a sibling's address":        datagram(bound, second, "bound as sibling"),
-		"the VM's address":           datagram(bound, h.addr.Addr(), "bound as VM"),
-		"the VM as a station":        datagram(h.mac, first, "VM as station"),
 		"a MAC address without DHCP": datagram(stationMAC(9), w.hostPrefix(9).Addr(), "unknown"),
 		"the gateway's MAC address":  datagram(gatewayMAC, first, "gateway's MAC"),
 		"ARP for the victim":         arpFrame(broadcast, bound, bound, victim.addr, victim.addr),
 		"ARP for the gateway":        arpFrame(broadcast, bound, bound, gateway, gateway),
 		"a DHCP server":              offerFrame(broadcast, bound, first, "bound offer"),
 	})
+	for _, shared := range [][]byte{datagram(bound, second, "as sibling"), datagram(bound, h.addr.Addr(), "as VM"), datagram(h.mac, first, "as station")} {
+		h.assertOnlyArrives(victim, map[string][]byte{"allowed": shared})
+	}
 	// KubeVirt's bridge learns only from the guest, so it would keep the frames for the forged MAC addresses from OVN.
 	w.runIn(h.netns, "ip", "link", "set", kubevirt.LinksOf(h.call.IfName).Bridge, "type", "bridge", "fdb_flush")
 	w.waitForPodEvent(h.pod, podevent.ForeignMACDropped, "not one of its stations")

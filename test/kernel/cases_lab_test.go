@@ -39,6 +39,8 @@ var listedCases = slices.Concat(
 	onNewKernels(casesOf("./test/e2e", "TestVirtualMAC")), // failovers with a virtual MAC address, and its rules
 	// Conntrack picks up the connections of a migrated guest.
 	casesOf("./test/e2e", "TestConnectionsSurviveMigration/23.03"),
+	// The rules that steer packets to a sibling.
+	onNewKernels(casesOf("./test/e2e", "TestPodWithSeveralNICs")),
 	casesOf("./test/e2e",
 		"TestTaggedVLAN",               // lease, renewal and RELEASE
 		"TestUplinkDevices",            // a bond and a VLAN device, and a RELEASE through the bridge

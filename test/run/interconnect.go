@@ -31,6 +31,7 @@ var interconnectTests = []string{
 	"TestNodeAddresses",
 	"TestRebootWithoutAPI",
 	// Pods
+	"TestPodWithSeveralNICs",
 	"TestPodsAnnounceAddresses",
 	// Policies
 	"TestLeaseUnderDeny",

@@ -147,6 +147,9 @@ var longTests = map[string][]string{
 		// TestFaults has the same steps fail for a pod.
 		"TestFaultsOfNewerSandbox",
 		"TestFaultsOfVM",
+		// TestPodWithSeveralNICs and TestStations remain.
+		"TestGuestWithSeveralMACs",
+		"TestImportedGuestWithTwoNICs",
 		// Tests of the same kind remain: TestChaos/Kubernetes, TestKilledAtAnyMoment, TestVMInQEMU,
 		// TestMigrationWithChangedNICs and TestMigrationBetweenZones.
 		"TestChaos/directory",

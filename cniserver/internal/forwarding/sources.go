@@ -11,8 +11,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Sources returns the addresses from which an attachment's packets are not reported: its subnets, its virtual IPs and its
-// routed prefixes. It leaves out a family in which the attachment has no settled address.
+// Sources returns the addresses from which an attachment's packets are not reported: its subnets, its virtual IPs, its
+// routed prefixes, and the addresses of its stations and siblings.
+// It leaves out a family in which the attachment has no settled address.
 func (m *Monitor) Sources(key string) []netip.Prefix {
 	a, ok := m.cfg.Attachments.Get(key)
 	if !ok || a.State != state.Live || a.AwaitsMigration() {
@@ -22,8 +23,9 @@ func (m *Monitor) Sources(key string) []netip.Prefix {
 	for _, addr := range m.addrsOf(a) {
 		subnets = append(subnets, podnet.SubnetOf(addr))
 	}
+	shared := m.cfg.Attachments.SharedAddresses(a, a.MAC, m.cfg.Lease).Addrs()
 	granted := slices.Clone(a.Static.Privileges().RoutedPrefixes)
-	for _, addr := range a.Static.VirtualIPs() {
+	for _, addr := range slices.Concat(a.Static.VirtualIPs(), shared) {
 		granted = append(granted, netip.PrefixFrom(addr, addr.BitLen()))
 	}
 	granted = slices.DeleteFunc(granted, func(p netip.Prefix) bool {

@@ -5,6 +5,7 @@ package guest
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -19,7 +20,7 @@ func (g *guestPorts) advanceAdoption(p *guestPort, now time.Time) (next time.Tim
 	if ad == nil {
 		return next
 	}
-	ad.Forget(p.isLeased)
+	ad.Forget(func(addr netip.Addr) bool { return p.isLeased(addr) || g.isSharedAddress(p.key, "", addr) })
 	if !p.awaited && !p.enabling { // a probe through a port that OVN hasn't enabled would find no host
 		check, due := ad.Advance(now)
 		if due {

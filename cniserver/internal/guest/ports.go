@@ -58,6 +58,8 @@ type guestPorts struct {
 	now func() time.Time
 	// ovnVersion, unless it is nil, is Config.OVNVersion.
 	ovnVersion func() string
+	// leaseOf is needed only for guests with stations or several NICs.
+	leaseOf state.LeaseFunc
 	// queue holds the keys of the ports that may have work to do.
 	queue workqueue.TypedDelayingInterface[string]
 	jobs  sync.WaitGroup
@@ -133,6 +135,7 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 		_, serves := o.Seen.(watcher.ServerTraffic)
 		switch {
 		case serves && p.mayServeDHCP, g.isAllowedVirtualARP(o.Seen):
+		case !p.awaited && g.usesSharedAddress(key, station, o.Seen):
 		case station == "":
 			g.handleNICObservation(p, o)
 		case p.stations != nil:

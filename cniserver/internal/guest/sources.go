@@ -69,7 +69,9 @@ func (g *Tracker) isUnknownSource(key string, addr netip.Addr) (unknown bool) {
 	if a.IPv6 != nil && slices.ContainsFunc(a.IPv6.Addrs, func(p netip.Prefix) bool { return p.Addr() == addr }) {
 		return false
 	}
-	g.ports.update(key, func(p *guestPort, _ time.Time) { unknown = p.mayAdopt() && p.isUnknownSource(addr) })
+	g.ports.update(key, func(p *guestPort, _ time.Time) {
+		unknown = p.mayAdopt() && p.isUnknownSource(addr) && !g.ports.isSharedAddress(key, "", addr)
+	})
 	return unknown
 }
 

@@ -80,6 +80,7 @@ func NewTracker(cfg Config) *Tracker {
 		log:         cfg.Log,
 	}
 	g.ports = newGuestPorts(g, cfg.Attachments, cfg.Keeper.Now, cfg.IPv6.Observe, cfg.Log)
+	g.ports.leaseOf = cfg.Leases.Get
 	g.ports.ovnVersion = cfg.OVNVersion
 	return g
 }

@@ -83,10 +83,13 @@ func (u *Updater) applyLease(ctx context.Context, a state.Attachment, old, now d
 }
 
 // updateSourceFilter updates the filter of a guest that OVN answers, and records an address that is no longer leased.
+// Writing the record also makes the filters of the guest's other NICs follow.
 func (u *Updater) updateSourceFilter(ctx context.Context, a state.Attachment, old, now netip.Addr) error {
-	ended := old != now && a.AddEndedLease(old)
+	if old != now {
+		a.AddEndedLease(old)
+	}
 	u.guard.UpdateSourceFilter(a) // at once, since the lock may take long
-	if !ended {
+	if old == now {
 		return nil
 	}
 	return u.attachments.WithLock(ctx, a.Key(), state.WorkTimeout, func(_ context.Context, a state.Attachment) error {

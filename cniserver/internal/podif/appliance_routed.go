@@ -21,6 +21,7 @@ type addressField struct {
 }
 
 var (
+	arpSender      = addressField{expr.PayloadBaseNetworkHeader, arpSenderOffset}
 	ipv4Source     = addressField{expr.PayloadBaseNetworkHeader, 12}
 	ipv6Source     = addressField{expr.PayloadBaseNetworkHeader, 8}
 	neighborTarget = addressField{expr.PayloadBaseTransportHeader, 8}
@@ -64,6 +65,11 @@ func forwardedIPv4Rules(a state.Attachment, lease netip.Prefix) (rules [][]expr.
 	return rules
 }
 
+// is returns nftables expressions that match if the field has an address.
+func (f addressField) is(addr netip.Addr) []expr.Any {
+	return []expr.Any{load(f.base, f.offset, uint32(addr.BitLen()/8)), compare(expr.CmpOpEq, addr.AsSlice()...)}
+}
+
 // isIn returns nftables expressions that match if the field has an address of p that is in none of the exceptions. They
 // compare ranges, because a rule has no room for a mask for each of 32 subnets.
 func (f addressField) isIn(p netip.Prefix, exceptions ...netip.Prefix) []expr.Any {
@@ -100,7 +106,5 @@ func forwardedSampleRules(a state.Attachment, lease netip.Prefix, further []neti
 	return [][]expr.Any{rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IP), ipv4Source.isIn(all, notForwarded...), []expr.Any{
 		load(expr.PayloadBaseLLHeader, 6, 6), compare(expr.CmpOpEq, a.HardwareAddr()...),
 		&expr.Limit{Type: expr.LimitTypePkts, Rate: 2, Unit: expr.LimitTimeSecond},
-		&expr.Immediate{Register: 1, Data: a.HardwareAddr()},
-		&expr.Payload{OperationType: expr.PayloadWrite, SourceRegister: 1, Base: expr.PayloadBaseLLHeader, Offset: 0, Len: 6},
-	})}
+	}, overwrite(expr.PayloadBaseLLHeader, 0, a.HardwareAddr()))}
 }

@@ -58,7 +58,7 @@ func addEqualBytesSet(conn *nftables.Conn, table *nftables.Table, rules [][]expr
 }
 
 // stationSourceRules returns the rule that exempts the frames of stations from the filter on a guest's source addresses.
-// The node keeps no lease for a station, and port security restricts each to its own.
+// The node keeps no lease for a station, and port security restricts each to the guest's addresses.
 func stationSourceRules(a state.Attachment) [][]expr.Any {
 	granted := a.Static.Privileges()
 	if granted.Stations == 0 {

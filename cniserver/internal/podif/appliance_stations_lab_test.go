@@ -57,6 +57,7 @@ func TestStationRules(t *testing.T) {
 }
 
 // TestStationGetsGuestsEndedLease has the server give a station the address that the node has lost for its guest.
+// Until then no MAC address may use it, although port security may still allow it.
 func TestStationGetsGuestsEndedLease(t *testing.T) {
 	a := cnitest.EnterPod(t, 1500, 0)
 	a.MAC = "02:00:00:00:00:01"
@@ -68,15 +69,17 @@ func TestStationGetsGuestsEndedLease(t *testing.T) {
 	for _, open := range []bool{false, true} {
 		a.Adoption = &podnet.Adoption{Open: open}
 		a.AddEndedLease(ended)
-		if err := replaceChain("net1", "net1", nftables.ChainHookEgress, sourceFilterRules(a, netip.MustParsePrefix("192.0.2.8/24"))); err != nil {
-			t.Fatal(err)
-		}
-		for _, sender := range []net.HardwareAddr{a.HardwareAddr(), station} {
-			frame := slices.Concat(gateway, sender, []byte{8, 0, 0x45, 0, 0, 20, 0, 0, 0, 0, 1, 253, 0, 0}, ended.AsSlice(), make([]byte, 4))
-			_, err := pod.WriteTo(frame, &packet.Addr{HardwareAddr: gateway})
-			passes := !errors.Is(err, unix.ENOBUFS) && slices.Equal(awaitDestination(t, node, frame), gateway)
-			if want := slices.Equal(sender, station); passes != want {
-				t.Errorf("with an open range %t, the packet from %s passes: %t, want %t", open, sender, passes, want)
+		for _, ofStations := range [][]netip.Addr{nil, {ended}} {
+			if err := replaceChain("net1", "net1", nftables.ChainHookEgress, sourceFilterRules(a, netip.MustParsePrefix("192.0.2.8/24"), ofStations...)); err != nil {
+				t.Fatal(err)
+			}
+			for _, sender := range []net.HardwareAddr{a.HardwareAddr(), station} {
+				frame := slices.Concat(gateway, sender, []byte{8, 0, 0x45, 0, 0, 20, 0, 0, 0, 0, 1, 253, 0, 0}, ended.AsSlice(), make([]byte, 4))
+				_, err := pod.WriteTo(frame, &packet.Addr{HardwareAddr: gateway})
+				passes := !errors.Is(err, unix.ENOBUFS) && slices.Equal(awaitDestination(t, node, frame), gateway)
+				if want := ofStations != nil; passes != want {
+					t.Errorf("with an open range %t and the stations %v, the packet from %s passes: %t", open, ofStations, sender, passes)
+				}
 			}
 		}
 	}

@@ -33,5 +33,6 @@
 // A [Guard] keeps a pod with IPv6 from acting as a router and from claiming the addresses of others, and keeps
 // every pod from forging DHCP messages and from hiding in fragments what OVN would drop. When the lease of a guest that
 // OVN answers ends or changes its address, the Guard drops ARP and IPv4 from the old address. So it doesn't matter how
-// soon OVN follows. It also keeps the frames for a virtual MAC address from a member that is not the master.
+// soon OVN follows. It also keeps the frames for a virtual MAC address from a member that is not the master, and steers
+// the packets of a workload with several MAC addresses (steering.go).
 package podif

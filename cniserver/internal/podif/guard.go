@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/google/nftables"
@@ -35,18 +36,22 @@ const guardTable = "ovn-dhcp-ipam"
 
 // Guard keeps pods from acting as routers or DHCP servers, and from using the addresses of other hosts.
 type Guard struct {
-	keeper  *dhcp.Keeper
-	devices *Devices
-	log     *slog.Logger
+	keeper      *dhcp.Keeper
+	attachments *state.Store
+	leaseOf     state.LeaseFunc
+	devices     *Devices
+	log         *slog.Logger
 	// sourceFilterMu is held while rules for a lease are written, so that the rules for the newest lease are written last.
 	sourceFilterMu sync.Mutex
+	// steeringMu does the same for the steering rules.
+	steeringMu sync.Mutex
 	// dropped holds the keys of the attachments whose dropped DHCP messages ReportDrops has yet to see.
 	dropped sync.Map
 }
 
 // NewGuard returns a Guard. keeper has the IPv4 leases to which guests are confined.
-func NewGuard(keeper *dhcp.Keeper, devices *Devices, log *slog.Logger) *Guard {
-	return &Guard{keeper: keeper, devices: devices, log: log}
+func NewGuard(keeper *dhcp.Keeper, attachments *state.Store, leaseOf state.LeaseFunc, devices *Devices, log *slog.Logger) *Guard {
+	return &Guard{keeper: keeper, attachments: attachments, leaseOf: leaseOf, devices: devices, log: log}
 }
 
 // Install restricts what a pod sends, for an ADD.
@@ -71,7 +76,11 @@ func (g *Guard) LogFailure(a state.Attachment, err error) {
 // repair what others have done to the node's nftables.
 func (g *Guard) Ensure(a state.Attachment, netns *Netns) error {
 	g.noteDrops(a, netns) // the new rules count from zero
-	return errors.Join(g.filterGuestSource(a, netns), installLeaseIndependentRules(a, netns))
+	err := errors.Join(g.filterGuestSource(a, netns), installLeaseIndependentRules(a, netns))
+	if g.attachments.SharesAddresses(a) {
+		return errors.Join(err, g.steer(a, netns))
+	}
+	return err
 }
 
 func installLeaseIndependentRules(a state.Attachment, netns *Netns) error {
@@ -152,7 +161,7 @@ func deleteStaleChainsInPod(a state.Attachment, netns *Netns) error {
 	}
 	var stale []string
 	for _, name := range podEndNames(a) {
-		stale = append(stale, name, name+sourceFilterSuffix, name+backupInSuffix, name+backupOutSuffix)
+		stale = append(stale, name, name+sourceFilterSuffix, name+steeringSuffix, name+backupInSuffix, name+backupOutSuffix)
 	}
 	for _, chain := range chains {
 		if chain.Table.Name == guardTable && slices.Contains(stale, chain.Name) {
@@ -171,6 +180,7 @@ func (g *Guard) Remove(_ context.Context, a state.Attachment) error {
 	if a.HasVF() && g.devices.hasNewerOwner(a) {
 		return nil
 	}
+	g.leaveSiblings(a)
 	err := deleteChain(a.HostIfName)
 	if a.OVNAnswersGuest() {
 		err = errors.Join(err, deleteChain(a.HostIfName+sourceFilterSuffix))
@@ -253,7 +263,7 @@ func replaceChain(name, ifname string, hook *nftables.ChainHook, rules [][]expr.
 	}
 	defer closeLater(conn)
 	chain := conn.AddChain(&nftables.Chain{
-		Name: name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: nftables.ChainPriorityFilter, Device: ifname,
+		Name: name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: hook, Priority: chainPriority(name), Device: ifname,
 	})
 	conn.FlushChain(chain)
 	if err := addEqualBytesSet(conn, table, rules); err != nil {
@@ -266,6 +276,14 @@ func replaceChain(name, ifname string, hook *nftables.ChainHook, rules [][]expr.
 		return fmt.Errorf("write nftables chain %s: %w", ifname, err)
 	}
 	return nil
+}
+
+// chainPriority returns the priority of a chain. Packets are steered first, so that the filters see them as OVN will.
+func chainPriority(name string) *nftables.ChainPriority {
+	if strings.HasSuffix(name, steeringSuffix) {
+		return nftables.ChainPriorityMangle
+	}
+	return nftables.ChainPriorityFilter
 }
 
 // addSet adds the only set of a batch. A set's ID has to be unique within its batch alone. Without one, the library would

@@ -184,7 +184,7 @@ func testGuard(t *testing.T, places ...guardedPlace) {
 			renamePort(t, "renamed", "other")
 		}
 		for range 2 { // the second time there is nothing to remove
-			if err := (&Guard{}).Remove(t.Context(), state.Attachment{HostIfName: where.ifname, Addressing: state.Addressing{IPv6: &state.IPv6{}}}); err != nil {
+			if err := (&Guard{attachments: cnitest.NewStore(t)}).Remove(t.Context(), state.Attachment{HostIfName: where.ifname, Addressing: state.Addressing{IPv6: &state.IPv6{}}}); err != nil {
 				t.Error(err)
 			}
 		}

@@ -31,7 +31,7 @@ const dhcpServerPort = 67
 const arpSenderOffset = 14
 
 // filterGuestSource keeps a guest that OVN answers from using any IPv4 address but that of the node's current lease, its
-// virtual IPs, its adopted addresses and its routed prefixes.
+// virtual IPs, its adopted addresses, its routed prefixes, and the addresses of its stations and siblings.
 func (g *Guard) filterGuestSource(a state.Attachment, netns *Netns) error {
 	if !a.OVNAnswersGuest() || !g.keeper.Holds(a.Key()) {
 		return nil // the guest is elsewhere
@@ -39,34 +39,40 @@ func (g *Guard) filterGuestSource(a state.Attachment, netns *Netns) error {
 	g.sourceFilterMu.Lock()
 	defer g.sourceFilterMu.Unlock()
 	lease, _ := g.keeper.Lease(a.Key())
-	return installRules(a, netns, sourceFilterSuffix, sourceFilterRules(a, lease.Addr))
+	for _, sibling := range g.attachments.Siblings(a) { // port security may still allow these on this NIC too
+		a.EndedLeases = slices.Concat(a.EndedLeases, sibling.EndedLeases)
+	}
+	shared := g.attachments.SharedAddresses(a, a.MAC, g.leaseOf).IPv4().Addrs()
+	return installRules(a, netns, sourceFilterSuffix, sourceFilterRules(a, lease.Addr, shared...))
 }
 
-// sourceFilterRules returns the rules of filterGuestSource. lease is the zero Prefix if the node has lost it.
-func sourceFilterRules(a state.Attachment, lease netip.Prefix) [][]expr.Any {
+// sourceFilterRules returns the rules of filterGuestSource. lease is the zero Prefix if the node has lost it. shared are
+// the addresses of the guest's stations and siblings.
+func sourceFilterRules(a state.Attachment, lease netip.Prefix, shared ...netip.Addr) [][]expr.Any {
 	further := a.Static.VirtualIPs()
 	for _, adopted := range a.Adoption.Addrs() {
 		further = append(further, adopted.Addr())
 	}
+	isAllowed := func(addr netip.Addr) bool { return addr == lease.Addr() || slices.Contains(further, addr) }
+	ended := slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed)
+	named := slices.Concat(dhcpClientRules(), rulesForSources(expr.VerdictAccept, shared), rulesForSources(expr.VerdictDrop, ended))
 	if a.IsOpenToAdoption() && len(a.EndedLeases) < state.MaxEndedLeases {
-		isAllowed := func(addr netip.Addr) bool { return addr == lease.Addr() || slices.Contains(further, addr) }
-		return slices.Concat(stationSourceRules(a), endedLeaseRules(slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed)))
+		return named
 	}
 	return slices.Concat(
+		named,
 		stationSourceRules(a),
 		adoptableARPRules(a),
-		dhcpClientRules(),
 		forwardedIPv4Rules(a, lease),
 		forwardedSampleRules(a, lease, further),
 		sourceRules(lease.Addr(), further...),
 	)
 }
 
-// endedLeaseRules returns the rules that drop ARP and IPv4 from some addresses, except for DHCP.
-func endedLeaseRules(ended []netip.Addr) [][]expr.Any {
-	rules := dhcpClientRules()
-	for _, addr := range ended {
-		rules = append(rules, dropSourceRules(compare(expr.CmpOpEq, addr.AsSlice()...))...)
+// rulesForSources returns the rules that accept or drop ARP and IPv4 from some addresses.
+func rulesForSources(verdict expr.VerdictKind, addrs []netip.Addr) (rules [][]expr.Any) {
+	for _, addr := range addrs {
+		rules = append(rules, compareSourceRules(verdict, compare(expr.CmpOpEq, addr.AsSlice()...))...)
 	}
 	return rules
 }
@@ -87,24 +93,16 @@ func adoptableARPRules(a state.Attachment) (rules [][]expr.Any) {
 func (g *Guard) RemoveSourceFilter(a state.Attachment) {
 	g.sourceFilterMu.Lock()
 	defer g.sourceFilterMu.Unlock()
-	netns, err := OpenNetns(a.Netns)
-	if err == nil {
-		defer netns.Close()
-		err = installRules(a, netns, sourceFilterSuffix, nil)
-	}
-	if err != nil && !IsNetnsGone(err) {
+	err := withNetns(a, func(netns *Netns) error { return installRules(a, netns, sourceFilterSuffix, nil) })
+	if err != nil {
 		g.LogFailure(a, err)
 	}
 }
 
 // UpdateSourceFilter restricts a guest that OVN answers to the address of its current lease. It logs a failure.
 func (g *Guard) UpdateSourceFilter(a state.Attachment) {
-	netns, err := OpenNetns(a.Netns)
-	if err == nil {
-		defer netns.Close()
-		err = g.filterGuestSource(a, netns)
-	}
-	if err != nil && !IsNetnsGone(err) {
+	err := withNetns(a, func(netns *Netns) error { return g.filterGuestSource(a, netns) })
+	if err != nil {
 		g.LogFailure(a, err)
 	}
 }
@@ -126,14 +124,14 @@ func sourceRules(own netip.Addr, further ...netip.Addr) [][]expr.Any {
 			foreign = append(foreign, compare(expr.CmpOpNeq, allowed.AsSlice()...))
 		}
 	}
-	return dropSourceRules(foreign...)
+	return compareSourceRules(expr.VerdictDrop, foreign...)
 }
 
-// dropSourceRules returns the rules that drop ARP and IPv4 if all comparisons hold for the source address.
-func dropSourceRules(comparisons ...expr.Any) (rules [][]expr.Any) {
+// compareSourceRules returns the rules that accept or drop ARP and IPv4 if all comparisons hold for the source address.
+func compareSourceRules(verdict expr.VerdictKind, comparisons ...expr.Any) (rules [][]expr.Any) {
 	for protocol, source := range map[uint16]uint32{unix.ETH_P_ARP: arpSenderOffset, unix.ETH_P_IP: 12} {
 		loadSource := []expr.Any{load(expr.PayloadBaseNetworkHeader, source, 4)}
-		rules = append(rules, rule(expr.VerdictDrop, hasEtherType(protocol), loadSource, comparisons))
+		rules = append(rules, rule(verdict, hasEtherType(protocol), loadSource, comparisons))
 	}
 	return rules
 }

@@ -38,6 +38,8 @@ type Check struct {
 	UpdateDelay time.Duration
 	// DueOnWrite reports whether a write of the attachment's record makes the check due at once. It must not block.
 	DueOnWrite func(state.Attachment) bool
+	// WithSiblings makes such a write count for the pod's other attachments on the same NAD too.
+	WithSiblings bool
 	// DueOnSurvey reports whether the check has work that no event may announce. It is called without the attachment's
 	// lock, so Run has to look again.
 	DueOnSurvey func(state.Attachment) bool

@@ -107,8 +107,14 @@ func (r *Reconciler) WatchRecords() {
 
 func (r *Reconciler) onWrite(a state.Attachment) {
 	for _, c := range r.checks {
-		if c.DueOnWrite != nil && c.DueOnWrite(a) {
-			r.Schedule(c.Name, a.Key(), 0)
+		if c.DueOnWrite == nil || !c.DueOnWrite(a) {
+			continue
+		}
+		r.Schedule(c.Name, a.Key(), 0)
+		if c.WithSiblings {
+			for _, sibling := range r.attachments.Siblings(a) {
+				r.Schedule(c.Name, sibling.Key(), 0)
+			}
 		}
 	}
 }

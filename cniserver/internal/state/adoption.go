@@ -76,13 +76,13 @@ const MaxEndedLeases = 16
 // IsOpenToAdoption reports whether the attachment is a VM's, on a network that has an open range.
 func (a Attachment) IsOpenToAdoption() bool { return a.Adoption != nil && a.Adoption.Open }
 
-// AddEndedLease adds an address to EndedLeases, and reports whether that list has changed.
-func (a *Attachment) AddEndedLease(addr netip.Addr) bool {
-	if !a.IsOpenToAdoption() || !addr.IsValid() || len(a.EndedLeases) >= MaxEndedLeases || slices.Contains(a.EndedLeases, addr) {
-		return false
+// AddEndedLease adds an address to EndedLeases. If that list is full, it loses its oldest address.
+func (a *Attachment) AddEndedLease(addr netip.Addr) {
+	if !addr.IsValid() || slices.Contains(a.EndedLeases, addr) {
+		return
 	}
-	a.EndedLeases = append(slices.Clone(a.EndedLeases), addr)
-	return true
+	ended := append(slices.Clone(a.EndedLeases), addr)
+	a.EndedLeases = ended[max(0, len(ended)-MaxEndedLeases):]
 }
 
 // LeaveDHCPToGuest turns an attachment of the kind GuestOVN into one of the kind GuestDHCP. That is for a guest with an

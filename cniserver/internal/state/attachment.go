@@ -119,8 +119,7 @@ type Addressing struct {
 	Claims podnet.Claims `json:"claims,omitzero"`
 	// LeaseUnused says that the node keeps a lease for a guest that may adopt an address, and that has not used DHCP so far.
 	LeaseUnused bool `json:"lease_unused,omitempty"`
-	// EndedLeases are the addresses that the node has leased for a guest and lost, up to MaxEndedLeases. It is empty on a
-	// network that is not open to adoption.
+	// EndedLeases are the addresses that the node has leased for a guest and lost, up to MaxEndedLeases.
 	EndedLeases []netip.Addr `json:"ended_leases,omitempty"`
 	// DefaultRoute says that the pod takes its default route from the lease.
 	DefaultRoute bool `json:"default_route,omitempty"`

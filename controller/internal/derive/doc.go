@@ -102,6 +102,9 @@
 // answer ARP for them, and the pod that does answer gets the traffic, in any zone. arbiter_static.go describes how they
 // are granted.
 //
+// The MAC addresses that a pod has on one NAD, those of several NICs and of stations, may use each other's addresses
+// (port_sharing.go).
+//
 // # Policies and QoS
 //
 // Package policy compiles a policy or QoS for each network that it applies to. A policy that can't be parsed allows its

@@ -68,3 +68,14 @@ func (e annotationEntry) sharesVirtualIP(other annotationEntry, a netip.Addr) bo
 	isShared := func(e annotationEntry) bool { return e.clientAddresses().Has(a, portaddr.Address.IsShared) }
 	return isShared(e) && isShared(other) && e.key.Namespace() == other.key.Namespace()
 }
+
+// addressesSharedWith returns the addresses that the pod lists for its other MAC addresses on an entry's NAD.
+func (p *pod) addressesSharedWith(e annotationEntry) portaddr.List {
+	list := e.portAddresses()
+	for _, other := range p.entries {
+		if portaddr.AreSiblings(e.key.NADKey(), other.key.NADKey()) {
+			list = append(list, other.portAddresses()...)
+		}
+	}
+	return list.SharedWith(e.clientAddresses())
+}

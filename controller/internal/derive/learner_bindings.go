@@ -45,13 +45,17 @@ type BindingDecision struct {
 // EvaluateBindings decides what to do about the bindings that a network's ARP-learning router holds for a MAC address.
 // Only the owner of the MAC address can have sent the ARP packets, because port security stops all other ports and that
 // router receives nothing from the physical network. IPv6 bindings are useless: no ACL stops neighbor discovery, so any
-// port can cause any number of them.
+// port can cause any number of them. So are those for the addresses of the guest's other NICs and stations.
 func (l *AddressLearner) EvaluateBindings(now time.Time, network, mac string, observed []sbdb.MACBinding) BindingDecision {
 	useless, observed := collections.Partition(observed, func(b sbdb.MACBinding) bool { return !b.IP.Is4() })
 	k, ok := l.portWithMAC(network, mac)
 	if !ok {
 		return BindingDecision{Useless: useless}
 	}
+	p, e, _ := l.objects.annotationEntryOf(k)
+	shared := p.addressesSharedWith(e).Addrs()
+	known, observed := collections.Partition(observed, func(b sbdb.MACBinding) bool { return slices.Contains(shared, b.IP) })
+	useless = append(useless, known...)
 	c := BindingDecision{Port: k, Flood: len(observed) > FloodLimit}
 	attempts, observed := collections.Partition(observed, func(b sbdb.MACBinding) bool { return l.isAdoptionAttempt(k, network, b) })
 	for _, b := range attempts {
@@ -64,7 +68,6 @@ func (l *AddressLearner) EvaluateBindings(now time.Time, network, mac string, ob
 		}
 		return c
 	}
-	_, e, _ := l.objects.annotationEntryOf(k)
 	_, claimed := collections.Partition(observed, func(b sbdb.MACBinding) bool { return e.usesAddr(b.IP) })
 	if c.Flood || !e.hasUnconfirmedGuestAddress() {
 		// A port that is limited to its confirmed address can have used these addresses only before it was limited.

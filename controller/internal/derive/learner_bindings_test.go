@@ -23,6 +23,7 @@ func TestDecide(t *testing.T) {
 		flood = append(flood, fixture.MACBinding(n, fmt.Sprintf("192.0.2.%d", 100+n)))
 	}
 	open := fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateOpen)
+	withSibling := strings.Replace(open, `{"ns/net":`, `{"ns/net/1":{"mac_address":"`+mac2+`","ip_addresses":["192.0.2.2/24"],"ipam_mode":"dhcp"},"ns/net":`, 1)
 	for _, test := range []struct {
 		name     string
 		nad      string
@@ -41,6 +42,8 @@ func TestDecide(t *testing.T) {
 		{name: "the latest counts", objects: []string{open}, observed: []sbdb.MACBinding{fixture.MACBinding(3, "192.0.2.8"), fixture.MACBinding(2, "192.0.2.7")},
 			port: true, accept: "192.0.2.8/24", dropped: 1},
 		{name: "its own, which OVN announces", objects: []string{open}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.1")}, port: true},
+		{name: "its other NIC's hides nothing", objects: []string{withSibling}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.7"), fixture.MACBinding(2, "192.0.2.2")},
+			port: true, accept: "192.0.2.7/24", dropped: 1, useless: 1},
 		{name: "nothing", objects: []string{open}, port: true},
 		{name: "gateway", objects: []string{open}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.254")}, port: true, refused: "gateway"},
 		{name: "DHCP server", objects: []string{open}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.253")}, port: true, refused: "DHCP server"},

@@ -43,6 +43,7 @@ func (pp *podPorts) portOutcome(port admittedPort, problems []problem.Problem) O
 		extension.addTo(&out, e.mac)
 		addrs = append(addrs, extension.shared...)
 	}
+	pp.shareAddresses(&out.Rows, port)
 	if !migration.disabled || migration.arrived {
 		out.addrs = addrs
 	}

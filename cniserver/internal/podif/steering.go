@@ -1,0 +1,131 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podif
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+)
+
+// Port security lets a workload send from its addresses through any of its NICs on one NAD. That is not enough on a network
+// with a policy: OVN tracks connections for each port, and drops a reply that leaves through another port than the request
+// came in. So the pod's end of a NIC steers each unicast packet to the MAC address and the NIC that own its source address.
+// That also gives a DHCP client's renewal the sender that its chaddr names.
+//
+// Steering allows nothing, because the owner's filters and port security then apply to the packet.
+
+// These are the suffixes of the chains that steer an interface's packets, and that send packets out of it. No interface's
+// name has a slash.
+const (
+	steeringSuffix   = "/steer"
+	forwardingSuffix = "/out"
+)
+
+// arpOperationOffset is where an ARP packet says whether it is a request, and arpRequest is the value for that.
+const (
+	arpOperationOffset = 6
+	arpRequest         = 1
+)
+
+// steer writes an attachment's steering rules from the present records. It does nothing before Linux 5.17.
+func (g *Guard) steer(a state.Attachment, netns *Netns) error {
+	if a.IsPassthrough() {
+		return nil
+	}
+	g.steeringMu.Lock()
+	defer g.steeringMu.Unlock()
+	a, ok := g.attachments.Get(a.Key())
+	if !ok {
+		return nil
+	}
+	rules, err := g.prepareSteering(a, netns)
+	if err == nil {
+		err = installPodEndRules(a, netns, steeringSuffix, nftables.ChainHookEgress, rules)
+	}
+	if errors.Is(err, unix.EOPNOTSUPP) {
+		return nil
+	}
+	return err
+}
+
+// prepareSteering writes a chain that leads to each sibling of a live attachment. It returns the rules for the addresses of
+// these siblings, and of the attachment's stations.
+func (g *Guard) prepareSteering(a state.Attachment, netns *Netns) (rules [][]expr.Any, err error) {
+	if a.State != state.Live {
+		return nil, nil
+	}
+	ofPort := a.CurrentAddresses(g.leaseOf)
+	own := ofPort.OfMAC(a.MAC)
+	for _, addr := range ofPort.SharedWith(own) {
+		rules = append(rules, slices.Concat(isFromMAC(a.HardwareAddr()), sendAsOwner(addr)))
+	}
+	for _, sibling := range g.attachments.Siblings(a) {
+		link, err := netns.podEnd(sibling)
+		if err != nil {
+			continue // the pod has deleted the interface, or the guest has the device
+		}
+		toSibling := &expr.Verdict{Kind: expr.VerdictGoto, Chain: sibling.IfName + forwardingSuffix}
+		if err := replaceForwardingChain(netns, toSibling.Chain, link.Attrs().Index); err != nil {
+			return nil, err
+		}
+		for _, addr := range sibling.CurrentAddresses(g.leaseOf).SharedWith(ofPort) {
+			rules = append(rules, append(sendAsOwner(addr), toSibling))
+			if addr.Addr().Is4() {
+				rules = append(rules, askFromOwnAddress(addr.Addr(), own))
+			}
+		}
+	}
+	return rules, nil
+}
+
+// sendAsOwner returns nftables expressions that match a NIC's unicast packets from an address, and give them the MAC address
+// of that address's owner.
+func sendAsOwner(addr portaddr.Address) []expr.Any {
+	etherType, source := uint16(unix.ETH_P_IP), ipv4Source
+	if addr.Addr().Is6() {
+		etherType, source = unix.ETH_P_IPV6, ipv6Source
+	}
+	owner, _ := net.ParseMAC(addr.MAC) // the daemon has formatted it
+	isUnicast := []expr.Any{
+		load(expr.PayloadBaseLLHeader, 0, 1),
+		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 1, Mask: []byte{1}, Xor: []byte{0}},
+		compare(expr.CmpOpEq, 0),
+	}
+	return slices.Concat(
+		source.is(addr.Addr()), hasEtherType(etherType), isUnicast,
+		overwrite(expr.PayloadBaseLLHeader, sourceMACOffset, owner),
+	)
+}
+
+// askFromOwnAddress returns the rule that replaces a sibling's address in a NIC's ARP requests, as arp_announce=2 would.
+// The neighbor would otherwise learn this NIC's MAC address for it. A NIC without a confirmed address asks by a probe.
+// Linux needs no such rule for neighbor discovery.
+func askFromOwnAddress(ofSibling netip.Addr, own portaddr.List) []expr.Any {
+	sender := netip.IPv4Unspecified()
+	if confirmed := own.Own().IPv4().Where(func(a portaddr.Address) bool { return a.Phase == portaddr.Confirmed }); len(confirmed) > 0 {
+		sender = confirmed[0].Addr()
+	}
+	isRequest := []expr.Any{load(expr.PayloadBaseNetworkHeader, arpOperationOffset, 2), compare(expr.CmpOpEq, bigEndian(arpRequest)...)}
+	return slices.Concat(
+		hasEtherType(unix.ETH_P_ARP), isRequest, arpSender.is(ofSibling),
+		overwrite(arpSender.base, arpSender.offset, sender.AsSlice()),
+	)
+}
+
+// overwrite returns nftables expressions that replace bytes of a header that has no checksum.
+func overwrite(base expr.PayloadBase, offset uint32, data []byte) []expr.Any {
+	return []expr.Any{
+		&expr.Immediate{Register: 1, Data: data},
+		&expr.Payload{OperationType: expr.PayloadWrite, SourceRegister: 1, Base: base, Offset: offset, Len: uint32(len(data))},
+	}
+}

@@ -1,0 +1,58 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// LeaseFunc returns an attachment's current IPv4 lease, whatever its source.
+type LeaseFunc func(Attachment) (dhcp.Lease, bool)
+
+// Siblings returns the other live attachments that a's sandbox has on the same NAD, the oldest first.
+func (s *Store) Siblings(a Attachment) []Attachment {
+	siblings := slices.DeleteFunc(s.Group(podGroup(a.Namespace, a.Pod)), func(other Attachment) bool {
+		isBeside := other.State == Live && other.ContainerID == a.ContainerID && other.Network == a.Network
+		return !isBeside || !portaddr.AreSiblings(a.NADKey, other.NADKey)
+	})
+	slices.SortFunc(siblings, func(x, y Attachment) int { return cmp.Compare(x.Sequence, y.Sequence) })
+	return siblings
+}
+
+// SharesAddresses reports whether an attachment has siblings, or may have stations.
+func (s *Store) SharesAddresses(a Attachment) bool {
+	return a.MaxStations() > 0 || len(s.Siblings(a)) > 0
+}
+
+// SharedAddresses returns the addresses of a workload's other MAC addresses on an attachment's NAD. mac is that of the
+// attachment, or of one of its stations.
+func (s *Store) SharedAddresses(a Attachment, mac string, leaseOf LeaseFunc) portaddr.List {
+	if !s.SharesAddresses(a) {
+		return nil
+	}
+	list := a.CurrentAddresses(leaseOf)
+	for _, sibling := range s.Siblings(a) {
+		list = append(list, sibling.CurrentAddresses(leaseOf)...)
+	}
+	return list.SharedWith(list.OfMAC(mac))
+}
+
+// CurrentAddresses returns the addresses of an attachment and its stations as the node knows them, which may be before the
+// pod's annotation has them. Only a guest that the node watches has unconfirmed ones.
+func (a Attachment) CurrentAddresses(leaseOf LeaseFunc) portaddr.List {
+	e := podnet.Entry{MAC: a.HardwareAddr(), Static: a.Static, DHCP: podnet.DHCPStatus{State: podnet.StateBound}}
+	if a.GuestSetsIPv4() && a.Watched != nil {
+		e.DHCP.State = a.Watched.State.Phase
+	}
+	if lease, _ := leaseOf(a); lease.Addr.IsValid() {
+		e.Addrs = []netip.Prefix{lease.Addr}
+	}
+	return a.PortAddresses(a.WithIPv6(e))
+}

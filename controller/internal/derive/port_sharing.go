@@ -1,0 +1,70 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+)
+
+// shareAddresses lets each MAC address of a port use the addresses that its workload has on the NAD. The column addresses
+// doesn't change, so OVN's answers to ARP, the address sets and the arbitration between ports know only an address's owner.
+func (pp *podPorts) shareAddresses(rows *nbdb.Rows, port admittedPort) {
+	ofSiblings := pp.addressesOfSiblings(port)
+	if len(ofSiblings) == 0 && len(port.entry.stations) == 0 {
+		return
+	}
+	own := pp.arbiter.allowedOnPort(port.pod, port.entry, port.network)
+	shared := slices.Concat(own, ofSiblings).SharedWith(nil).Addrs()
+	security := rows.Ports[0].PortSecurity
+	for i, element := range security {
+		security[i] = withSharedAddresses(element, shared)
+	}
+	ipv4 := ofSiblings.SharedWith(own).IPv4().Addrs()
+	if len(ipv4) == 0 {
+		return
+	}
+	guards := pp.networks.policyNetwork(port.network)
+	on, name := pp.networks.topology(port.network).Switch, port.key.PortName()
+	rows.ACLs = append(rows.ACLs, guards.SiblingARPGuard(on, name, ipv4))
+	if port.entry.guestSetsIPv4() {
+		rows.ACLs = append(rows.ACLs, guards.GuestWithSiblings(on, name, ipv4))
+	}
+}
+
+// addressesOfSiblings returns the addresses that the pod's other ports on the same NAD may use.
+func (pp *podPorts) addressesOfSiblings(port admittedPort) (list portaddr.List) {
+	for _, e := range port.pod.entries {
+		if !portaddr.AreSiblings(port.key.NADKey(), e.key.NADKey()) {
+			continue
+		}
+		if sibling, _, ok := pp.admitPort(e.key); ok && sibling.network == port.network {
+			list = append(list, pp.arbiter.allowedOnPort(port.pod, e, port.network)...)
+		}
+	}
+	return list
+}
+
+// withSharedAddresses adds addresses to an element of port_security, but only in the families in which it is pinned. So it
+// switches no family on, and a client without a lease can still use only DHCP.
+func withSharedAddresses(element string, shared []netip.Addr) string {
+	words := strings.Fields(element)
+	var pinned []netip.Addr
+	for _, word := range words {
+		if a, err := netip.ParseAddr(word); err == nil && !a.IsUnspecified() {
+			pinned = append(pinned, a)
+		}
+	}
+	for _, a := range shared {
+		hasFamily := slices.ContainsFunc(pinned, func(own netip.Addr) bool { return own.Is4() == a.Is4() })
+		if hasFamily && !slices.Contains(pinned, a) {
+			words = append(words, a.String())
+		}
+	}
+	return strings.Join(words, " ")
+}
