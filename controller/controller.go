@@ -82,6 +82,7 @@ type Config struct {
 	Learn string
 	// StaticRanges are the addresses that namespaces may take without a lease, in the YAML or JSON of the
 	// flag --static-ranges (docs/guides/static-addresses.md). Only a cluster administrator may have a say in them.
+	// An invalid item is logged, and grants nothing.
 	StaticRanges string
 	// AnnotatePod writes learned addresses, former addresses, grants and the state of migrations into the
 	// annotations of pods. It must be set if SB or StaticRanges is.
@@ -159,7 +160,7 @@ func New(cfg Config) (*Controller, error) {
 	case cfg.StaticRanges != "" && cfg.AnnotatePod == nil:
 		return nil, errors.New("controller: AnnotatePod must be set if StaticRanges is")
 	}
-	if _, err := staticrange.ParseByNetwork(cfg.StaticRanges); err != nil {
+	if _, err := staticrange.ParseFlag(cfg.StaticRanges); err != nil {
 		return nil, fmt.Errorf("controller: StaticRanges: %w", err)
 	}
 	if err := cfg.AnnotationKey.Validate(); err != nil {

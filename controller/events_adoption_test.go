@@ -145,7 +145,8 @@ func (b *bench) isOpenToAdoption(r adopted.Record) bool {
 	if network == nil {
 		return false
 	}
-	ranges, _ := staticrange.Parse(network.GetAnnotations()[staticrange.Annotation])
+	items, _ := staticrange.ParseAnnotation(network.GetAnnotations()[staticrange.Annotation])
+	ranges := staticrange.Merge(items).Ranges
 	return ranges.AnyOpen() && ranges.Contains(r.Addr)
 }
 

@@ -52,12 +52,12 @@ type loop struct {
 	checkedPorts []rowgroup.Key    // ports whose problems may have changed in this round
 	outages      map[string]string // why networks are cut off from the site
 	edits        editQueue
+	granting     granting
 }
 
 func newLoop(cfg Config, p *pending) *loop {
 	m := newLoopMetrics()
-	ranges, _ := staticrange.ParseByNetwork(cfg.StaticRanges) // New has checked them
-	appliances, _ := staticrange.ParseAppliancesByNetwork(cfg.StaticRanges)
+	ranges, _ := staticrange.ParseFlag(cfg.StaticRanges) // New has checked them
 	state := derive.New(derive.Options{
 		PluginType:          cfg.PluginType,
 		Zone:                cfg.Zone,
@@ -67,7 +67,6 @@ func newLoop(cfg Config, p *pending) *loop {
 		PreviousAddresses:   cfg.AnnotatePod != nil,
 		ACLLoggingRateLimit: cfg.ACLLoggingRateLimit,
 		StaticRanges:        ranges,
-		Appliances:          appliances,
 	})
 	source := resolveSource(cfg.Source, cfg.Log)
 	problems := problem.NewReporter(source, cfg.Log, m.reported, m.problems)
@@ -110,6 +109,7 @@ func (l *loop) prepare(ctx context.Context) error {
 		l.lookAtAll(parts[i])
 		parts[i] = nil
 	}
+	l.updateRanges()
 	l.awaitAdoptions(ctx)
 	close(l.prepared)
 	return nil
@@ -203,6 +203,7 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	l.wrote = false
 	keys := events.keys
 	l.lookAtAll(events.objects)
+	l.updateRanges()
 	if l.zone.update(l.log) {
 		events.all = true
 		l.ownership.Invalidate()
@@ -271,8 +272,8 @@ func (l *loop) look(o object.Ref) {
 		l.problems.Set(o.String(), l.state.SetNamespace(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name)))
 		l.problems.Track(o)
 	case object.KindClusterNetwork:
-		l.state.SetClusterNetwork(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name))
-		l.setLearners() // a range may have been opened to adoption
+		l.problems.Set(o.String(), l.state.SetClusterNetwork(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name)))
+		l.problems.Track(o)
 	case object.KindPolicy, object.KindQoS:
 		l.storePolicyObject(o)
 	}
@@ -302,6 +303,7 @@ func (l *loop) reportNADs() {
 	if problems, changed := l.state.TakeNADProblems(); changed {
 		l.problems.Set(object.KindNAD, problems)
 		l.setLearners()
+		l.logRangeMistakes()
 	}
 }
 

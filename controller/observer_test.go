@@ -37,7 +37,7 @@ metadata: {namespace: a, name: %[1]s}
 spec: {config: '{"name":"red","type":"ovn-k8s-cni-overlay","netAttachDefName":"a/%[1]s","topology":"localnet","ipam":{"type":"dhcp","ipv6":"auto"}}'}
 `
 	const ranges = `[{network: red, range: 192.0.2.2, subnet: 192.0.2.0/24, namespaces: [a]}, {network: red, range: "2001:db8::1", subnet: "2001:db8::/64", namespaces: [a]}]`
-	parsed, err := staticrange.ParseByNetwork(ranges)
+	parsed, err := staticrange.ParseFlag(ranges)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,6 +43,8 @@ const (
 	// ReasonStaticRange: a pod has an address from a static range without a grant, or a grant that the
 	// ranges no longer allow. It keeps the address.
 	ReasonStaticRange = podevent.StaticRangeMismatch // "StaticRangeMismatch"
+	// ReasonInvalidGrant: a grant of static ranges or privileges is invalid, and has no effect.
+	ReasonInvalidGrant = podevent.InvalidGrant // "InvalidGrant"
 	// ReasonAdoptionNotRecorded: the record of an adopted address can't be read or written. The controller tries again.
 	ReasonAdoptionNotRecorded = podevent.AdoptionNotRecorded // "AdoptionNotRecorded"
 	// ReasonFlood: a virtual machine's guest uses so many addresses that

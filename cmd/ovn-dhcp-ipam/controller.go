@@ -134,7 +134,7 @@ func (c *common) addStaticRanges(ranges *string) {
 			return errors.New("give all ranges in one list")
 		}
 		*ranges = text
-		_, err := staticrange.ParseByNetwork(text)
+		_, err := staticrange.ParseFlag(text)
 		return err
 	})
 }

@@ -75,12 +75,11 @@ func New(cfg Config) (*Writer, error) {
 	if err := cfg.AnnotationKey.Validate(); err != nil {
 		return nil, fmt.Errorf("services: AnnotationKey: %w", err)
 	}
-	ranges, err := staticrange.ParseByNetwork(cfg.StaticRanges)
+	ranges, err := staticrange.ParseFlag(cfg.StaticRanges)
 	if err != nil {
 		return nil, fmt.Errorf("services: StaticRanges: %w", err)
 	}
-	appliances, _ := staticrange.ParseAppliancesByNetwork(cfg.StaticRanges) // the same text was just checked
-	options := derive.Options{PluginType: cmp.Or(cfg.PluginType, derive.DefaultPluginType), AnnotationKey: cfg.AnnotationKey, StaticRanges: ranges, Appliances: appliances}
+	options := derive.Options{PluginType: cmp.Or(cfg.PluginType, derive.DefaultPluginType), AnnotationKey: cfg.AnnotationKey, StaticRanges: ranges}
 	protobuf := rest.CopyConfig(cfg.Kubernetes)
 	protobuf.ContentType = runtime.ContentTypeProtobuf
 	typed, err := kubernetes.NewForConfig(protobuf)

@@ -451,6 +451,13 @@ const (
 	// Remedy: Delete or [correct](configuration.md#misspelled-and-unknown-keys) them.
 	UnknownNetworkConfigKey = "UnknownNetworkConfigKey"
 
+	// A grant of static ranges or privileges is invalid, and [has no effect](addresses.md#mistakes). Other grants still work.
+	//
+	// Type: Warning
+	// Object: ClusterUserDefinedNetwork
+	// Remedy: Correct the field that the message names.
+	InvalidGrant = "InvalidGrant"
+
 	// A node in `ipam.relay.nodes` does not exist. The network works if another gateway node does.
 	//
 	// Type: Warning

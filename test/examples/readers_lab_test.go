@@ -73,12 +73,13 @@ func readNetwork(network *v1.ClusterUserDefinedNetwork) error {
 		return errors.New("the network is not for this product")
 	}
 	render := func(n *v1.ClusterUserDefinedNetwork) string { return cudn.Render(n, "default", "ovn-dhcp").Spec.Config }
-	if err := cudn.Check(network); err != nil {
+	items, _ := staticrange.ParseAnnotation(network.Annotations[staticrange.Annotation])
+	if err := errors.Join(cudn.Check(network), staticrange.Mistakes(items)); err != nil {
 		return err
 	}
 	for key := range network.Annotations {
 		if key == staticrange.Annotation {
-			continue // the controller reads it on the network, and Check has parsed it
+			continue // the controller reads it on the network
 		}
 		without := network.DeepCopy()
 		delete(without.Annotations, key)
@@ -95,8 +96,8 @@ func readValues(data []byte) error {
 	if err := json.Unmarshal(data, &values); err != nil {
 		return err
 	}
-	_, err := staticrange.ParseByNetwork(string(values["staticRanges"]))
-	return err
+	items, _ := staticrange.ParseFlag(string(values["staticRanges"]))
+	return staticrange.Mistakes(items)
 }
 
 // readPod reads a pod, or bare metadata. That may also belong to a network, so the annotations are read both ways.

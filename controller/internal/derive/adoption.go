@@ -163,7 +163,7 @@ func (ad *adoptions) deriveAdoption(k rowgroup.Key, p *pod, e annotationEntry, n
 func (ad *adoptions) deriveGuest(nic *adoptingNIC) {
 	source, migrating := ad.networks.migrationSource(nic.pod, nic.entry)
 	// A grant outlasts its range, whether it is in the NIC's own entry or in that of its migration's source.
-	needsRecords := nic.ranges.AnyOpen() || len(nic.entry.adoptedGrants()) > 0 || len(source.adoptedGrants()) > 0
+	needsRecords := ad.ranges.needsRecords(nic.holder.Network) || len(nic.entry.adoptedGrants()) > 0 || len(source.adoptedGrants()) > 0
 	if !needsRecords && (nic.entry.adoption.IsZero() || !ad.adopted.synced) {
 		return // nothing makes the controller read the store, so an offer is withdrawn without it
 	}
@@ -237,6 +237,9 @@ func (ad *adoptions) keepGrants(nic *adoptingNIC) {
 func (ad *adoptions) grantRecords(nic *adoptingNIC) {
 	e := nic.entry
 	for _, r := range ad.adopted.heldBy(nic.holder) {
+		if err := ad.ranges.checkNotVoid(r.Network, r.Namespace, r.Addr); err != nil && !nic.want.Grants(r.Addr) {
+			nic.report(podevent.StaticRangeMismatch, "%v", err)
+		}
 		from, err := nic.ranges.Adoptable(nic.holder.Namespace, r.Addr)
 		if err == nil && ad.checkUsable(nic, r.Addr) == nil && !slices.Contains(e.claims().Addrs, r.Addr) {
 			nic.grant(r.Addr, from)

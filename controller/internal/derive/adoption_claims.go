@@ -217,8 +217,8 @@ func (ad *adoptions) admitClaim(nic *adoptingNIC, a netip.Addr) error {
 
 // checkRange returns the range from which the NIC may adopt an address.
 func (ad *adoptions) checkRange(nic *adoptingNIC, a netip.Addr) (staticrange.Range, error) {
-	if err := ad.ranges.annotationError(nic.holder.Network); err != nil {
-		return staticrange.Range{}, fmt.Errorf("%s is not adopted until a cluster administrator corrects the ranges: %w", a, err)
+	if err := ad.ranges.checkNotVoid(nic.holder.Network, nic.holder.Namespace, a); err != nil {
+		return staticrange.Range{}, err
 	}
 	from, err := nic.ranges.Adoptable(nic.holder.Namespace, a)
 	if err != nil {

@@ -42,8 +42,7 @@ func (arb *addressArbiter) reservations(network string, a netip.Addr) (records [
 	}
 	for _, on := range slices.Sorted(arb.adopted.networksByAddr.Get(a.String())) {
 		r := arb.adopted.get(on, a)
-		isOpen := arb.ranges.isOpen(on, a) || arb.ranges.annotationError(on) != nil
-		if r != nil && isOpen && arb.networks.shareSegment(network, on) {
+		if r != nil && arb.ranges.mayBeOpen(on, a) && arb.networks.shareSegment(network, on) {
 			records = append(records, r)
 		}
 	}

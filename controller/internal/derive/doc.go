@@ -22,7 +22,7 @@
 //	groupMemberships memberships.go the members of port groups and address sets
 //	gatewayChassisFinder gateways.go the gateway chassis of layer2 networks
 //	networks network*.go which NADs are served, and the networks that they define
-//	staticRanges ranges.go which addresses a port may use only with a grant
+//	staticRanges ranges*.go which addresses a port may use only with a grant
 //	adoptionRecords adoption_*.go the records of adopted addresses, and the pending writes to them
 //	addressArbiter arbiter*.go which port may use an address
 //	policyObjects policy*.go where policies and QoS apply, and their rows

@@ -29,7 +29,7 @@ type addressCheck struct {
 	admissionErr error
 	// nodeErr is set if a node has the address.
 	nodeErr error
-	// staticErr is set if the annotation with the static ranges is invalid, so that they may be incomplete.
+	// staticErr is set if the annotation with the static ranges is unreadable, so that they may be incomplete.
 	staticErr error
 	// changes are the times at which the port has changed its address.
 	changes []time.Time

@@ -45,8 +45,7 @@ func (a Attachment) same(other Attachment) bool {
 	return a.Migrated == other.Migrated && a.Doubtful == other.Doubtful && slices.Equal(a.Addrs, other.Addrs)
 }
 
-// NewObserver returns an Observer without objects. It uses only the options PluginType, AnnotationKey, StaticRanges and
-// Appliances.
+// NewObserver returns an Observer without objects. It uses only the options PluginType, AnnotationKey and StaticRanges.
 func NewObserver(o Options) *Observer {
 	o.Zone = noZone
 	return &Observer{st: New(o), byPod: map[string]map[rowgroup.Key]Attachment{}}
@@ -76,6 +75,7 @@ func (o *Observer) SetClusterNetwork(name string, network *unstructured.Unstruct
 func (o *Observer) Update(now time.Time) (changed []string) {
 	d := o.st.derivations
 	o.st.BeginRound(now)
+	o.st.UpdateRanges()
 	for d.HasDue() {
 		if d.IsDue(rowgroup.NADStatus()) {
 			d.Run(rowgroup.NADStatus(), o.st.networks.acceptValidNADs)

@@ -5,11 +5,8 @@ package derive
 
 import (
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
-
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
@@ -21,75 +18,62 @@ import (
 type staticRanges struct {
 	networks *networks
 
-	configured           map[string]staticrange.Ranges // in the installation's settings
-	configuredAppliances map[string]staticrange.Appliances
-	annotated            *factMap[string, annotatedRanges]
+	configured []staticrange.Item                // in the installation's settings
+	annotated  *factMap[string, annotatedRanges] // by network
+	// lists holds what all items add up to, by network. changed holds the networks for which that is out of date.
+	lists   *factMap[string, staticrange.List]
+	changed map[string]bool
 }
 
-// annotatedRanges holds the static ranges from the annotation of a ClusterUserDefinedNetwork.
-type annotatedRanges struct {
-	text string
-	// ranges holds the last valid ranges, so that a mistake in the annotation doesn't make them available to guests that
-	// choose their own address.
-	ranges     staticrange.Ranges
-	appliances staticrange.Appliances
-	err        error
-}
-
-func newStaticRanges(d *graph, nets *networks, configured map[string]staticrange.Ranges, appliances map[string]staticrange.Appliances) *staticRanges {
-	same := func(a, b annotatedRanges) bool { return a.text == b.text }
-	return &staticRanges{networks: nets, configured: configured, configuredAppliances: appliances, annotated: facts.NewMap[string, annotatedRanges](d, same)}
-}
-
-// setClusterNetwork stores a ClusterUserDefinedNetwork; nil means that it is gone.
-func (s *staticRanges) setClusterNetwork(name string, from *unstructured.Unstructured) {
-	network := podnet.ClusterNetworkName(name)
-	var now annotatedRanges
-	if from != nil {
-		now.text = from.GetAnnotations()[staticrange.Annotation]
+func newStaticRanges(st *State, configured []staticrange.Item) *staticRanges {
+	s := &staticRanges{
+		networks:   st.networks,
+		configured: configured,
+		annotated:  facts.NewMap[string, annotatedRanges](st.derivations, deepEqual),
+		lists:      facts.NewMap[string, staticrange.List](st.derivations, deepEqual),
+		changed:    map[string]bool{},
 	}
-	now.ranges, now.err = staticrange.Parse(now.text)
-	now.appliances, _ = staticrange.ParseAppliances(now.text) // the error is the same
-	if now.err != nil {
-		previous := s.annotated.Peek(network)
-		now.ranges, now.appliances = previous.ranges, previous.appliances
-		now.err = fmt.Errorf("annotation %s of ClusterUserDefinedNetwork %s is invalid: %w", staticrange.Annotation, name, now.err)
+	for _, it := range configured {
+		s.changed[it.Network] = true
 	}
-	s.annotated.Set(network, now, now.text != "")
+	return s
 }
 
 func (s *staticRanges) forNetwork(network string) staticrange.Ranges {
-	return slices.Concat(s.configured[network], s.annotated.Get(network).ranges)
+	return slices.Clone(s.lists.Get(network).Ranges)
 }
 
 // appliancesOf returns the privileges that a cluster administrator has granted on a network.
 func (s *staticRanges) appliancesOf(network string) staticrange.Appliances {
-	return slices.Concat(s.configuredAppliances[network], s.annotated.Get(network).appliances)
+	return s.lists.Get(network).Appliances
 }
 
-// annotationError returns the error in the annotation that lists a network's static ranges, or nil. With an error, the
-// ranges are not known for certain.
-func (s *staticRanges) annotationError(network string) error { return s.annotated.Get(network).err }
+// needsRecords reports whether guests may have adopted addresses on a network.
+func (s *staticRanges) needsRecords(network string) bool { return s.lists.Get(network).NeedsRecords() }
 
 // grantRequest returns the permission to use the static addresses and privileges that a pod requests, or an error that says why the
 // network's ranges don't allow them.
 func (s *staticRanges) grantRequest(network, namespace string, request *podnet.Static) (*podnet.Grant, error) {
-	if err := s.annotationError(network); err != nil {
-		return nil, err
+	grant, err := grantFrom(s.lists.Get(network), network, namespace, request)
+	if err == nil {
+		return grant, nil
 	}
-	ranges := s.forNetwork(network)
-	if len(ranges) == 0 && len(request.All()) > 0 {
+	if mistake := s.likelyMistake(network, namespace, request.All()); mistake != nil {
+		return nil, fmt.Errorf("%w; this may be the cause: %w", err, mistake)
+	}
+	return nil, err
+}
+
+func grantFrom(list staticrange.List, network, namespace string, request *podnet.Static) (*podnet.Grant, error) {
+	if len(list.Ranges) == 0 && len(request.All()) > 0 {
 		return nil, fmt.Errorf("network %q has no static ranges: a cluster administrator can grant them on its ClusterUserDefinedNetwork or in the controller's settings, but not on a NAD (docs/guides/static-addresses.md)", network)
 	}
-	grant, err := ranges.Grant(namespace, request)
+	grant, err := list.Ranges.Grant(namespace, request)
 	if err != nil || request == nil || request.Appliance == nil {
 		return grant, err
 	}
-	grant.Appliance, err = s.appliancesOf(network).Grant(namespace, request, ranges)
-	if err != nil {
-		return nil, err
-	}
-	return grant, nil
+	grant.Appliance, err = list.Appliances.Grant(namespace, request, list.Ranges)
+	return grant, err
 }
 
 // onSegment returns the ranges of a network, followed by those of the other networks on its segment.
@@ -101,9 +85,14 @@ func (s *staticRanges) onSegment(network string) staticrange.Ranges {
 	return ranges
 }
 
-// isOpenOnSegment reports whether any network on a network's segment lets guests adopt an address.
+// mayBeOpen reports whether an address is open to adoption, or may be meant to be by a void item.
+func (s *staticRanges) mayBeOpen(network string, a netip.Addr) bool {
+	return s.isOpen(network, a) || s.mistakeAt(network, a) != nil
+}
+
+// isOpenOnSegment reports whether any network on a network's segment may let guests adopt an address.
 func (s *staticRanges) isOpenOnSegment(network string, a netip.Addr) bool {
-	return slices.ContainsFunc(s.onSegment(network), func(r staticrange.Range) bool { return r.Adoption != nil && r.Contains(a) })
+	return s.mayBeOpen(network, a) || slices.ContainsFunc(s.networks.neighbors.Get(network), func(other string) bool { return s.mayBeOpen(other, a) })
 }
 
 // openRanges returns those ranges of a network that are open to adoption.
@@ -119,11 +108,6 @@ func (s *staticRanges) openIPv4Prefixes(network string) []netip.Prefix {
 // isOpen reports whether an address is in a range that is open to adoption.
 func (s *staticRanges) isOpen(network string, a netip.Addr) bool {
 	return s.openRanges(network).Contains(a)
-}
-
-// anyConfiguredOpen reports whether the installation's settings open any range to adoption.
-func (s *staticRanges) anyConfiguredOpen() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(s.configured)), staticrange.Ranges.AnyOpen)
 }
 
 func ipv4PrefixesOf(ranges staticrange.Ranges) []netip.Prefix {

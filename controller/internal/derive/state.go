@@ -27,10 +27,8 @@ type Options struct {
 	PreviousAddresses bool
 	// ACLLoggingRateLimit is as in controller.Config.
 	ACLLoggingRateLimit int
-	// StaticRanges maps a network to the static ranges that the installation's settings give it.
-	StaticRanges map[string]staticrange.Ranges
-	// Appliances maps a network to the privileges that the installation's settings grant on it.
-	Appliances map[string]staticrange.Appliances
+	// StaticRanges are the items in the installation's settings.
+	StaticRanges []staticrange.Item
 }
 
 // These are the types of package facts, which tracks what each computation has read, so that it runs again when that
@@ -87,9 +85,8 @@ func New(o Options) *State {
 	st.members = newGroupMemberships(d)
 	st.gateways = newGatewayChassisFinder(d, st.objects, o.NoSouthbound)
 	st.networks = newNetworks(st)
-	st.ranges = newStaticRanges(d, st.networks, o.StaticRanges, o.Appliances)
+	st.ranges = newStaticRanges(st, o.StaticRanges)
 	st.adopted = newAdoptionRecords(d)
-	st.adopted.needed = st.ranges.anyConfiguredOpen()
 	st.arbiter = newAddressArbiter(st)
 	st.policies = newPolicyObjects(st)
 	st.logging = newPolicyLogging(d, o.ACLLoggingRateLimit)

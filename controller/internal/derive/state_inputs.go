@@ -174,12 +174,6 @@ func (st *State) SetPhysicalNetworks(byChassis map[string][]string) {
 	st.gateways.setPhysicalNetworks(byChassis)
 }
 
-// SetClusterNetwork stores a ClusterUserDefinedNetwork; nil means that it is gone.
-func (st *State) SetClusterNetwork(name string, from *unstructured.Unstructured) {
-	st.ranges.setClusterNetwork(name, from)
-	st.adopted.needed = st.adopted.needed || st.ranges.forNetwork(podnet.ClusterNetworkName(name)).AnyOpen()
-}
-
 // SetPolicy stores a MultiNetworkPolicy or a NetworkQoS, and reports whether it has changed. nil means that it is gone.
 func (st *State) SetPolicy(o object.Ref, from *unstructured.Unstructured) (changed bool) {
 	return st.policies.setPolicy(o, from)

@@ -60,7 +60,7 @@ spec:
         - --annotation-key={{ . }}
         {{- end }}
         {{- with .Values.staticRanges }}
-        - {{ printf "--static-ranges=%s" (toJson .) | quote }}
+        - {{ include "ovn-dhcp-ipam.staticRanges" . }}
         {{- end }}
         {{- with $services.args }}
         {{- toYaml . | nindent 8 }}

@@ -55,7 +55,7 @@ spec:
         - --acl-logging-rate-limit={{ int . }}
         {{- end }}
         {{- with .Values.staticRanges }}
-        - {{ printf "--static-ranges=%s" (toJson .) | quote }}
+        - {{ include "ovn-dhcp-ipam.staticRanges" . }}
         {{- end }}
         {{- with .Values.controller.args }}
         {{- toYaml . | nindent 8 }}

@@ -16,7 +16,6 @@ import (
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -68,9 +67,6 @@ func Check(network *v1.ClusterUserDefinedNetwork) error {
 		if value := network.Annotations[a.key]; value != "" && !slices.Contains(a.values, value) {
 			return fmt.Errorf("annotation %s: Invalid value: %q: must be one of %s", a.key, value, strings.Join(a.values, ", "))
 		}
-	}
-	if _, err := staticrange.Parse(network.Annotations[staticrange.Annotation]); err != nil {
-		return fmt.Errorf("annotation %s: %w", staticrange.Annotation, err)
 	}
 	_, err := podnet.ParseNetConf([]byte(Render(network, "any", "any").Spec.Config))
 	return err

@@ -51,7 +51,7 @@ func Validate(network *v1.ClusterUserDefinedNetwork) error {
 	return Check(network)
 }
 
-// Warnings names the annotations of a network that have our prefix but no meaning.
+// Warnings names the annotations of a network that have our prefix but no meaning, and the void items of its static ranges.
 func Warnings(network *v1.ClusterUserDefinedNetwork) []string {
 	known := []string{AnnotationAnswer, AnnotationBorrowVF, AnnotationGuestClientID, AnnotationIPv4, AnnotationIPv6, AnnotationLearn, AnnotationRelease, AnnotationStartWithoutLease, staticrange.Annotation}
 	var warnings []string
@@ -59,6 +59,10 @@ func Warnings(network *v1.ClusterUserDefinedNetwork) []string {
 		if strings.HasPrefix(key, "ovn-dhcp-ipam/") && !slices.Contains(known, key) {
 			warnings = append(warnings, "unknown annotation "+key+" is ignored")
 		}
+	}
+	items, _ := staticrange.ParseAnnotation(network.Annotations[staticrange.Annotation]) // an item has the error too
+	for _, it := range staticrange.Merge(items).Void {
+		warnings = append(warnings, "an invalid item grants nothing: "+it.Mistake().Error())
 	}
 	return warnings
 }

@@ -20,7 +20,9 @@ const (
 	day = 24 * time.Hour
 	// DefaultKeepFor is how long a stopped VM keeps an adopted address if its range doesn't say.
 	DefaultKeepFor = 30 * day
-	maxKeepDays    = 3650
+	// MaxKeepFor is the longest time that a range can set.
+	MaxKeepFor  = maxKeepDays * day
+	maxKeepDays = 3650
 )
 
 // Adoption is the settings of a range from which guests may take addresses by using them.
@@ -77,7 +79,7 @@ func parseKeepFor(text string) (time.Duration, error) {
 		days, err = strconv.ParseUint(number, 10, 16)
 		d = time.Duration(days) * day
 	}
-	if err != nil || d < 0 || d > maxKeepDays*day {
+	if err != nil || d < 0 || d > MaxKeepFor {
 		return 0, fmt.Errorf("must be a time such as 30d, 12h or 90m, of at most %dd", maxKeepDays)
 	}
 	return d, nil
@@ -164,7 +166,7 @@ func (all Ranges) equalShare(r Range) int {
 	slices.SortFunc(reserved, netip.Addr.Compare)
 	usable := r.size()
 	for _, a := range slices.Compact(reserved) {
-		if r.Contains(a) && slices.ContainsFunc(all, func(other Range) bool { return other.role(a) != "" }) {
+		if r.Contains(a) && all.hasRole(a) {
 			usable--
 		}
 	}

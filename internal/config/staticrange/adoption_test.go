@@ -13,7 +13,7 @@ import (
 )
 
 func TestAdoptable(t *testing.T) {
-	ranges, err := Parse(`
+	ranges, err := rangesIn(`
 - {range: 192.0.2.0-192.0.2.21, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [a, b], adopt: true}
 - {range: 192.0.2.30-192.0.2.39, subnet: 192.0.2.0/24, namespaces: [a], adopt: true, addressesPerNIC: 3, keepFor: 2d}
 - {range: 192.0.2.39-192.0.2.49, subnet: 192.0.2.0/24, namespaces: [a, c], adopt: false, keepFor: 1h}
@@ -61,7 +61,7 @@ func TestAdoptionMistakes(t *testing.T) {
 		"keepFor: 65535d":          `keepFor: invalid value "65535d"`,
 		"keepFor: forever":         "must be a time such as 30d",
 	} {
-		_, err := Parse("[{range: 192.0.2.10, subnet: 192.0.2.0/24, namespaces: [a], " + field + "}]")
+		_, err := rangesIn("[{range: 192.0.2.10, subnet: 192.0.2.0/24, namespaces: [a], " + field + "}]")
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", field, err, want)
 		}

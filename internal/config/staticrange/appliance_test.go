@@ -22,11 +22,11 @@ const applianceList = `
 - {range: 10.3.0.9, subnet: 10.3.0.0/24, namespaces: [other]}`
 
 func TestGrantPrivileges(t *testing.T) {
-	ranges, err := Parse(applianceList)
+	ranges, err := rangesIn(applianceList)
 	if err != nil || len(ranges) != 2 {
 		t.Fatalf("got the ranges %v and the error %v, want two ranges", ranges, err)
 	}
-	rules, _ := ParseAppliances(applianceList)
+	rules, _ := rulesIn(applianceList)
 	all := podnet.Appliance{All: true}
 	route := func(text string) podnet.Appliance {
 		return podnet.Appliance{Privileges: podnet.Privileges{RoutedPrefixes: []netip.Prefix{netip.MustParsePrefix(text)}}}
@@ -57,10 +57,18 @@ func TestGrantPrivileges(t *testing.T) {
 		}
 	}
 
-	second, _ := ParseAppliances(`[{virtualMACs: ["00:00:5e:00:02:01"], namespaces: [vpn]}]`)
+	second, _ := rulesIn(`[{virtualMACs: ["00:00:5e:00:02:01"], namespaces: [vpn]}]`)
 	request := &podnet.Static{Appliance: &all, Virtual: []netip.Addr{netip.MustParseAddr("10.2.0.30")}}
 	if grant, err := append(rules, second...).Grant("vpn", request, ranges); err == nil {
 		t.Errorf("two lists give a virtual MAC address to two namespaces, and one gets %v", grant)
+	}
+}
+
+func TestVoidItemKeepsItsSubnetFromRouters(t *testing.T) {
+	rules, _ := rulesIn(applianceList + "\n- {routedPrefixes: [0.0.0.0/0], subnet: 10.7.0.0/24, namespace: [other]}")
+	grant, err := rules.Grant("vpn", &podnet.Static{Appliance: &podnet.Appliance{All: true}}, nil)
+	if err != nil || !podnet.PrefixesCover(grant.OnLink, netip.MustParsePrefix("10.7.0.0/24")) {
+		t.Errorf("got %v and the error %v, want 10.7.0.0/24 on the link", grant, err)
 	}
 }
 
@@ -89,7 +97,7 @@ func TestInvalidPrivileges(t *testing.T) {
 		{"stations: 4", "stations: 4, adopt: true", "[4].range: must be set"},
 		{"stations: 4, namespaces: [lab]", "stations: 4", "[4].namespaces: must list"},
 	} {
-		_, err := Parse(strings.Replace(applianceList, c.old, c.new, 1))
+		_, err := rangesIn(strings.Replace(applianceList, c.old, c.new, 1))
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}
@@ -100,11 +108,11 @@ func TestInvalidPrivileges(t *testing.T) {
 func FuzzParseAppliances(f *testing.F) {
 	f.Add(applianceList)
 	f.Fuzz(func(t *testing.T, text string) {
-		rules, err := ParseAppliances(text)
+		rules, err := rulesIn(text)
 		if err != nil {
 			return
 		}
-		ranges, _ := Parse(text)
+		ranges, _ := rangesIn(text)
 		grant, err := rules.Grant("edge", &podnet.Static{Appliance: &podnet.Appliance{All: true}}, ranges)
 		if err != nil {
 			return

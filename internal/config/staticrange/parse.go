@@ -10,12 +10,9 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"regexp"
-	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
-	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/privileges"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -29,120 +26,70 @@ type written struct {
 	privileges                          privileges.Written
 }
 
-// separator matches the start of a second YAML document, which would be ignored.
-var separator = regexp.MustCompile(`(?m)^[^#\n].*\n(?:.*\n)*---(\s|$)`)
-
-// bareIPv6 matches a value such as ::/0 in brackets or braces, where YAML allows it only in quotes.
-var bareIPv6 = regexp.MustCompile(`[\[, ]::`)
-
-// list is the items of one network. An item can be both a range and an ApplianceRule.
-type list struct {
-	ranges     Ranges
-	appliances Appliances
+// parseItem reads one item of a list. named says that it has to name its network.
+func parseItem(fields map[string]json.RawMessage, named bool) Item {
+	w, err := decode(fields, named)
+	it := Item{Network: w.network, Namespaces: w.namespaces, Err: err}
+	if err == nil {
+		it.Ranges, it.Appliances, it.Err = w.parseGranted()
+	}
+	switch {
+	case it.Err == nil:
+	case fields["range"] != nil || fields["adopt"] != nil:
+		it.salvageRange(w)
+	default:
+		it.salvageSubnet(w.subnet)
+	}
+	return it
 }
 
-// Parse reads the ranges in the value of Annotation: a list in YAML or JSON. An empty text has no ranges. A mistake in
-// any item is an error, even if the item has no range.
-func Parse(text string) (Ranges, error) {
-	byNetwork, err := parse(text, false)
-	return byNetwork[""].ranges, err
+// salvageSubnet adds a subnet of the link to a void item, so that other namespaces' routers still can't send from it.
+func (it *Item) salvageSubnet(text string) {
+	if subnet, err := netip.ParsePrefix(text); err == nil {
+		it.Appliances = append(it.Appliances, ApplianceRule{Subnet: subnet.Masked()})
+	}
 }
 
-// ParseAppliances is like Parse, but returns the list's privileges.
-func ParseAppliances(text string) (Appliances, error) {
-	byNetwork, err := parse(text, false)
-	return byNetwork[""].appliances, err
-}
-
-// ParseByNetwork reads the ranges in an installation's settings, each of which names its network.
-func ParseByNetwork(text string) (map[string]Ranges, error) {
-	return parseByNetwork(text, func(l list) Ranges { return l.ranges })
-}
-
-// ParseAppliancesByNetwork is like ParseByNetwork, but returns the list's privileges.
-func ParseAppliancesByNetwork(text string) (map[string]Appliances, error) {
-	return parseByNetwork(text, func(l list) Appliances { return l.appliances })
-}
-
-func parseByNetwork[Part any](text string, part func(list) Part) (map[string]Part, error) {
-	byNetwork, err := parse(text, true)
+// salvageRange adds a range to a void item. The addresses are believed only if the subnet confirms them.
+func (it *Item) salvageRange(w written) {
+	r, err := w.parseBounds()
 	if err != nil {
-		return nil, err
+		it.unbounded = true
+		return
 	}
-	out := map[string]Part{}
-	for network, l := range byNetwork {
-		out[network] = part(l)
-	}
-	return out, nil
+	it.Ranges = append(it.Ranges, r)
 }
 
-func parse(text string, named bool) (map[string]list, error) {
-	if separator.MatchString(strings.TrimSpace(text)) {
-		return nil, errors.New(`must be one list: remove "---"`)
-	}
-	data, err := yaml.YAMLToJSONStrict([]byte(text))
-	if err != nil && bareIPv6.MatchString(text) {
-		return nil, fmt.Errorf(`%w; put an IPv6 address or prefix that begins with "::" in quotes, as in ["::/0"]`, err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	var items []map[string]json.RawMessage
-	if json.Unmarshal(data, &items) != nil {
-		return nil, fmt.Errorf("invalid value %.100q: must be a list of objects, each with namespaces, and with range and subnet or with a privilege", text)
-	}
-	byNetwork := map[string]list{}
-	for i, fields := range items {
-		w, err := decode(fields, named)
-		if err != nil {
-			return nil, fmt.Errorf("[%d].%w", i, err)
-		}
-		byNetwork[w.network], err = byNetwork[w.network].with(w)
-		if err != nil {
-			return nil, fmt.Errorf("[%d].%w", i, err)
-		}
-	}
-	return byNetwork, nil
-}
-
-// with returns the list with a further item.
-func (l list) with(w written) (list, error) {
+// parseGranted returns the range and the privileges of an item, which has at least one of the two.
+func (w written) parseGranted() (Ranges, Appliances, error) {
 	granted, err := w.privileges.Parse()
 	if err != nil {
-		return l, err
+		return nil, nil, err
 	}
 	rule := ApplianceRule{Privileges: granted, Namespaces: w.namespaces}
-	if w.addresses == "" && granted.IsEmpty() {
-		return l, errors.New("range: must be set, unless the item grants routedPrefixes, virtualMACs or at least 1 of stations; remove an item that grants nothing")
-	}
-	if w.addresses == "" {
+	var ranges Ranges
+	switch {
+	case w.addresses != "":
+		var r Range
+		r, err = w.parse()
+		rule.Subnet, rule.Range = r.Subnet, &r
+		ranges = Ranges{r}
+	case granted.IsEmpty():
+		err = errors.New("range: must be set, unless the item grants routedPrefixes, virtualMACs or at least 1 of stations; remove an item that grants nothing")
+	default:
 		rule.Subnet, err = w.parseWithoutRange()
-		if err != nil {
-			return l, err
-		}
-		return l.withRule(rule)
 	}
-	r, err := w.parse()
-	if err != nil {
-		return l, err
+	rules := Appliances{rule}
+	if err := cmp.Or(err, w.checkNamespaces(), rule.checkRoutedPrefixes(), rules.checkOwners(rule.VirtualMACs)); err != nil {
+		return nil, nil, err
 	}
-	if j := slices.IndexFunc(l.ranges, r.contradicts); j >= 0 {
-		return l, invalid("range", w.addresses, "overlaps "+l.ranges[j].String()+", which has another subnet or gateway")
-	}
-	l.ranges = append(l.ranges, r)
 	if granted.IsEmpty() {
-		return l, nil
+		return ranges, nil, nil
 	}
-	rule.Subnet, rule.Range = r.Subnet, &r
-	return l.withRule(rule)
+	return ranges, rules, nil
 }
 
-func (l list) withRule(rule ApplianceRule) (list, error) {
-	l.appliances = append(l.appliances, rule)
-	return l, cmp.Or(rule.checkRoutedPrefixes(), l.appliances.checkOwners(rule.VirtualMACs))
-}
-
-// decode reads the fields of one range. named says that it has to name its network.
+// decode reads the fields of one item. After an error, the result has those that are readable.
 func decode(fields map[string]json.RawMessage, named bool) (written, error) {
 	var w written
 	known := map[string]any{
@@ -152,10 +99,13 @@ func decode(fields map[string]json.RawMessage, named bool) (written, error) {
 	if named {
 		known["network"] = &w.network
 	}
+	maps.Copy(known, w.privileges.Fields())
+	for name, into := range known {
+		_ = json.Unmarshal(fields[name], into) // Decode names the first mistake, but stops there
+	}
 	if !named && fields["network"] != nil {
 		return w, errors.New("network: remove this field: only the Helm value and the flag have it, since the annotation belongs to one network")
 	}
-	maps.Copy(known, w.privileges.Fields())
 	if err := privileges.Decode(fields, known); err != nil {
 		return w, err
 	}
@@ -169,7 +119,8 @@ func invalid(field, value, why string) error {
 	return fmt.Errorf("%s: invalid value %.100q: %s", field, value, why)
 }
 
-func (w written) parse() (Range, error) {
+// parseBounds returns the range with its subnet, but without its other settings.
+func (w written) parseBounds() (Range, error) {
 	r := Range{Namespaces: w.namespaces}
 	var err error
 	if r.First, r.Last, err = parseAddresses(w.addresses); err != nil {
@@ -185,10 +136,15 @@ func (w written) parse() (Range, error) {
 	case r.First.Is6() && r.Subnet.Bits() != podnet.StaticIPv6Bits:
 		return r, invalid("subnet", w.subnet, "an IPv6 subnet must have a prefix length of 64")
 	}
-	if r.Gateway, r.DNS, err = w.stations(r.Subnet); err != nil {
+	return r, nil
+}
+
+func (w written) parse() (Range, error) {
+	r, err := w.parseBounds()
+	if err != nil {
 		return r, err
 	}
-	if err := w.checkNamespaces(); err != nil {
+	if r.Gateway, r.DNS, err = w.stations(r.Subnet); err != nil {
 		return r, err
 	}
 	r.Adoption, err = w.adoption.parse()
@@ -208,7 +164,7 @@ func (w written) parseWithoutRange() (netip.Prefix, error) {
 	case subnet.Addr().Is6() && subnet.Bits() != podnet.StaticIPv6Bits:
 		return netip.Prefix{}, invalid("subnet", w.subnet, "an IPv6 subnet must have a prefix length of 64")
 	}
-	return subnet.Masked(), w.checkNamespaces()
+	return subnet.Masked(), nil
 }
 
 func (w written) checkNamespaces() error {

@@ -87,6 +87,12 @@ func (r Range) role(a netip.Addr) string {
 	return ""
 }
 
+// reserved returns the addresses that have a role.
+func (r Range) reserved() []netip.Addr {
+	candidates := []netip.Addr{r.Gateway, r.Subnet.Addr(), last(r.Subnet)}
+	return slices.DeleteFunc(candidates, func(a netip.Addr) bool { return !a.IsValid() || r.role(a) == "" })
+}
+
 // Ranges are those of one network. They may overlap, so that namespaces share some addresses and not others.
 type Ranges []Range
 
@@ -131,4 +137,20 @@ func (all Ranges) find(namespace string, a netip.Addr) (Range, error) {
 		return Range{}, fmt.Errorf("namespace %s may not use %s: no static range names the namespace; a cluster administrator can grant one (docs/guides/static-addresses.md)", namespace, a)
 	}
 	return Range{}, fmt.Errorf("%s is outside the static ranges of namespace %s: %s", a, namespace, strings.Join(usable, ", "))
+}
+
+// hasRole reports whether any of the ranges says that no pod can have an address.
+func (all Ranges) hasRole(a netip.Addr) bool {
+	return slices.ContainsFunc(all, func(r Range) bool { return r.role(a) != "" })
+}
+
+// addressLostTo returns a usable address of the ranges that the gateway or subnet of a further range would make
+// unusable, or the zero Addr.
+func (all Ranges) addressLostTo(r Range) netip.Addr {
+	for _, a := range r.reserved() {
+		if all.Contains(a) && !all.hasRole(a) {
+			return a
+		}
+	}
+	return netip.Addr{}
 }

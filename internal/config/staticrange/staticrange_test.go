@@ -17,8 +17,32 @@ const valid = `
 - {range: 192.0.2.30 - 192.0.2.255, subnet: 192.0.2.1/24, namespaces: [a, b]}
 - {range: "2001:db8::10", subnet: "2001:db8::/64", namespaces: [b]}`
 
+func rangesIn(text string) (Ranges, error) {
+	items, _ := ParseAnnotation(text)
+	return Merge(items).Ranges, Mistakes(items)
+}
+
+func rulesIn(text string) (Appliances, error) {
+	items, _ := ParseAnnotation(text)
+	return Merge(items).Appliances, Mistakes(items)
+}
+
+func TestVoidRangeIsClosed(t *testing.T) {
+	for item, want := range map[string]string{
+		"range: 192.0.2.200, subnet: 192.0.2.0/24, namespace: [b]":  "[192.0.2.100-192.0.2.150 192.0.2.200]",
+		"range: 192.0.2.200, subnet: 192.0.3.0/24, namespaces: [b]": "[192.0.2.100-192.0.2.150]",
+		"range: 192.0.2.100, subnet: 192.0.0.0/16, namespaces: [b]": "[192.0.2.100-192.0.2.150]",
+		"range: 192.0.2.10, subnet: 192.0.2.0/25, namespace: [b]":   "[192.0.2.100-192.0.2.150]", // 127 would be a broadcast address
+	} {
+		ranges, err := rangesIn("[{range: 192.0.2.100-192.0.2.150, subnet: 192.0.2.0/24, namespaces: [a]}, {adopt: true, " + item + "}]")
+		if fmt.Sprint(ranges) != want || err == nil || ranges.AnyOpen() {
+			t.Errorf("%s: got %v and the error %v, want the closed ranges %s", item, ranges, err, want)
+		}
+	}
+}
+
 func TestGrant(t *testing.T) {
-	ranges, err := Parse(valid)
+	ranges, err := rangesIn(valid)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,8 +67,8 @@ func TestGrant(t *testing.T) {
 
 func TestMistakes(t *testing.T) {
 	const good = "[{network: lan, range: 192.0.2.10-192.0.2.49, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [a]}]"
-	if byNetwork, err := ParseByNetwork(good); err != nil || len(byNetwork["lan"]) != 1 {
-		t.Fatal(byNetwork, err)
+	if items, err := ParseFlag(good); Mistakes(items) != nil || len(items) != 1 || items[0].Network != "lan" {
+		t.Fatal(items, err)
 	}
 	for _, c := range []struct{ right, wrong, want string }{
 		{good, "192.0.2.10-192.0.2.49", "must be a list of objects"},
@@ -68,7 +92,8 @@ func TestMistakes(t *testing.T) {
 		{"gateway", "subnet", `key "subnet" already set`},
 	} {
 		text := strings.Replace(good, c.right, c.wrong, 1)
-		if _, err := ParseByNetwork(text); err == nil || !strings.Contains(err.Error(), c.want) {
+		items, _ := ParseFlag(text)
+		if err := Mistakes(items); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %s", text, err, c.want)
 		}
 	}
@@ -79,7 +104,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(valid)
 	f.Add("[{range: 192.0.2.10-192.0.2.49, subnet: 0.0.0.0/0, namespaces: [a]}]")
 	f.Fuzz(func(t *testing.T, text string) {
-		ranges, _ := Parse(text)
+		ranges, _ := rangesIn(text)
 		for _, r := range ranges {
 			next := r.First
 			for _, p := range r.Prefixes() {

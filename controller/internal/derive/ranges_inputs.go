@@ -1,0 +1,57 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// annotatedRanges holds the items from the annotation of a ClusterUserDefinedNetwork.
+type annotatedRanges struct {
+	items []staticrange.Item
+	// err is set if the annotation is no list at all.
+	err error
+}
+
+// setClusterNetwork stores a ClusterUserDefinedNetwork, and returns its problems. nil means that it is gone.
+func (s *staticRanges) setClusterNetwork(name string, from *unstructured.Unstructured) (problems []problem.Problem) {
+	network := podnet.ClusterNetworkName(name)
+	var now annotatedRanges
+	if from != nil {
+		now.items, now.err = staticrange.ParseAnnotation(from.GetAnnotations()[staticrange.Annotation])
+	}
+	if now.err != nil { // The last readable ranges stay closed to guests that choose their own address.
+		now.items[0].Ranges = staticrange.Merge(s.annotated.Peek(network).items).Ranges
+	}
+	for i, it := range now.items {
+		now.items[i].Network = network
+		if it.Err != nil {
+			problems = append(problems, problem.New(object.Ref{Kind: object.KindClusterNetwork, Name: name}, podevent.InvalidGrant, it.Mistake().Error()))
+		}
+	}
+	if s.annotated.Set(network, now, len(now.items) > 0) {
+		s.changed[network] = true
+	}
+	return problems
+}
+
+// merge adds up the items of the networks on which any has changed, and returns these networks.
+func (s *staticRanges) merge() (networks []string) {
+	for network := range s.changed {
+		items := slices.DeleteFunc(slices.Clone(s.configured), func(it staticrange.Item) bool { return it.Network != network })
+		items = append(items, s.annotated.Peek(network).items...)
+		s.lists.Set(network, staticrange.Merge(items), len(items) > 0)
+		networks = append(networks, network)
+	}
+	clear(s.changed)
+	return networks
+}

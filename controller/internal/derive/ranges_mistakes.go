@@ -1,0 +1,80 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+)
+
+// annotationError returns an error if none of the items in a network's annotation can be read.
+func (s *staticRanges) annotationError(network string) error {
+	annotated := s.annotated.Get(network)
+	if annotated.err == nil {
+		return nil
+	}
+	return staticrange.Mistakes(annotated.items)
+}
+
+// voidItems returns the void items of a network, and those that name no network.
+func (s *staticRanges) voidItems(network string) []staticrange.Item {
+	return slices.Concat(s.lists.Get(network).Void, s.lists.Get("").Void)
+}
+
+// mistakeAt returns the mistake of a void item that may be meant to have an address, or nil.
+func (s *staticRanges) mistakeAt(network string, a netip.Addr) error {
+	for _, it := range s.voidItems(network) {
+		if it.MayContain(a) {
+			return it.Mistake()
+		}
+	}
+	return nil
+}
+
+// checkNotVoid returns an error if a namespace can't adopt an address, and a void item may be meant to allow that.
+func (s *staticRanges) checkNotVoid(network, namespace string, a netip.Addr) error {
+	mistake := s.mistakeAt(network, a)
+	if mistake == nil {
+		return nil
+	}
+	if _, err := s.forNetwork(network).Adoptable(namespace, a); err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s is not adopted until a cluster administrator corrects the ranges: %w", a, mistake)
+}
+
+// likelyMistake returns a mistake that may be why a namespace's request is rejected, or nil.
+func (s *staticRanges) likelyMistake(network, namespace string, requested []netip.Addr) error {
+	for _, it := range s.voidItems(network) {
+		if slices.Contains(it.Namespaces, namespace) || slices.ContainsFunc(requested, it.MayContain) {
+			return it.Mistake()
+		}
+	}
+	for _, it := range s.configured {
+		if slices.Contains(it.Namespaces, namespace) && len(s.networks.served.Get(it.Network)) == 0 {
+			return unknownNetworkError(it)
+		}
+	}
+	return nil
+}
+
+func unknownNetworkError(it staticrange.Item) error {
+	return fmt.Errorf("%s names the network %q, which no NetworkAttachmentDefinition defines", it.Origin, it.Network)
+}
+
+// settingsMistakes returns what is wrong with the items in the installation's settings.
+func (s *staticRanges) settingsMistakes() (messages []string) {
+	for _, it := range s.configured {
+		switch {
+		case it.Err != nil:
+			messages = append(messages, it.Mistake().Error())
+		case len(s.networks.served.Peek(it.Network)) == 0:
+			messages = append(messages, unknownNetworkError(it).Error())
+		}
+	}
+	return slices.Compact(messages)
+}

@@ -1,0 +1,111 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package staticrange
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Item is what an administrator grants in one piece. A mistake makes the whole item void, but no other.
+type Item struct {
+	// Origin says where the item is written, for messages.
+	Origin string
+	// Network is "" in an annotation, and in a void item that names none.
+	Network    string
+	Namespaces []string
+	Ranges     Ranges
+	Appliances Appliances
+	// Err is why the item is void, or nil. The other fields of a void item hold what could be read.
+	Err error
+	// unbounded means that a void item may be meant to have addresses that Ranges lacks.
+	unbounded bool
+}
+
+// MayContain reports whether an item has an address, or may be meant to have it.
+func (it Item) MayContain(a netip.Addr) bool { return it.unbounded || it.Ranges.Contains(a) }
+
+// Mistake returns Err together with the item's origin, or nil if the item is valid.
+func (it Item) Mistake() error {
+	if it.Err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", it.Origin, it.Err)
+}
+
+// Mistakes returns the mistakes of all void items, or nil if there is none.
+func Mistakes(items []Item) error {
+	var errs []error
+	for _, it := range items {
+		errs = append(errs, it.Mistake())
+	}
+	return errors.Join(errs...)
+}
+
+// checkAgainst returns an error if an item contradicts another one, unless that is void or on another network.
+func (it Item) checkAgainst(other Item) error {
+	if other.Err != nil || other.Network != it.Network {
+		return nil
+	}
+	for _, r := range it.Ranges {
+		if i := slices.IndexFunc(other.Ranges, r.contradicts); i >= 0 {
+			return invalid("range", r.String(), "overlaps "+other.Ranges[i].String()+", which has another subnet or gateway")
+		}
+	}
+	for _, rule := range it.Appliances {
+		if err := append(Appliances{rule}, other.Appliances...).checkOwners(rule.VirtualMACs); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// List is what the items of one network add up to.
+type List struct {
+	// Ranges includes those of void items, without namespaces, so that guests that choose their address stay out of them.
+	Ranges     Ranges
+	Appliances Appliances
+	Void       []Item
+}
+
+// Merge adds up the items of one network.
+func Merge(items []Item) List {
+	var l List
+	for _, it := range items {
+		if it.Err != nil {
+			l.Void = append(l.Void, it)
+			continue
+		}
+		l.Ranges = append(l.Ranges, it.Ranges...)
+		l.Appliances = append(l.Appliances, it.Appliances...)
+	}
+	for _, it := range l.Void {
+		l.protect(it)
+	}
+	return l
+}
+
+// protect adds the ranges and subnets of a void item for no namespace, except ranges that would harm a valid one.
+func (l *List) protect(void Item) {
+	for _, r := range void.Ranges {
+		closed := Range{First: r.First, Last: r.Last, Grant: podnet.Grant{Subnet: r.Subnet}}
+		if !slices.ContainsFunc(l.Ranges, closed.contradicts) && !l.Ranges.addressLostTo(closed).IsValid() {
+			l.Ranges = append(l.Ranges, closed)
+		}
+	}
+	for _, rule := range void.Appliances {
+		if rule.Range == nil {
+			l.Appliances = append(l.Appliances, ApplianceRule{Subnet: rule.Subnet})
+		}
+	}
+}
+
+// NeedsRecords reports whether guests may have adopted addresses from the list.
+func (l List) NeedsRecords() bool {
+	return l.Ranges.AnyOpen() || slices.ContainsFunc(l.Void, func(it Item) bool { return it.unbounded || len(it.Ranges) > 0 })
+}
