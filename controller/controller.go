@@ -36,8 +36,8 @@ const DefaultACLLoggingRateLimit = acllog.DefaultRate // 20
 type Source interface {
 	// Run reads the source until ctx ends. It calls changed for each existing object, then synced
 	// once, then changed for each object that is created, changed or deleted. kind is "Pod",
-	// "NetworkAttachmentDefinition", "MultiNetworkPolicy", "NetworkQoS", "Namespace", "Node" or
-	// "ClusterUserDefinedNetwork"; the last three have no namespace. The last is needed only for the
+	// "NetworkAttachmentDefinition", "MultiNetworkPolicy", "NetworkQoS", "Namespace", "Node", "NetworkGrant" or
+	// "ClusterUserDefinedNetwork"; the last four have no namespace. The last is needed only for the
 	// static ranges in its annotation. The other methods must return the new state of an object before
 	// changed is called for it.
 	Run(ctx context.Context, changed func(kind, namespace, name string), synced func()) error

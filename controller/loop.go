@@ -72,6 +72,7 @@ func newLoop(cfg Config, p *pending) *loop {
 	problems := problem.NewReporter(source, cfg.Log, m.reported, m.problems)
 	problems.Recorded = cfg.AnnotatePod != nil
 	revisions, _ := cfg.Source.(revisionRecorder)
+	statusWriter, _ := cfg.Source.(GrantStatusWriter)
 	return &loop{
 		source:     source,
 		packedPod:  packedPodsOf(cfg.Source),
@@ -91,6 +92,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		changed:    map[object.Ref]bool{},
 		learning:   newLearning(cfg.AnnotatePod),
 		adopting:   newAdopting(),
+		granting:   granting{writer: statusWriter},
 		flood:      newFloodRepairs(),
 		outages:    map[string]string{},
 	}
@@ -151,6 +153,7 @@ func (l *loop) run(ctx context.Context, db Database) error {
 	l.pending.add(func(e *events) { maps.Copy(e.keys, l.state.Keys()) })
 	l.ownership.Invalidate()
 	defer l.inStep.Store(false)
+	defer l.withdrawGrantStatuses()
 	for {
 		if err := l.reconcile(ctx, db); err != nil {
 			return err
@@ -185,6 +188,9 @@ func (l *loop) alarm() <-chan time.Time {
 	}
 	if len(l.flood.missing) > 0 {
 		waits = append(waits, time.Until(l.flood.next))
+	}
+	if l.grantStatusesDue() {
+		waits = append(waits, time.Until(l.granting.nextStatus))
 	}
 	if len(waits) == 0 {
 		return nil
@@ -232,6 +238,7 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	l.metrics.ended(began, events.first, l.wrote)
 	l.problems.Flush(ctx)
 	l.recordProblems()
+	l.reportGrantStatuses()
 	for o := range events.objects {
 		if l.gone(o) {
 			l.problems.Forget(o)
@@ -273,6 +280,9 @@ func (l *loop) look(o object.Ref) {
 		l.problems.Track(o)
 	case object.KindClusterNetwork:
 		l.problems.Set(o.String(), l.state.SetClusterNetwork(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name)))
+		l.problems.Track(o)
+	case object.KindGrant:
+		l.state.SetGrant(o.Name, l.source.Object(o.Kind, o.Namespace, o.Name))
 		l.problems.Track(o)
 	case object.KindPolicy, object.KindQoS:
 		l.storePolicyObject(o)

@@ -9,7 +9,9 @@ import (
 	"log/slog"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -47,8 +49,17 @@ type AdoptionStore interface {
 	DeleteAdoption(ctx context.Context, lease *coordinationv1.Lease) error
 }
 
-// FullSource is a Source with all of its optional interfaces. A wrapper that embeds FullSource instead of Source
-// keeps them. Later releases may add interfaces to it.
+// GrantStatusWriter is an optional interface of a Source. Without it, NetworkGrants work and their problems are reported,
+// but they get no status.
+type GrantStatusWriter interface {
+	// SetGrantStatuses replaces the statuses that NetworkGrants should have. A grant that the map lacks keeps its status.
+	// Each status has one condition, without a time. The controllers of all zones make the same calls, so only one of
+	// their sources should write. It must return quickly.
+	SetGrantStatuses(statuses map[types.UID]v1alpha1.NetworkGrantStatus)
+}
+
+// FullSource is a Source with its optional interfaces, except GrantStatusWriter. A wrapper that embeds FullSource instead of
+// Source keeps them. Later releases may add interfaces to it.
 type FullSource interface {
 	Source
 	AnnotatedReporter

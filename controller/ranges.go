@@ -3,16 +3,27 @@
 
 package controller
 
-import "slices"
+import (
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+)
+
+// grantStatusInterval is the least time between two counts of the addresses in NetworkGrants.
+const grantStatusInterval = time.Second
 
 // granting holds what the loop has reported about static ranges.
 type granting struct {
-	logged []string // the mistakes in the installation's settings
+	logged     []string          // the mistakes in the installation's settings
+	writer     GrantStatusWriter // nil if the source is none
+	nextStatus time.Time
 }
 
 func (l *loop) updateRanges() {
 	if l.state.UpdateRanges() {
 		l.setLearners() // a range may have been opened to adoption
+		l.problems.Set(object.KindGrant, l.state.GrantProblems())
 	}
 }
 
@@ -25,4 +36,22 @@ func (l *loop) logRangeMistakes() {
 		}
 	}
 	l.granting.logged = mistakes
+}
+
+func (l *loop) grantStatusesDue() bool { return l.granting.writer != nil && l.state.GrantStatusesDue() }
+
+func (l *loop) reportGrantStatuses() {
+	if !l.grantStatusesDue() || time.Now().Before(l.granting.nextStatus) {
+		return
+	}
+	l.granting.writer.SetGrantStatuses(l.state.TakeGrantStatuses())
+	l.granting.nextStatus = time.Now().Add(grantStatusInterval)
+}
+
+// withdrawGrantStatuses leaves the statuses to other zones while the loop has no session, and so follows no changes.
+func (l *loop) withdrawGrantStatuses() {
+	if l.granting.writer != nil {
+		l.granting.writer.SetGrantStatuses(nil)
+		l.state.InvalidateGrantStatuses()
+	}
 }

@@ -88,6 +88,31 @@ rules:
   verbs:
   - create
   - patch
+- apiGroups:
+  - ovn-dhcp-ipam.io
+  resources:
+  - networkgrants
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - ovn-dhcp-ipam.io
+  resources:
+  - networkgrants/status
+  verbs:
+  - patch
+- apiGroups:
+  - apiextensions.k8s.io
+  resourceNames:
+  - networkgrants.ovn-dhcp-ipam.io
+  resources:
+  - customresourcedefinitions
+  verbs:
+  - list
+  - watch
+  - get
+  - create
+  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

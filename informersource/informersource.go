@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
@@ -53,13 +54,19 @@ type Host struct {
 	MultiNetworkPolicies cache.SharedInformer
 	// NetworkQoSes need their spec. The informer is optional in the same way.
 	NetworkQoSes cache.SharedInformer
+	// NetworkGrants need their spec and status. If the informer is nil, the source watches them itself while the cluster
+	// has their CRD and the host may list them. With zones, they get a status only if AdoptionNamespace is set.
+	NetworkGrants cache.SharedInformer
 }
 
-var _ controller.FullSource = (*kube.Source)(nil)
+var (
+	_ controller.FullSource        = (*kube.Source)(nil)
+	_ controller.GrantStatusWriter = (*kube.Source)(nil)
+)
 
 // Configure sets cfg.Source and cfg.AnnotatePod, for one run of one controller. Set cfg.Log, cfg.Zone and
 // cfg.PluginType first: conditions are named after the last two. It sends no request and adds no handler.
-// The Source is a [controller.FullSource].
+// The Source is a [controller.FullSource] and a [controller.GrantStatusWriter].
 func Configure(cfg *controller.Config, host Host) error {
 	if cfg == nil || cfg.Log == nil {
 		return errors.New("informersource: Config.Log must be set")
@@ -77,6 +84,11 @@ func Configure(cfg *controller.Config, host Host) error {
 		if in.informer != nil {
 			source.UseInformer(in.kind, in.informer)
 		}
+	}
+	if host.NetworkGrants != nil {
+		source.UseInformer(v1alpha1.NetworkGrantKind, host.NetworkGrants)
+	} else if host.Client.Discovery().RESTClient() != nil { // A fake client can't discover CRDs.
+		source.WithGrants()
 	}
 	cfg.Source = source
 	cfg.AnnotatePod = client.AnnotatePod

@@ -37,13 +37,16 @@ func (c *common) checkForm(ctx context.Context, from source, node string, log *s
 	return cluster, cluster.CheckForm(ctx, c.form, node)
 }
 
-// setUpController checks --form, and creates what no manifest can have: the CRDs, or the record of the annotation's key.
+// setUpController checks --form, and creates what no manifest can have: the CRDs, and the record of the annotation's key.
 func (c *common) setUpController(ctx context.Context, from source, log *slog.Logger) error {
 	if c.form == "" {
 		return nil
 	}
 	cluster, err := c.checkForm(ctx, from, "", log)
 	if err != nil {
+		return err
+	}
+	if err := cluster.EnsureGrantCRD(ctx); err != nil {
 		return err
 	}
 	if c.form == installation.InPlace {

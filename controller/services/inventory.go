@@ -99,6 +99,10 @@ func (inv *inventory) setNode(name cache.ObjectName, node *corev1.Node) {
 	inv.observer.SetNode(name.Name, node)
 }
 
+func (inv *inventory) setGrant(name cache.ObjectName, grant *unstructured.Unstructured) {
+	inv.observer.SetGrant(name.Name, grant)
+}
+
 func (inv *inventory) setClusterNetwork(name cache.ObjectName, network *unstructured.Unstructured) {
 	inv.observer.SetClusterNetwork(name.Name, network)
 }

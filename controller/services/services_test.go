@@ -295,6 +295,14 @@ func TestStaticAddresses(t *testing.T) {
 	guest := launcher(kubevirt.New("ns", "vm").Start("n2"), "guest", podnet.StateBound)
 	b.put(attach(guest, 2, podnet.StateBound, "2001:db8::1/64", "2001:db8::3/64", "2001:db8::99/64"))
 	b.want("with the range", "2001:db8::1 p ready serving", "2001:db8::99 guest")
+	b.setClusterNetwork(cache.NewObjectName("", "net"), nil)
+	for _, grant := range fixture.Objects(t, `
+kind: NetworkGrant
+metadata: {name: g}
+spec: {network: {clusterUserDefinedNetwork: net}, namespaceSelector: {}, ranges: [{addresses: "2001:db8::1", subnet: "2001:db8::/64"}, {addresses: "2001:db8::99", subnet: "2001:db8::/64"}]}`) {
+		b.setGrant(cache.NewObjectName("", "g"), grant)
+	}
+	b.want("with a NetworkGrant of other ranges", "2001:db8::1 p ready serving", "2001:db8::3 guest")
 }
 
 func TestLeaseEndsOnDeadNode(t *testing.T) {

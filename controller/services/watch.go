@@ -19,6 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic/dynamicinformer"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 )
 
 // byService is the index of slices by the "namespace/name" of their Service.
@@ -33,7 +35,7 @@ var (
 type watched struct {
 	informer cache.SharedIndexInformer
 	handler  cache.ResourceEventHandler
-	// optional means that a cluster may lack the kind.
+	// optional means that a cluster may lack the kind, or the right to read it.
 	optional bool
 }
 
@@ -48,6 +50,7 @@ func (w *Writer) watch(ctx context.Context, running *sync.WaitGroup) error {
 		{informer: w.coreInformer("services", &corev1.Service{}), handler: storing(w, w.inventory.setService)},
 		{informer: w.customInformer(nadResource), handler: storing(w, w.inventory.setNAD)},
 		{informer: w.customInformer(clusterNetworkResource), handler: storing(w, w.inventory.setClusterNetwork), optional: true},
+		{informer: w.customInformer(v1alpha1.NetworkGrantResource()), handler: storing(w, w.inventory.setGrant), optional: true},
 		{informer: slices, handler: w.sliceHandler()},
 	} {
 		hasSynced, err := kind.prepare(trimmer(w.options.AnnotationKey))
@@ -61,13 +64,16 @@ func (w *Writer) watch(ctx context.Context, running *sync.WaitGroup) error {
 	return ctx.Err()
 }
 
-// prepare sets the informer up. One of an optional kind counts as synced if the API lacks the kind, and keeps trying.
+// prepare sets the informer up. One of an optional kind counts as synced if the API lacks or forbids the kind, and keeps trying.
 func (k watched) prepare(trim cache.TransformFunc) (cache.InformerSynced, error) {
 	var missing atomic.Bool
 	failed := func(ctx context.Context, r *cache.Reflector, err error) {
 		if k.optional && apierrors.IsNotFound(err) {
 			missing.Store(true)
 			return
+		}
+		if k.optional && apierrors.IsForbidden(err) {
+			missing.Store(true)
 		}
 		cache.DefaultWatchErrorHandler(ctx, r, err)
 	}

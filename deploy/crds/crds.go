@@ -10,3 +10,8 @@ import "embed"
 //
 //go:embed k8s.ovn.org_*.yaml k8s.cni.cncf.io_multi-networkpolicies.yaml
 var Files embed.FS
+
+// NetworkGrant is the CRD of that kind. Unlike Files, it is also created beside OVN-Kubernetes.
+//
+//go:embed ovn-dhcp-ipam.io_networkgrants.yaml
+var NetworkGrant string

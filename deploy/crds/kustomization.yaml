@@ -7,3 +7,4 @@ resources:
 - k8s.ovn.org_clusteruserdefinednetworks.yaml
 - k8s.ovn.org_networkqoses.yaml
 - k8s.ovn.org_userdefinednetworks.yaml
+- ovn-dhcp-ipam.io_networkgrants.yaml

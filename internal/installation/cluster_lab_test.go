@@ -6,6 +6,7 @@
 package installation
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/deploy/crds"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -138,5 +140,24 @@ func TestOnlyOurCRDsAreReplaced(t *testing.T) {
 				t.Errorf("%s, %s: it is not the current version", ours.GetName(), step.name)
 			}
 		}
+	}
+}
+
+// TestCRDWithUnknownCELFunction stands for an API server that is older than the CRD's rules.
+func TestCRDWithUnknownCELFunction(t *testing.T) {
+	plane := kube.New(t, kube.Options{})
+	c := newCluster(t, plane)
+	hasRules := func() bool {
+		crd, err := plane.Dynamic.Resource(crdResource).Get(t.Context(), "networkgrants.ovn-dhcp-ipam.io", metav1.GetOptions{})
+		must(t, err)
+		return strings.Contains(fmt.Sprint(crd.Object["spec"]), "x-kubernetes-validations")
+	}
+	must(t, c.ensureOptionalCRD(t.Context(), strings.ReplaceAll(crds.NetworkGrant, "isCIDR", "isUnknown")))
+	if hasRules() {
+		t.Error("the CRD has rules that the API server can't know")
+	}
+	must(t, c.EnsureGrantCRD(t.Context()))
+	if !hasRules() {
+		t.Error("the CRD lacks its rules, although the API server knows them")
 	}
 }

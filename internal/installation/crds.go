@@ -36,6 +36,7 @@ var manifestDigests = []string{
 	"5dbf53bd67c37cf91a1a6aa23a3c90ff25bfd2b13f6500d181134d2d0152bc98", // userdefinednetworks.k8s.ovn.org
 	"d473b134a2ea9c2c30ad648df32cf6b0e1e0a25be615c8c04b566c601142fe40", // networkqoses.k8s.ovn.org
 	"6e5126caf22767bf41ae96b093d945993874ab35f36715e7cf569aaaf255b867", // networkqoses.k8s.ovn.org
+	"2fc3bc4816fe3769f2aab03cfbb20c26bdf2e66a1c496aaf29eaa92be8adfe83", // networkgrants.ovn-dhcp-ipam.io
 }
 
 var crdResource = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
@@ -56,7 +57,6 @@ func (c *Cluster) EnsureCRDs(ctx context.Context) error {
 		if err := yaml.Unmarshal(data, crd); err != nil {
 			return fmt.Errorf("CRD %s: %w", file.Name(), err)
 		}
-		crd.SetAnnotations(map[string]string{digestAnnotation: versionsDigest(crd)})
 		err = c.retry(ctx, "install CRD "+crd.GetName(), func() error { return c.ensureCRD(ctx, crd.DeepCopy()) })
 		if err != nil {
 			return err
@@ -67,6 +67,7 @@ func (c *Cluster) EnsureCRDs(ctx context.Context) error {
 
 // ensureCRD writes by server-side apply, since RBAC can limit that to names, unlike a create request.
 func (c *Cluster) ensureCRD(ctx context.Context, want *unstructured.Unstructured) error {
+	want.SetAnnotations(map[string]string{digestAnnotation: versionsDigest(want)})
 	api := c.dynamic.Resource(crdResource)
 	options := metav1.ApplyOptions{FieldManager: "ovn-dhcp-ipam"}
 	found, err := api.Get(ctx, want.GetName(), metav1.GetOptions{})

@@ -29,3 +29,13 @@ func TestShippedCRDsAreRecognized(t *testing.T) {
 		}
 	}
 }
+
+func TestShippedGrantCRDIsRecognized(t *testing.T) {
+	crd := &unstructured.Unstructured{}
+	if err := yaml.Unmarshal([]byte(crds.NetworkGrant), crd); err != nil {
+		t.Fatal(err)
+	}
+	if !isOurCRD(crd) {
+		t.Errorf("the CRD has changed: add %s to manifestDigests", versionsDigest(crd))
+	}
+}

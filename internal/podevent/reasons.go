@@ -451,10 +451,10 @@ const (
 	// Remedy: Delete or [correct](configuration.md#misspelled-and-unknown-keys) them.
 	UnknownNetworkConfigKey = "UnknownNetworkConfigKey"
 
-	// A grant of static ranges or privileges is invalid, and [has no effect](addresses.md#mistakes). Other grants still work.
+	// A grant of static ranges or privileges is invalid, and [has no effect](grants.md#mistakes). Other grants still work.
 	//
 	// Type: Warning
-	// Object: ClusterUserDefinedNetwork
+	// Object: NetworkGrant, ClusterUserDefinedNetwork
 	// Remedy: Correct the field that the message names.
 	InvalidGrant = "InvalidGrant"
 
@@ -632,4 +632,35 @@ const (
 	// Object: MultiNetworkPolicy, NetworkQoS
 	// Remedy: Look up those reasons on this page.
 	Failed = "Failed"
+)
+
+// The Ready condition of a NetworkGrant.
+const (
+	// The grant is in effect. The message names its namespaces, and those of them that don't exist.
+	//
+	// Status: True
+	// Object: NetworkGrant
+	// Remedy: Nothing.
+	Granted = "Granted"
+
+	// The grant has a mistake that the API server can't find.
+	//
+	// Status: False
+	// Object: NetworkGrant
+	// Remedy: Correct the field that the message names.
+	InvalidSpec = "InvalidSpec"
+
+	// No NAD defines the grant's network, or the NAD that it names defines another one.
+	//
+	// Status: False
+	// Object: NetworkGrant
+	// Remedy: Create the network, or [correct its name](grants.md#name-the-network).
+	UnknownNetwork = "UnknownNetwork"
+
+	// The grant [contradicts](grants.md#mistakes) an older one, the annotation or the flag.
+	//
+	// Status: False
+	// Object: NetworkGrant
+	// Remedy: Correct one of the two.
+	ConflictingGrant = "ConflictingGrant"
 )

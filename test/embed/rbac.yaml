@@ -28,6 +28,13 @@ rules:
 - apiGroups: [k8s.ovn.org]
   resources: [networkqoses/status]
   verbs: [patch]
+# Only for NetworkGrants.
+- apiGroups: [ovn-dhcp-ipam.io]
+  resources: [networkgrants]
+  verbs: [list, watch]
+- apiGroups: [ovn-dhcp-ipam.io]
+  resources: [networkgrants/status]
+  verbs: [patch]
 - apiGroups: [""]
   resources: [events]
   verbs: [create, patch]

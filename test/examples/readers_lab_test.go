@@ -47,6 +47,8 @@ func readObject(object *unstructured.Unstructured, data []byte) error {
 			return err
 		}
 		return readNetwork(&network)
+	case "NetworkGrant":
+		return staticrange.ParseObject(object).Err
 	case "MultiNetworkPolicy":
 		_, err := policy.ParsePolicy(object)
 		return err

@@ -35,16 +35,16 @@ var utilities = []string{"internal/backoff", "internal/namedport", "internal/net
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.
 var allowed = map[string][]string{
-	"controller":                    {"internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
+	"controller":                    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
 	"controller/internal/ownership": {"controller/internal/derive", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
-	"controller/internal/derive":    {"internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/nadconfig", "internal/config/podnic", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
+	"controller/internal/derive":    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/nadconfig", "internal/config/podnic", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
 	"controller/internal/problem":   {"controller/internal/object", "controller/internal/collections"},
 	"controller/internal/rowgroup":  {"controller/internal/object", "controller/policy", "podnet"},
 	"controller/internal/fixture":   {"controller/internal/object", "sbdb"},
 	"controller/internal":           {}, // facts, object, collections
 	"controller/internal/acllog":    {"nbdb"},
 	"controller/policy":             {"nbdb", "podnet"},
-	"controller/services":           {"controller/internal/derive", "controller/internal/collections", "podnet", "internal/config/staticrange", "internal/adopted"},
+	"controller/services":           {"api/v1alpha1", "controller/internal/derive", "controller/internal/collections", "podnet", "internal/config/staticrange", "internal/adopted"},
 
 	// The layers of the node daemon, lowest first. A new package there needs a rule of its own.
 	"cniserver/internal": {},
@@ -81,9 +81,9 @@ var allowed = map[string][]string{
 	"api":                              {},
 	"networks":                         {"api/v1", "podnet", "internal/config/cudn"},
 	"internal/config/cudn":             {"internal/config/nadconfig", "api/v1", "podnet", "internal/config/staticrange"},
-	"internal/config/staticrange":      {"podnet", "internal/config/privileges"},
+	"internal/config/staticrange":      {"api/v1alpha1", "podnet", "internal/config/privileges"},
 	"internal/config/privileges":       {"podnet", "internal/parse/spelling"},
-	"internal/source/directory":        {"api/v1", "podnet", "internal/config/cudn", "internal/config/nadconfig", "controller/policy", "internal/adopted"},
+	"internal/source/directory":        {"api/v1alpha1", "api/v1", "podnet", "internal/config/cudn", "internal/config/nadconfig", "controller/policy", "internal/adopted"},
 	"nbdb":                             {"models/nb", "internal/nbschema", "internal/ovsdb"},
 	"nbdb/hostclient":                  {},
 	"sbdb":                             {"models/sb", "internal/ovsdb"},
@@ -107,8 +107,8 @@ var allowed = map[string][]string{
 	"internal/config":                  {"podnet"},
 	"internal/parse":                   {},
 	"internal/annotation":              {"podnet"},
-	"informersource":                   {"controller", "internal/source/kube"},
-	"internal/source/kube":             {"internal/packed", "internal/config/selection", "podnet", "internal/adopted"},
+	"informersource":                   {"api/v1alpha1", "controller", "internal/source/kube"},
+	"internal/source/kube":             {"api/v1alpha1", "internal/packed", "internal/config/selection", "podnet", "internal/adopted"},
 	"trace":                            {"internal/config/cudn", "internal/config/nadconfig", "podnet", "internal/annotation/leaseend", "internal/config/selection", "internal/adopted"},
 	"status":                           {"podnet", "internal/annotation/leaseend", "internal/config/podnic", "internal/adopted"},
 	"models/generate":                  {"internal/nbschema"},

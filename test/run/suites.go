@@ -82,6 +82,7 @@ var (
 		"./test/compat":            kube,
 		"./test/embed":             kube,
 		"./test/examples":          kube,
+		"./test/grants":            kube,
 		"./test/install":           kube,
 		"./test/kube":              kube,
 		"./test/bench":             system,
@@ -143,6 +144,7 @@ var (
 // longTests names the tests and subtests of the suite long, as go test prints them. Every feature keeps a test with real
 // parts in another suite.
 var longTests = map[string][]string{
+	"./test/grants": {"TestEmbeddedController", "TestStatusHasOneWriter", "TestUpgradeAndRemoval"},
 	e2e: {
 		// TestFaults has the same steps fail for a pod.
 		"TestFaultsOfNewerSandbox",

@@ -70,6 +70,11 @@ func (o *Observer) SetClusterNetwork(name string, network *unstructured.Unstruct
 	o.st.SetClusterNetwork(name, network)
 }
 
+// SetGrant stores a NetworkGrant; nil means that it is gone. An Observer needs only its ranges, and so no namespaces.
+func (o *Observer) SetGrant(name string, grant *unstructured.Unstructured) {
+	o.st.SetGrant(name, grant)
+}
+
 // Update processes the changes since the last call, and returns the pods whose attachments have changed. A pod may be
 // listed more than once.
 func (o *Observer) Update(now time.Time) (changed []string) {

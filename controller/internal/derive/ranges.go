@@ -16,10 +16,17 @@ import (
 // staticRanges holds the addresses that a cluster administrator has set aside for static use on each network. A NAD
 // can't change them.
 type staticRanges struct {
+	objects  *sourceObjects
 	networks *networks
 
 	configured []staticrange.Item                // in the installation's settings
 	annotated  *factMap[string, annotatedRanges] // by network
+
+	grants          map[string]*networkGrant // by name
+	grantsByNetwork map[string]map[string]*networkGrant
+	nadsByNetwork   map[string]map[string]bool
+	verdicts        map[string][]grantVerdict // by network
+
 	// lists holds what all items add up to, by network. changed holds the networks for which that is out of date.
 	lists   *factMap[string, staticrange.List]
 	changed map[string]bool
@@ -27,11 +34,16 @@ type staticRanges struct {
 
 func newStaticRanges(st *State, configured []staticrange.Item) *staticRanges {
 	s := &staticRanges{
-		networks:   st.networks,
-		configured: configured,
-		annotated:  facts.NewMap[string, annotatedRanges](st.derivations, deepEqual),
-		lists:      facts.NewMap[string, staticrange.List](st.derivations, deepEqual),
-		changed:    map[string]bool{},
+		objects:         st.objects,
+		networks:        st.networks,
+		configured:      configured,
+		annotated:       facts.NewMap[string, annotatedRanges](st.derivations, deepEqual),
+		grants:          map[string]*networkGrant{},
+		grantsByNetwork: map[string]map[string]*networkGrant{},
+		nadsByNetwork:   map[string]map[string]bool{},
+		verdicts:        map[string][]grantVerdict{},
+		lists:           facts.NewMap[string, staticrange.List](st.derivations, deepEqual),
+		changed:         map[string]bool{},
 	}
 	for _, it := range configured {
 		s.changed[it.Network] = true
@@ -66,7 +78,7 @@ func (s *staticRanges) grantRequest(network, namespace string, request *podnet.S
 
 func grantFrom(list staticrange.List, network, namespace string, request *podnet.Static) (*podnet.Grant, error) {
 	if len(list.Ranges) == 0 && len(request.All()) > 0 {
-		return nil, fmt.Errorf("network %q has no static ranges: a cluster administrator can grant them on its ClusterUserDefinedNetwork or in the controller's settings, but not on a NAD (docs/guides/static-addresses.md)", network)
+		return nil, fmt.Errorf("network %q has no static ranges: a cluster administrator can grant them with a NetworkGrant, but not on a NAD (docs/guides/static-addresses.md)", network)
 	}
 	grant, err := list.Ranges.Grant(namespace, request)
 	if err != nil || request == nil || request.Appliance == nil {
@@ -107,7 +119,7 @@ func (s *staticRanges) openIPv4Prefixes(network string) []netip.Prefix {
 
 // isOpen reports whether an address is in a range that is open to adoption.
 func (s *staticRanges) isOpen(network string, a netip.Addr) bool {
-	return s.openRanges(network).Contains(a)
+	return slices.ContainsFunc(s.lists.Get(network).Ranges, func(r staticrange.Range) bool { return r.Adoption != nil && r.Contains(a) })
 }
 
 func ipv4PrefixesOf(ranges staticrange.Ranges) []netip.Prefix {

@@ -49,6 +49,7 @@ func (s *staticRanges) merge() (networks []string) {
 	for network := range s.changed {
 		items := slices.DeleteFunc(slices.Clone(s.configured), func(it staticrange.Item) bool { return it.Network != network })
 		items = append(items, s.annotated.Peek(network).items...)
+		items = s.appendGrants(items, network)
 		s.lists.Set(network, staticrange.Merge(items), len(items) > 0)
 		networks = append(networks, network)
 	}

@@ -8,7 +8,10 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // annotationError returns an error if none of the items in a network's annotation can be read.
@@ -77,4 +80,16 @@ func (s *staticRanges) settingsMistakes() (messages []string) {
 		}
 	}
 	return slices.Compact(messages)
+}
+
+// grantProblems returns a problem for each void NetworkGrant.
+func (s *staticRanges) grantProblems() (problems []problem.Problem) {
+	for _, verdicts := range s.verdicts {
+		for _, v := range verdicts {
+			if v.item.Err != nil {
+				problems = append(problems, problem.New(object.Ref{Kind: object.KindGrant, Name: v.grant.name}, podevent.InvalidGrant, v.item.Err.Error()))
+			}
+		}
+	}
+	return problems
 }

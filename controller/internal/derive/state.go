@@ -55,6 +55,7 @@ type State struct {
 	networks    *networks
 	ranges      *staticRanges
 	adopted     *adoptionRecords
+	grantStatus *grantStatuses
 	arbiter     *addressArbiter
 	policies    *policyObjects
 	logging     *policyLogging
@@ -87,6 +88,7 @@ func New(o Options) *State {
 	st.networks = newNetworks(st)
 	st.ranges = newStaticRanges(st, o.StaticRanges)
 	st.adopted = newAdoptionRecords(d)
+	st.grantStatus = newGrantStatuses(st)
 	st.arbiter = newAddressArbiter(st)
 	st.policies = newPolicyObjects(st)
 	st.logging = newPolicyLogging(d, o.ACLLoggingRateLimit)

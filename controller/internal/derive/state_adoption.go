@@ -16,10 +16,16 @@ import (
 func (st *State) NeedsAdoptions() bool { return st.adopted.needed }
 
 // SetAdoptions replaces all records of adopted addresses, which are given by the names of their Leases.
-func (st *State) SetAdoptions(records map[string]*adopted.Record) { st.adopted.replaceAll(records) }
+func (st *State) SetAdoptions(records map[string]*adopted.Record) {
+	st.adopted.replaceAll(records)
+	st.InvalidateGrantStatuses()
+}
 
 // SetAdoption stores the record in a Lease; nil means that it is gone. Calls must be in the order of the store's watch.
-func (st *State) SetAdoption(name string, r *adopted.Record) { st.adopted.set(name, r) }
+func (st *State) SetAdoption(name string, r *adopted.Record) {
+	st.adopted.set(name, r)
+	st.InvalidateGrantStatuses()
+}
 
 // SetAdoptionsError records why SetAdoptions hasn't been called yet.
 func (st *State) SetAdoptionsError(err error) { st.adopted.setReadError(err) }

@@ -97,6 +97,7 @@ func (st *State) indexPod(name string, p *pod, n int) {
 			st.ports.attachedNADs.Add(e.key.NAD(), "", n)
 		}
 		st.ports.indexEntry(e, n)
+		st.grantStatus.countEntry(e, n)
 		st.adopted.needed = st.adopted.needed || len(e.adoptedGrants()) > 0
 	}
 }
@@ -137,6 +138,7 @@ func (st *State) SetNamespace(name string, from *unstructured.Unstructured) []pr
 		labels = map[string]string{corev1.LabelMetadataName: name}
 		maps.Copy(labels, from.GetLabels())
 	}
+	st.ranges.namespaceChanged(st.objects.namespaces.Peek(name), labels)
 	st.objects.namespaces.Set(name, labels, labels != nil)
 	return st.logging.setFromNamespace(name, from)
 }
@@ -149,7 +151,10 @@ func (st *State) SetOtherNetworkOwner(network, holder string) {
 
 // SetNAD stores a NetworkAttachmentDefinition. nil means that it is gone; the result is the zero value then.
 func (st *State) SetNAD(o object.Ref, from *unstructured.Unstructured) NADInfo {
-	return st.objects.setNAD(o, from)
+	old := st.ranges.networkOfNAD(o.NamespacedName())
+	info := st.objects.setNAD(o, from)
+	st.ranges.nadChanged(o.NamespacedName(), old)
+	return info
 }
 
 // SetNode stores a node; nil means that it is deleted. If the node has changed, SetNode returns the pods on it, which

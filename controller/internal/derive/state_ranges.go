@@ -5,7 +5,9 @@ package derive
 
 import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 )
 
@@ -14,15 +16,35 @@ func (st *State) SetClusterNetwork(name string, from *unstructured.Unstructured)
 	return st.ranges.setClusterNetwork(name, from)
 }
 
+// SetGrant stores a NetworkGrant; nil means that it is gone.
+func (st *State) SetGrant(name string, from *unstructured.Unstructured) {
+	st.ranges.setGrant(name, from)
+}
+
 // UpdateRanges applies the stored objects to the static ranges, and reports whether these may have changed. Call it
 // before DeriveDue.
 func (st *State) UpdateRanges() (changed bool) {
 	networks := st.ranges.merge()
 	for _, network := range networks {
 		st.adopted.needed = st.adopted.needed || st.ranges.needsRecords(network)
+		st.InvalidateGrantStatuses()
 	}
 	return len(networks) > 0
 }
 
 // StaticRangeMistakes returns what is wrong with Options.StaticRanges, given the present NADs.
 func (st *State) StaticRangeMistakes() []string { return st.ranges.settingsMistakes() }
+
+// GrantProblems returns the problems of all NetworkGrants, as of the last UpdateRanges.
+func (st *State) GrantProblems() []problem.Problem { return st.ranges.grantProblems() }
+
+// GrantStatusesDue reports whether TakeGrantStatuses may return something new.
+func (st *State) GrantStatusesDue() bool { return st.grantStatus.isDue() }
+
+// InvalidateGrantStatuses makes the statuses due.
+func (st *State) InvalidateGrantStatuses() { st.grantStatus.stale = true }
+
+// TakeGrantStatuses returns the status of all NetworkGrants.
+func (st *State) TakeGrantStatuses() map[types.UID]v1alpha1.NetworkGrantStatus {
+	return st.grantStatus.take()
+}

@@ -17,9 +17,10 @@ const (
 	KindQoS       = "NetworkQoS"
 
 	KindClusterNetwork = "ClusterUserDefinedNetwork"
+	KindGrant          = "NetworkGrant"
 )
 
-// Ref identifies an object of the source. Nodes, namespaces and cluster networks have no Namespace.
+// Ref identifies an object of the source. Nodes, namespaces, cluster networks and grants have no Namespace.
 type Ref struct{ Kind, Namespace, Name string }
 
 // Pod returns the pod with this "namespace/name".

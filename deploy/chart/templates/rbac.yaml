@@ -93,6 +93,17 @@ rules:
 - apiGroups: [""]
   resources: [events]
   verbs: [create, patch]
+# NetworkGrants and their CRD. No manifest has that, so that removing the installation deletes no grant.
+- apiGroups: [ovn-dhcp-ipam.io]
+  resources: [networkgrants]
+  verbs: [list, watch]
+- apiGroups: [ovn-dhcp-ipam.io]
+  resources: [networkgrants/status]
+  verbs: [patch]
+- apiGroups: [apiextensions.k8s.io]
+  resources: [customresourcedefinitions]
+  resourceNames: [networkgrants.ovn-dhcp-ipam.io]
+  verbs: [list, watch, get, create, patch]
 {{- if eq (include "ovn-dhcp-ipam.form" .) "in-place" }}
 ---
 # What a controller needs beside that to make NetworkAttachmentDefinitions of networks, so not

@@ -22,6 +22,11 @@ type Written struct {
 	stations                    int
 }
 
+// NewWritten returns the privileges with these fields.
+func NewWritten(routedPrefixes, virtualMACs []string, stations int) Written {
+	return Written{routedPrefixes, virtualMACs, stations}
+}
+
 // Fields returns where to decode each field, by its name.
 func (w *Written) Fields() map[string]any {
 	return map[string]any{"routedPrefixes": &w.routedPrefixes, "virtualMACs": &w.virtualMACs, "stations": &w.stations}

@@ -47,6 +47,39 @@ func Mistakes(items []Item) error {
 	return errors.Join(errs...)
 }
 
+// WithNamespaces returns a copy of an item that is granted to these namespaces.
+func (it Item) WithNamespaces(namespaces []string) Item {
+	it.Namespaces = namespaces
+	it.Ranges = slices.Clone(it.Ranges)
+	for i := range it.Ranges {
+		it.Ranges[i].Namespaces = namespaces
+	}
+	it.Appliances = slices.Clone(it.Appliances)
+	for i := range it.Appliances {
+		it.Appliances[i].Namespaces = namespaces
+	}
+	return it
+}
+
+// Conflict returns an error if a NetworkGrant contradicts a valid older item of its network, or would take an address from one.
+func (it Item) Conflict(older []Item) error {
+	for _, other := range older {
+		if other.Err != nil || other.Network != it.Network {
+			continue
+		}
+		err := it.checkAgainst(other)
+		for _, r := range it.Ranges {
+			if a := other.Ranges.addressLostTo(r); a.IsValid() && err == nil {
+				err = fmt.Errorf("%s is %s here, but workloads can get it there", a, r.role(a))
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("it conflicts with %s, which takes precedence: %w", other.Origin, err)
+		}
+	}
+	return nil
+}
+
 // checkAgainst returns an error if an item contradicts another one, unless that is void or on another network.
 func (it Item) checkAgainst(other Item) error {
 	if other.Err != nil || other.Network != it.Network {

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package staticrange reads the ranges from which a cluster administrator lets namespaces take static addresses and
-// virtual IPs, and the privileges of appliances in the same list. It decides what they allow.
+// virtual IPs, and the privileges of appliances, from NetworkGrants, an annotation and a flag. It decides what they allow.
 package staticrange
 
 import (

@@ -18,6 +18,7 @@ import (
 	kjson "sigs.k8s.io/json"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -54,6 +55,8 @@ var kinds = map[string]kindInfo{
 	kindPolicy:  {group: "k8s.cni.cncf.io", fields: reflect.TypeFor[anySpec](), namespaced: true, configuration: true},
 	kindQoS:     {group: "k8s.ovn.org", fields: reflect.TypeFor[anySpec](), namespaced: true, configuration: true},
 	cudn.Kind:   {group: "k8s.ovn.org", fields: reflect.TypeFor[v1.ClusterUserDefinedNetwork](), configuration: true},
+
+	v1alpha1.NetworkGrantKind: {group: v1alpha1.GroupVersion().Group, fields: reflect.TypeFor[v1alpha1.NetworkGrant](), configuration: true},
 
 	"VirtualMachineInstance":          {group: "kubevirt.io", fields: reflect.TypeFor[anySpec](), namespaced: true},
 	"VirtualMachineInstanceMigration": {group: "kubevirt.io", fields: reflect.TypeFor[anySpec](), namespaced: true},

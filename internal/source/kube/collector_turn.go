@@ -5,9 +5,12 @@ package kube
 
 import (
 	"context"
+	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	typedcoordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
@@ -57,20 +60,24 @@ func (r *relay) hasTurn(ctx context.Context) (bool, error) {
 // claimTurn reports whether this zone holds the collector's Lease. It takes the Lease if there is none. If a condition
 // is overdue, it also takes it from a holder that has had enough time.
 func (r *relay) claimTurn(ctx context.Context, isOverdue bool) (isOurs bool, err error) {
-	want := r.newLease(r.collectorLeaseName())
-	lease, err := r.leases().Get(ctx, want.Name, metav1.GetOptions{})
+	return claimLease(ctx, r.leases(), r.newLease(r.collectorLeaseName()), isOverdue, r.times.patience)
+}
+
+// claimLease is claimTurn for any Lease. A holder has had enough time after patience.
+func claimLease(ctx context.Context, leases typedcoordinationv1.LeaseInterface, want *coordinationv1.Lease, isOverdue bool, patience time.Duration) (isOurs bool, err error) {
+	lease, err := leases.Get(ctx, want.Name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
-		_, err = r.leases().Create(ctx, want, metav1.CreateOptions{})
+		_, err = leases.Create(ctx, want, metav1.CreateOptions{})
 		return err == nil, err
 	case err != nil:
 		return false, err
 	case holderOf(lease) == holderOf(want):
 		return true, nil
-	case !isOverdue || ageOf(lease) < r.times.patience:
+	case !isOverdue || ageOf(lease) < patience:
 		return false, nil
 	}
 	want.ResourceVersion = lease.ResourceVersion
-	_, err = r.leases().Update(ctx, want, metav1.UpdateOptions{})
+	_, err = leases.Update(ctx, want, metav1.UpdateOptions{})
 	return err == nil, err
 }

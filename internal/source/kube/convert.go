@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/json"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -85,6 +86,8 @@ func versionsOf(kind string) []schema.GroupVersionKind {
 	switch kind {
 	case kindNAD:
 		return []schema.GroupVersionKind{nadResource.GroupVersion().WithKind(kind)}
+	case v1alpha1.NetworkGrantKind:
+		return []schema.GroupVersionKind{v1alpha1.GroupVersion().WithKind(kind)}
 	case kindPolicy, kindQoS:
 		var versions []schema.GroupVersionKind
 		for _, resource := range optional()[kind] {

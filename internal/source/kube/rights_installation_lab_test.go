@@ -10,9 +10,13 @@ import (
 	"errors"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -67,4 +71,35 @@ var createCRDs = use{"create the CRDs", func(ctx context.Context, w *rightsWorld
 		return err
 	}
 	return cluster.EnsureCRDs(ctx)
+}}
+
+// serveGrant needs all rights on NetworkGrants and their CRD.
+var serveGrant = use{"install the CRD of grants, follow one, and write its status", func(ctx context.Context, w *rightsWorld, c *Client) error {
+	resource := v1alpha1.NetworkGrantResource()
+	err := poll.Wait(ctx, poll.True("the CRD's deletion", func() bool {
+		return apierrors.IsNotFound(w.cluster.Dynamic.Resource(definitionResource).Delete(ctx, resource.GroupResource().String(), metav1.DeleteOptions{}))
+	}))
+	cluster, clusterErr := installation.NewCluster(c.RESTConfig(), metav1.NamespaceDefault, w.log)
+	if err := errors.Join(err, clusterErr); err != nil {
+		return err
+	}
+	if err := cluster.EnsureGrantCRD(ctx); err != nil {
+		return err
+	}
+	return w.follow(ctx, c.NewSource("").WithGrants(), func(ctx context.Context, s *Source, name string) error {
+		spec := map[string]any{"network": map[string]any{"name": "lan"}, "namespaces": []any{"a"}, "privileges": map[string]any{"stations": int64(1)}}
+		grant := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
+		grant.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(v1alpha1.NetworkGrantKind))
+		grant.SetName(name)
+		grant, err := w.cluster.Dynamic.Resource(resource).Create(ctx, grant, metav1.CreateOptions{})
+		if err != nil {
+			return err
+		}
+		ready := metav1.Condition{Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue, Reason: "Granted", ObservedGeneration: 1}
+		s.SetGrantStatuses(map[types.UID]v1alpha1.NetworkGrantStatus{grant.GetUID(): {Conditions: []metav1.Condition{ready}}})
+		return poll.Wait(ctx, poll.True("the status", func() bool {
+			stored := s.Object(v1alpha1.NetworkGrantKind, "", name)
+			return stored != nil && stored.Object["status"] != nil
+		}))
+	})
 }}

@@ -27,6 +27,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/klog/v2"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -51,6 +52,7 @@ type Source struct {
 
 	adoptionNamespace string // see WithAdoptionsIn
 	relay             *relay // nil if the zone writes its own conditions: see WithRelayIn
+	grantStatus       *grantStatusWriter
 
 	mu       sync.Mutex
 	reported map[objectName]report
@@ -106,6 +108,7 @@ func (c *Client) NewSource(zone string) *Source {
 		objects.trim = s.trimConditions
 		s.followed[kind] = followed{store: objects, run: func(ctx context.Context) error { return c.followOptional(ctx, kind, resources, objects) }}
 	}
+	s.grantStatus = newGrantStatusWriter(s)
 	s.recorder = s.events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: podevent.ControllerComponent})
 	return s
 }
@@ -180,6 +183,9 @@ func (s *Source) Run(ctx context.Context, changed func(kind, namespace, name str
 			if hasCondition {
 				s.restoreCondition(objectName{kind, cache.NewObjectName(namespace, name)})
 			}
+			if kind == v1alpha1.NetworkGrantKind {
+				signal(s.grantStatus.changed)
+			}
 			changed(kind, namespace, name)
 		}
 		f.filled = filled
@@ -187,6 +193,7 @@ func (s *Source) Run(ctx context.Context, changed func(kind, namespace, name str
 	}
 	g.Go(func() error { return s.writeConditions(ctx) })
 	g.Go(func() error { return s.reportAgain(ctx) })
+	g.Go(func() error { return s.grantStatus.run(ctx) })
 	if s.relay != nil {
 		g.Go(func() error { return s.relay.run(ctx) })
 	}

@@ -1,0 +1,160 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+)
+
+// networkGrant returns the n-th grant, which is younger than those before it, after replacements in its text.
+func networkGrant(n int, replacements ...string) string {
+	return edited(fmt.Sprintf(`
+kind: NetworkGrant
+metadata: {name: g%d, uid: g%[1]d, creationTimestamp: "2026-01-01T00:00:%02[1]dZ"}
+spec:
+  network: {networkAttachmentDefinition: ns/net}
+  namespaces: [ns]
+  ranges: [{addresses: 192.0.2.10-192.0.2.19, subnet: 192.0.2.0/24, gateway: 192.0.2.19}]
+  adoption: {enabled: true}
+`, n), replacements...)
+}
+
+// grantBench is a bench whose source is a GrantStatusWriter.
+type grantBench struct {
+	bench
+	statuses atomic.Value
+}
+
+func (b *grantBench) SetGrantStatuses(all map[types.UID]v1alpha1.NetworkGrantStatus) {
+	b.statuses.Store(all)
+}
+
+func withGrants(t *testing.T, zone string, test func(b *grantBench), objects ...string) {
+	b := &grantBench{}
+	b.zone = zone
+	b.configure = func(cfg *Config, m *memory) {
+		cfg.AnnotatePod = m.annotatePod
+		cfg.Source = struct {
+			*memory
+			GrantStatusWriter
+		}{m, b}
+	}
+	b.run(t, func(*bench) { test(b) }, objects...)
+}
+
+// wantStatus checks for a text in "USED/FREE REASON: MESSAGE".
+func (b *grantBench) wantStatus(grant types.UID, want string) {
+	b.t.Helper()
+	time.Sleep(grantStatusInterval)
+	synctest.Wait()
+	s := b.statuses.Load().(map[types.UID]v1alpha1.NetworkGrantStatus)[grant]
+	if got := fmt.Sprintf("%d/%d %s: %s", s.Used, s.Free, s.Conditions[0].Reason, s.Conditions[0].Message); !strings.Contains(got, want) {
+		b.t.Errorf("the status of %s is %q, want %q", grant, got, want)
+	}
+}
+
+// wantAnswerToNewPod checks the answer to a request for 192.0.2.10.
+func (b *grantBench) wantAnswerToNewPod(namespace, want string) {
+	b.t.Helper()
+	b.change(entryPod(namespace, 9, asksOwn))
+	b.wantAnswer(namespace, "p9", want)
+	b.change("- Pod " + namespace + "/p9")
+}
+
+func TestGrantCountsAddressesOfAllZones(t *testing.T) {
+	overlapping := networkGrant(1, "}]", "}, {addresses: 192.0.2.0/28, subnet: 192.0.2.0/24}]")
+	withGrants(t, "z1", func(b *grantBench) {
+		b.wantStatus("g1", "0/18 Granted")
+		b.change(entryPod("ns", 1, hasVirtual))
+		b.change(edited(entryPod("ns", 2, hasVirtual), "n1", "n2"))
+		g := b.startAdopter("ns", 3)
+		g.adopt(11)
+		b.wantStatus("g1", "2/16 Granted")
+		g.stop()
+		b.change("- Pod ns/p1")
+		b.stop()
+		b.start()
+		b.wantStatus("g1", "2/16 Granted")
+		b.change("- Pod ns/p2")
+		b.wantStatus("g1", "1/17 Granted")
+		b.deleteRecords()
+		b.wantStatus("g1", "0/18 Granted")
+	}, fixture.NAD, overlapping, zonedNode("n1", "z1", "True"), zonedNode("n2", "z2", "True"))
+}
+
+func TestGrantFollowsNamespaceLabels(t *testing.T) {
+	withGrants(t, "", func(b *grantBench) {
+		b.wantStatus("g1", "selects no namespace")
+		b.change("kind: Namespace\nmetadata: {name: peer, labels: {team: a}}")
+		b.wantAnswerToNewPod("peer", "granted")
+		b.wantAnswerToNewPod("ns", "may not use")
+		b.change("kind: Namespace\nmetadata: {name: peer, labels: {team: b}}")
+		b.wantAnswerToNewPod("peer", "may not use")
+	}, fixture.NAD, networkGrant(1, "namespaces: [ns]", "namespaceSelector: {matchLabels: {team: a}}"))
+}
+
+func TestNADDoesNotRedirectGrant(t *testing.T) {
+	withGrants(t, "", func(b *grantBench) {
+		b.wantAnswerToNewPod("ns", "granted")
+		b.change(edited(fixture.NAD, `"net"`, `"other"`))
+		b.stop()
+		b.start()
+		b.wantStatus("g1", `UnknownNetwork: spec.network: NetworkAttachmentDefinition ns/net defines the network "other"`)
+		b.wantAnswerToNewPod("ns", `network "other" has no static ranges`)
+		b.change(networkGrant(1, "ns/net", "ns/net, name: other"))
+		b.wantAnswerToNewPod("ns", "granted")
+		b.change("- NetworkAttachmentDefinition ns/net")
+		b.wantStatus("g1", "doesn't exist")
+	}, fixture.NAD, networkGrant(1))
+}
+
+func TestOlderGrantWins(t *testing.T) {
+	withGrants(t, "", func(b *grantBench) {
+		b.wantStatus("g10", "0/0 ConflictingGrant: it conflicts with NetworkGrant g2")
+		b.wantProblem("in a conflict", "NetworkGrant g10: InvalidGrant")
+		b.wantAnswerToNewPod("ns", "granted")
+		b.wantAnswerToNewPod("peer", "conflicts with NetworkGrant g2")
+		b.change("- NetworkGrant /g2")
+		b.wantAnswerToNewPod("peer", "granted")
+		b.wantProblem("after the conflict", "")
+	}, fixture.NAD, networkGrant(2), networkGrant(10, "[ns]", "[peer]", "0/24", "0/25"))
+}
+
+func TestRangesMoveIntoGrantsWithoutChangeOfPorts(t *testing.T) {
+	grant := func(n int, replacements ...string) string {
+		return edited(networkGrant(n, "networkAttachmentDefinition: ns/net", "clusterUserDefinedNetwork: c", ", gateway: 192.0.2.19", ""), replacements...)
+	}
+	withGrants(t, "", func(b *grantBench) {
+		for n := range 100 {
+			b.startAdopter("ns", n, fmt.Sprintf(":%02dZ", n), ":00Z").adopt(10 + n)
+		}
+		before := b.podPorts()
+		theirs := grant(2, "[ns]", "[peer]", "10-192.0.2.19", "200")
+		for _, change := range []string{
+			grant(1, "2.19", "2.109"),
+			annotatedNetwork(""),
+			theirs,
+			edited(theirs, "0/24", "0/24, gateway: 192.0.2.50"),
+			edited(theirs, "0/24", "0/26"),
+			"- NetworkGrant /g2",
+		} {
+			b.change(change)
+			b.wantStatus("g1", "100/0 Granted")
+			if !reflect.DeepEqual(b.podPorts(), before) || strings.Contains(b.m.reported(), "Pod ") {
+				t.Fatalf("ports have changed or have problems after %s:\n%s", change, b.m.reported())
+			}
+		}
+	}, clusterNAD(), annotatedNetwork(ourItem))
+}

@@ -1,0 +1,165 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// networkGrant holds the parts of a NetworkGrant that the controller reads.
+type networkGrant struct {
+	staticrange.Object
+	name       string
+	uid        types.UID
+	generation int64
+	created    time.Time
+}
+
+func (g *networkGrant) compareAge(other *networkGrant) int {
+	return cmp.Or(g.created.Compare(other.created), cmp.Compare(g.name, other.name))
+}
+
+// selects reports whether a grant names or selects the namespace with these labels. They are nil if it doesn't exist.
+func (g *networkGrant) selects(namespace map[string]string) bool {
+	if g.Selector == nil {
+		return slices.Contains(g.Namespaces, namespace[corev1.LabelMetadataName])
+	}
+	return namespace != nil && g.Selector.Matches(labels.Set(namespace))
+}
+
+// grantVerdict is what has become of a NetworkGrant, given the other objects.
+type grantVerdict struct {
+	grant *networkGrant
+	item  staticrange.Item
+	// reason is that of the condition Ready.
+	reason string
+	// missing lists the namespaces that the grant names, and that don't exist.
+	missing []string
+}
+
+// setGrant stores a NetworkGrant; nil means that it is gone.
+func (s *staticRanges) setGrant(name string, from *unstructured.Unstructured) {
+	var now *networkGrant
+	if from != nil {
+		now = &networkGrant{staticrange.ParseObject(from), name, from.GetUID(), from.GetGeneration(), from.GetCreationTimestamp().Time}
+	}
+	old := s.grants[name]
+	if deepEqual(old, now) {
+		return // as after a change of its status
+	}
+	if old != nil {
+		delete(s.grants, name)
+		collections.Delete(s.grantsByNetwork, old.Network, name)
+		s.changed[old.Network] = true
+	}
+	if now != nil {
+		s.grants[name] = now
+		collections.Put(s.grantsByNetwork, now.Network, name, now)
+		s.changed[now.Network] = true
+	}
+}
+
+// namespaceChanged notes the networks whose grants begin or cease to select a namespace, given its old and new labels.
+func (s *staticRanges) namespaceChanged(old, now map[string]string) {
+	for _, g := range s.grants {
+		if g.selects(old) != g.selects(now) {
+			s.changed[g.Network] = true
+		}
+	}
+}
+
+// nadChanged notes the networks whose grants depend on a NAD that has changed. old is the network that it defined before.
+func (s *staticRanges) nadChanged(name, old string) {
+	now := s.networkOfNAD(name)
+	if now == old {
+		return
+	}
+	collections.Delete(s.nadsByNetwork, old, name)
+	if now != "" {
+		collections.Put(s.nadsByNetwork, now, name, true)
+	}
+	for _, g := range s.grants {
+		if g.NAD == name || g.Network == old || g.Network == now {
+			s.changed[g.Network] = true
+		}
+	}
+}
+
+// networkOfNAD returns the network that a NAD of ours names, or "". All zones agree on that, even if they reject the NAD.
+func (s *staticRanges) networkOfNAD(name string) string {
+	n := s.objects.nads.Peek(name)
+	if n == nil || !n.ours {
+		return ""
+	}
+	if n.conf != nil {
+		return n.conf.Name
+	}
+	return n.declared.Network
+}
+
+// appendGrants judges the grants of a network, the oldest first, and appends them to the items that take precedence.
+func (s *staticRanges) appendGrants(items []staticrange.Item, network string) []staticrange.Item {
+	delete(s.verdicts, network)
+	for _, g := range slices.SortedFunc(maps.Values(s.grantsByNetwork[network]), (*networkGrant).compareAge) {
+		v := grantVerdict{grant: g, item: g.Item}
+		if g.Selector != nil {
+			v.item = g.WithNamespaces(s.selectedBy(g))
+		}
+		v.missing = slices.DeleteFunc(slices.Clone(g.Namespaces), func(name string) bool { return s.objects.namespaces.Peek(name) != nil })
+		v.reason, v.item.Err = s.checkGrant(g, items)
+		s.verdicts[network] = append(s.verdicts[network], v)
+		items = append(items, v.item)
+	}
+	return items
+}
+
+func (s *staticRanges) selectedBy(g *networkGrant) (namespaces []string) {
+	for name, labels := range s.objects.namespaces.All() {
+		if g.selects(labels) {
+			namespaces = append(namespaces, name)
+		}
+	}
+	slices.Sort(namespaces)
+	return namespaces
+}
+
+// checkGrant returns the reason of a grant's condition, and an error if the grant is void.
+func (s *staticRanges) checkGrant(g *networkGrant, older []staticrange.Item) (reason string, err error) {
+	if g.Err != nil {
+		return podevent.InvalidSpec, g.Err
+	}
+	if err := s.checkNetworkOf(g); err != nil {
+		return podevent.UnknownNetwork, err
+	}
+	if err := g.Conflict(older); err != nil {
+		return podevent.ConflictingGrant, err
+	}
+	return podevent.Granted, nil
+}
+
+func (s *staticRanges) checkNetworkOf(g *networkGrant) error {
+	switch defined := s.networkOfNAD(g.NAD); {
+	case g.NAD == "" && len(s.nadsByNetwork[g.Network]) == 0:
+		return fmt.Errorf("spec.network: no NetworkAttachmentDefinition of type %s defines the network %q", s.objects.plugin, g.Network)
+	case g.NAD == "" || defined == g.Network:
+		return nil
+	case defined == "":
+		return fmt.Errorf("spec.network: NetworkAttachmentDefinition %s doesn't exist, or is no DHCP network of type %s", g.NAD, s.objects.plugin)
+	default:
+		return fmt.Errorf("spec.network: NetworkAttachmentDefinition %s defines the network %.100q, not %q; if you mean that network, put its name into spec.network.name", g.NAD, defined, g.Network)
+	}
+}

@@ -1,0 +1,175 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+)
+
+// grantStatusLease names the zone that writes the status of NetworkGrants.
+const grantStatusLease = "network-grant-status"
+
+// grantStatusWriter writes the status of NetworkGrants. All zones know what that should be, but only the holder of a Lease
+// writes it. As with the collector of conditions, nobody renews the Lease, and another zone takes it only when a status is
+// overdue. So an idle cluster makes no requests.
+type grantStatusWriter struct {
+	source *Source
+	// patience is how long the holder may write nothing although a status is outdated. It differs between zones, so that few
+	// try to take over at once.
+	patience time.Duration
+	wanted   atomic.Pointer[map[types.UID]v1alpha1.NetworkGrantStatus]
+	changed  chan struct{} // signals a change of wanted or of a grant
+
+	// isStandby means that another zone held the Lease at the last look.
+	isStandby bool
+	// awaited holds the resource versions of the grants that were outdated at the last look.
+	awaited      []string
+	waitingSince time.Time
+}
+
+func newGrantStatusWriter(s *Source) *grantStatusWriter {
+	return &grantStatusWriter{source: s, patience: 10*time.Second + rand.N(10*time.Second), changed: make(chan struct{}, 1)}
+}
+
+// SetGrantStatuses implements controller.GrantStatusWriter. With zones, it needs the namespace of WithAdoptionsIn.
+func (s *Source) SetGrantStatuses(statuses map[types.UID]v1alpha1.NetworkGrantStatus) {
+	if s.author.zone != "" && s.adoptionNamespace == "" {
+		return
+	}
+	s.grantStatus.wanted.Store(&statuses)
+	signal(s.grantStatus.changed)
+}
+
+func (w *grantStatusWriter) run(ctx context.Context) error {
+	for awaitSignal(ctx, w.changed) {
+		pause := retryInterval
+		if err := w.sync(ctx); err != nil && ctx.Err() == nil {
+			w.source.client.log.Warn("can't write the status of NetworkGrants; trying again", "err", err)
+			pause = discoveryInterval
+		}
+		if err := backoff.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// sync writes the outdated statuses if it is this zone's turn.
+func (w *grantStatusWriter) sync(ctx context.Context) error {
+	outdated := w.outdated()
+	w.noteProgress(outdated)
+	if len(outdated) == 0 {
+		return nil
+	}
+	signal(w.changed) // Look again until the watch shows the new statuses.
+	isOurs, err := w.claimTurn(ctx)
+	if !isOurs {
+		return ignoreRace(err)
+	}
+	var errs []error
+	for _, grant := range outdated {
+		errs = append(errs, ignoreRace(w.write(ctx, grant)))
+	}
+	return errors.Join(errs...)
+}
+
+// ignoreRace returns nil for the error of a write that another write has preceded.
+func ignoreRace(err error) error {
+	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+		return nil
+	}
+	return err
+}
+
+// outdated returns the grants whose status has to change, with the new status, by their resource versions.
+func (w *grantStatusWriter) outdated() map[string]*v1alpha1.NetworkGrant {
+	wanted := w.wanted.Load()
+	stored, ok := w.source.followed[v1alpha1.NetworkGrantKind]
+	if wanted == nil || !ok {
+		return nil
+	}
+	outdated := map[string]*v1alpha1.NetworkGrant{}
+	for _, name := range stored.namesIn("") {
+		object := w.source.Object(v1alpha1.NetworkGrantKind, "", name)
+		grant := &v1alpha1.NetworkGrant{}
+		if object == nil || runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, grant) != nil {
+			continue
+		}
+		status, ok := (*wanted)[grant.UID]
+		if !ok || status.Conditions[0].ObservedGeneration != grant.Generation {
+			continue // The controller has yet to read this version.
+		}
+		conditions := slices.Clone(grant.Status.Conditions)
+		meta.SetStatusCondition(&conditions, status.Conditions[0])
+		status.Conditions = conditions
+		if !equality.Semantic.DeepEqual(status, grant.Status) {
+			grant.Status = status
+			outdated[grant.ResourceVersion] = grant
+		}
+	}
+	return outdated
+}
+
+// noteProgress begins the wait for the holder anew if any of the awaited grants has been written.
+func (w *grantStatusWriter) noteProgress(outdated map[string]*v1alpha1.NetworkGrant) {
+	isWritten := func(version string) bool { return outdated[version] == nil }
+	if len(w.awaited) == 0 || slices.ContainsFunc(w.awaited, isWritten) {
+		w.waitingSince = time.Now()
+	}
+	w.awaited = slices.Collect(maps.Keys(outdated))
+}
+
+// claimTurn reports whether this zone may write. Without zones, only the leader runs a Source.
+func (w *grantStatusWriter) claimTurn(ctx context.Context) (bool, error) {
+	zone := w.source.author.zone
+	if zone == "" {
+		return true, nil
+	}
+	isOverdue := time.Since(w.waitingSince) > w.patience
+	if w.isStandby && !isOverdue {
+		return false, nil
+	}
+	lease := &coordinationv1.Lease{
+		ObjectMeta: metav1.ObjectMeta{Name: grantStatusLease},
+		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &zone, RenewTime: new(metav1.NowMicro())},
+	}
+	isOurs, err := claimLease(ctx, w.source.adoptionLeases(), lease, isOverdue, w.patience)
+	w.isStandby = !isOurs
+	w.waitingSince = time.Now()
+	return isOurs, err
+}
+
+// write fails with a conflict if the grant has changed since it was read.
+func (w *grantStatusWriter) write(ctx context.Context, grant *v1alpha1.NetworkGrant) error {
+	patch, err := json.Marshal([]map[string]any{
+		{"op": "replace", "path": "/metadata/resourceVersion", "value": grant.ResourceVersion},
+		{"op": "add", "path": "/status", "value": grant.Status},
+	})
+	if err != nil {
+		return err
+	}
+	_, err = w.source.client.dynamic.Resource(v1alpha1.NetworkGrantResource()).Patch(ctx, grant.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
