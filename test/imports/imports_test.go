@@ -120,7 +120,7 @@ var allowed = map[string][]string{
 	"internal/installation":            {"podnet", "deploy/crds", "internal/adopted"},
 	"cmd/internal/preflight":           {"internal/config/nadconfig", "podnet", "internal/installation"},
 	"cmd/internal/netcheck":            {"podnet", "trace"},
-	"cmd/internal/cli":                 {"api/v1", "cniserver/wire", "internal/config/cudn", "cmd/internal/netcheck", "internal/installation", "internal/source/kube", "internal/config/nadconfig", "internal/source/directory", "internal/ovsdb", "internal/config/podnic", "cmd/internal/preflight", "podnet", "status", "trace", "internal/adopted"},
+	"cmd/internal/cli":                 {"api/v1", "api/v1alpha1", "internal/config/granttext", "internal/config/staticrange", "cniserver/wire", "internal/config/cudn", "cmd/internal/netcheck", "internal/installation", "internal/source/kube", "internal/config/nadconfig", "internal/source/directory", "internal/ovsdb", "internal/config/podnic", "cmd/internal/preflight", "podnet", "status", "trace", "internal/adopted"},
 	"internal/config/selection":        {"podnet", "internal/config/privileges", "internal/parse/jsonobject", "internal/config/nadconfig", "internal/parse/spelling"},
 	"internal/store":                   {"internal/keylock"},
 	"test":                             {"test/image", "test/lab", "test/poll", "test/testenv", "test/site", "test/kube", "test/kubevirt", "test/kubelet"},

@@ -98,7 +98,7 @@ $ preflight`)
 	source.addKubernetes(root)
 	addVersion(root)
 	root.AddCommand(newStatus(program, source), newTrace(program, source), newPreflight(program, source))
-	root.AddCommand(newAdopted(program, source), newRelease(program, source))
+	root.AddCommand(newAdopted(program, source), newRelease(program, source), newConvertRanges(program, source))
 	for _, cmd := range append([]*cobra.Command{newAsk()}, daemons...) {
 		cmd.Hidden = plugin
 		root.AddCommand(cmd)

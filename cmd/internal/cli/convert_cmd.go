@@ -1,0 +1,160 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/yaml"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// convertCommand has the flags of convert-ranges.
+type convertCommand struct {
+	source *sourceFlags
+	list   string
+}
+
+func newConvertRanges(program string, source *sourceFlags) *cobra.Command {
+	c := &convertCommand{source: source}
+	cmd := &cobra.Command{
+		Use:   "convert-ranges",
+		Short: "Print the static ranges of the controllers' flag and of annotations as NetworkGrants",
+		Long: `Print a NetworkGrant for each item in the controllers' flag --static-ranges, which is the Helm value
+staticRanges, and in the annotations of ClusterUserDefinedNetworks. The command changes nothing. If an item
+can't become a valid grant, it prints the others and then fails.`,
+		Example: examples(program, `
+# Write the grants into a file, to review and apply them
+$ convert-ranges >grants.yaml`),
+		Args: cobra.NoArgs,
+		RunE: c.run,
+	}
+	source.addObjects(cmd)
+	cmd.Flags().StringVar(&c.list, "static-ranges", "", "Convert this `list` instead of that of the running controllers")
+	cmd.Flags().String("daemon-namespace", defaultNamespace, "Look for the controllers in this `namespace`")
+	completeFlag(cmd, "daemon-namespace", source.completeNamespaces)
+	return cmd
+}
+
+func (c *convertCommand) run(cmd *cobra.Command, _ []string) error {
+	from, api, err := c.source.open()
+	if err != nil {
+		return err
+	}
+	if api != nil && !cmd.Flags().Changed("static-ranges") {
+		c.list, err = rangesOfControllers(cmd.Context(), api, chosenDaemonNamespace(cmd))
+		if err != nil {
+			return err
+		}
+	}
+	items, _ := staticrange.ParseFlag(c.list) // an item has the error too
+	err = from.EachClusterNetwork(cmd.Context(), func(network *unstructured.Unstructured) {
+		annotated, _ := staticrange.ParseAnnotation(network.GetAnnotations()[staticrange.Annotation])
+		for _, it := range annotated {
+			it.Network = podnet.ClusterNetworkName(network.GetName())
+			it.Origin += " of " + network.GetName()
+			items = append(items, it)
+		}
+	})
+	if err != nil && !apierrors.IsNotFound(err) { // a cluster need not have the CRD
+		return fmt.Errorf("read ClusterUserDefinedNetworks: %w", err)
+	}
+	if len(items) == 0 {
+		printLine(os.Stderr, "No static ranges found.")
+	}
+	return printGrants(items)
+}
+
+// rangesOfControllers returns the value of the controllers' flag --static-ranges.
+func rangesOfControllers(ctx context.Context, api *kube.User, chosenNamespace string) (string, error) {
+	namespace, err := daemonNamespace(ctx, api, chosenNamespace)
+	if err != nil {
+		return "", err
+	}
+	var lists []string
+	err = api.EachDaemon(ctx, namespace, func(pod *corev1.Pod) {
+		if pod.Labels[kube.AppLabel] == kube.ControllerApp {
+			lists = append(lists, rangesArgument(pod))
+		}
+	})
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("read the controllers' pods: %w", err)
+	case len(lists) == 0:
+		return "", fmt.Errorf("namespace %s has no controller: set --daemon-namespace or --static-ranges", namespace)
+	case len(slices.Compact(lists)) > 1:
+		return "", errors.New("the controllers have different static ranges: wait for the end of their rollout, or set --static-ranges")
+	}
+	return lists[0], nil
+}
+
+// rangesArgument returns the value of a pod's flag --static-ranges, or "".
+func rangesArgument(pod *corev1.Pod) string {
+	for _, container := range pod.Spec.Containers {
+		args := slices.Concat(container.Command, container.Args)
+		for i, arg := range args {
+			name, value, hasValue := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+			if name != "static-ranges" {
+				continue
+			}
+			if !hasValue && i+1 < len(args) {
+				return args[i+1]
+			}
+			return value
+		}
+	}
+	return ""
+}
+
+// printGrants prints the items that are valid as grants, and returns the mistakes of the others.
+func printGrants(items []staticrange.Item) error {
+	for i := range items {
+		it := &items[i]
+		if it.Err == nil {
+			it.Err = it.Conflict(items[:i])
+		}
+		if it.Err != nil {
+			continue
+		}
+		text, err := yaml.Marshal(grantOf(*it, i))
+		if err != nil {
+			return err
+		}
+		if _, err := fmt.Printf("---\n%s", text); err != nil {
+			return err
+		}
+	}
+	if err := staticrange.Mistakes(items); err != nil {
+		return fmt.Errorf("some items are left out: %w", err)
+	}
+	return nil
+}
+
+// grantOf returns the grant for an item. Its name has the item's position, so that grants of the same age keep their order.
+func grantOf(it staticrange.Item, position int) v1alpha1.NetworkGrant {
+	name, isClusterNetwork := strings.CutPrefix(it.Network, podnet.ClusterNetworkName(""))
+	network := v1alpha1.NetworkReference{Name: name}
+	if isClusterNetwork {
+		network = v1alpha1.NetworkReference{ClusterUserDefinedNetwork: name}
+	}
+	grant := v1alpha1.NetworkGrant{Spec: it.Spec(network)}
+	spec, _ := yaml.Marshal(grant.Spec) // made of strings and numbers
+	grant.Name = granttext.Name(fmt.Sprintf("%s-%03d-%s", name, position, it.Namespaces[0]), string(spec))
+	grant.SetGroupVersionKind(v1alpha1.GroupVersion().WithKind(v1alpha1.NetworkGrantKind))
+	return grant
+}
