@@ -50,9 +50,9 @@ clusterID: ""
 # If it is empty, the installation chooses at its first start. Don't change it while pods are running.
 annotationKey: ""
 
-# The ranges from which namespaces may take static addresses and virtual IPs, for networks that you define with NADs. An item
+# Static ranges and privileges, in addition to those of NetworkGrants. Prefer these, because a change here restarts the controllers. An item
 # looks like `{network: lan, range: 192.0.2.10-192.0.2.49, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [default]}`.
-# See docs/guides/static-addresses.md. Items also grant privileges to routers, firewalls and nested guests. See docs/guides/appliances.md.
+# See docs/reference/addresses.md.
 staticRanges: []
 
 dhcpPlugin:

@@ -5,13 +5,6 @@ metadata:
   name: servers
   annotations:
     ovn-dhcp-ipam/ipv4: static # remove this if the VLAN has a DHCP server
-    ovn-dhcp-ipam/static-ranges: |
-      - range: 10.1.192.10-10.1.192.49
-        subnet: 10.1.192.0/24
-        gateway: 10.1.192.1
-        namespaces: [default]
-        adopt: true
-        keepFor: 30d
 spec:
   namespaceSelector:
     matchLabels: {kubernetes.io/metadata.name: default}
@@ -21,6 +14,16 @@ spec:
       role: Secondary
       physicalNetworkName: physnet
       ipam: {mode: DHCP}
+---
+apiVersion: ovn-dhcp-ipam.io/v1alpha1
+kind: NetworkGrant
+metadata: {name: imported}
+spec:
+  network: {clusterUserDefinedNetwork: servers}
+  namespaces: [default]
+  ranges:
+  - {addresses: 10.1.192.10-10.1.192.49, subnet: 10.1.192.0/24, gateway: 10.1.192.1}
+  adoption: {enabled: true, keepFor: 30d}
 ---
 # A VM with the NIC and the label that Forklift gives it. Nothing here names its IP address.
 apiVersion: kubevirt.io/v1

@@ -3,13 +3,6 @@ apiVersion: k8s.ovn.org/v1
 kind: ClusterUserDefinedNetwork
 metadata:
   name: lan
-  annotations:
-    ovn-dhcp-ipam/static-ranges: |
-      - range: 10.1.192.10-10.1.192.49
-        subnet: 10.1.192.0/24
-        gateway: 10.1.192.1
-        dns: [10.1.192.1]
-        namespaces: [default]
 spec:
   namespaceSelector:
     matchLabels: {kubernetes.io/metadata.name: default}
@@ -19,6 +12,15 @@ spec:
       role: Secondary
       physicalNetworkName: physnet
       ipam: {mode: DHCP}
+---
+apiVersion: ovn-dhcp-ipam.io/v1alpha1
+kind: NetworkGrant
+metadata: {name: static}
+spec:
+  network: {clusterUserDefinedNetwork: lan}
+  namespaces: [default]
+  ranges:
+  - {addresses: 10.1.192.10-10.1.192.49, subnet: 10.1.192.0/24, gateway: 10.1.192.1, dns: [10.1.192.1]}
 ---
 apiVersion: v1
 kind: Pod

@@ -25,7 +25,7 @@ import (
 )
 
 // importExample holds the objects of deploy/examples/import-vms.yaml.
-type importExample struct{ network, machine, policy string }
+type importExample struct{ network, grant, machine, policy string }
 
 // TestImportExample follows docs/guides/import-vms.md with a real API server.
 func TestImportExample(t *testing.T) {
@@ -66,7 +66,7 @@ func TestImportExample(t *testing.T) {
 	}
 	heir.waitForAdopted(dbAddr)
 
-	w.apply(strings.Replace(example.network, "keepFor: 30d", "keepFor: 2s\n        addressesPerNIC: 2", 1))
+	w.apply(strings.Replace(example.grant, "keepFor: 30d", "keepFor: 2s, addressesPerNIC: 2", 1))
 	w.eventually(func() string {
 		if r, _ := web.entry().Adoption.RangeOf(webAddr.Addr()); r.PerNIC != 2 {
 			return "the controller has not read the changed range"
@@ -83,18 +83,19 @@ func TestImportExample(t *testing.T) {
 	})
 }
 
-// applyImportExample applies the example's network and policy, and makes that network the world's.
+// applyImportExample applies the example's network, grant and policy, and makes that network the world's.
 func (w kubeWorld) applyImportExample() importExample {
 	w.t.Helper()
 	text, err := os.ReadFile("../../deploy/examples/import-vms.yaml")
 	w.must(err)
 	objects := strings.Split(string(text), "\n---\n")
-	if len(objects) != 3 {
-		w.t.Fatalf("the example has %d objects, want a network, a VM and a policy", len(objects))
+	if len(objects) != 4 {
+		w.t.Fatalf("the example has %d objects, want a network, a grant, a VM and a policy", len(objects))
 	}
-	example := importExample{objects[0], objects[1], objects[2]}
+	example := importExample{objects[0], objects[1], objects[2], objects[3]}
 	w.must(w.Delete("nad", "default", "lan"))
 	w.apply(example.network)
+	w.applyGrant(example.grant)
 	w.apply(example.policy)
 	w.lan = site.Network{Namespace: "default", Name: "servers"}
 	w.eventually(func() string {

@@ -70,7 +70,8 @@ func (w kubeWorld) applyNetworkExample(file string, config map[string]any) *core
 	w.t.Helper()
 	example, err := os.ReadFile("../../deploy/examples/" + file)
 	w.must(err)
-	network, podText, _ := strings.Cut(string(example), "\n---\n")
+	objects := strings.Split(string(example), "\n---\n")
+	network, grants, podText := objects[0], objects[1:len(objects)-1], objects[len(objects)-1]
 	w.must(w.Delete("nad", "default", "lan"))
 	w.lan = w.lanWith(config)
 	if w.hasZonePerNode() {
@@ -80,8 +81,29 @@ func (w kubeWorld) applyNetworkExample(file string, config map[string]any) *core
 		w.apply(network)
 	}
 	w.waitForSwitch("cluster_udn_lan_ovn_localnet_switch")
+	for _, grant := range grants {
+		w.applyGrant(grant)
+	}
 	pod := &corev1.Pod{}
 	w.must(yaml.UnmarshalStrict([]byte(podText), pod))
 	pod.Spec.NodeName = w.Lab.Nodes[0].Name
 	return pod
+}
+
+// grantCommands is how the guides apply a NetworkGrant.
+const grantCommands = "kubectl apply -f grant.yaml\nkubectl wait --for=condition=Ready -f grant.yaml\n"
+
+// applyGrant applies a NetworkGrant, and waits until it is ready.
+func (w kubeWorld) applyGrant(manifest string) {
+	w.t.Helper()
+	admin, err := w.api.Kubeconfig("admin", "system:masters")
+	w.must(err)
+	dir := w.t.TempDir()
+	w.must(os.WriteFile(dir+"/grant.yaml", []byte(manifest), 0o644))
+	for line := range strings.Lines(grantCommands) {
+		args := append(strings.Fields(line)[1:], "--kubeconfig", admin, "--cache-dir", dir, "--timeout", waitTimeout.String())
+		cmd := exec.CommandContext(w.t.Context(), kube.Tool(w.t, "kubectl"), args...)
+		cmd.Dir = dir
+		w.must(runCommand(cmd))
+	}
 }

@@ -16,7 +16,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -38,10 +37,6 @@ func (w *world) assertNoDHCPv4From(mac fmt.Stringer) {
 func TestStaticAddresses(t *testing.T) {
 	t.Parallel()
 	o := site.Options{ControllerArgs: []string{"--learn", "all"}, NodeArgs: []string{"--learn", "all"}}
-	if formOf(t, o) == installation.Interconnect {
-		// Beside OVN-Kubernetes, the example's range is a flag.
-		addStaticRanges(&o, strings.ReplaceAll(lanRanges, "network: lan", "network: cluster_udn_lan"))
-	}
 	w := newKubeWorld(t, o)
 	db := w.applyNetworkExample("static-address.yaml", map[string]any{"name": "cluster_udn_lan"})
 	call := w.prepareAdd(db, w.lan)

@@ -111,6 +111,7 @@ var (
 		"TestEvents":                             kube,
 		"TestExternalDHCP":                       kube,
 		"TestFrozenLeader":                       kube,
+		"TestGrantGuides":                        kube,
 		"TestImportExample":                      kube,
 		"TestIPv6Only":                           kube,
 		"TestMissingKubeletAtStart":              kube,
@@ -188,6 +189,7 @@ var longTests = map[string][]string{
 		"TestMigration/23.03",
 		"TestNativeDHCP/23.03",
 		"TestPath/directory",
+		"TestGrantGuides",
 		"TestStaticGuest/23.03",
 		// The other suites run these on OVN 25.03, or with dnsmasq.
 		"TestFixedAddress/Kea",
