@@ -158,3 +158,28 @@ func TestRangesMoveIntoGrantsWithoutChangeOfPorts(t *testing.T) {
 		}
 	}, clusterNAD(), annotatedNetwork(ourItem))
 }
+
+func TestProposedGrantAllowsRequest(t *testing.T) {
+	const routes = `"appliance":{"routed_prefixes":["10.8.0.0/16"],"virtual_macs":["00:00:5e:00:01:33"]}`
+	for request, want := range map[string]string{
+		`"addresses":["192.0.2.30"],"virtual_ips":["192.0.2.10"]`:           "ranges: [{addresses: 192.0.2.30, subnet: 192.0.2.0/24}]}}",
+		`"virtual_ips":["192.0.2.10"],` + routes:                            "['ns'], subnets: [192.0.2.0/24], privileges: {routedPrefixes: [10.8.0.0/16], virtualMACs",
+		`"addresses":["192.0.2.30"],"virtual_ips":["192.0.2.10"],` + routes: "network: {name: 'net'}",
+		`"addresses":["192.0.2.19"]`:                                        "", // the gateway
+		`"addresses":["192.0.2.200"]`:                                       "", // another namespace's
+	} {
+		pod := entryPod("ns", 1, `"ip_addresses":[],"static":{`+request+"}")
+		withGrants(t, "", func(b *grantBench) {
+			refusal := adopter{b: &b.bench, namespace: "ns", name: "p1"}.entry().Static.Refusal
+			_, proposal, ok := strings.Cut(refusal, "this would allow it: ")
+			if refusal == "" || ok != (want != "") || !strings.Contains(proposal, want) {
+				b.t.Fatalf("%s: got %q, want a refusal with the proposal %q", request, refusal, want)
+			}
+			if ok {
+				b.change(proposal)
+				b.change(pod)
+				b.wantAnswer("ns", "p1", "granted")
+			}
+		}, fixture.NAD, pod, networkGrant(1), networkGrant(2, "[ns]", "[peer]", "10-192.0.2.19", "200"))
+	}
+}

@@ -124,7 +124,7 @@ func (a *attachment) awaitedGuest() Finding {
 	}
 	ranges := a.openRanges()
 	if len(ranges) == 0 {
-		return failed("if the guest has a static address, ask a cluster administrator to add the namespace to a range with adopt: true (docs/guides/import-vms.md)"+otherwise,
+		return failed("if the guest has a static address, ask a cluster administrator for a NetworkGrant with adoption (docs/guides/import-vms.md)"+otherwise,
 			"the guest has no address, and no range is open to namespace %s", a.Namespace)
 	}
 	family := "IPv4"

@@ -25,7 +25,11 @@ type Forwarded struct {
 
 // droppedForwarding is the finding about packets that an attachment may not forward.
 func (a *attachment) droppedForwarding(dropped *Forwarded, port *Port) Finding {
-	remedy := selection.RoutingAdvice(a.Namespace, dropped.Source, a.entry.AllAddrs()) + " (docs/guides/appliances.md)"
+	var network string
+	if a.conf != nil {
+		network = a.conf.Name
+	}
+	remedy := selection.RoutingAdvice(network, a.Namespace, dropped.Source, a.entry.AllAddrs()) + " (docs/guides/appliances.md)"
 	if dropped.Source.IsValid() {
 		return warning(remedy, "it sent packets from %s at %s, which port security drops; %s", dropped.Source, localTime(dropped.Time), a.allowedSources(port))
 	}
@@ -54,7 +58,7 @@ func (a *attachment) grantAdvice() string {
 	if a.conf != nil {
 		network = "network " + a.conf.Name
 	}
-	return fmt.Sprintf("have a cluster administrator grant them to namespace %s in the static ranges of %s, then %s; "+
+	return fmt.Sprintf("have a cluster administrator grant them to namespace %s in a NetworkGrant for %s, then %s; "+
 		"only a virtual machine can use stations, and only a member of a virtual IP virtualMACs (docs/guides/appliances.md)", a.Namespace, network, a.recreate())
 }
 

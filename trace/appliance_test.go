@@ -42,7 +42,7 @@ func TestDiagnoseAppliance(t *testing.T) {
 		// want is in the finding's evidence or remedy. "" means that the finding has no remedy.
 		want string
 	}{
-		"nothing is granted":            {[]change{asks, granted("")}, "port security", "grant them to namespace default in the static ranges of network lan"},
+		"nothing is granted":            {[]change{asks, granted("")}, "port security", "grant them to namespace default in a NetworkGrant for network lan"},
 		"granted on another network":    {[]change{asks, granted(""), grantedOnWAN}, "port security", ""},
 		"rejected":                      {[]change{rejected, asks}, "lease", "docs/guides/appliances.md"},
 		"asks after its start":          {[]change{asks}, "address", "or privileges has changed"},

@@ -57,7 +57,7 @@ func TestStaticGuestWithoutOpenRangeIsToldTheRemedy(t *testing.T) {
 	s, _ = s.Next(now, arp("192.0.2.20"))
 	_, effects := s.Next(now.Add(openLimit), Tick{})
 	namesBoth := func(e Event) bool {
-		return strings.Contains(e.Message, "192.0.2.20") && strings.Contains(e.Message, "adopt: true")
+		return strings.Contains(e.Message, "192.0.2.20") && strings.Contains(e.Message, "NetworkGrant with adoption")
 	}
 	if !slices.ContainsFunc(effects.Events, namesBoth) {
 		t.Errorf("no Event names the address and the remedy: %v", effects.Events)

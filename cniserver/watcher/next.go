@@ -402,7 +402,7 @@ func (n *stateTransition) reportUnconfirmedAddress() {
 	advice := n.clientIDAdvice()
 	if n.StaticOnly {
 		message = "ipam.ipv4 is static, but the guest has no accepted static address"
-		advice = "; request a static address for the VM, or ask a cluster administrator for a range with adopt: true"
+		advice = "; request a static address for the VM, or ask a cluster administrator for a NetworkGrant with adoption"
 	}
 	if n.Claim.Addr.IsValid() {
 		message += fmt.Sprintf(", and last claimed %s by ARP", n.Claim.Addr)

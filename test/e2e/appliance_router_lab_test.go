@@ -196,7 +196,7 @@ func (s routerSite) testRouterWithoutGrant(client, web routedHost) {
 	s.routeThrough(r, client, web)
 	stop := s.keepPinging(client.netns, web.addr)
 	s.waitForReport(0, s.traceArgs(r.pod, 0), "packets for other addresses than its own are sent to it",
-		"{routedPrefixes: [PREFIX], subnet: 10.2.0.0/24, namespaces: [default]}")
+		"namespaces: ['default'], subnets: [10.2.0.0/24], privileges: {routedPrefixes: [PREFIX]}")
 	s.must(s.checkNoPingReply(client.netns, web.addr.String()))
 	stop()
 
@@ -215,8 +215,8 @@ func (s routerSite) testRouterWithoutGrant(client, web routedHost) {
 	defer s.keepPinging(behind, web.addr)()
 	defer s.keepPinging(behind, client.addr6)()
 	items := []string{
-		"{routedPrefixes: [172.17.0.0/24], subnet: 10.1.192.0/24, namespaces: [default]}",
-		`{routedPrefixes: ["2001:db8:17::/64"], subnet: "2001:db8:2::/64", namespaces: [default]}`,
+		"namespaces: ['default'], subnets: [10.1.192.0/24], privileges: {routedPrefixes: [172.17.0.0/24]}",
+		`namespaces: ['default'], subnets: ['2001:db8:2::/64'], privileges: {routedPrefixes: ['2001:db8:17::/64']}`,
 	}
 	for _, item := range items {
 		s.waitForPodEvent(r.pod, podevent.ForwardedTrafficDropped, item)

@@ -175,7 +175,7 @@ func (m *Monitor) recordEvent(ctx context.Context, key string, addr netip.Addr, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, state.WorkTimeout)
 	defer cancel()
-	advice := selection.RoutingAdvice(a.Namespace, addr, m.addrsOf(a))
+	advice := selection.RoutingAdvice(a.Network, a.Namespace, addr, m.addrsOf(a))
 	m.cfg.Event(ctx, a, corev1.EventTypeWarning, podevent.ForwardedTrafficDropped, fmt.Sprintf("network %s: %s; %s", a.Network, problem, advice))
 }
 

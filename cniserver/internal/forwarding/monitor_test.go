@@ -85,7 +85,7 @@ func TestEventForSentPackets(t *testing.T) {
 		a := attachment("vpn", "net1")
 		n := newTestNode(t, a)
 		go n.Run(t.Context())
-		const item = "{routedPrefixes: [172.17.3.0/24], subnet: 192.0.2.0/24, namespaces: [edge]}"
+		const item = "namespaces: ['edge'], subnets: [192.0.2.0/24], privileges: {routedPrefixes: [172.17.3.0/24]}"
 		for minute := range 12 {
 			n.NoteSent(a.Key(), netip.MustParseAddr("172.17.3.4"))
 			n.wantEvents(fmt.Sprint("in minute ", minute), 1+minute/11, item)

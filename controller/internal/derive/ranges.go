@@ -73,6 +73,9 @@ func (s *staticRanges) grantRequest(network, namespace string, request *podnet.S
 	if mistake := s.likelyMistake(network, namespace, request.All()); mistake != nil {
 		return nil, fmt.Errorf("%w; this may be the cause: %w", err, mistake)
 	}
+	if proposal, ok := s.lists.Get(network).Propose(network, namespace, request); ok {
+		return nil, fmt.Errorf("%w; after a review, this would allow it: %s", err, proposal)
+	}
 	return nil, err
 }
 

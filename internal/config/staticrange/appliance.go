@@ -74,7 +74,7 @@ func (all Appliances) Grant(namespace string, request *podnet.Static, ranges Ran
 		grant.Privileges = allowed
 	}
 	if err := checkWithin(grant.Privileges, allowed); err != nil {
-		return nil, fmt.Errorf("namespace %s %w; a cluster administrator can grant more in the network's static ranges (docs/guides/appliances.md)", namespace, err)
+		return nil, fmt.Errorf("namespace %s %w; a cluster administrator can grant more (docs/guides/appliances.md)", namespace, err)
 	}
 	if err := all.checkOwners(grant.VirtualMACs); err != nil { // the annotation and the installation's settings add up
 		return nil, err
@@ -106,17 +106,12 @@ func (all Appliances) allowed(namespace string, virtual []netip.Addr) podnet.Pri
 
 // checkWithin returns an error that names the first wanted privilege that is not allowed. Its text follows a subject.
 func checkWithin(wanted, allowed podnet.Privileges) error {
-	for _, p := range wanted.RoutedPrefixes {
-		if !podnet.PrefixesCover(allowed.RoutedPrefixes, p) {
-			return fmt.Errorf("may not route %s: its routedPrefixes are %s", p, listOrNone(allowed.RoutedPrefixes))
-		}
-	}
-	for _, mac := range wanted.VirtualMACs {
-		if !slices.Contains(allowed.VirtualMACs, mac) {
-			return fmt.Errorf("may not use %s: its virtualMACs for the pod's virtual IPs are %s", mac, listOrNone(allowed.VirtualMACs))
-		}
-	}
-	if wanted.Stations > allowed.Stations {
+	switch lacking := beyond(wanted, allowed); {
+	case len(lacking.RoutedPrefixes) > 0:
+		return fmt.Errorf("may not route %s: its routedPrefixes are %s", lacking.RoutedPrefixes[0], listOrNone(allowed.RoutedPrefixes))
+	case len(lacking.VirtualMACs) > 0:
+		return fmt.Errorf("may not use %s: its virtualMACs for the pod's virtual IPs are %s", lacking.VirtualMACs[0], listOrNone(allowed.VirtualMACs))
+	case lacking.Stations > 0:
 		return fmt.Errorf("may not have %d stations behind a NIC: its limit is %d", wanted.Stations, allowed.Stations)
 	}
 	return nil

@@ -1,0 +1,89 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package granttext
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Proposal is the smallest grant that allows what a workload has tried.
+type Proposal struct {
+	Network, Namespace string
+	Addrs              []netip.Addr
+	// Privileges may have the zero Prefix for a routed prefix that isn't known.
+	podnet.Privileges
+	// Subnets are the known subnets of the network.
+	Subnets []netip.Prefix
+}
+
+// String returns the NetworkGrant as one line of YAML. A value that isn't known is a word in capitals.
+func (p Proposal) String() string {
+	var ranges, subnets, prefixes []string
+	for _, a := range p.Addrs {
+		subnet := p.subnet(func(subnet netip.Prefix) bool { return subnet.Contains(a) })
+		ranges = append(ranges, fmt.Sprintf("{addresses: %s, subnet: %s}", scalar(a.String()), subnet))
+	}
+	for _, routed := range p.RoutedPrefixes {
+		subnets = append(subnets, p.subnet(func(subnet netip.Prefix) bool { return subnet.Addr().Is6() == routed.Addr().Is6() }))
+		prefixes = append(prefixes, prefixOr(routed, "PREFIX"))
+	}
+	slices.Sort(subnets)
+	spec := slices.Concat(
+		[]string{fmt.Sprintf("network: {name: '%s'}, namespaces: ['%s']", cmp.Or(p.Network, "NETWORK"), p.Namespace)},
+		field("ranges: [%s]", ranges),
+		field("subnets: [%s]", slices.Compact(subnets)),
+		field("privileges: {%s}", append(field("routedPrefixes: [%s]", prefixes), p.macPrivileges()...)),
+	)
+	text := strings.Join(spec, ", ")
+	return fmt.Sprintf("{apiVersion: ovn-dhcp-ipam.io/v1alpha1, kind: NetworkGrant, metadata: {name: %s}, spec: {%s}}", Name(p.Network+"-"+p.Namespace, text), text)
+}
+
+func (p Proposal) macPrivileges() []string {
+	var macs []string
+	for _, mac := range p.VirtualMACs {
+		macs = append(macs, scalar(mac))
+	}
+	fields := field("virtualMACs: [%s]", macs)
+	if p.Stations > 0 {
+		fields = append(fields, fmt.Sprint("stations: ", p.Stations))
+	}
+	return fields
+}
+
+// subnet returns the first subnet that fits.
+func (p Proposal) subnet(fits func(netip.Prefix) bool) string {
+	if i := slices.IndexFunc(p.Subnets, fits); i >= 0 {
+		return scalar(p.Subnets[i].String())
+	}
+	return "SUBNET"
+}
+
+func prefixOr(p netip.Prefix, placeholder string) string {
+	if !p.IsValid() {
+		return placeholder
+	}
+	return scalar(p.String())
+}
+
+// field returns the one field with these elements, or no field if there are none.
+func field(format string, elements []string) []string {
+	if len(elements) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf(format, strings.Join(elements, ", "))}
+}
+
+// scalar returns an address as a YAML value. Single quotes survive in a message that a container runtime quotes.
+func scalar(address string) string {
+	if strings.Contains(address, ":") {
+		return "'" + address + "'"
+	}
+	return address
+}

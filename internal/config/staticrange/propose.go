@@ -1,0 +1,54 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package staticrange
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Propose returns the grant that a namespace lacks for a request. ok is false if no grant would help, or if it would
+// give away another namespace's address.
+func (l List) Propose(network, namespace string, request *podnet.Static) (p granttext.Proposal, ok bool) {
+	p = granttext.Proposal{Network: network, Namespace: namespace, Subnets: l.Appliances.subnets(nil)}
+	for _, r := range l.Ranges {
+		p.Subnets = append(p.Subnets, r.Subnet)
+	}
+	for _, a := range request.All() {
+		if _, err := l.Ranges.find(namespace, a); err == nil {
+			continue
+		}
+		if l.Ranges.Contains(a) || l.Ranges.hasRole(a) {
+			return p, false
+		}
+		p.Addrs = append(p.Addrs, a)
+	}
+	if request != nil && request.Appliance != nil {
+		p.Privileges = beyond(request.Appliance.Privileges, l.Appliances.allowed(namespace, request.Virtual))
+	}
+	withProposal := append(Appliances{{Privileges: p.Privileges, Namespaces: []string{namespace}}}, l.Appliances...)
+	isOnLink := func(routed netip.Prefix) bool { return podnet.PrefixesCover(p.Subnets, routed) }
+	if withProposal.checkOwners(p.VirtualMACs) != nil || slices.ContainsFunc(p.RoutedPrefixes, isOnLink) {
+		return p, false
+	}
+	if len(p.VirtualMACs) > 0 && len(p.Addrs) > 0 && len(request.Virtual) > 0 && !slices.Contains(p.Addrs, request.Virtual[0]) {
+		p.Addrs = append(p.Addrs, request.Virtual[0]) // A grant with ranges gives its MAC addresses only to their virtual IPs.
+	}
+	return p, len(p.Addrs) > 0 || !p.IsEmpty()
+}
+
+// beyond returns the wanted privileges that are not allowed.
+func beyond(wanted, allowed podnet.Privileges) podnet.Privileges {
+	lacking := podnet.Privileges{
+		RoutedPrefixes: slices.DeleteFunc(slices.Clone(wanted.RoutedPrefixes), func(p netip.Prefix) bool { return podnet.PrefixesCover(allowed.RoutedPrefixes, p) }),
+		VirtualMACs:    slices.DeleteFunc(slices.Clone(wanted.VirtualMACs), func(mac string) bool { return slices.Contains(allowed.VirtualMACs, mac) }),
+	}
+	if wanted.Stations > allowed.Stations {
+		lacking.Stations = wanted.Stations
+	}
+	return lacking
+}
