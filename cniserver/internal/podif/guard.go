@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -43,8 +44,8 @@ type Guard struct {
 	log         *slog.Logger
 	// sourceFilterMu is held while rules for a lease are written, so that the rules for the newest lease are written last.
 	sourceFilterMu sync.Mutex
-	// steeringMu does the same for the steering rules.
-	steeringMu sync.Mutex
+	// steering does the same for the steering rules, with a lock for each sandbox.
+	steering keylock.Locks
 	// dropped holds the keys of the attachments whose dropped DHCP messages ReportDrops has yet to see.
 	dropped sync.Map
 }

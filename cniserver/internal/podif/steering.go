@@ -4,6 +4,7 @@
 package podif
 
 import (
+	"context"
 	"errors"
 	"net"
 	"net/netip"
@@ -37,13 +38,16 @@ const (
 	arpRequest         = 1
 )
 
-// steer writes an attachment's steering rules from the present records. It does nothing before Linux 5.17.
+// steer writes an attachment's steering rules from the present records. It does nothing before Linux 5.19.
 func (g *Guard) steer(a state.Attachment, netns *Netns) error {
-	if a.IsPassthrough() {
+	if a.IsPassthrough() || corruptsForwardedFrames() {
 		return nil
 	}
-	g.steeringMu.Lock()
-	defer g.steeringMu.Unlock()
+	unlock, err := g.steering.Lock(context.Background(), a.ContainerID, nil)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	a, ok := g.attachments.Get(a.Key())
 	if !ok {
 		return nil

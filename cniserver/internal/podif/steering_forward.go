@@ -5,6 +5,7 @@ package podif
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/google/nftables/binaryutil"
 	"github.com/google/nftables/expr"
@@ -15,6 +16,14 @@ import (
 
 // The nftables library lacks the expression fwd, so this file writes the netlink messages for the one rule that has it.
 // Duplicating a frame and dropping the original is no substitute, because a pod's TCP would take that for a failure to send.
+
+// corruptsForwardedFrames reports whether the kernel accepts fwd at the egress hook, but adds a second Ethernet header there.
+func corruptsForwardedFrames() bool {
+	var system unix.Utsname
+	_ = unix.Uname(&system) // it fails only for an invalid pointer
+	release := unix.ByteSliceToString(system.Release[:])
+	return strings.HasPrefix(release, "5.17.") || strings.HasPrefix(release, "5.18.")
+}
 
 // replaceForwardingChain writes a chain without a hook, which sends every frame out of one of a pod's interfaces.
 func replaceForwardingChain(netns *Netns, chain string, ifindex int) error {

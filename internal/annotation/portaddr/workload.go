@@ -9,10 +9,22 @@ import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 // through the interface with the best route. So the MAC addresses that a workload has on one NAD share their IP addresses.
 // Each address still has one owner, whose lease or grant decides how long the others may use it.
 
-// AreSiblings reports whether two entries of one pod, given by their keys, are different NICs on the same NAD. The same
-// policies apply to such NICs.
+// maxSharingNICs is how many of a pod's NICs on one NAD share their addresses. OVN's flows grow with the square of that.
+const maxSharingNICs = 8
+
+// AreSiblings reports whether two entries of one pod, given by their keys, are among its first NICs on the same NAD.
+// The same policies apply to such NICs.
 func AreSiblings(nadKey, other string) bool {
-	return nadKey != other && podnet.NADName(nadKey) == podnet.NADName(other)
+	return nadKey != other && podnet.NADName(nadKey) == podnet.NADName(other) && isSharingNIC(nadKey) && isSharingNIC(other)
+}
+
+func isSharingNIC(nadKey string) bool {
+	for n := range maxSharingNICs {
+		if nadKey == podnet.NADKey(podnet.NADName(nadKey), n) {
+			return true
+		}
+	}
+	return false
 }
 
 // SharedWith returns those of a workload's addresses that one of its MAC addresses or ports may use in addition to own.
