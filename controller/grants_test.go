@@ -183,3 +183,19 @@ func TestProposedGrantAllowsRequest(t *testing.T) {
 		}, fixture.NAD, pod, networkGrant(1), networkGrant(2, "[ns]", "[peer]", "10-192.0.2.19", "200"))
 	}
 }
+
+func TestMisspelledNetworkFreesNoAddress(t *testing.T) {
+	withGrants(t, "", func(b *grantBench) {
+		g := b.startAdopter("ns", 2)
+		g.adopt(10)
+		g.stop()
+		b.change(networkGrant(1, "ns/net", "ns/nett"))
+		b.stop()
+		b.start()
+		b.wantAnswerToNewPod("ns", "ns/nett doesn't exist")
+		b.change(entryPod("ns", 1, hasLease))
+		b.wantProblem("with a lease of the address", "kept for the stopped VM")
+		b.change("- NetworkGrant /g1")
+		b.wantProblem("without the grant", "")
+	}, fixture.NAD, networkGrant(1))
+}

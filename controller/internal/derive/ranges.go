@@ -26,6 +26,8 @@ type staticRanges struct {
 	grantsByNetwork map[string]map[string]*networkGrant
 	nadsByNetwork   map[string]map[string]bool
 	verdicts        map[string][]grantVerdict // by network
+	// misplaced holds the grants whose network is unknown, by the name that they give it. They may be meant for any other.
+	misplaced *factMap[string, []staticrange.Item]
 
 	// lists holds what all items add up to, by network. changed holds the networks for which that is out of date.
 	lists   *factMap[string, staticrange.List]
@@ -42,6 +44,7 @@ func newStaticRanges(st *State, configured []staticrange.Item) *staticRanges {
 		grantsByNetwork: map[string]map[string]*networkGrant{},
 		nadsByNetwork:   map[string]map[string]bool{},
 		verdicts:        map[string][]grantVerdict{},
+		misplaced:       facts.NewMap[string, []staticrange.Item](st.derivations, deepEqual),
 		lists:           facts.NewMap[string, staticrange.List](st.derivations, deepEqual),
 		changed:         map[string]bool{},
 	}

@@ -114,6 +114,7 @@ func (s *staticRanges) networkOfNAD(name string) string {
 // appendGrants judges the grants of a network, the oldest first, and appends them to the items that take precedence.
 func (s *staticRanges) appendGrants(items []staticrange.Item, network string) []staticrange.Item {
 	delete(s.verdicts, network)
+	var misplaced []staticrange.Item
 	for _, g := range slices.SortedFunc(maps.Values(s.grantsByNetwork[network]), (*networkGrant).compareAge) {
 		v := grantVerdict{grant: g, item: g.Item}
 		if g.Selector != nil {
@@ -123,7 +124,11 @@ func (s *staticRanges) appendGrants(items []staticrange.Item, network string) []
 		v.reason, v.item.Err = s.checkGrant(g, items)
 		s.verdicts[network] = append(s.verdicts[network], v)
 		items = append(items, v.item)
+		if v.reason == podevent.UnknownNetwork {
+			misplaced = append(misplaced, v.item)
+		}
 	}
+	s.misplaced.Set(network, misplaced, len(misplaced) > 0)
 	return items
 }
 

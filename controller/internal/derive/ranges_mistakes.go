@@ -4,6 +4,7 @@
 package derive
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -23,9 +24,14 @@ func (s *staticRanges) annotationError(network string) error {
 	return staticrange.Mistakes(annotated.items)
 }
 
-// voidItems returns the void items of a network, and those that name no network.
+// voidItems returns the void items of a network, and those that name no network or an unknown one.
 func (s *staticRanges) voidItems(network string) []staticrange.Item {
-	return slices.Concat(s.lists.Get(network).Void, s.lists.Get("").Void)
+	var misplaced []staticrange.Item
+	for _, items := range s.misplaced.All() {
+		misplaced = append(misplaced, items...)
+	}
+	slices.SortFunc(misplaced, func(a, b staticrange.Item) int { return cmp.Compare(a.Origin, b.Origin) })
+	return slices.Concat(s.lists.Get(network).Void, s.lists.Get("").Void, misplaced)
 }
 
 // mistakeAt returns the mistake of a void item that may be meant to have an address, or nil.
