@@ -64,7 +64,7 @@
 //
 // The target of a migration within the cluster has the kind of its source pod. It takes the address from that pod's
 // entry, or has none yet if the pod is in another cluster. It asks no DHCP server, and the controller keeps its port
-// disabled until the guest arrives.
+// on standby or disabled until the guest arrives.
 //
 // Each kind can have a veth pair or a virtual function (state.DeviceKind). plan rejects a virtual function on
 // vfio-pci for a plain pod, and every ADD if the daemon lacks CAP_NET_ADMIN, CAP_NET_RAW or CAP_SYS_ADMIN.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
@@ -123,7 +124,8 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 		if p.Name != name {
 			continue
 		}
-		port := &trace.Port{Name: name, Addresses: p.Addresses, PortSecurity: p.PortSecurity, Disabled: p.Enabled != nil && !*p.Enabled, Bound: l.bound(k)}
+		disabled := p.Enabled != nil && !*p.Enabled || derive.IsOnStandby(p)
+		port := &trace.Port{Name: name, Addresses: derive.AddressesOf(p), PortSecurity: p.PortSecurity, Disabled: disabled, Bound: l.bound(k)}
 		if l.learning.sb != nil {
 			b, _ := l.learning.sb.Binding(name)
 			port.Chassis = b.Chassis

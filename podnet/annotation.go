@@ -114,6 +114,9 @@ type Migration struct {
 	// of this attachment has been disabled, so that the port of that pod can be enabled. A
 	// controller writes it if the other port belongs to the controller of another zone.
 	YieldedTo types.UID `json:"yielded_to,omitempty"`
+	// Standby says that nothing in the pod sends from the guest's MAC address before the guest arrives, so the port can be
+	// enabled in advance. The node daemon writes it at the ADD of a migration's target.
+	Standby bool `json:"standby,omitempty"`
 }
 
 // Route is a route of an attachment. The default route is a gateway, never a Route.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -124,7 +125,7 @@ func (l *launcherPod) handOver(g *lab.Guest, name string, target *launcherPod) *
 	if got, want := target.nics[name].addr, l.nics[name].addr; got != want {
 		l.t.Fatalf("%s has %s in the target, want %s", name, got, want)
 	}
-	target.waitForPort(name, "disabled")
+	target.waitForPort(name, "on standby")
 	l.waitForGuestOnline(g)
 	l.waitForPort(name, "enabled")
 	target.receive(g, name)
@@ -144,15 +145,23 @@ func (l *launcherPod) attachments() []status.Attachment {
 	return status.Of(pod, func(string) bool { return true }, status.Problems{})
 }
 
-// waitForPort waits until the logical port of a NIC is "enabled" or "disabled".
+// waitForPort waits until the logical port of a NIC is "enabled", "disabled" or "on standby".
 func (l *launcherPod) waitForPort(name, want string) {
 	l.t.Helper()
 	l.eventually(func() string {
 		for _, a := range l.attachments() {
-			if a.MAC == l.nics[name].mac.String() && l.nbctl("lsp-get-enabled", a.Port) == want {
+			if a.MAC == l.nics[name].mac.String() && l.portState(a.Port) == want {
 				return ""
 			}
 		}
 		return fmt.Sprintf("the port of %s in %s is not %s", name, l.pod.Name, want)
 	})
+}
+
+func (w *world) portState(port string) string {
+	w.t.Helper()
+	if strings.Contains(w.nbctl("get", "Logical_Switch_Port", port, "external_ids"), "ovn-dhcp-ipam/standby") {
+		return "on standby"
+	}
+	return w.nbctl("lsp-get-enabled", port)
 }

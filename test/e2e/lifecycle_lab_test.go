@@ -72,15 +72,15 @@ type lifecycleWorld struct {
 }
 
 func newLifecycleWorld(t *testing.T) *lifecycleWorld {
-	w := newLifecycleSite(t)
+	w := newLifecycleSite(t, "")
 	w.startGuests()
 	return w
 }
 
-// newLifecycleSite returns a lifecycleWorld whose guests have not started.
-func newLifecycleSite(t *testing.T) *lifecycleWorld {
+// newLifecycleSite returns a lifecycleWorld whose guests have not started. ovn is lab.Options.OVN.
+func newLifecycleSite(t *testing.T, ovn string) *lifecycleWorld {
 	w := &lifecycleWorld{world: newWorld(t, site.Options{
-		Lab:            lab.Options{Nodes: 2, DNSMasqArgs: dualStack},
+		Lab:            lab.Options{OVN: ovn, Nodes: 2, DNSMasqArgs: dualStack},
 		ControllerArgs: []string{"--static-ranges", lifecycleRanges},
 	})}
 	w.changePhysAddr("add", outsideHost6)
@@ -108,15 +108,27 @@ func (w *lifecycleWorld) startGuests() {
 // haven't moved yet.
 func (w *lifecycleWorld) migrateGuests(meanwhile func()) {
 	w.t.Helper()
+	sources := w.attachTargets()
+	meanwhile()
+	w.moveGuests()
+	w.completeMigrations(sources)
+}
+
+// attachTargets attaches a target on the other node for each guest, and returns the sources.
+func (w *lifecycleWorld) attachTargets() (sources []*vm) {
+	w.t.Helper()
 	from, to := worldNode{w.world, w.node}, worldNode{w.world, 1 - w.node}
-	var sources []*vm
 	for _, g := range w.guests {
 		sources = append(sources, g.vm)
 		pod := g.machine.Target(from.name(), to.name())
 		w.must(w.PutPod(pod))
 		g.attach(g.home, g.machine, pod, to.node)
 	}
-	meanwhile()
+	return sources
+}
+
+func (w *lifecycleWorld) moveGuests() {
+	w.t.Helper()
 	var announcements []<-chan struct{}
 	for _, g := range w.guests {
 		m, err := g.guest.PrepareMigration(w.t.Context(), w.Lab, g.netns, g.call.IfName)
@@ -125,8 +137,15 @@ func (w *lifecycleWorld) migrateGuests(meanwhile func()) {
 		w.must(err)
 		announcements = append(announcements, announced)
 	}
+	for _, announced := range announcements {
+		<-announced
+	}
+}
+
+func (w *lifecycleWorld) completeMigrations(sources []*vm) {
+	w.t.Helper()
+	from, to := worldNode{w.world, w.node}, worldNode{w.world, 1 - w.node}
 	for i, g := range w.guests {
-		<-announcements[i]
 		to.markMigrationCompleted(g.vm)
 		from.deleteLauncher(sources[i], corev1.PodSucceeded)
 	}

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -35,7 +36,7 @@ func TestMigrationWithLateController(t *testing.T) {
 			h := from.startHypervisor(example)
 			station := h.startStation(1)
 			stationAddr := h.waitForPinned(station, 1)
-			target := to.attachTarget(h.vm, "target")
+			target := to.attachDisabledTarget(h.vm)
 			m, err := h.guest.PrepareMigration(t.Context(), w.Lab, target.netns, target.call.IfName)
 			w.must(err)
 
@@ -70,7 +71,7 @@ func TestLateMigrationWithoutGateway(t *testing.T) {
 	g := w.bootGuestOnline(source)
 	w.waitForReachable(source.addr.Addr().String())
 	w.pinOutsideHost(g)
-	target := to.attachTarget(source, "target")
+	target := to.attachDisabledTarget(source)
 	m, err := g.PrepareMigration(t.Context(), w.Lab, target.netns, target.call.IfName)
 	w.must(err)
 
@@ -95,6 +96,16 @@ func TestLateMigrationWithoutGateway(t *testing.T) {
 		}
 		return ""
 	})
+}
+
+// attachDisabledTarget attaches a target whose port is not on standby, as with an older controller.
+func (h worldNode) attachDisabledTarget(source *vm) *vm {
+	h.t.Helper()
+	target := h.attachTarget(source, "target")
+	h.editEntry(target.pod, "default/lan", func(e *podnet.Entry) { e.Migration = &podnet.Migration{} })
+	h.waitForPortAddresses(target.port(), "")
+	h.waitForFlows(h.node)
+	return target
 }
 
 // waitForTakeOver waits until none of the node's attachments awaits a guest.

@@ -103,7 +103,7 @@ func TestPodsAnnounceAddresses(t *testing.T) {
 // announces anything itself.
 func TestGuestsAnnounceAddresses(t *testing.T) {
 	t.Parallel()
-	w := newLifecycleSite(t)
+	w := newLifecycleSite(t, "")
 	host := w.startCachingHost()
 	host.rememberEarlierHolder("2001:db8:1::10", "2001:db8:1::50")
 	for i := byte(10); i < 255; i++ {

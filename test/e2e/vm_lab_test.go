@@ -188,21 +188,16 @@ func TestVMMigrationTarget(t *testing.T) {
 	if e, _ := w.entry(target, "default/lan"); len(e.Addrs) != 1 || e.Addrs[0] != addr || e.DHCP.State != "open" || !e.DHCP.Server.IsValid() {
 		t.Errorf("annotation entry %+v", e)
 	}
-	if got := w.nbctl("lsp-get-addresses", "default.lan_default_"+target.Name); got != "" {
-		t.Errorf("addresses of the target's port: %q", got)
-	}
-	if got := w.nbctl("lsp-get-enabled", "default.lan_default_"+target.Name); got != "disabled" {
-		t.Errorf("the target's port is %s", got)
-	}
-	if got := w.nbctl("lsp-get-port-security", "default.lan_default_"+target.Name); got != mac.String() {
-		t.Errorf("port security of the target's port: %q", got)
-	}
-	if got := w.nbctl("lsp-get-addresses", "default.lan_default_"+source.Name); got != mac.String()+" "+addr.Addr().String() {
-		t.Errorf("addresses of the source's port: %q", got)
+	sourcePort, targetPort := "default.lan_default_"+source.Name, "default.lan_default_"+target.Name
+	w.waitForPortAddresses(sourcePort, "unknown")
+	w.waitForPortAddresses(targetPort, "unknown")
+	if got, want := w.nbctl("lsp-get-port-security", targetPort), w.nbctl("lsp-get-port-security", sourcePort); got != want {
+		t.Errorf("port security of the target's port is %q, that of the source's %q", got, want)
 	}
 	// The migration fails: the target is deleted, and the source keeps its address.
 	call.Command = "DEL"
 	w.callCNI(1, call)
+	w.waitForPortAddresses(sourcePort, mac.String()+" "+addr.Addr().String())
 	w.attachMember("default", "later", 1, nil) // the server has handled any earlier message then
 	if log := w.Lab.DHCP.Log(); strings.Count(log, mac.String()) != said || w.lease(mac.String()) == nil {
 		t.Errorf("the DHCP server has heard of the migration:\n%s", log)

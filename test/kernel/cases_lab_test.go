@@ -37,6 +37,8 @@ var listedCases = slices.Concat(
 	// nftables has had its egress hook since Linux 5.16.
 	onNewKernels(casesOf("./cniserver/internal/podif", "TestGuard/pod's_end", "TestFragmentRules/pod's_end", "TestRateRules/pod's_end", "TestRulesFollowRename", "TestRouterRules", "TestStationRules", "TestBroadcastReplyRules", "TestBackupFilter")),
 	onNewKernels(casesOf("./test/e2e", "TestVirtualMAC")), // failovers with a virtual MAC address, and its rules
+	// The filter of a port on standby, and the flush of its conntrack zone.
+	onNewKernels(casesOf("./test/e2e", "TestSwitchover/23.03")),
 	// Conntrack picks up the connections of a migrated guest.
 	casesOf("./test/e2e", "TestConnectionsSurviveMigration/23.03"),
 	// The rules that steer packets to a sibling.

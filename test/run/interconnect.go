@@ -27,6 +27,7 @@ var interconnectTests = []string{
 	"TestMigrationToAnotherCluster",
 	"TestMigrationToAnotherNamespace",
 	"TestMigrationWithChangedNICs",
+	"TestSwitchover",
 	// Nodes
 	"TestNodeAddresses",
 	"TestRebootWithoutAPI",

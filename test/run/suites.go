@@ -163,6 +163,7 @@ var longTests = map[string][]string{
 		"TestMigrationWithLateAddress",
 		"TestMigrationWithLateController",
 		"TestMigrationWithLateRecord",
+		"TestSwitchoverOfEachSource",
 		// TestPodsAnnounceAddresses remains.
 		"TestGuestsAnnounceAddresses",
 		// TestWithoutEvents declines addresses too, and TestEventData fails an ADD for one.
@@ -187,6 +188,7 @@ var longTests = map[string][]string{
 		"TestVirtualMAC",
 		// The suite quick runs these without the race detector, and the other suites run them on OVN 25.03.
 		"TestMigration/23.03",
+		"TestSwitchover/23.03",
 		"TestNativeDHCP/23.03",
 		"TestPath/directory",
 		"TestGrantGuides",

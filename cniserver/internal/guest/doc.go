@@ -36,8 +36,9 @@
 // # Migration
 //
 // The port of a migration's target is watched from the ADD on, for the frames by which a guest announces itself
-// ([watcher.Announces]). The [Tracker] then first writes migration.arrived into the annotation: the guest is
-// unreachable until the controller has seen that. It takes the NIC's addresses from the annotation, and follows the guest
+// ([watcher.Announces]). Usually the port is on standby: OVN already forwards for it, and the node only has to announce the
+// guest (switchover.go). The [Tracker] also writes migration.arrived into the annotation, for which any other port
+// has to wait. It takes the NIC's addresses from the annotation, and follows the guest
 // from there. A NIC that is new in the target has no lease to take over. It is followed from the ADD on, but its guest
 // is absent ([watcher.State.Absent]) until the arrival, as in a pod that has not started yet.
 //

@@ -25,13 +25,17 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// sourceTimeout bounds the read of the source pod at an arrival, for which the guest waits.
+// sourceTimeout bounds the read of the source pod at an arrival. The guest waits for it unless its port is on standby.
 const sourceTimeout = 500 * time.Millisecond
 
 // migration is the part of a guestPort that follows a guest's way to it.
 type migration struct {
 	// awaited says that the node has not taken the guest over from another pod yet. hasArrived says that it is about to.
 	awaited, hasArrived bool
+	// lastEntry is the latest entry that the node has seen while it awaits the guest, or nil.
+	lastEntry *podnet.Entry
+	// cancelSwitchover ends the announcements that begin with the arrival. It is nil before that.
+	cancelSwitchover context.CancelFunc
 	// enabling says that OVN may not have enabled the port yet. It ends with the first round of announcements.
 	enabling bool
 	// announcing is nil unless the physical network has yet to learn where the guest is.
@@ -52,13 +56,16 @@ func (p *guestPort) markGuestArrived() {
 
 // resumeAfterMigration begins to follow the guest and its stations, after the annotation says that they have migrated here.
 func (p *guestPort) resumeAfterMigration(now time.Time, own watcher.State, others []state.Station) {
+	if p.cancelSwitchover != nil {
+		p.cancelSwitchover()
+	}
 	p.migration = migration{enabling: true, announcing: &announcing{due: now}}
 	own.Chooses = p.state.Chooses
 	p.follow(now, own, others)
 }
 
-// takeOverGuest writes into the annotation that a guest has migrated to an attachment, so that the controller enables the
-// port. The port then goes on from the addresses in the annotation.
+// takeOverGuest writes into the annotation that a guest has migrated to an attachment, so that the controller gives its
+// port the addresses. The port then goes on from the addresses in the annotation.
 func (g *Tracker) takeOverGuest(ctx context.Context, a state.Attachment) error {
 	if a.State == state.Leaving {
 		return nil

@@ -141,6 +141,9 @@ func (p *guestPort) onEntry(now time.Time, e podnet.Entry) {
 	if e.MAC.String() != p.record.MAC || e.DHCP.State == "" { // without a state, the entry is older than what the ADD has read
 		return
 	}
+	if p.awaited {
+		p.lastEntry = &e
+	}
 	if p.adoption != nil {
 		p.applyOffer(now, e)
 	}

@@ -34,6 +34,8 @@ const (
 type jobRunner interface {
 	runTask(context.Context, state.Attachment, portTask) (left portTask, err error)
 	announce(context.Context, state.Attachment, announcementRound) (confirmed []string, err error)
+	announceArrival(context.Context, state.Attachment, snapshot, *podnet.Entry)
+	endStandby(context.Context, state.Attachment)
 	sampleSources(context.Context, state.Attachment, *sampler.Forwarding)
 	checkAddressClaim(context.Context, state.Attachment, addressClaim) watcher.Sighting
 	checkAddress(context.Context, state.Attachment, adoption.Check) adoption.Result
@@ -218,6 +220,7 @@ func (g *guestPorts) advance(ctx context.Context, key string) {
 	}
 	// Each step returns when it is next due, or the zero Time. The last one writes what the others have changed.
 	steps := []func(*guestPort, time.Time) time.Time{
+		g.advanceSwitchover,
 		g.advanceAnnouncement, g.advanceLease, g.advanceClaimCheck, g.advanceAdoption, g.advanceKeptLease, g.advanceStations, g.advanceTask,
 	}
 	now, sleep := g.now(), longestSleep

@@ -25,7 +25,7 @@ const publishTimeout = 20 * time.Second
 // runTask runs a task for a guest's port, unless the attachment is being torn down. It returns the unfinished part.
 func (g *Tracker) runTask(ctx context.Context, a state.Attachment, t portTask) (left portTask, err error) {
 	key := a.Key()
-	if t.arrived { // the guest is unreachable until the annotation records its arrival
+	if t.arrived { // a port that is not on standby is disabled until the annotation records the arrival
 		err := g.takeOverGuest(ctx, a)
 		t.arrived = err != nil
 		return t, err

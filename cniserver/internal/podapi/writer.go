@@ -94,7 +94,11 @@ func (w *Writer) PublishMAC(ctx context.Context, a *state.Add) error {
 	if a.NeedsLeaseKeeper() && !a.Guest.Migrating && a.Lease.Addr.IsValid() {
 		return w.writeEntryForAdd(ctx, a, LeasedEntry(a.Attachment, a.Lease, nil))
 	}
-	return w.writeEntryForAdd(ctx, a, EntryWithoutLease(a.Attachment, ""))
+	e := EntryWithoutLease(a.Attachment, "")
+	if a.StandsBy() {
+		e.Migration = &podnet.Migration{Standby: true}
+	}
+	return w.writeEntryForAdd(ctx, a, e)
 }
 
 // PublishAddress writes the lease's address into the pod's annotation. The controller then restricts the logical port

@@ -65,6 +65,12 @@ func (g *Guard) Install(_ context.Context, a *state.Add, netns *Netns) error {
 	if err := installLeaseIndependentRules(a.Attachment, netns); err != nil {
 		g.LogFailure(a.Attachment, err)
 	}
+	if !a.StandsBy() {
+		return nil
+	}
+	if err := installStandbyFilter(a.Attachment); err != nil {
+		g.log.Warn("can't filter the frames for a migration's target: its guest may get some twice", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "err", err)
+	}
 	return nil
 }
 
@@ -186,6 +192,10 @@ func (g *Guard) Remove(_ context.Context, a state.Attachment) error {
 	if a.OVNAnswersGuest() {
 		err = errors.Join(err, deleteChain(a.HostIfName+sourceFilterSuffix))
 	}
+	if a.SourceVM != "" {
+		_, failure := RemoveStandbyFilter(a)
+		err = errors.Join(err, failure)
+	}
 	return err
 }
 
@@ -296,15 +306,20 @@ func addSet(conn *nftables.Conn, set nftables.Set, elements []nftables.SetElemen
 
 // openGuardTable creates guardTable if it is missing. The caller closes the connection.
 func openGuardTable(where ...nftables.ConnOption) (*nftables.Conn, *nftables.Table, error) {
+	return openTable(guardTable, where...)
+}
+
+// openTable creates a table if it is missing. The caller closes the connection.
+func openTable(name string, where ...nftables.ConnOption) (*nftables.Conn, *nftables.Table, error) {
 	conn, err := nftables.New(append(where, nftables.AsLasting(), nftables.WithSockOptions(enlargeBuffers))...)
 	if err != nil {
 		return nil, nil, fmt.Errorf("nftables: %w", err)
 	}
-	table := conn.AddTable(&nftables.Table{Name: guardTable, Family: nftables.TableFamilyNetdev})
+	table := conn.AddTable(&nftables.Table{Name: name, Family: nftables.TableFamilyNetdev})
 	// A kernel without nf_tables answers a batch once, but Flush waits for an answer to each message of it.
 	if err := conn.Flush(); err != nil {
 		closeLater(conn)
-		return nil, nil, fmt.Errorf("write nftables table %s: %w", guardTable, err)
+		return nil, nil, fmt.Errorf("write nftables table %s: %w", name, err)
 	}
 	return conn, table, nil
 }

@@ -28,6 +28,12 @@ func (v veth) plug(ctx context.Context, a *state.Add, netns *Netns) error {
 	if err := addVeth(netns, a.HostIfName, HostMAC(a.ContainerID, a.IfName), a.IfName, a.HWAddr, a.Conf.MTU); err != nil {
 		return err
 	}
+	if a.StandsBy() {
+		// The interface has the guest's MAC address, so one frame from the pod's kernel would divert the guest's traffic.
+		if err := netns.Do(func(ns.NetNS) error { return netdev.DisableIPStack(a.IfName) }); err != nil {
+			return err
+		}
+	}
 	if err := errors.Join(netns.setUpInterface(a), setUpNodeEnd(a.HostIfName)); err != nil {
 		return err
 	}

@@ -20,6 +20,9 @@ const (
 	openFlowVersion  = 4
 	openFlowHello    = 0
 	openFlowError    = 1
+	experimenter     = 4
+	barrierRequest   = 20
+	barrierReply     = 21
 	multipartRequest = 18
 	multipartReply   = 19
 	multipartFlows   = 1
@@ -81,22 +84,35 @@ func requestFlows(table byte, fields []byte) []byte {
 	))
 }
 
+// readReply returns the body of the next message of a kind. It skips all others, except for errors.
+func readReply(from io.Reader, kind byte) ([]byte, error) {
+	for {
+		header := make([]byte, openFlowHeaderLen)
+		if _, err := io.ReadFull(from, header); err != nil {
+			return nil, err
+		}
+		body := make([]byte, max(0, int(binary.BigEndian.Uint16(header[2:]))-openFlowHeaderLen))
+		if _, err := io.ReadFull(from, body); err != nil {
+			return nil, err
+		}
+		switch header[1] {
+		case openFlowError:
+			return nil, fmt.Errorf("ovs-vswitchd has rejected a request in OpenFlow 1.3 with error %x", body[:min(len(body), 4)])
+		case kind:
+			return body, nil
+		}
+	}
+}
+
 // readFlows reads the replies to requestFlows, and calls see with the statistics of each flow.
 func readFlows(from io.Reader, see func(flow []byte)) error {
 	be := binary.BigEndian
 	for {
-		header := make([]byte, openFlowHeaderLen)
-		if _, err := io.ReadFull(from, header); err != nil {
+		body, err := readReply(from, multipartReply)
+		if err != nil {
 			return err
 		}
-		body := make([]byte, max(0, int(be.Uint16(header[2:]))-openFlowHeaderLen))
-		if _, err := io.ReadFull(from, body); err != nil {
-			return err
-		}
-		if header[1] == openFlowError {
-			return fmt.Errorf("ovs-vswitchd has rejected a request in OpenFlow 1.3 with error %x", body[:min(len(body), 4)])
-		}
-		if header[1] != multipartReply || len(body) < multipartHeaderLen {
+		if len(body) < multipartHeaderLen {
 			continue
 		}
 		for flows := body[multipartHeaderLen:]; len(flows) > 0; {

@@ -141,9 +141,9 @@
 //
 // # Virtual machines
 //
-// Of a VM's pods, only the one in which the guest runs has a port with the addresses (migration.go). In a migration
-// between zones, the source port's controller goes first. It then writes migration.yielded_to, the UID of the target pod,
-// into the annotation, and the other controller waits for that.
+// Of a VM's pods, only the one in which the guest runs has a port with the addresses (migration.go). The port of a
+// migration's target is on standby (migration_standby.go), or else disabled. Between zones, a disabled one waits until the
+// source port's controller has written migration.yielded_to, the UID of the target pod, into the annotation.
 //
 // A NIC may have further stations, each with a MAC address and a lease of its own (input_stations.go, arbiter_stations.go).
 // Each is an element of the port's columns, and is open or pinned like a guest.

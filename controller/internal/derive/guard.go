@@ -108,10 +108,10 @@ func (g *spoofingGuards) addressSetsOfGuestPort(k rowgroup.Key, network string) 
 	for _, mac := range policy.OpenGuestsPadding() {
 		out = append(out, membership{group, open, mac})
 	}
-	now := g.rows.Get(k)
+	now := g.rows.Get(k).asForwarded()
 	next := now
 	if desired := g.podPorts.desiredPort(k); !desired.Keep {
-		next = summarizeRows(k, desired.Rows)
+		next = summarizeRows(k, desired.Rows).asForwarded()
 	}
 	for _, client := range now.clients() {
 		if client.needsAntiSpoofingACLs() && !next.hasMAC(client.mac) { // a previous MAC address stays restricted until the row has changed

@@ -20,7 +20,9 @@ type annotationEntry struct {
 	key rowgroup.Key
 	// isVM means that the pod runs a virtual machine.
 	isVM bool
-	mac  string
+	// standby is podnet.Migration.Standby.
+	standby bool
+	mac     string
 	// addrs are the attachment's IP addresses, IPv4 first and without duplicates. Each has the prefix length of its
 	// subnet. Adopted addresses are not among them: see input_addresses.go.
 	addrs    []netip.Prefix
@@ -87,6 +89,7 @@ func parseEntry(annotation podnet.AnnotationKey, networks podnet.Networks, nadKe
 	out.adoption = e.Adoption
 	if e.Migration != nil {
 		out.yieldedTo = string(e.Migration.YieldedTo)
+		out.standby = e.Migration.Standby
 	}
 	out.setClientID(out.ClientID)
 	out.stations, out.admission = stationEntries(e), e.Admission

@@ -13,10 +13,11 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// While a VM migrates, it has two pods, each with a port. Only the port of the pod in which the guest runs
-// (podnet.GuestPod) is enabled and has the addresses. The two ports swap roles in one transaction. If they are in two
-// zones, each with its own database and controller, the source pod's controller goes first: it disables its port, and
-// then records that in the source pod's annotation.
+// While a VM migrates, it has two pods, each with a port. The addresses belong to the port of the pod in which the guest
+// runs (podnet.GuestPod). Usually the target's port is on standby, and works without a further change
+// (migration_standby.go). Otherwise it is disabled, and the two ports swap roles in one transaction. If they are in two
+// zones, each with its own database and controller, the source pod's controller then goes first: it disables its port,
+// and records that in the source pod's annotation.
 
 // migrations decides which pod of a migrating VM has the enabled port.
 type migrations struct {
@@ -60,7 +61,9 @@ func (mig *migrations) stateOf(k rowgroup.Key, p *pod, e annotationEntry) migrat
 		return migrationState{disabled: waits, arrived: waits}
 	}
 	if guest == "" {
-		return migrationState{disabled: true} // the guest comes from another cluster
+		// The guest comes from another cluster, or the source pod has ended before the arrival was recorded. In that case
+		// the guest may already use a port on standby.
+		return migrationState{disabled: !mig.mayStandBy(e)}
 	}
 	other := mig.objects.pods.Get(guest)
 	if out, ok := mig.stateOfOVNKubeTarget(p, e, other); ok {
@@ -85,6 +88,9 @@ func (mig *migrations) stateOf(k rowgroup.Key, p *pod, e annotationEntry) migrat
 // disable the source pod's port. A target port that isn't enabled yet waits for that. It doesn't wait if the source pod
 // is deleted or on a dead node, because no guest runs there.
 func (mig *migrations) waitsForSourceZone(p *pod, e annotationEntry) bool {
+	if mig.mayStandBy(e) {
+		return false // the guest already uses the port
+	}
 	if !p.launcher.Target || mig.objects.locationOf(p) != inOurZone || mig.objects.podRunningGuest(p, "") != e.key.PodName() {
 		return false
 	}

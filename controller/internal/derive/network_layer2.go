@@ -40,6 +40,10 @@ func (layer2Layout) disabledPortAddresses() []string { return []string{placehold
 
 func (layer2Layout) hasNodePorts() bool { return true }
 
+// learnsLocations is false, because OVN learns nothing on ports with port security. It would send a copy of each frame
+// through a tunnel to every node that takes part in any migration on the network.
+func (layer2Layout) learnsLocations() bool { return false }
+
 func (l layer2Layout) gatewayAndServer() []netip.Addr {
 	return []netip.Addr{l.router.Gateway.Addr(), l.router.Server}
 }

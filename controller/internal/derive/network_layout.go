@@ -32,6 +32,9 @@ type topologyLayout interface {
 	subnets() []netip.Prefix
 	// hasNodePorts reports whether a node daemon needs a logical port of its own to send packets on the network.
 	hasNodePorts() bool
+	// learnsLocations reports whether the frames for a MAC address that no port lists go only to the node that has last
+	// sent from it.
+	learnsLocations() bool
 }
 
 // localnetLayout holds what is specific to the localnet topology, in which the switch is connected to the physical
@@ -46,6 +49,7 @@ func (localnetLayout) addPortIDs(map[string]string)    {}
 func (localnetLayout) disabledPortAddresses() []string { return nil }
 func (localnetLayout) gatewayAndServer() []netip.Addr  { return nil }
 func (localnetLayout) hasNodePorts() bool              { return false }
+func (localnetLayout) learnsLocations() bool           { return true }
 
 func (l localnetLayout) checkMAC(mac string) error {
 	if l.conf == nil {

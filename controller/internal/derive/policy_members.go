@@ -49,7 +49,7 @@ func (ps *policyObjects) membershipsFor(k rowgroup.Key, port policyView, p *pod)
 	}
 	for _, namespace := range []string{p.namespace, ""} {
 		for name, s := range selectorCandidatesForPod(ps, ps.setsByPods, namespaceOnNetwork{port.network, namespace}, p.labels) {
-			if s.local && port.port == "" || !s.selects(p, namespaceLabels) {
+			if s.local && port.port == "" || !s.local && port.standby || !s.selects(p, namespaceLabels) {
 				continue
 			}
 			key := rowgroup.AddressSet(port.network, name)

@@ -38,19 +38,27 @@ func (pp *podPorts) portOutcome(port admittedPort, problems []problem.Problem) O
 	if p.isOVNKubeTarget(e) {
 		pp.adaptToOVNKubeTarget(&out.Rows, port, migration)
 	}
-	addrs := slices.Concat(port.addrs, port.virtual)
-	for _, extension := range pp.extensionsOf(port) {
-		extension.addTo(&out, e.mac)
-		addrs = append(addrs, extension.shared...)
-	}
-	pp.shareAddresses(&out.Rows, port)
+	addrs := pp.addExtensions(&out, port)
 	if !migration.disabled || migration.arrived {
 		out.addrs = addrs
 	}
+	pp.prepareSwitchover(&out, port, migration)
 	if port.nad != nil {
 		out.Problems = append(out.Problems, ignoredSelectionProblems(k, p, port.nad)...)
 	}
 	return out
+}
+
+// addExtensions adds a port's privileges and shared addresses to its outcome. It returns the addresses by which policies
+// match the port.
+func (pp *podPorts) addExtensions(out *Outcome, port admittedPort) []netip.Addr {
+	addrs := slices.Concat(port.addrs, port.virtual)
+	for _, extension := range pp.extensionsOf(port) {
+		extension.addTo(out, port.entry.mac)
+		addrs = append(addrs, extension.shared...)
+	}
+	pp.shareAddresses(&out.Rows, port)
+	return addrs
 }
 
 // portRows returns the port of an attachment, and the ACLs for what it may send while its port security allows all IPv4

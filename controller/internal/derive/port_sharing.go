@@ -40,10 +40,11 @@ func (pp *podPorts) shareAddresses(rows *nbdb.Rows, port admittedPort) {
 // addressesOfSiblings returns the addresses that the pod's other ports on the same NAD may use.
 func (pp *podPorts) addressesOfSiblings(port admittedPort) (list portaddr.List) {
 	for _, e := range port.pod.entries {
-		if !portaddr.AreSiblings(port.key.NADKey(), e.key.NADKey()) {
+		if !portaddr.AreSiblings(port.entry.key.NADKey(), e.key.NADKey()) {
 			continue
 		}
-		if sibling, _, ok := pp.admitPort(e.key); ok && sibling.network == port.network {
+		isRemote := pp.objects.locationOf(port.pod) == inOtherZone // as the source of a port on standby can be
+		if sibling, _, ok := pp.admitPort(e.key); isRemote || ok && sibling.network == port.network {
 			list = append(list, pp.arbiter.allowedOnPort(port.pod, e, port.network)...)
 		}
 	}

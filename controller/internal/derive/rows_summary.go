@@ -27,6 +27,8 @@ type rowSummary struct {
 	// open means that port_security allows the port all IPv4 addresses. disabled means that OVN forwards nothing for the
 	// port.
 	open, disabled bool
+	// standby is read through asForwarded. A port on standby counts as disabled.
+	standby standbySummary
 	// dhcpOptionsUUID is the UUID of the row with which OVN answers the port's guest; "" for none.
 	dhcpOptionsUUID string
 	portTraits
@@ -122,7 +124,7 @@ func summarizeRows(k rowgroup.Key, owned nbdb.Rows) rowSummary {
 		h.disabled = p.Enabled != nil && !*p.Enabled
 		guest = p.Options[optionNoAnnouncement] != ""
 		security := ownElements(p, p.PortSecurity)
-		own := slices.Concat(ownElements(p, p.Addresses), security)
+		own := slices.Concat(ownElements(p, AddressesOf(p)), security)
 		if len(own) > 0 && own[0] == placeholderMAC {
 			own = own[1:]
 		}
@@ -133,6 +135,9 @@ func summarizeRows(k rowgroup.Key, owned nbdb.Rows) rowSummary {
 		h.open = allowsAnyIPv4(security)
 		if p.ExternalIDs[isolatedKey] != "" {
 			h.disabled, h.addrs = true, ""
+		}
+		if IsOnStandby(p) {
+			h = h.onStandby()
 		}
 	}
 	h.portTraits = portTraitsOf(h, guest)

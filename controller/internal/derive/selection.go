@@ -43,6 +43,9 @@ type policyView struct {
 	unknownAddresses bool
 	// attaching means that the port belongs to a pod without a VM, and has yet to get its first address.
 	attaching bool
+	// standby means that addrs still belong to the source of a migration. They then count only for the sets that hold this
+	// zone's own ports, so that a QoS applies from the guest's first packet here.
+	standby bool
 }
 
 // policyViewOf returns how policies see the port of an active pod, as it is or is about to be. A port that must be
@@ -63,6 +66,7 @@ func (sel *portPolicyMatcher) policyViewOf(k rowgroup.Key) policyView {
 		out = policyView{network: row.ExternalIDs[sel.networks.idPrefix+"network"], port: row.Name, addrs: podnet.Texts(d.addrs)}
 		e, _ := p.entry(k)
 		out.attaching = p.vm == "" && p.isAttaching(e)
+		out.standby = IsOnStandby(row)
 	case d.Keep && row.present:
 		out.addrs = row.allAddrs()
 		out.unknownAddresses = row.unknownAddresses

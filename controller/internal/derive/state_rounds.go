@@ -137,7 +137,7 @@ func (st *State) membershipsOf(k rowgroup.Key) []membership {
 		return out
 	}
 	mayOpen := e.guestSetsIPv4() || e.maxStations() > 0
-	if mayOpen && st.objects.locationOf(p) == inOurZone || p.vm != "" && h.needsAntiSpoofingACLs() || h.openStations != "" {
+	if mayOpen && st.objects.locationOf(p) == inOurZone || p.vm != "" && h.asForwarded().needsAntiSpoofingACLs() || h.openStations != "" {
 		out = append(out, st.guards.addressSetsOfGuestPort(k, network)...)
 	}
 	if known {

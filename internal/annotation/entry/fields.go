@@ -59,6 +59,7 @@ var Fields = []Field{
 	{"dhcp.stored_lease", Controller, []Occasion{Consuming}},
 
 	{"migration.arrived", Node, nil},
+	{"migration.standby", Node, nil},
 	{"migration.yielded_to", Controller, nil},
 
 	{"static.addresses", Node, nil},
