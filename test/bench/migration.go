@@ -23,8 +23,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// gapGoals maps the number of zones to the goal for the longest gap, as a multiple of the gap on a Linux bridge.
-var gapGoals = map[int]float64{1: 1.3, 2: 1.5}
+// gapGoal is the goal for the longest gap, as a multiple of the gap on a Linux bridge.
+const gapGoal = 1.3
 
 // place is a node of a site.
 type place struct {
@@ -49,7 +49,7 @@ type traveler struct {
 	addr   netip.Addr
 	stream *lab.Stream
 	// lost and gaps have, for each migration, the pings without an answer and the longest time
-	// without one, in the direction in which it was worse.
+	// without an answer to a probe, in the direction in which it was worse.
 	lost []int
 	gaps times.Times
 }
@@ -57,7 +57,7 @@ type traveler struct {
 // migration measures what a guest's connections miss while it migrates, with one northbound
 // database and with one for each zone.
 func (b *bench) migration(ctx context.Context) error {
-	migrations := b.sized(6, 1)
+	migrations := b.sized(15, 1)
 	t := table{title: fmt.Sprintf("A guest that migrates %d times, under traffic: the Kubernetes API, two nodes, OVN, a DHCP server", migrations)}
 	for _, zones := range []int{1, 2} {
 		if err := b.migrationIn(ctx, zones, migrations, &t); err != nil {
@@ -99,8 +99,8 @@ func (b *bench) migrationIn(ctx context.Context, zones, migrations int, t *table
 		return err
 	}
 	t.add(
-		latency(fmt.Sprintf("zones: %d, longest time without an answer to a ping", zones), ours.gaps, "on a Linux bridge", bridged.gaps).
-			atMost(gapGoals[zones]),
+		latency(fmt.Sprintf("zones: %d, longest time without an answer to a probe, of one every millisecond", zones), ours.gaps, "on a Linux bridge", bridged.gaps).
+			atMost(gapGoal),
 		row{figure: fmt.Sprintf("zones: %d, pings of full size lost in each migration, of one every 10 ms", zones), got: list(ours.lost), yardstick: "on a Linux bridge " + list(bridged.lost)}.
 			withGoal(goal("≤ 10", ours.lost, 10)),
 	)
@@ -247,7 +247,15 @@ func (t *traveler) migrate(ctx context.Context, to *lab.Lab, netns string, delet
 	if err != nil {
 		return err
 	}
-	if _, err := worstOf(ctx, 20, toGuest, fromGuest); err != nil {
+	if _, err := mostLost(ctx, 20, toGuest, fromGuest); err != nil {
+		return err
+	}
+	stopToGuest, err := startProbes(ctx, t.lab.PhysNetns(), t.addr)
+	if err != nil {
+		return err
+	}
+	stopFromGuest, err := startProbes(ctx, t.lab.NetnsPath(t.Netns), t.lab.Phys.Gateway)
+	if err != nil {
 		return err
 	}
 	announced, err := move.Move()
@@ -262,14 +270,15 @@ func (t *traveler) migrate(ctx context.Context, to *lab.Lab, netns string, delet
 	if err := t.stream.Flows(ctx); err != nil {
 		return err
 	}
-	worst, err := worstOf(ctx, 1, toGuest, fromGuest)
-	t.lost, t.gaps = append(t.lost, worst.Lost), append(t.gaps, worst.Gap)
+	t.gaps = append(t.gaps, max(stopToGuest(), stopFromGuest()))
+	lost, err := mostLost(ctx, 1, toGuest, fromGuest)
+	t.lost = append(t.lost, lost)
 	return errors.Join(err, toGuest.Stop(), fromGuest.Stop())
 }
 
-// worstOf waits for a number of further answers to each of the pings. It returns the highest loss and the longest gap
-// since the previous call.
-func worstOf(ctx context.Context, further int, pings ...*lab.Pings) (worst lab.PingResult, err error) {
+// mostLost waits for a number of further answers to each of the pings. It returns the highest loss since
+// the previous call.
+func mostLost(ctx context.Context, further int, pings ...*lab.Pings) (lost int, err error) {
 	results := make([]lab.PingResult, len(pings))
 	var g errgroup.Group
 	for i, p := range pings {
@@ -280,8 +289,7 @@ func worstOf(ctx context.Context, further int, pings ...*lab.Pings) (worst lab.P
 	}
 	err = g.Wait()
 	for _, r := range results {
-		worst.Lost = max(worst.Lost, r.Lost)
-		worst.Gap = max(worst.Gap, r.Gap)
+		lost = max(lost, r.Lost)
 	}
-	return worst, err
+	return lost, err
 }
