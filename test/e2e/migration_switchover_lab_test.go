@@ -190,3 +190,26 @@ func TestSwitchoverOfEachSource(t *testing.T) {
 		w.checkGuests("after the migration")
 	})
 }
+
+// TestSwitchoverAfterNewLease moves a guest before its old node has announced its new lease. That node must then leave the
+// traffic where it is, although no controller disables its port.
+func TestSwitchoverAfterNewLease(t *testing.T) {
+	t.Parallel()
+	from, to := startTwoNodes(t)
+	source := from.newVM("vm1", from.node)
+	target := to.attachTarget(source, "target")
+	from.waitForFlows(to.node)
+	from.must(from.StopController(0, syscall.SIGKILL))
+	g := from.bootGuestOnline(source)
+	m, err := g.PrepareMigration(t.Context(), to.Lab, target.netns, target.call.IfName)
+	to.must(err)
+	announced, err := m.Move()
+	to.must(err)
+	to.waitForMACLearned(source.mac)
+	assertNotDiverted := from.watchMACStaysAway(source.mac)
+	<-announced
+	pings := to.startPings(g.Netns, to.Lab.Phys.Gateway)
+	to.waitForPingReplies("from the guest", pings, 400) // these outlast the delay of the announcement
+	to.must(pings.Stop())
+	assertNotDiverted()
+}

@@ -163,6 +163,7 @@ var longTests = map[string][]string{
 		"TestMigrationWithLateAddress",
 		"TestMigrationWithLateController",
 		"TestMigrationWithLateRecord",
+		"TestSwitchoverAfterNewLease",
 		"TestSwitchoverOfEachSource",
 		// TestPodsAnnounceAddresses remains.
 		"TestGuestsAnnounceAddresses",

@@ -93,7 +93,7 @@ func (n *Announcer) AnnounceUntilSeen(ctx context.Context, a *state.Add, link *d
 func (n *Announcer) PlanForVM(a *state.Add) {
 	for _, announcement := range n.pendingInAdd(a) {
 		isInUse := announcement.Source == portaddr.Lease && a.GuestAddressInUse
-		if isInUse || announcement.Source == portaddr.Adopted || a.AwaitsMigration() {
+		if isInUse || announcement.Source == portaddr.Adopted || a.Guest.Migrating {
 			n.record(a.Key(), announcement.finished())
 		}
 	}
@@ -129,6 +129,11 @@ func (n *Announcer) announceNew(ctx context.Context, a state.Attachment) (next t
 }
 
 func (n *Announcer) openAndTry(ctx context.Context, a state.Attachment, due []announcement) error {
+	if a.IsVM() { // the port of a guest that has migrated away is enabled until a controller learns of that
+		if err := podif.CheckGuestAttached(a); err != nil {
+			return err
+		}
+	}
 	link, err := podif.OpenPodEnd(a)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@
 package podif
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -72,4 +73,29 @@ func WasBridged(a state.Attachment) (bool, error) {
 		return false, err
 	}
 	return link.Attrs().MasterIndex != 0 || link.Attrs().Name != a.IfName, nil
+}
+
+// CheckGuestAttached returns an error if the pod's interface is on a bridge that has no other port with a carrier. The guest's
+// tap device has one only while QEMU runs.
+func CheckGuestAttached(a state.Attachment) error {
+	netns, err := OpenNetns(a.Netns)
+	if err != nil {
+		return err
+	}
+	defer netns.Close()
+	own, err := netns.podEnd(a)
+	if err != nil || own.Attrs().MasterIndex == 0 {
+		return err
+	}
+	links, err := netns.LinkList()
+	if err != nil {
+		return fmt.Errorf("list the pod's interfaces: %w", err)
+	}
+	for _, link := range links {
+		port := link.Attrs()
+		if port.MasterIndex == own.Attrs().MasterIndex && port.Index != own.Attrs().Index && port.RawFlags&unix.IFF_LOWER_UP != 0 {
+			return nil
+		}
+	}
+	return errors.New("no guest is attached to the pod's bridge")
 }
