@@ -19,6 +19,8 @@ import (
 
 	"github.com/containernetworking/plugins/pkg/ns"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // socketHost is a network namespace with one of its addresses, at which tests use the kernel's TCP and UDP.
@@ -55,10 +57,12 @@ func (h socketHost) inNetns(do func() error) error {
 func (h socketHost) connect(server socketHost, port uint16) tcpConnection {
 	h.t.Helper()
 	var listener net.Listener
-	h.must(server.inNetns(func() (err error) {
+	listen := func() (err error) {
 		listener, err = (&net.ListenConfig{KeepAlive: -1}).Listen(h.t.Context(), "tcp", netip.AddrPortFrom(server.addr, port).String())
 		return err
-	}))
+	}
+	// A process that a parallel test has just forked can still hold the previous listener on this port.
+	poll.Eventually(h.t, func() error { return server.inNetns(listen) })
 	defer listener.Close()
 	client, err := h.dial(0, server, port, waitTimeout)
 	h.must(err)
