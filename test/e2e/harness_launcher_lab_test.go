@@ -125,7 +125,11 @@ func (l *launcherPod) handOver(g *lab.Guest, name string, target *launcherPod) *
 	if got, want := target.nics[name].addr, l.nics[name].addr; got != want {
 		l.t.Fatalf("%s has %s in the target, want %s", name, got, want)
 	}
-	target.waitForPort(name, "on standby")
+	if target.pod.Namespace == l.pod.Namespace {
+		target.waitForPort(name, "on standby")
+	} else {
+		target.waitForPort(name, "disabled")
+	}
 	l.waitForGuestOnline(g)
 	l.waitForPort(name, "enabled")
 	target.receive(g, name)

@@ -49,7 +49,7 @@ func testNamespaceChange(a, b worldNode) {
 	moved := kubevirt.New("new", "moved", "new/shared")
 	neverThere := b.watchMACStaysAway(g.MAC)
 	cancelled := b.launch(moved, source.beginMigrationTo(moved, b), theirs)
-	cancelled.waitForPort("nic1", "on standby")
+	cancelled.waitForPort("nic1", "disabled")
 	source.waitForGuestOnline(g)
 	b.deleteLauncher(cancelled.nics["nic1"], corev1.PodFailed)
 	source.waitForGuestOnline(g)

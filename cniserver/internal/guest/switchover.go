@@ -5,11 +5,13 @@ package guest
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -44,11 +46,21 @@ func (g *Tracker) endStandby(ctx context.Context, a state.Attachment) {
 	// The take-over of a guest whose addresses the node doesn't follow replaces its port, which cancels ctx.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
 	defer cancel()
-	wasOnStandby, err := podif.RemoveStandbyFilter(a)
-	if wasOnStandby {
-		err = g.vswitch.FlushConnections(ctx, a)
+	hadFilter, err := podif.RemoveStandbyFilter(a)
+	if hadFilter || a.AwaitsMigration() { // a guest that the node doesn't follow seems to arrive at each start of the daemon
+		err = errors.Join(err, g.flushConnections(ctx, a))
 	}
 	if err != nil {
 		g.log.Warn("can't reset the port of a migrated guest; its connections with pods on this node may stall", "key", a.Key(), "err", err)
+	}
+}
+
+// flushConnections tries to empty a port's conntrack zone until ctx ends.
+func (g *Tracker) flushConnections(ctx context.Context, a state.Attachment) error {
+	for {
+		err := g.vswitch.FlushConnections(ctx, a)
+		if err == nil || backoff.Sleep(ctx, firstRetry) != nil {
+			return err
+		}
 	}
 }

@@ -72,10 +72,11 @@ func (a *Add) WatchesPort() bool { return a.Conf.Learn != podnet.LearnOff || !a.
 // IsMigrationTarget reports whether a running guest will migrate to the pod, with or without this NIC.
 func (a *Add) IsMigrationTarget() bool { return a.Guest.Target || a.Guest.Migrating }
 
-// StandsBy reports whether the port is to be enabled before the guest migrates to it. That needs a source pod that shows the
-// guest's addresses, a port on which the node hears the guest, and a physical network that learns where the guest is.
+// StandsBy reports whether the port is to be enabled before the guest migrates to it. That needs a source pod of the same
+// VM, a port on which the node hears the guest, and a physical network that learns where the guest is.
 func (a *Add) StandsBy() bool {
-	return a.Guest.Target && a.Guest.SourcePod != "" && !a.HasVF() && !a.Segment().IsRouted()
+	hasOwnSource := a.Guest.SourcePod != "" && a.Guest.SourceVM == a.Namespace+"/"+a.Guest.VM
+	return a.Guest.Target && hasOwnSource && !a.HasVF() && !a.Segment().IsRouted()
 }
 
 // Guest holds what an ADD has learned about a VM, mostly from the VM's other pods.

@@ -45,7 +45,7 @@ func (mig *migrations) mayStandBy(e annotationEntry) bool {
 // hasStandbyTarget reports whether a port in any zone is on standby for the guest of a port.
 func (mig *migrations) hasStandbyTarget(port admittedPort) bool {
 	return port.layout.learnsLocations() && mig.networks.anyOtherPodOfNIC(port.pod, port.entry, func(other *pod, theirs annotationEntry) bool {
-		return other.launcher.Awaited() && mig.mayStandBy(theirs)
+		return other.namespace == port.pod.namespace && other.launcher.Awaited() && mig.mayStandBy(theirs)
 	})
 }
 
@@ -55,7 +55,9 @@ func (pp *podPorts) prepareSwitchover(out *Outcome, port admittedPort, migration
 		pp.unlistAddresses(&out.Rows, port)
 		return
 	}
-	if source, ok := pp.networks.migrationSource(port.pod, port.entry); ok && pp.migrations.mayStandBy(port.entry) {
+	// A target in another namespace must not use the source's grants and its place in address sets under other policies.
+	source, ok := pp.networks.migrationSource(port.pod, port.entry)
+	if ok && source.key.Namespace() == port.key.Namespace() && pp.migrations.mayStandBy(port.entry) {
 		pp.putOnStandby(out, port, source)
 	}
 }
