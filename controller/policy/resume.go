@@ -25,12 +25,16 @@ import (
 // entries can look like replies too, and must stop passing when their rule is removed.
 const labelResumed = 1
 
+// matchTCP has to accompany each test of tcp.flags. With OVN's option acl_ct_translation, that field implies only the protocol
+// of the conntrack entry. Open vSwitch then leaves the flags out of the flow without an error, and a SYN would match.
+const matchTCP = "ip.proto == 6"
+
 // matchResumed matches a segment with ACK and without SYN that has no conntrack entry, and the later segments without SYN.
-var matchResumed = fmt.Sprintf("((ct.new && tcp.flags == 0x10/0x12) || (ct_label.label == %d && tcp.flags == 0/0x2))", labelResumed)
+var matchResumed = fmt.Sprintf("%s && ((ct.new && tcp.flags == 0x10/0x12) || (ct_label.label == %d && tcp.flags == 0/0x2))", matchTCP, labelResumed)
 
 // matchStrayReset matches a RST that has no conntrack entry. A host answers a stray segment with one. Unlike Linux, the
 // userspace datapath would make an entry for it, whose replies go in the forbidden direction and pass before any ACL.
-const matchStrayReset = "ct.new && tcp.flags == 0x4/0x4"
+const matchStrayReset = matchTCP + " && ct.new && tcp.flags == 0x4/0x4"
 
 // resumingACL returns an ACL that lets conntrack pick up the matching connections of a port group.
 func resumingACL(group string, d Direction, match string, externalIDs map[string]string) nbdb.ACL {
