@@ -53,13 +53,12 @@ func (a announcement) finished() announcement {
 // schedule holds the announcements of one attachment, including the finished ones.
 type schedule []announcement
 
-// withAddresses returns the schedule for an attachment's present addresses. It forgets those that the attachment has lost,
-// since another host may use them before they come back. An IPv6 address that is derived from the MAC address can't have
-// had another one, and a virtual IP is announced by the member that takes it.
+// withAddresses returns the schedule for an attachment's present addresses. It forgets those that are no longer confirmed,
+// since another host may use them before they come back.
 func (s schedule) withAddresses(now time.Time, a state.Attachment, addrs portaddr.List) (next schedule) {
-	for _, addr := range addrs.Own() {
+	for _, addr := range addrs {
 		mac, err := net.ParseMAC(addr.MAC)
-		if err != nil || addr.Addr().Is6() && (!addr.Addr().IsGlobalUnicast() || podif.IsEUI64(addr.Addr(), mac)) {
+		if err != nil || !needsAnnouncement(addr, mac) {
 			continue
 		}
 		n := announcement{Address: addr, mac: mac, due: now}
@@ -74,10 +73,20 @@ func (s schedule) withAddresses(now time.Time, a state.Attachment, addrs portadd
 	return next
 }
 
-// pending returns the unfinished announcements of confirmed addresses, the earliest first.
+// needsAnnouncement reports whether the node announces an address. A virtual IP is announced by the member that takes it, and
+// an IPv6 address that is derived from the MAC address can't have had another one.
+func needsAnnouncement(addr portaddr.Address, mac net.HardwareAddr) bool {
+	if addr.Phase != portaddr.Confirmed || addr.IsShared() {
+		return false
+	}
+	ip := addr.Addr()
+	return ip.Is4() || ip.IsGlobalUnicast() && !podif.IsEUI64(ip, mac)
+}
+
+// pending returns the unfinished announcements, the earliest first.
 func (s schedule) pending() (pending []announcement) {
 	for _, a := range s {
-		if a.Phase == portaddr.Confirmed && a.tries < maxTries {
+		if a.tries < maxTries {
 			pending = append(pending, a)
 		}
 	}

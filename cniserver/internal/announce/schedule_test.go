@@ -54,3 +54,21 @@ func TestAddressIsAnnouncedAgainWhenItComesBack(t *testing.T) {
 		t.Errorf("an address that has come back has the announcements %+v, want one", pending)
 	}
 }
+
+func TestLeaseIsAnnouncedAfterEachConfirmation(t *testing.T) {
+	bound := confirmed(stationMAC, "192.0.2.10/24", portaddr.Lease)
+	open := bound
+	open.Phase = portaddr.Unconfirmed
+	var s schedule
+	now := time.Now()
+	for range 2 {
+		s = scheduleOf(s, now, open)
+		now = now.Add(time.Minute)
+		s = scheduleOf(s, now, bound)
+		pending := s.pending()
+		if len(pending) != 1 || pending[0].due.Sub(now) != declineTime {
+			t.Fatalf("got %+v, want one announcement %v after %v", pending, declineTime, now)
+		}
+		s.record(pending[0].finished())
+	}
+}
