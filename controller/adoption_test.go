@@ -117,7 +117,15 @@ func (g adopter) wantAdopted(hosts ...int) {
 	if got := g.entry().Adoption.Addrs(); !slices.Equal(got, prefixes) {
 		g.b.t.Errorf("%s is granted %v, want %v", g.name, got, prefixes)
 	}
-	if got := g.b.port("adopted", g.key().PortName()).Addresses[0]; got != row {
+	port := g.b.port("adopted", g.key().PortName())
+	got := port.Addresses[0]
+	if len(hosts) > 1 {
+		if want := g.mac + " " + hostAddr(hosts[0]).String(); got != want {
+			g.b.t.Errorf("OVN may answer ARP for %q, want only %q", got, want)
+		}
+		got = g.mac + " " + port.ExternalIDs["ovn-dhcp-ipam/own-addresses"]
+	}
+	if got != row {
 		g.b.t.Errorf("the port of %s has %q, want %q", g.name, got, row)
 	}
 }
@@ -724,7 +732,7 @@ func TestReleasedLeaseOfAdoptingGuestIsForgotten(t *testing.T) {
 			e.DHCP.Expires = time.Now().Add(time.Hour)
 		})
 		g.adopt(10)
-		b.wantPort("with the lease", mac1+" 192.0.2.100 192.0.2.10", mac1+" 192.0.2.100 192.0.2.10 0.0.0.0")
+		b.wantPort("with the lease", mac1+" 192.0.2.100", mac1+" 192.0.2.100 192.0.2.10 0.0.0.0")
 		g.edit(func(e *podnet.Entry) { e.Addrs, e.DHCP.Expires = nil, time.Time{} })
 		g.stop()
 		if dhcp := b.startAdopter("ns", 1).entry().DHCP; dhcp.Former.IsValid() || dhcp.Stored != nil {

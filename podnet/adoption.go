@@ -28,7 +28,8 @@ type Adoption struct {
 	Ranges []AdoptionRange `json:"ranges,omitempty"`
 	// Granted are the addresses that the NIC has adopted, in this pod or an earlier one, the oldest first.
 	Granted []AdoptedAddress `json:"granted,omitempty"`
-	// Rejected are the answers to claims that are not granted. Each stays until the node daemon withdraws its claim.
+	// Rejected are the answers to claims that are not granted. One without a Takeover stays until the node daemon
+	// withdraws its claim.
 	Rejected []RejectedClaim `json:"rejected,omitempty"`
 	// Learned are addresses from which OVN has seen ARP of a guest with Claims.Unseen. The node daemon checks and claims
 	// them as if it had seen that ARP itself.
@@ -57,6 +58,8 @@ type RejectedClaim struct {
 	Addr netip.Addr `json:"address"`
 	// Message names the address, the cause and the remedy.
 	Message string `json:"message"`
+	// Takeover is set if the guest can have the address once its holder is silent.
+	Takeover Takeover `json:"takeover,omitzero"`
 }
 
 // Claims is the node daemon's part of an entry with an Adoption. The controller only reads it.
@@ -67,6 +70,8 @@ type Claims struct {
 	// Abandoned are granted addresses for which the guest no longer answers. The node daemon removes an address once it
 	// is no longer granted, or when the guest uses it again.
 	Abandoned []netip.Addr `json:"abandoned,omitempty"`
+	// Takeovers are the offers for Addrs that the node daemon has accepted.
+	Takeovers []Takeover `json:"takeovers,omitempty"`
 	// Unseen says that the guest's frames may bypass the node, so that OVN has to learn its addresses.
 	Unseen bool `json:"unseen,omitempty"`
 }
@@ -147,12 +152,17 @@ func (c Claims) IsZero() bool { return c.Equal(Claims{}) }
 
 // Equal reports whether both say the same.
 func (c Claims) Equal(other Claims) bool {
-	return c.Unseen == other.Unseen && slices.Equal(c.Addrs, other.Addrs) && slices.Equal(c.Abandoned, other.Abandoned)
+	return c.Unseen == other.Unseen && slices.Equal(c.Addrs, other.Addrs) && slices.Equal(c.Abandoned, other.Abandoned) &&
+		slices.Equal(c.Takeovers, other.Takeovers)
 }
 
 // Validate returns an error if no node daemon can have written c.
 func (c Claims) Validate() error {
-	return cmp.Or(checkHosts("addresses", c.Addrs), checkHosts("abandoned", c.Abandoned))
+	var takenOver []netip.Addr
+	for _, t := range c.Takeovers {
+		takenOver = append(takenOver, t.Addr)
+	}
+	return cmp.Or(checkHosts("addresses", c.Addrs), checkHosts("abandoned", c.Abandoned), checkHosts("takeovers", takenOver))
 }
 
 // checkHosts returns an error unless a field lists a few different addresses of hosts.

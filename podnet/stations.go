@@ -27,13 +27,15 @@ type Station struct {
 	Server   netip.Addr   `json:"server,omitzero"`
 	ClientID string       `json:"client_id,omitempty"`
 	Expires  time.Time    `json:"expires,omitzero"`
+	// Term is that of the Takeover which the node daemon has accepted for the station, or 0.
+	Term int `json:"term,omitempty"`
 }
 
 // Admission is the controller's answer to the stations of an entry. The node daemon only reads it.
 type Admission struct {
 	// Admitted are the MAC addresses of the stations that the port has. Only these count as taken in other zones.
 	Admitted []string `json:"admitted,omitempty"`
-	// Rejected are the other stations. Each stays until the node daemon removes the station from the entry.
+	// Rejected are the other stations. One without a Takeover stays until the node daemon removes the station from the entry.
 	Rejected []RejectedStation `json:"rejected,omitempty"`
 	// Conflicting are those of the admitted stations that may not use their address, because another client has it.
 	Conflicting []string `json:"conflicting,omitempty"`
@@ -44,6 +46,8 @@ type RejectedStation struct {
 	MAC string `json:"mac"`
 	// Message names the MAC address, the cause and the remedy.
 	Message string `json:"message"`
+	// Takeover is set if the port can have the station once its holder is silent.
+	Takeover Takeover `json:"takeover,omitzero"`
 }
 
 // IsZero reports whether there is nothing to write into an entry. a may be nil.
@@ -61,15 +65,20 @@ func (a *Admission) Equal(other *Admission) bool {
 }
 
 // Rejection returns why the port can't have the station with a MAC address, or "" if it is not rejected. a may be nil.
-func (a *Admission) Rejection(mac string) string {
+func (a *Admission) Rejection(mac string) string { return a.rejectionOf(mac).Message }
+
+// Takeover returns the offer for the station with a MAC address, or the zero Takeover. a may be nil.
+func (a *Admission) Takeover(mac string) Takeover { return a.rejectionOf(mac).Takeover }
+
+func (a *Admission) rejectionOf(mac string) RejectedStation {
 	if a == nil {
-		return ""
+		return RejectedStation{}
 	}
 	i := slices.IndexFunc(a.Rejected, func(r RejectedStation) bool { return r.MAC == mac })
 	if i < 0 {
-		return ""
+		return RejectedStation{}
 	}
-	return a.Rejected[i].Message
+	return a.Rejected[i]
 }
 
 // HasConflict reports whether the station with a MAC address may not use its address. a may be nil.
@@ -104,6 +113,8 @@ func (s Station) Validate() error {
 	switch {
 	case cmp.Or(macErr, idErr) != nil, mac.String() != s.MAC, IsVirtualMAC(mac):
 		return fmt.Errorf("no station can have the MAC address %.100q with the client identifier %.100q", s.MAC, s.ClientID)
+	case s.Term < 0:
+		return fmt.Errorf("station %s: term %d is negative", s.MAC, s.Term)
 	case s.State != StateOpen && s.State != StateBound:
 		return fmt.Errorf("station %s: invalid state %.100q", s.MAC, s.State)
 	case s.State == StateBound && !addr.IsValid(), addr.IsValid() && (!addr.Is4() || !isAssignable(addr)):

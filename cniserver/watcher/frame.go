@@ -75,7 +75,7 @@ func (l *frameInterpreter) interpretFrame(now time.Time, frame []byte, toGuest b
 	}
 	if !bytes.Equal(source, l.mac) {
 		if l.hearsClients && asksForLease(frame) {
-			return NewClient{slices.Clone(source)}
+			return NewClient{MAC: slices.Clone(source), Frame: withoutUDPChecksum(frame)}
 		}
 		if group := frame[0]&1 != 0 && !bytes.Equal(frame[:6], ether.Broadcast()); group && !isVRRPMAC(source) {
 			// A hypervisor that puts the pod's interface on a bridge gives it another MAC address.

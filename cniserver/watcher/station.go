@@ -22,7 +22,11 @@ import (
 
 // NewClient is a DISCOVER, REQUEST or BOOTP request from a MAC address that is not the port's. Its chaddr is that address.
 // Only a Port with HearsClients reports it; any other reports a ForeignMAC.
-type NewClient struct{ MAC net.HardwareAddr }
+type NewClient struct {
+	MAC net.HardwareAddr
+	// Frame is the request, in a form that can be sent again.
+	Frame []byte
+}
 
 func (NewClient) sighting() {}
 
@@ -73,6 +77,17 @@ func keepWholeFrames(filter []bpf.Instruction) {
 			filter[i] = bpf.RetConstant{Val: wholeFrame}
 		}
 	}
+}
+
+// withoutUDPChecksum returns a copy of a frame with a UDP datagram over IPv4. The guest may have left the checksum to its
+// NIC, so the copy has none.
+func withoutUDPChecksum(frame []byte) []byte {
+	const checksumOffset = 6
+	frame = slices.Clone(frame)
+	packet := frame[ether.HeaderLen:]
+	headerLen := 4 * int(packet[0]&0xf)
+	binary.BigEndian.PutUint16(packet[headerLen+checksumOffset:], 0)
+	return frame
 }
 
 // asksForLease reports whether a frame is a DHCP client's request for a lease, in the name of the frame's sender.

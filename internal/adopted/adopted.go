@@ -48,6 +48,10 @@ type Record struct {
 	Adopted time.Time `json:"adopted"`
 	// Expires is when a stopped VM loses the address. It is zero while the VM has an active pod.
 	Expires time.Time `json:"expires,omitzero"`
+	// Secondary says that the NIC has an earlier address of the same family, so that this one may be a cluster's shared address.
+	Secondary bool `json:"secondary,omitempty"`
+	// Term counts how often the address has moved to another NIC: see podnet.Takeover.
+	Term int `json:"term,omitempty"`
 
 	// Version is the resourceVersion of the Lease, on which an update or a deletion depends.
 	Version string `json:"-"`

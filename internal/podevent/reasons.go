@@ -255,12 +255,12 @@ const (
 	// Remedy: Nothing, if the guest should have this station.
 	StationLeased = "StationLeased"
 
-	// A further station behind the guest's NIC can't use the network any more, because its lease has ended or it no
-	// longer answers. Its next DHCP message admits it again.
+	// A further station behind the guest's NIC can't use the network any more, because its lease has ended, it no
+	// longer answers, or it has moved to another NIC. Its next DHCP message admits it again.
 	//
 	// Type: Normal
 	// Object: Pod
-	// Remedy: Nothing, if the station was stopped.
+	// Remedy: Nothing, if the station was stopped or has failed over.
 	StationRemoved = "StationRemoved"
 
 	// OVN drops the frames of a further station behind the guest's NIC. The NIC has as many stations as are granted,

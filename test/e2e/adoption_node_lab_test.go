@@ -542,7 +542,8 @@ func (w *world) testStaticGuestKeepsNoLease(name string, addr netip.Prefix) *imp
 	return v
 }
 
-// testAdoption has a guest on a layer2 network adopt an address, and a second one that only a client asks for.
+// testAdoption has a guest on a layer2 network adopt an address, and a second one that only a client asks for. That
+// one then fails over.
 func (w overlayWorld) testAdoption() {
 	o := w.Lab.Overlay
 	first, second := netip.PrefixFrom(o.Host(50), o.Subnet.Bits()), netip.PrefixFrom(o.Host(51), o.Subnet.Bits())
@@ -555,6 +556,16 @@ func (w overlayWorld) testAdoption() {
 	w.waitForReachable(second.Addr().String())
 	v.waitForAdopted(first, second)
 	w.waitForHolder(v.leasedByADD(), "")
+
+	partner := w.startImported(w.importedMachine("tenant", "partner"), withoutUplink)
+	partner.addAddress(second)
+	w.runIn(partner.guest.Netns, "ip", "route", "add", "default", "via", o.Router.String())
+	w.must(w.checkNoPingReply(partner.guest.Netns, o.Router.String()))
+	w.waitForPodEvent(partner.pod, podevent.AddressNotAdopted, v.mac.String()+" has it")
+	w.timeFailover("the holder gives it up late", []netip.Prefix{second}, func() { v.removeAddress(second) })
+	v.waitForAdopted(first)
+	w.waitForHolder(partner.leasedByADD(), "")
+	partner.stop()
 	v.stop()
 }
 

@@ -192,7 +192,11 @@ func (v *importedVM) adoptionMismatch(addrs []netip.Prefix) string {
 		"port security": v.ownAddresses(v.w.nbctl("lsp-get-port-security", v.port())),
 		"vSwitch":       v.ownAddresses(v.w.vsctl(v.node, "--if-exists", "get", "Interface", ids, "external_ids:ip_addresses")),
 	}
-	return cmp.Diff(map[string][]string{"addresses": hosts, "port security": hosts, "vSwitch": prefixes}, got)
+	listed := hosts
+	if len(addrs) > 1 && strings.Contains(v.w.nbctl("get", "Logical_Switch_Port", v.port(), "external_ids"), "topology\"=localnet") {
+		listed = []string{e.AllAddrs()[0].Addr().String()} // OVN must not answer ARP for the others
+	}
+	return cmp.Diff(map[string][]string{"addresses": listed, "port security": hosts, "vSwitch": prefixes}, got)
 }
 
 // ownAddresses returns the sorted addresses in a column of OVN or Open vSwitch, without those that every port may have.

@@ -187,6 +187,11 @@ var longTests = map[string][]string{
 		"TestFlowsOfReusedAddress",
 		// TestKeepalived has failovers without a virtual MAC address, and TestBackupFilter has the backup's rules.
 		"TestVirtualMAC",
+		// TestStationFollowsLossOfZone has a failover to another VM, and the controller's tests have the rules.
+		"TestAdoptedAddressFollowsFailover",
+		"TestKeepalivedWithAdoptedAddress",
+		"TestMacvlanDeviceFollowsFailover",
+		"TestStationFollowsFailover",
 		// The suite quick runs these without the race detector, and the other suites run them on OVN 25.03.
 		"TestMigration/23.03",
 		"TestSwitchover/23.03",

@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Check is work for the caller, who passes its result to Port.Finish. A port has one check at a time.
+// Check is work for the caller, who passes its result to Port.Finish.
 type Check struct {
 	// Addr is an address that the guest uses.
 	Addr netip.Addr
@@ -20,6 +22,13 @@ type Check struct {
 	Probe bool
 	// Ask are adopted addresses for which to ask the guest, unless another host has Addr.
 	Ask []netip.Addr
+	// Standby says to ask the guest first whether it still has Addr.
+	Standby bool
+	// HasPartner says that another VM holds Addr. The probe then has to prove that this VM is silent.
+	HasPartner bool
+
+	began    time.Time
+	takeover podnet.Takeover
 }
 
 // Result is what a Check has found.
@@ -28,10 +37,12 @@ type Result struct {
 	Host net.HardwareAddr
 	// Abandoned are those of Check.Ask for which the guest was silent, while it answered for Check.Addr.
 	Abandoned []netip.Addr
-	Err       error
+	// Removed says that the guest didn't answer for an address on standby.
+	Removed bool
+	Err     error
 }
 
-// Advance does what is due at the time now, and returns the check to begin, if there is one.
+// Advance does what is due at the time now, and returns a check to begin. The caller repeats it until there is none.
 func (p *Port) Advance(now time.Time) (check Check, ok bool) {
 	p.remove(func(c *candidate) bool { return c.stage == rejected && !now.Before(c.lastUsed.Add(forgetAfter)) })
 	for _, c := range p.candidates {
@@ -39,22 +50,29 @@ func (p *Port) Advance(now time.Time) (check Check, ok bool) {
 		if at.IsZero() || now.Before(at) {
 			continue
 		}
+		if c.stage == claimed && c.takeover.isDue() {
+			c.takeover.asked = true
+			p.running++
+			return Check{Addr: c.addr, Probe: true, HasPartner: true, takeover: c.takeover.offer}, true
+		}
 		if cause := p.obstacle(c); cause != "" {
 			p.reject(now, c, cause)
 			continue
 		}
 		c.stage = checking
 		c.asked = p.askFirst(c)
-		p.busy = true
-		check, ok = Check{Addr: c.addr, Probe: true, Ask: c.asked}, true
+		p.running++
+		return Check{Addr: c.addr, Probe: true, Ask: c.asked, Standby: c.standby, HasPartner: c.standby && c.hasPartner, began: now}, true
 	}
-	for !p.busy && len(p.witnesses) > 0 && !now.Before(p.settled) {
+	for p.running == 0 && len(p.witnesses) > 0 && !now.Before(p.settled) {
 		check = Check{Addr: p.witnesses[0], Ask: p.othersThan(p.witnesses[0])}
 		p.witnesses = p.witnesses[1:]
-		ok = len(check.Ask) > 0
-		p.busy = ok
+		if len(check.Ask) > 0 {
+			p.running++
+			return check, true
+		}
 	}
-	return check, ok
+	return Check{}, false
 }
 
 // Deadline returns when Advance has something to do, or the zero Time if it has to wait for other input.
@@ -63,7 +81,7 @@ func (p *Port) Deadline() time.Time {
 	for _, c := range p.candidates {
 		times = append(times, p.dueTime(c))
 	}
-	if len(p.witnesses) > 0 && !p.busy {
+	if len(p.witnesses) > 0 && p.running == 0 {
 		times = append(times, p.settled)
 	}
 	times = slices.DeleteFunc(times, time.Time.IsZero)
@@ -80,10 +98,14 @@ func (p *Port) dueTime(c *candidate) time.Time {
 	switch {
 	case c.stage == rejected:
 		return c.lastUsed.Add(forgetAfter)
+	case c.stage == claimed && c.takeover.isDue():
+		return c.lastUsed // in the past: it is due at once
 	case c.stage == claimed:
 		return c.due
-	case c.stage == checking, p.busy, isRejected:
+	case c.stage == checking, isRejected:
 		return time.Time{}
+	case p.running > 0 && (!p.HasAddress || len(p.askFirst(c)) > 0):
+		return time.Time{} // only further addresses are checked side by side, since a failover can bring many at once
 	case len(p.askFirst(c)) > 0 && p.settled.After(c.due):
 		return p.settled
 	}
@@ -137,7 +159,11 @@ func (p *Port) askFirst(c *candidate) []netip.Addr {
 
 // Finish applies the result of the check that Advance has returned.
 func (p *Port) Finish(now time.Time, check Check, result Result) {
-	p.busy = false
+	p.running--
+	if !check.takeover.IsZero() {
+		p.finishTakeover(now, check, result)
+		return
+	}
 	// A guest that has begun to check its addresses again may have been unable to answer.
 	disturbed := len(result.Abandoned) > 0 && now.Before(p.settled)
 	if !check.Probe && disturbed {
@@ -154,14 +180,15 @@ func (p *Port) Finish(now time.Time, check Check, result Result) {
 	}
 	_, isRejected := p.rejection(c.addr)
 	switch {
-	case result.Err != nil:
-		p.reject(now, c, fmt.Sprintf("the node can't check whether another host has it, and will retry: %v", result.Err))
-	case result.Host != nil:
-		p.reject(now, c, fmt.Sprintf("the host with MAC address %s has it: switch that host off, or give the guest another address", result.Host))
+	case result.Removed:
+		c.endStandby(now, check)
+	case result.Err != nil, result.Host != nil:
+		p.rejectAfterCheck(now, c, result)
 	case disturbed, isRejected:
 		c.stage = waiting
 	default:
 		c.stage = claimed
+		c.takeover = takeover{}
 		c.due = now.Add(answerTimeout)
 		c.replaces = slices.Clone(result.Abandoned)
 	}

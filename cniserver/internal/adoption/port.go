@@ -5,7 +5,8 @@
 //
 // An address that the guest uses is first checked: the caller probes whether another host has it. It is then claimed in
 // the pod's annotation, where the controller grants or rejects it. An address that is not adopted is checked again when
-// the guest uses it, at growing intervals.
+// the guest uses it, at growing intervals. If another VM of the namespace holds the address, the controller offers a
+// [podnet.Takeover], and a second check asks that VM (takeover.go).
 //
 // A guest doesn't say when it removes an address. So when it uses a new one, the caller asks it for those that it has
 // adopted before. It has abandoned one if it is silent for that address but answers for the new one. A paused guest
@@ -75,12 +76,19 @@ type candidate struct {
 	// replaces are the granted addresses that the guest has abandoned for this one. They are given up only together with
 	// the claim, so that a mistake in the guest doesn't cost it its address.
 	replaces []netip.Addr
+	// standby says that the next check doesn't follow a use of the address, so the guest may have removed it.
+	standby bool
+	// hasPartner says that another VM of the namespace is known to have held the address.
+	hasPartner bool
+	takeover   takeover
 }
 
 // Port is the state of adoption at one guest's port.
 type Port struct {
 	// NoIPv4 and NoIPv6 say that the attachment lacks an address family. The caller sets them.
 	NoIPv4, NoIPv6 bool
+	// HasAddress says that the guest already has a working address, from any source. The caller keeps it current.
+	HasAddress bool
 
 	offer      *podnet.Adoption
 	candidates []*candidate
@@ -95,8 +103,8 @@ type Port struct {
 	settled, probesPass time.Time
 	// overflowed is when an outcome last said that the guest uses too many addresses.
 	overflowed time.Time
-	// busy says that a check is under way.
-	busy     bool
+	// running counts the checks that are under way.
+	running  int
 	outcomes []Outcome
 }
 
@@ -127,21 +135,24 @@ func (p *Port) Offer() *podnet.Adoption { return p.offer }
 // SetOffer applies the controller's part of the entry, with its answers to claims.
 func (p *Port) SetOffer(now time.Time, offer *podnet.Adoption) {
 	rangesChanged := !slices.Equal(rangesOf(p.offer), rangesOf(offer))
+	p.standByForLost(now, offer)
 	p.offer = offer
 	if rangesChanged {
 		p.probesPass = now.Add(offerDelay)
 	}
 	for _, c := range slices.Clone(p.candidates) {
-		message, isRejected := p.rejection(c.addr)
+		rejection, isRejected := p.rejection(c.addr)
 		switch {
 		case offer.Grants(c.addr):
 			p.adopt(now, c)
+		case c.stage == claimed && !rejection.Takeover.IsZero():
+			c.onTakeoverOffered(rejection.Takeover)
 		case c.stage == claimed && isRejected && p.wasOvertaken(c):
 			c.stage = waiting
 			c.due = now
 			c.replaces = nil
 		case c.stage == claimed && isRejected:
-			p.reject(now, c, message)
+			p.reject(now, c, rejection.Message)
 		case rangesChanged && (c.stage == waiting || c.stage == rejected):
 			c.stage = waiting
 			c.due = p.probesPass
@@ -171,16 +182,16 @@ func rangesOf(offer *podnet.Adoption) []podnet.AdoptionRange {
 	return offer.Ranges
 }
 
-func (p *Port) rejection(addr netip.Addr) (message string, ok bool) {
+func (p *Port) rejection(addr netip.Addr) (podnet.RejectedClaim, bool) {
 	if p.offer == nil {
-		return "", false
+		return podnet.RejectedClaim{}, false
 	}
 	for _, r := range p.offer.Rejected {
 		if r.Addr == addr {
-			return r.Message, true
+			return r, true
 		}
 	}
-	return "", false
+	return podnet.RejectedClaim{}, false
 }
 
 // Covers reports whether an address is granted, or in a range from which the guest may adopt it.
@@ -221,6 +232,7 @@ func (p *Port) UseDoubtful(now time.Time, addr, peer netip.Addr, doubt string) b
 	}
 	if c.stage == rejected && !now.Before(c.due) {
 		c.stage = waiting
+		c.standby = false
 	}
 	return true
 }
@@ -296,13 +308,23 @@ func (p *Port) count(is func(*candidate) bool) (n int) {
 
 func (p *Port) remove(is func(*candidate) bool) { p.candidates = slices.DeleteFunc(p.candidates, is) }
 
-// OnProbe records that the guest checks whether an address is free. It ignores an IPv4 probe for an address that is
-// being checked, because the node's own probes look like the guest's.
+// OnProbe records that the guest checks whether an address is free.
 func (p *Port) OnProbe(now time.Time, addr netip.Addr) {
-	c := p.find(addr)
-	if c == nil || c.stage != checking || addr.Is6() {
+	if addr.Is6() || !p.isProbedByNode(addr) {
 		p.settled = now.Add(settleTime)
 	}
+}
+
+// isProbedByNode reports whether the node may just have sent an ARP probe for an address, which looks like the guest's.
+func (p *Port) isProbedByNode(addr netip.Addr) bool {
+	if slices.ContainsFunc(rangesOf(p.offer), func(r podnet.AdoptionRange) bool { return r.Gateway == addr }) {
+		return true
+	}
+	c := p.find(addr)
+	if c == nil || c.stage == rejected {
+		return false
+	}
+	return c.stage == checking || c.standby || c.takeover.asked
 }
 
 // OnDHCP records that the guest asks for a lease. An address that it has used just before may be that of its previous
@@ -355,6 +377,9 @@ func (p *Port) othersThan(addr netip.Addr) (others []netip.Addr) {
 func (p *Port) adopt(now time.Time, c *candidate) {
 	p.remove(func(other *candidate) bool { return other == c })
 	message := fmt.Sprintf("the guest has adopted %s", c.addr)
+	if c.takeover.accepted {
+		message += " from another VM that no longer answers for it"
+	}
 	if len(c.replaces) > 0 {
 		message += ", and has given up " + strings.Join(podnet.Texts(c.replaces), ", ")
 	}
@@ -402,9 +427,13 @@ func (p *Port) Problems() (problems []string) {
 func (p *Port) Claims() (claims podnet.Claims) {
 	abandoned := slices.Clone(p.abandoned)
 	for _, c := range p.candidates {
-		if c.stage == claimed && len(claims.Addrs) < podnet.MaxAdopted {
-			claims.Addrs = append(claims.Addrs, c.addr)
-			abandoned = append(abandoned, c.replaces...)
+		if c.stage != claimed || len(claims.Addrs) == podnet.MaxAdopted {
+			continue
+		}
+		claims.Addrs = append(claims.Addrs, c.addr)
+		abandoned = append(abandoned, c.replaces...)
+		if c.takeover.accepted {
+			claims.Takeovers = append(claims.Takeovers, c.takeover.offer)
 		}
 	}
 	for _, granted := range p.offer.Addrs() {

@@ -49,7 +49,7 @@ func (f *fixture) check(after time.Duration, want string, result Result) {
 	}
 	f.now = f.now.Add(after)
 	check, ok := f.Advance(f.now)
-	if got := fmt.Sprint(check); !ok || got != want {
+	if got := fmt.Sprintf("{%v %v %v}", check.Addr, check.Probe, check.Ask); !ok || got != want {
 		f.t.Fatalf("check %s (%t), want %s", got, ok, want)
 	}
 	if _, second := f.Advance(f.now); second {
@@ -291,7 +291,7 @@ func TestGuestWithNewLeaseIsAskedOnce(t *testing.T) {
 }
 
 func TestSilenceOfProbingGuestCostsNoAddress(t *testing.T) {
-	for probed, want := range map[int]string{20: "[] []", 21: "[192.0.2.21] [192.0.2.20]"} { // 21 is the node's own probe
+	for probed, want := range map[int]string{20: "[] []", 21: "[192.0.2.21] [192.0.2.20]", 1: "[192.0.2.21] [192.0.2.20]"} { // the node probes 21 and 1
 		f := newFixture(t, offerWith(1, 20))
 		f.use(21)
 		check, _ := f.Advance(f.now)

@@ -20,7 +20,7 @@ const (
 	// maxTries ends the tries after about half an hour, because no frame is seen on an uplink that bypasses the kernel.
 	maxTries = 70
 	// declineTime is how long a guest's DHCP client gets to find out that another host has its new address (RFC 5227). An
-	// earlier announcement would take that host's traffic.
+	// earlier announcement would take that host's traffic. A station that has moved here has been asked for already.
 	declineTime = 3 * time.Second
 )
 
@@ -62,7 +62,7 @@ func (s schedule) withAddresses(now time.Time, a state.Attachment, addrs portadd
 			continue
 		}
 		n := announcement{Address: addr, mac: mac, due: now}
-		if addr.Source == portaddr.Lease && (a.GuestSetsIPv4() || addr.MAC != a.MAC) {
+		if addr.Source == portaddr.Lease && (a.GuestSetsIPv4() || addr.MAC != a.MAC) && !a.HasTakenOver(addr.MAC) {
 			n.due = now.Add(declineTime)
 		}
 		if i := s.index(addr); i >= 0 {

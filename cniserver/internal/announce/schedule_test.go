@@ -42,6 +42,16 @@ func TestWhichAddressesAreAnnouncedWhen(t *testing.T) {
 	}
 }
 
+func TestMovedStationIsAnnouncedAtOnce(t *testing.T) {
+	now := time.Now()
+	var a state.Attachment
+	a.Stations = []state.Station{{MAC: stationMAC, Term: 1}}
+	pending := schedule{}.withAddresses(now, a, portaddr.List{confirmed(stationMAC, "192.0.2.10/24", portaddr.Lease)}).pending()
+	if len(pending) != 1 || pending[0].due.After(now) {
+		t.Errorf("got %+v, want one announcement that is due", pending)
+	}
+}
+
 func TestAddressIsAnnouncedAgainWhenItComesBack(t *testing.T) {
 	now := time.Now()
 	addr := confirmed(nicMAC, "192.0.2.11/24", portaddr.Adopted)

@@ -22,8 +22,8 @@ func (g *guestPorts) advanceAdoption(p *guestPort, now time.Time) (next time.Tim
 	}
 	ad.Forget(func(addr netip.Addr) bool { return p.isLeased(addr) || g.isSharedAddress(p.key, "", addr) })
 	if !p.awaited && !p.enabling { // a probe through a port that OVN hasn't enabled would find no host
-		check, due := ad.Advance(now)
-		if due {
+		ad.HasAddress = p.hasAddress()
+		for check, due := ad.Advance(now); due; check, due = ad.Advance(now) {
 			g.start(p, func(ctx context.Context, a state.Attachment) {
 				result := g.runner.checkAddress(ctx, a, check)
 				g.finish(p, func(now time.Time) { ad.Finish(now, check, result) })
@@ -37,7 +37,9 @@ func (g *guestPorts) advanceAdoption(p *guestPort, now time.Time) (next time.Tim
 			continue
 		}
 		p.planEvent(watcher.Event{Reason: podevent.AddressAdopted, Message: o.Message})
-		g.start(p, func(ctx context.Context, a state.Attachment) { g.runner.askForPeer(ctx, a, o) })
+		g.start(p, func(ctx context.Context, a state.Attachment) {
+			g.runner.askForPeer(ctx, a, a.HardwareAddr(), o.Addr, o.Peer)
+		})
 	}
 	ad.outcomes = nil
 	p.recordAdoption()
@@ -56,16 +58,20 @@ func (p *guestPort) recordAdoption() {
 	ad.published = claims
 }
 
+// hasAddress reports whether a guest that may adopt addresses has a leased, static or adopted one.
+func (p *guestPort) hasAddress() bool {
+	hasLease := p.state.Confirmed && p.state.Lease.Addr.IsValid() || p.state.Answered && !p.record.LeaseUnused
+	return hasLease || len(p.adoption.Offer().Addrs()) > 0
+}
+
 // AdoptionProblems describes the addresses that an attachment's guest uses, and can't adopt.
 func (g *Tracker) AdoptionProblems(a state.Attachment) (problems []entryproblem.Problem) {
 	g.ports.update(a.Key(), func(p *guestPort, _ time.Time) {
 		if p.adoption == nil {
 			return
 		}
-		hasLease := p.state.Confirmed && p.state.Lease.Addr.IsValid() || p.state.Answered && !a.LeaseUnused
-		hasAddress := hasLease || len(p.adoption.Offer().Addrs()) > 0
 		for _, message := range p.adoption.Problems() {
-			problems = append(problems, entryproblem.Problem{Reason: podevent.AddressNotAdopted, Message: message, Advisory: hasAddress})
+			problems = append(problems, entryproblem.Problem{Reason: podevent.AddressNotAdopted, Message: message, Advisory: p.hasAddress()})
 		}
 	})
 	return problems

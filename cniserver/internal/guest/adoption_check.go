@@ -25,7 +25,12 @@ const peerTimeout = time.Second
 
 // checkAddress sends the frames of a check.
 func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check adoption.Check) (result adoption.Result) {
-	if check.Probe && !a.Segment().IsRouted() { // on a routed segment the controller knows all hosts
+	switch {
+	case check.Standby && !guestAnswers(ctx, a.HostIfName, check.Addr):
+		return adoption.Result{Removed: true}
+	case check.HasPartner:
+		result.Host, result.Err = g.askHolder(ctx, a, check.Addr)
+	case check.Probe && !a.Segment().IsRouted(): // on a routed segment the controller knows all hosts
 		result.Host, result.Err = g.findOtherHost(a.WithFrameBudget(ctx), a, check.Addr)
 	}
 	if result.Host != nil || result.Err != nil {
@@ -43,26 +48,40 @@ func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check ad
 	return result
 }
 
-// findOtherHost returns the MAC address of another host that has an address, or nil. The probes leave by the guest's own
-// port if the node can send there. A switch doesn't send a frame back to its port, so the guest doesn't see them.
+// findOtherHost returns the MAC address of another host that has an address, or nil.
 func (g *Tracker) findOtherHost(ctx context.Context, a state.Attachment, addr netip.Addr) (host net.HardwareAddr, err error) {
-	probe := func(link *dhcp.Link, sender net.HardwareAddr) (err error) {
-		host, err = neigh.DetectConflict(ctx, (*rawlink.Link)(link), neigh.Probe{Addr: addr, Sender: sender, Owner: a.HardwareAddr()}, neigh.Adoption)
+	err = g.withProbeLink(ctx, a, func(link *rawlink.Link, sender net.HardwareAddr) (err error) {
+		host, err = neigh.DetectConflict(ctx, link, neigh.Probe{Addr: addr, Sender: sender, Owner: a.HardwareAddr()}, neigh.Adoption)
 		return cmp.Or(err, ctx.Err())
-	}
+	})
+	return host, err
+}
+
+// withProbeLink calls probe with a link to a guest's network, and the MAC address to send from. That is the guest's own
+// port if the node can send there. A switch doesn't send a frame back to its port, so the guest doesn't see the probes.
+func (g *Tracker) withProbeLink(ctx context.Context, a state.Attachment, probe func(*rawlink.Link, net.HardwareAddr) error) error {
 	if a.HasVF() {
-		err = g.vswitch.NodeAccessTo(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), func(link *dhcp.Link) error {
-			return probe(link, link.HardwareAddr())
+		return g.vswitch.NodeAccessTo(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), func(link *dhcp.Link) error {
+			return probe((*rawlink.Link)(link), link.HardwareAddr())
 		})
-		return host, err
 	}
 	link, err := podif.OpenPodEnd(a)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { go link.Close() }() // closing takes the kernel long, and the guest is waiting
-	err = probe(link, a.HardwareAddr())
-	return host, err
+	return probe((*rawlink.Link)(link), a.HardwareAddr())
+}
+
+// guestAnswers reports whether the guest behind a node's interface can be asked for an address, and answers.
+func guestAnswers(ctx context.Context, ifname string, addr netip.Addr) bool {
+	link, err := rawlink.Open("", ifname, rawlink.Options{})
+	if err != nil {
+		return false
+	}
+	defer link.Close()
+	_, err = neigh.Resolve(framebudget.Local(ctx), link, link.HardwareAddr(), addr)
+	return err == nil
 }
 
 // hasAbandoned reports whether the guest behind a node's interface is silent for addr, and answers for witness. Each
@@ -91,10 +110,10 @@ func hasAbandoned(ctx context.Context, ifname string, addr, witness netip.Addr) 
 	return true, nil
 }
 
-// askForPeer repeats the ARP request that OVN has dropped before an address was adopted. The reply completes the guest's
+// askForPeer repeats the ARP request that OVN has dropped before the port had an address. The reply completes the guest's
 // lookup, so the guest needn't wait for its own retry.
-func (g *Tracker) askForPeer(ctx context.Context, a state.Attachment, o adoption.Outcome) {
-	if a.HasVF() || !o.Peer.Is4() {
+func (g *Tracker) askForPeer(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr, peer netip.Addr) {
+	if a.HasVF() || !peer.Is4() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), peerTimeout)
@@ -102,9 +121,9 @@ func (g *Tracker) askForPeer(ctx context.Context, a state.Attachment, o adoption
 	link, err := podif.OpenPodEnd(a)
 	if err == nil {
 		defer link.Close()
-		_, err = neigh.AwaitNextHopReply(ctx, (*rawlink.Link)(link), a.HardwareAddr(), o.Addr, o.Peer)
+		_, err = neigh.AwaitNextHopReply(ctx, (*rawlink.Link)(link), mac, addr, peer)
 	}
 	if err != nil {
-		g.log.Debug("no answer to ARP from an adopted address", "key", a.Key(), "address", o.Addr, "peer", o.Peer, "err", err)
+		g.log.Debug("no answer to ARP from a guest's new address", "key", a.Key(), "address", addr, "peer", peer, "err", err)
 	}
 }

@@ -33,6 +33,10 @@
 // If a NIC may have further stations, what its port hears from other MAC addresses goes to a [stations.NIC]
 // (stations.go). Each station has a socket of its own on the same interface.
 //
+// # Failover
+//
+// An adopted address or a station moves here from another VM once that VM no longer answers for it (takeover.go).
+//
 // # Migration
 //
 // The port of a migration's target is watched from the ADD on, for the frames by which a guest announces itself

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"strings"
 	"sync"
@@ -39,10 +40,12 @@ type jobRunner interface {
 	sampleSources(context.Context, state.Attachment, *sampler.Forwarding)
 	checkAddressClaim(context.Context, state.Attachment, addressClaim) watcher.Sighting
 	checkAddress(context.Context, state.Attachment, adoption.Check) adoption.Result
-	askForPeer(context.Context, state.Attachment, adoption.Outcome)
+	askForPeer(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr, peer netip.Addr)
 	lacksKeptLease(ctx context.Context, a state.Attachment, witness netip.Addr) bool
 	checkStation(context.Context, state.Attachment, stations.Check) stations.CheckResult
 	probeStations(context.Context, state.Attachment, stations.Probe) (silent []netip.Addr)
+	askHolder(context.Context, state.Attachment, netip.Addr) (net.HardwareAddr, error)
+	resendRequest(context.Context, state.Attachment, stations.Request) (hasLeft bool)
 	releaseStationLease(context.Context, state.Attachment, dhcp.Lease)
 }
 
@@ -158,7 +161,7 @@ func (g *guestPorts) handleNICObservation(p *guestPort, o watcher.Observation) {
 		return
 	case watcher.NewClient:
 		if p.stations != nil {
-			p.stations.OnNewClient(o.At, seen.MAC.String())
+			p.stations.OnNewClient(o.At, seen.MAC.String(), seen.Frame)
 		}
 		return
 	case watcher.ForeignMAC:

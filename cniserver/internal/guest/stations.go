@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -35,6 +36,23 @@ func (g *guestPorts) advanceStations(p *guestPort, now time.Time) time.Time {
 		g.start(p, func(ctx context.Context, a state.Attachment) {
 			silent := g.runner.probeStations(ctx, a, *probe)
 			g.finish(p, func(now time.Time) { nic.FinishProbe(now, *probe, silent) })
+		})
+	}
+	for _, check := range work.HolderChecks {
+		g.start(p, func(ctx context.Context, a state.Attachment) {
+			holder, err := g.runner.askHolder(ctx, a, check.Offer.Addr)
+			g.finish(p, func(now time.Time) { nic.FinishHolderCheck(now, check, holder != nil, err) })
+		})
+	}
+	for _, request := range work.Resend {
+		g.start(p, func(ctx context.Context, a state.Attachment) {
+			hasLeft := g.runner.resendRequest(ctx, a, request)
+			g.finish(p, func(time.Time) { nic.FinishResend(request, hasLeft) })
+		})
+	}
+	for _, lease := range work.TakenOver {
+		g.start(p, func(ctx context.Context, a state.Attachment) {
+			g.runner.askForPeer(ctx, a, lease.HardwareAddr, lease.Addr.Addr(), lease.Gateway)
 		})
 	}
 	for _, lease := range work.Release {
@@ -83,6 +101,22 @@ func (g *Tracker) checkStation(ctx context.Context, a state.Attachment, check st
 	return stations.CheckResult{UsedBy: found.UsedBy, Final: found.Final, Err: err}
 }
 
+// resendWait is how long a station's request gets to leave the node, before it counts as dropped by OVN.
+const resendWait = 250 * time.Millisecond
+
+// resendRequest sends a station's request through the guest's port, and reports whether it has left the node.
+func (g *Tracker) resendRequest(ctx context.Context, a state.Attachment, r stations.Request) (hasLeft bool) {
+	link, err := podif.OpenPodEnd(a)
+	if err == nil {
+		defer link.Close()
+		hasLeft, err = rawlink.SendAndWatch(a.WithFrameBudget(ctx), (*rawlink.Link)(link), r.Frame, resendWait)
+	}
+	if err != nil {
+		g.log.Debug("can't send a station's request again; its client will repeat it", "key", a.Key(), "mac", r.MAC, "err", err)
+	}
+	return hasLeft
+}
+
 // releaseStationLease releases the lease of a removed station from the node's bridge, unless it is in use again. If that
 // fails, the lease just expires.
 func (g *Tracker) releaseStationLease(ctx context.Context, a state.Attachment, lease dhcp.Lease) {
@@ -94,6 +128,9 @@ func (g *Tracker) releaseStationLease(ctx context.Context, a state.Attachment, l
 	}
 	if by, _ := successors(); !dhcp.Releasable(g.keeper.Now(), lease, by) {
 		return
+	}
+	if holder, _ := g.askHolder(ctx, a, lease.Addr.Addr()); holder != nil {
+		return // the station has moved, and this node's controller has not said so
 	}
 	err := g.vswitch.NodeAccessTo(a.Segment()).Release(a.WithFrameBudget(ctx), podif.HostMAC(a.ContainerID, a.IfName), lease, successors)
 	if err != nil {

@@ -54,8 +54,8 @@ type CheckResult struct {
 }
 
 // OnNewClient handles a request for a lease from a MAC address that is not the NIC's own.
-func (n *NIC) OnNewClient(now time.Time, mac string) {
-	if n.find(mac) != nil || slices.Contains(n.newcomers, mac) || len(n.newcomers) >= n.limit {
+func (n *NIC) OnNewClient(now time.Time, mac string, frame []byte) {
+	if n.find(mac) != nil || n.findNewcomer(mac) != nil || len(n.newcomers) >= n.limit {
 		return // the client will repeat its request
 	}
 	if r := n.rejectionOf(mac); r != nil && now.Before(r.retry) {
@@ -65,12 +65,12 @@ func (n *NIC) OnNewClient(now time.Time, mac string) {
 		n.rejectInUse(now, mac, rejected(mac, errors.New("no station can have this MAC address")))
 		return
 	}
-	n.newcomers = append(n.newcomers, mac)
+	n.newcomers = append(n.newcomers, &Request{MAC: mac, Frame: frame})
 }
 
 // OnForeignFrame handles any other frame from a MAC address that is not the NIC's own.
 func (n *NIC) OnForeignFrame(now time.Time, mac string) {
-	isKnown := n.find(mac) != nil || slices.Contains(n.newcomers, mac) || n.rejectionOf(mac) != nil
+	isKnown := n.find(mac) != nil || n.findNewcomer(mac) != nil || n.rejectionOf(mac) != nil
 	if isKnown || now.Sub(n.foreignReported) < time.Minute {
 		return
 	}
@@ -85,7 +85,7 @@ func (n *NIC) beginCheck(now time.Time) *Check {
 		return nil
 	}
 	for len(n.newcomers) > 0 && len(n.stations) < n.limit {
-		mac := n.newcomers[0]
+		mac := n.newcomers[0].MAC
 		if n.checks.take(now) {
 			n.checking = true
 			return &Check{MAC: mac}
@@ -110,14 +110,15 @@ func (n *NIC) FinishCheck(now time.Time, c Check, result CheckResult) {
 		n.rejectInUse(now, c.MAC, rejected(c.MAC, fmt.Errorf("its MAC address is in use by %s; give the station another MAC address", result.UsedBy)))
 		return
 	case s != nil:
-	case !slices.Contains(n.newcomers, c.MAC), len(n.stations) >= n.limit: // it was removed during the check
+	case n.findNewcomer(c.MAC) == nil, len(n.stations) >= n.limit: // it was removed during the check
 		return
 	case result.Err != nil:
 		n.rejectForNow(now, c.MAC, fmt.Errorf("its MAC address can't be checked: %w", result.Err))
 		return
 	default:
-		n.dropNewcomer(c.MAC)
 		s = n.add(now, state.Station{MAC: c.MAC, Port: watcher.NewState(now)})
+		s.request = n.findNewcomer(c.MAC)
+		n.dropNewcomer(c.MAC)
 	}
 	s.recheckAt = time.Time{}
 	if !result.Final {
@@ -128,6 +129,11 @@ func (n *NIC) FinishCheck(now time.Time, c Check, result CheckResult) {
 // applyAdmission handles the controller's answer, which may be nil.
 func (n *NIC) applyAdmission(now time.Time, answer *podnet.Admission) {
 	for _, s := range slices.Clone(n.stations) {
+		if offer := answer.Takeover(s.MAC); !offer.IsZero() {
+			n.onTakeoverOffered(now, s, offer, answer.Rejection(s.MAC))
+			continue
+		}
+		s.takeover = takeover{}
 		if why := answer.Rejection(s.MAC); why != "" {
 			n.rejectInUse(now, s.MAC, why)
 			continue
@@ -184,6 +190,15 @@ func (n *NIC) rejectionOf(mac string) *rejection {
 	return &n.rejections[i]
 }
 
+// findNewcomer returns the request of the newcomer with a MAC address, or nil.
+func (n *NIC) findNewcomer(mac string) *Request {
+	i := slices.IndexFunc(n.newcomers, func(r *Request) bool { return r.MAC == mac })
+	if i < 0 {
+		return nil
+	}
+	return n.newcomers[i]
+}
+
 func (n *NIC) dropNewcomer(mac string) {
-	n.newcomers = slices.DeleteFunc(n.newcomers, func(other string) bool { return other == mac })
+	n.newcomers = slices.DeleteFunc(n.newcomers, func(r *Request) bool { return r.MAC == mac })
 }

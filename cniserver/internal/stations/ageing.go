@@ -142,7 +142,7 @@ func (n *NIC) lacksRoom() bool {
 // rejectNewcomersWithoutRoom rejects the latest newcomers, until there is a place for each of the others.
 func (n *NIC) rejectNewcomersWithoutRoom(now time.Time) {
 	for n.lacksRoom() {
-		n.rejectForNow(now, n.newcomers[len(n.newcomers)-1], fmt.Errorf(
+		n.rejectForNow(now, n.newcomers[len(n.newcomers)-1].MAC, fmt.Errorf(
 			"the NIC has all %d stations that are granted; stop one, or ask a cluster administrator to raise stations in the grant", n.limit))
 	}
 }

@@ -6,7 +6,7 @@
 // A MAC address becomes a station in three steps (admission.go). The node hears its DHCP request, checks that no gateway or
 // server has it, and lists it in the pod's annotation. The controller then admits or rejects it. From its listing on, a
 // [watcher.State] follows the station's lease like that of a guest. A station is removed when it has no lease, or no
-// longer answers ARP (ageing.go).
+// longer answers ARP (ageing.go). It moves here from another NIC of the namespace once it is silent there (takeover.go).
 //
 // The caller passes on what it sees, calls [NIC.Advance], carries out the returned [Work], and calls Advance again at
 // [NIC.Deadline].
@@ -27,7 +27,8 @@ import (
 
 const (
 	// A NIC's stations are written baseWrites times a minute, and writesPerStation times more for each that is granted.
-	baseWrites, writesPerStation = 12, 3
+	// A station that fails over to the NIC and back takes six writes.
+	baseWrites, writesPerStation = 30, 6
 	// repairDelay is how long an entry may differ from the last write. The pod's updates reach the node with a delay.
 	repairDelay = 2 * time.Second
 )
@@ -38,7 +39,7 @@ type NIC struct {
 	stations []*station // the oldest first
 
 	// newcomers have asked for a lease, and wait for a check of their MAC address or for a free place.
-	newcomers []string
+	newcomers []*Request
 	// checking says that a Check is under way, and probing that a Probe is.
 	checking, probing bool
 	// nextProbeForRoom is the earliest time at which a newcomer can cause a Probe.
@@ -54,9 +55,9 @@ type NIC struct {
 	writes, checks, warnings perMinute
 	// foreignReported is when a frame from an unknown MAC address was last reported.
 	foreignReported time.Time
-	// events and released wait for the next Advance.
-	events   []Event
-	released []dhcp.Lease
+	// events, released and takenOver wait for the next Advance.
+	events              []Event
+	released, takenOver []dhcp.Lease
 }
 
 // station is a listed station.
@@ -68,6 +69,9 @@ type station struct {
 	recheckAt time.Time
 	// reported is the address of its last Event StationLeased.
 	reported netip.Addr
+	// request has yet to be sent again, or is nil.
+	request  *Request
+	takeover takeover
 	liveness
 }
 
@@ -80,6 +84,11 @@ type Work struct {
 	// Check is nil, or has to be answered with FinishCheck. Probe is nil, or has to be answered with FinishProbe.
 	Check *Check
 	Probe *Probe
+	// Each of HolderChecks has to be answered with FinishHolderCheck, and each of Resend with FinishResend.
+	HolderChecks []HolderCheck
+	Resend       []Request
+	// TakenOver holds the new leases of stations that have moved here. OVN drops their first ARP requests.
+	TakenOver []dhcp.Lease
 	// Release holds the leases of removed stations.
 	Release []dhcp.Lease
 	Events  []Event
@@ -183,6 +192,9 @@ func (n *NIC) reportLease(s *station) {
 		return
 	}
 	s.reported = lease.Addr.Addr()
+	if s.Term > 0 {
+		n.takenOver = append(n.takenOver, lease)
+	}
 	message := fmt.Sprintf("station %s has %s from DHCP server %s", s.MAC, s.reported, lease.Server)
 	n.events = append(n.events, Event{watcher.Event{Reason: podevent.StationLeased, Message: message}, s.MAC})
 }
@@ -235,11 +247,14 @@ func (n *NIC) Advance(now time.Time) (w Work) {
 	}
 	w.Probe = n.beginProbe(now)
 	w.Check = n.beginCheck(now)
+	w.HolderChecks = n.beginHolderChecks(now)
+	w.Resend = n.beginResends()
 	if isDue(now, n.nextWrite(now)) {
 		w.Write, w.Stations = true, n.beginWrite(now)
 	}
 	w.Events, n.events = n.events, nil
 	w.Release, n.released = n.released, nil
+	w.TakenOver, n.takenOver = n.takenOver, nil
 	return w
 }
 
@@ -269,7 +284,7 @@ func (n *NIC) nextWrite(now time.Time) time.Time {
 func (n *NIC) Deadline(now time.Time) time.Time {
 	at := n.nextWrite(now)
 	for _, s := range n.stations {
-		at = earliest(at, s.Port.Deadline(), s.leaselessUntil())
+		at = earliest(at, s.Port.Deadline(), s.leaselessUntil(), s.takeover.due)
 		if !n.probing {
 			at = earliest(at, s.probeTime())
 		}

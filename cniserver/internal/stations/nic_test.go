@@ -34,6 +34,12 @@ type node struct {
 	noController                 bool
 	silent                       []netip.Addr
 
+	// offer is the controller's answer to each station of an earlier term.
+	offer podnet.Takeover
+	// dropped is how many of the resent requests OVN drops.
+	dropped int
+
+	resent     int
 	writeCount int
 	releases   []string
 	reports    []Event
@@ -84,7 +90,14 @@ func (n *node) do(w Work) bool {
 	if w.Probe != nil {
 		n.FinishProbe(n.now, *w.Probe, slices.DeleteFunc(slices.Clone(w.Probe.Addrs), func(a netip.Addr) bool { return !slices.Contains(n.silent, a) }))
 	}
-	return w.Write || w.Check != nil || w.Probe != nil
+	for _, c := range w.HolderChecks {
+		n.FinishHolderCheck(n.now, c, !slices.Contains(n.silent, c.Offer.Addr), n.checkErr)
+	}
+	for _, r := range w.Resend {
+		n.resent++
+		n.FinishResend(r, n.resent > n.dropped)
+	}
+	return w.Write || w.Check != nil || w.Probe != nil || len(w.HolderChecks)+len(w.Resend) > 0
 }
 
 func (n *node) write(stations []state.Station) {
@@ -94,8 +107,8 @@ func (n *node) write(stations []state.Station) {
 	n.entry = podnet.Entry{}
 	for _, s := range stations {
 		n.entry.Stations = append(n.entry.Stations, s.Entry())
-		if s.MAC == n.podMAC {
-			answer.Rejected = append(answer.Rejected, podnet.RejectedStation{MAC: s.MAC, Message: "a pod has it"})
+		if s.MAC == n.podMAC || s.Term < n.offer.Term {
+			answer.Rejected = append(answer.Rejected, podnet.RejectedStation{MAC: s.MAC, Message: "a pod has it", Takeover: n.offer})
 		} else {
 			answer.Admitted = append(answer.Admitted, s.MAC)
 		}
@@ -107,7 +120,7 @@ func (n *node) write(stations []state.Station) {
 }
 
 func (n *node) ask(i int) {
-	n.OnNewClient(n.now, macOf(i))
+	n.OnNewClient(n.now, macOf(i), nil)
 	n.wait(0)
 }
 
@@ -225,7 +238,7 @@ func TestRejectedMACs(t *testing.T) {
 	n := newNode(t, 8)
 	n.hostMAC = macOf(1)
 	for _, mac := range []string{n.hostMAC, "00:00:5e:00:01:01", "01:00:00:00:00:01", "00:00:00:00:00:00"} {
-		n.OnNewClient(n.now, mac)
+		n.OnNewClient(n.now, mac, nil)
 		n.wait(0)
 		n.wantEvents(1, podevent.StationRejected, mac)
 	}

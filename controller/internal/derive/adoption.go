@@ -89,7 +89,7 @@ func (edit *AdoptionEdit) Apply(e *podnet.Entry) (granted, rejected int) {
 		if now.Grants(a) && !e.Adoption.Grants(a) {
 			granted++
 		}
-		if rejectionOf(&now, a) != nil && rejectionOf(e.Adoption, a) == nil {
+		if finalRejectionOf(&now, a) != nil && finalRejectionOf(e.Adoption, a) == nil {
 			rejected++
 		}
 	}
@@ -104,6 +104,14 @@ func rejectionOf(adoption *podnet.Adoption, a netip.Addr) *podnet.RejectedClaim 
 	}
 	if i := slices.IndexFunc(adoption.Rejected, func(r podnet.RejectedClaim) bool { return r.Addr == a }); i >= 0 {
 		return &adoption.Rejected[i]
+	}
+	return nil
+}
+
+// finalRejectionOf is like rejectionOf, but ignores a rejection that offers a takeover.
+func finalRejectionOf(adoption *podnet.Adoption, a netip.Addr) *podnet.RejectedClaim {
+	if r := rejectionOf(adoption, a); r != nil && r.Takeover.IsZero() {
+		return r
 	}
 	return nil
 }
@@ -257,9 +265,25 @@ func (ad *adoptions) write(nic *adoptingNIC, verb AdoptionVerb, r adopted.Record
 	}
 }
 
-func (ad *adoptions) createRecord(nic *adoptingNIC, a netip.Addr) {
-	now := ad.derivations.Now().UTC().Truncate(time.Second)
-	ad.write(nic, CreateRecord, adopted.Record{Holder: nic.holder, Addr: a, VM: recordedVMName(nic.pod, nic.entry), Zone: ad.objects.zone, Adopted: now})
+// putRecord records that the NIC has an address, in place of any previous holder.
+func (ad *adoptions) putRecord(nic *adoptingNIC, a netip.Addr) {
+	r := adopted.Record{
+		Holder:    nic.holder,
+		Addr:      a,
+		VM:        recordedVMName(nic.pod, nic.entry),
+		Zone:      ad.objects.zone,
+		Adopted:   ad.derivations.Now().UTC().Truncate(time.Second),
+		Secondary: nic.entry.isSecondary(a),
+	}
+	previous := ad.adopted.get(r.Network, a)
+	if previous == nil {
+		ad.write(nic, CreateRecord, r)
+		return
+	}
+	r.Term = previous.Term + 1
+	r.Version = previous.Version
+	r.UID = previous.UID
+	ad.write(nic, UpdateRecord, r)
 }
 
 // recordedVMName returns the name by which a record knows a pod's VM. The pod's owner can put any text into the

@@ -49,7 +49,7 @@ func (ad *adoptions) followGuest(nic *adoptingNIC) {
 	}
 	if ad.dropAbandoned(nic, abandoned) {
 		for _, a := range acceptable {
-			ad.createRecord(nic, a)
+			ad.putRecord(nic, a)
 		}
 	}
 	ad.restoreRecords(nic)
@@ -60,9 +60,9 @@ func (ad *adoptions) followGuest(nic *adoptingNIC) {
 	}
 }
 
-// reject answers a claim with an error. An earlier answer is kept as it is.
+// reject answers a claim with an error. An earlier final answer is kept as it is.
 func (nic *adoptingNIC) reject(a netip.Addr, err error, tooOften bool) {
-	if earlier := rejectionOf(nic.entry.adoption, a); earlier != nil {
+	if earlier := finalRejectionOf(nic.entry.adoption, a); earlier != nil {
 		nic.want.Rejected = append(nic.want.Rejected, *earlier)
 		return
 	}
@@ -70,7 +70,8 @@ func (nic *adoptingNIC) reject(a netip.Addr, err error, tooOften bool) {
 	if tooOften {
 		message += fmt.Sprintf("; the guest keeps its previous addresses for now, because it has given up %d within %v", maxChanges, ChangeWindow)
 	}
-	nic.want.Rejected = append(nic.want.Rejected, podnet.RejectedClaim{Addr: a, Message: message})
+	held, _ := errors.AsType[takeoverError](err)
+	nic.want.Rejected = append(nic.want.Rejected, podnet.RejectedClaim{Addr: a, Message: message, Takeover: held.offer})
 }
 
 // abandonedAddrs returns the granted addresses that the guest has abandoned. It returns none, and tooOften, if the guest
@@ -107,7 +108,7 @@ func (ad *adoptions) dropAbandoned(nic *adoptingNIC, abandoned []netip.Addr) (do
 	return done
 }
 
-// answerClaim grants a claim whose record exists. For any other claim it returns nil if the record may be created.
+// answerClaim grants a claim whose record names the NIC. For any other claim it returns nil if the NIC may get the record.
 func (ad *adoptions) answerClaim(nic *adoptingNIC, a netip.Addr, abandoned []netip.Addr) error {
 	if nic.want.Grants(a) {
 		return nil
@@ -116,7 +117,7 @@ func (ad *adoptions) answerClaim(nic *adoptingNIC, a netip.Addr, abandoned []net
 	if r != nil && r.Holder == nic.holder {
 		return ad.confirmClaim(nic, r)
 	}
-	if earlier := rejectionOf(nic.entry.adoption, a); earlier != nil {
+	if earlier := finalRejectionOf(nic.entry.adoption, a); earlier != nil {
 		return errors.New(earlier.Message) // the node's probe is stale by now, so it has to claim the address again
 	}
 	if err := ad.checkLearning(nic, a); err != nil {
@@ -127,6 +128,9 @@ func (ad *adoptions) answerClaim(nic *adoptingNIC, a netip.Addr, abandoned []net
 		if !slices.Contains(abandoned, granted.Addr()) {
 			kept = append(kept, granted.Addr())
 		}
+	}
+	if r != nil && ad.mayTakeOver(nic, r) {
+		return ad.checkTakeover(nic, r, kept, abandoned)
 	}
 	return ad.checkNewRecord(nic, a, kept, abandoned)
 }
@@ -173,7 +177,7 @@ func (ad *adoptions) restoreRecords(nic *adoptingNIC) {
 	for _, granted := range nic.want.Addrs() {
 		a := granted.Addr()
 		if ad.adopted.get(nic.holder.Network, a) == nil && ad.checkNewRecord(nic, a, nil, nil) == nil {
-			ad.createRecord(nic, a)
+			ad.putRecord(nic, a)
 		}
 	}
 }
@@ -196,6 +200,11 @@ func (ad *adoptions) checkNewRecord(nic *adoptingNIC, a netip.Addr, granted, aba
 	if err := ad.admitClaim(nic, a); err != nil {
 		return err
 	}
+	return ad.checkLimits(nic, a, from, granted, abandoned)
+}
+
+// checkLimits returns an error if an address would exceed the limit of the NIC or of its namespace.
+func (ad *adoptions) checkLimits(nic *adoptingNIC, a netip.Addr, from staticrange.Range, granted, abandoned []netip.Addr) error {
 	ofNIC, ofNamespace := ad.checkNICLimit(nic, a, from, granted, abandoned), ad.checkNamespaceLimit(nic, a, from, abandoned)
 	if errors.Is(ofNIC, errUndecided) {
 		return cmp.Or(ofNamespace, ofNIC)
@@ -242,10 +251,8 @@ func (ad *adoptions) checkUsable(nic *adoptingNIC, a netip.Addr) error {
 // countRecords counts the addresses that have a record for which counts returns true, and those that are getting one.
 func (ad *adoptions) countRecords(nic *adoptingNIC, addrs []netip.Addr, counts func(adopted.Holder) bool) (existing, pending int) {
 	for _, a := range addrs {
-		if r := ad.adopted.get(nic.holder.Network, a); r != nil {
-			if counts(r.Holder) {
-				existing++
-			}
+		if r := ad.adopted.get(nic.holder.Network, a); r != nil && counts(r.Holder) {
+			existing++
 		} else if w := ad.adopted.pendingWrite(nic.at(a)); w != nil && counts(w.Record.Holder) {
 			pending++
 		}

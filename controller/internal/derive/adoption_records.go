@@ -119,14 +119,19 @@ func (ar *adoptionRecords) get(network string, a netip.Addr) *adoptionRecord {
 	return ar.byAddr.Get(addrOnNetwork{network, a})
 }
 
-// heldBy returns the records of a holder, the oldest first.
+// heldBy returns the records of a holder, the oldest first. Their times are whole seconds, so Secondary breaks a tie.
 func (ar *adoptionRecords) heldBy(h adopted.Holder) []*adoptionRecord {
-	var records []*adoptionRecord
+	var first, secondary []*adoptionRecord
 	for _, a := range slices.SortedFunc(ar.byHolder.Get(holderKey(h)), netip.Addr.Compare) {
-		if r := ar.get(h.Network, a); r != nil && r.Holder == h {
-			records = append(records, r)
+		switch r := ar.get(h.Network, a); {
+		case r == nil || r.Holder != h:
+		case r.Secondary:
+			secondary = append(secondary, r)
+		default:
+			first = append(first, r)
 		}
 	}
+	records := slices.Concat(first, secondary)
 	slices.SortStableFunc(records, func(a, b *adoptionRecord) int { return a.Adopted.Compare(b.Adopted) })
 	return records
 }

@@ -103,6 +103,9 @@ func (ad *adoptions) followVM(r *adoptionRecord, holders []rowgroup.Key) *Adopti
 		if !ad.objects.nodes.Get(p.node).inZone(r.Zone) { // a node can be in two zones, which must not take turns
 			running.Zone = ad.objects.zone
 		}
+		if !e.hasUnconfirmedGuestAddress() { // a guest may release its lease just before it stops
+			running.Secondary = e.isSecondary(r.Addr)
+		}
 		if running == r.Record {
 			return nil
 		}

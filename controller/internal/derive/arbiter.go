@@ -256,6 +256,9 @@ func (arb *addressArbiter) nicHasMatchingPort(p *pod, e annotationEntry, inRow f
 func (arb *addressArbiter) claimOfClientID(k rowgroup.Key, id string) addressClaim {
 	p, nic, ok := arb.objects.annotationEntryOf(k)
 	e := nic.clientThat(func(c annotationEntry) bool { return c.clientID() == id })
+	if arb.isSuperseded(nic, e.mac) {
+		return addressClaim{weak: true}
+	}
 	if ok && e.ClientID == "" && e.clientID() == id {
 		return arb.claimOfMAC(k, e.mac)
 	}

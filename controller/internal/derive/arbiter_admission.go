@@ -119,7 +119,7 @@ func (arb *addressArbiter) allowedAddresses(e annotationEntry, network string) (
 	ipv4, ipv6 := arb.networks.portHasIPv4(e, network), arb.networks.portHasIPv6(e, network)
 	for _, a := range e.clientAddresses() {
 		ip := a.Addr()
-		if !a.IsUsed() || a.IsOwn() && clientTaken || ip.Is4() && !ipv4 || ip.Is6() && !ipv6 {
+		if !a.IsUsed() || a.IsOwn() && clientTaken || ip.Is4() && !ipv4 || ip.Is6() && !ipv6 || arb.hasFailedOver(e, network, ip) {
 			continue
 		}
 		if err := arb.admit(e, network, a); err != nil {

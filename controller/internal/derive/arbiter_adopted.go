@@ -80,10 +80,24 @@ func (arb *addressArbiter) recordAgainst(e annotationEntry, network string, a ne
 
 // checkRecord returns an error if a record, which may be nil, belongs to another NIC than an entry's.
 func (arb *addressArbiter) checkRecord(e annotationEntry, r *adoptionRecord) error {
-	switch {
-	case r == nil || arb.holdsRecord(e, r):
+	if r == nil || arb.holdsRecord(e, r) {
 		return nil
-	case r.Expires.IsZero():
+	}
+	return reservedError(r)
+}
+
+// hasFailedOver reports whether another NIC of the namespace has taken over an address that an entry still lists as adopted.
+func (arb *addressArbiter) hasFailedOver(e annotationEntry, network string, a netip.Addr) bool {
+	if !e.adoption.Grants(a) {
+		return false
+	}
+	r := arb.recordAgainst(e, network, a)
+	return r != nil && r.Term > 0 && r.Namespace == e.key.Namespace()
+}
+
+// reservedError says for which VM a record reserves its address.
+func reservedError(r *adoptionRecord) error {
+	if r.Expires.IsZero() {
 		return fmt.Errorf("%s is adopted by the running VM %s/%s (MAC address %s): use another address", r.Addr, r.Namespace, r.VM, r.MAC)
 	}
 	return fmt.Errorf("%s is kept for the stopped VM %s/%s (MAC address %s): use another address, or ask a cluster administrator to run \"kubectl ovn-dhcp release %s --network %s\"",

@@ -104,7 +104,7 @@ func (arb *addressArbiter) claimOfIP(k rowgroup.Key, ip netip.Addr) addressClaim
 // wantedAddress returns an IP address from a port's list, if the attachment or one of its stations may ask to use it.
 func (arb *addressArbiter) wantedAddress(e annotationEntry, ip netip.Addr) (portaddr.Address, bool) {
 	for _, a := range e.portAddresses() {
-		if a.Addr() == ip && isClaimed(a) && arb.checkRivals(e, arb.networks.networkOfPort(e.key), a) == nil {
+		if a.Addr() == ip && isClaimed(a) && !arb.isSuperseded(e, a.MAC) && arb.checkRivals(e, arb.networks.networkOfPort(e.key), a) == nil {
 			return a, true
 		}
 	}

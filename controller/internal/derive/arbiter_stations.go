@@ -20,6 +20,9 @@ import (
 // displaces no port. Its claim becomes as strong as a pod's once the port's row has it. The controller then writes that
 // into the entry's admission, which is how other zones learn of it.
 
+// errStationLeaving means that a station gets no answer until the row of its previous port has been changed.
+var errStationLeaving = errors.New("the station is leaving another port")
+
 // admittedStation is a station that a port may have.
 type admittedStation struct {
 	entry annotationEntry
@@ -44,15 +47,20 @@ func (arb *addressArbiter) checkCanHaveStations(k rowgroup.Key, p *pod, e annota
 
 // claimOfStation returns a port's claim to the MAC address of a station that its entry lists.
 func (arb *addressArbiter) claimOfStation(p *pod, e annotationEntry, mac string) addressClaim {
+	if arb.isSuperseded(e, mac) {
+		return addressClaim{weak: true}
+	}
 	has := func(p *pod, e annotationEntry) bool {
 		return arb.networks.lastKnownPort(e.key).hasMAC(mac) || e.admission.Admits(mac) && arb.objects.locationOf(p) != inOurZone
 	}
-	c := addressClaim{wants: true, has: arb.networks.anyPodOfNIC(p, e, has), hadLease: e.admission.Admits(mac)}
+	// A station that is taken over stays ahead of the pods that wait for its MAC address.
+	hadLease := e.admission.Admits(mac) || e.clientWithMAC(mac).term > 0
+	c := addressClaim{wants: true, has: arb.networks.anyPodOfNIC(p, e, has), hadLease: hadLease}
 	c.weak = !c.has && !c.hadLease || arb.objects.isTerminatingOnDeadNode(e.key)
 	return c
 }
 
-// isNewStation reports whether a listed station was never admitted, in any pod of its VM.
+// isNewStation reports whether a listed station was never admitted, in any pod of its VM, or is superseded.
 func (arb *addressArbiter) isNewStation(p *pod, e annotationEntry, mac string) bool {
 	c := arb.claimOfStation(p, e, mac)
 	return !c.has && !c.hadLease
@@ -62,7 +70,7 @@ func (arb *addressArbiter) isNewStation(p *pod, e annotationEntry, mac string) b
 // never admitted.
 func (arb *addressArbiter) admitStations(p *pod, e annotationEntry, network string, takesNew bool) (admitted []admittedStation, rejected []podnet.RejectedStation) {
 	for _, station := range e.stations {
-		if why := e.admission.Rejection(station.mac); why != "" {
+		if why := e.admission.Rejection(station.mac); why != "" && e.admission.Takeover(station.mac).IsZero() {
 			rejected = append(rejected, podnet.RejectedStation{MAC: station.mac, Message: why})
 			continue
 		}
@@ -73,8 +81,13 @@ func (arb *addressArbiter) admitStations(p *pod, e annotationEntry, network stri
 		if len(admitted) == e.maxStations() {
 			err = fmt.Errorf("the NIC may have only %d stations: a cluster administrator can raise stations in the grant", e.maxStations())
 		}
+		if errors.Is(err, errStationLeaving) {
+			continue
+		}
 		if err != nil {
-			rejected = append(rejected, podnet.RejectedStation{MAC: station.mac, Message: fmt.Sprintf("station %s is rejected: %v", station.mac, err)})
+			held, _ := errors.AsType[takeoverError](err)
+			message := fmt.Sprintf("station %s is rejected: %v", station.mac, err)
+			rejected = append(rejected, podnet.RejectedStation{MAC: station.mac, Message: message, Takeover: held.offer})
 			continue
 		}
 		admitted = append(admitted, arb.withAllowedAddress(e, station, admitted, network))
@@ -92,10 +105,17 @@ func (arb *addressArbiter) checkStationMAC(k rowgroup.Key, mac, network string) 
 	if !found {
 		holder, found = arb.otherNICWithMAC(k, mac, network)
 	}
-	if found {
-		return fmt.Errorf("its MAC address is in use by pod %s (attachment %s); %s", holder.PodName(), holder.NADKey(), remedy)
+	if !found {
+		return nil
 	}
-	return nil
+	err := fmt.Errorf("its MAC address is in use by pod %s (attachment %s); %s", holder.PodName(), holder.NADKey(), remedy)
+	if offer := arb.stationTakeover(k, mac); !offer.IsZero() {
+		return takeoverError{err, offer}
+	}
+	if arb.isStationLeaving(k, mac) {
+		return errStationLeaving
+	}
+	return err
 }
 
 // otherNICWithMAC returns another port of k's pod that has a stronger claim to a MAC address on a segment. macHolder skips

@@ -38,6 +38,8 @@ type annotationEntry struct {
 	// stations are the further DHCP clients that the node has listed, admitted or not: see input_stations.go.
 	stations  []annotationEntry
 	admission *podnet.Admission
+	// term is podnet.Station.Term in the entry of a station, and otherwise 0.
+	term int
 	// record is the backup copy of the port's database row in the pod's annotation, whichever controller wrote it. It
 	// is nil if there is none.
 	record *portRecord
@@ -157,7 +159,7 @@ func (e annotationEntry) lastLeasedAddr() netip.Addr {
 func (e annotationEntry) sameLease(other annotationEntry) bool {
 	return slices.Equal(e.addrs, other.addrs) && slices.Equal(e.gateways, other.gateways) && e.Server == other.Server &&
 		e.clientID() == other.clientID() && e.State == other.State && e.Expires.Equal(other.Expires) && e.Answer.Equal(other.Answer) &&
-		slices.EqualFunc(e.stations, other.stations, func(a, b annotationEntry) bool { return a.mac == b.mac && a.sameLease(b) })
+		slices.EqualFunc(e.stations, other.stations, func(a, b annotationEntry) bool { return a.mac == b.mac && a.term == b.term && a.sameLease(b) })
 }
 
 // hadLease reports whether the attachment has or had a lease, which proves that its port has existed. Any tenant can

@@ -20,7 +20,7 @@ func stationEntries(e podnet.Entry) (stations []annotationEntry) {
 		return nil
 	}
 	for _, s := range e.Stations {
-		station := annotationEntry{mac: s.MAC, DHCPStatus: podnet.DHCPStatus{State: s.State, Server: s.Server, Expires: s.Expires}}
+		station := annotationEntry{mac: s.MAC, term: s.Term, DHCPStatus: podnet.DHCPStatus{State: s.State, Server: s.Server, Expires: s.Expires}}
 		station.setClientID(s.ClientID)
 		if s.Addr.IsValid() {
 			station.addrs = []netip.Prefix{s.Addr}

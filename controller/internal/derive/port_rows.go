@@ -34,6 +34,8 @@ func (pp *podPorts) portOutcome(port admittedPort, problems []problem.Problem) O
 	}
 	if migration.disabled {
 		out.Rows = withPortDisabled(out.Rows, e.mac, port.layout.disabledPortAddresses())
+	} else {
+		leaveARPToGuest(&out.Rows.Ports[0], port)
 	}
 	if p.isOVNKubeTarget(e) {
 		pp.adaptToOVNKubeTarget(&out.Rows, port, migration)

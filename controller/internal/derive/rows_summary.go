@@ -132,6 +132,9 @@ func summarizeRows(k rowgroup.Key, owned nbdb.Rows) rowSummary {
 		if len(own) > 0 {
 			h.mac, h.addrs, _ = strings.Cut(own[0], " ")
 		}
+		if all := p.ExternalIDs[ownAddressesKey]; all != "" {
+			h.addrs = all
+		}
 		h.open = allowsAnyIPv4(security)
 		if p.ExternalIDs[isolatedKey] != "" {
 			h.disabled, h.addrs = true, ""

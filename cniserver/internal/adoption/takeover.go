@@ -1,0 +1,99 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package adoption
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// In a failover both guests may have the shared address for a while, and the one that keeps it needn't announce it again. So
+// such an address is on standby: it is checked regularly, until the guest no longer has it or the other host is silent.
+
+const (
+	// standbyInterval is the time between two checks of an address on standby.
+	standbyInterval = time.Second
+	// Unless the other host is known to be a partner, slowStandbyInterval applies after quickStandbyChecks. Many imported guests
+	// may wait for their originals at once, and switches limit the rate of ARP.
+	quickStandbyChecks  = 5
+	slowStandbyInterval = 15 * time.Second
+)
+
+// takeover is the progress of a podnet.Takeover for a claimed address.
+type takeover struct {
+	offer podnet.Takeover
+	// asked says that the check of the holder has begun, and accepted that it has found the holder silent.
+	asked, accepted bool
+}
+
+func (t takeover) isDue() bool { return !t.offer.IsZero() && !t.asked }
+
+// onTakeoverOffered plans to ask the holder, unless the offer is known.
+func (c *candidate) onTakeoverOffered(offer podnet.Takeover) {
+	c.hasPartner = true
+	if c.takeover.offer != offer {
+		c.takeover = takeover{offer: offer}
+	}
+}
+
+// finishTakeover applies the result of asking the holder of a claimed address.
+func (p *Port) finishTakeover(now time.Time, check Check, result Result) {
+	c := p.find(check.Addr)
+	switch {
+	case c == nil || c.stage != claimed || c.takeover.offer != check.takeover:
+	case result.Err != nil || result.Host != nil:
+		p.rejectAfterCheck(now, c, result)
+	default:
+		c.takeover.accepted = true
+	}
+}
+
+// rejectAfterCheck rejects an address that another host has or may have. It goes on standby if it may be a shared address.
+// A guest's only address more likely means that the guest is a copy of that host.
+func (p *Port) rejectAfterCheck(now time.Time, c *candidate, result Result) {
+	if result.Err != nil {
+		p.reject(now, c, fmt.Sprintf("the node can't check whether another host has it, and will retry: %v", result.Err))
+	} else {
+		p.reject(now, c, fmt.Sprintf("the host with MAC address %s has it: switch that host off, or give the guest another address", result.Host))
+	}
+	if !p.HasAddress && !c.hasPartner {
+		return
+	}
+	c.stage = waiting
+	c.standby = true
+	c.due = now.Add(standbyInterval)
+	if !c.hasPartner && c.failures > quickStandbyChecks {
+		c.due = now.Add(slowStandbyInterval)
+	}
+}
+
+// endStandby leaves an address that the guest didn't answer for until its next use.
+func (c *candidate) endStandby(now time.Time, check Check) {
+	c.due = now
+	c.failures = 0
+	c.stage = rejected
+	if c.lastUsed.After(check.began) {
+		c.stage = waiting
+	}
+}
+
+// standByForLost puts the addresses on standby that a new offer takes away, although the guest has not abandoned them.
+func (p *Port) standByForLost(now time.Time, offer *podnet.Adoption) {
+	abandoned := p.Claims().Abandoned
+	isLost := func(addr netip.Addr) bool {
+		_, inRange := offer.RangeOf(addr)
+		return inRange && !offer.Grants(addr) && !slices.Contains(abandoned, addr)
+	}
+	for _, granted := range p.offer.Addrs() {
+		if addr := granted.Addr(); isLost(addr) && !p.Tracks(addr) {
+			// The pause lets the new holder's port begin to work.
+			lost := &candidate{addr: addr, lastUsed: now, due: now.Add(standbyInterval), standby: true, hasPartner: true}
+			p.candidates = append(p.candidates, lost)
+		}
+	}
+}
