@@ -181,7 +181,7 @@ func (p *Port) Finish(now time.Time, check Check, result Result) {
 	_, isRejected := p.rejection(c.addr)
 	switch {
 	case result.Removed:
-		c.endStandby(now, check)
+		c.endStandby(check)
 	case result.Err != nil, result.Host != nil:
 		p.rejectAfterCheck(now, c, result)
 	case disturbed, isRejected:

@@ -73,8 +73,8 @@ func (p *Port) rejectAfterCheck(now time.Time, c *candidate, result Result) {
 }
 
 // endStandby leaves an address that the guest didn't answer for until its next use.
-func (c *candidate) endStandby(now time.Time, check Check) {
-	c.due = now
+func (c *candidate) endStandby(check Check) {
+	c.due = check.began // a frame from the time of the check may have yet to be reported
 	c.failures = 0
 	c.stage = rejected
 	if c.lastUsed.After(check.began) {

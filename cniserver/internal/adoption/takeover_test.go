@@ -102,3 +102,16 @@ func TestFurtherAddressesAreCheckedTogether(t *testing.T) {
 		}
 	}
 }
+
+// TestUseAtEndOfStandbyIsChecked has a frame that the watcher reads just before a check ends, and reports just after.
+func TestUseAtEndOfStandbyIsChecked(t *testing.T) {
+	f := newFixture(t, offerWith(2, 20, 30))
+	f.SetOffer(f.now, offerWith(2, 20))
+	f.now = f.now.Add(standbyInterval)
+	check, _ := f.Advance(f.now)
+	ended := f.now.Add(time.Millisecond)
+	f.Finish(ended, check, Result{Removed: true})
+	f.use(30)
+	f.now = ended
+	f.check(0, checkOfShared, Result{})
+}
