@@ -40,6 +40,12 @@ func (w *world) startCachingHost() cachingHost {
 	return cachingHost{w, netns}
 }
 
+// ignoreOrdinaryARP lets only gratuitous ARP change the cache, and not a request for the gateway or the DHCP server.
+func (h cachingHost) ignoreOrdinaryARP() {
+	h.w.t.Helper()
+	h.w.runIn(h.netns, "sh", "-c", "echo 360000 >/proc/sys/net/ipv4/neigh/eth0/locktime")
+}
+
 // rememberEarlierHolder gives IP addresses a MAC address in the cache that no longer exists.
 func (h cachingHost) rememberEarlierHolder(addrs ...string) {
 	h.w.t.Helper()
@@ -99,26 +105,36 @@ func TestPodsAnnounceAddresses(t *testing.T) {
 	}
 }
 
-// TestGuestsAnnounceAddresses gives guests addresses of each source, which a neighbor knows under another MAC address. No guest
-// announces anything itself.
+// TestGuestsAnnounceAddresses gives guests addresses of each source, which a neighbor knows under another MAC address, and then
+// migrates them. No guest announces anything itself.
 func TestGuestsAnnounceAddresses(t *testing.T) {
 	t.Parallel()
 	w := newLifecycleSite(t, "")
 	host := w.startCachingHost()
-	host.rememberEarlierHolder("2001:db8:1::10", "2001:db8:1::50")
+	host.ignoreOrdinaryARP()
+	addrs := []string{"2001:db8:1::10", "2001:db8:1::50"}
 	for i := byte(10); i < 255; i++ {
-		host.rememberEarlierHolder(w.hostPrefix(i).Addr().String())
+		addrs = append(addrs, w.hostPrefix(i).Addr().String())
 	}
+	host.rememberEarlierHolder(addrs...)
 	w.startGuests()
-	for _, g := range w.guests {
+	host.waitForGuests(w.guests)
+	w.migrateGuests(func() { host.rememberEarlierHolder(addrs...) })
+	host.waitForGuests(w.guests)
+}
+
+// waitForGuests calls waitForHolder for the guests' own addresses.
+func (h cachingHost) waitForGuests(guests []*quietGuest) {
+	h.w.t.Helper()
+	for _, g := range guests {
 		for _, addr := range portaddr.OfPort(g.entry(), true).Own() {
 			// The neighbor knows no earlier holder of a random IPv6 address, and a guest that adopts ignores its lease.
 			if addr.Source == portaddr.DynamicIPv6 || !slices.Contains(g.addrs, addr.Addr()) {
 				continue
 			}
 			mac, err := net.ParseMAC(addr.MAC)
-			w.must(err)
-			host.waitForHolder(mac, addr.Addr().String())
+			h.w.must(err)
+			h.waitForHolder(mac, addr.Addr().String())
 		}
 	}
 }
@@ -129,8 +145,7 @@ func TestCNIDHCPAnnouncesAddresses(t *testing.T) {
 	h := newCNIHost(t, quickRenewal...)
 	h.start()
 	host := h.startCachingHost()
-	// Within the lock time only gratuitous ARP changes the cache, and not the request for the server before a renewal.
-	h.runIn(host.netns, "sh", "-c", "echo 360000 >/proc/sys/net/ipv4/neigh/eth0/locktime")
+	host.ignoreOrdinaryARP()
 	host.rememberEarlierHolder("10.1.192.50", "10.1.192.51")
 	mac := net.HardwareAddr{2, 0, 0, 0, 0, 1}
 	reserve := func(addr string) {

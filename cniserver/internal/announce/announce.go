@@ -33,6 +33,8 @@ const checkName reconcile.Name = "announce addresses"
 const (
 	// longestWatch is the longest time for which a try watches for its frame.
 	longestWatch = 250 * time.Millisecond
+	// longestRetry bounds how long an announcement lags behind the start of its guest.
+	longestRetry = time.Second
 	// triesInAdd is how many tries an ADD makes before it lets the pod start. They take about a second.
 	triesInAdd = 7
 )
@@ -88,12 +90,18 @@ func (n *Announcer) AnnounceUntilSeen(ctx context.Context, a *state.Add, link *d
 }
 
 // PlanForVM decides which addresses of a VM's ADD the Check announces. It leaves those to the guest that another host may
-// have: a leased one for which a host has answered, and adopted ones, which the guest may no longer use. The neighbors of a
-// migrating guest know its addresses already.
+// have: a leased one for which a host has answered, and adopted ones, which the guest may no longer use.
+//
+// A migrating guest's addresses are announced as soon as the record shows its arrival, which it does only if the node watches
+// the guest. A balance-slb bond on the old node accepts nothing but gratuitous ARP from a MAC address that it knows as local.
 func (n *Announcer) PlanForVM(a *state.Add) {
 	for _, announcement := range n.pendingInAdd(a) {
 		isInUse := announcement.Source == portaddr.Lease && a.GuestAddressInUse
-		if isInUse || announcement.Source == portaddr.Adopted || a.Guest.Migrating {
+		switch {
+		case a.AwaitsMigration():
+			announcement.due = time.Now()
+			n.record(a.Key(), announcement)
+		case a.Guest.Migrating, isInUse, announcement.Source == portaddr.Adopted:
 			n.record(a.Key(), announcement.finished())
 		}
 	}
@@ -105,7 +113,7 @@ func (n *Announcer) Check() reconcile.Check {
 		Name: checkName, Run: n.announceNew,
 		DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return len(n.pendingAfterAdd(a)) > 0 },
 		DueOnWrite:  state.Attachment.IsLiveVM,
-		UpdateDelay: firstPause, FirstRetry: firstPause,
+		UpdateDelay: firstPause, FirstRetry: firstPause, LongestRetry: longestRetry,
 		Unlocked: true, // waiting for a frame must not delay the write that makes OVN let it pass
 		Failure:  "can't announce an address to its neighbors; will retry", LogOnce: true,
 	}
@@ -122,7 +130,7 @@ func (n *Announcer) announceNew(ctx context.Context, a state.Attachment) (next t
 	due := slices.DeleteFunc(pending, func(p announcement) bool { return time.Now().Before(p.due) })
 	err = n.openAndTry(a.WithFrameBudget(ctx), a, due)
 	if err != nil && (a.IsVM() || n.attachments.IsRemoved(a.Key())) {
-		// KubeVirt takes the interface down and renames it just after the ADD, and a DEL removes it.
+		// A guest starts some time after the ADD, and a DEL removes the interface.
 		return reconcile.Done, errors.Join(reconcile.ErrNotYet, err)
 	}
 	return firstPause, err
