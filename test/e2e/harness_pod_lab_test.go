@@ -101,7 +101,14 @@ func (w *world) attachAsMember(pod *corev1.Pod) *member {
 	w.must(w.PutPod(pod))
 	netns := w.addNetns("sandbox-" + namespace + "-" + name)
 	mac, addr := resultAddresses(w.t, w.callCNI(node, w.Attach("ADD", pod, w.lan, netns)))
-	w.waitForPortAddresses("default.lan_"+namespace+"_"+name, mac.String()+" "+addr.Addr().String())
+	w.eventually(func() string {
+		port := "default.lan_" + namespace + "_" + name
+		got := w.nbctl("lsp-get-addresses", port)
+		if !strings.HasPrefix(got+" ", fmt.Sprintf("%s %s ", mac, addr.Addr())) { // IPv6 addresses may follow at any time
+			return fmt.Sprintf("addresses of %s: %q", port, got)
+		}
+		return ""
+	})
 	return &member{w.openStation(netns, "net1", mac, addr.Addr()), pod}
 }
 
