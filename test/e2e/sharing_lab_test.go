@@ -262,6 +262,29 @@ func TestImportedGuestWithTwoNICs(t *testing.T) {
 	w.assertNoEvent(launcher.pod, podevent.PortSecurityDropped)
 }
 
+// TestAddressMovesToSibling has a guest move an adopted address from a NIC that goes down to its other NIC.
+func TestAddressMovesToSibling(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, adoptionOptions(1, "addressesPerNIC: 2"))
+	node := worldNode{w, 0}
+	m := kubevirt.New("default", "vm", "lan", "lan")
+	launcher := node.launch(m, m.Start(node.name()))
+	guest, second := w.addGuest(launcher.nics["nic1"]).Netns, w.addGuest(launcher.nics["nic2"])
+	w.runIn(second.Netns, "ip", "link", "set", "eth0", "netns", w.Lab.NetnsPath(guest), "name", "eth1")
+	use := func(device string, addr netip.Prefix) {
+		w.runIn(guest, "ip", "link", "set", device, "up")
+		w.runIn(guest, "ip", "addr", "add", addr.String(), "dev", device)
+		w.waitForPing(guest, "-I", addr.Addr().String(), w.Lab.Phys.Gateway.String())
+	}
+	moving := w.hostPrefix(11)
+	use("eth0", w.hostPrefix(10))
+	use("eth0", moving)
+	w.runIn(guest, "ip", "addr", "flush", "dev", "eth0")
+	w.runIn(guest, "ip", "link", "set", "eth0", "down")
+	use("eth1", moving)
+	w.waitForReachable(moving.Addr().String())
+}
+
 // leaseOn gets a lease on a further device of a guest, and configures its address.
 func (w *sharingWorld) leaseOn(netns, device string) netip.Addr {
 	w.t.Helper()

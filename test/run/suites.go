@@ -151,6 +151,7 @@ var longTests = map[string][]string{
 		"TestFaultsOfNewerSandbox",
 		"TestFaultsOfVM",
 		// TestPodWithSeveralNICs and TestStations remain.
+		"TestAddressMovesToSibling",
 		"TestGuestWithSeveralMACs",
 		"TestImportedGuestWithTwoNICs",
 		// Tests of the same kind remain: TestChaos/Kubernetes, TestKilledAtAnyMoment, TestVMInQEMU,

@@ -20,7 +20,9 @@ func (g *guestPorts) advanceAdoption(p *guestPort, now time.Time) (next time.Tim
 	if ad == nil {
 		return next
 	}
-	ad.Forget(func(addr netip.Addr) bool { return p.isLeased(addr) || g.isSharedAddress(p.key, "", addr) })
+	ad.Forget(func(addr netip.Addr) bool {
+		return p.isLeased(addr) || g.isSharedAddress(p.key, "", addr) && !p.borrowed[addr].moved
+	})
 	if !p.awaited && !p.enabling { // a probe through a port that OVN hasn't enabled would find no host
 		ad.HasAddress = p.hasAddress()
 		for check, due := ad.Advance(now); due; check, due = ad.Advance(now) {

@@ -5,6 +5,7 @@ package guest
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
@@ -34,6 +35,8 @@ type guestPort struct {
 	// needsSampler says that the port's packets are to be sampled, and that this has not begun.
 	needsSampler bool
 	forwarded    sampler.Forwarding
+	// borrowed has the addresses of the guest's other NICs that this one has used.
+	borrowed map[netip.Addr]borrowedAddress
 
 	migration
 	claimChecks

@@ -41,6 +41,7 @@ type jobRunner interface {
 	checkAddressClaim(context.Context, state.Attachment, addressClaim) watcher.Sighting
 	checkAddress(context.Context, state.Attachment, adoption.Check) adoption.Result
 	askForPeer(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr, peer netip.Addr)
+	hasMoved(ctx context.Context, from, to state.Attachment, addr netip.Addr) bool
 	lacksKeptLease(ctx context.Context, a state.Attachment, witness netip.Addr) bool
 	checkStation(context.Context, state.Attachment, stations.Check) stations.CheckResult
 	probeStations(context.Context, state.Attachment, stations.Probe) (silent []netip.Addr)
@@ -138,9 +139,11 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 	g.log.Debug("observed traffic at a guest's port", "key", o.Key, "what", fmt.Sprintf("%T %[1]v", o.Seen))
 	g.update(key, func(p *guestPort, _ time.Time) {
 		_, serves := o.Seen.(watcher.ServerTraffic)
+		addr, isUsed := usedAddress(o.Seen)
 		switch {
 		case serves && p.mayServeDHCP, g.isAllowedVirtualARP(o.Seen):
-		case !p.awaited && g.usesSharedAddress(key, station, o.Seen):
+		case !p.awaited && isUsed && g.isSharedAddress(key, station, addr):
+			p.onSharedAddressUsed(o.At, addr)
 		case station == "":
 			g.handleNICObservation(p, o)
 		case p.stations != nil:
@@ -223,7 +226,7 @@ func (g *guestPorts) advance(ctx context.Context, key string) {
 	}
 	// Each step returns when it is next due, or the zero Time. The last one writes what the others have changed.
 	steps := []func(*guestPort, time.Time) time.Time{
-		g.advanceSwitchover,
+		g.advanceSwitchover, g.advanceMoveChecks,
 		g.advanceAnnouncement, g.advanceLease, g.advanceClaimCheck, g.advanceAdoption, g.advanceKeptLease, g.advanceStations, g.advanceTask,
 	}
 	now, sleep := g.now(), longestSleep

@@ -26,14 +26,13 @@ func (g *guestPorts) isSharedAddress(key, station string, addr netip.Addr) bool 
 	return slices.Contains(g.attachments.SharedAddresses(a, cmp.Or(station, a.MAC), g.leaseOf).Addrs(), addr)
 }
 
-// usesSharedAddress reports whether a sighting shows only that the guest uses such an address. That is neither a new address
-// nor a forbidden one.
-func (g *guestPorts) usesSharedAddress(key, station string, seen watcher.Sighting) bool {
+// usedAddress returns the address that a guest uses in ARP or neighbor discovery.
+func usedAddress(seen watcher.Sighting) (netip.Addr, bool) {
 	switch seen := seen.(type) {
 	case watcher.ARP:
-		return g.isSharedAddress(key, station, seen.Sender)
+		return seen.Sender, true
 	case watcher.Neighbor:
-		return !seen.Tentative && g.isSharedAddress(key, station, seen.Addr)
+		return seen.Addr, !seen.Tentative
 	}
-	return false
+	return netip.Addr{}, false
 }
