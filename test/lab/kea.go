@@ -4,12 +4,14 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,12 +38,31 @@ func (l *Lab) StartKea(ctx context.Context, lease time.Duration) (*Kea, error) {
 	}
 	return l.startKea(ctx, 4, map[string]any{
 		"valid-lifetime": int(lease.Seconds()),
-		"subnet4": []any{map[string]any{
-			"id": 1, "subnet": l.Phys.Subnet.String(),
-			"pools":       []any{map[string]any{"pool": fmt.Sprintf("%v - %v", l.Phys.Host(200), l.Phys.Host(250))}},
-			"option-data": []any{map[string]any{"name": "routers", "data": l.Phys.Gateway.String()}},
-		}},
+		"subnet4":        l.keaSubnets(200, 250),
 	})
+}
+
+// StartKeaIn starts Kea in the network namespace at a path, which has a bridge with the name and address of the physical
+// network's. It leases the hosts from 100 on for an hour, or for as short a time as a client asks for. name distinguishes
+// its files from those of other servers.
+func (l *Lab) StartKeaIn(ctx context.Context, netnsPath, name string) (*Kea, error) {
+	k := &Kea{lab: l, device: l.Phys.Bridge, dir: filepath.Join(l.physDir(), name)}
+	k.machine = func(ctx context.Context, program string, args ...string) *exec.Cmd {
+		return nsenter(ctx, []string{"--net=" + netnsPath}, program, args)
+	}
+	return k, k.configure(ctx, 4, map[string]any{
+		"min-valid-lifetime": 1, "valid-lifetime": 3600, "max-valid-lifetime": 3600,
+		"subnet4": l.keaSubnets(100, 254),
+	})
+}
+
+// keaSubnets returns the physical network with a pool, for Kea's configuration.
+func (l *Lab) keaSubnets(first, last byte) []any {
+	return []any{map[string]any{
+		"id": 1, "subnet": l.Phys.Subnet.String(),
+		"pools":       []any{map[string]any{"pool": fmt.Sprintf("%v - %v", l.Phys.Host(first), l.Phys.Host(last))}},
+		"option-data": []any{map[string]any{"name": "routers", "data": l.Phys.Gateway.String()}},
+	}}
 }
 
 // StartKea6 starts Kea's DHCPv6 server beside dnsmasq, with addresses of a prefix. lease is the duration of its
@@ -66,7 +87,7 @@ func (l *Lab) startKea(ctx context.Context, version int, config map[string]any) 
 // configure writes the server's configuration, and starts it for the first time.
 func (k *Kea) configure(ctx context.Context, version int, config map[string]any) error {
 	k.program = fmt.Sprintf("kea-dhcp%d", version)
-	k.dir = filepath.Join(k.lab.physDir(), k.program)
+	k.dir = cmp.Or(k.dir, filepath.Join(k.lab.physDir(), k.program))
 	if err := os.Mkdir(k.dir, 0o755); err != nil {
 		return err
 	}

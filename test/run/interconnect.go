@@ -17,6 +17,8 @@ var interconnectTests = []string{
 	"TestRouter",
 	"TestStations",
 	"TestVirtualMAC",
+	// Comparison with a bridge
+	"TestBridgeComparisonOfManySeeds",
 	// Migration
 	"TestConnectionsSurviveMigration",
 	"TestLifecycle",

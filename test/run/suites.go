@@ -179,6 +179,8 @@ var longTests = map[string][]string{
 		"TestLifecycle/narrowed_ranges",
 		"TestLifecycle/node_restart",
 		"TestLifecycle/removed_ranges",
+		// TestBridgeComparison plays a few of these seeds.
+		"TestBridgeComparisonOfManySeeds",
 		// TestPodsAnnounceAddresses replaces pods too.
 		"TestJobsReuseSmallPool",
 		// TestMigration has busy connections under a policy, and TestForms the ACLs for silent ones.

@@ -86,6 +86,12 @@ func (s *Site) SignalController(i int, sig syscall.Signal) error {
 	return s.inEachZone(i, func(d *daemon) error { return d.Cmd.Process.Signal(sig) })
 }
 
+// SignalControllerOf is SignalController for the zone of one node.
+func (s *Site) SignalControllerOf(i, node int, sig syscall.Signal) error {
+	zone := slices.Index(s.Lab.Zones, s.Lab.Nodes[node].Zone)
+	return s.controllers[i][zone].Cmd.Process.Signal(sig)
+}
+
 // ControllerPID returns the process ID of a running controller of the first zone.
 func (s *Site) ControllerPID(i int) int { return s.controllers[i][0].Cmd.Process.Pid }
 

@@ -1,0 +1,109 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package e2e
+
+import (
+	"net"
+	"syscall"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/behavior"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
+)
+
+func (l *playedWorkload) startMachine(node int) {
+	macs := l.startLauncher(l.machine.Start(l.Lab.Nodes[node].Name))
+	l.host = l.newLinuxHost()
+	l.cards = nil
+	for i, nic := range l.nics {
+		l.plugCard(nic, macs[i])
+	}
+}
+
+// startLauncher creates and attaches a pod of the VM, and returns the MAC addresses of its NICs.
+func (l *playedWorkload) startLauncher(pod *corev1.Pod) (macs []net.HardwareAddr) {
+	l.network.createPod(l.world, pod)
+	l.sandbox = &podSandbox{linuxHost: l.newLinuxHost(), pod: pod}
+	for _, nic := range l.nics {
+		macs = append(macs, l.attachInterface(l.machine.Interface(string(nic))))
+	}
+	l.network.changePod(l.world, pod, kubevirt.MarkScheduled)
+	return macs
+}
+
+// plugCard gives the guest a NIC. The lab makes a network namespace for each NIC, but this guest has all in one.
+func (l *playedWorkload) plugCard(nic behavior.Address, mac net.HardwareAddr) {
+	device := string(nic)
+	card, err := l.Lab.AddGuest(l.t.Context(), l.sandbox.netns, l.machine.Interface(device), mac, l.name)
+	l.must(err)
+	l.cards = append(l.cards, card)
+	l.runIP(l.Lab.NetnsPath(card.Netns), "link set eth0 netns %s name %s", l.host.path, device)
+	l.host.useDevice(nic, device)
+	l.configureCard(nic)
+}
+
+func (l *playedWorkload) configureCard(nic behavior.Address) {
+	l.runIP(l.host.path, "link set %s up", nic)
+	switch {
+	case !l.plan.Kind.Leases():
+		l.host.addAddress(string(nic), l.plan.staticAddr(l.role))
+		l.host.announce(string(nic), l.plan.staticAddr(l.role).Addr()) // Otherwise no switch would find it on another node.
+	case l.plan.Pauses == l.role:
+		l.host.lease(string(nic), shortLease)
+	default:
+		l.host.lease(string(nic), longLease)
+	}
+}
+
+// migrate moves the guest to a new pod, and returns the MAC addresses of that pod's NICs.
+func (l *playedWorkload) migrate(node int) []net.HardwareAddr {
+	l.source = l.sandbox
+	macs := l.startLauncher(l.machine.Target(l.source.pod.Spec.NodeName, l.Lab.Nodes[node].Name))
+	var announcements []<-chan struct{}
+	for i, card := range l.cards {
+		migration, err := card.PrepareMigration(l.t.Context(), l.Lab, l.sandbox.netns, l.sandbox.interfaces[i])
+		l.must(err)
+		announced, err := migration.Move()
+		l.must(err)
+		announcements = append(announcements, announced)
+	}
+	for _, announced := range announcements {
+		<-announced
+	}
+	// QEMU doesn't know the MAC address of a macvlan device, so the guest has to announce it.
+	if addr, err := l.host.addressOn(sharedDevice); err == nil {
+		l.host.announce(sharedDevice, addr)
+	}
+	return macs
+}
+
+func (l *playedWorkload) completeMigration() {
+	l.network.changePod(l.world, l.sandbox.pod, func(pod *corev1.Pod) {
+		kubevirt.MarkTargetReady(pod)
+		kubevirt.MarkRunning(pod)
+	})
+	l.network.changePod(l.world, l.source.pod, func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodSucceeded })
+	l.removeSandbox(l.source)
+}
+
+func (l *playedWorkload) pause() {
+	l.host.signalClients(syscall.SIGSTOP)
+	for _, ifname := range l.sandbox.interfaces {
+		l.runIP(l.sandbox.path, "link set %s nomaster", kubevirt.LinksOf(ifname).Tap)
+	}
+	l.pausedAt = time.Now()
+}
+
+// resume leaves the guest's DHCP clients stopped, since their timers would have stood still.
+func (l *playedWorkload) resume() {
+	time.Sleep(time.Until(l.pausedAt.Add(shortLease + time.Second))) // The pause has to outlast the lease.
+	for _, ifname := range l.sandbox.interfaces {
+		links := kubevirt.LinksOf(ifname)
+		l.runIP(l.sandbox.path, "link set %s master %s", links.Tap, links.Bridge)
+	}
+}
