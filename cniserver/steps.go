@@ -67,7 +67,7 @@ func (s *attacher) steps(netns *podif.Netns) []addStep {
 		// The ADD may take over a lease from an older sandbox. That has to be released even if the
 		// ADD fails before it acquires a lease.
 		{"open record", s.createRecord, s.leases.ReleaseUnlessRetrying},
-		{"announce MAC", s.pods.PublishMAC, s.pods.RemoveEntry},
+		{"announce MAC", s.pods.PublishMAC, s.withdrawMAC},
 		{trace.StepAwaitGrant, s.ovn.unlessPortRejected(s.static.AwaitGrant), nil},
 		{"plug", inPod(s.interfaces.Plug), s.interfaces.Unplug},
 		{"install guard", inPod(s.guard.Install), s.guard.Remove},
@@ -97,6 +97,17 @@ func (s *attacher) createRecord(ctx context.Context, a *state.Add) error {
 		return err
 	}
 	return s.leases.TakeOver(ctx, a, *older)
+}
+
+// withdrawMAC removes the attachment's entry from its pod. Another pod may have taken the MAC address while this node was
+// cut off, if the pod was deleted by force, or if it is a plain pod that has requested the address.
+func (s *attacher) withdrawMAC(ctx context.Context, a state.Attachment) error {
+	podIsGone, err := s.pods.RemoveEntry(ctx, a)
+	isRequested := !a.IsVM() && !s.pods.HasDerivedMAC(a)
+	if a.Reported && (podIsGone || isRequested) {
+		s.vswitch.FlushLearnedMACs(a.Segment())
+	}
+	return err
 }
 
 // applyLease applies the lease to the pod's interface, unless the lease belongs to a guest, and writes the address to

@@ -206,8 +206,8 @@ func (w *Writer) WithWallClock(e podnet.Entry) podnet.Entry {
 }
 
 // RemoveEntry removes the attachment's entry from the pod's annotation. The controller then removes the logical port.
-func (w *Writer) RemoveEntry(ctx context.Context, a state.Attachment) error {
-	return ignoreNotFound(w.api.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, w.annotation.String(), func(old string) (string, error) {
+func (w *Writer) RemoveEntry(ctx context.Context, a state.Attachment) (podIsGone bool, err error) {
+	err = w.api.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, w.annotation.String(), func(old string) (string, error) {
 		if w.attachments.IsEntryInherited(a) {
 			return old, nil
 		}
@@ -221,5 +221,6 @@ func (w *Writer) RemoveEntry(ctx context.Context, a state.Attachment) error {
 			return "", nil
 		}
 		return networks.String(), nil
-	}))
+	})
+	return apierrors.IsNotFound(err), ignoreNotFound(err)
 }

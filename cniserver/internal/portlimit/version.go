@@ -5,15 +5,13 @@ package portlimit
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
@@ -21,7 +19,6 @@ const (
 	askTimeout    = 20 * time.Second // ovn-controller doesn't answer while it computes flows
 	askInterval   = 30 * time.Second // OVN can be upgraded while the daemon runs
 	retryInterval = time.Second
-	maxReply      = 4 << 10
 )
 
 // Run follows the version of ovn-controller until ctx ends. While ovn-controller doesn't answer, the last known version
@@ -100,22 +97,13 @@ func findOVNControllerVersion(ctx context.Context, dirs []string) (string, error
 func askOVNControllerVersion(ctx context.Context, socket string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	var dialer net.Dialer
-	conn, err := dialer.DialContext(ctx, "unix", socket)
+	reply, err := vswitch.Appctl(ctx, socket, "version")
 	if err != nil {
 		return "", err
 	}
-	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	if _, err := io.WriteString(conn, `{"id":0,"method":"version","params":[]}`); err != nil {
-		return "", err
-	}
-	var reply struct{ Result string }
-	if err := json.NewDecoder(io.LimitReader(conn, maxReply)).Decode(&reply); err != nil {
-		return "", fmt.Errorf("read the reply from %s: %w", socket, err)
-	}
 	var version string
-	if _, err := fmt.Sscanf(reply.Result, "ovn-controller %s", &version); err != nil {
-		return "", fmt.Errorf("parse the reply %q from %s: %w", reply.Result, socket, err)
+	if _, err := fmt.Sscanf(reply, "ovn-controller %s", &version); err != nil {
+		return "", fmt.Errorf("parse the reply %q from %s: %w", reply, socket, err)
 	}
 	return version, nil
 }

@@ -50,14 +50,23 @@ const (
 	fieldOutport = 0x0001<<16 | 15<<9 | 4
 )
 
-// dialOpenFlow returns an OpenFlow connection to a bridge, which is closed when ctx ends.
-func (v *Switch) dialOpenFlow(ctx context.Context, bridge string) (net.Conn, error) {
+// runDir returns the directory with the sockets of Open vSwitch.
+func (v *Switch) runDir() (string, error) {
 	database, ok := strings.CutPrefix(v.cfg.Endpoint, "unix:")
 	if !ok {
-		return nil, errors.New("the daemon doesn't reach Open vSwitch by a unix socket")
+		return "", errors.New("the daemon doesn't reach Open vSwitch by a unix socket")
+	}
+	return filepath.Dir(database), nil
+}
+
+// dialOpenFlow returns an OpenFlow connection to a bridge, which is closed when ctx ends.
+func (v *Switch) dialOpenFlow(ctx context.Context, bridge string) (net.Conn, error) {
+	dir, err := v.runDir()
+	if err != nil {
+		return nil, err
 	}
 	var dialer net.Dialer
-	conn, err := dialer.DialContext(ctx, "unix", filepath.Join(filepath.Dir(database), bridge+".mgmt"))
+	conn, err := dialer.DialContext(ctx, "unix", filepath.Join(dir, bridge+".mgmt"))
 	if err != nil {
 		return nil, err
 	}
