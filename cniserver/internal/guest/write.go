@@ -126,6 +126,7 @@ func (g *Tracker) withSnapshot(a state.Attachment, s snapshot) state.Attachment 
 
 // keepRecord updates a record, at least in memory. The daemon still follows the guest if the disk is full.
 func (g *Tracker) keepRecord(a state.Attachment) {
+	g.forgetDepartedStations(a)
 	if _, err := g.attachments.Keep(a.Key(), a); err != nil {
 		g.log.Warn("can't write the record of a guest's port; keeping it in memory", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "err", err)
 	}
