@@ -75,6 +75,31 @@ func TestAdoptedAddressFailsOver(t *testing.T) {
 	})
 }
 
+func TestRateOfTakeoversIsLimited(t *testing.T) {
+	inTwoZones(t, openRange("addressesPerNIC: 2"), func(one, two *bench) {
+		holder, other := one.startMember("ns", 1, 11, 10), two.startMember("ns", 2, 12)
+		move := func() {
+			other.takeOver(10)
+			holder, other = other, holder
+		}
+		for range 2 {
+			for range 30 {
+				move()
+			}
+			for range 3 {
+				other.claim(10)
+				time.Sleep(9 * time.Second)
+				if got := other.entry().Adoption; len(got.Rejected) > 0 || got.Grants(hostAddr(10)) {
+					one.t.Fatalf("a claim over the limit has the answer %+v", got)
+				}
+				time.Sleep(time.Second)
+				move()
+			}
+			time.Sleep(10 * time.Minute)
+		}
+	})
+}
+
 func TestWhichAdoptedAddressesMove(t *testing.T) {
 	const own, shared = 11, 10
 	restart := func(holder adopter) {
@@ -102,6 +127,14 @@ func TestWhichAdoptedAddressesMove(t *testing.T) {
 			}
 			holder.b.change(string(text))
 		}, []int{shared}},
+		"just migrated": {"ns", func(holder adopter) {
+			time.Sleep(time.Minute)
+			target := holder.b.startAdopter("ns", 2, "2026-01-01T00:00:02Z", time.Now().UTC().Format(time.RFC3339),
+				`address":"`+mac2+`"`, `address":"`+mac1+`"`, "name: vm2", "name: vm1, kubevirt.io/migrationJobUID: job")
+			target.edit(func(e *podnet.Entry) { e.Migration = &podnet.Migration{Arrived: true} })
+			holder.stop()
+			target.wantAdopted(own, shared)
+		}, []int{own, shared}},
 		"stopped, with a lease": {"ns", func(holder adopter) {
 			holder.edit(func(e *podnet.Entry) { e.Addrs = []netip.Prefix{netip.PrefixFrom(hostAddr(100), 24)} })
 			holder.stop()
@@ -110,7 +143,7 @@ func TestWhichAdoptedAddressesMove(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withRanges(t, openRange("addressesPerNIC: 2"), func(b *bench) {
 				c.prepare(b.startMember("ns", 1, own, shared))
-				g := b.startMember(c.namespace, 2)
+				g := b.startMember(c.namespace, 3)
 				g.accept(own, 1)
 				g.accept(shared, 1)
 				g.wantAdopted(c.moving...)

@@ -17,8 +17,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// errUndecided means that a limit is reached only if pending writes succeed. The claim gets no answer until they have
-// ended.
+// errUndecided means that a limit is reached only if pending writes succeed, or that a takeover has to wait for its turn.
+// The claim gets no answer until then.
 var errUndecided = errors.New("records are being created")
 
 // maxRejection is the length in bytes to which the error in a rejection is cut.

@@ -38,6 +38,8 @@ type adoptionRecord struct {
 	// position orders the records by their creation, in the same way in all zones. Records that were read in one list
 	// have the same position.
 	position int
+	// nextTakeover is the earliest time at which the address may move again, after the moves that this controller has seen.
+	nextTakeover time.Time
 }
 
 // grantToPod is a static address, virtual IP or adopted address that an entry says is granted.
@@ -174,6 +176,9 @@ func (ar *adoptionRecords) store(name string, r *adopted.Record) {
 		now := &adoptionRecord{Record: *r, position: ar.lastPosition}
 		if old != nil && old.Holder == r.Holder {
 			now.position = old.position
+		}
+		if old != nil {
+			now.nextTakeover = old.nextTakeoverIn(r.Term, ar.derivations.Now())
 		}
 		ar.byName[name] = at
 		ar.byAddr.Set(at, now, true)

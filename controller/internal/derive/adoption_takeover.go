@@ -20,6 +20,25 @@ import (
 // bootTime is how long after its pod's creation a guest may be silent for its first address because it is still starting.
 const bootTime = 5 * time.Minute
 
+// Each move of an address is work for all zones. So it may move takeoverBurst times in a row, and earns one more move in each
+// takeoverInterval.
+const (
+	takeoverBurst    = 30
+	takeoverInterval = 10 * time.Second
+)
+
+// nextTakeoverIn returns nextTakeover for a new version of the record, which has the given term.
+func (r *adoptionRecord) nextTakeoverIn(term int, now time.Time) time.Time {
+	if term == r.Term {
+		return r.nextTakeover
+	}
+	withWholeBurst := now.Add(-(takeoverBurst - 1) * takeoverInterval)
+	if r.nextTakeover.Before(withWholeBurst) {
+		return withWholeBurst.Add(takeoverInterval)
+	}
+	return r.nextTakeover.Add(takeoverInterval)
+}
+
 // takeoverError rejects a claim until the node has found the holder silent.
 type takeoverError struct {
 	error
@@ -63,6 +82,9 @@ func (ad *adoptions) checkTakeover(nic *adoptingNIC, r *adoptionRecord, granted,
 	}
 	if err := ad.checkLimits(nic, r.Addr, from, granted, abandoned); err != nil {
 		return err
+	}
+	if !ad.derivations.Passed(r.nextTakeover) {
+		return errUndecided // the offer waits too, so that the node's question to the holder is recent
 	}
 	offer := podnet.Takeover{Addr: r.Addr, Term: r.Term + 1}
 	if slices.Contains(nic.entry.claims().Takeovers, offer) {
