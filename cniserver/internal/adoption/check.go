@@ -39,7 +39,9 @@ type Result struct {
 	Abandoned []netip.Addr
 	// Removed says that the guest didn't answer for an address on standby.
 	Removed bool
-	Err     error
+	// NoGateway says that no gateway could show that the question for a partner has left the node.
+	NoGateway bool
+	Err       error
 }
 
 // Advance does what is due at the time now, and returns a check to begin. The caller repeats it until there is none.
@@ -184,6 +186,8 @@ func (p *Port) Finish(now time.Time, check Check, result Result) {
 		c.endStandby(check)
 	case result.Err != nil, result.Host != nil:
 		p.rejectAfterCheck(now, c, result)
+	case c.contest.yields(now):
+		p.rejectAfterCheck(now, c, Result{Err: errContested})
 	case disturbed, isRejected:
 		c.stage = waiting
 	default:

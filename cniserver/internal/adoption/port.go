@@ -16,6 +16,7 @@ package adoption
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -81,6 +82,7 @@ type candidate struct {
 	// hasPartner says that another VM of the namespace is known to have held the address.
 	hasPartner bool
 	takeover   takeover
+	contest    contest
 }
 
 // Port is the state of adoption at one guest's port.
@@ -92,6 +94,8 @@ type Port struct {
 
 	offer      *podnet.Adoption
 	candidates []*candidate
+	// contests holds the granted addresses that were taken over without a gateway as a witness.
+	contests map[netip.Addr]contest
 	// abandoned are granted addresses that the guest no longer has, whatever becomes of its claims.
 	abandoned []netip.Addr
 	// witnesses are the guest's new addresses. For each, it has yet to be asked for its adopted ones of that family.
@@ -119,7 +123,7 @@ type Outcome struct {
 
 // NewPort returns the state of a port from its record. Pending claims are checked again, since their probes may be old.
 func NewPort(now time.Time, offer *podnet.Adoption, claims podnet.Claims) *Port {
-	p := &Port{offer: offer}
+	p := &Port{offer: offer, contests: map[netip.Addr]contest{}}
 	for _, addr := range claims.Addrs {
 		p.candidates = append(p.candidates, &candidate{addr: addr, lastUsed: now, due: now})
 	}
@@ -159,6 +163,7 @@ func (p *Port) SetOffer(now time.Time, offer *podnet.Adoption) {
 		}
 	}
 	p.abandoned = slices.DeleteFunc(p.abandoned, func(a netip.Addr) bool { return !offer.Grants(a) })
+	maps.DeleteFunc(p.contests, func(a netip.Addr, _ contest) bool { return !offer.Grants(a) })
 	if offer == nil {
 		return
 	}
@@ -379,6 +384,9 @@ func (p *Port) adopt(now time.Time, c *candidate) {
 	message := fmt.Sprintf("the guest has adopted %s", c.addr)
 	if c.takeover.accepted {
 		message += " from another VM that no longer answers for it"
+	}
+	if c.takeover.noGateway {
+		p.contests[c.addr] = contest{taken: now, losses: c.contest.losses}
 	}
 	if len(c.replaces) > 0 {
 		message += ", and has given up " + strings.Join(podnet.Texts(c.replaces), ", ")

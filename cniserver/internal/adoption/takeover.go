@@ -29,6 +29,8 @@ type takeover struct {
 	offer podnet.Takeover
 	// asked says that the check of the holder has begun, and accepted that it has found the holder silent.
 	asked, accepted bool
+	// noGateway is Result.NoGateway of the check that has found the holder silent.
+	noGateway bool
 }
 
 func (t takeover) isDue() bool { return !t.offer.IsZero() && !t.asked }
@@ -50,6 +52,7 @@ func (p *Port) finishTakeover(now time.Time, check Check, result Result) {
 		p.rejectAfterCheck(now, c, result)
 	default:
 		c.takeover.accepted = true
+		c.takeover.noGateway = result.NoGateway
 	}
 }
 
@@ -59,6 +62,7 @@ func (p *Port) rejectAfterCheck(now time.Time, c *candidate, result Result) {
 	if result.Err != nil {
 		p.reject(now, c, fmt.Sprintf("the node can't check whether another host has it, and will retry: %v", result.Err))
 	} else {
+		c.contest = contest{}
 		p.reject(now, c, fmt.Sprintf("the host with MAC address %s has it: switch that host off, or give the guest another address", result.Host))
 	}
 	if !p.HasAddress && !c.hasPartner {
@@ -76,6 +80,7 @@ func (p *Port) rejectAfterCheck(now time.Time, c *candidate, result Result) {
 func (c *candidate) endStandby(check Check) {
 	c.due = check.began // a frame from the time of the check may have yet to be reported
 	c.failures = 0
+	c.contest = contest{}
 	c.stage = rejected
 	if c.lastUsed.After(check.began) {
 		c.stage = waiting
@@ -93,6 +98,10 @@ func (p *Port) standByForLost(now time.Time, offer *podnet.Adoption) {
 		if addr := granted.Addr(); isLost(addr) && !p.Tracks(addr) {
 			// The pause lets the new holder's port begin to work.
 			lost := &candidate{addr: addr, lastUsed: now, due: now.Add(standbyInterval), standby: true, hasPartner: true}
+			lost.contest = p.contests[addr].afterLoss(now)
+			if lost.contest.yields(now) {
+				lost.due = now // a guest that has given the address up must be seen without it before a fail-back
+			}
 			p.candidates = append(p.candidates, lost)
 		}
 	}
