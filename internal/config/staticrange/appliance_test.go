@@ -65,10 +65,18 @@ func TestGrantPrivileges(t *testing.T) {
 }
 
 func TestVoidItemKeepsItsSubnetFromRouters(t *testing.T) {
-	rules, _ := rulesIn(applianceList + "\n- {routedPrefixes: [0.0.0.0/0], subnet: 10.7.0.0/24, namespace: [other]}")
-	grant, err := rules.Grant("vpn", &podnet.Static{Appliance: &podnet.Appliance{All: true}}, nil)
-	if err != nil || !podnet.PrefixesCover(grant.OnLink, netip.MustParsePrefix("10.7.0.0/24")) {
-		t.Errorf("got %v and the error %v, want 10.7.0.0/24 on the link", grant, err)
+	for _, item := range []string{
+		"{routedPrefixes: [0.0.0.0/0], subnet: 10.7.0.0/24, namespace: [other]}",
+		"{range: 10.7.0.10-19, subnet: 10.7.0.0/24, namespaces: [other]}",
+		"{range: 10.70.0.10, subnet: 10.7.0.0/24, namespaces: [other]}",
+		"{rnage: 10.7.0.10, subnet: 10.7.0.0/24, namespaces: [other], adopt: true}",
+	} {
+		items, _ := ParseAnnotation(applianceList + "\n- " + item)
+		list := Merge(items)
+		grant, err := list.Appliances.Grant("vpn", &podnet.Static{Appliance: &podnet.Appliance{All: true}}, list.Ranges)
+		if err != nil || !podnet.PrefixesCover(grant.OnLink, netip.MustParsePrefix("10.7.0.0/24")) {
+			t.Errorf("%s: got %v and the error %v, want 10.7.0.0/24 on the link", item, grant, err)
+		}
 	}
 }
 

@@ -55,6 +55,7 @@ func (it *Item) salvageRange(w written) {
 	r, err := w.parseBounds()
 	if err != nil {
 		it.unbounded = true
+		it.salvageSubnet(w.subnet)
 		return
 	}
 	it.Ranges = append(it.Ranges, r)
