@@ -199,3 +199,34 @@ func TestMisspelledNetworkFreesNoAddress(t *testing.T) {
 		b.wantProblem("without the grant", "")
 	}, fixture.NAD, networkGrant(1))
 }
+
+func TestVoidGrantTakesNoAddressFromGuest(t *testing.T) {
+	nad := edited(fixture.NAD, `"type":"dhcp"`, `"type":"dhcp","ipv6":"auto"`)
+	guest := asGuest(entryPod("ns", 1, `"dhcp":{"state":"bound","ipv6":true},"ip_addresses":["192.0.2.1/24","2001:db8::10/64"]`), "")
+	grant := networkGrant(1, "}]", `}, {addresses: "2001:db8::10-2001:db8::1f", subnet: "2001:db8::/64"}]`)
+	withGrants(t, "", func(b *grantBench) {
+		before := b.podPorts()
+		b.change(edited(grant, "ns/net", "peer/net"))
+		b.wantStatus("g1", "UnknownNetwork")
+		b.stop()
+		b.start()
+		b.change(edited(guest, `::10/64"`, `::10/64","2001:db8::11/64"`))
+		b.wantProblem("with a further address", "2001:db8::11, which is in a static range")
+		if after := b.podPorts(); !reflect.DeepEqual(after, before) {
+			t.Errorf("a void grant has changed the ports from %v to %v", before, after)
+		}
+		b.change(grant)
+		b.wantPort("with a valid grant", mac1+" 192.0.2.1", mac1+" 192.0.2.1 0.0.0.0 fe80::800:ff:fe00:1")
+	}, nad, guest)
+}
+
+func TestGrantKeepsPrecedenceWithoutItsNAD(t *testing.T) {
+	older := networkGrant(1, "ns/net", "peer/net")
+	younger := networkGrant(2, "[ns]", "[peer]", "0/24", "0/25")
+	withGrants(t, "", func(b *grantBench) {
+		b.wantStatus("g1", "UnknownNetwork")
+		b.wantStatus("g2", "ConflictingGrant: it conflicts with NetworkGrant g1")
+		b.change("- NetworkGrant /g1")
+		b.wantStatus("g2", "Granted")
+	}, fixture.NAD, older, younger)
+}

@@ -290,7 +290,7 @@ func (arb *addressArbiter) vmWaitsForMAC(k rowgroup.Key) bool {
 }
 
 // hasAddressConflict reports whether another port wants an attachment's MAC address, client identifier or IP address, or
-// another network reserves the IP address.
+// another network or a void item reserves the IP address.
 func (arb *addressArbiter) hasAddressConflict(k rowgroup.Key, e annotationEntry, network string) bool {
 	if mac := e.mac; !arb.ports.byMAC.HasOnly(mac, k) {
 		_, found := arb.firstConflictingPort(k, network, arb.ports.byMAC.Get(mac), func(other rowgroup.Key) bool { return arb.claimOfMAC(other, mac).wants })
@@ -306,7 +306,7 @@ func (arb *addressArbiter) hasAddressConflict(k rowgroup.Key, e annotationEntry,
 		}
 	}
 	for _, claimed := range e.clientAddresses().Where(isClaimed) {
-		if ofNeighbor, _ := arb.findRival(e, network, claimed); ofNeighbor {
+		if sparesHolder, _ := arb.findRival(e, network, claimed); sparesHolder {
 			return true
 		}
 		a := claimed.Addr()

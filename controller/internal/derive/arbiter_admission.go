@@ -62,10 +62,11 @@ func (arb *addressArbiter) admit(e annotationEntry, network string, a portaddr.A
 }
 
 // checkRivals returns an error if something outranks a client's claim to an address. A range or record of another network
-// takes no address from a port that has it, because it didn't apply to that port up to v0.4.0.
+// takes no address from a port that has it, because it didn't apply to that port up to v0.4.0. Nor does the range
+// of a void item, because a mistake must not harm a running workload.
 func (arb *addressArbiter) checkRivals(e annotationEntry, network string, a portaddr.Address) error {
-	ofNeighbor, err := arb.findRival(e, network, a)
-	if !ofNeighbor {
+	sparesHolder, err := arb.findRival(e, network, a)
+	if !sparesHolder {
 		return err
 	}
 	if p, nic, ok := arb.objects.annotationEntryOf(e.key); ok && arb.hasIP(p, nic, a.Addr()) {
@@ -75,19 +76,17 @@ func (arb *addressArbiter) checkRivals(e annotationEntry, network string, a port
 }
 
 // findRival returns an error that describes the first of the rivals to which an address yields, or nil if there is none.
-// ofNeighbor means that it is a range or record of another network on the segment.
-func (arb *addressArbiter) findRival(e annotationEntry, network string, a portaddr.Address) (ofNeighbor bool, err error) {
+// sparesHolder means that it is the range of a void item, or a range or record of another network on the segment.
+func (arb *addressArbiter) findRival(e annotationEntry, network string, a portaddr.Address) (sparesHolder bool, err error) {
 	ip := a.Addr()
 	if a.YieldsTo(portaddr.AnyPort) {
 		if holder, ok := arb.anyOtherPortWithIP(e.key, network, ip); ok {
 			return false, inUseError{ip, holder}
 		}
 	}
-	if a.YieldsTo(portaddr.StaticRange) && e.isVM && podnet.MACOf(ip).String() != e.mac && arb.ranges.forNetwork(network).Contains(ip) {
+	yieldsToRanges := a.YieldsTo(portaddr.StaticRange) && e.isVM && podnet.MACOf(ip).String() != e.mac
+	if yieldsToRanges && arb.ranges.forNetwork(network).ContainsValid(ip) {
 		return false, errInStaticRange
-	}
-	if a.YieldsTo(portaddr.NeighborRange) && arb.ranges.onSegment(network).Contains(ip) {
-		return true, errInStaticRange
 	}
 	if a.YieldsTo(portaddr.AdoptionRecord) {
 		if r := arb.recordAgainst(e, network, ip); r != nil {
@@ -96,6 +95,12 @@ func (arb *addressArbiter) findRival(e annotationEntry, network string, a portad
 	}
 	if a.YieldsTo(portaddr.GatewayOrServer) && arb.isGatewayOrServer(e.key, network, ip) {
 		return false, errGatewayOrServer
+	}
+	if yieldsToRanges && arb.ranges.forNetwork(network).Contains(ip) {
+		return true, errInStaticRange
+	}
+	if a.YieldsTo(portaddr.NeighborRange) && arb.ranges.onSegment(network).Contains(ip) {
+		return true, errInStaticRange
 	}
 	return false, nil
 }

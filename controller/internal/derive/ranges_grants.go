@@ -115,13 +115,18 @@ func (s *staticRanges) networkOfNAD(name string) string {
 func (s *staticRanges) appendGrants(items []staticrange.Item, network string) []staticrange.Item {
 	delete(s.verdicts, network)
 	var misplaced []staticrange.Item
+	older := slices.Clone(items)
 	for _, g := range slices.SortedFunc(maps.Values(s.grantsByNetwork[network]), (*networkGrant).compareAge) {
 		v := grantVerdict{grant: g, item: g.Item}
 		if g.Selector != nil {
 			v.item = g.WithNamespaces(s.selectedBy(g))
 		}
 		v.missing = slices.DeleteFunc(slices.Clone(g.Namespaces), func(name string) bool { return s.objects.namespaces.Peek(name) != nil })
-		v.reason, v.item.Err = s.checkGrant(g, items)
+		v.reason, v.item.Err = s.checkGrant(g, older)
+		// A grant keeps its precedence while its network is unknown, or a NAD's owner could decide a conflict.
+		if v.reason == podevent.Granted || v.reason == podevent.UnknownNetwork && g.Conflict(older) == nil {
+			older = append(older, g.Item)
+		}
 		s.verdicts[network] = append(s.verdicts[network], v)
 		items = append(items, v.item)
 		if v.reason == podevent.UnknownNetwork {

@@ -126,7 +126,7 @@ func Merge(items []Item) List {
 // protect adds the ranges and subnets of a void item for no namespace, except ranges that would harm a valid one.
 func (l *List) protect(void Item) {
 	for _, r := range void.Ranges {
-		closed := Range{First: r.First, Last: r.Last, Grant: podnet.Grant{Subnet: r.Subnet}}
+		closed := Range{First: r.First, Last: r.Last, Grant: podnet.Grant{Subnet: r.Subnet}, void: true}
 		if !slices.ContainsFunc(l.Ranges, closed.contradicts) && !l.Ranges.addressLostTo(closed).IsValid() {
 			l.Ranges = append(l.Ranges, closed)
 		}

@@ -25,6 +25,8 @@ type Range struct {
 	Namespaces []string
 	// Adoption is nil unless the range is open to adoption.
 	Adoption *Adoption
+	// void marks the range of a void item in a List.
+	void bool
 }
 
 // Contains reports whether an address is in the range.
@@ -99,6 +101,11 @@ type Ranges []Range
 // Contains reports whether an address is in any of the ranges.
 func (all Ranges) Contains(a netip.Addr) bool {
 	return slices.ContainsFunc(all, func(r Range) bool { return r.Contains(a) })
+}
+
+// ContainsValid is like Contains, but ignores the ranges of void items.
+func (all Ranges) ContainsValid(a netip.Addr) bool {
+	return slices.ContainsFunc(all, func(r Range) bool { return !r.void && r.Contains(a) })
 }
 
 // Grant returns the grant for a request from a namespace, or why the ranges don't allow it.
