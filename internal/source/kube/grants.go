@@ -30,6 +30,7 @@ func (s *Source) followIfAllowed(kind string, resource schema.GroupVersionResour
 	objects := newStore()
 	run := func(ctx context.Context) error {
 		if err := s.client.awaitList(ctx, s.client.selected(resource, fields.Everything())); apierrors.IsForbidden(err) {
+			s.client.log.Warn("can't list a kind of object; if any exist, their static ranges and the addresses that stopped VMs keep in them are not reserved", "kind", kind, "err", err)
 			_ = objects.Replace(nil, "") // so that the controller doesn't wait for them; only an object can be invalid
 		}
 		return s.client.followOptional(ctx, kind, []schema.GroupVersionResource{resource}, objects)
