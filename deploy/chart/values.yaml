@@ -50,7 +50,7 @@ clusterID: ""
 # If it is empty, the installation chooses at its first start. Don't change it while pods are running.
 annotationKey: ""
 
-# Static ranges and privileges, in addition to those of NetworkGrants. Prefer these, because a change here restarts the controllers. An item
+# Static ranges and privileges, in addition to those of NetworkGrants. Prefer NetworkGrants, because a change here restarts the controllers. An item
 # looks like `{network: lan, range: 192.0.2.10-192.0.2.49, subnet: 192.0.2.0/24, gateway: 192.0.2.1, namespaces: [default]}`.
 # See docs/reference/addresses.md.
 staticRanges: []
