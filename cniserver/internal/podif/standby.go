@@ -45,13 +45,12 @@ func installStandbyFilter(a state.Attachment) error {
 		&expr.Meta{Key: expr.MetaKeyIIF, Register: 1},
 		&expr.Dynset{SrcRegKey: 1, SetName: arrived, Operation: unix.NFT_DYNSET_OP_ADD},
 	)
-	addChain("to-guest", nftables.ChainHookEgress,
-		load(expr.PayloadBaseLLHeader, 0, 1), // the lowest bit of the first byte marks a multicast address
-		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 1, Mask: []byte{1}, Xor: []byte{0}}, compare(expr.CmpOpEq, 0),
+	dropUntilArrival := append(isUnicastFrame(),
 		&expr.Meta{Key: expr.MetaKeyOIF, Register: 1},
 		&expr.Lookup{SourceRegister: 1, SetName: arrived, Invert: true},
 		&expr.Verdict{Kind: expr.VerdictDrop},
 	)
+	addChain("to-guest", nftables.ChainHookEgress, dropUntilArrival...)
 	if err := conn.Flush(); err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
 		return fmt.Errorf("write nftables table %s: %w", table.Name, err)
 	}

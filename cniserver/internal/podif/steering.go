@@ -100,13 +100,8 @@ func sendAsOwner(addr portaddr.Address) []expr.Any {
 		etherType, source = unix.ETH_P_IPV6, ipv6Source
 	}
 	owner, _ := net.ParseMAC(addr.MAC) // the daemon has formatted it
-	isUnicast := []expr.Any{
-		load(expr.PayloadBaseLLHeader, 0, 1),
-		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 1, Mask: []byte{1}, Xor: []byte{0}},
-		compare(expr.CmpOpEq, 0),
-	}
 	return slices.Concat(
-		source.is(addr.Addr()), hasEtherType(etherType), isUnicast,
+		source.is(addr.Addr()), hasEtherType(etherType), isUnicastFrame(),
 		overwrite(expr.PayloadBaseLLHeader, sourceMACOffset, owner),
 	)
 }
@@ -124,6 +119,15 @@ func askFromOwnAddress(ofSibling netip.Addr, own portaddr.List) []expr.Any {
 		hasEtherType(unix.ETH_P_ARP), isRequest, arpSender.is(ofSibling),
 		overwrite(arpSender.base, arpSender.offset, sender.AsSlice()),
 	)
+}
+
+// isUnicastFrame returns nftables expressions that match a frame for a single MAC address.
+func isUnicastFrame() []expr.Any {
+	return []expr.Any{
+		load(expr.PayloadBaseLLHeader, 0, 1), // the lowest bit of the first byte marks a multicast address
+		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: 1, Mask: []byte{1}, Xor: []byte{0}},
+		compare(expr.CmpOpEq, 0),
+	}
 }
 
 // overwrite returns nftables expressions that replace bytes of a header that has no checksum.
