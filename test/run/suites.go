@@ -220,6 +220,7 @@ var longTests = map[string][]string{
 		"TestIncrementalMatchesFullSync",
 		"TestMigrationInAnyOrder",
 		"TestMigrationInEveryOrder",
+		"TestMistakeInAnotherItemHarmsNoVM",
 		"TestObserverAgreesWithRows",
 		"TestPolicyObjectsFollowEveryChange",
 	},
