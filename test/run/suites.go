@@ -95,6 +95,7 @@ var (
 		"TestAPIServerRestarts":                  kube,
 		"TestConcurrentAnnotationWriters":        kube,
 		"TestCNIDHCPAddressChanges":              kube,
+		"TestCNIDHCPAnnouncesAddresses":          kube,
 		"TestCNIDHCPDaemon":                      kube,
 		"TestCNIDHCPEndedAdd":                    kube,
 		"TestCNIDHCPFQDN":                        kube,
