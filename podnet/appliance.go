@@ -22,6 +22,19 @@ const (
 	MaxStations = 32
 )
 
+// ApplianceRole is a service for other hosts, whose messages are dropped unless the role is granted.
+type ApplianceRole string
+
+// The roles of appliances. Those for DHCP apply to both DHCPv4 and DHCPv6.
+const (
+	// RoleDHCPServer may send replies to DHCP clients and relay agents.
+	RoleDHCPServer ApplianceRole = "DHCPServer"
+	// RoleDHCPRelay may send the requests of other clients to DHCP servers.
+	RoleDHCPRelay ApplianceRole = "DHCPRelay"
+	// RoleIPv6Router may send router advertisements, redirects and MLD queries.
+	RoleIPv6Router ApplianceRole = "IPv6Router"
+)
+
 // Privileges are what a router, a firewall or a hypervisor may do beyond sending from its own addresses.
 type Privileges struct {
 	// RoutedPrefixes are the addresses that the attachment may send from and receive for. They may contain the subnets
@@ -31,6 +44,8 @@ type Privileges struct {
 	VirtualMACs []string `json:"virtual_macs,omitempty"`
 	// Stations is how many further MAC addresses behind the NIC can each get a lease.
 	Stations int `json:"stations,omitempty"`
+	// Roles may include those of a newer version, which have no effect.
+	Roles []ApplianceRole `json:"roles,omitempty"`
 }
 
 // Appliance is an attachment's request for Privileges.
@@ -54,8 +69,12 @@ func (p Privileges) IsEmpty() bool { return p.Equal(Privileges{}) }
 
 // Equal reports whether both list the same privileges in the same order.
 func (p Privileges) Equal(other Privileges) bool {
-	return slices.Equal(p.RoutedPrefixes, other.RoutedPrefixes) && slices.Equal(p.VirtualMACs, other.VirtualMACs) && p.Stations == other.Stations
+	return slices.Equal(p.RoutedPrefixes, other.RoutedPrefixes) && slices.Equal(p.VirtualMACs, other.VirtualMACs) && p.Stations == other.Stations &&
+		slices.Equal(p.Roles, other.Roles)
 }
+
+// HasRole reports whether a role is among the privileges.
+func (p Privileges) HasRole(role ApplianceRole) bool { return slices.Contains(p.Roles, role) }
 
 // Validate returns an error if no attachment can have p.
 func (p Privileges) Validate() error {

@@ -58,10 +58,10 @@ func FuzzForwardable(f *testing.F) {
 
 func TestPrivilegesInEntry(t *testing.T) {
 	for _, c := range []struct{ static, want string }{
-		{`"appliance":{"all":true},"grant":{"appliance":{"routed_prefixes":["0.0.0.0/0"],"on_link":["10.1.0.0/24"]}}`, "{{[0.0.0.0/0] [] 0} [10.1.0.0/24]} false <nil>"},
-		{`"appliance":{"stations":2}`, "{{[] [] 0} []} false <nil>"},
-		{`"appliance":{"stations":2},"grant":{}`, "{{[] [] 0} []} true <nil>"},
-		{`"grant":{"appliance":{"stations":2}}`, "{{[] [] 0} []} false <nil>"},
+		{`"appliance":{"all":true},"grant":{"appliance":{"routed_prefixes":["0.0.0.0/0"],"on_link":["10.1.0.0/24"]}}`, "{{[0.0.0.0/0] [] 0 []} [10.1.0.0/24]} false <nil>"},
+		{`"appliance":{"stations":2}`, "{{[] [] 0 []} []} false <nil>"},
+		{`"appliance":{"stations":2},"grant":{}`, "{{[] [] 0 []} []} true <nil>"},
+		{`"grant":{"appliance":{"stations":2}}`, "{{[] [] 0 []} []} false <nil>"},
 		{`"appliance":{"all":true},"grant":{"appliance":{"routed_prefixes":["::/0"],"on_link":["10.1.0.0/24"]}}`, "without a subnet of its family"},
 		{`"appliance":{"all":true},"grant":{"appliance":{"virtual_macs":["00:00:5e:00:01:01 0.0.0.0/0"]}}`, "is not a virtual MAC address"},
 		{`"appliance":{"all":true},"grant":{"appliance":{"virtual_macs":["02:00:00:00:00:01"]}}`, "is not a virtual MAC address"},

@@ -99,6 +99,9 @@ func (a *attachment) privileges() string {
 	if grant.Stations > 0 {
 		parts = append(parts, fmt.Sprintf("%d stations", grant.Stations))
 	}
+	if len(grant.Roles) > 0 {
+		parts = append(parts, fmt.Sprintf("roles %v", grant.Roles))
+	}
 	if len(parts) == 0 {
 		return "it has asked for an appliance's privileges, but none that it can use were granted when it started"
 	}

@@ -183,6 +183,14 @@ type Privileges struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=32
 	Stations int32 `json:"stations,omitempty"`
+
+	// Roles are what a workload may be for other hosts. A DHCPServer answers clients and relay agents. A DHCPRelay asks
+	// servers for the leases of others; a relay agent also needs DHCPServer on its clients' network. An IPv6Router sends router
+	// advertisements. Each role affects every host on the VLAN.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:items:Enum=DHCPServer;DHCPRelay;IPv6Router
+	// +listType=set
+	Roles []string `json:"roles,omitempty"`
 }
 
 // ConditionReady is the type of the condition that says whether a grant is in effect.

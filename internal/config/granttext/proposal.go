@@ -39,7 +39,7 @@ func (p Proposal) String() string {
 		[]string{fmt.Sprintf("network: {name: '%s'}, namespaces: ['%s']", cmp.Or(p.Network, "NETWORK"), p.Namespace)},
 		field("ranges: [%s]", ranges),
 		field("subnets: [%s]", slices.Compact(subnets)),
-		field("privileges: {%s}", append(field("routedPrefixes: [%s]", prefixes), p.macPrivileges()...)),
+		field("privileges: {%s}", slices.Concat(field("routedPrefixes: [%s]", prefixes), p.macPrivileges(), p.roles())),
 	)
 	text := strings.Join(spec, ", ")
 	return fmt.Sprintf("{apiVersion: ovn-dhcp-ipam.io/v1alpha1, kind: NetworkGrant, metadata: {name: %s}, spec: {%s}}", Name(p.Network+"-"+p.Namespace, text), text)
@@ -55,6 +55,14 @@ func (p Proposal) macPrivileges() []string {
 		fields = append(fields, fmt.Sprint("stations: ", p.Stations))
 	}
 	return fields
+}
+
+func (p Proposal) roles() []string {
+	var names []string
+	for _, role := range p.Roles {
+		names = append(names, string(role))
+	}
+	return field("roles: [%s]", names)
 }
 
 // subnet returns the first subnet that fits.

@@ -16,19 +16,28 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
+var knownRoles = []podnet.ApplianceRole{podnet.RoleDHCPServer, podnet.RoleDHCPRelay, podnet.RoleIPv6Router}
+
 // Written is podnet.Privileges as a user writes it.
 type Written struct {
-	routedPrefixes, virtualMACs []string
-	stations                    int
+	routedPrefixes, virtualMACs, roles []string
+	stations                           int
 }
 
 // NewWritten returns the privileges with these fields.
-func NewWritten(routedPrefixes, virtualMACs []string, stations int) Written {
-	return Written{routedPrefixes, virtualMACs, stations}
+func NewWritten(routedPrefixes, virtualMACs, roles []string, stations int) Written {
+	return Written{routedPrefixes, virtualMACs, roles, stations}
 }
 
 // Fields returns where to decode each field, by its name.
 func (w *Written) Fields() map[string]any {
+	fields := w.FieldsOfStaticRanges()
+	fields["roles"] = &w.roles
+	return fields
+}
+
+// FieldsOfStaticRanges returns those Fields that the annotation and the flag of static ranges have. They get no new ones.
+func (w *Written) FieldsOfStaticRanges() map[string]any {
 	return map[string]any{"routedPrefixes": &w.routedPrefixes, "virtualMACs": &w.virtualMACs, "stations": &w.stations}
 }
 
@@ -49,6 +58,13 @@ func (w Written) Parse() (podnet.Privileges, error) {
 		}
 		out.VirtualMACs = append(out.VirtualMACs, mac)
 	}
+	for _, text := range w.roles {
+		role := podnet.ApplianceRole(text)
+		if !slices.Contains(knownRoles, role) {
+			return out, fmt.Errorf("roles: invalid value %.100q: must be one of %q", text, knownRoles)
+		}
+		out.Roles = append(out.Roles, role)
+	}
 	if w.stations < 0 || w.stations > podnet.MaxStations {
 		return out, fmt.Errorf("stations: invalid value %d: must be from 0 to %d", w.stations, podnet.MaxStations)
 	}
@@ -68,7 +84,10 @@ func Union(all ...podnet.Privileges) podnet.Privileges {
 		out.RoutedPrefixes = append(out.RoutedPrefixes, p.RoutedPrefixes...)
 		out.VirtualMACs = append(out.VirtualMACs, p.VirtualMACs...)
 		out.Stations = max(out.Stations, p.Stations)
+		out.Roles = append(out.Roles, p.Roles...)
 	}
+	slices.Sort(out.Roles)
+	out.Roles = slices.Compact(out.Roles)
 	slices.Sort(out.VirtualMACs)
 	out.VirtualMACs = slices.Compact(out.VirtualMACs)
 	out.RoutedPrefixes = podnet.MergePrefixes(out.RoutedPrefixes)

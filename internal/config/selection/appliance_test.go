@@ -14,11 +14,11 @@ import (
 
 func TestApplianceRequest(t *testing.T) {
 	for _, c := range []struct{ value, want string }{
-		{"true", "&{true {[] [] 0}}"},
+		{"true", "&{true {[] [] 0 []}}"},
 		{"false", "nothing"},
-		{`{"lan": true }`, "&{true {[] [] 0}}"},
+		{`{"lan": true }`, "&{true {[] [] 0 []}}"},
 		{`{"lan": {}, "other/dmz": true}`, "nothing"},
-		{`{"ns/lan": {"routedPrefixes": ["::/0", "10.8.0.0/16", "10.0.0.0/8"], "stations": 3}}`, "&{false {[10.0.0.0/8 ::/0] [] 3}}"},
+		{`{"ns/lan": {"routedPrefixes": ["::/0", "10.8.0.0/16", "10.0.0.0/8"], "stations": 3}}`, "&{false {[10.0.0.0/8 ::/0] [] 3 []}}"},
 		{`{"lan": {"virtualMACs": ["00:00:5e:00:01:33"]}}`, "ovn-dhcp-ipam/appliance: ns/lan: only a member of a virtual IP"},
 		{`{"stations": 3}`, `name the network first, as in {"ns/lan": {"stations": ...}}`},
 		{"yes", `annotation ovn-dhcp-ipam/appliance: invalid value "yes": must be true, or`},
@@ -28,6 +28,8 @@ func TestApplianceRequest(t *testing.T) {
 		{`{"lan": {"stations": 1, "stations": 2}}`, `duplicate field "stations"`},
 		{`{"other/dmz": {"station": 1}}`, `did you mean "stations"`},
 		{`{"lan": {"routedPrefixes": "10.0.0.0/8"}}`, "must be a list of strings"},
+		{`{"lan": {"roles": ["DHCPServer", "DHCPRelay", "DHCPServer"]}}`, "[DHCPRelay DHCPServer]"},
+		{`{"lan": {"roles": ["dhcp"]}}`, `roles: invalid value "dhcp": must be one of ["DHCPServer" `},
 		{`{"lan": {"stations": -1}}`, "stations: invalid value -1"},
 	} {
 		annotations := map[string]string{podnet.SelectionAnnotation: "lan, other/dmz", ApplianceAnnotation: c.value}

@@ -37,12 +37,12 @@ func TestGrantPrivileges(t *testing.T) {
 		request            podnet.Appliance
 		want               string
 	}{
-		{"edge", "", all, "&{{[10.0.0.0/8 ::/0] [] 0} " + onLink + "}"},
+		{"edge", "", all, "&{{[10.0.0.0/8 ::/0] [] 0 []} " + onLink + "}"},
 		{"edge", "10.2.0.30", all, "[00:00:5e:00:01:33 00:00:5e:00:02:01]"},
 		{"edge", "10.2.0.31", all, "[00:00:5e:00:02:01]"},
-		{"lab", "", all, "&{{[] [] 4} []}"},
-		{"other", "10.3.0.9", all, "&{{[] [] 0} []}"},
-		{"vpn", "", route("10.9.0.0/16"), "&{{[10.9.0.0/16] [] 0} " + onLink + "}"},
+		{"lab", "", all, "&{{[] [] 4 []} []}"},
+		{"other", "10.3.0.9", all, "&{{[] [] 0 []} []}"},
+		{"vpn", "", route("10.9.0.0/16"), "&{{[10.9.0.0/16] [] 0 []} " + onLink + "}"},
 		{"vpn", "", route("0.0.0.0/0"), "namespace vpn may not route 0.0.0.0/0: its routedPrefixes are [10.0.0.0/8]"},
 		{"lab", "", route("10.9.0.0/16"), "its routedPrefixes are none; a cluster administrator"},
 		{"lab", "", podnet.Appliance{Privileges: podnet.Privileges{Stations: 5}}, "its limit is 4"},

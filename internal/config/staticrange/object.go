@@ -190,7 +190,7 @@ func rulesOf(spec v1alpha1.NetworkGrantSpec, ranges Ranges) (Appliances, error) 
 // privilegesOf returns the privileges of a grant that names these subnets.
 func privilegesOf(spec v1alpha1.NetworkGrantSpec, subnets []netip.Prefix) (podnet.Privileges, error) {
 	from := cmp.Or(spec.Privileges, &v1alpha1.Privileges{})
-	granted, err := privileges.NewWritten(from.RoutedPrefixes, from.VirtualMACs, int(from.Stations)).Parse()
+	granted, err := privileges.NewWritten(from.RoutedPrefixes, from.VirtualMACs, from.Roles, int(from.Stations)).Parse()
 	if err != nil {
 		return granted, err
 	}

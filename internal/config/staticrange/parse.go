@@ -100,7 +100,7 @@ func decode(fields map[string]json.RawMessage, named bool) (written, error) {
 	if named {
 		known["network"] = &w.network
 	}
-	maps.Copy(known, w.privileges.Fields())
+	maps.Copy(known, w.privileges.FieldsOfStaticRanges())
 	for name, into := range known {
 		_ = json.Unmarshal(fields[name], into) // Decode names the first mistake, but stops there
 	}

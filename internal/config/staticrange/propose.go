@@ -46,6 +46,7 @@ func beyond(wanted, allowed podnet.Privileges) podnet.Privileges {
 	lacking := podnet.Privileges{
 		RoutedPrefixes: slices.DeleteFunc(slices.Clone(wanted.RoutedPrefixes), func(p netip.Prefix) bool { return podnet.PrefixesCover(allowed.RoutedPrefixes, p) }),
 		VirtualMACs:    slices.DeleteFunc(slices.Clone(wanted.VirtualMACs), func(mac string) bool { return slices.Contains(allowed.VirtualMACs, mac) }),
+		Roles:          slices.DeleteFunc(slices.Clone(wanted.Roles), allowed.HasRole),
 	}
 	if wanted.Stations > allowed.Stations {
 		lacking.Stations = wanted.Stations
