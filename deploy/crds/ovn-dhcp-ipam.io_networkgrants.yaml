@@ -193,6 +193,20 @@ spec:
                   the annotation ovn-dhcp-ipam/appliance.
                 minProperties: 1
                 properties:
+                  roles:
+                    description: |-
+                      Roles are what a workload may be for other hosts. A DHCPServer answers clients and relay agents. A DHCPRelay asks
+                      servers for the leases of others; a relay agent also needs DHCPServer on its clients' network. An IPv6Router sends router
+                      advertisements. Each role affects every host on the VLAN.
+                    items:
+                      enum:
+                      - DHCPServer
+                      - DHCPRelay
+                      - IPv6Router
+                      type: string
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
                   routedPrefixes:
                     description: |-
                       RoutedPrefixes are the addresses behind a router, whose packets it may forward. The network's own subnets are cut out

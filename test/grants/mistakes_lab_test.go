@@ -74,6 +74,7 @@ var rejectedOnApply = []mistake{
 	{"subnets:", "#", "subnet of the same family"},
 	{"00:00:5e", "02:00:00", "must be 00:00:5e:00:01:XX"},
 	{"stations: 8", "stations: 100", "stations"},
+	{"stations: 8", "roles: [dhcp]", "roles"},
 }
 
 var namedInCondition = []mistake{

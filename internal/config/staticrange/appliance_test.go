@@ -101,6 +101,7 @@ func TestInvalidPrivileges(t *testing.T) {
 		{`"::/0"`, "::/0", `in quotes, as in ["::/0"]`},
 		{"subnet: 10.1.0.0/24", "subnet: 10.1.0.5/32", `[0].subnet: invalid value "10.1.0.5/32": must be the network's subnet`},
 		{"2001:db8::/64", "2001:db8::/120", "a prefix length of 64"},
+		{"stations: 4", "roles: [DHCPServer]", `"roles": unknown field`},
 		{"stations: 4", "stations: many", "must be a whole number"},
 		{"stations: 4", "stations: 4, adopt: true", "[4].range: must be set"},
 		{"stations: 4, namespaces: [lab]", "stations: 4", "[4].namespaces: must list"},
