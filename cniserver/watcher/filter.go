@@ -58,7 +58,7 @@ const (
 // drops frames with a VLAN tag, even one that only sets a priority: the kernel has removed the tag from the data, and
 // OVN drops such frames. A server's broadcast to another client wakes no goroutine, however many ports it goes to.
 func portFilter(p Port, enabled frameClass) []bpf.Instruction {
-	fromGuest := slices.Concat(dropFrom(p.FurtherMACs), filterStations(p), filterFromGuest(p.MAC, enabled))
+	fromGuest := slices.Concat(dropFrom(p.FurtherMACs), filterStations(p), filterFromGuest(p, enabled))
 	if p.HearsClients {
 		keepWholeFrames(fromGuest)
 	}
@@ -90,7 +90,8 @@ func dropFrom(macs []net.HardwareAddr) []bpf.Instruction {
 	return out
 }
 
-func filterFromGuest(mac net.HardwareAddr, enabled frameClass) []bpf.Instruction {
+func filterFromGuest(p Port, enabled frameClass) []bpf.Instruction {
+	mac := p.MAC
 	isOwn := func(val uint32) []bpf.Instruction {
 		if enabled&arpAndForeign != 0 {
 			return acceptIf(bpf.JumpNotEqual, val, frameHead)
@@ -112,7 +113,11 @@ func filterFromGuest(mac net.HardwareAddr, enabled frameClass) []bpf.Instruction
 		out = append(out, acceptNeighborDiscovery(nil, neighborSolicit, neighborAdvert)...)
 	}
 	if enabled&messages != 0 {
-		out = slices.Concat(out, dropUnlessUDP(fragmentOffset), // a first fragment shows that the guest hides a message
+		out = append(out, dropUnlessUDP(fragmentOffset)...) // a first fragment shows that the guest hides a message
+		if p.IgnoresOtherClients {
+			out = append(out, dropUnlessClient(mac)...)
+		}
+		out = slices.Concat(out,
 			[]bpf.Instruction{bpf.LoadIndirect{Off: ether.HeaderLen + 2, Size: 2}}, // destination port
 			acceptIf(bpf.JumpEqual, dhcpv4.ServerPort, wholeFrame),
 			[]bpf.Instruction{bpf.LoadIndirect{Off: ether.HeaderLen, Size: 2}}, // source port
@@ -132,15 +137,22 @@ func filterToGuest(mac net.HardwareAddr, enabled frameClass) []bpf.Instruction {
 	if enabled&replies == 0 {
 		return append(out, bpf.RetConstant{Val: 0})
 	}
-	const chaddr = ether.HeaderLen + 8 + 28 // after the UDP header; X adds the IPv4 header
 	return slices.Concat(out, dropUnlessUDP(moreFragments|fragmentOffset),
 		[]bpf.Instruction{bpf.LoadIndirect{Off: ether.HeaderLen, Size: 4}},
 		dropUnless(bpf.JumpEqual, dhcpv4.ServerPort<<16|dhcpv4.ClientPort),
+		dropUnlessClient(mac),
+		[]bpf.Instruction{bpf.RetConstant{Val: wholeFrame}},
+	)
+}
+
+// dropUnlessClient returns BPF instructions that drop a DHCP message with another chaddr. They follow dropUnlessUDP.
+func dropUnlessClient(mac net.HardwareAddr) []bpf.Instruction {
+	const chaddr = ether.HeaderLen + 8 + 28 // after the UDP header; X adds the IPv4 header
+	return slices.Concat(
 		[]bpf.Instruction{bpf.LoadIndirect{Off: chaddr, Size: 4}},
 		dropUnless(bpf.JumpEqual, binary.BigEndian.Uint32(mac)),
 		[]bpf.Instruction{bpf.LoadIndirect{Off: chaddr + 4, Size: 2}},
 		dropUnless(bpf.JumpEqual, uint32(binary.BigEndian.Uint16(mac[4:]))),
-		[]bpf.Instruction{bpf.RetConstant{Val: wholeFrame}},
 	)
 }
 

@@ -319,11 +319,11 @@ func TestFilter(t *testing.T) {
 		{"short", true, []byte{1, 2, 3}, 0},
 	} {
 		for enabled := range allClasses + 1 {
-			part := filterFromGuest
+			part := filterFromGuest(Port{MAC: guestMAC()}, enabled)
 			if c.toGuest {
-				part = filterToGuest
+				part = filterToGuest(guestMAC(), enabled)
 			}
-			vm, err := bpf.NewVM(part(guestMAC(), enabled))
+			vm, err := bpf.NewVM(part)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -191,7 +191,7 @@ func (g *game) deliver() {
 
 // pass takes a frame through the port's filter and listener.
 func (g *game) pass(frame []byte, isToGuest bool) {
-	program := filterFromGuest(guestMAC(), allClasses)
+	program := filterFromGuest(Port{MAC: guestMAC()}, allClasses)
 	if isToGuest {
 		program = filterToGuest(guestMAC(), allClasses)
 	}

@@ -44,6 +44,9 @@ type Port struct {
 	HearsClients bool
 	// IsStation says that MAC is that of a station. The frames from all other MAC addresses are ignored.
 	IsStation bool
+	// IgnoresOtherClients says that the guest may serve or relay DHCP. Its messages about other clients are ignored, so that
+	// they don't use up the quota of its own.
+	IgnoresOtherClients bool
 
 	// stations are the MAC addresses of the last Watcher.SetStations.
 	stations []net.HardwareAddr

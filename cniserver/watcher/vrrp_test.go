@@ -34,7 +34,7 @@ func TestVirtualMAC(t *testing.T) {
 		{"a port that was given a virtual one", virtual, virtual, false},
 	} {
 		frame := advertisement(c.source)
-		vm, err := bpf.NewVM(filterFromGuest(c.own, virtualMACs))
+		vm, err := bpf.NewVM(filterFromGuest(Port{MAC: c.own}, virtualMACs))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,12 @@ const matchServing = "(udp.dst==68 || (ip4.dst == 255.255.255.255 && ip.is_frag)
 // matchConfiguring matches what only a DHCPv6 server sends to clients, and what only a router
 // sends: router advertisements and redirects (RFC 4861). Where OVN tracks connections, it lets
 // router advertisements pass before any ACL. So the node stops them, too.
-const matchConfiguring = "(ip6 && udp.dst==546) || icmp6.type == {134, 137}"
+const matchConfiguring = "(" + matchServingIPv6 + ") || " + matchRouting
+
+const (
+	matchServingIPv6 = "ip6 && udp.dst==546"
+	matchRouting     = "icmp6.type == {134, 137}"
+)
 
 // serving returns a match for packets that only DHCP servers and, with IPv6, routers send.
 func (n Network) serving() string {

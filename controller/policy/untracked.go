@@ -3,7 +3,11 @@
 
 package policy
 
-import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+import (
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+)
 
 const (
 	actionAllowStateless = "allow-stateless"
@@ -33,4 +37,14 @@ func (n Network) untrackedDHCP(namespace string, d Direction) []nbdb.ACL {
 		entry("dhcpRequestUntracked", Egress, matchDHCPClient),
 		entry("dhcpReplyUntracked", Ingress, replies),
 	}
+}
+
+// UntrackedDHCPAgent returns the ACLs that keep messages for DHCP servers and relay agents out of conntrack at the port
+// of one of them, for the same reason as untrackedDHCP.
+func (n Network) UntrackedDHCPAgent(switchName, port string) []nbdb.ACL {
+	entry := func(d Direction, field string) nbdb.ACL {
+		ids := n.externalIDs(ownerCluster, id{idName, port}, id{idDirection, string(d)}, id{idType, "dhcpAgentUntracked"})
+		return acl(switchName, d, priorityUntracked, fmt.Sprintf("%s == %q && udp.dst == {67, 547}", field, port), actionAllowStateless, ids)
+	}
+	return []nbdb.ACL{entry(Egress, "inport"), entry(Ingress, "outport")}
 }

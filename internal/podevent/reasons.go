@@ -283,7 +283,7 @@ const (
 	//
 	// Type: Warning
 	// Object: Pod
-	// Remedy: If the guest should be a DHCP server, set `allowDHCPServer` in the NAD.
+	// Remedy: If the guest should be a DHCP server, give it the [role](../guides/appliances.md#serve-or-relay-dhcp).
 	DHCPServerBlocked = "DHCPServerBlocked"
 
 	// The pod or guest serves or relays DHCP, or asks for the lease of another MAC address. These messages are
@@ -291,7 +291,7 @@ const (
 	//
 	// Type: Warning
 	// Object: Pod
-	// Remedy: If you trust the workload, set `allowDHCPServer` in the NAD. Then recreate the pod, or migrate the VM.
+	// Remedy: If you trust the workload, give it the [role](../guides/appliances.md#serve-or-relay-dhcp).
 	DHCPMessageDropped = "DHCPMessageDropped"
 
 	// The node daemon's container doesn't mount the directory of the pod's network namespace. The daemon is not ready, and

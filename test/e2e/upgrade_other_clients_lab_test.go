@@ -7,6 +7,7 @@ package e2e
 
 import (
 	"bytes"
+	"maps"
 	"net"
 	"net/netip"
 	"os"
@@ -27,7 +28,7 @@ import (
 func TestDHCPForOtherClients(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: []string{"--no-ping"}}})
-	earlier := w.startPodAndGuest("earlier")
+	earlier := w.startPodAndGuest("earlier", nil)
 	w.restartWithRecordsOfV030()
 	for _, m := range earlier {
 		w.waitForLeasesOfOthers(m)
@@ -36,7 +37,7 @@ func TestDHCPForOtherClients(t *testing.T) {
 	client := w.attachMember("default", "client", 0, nil)
 	server := w.attachMember("default", "server", 0, nil)
 	w.send(server.station, broadcast, offerFrame(broadcast, server.mac, server.addr, "offer"))
-	later := w.startPodAndGuest("later")
+	later := w.startPodAndGuest("later", nil)
 	for _, m := range later {
 		discover, err := dhcpv4.NewDiscovery(otherClientOf(m, 0), dhcpv4.WithBroadcast(true))
 		w.must(err)
@@ -51,23 +52,27 @@ func TestDHCPForOtherClients(t *testing.T) {
 	w.assertNoEvent(client.pod, podevent.DHCPMessageDropped)
 }
 
-// TestDHCPForOtherClientsAllowed follows the advice of the Event DHCPMessageDropped.
+// TestDHCPForOtherClientsAllowed allows it for the whole network.
 func TestDHCPForOtherClientsAllowed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: []string{"--no-ping"}}})
 	w.lan = w.lanWith(map[string]any{"allowDHCPServer": true})
 	w.must(w.PutNetwork(w.lan))
-	for _, m := range w.startPodAndGuest("allowed") {
+	for _, m := range w.startPodAndGuest("allowed", nil) {
 		w.waitForLeasesOfOthers(m)
 	}
 }
 
-func (w *world) startPodAndGuest(name string) []*member {
+func (w *world) startPodAndGuest(name string, annotations map[string]string) []*member {
 	w.t.Helper()
-	v := w.newVM(name+"-vm", 0)
+	pod := w.Pod("default", name, 0, "uid-"+name)
+	pod.Annotations = maps.Clone(annotations)
+	m := w.machineOnLAN(name + "-vm")
+	m.Annotations = annotations
+	v := w.startVM(m, 0)
 	g := w.bootGuestOnline(v)
 	return []*member{
-		w.attachMember("default", name, 0, nil),
+		w.attachAsMember(pod),
 		{station: w.openStation(g.Netns, "eth0", v.mac, v.addr.Addr()), pod: v.pod},
 	}
 }

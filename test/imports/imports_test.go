@@ -57,7 +57,7 @@ var allowed = map[string][]string{
 	cni + "sriov":        {cni + "state", "podnet"},
 	cni + "podapi":       {cni + "cnierr", cni + "state", "cniserver/watcher", "dhcp", "podnet", "internal/config/podnic", "internal/config/selection", "internal/annotation/networkstatus"},
 	cni + "vswitch":      {cni + "cnierr", cni + "netdev", cni + "state", "cniserver/wire", "dhcp", "internal/keylock", "internal/ovsdb", "models/ovs", "podnet"},
-	cni + "podif":        {cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio", "internal/ifconfig", "internal/keylock", "internal/net/ether"},
+	cni + "podif":        {cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio", "internal/config/selection", "internal/ifconfig", "internal/keylock", "internal/net/ether"},
 	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "internal/keylock", "podnet", "vfio", "internal/config/selection", "internal/framebudget", "internal/net/neigh", "internal/net/rawlink"},
 	cni + "ipv6":         {cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "reconcile", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet", "internal/framebudget", "internal/net/neigh", "internal/net/rawlink"},
 	cni + "adoption":     {"podnet"},

@@ -58,6 +58,19 @@ func (l *Lab) newDHCPServer(o Options) error {
 	return nil
 }
 
+// StartDnsmasqIn starts a further dnsmasq on a device in a network namespace of AddNetns, such as a pod's or a guest's.
+func (l *Lab) StartDnsmasqIn(ctx context.Context, netns, device string, args ...string) (*DHCPServer, error) {
+	dir, err := os.MkdirTemp(l.Dir, "dnsmasq")
+	if err != nil {
+		return nil, err
+	}
+	s := l.newDnsmasq(dir, device, args)
+	s.command = func(ctx context.Context, name string, args ...string) *exec.Cmd {
+		return l.InNetns(ctx, netns, name, args...)
+	}
+	return s, s.Start(ctx)
+}
+
 // newDnsmasq prepares a server that listens on a device and has its files in dir.
 func (l *Lab) newDnsmasq(dir, device string, args []string) *DHCPServer {
 	s := &DHCPServer{

@@ -13,6 +13,9 @@ var interconnectTests = []string{
 	"TestGuestsAdoptAddresses",
 	"TestWindowsGuestInTwoZones",
 	// Appliances
+	"TestDHCPRelayInPod",
+	"TestDHCPServerInPod",
+	"TestDHCPServerMigrates",
 	"TestKeepalived",
 	"TestRouter",
 	"TestStations",

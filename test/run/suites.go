@@ -182,6 +182,10 @@ var longTests = map[string][]string{
 		"TestLifecycle/removed_ranges",
 		// TestBridgeComparison plays a few of these seeds.
 		"TestBridgeComparisonOfManySeeds",
+		// TestLeasesForOthersByRole remains, and TestRoleRules has the node's rules for each role.
+		"TestDHCPRelayInPod",
+		"TestDHCPServerInPod",
+		"TestDHCPServerMigrates",
 		// TestPodsAnnounceAddresses replaces pods too.
 		"TestJobsReuseSmallPool",
 		// TestMigration has busy connections under a policy, and TestForms the ACLs for silent ones.

@@ -50,7 +50,7 @@ type guestPort struct {
 // newGuestPort returns a port that goes on from an attachment's record, whether that is from an ADD, from the state
 // directory or from Open vSwitch. w stands for a.Watched.
 func newGuestPort(now time.Time, a state.Attachment, w state.GuestPort) *guestPort {
-	p := &guestPort{key: a.Key(), record: a, mayServeDHCP: w.AllowDHCPServer}
+	p := &guestPort{key: a.Key(), record: a, mayServeDHCP: w.AllowDHCPServer || a.HasRole(podnet.RoleDHCPServer)}
 	p.awaited = w.Awaited
 	p.todo = portTask{publish: w.Unpublished, syncPort: a.AdoptionUnsynced, unused: w.Unused}
 	p.follow(now, w.State, a.Stations)

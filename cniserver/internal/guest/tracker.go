@@ -194,6 +194,7 @@ func wireOf(a state.Attachment) *watcher.Port {
 	return &watcher.Port{
 		Key: a.Key(), Interface: a.HostIfName, MAC: a.HardwareAddr(), FurtherMACs: a.VirtualMACs(),
 		IPv6: a.IPv6 != nil, HearsClients: a.MaxStations() > 0,
+		IgnoresOtherClients: a.HasRole(podnet.RoleDHCPServer) || a.HasRole(podnet.RoleDHCPRelay),
 	}
 }
 

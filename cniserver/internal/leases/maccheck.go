@@ -99,17 +99,21 @@ func (s *MACChecker) Check(ctx context.Context, a *state.Add) error {
 		return nil
 	}
 	if a.Guest.SourcePod != "" {
-		a.MACUnchecked = (a.LeasesIPv4() || a.GuestSetsIPv4()) && !a.Guest.Entry.Leased().IsValid() && !a.Conf.AllowDHCPServer
+		a.MACUnchecked = (a.LeasesIPv4() || a.GuestSetsIPv4()) && !a.Guest.Entry.Leased().IsValid() && !mayBeInfrastructure(a.Attachment)
 		return nil
 	}
 	there, err := s.checkHosts(ctx, a, hostSearch{on: on, ipv6: !a.HasIPv4(), staticOnly: a.StaticOnly})
 	if err != nil {
 		return err
 	}
-	// A workload that may serve DHCP is not checked again, because it may be the server that Recheck would find.
 	startsUnconfirmed := a.Offline || a.AddressKind() == state.GuestChosen
-	a.MACUnchecked = (there.silentGateway || startsUnconfirmed && len(there.hosts) == 0) && !a.Conf.AllowDHCPServer
+	a.MACUnchecked = (there.silentGateway || startsUnconfirmed && len(there.hosts) == 0) && !mayBeInfrastructure(a.Attachment)
 	return s.checkIPv6Routers(ctx, a)
+}
+
+// mayBeInfrastructure reports whether a workload may itself be the server or router that Recheck would find.
+func mayBeInfrastructure(a state.Attachment) bool {
+	return a.HasRole(podnet.RoleDHCPServer) || a.HasRole(podnet.RoleIPv6Router) && !a.HasIPv4()
 }
 
 // checkHosts returns the hosts that a search finds, or an error if one of them has a MAC address of the attachment.

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // vrrpOverIPv6 is the fifth byte of the virtual MAC addresses of VRRP over IPv6 (RFC 9568, 7.3).
@@ -21,7 +22,7 @@ func takesVirtualMACOf(a state.Attachment, x infrastructureHost) bool {
 		return false
 	}
 	// An IPv6 router is known only by its link-local address, which can't be a virtual IP.
-	mayBeThisRouter := x.addr.Is6() && a.Router
+	mayBeThisRouter := x.addr.Is6() && a.HasRole(podnet.RoleIPv6Router)
 	return !slices.Contains(a.Static.VirtualIPs(), x.addr) && !mayBeThisRouter
 }
 

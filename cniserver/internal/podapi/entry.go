@@ -103,7 +103,8 @@ func SameEntry(e, want podnet.Entry) bool {
 		is.ClientID == wanted.ClientID && is.IPv6 == wanted.IPv6 && is.IPv6Only == wanted.IPv6Only &&
 		is.StaticOnly == wanted.StaticOnly && is.Answer.Equal(wanted.Answer) &&
 		e.Static.SameRequest(want.Static) && e.Static.Granted() == want.Static.Granted() &&
-		e.Static.LacksApplianceAnswer() == want.Static.LacksApplianceAnswer()
+		e.Static.LacksApplianceAnswer() == want.Static.LacksApplianceAnswer() &&
+		slices.Equal(e.Static.Privileges().Roles, want.Static.Privileges().Roles) // a controller of v0.4.0 drops them when it writes
 }
 
 // LeaseFromEntry returns the lease that an annotation entry describes; it has no address if the entry has none.

@@ -26,7 +26,7 @@ const (
 )
 
 // broadcastReplyRules returns the rules that set the broadcast flag in the DHCP messages of an appliance's clients that
-// have no address. The rules have no verdict.
+// have no address. They leave relayed messages alone, and have no verdict.
 func broadcastReplyRules(a state.Attachment) [][]expr.Any {
 	mayServe := a.AllowsDHCPServer()
 	if a.Static.Privileges().IsEmpty() || mayServe || a.Segment().IsRouted() { // on layer2, the server answers OVN's relay
@@ -37,7 +37,7 @@ func broadcastReplyRules(a state.Attachment) [][]expr.Any {
 	lacksAddress := slices.Concat(hasEtherType(unix.ETH_P_IP), matchToDHCPServer(), []expr.Any{
 		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv4.ServerPort)...),
 		load(expr.PayloadBaseTransportHeader, ciaddrOffset, 4), compare(expr.CmpOpEq, 0, 0, 0, 0),
-	})
+	}, matchIPv4Field(giaddrOffset, expr.CmpOpEq, 0, 0, 0, 0))
 	setFlag := func(checksumToZero expr.CmpOp, update expr.PayloadCsumType) []expr.Any {
 		return slices.Concat(lacksAddress, []expr.Any{
 			load(expr.PayloadBaseTransportHeader, udpChecksumOffset, 2), compare(checksumToZero, 0, 0),

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // equalBytesSet is the name of the set of all pairs of two equal bytes. nftables can't compare two fields of a frame with
@@ -22,13 +23,13 @@ const equalBytesSet = "equal-bytes"
 // stationRules returns the rules that drop a DHCP message whose chaddr is not its sender's MAC address. They name no
 // station, so they are in place before any is admitted. dhcpv4Rules has the other rules for DHCP messages.
 func stationRules(a state.Attachment) (rules [][]expr.Any) {
-	if a.Static.Privileges().Stations == 0 || a.AllowsDHCPServer() {
+	if a.Static.Privileges().Stations == 0 || a.HasRole(podnet.RoleDHCPRelay) {
 		return nil
 	}
 	isMessage := slices.Concat(
 		matchIPv4Field(destinationPortOffset, expr.CmpOpEq, bigEndian(dhcpv4.ServerPort)...),
 		hasEtherType(unix.ETH_P_IP), matchIPv4Field(0, expr.CmpOpEq, 0x45), matchIPv4Field(9, expr.CmpOpEq, unix.IPPROTO_UDP),
-		matchIPv4Fragment(expr.CmpOpEq, 0), []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)},
+		matchIPv4Fragment(expr.CmpOpEq, 0), []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)}, matchBootRequest(),
 	)
 	for i := range uint32(6) {
 		rules = append(rules, reportedDrop(isMessage, []expr.Any{

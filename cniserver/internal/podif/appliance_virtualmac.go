@@ -14,16 +14,21 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // virtualMACRules returns the rules that keep an attachment from being a DHCP client with a virtual MAC address. Port
 // security allows DHCP from every MAC address of a port, and dhcpv4Rules checks chaddr only for the port's own.
 func virtualMACRules(a state.Attachment) (rules [][]expr.Any) {
-	if a.AllowsDHCPServer() {
+	if a.HasRole(podnet.RoleDHCPRelay) {
 		return nil // it may relay, so no chaddr is checked
 	}
+	match := matchToDHCPServer()
+	if a.HasRole(podnet.RoleDHCPServer) {
+		match = append(match, matchBootRequest()...)
+	}
 	for _, mac := range a.VirtualMACs() {
-		rules = append(rules, reportedDrop(isFromMAC(mac), hasEtherType(unix.ETH_P_IP), matchToDHCPServer()))
+		rules = append(rules, reportedDrop(isFromMAC(mac), hasEtherType(unix.ETH_P_IP), match))
 	}
 	return rules
 }

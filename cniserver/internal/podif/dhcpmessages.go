@@ -26,6 +26,8 @@ import (
 //   - A message with another chaddr than the port's. It would be answered on a port on which the node has not seen the request.
 //   - The messages of DHCPv6 relay agents.
 //
+// The role DHCPServer lifts the rules against replies, and DHCPRelay those against requests for other clients.
+//
 // The offsets are fixed, so the rules in fragments.go drop messages in fragments or behind IPv4 options.
 
 // sourceMACOffset is the offset of the source address in an Ethernet header.
@@ -59,8 +61,8 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 		accept()
 		return rules
 	}
-	if !a.IsVM() && !a.MaySpeakForOtherClients() {
-		// OVN drops what a server sends to clients, so this rule only counts it. A guest's watcher reports it by itself.
+	if !a.MayAnswerRelays() {
+		// OVN drops what a server sends to clients, so this rule only counts it.
 		toClient := matchIPv4Field(destinationPortOffset, expr.CmpOpEq, bigEndian(dhcpv4.ClientPort)...)
 		rules = append(rules, slices.Concat(toClient, plain, countForReport()))
 	}
@@ -68,10 +70,12 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 
 	noAddress := make([]byte, 4)
 	isReply := matchIPv4Field(opOffset, expr.CmpOpNeq, byte(dhcpv4.OpcodeBootRequest))
-	if a.MaySpeakForOtherClients() {
+	if a.MayAnswerRelays() {
 		accept(isReply)
 	} else {
 		drop(isReply)
+	}
+	if !a.MaySpeakForOtherClients() {
 		drop(matchIPv4Field(giaddrOffset, expr.CmpOpNeq, noAddress...))
 		// Port security drops a frame from another MAC address. The node's watcher of the guest's port has to see it first,
 		// to report that address.
@@ -83,6 +87,11 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 	return rules
 }
 
+// matchBootRequest matches the DHCP messages that go from a client toward a server.
+func matchBootRequest() []expr.Any {
+	return matchIPv4Field(opOffset, expr.CmpOpEq, byte(dhcpv4.OpcodeBootRequest))
+}
+
 // matchDHCPRequest matches a DHCP message whose first option says that it is a REQUEST. It counts from the UDP header,
 // because older kernels take no offset above 255.
 func matchDHCPRequest() []expr.Any {
@@ -92,13 +101,12 @@ func matchDHCPRequest() []expr.Any {
 	return []expr.Any{load(expr.PayloadBaseTransportHeader, cookieOffset, uint32(len(start))), compare(expr.CmpOpEq, start...)}
 }
 
-// dhcpv6RelayRule returns the rule that drops RELAY-FORW and RELAY-REPL messages.
-func dhcpv6RelayRule() []expr.Any {
+// dhcpv6RelayRule returns the rule that drops RELAY-FORW or RELAY-REPL messages.
+func dhcpv6RelayRule(kind dhcpv6.MessageType) []expr.Any {
 	return reportedDrop(hasEtherType(unix.ETH_P_IPV6), []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_UDP),
 		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv6.DefaultServerPort)...),
-		load(expr.PayloadBaseTransportHeader, 8, 1),
-		compare(expr.CmpOpGte, byte(dhcpv6.MessageTypeRelayForward)), compare(expr.CmpOpLte, byte(dhcpv6.MessageTypeRelayReply)),
+		load(expr.PayloadBaseTransportHeader, 8, 1), compare(expr.CmpOpEq, byte(kind)),
 	})
 }
 

@@ -16,7 +16,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 const (
@@ -35,7 +37,7 @@ func reportedDrop(matches ...[]expr.Any) []expr.Any {
 	return rule(expr.VerdictDrop, slices.Concat(matches...), countForReport())
 }
 
-// ReportDrops records an Event on each pod whose DHCP messages are dropped for lack of allowDHCPServer, until ctx ends.
+// ReportDrops records an Event on each pod whose DHCP messages are dropped for lack of a role, until ctx ends.
 func (g *Guard) ReportDrops(ctx context.Context, attachments *state.Store, pods *podapi.Writer) error {
 	reported := map[string]time.Time{}
 	for {
@@ -51,8 +53,8 @@ func (g *Guard) ReportDrops(ctx context.Context, attachments *state.Store, pods 
 			recording, cancel := context.WithTimeout(ctx, state.WorkTimeout)
 			pods.Event(recording, a, corev1.EventTypeWarning, podevent.DHCPMessageDropped, fmt.Sprintf(
 				"network %s: DHCP messages from interface %s are dropped, because they are not a client's requests for its own MAC address; "+
-					`to serve or relay DHCP, or to lease for other MAC addresses, set "allowDHCPServer": true in the NetworkAttachmentDefinition, `+
-					"and then recreate the pod or migrate the VM", a.Network, a.IfName))
+					"to serve and relay DHCP, %s",
+				a.Network, a.IfName, selection.RoleAdvice(a.Network, a.Namespace, podnet.RoleDHCPServer, podnet.RoleDHCPRelay)))
 			cancel()
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Open vSwitch hides the ports and the ICMP type of every fragment from OVN, even those of the first one. So no ACL can
@@ -36,9 +37,9 @@ func transportHeaderRules(a state.Attachment) [][]expr.Any {
 	})
 	rules := [][]expr.Any{snap}
 	switch {
-	case !a.AllowsDHCPServer():
+	case !a.HasRole(podnet.RoleDHCPServer):
 		rules = append(rules, ipv4UDPRules(a, dhcpv4.ServerPort, dhcpv4.ClientPort)...)
-	case a.OVNAnswersGuest(): // OVN keeps its messages to servers off the physical network
+	case !a.AllowsDHCPServer(), a.OVNAnswersGuest(): // OVN keeps such a guest's messages to servers off the physical network
 		rules = append(rules, ipv4UDPRules(a, dhcpv4.ServerPort, dhcpv4.ServerPort)...)
 	}
 	if a.IPv6 != nil { // otherwise port security drops all IPv6
@@ -91,16 +92,17 @@ func ipv6FragmentRules(a state.Attachment) [][]expr.Any {
 
 	add(expr.VerdictAccept, fragmentHeader(2, 2, 0), mask(0xff, 0xf8), compare(expr.CmpOpNeq, 0, 0)) // the offset
 	if !a.MaySpeakForOtherClients() {
-		rules = append(rules, dhcpv6RelayRule())
+		rules = append(rules, dhcpv6RelayRule(dhcpv6.MessageTypeRelayForward))
+	}
+	if !a.MayAnswerRelays() {
+		rules = append(rules, dhcpv6RelayRule(dhcpv6.MessageTypeRelayReply))
 	}
 	add(expr.VerdictAccept, fragmentHeader(0, 1, unix.NFT_EXTHDR_F_PRESENT), compare(expr.CmpOpEq, 0), protocol)
 
 	add(expr.VerdictDrop, protocol, compare(expr.CmpOpEq, unix.IPPROTO_ICMPV6),
 		load(expr.PayloadBaseTransportHeader, 0, 1), compare(expr.CmpOpGte, routerSolicitation), compare(expr.CmpOpLte, redirect))
-	if !a.AllowsDHCPServer() {
-		for _, port := range []uint16{dhcpv4.ClientPort, dhcpv6.DefaultClientPort, dhcpv6.DefaultServerPort} {
-			add(expr.VerdictDrop, protocol, compare(expr.CmpOpEq, unix.IPPROTO_UDP), load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(port)...))
-		}
+	for _, port := range portsClosedToIPv6Fragments(a) {
+		add(expr.VerdictDrop, protocol, compare(expr.CmpOpEq, unix.IPPROTO_UDP), load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(port)...))
 	}
 
 	// Behind another extension header, the transport header may be in the next fragment, and what the kernel takes for
@@ -120,6 +122,17 @@ func ipv6FragmentRules(a state.Attachment) [][]expr.Any {
 	add(expr.VerdictAccept, load(expr.PayloadBaseTransportHeader, 0, 4))
 	add(expr.VerdictDrop)
 	return rules
+}
+
+// portsClosedToIPv6Fragments returns the UDP ports to which an attachment must send whole datagrams, so that they can be checked.
+func portsClosedToIPv6Fragments(a state.Attachment) []uint16 {
+	switch {
+	case a.AllowsDHCPServer():
+		return nil
+	case a.HasRole(podnet.RoleDHCPServer):
+		return []uint16{dhcpv6.DefaultServerPort}
+	}
+	return []uint16{dhcpv4.ClientPort, dhcpv6.DefaultClientPort, dhcpv6.DefaultServerPort}
 }
 
 // rule returns a rule that gives a verdict on the frames for which all matches hold.

@@ -246,7 +246,7 @@ func ipv6Rules(a state.Attachment) (rules [][]expr.Any) {
 		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseLLHeader, Offset: 12, Len: 2}, compare(expr.CmpOpEq, ethIPv6...),
 		&expr.Meta{Key: expr.MetaKeyPROTOCOL, Register: 1}, compare(expr.CmpOpNeq, ethIPv6...),
 	)
-	if !a.Router {
+	if !a.HasRole(podnet.RoleIPv6Router) {
 		icmp(listenerQuery)
 		icmp(routerAdvertisement)
 		icmp(redirect)

@@ -42,7 +42,8 @@ func (l rateLimit) dropExcess(matches ...[]expr.Any) []expr.Any {
 
 // rateLimitRules returns the rules that limit what a port can make ovn-controller and the DHCP server do.
 func rateLimitRules(a state.Attachment) [][]expr.Any {
-	mayServe := a.AllowsDHCPServer() || a.MaySpeakForOtherClients() && !a.Segment().IsRouted() // an upgrade must not slow down a server on a VLAN
+	hasManyClients := a.MayAnswerRelays() || a.MaySpeakForOtherClients()
+	mayServe := a.AllowsDHCPServer() || hasManyClients && !a.Segment().IsRouted() // on layer2, it could flood OVN's relay
 	rules := [][]expr.Any{dhcpRateRule(mayServe), arpRateRule(a)}
 	if a.IPv6 == nil {
 		return rules // port security drops all IPv6

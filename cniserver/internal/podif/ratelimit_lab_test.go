@@ -45,7 +45,7 @@ func testRateRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 	v4 := disguise.Path{FromMAC: from, ToMAC: to, From: netip.MustParseAddr("192.0.2.1"), To: netip.MustParseAddr("192.0.2.2")}
 	var b disguise.Builder
 	udp := func(source, destination uint16) []byte {
-		return ether.UDPFrame(from, to, netip.AddrPortFrom(v4.From, source), netip.AddrPortFrom(v4.To, destination), make([]byte, 32))
+		return ether.UDPFrame(from, to, netip.AddrPortFrom(v4.From, source), netip.AddrPortFrom(v4.To, destination), bytes.Repeat([]byte{1}, 32))
 	}
 	arp := func(sender netip.Addr) []byte {
 		return slices.Concat(to, from, []byte{8, 6, 0, 1, 8, 0, 6, 4, 0, 1}, from, sender.AsSlice(), make([]byte, 6), v4.To.AsSlice())
@@ -75,6 +75,10 @@ func testRateRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 		"another port":              {plain, udp(68, 69), unlimited},
 		"server as a client":        {server, udp(68, 67), dhcpLimit},
 		"server's message":          {server, udp(67, 67), unlimited},
+		"role of a server":          {withRoles(plain, podnet.RoleDHCPServer), udp(67, 67), unlimited},
+		"role of a relay agent":     {withRoles(plain, podnet.RoleDHCPRelay), udp(67, 67), unlimited},
+		"relay agent as a client":   {withRoles(plain, podnet.RoleDHCPRelay), udp(68, 67), dhcpLimit},
+		"relay agent on layer2":     {withRoles(routed, podnet.RoleDHCPRelay), udp(67, 67), dhcpLimit},
 		"ARP probe":                 {plain, arp(netip.IPv4Unspecified()), neighborLimit},
 		"ARP on localnet":           {plain, arp(v4.From), unlimited},
 		"ARP with learn: all":       {choosing, arp(v4.From), neighborLimit},

@@ -149,17 +149,6 @@ type Addressing struct {
 // Key identifies the attachment as CNI does, by container and interface.
 func (a Attachment) Key() string { return Key(a.ContainerID, a.IfName) }
 
-// AllowsDHCPServer reports whether the network had allowDHCPServer at the ADD. An older record may not say so.
-func (a Attachment) AllowsDHCPServer() bool {
-	return a.Router || a.Watched != nil && a.Watched.AllowDHCPServer
-}
-
-// MaySpeakForOtherClients reports whether the pod or guest may relay DHCP, answer a relay agent, and lease addresses for
-// other MAC addresses. Up to v0.3.0 every attachment could, and it keeps that right until its DEL.
-func (a Attachment) MaySpeakForOtherClients() bool {
-	return a.AllowsDHCPServer() || !a.RouterKnown
-}
-
 // HardwareAddr returns the attachment's MAC address, or zeros if the record is corrupt.
 func (a Attachment) HardwareAddr() net.HardwareAddr {
 	mac, err := podnet.ParseMAC(a.MAC)

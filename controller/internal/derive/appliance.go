@@ -45,7 +45,12 @@ func (pp *podPorts) extensionsOf(port admittedPort) []portExtension {
 		return nil
 	}
 	routed := pp.routedExtension(port)
-	return []portExtension{routed, pp.virtualMACExtension(port, port.virtual, routed.sources), pp.stationsExtension(port)}
+	return []portExtension{
+		routed,
+		pp.virtualMACExtension(port, port.virtual, routed.sources),
+		pp.stationsExtension(port),
+		pp.rolesExtension(port, routed.sources),
+	}
 }
 
 // addTo adds the extension to the outcome of a port with the MAC address mac. A disabled port keeps its columns.

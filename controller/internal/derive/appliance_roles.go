@@ -1,0 +1,38 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// rolesExtension returns what its roles add to a port that may forward the routed prefixes. OVN can't look into the
+// messages for servers and relay agents, so only the node's rules restrict these.
+func (pp *podPorts) rolesExtension(port admittedPort, routed []netip.Prefix) (x portExtension) {
+	granted := port.entry.static.Privileges()
+	guards := pp.networks.policyNetwork(port.network)
+	on, name := pp.networks.topology(port.network).Switch, port.key.PortName()
+	if granted.HasRole(podnet.RoleDHCPServer) {
+		x.acls = guards.DHCPServerPort(on, name, port.ipv4Sources(routed))
+	}
+	if granted.HasRole(podnet.RoleDHCPServer) || granted.HasRole(podnet.RoleDHCPRelay) {
+		x.acls = append(x.acls, guards.UntrackedDHCPAgent(on, name)...)
+	}
+	if granted.HasRole(podnet.RoleIPv6Router) && guards.IPv6 {
+		x.acls = append(x.acls, guards.IPv6RouterPort(on, name))
+	}
+	return x
+}
+
+// ipv4Sources returns the IPv4 part of a port's addresses, virtual IPs and routed prefixes.
+func (port admittedPort) ipv4Sources(routed []netip.Prefix) []netip.Prefix {
+	sources := slices.Clone(routed)
+	for _, a := range slices.Concat(port.addrs, port.virtual) {
+		sources = append(sources, netip.PrefixFrom(a, a.BitLen()))
+	}
+	return slices.DeleteFunc(sources, func(p netip.Prefix) bool { return p.Addr().Is6() })
+}
