@@ -40,11 +40,23 @@ func (s *Source) SetCompiled(kind, namespace, name string, from *unstructured.Un
 	o := objectName{kind, cache.NewObjectName(namespace, name)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.compiled == nil {
+		s.compiled = map[objectName]revision{}
+	}
 	if from == nil {
 		delete(s.compiled, o)
 		return
 	}
 	s.compiled[o] = revisionOf(from)
+}
+
+// reportedRevision returns the revision that a report on a policy or QoS is about. If the controller has last found the object
+// gone, that is the zero revision: the cached object is a new one, which it has yet to read. s.mu is held.
+func (s *Source) reportedRevision(o objectName, cached *unstructured.Unstructured) revision {
+	if s.compiled == nil {
+		return revisionOf(cached)
+	}
+	return s.compiled[o]
 }
 
 // SetServed records whether a policy or QoS concerns our networks, and reports whether that is new. An object

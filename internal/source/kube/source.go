@@ -4,7 +4,6 @@
 package kube
 
 import (
-	"cmp"
 	"context"
 	"math/rand/v2"
 	"sync"
@@ -56,7 +55,7 @@ type Source struct {
 
 	mu       sync.Mutex
 	reported map[objectName]report
-	compiled map[objectName]revision // of the policies and QoS that the controller has read
+	compiled map[objectName]revision // of the policies and QoS that the controller has read; nil until SetCompiled
 	judged   map[objectName]revision // of the policies and QoS that were reported on
 	unserved map[objectName]bool     // policies and QoS that apply to no network of ours
 }
@@ -99,7 +98,6 @@ func (c *Client) NewSource(zone string) *Source {
 		conditions: workqueue.NewTypedDelayingQueue[objectName](),
 		lasting:    workqueue.NewTypedDelayingQueue[objectName](),
 		reported:   map[objectName]report{},
-		compiled:   map[objectName]revision{},
 		judged:     map[objectName]revision{},
 		unserved:   map[objectName]bool{},
 	}
@@ -257,7 +255,7 @@ func (s *Source) AnnotatedReport(_ context.Context, kind, namespace, name string
 		s.lasting.AddAfter(o, againAfter+rand.N(againSpread))
 	}
 	if object := s.Object(kind, namespace, name); object != nil && optional()[kind] != nil {
-		s.judged[o] = cmp.Or(s.compiled[o], revisionOf(object))
+		s.judged[o] = s.reportedRevision(o, object)
 		s.conditions.Add(o)
 	}
 	for reason, message := range problems {
