@@ -55,6 +55,7 @@ func newLoopMetrics() loopMetrics {
 func (c *Controller) register(with prometheus.Registerer) error {
 	m := c.loop.metrics
 	return metrics.Register(with, m.rounds, m.delays, m.reported, m.problems, m.floodRepairs, m.claims, c.loop.state.Metrics(), c.loop.state.AdoptionMetrics(),
+		c.loop.zoneMetric(),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_controller_leading",
 			Help: "Whether this process keeps the northbound database in step: 1 or 0.",
@@ -64,6 +65,20 @@ func (c *Controller) register(with prometheus.Registerer) error {
 			}
 			return 0
 		}))
+}
+
+// zoneMetric returns the gauge by which an alert finds a zone without a controller.
+func (l *loop) zoneMetric() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name:        "ovn_dhcp_ipam_controller_zone_synced",
+		Help:        "Whether this process keeps the rows of its zone up to date: 1 or 0.",
+		ConstLabels: prometheus.Labels{"ovn_zone": l.zone.name},
+	}, func() float64 {
+		if l.inStep.Load() && l.zone.err() == nil {
+			return 1
+		}
+		return 0
+	})
 }
 
 // ended records how long a round took and, if it has written something, the time since its first event.

@@ -127,6 +127,9 @@ func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from s
 			return nil, err
 		}
 	}
+	if err := metrics.registry.Register(zoneMetric(flags.form, cfg.NodeName)); err != nil {
+		return nil, fmt.Errorf("register metrics: %w", err)
+	}
 	return cniserver.New(*cfg)
 }
 

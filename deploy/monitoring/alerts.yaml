@@ -10,6 +10,13 @@ groups:
     annotations:
       summary: 'No controller keeps OVN''s northbound database in step.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnocontroller
+  - alert: OVNDHCPZoneWithoutController
+    expr: 'count by (ovn_zone) (ovn_dhcp_ipam_node_zone_info or ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""}) unless on (ovn_zone) ovn_dhcp_ipam_controller_zone_synced == 1 unless on () (ovn_dhcp_ipam_controller_leading == 1 unless on (instance) ovn_dhcp_ipam_controller_zone_synced)'
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: 'Zone {{ $labels.ovn_zone }} has no working controller, so its policies are not updated.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpzonewithoutcontroller
   - alert: OVNDHCPNoOpenvSwitch
     expr: 'ovn_dhcp_ipam_ovsdb_connected{database="Open_vSwitch"} == 0'
     for: 5m

@@ -24,6 +24,47 @@ tests:
   - eval_time: 18m
     alertname: OVNDHCPNoController
     exp_alerts: []
+- name: OVNDHCPZoneWithoutController fires for a controller that is gone, and for one without its database
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_zone_info{instance="n1",ovn_zone="a"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_zone_info{instance="n2",ovn_zone="b"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c1"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c1",ovn_zone="a"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c2",ovn_zone="b"}', values: '1x5 stale'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c3",ovn_zone="c"}', values: '0x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPZoneWithoutController
+    exp_alerts:
+    - exp_labels: {severity: critical, ovn_zone: b}
+      exp_annotations:
+        summary: 'Zone b has no working controller, so its policies are not updated.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpzonewithoutcontroller
+    - exp_labels: {severity: critical, ovn_zone: c}
+      exp_annotations:
+        summary: 'Zone c has no working controller, so its policies are not updated.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpzonewithoutcontroller
+- name: OVNDHCPZoneWithoutController is quiet for a restart, a replica that doesn't lead, and without zones
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_zone_info{instance="n1",ovn_zone="a"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c1",ovn_zone="a"}', values: '1x15 stale'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c2",ovn_zone="a"}', values: '0x20'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c3"}', values: '0x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPZoneWithoutController
+    exp_alerts: []
+- name: OVNDHCPZoneWithoutController is quiet while a controller is too old to name its zone
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_zone_info{instance="n1",ovn_zone="a"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c1"}', values: '1x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPZoneWithoutController
+    exp_alerts: []
 - name: OVNDHCPNoOpenvSwitch fires
   interval: 1m
   input_series:

@@ -70,16 +70,30 @@ func (d daemons) node(ctx context.Context, name string, q trace.Question) ([]byt
 	return d.exec(ctx, "node", name, q)
 }
 
-// controller asks the controller that leads. Others don't answer. Where each node is a zone, its own controller
-// knows most.
+// controller asks the controller that leads. Others don't answer. Where each node is a zone, only its own
+// controller knows its ports.
 func (d daemons) controller(ctx context.Context, node string, q trace.Question) ([]byte, error) {
 	if d.controllerSocket != "" {
 		return trace.Ask(ctx, d.controllerSocket, q)
 	}
-	if answer, err := d.exec(ctx, "controller", node, q); err == nil {
+	answer, err := d.exec(ctx, "controller", node, q)
+	if err == nil {
 		return answer, nil
 	}
+	if node != "" && d.hasZones(ctx) {
+		return nil, fmt.Errorf("zone %s: %w", node, err)
+	}
 	return d.exec(ctx, "controller", "", q)
+}
+
+// hasZones reports whether the daemons' pods show that each node is a zone.
+func (d daemons) hasZones(ctx context.Context) bool {
+	if d.hidden != nil {
+		return false
+	}
+	h := newHealth()
+	err := d.api.EachDaemon(ctx, d.namespace, h.add)
+	return err == nil && h.zoned
 }
 
 // exec asks a daemon, node or controller, in its pods on a node. Node "" stands for all.

@@ -4,6 +4,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
@@ -75,6 +77,8 @@ type health struct {
 	nodes, controllers map[string][]daemonPod
 	// deployed says that the controller has a Deployment, though it has no pod.
 	deployed bool
+	// zoned says that each node is a zone, which needs a controller of its own.
+	zoned bool
 }
 
 type daemonPod struct {
@@ -96,14 +100,16 @@ func (h *health) add(pod *corev1.Pod) {
 	p.failing = pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		return c.State.Running != nil && !c.Ready
 	})
-	node := pod.Spec.NodeName
+	node := daemonNode(pod)
 	if pod.Labels[kube.AppLabel] == kube.NodeApp {
 		h.nodes[node] = append(h.nodes[node], p)
+		h.zoned = h.zoned || formOf(pod) == installation.Interconnect
 		return
 	}
 	if owner := metav1.GetControllerOf(pod); owner == nil || owner.Kind != "DaemonSet" {
 		node = ""
 	}
+	h.zoned = h.zoned || node != ""
 	h.controllers[node] = append(h.controllers[node], p)
 }
 
@@ -113,13 +119,23 @@ func (h *health) problems(node string) []status.Problem {
 		out = append(out, status.Problem{Reason: podevent.NodeDaemonNotReady, Message: why + ", so leases may not be renewed"})
 	}
 	if why := h.controllerProblem(node); why != "" {
-		out = append(out, status.Problem{Reason: podevent.ControllerNotReady, Message: why + ", so OVN may not be updated"})
+		message := cmp.Or(h.zoneProblem(node), why+", so OVN may not be updated")
+		out = append(out, status.Problem{Reason: podevent.ControllerNotReady, Message: message})
 	}
 	return out
 }
 
+// zoneProblem says what is wrong with the controller of a node's own zone. It returns "" if nothing is, or without zones.
+func (h *health) zoneProblem(node string) string {
+	why := h.controllerProblem(node)
+	if !h.zoned || why == "" {
+		return ""
+	}
+	return fmt.Sprintf("zone %s has no working controller, so its ports and policies are not updated: %s", node, why)
+}
+
 func (h *health) controllerProblem(node string) string {
-	if len(h.controllers) == 0 && !h.deployed {
+	if len(h.controllers) == 0 && !h.deployed && !h.zoned {
 		return "" // it is embedded in another program
 	}
 	pods, ownZone := h.controllers[node]

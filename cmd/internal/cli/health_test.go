@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 )
@@ -23,6 +24,9 @@ func TestDaemonHealth(t *testing.T) {
 		switch words[0] {
 		case "node":
 			pod.Labels[kube.AppLabel] = kube.NodeApp
+		case "interconnect-node":
+			pod.Labels[kube.AppLabel] = kube.NodeApp
+			pod.Spec.Containers = []corev1.Container{{Env: []corev1.EnvVar{{Name: installation.FormVariable, Value: string(installation.Interconnect)}}}}
 		case "zone":
 			pod.OwnerReferences = []metav1.OwnerReference{{Kind: "DaemonSet", Controller: new(true)}}
 		}
@@ -48,6 +52,7 @@ func TestDaemonHealth(t *testing.T) {
 		{"node a ready, central b pending", false, podevent.ControllerNotReady},
 		{"node a ready, zone a ready, zone b failing", false, ""},
 		{"node a ready, zone b ready", false, podevent.ControllerNotReady},
+		{"interconnect-node a ready", false, podevent.ControllerNotReady},
 	} {
 		h := newHealth()
 		h.deployed = test.deployed
@@ -57,6 +62,9 @@ func TestDaemonHealth(t *testing.T) {
 		got := ""
 		for _, p := range h.problems("a") {
 			got += p.Reason
+			if strings.Contains(test.pods, "zone") && !strings.Contains(p.Message, "zone a") {
+				t.Errorf("%s: the message %q doesn't name the zone", test.pods, p.Message)
+			}
 		}
 		if got != test.want {
 			t.Errorf("%s: problems of node a = %q, want %q", test.pods, got, test.want)

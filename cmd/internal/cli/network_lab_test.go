@@ -59,6 +59,21 @@ func traceNetworkWithKubectl(t *testing.T, plane *kube.ControlPlane) {
 		pod.Status.Phase = phase
 		must(core.Pods("kube-system").UpdateStatus(ctx, pod, metav1.UpdateOptions{}))
 	}
+	// Only the zone of the node "starting" has a controller.
+	controller, err := core.Pods("kube-system").Create(ctx, &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{
+			Name: "controller", Labels: map[string]string{internalkube.AppLabel: internalkube.ControllerApp},
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "DaemonSet", Name: "controller", UID: "uid", Controller: new(true)}},
+		},
+		Spec: corev1.PodSpec{NodeName: "starting", Containers: []corev1.Container{{Name: "controller", Image: "none"}}},
+	}, create)
+	must(controller, err)
+	controller.Status = corev1.PodStatus{Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}}
+	must(core.Pods("kube-system").UpdateStatus(ctx, controller, metav1.UpdateOptions{}))
+	must(core.Pods("kube-system").Create(ctx, &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "web", Annotations: map[string]string{"k8s.v1.cni.cncf.io/networks": "default/lan"}},
+		Spec:       corev1.PodSpec{NodeName: "running", Containers: []corev1.Container{{Name: "web", Image: "none"}}},
+	}, create))
 	reader := metav1.ObjectMeta{Name: "reader"}
 	rule := rbacv1.PolicyRule{APIGroups: []string{"", "k8s.cni.cncf.io"}, Resources: []string{"pods", "network-attachment-definitions"}, Verbs: []string{"get", "list"}}
 	must(plane.Client.RbacV1().ClusterRoles().Create(ctx, &rbacv1.ClusterRole{ObjectMeta: reader, Rules: []rbacv1.PolicyRule{rule}}, create))
@@ -74,6 +89,8 @@ func traceNetworkWithKubectl(t *testing.T, plane *kube.ControlPlane) {
 		"ovn-dhcp trace network lan --node windows":    `windows +FAILED.*no pod of the node daemon`,
 		"ovn-dhcp trace network lan --node other":      `node "other" not found`,
 		"ovn-dhcp trace network lan --as reader":       `may not list nodes.*error: .*pods/exec is forbidden`,
+		"ovn-dhcp trace network lan --problems":        `FAILED: controller on running\n  zone running has no working controller`,
+		"ovn-dhcp trace pod kube-system/web":           `FAILED +controller [^\n]*zone running`,
 		"ovn-dhcp trace network campus":                `ClusterUserDefinedNetwork campus is a network of OVN-Kubernetes`,
 		"__complete ovn-dhcp trace network/":           `network/campus\nnetwork/lan\n:4`,
 	} {

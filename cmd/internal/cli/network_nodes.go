@@ -46,7 +46,9 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 		return nil, d.hidden
 	}
 	pods := map[string]*corev1.Pod{}
+	h := newHealth()
 	err := d.api.EachDaemon(ctx, d.namespace, func(pod *corev1.Pod) {
+		h.add(pod)
 		node := daemonNode(pod)
 		if pod.Labels[kube.AppLabel] == kube.NodeApp && node != "" && (pods[node] == nil || isRunning(pod)) {
 			pods[node] = pod
@@ -68,6 +70,7 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 			continue
 		}
 		nodes[i].Daemon = pod.Name
+		nodes[i].ZoneProblem = h.zoneProblem(node.Name)
 		if pod.Status.Phase != corev1.PodRunning {
 			nodes[i].Err = fmt.Errorf("pod %s/%s is %s", pod.Namespace, pod.Name, pod.Status.Phase)
 		}
@@ -152,13 +155,18 @@ func isControlPlaneTaint(taint corev1.Taint) bool {
 
 // runsBesideOVNKubernetes reports whether a daemon's pod is of a form that leaves OVN-Kubernetes its plugin type.
 func runsBesideOVNKubernetes(pod *corev1.Pod) bool {
+	form := formOf(pod)
+	return form == installation.Beside || form == installation.Interconnect
+}
+
+// formOf returns the form of the installation that a daemon's pod belongs to, or "" if the pod doesn't name it.
+func formOf(pod *corev1.Pod) installation.Form {
 	for _, container := range pod.Spec.Containers {
 		for _, variable := range container.Env {
-			form := installation.Form(variable.Value)
-			if variable.Name == installation.FormVariable && (form == installation.Beside || form == installation.Interconnect) {
-				return true
+			if variable.Name == installation.FormVariable {
+				return installation.Form(variable.Value)
 			}
 		}
 	}
-	return false
+	return ""
 }

@@ -106,7 +106,7 @@ func Diagnose(network *Network, nodes []Node) Report {
 		Findings: d.checkNetwork(nodes), Nodes: []NodeReport{}, Needs: trace.Needs(network.Evidence), columns: network.checks(),
 	}
 	for _, node := range nodes {
-		report.Nodes = append(report.Nodes, d.checkNode(node))
+		report.Nodes = append(report.Nodes, d.checkNode(node).withZoneProblem(node.ZoneProblem))
 	}
 	slices.SortStableFunc(report.Nodes, func(a, b NodeReport) int { return strings.Compare(a.Node, b.Node) })
 	return report
@@ -201,6 +201,17 @@ func (d *diagnosis) checkNode(node Node) NodeReport {
 		}
 	}
 	return row
+}
+
+// withZoneProblem returns the row as failed if the node is meant to have the network, and its zone has a problem.
+func (n NodeReport) withZoneProblem(problem string) NodeReport {
+	if problem == "" || n.Verdict == trace.Skipped {
+		return n
+	}
+	const remedy = "see the log and the Events of the controller's pod there, and the nodeSelector and tolerations of its DaemonSet"
+	n.Verdict = trace.Failed
+	n.Findings = append(n.Findings, result(trace.Failed, "", remedy, "%s", problem).at("controller"))
+	return n
 }
 
 // bySeverity lists the verdicts, the worst first.

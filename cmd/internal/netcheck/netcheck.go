@@ -48,6 +48,8 @@ type Node struct {
 	Required bool
 	// ControlPlane says that a taint keeps workloads off the node, because it is part of the control plane.
 	ControlPlane bool
+	// ZoneProblem says what is wrong with the controller of the node's own zone; "" for nothing.
+	ZoneProblem string
 	// Answer is nil if the daemon was not asked or has not answered. Err says why.
 	Answer *trace.Node
 	Err    error

@@ -1,0 +1,23 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+)
+
+// zoneMetric returns the gauge by which a node daemon says that its zone needs a controller. An alert compares it with the
+// controllers' metrics, so a missing controller is noticed without a heartbeat in the Kubernetes API.
+func zoneMetric(form installation.Form, node string) prometheus.Collector {
+	gauge := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "ovn_dhcp_ipam_node_zone_info",
+		Help: "With the form interconnect, 1 for the node's zone.",
+	}, []string{"ovn_zone"})
+	if form == installation.Interconnect {
+		gauge.WithLabelValues(node).Set(1)
+	}
+	return gauge
+}
