@@ -60,7 +60,17 @@ func (b *bench) run(t *testing.T, test func(b *bench), objects ...string) {
 		b.start()
 		defer func() { b.stop() }()
 		test(b)
+		b.wantNamedACLs()
 	})
+}
+
+// wantNamedACLs checks that each ACL of the controller has a name. Every test on a bench ends with it.
+func (b *bench) wantNamedACLs() {
+	for _, acl := range b.db.All().ACLs {
+		if acl.Owner != "" && acl.Name == "" {
+			b.t.Errorf("the ACL with the match %s has no name", acl.Match)
+		}
+	}
 }
 
 func (b *bench) start() {

@@ -36,9 +36,6 @@ const (
 	actionDrop         = "drop"
 )
 
-// maxACLName is the longest ACL.name that OVN accepts, in bytes.
-const maxACLName = 63
-
 // of returns a match for packets to (ingress) or from (egress) the ports of a port group.
 func (d Direction) of(group string) string {
 	if d == Ingress {
@@ -85,6 +82,7 @@ func and(matches ...string) string {
 // acl returns an ACL on a port group or a switch. For egress, it applies before load balancing.
 func acl(group string, d Direction, priority int, match, action string, externalIDs map[string]string) nbdb.ACL {
 	out := nbdb.ACL{
+		Name:        guardACLName(d, externalIDs),
 		On:          group,
 		Direction:   "from-lport",
 		Priority:    priority,
@@ -104,10 +102,6 @@ func policyACL(group string, d Direction, priority int, match, action string, ex
 	if d == Egress {
 		out.Options = map[string]string{"apply-after-lb": "true"}
 	}
-	out.Name = "NP:" + externalIDs[idName] + ":" + externalIDs[idDirection]
-	if index, ok := externalIDs[idGress]; ok {
-		out.Name += ":" + index
-	}
-	out.Name = out.Name[:min(len(out.Name), maxACLName)]
+	out.Name = policyACLName(externalIDs)
 	return out
 }

@@ -7,7 +7,8 @@
 // Except for those of GuestSlots, the rows have no members: Ports of port groups and Addresses of address sets
 // are nil. A Selector says which pods belong to them.
 //
-// Names and external_ids are those that OVN-Kubernetes gives to the same rows.
+// Names and external_ids are those that OVN-Kubernetes gives to the same rows. It has no guards, so their ACLs and
+// address sets have names that say what they are for.
 //
 // OVN tracks connections on a switch only where some ACL is allow-related. So the ACL that lets DHCP through a
 // default deny is one. ovn-controller only logs a match that it can't turn into flows, such as "inport != ...";
@@ -129,6 +130,11 @@ func (n Network) portGroup(ownerType string, identity ...id) nbdb.PortGroup {
 }
 
 func (n Network) addressSet(f family, ownerType string, identity ...id) nbdb.AddressSet {
-	ids := n.externalIDs(ownerType, append(slices.Clone(identity), id{idFamily, string(f)})...)
-	return nbdb.AddressSet{Name: nbdb.HashedName(ids[nbdb.IDKey]), ExternalIDs: ids}
+	identity = append(slices.Clone(identity), id{idFamily, string(f)})
+	ids := n.externalIDs(ownerType, identity...)
+	name := nbdb.HashedName(ids[nbdb.IDKey])
+	if ownerType == ownerCluster {
+		name = guardSetPrefix(identity) + name
+	}
+	return nbdb.AddressSet{Name: name, ExternalIDs: ids}
 }

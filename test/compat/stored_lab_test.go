@@ -86,9 +86,11 @@ func TestStoredDataOnLayer2(t *testing.T) {
 func checkUpgrade(t *testing.T, name string, archive []byte) {
 	s, sandboxes := replay(t, archive)
 	stored := s.facts(sandboxes)
+	storedSets := s.rows(s.northbound(), "Address_Set")
 	s.upgrade(sandboxes)
 	s.checkRenewal(sandboxes)
-	s.checkKept(stored, s.facts(sandboxes), migrated[name]...)
+	s.checkKept(s.withRenamedSets(stored, storedSets), s.facts(sandboxes), migrated[name]...)
+	must(t, s.checkACLsHaveNames())
 	s.checkTraffic(sandboxes)
 	if s.Lab.Overlay == nil {
 		s.checkGuard(sandboxes)

@@ -146,6 +146,7 @@ var (
 // longTests names the tests and subtests of the suite long, as go test prints them. Every feature keeps a test with real
 // parts in another suite.
 var longTests = map[string][]string{
+	"./test/compat": {"TestRenamingLosesNoPacket"},
 	"./test/grants": {"TestEmbeddedController", "TestStatusHasOneWriter", "TestUpgradeAndRemoval"},
 	e2e: {
 		// TestFaults has the same steps fail for a pod.

@@ -158,6 +158,7 @@ func (l *AddressLearner) learningRouterRows(network string) nbdb.Rows {
 	// Newer OVN probes aging MAC bindings by ARP. These probes are dropped, or the site would see learnerNetwork's
 	// address, and the same MAC address behind all nodes.
 	rows.ACLs = []nbdb.ACL{{
+		Name:        "learner: drop all that it sends",
 		On:          names.Switch,
 		Direction:   "from-lport",
 		Priority:    priorityDropFromLearner,
@@ -165,8 +166,9 @@ func (l *AddressLearner) learningRouterRows(network string) nbdb.Rows {
 		Action:      "drop",
 		ExternalIDs: map[string]string{nbdb.OwnIDKey: router + ":silence"},
 	}}
-	ignore := func(name string, priority int, match string) {
+	ignore := func(name, what string, priority int, match string) {
 		rows.ACLs = append(rows.ACLs, nbdb.ACL{
+			Name:        "learner: ignore " + what,
 			On:          names.Switch,
 			Direction:   "to-lport",
 			Priority:    priority,
@@ -175,12 +177,12 @@ func (l *AddressLearner) learningRouterRows(network string) nbdb.Rows {
 			ExternalIDs: map[string]string{nbdb.OwnIDKey: router + ":" + name},
 		})
 	}
-	ignore("physical", priorityIgnorePort, fmt.Sprintf("inport == %q", names.SitePort))
-	ignore("ip", priorityIgnoreIP, "ip")
+	ignore("physical", "the site's hosts", priorityIgnorePort, fmt.Sprintf("inport == %q", names.SitePort))
+	ignore("ip", "IP packets", priorityIgnoreIP, "ip")
 	for k := range l.flooding.All() {
 		if l.networks.networkOfPort(k) == network && l.ignoresPort(k) {
 			name := k.PortName()
-			ignore("port:"+name, priorityIgnorePort, fmt.Sprintf("inport == %q", name))
+			ignore("port:"+name, "a guest with too many addresses", priorityIgnorePort, fmt.Sprintf("inport == %q", name))
 		}
 	}
 	unseen := l.unseenRows(network)
