@@ -94,7 +94,7 @@ func (r *addRejections) onPodUpdate(pod *corev1.Pod, key podnet.AnnotationKey) {
 	defer r.mu.Unlock()
 	for _, w := range r.adds {
 		if w.add.UID == uid {
-			w.observe(reports[w.add.NADKey].Problems)
+			w.observe(podapi.WithoutAdvice(reports[w.add.NADKey]))
 		}
 	}
 }

@@ -96,6 +96,7 @@ func (c *Controller) ask(ctx context.Context, q trace.Question) trace.Controller
 func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 	k := rowgroup.Port(q.NADKey, q.Namespace, q.Pod)
 	out := trace.Controller{Problems: map[string]string{}, Advisories: map[string]string{}, Policies: l.state.Policies(k)}
+	out.UndeclaredPorts = l.state.UndeclaredPorts(k)
 	for _, p := range l.portProblems(k) {
 		messages := out.Problems
 		if p.Advisory {
@@ -126,6 +127,7 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 		}
 		disabled := p.Enabled != nil && !*p.Enabled || derive.IsOnStandby(p)
 		port := &trace.Port{Name: name, Addresses: derive.AddressesOf(p), PortSecurity: p.PortSecurity, Disabled: disabled, Bound: l.bound(k)}
+		port.Standby = derive.IsOnStandby(p)
 		if l.learning.sb != nil {
 			b, _ := l.learning.sb.Binding(name)
 			port.Chassis = b.Chassis

@@ -52,12 +52,56 @@ func TestRecordedProblemsOutlastRestarts(t *testing.T) {
 	}, fixture.NAD, fixture.Pod("p1", mac1, "192.0.2.1/24"))
 }
 
+func TestAdviceEndsDuringRestart(t *testing.T) {
+	ranges := "[{network: net, range: 192.0.2.1-192.0.2.9, subnet: 192.0.2.0/24, namespaces: [ns]}]"
+	b := &bench{configure: func(cfg *Config, m *memory) {
+		cfg.StaticRanges = ranges
+		cfg.AnnotatePod = m.annotatePod
+	}}
+	b.run(t, func(b *bench) {
+		b.wantRecorded("with a lease in a static range", "p1", ReasonStaticRange)
+		b.stop()
+		ranges = ""
+		b.start()
+		b.wantRecorded("without the range", "p1", "")
+	}, fixture.NAD, fixture.Pod("p1", mac1, "192.0.2.1/24"))
+}
+
+func TestFamilyTurnedOffIsRecorded(t *testing.T) {
+	withIPAM := func(fields string) string {
+		return strings.Replace(fixture.NAD, `"type":"dhcp"`, `"type":"dhcp",`+fields, 1)
+	}
+	dualStack, ipv6Only := withIPAM(`"ipv6":"auto"`), withIPAM(`"ipv4":"off","ipv6":"auto"`)
+	for name, test := range map[string]struct {
+		addresses, nad string
+		works          bool
+	}{
+		"IPv4 was its only family": {"192.0.2.1/24", ipv6Only, false},
+		"IPv6 was its only family": {"2001:db8::5/64", fixture.NAD, false},
+		"it keeps IPv6":            {`192.0.2.1/24","2001:db8::5/64`, ipv6Only, true},
+		"it keeps IPv4":            {`192.0.2.1/24","2001:db8::5/64`, fixture.NAD, true},
+	} {
+		pod := strings.Replace(fixture.Pod("p1", mac1, test.addresses), `"ipam_mode"`, `"dhcp":{"state":"bound","ipv6":true},"ipam_mode"`, 1)
+		startWithSouthbound(t, func(b *bench, _ *southboundFake) {
+			b.change(test.nad)
+			b.wantRecorded(name, "p1", "IPFamilyTurnedOff")
+			for _, p := range entryproblem.Controller.Read(b.m.Pod("ns", "p1").Annotations[podnet.Annotation])["ns/net"].Problems {
+				if p.Advisory != test.works {
+					t.Errorf("%s: advisory = %v, want %v", name, p.Advisory, test.works)
+				}
+			}
+			b.change(dualStack)
+			b.wantRecorded(name+", and the change is undone", "p1", "")
+		}, dualStack, pod)
+	}
+}
+
 func TestProblemsAreOfOneAttachment(t *testing.T) {
 	second := `{"ns/net/1":{"mac_address":"0a:00:00:00:00:03","ip_addresses":["192.0.2.3/24"],"ipam_mode":"dhcp"},"ns/net":`
 	startWithSouthbound(t, func(b *bench, _ *southboundFake) {
 		b.m.set(t, strings.Replace(fixture.Pod("p2", mac2, "192.0.2.1/24"), `{"ns/net":`, second, 1))
 		b.wantRecorded("with another pod's address", "p2", ReasonAddressInUse)
-		b.wantRecorded("while its address is contested", "p1", "")
+		b.wantRecorded("while its address is contested", "p1", ReasonAddressContested)
 		b.stop()
 		for key, want := range map[string]int{"ns/net": 1, "ns/net/1": 0} {
 			if got := b.loop.answer(b.db, trace.Question{Namespace: "ns", Pod: "p2", NADKey: key}).Problems; len(got) != want {

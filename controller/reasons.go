@@ -43,6 +43,8 @@ const (
 	// ReasonStaticRange: a pod has an address from a static range without a grant, or a grant that the
 	// ranges no longer allow. It keeps the address.
 	ReasonStaticRange = podevent.StaticRangeMismatch // "StaticRangeMismatch"
+	// ReasonFamilyTurnedOff: the network no longer has the IP family of one of the pod's addresses.
+	ReasonFamilyTurnedOff = podevent.IPFamilyTurnedOff // "IPFamilyTurnedOff"
 	// ReasonInvalidGrant: a grant of static ranges or privileges is invalid, and has no effect.
 	ReasonInvalidGrant = podevent.InvalidGrant // "InvalidGrant"
 	// ReasonAdoptionNotRecorded: the record of an adopted address can't be read or written. The controller tries again.

@@ -278,7 +278,11 @@ func TestSwitchIPv4Off(t *testing.T) {
 			t.Errorf("one of two NADs has changed the rows:\n%s", got)
 		}
 		b.m.set(t, inOther(off))
-		b.wantProblem("when they agree", "")
+		b.wantProblem("when they agree", "Pod ns/p1: "+ReasonFamilyTurnedOff)
+		b.wantProblem("when they agree", "Pod other/p2: "+ReasonFamilyTurnedOff)
+		if got := b.m.reported(); strings.Count(got, "\n") != 2 {
+			t.Errorf("there are further problems when they agree:\n%s", got)
+		}
 		if got := b.db.String(); strings.Contains(got, "192.0.2.") {
 			t.Errorf("a port has kept its IPv4 address:\n%s", got)
 		}

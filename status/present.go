@@ -22,7 +22,12 @@ func (a Attachment) Works() bool {
 	if slices.ContainsFunc(a.Problems, func(p Problem) bool { return !p.Advisory }) {
 		return false
 	}
-	return a.hasAddress() || a.PortSecurity == SecurityDisabled
+	return a.hasAddress() || a.awaitsGuest()
+}
+
+// awaitsGuest reports whether a VM has yet to migrate to the attachment.
+func (a Attachment) awaitsGuest() bool {
+	return a.PortSecurity == SecurityDisabled || a.PortSecurity == SecurityStandby
 }
 
 // hasAddress reports whether the attachment has an IPv4 address or, without IPv4, one of IPv6 beyond the link.
@@ -59,10 +64,10 @@ func (a Attachment) present(problems []Problem, hasEntry bool) []Problem {
 			continue
 		case p.Reason == podevent.AddressNotAdopted && slices.ContainsFunc(problems, isRecordedRejection):
 			continue
-		case entryproblem.IsAdvisory(p.Reason):
-			p.Advisory = true
 		case p.origin == recordingController && hasEntry:
 			continue // without an entry, it may say why the last ADD has failed
+		case entryproblem.IsAdvisory(p.Reason):
+			p.Advisory = true
 		case p.origin == node && a.isOver(p.Reason):
 			continue
 		case p.origin == node:

@@ -33,6 +33,8 @@ func TestWorks(t *testing.T) {
 		e.Annotations = map[string]string{podevent.RecordedAnnotation: "true"}
 		return e
 	}
+	recordedAdvice := ofController(podevent.StaticRangeMismatch)
+	recordedAdvice.Annotations[podevent.AdviceRecordedAnnotation] = "true"
 	guest := map[string]string{"vm.kubevirt.io/name": "db"}
 	target := map[string]string{"vm.kubevirt.io/name": "db", "kubevirt.io/migrationJobUID": "job"}
 	for name, test := range map[string]struct {
@@ -51,6 +53,9 @@ func TestWorks(t *testing.T) {
 		"Event of older controller": {nil, leased, ofOlderController(podevent.AddressInUse), false, "AddressInUse"},
 		"fault outlives its Event":  {nil, leased + recorded("port_problems", podevent.AddressInUse, false), nil, false, "AddressInUse"},
 		"further address refused":   {guest, leased + recorded("port_problems", podevent.AddressRefused, true), nil, true, "note:AddressRefused"},
+		"advice is over":            {nil, leased, recordedAdvice, true, ""},
+		"advice still holds":        {nil, leased + recorded("port_problems", podevent.StaticRangeMismatch, true), recordedAdvice, true, "note:StaticRangeMismatch"},
+		"advice only in an Event":   {nil, leased, ofController(podevent.StaticRangeMismatch), true, "note:StaticRangeMismatch"},
 		"link down":                 {nil, leased + recorded("node_problems", podevent.InterfaceBroken, false), nil, false, "InterfaceBroken"},
 		"lost, with other advice":   {nil, `"dhcp":{"state":"lost"}`, ofNode(podevent.DHCPRouteOmitted), false, "note:DHCPRouteOmitted DHCPLeaseLost"},
 		"guest after a failed ADD":  {guest, open, ofNode(podevent.FailedCreatePodSandBox), true, ""},
@@ -94,5 +99,13 @@ func TestAdviceStaysWithItsAttachment(t *testing.T) {
 	}
 	if want := "default/lan has default/lan, default/lan/2 has default/lan/2"; strings.Join(got, ", ") != want {
 		t.Errorf("got %q, want %s", got, want)
+	}
+}
+
+func TestTargetOnStandby(t *testing.T) {
+	p := pod("target", "", `{"default/lan":{"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{"state":"open"},"migration":{"standby":true}}}`)
+	p.Labels = map[string]string{"vm.kubevirt.io/name": "db", "kubevirt.io/migrationJobUID": "job"}
+	if a := Of(p, served, Problems{})[0]; a.PortSecurity != "standby" || !a.Works() {
+		t.Errorf("port = %q and works = %v, want a working port on standby", a.PortSecurity, a.Works())
 	}
 }

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -62,6 +63,8 @@ func originOf(e *corev1.Event) origin {
 	switch {
 	case e.Source.Component == podevent.NodeComponent, e.Reason == podevent.FailedCreatePodSandBox:
 		return node
+	case entryproblem.IsAdvisory(e.Reason) && e.Annotations[podevent.AdviceRecordedAnnotation] == "":
+		return olderController
 	case e.Annotations[podevent.RecordedAnnotation] != "":
 		return recordingController
 	}

@@ -46,11 +46,14 @@ func stationsOf(e podnet.Entry, allowed portaddr.List) (stations []Station) {
 	return stations
 }
 
-// disablePort records that the attachment's port, and so each of its stations, is disabled.
-func (a *Attachment) disablePort() {
+// setAwaitingGuest sets the port security of a migration's target, and of its stations. migration may be nil.
+func (a *Attachment) setAwaitingGuest(migration *podnet.Migration) {
 	a.PortSecurity = SecurityDisabled
+	if migration != nil && migration.Standby {
+		a.PortSecurity = SecurityStandby
+	}
 	for i := range a.Stations {
-		a.Stations[i].PortSecurity = SecurityDisabled
+		a.Stations[i].PortSecurity = a.PortSecurity
 	}
 }
 

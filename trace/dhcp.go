@@ -120,6 +120,9 @@ func (a *attachment) onStoredLease() bool {
 
 // lookAtLease looks at the result of the pod's own requests.
 func lookAtLease(a *attachment) Finding {
+	if a.hasLostIPv4() {
+		return a.ipv6Lease()
+	}
 	if a.isStatic() {
 		return a.staticLease()
 	}

@@ -285,6 +285,8 @@ type Controller struct {
 	Port *Port `json:"port,omitempty"`
 	// Policies are the MultiNetworkPolicies that select the pod on this network.
 	Policies []Policy `json:"policies,omitempty"`
+	// UndeclaredPorts maps a policy's name to its named ports that no destination pod declares, such as "Ingress tcp/http".
+	UndeclaredPorts map[string][]string `json:"undeclaredPorts,omitempty"`
 	// Uplink is nil unless the question has an Overlay, and the controller a southbound database. It is known
 	// even if the controller is Busy.
 	Uplink *Uplink `json:"uplink,omitempty"`
@@ -320,6 +322,8 @@ type Port struct {
 	Addresses    []string `json:"addresses"`
 	PortSecurity []string `json:"portSecurity"`
 	Disabled     bool     `json:"disabled,omitempty"`
+	// Standby says that the row is enabled for a guest that has yet to migrate to it. Disabled is then set too.
+	Standby bool `json:"standby,omitempty"`
 	// Bound says that a chassis has bound the port. Chassis is its name, if that is known.
 	Bound   bool   `json:"bound"`
 	Chassis string `json:"chassis,omitempty"`

@@ -12,6 +12,8 @@ func lookAtGateway(a *attachment) Finding {
 		return unknown(notAsked)
 	case a.guestIsElsewhere():
 		return skipped(guestElsewhere)
+	case a.hasLostIPv4():
+		return skipped("the node would ask from the IPv4 address, which OVN drops")
 	case a.Node.Gateway != nil && a.Node.Gateway.Error != "":
 		request := "an ARP request"
 		if a.isIPv6Only() {

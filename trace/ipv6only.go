@@ -17,6 +17,11 @@ func (a *attachment) isIPv6Only() bool {
 	return a.entry.DHCP.IPv6Only || a.conf != nil && a.conf.DHCP.IPv6Only()
 }
 
+// hasLostIPv4 reports whether the network's IPv4 was turned off after the attachment had got such an address.
+func (a *attachment) hasLostIPv4() bool {
+	return a.isIPv6Only() && !a.entry.DHCP.IPv6Only && a.ipv4().IsValid()
+}
+
 // address returns the address that the attachment needs in order to work: that of IPv4, or without IPv4 its first one
 // beyond the link. It returns the zero Addr for none.
 func (a *attachment) address() netip.Addr {

@@ -41,3 +41,24 @@ func TestDiagnoseIPv6Only(t *testing.T) {
 		}
 	}
 }
+
+// The gateway can't answer an address that OVN drops, and isn't to blame for that.
+func TestIPv4TurnedOffUnderStaticPod(t *testing.T) {
+	for addrs, want := range map[string]string{`"10.1.192.20/24"`: "lease", `"10.1.192.20/24","2001:db8::5/64"`: ""} {
+		e := healthy()
+		e.NADConfig = strings.Replace(lan, `"type":"dhcp"`, `"type":"dhcp","ipv4":"off","ipv6":"auto"`, 1)
+		e.Subject.Annotations[podnet.Annotation] = `{"default/lan":{"ip_addresses":[` + addrs +
+			`],"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{"state":"bound","ipv6":true},"static":{"addresses":["10.1.192.20"]}}}`
+		e.Node.Address = netip.MustParsePrefix("10.1.192.20/24")
+		e.Node.Gateway.Error = "no reply"
+		e.Controller.Port.Addresses = []string{"7e:c9:bb:84:00:55 2001:db8::5"}
+		findings := Diagnose(now, *e)
+		var stop Finding
+		if f := Stop(findings); f != nil {
+			stop = *f
+		}
+		if text := Text(findings); stop.Place != want || !strings.Contains(text, "while the network had IPv4") {
+			t.Errorf("with %s: want the cause, and a stop at %q, got:\n%s", addrs, want, text)
+		}
+	}
+}

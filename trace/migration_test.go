@@ -27,6 +27,10 @@ func TestWaitingForMigrationIsNoFailure(t *testing.T) {
 			e.Controller.Port.Disabled = true
 			e.Controller.Port.Addresses = nil
 		}},
+		"port on standby": {want: "is on standby", change: func(e *Evidence) {
+			e.Controller.Port.Disabled = true
+			e.Controller.Port.Standby = true
+		}},
 		"failed hotplug": {want: "no memory", fails: true, change: func(e *Evidence) { failing(e, "plug", "no memory") }},
 		"pod that doesn't start": {want: "has not called", fails: true, change: func(e *Evidence) {
 			failing(e, "", "")

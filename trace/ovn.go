@@ -115,6 +115,8 @@ func lookAtPort(a *attachment) Finding {
 		return failed(remedy, "%s", a.add.Error)
 	case a.Controller == nil || a.Controller.Busy || a.Controller.NorthboundError != "":
 		return unknown("no information from the controller")
+	case a.Controller.Port != nil && a.Controller.Port.Standby:
+		return warning("nothing: it is ready for the guest to migrate to this pod", "%s is on standby: %s", name, guestElsewhere)
 	case a.Controller.Port != nil && a.Controller.Port.Disabled:
 		return warning("nothing: it is enabled once the guest has migrated to this pod", "%s is disabled: the virtual machine's guest runs in another pod", name)
 	case a.Controller.Port != nil:
@@ -161,7 +163,7 @@ const portBehindRemedy = "see the controller's log, and the pod's Events"
 func lookAtPortSecurity(a *attachment) Finding {
 	switch c := a.Controller; {
 	case c != nil && c.Port != nil && c.Port.Disabled:
-		return skipped("the port gets its addresses when the guest has migrated to this pod")
+		return skipped("the port's addresses are checked when the guest has migrated to this pod")
 	case !a.address().IsValid():
 		return pending("there is no address")
 	case c == nil || c.Port == nil:
@@ -226,15 +228,22 @@ func lookAtPolicies(a *attachment) Finding {
 	if a.Controller == nil || a.Controller.Busy {
 		return unknown("no information from the controller")
 	}
-	var names []string
+	var names, undeclared []string
 	isolated, allowed := sets.New[string](), sets.New[string]()
 	for _, p := range a.Controller.Policies {
 		names = append(names, p.Name)
 		isolated.Insert(p.Isolates...)
 		allowed.Insert(p.Allows...)
+		for _, port := range a.Controller.UndeclaredPorts[p.Name] {
+			undeclared = append(undeclared, port+" in MultiNetworkPolicy "+p.Name)
+		}
 	}
 	slices.Sort(names)
+	slices.Sort(undeclared)
 	switch blocked := sets.List(isolated.Difference(allowed)); {
+	case len(undeclared) > 0 && a.address().IsValid() && !slices.Contains(blocked, "Egress"): // a pod's ports count once it has an address
+		return warning("correct the port's name or protocol, or declare it in the ports of a container; nothing if it is meant for other pods",
+			"a named port allows nothing here, because no destination pod declares it: %s", strings.Join(undeclared, ", "))
 	case slices.Equal(blocked, []string{"Ingress"}):
 		return warning("nothing if the pod is only a client; otherwise add an ingress rule, or correct the policy if it has an InvalidPolicy Event", "Ingress: only DHCP, ARP and replies are allowed, by MultiNetworkPolicy %s", strings.Join(names, ", "))
 	case len(blocked) > 0:

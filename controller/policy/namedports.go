@@ -120,6 +120,18 @@ func (c Compiled) Resolve(numbersOf Numbers) (nbdb.Rows, error) {
 	return rows, err
 }
 
+// UndeclaredPorts returns the named ports that have no number in any destination of their rule, such as "Ingress tcp/http".
+func (c Compiled) UndeclaredPorts(numbersOf Numbers) []string {
+	var ports []string
+	for _, r := range c.namedRules {
+		if r.elements(numbersOf) == 0 {
+			ports = append(ports, string(r.direction)+" "+portID(r.port))
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}
+
 // namedAllowances returns what the named ports allow, up to maxElements. The error says which rules are left out.
 func (c Compiled) namedAllowances(numbersOf Numbers) ([]allowance, error) {
 	var out []allowance

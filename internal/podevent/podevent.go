@@ -21,4 +21,7 @@ const (
 	// RecordedAnnotation is "true" if the controller also writes the present problems of attachments into the pod's
 	// annotation. Only that says whether a problem still exists.
 	RecordedAnnotation = "ovn-dhcp-ipam/recorded"
+	// AdviceRecordedAnnotation is "true" if that also holds for this Event, although its reason is always advisory. Up to
+	// v0.4.0, the controller reported such problems only in Events.
+	AdviceRecordedAnnotation = "ovn-dhcp-ipam/advice-recorded"
 )

@@ -403,6 +403,13 @@ const (
 	// [name the router's subnet](../guides/appliances.md#forward-packets).
 	StaticRangeMismatch = "StaticRangeMismatch"
 
+	// IPv4 or IPv6 was turned off in the network after the pod had started, so OVN drops its addresses of that family.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Undo the change of `ipam.ipv4` or `ipam.ipv6`, or restart the workload.
+	IPFamilyTurnedOff = "IPFamilyTurnedOff"
+
 	// The controller can't read or write the record of an adopted address, and retries. Until it succeeds, the guest
 	// can't adopt an address. It keeps those that it has. While the records can't be read, no pod gets a further address
 	// of a range that is open to adoption.
@@ -558,6 +565,13 @@ const (
 	// Object: Pod
 	// Remedy: Create the NAD, or correct the pod's network selection.
 	NetworkNotFound = "NetworkNotFound"
+
+	// With `--objects`, the pod's ADD has failed or is yet to come.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Run `trace`.
+	NotAttached = "NotAttached"
 
 	// The pod's node has no node daemon that is ready, so leases may not be renewed.
 	//

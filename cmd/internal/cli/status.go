@@ -173,8 +173,20 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 			found[i].Problems = append(found[i].Problems, status.Problem{Reason: podevent.InvalidNetworkConfig, Message: err.Error()})
 		}
 		found[i].Problems = append(found[i].Problems, l.daemonProblems(pod.Spec.NodeName)...)
+		found[i].Problems = append(found[i].Problems, l.missingAddProblems(found[i])...)
 	}
 	return slices.DeleteFunc(found, func(a status.Attachment) bool { return !wanted(a) })
+}
+
+// missingAddProblems returns a problem if nothing explains why an attachment in a directory has no entry. A failed ADD
+// removes its entry, and only a kubelet would report its error in an Event.
+func (l *lister) missingAddProblems(a status.Attachment) []status.Problem {
+	_, isDirectory := l.from.(directorySource)
+	isExplained := slices.ContainsFunc(a.Problems, func(p status.Problem) bool { return !p.Advisory })
+	if !isDirectory || a.MAC != "" || isExplained {
+		return nil
+	}
+	return []status.Problem{{Reason: podevent.NotAttached, Message: "the CNI ADD has failed or is yet to come; trace shows its error"}}
 }
 
 // watchPause is the time between the end of a watch and the next one.

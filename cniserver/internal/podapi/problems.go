@@ -30,12 +30,17 @@ type Rejection struct {
 	MayBeOver bool
 }
 
-// ProblemsIn returns the controller's problems in a pod's entry. pod may be nil.
+// ProblemsIn returns the controller's problems in a pod's entry, as far as they can concern an ADD. pod may be nil.
 func (r *Reader) ProblemsIn(pod *corev1.Pod, nadKey string) []entryproblem.Problem {
 	if pod == nil {
 		return nil
 	}
-	return entryproblem.Controller.Read(r.annotation.Value(pod))[nadKey].Problems
+	return WithoutAdvice(entryproblem.Controller.Read(r.annotation.Value(pod))[nadKey])
+}
+
+// WithoutAdvice returns the problems of the controller's report, except those that are never why an ADD fails.
+func WithoutAdvice(report entryproblem.Report) []entryproblem.Problem {
+	return slices.DeleteFunc(slices.Clone(report.Problems), func(p entryproblem.Problem) bool { return entryproblem.IsAdvisory(p.Reason) })
 }
 
 // RejectionOf reads an ADD's pod, and returns the controller's rejection of the address, the MAC address or the client

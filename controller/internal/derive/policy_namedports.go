@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 )
@@ -36,4 +37,15 @@ func (ps *policyObjects) numbersOf(template string) (numbers []int) {
 	}
 	slices.Sort(numbers)
 	return numbers
+}
+
+// undeclaredPorts returns the named ports that no destination pod declares, by the name of each policy of a port.
+func (ps *policyObjects) undeclaredPorts(k rowgroup.Key) map[string][]string {
+	out := map[string][]string{}
+	for _, group := range ps.members.portGroups(k) {
+		if ports := ps.compiled.Get(group).compiled.UndeclaredPorts(ps.numbersOf); len(ports) > 0 {
+			out[group.Namespace()+"/"+group.Name()] = ports
+		}
+	}
+	return out
 }

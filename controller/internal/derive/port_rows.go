@@ -26,6 +26,7 @@ func (pp *podPorts) portOutcome(port admittedPort, problems []problem.Problem) O
 			"the guest on attachment %s uses more than %d addresses: its ARP is ignored for %v",
 			k.NADKey(), FloodLimit, FloodPause)))
 	}
+	problems = append(problems, pp.turnedOffFamilyProblems(port)...)
 	migration := pp.migrations.stateOf(k, p, e)
 	out := Outcome{
 		Rows:     pp.portRows(k, p, e, port.addrs, port.virtual, network),

@@ -84,6 +84,11 @@ func (st *State) Policies(k rowgroup.Key) (out []trace.Policy) {
 	return st.policies.policiesOfPort(k)
 }
 
+// UndeclaredPorts returns the named ports that no destination pod declares, by the name of each policy of a port.
+func (st *State) UndeclaredPorts(k rowgroup.Key) map[string][]string {
+	return st.policies.undeclaredPorts(k)
+}
+
 // TakePolicyStatus returns the status of the policies and QoS that were compiled since the last call.
 func (st *State) TakePolicyStatus() map[object.Ref]PolicyStatus {
 	return st.policies.takePolicyStatus()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -142,6 +143,9 @@ func (r *Reporter) annotations(o object.Ref) map[string]map[string]string {
 	}
 	for reason := range r.Messages(o) {
 		marked := map[string]string{podevent.RecordedAnnotation: "true"}
+		if entryproblem.IsAdvisory(reason) {
+			marked[podevent.AdviceRecordedAnnotation] = "true"
+		}
 		maps.Copy(marked, annotations[reason])
 		annotations[reason] = marked
 	}

@@ -1,0 +1,19 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package trace
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestUndeclaredPortIsNamed(t *testing.T) {
+	e := healthy()
+	ingress := []string{"Ingress"}
+	e.Controller.Policies = []Policy{{Name: "default/web", Isolates: ingress, Allows: ingress}}
+	e.Controller.UndeclaredPorts = map[string][]string{"default/web": {"Ingress tcp/htpp"}}
+	if text := Text(Diagnose(now, *e)); !strings.Contains(text, "tcp/htpp") || strings.Contains(text, "all in order") {
+		t.Errorf("want a warning about the port, got:\n%s", text)
+	}
+}
