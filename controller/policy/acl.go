@@ -82,7 +82,7 @@ func and(matches ...string) string {
 // acl returns an ACL on a port group or a switch. For egress, it applies before load balancing.
 func acl(group string, d Direction, priority int, match, action string, externalIDs map[string]string) nbdb.ACL {
 	out := nbdb.ACL{
-		Name:        guardACLName(d, externalIDs),
+		Name:        guardACLName(externalIDs),
 		On:          group,
 		Direction:   "from-lport",
 		Priority:    priority,

@@ -93,9 +93,6 @@ func sentFrom[T netip.Addr | netip.Prefix](sources []T) string {
 	return fmt.Sprintf("(arp.spa == {%s} || ip4.src == {%[1]s})", strings.Join(texts, ", "))
 }
 
-// slotName is the idName of the rows of all slots.
-const slotName = "openPortSlot"
-
 // Slot lets one of OpenGuests send from its own IPv4 addresses. The zero Slot is free.
 type Slot struct {
 	MAC       string
@@ -120,7 +117,7 @@ func (n Network) GuestSlots(switchName string, slots []Slot) nbdb.Rows {
 
 // slotSets returns the address sets of the i-th slot, without members, and the IDs of its rows.
 func (n Network) slotSets(i int) (guest, own nbdb.AddressSet, name, index id) {
-	name, index = id{idName, slotName}, id{idRule, strconv.Itoa(i)}
+	name, index = id{idName, "openPortSlot"}, id{idRule, strconv.Itoa(i)}
 	return n.addressSet(familyMAC, ownerCluster, name, index), n.addressSet(familyIPv4, ownerCluster, name, index), name, index
 }
 

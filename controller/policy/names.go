@@ -11,8 +11,8 @@ import (
 // maxACLName is the longest ACL.name that OVN accepts, in bytes.
 const maxACLName = 63
 
-// purposes maps the idType of an ACL to its name. These names are only for people, and can change: OVN reads a name only
-// if the ACL logs, which these never do, and rows are identified by their external_ids.
+// purposes maps the idType of an ACL, or the idName of a slot's, to its name. These names are only for people, and can
+// change: OVN reads a name only if the ACL logs, which these never do.
 var purposes = map[string]string{
 	"physicalAllow":   "site: allow DHCP servers, DHCP clients and routers",
 	"dhcpClientAllow": "pod: allow DHCP requests from 0.0.0.0",
@@ -27,6 +27,8 @@ var purposes = map[string]string{
 	"openPortAllow":         "open port: allow requests for an address",
 	"openPortAllowARP":      "open port: allow ARP probes",
 	"openPortAddresses":     "open port: allow its own addresses",
+	"openPortSlot":          "open port: allow its own addresses",
+	"openPortUntracked":     "open port: keep other addresses out of conntrack",
 	"openPortChooses":       "open port: allow any free address (learn: all)",
 	"openPortDeny":          "open port: drop the rest",
 	"openPortDenyMulticast": "open port: drop other broadcast and multicast",
@@ -37,6 +39,11 @@ var purposes = map[string]string{
 	"virtualIPAllow":        "open port: allow its virtual IPs",
 	"routedAllow":           "open port: allow its routed prefixes",
 	"siblingAllow":          "open port: allow the addresses of the VM's other NICs",
+
+	"dhcpServerAllow":    "DHCP server or relay: allow its IPv4 replies",
+	"dhcpv6ServerAllow":  "DHCP server or relay: allow its IPv6 replies",
+	"dhcpAgentUntracked": "DHCP server or relay: keep requests out of conntrack",
+	"ipv6RouterAllow":    "router: allow advertisements and redirects",
 
 	"answeredPortGuard": "answer by OVN: keep the guest's DHCP from the site",
 	"stationsAllow":     "answer by OVN: let the stations' DHCP reach the site",
@@ -55,18 +62,9 @@ var purposes = map[string]string{
 	"dhcpReplyUntracked":   "policies: keep DHCP replies out of conntrack",
 }
 
-// slotPurposes holds the names of a slot's ACLs, which have no idType.
-var slotPurposes = map[Direction]string{
-	Egress:  purposes["openPortAddresses"],
-	Ingress: "guest on a VF: deliver ARP from its own addresses",
-}
-
-// guardACLName returns a name that says what an ACL is for. A type that purposes lacks is its own name.
-func guardACLName(d Direction, externalIDs map[string]string) string {
-	if externalIDs[idName] == slotName {
-		return slotPurposes[d]
-	}
-	kind := externalIDs[idType]
+// guardACLName returns a name that says what an ACL is for. A kind that purposes lacks is its own name.
+func guardACLName(externalIDs map[string]string) string {
+	kind := cmp.Or(externalIDs[idType], externalIDs[idName])
 	return cmp.Or(purposes[kind], kind)
 }
 

@@ -3,15 +3,11 @@
 
 package policy
 
-import (
-	"maps"
-	"slices"
-	"testing"
-)
+import "testing"
 
 // The database would reject all rows of a network for one name that is too long.
 func TestACLNamesFit(t *testing.T) {
-	for _, name := range slices.AppendSeq(slices.Collect(maps.Values(purposes)), maps.Values(slotPurposes)) {
+	for _, name := range purposes {
 		if name == "" || len(name) > maxACLName {
 			t.Errorf("the name %q has %d bytes, want 1 to %d", name, len(name), maxACLName)
 		}
