@@ -62,7 +62,8 @@ func HasLostNetns(a state.Attachment) bool {
 // IsHost reports whether p is the network namespace of this process.
 func (p *Netns) IsHost() (bool, error) {
 	var own, other unix.Stat_t
-	if err := unix.Stat("/proc/self/ns/net", &own); err != nil {
+	// /proc/self shows the main thread, which may be in a pod's namespace for another goroutine.
+	if err := unix.Stat("/proc/thread-self/ns/net", &own); err != nil {
 		return false, err
 	}
 	err := unix.Fstat(int(p.Fd()), &other)
