@@ -142,7 +142,7 @@ func (b *barePorts) addVeth(p barePort) error {
 	defer inner.Close()
 	pair := netlink.NewVeth(netlink.NewLinkAttrs())
 	pair.Name, pair.PeerName, pair.PeerHardwareAddr, pair.PeerNamespace = p.name, bareInterface, p.mac, netlink.NsFd(inner.Fd())
-	err = ns.WithNetNSPath(fmt.Sprintf("/proc/%d/ns/net", b.NodePID(b.node)), func(ns.NetNS) error {
+	err = ns.WithNetNSPath(b.Lab.Nodes[b.node].Netns(), func(ns.NetNS) error {
 		if err := netlink.LinkAdd(pair); err != nil {
 			return err
 		}

@@ -82,7 +82,6 @@ func TestRoutes(t *testing.T) {
 	flags := []string{"--metrics-bind-address", address, "--pprof"}
 	s := startSite(t, site.Options{Bin: commands(t, checkout), NodeArgs: flags, ControllerArgs: flags})
 	node := s.Lab.Nodes[0]
-	nodeNetns := fmt.Sprintf("/proc/%s/ns/net", bytes.TrimSpace(readFile(t, filepath.Join(node.Dir, "node.pid"))))
 	const dhcpAddress = "127.0.0.1:9412" // this daemon shares the controller's network namespace
 	dir := t.TempDir()
 	s.startDHCPCommand(exec.Command(filepath.Join(commands(t, checkout), "ovn-dhcp-ipam"), "dhcp", "--socket", filepath.Join(dir, "dhcp.sock"),
@@ -95,7 +94,7 @@ func TestRoutes(t *testing.T) {
 			return net.Dial("unix", filepath.Join(node.Dir, "ovn-kubernetes/cni/ovn-cni-server.sock"))
 		},
 		"node": func() (conn net.Conn, err error) {
-			err = ns.WithNetNSPath(nodeNetns, func(ns.NetNS) error {
+			err = ns.WithNetNSPath(node.Netns(), func(ns.NetNS) error {
 				conn, err = net.Dial("tcp", address)
 				return err
 			})

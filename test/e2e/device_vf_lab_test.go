@@ -82,7 +82,7 @@ func TestVFKeepsMTUOnNode(t *testing.T) {
 	t.Parallel()
 	n := newNIC(t, representor)
 	w := n.w
-	node, err := netns.GetFromPid(w.NodePID(0))
+	node, err := netns.GetFromPath(w.Lab.Nodes[0].Netns())
 	w.must(err)
 	defer node.Close()
 	updates := make(chan netlink.LinkUpdate, 1000)

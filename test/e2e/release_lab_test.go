@@ -148,10 +148,8 @@ func TestSolicitUnanswered(t *testing.T) {
 // kernel's notifications, because polling could miss a device that exists for less than a second.
 func (w *world) watchForDevice(prefix string) (await func()) {
 	w.t.Helper()
-	pid, err := os.ReadFile(filepath.Join(w.Lab.Nodes[0].Dir, "ovs-vswitchd.pid"))
-	w.must(err)
 	var changes *nl.NetlinkSocket
-	w.must(ns.WithNetNSPath(filepath.Join("/proc", strings.TrimSpace(string(pid)), "ns/net"), func(ns.NetNS) (err error) {
+	w.must(ns.WithNetNSPath(w.Lab.Nodes[0].Netns(), func(ns.NetNS) (err error) {
 		changes, err = nl.Subscribe(unix.NETLINK_ROUTE, unix.RTNLGRP_LINK)
 		return err
 	}))

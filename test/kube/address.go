@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"strconv"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -68,9 +67,8 @@ func (c *ControlPlane) Connect(ctx context.Context, n *lab.Node) error {
 	near, far := c.address, c.address.As4()
 	far[3] = byte(number)
 	device := fmt.Sprintf("kube%d.%d", far[2], number)
-	// The node's end is added first, since only a command can enter a node.
-	if err := runIP(ctx, n, "link", "add", nodeDevice, "type", "veth", "peer", "name", device, "netns", strconv.Itoa(os.Getpid())); err != nil {
-		return err
+	if err := addVeth(device, n); err != nil {
+		return fmt.Errorf("add %s for %s: %w", device, n.Name, err)
 	}
 	c.devices = append(c.devices, device)
 	ours, err := netlink.LinkByName(device)
@@ -89,6 +87,21 @@ func (c *ControlPlane) Connect(ctx context.Context, n *lab.Node) error {
 		return err
 	}
 	return runIP(ctx, n, "address", "add", peer.IP.String(), "peer", near.String(), "dev", nodeDevice)
+}
+
+// addVeth adds a device whose peer is a node's kube0. A command in the node can't do that by naming this process, whose main
+// thread may be in another test's namespace just then.
+func addVeth(device string, n *lab.Node) error {
+	netns, err := os.Open(n.Netns())
+	if err != nil {
+		return err
+	}
+	defer netns.Close()
+	pair := netlink.NewVeth(netlink.NewLinkAttrs())
+	pair.Name = device
+	pair.PeerName = nodeDevice
+	pair.PeerNamespace = netlink.NsFd(netns.Fd())
+	return netlink.LinkAdd(pair)
 }
 
 // disconnect removes the devices of Connect. A device disappears with its node.

@@ -162,6 +162,10 @@ func (n *Node) StopController() error {
 // ovs-appctl are of the lab's version and find the node.
 func (n *Node) Env() []string { return n.ovs.env() }
 
+// Netns returns a path of the node's network namespace. A Go daemon's /proc/PID/ns/net is no such path: it shows the main
+// thread, which may be in a pod's namespace for a moment.
+func (n *Node) Netns() string { return n.ns.path() }
+
 // Command returns a command that runs in the node, at the root directory, with Env in its
 // environment. Its process is a child of this one, and ends with ctx or with the lab.
 func (n *Node) Command(ctx context.Context, name string, args ...string) *exec.Cmd {
