@@ -88,7 +88,7 @@ func (s *Server) createComponents() (err error) {
 	})
 
 	s.restorer = &annotationRestorer{attachments: s.attachments, pods: s.pods, leases: s.leases}
-	s.announcer = announce.New(s.attachments, s.restorer.expectedEntryWithoutRoutes, s.reconciler)
+	s.announcer = announce.New(s.attachments, s.restorer.expectedEntryWithoutRoutes)
 	s.ovn = &ovnWaiter{
 		vswitch: s.vswitch, pods: pods, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: cfg.Log,
 		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.isBusy, announcer: s.announcer,

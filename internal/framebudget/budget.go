@@ -64,14 +64,30 @@ func New(limit int, registry prometheus.Registerer) (*Budget, error) {
 	return b, metrics.Register(registry, frames)
 }
 
-func (b *Budget) enqueue(name string, r *request) (withdraw func()) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+// network returns the state of a physical network. The caller holds b.mu.
+func (b *Budget) network(name string) *network {
 	n := b.networks[name]
 	if n == nil {
 		n = &network{schedule: schedule{limit: b.limit, lastTurn: map[flow]time.Time{}}}
 		b.networks[name] = n
 	}
+	return n
+}
+
+func (b *Budget) takeSpareTurn(name string, f flow) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !b.network(name).takeSpareTurn(time.Now(), f) {
+		return false
+	}
+	b.immediate.Inc()
+	return true
+}
+
+func (b *Budget) enqueue(name string, r *request) (withdraw func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	n := b.network(name)
 	n.waiting = append(n.waiting, r)
 	b.dispatch(n, r)
 	return func() {

@@ -59,6 +59,26 @@ func TestTurns(t *testing.T) {
 	}
 }
 
+func TestSpareTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, err := New(0, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		account := From(For(NewContext(t.Context(), b), "physnet", "a"))
+		for turn := range retryBurst + 1 {
+			if got, want := account.TakeSpareTurn(), turn < retryBurst; got != want {
+				t.Errorf("turn %d was taken: %t, want %t", turn, got, want)
+			}
+		}
+		account.Request(time.Now(), func() {})
+		time.Sleep(retryInterval)
+		if account.TakeSpareTurn() {
+			t.Error("the turn of a waiting retransmission was taken")
+		}
+	})
+}
+
 func TestInvalidCap(t *testing.T) {
 	for limit, want := range map[int]string{-1: "MaxFrameRate: -1", 4: "MaxFrameRate: 4"} {
 		if _, err := New(limit, nil); err == nil || !strings.Contains(err.Error(), want) {

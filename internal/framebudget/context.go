@@ -118,3 +118,8 @@ func Wait(ctx context.Context) error {
 	}
 	return nil
 }
+
+// TakeSpareTurn charges a retransmission if no other frame waits and the limits allow one now, and reports whether it has.
+func (a Account) TakeSpareTurn() bool {
+	return !a.charged || a.budget.takeSpareTurn(a.network, a.flow)
+}

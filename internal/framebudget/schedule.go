@@ -76,6 +76,16 @@ func (s *schedule) next(now time.Time) (*request, time.Time) {
 	return first, due(first)
 }
 
+// takeSpareTurn charges a retransmission unless it would have to wait or to overtake another frame.
+func (s *schedule) takeSpareTurn(now time.Time, f flow) bool {
+	r := &request{flow: f, previous: now}
+	if len(s.waiting) > 0 || s.earliest(r).After(now) {
+		return false
+	}
+	s.charge(now, r)
+	return true
+}
+
 // rank puts urgent frames first, except after a streak of them.
 func (s *schedule) rank(r *request) int {
 	if r.urgent == (s.streak < urgentStreak) {

@@ -105,6 +105,21 @@ func TestPodsAnnounceAddresses(t *testing.T) {
 	}
 }
 
+// TestNeighborMissesAnnouncement has a neighbor lose the first announcement of a quiet pod.
+func TestNeighborMissesAnnouncement(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	host := w.startCachingHost()
+	host.rememberEarlierHolder("10.1.192.120")
+	w.runIn(host.netns, "nft", `table arp lossy { chain input {
+		type filter hook input priority 0
+		arp daddr ip 10.1.192.1 drop
+		arp saddr ip 10.1.192.120 arp daddr ip 10.1.192.120 limit rate 1/day burst 1 packets drop
+	}; }`)
+	mac, _ := resultAddresses(t, w.callCNI(0, w.prepareAdd(w.podSelecting("leased", `"ips":["10.1.192.120/24"]`), w.lan)))
+	host.waitForHolder(mac, "10.1.192.120")
+}
+
 // TestGuestsAnnounceAddresses gives guests addresses of each source, which a neighbor knows under another MAC address, and then
 // migrates them. No guest announces anything itself.
 func TestGuestsAnnounceAddresses(t *testing.T) {

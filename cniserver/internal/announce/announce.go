@@ -5,8 +5,8 @@
 // address of an earlier holder. Before version 26.03, OVN doesn't do that for a port that was created without an address.
 // A guest may announce an address itself, but often before port security allows it.
 //
-// Port security drops an announcement until OVN has the address, and nothing answers one. So an announcement is repeated
-// until it is seen to leave Open vSwitch, and the physical network usually gets one frame for each address.
+// Port security drops an announcement until OVN has the address, and nothing answers one. So an announcement is tried
+// until it is seen to leave Open vSwitch. A busy neighbor may miss that frame, so it is repeated once, as in RFC 5227.
 package announce
 
 import (
@@ -23,7 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -39,11 +39,10 @@ const (
 	triesInAdd = 7
 )
 
-// Announcer announces each address of an attachment once.
+// Announcer announces each new address of an attachment.
 type Announcer struct {
 	attachments *state.Store
 	entryOf     func(state.Attachment) podnet.Entry
-	reconciler  *reconcile.Reconciler
 
 	mu sync.Mutex
 	// schedules are indexed by the attachment's key.
@@ -52,9 +51,9 @@ type Announcer struct {
 
 // New returns an Announcer. entryOf returns an entry with an attachment's present lease and IPv6 addresses. The addresses
 // that are confirmed now count as announced, so that a restart of the daemon sends nothing. The caller registers the
-// Announcer's Check with r.
-func New(attachments *state.Store, entryOf func(state.Attachment) podnet.Entry, r *reconcile.Reconciler) *Announcer {
-	n := &Announcer{attachments: attachments, entryOf: entryOf, reconciler: r, schedules: map[string]schedule{}}
+// Announcer's Check.
+func New(attachments *state.Store, entryOf func(state.Attachment) podnet.Entry) *Announcer {
+	n := &Announcer{attachments: attachments, entryOf: entryOf, schedules: map[string]schedule{}}
 	for key, a := range attachments.All() {
 		for _, announcement := range n.pendingAfterAdd(a) {
 			n.record(key, announcement.finished())
@@ -66,10 +65,10 @@ func New(attachments *state.Store, entryOf func(state.Attachment) podnet.Entry, 
 // AnnounceOnce announces the addresses of a pod whose ADD has seen OVN let them pass.
 func (n *Announcer) AnnounceOnce(ctx context.Context, a *state.Add, link *dhcp.Link) error {
 	for _, announcement := range n.pendingInAdd(a) {
-		if err := rawlink.SendOnce(ctx, (*rawlink.Link)(link), ether.AnnouncementFrame(announcement.mac, announcement.Addr())); err != nil {
+		if err := rawlink.SendOnce(ctx, (*rawlink.Link)(link), announcement.frame()); err != nil {
 			return err
 		}
-		n.record(a.Key(), announcement.finished())
+		n.record(a.Key(), announcement.sent(time.Now()))
 	}
 	return nil
 }
@@ -85,7 +84,6 @@ func (n *Announcer) AnnounceUntilSeen(ctx context.Context, a *state.Add, link *d
 			return err
 		}
 	}
-	n.reconciler.Schedule(checkName, a.Key(), firstPause)
 	return nil
 }
 
@@ -107,12 +105,12 @@ func (n *Announcer) PlanForVM(a *state.Add) {
 	}
 }
 
-// Check returns the check that announces a VM's addresses, and those that a pod gets after its ADD.
+// Check returns the check that announces a VM's addresses and those that a pod gets after its ADD, and sends all repetitions.
 func (n *Announcer) Check() reconcile.Check {
 	return reconcile.Check{
 		Name: checkName, Run: n.announceNew,
 		DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return len(n.pendingAfterAdd(a)) > 0 },
-		DueOnWrite:  state.Attachment.IsLiveVM,
+		DueOnWrite:  func(a state.Attachment) bool { return a.State == state.Live },
 		UpdateDelay: firstPause, FirstRetry: firstPause, LongestRetry: longestRetry,
 		Unlocked: true, // waiting for a frame must not delay the write that makes OVN let it pass
 		Failure:  "can't announce an address to its neighbors; will retry", LogOnce: true,
@@ -150,30 +148,52 @@ func (n *Announcer) openAndTry(ctx context.Context, a state.Attachment, due []an
 	return n.try(ctx, a.Key(), link, due)
 }
 
-// try sends each announcement once, and records whether it has left Open vSwitch.
+// try sends the next frame of each announcement.
 func (n *Announcer) try(ctx context.Context, key string, link *dhcp.Link, due []announcement) error {
 	for _, announcement := range due {
-		outcome := announcement.dropped(time.Now())
-		frame := ether.AnnouncementFrame(announcement.mac, announcement.Addr())
-		left, err := rawlink.SendAndWatch(ctx, (*rawlink.Link)(link), frame, min(announcement.pause(), longestWatch))
-		if err != nil {
+		send := n.sendFirst
+		if announcement.isRepetition() {
+			send = n.repeat
+		}
+		if err := send(ctx, key, (*rawlink.Link)(link), announcement); err != nil {
 			return err
 		}
-		if left {
-			outcome = announcement.finished()
-		}
-		n.record(key, outcome)
 	}
 	return nil
 }
 
-// pendingInAdd returns the announcements for the result of an ADD.
+// sendFirst sends an announcement once, and records whether it has left Open vSwitch.
+func (n *Announcer) sendFirst(ctx context.Context, key string, link *rawlink.Link, a announcement) error {
+	began := time.Now()
+	left, err := rawlink.SendAndWatch(ctx, link, a.frame(), min(a.pause(), longestWatch))
+	if err != nil {
+		return err
+	}
+	if !left {
+		n.record(key, a.dropped(began))
+		return nil
+	}
+	n.record(key, a.sent(time.Now()))
+	return nil
+}
+
+// repeat sends an announcement for the second time, unless that would make other frames wait.
+func (n *Announcer) repeat(ctx context.Context, key string, link *rawlink.Link, a announcement) error {
+	if !framebudget.From(ctx).TakeSpareTurn() {
+		n.record(key, a.postponed(time.Now()))
+		return nil
+	}
+	n.record(key, a.finished())
+	return link.Send(a.frame())
+}
+
+// pendingInAdd returns the announcements for the result of an ADD, which doesn't wait for repetitions.
 func (n *Announcer) pendingInAdd(a *state.Add) []announcement {
 	e := podnet.Entry{MAC: a.HardwareAddr(), Static: a.Static, DHCP: podnet.DHCPStatus{State: podnet.StateBound}}
 	if a.Lease.Addr.Addr().Is4() {
 		e.Addrs = append(e.Addrs, a.Lease.Addr)
 	}
-	return n.pending(a.Attachment, a.WithIPv6(e))
+	return slices.DeleteFunc(n.pending(a.Attachment, a.WithIPv6(e)), announcement.isRepetition)
 }
 
 // pendingAfterAdd returns the announcements of an attachment whose ADD has ended. The node can't send through a guest's

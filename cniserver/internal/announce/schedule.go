@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
 const (
@@ -22,6 +23,9 @@ const (
 	// declineTime is how long a guest's DHCP client gets to find out that another host has its new address (RFC 5227). An
 	// earlier announcement would take that host's traffic. A station that has moved here has been asked for already.
 	declineTime = 3 * time.Second
+	// repeatInterval is ANNOUNCE_INTERVAL of RFC 5227. The repetition is left out if the frame budget has no spare turn for
+	// it within longestRepeatDelay.
+	repeatInterval, longestRepeatDelay = 2 * time.Second, 30 * time.Second
 )
 
 // announcement is the progress of announcing one address.
@@ -32,7 +36,11 @@ type announcement struct {
 	tries int
 	// due is the time of the next try.
 	due time.Time
+	// firstSent is when the first frame has left, or the zero Time. After it, only the repetition remains.
+	firstSent time.Time
 }
+
+func (a announcement) frame() []byte { return ether.AnnouncementFrame(a.mac, a.Addr()) }
 
 // pause returns the time between the next try and the one after it.
 func (a announcement) pause() time.Duration { return backoff.Delay(firstPause, longestPause, a.tries) }
@@ -41,6 +49,21 @@ func (a announcement) pause() time.Duration { return backoff.Delay(firstPause, l
 func (a announcement) dropped(sent time.Time) announcement {
 	a.due = sent.Add(a.pause())
 	a.tries++
+	return a
+}
+
+// sent returns the announcement after its first frame has left.
+func (a announcement) sent(now time.Time) announcement {
+	a.firstSent = now
+	return a.postponed(now)
+}
+
+// isRepetition reports whether the next frame is the second one.
+func (a announcement) isRepetition() bool { return !a.firstSent.IsZero() }
+
+// postponed returns the announcement with a later time for its repetition.
+func (a announcement) postponed(now time.Time) announcement {
+	a.due = now.Add(repeatInterval)
 	return a
 }
 
@@ -66,7 +89,11 @@ func (s schedule) withAddresses(now time.Time, a state.Attachment, addrs portadd
 			n.due = now.Add(declineTime)
 		}
 		if i := s.index(addr); i >= 0 {
-			n.tries, n.due = s[i].tries, s[i].due
+			n = s[i]
+			n.Address = addr
+		}
+		if n.isRepetition() && now.Sub(n.firstSent) > longestRepeatDelay {
+			n = n.finished()
 		}
 		next = append(next, n)
 	}

@@ -82,3 +82,17 @@ func TestLeaseIsAnnouncedAfterEachConfirmation(t *testing.T) {
 		s.record(pending[0].finished())
 	}
 }
+
+func TestAnnouncementIsRepeatedUnlessTooLate(t *testing.T) {
+	now := time.Now()
+	addr := confirmed(nicMAC, "192.0.2.11/24", portaddr.Static)
+	s := scheduleOf(nil, now, addr)
+	s.record(s.pending()[0].sent(now))
+	pending := scheduleOf(s, now, addr).pending()
+	if len(pending) != 1 || !pending[0].isRepetition() || pending[0].due.Sub(now) != 2*time.Second {
+		t.Errorf("got %+v, want a repetition two seconds after %v", pending, now)
+	}
+	if pending := scheduleOf(s, now.Add(time.Minute), addr).pending(); len(pending) != 0 {
+		t.Errorf("a repetition is still pending after a minute: %+v", pending)
+	}
+}
