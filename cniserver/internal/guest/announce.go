@@ -198,6 +198,9 @@ func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announ
 
 // send repeats an announcement through the attachment's port until it is confirmed, or ctx ends.
 func (n announcement) send(ctx context.Context, a state.Attachment) error {
+	if err := podif.CheckGuestAttached(a); err != nil { // the guest may have migrated on
+		return err
+	}
 	link, err := podif.OpenPodEnd(a)
 	if err != nil {
 		return err
