@@ -57,7 +57,7 @@ type traveler struct {
 // migration measures what a guest's connections miss while it migrates, with one northbound
 // database and with one for each zone.
 func (b *bench) migration(ctx context.Context) error {
-	migrations := b.sized(15, 1)
+	migrations := b.sized(31, 1)
 	t := table{title: fmt.Sprintf("A guest that migrates %d times, under traffic: the Kubernetes API, two nodes, OVN, a DHCP server", migrations)}
 	for _, zones := range []int{1, 2} {
 		if err := b.migrationIn(ctx, zones, migrations, &t); err != nil {

@@ -15,14 +15,21 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
+// headStart is how long Open vSwitch gets to redirect the flows of a port on standby, before the node records the arrival.
+// That write wakes the kubelet, the controllers and OVN's daemons, which would compete with it for the node's processors.
+const headStart = 10 * time.Millisecond
+
 // advanceSwitchover starts what a guest needs as soon as it has arrived. None of it uses the API.
-func (g *guestPorts) advanceSwitchover(p *guestPort, _ time.Time) time.Time {
+func (g *guestPorts) advanceSwitchover(p *guestPort, now time.Time) time.Time {
 	if !p.hasArrived || p.cancelSwitchover != nil || p.record.SourceVM == "" {
 		return time.Time{}
 	}
 	known, entry := p.snapshot(), p.lastEntry
 	p.cancelSwitchover = g.start(p, func(ctx context.Context, a state.Attachment) { g.runner.announceArrival(ctx, a, known, entry) })
 	g.start(p, g.runner.endStandby)
+	if !p.record.Segment().IsRouted() {
+		p.retry = now.Add(headStart)
+	}
 	return time.Time{}
 }
 
