@@ -33,6 +33,8 @@ const (
 	RoleDHCPRelay ApplianceRole = "DHCPRelay"
 	// RoleIPv6Router may send router advertisements, redirects and MLD queries.
 	RoleIPv6Router ApplianceRole = "IPv6Router"
+	// RoleGateway may have the address of a gateway that the same grant names.
+	RoleGateway ApplianceRole = "Gateway"
 )
 
 // Privileges are what a router, a firewall or a hypervisor may do beyond sending from its own addresses.
@@ -114,6 +116,11 @@ func (a *Appliance) Equal(other *Appliance) bool {
 		return a == other
 	}
 	return a.All == other.All && a.Privileges.Equal(other.Privileges)
+}
+
+// RequestsRole reports whether the attachment asks for a role, by its name or by asking for all privileges.
+func (s *Static) RequestsRole(role ApplianceRole) bool {
+	return s != nil && s.Appliance != nil && (s.Appliance.All || s.Appliance.HasRole(role))
 }
 
 // Privileges returns the privileges that the controller has granted. It returns the zero value if there are none.

@@ -4,6 +4,7 @@
 package podnet
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -11,8 +12,10 @@ import (
 
 // Limits of a Static.
 const (
-	// MaxVirtualIPs is the greatest number of virtual IPs of an attachment.
+	// MaxVirtualIPs is the greatest number of virtual IPs of an attachment, where consecutive addresses count as one.
 	MaxVirtualIPs = 16
+	// MaxVirtualAddrs is the greatest number of virtual IPs of an attachment, where each address counts.
+	MaxVirtualAddrs = 512
 	// StaticIPv6Bits is the prefix length of a static IPv6 address.
 	StaticIPv6Bits = 64
 )
@@ -24,7 +27,8 @@ type Static struct {
 	// Addrs are to be the attachment's own: at most one of each family. They become addresses of the entry once
 	// they are granted, and the node has found no other station with them.
 	Addrs []netip.Addr `json:"addresses,omitempty"`
-	// Virtual are shared with other pods of the namespace. They never become addresses of the entry.
+	// Virtual are shared with other pods of the namespace. They never become addresses of the entry. If there are
+	// more than MaxVirtualIPs, they must be sorted.
 	Virtual []netip.Addr `json:"virtual_ips,omitempty"`
 	Grant   *Grant       `json:"grant,omitempty"`
 	// Refusal says why the request is not granted.
@@ -101,15 +105,13 @@ func (s *Static) Validate() error {
 	if s == nil {
 		return nil
 	}
-	if len(s.Virtual) > MaxVirtualIPs {
-		return fmt.Errorf("%d virtual IPs: an interface can have at most %d", len(s.Virtual), MaxVirtualIPs)
-	}
 	all := s.All()
+	slices.SortFunc(all, netip.Addr.Compare)
 	for i, a := range all {
 		if !a.IsGlobalUnicast() || a.Is4In6() || a.Zone() != "" {
 			return fmt.Errorf("%q is not the address of a host", a)
 		}
-		if slices.Contains(all[:i], a) {
+		if i > 0 && all[i-1] == a {
 			return fmt.Errorf("%s is listed twice", a)
 		}
 	}
@@ -119,5 +121,5 @@ func (s *Static) Validate() error {
 	if s.Granted() && s.IPv4().IsValid() && !s.Grant.Subnet.Contains(s.IPv4()) {
 		return fmt.Errorf("granted subnet %q doesn't contain %s", s.Grant.Subnet, s.IPv4())
 	}
-	return s.validateAppliance()
+	return cmp.Or(s.validateVirtualRanges(), s.validateAppliance())
 }

@@ -16,6 +16,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -162,12 +163,21 @@ func timeLeft(a Attachment, now time.Time) string {
 	return left
 }
 
+// briefVirtualIPs returns VirtualIPs, as ranges if there are many.
+func (a Attachment) briefVirtualIPs() []string {
+	addrs, err := addrspan.Expand(a.VirtualIPs, podnet.MaxVirtualAddrs)
+	if err != nil || len(addrs) <= podnet.MaxVirtualIPs {
+		return a.VirtualIPs
+	}
+	return podnet.Texts(addrspan.Of(addrs))
+}
+
 func (t *table) row(a Attachment) []string {
 	addresses := slices.DeleteFunc(slices.Concat([]string{a.Address}, a.furtherIPv4(), a.IPv6), func(s string) bool { return s == "" })
 	for _, claimed := range a.Claimed {
 		addresses = append(addresses, "?"+claimed)
 	}
-	for _, virtual := range slices.Concat(a.VirtualIPs, a.VirtualMACs) {
+	for _, virtual := range slices.Concat(a.briefVirtualIPs(), a.VirtualMACs) {
 		addresses = append(addresses, "+"+virtual)
 	}
 	for _, routed := range a.RoutedPrefixes {

@@ -30,6 +30,8 @@ func lookAtGateway(a *attachment) Finding {
 		return unknown("the node could not finish its test: %s", a.Node.SiteUntested)
 	case !a.address().IsValid():
 		return pending("there is no address yet")
+	case a.entry.Static.Privileges().HasRole(podnet.RoleGateway):
+		return skipped("the workload may itself be the gateway")
 	case podnet.VMName(a.Subject) != "":
 		return skipped("the node doesn't ask for it in a guest's name")
 	}

@@ -45,6 +45,7 @@ type NetworkGrantList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.adoption) || has(self.ranges)",message="adoption needs ranges"
 // +kubebuilder:validation:XValidation:rule="!has(self.privileges) || !has(self.privileges.virtualMACs) || has(self.namespaces) && size(self.namespaces) == 1",message="privileges.virtualMACs needs exactly one name in namespaces"
 // +kubebuilder:validation:XValidation:rule="!has(self.privileges) || !has(self.privileges.routedPrefixes) || self.privileges.routedPrefixes.all(p, has(self.subnets) && self.subnets.exists(s, s.contains(':') == p.contains(':')) || has(self.ranges) && self.ranges.exists(r, r.subnet.contains(':') == p.contains(':')))",message="privileges.routedPrefixes needs the network's own subnet of the same family, in subnets or ranges"
+// +kubebuilder:validation:XValidation:rule="!has(self.privileges) || !has(self.privileges.roles) || !('Gateway' in self.privileges.roles) || has(self.ranges) && self.ranges.exists(r, has(r.gateway))",message="the role Gateway needs a range with a gateway"
 type NetworkGrantSpec struct {
 	// Network is the network on which the grant applies, through all its NetworkAttachmentDefinitions.
 	Network NetworkReference `json:"network"`
@@ -125,7 +126,7 @@ type AddressRange struct {
 	// Subnet is the network's subnet, which gives a pod its prefix length. An IPv6 subnet is a /64.
 	Subnet Subnet `json:"subnet"`
 
-	// Gateway is the IPv4 address of the subnet's router. No workload can get it.
+	// Gateway is the IPv4 address of the subnet's router. Only a workload with the role Gateway can get it.
 	// +kubebuilder:validation:MaxLength=39
 	Gateway string `json:"gateway,omitempty"`
 
@@ -186,9 +187,10 @@ type Privileges struct {
 
 	// Roles are what a workload may be for other hosts. A DHCPServer answers clients and relay agents. A DHCPRelay asks
 	// servers for the leases of others; a relay agent also needs DHCPServer on its clients' network. An IPv6Router sends router
-	// advertisements. Each role affects every host on the VLAN.
+	// advertisements. A Gateway can have the gateway of this grant's ranges as a static address, virtual IP or adopted address.
+	// Each role affects every host on the VLAN.
 	// +kubebuilder:validation:MinItems=1
-	// +kubebuilder:validation:items:Enum=DHCPServer;DHCPRelay;IPv6Router
+	// +kubebuilder:validation:items:Enum=DHCPServer;DHCPRelay;IPv6Router;Gateway
 	// +listType=set
 	Roles []string `json:"roles,omitempty"`
 }

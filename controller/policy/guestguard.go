@@ -9,7 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // A guest's port opens and closes at each start, so that must change nothing but the members of address sets. All else
@@ -81,7 +83,11 @@ func (n Network) StaticRangeGuard(switchName string, ranges []netip.Prefix) nbdb
 // SharingGuest returns the ACL that lets a guest send from its virtual IPv4 addresses while its port is open, although
 // they are PinnedAddresses.
 func (n Network) SharingGuest(switchName, port string, virtual []netip.Addr) nbdb.ACL {
-	return n.guard(switchName, port, "virtualIPAllow", priorityAsking, and(fmt.Sprintf("inport == %q", port), sentFrom(virtual)), actionAllow)
+	sources := sentFrom(virtual)
+	if len(virtual) > podnet.MaxVirtualIPs {
+		sources = sentFrom(addrspan.PrefixesOf(virtual))
+	}
+	return n.guard(switchName, port, "virtualIPAllow", priorityAsking, and(fmt.Sprintf("inport == %q", port), sources), actionAllow)
 }
 
 // sentFrom returns a match for ARP and IPv4 from any of some addresses or prefixes.

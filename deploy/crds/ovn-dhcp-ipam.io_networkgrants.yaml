@@ -197,12 +197,14 @@ spec:
                     description: |-
                       Roles are what a workload may be for other hosts. A DHCPServer answers clients and relay agents. A DHCPRelay asks
                       servers for the leases of others; a relay agent also needs DHCPServer on its clients' network. An IPv6Router sends router
-                      advertisements. Each role affects every host on the VLAN.
+                      advertisements. A Gateway can have the gateway of this grant's ranges as a static address, virtual IP or adopted address.
+                      Each role affects every host on the VLAN.
                     items:
                       enum:
                       - DHCPServer
                       - DHCPRelay
                       - IPv6Router
+                      - Gateway
                       type: string
                     minItems: 1
                     type: array
@@ -286,7 +288,7 @@ spec:
                       x-kubernetes-list-type: atomic
                     gateway:
                       description: Gateway is the IPv4 address of the subnet's router.
-                        No workload can get it.
+                        Only a workload with the role Gateway can get it.
                       maxLength: 39
                       type: string
                     subnet:
@@ -354,6 +356,10 @@ spec:
                 || self.privileges.routedPrefixes.all(p, has(self.subnets) && self.subnets.exists(s,
                 s.contains('':'') == p.contains('':'')) || has(self.ranges) && self.ranges.exists(r,
                 r.subnet.contains('':'') == p.contains('':'')))'
+            - message: the role Gateway needs a range with a gateway
+              rule: '!has(self.privileges) || !has(self.privileges.roles) || !(''Gateway''
+                in self.privileges.roles) || has(self.ranges) && self.ranges.exists(r,
+                has(r.gateway))'
           status:
             description: Status says whether the grant is in effect, and how much
               of it is used.

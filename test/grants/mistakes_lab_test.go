@@ -73,6 +73,7 @@ var rejectedOnApply = []mistake{
 	{"10.8.0.0/16", "10.8.0.1/16", "begins with its first address"},
 	{"subnets:", "#", "subnet of the same family"},
 	{"00:00:5e", "02:00:00", "must be 00:00:5e:00:01:XX"},
+	{valid[strings.Index(valid, ", gateway"):], "}]\n  privileges: {roles: [Gateway]}\n", "the role Gateway needs a range with a gateway"},
 	{"stations: 8", "stations: 100", "stations"},
 	{"stations: 8", "roles: [dhcp]", "roles"},
 }

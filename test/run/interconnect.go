@@ -16,8 +16,10 @@ var interconnectTests = []string{
 	"TestDHCPRelayInPod",
 	"TestDHCPServerInPod",
 	"TestDHCPServerMigrates",
+	"TestFirewallAsGateway",
 	"TestKeepalived",
 	"TestRouter",
+	"TestSharedPool",
 	"TestStations",
 	"TestVirtualMAC",
 	// Comparison with a bridge

@@ -111,6 +111,8 @@ var (
 		"TestEventData":                          kube,
 		"TestEvents":                             kube,
 		"TestExternalDHCP":                       kube,
+		"TestFirewallAsGateway":                  kube,
+		"TestSharedPool":                         kube,
 		"TestFrozenLeader":                       kube,
 		"TestGrantGuides":                        kube,
 		"TestImportExample":                      kube,
@@ -207,6 +209,8 @@ var longTests = map[string][]string{
 		"TestNativeDHCP/23.03",
 		"TestPath/directory",
 		"TestGrantGuides",
+		"TestFirewallAsGateway",
+		"TestSharedPool",
 		"TestStaticGuest/23.03",
 		// The other suites run these on OVN 25.03, or with dnsmasq.
 		"TestFixedAddress/Kea",

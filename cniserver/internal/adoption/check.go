@@ -124,12 +124,12 @@ func (p *Port) obstacle(c *candidate) string {
 		return "the VM was attached without IPv4: change the network's ipam.ipv4 and restart the VM, or remove the address from the guest"
 	case c.addr.Is6() && p.NoIPv6:
 		return "the VM was attached without IPv6: set the network's ipam.ipv6 and restart the VM, or remove the address from the guest"
+	case c.addr == r.Gateway, !inRange && p.isGatewayOfRange(c.addr):
+		return "it is the gateway's address: give the guest another address; " + p.Proposal.GatewayRemedy(c.addr)
 	case !inRange && c.doubt != "":
 		return p.describeRanges(c.addr) + "; " + c.doubt
 	case !inRange:
 		return p.describeRanges(c.addr)
-	case c.addr == r.Gateway:
-		return "it is the gateway's address: give the guest another address"
 	}
 	return ""
 }

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -87,6 +88,8 @@ type candidate struct {
 
 // Port is the state of adoption at one guest's port.
 type Port struct {
+	// Proposal names the network and the namespace for a grant that the guest lacks.
+	Proposal granttext.Proposal
 	// NoIPv4 and NoIPv6 say that the attachment lacks an address family. The caller sets them.
 	NoIPv4, NoIPv6 bool
 	// HasAddress says that the guest already has a working address, from any source. The caller keeps it current.
@@ -320,9 +323,13 @@ func (p *Port) OnProbe(now time.Time, addr netip.Addr) {
 	}
 }
 
+func (p *Port) isGatewayOfRange(addr netip.Addr) bool {
+	return slices.ContainsFunc(rangesOf(p.offer), func(r podnet.AdoptionRange) bool { return r.Gateway == addr })
+}
+
 // isProbedByNode reports whether the node may just have sent an ARP probe for an address, which looks like the guest's.
 func (p *Port) isProbedByNode(addr netip.Addr) bool {
-	if slices.ContainsFunc(rangesOf(p.offer), func(r podnet.AdoptionRange) bool { return r.Gateway == addr }) {
+	if p.isGatewayOfRange(addr) {
 		return true
 	}
 	c := p.find(addr)

@@ -230,7 +230,7 @@ func probeGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *tr
 	if err != nil {
 		return &trace.Reply{Error: err.Error()}
 	}
-	if !lease.Gateway.IsValid() && !lease.Addr.Contains(lease.Server) {
+	if !lease.Gateway.IsValid() && !lease.Addr.Contains(lease.Server) || a.IsGranted(lease.NextHop()) {
 		return nil
 	}
 	link, err := dhcp.OpenLink(a.Netns, a.IfName)

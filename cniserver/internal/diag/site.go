@@ -57,7 +57,7 @@ func (c *Collector) probeExternalRouter(ctx context.Context, q trace.Question, a
 		return pingRouterNextHop(ctx, a, lease.Addr.Addr(), *q.Overlay), nil
 	case !a.HasIPv4() && (a.IsVM() || !podKnowsIPv6Router(a)):
 		return c.surveyor.resolveNeighbor(ctx, segmentOf(q, a), netip.IPv6LinkLocalAllRouters())
-	case a.IsVM() && lease.Gateway.IsValid():
+	case a.IsVM() && lease.Gateway.IsValid() && !a.IsGranted(lease.Gateway):
 		return c.surveyor.resolveNeighbor(ctx, segmentOf(q, a), lease.Gateway)
 	}
 	return nil, nil

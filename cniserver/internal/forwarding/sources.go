@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -24,8 +25,8 @@ func (m *Monitor) Sources(key string) []netip.Prefix {
 		subnets = append(subnets, podnet.SubnetOf(addr))
 	}
 	shared := m.cfg.Attachments.SharedAddresses(a, a.MAC, m.cfg.Lease).Addrs()
-	granted := slices.Clone(a.Static.Privileges().RoutedPrefixes)
-	for _, addr := range slices.Concat(a.Static.VirtualIPs(), shared) {
+	granted := slices.Concat(a.Static.Privileges().RoutedPrefixes, addrspan.PrefixesOf(a.Static.VirtualIPs()))
+	for _, addr := range shared {
 		granted = append(granted, netip.PrefixFrom(addr, addr.BitLen()))
 	}
 	granted = slices.DeleteFunc(granted, func(p netip.Prefix) bool {

@@ -112,7 +112,12 @@ func announcementsOf(a state.Attachment, own watcher.State) (all []announcement)
 		var choices []announcement
 		for _, addr := range addrs.OfMAC(mac.String()).Own() {
 			if addr.Addr().IsGlobalUnicast() {
-				choices = append(choices, announcementFrom(mac, addr, lease, a.Adoption))
+				choice := announcementFrom(mac, addr, lease, a.Adoption)
+				if a.IsGranted(choice.peer) { // the guest may itself be the gateway
+					choice.peer = addr.Addr()
+					choice.unanswered = true
+				}
+				choices = append(choices, choice)
 			}
 		}
 		if len(choices) > 0 {

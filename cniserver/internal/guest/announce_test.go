@@ -43,6 +43,7 @@ func TestEachSourceIsAnnounced(t *testing.T) {
 		"static and virtual":      {own: withoutServer, other: state.Addressing{Static: static}, want: "7 192.0.2.10 192.0.2.1"},
 		"adopted":                 {other: state.Addressing{Adoption: adopted("192.0.2.20/24", ip("192.0.2.1"))}, want: "7 192.0.2.20 192.0.2.1"},
 		"adopted without gateway": {other: state.Addressing{Adoption: adopted("192.0.2.20/24", netip.Addr{})}, want: "7 192.0.2.20 192.0.2.20"},
+		"its own gateway":         {own: withoutServer, other: state.Addressing{Adoption: adopted("192.0.2.1/24", netip.Addr{})}, want: "7 192.0.2.10 192.0.2.10"},
 		"adopted IPv6":            {other: state.Addressing{Adoption: adopted("2001:db8::20/64", netip.Addr{})}, want: toRouters},
 		"SLAAC without a lease":   {other: state.Addressing{IPv6: slaac}, want: toRouters},
 		"network without IPv4":    {other: state.Addressing{IPv6Only: true}, want: toRouters},

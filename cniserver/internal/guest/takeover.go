@@ -51,14 +51,14 @@ func (g *Tracker) witnessFor(a state.Attachment, addr netip.Addr) netip.Addr {
 		return netip.Addr{}
 	}
 	lease, _ := g.leases.Get(a)
-	unfit := append([]netip.Addr{addr, lease.Addr.Addr()}, a.Static.All()...) // the guest itself may be the gateway
+	unfit := []netip.Addr{addr, lease.Addr.Addr()} // the guest itself may be the gateway
 	var gateways []netip.Addr
 	if a.HasIPv4() {
 		gateways = append([]netip.Addr{lease.Gateway}, a.AdoptionGateways()...)
 	}
 	inRange, _ := a.Adoption.RangeOf(addr)
 	for _, gateway := range append(gateways, inRange.Gateway) {
-		if gateway.IsValid() && !slices.Contains(unfit, gateway) {
+		if gateway.IsValid() && !slices.Contains(unfit, gateway) && !a.IsGranted(gateway) {
 			return gateway
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 )
 
 // When the node no longer has the lease of a guest that OVN answers, the DHCP server may give the address to another
@@ -49,11 +50,13 @@ func (g *Guard) filterGuestSource(a state.Attachment, netns *Netns) error {
 // sourceFilterRules returns the rules of filterGuestSource. lease is the zero Prefix if the node has lost it. shared are
 // the addresses of the guest's stations and siblings.
 func sourceFilterRules(a state.Attachment, lease netip.Prefix, shared ...netip.Addr) [][]expr.Any {
-	further := a.Static.VirtualIPs()
+	var further []netip.Addr
 	for _, adopted := range a.Adoption.Addrs() {
 		further = append(further, adopted.Addr())
 	}
-	isAllowed := func(addr netip.Addr) bool { return addr == lease.Addr() || slices.Contains(further, addr) }
+	isAllowed := func(addr netip.Addr) bool {
+		return addr == lease.Addr() || slices.Contains(further, addr) || a.IsVirtualIP(addr)
+	}
 	ended := slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed)
 	named := slices.Concat(dhcpClientRules(), rulesForSources(expr.VerdictAccept, shared), rulesForSources(expr.VerdictDrop, ended))
 	if a.IsOpenToAdoption() && len(a.EndedLeases) < state.MaxEndedLeases {
@@ -62,6 +65,7 @@ func sourceFilterRules(a state.Attachment, lease netip.Prefix, shared ...netip.A
 	return slices.Concat(
 		named,
 		stationSourceRules(a),
+		virtualIPRules(a),
 		adoptableARPRules(a),
 		forwardedIPv4Rules(a, lease),
 		forwardedSampleRules(a, lease, further),
@@ -73,6 +77,16 @@ func sourceFilterRules(a state.Attachment, lease netip.Prefix, shared ...netip.A
 func rulesForSources(verdict expr.VerdictKind, addrs []netip.Addr) (rules [][]expr.Any) {
 	for _, addr := range addrs {
 		rules = append(rules, compareSourceRules(verdict, compare(expr.CmpOpEq, addr.AsSlice()...))...)
+	}
+	return rules
+}
+
+// virtualIPRules returns the rules that accept ARP and IPv4 from an attachment's virtual IPs.
+func virtualIPRules(a state.Attachment) (rules [][]expr.Any) {
+	for _, span := range addrspan.Of(a.Static.VirtualIPs()) {
+		if span.First.Is4() {
+			rules = append(rules, compareSourceRules(expr.VerdictAccept, compare(expr.CmpOpGte, span.First.AsSlice()...), compare(expr.CmpOpLte, span.Last.AsSlice()...))...)
+		}
 	}
 	return rules
 }

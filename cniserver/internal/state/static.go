@@ -5,7 +5,6 @@ package state
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -33,7 +32,13 @@ func (a Attachment) StaticIPv6() netip.Prefix {
 
 // IsVirtualIP reports whether an address is one of the attachment's virtual IPs.
 func (a Attachment) IsVirtualIP(addr netip.Addr) bool {
-	return slices.Contains(a.Static.VirtualIPs(), addr)
+	return a.Static.Granted() && a.Static.RequestsVirtualIP(addr)
+}
+
+// IsGranted reports whether an address is the attachment's static IPv4 address, virtual IP or adopted address. If that is so for
+// a gateway, the workload may itself be that gateway, and the node can't expect an answer from the network.
+func (a Attachment) IsGranted(addr netip.Addr) bool {
+	return addr.IsValid() && addr == a.Static.IPv4() || a.IsVirtualIP(addr) || a.Adoption.Grants(addr)
 }
 
 // MayForward reports whether the pod's object suggests that it is a router.

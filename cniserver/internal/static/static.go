@@ -24,7 +24,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -99,7 +101,7 @@ func describeRequest(request *podnet.Static) string {
 	if len(request.All()) == 0 {
 		return "an appliance's privileges"
 	}
-	return fmt.Sprint(request.All())
+	return fmt.Sprint(addrspan.Of(request.All()))
 }
 
 // Claim makes sure that no other host uses the attachment's static addresses, and stores in its record that the
@@ -127,13 +129,20 @@ func (s *Steps) Claim(ctx context.Context, a *state.Add) error {
 }
 
 // CheckVirtualIPs rejects a virtual IP that the attachment's lease shows to be the gateway's or the DHCP server's address. A
-// range that names no gateway may contain such an address.
+// range that names no gateway may contain such an address. With the role Gateway, the gateway's address is allowed.
 func (s *Steps) CheckVirtualIPs(_ context.Context, a *state.Add) error {
 	for _, host := range []netip.Addr{a.Lease.Gateway, a.Lease.Server} {
-		if a.IsVirtualIP(host) {
-			// Remedy: See [static addresses](../guides/static-addresses.md#if-the-pod-doesnt-start).
-			return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("virtual IP %s is the address of the gateway or the DHCP server: it must not be in a static range", host))
+		isGateway := host == a.Lease.Gateway
+		if !a.IsVirtualIP(host) || isGateway && a.Static.Privileges().HasRole(podnet.RoleGateway) {
+			continue
 		}
+		remedy := "it must not be in a static range"
+		if isGateway {
+			proposal := granttext.Proposal{Network: a.Network, Namespace: a.Namespace, Subnets: []netip.Prefix{a.Lease.Addr.Masked()}}
+			remedy += " that doesn't name it as its gateway; " + proposal.GatewayRemedy(host)
+		}
+		// Remedy: See [static addresses](../guides/static-addresses.md#if-the-pod-doesnt-start).
+		return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("virtual IP %s is the address of the gateway or the DHCP server: %s", host, remedy))
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -22,7 +23,7 @@ import (
 var errUndecided = errors.New("records are being created")
 
 // maxRejection is the length in bytes to which the error in a rejection is cut.
-const maxRejection = 500
+const maxRejection = 900
 
 // followGuest answers the claims of a running guest, takes away the addresses that it has abandoned, and creates its
 // records again if they were lost.
@@ -217,7 +218,9 @@ func (ad *adoptions) admitClaim(nic *adoptingNIC, a netip.Addr) error {
 	err := ad.arbiter.admit(nic.entry, nic.holder.Network, portaddr.Request(portaddr.Adopted, a))
 	switch {
 	case errors.Is(err, errGatewayOrServer):
-		return fmt.Errorf("%s is the address of a gateway or a DHCP server: give the guest another address", a)
+		from, _ := nic.ranges.Adoptable(nic.holder.Namespace, a) // the callers have checked the range
+		proposal := granttext.Proposal{Network: nic.holder.Network, Namespace: nic.holder.Namespace, Adoption: true, Subnets: []netip.Prefix{from.Subnet}}
+		return fmt.Errorf("%s is the address of a gateway or a DHCP server: give the guest another address, or have it named as the gateway of range %s; %s", a, from, proposal.GatewayRemedy(a))
 	case errors.As(err, new(inUseError)), errors.As(err, new(unusableError)):
 		return fmt.Errorf("%w: give the guest another address", err)
 	}

@@ -47,7 +47,7 @@ type takeoverError struct {
 
 // mayTakeOver reports whether a NIC can have the address of another NIC's record, provided that its holder is silent.
 func (ad *adoptions) mayTakeOver(nic *adoptingNIC, r *adoptionRecord) bool {
-	if r.Namespace != nic.holder.Namespace || ad.arbiter.isGatewayOrServer(nic.entry.key, r.Network, r.Addr) {
+	if r.Namespace != nic.holder.Namespace || ad.arbiter.isOthersGatewayOrServer(nic.entry, r.Network, r.Addr) {
 		return false
 	}
 	holders := ad.portsOfHolder(r)

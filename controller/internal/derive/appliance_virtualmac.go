@@ -40,11 +40,11 @@ func (pp *podPorts) virtualMACExtension(port admittedPort, virtual []netip.Addr,
 	}
 	// element returns the words of an element, followed by what a port may send from with these virtual MAC addresses.
 	element := func(words, macs []string) string {
-		addrs := slices.Concat(port.addrs, virtual)
+		var linkLocal []netip.Addr
 		if pp.networks.portHasIPv6(e, port.network) {
-			addrs = append(addrs, linkLocalAddresses(append([]string{e.mac}, macs...))...)
+			linkLocal = linkLocalAddresses(append([]string{e.mac}, macs...))
 		}
-		return strings.Join(slices.Concat(words, macs, podnet.Texts(addrs), podnet.Texts(routed)), " ")
+		return strings.Join(slices.Concat(words, macs, podnet.Texts(port.addrs), virtualIPSecurity(virtual), podnet.Texts(linkLocal), podnet.Texts(routed)), " ")
 	}
 	x := portExtension{addresses: []string{unknownAddress}, security: []string{element([]string{vrrpElement, e.mac}, macs)}, problems: problems}
 	for _, mac := range macs {

@@ -93,7 +93,7 @@ func (arb *addressArbiter) findRival(e annotationEntry, network string, a portad
 			return r.Network != network, arb.checkRecord(e, r)
 		}
 	}
-	if a.YieldsTo(portaddr.GatewayOrServer) && arb.isGatewayOrServer(e.key, network, ip) {
+	if a.YieldsTo(portaddr.GatewayOrServer) && arb.isOthersGatewayOrServer(e, network, ip) {
 		return false, errGatewayOrServer
 	}
 	if yieldsToRanges && arb.ranges.forNetwork(network).Contains(ip) {
@@ -103,6 +103,11 @@ func (arb *addressArbiter) findRival(e annotationEntry, network string, a portad
 		return true, errInStaticRange
 	}
 	return false, nil
+}
+
+// isOthersGatewayOrServer is like isGatewayOrServer, but ignores the gateways that the attachment itself may be.
+func (arb *addressArbiter) isOthersGatewayOrServer(e annotationEntry, network string, a netip.Addr) bool {
+	return arb.isGatewayOrServer(e.key, network, a) && !arb.ranges.forNetwork(network).ForRequest(e.key.Namespace(), e.static).GivesGateway(a)
 }
 
 // isGatewayOrServer reports whether an address is that of a gateway or DHCP server on a port's segment.

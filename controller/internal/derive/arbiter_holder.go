@@ -32,9 +32,12 @@ func (arb *addressArbiter) holderOfIP(e annotationEntry, network string, a porta
 	}
 	return arb.firstConflictingPort(k, network, arb.ports.byRequest.Get(ip.String()), func(other rowgroup.Key) bool {
 		competitor, theirs, _ := arb.objects.annotationEntryOf(other)
+		if e.sharesVirtualIP(theirs, ip) {
+			return false
+		}
 		_, err := arb.ranges.grantRequest(arb.networks.networkOfPort(other), other.Namespace(), theirs.static)
 		request := addressClaim{wants: true}
-		return err == nil && !e.sharesVirtualIP(theirs, ip) && !arb.objects.onDeadNode(competitor) && arb.hasPrecedence(other, request, k, request)
+		return err == nil && !arb.objects.onDeadNode(competitor) && arb.hasPrecedence(other, request, k, request)
 	})
 }
 
@@ -76,6 +79,9 @@ func (arb *addressArbiter) stillWantsIP(k rowgroup.Key, ip netip.Addr) bool {
 // otherClaimants returns the ports that have or want an IP address, except those that share it with e as a virtual IP.
 func (arb *addressArbiter) otherClaimants(e annotationEntry, a netip.Addr) iter.Seq[rowgroup.Key] {
 	return func(yield func(rowgroup.Key) bool) {
+		if e.static.RequestsVirtualIP(a) && arb.ports.isOnlySharedIn(e.key.Namespace(), a) {
+			return
+		}
 		for other := range arb.ports.byIP.Get(a.String()) {
 			if _, theirs, ok := arb.objects.annotationEntryOf(other); ok && e.sharesVirtualIP(theirs, a) {
 				continue

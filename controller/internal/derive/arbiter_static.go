@@ -24,8 +24,8 @@ import (
 // the pod the same right to an address as a lease does (see arbiter.go). All zones see it, and it survives a change of
 // the static ranges, so a mistake in the ranges doesn't disconnect running pods.
 
-// maxVirtualIPSharers is how many pods can share a virtual IP. The number is limited because a change to one of these
-// pods causes all of them to be derived again.
+// maxVirtualIPSharers is how many pods can share a virtual IP. The number is limited because a pod that joins or
+// leaves causes all of them to be derived again.
 const maxVirtualIPSharers = 32
 
 // answerStaticRequest returns the edit of a pod's annotation that grants or rejects an attachment's request for static
@@ -49,7 +49,10 @@ func (arb *addressArbiter) answerStaticRequest(k rowgroup.Key, p *pod, e annotat
 	}
 	grant, err := arb.ranges.grantRequest(network, k.Namespace(), e.static)
 	for _, a := range e.clientAddresses().Where(awaitsStaticGrant) {
-		err = cmp.Or(err, arb.checkSharerLimit(e, a.Addr()), arb.admit(e, network, a))
+		if err != nil {
+			break
+		}
+		err = cmp.Or(arb.checkSharerLimit(e, a.Addr()), arb.admit(e, network, a))
 	}
 	if err == nil && grant.Appliance != nil {
 		err = arb.fitPrivileges(k, p, e, network, grant.Appliance)

@@ -5,6 +5,7 @@ package derive
 
 import (
 	"iter"
+	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -17,6 +18,7 @@ type portIndexes struct {
 	byClient     index[rowgroup.Key] // by DHCP client identifier, unless it is the default one
 	byRequest    index[rowgroup.Key] // by the static addresses that are requested, but not yet granted or rejected
 	byVirtualMAC index[rowgroup.Key] // by the virtual MAC addresses that are granted
+	byVirtualIP  index[rowgroup.Key] // by addrInNamespace of the virtual IPs that are granted
 	byPod        index[rowgroup.Key] // without the ports that packed pods want
 	byNAD        index[rowgroup.Key] // by nadInNamespace
 	// namespacesByNAD maps a NAD to the namespaces that have ports on it.
@@ -39,6 +41,7 @@ func newPortIndexes(d *graph, zone string) *portIndexes {
 		byClient:        newAddressIndex(d),
 		byRequest:       facts.NewIndex[rowgroup.Key](d),
 		byVirtualMAC:    facts.NewIndex[rowgroup.Key](d),
+		byVirtualIP:     facts.NewIndex[rowgroup.Key](d),
 		byPod:           facts.NewIndex[rowgroup.Key](d),
 		attachedNADs:    facts.NewIndex[string](d),
 		nadsByGateway:   facts.NewIndex[string](d),
@@ -62,6 +65,17 @@ func (x *portIndexes) indexByNAD(k rowgroup.Key, n int) {
 
 // nadInNamespace returns the value under which byNAD has the ports of a namespace's pods on a NAD.
 func nadInNamespace(nad, namespace string) string { return nad + "/" + namespace }
+
+func addrInNamespace(a netip.Addr, namespace string) string { return a.String() + "/" + namespace }
+
+// isOnlySharedIn reports whether all ports with an address are granted it as a virtual IP in one namespace. It reads none of
+// their pods, so the members of a large range needn't compare each address with each other.
+func (x *portIndexes) isOnlySharedIn(namespace string, a netip.Addr) bool {
+	all, sharers := a.String(), addrInNamespace(a, namespace)
+	x.byIP.DependOn(all)
+	x.byVirtualIP.DependOn(sharers)
+	return x.byIP.PeekLen(all) == x.byVirtualIP.PeekLen(sharers)
+}
 
 // onNAD returns the ports on a NAD, in all namespaces.
 func (x *portIndexes) onNAD(nad string) iter.Seq[rowgroup.Key] {
@@ -90,6 +104,9 @@ func (x *portIndexes) indexEntry(e annotationEntry, n int) {
 		case awaitsStaticGrant(a):
 			x.byRequest.Add(a.Addr().String(), e.key, n)
 		}
+	}
+	for _, a := range e.static.VirtualIPs() {
+		x.byVirtualIP.Add(addrInNamespace(a, e.key.Namespace()), e.key, n)
 	}
 	for _, mac := range e.static.Privileges().VirtualMACs {
 		x.byVirtualMAC.Add(mac, e.key, n)

@@ -65,8 +65,7 @@ func isClaimed(a portaddr.Address) bool { return a.IsUsed() || a.HasGrant() }
 // sharesVirtualIP reports whether two attachments may share an address: both request it as a virtual IP, and their pods
 // are in the same namespace.
 func (e annotationEntry) sharesVirtualIP(other annotationEntry, a netip.Addr) bool {
-	isShared := func(e annotationEntry) bool { return e.clientAddresses().Has(a, portaddr.Address.IsShared) }
-	return isShared(e) && isShared(other) && e.key.Namespace() == other.key.Namespace()
+	return e.static.RequestsVirtualIP(a) && other.static.RequestsVirtualIP(a) && e.key.Namespace() == other.key.Namespace()
 }
 
 // addressesSharedWith returns the addresses that the pod lists for its other MAC addresses on an entry's NAD.

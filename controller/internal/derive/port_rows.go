@@ -73,7 +73,7 @@ func (pp *podPorts) portRows(k rowgroup.Key, p *pod, e annotationEntry, addrs, v
 		Name:         name,
 		Switch:       on.Switch,
 		Addresses:    []string{strings.TrimSpace(e.mac + " " + joinAddrs(addrs))},
-		PortSecurity: []string{strings.TrimSpace(e.mac + " " + strings.Join(security, " ") + " " + joinAddrs(virtual))},
+		PortSecurity: []string{strings.Join(slices.Concat([]string{e.mac}, security, virtualIPSecurity(virtual)), " ")},
 		Options: map[string]string{
 			"iface-id-ver":      p.uid,
 			"requested-chassis": pp.objects.chassisOfNode(p.node),
@@ -113,8 +113,8 @@ func (pp *podPorts) portRows(k rowgroup.Key, p *pod, e annotationEntry, addrs, v
 	if security[0] == anyAddress && p.vm == "" { // the CNI dhcp plugin is acquiring the pod's lease
 		rows.ACLs = pp.networks.policyNetwork(network).AskingPort(on.Switch, name)
 	}
-	if shared := slices.DeleteFunc(slices.Clone(virtual), netip.Addr.Is6); len(shared) > 0 && e.guestSetsIPv4() { // even while port security limits the guest to its addresses, because adding an ACL is expensive
-		rows.ACLs = []nbdb.ACL{pp.networks.policyNetwork(network).SharingGuest(on.Switch, name, shared)}
+	if e.guestSetsIPv4() {
+		rows.ACLs = pp.sharingGuestACLs(name, network, slices.Concat(virtual, e.adoptedAsGateway(addrs)))
 	}
 	return rows
 }

@@ -50,7 +50,7 @@ func (s *staticRanges) checkNotVoid(network, namespace string, a netip.Addr) err
 	if mistake == nil {
 		return nil
 	}
-	if _, err := s.forNetwork(network).Adoptable(namespace, a); err == nil {
+	if _, err := s.forNetwork(network).ForGateway(namespace).Adoptable(namespace, a); err == nil {
 		return nil
 	}
 	return fmt.Errorf("%s is not adopted until a cluster administrator corrects the ranges: %w", a, mistake)

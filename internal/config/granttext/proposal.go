@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -17,6 +18,10 @@ import (
 type Proposal struct {
 	Network, Namespace string
 	Addrs              []netip.Addr
+	// Gateways are the addresses that the workload needs the role Gateway for. The zero Addr stands for an unknown one.
+	Gateways []netip.Addr
+	// Adoption opens the addresses to adoption.
+	Adoption bool
 	// Privileges may have the zero Prefix for a routed prefix that isn't known.
 	podnet.Privileges
 	// Subnets are the known subnets of the network.
@@ -26,9 +31,9 @@ type Proposal struct {
 // String returns the NetworkGrant as one line of YAML. A value that isn't known is a word in capitals.
 func (p Proposal) String() string {
 	var ranges, subnets, prefixes []string
-	for _, a := range p.Addrs {
-		subnet := p.subnet(func(subnet netip.Prefix) bool { return subnet.Contains(a) })
-		ranges = append(ranges, fmt.Sprintf("{addresses: %s, subnet: %s}", scalar(a.String()), subnet))
+	for _, span := range addrspan.Of(p.Addrs) {
+		subnet := p.subnet(func(subnet netip.Prefix) bool { return subnet.Contains(span.First) && subnet.Contains(span.Last) })
+		ranges = append(ranges, fmt.Sprintf("{addresses: %s, subnet: %s}", scalar(span.String()), subnet))
 	}
 	for _, routed := range p.RoutedPrefixes {
 		subnets = append(subnets, p.subnet(func(subnet netip.Prefix) bool { return subnet.Addr().Is6() == routed.Addr().Is6() }))
@@ -37,7 +42,8 @@ func (p Proposal) String() string {
 	slices.Sort(subnets)
 	spec := slices.Concat(
 		[]string{fmt.Sprintf("network: {name: '%s'}, namespaces: ['%s']", cmp.Or(p.Network, "NETWORK"), p.Namespace)},
-		field("ranges: [%s]", ranges),
+		field("ranges: [%s]", append(ranges, p.gatewayRanges()...)),
+		p.adoption(),
 		field("subnets: [%s]", slices.Compact(subnets)),
 		field("privileges: {%s}", slices.Concat(field("routedPrefixes: [%s]", prefixes), p.macPrivileges(), p.roles())),
 	)
@@ -62,7 +68,17 @@ func (p Proposal) roles() []string {
 	for _, role := range p.Roles {
 		names = append(names, string(role))
 	}
+	if len(p.Gateways) > 0 && !p.HasRole(podnet.RoleGateway) {
+		names = append(names, string(podnet.RoleGateway))
+	}
 	return field("roles: [%s]", names)
+}
+
+func (p Proposal) adoption() []string {
+	if !p.Adoption {
+		return nil
+	}
+	return []string{"adoption: {enabled: true}"}
 }
 
 // subnet returns the first subnet that fits.

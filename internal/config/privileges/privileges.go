@@ -16,7 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-var knownRoles = []podnet.ApplianceRole{podnet.RoleDHCPServer, podnet.RoleDHCPRelay, podnet.RoleIPv6Router}
+var knownRoles = []podnet.ApplianceRole{podnet.RoleDHCPServer, podnet.RoleDHCPRelay, podnet.RoleIPv6Router, podnet.RoleGateway}
 
 // Written is podnet.Privileges as a user writes it.
 type Written struct {

@@ -14,12 +14,14 @@ import (
 
 	kjson "sigs.k8s.io/json"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Annotations by which a pod asks for addresses from a network's static ranges. Each is a JSON object with one address
 // or a list of them for each NAD: "name", "namespace/name", or "namespace/name/n" for its n-th further attachment.
+// Virtual IPs can also be written as ranges and prefixes.
 const (
 	StaticAnnotation  = annotationPrefix + "static-addresses"
 	VirtualAnnotation = annotationPrefix + "virtual-ips"
@@ -36,11 +38,11 @@ func (s Selections) StaticRequest(nadKey string) (*podnet.Static, error) {
 		return nil, err
 	}
 	attachments := s.allowedNADKeys(nadKey)
-	own, err := parseAddressesByNAD(s.annotations[StaticAnnotation], s.podNamespace, attachments)
+	own, err := parseAddressesByNAD(s.annotations[StaticAnnotation], s.podNamespace, attachments, parseOwnAddresses)
 	if err != nil {
 		return nil, fmt.Errorf("annotation %s: %w", StaticAnnotation, err)
 	}
-	virtual, err := parseAddressesByNAD(s.annotations[VirtualAnnotation], s.podNamespace, attachments)
+	virtual, err := parseAddressesByNAD(s.annotations[VirtualAnnotation], s.podNamespace, attachments, parseVirtualIPs)
 	if err != nil {
 		return nil, fmt.Errorf("annotation %s: %w", VirtualAnnotation, err)
 	}
@@ -101,7 +103,7 @@ func checkAnnotationSpelling(annotations map[string]string) error {
 
 // parseAddressesByNAD parses the value of StaticAnnotation or VirtualAnnotation.
 // attachments are the NAD keys that it may name.
-func parseAddressesByNAD(value, namespace string, attachments []string) (map[string][]netip.Addr, error) {
+func parseAddressesByNAD(value, namespace string, attachments []string, parse func([]string) ([]netip.Addr, error)) (map[string][]netip.Addr, error) {
 	if strings.TrimSpace(value) == "" {
 		return nil, nil
 	}
@@ -119,7 +121,7 @@ func parseAddressesByNAD(value, namespace string, attachments []string) (map[str
 		if err != nil {
 			return nil, err
 		}
-		addrs, err := parseAddresses(written[name])
+		addrs, err := parseAddresses(written[name], parse)
 		if err != nil {
 			return nil, fmt.Errorf("key %q: %w", name, err)
 		}
@@ -143,11 +145,19 @@ func resolveNADKey(name, namespace string, attachments []string) (string, error)
 }
 
 // parseAddresses parses a JSON string or list of strings.
-func parseAddresses(value json.RawMessage) ([]netip.Addr, error) {
+func parseAddresses(value json.RawMessage, parse func([]string) ([]netip.Addr, error)) ([]netip.Addr, error) {
 	texts := []string{""}
 	if json.Unmarshal(value, &texts[0]) != nil && json.Unmarshal(value, &texts) != nil {
 		return nil, fmt.Errorf("invalid value %.200q: must be an address or a list of addresses", string(value))
 	}
+	return parse(texts)
+}
+
+func parseVirtualIPs(texts []string) ([]netip.Addr, error) {
+	return addrspan.Expand(texts, podnet.MaxVirtualAddrs)
+}
+
+func parseOwnAddresses(texts []string) ([]netip.Addr, error) {
 	var addrs []netip.Addr
 	for _, text := range texts {
 		if p, err := netip.ParsePrefix(text); err == nil {

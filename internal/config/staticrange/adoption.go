@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -108,6 +109,9 @@ func (r Range) isOpenTo(namespace string) bool {
 // address and the remedy.
 func (all Ranges) Adoptable(namespace string, a netip.Addr) (Range, error) {
 	for _, r := range all {
+		if r.givesGateway(a) && r.isOpenTo(namespace) {
+			return r, nil
+		}
 		if role := r.role(a); role != "" {
 			return Range{}, errors.New(a.String() + " is " + role + ": give the guest another address")
 		}
@@ -155,11 +159,13 @@ func (all Ranges) Shares(from Range, a netip.Addr) []Share {
 // equalShare divides the usable addresses of a range among the namespaces that may use any of them.
 func (all Ranges) equalShare(r Range) int {
 	var namespaces []string
-	reserved := []netip.Addr{r.Subnet.Addr(), last(r.Subnet)}
+	reserved := []netip.Addr{r.Subnet.Addr(), addrspan.LastOf(r.Subnet)}
 	for _, other := range append(Ranges{r}, all...) {
 		if r.overlaps(other) {
-			namespaces = append(namespaces, other.Namespaces...)
 			reserved = append(reserved, other.Gateway)
+		}
+		if r.overlaps(other) && other.access == r.access { // being the gateway gives a namespace no share of the other addresses
+			namespaces = append(namespaces, other.Namespaces...)
 		}
 	}
 	slices.Sort(namespaces)

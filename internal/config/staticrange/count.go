@@ -13,7 +13,7 @@ func (all Ranges) Reserved() (reserved []netip.Addr) {
 	for _, r := range all {
 		reserved = append(reserved, r.reserved()...)
 	}
-	return reserved
+	return slices.DeleteFunc(reserved, all.isGrantedGateway)
 }
 
 // Size returns the number of distinct addresses in the ranges.

@@ -52,6 +52,10 @@ func (it *Item) salvageSpec(spec v1alpha1.NetworkGrantSpec) {
 	it.unbounded = spec.Adoption != nil && len(spec.Ranges) == 0
 	for _, r := range spec.Ranges {
 		it.salvageRange(writtenRange(r))
+		// The mistake may be in the name of the role Gateway, so any role keeps an adopted gateway reserved.
+		if spec.Privileges != nil && len(spec.Privileges.Roles) > 0 && r.Gateway != "" && r.Gateway != r.Addresses {
+			it.salvageRange(written{addresses: r.Gateway, subnet: string(r.Subnet)})
+		}
 	}
 	for _, subnet := range spec.Subnets {
 		it.salvageSubnet(string(subnet))
@@ -131,6 +135,9 @@ func rangesOf(spec v1alpha1.NetworkGrantSpec) (Ranges, error) {
 		}
 		r.Adoption = adoption
 		ranges = append(ranges, r)
+	}
+	if grantsGatewayRole(spec) {
+		return withGatewayRanges(ranges)
 	}
 	return ranges, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/privileges"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -209,24 +210,12 @@ const widestIPv6 = 96
 
 // parseAddresses parses FIRST-LAST, a prefix, or one address.
 func parseAddresses(text string) (first, end netip.Addr, err error) {
-	if p, err := netip.ParsePrefix(text); err == nil {
-		if p != p.Masked() {
-			return first, end, fmt.Errorf("write %s for one address, or FIRST-LAST; a prefix must begin with its first address", p.Addr())
-		}
-		text = p.Addr().String() + "-" + last(p).String()
-	}
-	from, to, isSpan := strings.Cut(text, "-")
-	if !isSpan {
-		to = from
-	}
-	first, firstErr := netip.ParseAddr(strings.TrimSpace(from))
-	end, endErr := netip.ParseAddr(strings.TrimSpace(to))
+	span, err := addrspan.Parse(text)
+	first, end = span.First, span.Last
 	switch {
-	case firstErr != nil || endErr != nil:
-		return first, end, errors.New("must be two addresses such as 192.0.2.10-192.0.2.49, a prefix, or one address")
-	case first.BitLen() != end.BitLen() || end.Less(first):
-		return first, end, errors.New("must go from a lower to a higher address of the same family")
-	case !first.IsGlobalUnicast() || !end.IsGlobalUnicast() || first.Is4In6():
+	case err != nil:
+		return first, end, err
+	case !first.IsGlobalUnicast() || !end.IsGlobalUnicast() || first.Is4In6() || first.Zone()+end.Zone() != "":
 		return first, end, errors.New("must be addresses of hosts")
 	case first.Is6() && !netip.PrefixFrom(first, widestIPv6).Contains(end):
 		return first, end, fmt.Errorf("must be within a /%d, or it would have addresses that hosts make by SLAAC", widestIPv6)

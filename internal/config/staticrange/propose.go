@@ -18,8 +18,13 @@ func (l List) Propose(network, namespace string, request *podnet.Static) (p gran
 	for _, r := range l.Ranges {
 		p.Subnets = append(p.Subnets, r.Subnet)
 	}
+	ranges := l.Ranges.ForRequest(namespace, request)
 	for _, a := range request.All() {
-		if _, err := l.Ranges.find(namespace, a); err == nil {
+		if _, err := ranges.find(namespace, a); err == nil {
+			continue
+		}
+		if request.RequestsRole(podnet.RoleGateway) && l.Ranges.isGateway(a) && !l.Ranges.isGrantedGateway(a) {
+			p.Gateways = append(p.Gateways, a)
 			continue
 		}
 		if l.Ranges.Contains(a) || l.Ranges.hasRole(a) {
@@ -30,15 +35,19 @@ func (l List) Propose(network, namespace string, request *podnet.Static) (p gran
 	if request != nil && request.Appliance != nil {
 		p.Privileges = beyond(request.Appliance.Privileges, l.Appliances.allowed(namespace, request.Virtual))
 	}
+	if p.HasRole(podnet.RoleGateway) && len(p.Gateways) == 0 {
+		p.Gateways = []netip.Addr{{}} // the request doesn't show which gateway is meant
+	}
+	proposed := slices.Concat(p.Addrs, p.Gateways)
 	withProposal := append(Appliances{{Privileges: p.Privileges, Namespaces: []string{namespace}}}, l.Appliances...)
 	isOnLink := func(routed netip.Prefix) bool { return podnet.PrefixesCover(p.Subnets, routed) }
 	if withProposal.checkOwners(p.VirtualMACs) != nil || slices.ContainsFunc(p.RoutedPrefixes, isOnLink) {
 		return p, false
 	}
-	if len(p.VirtualMACs) > 0 && len(p.Addrs) > 0 && len(request.Virtual) > 0 && !slices.Contains(p.Addrs, request.Virtual[0]) {
+	if len(p.VirtualMACs) > 0 && len(proposed) > 0 && len(request.Virtual) > 0 && !slices.Contains(proposed, request.Virtual[0]) {
 		p.Addrs = append(p.Addrs, request.Virtual[0]) // A grant with ranges gives its MAC addresses only to their virtual IPs.
 	}
-	return p, len(p.Addrs) > 0 || !p.IsEmpty()
+	return p, len(proposed) > 0 || !p.IsEmpty()
 }
 
 // beyond returns the wanted privileges that are not allowed.

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -27,44 +29,20 @@ type Range struct {
 	Adoption *Adoption
 	// void marks the range of a void item in a List.
 	void bool
+	// access is zero unless the range is the address of a gateway that workloads may have.
+	access gatewayAccess
 }
+
+func (r Range) span() addrspan.Span { return addrspan.Span{First: r.First, Last: r.Last} }
 
 // Contains reports whether an address is in the range.
-func (r Range) Contains(a netip.Addr) bool {
-	return r.First.Compare(a) <= 0 && a.Compare(r.Last) <= 0
-}
+func (r Range) Contains(a netip.Addr) bool { return r.span().Contains(a) }
 
 // String returns the range as it is written.
-func (r Range) String() string {
-	if r.First == r.Last {
-		return r.First.String()
-	}
-	return r.First.String() + "-" + r.Last.String()
-}
+func (r Range) String() string { return r.span().String() }
 
 // Prefixes returns the fewest prefixes that together are the range.
-func (r Range) Prefixes() []netip.Prefix {
-	var out []netip.Prefix
-	for from := r.First; from.IsValid() && r.Contains(from); {
-		p := netip.PrefixFrom(from, 0)
-		for p.Masked().Addr() != from || !r.Contains(last(p)) {
-			p = netip.PrefixFrom(from, p.Bits()+1)
-		}
-		out = append(out, p)
-		from = last(p).Next()
-	}
-	return out
-}
-
-// last returns the highest address of a prefix.
-func last(p netip.Prefix) netip.Addr {
-	bytes := p.Addr().AsSlice()
-	for bit := p.Bits(); bit < p.Addr().BitLen(); bit++ {
-		bytes[bit/8] |= 0x80 >> (bit % 8)
-	}
-	a, _ := netip.AddrFromSlice(bytes) // it has the length of an address
-	return a
-}
+func (r Range) Prefixes() []netip.Prefix { return r.span().Prefixes() }
 
 func (r Range) overlaps(other Range) bool { return r.Contains(other.First) || other.Contains(r.First) }
 
@@ -76,14 +54,20 @@ func (r Range) contradicts(other Range) bool {
 
 // role returns what an address of the range's subnet is if no pod can have it; "" if one can.
 func (r Range) role(a netip.Addr) string {
-	switch {
-	case a == r.Gateway:
+	if a == r.Gateway {
 		return "the gateway's address"
+	}
+	return r.subnetRole(a)
+}
+
+// subnetRole is like role, but ignores the gateway.
+func (r Range) subnetRole(a netip.Addr) string {
+	switch {
 	case r.Subnet.Bits() >= a.BitLen()-1: // RFC 3021
 		return ""
 	case a == r.Subnet.Addr():
 		return "the address of the subnet " + r.Subnet.String()
-	case a.Is4() && a == last(r.Subnet):
+	case a.Is4() && a == addrspan.LastOf(r.Subnet):
 		return "the broadcast address of " + r.Subnet.String()
 	}
 	return ""
@@ -91,7 +75,7 @@ func (r Range) role(a netip.Addr) string {
 
 // reserved returns the addresses that have a role.
 func (r Range) reserved() []netip.Addr {
-	candidates := []netip.Addr{r.Gateway, r.Subnet.Addr(), last(r.Subnet)}
+	candidates := []netip.Addr{r.Gateway, r.Subnet.Addr(), addrspan.LastOf(r.Subnet)}
 	return slices.DeleteFunc(candidates, func(a netip.Addr) bool { return !a.IsValid() || r.role(a) == "" })
 }
 
@@ -110,6 +94,7 @@ func (all Ranges) ContainsValid(a netip.Addr) bool {
 
 // Grant returns the grant for a request from a namespace, or why the ranges don't allow it.
 func (all Ranges) Grant(namespace string, request *podnet.Static) (*podnet.Grant, error) {
+	all = all.ForRequest(namespace, request)
 	grant := &podnet.Grant{}
 	for _, a := range request.All() {
 		r, err := all.find(namespace, a)
@@ -120,12 +105,21 @@ func (all Ranges) Grant(namespace string, request *podnet.Static) (*podnet.Grant
 			grant = &r.Grant
 		}
 	}
+	if request.RequestsVirtualIP(grant.Gateway) {
+		grant.Gateway = netip.Addr{} // a gateway has no route via itself
+	}
 	return grant, nil
 }
 
 // find returns the first range from which a namespace may take an address.
 func (all Ranges) find(namespace string, a netip.Addr) (Range, error) {
 	for _, r := range all {
+		if r.givesGateway(a) {
+			return r, nil
+		}
+		if a == r.Gateway {
+			return Range{}, fmt.Errorf("%s is %s: %s", a, r.role(a), granttext.GatewayNeeds)
+		}
 		if role := r.role(a); role != "" {
 			return Range{}, fmt.Errorf("%s is %s", a, role)
 		}

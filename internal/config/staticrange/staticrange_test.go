@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -111,7 +112,7 @@ func FuzzParse(f *testing.F) {
 				if p.Masked().Addr() != next {
 					t.Fatalf("%s: %s doesn't begin at %s", r, p, next)
 				}
-				next = last(p).Next()
+				next = addrspan.LastOf(p).Next()
 			}
 			if next != r.Last.Next() {
 				t.Fatalf("%s: the prefixes end before %s", r, next)

@@ -1,0 +1,48 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// virtualIPSecurity returns the words of port_security that allow virtual IPs. Many IPv4 addresses become prefixes, each of
+// which costs OVN as much as one address. IPv6 addresses don't, because OVN ignores the prefix length when it checks the
+// target of a neighbor advertisement.
+func virtualIPSecurity(virtual []netip.Addr) []string {
+	if len(virtual) <= podnet.MaxVirtualIPs {
+		return podnet.Texts(virtual)
+	}
+	ipv4 := leadingIPv4(virtual)
+	return append(podnet.Texts(addrspan.PrefixesOf(ipv4)), podnet.Texts(virtual[len(ipv4):])...)
+}
+
+// sharingGuestACLs returns the ACL, if any, that lets a guest send from shared IPv4 addresses while its port is open. It exists
+// even while the port is pinned, because adding an ACL is expensive.
+func (pp *podPorts) sharingGuestACLs(port, network string, shared []netip.Addr) []nbdb.ACL {
+	ipv4 := slices.DeleteFunc(slices.Clone(shared), netip.Addr.Is6)
+	if len(ipv4) == 0 {
+		return nil
+	}
+	return []nbdb.ACL{pp.networks.policyNetwork(network).SharingGuest(pp.networks.topology(network).Switch, port, ipv4)}
+}
+
+// adoptedAsGateway returns those of a port's addresses that its guest has adopted as the gateway. The entries of its clients
+// name them, so an open port needs sharingGuestACLs to send from them.
+func (e annotationEntry) adoptedAsGateway(allowed []netip.Addr) (addrs []netip.Addr) {
+	if !e.static.Privileges().HasRole(podnet.RoleGateway) {
+		return nil
+	}
+	for _, granted := range e.adoptedGrants() {
+		if a := granted.Addr.Addr(); !granted.Gateway.IsValid() && slices.Contains(allowed, a) {
+			addrs = append(addrs, a)
+		}
+	}
+	return addrs
+}
