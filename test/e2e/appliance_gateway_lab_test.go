@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -87,6 +88,7 @@ func (s firewallSite) waitForRouting(master *clusterMember) {
 func (s firewallSite) testStatic(annotations map[string]string) {
 	m := s.firewallMachine("static")
 	maps.Copy(m.Annotations, annotations)
+	delete(m.Annotations, podnet.SelectionAnnotation) // KubeVirt sets its own
 	firewall := s.startFirewall(m, 0)
 	if got := firewall.entry().Gateways; len(got) > 0 {
 		s.t.Errorf("the gateway has the gateways %v", got)

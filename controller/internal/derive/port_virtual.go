@@ -13,7 +13,7 @@ import (
 )
 
 // virtualIPSecurity returns the words of port_security that allow virtual IPs. Many IPv4 addresses become prefixes, each of
-// which costs OVN as much as one address. IPv6 addresses don't, because OVN ignores the prefix length when it checks the
+// which costs OVN as much as one address. IPv6 addresses don't, because older OVN ignores the prefix length when it checks the
 // target of a neighbor advertisement.
 func virtualIPSecurity(virtual []netip.Addr) []string {
 	if len(virtual) <= podnet.MaxVirtualIPs {
