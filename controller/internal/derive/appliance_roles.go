@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -30,9 +31,6 @@ func (pp *podPorts) rolesExtension(port admittedPort, routed []netip.Prefix) (x 
 
 // ipv4Sources returns the IPv4 part of a port's addresses, virtual IPs and routed prefixes.
 func (port admittedPort) ipv4Sources(routed []netip.Prefix) []netip.Prefix {
-	sources := slices.Clone(routed)
-	for _, a := range slices.Concat(port.addrs, port.virtual) {
-		sources = append(sources, netip.PrefixFrom(a, a.BitLen()))
-	}
+	sources := slices.Concat(routed, addrspan.PrefixesOf(slices.Concat(port.addrs, port.virtual)))
 	return slices.DeleteFunc(sources, func(p netip.Prefix) bool { return p.Addr().Is6() })
 }
