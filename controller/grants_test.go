@@ -206,8 +206,8 @@ func TestVoidGrantTakesNoAddressFromGuest(t *testing.T) {
 	grant := networkGrant(1, "}]", `}, {addresses: "2001:db8::10-2001:db8::1f", subnet: "2001:db8::/64"}]`)
 	withGrants(t, "", func(b *grantBench) {
 		before := b.podPorts()
-		b.change(edited(grant, "ns/net", "peer/net"))
-		b.wantStatus("g1", "UnknownNetwork")
+		b.change(edited(grant, "enabled: true", "keepFor: long"))
+		b.wantStatus("g1", "InvalidSpec")
 		b.stop()
 		b.start()
 		b.change(edited(guest, `::10/64"`, `::10/64","2001:db8::11/64"`))
@@ -220,13 +220,20 @@ func TestVoidGrantTakesNoAddressFromGuest(t *testing.T) {
 	}, nad, guest)
 }
 
-func TestGrantKeepsPrecedenceWithoutItsNAD(t *testing.T) {
+func TestOwnerOfNADCannotSwitchGrantOff(t *testing.T) {
+	theirNAD := edited(fixture.NAD, "namespace: ns", "namespace: peer")
 	older := networkGrant(1, "ns/net", "peer/net")
 	younger := networkGrant(2, "[ns]", "[peer]", "0/24", "0/25")
-	withGrants(t, "", func(b *grantBench) {
-		b.wantStatus("g1", "UnknownNetwork")
-		b.wantStatus("g2", "ConflictingGrant: it conflicts with NetworkGrant g1")
-		b.change("- NetworkGrant /g1")
-		b.wantStatus("g2", "Granted")
-	}, fixture.NAD, older, younger)
+	for change, want := range map[string]string{
+		"- NetworkAttachmentDefinition peer/net": "doesn't exist",
+		edited(theirNAD, `"net"`, `"other"`):     `defines the network "other"`,
+	} {
+		withGrants(t, "", func(b *grantBench) {
+			b.change(change)
+			b.wantAnswerToNewPod("ns", "granted")
+			b.wantStatus("g1", "Granted: granted to ns")
+			b.wantStatus("g1", "check spec.network: NetworkAttachmentDefinition peer/net "+want)
+			b.wantStatus("g2", "ConflictingGrant: it conflicts with NetworkGrant g1")
+		}, fixture.NAD, theirNAD, older, younger)
+	}
 }

@@ -664,7 +664,7 @@ const (
 	// Remedy: Correct the field that the message names.
 	InvalidSpec = "InvalidSpec"
 
-	// No NAD defines the grant's network, or the NAD that it names defines another one.
+	// No NAD defines the grant's network.
 	//
 	// Status: False
 	// Object: NetworkGrant

@@ -85,24 +85,37 @@ func sortedDistinct(addrs []netip.Addr) []netip.Addr {
 func (v grantVerdict) status(used, unavailable []netip.Addr) v1alpha1.NetworkGrantStatus {
 	ranges := v.item.Ranges
 	status := v1alpha1.NetworkGrantStatus{Network: v.item.Network, Ranges: firstFew(ranges), Used: ranges.Count(used)}
-	ready := metav1.Condition{Type: v1alpha1.ConditionReady, Status: metav1.ConditionTrue, Reason: v.reason, ObservedGeneration: v.grant.generation}
-	switch {
-	case v.item.Err != nil:
-		ready.Status = metav1.ConditionFalse
-		ready.Message = plaintext.Line(v.item.Err.Error())
-	case len(v.item.Namespaces) == 0:
-		ready.Message = "spec.namespaceSelector selects no namespace"
-	default:
-		ready.Message = "granted to " + firstFew(v.item.Namespaces)
-		if len(v.missing) > 0 {
-			ready.Message += "; there is no namespace " + firstFew(v.missing)
-		}
+	ready := metav1.Condition{
+		Type:               v1alpha1.ConditionReady,
+		Status:             metav1.ConditionFalse,
+		Reason:             v.reason,
+		Message:            plaintext.Line(v.message()),
+		ObservedGeneration: v.grant.generation,
 	}
 	if v.item.Err == nil {
+		ready.Status = metav1.ConditionTrue
 		status.Free = ranges.Size() - ranges.Count(unavailable)
 	}
 	status.Conditions = []metav1.Condition{ready}
 	return status
+}
+
+// message returns the message of the condition Ready.
+func (v grantVerdict) message() string {
+	if v.item.Err != nil {
+		return v.item.Err.Error()
+	}
+	if len(v.item.Namespaces) == 0 {
+		return "spec.namespaceSelector selects no namespace"
+	}
+	message := "granted to " + firstFew(v.item.Namespaces)
+	if len(v.missing) > 0 {
+		message += "; there is no namespace " + firstFew(v.missing)
+	}
+	if v.nadErr != nil {
+		message += "; check " + v.nadErr.Error()
+	}
+	return message
 }
 
 // firstFew returns a list as a text that fits into the column of a table.

@@ -49,6 +49,8 @@ type grantVerdict struct {
 	reason string
 	// missing lists the namespaces that the grant names, and that don't exist.
 	missing []string
+	// nadErr is set if the NAD that the grant names doesn't define its network.
+	nadErr error
 }
 
 // setGrant stores a NetworkGrant; nil means that it is gone.
@@ -115,18 +117,13 @@ func (s *staticRanges) networkOfNAD(name string) string {
 func (s *staticRanges) appendGrants(items []staticrange.Item, network string) []staticrange.Item {
 	delete(s.verdicts, network)
 	var misplaced []staticrange.Item
-	older := slices.Clone(items)
 	for _, g := range slices.SortedFunc(maps.Values(s.grantsByNetwork[network]), (*networkGrant).compareAge) {
-		v := grantVerdict{grant: g, item: g.Item}
+		v := grantVerdict{grant: g, item: g.Item, nadErr: s.checkNADOf(g)}
 		if g.Selector != nil {
 			v.item = g.WithNamespaces(s.selectedBy(g))
 		}
 		v.missing = slices.DeleteFunc(slices.Clone(g.Namespaces), func(name string) bool { return s.objects.namespaces.Peek(name) != nil })
-		v.reason, v.item.Err = s.checkGrant(g, older)
-		// A grant keeps its precedence while its network is unknown, or a NAD's owner could decide a conflict.
-		if v.reason == podevent.Granted || v.reason == podevent.UnknownNetwork && g.Conflict(older) == nil {
-			older = append(older, g.Item)
-		}
+		v.reason, v.item.Err = s.checkGrant(g, items)
 		s.verdicts[network] = append(s.verdicts[network], v)
 		items = append(items, v.item)
 		if v.reason == podevent.UnknownNetwork {
@@ -161,10 +158,21 @@ func (s *staticRanges) checkGrant(g *networkGrant, older []staticrange.Item) (re
 	return podevent.Granted, nil
 }
 
+// checkNetworkOf returns an error if no NAD defines a grant's network. Any NAD will do, or the owner of the one that the
+// grant names could switch it off for other tenants.
 func (s *staticRanges) checkNetworkOf(g *networkGrant) error {
+	if len(s.nadsByNetwork[g.Network]) > 0 {
+		return nil
+	}
+	if err := s.checkNADOf(g); err != nil {
+		return err
+	}
+	return fmt.Errorf("spec.network: no NetworkAttachmentDefinition of type %s defines the network %q", s.objects.plugin, g.Network)
+}
+
+// checkNADOf returns an error if a grant names a NAD that doesn't define its network.
+func (s *staticRanges) checkNADOf(g *networkGrant) error {
 	switch defined := s.networkOfNAD(g.NAD); {
-	case g.NAD == "" && len(s.nadsByNetwork[g.Network]) == 0:
-		return fmt.Errorf("spec.network: no NetworkAttachmentDefinition of type %s defines the network %q", s.objects.plugin, g.Network)
 	case g.NAD == "" || defined == g.Network:
 		return nil
 	case defined == "":

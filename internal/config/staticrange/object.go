@@ -27,7 +27,7 @@ type Object struct {
 	// Item names no namespace if there is a Selector. WithNamespaces adds them.
 	Item
 	Selector labels.Selector
-	// NAD is the "namespace/name" of a NAD that has to define the network, or "".
+	// NAD is the "namespace/name" of a NAD that should define the network, or "".
 	NAD string
 }
 
