@@ -67,8 +67,8 @@ type adoptionRecords struct {
 	lastPosition int
 	// attempts holds the latest write of each record, until the watch shows a change of that record.
 	attempts *factMap[addrOnNetwork, *writeAttempt]
-	// byHolder and byNamespace list the addresses that have a record or an attempt.
-	byHolder, byNamespace index[netip.Addr]
+	// byHolder, byNamespace and byNetwork list the addresses that have a record or an attempt.
+	byHolder, byNamespace, byNetwork index[netip.Addr]
 	// networksByAddr lists the networks on which an address has a record or an attempt.
 	networksByAddr index[string]
 	// deletions holds the recent times at which a holder has lost a record, the oldest first.
@@ -85,6 +85,7 @@ func newAdoptionRecords(d *graph) *adoptionRecords {
 		attempts:       facts.NewMap[addrOnNetwork, *writeAttempt](d, nil),
 		byHolder:       facts.NewIndex[netip.Addr](d),
 		byNamespace:    facts.NewIndex[netip.Addr](d),
+		byNetwork:      facts.NewIndex[netip.Addr](d),
 		networksByAddr: facts.NewIndex[string](d),
 		deletions:      map[adopted.Holder][]time.Time{},
 		gauge: prometheus.NewGaugeVec(prometheus.GaugeOpts{
@@ -196,6 +197,7 @@ func (ar *adoptionRecords) store(name string, r *adopted.Record) {
 // indexRecord adds a record to the indexes if n is 1, and removes it if n is -1.
 func (ar *adoptionRecords) indexRecord(r adopted.Record, n int) {
 	ar.networksByAddr.Add(r.Addr.String(), r.Network, n)
+	ar.byNetwork.Add(r.Network, r.Addr, n)
 	ar.byHolder.Add(holderKey(r.Holder), r.Addr, n)
 	ar.byNamespace.Add(namespaceKey(r.Holder), r.Addr, n)
 }

@@ -24,7 +24,7 @@
 //	networks network*.go which NADs are served, and the networks that they define
 //	staticRanges ranges*.go which addresses a port may use only with a grant
 //	adoptionRecords adoption_*.go the records of adopted addresses, and the pending writes to them
-//	grantStatuses grantstatus.go the conditions and counts of NetworkGrants
+//	grantStatuses grantstatus*.go the conditions and counts of NetworkGrants
 //	addressArbiter arbiter*.go which port may use an address
 //	policyObjects policy*.go where policies and QoS apply, and their rows
 //	policyLogging logging.go which ACLs of policies are logged

@@ -20,60 +20,50 @@ import (
 
 // grantStatuses computes the status of NetworkGrants. It reads no rows, so all zones get the same result.
 type grantStatuses struct {
-	ranges  *staticRanges
-	adopted *adoptionRecords
+	ranges *staticRanges
+	usage  *addressUsage
 
-	// granted holds how many entries are granted an address, by NAD.
-	granted map[string]map[netip.Addr]int
-	// stale means that a status may have changed since the last call of take.
-	stale bool
+	byNetwork map[string]map[types.UID]v1alpha1.NetworkGrantStatus
+	// stale holds the networks on which a status may have changed since the last call of take.
+	stale map[string]bool
 }
 
 func newGrantStatuses(st *State) *grantStatuses {
-	return &grantStatuses{ranges: st.ranges, adopted: st.adopted, granted: map[string]map[netip.Addr]int{}}
+	gs := &grantStatuses{ranges: st.ranges, byNetwork: map[string]map[types.UID]v1alpha1.NetworkGrantStatus{}, stale: map[string]bool{}}
+	gs.usage = newAddressUsage(st, func(network string) { gs.stale[network] = true })
+	return gs
 }
 
-// countEntry adds the granted addresses of an entry if n is 1, and removes them if n is -1.
-func (gs *grantStatuses) countEntry(e annotationEntry, n int) {
-	if e.static == nil && e.adoption.IsZero() {
-		return
-	}
-	nad := e.key.NAD()
-	for _, a := range e.grantedAddrs() {
-		before := gs.granted[nad][a]
-		collections.Put(gs.granted, nad, a, before+n)
-		if before+n == 0 {
-			collections.Delete(gs.granted, nad, a)
-		}
-		gs.stale = gs.stale || before == 0 || before+n == 0
-	}
-}
-
-// isDue reports whether take may have something new. The counts wait for the records, unless these can't be read.
-func (gs *grantStatuses) isDue() bool {
-	return gs.stale && len(gs.ranges.grants) > 0 && (!gs.adopted.awaited() || gs.adopted.readErr != nil)
-}
+// isDue reports whether take may have something new.
+func (gs *grantStatuses) isDue() bool { return len(gs.stale) > 0 && gs.usage.isKnown() }
 
 // take returns the status of all grants.
 func (gs *grantStatuses) take() map[types.UID]v1alpha1.NetworkGrantStatus {
-	gs.stale = false
-	recorded := map[string][]netip.Addr{}
-	for at := range gs.adopted.byAddr.All() {
-		recorded[at.network] = append(recorded[at.network], at.addr)
+	for network := range gs.stale {
+		gs.update(network)
 	}
+	clear(gs.stale)
 	all := map[types.UID]v1alpha1.NetworkGrantStatus{}
-	for network, verdicts := range gs.ranges.verdicts {
-		used := slices.DeleteFunc(recorded[network], func(a netip.Addr) bool { return !gs.ranges.mayBeOpen(network, a) })
-		for nad := range gs.ranges.nadsByNetwork[network] {
-			used = slices.AppendSeq(used, maps.Keys(gs.granted[nad]))
-		}
-		used = sortedDistinct(used)
-		unavailable := sortedDistinct(append(gs.ranges.forNetwork(network).Reserved(), used...))
-		for _, v := range verdicts {
-			all[v.grant.uid] = v.status(used, unavailable)
-		}
+	for _, statuses := range gs.byNetwork {
+		maps.Copy(all, statuses)
 	}
 	return all
+}
+
+func (gs *grantStatuses) update(network string) {
+	delete(gs.byNetwork, network)
+	verdicts := gs.ranges.verdicts[network]
+	if len(verdicts) == 0 {
+		return
+	}
+	used := gs.usage.on(network)
+	reserved := slices.DeleteFunc(sortedDistinct(gs.ranges.forNetwork(network).Reserved()), func(a netip.Addr) bool {
+		_, isUsed := slices.BinarySearchFunc(used, a, netip.Addr.Compare)
+		return isUsed
+	})
+	for _, v := range verdicts {
+		collections.Put(gs.byNetwork, network, v.grant.uid, v.status(used, reserved))
+	}
 }
 
 func sortedDistinct(addrs []netip.Addr) []netip.Addr {
@@ -81,8 +71,8 @@ func sortedDistinct(addrs []netip.Addr) []netip.Addr {
 	return slices.Compact(addrs)
 }
 
-// status returns the status of a grant. unavailable holds the used addresses and the reserved ones.
-func (v grantVerdict) status(used, unavailable []netip.Addr) v1alpha1.NetworkGrantStatus {
+// status returns the status of a grant. reserved holds the unused addresses that no workload can get.
+func (v grantVerdict) status(used, reserved []netip.Addr) v1alpha1.NetworkGrantStatus {
 	ranges := v.item.Ranges
 	status := v1alpha1.NetworkGrantStatus{Network: v.item.Network, Ranges: firstFew(ranges), Used: ranges.Count(used)}
 	ready := metav1.Condition{
@@ -94,7 +84,7 @@ func (v grantVerdict) status(used, unavailable []netip.Addr) v1alpha1.NetworkGra
 	}
 	if v.item.Err == nil {
 		ready.Status = metav1.ConditionTrue
-		status.Free = ranges.Size() - ranges.Count(unavailable)
+		status.Free = ranges.Size() - status.Used - ranges.Count(reserved)
 	}
 	status.Conditions = []metav1.Condition{ready}
 	return status

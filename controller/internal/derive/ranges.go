@@ -26,6 +26,8 @@ type staticRanges struct {
 	grantsByNetwork map[string]map[string]*networkGrant
 	nadsByNetwork   map[string]map[string]bool
 	verdicts        map[string][]grantVerdict // by network
+	// selected holds the namespaces that match a selector, by the name of its grant.
+	selected map[string]map[string]bool
 	// misplaced holds the grants whose network is unknown, by the name that they give it. They may be meant for any other.
 	misplaced *factMap[string, []staticrange.Item]
 
@@ -44,6 +46,7 @@ func newStaticRanges(st *State, configured []staticrange.Item) *staticRanges {
 		grantsByNetwork: map[string]map[string]*networkGrant{},
 		nadsByNetwork:   map[string]map[string]bool{},
 		verdicts:        map[string][]grantVerdict{},
+		selected:        map[string]map[string]bool{},
 		misplaced:       facts.NewMap[string, []staticrange.Item](st.derivations, deepEqual),
 		lists:           facts.NewMap[string, staticrange.List](st.derivations, deepEqual),
 		changed:         map[string]bool{},

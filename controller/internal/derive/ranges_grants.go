@@ -66,20 +66,47 @@ func (s *staticRanges) setGrant(name string, from *unstructured.Unstructured) {
 	if old != nil {
 		delete(s.grants, name)
 		collections.Delete(s.grantsByNetwork, old.Network, name)
-		s.changed[old.Network] = true
+		delete(s.selected, name)
+		s.discardVerdicts(old.Network)
 	}
 	if now != nil {
 		s.grants[name] = now
 		collections.Put(s.grantsByNetwork, now.Network, name, now)
-		s.changed[now.Network] = true
+		s.selectNamespaces(now)
+		s.discardVerdicts(now.Network)
 	}
 }
 
-// namespaceChanged notes the networks whose grants begin or cease to select a namespace, given its old and new labels.
-func (s *staticRanges) namespaceChanged(old, now map[string]string) {
+// selectNamespaces finds the namespaces of a new grant. From then on, namespaceChanged keeps them current.
+func (s *staticRanges) selectNamespaces(g *networkGrant) {
+	if g.Selector == nil {
+		return
+	}
+	for name, labels := range s.objects.namespaces.All() {
+		if g.selects(labels) {
+			collections.Put(s.selected, g.name, name, true)
+		}
+	}
+}
+
+// discardVerdicts has the grants of a network checked again.
+func (s *staticRanges) discardVerdicts(network string) {
+	delete(s.verdicts, network)
+	s.changed[network] = true
+}
+
+// namespaceChanged notes the grants that begin or cease to select a namespace, given its old and new labels. That makes
+// no grant valid or void.
+func (s *staticRanges) namespaceChanged(name string, old, now map[string]string) {
 	for _, g := range s.grants {
-		if g.selects(old) != g.selects(now) {
-			s.changed[g.Network] = true
+		if g.selects(old) == g.selects(now) {
+			continue
+		}
+		s.changed[g.Network] = true
+		if g.Selector != nil && g.selects(now) {
+			collections.Put(s.selected, g.name, name, true)
+		} else {
+			collections.Delete(s.selected, g.name, name)
 		}
 	}
 }
@@ -96,7 +123,7 @@ func (s *staticRanges) nadChanged(name, old string) {
 	}
 	for _, g := range s.grants {
 		if g.NAD == name || g.Network == old || g.Network == now {
-			s.changed[g.Network] = true
+			s.discardVerdicts(g.Network)
 		}
 	}
 }
@@ -113,18 +140,19 @@ func (s *staticRanges) networkOfNAD(name string) string {
 	return n.declared.Network
 }
 
-// appendGrants judges the grants of a network, the oldest first, and appends them to the items that take precedence.
+// appendGrants appends the grants of a network, with their present namespaces, to the items that take precedence.
 func (s *staticRanges) appendGrants(items []staticrange.Item, network string) []staticrange.Item {
-	delete(s.verdicts, network)
+	if s.verdicts[network] == nil {
+		s.checkGrants(network, slices.Clone(items))
+	}
+	exists := func(namespace string) bool { return s.objects.namespaces.Peek(namespace) != nil }
 	var misplaced []staticrange.Item
-	for _, g := range slices.SortedFunc(maps.Values(s.grantsByNetwork[network]), (*networkGrant).compareAge) {
-		v := grantVerdict{grant: g, item: g.Item, nadErr: s.checkNADOf(g)}
-		if g.Selector != nil {
-			v.item = g.WithNamespaces(s.selectedBy(g))
+	for i := range s.verdicts[network] {
+		v := &s.verdicts[network][i]
+		if v.grant.Selector != nil {
+			v.item = v.item.WithNamespaces(slices.Sorted(maps.Keys(s.selected[v.grant.name])))
 		}
-		v.missing = slices.DeleteFunc(slices.Clone(g.Namespaces), func(name string) bool { return s.objects.namespaces.Peek(name) != nil })
-		v.reason, v.item.Err = s.checkGrant(g, items)
-		s.verdicts[network] = append(s.verdicts[network], v)
+		v.missing = slices.DeleteFunc(slices.Clone(v.grant.Namespaces), exists)
 		items = append(items, v.item)
 		if v.reason == podevent.UnknownNetwork {
 			misplaced = append(misplaced, v.item)
@@ -134,14 +162,14 @@ func (s *staticRanges) appendGrants(items []staticrange.Item, network string) []
 	return items
 }
 
-func (s *staticRanges) selectedBy(g *networkGrant) (namespaces []string) {
-	for name, labels := range s.objects.namespaces.All() {
-		if g.selects(labels) {
-			namespaces = append(namespaces, name)
-		}
+// checkGrants stores a verdict for each grant of a network, the oldest first. It appends to older.
+func (s *staticRanges) checkGrants(network string, older []staticrange.Item) {
+	for _, g := range slices.SortedFunc(maps.Values(s.grantsByNetwork[network]), (*networkGrant).compareAge) {
+		v := grantVerdict{grant: g, item: g.Item, nadErr: s.checkNADOf(g)}
+		v.reason, v.item.Err = s.checkGrant(g, older)
+		s.verdicts[network] = append(s.verdicts[network], v)
+		older = append(older, v.item)
 	}
-	slices.Sort(namespaces)
-	return namespaces
 }
 
 // checkGrant returns the reason of a grant's condition, and an error if the grant is void.

@@ -39,7 +39,7 @@ func (s *staticRanges) setClusterNetwork(name string, from *unstructured.Unstruc
 		}
 	}
 	if s.annotated.Set(network, now, len(now.items) > 0) {
-		s.changed[network] = true
+		s.discardVerdicts(network)
 	}
 	return problems
 }

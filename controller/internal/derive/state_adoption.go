@@ -23,8 +23,12 @@ func (st *State) SetAdoptions(records map[string]*adopted.Record) {
 
 // SetAdoption stores the record in a Lease; nil means that it is gone. Calls must be in the order of the store's watch.
 func (st *State) SetAdoption(name string, r *adopted.Record) {
+	at := st.adopted.byName[name]
+	if r != nil {
+		at = addrOf(*r)
+	}
 	st.adopted.set(name, r)
-	st.InvalidateGrantStatuses()
+	st.grantStatus.usage.update(at)
 }
 
 // SetAdoptionsError records why SetAdoptions hasn't been called yet.

@@ -97,7 +97,7 @@ func (st *State) indexPod(name string, p *pod, n int) {
 			st.ports.attachedNADs.Add(e.key.NAD(), "", n)
 		}
 		st.ports.indexEntry(e, n)
-		st.grantStatus.countEntry(e, n)
+		st.grantStatus.usage.countEntry(e, n)
 		st.adopted.needed = st.adopted.needed || len(e.adoptedGrants()) > 0
 	}
 }
@@ -138,7 +138,7 @@ func (st *State) SetNamespace(name string, from *unstructured.Unstructured) []pr
 		labels = map[string]string{corev1.LabelMetadataName: name}
 		maps.Copy(labels, from.GetLabels())
 	}
-	st.ranges.namespaceChanged(st.objects.namespaces.Peek(name), labels)
+	st.ranges.namespaceChanged(name, st.objects.namespaces.Peek(name), labels)
 	st.objects.namespaces.Set(name, labels, labels != nil)
 	return st.logging.setFromNamespace(name, from)
 }

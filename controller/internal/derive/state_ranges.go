@@ -27,7 +27,7 @@ func (st *State) UpdateRanges() (changed bool) {
 	networks := st.ranges.merge()
 	for _, network := range networks {
 		st.adopted.needed = st.adopted.needed || st.ranges.needsRecords(network)
-		st.InvalidateGrantStatuses()
+		st.grantStatus.usage.invalidate(network)
 	}
 	return len(networks) > 0
 }
@@ -42,7 +42,11 @@ func (st *State) GrantProblems() []problem.Problem { return st.ranges.grantProbl
 func (st *State) GrantStatusesDue() bool { return st.grantStatus.isDue() }
 
 // InvalidateGrantStatuses makes the statuses due.
-func (st *State) InvalidateGrantStatuses() { st.grantStatus.stale = true }
+func (st *State) InvalidateGrantStatuses() {
+	for network := range st.ranges.grantsByNetwork {
+		st.grantStatus.usage.invalidate(network)
+	}
+}
 
 // TakeGrantStatuses returns the status of all NetworkGrants.
 func (st *State) TakeGrantStatuses() map[types.UID]v1alpha1.NetworkGrantStatus {

@@ -38,6 +38,8 @@ type grantStatusWriter struct {
 	patience time.Duration
 	wanted   atomic.Pointer[map[types.UID]v1alpha1.NetworkGrantStatus]
 	changed  chan struct{} // signals a change of wanted or of a grant
+	// decoded holds the grants as of the last look, by their resource versions.
+	decoded map[string]v1alpha1.NetworkGrant
 
 	// isStandby means that another zone held the Lease at the last look.
 	isStandby bool
@@ -103,17 +105,12 @@ func ignoreRace(err error) error {
 // outdated returns the grants whose status has to change, with the new status, by their resource versions.
 func (w *grantStatusWriter) outdated() map[string]*v1alpha1.NetworkGrant {
 	wanted := w.wanted.Load()
-	stored, ok := w.source.followed[v1alpha1.NetworkGrantKind]
-	if wanted == nil || !ok {
+	if wanted == nil {
 		return nil
 	}
+	w.decoded = w.decodeGrants()
 	outdated := map[string]*v1alpha1.NetworkGrant{}
-	for _, name := range stored.namesIn("") {
-		object := w.source.Object(v1alpha1.NetworkGrantKind, "", name)
-		grant := &v1alpha1.NetworkGrant{}
-		if object == nil || runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, grant) != nil {
-			continue
-		}
+	for _, grant := range w.decoded {
 		status, ok := (*wanted)[grant.UID]
 		if !ok || status.Conditions[0].ObservedGeneration != grant.Generation {
 			continue // The controller has yet to read this version.
@@ -123,10 +120,30 @@ func (w *grantStatusWriter) outdated() map[string]*v1alpha1.NetworkGrant {
 		status.Conditions = conditions
 		if !equality.Semantic.DeepEqual(status, grant.Status) {
 			grant.Status = status
-			outdated[grant.ResourceVersion] = grant
+			outdated[grant.ResourceVersion] = new(grant)
 		}
 	}
 	return outdated
+}
+
+// decodeGrants returns the present grants by their resource versions. It decodes only those that have changed.
+func (w *grantStatusWriter) decodeGrants() map[string]v1alpha1.NetworkGrant {
+	stored, ok := w.source.followed[v1alpha1.NetworkGrantKind]
+	if !ok {
+		return nil
+	}
+	grants := map[string]v1alpha1.NetworkGrant{}
+	for _, name := range stored.namesIn("") {
+		object := w.source.Object(v1alpha1.NetworkGrantKind, "", name)
+		if object == nil {
+			continue
+		}
+		grant, ok := w.decoded[object.GetResourceVersion()]
+		if ok || runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &grant) == nil {
+			grants[grant.ResourceVersion] = grant
+		}
+	}
+	return grants
 }
 
 // noteProgress begins the wait for the holder anew if any of the awaited grants has been written.
