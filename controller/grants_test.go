@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 )
 
 // networkGrant returns the n-th grant, which is younger than those before it, after replacements in its text.
@@ -31,11 +32,14 @@ spec:
 `, n), replacements...)
 }
 
-// grantBench is a bench whose source is a GrantStatusWriter.
+// grantBench is a bench whose source is a GrantStatusWriter and a rightsChecker.
 type grantBench struct {
 	bench
-	statuses atomic.Value
+	statuses  atomic.Value
+	forbidden atomic.Bool
 }
+
+func (b *grantBench) IsForbidden(string) bool { return b.forbidden.Load() }
 
 func (b *grantBench) SetGrantStatuses(all map[types.UID]v1alpha1.NetworkGrantStatus) {
 	b.statuses.Store(all)
@@ -49,7 +53,8 @@ func withGrants(t *testing.T, zone string, test func(b *grantBench), objects ...
 		cfg.Source = struct {
 			*memory
 			GrantStatusWriter
-		}{m, b}
+			rightsChecker
+		}{m, b, b}
 	}
 	b.run(t, func(*bench) { test(b) }, objects...)
 }
@@ -236,4 +241,27 @@ func TestOwnerOfNADCannotSwitchGrantOff(t *testing.T) {
 			b.wantStatus("g2", "ConflictingGrant: it conflicts with NetworkGrant g1")
 		}, fixture.NAD, theirNAD, older, younger)
 	}
+}
+
+func TestForbiddenGrantsFreeNoAddress(t *testing.T) {
+	withGrants(t, "", func(b *grantBench) {
+		setForbidden := func(isForbidden bool) {
+			b.forbidden.Store(isForbidden)
+			b.change("- NetworkGrant /")
+		}
+		g := b.startAdopter("ns", 2)
+		g.adopt(10)
+		setForbidden(true)
+		b.change("- NetworkGrant /g1")
+		g.stop()
+		time.Sleep(staticrange.DefaultKeepFor + time.Hour)
+		b.stop()
+		b.start()
+		setForbidden(true)
+		b.wantAnswerToNewPod("ns", "lacks the right to list NetworkGrants")
+		b.change(entryPod("ns", 1, hasLease))
+		b.wantProblem("with a lease of the address", "kept for the stopped VM")
+		setForbidden(false)
+		b.wantProblem("when it is known that there is no grant", "")
+	}, fixture.NAD, networkGrant(1))
 }

@@ -72,7 +72,6 @@ func newLoop(cfg Config, p *pending) *loop {
 	problems := problem.NewReporter(source, cfg.Log, m.reported, m.problems)
 	problems.Recorded = cfg.AnnotatePod != nil
 	revisions, _ := cfg.Source.(revisionRecorder)
-	statusWriter, _ := cfg.Source.(GrantStatusWriter)
 	return &loop{
 		source:     source,
 		packedPod:  packedPodsOf(cfg.Source),
@@ -92,7 +91,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		changed:    map[object.Ref]bool{},
 		learning:   newLearning(cfg.AnnotatePod),
 		adopting:   newAdopting(),
-		granting:   granting{writer: statusWriter},
+		granting:   newGranting(cfg.Source),
 		flood:      newFloodRepairs(),
 		outages:    map[string]string{},
 	}
@@ -261,6 +260,10 @@ func (l *loop) lookAtAll(objects map[object.Ref]bool) {
 
 // look reads an object from the source again.
 func (l *loop) look(o object.Ref) {
+	if o.Name == "" && l.granting.rights != nil {
+		l.state.SetRangesForbidden(o.Kind, l.granting.rights.IsForbidden(o.Kind))
+		return
+	}
 	switch o.Kind {
 	case object.KindPod:
 		update := l.storePod(o)

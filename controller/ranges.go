@@ -13,11 +13,25 @@ import (
 // grantStatusInterval is the least time between two counts of the addresses in NetworkGrants.
 const grantStatusInterval = time.Second
 
+// rightsChecker is an optional interface of a Source that becomes synced without the kinds that it may not list.
+type rightsChecker interface {
+	// IsForbidden reports whether objects of a kind may be missing for that reason. When the result changes, the source
+	// reports a change of the kind with an empty name.
+	IsForbidden(kind string) bool
+}
+
 // granting holds what the loop has reported about static ranges.
 type granting struct {
 	logged     []string          // the mistakes in the installation's settings
 	writer     GrantStatusWriter // nil if the source is none
+	rights     rightsChecker     // nil if the source is none
 	nextStatus time.Time
+}
+
+func newGranting(source Source) granting {
+	writer, _ := source.(GrantStatusWriter)
+	rights, _ := source.(rightsChecker)
+	return granting{writer: writer, rights: rights}
 }
 
 func (l *loop) updateRanges() {

@@ -149,7 +149,7 @@ var (
 // parts in another suite.
 var longTests = map[string][]string{
 	"./test/compat": {"TestRenamingLosesNoPacket"},
-	"./test/grants": {"TestEmbeddedController", "TestStatusHasOneWriter", "TestUpgradeAndRemoval"},
+	"./test/grants": {"TestEmbeddedController", "TestStatusHasOneWriter", "TestUpgradeAndRemoval", "TestWithoutRightToListGrants"},
 	e2e: {
 		// TestFaults has the same steps fail for a pod.
 		"TestFaultsOfNewerSandbox",

@@ -42,7 +42,10 @@ func (arb *addressArbiter) reservations(network string, a netip.Addr) (records [
 	}
 	for _, on := range slices.Sorted(arb.adopted.networksByAddr.Get(a.String())) {
 		r := arb.adopted.get(on, a)
-		if r != nil && arb.ranges.mayBeOpen(on, a) && arb.networks.shareSegment(network, on) {
+		if r == nil || !arb.networks.shareSegment(network, on) {
+			continue
+		}
+		if arb.ranges.mayBeOpen(on, a) || arb.ranges.checkRights() != nil {
 			records = append(records, r)
 		}
 	}
@@ -52,7 +55,7 @@ func (arb *addressArbiter) reservations(network string, a netip.Addr) (records [
 // mayBeReserved reports whether a port has to wait for an address until the records have been read. It needn't if it has
 // the address already. A port whose row is lost or disabled may also use a grant that is older than the wait.
 func (arb *addressArbiter) mayBeReserved(e annotationEntry, network string, a netip.Addr) bool {
-	if !arb.adopted.awaited() || !arb.ranges.isOpenOnSegment(network, a) {
+	if !arb.adopted.awaited() || !arb.dependsOnRecords(network, a) {
 		return false
 	}
 	p := arb.objects.pods.Get(e.key.PodName())
@@ -61,6 +64,12 @@ func (arb *addressArbiter) mayBeReserved(e annotationEntry, network string, a ne
 	}
 	row := arb.networks.lastKnownPort(e.key)
 	return row.present && !row.disabled || !arb.adopted.earlierGrants[grantToPod{p.uid, e.key, a}]
+}
+
+// dependsOnRecords reports whether an address is worth a wait for the records. If ranges may be missing, every address is,
+// unless the records can't be read either: a controller with neither right must still serve its ports.
+func (arb *addressArbiter) dependsOnRecords(network string, a netip.Addr) bool {
+	return arb.ranges.isOpenOnSegment(network, a) || arb.ranges.checkRights() != nil && arb.adopted.readErr == nil
 }
 
 // recordAgainst returns the record that reserves an address for another NIC than an entry's, or nil. Up to v0.4.0 each

@@ -64,7 +64,7 @@ func (arb *addressArbiter) answerStaticRequest(k rowgroup.Key, p *pod, e annotat
 // adopted addresses haven't been read.
 func (arb *addressArbiter) awaitsAdoptions(e annotationEntry, network string) bool {
 	return !arb.adopted.synced && slices.ContainsFunc(e.clientAddresses(), func(a portaddr.Address) bool {
-		return awaitsStaticGrant(a) && arb.ranges.isOpenOnSegment(network, a.Addr())
+		return awaitsStaticGrant(a) && arb.dependsOnRecords(network, a.Addr())
 	})
 }
 

@@ -30,6 +30,8 @@ type staticRanges struct {
 	selected map[string]map[string]bool
 	// misplaced holds the grants whose network is unknown, by the name that they give it. They may be meant for any other.
 	misplaced *factMap[string, []staticrange.Item]
+	// forbidden holds the kinds of object that the controller may not list. They may open any address to adoption.
+	forbidden *factMap[string, bool]
 
 	// lists holds what all items add up to, by network. changed holds the networks for which that is out of date.
 	lists   *factMap[string, staticrange.List]
@@ -48,6 +50,7 @@ func newStaticRanges(st *State, configured []staticrange.Item) *staticRanges {
 		verdicts:        map[string][]grantVerdict{},
 		selected:        map[string]map[string]bool{},
 		misplaced:       facts.NewMap[string, []staticrange.Item](st.derivations, deepEqual),
+		forbidden:       facts.NewMap[string, bool](st.derivations, deepEqual),
 		lists:           facts.NewMap[string, staticrange.List](st.derivations, deepEqual),
 		changed:         map[string]bool{},
 	}

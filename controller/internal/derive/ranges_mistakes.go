@@ -68,7 +68,19 @@ func (s *staticRanges) likelyMistake(network, namespace string, requested []neti
 			return unknownNetworkError(it)
 		}
 	}
-	return nil
+	return s.checkRights()
+}
+
+// checkRights returns an error if ranges may be missing, because the controller may not list their objects.
+func (s *staticRanges) checkRights() error {
+	var kinds []string
+	for kind := range s.forbidden.All() {
+		kinds = append(kinds, kind)
+	}
+	if len(kinds) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the controller lacks the right to list %ss", slices.Min(kinds))
 }
 
 func unknownNetworkError(it staticrange.Item) error {

@@ -21,6 +21,12 @@ func (st *State) SetGrant(name string, from *unstructured.Unstructured) {
 	st.ranges.setGrant(name, from)
 }
 
+// SetRangesForbidden records whether the controller lacks the right to list a kind of object that can have static ranges.
+func (st *State) SetRangesForbidden(kind string, isForbidden bool) {
+	st.ranges.forbidden.Set(kind, true, isForbidden)
+	st.adopted.needed = st.adopted.needed || isForbidden
+}
+
 // UpdateRanges applies the stored objects to the static ranges, and reports whether these may have changed. Call it
 // before DeriveDue.
 func (st *State) UpdateRanges() (changed bool) {

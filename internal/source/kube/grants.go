@@ -14,7 +14,7 @@ import (
 )
 
 // WithClusterNetworks has s follow ClusterUserDefinedNetworks too, for their static ranges, and returns s. Call it
-// before Run. While the API lacks them, or refuses to list them, there are none.
+// before Run. While the API lacks them, there are none. Run doesn't wait for the right to list them: see IsForbidden.
 func (s *Source) WithClusterNetworks() *Source {
 	s.followIfAllowed("ClusterUserDefinedNetwork", schema.GroupVersionResource{Group: "k8s.ovn.org", Version: "v1", Resource: "clusteruserdefinednetworks"})
 	return s
@@ -26,14 +26,29 @@ func (s *Source) WithGrants() *Source {
 	return s
 }
 
+// IsForbidden reports whether the API has a kind, but has not allowed a list of it yet. When that changes, Run reports a
+// change of the kind with an empty name.
+func (s *Source) IsForbidden(kind string) bool {
+	f, ok := s.followed[kind]
+	return ok && f.forbidden.Load()
+}
+
 func (s *Source) followIfAllowed(kind string, resource schema.GroupVersionResource) {
 	objects := newStore()
+	resources := []schema.GroupVersionResource{resource}
 	run := func(ctx context.Context) error {
-		if err := s.client.awaitList(ctx, s.client.selected(resource, fields.Everything())); apierrors.IsForbidden(err) {
-			s.client.log.Warn("can't list a kind of object; if any exist, their static ranges and the addresses that stopped VMs keep in them are not reserved", "kind", kind, "err", err)
-			_ = objects.Replace(nil, "") // so that the controller doesn't wait for them; only an object can be invalid
+		err := s.client.awaitList(ctx, s.client.selected(resource, fields.Everything()))
+		if apierrors.IsForbidden(err) {
+			// The API checks the rights first, so it also forbids a kind that it lacks.
+			served, discoveryErr := s.client.firstServed(ctx, resources)
+			if discoveryErr == nil && served.Empty() {
+				_ = objects.Replace(nil, "") // only an object can be invalid
+			} else {
+				s.client.log.Warn("can't list a kind of object; its static ranges have no effect, but adopted addresses stay reserved", "kind", kind, "err", err)
+				objects.markForbidden()
+			}
 		}
-		return s.client.followOptional(ctx, kind, []schema.GroupVersionResource{resource}, objects)
+		return s.client.followOptional(ctx, kind, resources, objects)
 	}
 	s.followed[kind] = followed{store: objects, run: run}
 }

@@ -5,6 +5,7 @@ package kube
 
 import (
 	"sync"
+	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/cache"
@@ -19,6 +20,8 @@ type store struct {
 	changed func(namespace, name string)
 	filled  func() // called once, after changed for all objects that exist
 	first   sync.Once
+	// forbidden means that there may be objects, but the API has never allowed a list of them.
+	forbidden atomic.Bool
 
 	mu      sync.RWMutex
 	objects map[cache.ObjectName]any
@@ -133,8 +136,18 @@ func (s *store) Replace(objects []any, _ string) error {
 			s.changed(name.Namespace, name.Name)
 		}
 	}
+	if s.forbidden.Swap(false) {
+		s.changed("", "")
+	}
 	s.first.Do(s.filled)
 	return nil
+}
+
+// markForbidden ends the wait for the first list. Both this and that list report a change without a name.
+func (s *store) markForbidden() {
+	s.forbidden.Store(true)
+	s.changed("", "")
+	s.first.Do(s.filled)
 }
 
 // nameOf returns the name of an object that is kept. It spares a pod the copy of all its metadata.
