@@ -23,9 +23,11 @@ template() {
 }
 with_controller='ne (include "ovn-dhcp-ipam.form" .) "dhcp"'
 
-# Only the controller of in-place makes NetworkAttachmentDefinitions and CRDs.
+# Only the controller of in-place makes NetworkAttachmentDefinitions and their CRDs. With interconnect, another account
+# installs the CRD of NetworkGrant.
 awk 'BEGIN { RS = "---\n" }
 	/name: ovn-dhcp-ipam-controller-networks/ { printf "{{- if eq (include \"ovn-dhcp-ipam.form\" .) \"in-place\" }}\n---\n%s{{- end }}\n", $0; next }
+	/name: ovn-dhcp-ipam-crd/ { sub(/ovn-dhcp-ipam-controller/, "ovn-dhcp-ipam-{{ if eq (include \"ovn-dhcp-ipam.form\" .) \"interconnect\" }}crd{{ else }}controller{{ end }}") }
 	{ printf "---\n%s", $0 }' base/rbac.yaml | template base/rbac.yaml rbac.yaml "$with_controller"
 
 # A controller of interconnect has the pods of its own node alone. updateNetworkStatus does what the component

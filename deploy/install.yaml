@@ -110,9 +110,6 @@ rules:
   verbs:
   - list
   - watch
-  - get
-  - create
-  - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -204,6 +201,22 @@ rules:
   - multi-networkpolicies.k8s.cni.cncf.io
   - networkqoses.k8s.ovn.org
   - userdefinednetworks.k8s.ovn.org
+  resources:
+  - customresourcedefinitions
+  verbs:
+  - get
+  - create
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: ovn-dhcp-ipam-crd
+rules:
+- apiGroups:
+  - apiextensions.k8s.io
+  resourceNames:
+  - networkgrants.ovn-dhcp-ipam.io
   resources:
   - customresourcedefinitions
   verbs:
@@ -327,6 +340,19 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
   name: ovn-dhcp-ipam-controller-networks
+subjects:
+- kind: ServiceAccount
+  name: ovn-dhcp-ipam-controller
+  namespace: ovn-dhcp-ipam
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: ovn-dhcp-ipam-crd
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: ovn-dhcp-ipam-crd
 subjects:
 - kind: ServiceAccount
   name: ovn-dhcp-ipam-controller

@@ -20,9 +20,13 @@ const defaultNamespace = "ovn-dhcp-ipam"
 
 // addInstallation adds the flags that say which cluster and installation the process is part of.
 func (c *common) addInstallation() {
-	c.set.StringVar(&c.kubeconfig, "kubeconfig", "", "kubeconfig `file` (default: use the pod's service account)")
+	c.addKubeconfig()
 	c.set.StringVar((*string)(&c.form), "form", os.Getenv(installation.FormVariable), "installation `form`: in-place, beside-ovn-kubernetes or interconnect; the command fails if the form doesn't match the cluster; leave empty to skip this check; $INSTALLATION_FORM sets the default")
 	c.set.StringVar(&c.namespace, "namespace", cmp.Or(os.Getenv("NAMESPACE"), defaultNamespace), "`namespace` of the installation, used with --form; $NAMESPACE sets the default")
+}
+
+func (c *common) addKubeconfig() {
+	c.set.StringVar(&c.kubeconfig, "kubeconfig", "", "kubeconfig `file` (default: use the pod's service account)")
 }
 
 // checkForm returns the cluster if --form fits it. node is as in installation.Cluster.CheckForm.
@@ -46,8 +50,8 @@ func (c *common) setUpController(ctx context.Context, from source, log *slog.Log
 	if err != nil {
 		return err
 	}
-	if err := cluster.EnsureGrantCRD(ctx); err != nil {
-		return err
+	if c.form != installation.Interconnect { // That form has the command crd, so that the nodes don't need the right.
+		cluster.TryGrantCRD(ctx)
 	}
 	if c.form == installation.InPlace {
 		return cluster.EnsureCRDs(ctx)

@@ -3,8 +3,8 @@
 
 // Command ovn-dhcp-ipam contains the daemons. node runs on each node, and controller beside OVN's
 // databases. standalone is both in one. dhcp replaces the CNI dhcp plugin's daemon. services keeps EndpointSlices.
-// install copies the CNI plugin to its place. preflight, status, trace, adopted and release are for people,
-// also as "kubectl ovn-dhcp".
+// install copies the CNI plugin to its place, and crd installs the CRD of NetworkGrant. preflight, status, trace,
+// adopted and release are for people, also as "kubectl ovn-dhcp".
 package main
 
 import (
@@ -32,6 +32,7 @@ func daemons() []*cobra.Command {
 		daemon("dhcp", "Run a daemon for the CNI dhcp plugin, for networks of other plugins", runDHCP),
 		daemon("controller", "Run the controller, which syncs OVN's northbound database with the pods", runController),
 		daemon("services", "Run the writer of EndpointSlices, for Services on DHCP networks", runServices),
+		daemon("crd", "Install the CRD of NetworkGrant, for controllers that may not", runCRD),
 		daemon("install", "Install the CNI plugin on this node", runInstall),
 		daemon("standalone", "Run the node daemon and the controller without Kubernetes", runStandalone),
 	}

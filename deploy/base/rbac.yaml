@@ -90,7 +90,7 @@ rules:
 - apiGroups: [""]
   resources: [events]
   verbs: [create, patch]
-# NetworkGrants and their CRD. No manifest has that, so that removing the installation deletes no grant.
+# NetworkGrants, and whether the cluster has them.
 - apiGroups: [ovn-dhcp-ipam.io]
   resources: [networkgrants]
   verbs: [list, watch]
@@ -100,7 +100,27 @@ rules:
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]
   resourceNames: [networkgrants.ovn-dhcp-ipam.io]
-  verbs: [list, watch, get, create, patch]
+  verbs: [list, watch]
+---
+# No manifest has the CRD of NetworkGrant, so that removing the installation deletes no grant. Whoever may write it can
+# change all grants, so the controllers of the form interconnect, which run on all nodes, don't get this role.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: ovn-dhcp-ipam-crd
+rules:
+- apiGroups: [apiextensions.k8s.io]
+  resources: [customresourcedefinitions]
+  resourceNames: [networkgrants.ovn-dhcp-ipam.io]
+  verbs: [get, create, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: ovn-dhcp-ipam-crd
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ovn-dhcp-ipam-crd}
+subjects:
+- {kind: ServiceAccount, name: ovn-dhcp-ipam-controller, namespace: ovn-dhcp-ipam}
 ---
 # What a controller needs beside that to make NetworkAttachmentDefinitions of networks, so not
 # with --networks=false.

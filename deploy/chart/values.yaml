@@ -151,3 +151,10 @@ services:
   # tolerations:
   # The pods' affinity. If you don't set it, control plane nodes are preferred.
   # affinity:
+
+# These values place the pod that installs the CRD of NetworkGrant with `interconnect`. It has the controller's resources.
+crdInstaller:
+  # Node labels that are required in addition to `kubernetes.io/os: linux`. Control plane nodes are preferred.
+  nodeSelector: {}
+  # Tolerations in addition to that of the control plane's taint.
+  tolerations: []

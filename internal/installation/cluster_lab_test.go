@@ -17,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/deploy/crds"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -123,6 +124,9 @@ func TestOnlyOurCRDsAreReplaced(t *testing.T) {
 				crd.SetAnnotations(map[string]string{digestAnnotation: versionsDigest(crd)})
 			}, true},
 			{"another's, applied over ours", otherVersion, false},
+			{"from a later controller", func(crd *unstructured.Unstructured) {
+				crd.SetAnnotations(map[string]string{digestAnnotation: versionsDigest(crd), "ovn-dhcp-ipam/revision": "1000"})
+			}, false},
 			{"another's", func(crd *unstructured.Unstructured) { crd.SetAnnotations(nil) }, false},
 		} {
 			before, err := api.Get(t.Context(), ours.GetName(), metav1.GetOptions{})
@@ -147,17 +151,22 @@ func TestOnlyOurCRDsAreReplaced(t *testing.T) {
 func TestCRDWithUnknownCELFunction(t *testing.T) {
 	plane := kube.New(t, kube.Options{})
 	c := newCluster(t, plane)
-	hasRules := func() bool {
-		crd, err := plane.Dynamic.Resource(crdResource).Get(t.Context(), "networkgrants.ovn-dhcp-ipam.io", metav1.GetOptions{})
+	network, err := crds.Files.ReadFile("k8s.ovn.org_clusteruserdefinednetworks.yaml")
+	must(t, err)
+	install := func(manifest string) (spec string) {
+		crd := &unstructured.Unstructured{}
+		must(t, yaml.Unmarshal([]byte(manifest), crd))
+		must(t, c.ensureCRD(t.Context(), crd))
+		stored, err := plane.Dynamic.Resource(crdResource).Get(t.Context(), crd.GetName(), metav1.GetOptions{})
 		must(t, err)
-		return strings.Contains(fmt.Sprint(crd.Object["spec"]), "x-kubernetes-validations")
+		return fmt.Sprint(stored.Object["spec"])
 	}
-	must(t, c.ensureOptionalCRD(t.Context(), strings.ReplaceAll(crds.NetworkGrant, "isCIDR", "isUnknown")))
-	if hasRules() {
-		t.Error("the CRD has rules that the API server can't know")
-	}
-	must(t, c.EnsureGrantCRD(t.Context()))
-	if !hasRules() {
-		t.Error("the CRD lacks its rules, although the API server knows them")
+	for otherRule, manifest := range map[string]string{"adoption needs ranges": crds.NetworkGrant, "self == oldSelf": string(network)} {
+		if !strings.Contains(install(strings.ReplaceAll(manifest, "isCIDR(", "unknown.isCIDR(")), otherRule) {
+			t.Errorf("the CRD has lost the rule %q, which any API server knows", otherRule)
+		}
+		if !strings.Contains(install(manifest), "isCIDR(") {
+			t.Error("the CRD lacks its rules, although the API server knows them")
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -24,6 +25,10 @@ import (
 // digestAnnotation is on the CRDs that a controller has written, and has the digest of their versions. It no longer
 // matches once somebody else has applied a CRD of the same name.
 const digestAnnotation = "ovn-dhcp-ipam/versions-sha256"
+
+// revisionAnnotation has the length of manifestDigests in the version that has written a CRD. An older version leaves that
+// CRD alone, because the API server would drop the newer fields from all objects.
+const revisionAnnotation = "ovn-dhcp-ipam/revision"
 
 // manifestDigests are those of the CRDs in deploy/crds, in this and in earlier versions. A CRD that was applied from
 // such a file has no digestAnnotation. When a CRD changes, add its new digest and keep the old one.
@@ -57,7 +62,7 @@ func (c *Cluster) EnsureCRDs(ctx context.Context) error {
 		if err := yaml.Unmarshal(data, crd); err != nil {
 			return fmt.Errorf("CRD %s: %w", file.Name(), err)
 		}
-		err = c.retry(ctx, "install CRD "+crd.GetName(), func() error { return c.ensureCRD(ctx, crd.DeepCopy()) })
+		err = c.retry(ctx, "install CRD "+crd.GetName(), func() error { return c.ensureCRD(ctx, crd) })
 		if err != nil {
 			return err
 		}
@@ -65,9 +70,21 @@ func (c *Cluster) EnsureCRDs(ctx context.Context) error {
 	return nil
 }
 
-// ensureCRD writes by server-side apply, since RBAC can limit that to names, unlike a create request.
-func (c *Cluster) ensureCRD(ctx context.Context, want *unstructured.Unstructured) error {
-	want.SetAnnotations(map[string]string{digestAnnotation: versionsDigest(want)})
+// ensureCRD installs a CRD with as many of its rules as the API server accepts.
+func (c *Cluster) ensureCRD(ctx context.Context, crd *unstructured.Unstructured) error {
+	err := c.applyCRD(ctx, crd.DeepCopy())
+	if !apierrors.IsInvalid(err) {
+		return err
+	}
+	c.log.Warn("the API server rejects a CRD; installing it without its CEL rules about IP addresses", "name", crd.GetName(), "err", err)
+	reduced := crd.DeepCopy()
+	removeAddressRules(reduced.Object)
+	return c.applyCRD(ctx, reduced)
+}
+
+// applyCRD writes by server-side apply, since RBAC can limit that to names, unlike a create request.
+func (c *Cluster) applyCRD(ctx context.Context, want *unstructured.Unstructured) error {
+	want.SetAnnotations(map[string]string{digestAnnotation: versionsDigest(want), revisionAnnotation: strconv.Itoa(len(manifestDigests))})
 	api := c.dynamic.Resource(crdResource)
 	options := metav1.ApplyOptions{FieldManager: "ovn-dhcp-ipam"}
 	found, err := api.Get(ctx, want.GetName(), metav1.GetOptions{})
@@ -78,6 +95,9 @@ func (c *Cluster) ensureCRD(ctx context.Context, want *unstructured.Unstructured
 		return err
 	case !isOurCRD(found):
 		c.log.Info("a CRD is not ours, and stays as it is", "name", want.GetName())
+		return nil
+	case isNewerCRD(found):
+		c.log.Info("a CRD is from a newer version, and stays as it is", "name", want.GetName())
 		return nil
 	case found.GetAnnotations()[digestAnnotation] == versionsDigest(want) && versionsDigest(found) == versionsDigest(want):
 		return c.awaitEstablished(ctx, want.GetName())
@@ -113,6 +133,11 @@ func (c *Cluster) awaitEstablished(ctx context.Context, name string) error {
 func isOurCRD(crd *unstructured.Unstructured) bool {
 	digest := versionsDigest(crd)
 	return digest == crd.GetAnnotations()[digestAnnotation] || slices.Contains(manifestDigests, digest)
+}
+
+func isNewerCRD(crd *unstructured.Unstructured) bool {
+	revision, err := strconv.Atoi(crd.GetAnnotations()[revisionAnnotation])
+	return err == nil && revision > len(manifestDigests)
 }
 
 func versionsDigest(crd *unstructured.Unstructured) string {

@@ -4,53 +4,51 @@
 package installation
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/deploy/crds"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
-// EnsureGrantCRD is like EnsureCRDs for the CRD of NetworkGrant. If the API server rejects it, as it does with the rights
-// of an older version, the controller runs without it.
+// EnsureGrantCRD is like EnsureCRDs for the CRD of NetworkGrant, but returns an error if the API server rejects it.
 func (c *Cluster) EnsureGrantCRD(ctx context.Context) error {
-	return c.ensureOptionalCRD(ctx, crds.NetworkGrant)
-}
-
-func (c *Cluster) ensureOptionalCRD(ctx context.Context, manifest string) error {
 	crd := &unstructured.Unstructured{}
-	if err := yaml.Unmarshal([]byte(manifest), crd); err != nil {
+	if err := yaml.Unmarshal([]byte(crds.NetworkGrant), crd); err != nil {
 		return fmt.Errorf("read a CRD: %w", err)
 	}
-	return c.retry(ctx, "install CRD "+crd.GetName(), func() error {
-		err := c.ensureCRD(ctx, crd.DeepCopy())
-		if apierrors.IsInvalid(err) {
-			// Kubernetes 1.30 lacks CEL's functions for IP addresses. The controller makes the same checks.
-			c.log.Warn("the API server rejects a CRD; installing it without its CEL rules", "name", crd.GetName(), "err", err)
-			removeCELRules(crd.Object)
-			err = c.ensureCRD(ctx, crd.DeepCopy())
-		}
+	var rejection error
+	err := c.retry(ctx, "install CRD "+crd.GetName(), func() error {
+		err := c.ensureCRD(ctx, crd)
 		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
-			c.log.Warn("can't install a CRD; apply it from deploy/crds to use its kind", "name", crd.GetName(), "err", err)
+			rejection = fmt.Errorf("install CRD %s: %w", crd.GetName(), err)
 			return nil
 		}
 		return err
 	})
+	return cmp.Or(err, rejection)
 }
 
-func removeCELRules(value any) {
-	switch value := value.(type) {
-	case map[string]any:
-		delete(value, "x-kubernetes-validations")
-		for _, field := range value {
-			removeCELRules(field)
-		}
-	case []any:
-		for _, element := range value {
-			removeCELRules(element)
-		}
+// grantCRDRetry is the time between two tries without the right to install the CRD.
+const grantCRDRetry = 30 * time.Second
+
+// TryGrantCRD is EnsureGrantCRD for a controller, which also runs without the CRD, as with the rights of an older version.
+// While it lacks the right, it keeps trying in the background until ctx ends.
+func (c *Cluster) TryGrantCRD(ctx context.Context) {
+	err := c.EnsureGrantCRD(ctx)
+	if err == nil || ctx.Err() != nil {
+		return
 	}
+	c.log.Warn("can't install the CRD of NetworkGrant; to use grants, add the rights in deploy/base/rbac.yaml", "err", err)
+	go func() {
+		for apierrors.IsForbidden(err) && backoff.Sleep(ctx, grantCRDRetry) == nil {
+			err = c.EnsureGrantCRD(ctx)
+		}
+	}()
 }

@@ -42,7 +42,9 @@ func TestUpgradeUnderTraffic(t *testing.T) {
 	})
 	t.Run("interconnect", func(t *testing.T) {
 		useZones(t)
+		shell(t, "kubectl delete --ignore-not-found crd networkgrants.ovn-dhcp-ipam.io")
 		upgradeUnderTraffic(t, released, "form=interconnect", "network-beside-ovn-kubernetes.yaml")
+		shell(t, "kubectl get networkgrants")
 	})
 }
 

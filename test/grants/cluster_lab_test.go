@@ -29,6 +29,10 @@ func TestMain(m *testing.M) { lab.Main(m) }
 const (
 	deploy    = "../../deploy/"
 	namespace = "ovn-dhcp-ipam"
+
+	controllerUser = "system:serviceaccount:" + namespace + ":ovn-dhcp-ipam-controller"
+	installerUser  = "system:serviceaccount:" + namespace + ":ovn-dhcp-ipam-crd"
+	grantCRD       = "crd/networkgrants.ovn-dhcp-ipam.io"
 )
 
 // cluster is a control plane with the NAD default/lan.
@@ -86,32 +90,34 @@ func (c *cluster) await(command, want string) {
 	})
 }
 
-// client returns a client with the controller's account.
-func (c *cluster) client() *source.Client {
-	kubeconfig, err := c.Kubeconfig("system:serviceaccount:" + namespace + ":ovn-dhcp-ipam-controller")
+func (c *cluster) client(user string) *source.Client {
+	kubeconfig, err := c.Kubeconfig(user)
 	c.must(err)
 	client, err := source.New(source.Config{Kubeconfig: kubeconfig, Component: "test", Log: c.log})
 	c.must(err)
 	return client
 }
 
-// install installs or upgrades the chart, and has the controller's account create the CRD.
+// install installs or upgrades the chart, and has the form's account create the CRD.
 func (c *cluster) install(form installation.Form) {
 	c.run("helm upgrade --install ipam " + deploy + "chart --create-namespace -n " + namespace + " --set form=" + string(form))
-	c.await("kubectl auth can-i create crd/networkgrants.ovn-dhcp-ipam.io --as system:serviceaccount:"+namespace+":ovn-dhcp-ipam-controller", "yes")
-	c.ensureCRD()
+	user := controllerUser
+	if form == installation.Interconnect {
+		user = installerUser
+	}
+	poll.Eventually(c.t, func() error { return c.installationAs(user).EnsureGrantCRD(c.t.Context()) })
 	c.await("kubectl get networkgrants", "")
 }
 
-func (c *cluster) ensureCRD() {
-	installed, err := installation.NewCluster(c.client().RESTConfig(), namespace, c.log)
+func (c *cluster) installationAs(user string) *installation.Cluster {
+	installed, err := installation.NewCluster(c.client(user).RESTConfig(), namespace, c.log)
 	c.must(err)
-	c.must(installed.EnsureGrantCRD(c.t.Context()))
+	return installed
 }
 
 // config returns the configuration of a zone's controller, with the source that the command has.
 func (c *cluster) config(zone string) controller.Config {
-	objects := c.client().NewSource(zone).WithAdoptionsIn(namespace).WithGrants()
+	objects := c.client(controllerUser).NewSource(zone).WithAdoptionsIn(namespace).WithGrants()
 	return controller.Config{Source: objects, Database: &nbdb.Fake{}, Zone: zone, PluginType: installation.BesidePluginType, Log: c.log}
 }
 

@@ -6,6 +6,7 @@
 package grants
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -24,17 +25,22 @@ import (
 func TestUpgradeAndRemoval(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	c.run("kubectl create clusterrole old --verb=list,watch --resource=pods,nodes,namespaces,network-attachment-definitions")
-	c.run("kubectl create clusterrolebinding old --clusterrole=old --serviceaccount=" + namespace + ":ovn-dhcp-ipam-controller")
-	c.ensureCRD()
+	c.allowController("old", "pods,nodes,namespaces,network-attachment-definitions")
+	c.installationAs(controllerUser).TryGrantCRD(t.Context())
 	cfg := c.config("")
 	stop := c.start(cfg)
 	poll.Eventually(t, poll.True("the network's rows", func() bool { return len(cfg.Database.Keys()) > 0 }))
 	stop()
 
-	for _, form := range []installation.Form{installation.Interconnect, installation.InPlace} {
-		c.run("kubectl delete --ignore-not-found crd networkgrants.ovn-dhcp-ipam.io")
-		c.install(form)
+	c.run("helm install ipam " + deploy + "chart --create-namespace -n " + namespace)
+	c.await("kubectl get networkgrants", "") // The controller has kept trying.
+
+	c.run("kubectl delete " + grantCRD)
+	c.install(installation.Interconnect)
+	for _, verb := range []string{"create", "patch", "update"} {
+		if _, err := c.output("kubectl auth can-i " + verb + " " + grantCRD + " --as " + controllerUser); !strings.HasSuffix(fmt.Sprint(err), "no\n") {
+			t.Errorf("may a zone's controller %s the CRD? Got the error %v, want the answer no", verb, err)
+		}
 	}
 	c.must(c.Apply(t.Context(), c.grant("kept")))
 	c.run("helm uninstall ipam -n " + namespace)

@@ -104,6 +104,11 @@ func TestValuesTakeEffect(t *testing.T) {
 		`--set services.enabled=true --set-json staticRanges=[{"namespaces":["a"],"network":"lan","range":"192.0.2.9","subnet":"192.0.2.0/24"}]`: {
 			{services, "..args[-1]", `--static-ranges=[{"namespaces":["a"],"network":"lan","range":"192.0.2.9","subnet":"192.0.2.0/24"}]`},
 		},
+		"-f chart/values-openshift.yaml --set crdInstaller.nodeSelector.role=infra,crdInstaller.tolerations[0].key=infra": {
+			{"Deployment ovn-dhcp-ipam/ovn-dhcp-ipam-crd", "..nodeSelector.role", "infra"},
+			{"Deployment ovn-dhcp-ipam/ovn-dhcp-ipam-crd", "..tolerations[1].key", "infra"},
+			{"Role ovn-dhcp-ipam/ovn-dhcp-ipam-crd-scc", "..resourceNames[*]", "nonroot-v2"},
+		},
 		"--set paths.ovsRun=/run/ovs/": {
 			{node, "..containers[0].args[-1]", "--ovs-db=unix:/var/run/ovs/db.sock"},
 			{node, `..volumes[?(@.name=="ovs")]`, ""},

@@ -2,6 +2,7 @@
 {{- $constraints := dict "ovn-dhcp-ipam-node" "privileged" }}
 {{- if eq (include "ovn-dhcp-ipam.form" .) "interconnect" }}
 {{- $_ := set $constraints "ovn-dhcp-ipam-controller" "privileged" }}
+{{- $_ := set $constraints "ovn-dhcp-ipam-crd" "nonroot-v2" }}
 {{- else if ne (include "ovn-dhcp-ipam.form" .) "dhcp" }}
 {{- $_ := set $constraints "ovn-dhcp-ipam-controller" "nonroot-v2" }}
 {{- end }}

@@ -5,6 +5,7 @@ kind: Kustomization
 resources:
 - ../beside-ovn-kubernetes
 - controller.yaml
+- crd-installer.yaml
 patches:
 - target: {kind: DaemonSet, name: ovn-dhcp-ipam-node}
   patch: |-
@@ -25,3 +26,6 @@ patches:
   patch: |-
     - {op: test, path: /spec/variables/0/name, value: everywhere}
     - {op: replace, path: /spec/variables/0/expression, value: '[]'}
+- target: {kind: ClusterRoleBinding, name: ovn-dhcp-ipam-crd}
+  patch: |-
+    - {op: replace, path: /subjects/0/name, value: ovn-dhcp-ipam-crd}

@@ -73,8 +73,8 @@ var createCRDs = use{"create the CRDs", func(ctx context.Context, w *rightsWorld
 	return cluster.EnsureCRDs(ctx)
 }}
 
-// serveGrant needs all rights on NetworkGrants and their CRD.
-var serveGrant = use{"install the CRD of grants, follow one, and write its status", func(ctx context.Context, w *rightsWorld, c *Client) error {
+// createGrantCRD deletes the CRD first, so its role has to follow that of serveGrant in the manifest.
+var createGrantCRD = use{"install the CRD of grants", func(ctx context.Context, w *rightsWorld, c *Client) error {
 	resource := v1alpha1.NetworkGrantResource()
 	err := poll.Wait(ctx, poll.True("the CRD's deletion", func() bool {
 		return apierrors.IsNotFound(w.cluster.Dynamic.Resource(definitionResource).Delete(ctx, resource.GroupResource().String(), metav1.DeleteOptions{}))
@@ -83,9 +83,11 @@ var serveGrant = use{"install the CRD of grants, follow one, and write its statu
 	if err := errors.Join(err, clusterErr); err != nil {
 		return err
 	}
-	if err := cluster.EnsureGrantCRD(ctx); err != nil {
-		return err
-	}
+	return cluster.EnsureGrantCRD(ctx)
+}}
+
+var serveGrant = use{"follow a grant, and write its status", func(ctx context.Context, w *rightsWorld, c *Client) error {
+	resource := v1alpha1.NetworkGrantResource()
 	return w.follow(ctx, c.NewSource("").WithGrants(), func(ctx context.Context, s *Source, name string) error {
 		spec := map[string]any{"network": map[string]any{"name": "lan"}, "namespaces": []any{"a"}, "privileges": map[string]any{"stations": int64(1)}}
 		grant := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}

@@ -70,6 +70,9 @@ func TestRights(t *testing.T) {
 			if strings.Contains(r.resource+r.name, "networkgrants") {
 				use, known = serveGrant, true
 			}
+			if role.Name == "ovn-dhcp-ipam-crd" {
+				use = createGrantCRD
+			}
 			if !known {
 				t.Errorf("%s: nothing is known that needs the right to %s", role.Name, r)
 				continue

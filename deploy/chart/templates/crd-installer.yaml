@@ -1,0 +1,54 @@
+{{- if eq (include "ovn-dhcp-ipam.form" .) "interconnect" }}
+{{- $installer := .Values.crdInstaller | default dict }}
+# One pod installs the CRD of NetworkGrant, so that the controllers on all nodes don't need the right to change it.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: ovn-dhcp-ipam-crd
+  namespace: {{ quote .Release.Namespace }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: ovn-dhcp-ipam-crd
+  namespace: {{ quote .Release.Namespace }}
+spec:
+  selector:
+    matchLabels: {app.kubernetes.io/name: ovn-dhcp-ipam-crd}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: ovn-dhcp-ipam-crd}
+    spec:
+      serviceAccountName: ovn-dhcp-ipam-crd
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      nodeSelector: {{ include "ovn-dhcp-ipam.nodeSelector" $installer.nodeSelector }}
+      tolerations:
+      - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+      {{- with $installer.tolerations }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+      affinity:
+        nodeAffinity:
+          # Whoever controls its node gets its rights.
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            preference:
+              matchExpressions: [{key: node-role.kubernetes.io/control-plane, operator: Exists}]
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+      - name: crd
+        {{- include "ovn-dhcp-ipam.container" (list . .Values.controller.resources) | nindent 8 }}
+        args:
+        - crd
+        - --metrics-bind-address=:9410
+        securityContext:
+          readOnlyRootFilesystem: true
+          allowPrivilegeEscalation: false
+          capabilities: {drop: [ALL]}
+{{- end }}
