@@ -97,16 +97,22 @@ func (w kubeWorld) applyImportExample() importExample {
 	w.apply(example.network)
 	w.applyGrant(example.grant)
 	w.apply(example.policy)
-	w.lan = site.Network{Namespace: "default", Name: "servers"}
+	w.joinClusterNetwork("servers")
+	return example
+}
+
+// joinClusterNetwork waits for the NAD of a ClusterUserDefinedNetwork, and makes it the world's network.
+func (w kubeWorld) joinClusterNetwork(name string) {
+	w.t.Helper()
+	w.lan = site.Network{Namespace: "default", Name: name}
 	w.eventually(func() string {
-		nad, err := w.nads().Get(w.t.Context(), "servers", metav1.GetOptions{})
+		nad, err := w.nads().Get(w.t.Context(), name, metav1.GetOptions{})
 		if err != nil {
 			return err.Error()
 		}
 		w.must(yaml.Unmarshal([]byte(nad.Object["spec"].(map[string]any)["config"].(string)), &w.lan.Config))
 		return ""
 	})
-	return example
 }
 
 // machineOf returns the machine for the manifest of a VirtualMachine with one NIC.

@@ -36,6 +36,7 @@ var optOuts = map[string]optOut{
 	"TestFrozenLeader":                {installation.Beside, "the controllers of zones elect no leader"},
 	"TestClusterUserDefinedNetwork":   {installation.InPlace, needsOurNADs},
 	"TestNodeReadsFewPods":            {installation.InPlace, "it counts the search for OVN-Kubernetes in a cluster that doesn't have it"},
+	"TestGrantChangesLoseNoPing":      {installation.InPlace, needsOurNADs},
 	"TestImportExample":               {installation.InPlace, needsOurNADs},
 }
 

@@ -24,6 +24,7 @@ import (
 var apiVersions = map[string]string{
 	"Lease":              "coordination.k8s.io/v1",
 	"MultiNetworkPolicy": "k8s.cni.cncf.io/v1beta1",
+	"NetworkGrant":       "ovn-dhcp-ipam.io/v1alpha1",
 	"NetworkQoS":         "k8s.ovn.org/v1alpha1",
 	"Node":               "v1",
 }

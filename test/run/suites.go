@@ -114,6 +114,7 @@ var (
 		"TestFirewallAsGateway":                  kube,
 		"TestSharedPool":                         kube,
 		"TestFrozenLeader":                       kube,
+		"TestGrantChangesLoseNoPing":             kube,
 		"TestGrantGuides":                        kube,
 		"TestImportExample":                      kube,
 		"TestIPv6Only":                           kube,
@@ -183,6 +184,8 @@ var longTests = map[string][]string{
 		"TestLifecycle/narrowed_ranges",
 		"TestLifecycle/node_restart",
 		"TestLifecycle/removed_ranges",
+		// TestImportExample applies and changes a grant, and the controller's tests have the rules.
+		"TestGrantChangesLoseNoPing",
 		// TestBridgeComparison plays a few of these seeds.
 		"TestBridgeComparisonOfManySeeds",
 		// TestLeasesForOthersByRole remains, and TestRoleRules has the node's rules for each role.
