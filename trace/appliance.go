@@ -25,11 +25,7 @@ type Forwarded struct {
 
 // droppedForwarding is the finding about packets that an attachment may not forward.
 func (a *attachment) droppedForwarding(dropped *Forwarded, port *Port) Finding {
-	var network string
-	if a.conf != nil {
-		network = a.conf.Name
-	}
-	remedy := selection.RoutingAdvice(network, a.Namespace, dropped.Source, a.entry.AllAddrs()) + " (docs/guides/appliances.md)"
+	remedy := selection.RoutingAdvice(a.networkName(), a.Namespace, dropped.Source, a.entry.AllAddrs()) + " (docs/guides/appliances.md)"
 	if dropped.Source.IsValid() {
 		return warning(remedy, "it sent packets from %s at %s, which port security drops; %s", dropped.Source, localTime(dropped.Time), a.allowedSources(port))
 	}

@@ -68,11 +68,11 @@ func (n *stateTransition) reportForeignMAC(mac net.HardwareAddr) {
 	if isVRRPMAC(mac) {
 		n.addRateLimitedWarning(ReasonVirtualMAC, fmt.Sprintf("port security drops the frames from %s, a virtual MAC address of VRRP: "+
 			"remove use_vmac, use_vmac_addr and vmac_xmit_base from keepalived.conf, so that keepalived uses the interface's own MAC address; "+
-			`or have a cluster administrator add {virtualMACs: ["%[1]s"]} to the privileges of a NetworkGrant, and ask for that and for a virtual IP with `+
+			"or have a cluster administrator grant it, and ask for it and for a virtual IP with "+
 			"the annotations ovn-dhcp-ipam/appliance and ovn-dhcp-ipam/virtual-ips (docs/guides/appliances.md)", mac))
 		return
 	}
 	n.addRateLimitedWarning(ReasonForeignMAC, fmt.Sprintf("guest sends frames from MAC address %s, which is not its own: port security drops them; "+
-		"for nested VMs or containers that use DHCP, a cluster administrator can add {stations: 8} to the privileges of a NetworkGrant, and the VM asks for that with "+
+		"for nested VMs or containers that use DHCP, a cluster administrator can grant stations, and the VM asks for them with "+
 		"the annotation ovn-dhcp-ipam/appliance; this needs a localnet network and no SR-IOV (docs/guides/appliances.md)", mac))
 }

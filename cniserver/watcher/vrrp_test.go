@@ -57,7 +57,7 @@ func TestVirtualMAC(t *testing.T) {
 
 func TestARPWithVirtualMACInside(t *testing.T) {
 	granted, other := net.HardwareAddr{0, 0, 0x5e, 0, 1, 51}, net.HardwareAddr{0, 0, 0x5e, 0, 1, 52}
-	for want, sender := range map[string]net.HardwareAddr{"OVN before 26.03": granted, `virtualMACs: ["00:00:5e:00:01:34"]`: other} {
+	for want, sender := range map[string]net.HardwareAddr{"OVN before 26.03": granted, "drops the frames from 00:00:5e:00:01:34": other} {
 		reply := slices.Concat([]byte{0, 1, 8, 0, 6, 4, 0, 2}, sender, []byte{192, 0, 2, 30}, make([]byte, 10))
 		l := frameInterpreter{mac: guestMAC(), further: []net.HardwareAddr{granted}}
 		_, effects := NewState(start()).Next(start(), l.interpretFrame(start(), etherFrame(guestMAC(), unix.ETH_P_ARP, reply), false))

@@ -127,6 +127,7 @@ var (
 		"TestChainedPlugins":                     kube,
 		"TestPodReplacedDuringAdd":               kube,
 		"TestPolicyLogging":                      kube,
+		"TestProposedGrants":                     kube,
 		"TestRebootWithoutAPI":                   kube,
 		"TestRebuiltClusterKeepsMACs":            kube,
 		"TestSelectionThroughMultus":             kube,
@@ -186,6 +187,7 @@ var longTests = map[string][]string{
 		"TestLifecycle/removed_ranges",
 		// TestImportExample applies and changes a grant, and the controller's tests have the rules.
 		"TestGrantChangesLoseNoPing",
+		"TestProposedGrants",
 		// TestBridgeComparison plays a few of these seeds.
 		"TestBridgeComparisonOfManySeeds",
 		// TestLeasesForOthersByRole remains, and TestRoleRules has the node's rules for each role.

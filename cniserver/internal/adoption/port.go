@@ -429,10 +429,10 @@ func (p *Port) TakeOutcomes() []Outcome {
 }
 
 // Problems describes each address that the guest has recently used, and could not adopt.
-func (p *Port) Problems() (problems []string) {
+func (p *Port) Problems() (problems []Outcome) {
 	for _, c := range p.candidates {
 		if c.problem != "" {
-			problems = append(problems, c.problem)
+			problems = append(problems, Outcome{Addr: c.addr, Message: c.problem})
 		}
 	}
 	return problems

@@ -125,11 +125,11 @@ func TestAddressOfAnotherHostIsRetriedWhenUsed(t *testing.T) {
 	f.assertClaims("[] []")
 	f.assertOutcomes()
 	if len(f.Problems()) != 1 {
-		t.Errorf("problems %q", f.Problems())
+		t.Errorf("problems %v", f.Problems())
 	}
 	f.pass(forgetAfter)
 	if len(f.Problems()) != 0 {
-		t.Errorf("an unused address is still a problem: %q", f.Problems())
+		t.Errorf("an unused address is still a problem: %v", f.Problems())
 	}
 }
 

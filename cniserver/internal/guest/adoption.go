@@ -35,7 +35,7 @@ func (g *guestPorts) advanceAdoption(p *guestPort, now time.Time) (next time.Tim
 	}
 	for _, o := range append(ad.outcomes, ad.TakeOutcomes()...) {
 		if !o.Adopted {
-			p.planEvent(watcher.Event{Warning: true, Reason: podevent.AddressNotAdopted, Message: o.Message})
+			p.planEvent(watcher.Event{Warning: true, Reason: podevent.AddressNotAdopted, Message: o.Message + p.proposeAdoption(o.Addr)})
 			continue
 		}
 		p.planEvent(watcher.Event{Reason: podevent.AddressAdopted, Message: o.Message})
@@ -72,8 +72,9 @@ func (g *Tracker) AdoptionProblems(a state.Attachment) (problems []entryproblem.
 		if p.adoption == nil {
 			return
 		}
-		for _, message := range p.adoption.Problems() {
-			problems = append(problems, entryproblem.Problem{Reason: podevent.AddressNotAdopted, Message: message, Advisory: p.hasAddress()})
+		for _, o := range p.adoption.Problems() {
+			fact := podevent.Fact{Attachment: a.NADKey, Address: o.Addr}
+			problems = append(problems, entryproblem.Problem{Reason: podevent.AddressNotAdopted, Message: o.Message, Advisory: p.hasAddress(), Fact: fact})
 		}
 	})
 	return problems

@@ -83,7 +83,7 @@ func (s *staticRanges) grantRequest(network, namespace string, request *podnet.S
 		return nil, fmt.Errorf("%w; this may be the cause: %w", err, mistake)
 	}
 	if proposal, ok := s.lists.Get(network).Propose(network, namespace, request); ok {
-		return nil, fmt.Errorf("%w; after a review, this would allow it: %s", err, proposal)
+		return nil, fmt.Errorf("%w; %s", err, proposal.Advice())
 	}
 	return nil, err
 }

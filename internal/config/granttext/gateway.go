@@ -14,7 +14,7 @@ const GatewayNeeds = "to be the gateway, a workload needs the role Gateway and t
 // GatewayRemedy returns GatewayNeeds, followed by the proposal with a gateway.
 func (p Proposal) GatewayRemedy(gateway netip.Addr) string {
 	p.Gateways = []netip.Addr{gateway}
-	return fmt.Sprintf("%s; after a review, this would allow it: %s", GatewayNeeds, p)
+	return GatewayNeeds + "; " + p.Advice()
 }
 
 func (p Proposal) gatewayRanges() (ranges []string) {

@@ -17,23 +17,29 @@ import (
 // Proposal is the smallest grant that allows what a workload has tried.
 type Proposal struct {
 	Network, Namespace string
-	Addrs              []netip.Addr
+	// Addrs may have the zero Addr for an address that isn't known.
+	Addrs []netip.Addr
 	// Gateways are the addresses that the workload needs the role Gateway for. The zero Addr stands for an unknown one.
 	Gateways []netip.Addr
 	// Adoption opens the addresses to adoption.
 	Adoption bool
+	// AddressesPerNIC is how many addresses a NIC may adopt. Up to 1, it is left to the default.
+	AddressesPerNIC int
 	// Privileges may have the zero Prefix for a routed prefix that isn't known.
 	podnet.Privileges
 	// Subnets are the known subnets of the network.
 	Subnets []netip.Prefix
 }
 
+// Advice returns the proposal as the last clause of a message.
+func (p Proposal) Advice() string { return "after a review, this would allow it: " + p.String() }
+
 // String returns the NetworkGrant as one line of YAML. A value that isn't known is a word in capitals.
 func (p Proposal) String() string {
 	var ranges, subnets, prefixes []string
 	for _, span := range addrspan.Of(p.Addrs) {
 		subnet := p.subnet(func(subnet netip.Prefix) bool { return subnet.Contains(span.First) && subnet.Contains(span.Last) })
-		ranges = append(ranges, fmt.Sprintf("{addresses: %s, subnet: %s}", scalar(span.String()), subnet))
+		ranges = append(ranges, fmt.Sprintf("{addresses: %s, subnet: %s}", spanOr(span, "ADDRESS"), subnet))
 	}
 	for _, routed := range p.RoutedPrefixes {
 		subnets = append(subnets, p.subnet(func(subnet netip.Prefix) bool { return subnet.Addr().Is6() == routed.Addr().Is6() }))
@@ -78,6 +84,9 @@ func (p Proposal) adoption() []string {
 	if !p.Adoption {
 		return nil
 	}
+	if p.AddressesPerNIC > 1 {
+		return []string{fmt.Sprintf("adoption: {enabled: true, addressesPerNIC: %d}", p.AddressesPerNIC)}
+	}
 	return []string{"adoption: {enabled: true}"}
 }
 
@@ -87,6 +96,13 @@ func (p Proposal) subnet(fits func(netip.Prefix) bool) string {
 		return scalar(p.Subnets[i].String())
 	}
 	return "SUBNET"
+}
+
+func spanOr(span addrspan.Span, placeholder string) string {
+	if !span.First.IsValid() {
+		return placeholder
+	}
+	return scalar(span.String())
 }
 
 func prefixOr(p netip.Prefix, placeholder string) string {

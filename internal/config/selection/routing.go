@@ -8,7 +8,6 @@ import (
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // RoutingAdvice says what a pod in a namespace needs to forward the packets of an address. forwarded is the zero Addr if
@@ -18,13 +17,8 @@ func RoutingAdvice(network, namespace string, forwarded netip.Addr, own []netip.
 	if forwarded.Is6() {
 		bits = 64
 	}
-	proposal := granttext.Proposal{Network: network, Namespace: namespace}
+	proposal := granttext.Proposal{Network: network, Namespace: namespace, Subnets: granttext.SubnetsOf(own)}
 	proposal.RoutedPrefixes = []netip.Prefix{netip.PrefixFrom(forwarded, bits).Masked()}
-	for _, p := range own {
-		if p.Addr().IsGlobalUnicast() && !podnet.SubnetOf(p).IsSingleIP() {
-			proposal.Subnets = append(proposal.Subnets, podnet.SubnetOf(p))
-		}
-	}
 	return fmt.Sprintf(`to forward them, have a cluster administrator review and apply %s unless that is granted already, and restart the pod with the annotation %s: "true"`,
 		proposal, ApplianceAnnotation)
 }
