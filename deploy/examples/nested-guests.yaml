@@ -1,10 +1,16 @@
 # A virtual machine whose nested VMs or macvlan containers get leases of their own on the network "lan", and a policy that
 # admits them to a pod. See docs/guides/appliances.md.
 #
-# A cluster administrator grants that in the Helm values:
-#
-# staticRanges:
-# - {network: lan, stations: 3, namespaces: [default]}
+# A cluster administrator grants that.
+# For a ClusterUserDefinedNetwork, write "network: {clusterUserDefinedNetwork: lan}".
+apiVersion: ovn-dhcp-ipam.io/v1alpha1
+kind: NetworkGrant
+metadata: {name: hypervisor}
+spec:
+  network: {networkAttachmentDefinition: default/lan}
+  namespaces: [default]
+  privileges: {stations: 3}
+---
 apiVersion: kubevirt.io/v1
 kind: VirtualMachine
 metadata: {name: hypervisor, namespace: default}

@@ -2,15 +2,30 @@
 # See docs/guides/appliances.md.
 #
 # The branch's subnets are behind the router as "lan" sees it, and everything else is behind it as "branch" sees it.
-# A cluster administrator grants that in the Helm values, together with the branch's static addresses:
-#
-# staticRanges:
-# - {network: lan, routedPrefixes: [10.2.0.0/16], subnet: 10.1.192.0/24, namespaces: [default]}
-# - {network: lan, routedPrefixes: ["2001:db8:2::/48"], subnet: "2001:db8:1::/64", namespaces: [default]}
-# - {network: branch, routedPrefixes: [0.0.0.0/0], subnet: 10.2.0.0/24, namespaces: [default]}
-# - {network: branch, routedPrefixes: ["::/0"], subnet: "2001:db8:2::/64", namespaces: [default]}
-# - {network: branch, range: 10.2.0.1-10.2.0.49, subnet: 10.2.0.0/24, namespaces: [default]}
-# - {network: branch, range: "2001:db8:2::1-2001:db8:2::4f", subnet: "2001:db8:2::/64", namespaces: [default]}
+# A cluster administrator grants that, together with the branch's static addresses.
+# For a ClusterUserDefinedNetwork, write "network: {clusterUserDefinedNetwork: lan}".
+apiVersion: ovn-dhcp-ipam.io/v1alpha1
+kind: NetworkGrant
+metadata: {name: router-lan}
+spec:
+  network: {networkAttachmentDefinition: default/lan}
+  namespaces: [default]
+  subnets: [10.1.192.0/24, "2001:db8:1::/64"]
+  privileges:
+    routedPrefixes: [10.2.0.0/16, "2001:db8:2::/48"]
+---
+apiVersion: ovn-dhcp-ipam.io/v1alpha1
+kind: NetworkGrant
+metadata: {name: router-branch}
+spec:
+  network: {networkAttachmentDefinition: default/branch}
+  namespaces: [default]
+  ranges:
+  - {addresses: 10.2.0.1-10.2.0.49, subnet: 10.2.0.0/24}
+  - {addresses: "2001:db8:2::1-2001:db8:2::4f", subnet: "2001:db8:2::/64"}
+  privileges:
+    routedPrefixes: [0.0.0.0/0, "::/0"]
+---
 apiVersion: kubevirt.io/v1
 kind: VirtualMachine
 metadata: {name: router, namespace: default}

@@ -1,5 +1,5 @@
 # Two virtual machines that share an IPv4 and an IPv6 address by keepalived, and a policy that lets VRRP pass.
-# The network "lan" needs IPv6, and static ranges with these addresses: see docs/guides/virtual-ips.md.
+# The network "lan" needs IPv6, and a NetworkGrant with these addresses: see docs/guides/virtual-ips.md.
 #
 # Each guest gets this file on a disk. Copy it to /etc/keepalived.
 apiVersion: v1

@@ -1,12 +1,19 @@
 # Two virtual machines that share an IPv4 address and VRRP's virtual MAC address by keepalived, and a policy that lets
 # VRRP pass. See docs/guides/appliances.md.
 #
-# The last byte of the MAC address is virtual_router_id in hexadecimal. A cluster administrator grants both addresses in
-# the Helm values:
-#
-# staticRanges:
-# - {network: lan, range: 10.1.192.30, subnet: 10.1.192.0/24, virtualMACs: ["00:00:5e:00:01:33"], namespaces: [default]}
-#
+# The last byte of the MAC address is virtual_router_id in hexadecimal. A cluster administrator grants both addresses.
+# For a ClusterUserDefinedNetwork, write "network: {clusterUserDefinedNetwork: lan}".
+apiVersion: ovn-dhcp-ipam.io/v1alpha1
+kind: NetworkGrant
+metadata: {name: proxy}
+spec:
+  network: {networkAttachmentDefinition: default/lan}
+  namespaces: [default]
+  ranges:
+  - {addresses: 10.1.192.30, subnet: 10.1.192.0/24}
+  privileges:
+    virtualMACs: ["00:00:5e:00:01:33"]
+---
 # Each guest gets this file on a disk. Copy it to /etc/keepalived.
 apiVersion: v1
 kind: ConfigMap

@@ -34,7 +34,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// routerExample is deploy/examples/router.yaml. grants are the static ranges in its comment.
+// routerExample is deploy/examples/router.yaml.
 type routerExample struct {
 	grants, policy string
 	template       metav1.ObjectMeta
@@ -42,16 +42,9 @@ type routerExample struct {
 
 func readRouterExample(t *testing.T) (e routerExample) {
 	t.Helper()
-	data, err := os.ReadFile("../../deploy/examples/router.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	machine, policy, _ := strings.Cut(string(data), "\n---\n")
-	for line := range strings.Lines(machine) {
-		if item, ok := strings.CutPrefix(line, "# - "); ok {
-			e.grants += "- " + item
-		}
-	}
+	objects, grants := readExample(t, "router.yaml")
+	e.grants = grants
+	machine, policy, _ := strings.Cut(objects, "\n---\n")
 	var object struct {
 		Spec struct {
 			Template struct{ Metadata metav1.ObjectMeta }

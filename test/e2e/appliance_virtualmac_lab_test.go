@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
-	"strings"
 	"testing"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -29,21 +27,9 @@ var (
 	exampleVirtualMAC = net.HardwareAddr{0, 0, 0x5e, 0, 1, 0x33}
 )
 
-// virtualMACExample returns the text of deploy/examples/virtual-mac.yaml, and the static ranges in its comment. changes
-// are pairs of an old and a new text.
 func virtualMACExample(t *testing.T, changes ...string) (objects, ranges string) {
 	t.Helper()
-	data, err := os.ReadFile("../../deploy/examples/virtual-mac.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	objects = strings.NewReplacer(changes...).Replace(string(data))
-	for line := range strings.Lines(objects) {
-		if strings.HasPrefix(line, "# - ") {
-			ranges += line[2:]
-		}
-	}
-	return objects, ranges
+	return readExample(t, "virtual-mac.yaml", changes...)
 }
 
 // bootVirtualMACGroup is bootGroup for the objects of virtualMACExample.

@@ -101,7 +101,7 @@ func testVirtualMACWith(t *testing.T, settings map[string]any) {
 func testVirtualMACOverIPv6(t *testing.T) {
 	const routerMAC = "00:00:5e:00:02:01"
 	objects, ranges := virtualMACExample(t,
-		"range: 10.1.192.30, subnet: 10.1.192.0/24", `range: "2001:db8:1::30", subnet: "2001:db8:1::/64"`,
+		"addresses: 10.1.192.30, subnet: 10.1.192.0/24", `addresses: "2001:db8:1::30", subnet: "2001:db8:1::/64"`,
 		"10.1.192.30/32", "2001:db8:1::30/128", "10.1.192.30", "2001:db8:1::30", "5e:00:01:33", "5e:00:02:33", "224.0.0.18/32", `"ff02::12/128"`,
 		"- from: # the clients\n", "- from:\n    - ipBlock: {cidr: \"fe80::/64\"}\n    - ipBlock: {cidr: \"2001:db8:1::1/128\"}\n")
 	ranges += `- {network: lan, range: "2001:db8:1::31", subnet: "2001:db8:1::/64", virtualMACs: ["` + routerMAC + `"], namespaces: [default]}`

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -38,16 +37,9 @@ type nestedGuestsExample struct {
 
 func readNestedGuestsExample(t *testing.T) (e nestedGuestsExample) {
 	t.Helper()
-	data, err := os.ReadFile("../../deploy/examples/nested-guests.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	machine, policy, _ := strings.Cut(string(data), "---\n")
-	for line := range strings.Lines(machine) {
-		if strings.HasPrefix(line, "# - ") {
-			e.grants += strings.TrimPrefix(line, "# ")
-		}
-	}
+	objects, grants := readExample(t, "nested-guests.yaml")
+	e.grants = grants
+	machine, policy, _ := strings.Cut(objects, "\n---\n")
 	var parsed struct {
 		Spec struct {
 			Template struct{ Metadata metav1.ObjectMeta }
