@@ -57,8 +57,9 @@ type NetworkGrantSpec struct {
 	// +listType=set
 	Namespaces []string `json:"namespaces,omitempty"`
 
-	// NamespaceSelector selects the namespaces by their labels instead. The empty selector selects all. Use only labels that
-	// tenants can't set.
+	// NamespaceSelector selects the namespaces by their labels instead. Use only labels that tenants can't set. It must not
+	// be empty, because the API server makes an empty one of a label without a value.
+	// +kubebuilder:validation:XValidation:rule="has(self.matchLabels) && size(self.matchLabels) > 0 || has(self.matchExpressions) && size(self.matchExpressions) > 0",message="must not be empty; for all namespaces, use matchExpressions: [{key: kubernetes.io/metadata.name, operator: Exists}]"
 	NamespaceSelector *metav1.LabelSelector `json:"namespaceSelector,omitempty"`
 
 	// Ranges are the addresses that workloads may ask for as static addresses and virtual IPs. Keep them out of the DHCP
@@ -95,8 +96,7 @@ type NetworkReference struct {
 	// +kubebuilder:validation:Pattern=`^[a-z0-9.-]+$`
 	ClusterUserDefinedNetwork string `json:"clusterUserDefinedNetwork,omitempty"`
 
-	// Name is the name in the spec.config of the network's NetworkAttachmentDefinitions. If you set only this, the grant
-	// depends on no particular one of them.
+	// Name is the name in the spec.config of the network's NetworkAttachmentDefinitions.
 	// +kubebuilder:validation:MaxLength=317
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9][A-Za-z0-9_.-]*$`
 	Name string `json:"name,omitempty"`
@@ -109,8 +109,10 @@ type NetworkReference struct {
 type Subnet string
 
 // AddressRange is a range of addresses with their settings.
+// ---
+// The rules avoid containsCIDR, which is wrong before Kubernetes 1.32.4.
 //
-// +kubebuilder:validation:XValidation:rule="!isCIDR(self.subnet) || (isCIDR(self.addresses) ? cidr(self.subnet).containsCIDR(self.addresses) : !isIP(self.addresses.find('^[^-]*')) || !isIP(self.addresses.find('[^-]*$')) || cidr(self.subnet).containsIP(self.addresses.find('^[^-]*')) && cidr(self.subnet).containsIP(self.addresses.find('[^-]*$')))",messageExpression="'%s must contain the range %s'.format([self.subnet, self.addresses])",fieldPath=".subnet"
+// +kubebuilder:validation:XValidation:rule="!isCIDR(self.subnet) || (isCIDR(self.addresses) ? cidr(self.subnet).containsIP(self.addresses.find('^[^/]*')) && cidr(self.subnet).prefixLength() <= cidr(self.addresses).prefixLength() : !isIP(self.addresses.find('^[^-]*')) || !isIP(self.addresses.find('[^-]*$')) || cidr(self.subnet).containsIP(self.addresses.find('^[^-]*')) && cidr(self.subnet).containsIP(self.addresses.find('[^-]*$')))",messageExpression="'%s must contain the range %s'.format([self.subnet, self.addresses])",fieldPath=".subnet"
 // +kubebuilder:validation:XValidation:rule="!has(self.gateway) || !isCIDR(self.subnet) || isIP(self.gateway) && cidr(self.subnet).containsIP(self.gateway)",messageExpression="'%s must be an address in %s'.format([self.gateway, self.subnet])",fieldPath=".gateway"
 // +kubebuilder:validation:XValidation:rule="!self.subnet.contains(':') || !has(self.gateway) && !has(self.dns)",message="an IPv6 range can't have gateway or dns"
 type AddressRange struct {

@@ -101,8 +101,8 @@ spec:
                 type: object
               namespaceSelector:
                 description: |-
-                  NamespaceSelector selects the namespaces by their labels instead. The empty selector selects all. Use only labels that
-                  tenants can't set.
+                  NamespaceSelector selects the namespaces by their labels instead. Use only labels that tenants can't set. It must not
+                  be empty, because the API server makes an empty one of a label without a value.
                 properties:
                   matchExpressions:
                     description: matchExpressions is a list of label selector requirements.
@@ -147,6 +147,11 @@ spec:
                     type: object
                 type: object
                 x-kubernetes-map-type: atomic
+                x-kubernetes-validations:
+                - message: 'must not be empty; for all namespaces, use matchExpressions:
+                    [{key: kubernetes.io/metadata.name, operator: Exists}]'
+                  rule: has(self.matchLabels) && size(self.matchLabels) > 0 || has(self.matchExpressions)
+                    && size(self.matchExpressions) > 0
               namespaces:
                 description: Namespaces are the names of the namespaces that get the
                   grant. They need not exist yet.
@@ -167,9 +172,8 @@ spec:
                     pattern: ^[a-z0-9.-]+$
                     type: string
                   name:
-                    description: |-
-                      Name is the name in the spec.config of the network's NetworkAttachmentDefinitions. If you set only this, the grant
-                      depends on no particular one of them.
+                    description: Name is the name in the spec.config of the network's
+                      NetworkAttachmentDefinitions.
                     maxLength: 317
                     pattern: ^[A-Za-z0-9][A-Za-z0-9_.-]*$
                     type: string
@@ -308,7 +312,8 @@ spec:
                   - fieldPath: .subnet
                     messageExpression: '''%s must contain the range %s''.format([self.subnet,
                       self.addresses])'
-                    rule: '!isCIDR(self.subnet) || (isCIDR(self.addresses) ? cidr(self.subnet).containsCIDR(self.addresses)
+                    rule: '!isCIDR(self.subnet) || (isCIDR(self.addresses) ? cidr(self.subnet).containsIP(self.addresses.find(''^[^/]*''))
+                      && cidr(self.subnet).prefixLength() <= cidr(self.addresses).prefixLength()
                       : !isIP(self.addresses.find(''^[^-]*'')) || !isIP(self.addresses.find(''[^-]*$''))
                       || cidr(self.subnet).containsIP(self.addresses.find(''^[^-]*''))
                       && cidr(self.subnet).containsIP(self.addresses.find(''[^-]*$'')))'

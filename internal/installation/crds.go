@@ -41,7 +41,7 @@ var manifestDigests = []string{
 	"5dbf53bd67c37cf91a1a6aa23a3c90ff25bfd2b13f6500d181134d2d0152bc98", // userdefinednetworks.k8s.ovn.org
 	"d473b134a2ea9c2c30ad648df32cf6b0e1e0a25be615c8c04b566c601142fe40", // networkqoses.k8s.ovn.org
 	"6e5126caf22767bf41ae96b093d945993874ab35f36715e7cf569aaaf255b867", // networkqoses.k8s.ovn.org
-	"36c93e9469c6431c4145b1f9513dadb9aff40b85c32ef0b0a916b87e13607352", // networkgrants.ovn-dhcp-ipam.io
+	"c6b833e451d15d2fdf6e76d1001fba605628087e70b0f4bd60ae0cfffcfe5f3d", // networkgrants.ovn-dhcp-ipam.io
 }
 
 var crdResource = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}

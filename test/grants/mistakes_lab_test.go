@@ -49,6 +49,8 @@ var rejectedOnApply = []mistake{
 	{"[default]", `["*"]`, "spec.namespaces[0]"},
 	{"namespaces: [default]", "", "either namespaces or namespaceSelector"},
 	{"[default]", "[default]\n  namespaceSelector: {}", "either namespaces or namespaceSelector"},
+	{"namespaces: [default]", "namespaceSelector: {}", "must not be empty"},
+	{"namespaces: [default]", "namespaceSelector: {matchLabels: null}", "must not be empty"},
 	{"[default]", "[default, shop]", "exactly one name"},
 	{"default/lan", "lan", "must be NAMESPACE/NAME"},
 	{"default/lan", "default/lan, clusterUserDefinedNetwork: lan", "set either clusterUserDefinedNetwork"},

@@ -100,6 +100,9 @@ func namespaceSelector(spec v1alpha1.NetworkGrantSpec) (labels.Selector, error) 
 	if err != nil {
 		return nil, fmt.Errorf("spec.namespaceSelector: %w", err)
 	}
+	if selector.Empty() {
+		return nil, errors.New("spec.namespaceSelector: must not be empty; for all namespaces, use matchExpressions: [{key: kubernetes.io/metadata.name, operator: Exists}]")
+	}
 	return selector, nil
 }
 
