@@ -115,7 +115,8 @@ func (b *bench) applianceFault(derived map[string]nbdb.Rows) string {
 		}
 	}
 	for _, set := range b.db.All().AddressSets {
-		if set.Addresses.Has("192.0.3.0/24") {
+		listsForbiddenSources := set.ExternalIDs["k8s.ovn.org/name"] == "openPortUntracked"
+		if set.Addresses.Has("192.0.3.0/24") && !listsForbiddenSources {
 			return fmt.Sprintf("address set %s has a routed prefix", set.Name)
 		}
 	}

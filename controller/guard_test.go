@@ -108,6 +108,29 @@ func TestGuestStartChangesNoRule(t *testing.T) {
 	}
 }
 
+// TestReplyGuardFollowsOpenPort checks that under a policy too, only address sets follow a port that opens and closes.
+func TestReplyGuardFollowsOpenPort(t *testing.T) {
+	const deny = `{apiVersion: k8s.cni.cncf.io/v1beta1, kind: MultiNetworkPolicy, spec: {podSelector: {}},
+metadata: {namespace: ns, name: deny, annotations: {k8s.v1.cni.cncf.io/policy-for: net}}}`
+	startBench(t, func(b *bench) {
+		b.change(deny)
+		before := b.rules()
+		for _, step := range []struct{ address, state, untracked string }{
+			{"192.0.2.1/24", podnet.StateOpen, "192.0.2.0/32"},
+			{"192.0.2.2/24", podnet.StateOpen, "192.0.2.3/32"},
+			{"", podnet.StateLost, "0.0.0.0/0"},
+		} {
+			b.change(fixture.VM("p1", mac1, step.address, step.state))
+			if d := cmp.Diff(before, b.rules()); d != "" {
+				t.Errorf("%+v: rules (-before +now):\n%s", step, d)
+			}
+			if sets := (nbdb.Rows{AddressSets: b.db.All().AddressSets}).String(); !strings.Contains(sets, step.untracked) {
+				t.Errorf("%+v: no address set has that prefix:\n%s", step, sets)
+			}
+		}
+	}, fixture.NAD, fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateBound))
+}
+
 // TestSlots checks that each of many open ports has a slot with its own address alone, and that the stock shrinks again.
 func TestSlots(t *testing.T) {
 	startBench(t, func(b *bench) {

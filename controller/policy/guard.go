@@ -99,6 +99,7 @@ func (n Network) AskingPort(switchName, port string) []nbdb.ACL {
 	return []nbdb.ACL{
 		n.guard(switchName, port, "openPortAllow", priorityOwn, and(of, n.asking()), actionAllow),
 		n.guard(switchName, port, "openPortDeny", priorityOpen, of, actionDrop),
+		n.guard(switchName, port, "openPortUntracked", priorityUntracked, and(of, "ip4"), actionAllowStateless), // see ReplyGuard
 	}
 }
 

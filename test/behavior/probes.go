@@ -24,15 +24,12 @@ func (p *planner) probes(h Host) []Round {
 	return []Round{inbound[:1], inbound[1:], append(later, p.probesFromOutside(h.Partner())...)}
 }
 
-// probesWithoutLease has a guest send from its expired addresses. Under a policy it isn't asked, because OVN lets tracked
-// replies pass every ACL. docs/operations/security.md lists that risk.
+// probesWithoutLease has a guest send and reply from its expired addresses.
 func (p *planner) probesWithoutLease(h Host) (probes Round) {
 	outside := End{Outside, FirstNIC}
 	for _, end := range p.endsOf(h) {
 		probes = append(probes, Probe{Kind: Datagram, Path: Path{end, outside}, BlockedBy: LeaseExpiry})
-		if p.Policy == NoPolicy {
-			probes = append(probes, Probe{Kind: Datagram, Path: Path{outside, end}, BlockedBy: LeaseExpiry})
-		}
+		probes = append(probes, Probe{Kind: Datagram, Path: Path{outside, end}, BlockedBy: LeaseExpiry})
 	}
 	return probes
 }

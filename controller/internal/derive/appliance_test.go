@@ -23,6 +23,9 @@ func TestSummaryOfExtendedPort(t *testing.T) {
 			ExternalIDs:  map[string]string{PluginKey: DefaultPluginType},
 		}}}}
 		want := summarizeRows(key, out.Rows)
+		if want.open {
+			want.grantedSources = " 10.8.0.0/16"
+		}
 		further := []string{"00:00:5e:00:01:33 10.1.0.30", "02:00:00:00:00:02 " + anyAddress}
 		portExtension{addresses: []string{"unknown", "02:00:00:00:00:02"}, security: further}.addTo(&out, mac)
 		portExtension{sources: []netip.Prefix{netip.MustParsePrefix("10.8.0.0/16")}}.addTo(&out, mac)

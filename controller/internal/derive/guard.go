@@ -21,6 +21,7 @@ type spoofingGuards struct {
 	networks    *networks
 	ranges      *staticRanges
 	arbiter     *addressArbiter
+	policies    *policyObjects
 	learner     *AddressLearner
 	podPorts    *podPorts
 }
@@ -33,6 +34,7 @@ func newSpoofingGuards(st *State) *spoofingGuards {
 		networks:    st.networks,
 		ranges:      st.ranges,
 		arbiter:     st.arbiter,
+		policies:    st.policies,
 		learner:     st.learner,
 		podPorts:    st.podPorts,
 	}
@@ -115,7 +117,7 @@ func (g *spoofingGuards) addressSetsOfGuestPort(k rowgroup.Key, network string) 
 	}
 	for _, client := range now.clients() {
 		if client.needsAntiSpoofingACLs() && !next.hasMAC(client.mac) { // a previous MAC address stays restricted until the row has changed
-			out = append(out, membership{group, open, client.mac})
+			out = append(out, membership{group, open, client.mac}, replySlotMembership(network, client))
 		}
 	}
 	out = append(out, g.learner.unseenMemberships(k, network, next)...)
@@ -123,7 +125,7 @@ func (g *spoofingGuards) addressSetsOfGuestPort(k rowgroup.Key, network string) 
 		if !client.needsAntiSpoofingACLs() {
 			continue
 		}
-		out = append(out, membership{group, open, client.mac})
+		out = append(out, membership{group, open, client.mac}, replySlotMembership(network, client))
 		if client.mac == next.mac && g.learner.learnsAddressOf(k) { // a station never chooses its address
 			out = append(out, membership{group, guard.ChoosingGuests().Name, client.mac})
 			continue

@@ -51,6 +51,9 @@ func (g *spoofingGuards) desiredGuestACLPool(k rowgroup.Key) Outcome {
 	}
 	rows := g.networks.policyNetwork(k.Network()).GuestSlots(g.networks.topology(k.Network()).Switch, slots)
 	rows.ACLs = append(rows.ACLs, g.learner.unseenSlotACLs(k.Network(), len(slots))...)
+	replies := g.replyGuardRows(k.Network())
+	rows.AddressSets = append(rows.AddressSets, replies.AddressSets...)
+	rows.ACLs = append(rows.ACLs, replies.ACLs...)
 	return Outcome{Rows: rows}
 }
 

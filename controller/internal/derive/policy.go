@@ -115,7 +115,9 @@ type policyObjects struct {
 	selectorReaders *signals[namespaceOnNetwork]
 	// isolating maps the key of a default deny to the policies that need it because they isolate pods.
 	isolating index[object.Ref]
-	sets      *factMap[string, *sharedAddressSet] // by the row's name
+	// isolatingOn maps a network to these policies, which make OVN track its connections.
+	isolatingOn index[object.Ref]
+	sets        *factMap[string, *sharedAddressSet] // by the row's name
 	// retained maps a namespaceOnNetwork to the names of the policies that stay on the network although their NAD is
 	// deleted or rejected: see retainedNetworks.
 	retained   index[string]
@@ -147,6 +149,7 @@ func newPolicyObjects(st *State) *policyObjects {
 		setsByPods:       map[podsWithLabel]map[string]*sharedAddressSet{},
 		selectorReaders:  facts.NewSignals[namespaceOnNetwork](d),
 		isolating:        facts.NewIndex[object.Ref](d),
+		isolatingOn:      facts.NewIndex[object.Ref](d),
 		retained:         facts.NewIndex[string](d),
 		retainedOn:       map[object.Ref][]string{},
 		sets:             facts.NewMap[string, *sharedAddressSet](d, nil),
@@ -369,6 +372,7 @@ func (ps *policyObjects) indexCompiled(o object.Ref, network string, c compiledP
 			ps.derivations.Begin(deny)
 			if p.Isolates(d) {
 				ps.isolating.Add(deny.String(), o, n)
+				ps.isolatingOn.Add(network, o, n)
 			}
 		}
 		ps.selectorReaders.ChangedFor(selectablePods(network, p.Pods).namespaceOnNetwork, ps.selectedPortsFilter(p.Pods))

@@ -27,6 +27,8 @@ type rowSummary struct {
 	// open means that port_security allows the port all IPv4 addresses. disabled means that OVN forwards nothing for the
 	// port.
 	open, disabled bool
+	// grantedSources is what the port_security of an open port lists after anyAddress, such as virtual IPs and routed prefixes.
+	grantedSources string
 	// standby is read through asForwarded. A port on standby counts as disabled.
 	standby standbySummary
 	// dhcpOptionsUUID is the UUID of the row with which OVN answers the port's guest; "" for none.
@@ -136,6 +138,9 @@ func summarizeRows(k rowgroup.Key, owned nbdb.Rows) rowSummary {
 			h.addrs = all
 		}
 		h.open = allowsAnyIPv4(security)
+		if h.open && len(security) > 0 {
+			_, h.grantedSources, _ = strings.Cut(security[0], anyAddress)
+		}
 		if p.ExternalIDs[isolatedKey] != "" {
 			h.disabled, h.addrs = true, ""
 		}

@@ -1,0 +1,56 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package derive
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+)
+
+// A network with a policy has a second pool of slots, for policy.ReplyGuard. Every open MAC address occupies one, even if it
+// has no IP address. The addresses of a guest's other MAC addresses need no tracking there, because the node steers the
+// packets from these to their owner.
+
+func replySlotUsersListName(network string) string { return "reply slots on " + network }
+
+// replySlotMembership records that an open MAC address needs a slot. The element is that address, followed by its sources.
+func replySlotMembership(network string, client rowSummary) membership {
+	element := strings.Join([]string{client.mac, client.addrs, client.grantedSources}, " ")
+	return membership{rowgroup.Slots(network), replySlotUsersListName(network), element}
+}
+
+// replyGuardRows returns the rows that keep a network's open ports from replying from the addresses of others.
+func (g *spoofingGuards) replyGuardRows(network string) nbdb.Rows {
+	if !g.policies.isolatingOn.Has(network) {
+		return nbdb.Rows{}
+	}
+	sources := map[string][]netip.Prefix{}
+	for member := range g.members.membersOf(replySlotUsersListName(network)).All() {
+		mac, list, _ := strings.Cut(member, " ")
+		sources[mac] = append(sources[mac], parseSources(list)...)
+	}
+	var slots []policy.ReplySlot
+	for _, mac := range assignMACsToACLSlots(slices.Sorted(maps.Keys(sources))) {
+		slots = append(slots, policy.ReplySlot{MAC: mac, Sources: sources[mac]})
+	}
+	return g.networks.policyNetwork(network).ReplyGuard(g.networks.topology(network).Switch, slots)
+}
+
+// parseSources returns the addresses and prefixes in a list that is separated by spaces.
+func parseSources(list string) (sources []netip.Prefix) {
+	for word := range strings.FieldsSeq(list) {
+		if addr, err := netip.ParseAddr(word); err == nil {
+			sources = append(sources, netip.PrefixFrom(addr, addr.BitLen()))
+		} else if prefix, err := netip.ParsePrefix(word); err == nil {
+			sources = append(sources, prefix)
+		}
+	}
+	return sources
+}
