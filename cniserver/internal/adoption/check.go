@@ -39,8 +39,8 @@ type Result struct {
 	Abandoned []netip.Addr
 	// Removed says that the guest didn't answer for an address on standby.
 	Removed bool
-	// NoGateway says that no gateway could show that the question for a partner has left the node.
-	NoGateway bool
+	// NoWitness says that no gateway or DHCP server could show that the question for a partner has left the node.
+	NoWitness bool
 	Err       error
 }
 

@@ -10,9 +10,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
-// Without a gateway as a witness, the nodes on both sides of a partition find the other guest silent. The earlier holder wins
+// Without a gateway, the nodes on both sides of a partition find the other guest silent. The earlier holder wins
 // that contest: its node takes the address back at once, and a node that loses an address so soon after taking it yields.
-// It tries again at growing intervals, because the holder may fail before the partition ends.
+// It tries again at growing intervals, because the holder may fail before the partition ends. A node that hears the
+// DHCP server has a witness and never yields, so it wins even against the earlier holder.
 
 const (
 	// contestTime is how soon after a takeover the loss of the address makes a node yield. It is longer than the controller

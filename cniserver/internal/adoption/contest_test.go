@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-var silentWithoutGateway = Result{NoGateway: true}
+var silentWithoutGateway = Result{NoWitness: true}
 
 // winTakeover leads the claim of host 30 to its grant.
 func (f *fixture) winTakeover(silence Result) {

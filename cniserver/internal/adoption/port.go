@@ -392,7 +392,7 @@ func (p *Port) adopt(now time.Time, c *candidate) {
 	if c.takeover.accepted {
 		message += " from another VM that no longer answers for it"
 	}
-	if c.takeover.noGateway {
+	if c.takeover.noWitness {
 		p.contests[c.addr] = contest{taken: now, losses: c.contest.losses}
 	}
 	if len(c.replaces) > 0 {

@@ -29,8 +29,8 @@ type takeover struct {
 	offer podnet.Takeover
 	// asked says that the check of the holder has begun, and accepted that it has found the holder silent.
 	asked, accepted bool
-	// noGateway is Result.NoGateway of the check that has found the holder silent.
-	noGateway bool
+	// noWitness is Result.NoWitness of the check that has found the holder silent.
+	noWitness bool
 }
 
 func (t takeover) isDue() bool { return !t.offer.IsZero() && !t.asked }
@@ -52,7 +52,7 @@ func (p *Port) finishTakeover(now time.Time, check Check, result Result) {
 		p.rejectAfterCheck(now, c, result)
 	default:
 		c.takeover.accepted = true
-		c.takeover.noGateway = result.NoGateway
+		c.takeover.noWitness = result.NoWitness
 	}
 }
 

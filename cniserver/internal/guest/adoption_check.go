@@ -30,7 +30,7 @@ func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check ad
 		return adoption.Result{Removed: true}
 	case check.HasPartner:
 		result.Host, result.Err = g.askHolder(ctx, a, check.Addr)
-		result.NoGateway = !g.witnessFor(a, check.Addr).IsValid()
+		result.NoWitness = result.Host == nil && result.Err == nil && !g.hasWitness(ctx, a, check.Addr)
 	case check.Probe && !a.Segment().IsRouted(): // on a routed segment the controller knows all hosts
 		result.Host, result.Err = g.findOtherHost(a.WithFrameBudget(ctx), a, check.Addr)
 	}

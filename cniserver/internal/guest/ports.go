@@ -45,7 +45,7 @@ type jobRunner interface {
 	lacksKeptLease(ctx context.Context, a state.Attachment, witness netip.Addr) bool
 	checkStation(context.Context, state.Attachment, stations.Check) stations.CheckResult
 	probeStations(context.Context, state.Attachment, stations.Probe) (silent []netip.Addr)
-	askHolder(context.Context, state.Attachment, netip.Addr) (net.HardwareAddr, error)
+	askStationHolder(context.Context, state.Attachment, netip.Addr) (net.HardwareAddr, error)
 	resendRequest(context.Context, state.Attachment, stations.Request) (hasLeft bool)
 	releaseStationLease(context.Context, state.Attachment, dhcp.Lease)
 }

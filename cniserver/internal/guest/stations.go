@@ -40,7 +40,7 @@ func (g *guestPorts) advanceStations(p *guestPort, now time.Time) time.Time {
 	}
 	for _, check := range work.HolderChecks {
 		g.start(p, func(ctx context.Context, a state.Attachment) {
-			holder, err := g.runner.askHolder(ctx, a, check.Offer.Addr)
+			holder, err := g.runner.askStationHolder(ctx, a, check.Offer.Addr)
 			g.finish(p, func(now time.Time) { nic.FinishHolderCheck(now, check, holder != nil, err) })
 		})
 	}

@@ -65,6 +65,49 @@ func (g *Tracker) witnessFor(a state.Attachment, addr netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
+// hasWitness reports whether a host has shown that the node is not cut off, after askHolder has found the holder of addr silent.
+// Without a gateway, a DHCP server on the link can do that.
+func (g *Tracker) hasWitness(ctx context.Context, a state.Attachment, addr netip.Addr) bool {
+	return g.witnessFor(a, addr).IsValid() || g.resolveNeighbor(ctx, a, g.serverOnLink(a)) != nil
+}
+
+// askStationHolder is askHolder for a station. Without a gateway the DHCP server must answer, which the station needs anyway.
+func (g *Tracker) askStationHolder(ctx context.Context, a state.Attachment, addr netip.Addr) (net.HardwareAddr, error) {
+	holder, err := g.askHolder(ctx, a, addr)
+	if holder != nil || err != nil {
+		return holder, err
+	}
+	if server := g.serverOnLink(a); server.IsValid() && !g.hasWitness(ctx, a, addr) {
+		return nil, fmt.Errorf("the DHCP server %s doesn't answer, so the node may be cut off from the network", server)
+	}
+	return nil, nil
+}
+
+// serverOnLink returns the DHCP server of a guest's lease if ARP can reach it, and otherwise the zero Addr.
+func (g *Tracker) serverOnLink(a state.Attachment) netip.Addr {
+	lease, _ := g.leases.Get(a)
+	if a.Segment().IsRouted() || !lease.Addr.Contains(lease.Server) {
+		return netip.Addr{}
+	}
+	return lease.Server
+}
+
+// resolveNeighbor returns the MAC address of an IPv4 host on a guest's network, or nil if it is silent or can't be asked.
+func (g *Tracker) resolveNeighbor(ctx context.Context, a state.Attachment, addr netip.Addr) (mac net.HardwareAddr) {
+	if !addr.Is4() {
+		return nil
+	}
+	ctx = a.WithFrameBudget(ctx)
+	err := g.withProbeLink(ctx, a, func(link *rawlink.Link, sender net.HardwareAddr) (err error) {
+		mac, err = questioner{link: link, mac: sender, ipv4: arpSenderOf(a)}.ask(ctx, addr)
+		return err
+	})
+	if err != nil {
+		g.log.Debug("can't ask for a guest's neighbor", "key", a.Key(), "address", addr, "err", err)
+	}
+	return mac
+}
+
 // arpSenderOf returns a sender address with which ARP passes a guest's port. A port that is pinned to a lease may drop probes.
 func arpSenderOf(a state.Attachment) netip.Addr {
 	if a.Watched == nil || a.HasVF() {

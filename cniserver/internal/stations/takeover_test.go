@@ -65,6 +65,26 @@ func TestStationMovesBackAndForth(t *testing.T) {
 	n.wantEvents(0, podevent.StationRejected, "")
 }
 
+// TestTakeoversAreLimited checks that each takeover counts as a new station.
+func TestTakeoversAreLimited(t *testing.T) {
+	n := newNode(t, 1)
+	n.silent = []netip.Addr{addrOf(1)}
+	n.offer.Addr = addrOf(1)
+	takeovers := 0
+	for range 59 {
+		n.offer.Term++
+		n.start(1)
+		takeovers += len(n.entry.Stations)
+		n.offer.Term++
+		n.write(n.record)
+		n.wait(time.Second)
+	}
+	if want := baseChecks + checksPerStation; takeovers != want {
+		t.Errorf("the station has moved here %d times within a minute, want %d", takeovers, want)
+	}
+	n.wantEvents(1, podevent.StationRejected, "which is the limit")
+}
+
 func TestFirstRequestIsSentUntilItLeaves(t *testing.T) {
 	for dropped, want := range map[int]int{0: 1, 3: 4, 100: maxResends} {
 		n := newNode(t, 1)
