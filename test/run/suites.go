@@ -159,7 +159,13 @@ var longTests = map[string][]string{
 		// TestPodWithSeveralNICs and TestStations remain.
 		"TestAddressMovesToSibling",
 		"TestGuestWithSeveralMACs",
+		"TestGuestWithStrictReversePathFilter",
 		"TestImportedGuestWithTwoNICs",
+		// TestOpenPortRepliesOnlyFromItsAddresses remains.
+		"TestConnectionSurvivesExpiredLease",
+		// The unit tests of takeovers in cniserver/internal remain.
+		"TestCutOffBackupTakesNoStationWithoutGateway",
+		"TestCutOffMasterYieldsWithoutGateway",
 		// Tests of the same kind remain: TestChaos/Kubernetes, TestKilledAtAnyMoment, TestVMInQEMU,
 		// TestMigrationWithChangedNICs and TestMigrationBetweenZones.
 		"TestChaos/directory",

@@ -37,6 +37,7 @@ type guestPort struct {
 	forwarded    sampler.Forwarding
 	// borrowed has the addresses of the guest's other NICs that this one has used.
 	borrowed map[netip.Addr]borrowedAddress
+	detour   detourChecks
 
 	migration
 	claimChecks

@@ -42,6 +42,7 @@ type jobRunner interface {
 	checkAddress(context.Context, state.Attachment, adoption.Check) adoption.Result
 	askForPeer(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr, peer netip.Addr)
 	hasMoved(ctx context.Context, from, to state.Attachment, addr netip.Addr) bool
+	updateDetour(ctx context.Context, owner state.Attachment, addr netip.Prefix) (changed bool)
 	lacksKeptLease(ctx context.Context, a state.Attachment, witness netip.Addr) bool
 	checkStation(context.Context, state.Attachment, stations.Check) stations.CheckResult
 	probeStations(context.Context, state.Attachment, stations.Probe) (silent []netip.Addr)
@@ -138,6 +139,9 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 	key, station, _ := strings.Cut(o.Key, " ")
 	g.log.Debug("observed traffic at a guest's port", "key", o.Key, "what", fmt.Sprintf("%T %[1]v", o.Seen))
 	g.update(key, func(p *guestPort, _ time.Time) {
+		if configuresAddress(o.Seen) {
+			g.restartDetourChecks(p)
+		}
 		_, serves := o.Seen.(watcher.ServerTraffic)
 		addr, isUsed := usedAddress(o.Seen)
 		switch {
@@ -226,7 +230,7 @@ func (g *guestPorts) advance(ctx context.Context, key string) {
 	}
 	// Each step returns when it is next due, or the zero Time. The last one writes what the others have changed.
 	steps := []func(*guestPort, time.Time) time.Time{
-		g.advanceSwitchover, g.advanceMoveChecks,
+		g.advanceSwitchover, g.advanceMoveChecks, g.advanceDetour,
 		g.advanceAnnouncement, g.advanceLease, g.advanceClaimCheck, g.advanceAdoption, g.advanceKeptLease, g.advanceStations, g.advanceTask,
 	}
 	now, sleep := g.now(), longestSleep

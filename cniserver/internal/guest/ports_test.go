@@ -41,6 +41,8 @@ type followed struct {
 	paused bool
 	// unansweredRounds says how many of the next rounds of announcements fail.
 	unansweredRounds int
+	// detourChecks are the seconds in which updateDetour was called.
+	detourChecks []int
 }
 
 // runPorts runs a test in a synctest bubble, with one port whose lease was discovered by an ADD.

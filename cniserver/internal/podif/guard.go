@@ -168,7 +168,7 @@ func deleteStaleChainsInPod(a state.Attachment, netns *Netns) error {
 	}
 	var stale []string
 	for _, name := range podEndNames(a) {
-		stale = append(stale, name, name+sourceFilterSuffix, name+steeringSuffix, name+backupInSuffix, name+backupOutSuffix)
+		stale = append(stale, name, name+sourceFilterSuffix, name+steeringSuffix, name+detourSuffix, name+backupInSuffix, name+backupOutSuffix)
 	}
 	for _, chain := range chains {
 		if chain.Table.Name == guardTable && slices.Contains(stale, chain.Name) {

@@ -83,19 +83,25 @@ func CheckGuestAttached(a state.Attachment) error {
 		return err
 	}
 	defer netns.Close()
-	own, err := netns.podEnd(a)
+	_, err = netns.guestEnd(a)
+	return err
+}
+
+// guestEnd returns the port of the pod's bridge that leads to the guest, or nil if the pod's interface is on no bridge.
+func (p *Netns) guestEnd(a state.Attachment) (netlink.Link, error) {
+	own, err := p.podEnd(a)
 	if err != nil || own.Attrs().MasterIndex == 0 {
-		return err
+		return nil, err
 	}
-	links, err := netns.LinkList()
+	links, err := p.LinkList()
 	if err != nil {
-		return fmt.Errorf("list the pod's interfaces: %w", err)
+		return nil, fmt.Errorf("list the pod's interfaces: %w", err)
 	}
 	for _, link := range links {
 		port := link.Attrs()
 		if port.MasterIndex == own.Attrs().MasterIndex && port.Index != own.Attrs().Index && port.RawFlags&unix.IFF_LOWER_UP != 0 {
-			return nil
+			return link, nil
 		}
 	}
-	return errors.New("no guest is attached to the pod's bridge")
+	return nil, errors.New("no guest is attached to the pod's bridge")
 }

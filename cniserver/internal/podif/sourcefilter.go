@@ -122,12 +122,15 @@ func (g *Guard) UpdateSourceFilter(a state.Attachment) {
 }
 
 // dhcpClientRules let DHCP pass from any address, so that a guest which renews the old address gets a NAK.
-func dhcpClientRules() [][]expr.Any {
+func dhcpClientRules() [][]expr.Any { return [][]expr.Any{acceptUDPTo(dhcpServerPort)} }
+
+// acceptUDPTo returns the rule that accepts IPv4 datagrams for a port.
+func acceptUDPTo(port uint16) []expr.Any {
 	// Older kernels mistake the data of a later fragment for its UDP header.
-	return [][]expr.Any{rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IP), matchIPv4Fragment(expr.CmpOpEq, 0), []expr.Any{
+	return rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IP), matchIPv4Fragment(expr.CmpOpEq, 0), []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_UDP),
-		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpServerPort)...),
-	})}
+		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(port)...),
+	})
 }
 
 // sourceRules returns the rules that drop ARP and IPv4 from all addresses but 0.0.0.0, own and further.

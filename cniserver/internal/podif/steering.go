@@ -32,10 +32,11 @@ const (
 	forwardingSuffix = "/out"
 )
 
-// arpOperationOffset is where an ARP packet says whether it is a request, and arpRequest is the value for that.
+// arpOperationOffset is where an ARP packet says whether it is an arpRequest or an arpReply.
 const (
 	arpOperationOffset = 6
 	arpRequest         = 1
+	arpReply           = 2
 )
 
 // steer writes an attachment's steering rules from the present records. It does nothing before Linux 5.19.
@@ -55,6 +56,9 @@ func (g *Guard) steer(a state.Attachment, netns *Netns) error {
 	rules, err := g.prepareSteering(a, netns)
 	if err == nil {
 		err = installPodEndRules(a, netns, steeringSuffix, nftables.ChainHookEgress, rules)
+	}
+	if err == nil && a.IsVM() {
+		err = g.installDetour(a, netns)
 	}
 	if errors.Is(err, unix.EOPNOTSUPP) {
 		return nil
@@ -88,6 +92,12 @@ func (g *Guard) prepareSteering(a state.Attachment, netns *Netns) (rules [][]exp
 				rules = append(rules, askFromOwnAddress(addr.Addr(), own))
 			}
 		}
+		if sibling.HasDetourThrough(a) {
+			rules = append(rules, answerAsOwner(sibling, g.detouredAddresses(sibling))...)
+		}
+	}
+	if a.IsVM() {
+		rules = append(rules, keepAnswersOnNode(a))
 	}
 	return rules, nil
 }
@@ -114,11 +124,15 @@ func askFromOwnAddress(ofSibling netip.Addr, own portaddr.List) []expr.Any {
 	if confirmed := own.Own().IPv4().Where(func(a portaddr.Address) bool { return a.Phase == portaddr.Confirmed }); len(confirmed) > 0 {
 		sender = confirmed[0].Addr()
 	}
-	isRequest := []expr.Any{load(expr.PayloadBaseNetworkHeader, arpOperationOffset, 2), compare(expr.CmpOpEq, bigEndian(arpRequest)...)}
 	return slices.Concat(
-		hasEtherType(unix.ETH_P_ARP), isRequest, arpSender.is(ofSibling),
+		isARP(arpRequest), arpSender.is(ofSibling),
 		overwrite(arpSender.base, arpSender.offset, sender.AsSlice()),
 	)
+}
+
+// isARP returns nftables expressions that match ARP requests or replies.
+func isARP(operation uint16) []expr.Any {
+	return append(hasEtherType(unix.ETH_P_ARP), load(expr.PayloadBaseNetworkHeader, arpOperationOffset, 2), compare(expr.CmpOpEq, bigEndian(operation)...))
 }
 
 // isUnicastFrame returns nftables expressions that match a frame for a single MAC address.

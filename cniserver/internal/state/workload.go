@@ -26,6 +26,11 @@ func (s *Store) Siblings(a Attachment) []Attachment {
 	return siblings
 }
 
+// HasDetourThrough reports whether the IPv4 packets for a guest's NIC are handed to this sibling.
+func (a Attachment) HasDetourThrough(sibling Attachment) bool {
+	return a.State == Live && a.Watched != nil && a.Watched.Detour == sibling.IfName
+}
+
 // SharesAddresses reports whether an attachment has siblings, or may have stations.
 func (s *Store) SharesAddresses(a Attachment) bool {
 	return a.MaxStations() > 0 || len(s.Siblings(a)) > 0

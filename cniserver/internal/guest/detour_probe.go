@@ -1,0 +1,120 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guest
+
+import (
+	"context"
+	"net"
+	"net/netip"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+)
+
+// An ARP probe passes every reverse path filter, so the question needs a sender in the guest's subnet, and the guest will
+// remember that sender's MAC address. The subnet's lowest address is harmless, since no host has it. Linux before 5.14 takes
+// it for a broadcast address and stays silent, so the second choice is the gateway with its true MAC address.
+
+// addressForDetour returns the address that decides about a NIC's detour, or the zero Prefix if it has none.
+func addressForDetour(ofNIC portaddr.List) netip.Prefix {
+	const longestWithUnusedAddress = 30
+	for _, a := range ofNIC.Own().IPv4() {
+		if a.Phase == portaddr.Confirmed && a.Prefix.Bits() <= longestWithUnusedAddress && a.Prefix != a.Prefix.Masked() {
+			return a.Prefix
+		}
+	}
+	return netip.Prefix{}
+}
+
+// updateDetour records on which NIC a guest accepts packets for an owner's address, and reports whether that has changed. The
+// pod's rules follow the record. A silent guest keeps its detour, since it may be paused.
+func (g *Tracker) updateDetour(ctx context.Context, owner state.Attachment, addr netip.Prefix) (changed bool) {
+	siblings := g.attachments.Siblings(owner)
+	q := detourQuestion{owner: owner, addr: addr.Addr(), senderIP: addr.Masked().Addr(), senderMAC: podif.HostMAC(owner.ContainerID, owner.IfName)}
+	detour, answered := q.findDetour(ctx, siblings)
+	if !answered {
+		q.senderIP = g.witnessFor(owner, q.addr)
+		q.senderMAC = g.resolveNeighbor(ctx, owner, q.senderIP)
+		if q.senderMAC != nil {
+			detour, answered = q.findDetour(ctx, siblings)
+		}
+	}
+	if !answered || owner.Watched == nil || detour == owner.Watched.Detour {
+		return false
+	}
+	if err := g.recordDetour(ctx, owner.Key(), detour); err != nil {
+		g.log.Warn("can't record on which NIC a guest accepts its packets; will retry", "key", owner.Key(), "err", err)
+	}
+	return true
+}
+
+func (g *Tracker) recordDetour(ctx context.Context, key, detour string) error {
+	return g.attachments.WithLock(ctx, key, state.WorkTimeout, func(ctx context.Context, a state.Attachment) error {
+		if ctx.Err() != nil || a.State != state.Live || a.Watched == nil {
+			return nil // the record may be that of a new ADD by now
+		}
+		watched := *a.Watched
+		watched.Detour = detour
+		a.Watched = &watched
+		g.keepRecord(a)
+		g.log.Info("a guest accepts a NIC's packets on another interface than before", "key", key, "detour", detour)
+		return nil
+	})
+}
+
+// detourQuestion is an ARP request for an owner's address, as a neighbor would send it.
+type detourQuestion struct {
+	owner          state.Attachment
+	addr, senderIP netip.Addr
+	senderMAC      net.HardwareAddr
+}
+
+// findDetour returns the value for state.GuestPort.Detour. answered is false if the guest is silent on all NICs.
+func (q detourQuestion) findDetour(ctx context.Context, siblings []state.Attachment) (detour string, answered bool) {
+	if q.isAnsweredOn(ctx, q.owner) {
+		return "", true
+	}
+	for _, sibling := range siblings {
+		if !q.isAnsweredOn(ctx, sibling) {
+			continue
+		}
+		// The guest may have just resumed. And if the owner doesn't even answer a probe, the address has moved (sharing_moves.go).
+		if q.isAnsweredOn(ctx, q.owner) || !guestAnswers(ctx, q.owner.HostIfName, q.addr) {
+			return "", true
+		}
+		return sibling.IfName, true
+	}
+	return "", false
+}
+
+// isAnsweredOn reports whether the guest can be asked on a NIC, and answers.
+func (q detourQuestion) isAnsweredOn(ctx context.Context, nic state.Attachment) bool {
+	link, err := rawlink.Open("", nic.HostIfName, rawlink.Options{})
+	if err != nil {
+		return false
+	}
+	defer link.Close()
+	query := neigh.Query{Conn: link, SenderMAC: q.senderMAC, SenderIP: q.senderIP, Target: q.addr}
+	if q.owner.HasDetourThrough(nic) { // the answer leaves through the owner's interface
+		answers, err := rawlink.Open("", q.owner.HostIfName, rawlink.Options{})
+		if err != nil {
+			return false
+		}
+		defer answers.Close()
+		query.Conn = splitConn{Conn: answers, sender: link}
+	}
+	return query.Resolve(framebudget.Local(ctx)) == nil
+}
+
+// splitConn sends on another interface than it receives on.
+type splitConn struct {
+	rawlink.Conn
+	sender rawlink.Conn
+}
+
+func (c splitConn) Send(frame []byte) error { return c.sender.Send(frame) }

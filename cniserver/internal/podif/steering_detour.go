@@ -1,0 +1,109 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package podif
+
+import (
+	"net"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"github.com/insomniacslk/dhcp/dhcpv4"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+)
+
+// A guest with rp_filter=1 accepts IPv4 only on the NIC with the best route. Its other NICs get a detour, which is steering
+// in the opposite direction: the pod hands their packets to that NIC, and sends its answers to ARP as theirs. OVN and the
+// neighbors still see each address at its owner, so a packet has passed the policies before it takes a detour.
+
+// These are the suffixes of the chains that divert the packets for an interface, and that hand packets to the guest behind it.
+const (
+	detourSuffix   = "/detour"
+	deliverySuffix = "/in"
+)
+
+// arpSenderMACOffset is where an ARP packet has the sender's MAC address.
+const arpSenderMACOffset = 8
+
+var (
+	arpTarget       = addressField{expr.PayloadBaseNetworkHeader, 24}
+	ipv4Destination = addressField{expr.PayloadBaseNetworkHeader, 16}
+)
+
+// installDetour writes the chain that diverts the packets for a guest's NIC. It is empty if the NIC has no detour.
+func (g *Guard) installDetour(a state.Attachment, netns *Netns) error {
+	var rules [][]expr.Any
+	for _, sibling := range g.attachments.Siblings(a) {
+		if !a.HasDetourThrough(sibling) {
+			continue
+		}
+		tap, err := netns.guestEnd(sibling)
+		if err != nil || tap == nil {
+			continue // the guest has left, or is not behind a bridge
+		}
+		if err := replaceForwardingChain(netns, sibling.IfName+deliverySuffix, tap.Attrs().Index); err != nil {
+			return err
+		}
+		rules = detourRules(a, sibling, g.detouredAddresses(a))
+	}
+	return installPodEndRules(a, netns, detourSuffix, nftables.ChainHookIngress, rules)
+}
+
+// detouredAddresses returns the addresses to which a NIC's detour applies.
+func (g *Guard) detouredAddresses(a state.Attachment) portaddr.List {
+	return a.CurrentAddresses(g.leaseOf).OfMAC(a.MAC).IPv4().Where(portaddr.Address.IsUsed)
+}
+
+// detourRules returns the rules that hand unicast packets and ARP requests for an owner's addresses to its sibling. A DHCP
+// client listens only on its own NIC, so its packets stay there.
+func detourRules(owner, sibling state.Attachment, addrs portaddr.List) [][]expr.Any {
+	isForOwner := isToMAC(owner.HardwareAddr())
+	deliver := append(
+		overwrite(expr.PayloadBaseLLHeader, 0, sibling.HardwareAddr()),
+		&expr.Verdict{Kind: expr.VerdictGoto, Chain: sibling.IfName + deliverySuffix},
+	)
+	rules := [][]expr.Any{acceptUDPTo(dhcpv4.ClientPort)}
+	for _, addr := range addrs.Addrs() {
+		rules = append(rules,
+			slices.Concat(isForOwner, hasEtherType(unix.ETH_P_IP), ipv4Destination.is(addr), deliver),
+			slices.Concat(isForOwner, isARP(arpRequest), arpTarget.is(addr), deliver),
+		)
+	}
+	return rules
+}
+
+// answerAsOwner returns the rules that send a NIC's answers to ARP for an owner's addresses out of the owner's interface.
+func answerAsOwner(owner state.Attachment, addrs portaddr.List) (rules [][]expr.Any) {
+	for _, addr := range addrs.Addrs() {
+		rules = append(rules, slices.Concat(
+			isAnswerToNeighbor(), arpSender.is(addr),
+			overwrite(expr.PayloadBaseLLHeader, sourceMACOffset, owner.HardwareAddr()),
+			overwrite(expr.PayloadBaseNetworkHeader, arpSenderMACOffset, owner.HardwareAddr()),
+			[]expr.Any{&expr.Verdict{Kind: expr.VerdictGoto, Chain: owner.IfName + forwardingSuffix}},
+		))
+	}
+	return rules
+}
+
+// keepAnswersOnNode returns the rule for a guest's answers when the node checks for a detour. It addresses them to the NIC
+// itself, so that the node hears them, and OVN doesn't flood them to the physical network.
+func keepAnswersOnNode(a state.Attachment) []expr.Any {
+	return slices.Concat(
+		isAnswerToNeighbor(), isToMAC(HostMAC(a.ContainerID, a.IfName)),
+		overwrite(expr.PayloadBaseLLHeader, 0, a.HardwareAddr()),
+	)
+}
+
+// isAnswerToNeighbor returns nftables expressions that match an ARP reply, unless it answers a probe. Linux answers those on
+// all NICs, whatever its rp_filter.
+func isAnswerToNeighbor() []expr.Any {
+	return append(isARP(arpReply), load(arpTarget.base, arpTarget.offset, net.IPv4len), compare(expr.CmpOpNeq, 0, 0, 0, 0))
+}
+
+func isToMAC(mac net.HardwareAddr) []expr.Any {
+	return []expr.Any{load(expr.PayloadBaseLLHeader, 0, 6), compare(expr.CmpOpEq, mac...)}
+}
