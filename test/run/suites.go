@@ -105,6 +105,7 @@ var (
 		"TestCNIDHCPManyDels":                    kube,
 		"TestCNIDHCPSocket":                      kube,
 		"TestCNIDHCPTwoOnABridge":                kube,
+		"TestCRDCommand":                         kube,
 		"TestChaos":                              kube,
 		"TestClusterUserDefinedNetwork":          kube,
 		"TestDeviceFromDRA":                      kube,
@@ -194,6 +195,8 @@ var longTests = map[string][]string{
 		// TestImportExample applies and changes a grant, and the controller's tests have the rules.
 		"TestGrantChangesLoseNoPing",
 		"TestProposedGrants",
+		// The tests of internal/installation install the same CRD.
+		"TestCRDCommand",
 		// TestBridgeComparison plays a few of these seeds.
 		"TestBridgeComparisonOfManySeeds",
 		// TestLeasesForOthersByRole remains, and TestRoleRules has the node's rules for each role.
