@@ -12,15 +12,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// virtualIPSecurity returns the words of port_security that allow virtual IPs. Many IPv4 addresses become prefixes, each of
-// which costs OVN as much as one address. IPv6 addresses don't, because older OVN ignores the prefix length when it checks the
-// target of a neighbor advertisement.
+// virtualIPSecurity returns the words of port_security that allow virtual IPs. Many addresses become prefixes, each of which
+// costs OVN as much as one address.
 func virtualIPSecurity(virtual []netip.Addr) []string {
 	if len(virtual) <= podnet.MaxVirtualIPs {
 		return podnet.Texts(virtual)
 	}
-	ipv4 := leadingIPv4(virtual)
-	return append(podnet.Texts(addrspan.PrefixesOf(ipv4)), podnet.Texts(virtual[len(ipv4):])...)
+	return podnet.Texts(addrspan.PrefixesOf(virtual))
 }
 
 // sharingGuestACLs returns the ACL, if any, that lets a guest send from shared IPv4 addresses while its port is open. It exists
