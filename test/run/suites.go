@@ -136,6 +136,7 @@ var (
 		"TestServices":                           kube,
 		"TestSourceContract":                     kube,
 		"TestStaticAddresses":                    kube,
+		"TestStatusFollowsTheNetwork":            kube,
 		"TestStatus":                             kube,
 		"TestTakenAddressWithoutAnswers":         kube,
 		"TestVMSelections":                       kube,
@@ -154,6 +155,8 @@ var longTests = map[string][]string{
 	"./test/compat": {"TestRenamingLosesNoPacket"},
 	"./test/grants": {"TestEmbeddedController", "TestStatusHasOneWriter", "TestUpgradeAndRemoval", "TestWithoutRightToListGrants"},
 	e2e: {
+		// TestStatus remains.
+		"TestStatusFollowsTheNetwork",
 		// TestFaults has the same steps fail for a pod.
 		"TestFaultsOfNewerSandbox",
 		"TestFaultsOfVM",
