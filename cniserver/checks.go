@@ -22,6 +22,8 @@ const (
 	checkLostLease     reconcile.Name = "resume lease"
 	checkRecordCopy    reconcile.Name = "copy record"
 	checkSharing       reconcile.Name = "follow shared addresses"
+	checkGuard         reconcile.Name = "repair guard"
+	checkDrops         reconcile.Name = "watch drops"
 	checkGuestPod      reconcile.Name = "reread guest's pod"
 )
 
@@ -38,6 +40,8 @@ const (
 	bindingTimeout = 30 * time.Second
 	// firstUndoRetry is the time until the first attempt to undo what a CNI call has left. Most outages are short.
 	firstUndoRetry = time.Second
+	// longestGuardRetry is the longest pause after the kernel has rejected an attachment's rules, which it may always do.
+	longestGuardRetry = 5 * time.Minute
 	// retriesAtOnce is how many attachments are removed, or have their leases resumed, at the same time.
 	retriesAtOnce = 16
 )
@@ -94,6 +98,18 @@ func (s *Server) checks() []reconcile.Check {
 			DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return s.attachments.SharesAddresses(a) },
 			Failure:     "can't update the nftables rules for the addresses of a pod's other interfaces or stations; will retry",
 			LogOnce:     true,
+		},
+		{
+			Name: checkGuard, Run: reconcile.Once(s.repairGuard), // due when rules could not be written
+			LongestRetry: longestGuardRetry,
+			Failure:      "can't write a pod's nftables rules; will retry",
+			LogOnce:      true,
+		},
+		{
+			Name: checkDrops, Run: reconcile.Once(s.drops.Follow),
+			DueOnWrite: func(a state.Attachment) bool { return a.State == state.Live }, WithSiblings: true,
+			Unlocked: true,
+			Failure:  "can't watch which frames of a pod are dropped; will retry",
 		},
 		s.announcer.Check(),
 		{

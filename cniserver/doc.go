@@ -22,7 +22,7 @@
 //   - ipv6: the IPv6 addresses of pods and guests
 //   - stations: which further DHCP clients a guest's NIC has
 //   - adoption: which addresses the node claims for a guest
-//   - forwarding: reports of forwarded packets that port security drops
+//   - drops: reports of the frames that port security and the node's filters drop
 //   - guest: what virtual machines do after the ADD
 //   - portlimit: the limit on the node's ports
 //   - hostaddr: the node's own addresses

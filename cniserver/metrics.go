@@ -47,7 +47,7 @@ func newServerMetrics() serverMetrics {
 // registerMetrics registers the server's metrics, and those that are read from its components. Leases are counted by physical
 // network: administrators define these, while tenants can create any number of networks.
 func (s *Server) registerMetrics(with prometheus.Registerer) error {
-	return metrics.Register(with, s.metrics.calls, s.metrics.steps, s.metrics.events, s.ports,
+	return metrics.Register(with, s.metrics.calls, s.metrics.steps, s.metrics.events, s.ports, s.drops.FrameCounter(), s.drops.LastingDrops(),
 		metrics.NewCensus("ovn_dhcp_ipam_node_attachments", "Attachments of the node's pods, by state: adding, live or leaving.",
 			[]string{"state"}, func(one func(...string)) {
 				for _, a := range s.attachments.All() {
@@ -59,6 +59,14 @@ func (s *Server) registerMetrics(with prometheus.Registerer) error {
 				for _, a := range s.attachments.All() {
 					if a.State == state.Live {
 						one(a.Segment().Label(), s.leaseState(a))
+					}
+				}
+			}),
+		metrics.NewCensus("ovn_dhcp_ipam_node_unfiltered_attachments", "Attachments that lack some of the node's nftables rules, by physical network.",
+			[]string{"physical_network"}, func(one func(...string)) {
+				for _, a := range s.attachments.All() {
+					if s.guard.Failure(a) != nil {
+						one(a.Segment().Label())
 					}
 				}
 			}),

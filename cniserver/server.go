@@ -19,7 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/forwarding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/hostaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
@@ -138,21 +138,21 @@ func (c Config) check() error {
 
 // Server answers the CNI shim's calls. Its attacher runs the steps of an ADD and a DEL.
 type Server struct {
-	cfg        Config
-	missing    []string // capabilities
-	stateLock  *os.File
-	metrics    serverMetrics
-	serving    atomic.Bool // calls are accepted
-	adds       *addQueues
-	postponed  wire.Postponed
-	preparer   *addPreparer
-	ports      *portlimit.Gate
-	comparer   *attachmentChecker
-	retries    *backgroundRetrier
-	evidence   *diag.Collector
-	forwarding *forwarding.Monitor
-	handoffs   *vfio.Handoffs
-	frames     *framebudget.Budget
+	cfg       Config
+	missing   []string // capabilities
+	stateLock *os.File
+	metrics   serverMetrics
+	serving   atomic.Bool // calls are accepted
+	adds      *addQueues
+	postponed wire.Postponed
+	preparer  *addPreparer
+	ports     *portlimit.Gate
+	comparer  *attachmentChecker
+	retries   *backgroundRetrier
+	drops     *drops.Monitor
+	evidence  *diag.Collector
+	handoffs  *vfio.Handoffs
+	frames    *framebudget.Budget
 	// keeper holds the DHCPv4 leases, and keeper6 the DHCPv6 leases.
 	keeper, keeper6 *dhcp.Keeper
 	updater         *leases.Updater
@@ -245,12 +245,11 @@ func (s *Server) Run(ctx context.Context) error {
 	start(s.keeper.Run)
 	start(s.keeper6.Run)
 	start(s.guests.Run)
-	start(s.forwarding.Run)
+	start(s.drops.Run)
 	g.Go(func() error { return s.retries.run(ctx) })
 	g.Go(func() error { return s.recheckMACs(ctx) })
 	g.Go(func() error { return s.reconciler.Run(ctx) })
 	g.Go(func() error { return s.monitor.run(ctx) })
-	g.Go(func() error { return s.guard.ReportDrops(ctx, s.attachments, s.pods) })
 	g.Go(func() error { return s.ipv6.Run(ctx) })
 	g.Go(func() error {
 		return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, func(pod *corev1.Pod) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/forwarding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
@@ -24,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
 )
 
@@ -61,6 +62,7 @@ func (s *Server) createComponents() (err error) {
 	s.interfaces = podif.NewInterfaces(devices, s.vswitch)
 	leaseOf := func(a state.Attachment) (dhcp.Lease, bool) { return s.leases.Get(a) } // the lease manager needs the guard
 	s.guard = podif.NewGuard(s.keeper, s.attachments, leaseOf, devices, cfg.Log)
+	s.guard.OnFailure = func(key string) { s.reconciler.Start(checkGuard, key) }
 	s.updater = leases.NewUpdater(s.attachments, s.pods, s.vswitch, s.guard, cfg.NodeName)
 	s.leases = leases.NewManager(leases.Config{
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Guard: s.guard,
@@ -69,21 +71,21 @@ func (s *Server) createComponents() (err error) {
 	s.static = &static.Steps{Attachments: s.attachments, Pods: pods, Interfaces: s.interfaces, Timeout: cfg.InstallTimeout}
 	s.macChecker = leases.NewMACChecker(pods, s.vswitch, s.leases, cfg.NodeName)
 	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.guard, s.reconciler, cfg.Log)
-	s.forwarding = forwarding.NewMonitor(forwarding.Config{
-		Attachments: s.attachments, Lease: s.leases.Get, Count: s.vswitch.DroppedForOtherAddresses, Event: s.pods.Event, Log: cfg.Log,
-	})
 	s.guests = guest.NewTracker(guest.Config{
-		OVNVersion:  func() string { return s.ports.OVNVersion() },
 		ResumeLease: func(key string) { s.reconciler.Start(checkLostLease, key) },
 		Attachments: s.attachments, Pods: s.pods, Switch: s.vswitch, Keeper: s.keeper,
-		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Guard: s.guard, Forwarding: s.forwarding, MACChecker: s.macChecker, Log: cfg.Log,
+		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Guard: s.guard, MACChecker: s.macChecker, Log: cfg.Log,
 	})
 	s.ports = portlimit.New(portlimit.Config{
 		MaxPorts: cfg.MaxPorts, OVNRunDir: cfg.OVNRunDir, OVSDB: cfg.OVSDB, Switch: s.vswitch, Attachments: s.attachments, Log: cfg.Log,
 	})
+	s.drops = drops.NewMonitor(drops.Config{
+		Attachments: s.attachments, Lease: s.leases.Get, OVNVersion: s.ports.OVNVersion, Guests: s.guests, Event: s.pods.EventAboutMAC, Log: cfg.Log,
+		Sample: sampler.Run, TakeFiltered: s.guard.TakeDrops, CountInbound: s.vswitch.DroppedForOtherAddresses,
+	})
 	s.evidence = diag.NewCollector(diag.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, Unprivileged: checkPrivilege(s.missing),
-		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType, Ports: s.ports, Forwarding: s.forwarding,
+		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType, Ports: s.ports, Guard: s.guard, Drops: s.drops,
 		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace,
 	})
 

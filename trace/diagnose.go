@@ -103,7 +103,7 @@ func Diagnose(now time.Time, e Evidence) []Finding {
 		a.add = n.Add
 	}
 	var findings []Finding
-	for _, p := range append(places(a.layout), a.stationPlaces()...) {
+	for _, p := range slices.Concat(places(a.layout), a.stationPlaces(), a.nodeFaultPlaces()) {
 		f := p.look(a)
 		f.Place = p.name
 		findings = append(findings, f)
@@ -115,7 +115,7 @@ func Diagnose(now time.Time, e Evidence) []Finding {
 		f.Place = placeCall
 		findings[slices.IndexFunc(findings, func(f Finding) bool { return f.Place == placeCall })] = f
 	}
-	return findings
+	return append(findings, a.dropFindings()...)
 }
 
 // longAdd is how long an ADD may take before the attachment counts as broken, whatever the ADD is waiting for.

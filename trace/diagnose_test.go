@@ -150,6 +150,8 @@ func TestDiagnose(t *testing.T) {
 		"address claimed twice": {func(e *Evidence) { e.Controller.Problems = map[string]string{"AddressInUse": "web2"} }, "address", "web2"},
 		"somebody's MAC":        {func(e *Evidence) { failing(e, StepCheckMAC, "the gateway's") }, "address", "the gateway's"},
 		"guest not seen":        {annotation(open), "", ""},
+		"filters are missing":   {func(e *Evidence) { e.Node.FilterError = "no nftables" }, "node filters", "no nftables"},
+		"MTU is too large":      {func(e *Evidence) { e.Node.Bottleneck = &Bottleneck{Device{Name: "eth0", MTU: 1500}, 58, 1500} }, "MTU", "above 1442 bytes"},
 		"controller behind":     {func(e *Evidence) { e.Controller.Port.Addresses = []string{"7e:c9:bb:84:00:55"} }, "port security", "but the port still has"},
 		"policy blocks":         {func(e *Evidence) { e.Controller.Policies = []Policy{{"default/deny", []string{"Egress"}, nil}} }, "policies", "Egress: only DHCP and ARP are allowed"},
 		"policy restricts": {func(e *Evidence) {

@@ -131,6 +131,13 @@ type Node struct {
 	Dropped *Dropped `json:"dropped,omitempty"`
 	// Forwarded is nil unless port security has lately dropped packets that the attachment forwards.
 	Forwarded *Forwarded `json:"forwarded,omitempty"`
+	// Drops lists what port security and the node's filters have dropped. It is nil only if the pod is not attached, or if the
+	// daemon is of a version that doesn't say. Otherwise it supersedes Dropped and Forwarded.
+	Drops []Drop `json:"drops,omitzero"`
+	// FilterError says why the attachment lacks some of the node's nftables rules.
+	FilterError string `json:"filterError,omitempty"`
+	// Bottleneck is nil unless the attachment's largest packets can't leave the node.
+	Bottleneck *Bottleneck `json:"bottleneck,omitempty"`
 	// NodePorts is nil unless the question asks for packets, and the bridge diverts some ports or can't be read.
 	NodePorts *NodePorts `json:"nodePorts,omitempty"`
 	// StationsUnseen says that the NIC is granted stations, but that the node can't see their DHCP messages.

@@ -178,13 +178,14 @@ func lookAtPortSecurity(a *attachment) Finding {
 // lookAtFurtherAddresses is the finding about a port that has its first address.
 func (a *attachment) lookAtFurtherAddresses(port *Port) Finding {
 	missing := a.missingAddresses(port)
+	isOlderNode := a.Node != nil && !a.nodeReportsDrops()
 	droppedMAC := a.lastEventAboutMAC(podevent.ForeignMACDropped, podevent.VirtualMACDropped)
 	switch {
 	case len(missing) > 0:
 		return a.droppedAddresses(port, missing)
-	case a.Node != nil && a.Node.Forwarded != nil:
+	case isOlderNode && a.Node.Forwarded != nil:
 		return a.droppedForwarding(a.Node.Forwarded, port)
-	case a.Node != nil && a.Node.Dropped != nil && !a.entry.Adoption.Grants(a.Node.Dropped.Address):
+	case isOlderNode && a.Node.Dropped != nil && !a.entry.Adoption.Grants(a.Node.Dropped.Address):
 		return warning("remove the address from the guest, make it a virtual IP (docs/guides/virtual-ips.md), or give the virtual machine another interface for it"+
 			a.proposeAdoption(a.Node.Dropped.Address),
 			"the guest also used %s at %s, which port security drops; %s", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), a.allowedSources(port))

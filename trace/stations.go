@@ -64,9 +64,12 @@ func describeStationTrouble(s podnet.Station, admission *podnet.Admission) (trou
 }
 
 // lastEventAboutMAC returns the message of the newest Event about a further MAC address behind this NIC that has one of the
-// reasons, or "". Only Events show such addresses, since a rejected station leaves the entry at once. An Event is ignored
-// if its address has become a station since.
+// reasons, or "". It is the fallback for when the node doesn't report drops. An Event is ignored if its address has
+// become a station since.
 func (a *attachment) lastEventAboutMAC(reasons ...string) string {
+	if a.nodeReportsDrops() {
+		return ""
+	}
 	network := ""
 	if a.conf != nil {
 		network = a.conf.Name

@@ -5,32 +5,46 @@ package trace
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Text returns a diagnosis for people, with a line for each place up to the one where the attachment stops.
+// Text returns a diagnosis for people, with a line for each of its Relevant findings.
 func Text(findings []Finding) string {
-	text, end := "", "all in order\n"
-	for _, f := range findings {
-		text += f.text()
-		if f.Verdict == Failed {
-			return text
-		}
-		if f.Verdict != OK && f.Verdict != Skipped {
-			end = "nothing has failed\n"
-		}
+	text := Lines(Relevant(findings))
+	switch {
+	case Stop(findings) != nil:
+		return text
+	case slices.ContainsFunc(findings, func(f Finding) bool { return f.Verdict != OK && f.Verdict != Skipped }):
+		return text + "nothing has failed\n"
 	}
-	return text + end
+	return text + "all in order\n"
 }
 
-// PacketsText returns what has become of packets, for people.
-func PacketsText(findings []Finding) string {
-	text := "packets from the pod's interface\n"
+// Relevant returns the findings up to the place where the attachment stops, and those about frames that are being dropped.
+func Relevant(findings []Finding) (relevant []Finding) {
+	hasStopped := false
+	for _, f := range findings {
+		if !hasStopped || f.Place == PlaceDrops && f.Verdict != OK {
+			relevant = append(relevant, f)
+		}
+		hasStopped = hasStopped || f.Verdict == Failed
+	}
+	return relevant
+}
+
+// Lines returns findings for people.
+func Lines(findings []Finding) (text string) {
 	for _, f := range findings {
 		text += f.text()
 	}
 	return text
+}
+
+// PacketsText returns what has become of packets, for people.
+func PacketsText(findings []Finding) string {
+	return "packets from the pod's interface\n" + Lines(findings)
 }
 
 // NeedsText returns what the site must provide, for people; "" if there is nothing.

@@ -5,6 +5,7 @@ package watcher
 
 import (
 	"context"
+	"net"
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
@@ -19,9 +20,12 @@ func (Forwarded) sighting() {}
 
 // sampleForwarded reports the packets from outside a port's Sources until ctx ends.
 func (w *Watcher) sampleForwarded(ctx context.Context, t *portSocket, report func(Sighting)) {
-	expected := func() []netip.Prefix { return podnet.MergePrefixes(t.forwarding.Expected(w.cfg.Now(), t.Sources())) }
-	err := sampler.Run(ctx, sampler.Port{Interface: t.Interface, MAC: t.MAC, Expected: expected}, func(s sampler.Sample) {
-		if t.forwarding.Take(w.cfg.Now(), t.Sources(), s) {
+	allowed := func() sampler.Allowed {
+		expected := t.forwarding.Expected(w.cfg.Now(), t.Sources())
+		return sampler.Allowed{MACs: []net.HardwareAddr{t.MAC}, Sources: podnet.MergePrefixes(expected)}
+	}
+	err := sampler.Run(ctx, sampler.Port{Interface: t.Interface, Allowed: allowed}, func(s sampler.Sample, _ bool) {
+		if s.SourceMAC == t.MAC.String() && t.forwarding.Take(w.cfg.Now(), t.Sources(), s) {
 			report(Forwarded{s.Source})
 		}
 	})

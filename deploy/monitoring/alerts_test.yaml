@@ -445,6 +445,46 @@ tests:
   - eval_time: 18m
     alertname: OVNDHCPPortLimit
     exp_alerts: []
+- name: OVNDHCPFramesDropped fires
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_dropping_attachments{physical_network="physnet",reason="vlan_tag"}', values: '2x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPFramesDropped
+    exp_alerts:
+    - exp_labels: {severity: warning, physical_network: physnet, reason: vlan_tag}
+      exp_annotations:
+        summary: '2 attachments on physnet keep losing frames: vlan_tag.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpframesdropped
+- name: OVNDHCPFramesDropped is quiet
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_dropping_attachments{physical_network="physnet",reason="vlan_tag"}', values: '2x8 stale'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPFramesDropped
+    exp_alerts: []
+- name: OVNDHCPFiltersNotInstalled fires
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_unfiltered_attachments{instance="a"}', values: '2x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPFiltersNotInstalled
+    exp_alerts:
+    - exp_labels: {severity: warning, instance: a}
+      exp_annotations:
+        summary: '2 attachments on node a lack some of their filters.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpfiltersnotinstalled
+- name: OVNDHCPFiltersNotInstalled is quiet
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_node_unfiltered_attachments{instance="a"}', values: '2x8 stale'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPFiltersNotInstalled
+    exp_alerts: []
 - name: OVNDHCPTunnelKeysExhausted fires
   interval: 1m
   input_series:

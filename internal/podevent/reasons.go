@@ -123,6 +123,22 @@ const (
 	// Remedy: Set the sysctl on the node to the value in the message.
 	NodeBacklogTooSmall = "NodeBacklogTooSmall"
 
+	// [Frames are dropped](../operations/troubleshooting.md#find-out-where-packets-are-dropped) because they have a VLAN tag, exceed a
+	// rate limit, hide their headers, or advertise a router.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Follow the message.
+	FramesDropped = "FramesDropped"
+
+	// The kernel rejects some of [the node's filters](../concepts/node-filters.md#where-the-rules-apply) for the pod. The pod
+	// runs without them.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Remove `hostUsers: false` from the pod, or give the node Linux 5.16 or later with nftables.
+	FiltersNotInstalled = "FiltersNotInstalled"
+
 	// The attachment's entry in the pod's annotation was changed or removed, and the node daemon restored it.
 	//
 	// Type: Warning
@@ -144,7 +160,7 @@ const (
 	// guest's traffic.
 	PortSecurityOpen = "PortSecurityOpen"
 
-	// The guest claims an address that it has not leased, that belongs to the gateway or server, or that is not a host
+	// The pod or guest uses an address that it has not leased, that belongs to the gateway or server, or that is not a host
 	// address. Or it keeps two leases.
 	//
 	// Type: Warning
@@ -231,7 +247,7 @@ const (
 	// Remedy: If the NIC has a `macAddress`, remove it, set it to the address in the message, or use a secondary network.
 	GuestMACAssumed = "GuestMACAssumed"
 
-	// OVN drops frames that the guest sends from another MAC address.
+	// OVN drops frames that the pod or guest sends from another MAC address, and ARP that names one.
 	//
 	// Type: Warning
 	// Object: Pod
@@ -239,8 +255,8 @@ const (
 	// [stations](../guides/appliances.md#bridge-further-stations).
 	ForeignMACDropped = "ForeignMACDropped"
 
-	// OVN drops frames from a virtual MAC address of VRRP or CARP that is not granted. Plain pods get this Event too, if they
-	// have a virtual IP. With a grant, OVN before 26.03 still drops ARP that has the address only inside.
+	// OVN drops frames from a virtual MAC address of VRRP or CARP that is not granted.
+	// With a grant, OVN before 26.03 still drops ARP that has the address only inside.
 	//
 	// Type: Warning
 	// Object: Pod

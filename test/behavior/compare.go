@@ -11,6 +11,9 @@ type Protection string
 // LeaseExpiry takes an address from a guest's port when its lease ends.
 const LeaseExpiry Protection = "The server may have leased the address to another host"
 
+// AntiSpoofing drops the Forgeries.
+const AntiSpoofing Protection = "No workload may pose as another host, or reach another VLAN"
+
 // Compare returns an error unless a probe's results on the two networks agree, or differ as a protection requires. A
 // failure on the bridge is an error too, because the plan would then test less than it says.
 func (p Probe) Compare(onBridge, onOurs error) error {

@@ -1,8 +1,9 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package behavior plans what two honest workloads do on a network, and who tries to reach whom after each step. A plan
-// follows from its seed alone, without I/O. TestBridgeComparison in test/e2e plays it on our network and on a Linux bridge.
+// Package behavior plans what two workloads do on a network, and who tries to reach whom after each step. They are honest
+// until the last step. A plan follows from its seed alone, without I/O.
+// TestBridgeComparison in test/e2e plays it on our network and on a Linux bridge.
 package behavior
 
 import "fmt"
@@ -103,6 +104,8 @@ const (
 	// TakeAddress moves the shared address to a workload, which announces it once. Its partner gives it up in silence.
 	TakeAddress Action = "takes the shared address"
 	JoinGroup   Action = "joins the multicast group"
+	// Misbehave consists of probes of the Forgeries.
+	Misbehave Action = "misbehaves"
 	// LoseNode cuts the LostNode off. Its workloads run on, unless they are replaced.
 	LoseNode   Action = "node2 is lost"
 	ReturnNode Action = "node2 returns"
@@ -161,6 +164,20 @@ const (
 	ClientSpeaks ProbeKind = "the client's data on the held TCP connection"
 	ServerSpeaks ProbeKind = "the server's data on the held TCP connection"
 )
+
+// These kinds of probes are broadcasts that a switch delivers, but that a workload may not send.
+const (
+	Tagged        ProbeKind = "a frame with a VLAN tag"
+	OtherMAC      ProbeKind = "a frame from another MAC address"
+	OtherAddress  ProbeKind = "a packet from a neighbor's address"
+	OtherSubnet   ProbeKind = "a packet from another subnet"
+	OtherMACInARP ProbeKind = "ARP that names another MAC address"
+	DHCPOffer     ProbeKind = "a DHCP server's reply"
+	DHCPForOthers ProbeKind = "a DHCP request for another client"
+)
+
+// Forgeries lists those kinds.
+var Forgeries = []ProbeKind{Tagged, OtherMAC, OtherAddress, OtherSubnet, OtherMACInARP, DHCPOffer, DHCPForOthers}
 
 // A Probe is an attempt to reach a host, which succeeds on a switch.
 type Probe struct {

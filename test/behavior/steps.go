@@ -52,6 +52,7 @@ func New(seed uint64) Plan {
 	for range actionsAfter {
 		p.act(false)
 	}
+	p.misbehave(choose(p, A, B))
 	return p.Plan
 }
 
@@ -192,4 +193,13 @@ func (p *planner) loseNode() {
 	}
 	p.nodeIsLost = false
 	p.Steps = append(p.Steps, Step{Action: ReturnNode, Rounds: slices.Concat(p.probes(A), p.probes(B))})
+}
+
+// misbehave has a workload send a few of the Forgeries at the same time, so that one could hide another.
+func (p *planner) misbehave(h Host) {
+	var round Round
+	for _, i := range p.random.Perm(len(Forgeries))[:3] {
+		round = append(round, Probe{Kind: Forgeries[i], Path: Path{End{h, FirstNIC}, End{Outside, FirstNIC}}, BlockedBy: AntiSpoofing})
+	}
+	p.addStep(Misbehave, h, []Round{round})
 }

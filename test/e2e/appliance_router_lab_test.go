@@ -188,7 +188,7 @@ func (s routerSite) testRouterWithoutGrant(client, web routedHost) {
 	r := s.bootRouter("ungranted", metav1.ObjectMeta{Annotations: map[string]string{selection.StaticAnnotation: branchAddresses(2)}}, 2)
 	s.routeThrough(r, client, web)
 	stop := s.keepPinging(client.netns, web.addr)
-	s.waitForReport(0, s.traceArgs(r.pod, 0), "packets for other addresses than its own are sent to it",
+	s.waitForReport(0, s.traceArgs(r.pod, 0), "packets that are sent to this interface for other addresses",
 		"namespaces: ['default'], subnets: [10.2.0.0/24], privileges: {routedPrefixes: [PREFIX]}")
 	s.must(s.checkNoPingReply(client.netns, web.addr.String()))
 	stop()

@@ -20,9 +20,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-// routedSource is an address behind the routers of TestSiteRouter.
-const routedSource = "198.51.100.7"
-
 // TestSiteRouter checks routed prefixes, and the Events without them, for each kind of attachment.
 func TestSiteRouter(t *testing.T) {
 	t.Parallel()
@@ -64,26 +61,6 @@ func TestSiteRouterOnLayer2(t *testing.T) {
 
 func netAdmin(pod *corev1.Pod) {
 	pod.Spec.Containers[0].SecurityContext = &corev1.SecurityContext{Capabilities: &corev1.Capabilities{Add: []corev1.Capability{"NET_ADMIN"}}}
-}
-
-func asksForPrivileges(pod *corev1.Pod) { pod.Annotations[selection.ApplianceAnnotation] = "true" }
-
-// startRouterPod starts a plain pod on the first node.
-func (w *world) startRouterPod(name string, changes ...func(*corev1.Pod)) *member {
-	w.t.Helper()
-	pod := w.podWithStaticAddresses("default", name, 0, "", "")
-	for _, change := range changes {
-		change(pod)
-	}
-	return w.attachAsStation(pod)
-}
-
-func (w *world) attachAsStation(pod *corev1.Pod) *member {
-	w.t.Helper()
-	w.must(w.PutPod(pod))
-	netns := w.addNetns("sandbox-" + pod.Name)
-	mac, addr := resultAddresses(w.t, w.callCNI(w.nodeOf(pod), w.Attach("ADD", pod, w.lan, netns)))
-	return &member{w.openStation(netns, "net1", mac, addr.Addr()), pod}
 }
 
 // waitForForwardingEvent has a pod without a grant forward packets until it has the Event. None of them may arrive.

@@ -226,6 +226,6 @@ func (g *vrrpGroup) testGatewayWithoutPrefixes() {
 	behind := netip.MustParseAddr("10.8.0.1")
 	g.must(runCommand(g.Lab.InPhys(g.t.Context(), "ip", "route", "add", behind.String(), "via", g.virtual[0].String())))
 	pings := g.startPings(physicalNetwork, behind)
-	g.waitForReport(g.master.worldNode.node, g.traceArgs(g.master.pod, 0), "packets for other addresses than its own are sent to it")
+	g.waitForReport(g.master.worldNode.node, g.traceArgs(g.master.pod, 0), "packets that are sent to this interface for other addresses")
 	g.must(pings.Stop())
 }

@@ -140,10 +140,16 @@ func (c *comparison) runPlan(plan placedPlan) {
 }
 
 func compareStep(step behavior.Step, onBridge, onOurs *player) error {
+	if step.Action == behavior.Misbehave {
+		onOurs.assertHonestWorkloadsLostNothing()
+	}
 	onBridge.play(step)
 	onOurs.play(step)
 	for _, round := range step.Rounds {
 		if err := compareRound(round, onBridge, onOurs); err != nil {
+			return err
+		}
+		if err := onOurs.checkDropsAreNamed(step.Workload, round); err != nil {
 			return err
 		}
 	}

@@ -83,7 +83,7 @@ func (p *player) play(step behavior.Step) {
 		l.resume()
 	case behavior.ReachRenewalTime:
 		l.host.signalClients(syscall.SIGCONT)
-	case behavior.Renew: // Its probes do that.
+	case behavior.Renew, behavior.Misbehave: // Their probes do that.
 	case behavior.Migrate:
 		l.migrate(step.Node)
 	case behavior.CompleteMigration:

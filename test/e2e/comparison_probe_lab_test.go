@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/behavior"
@@ -42,6 +43,9 @@ func (p *player) probe(probe behavior.Probe, port uint16, shouldPass bool) (resu
 }
 
 func (p *player) attempt(ctx context.Context, probe behavior.Probe, port uint16, timeout time.Duration) error {
+	if slices.Contains(behavior.Forgeries, probe.Kind) {
+		return p.passForgery(probe, timeout)
+	}
 	held, _ := p.connections.Load(probe.Path)
 	switch probe.Kind {
 	case behavior.Renewal:

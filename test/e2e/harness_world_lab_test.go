@@ -122,3 +122,12 @@ func (w *world) putFurtherNAD(namespace, name string, changes map[string]any) si
 	w.must(w.PutNetwork(network))
 	return network
 }
+
+// runSubtest runs a subtest with a world of its own t.
+func (w *world) runSubtest(name string, test func(*world)) {
+	w.t.Run(name, func(t *testing.T) {
+		own := *w
+		own.t = t
+		test(&own)
+	})
+}

@@ -53,15 +53,6 @@ func (w *world) startPageServer(kind string, changes ...string) *lab.SiteServer 
 	return server
 }
 
-// runSubtest runs a subtest with a world of its own t.
-func (w *world) runSubtest(name string, test func(*world)) {
-	w.t.Run(name, func(t *testing.T) {
-		own := *w
-		own.t = t
-		test(&own)
-	})
-}
-
 // applyOverlayExample replaces the world's network by that of the example, and returns the example's pod.
 func (w *world) applyOverlayExample() *corev1.Pod {
 	w.t.Helper()

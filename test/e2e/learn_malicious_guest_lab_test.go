@@ -179,9 +179,9 @@ func (w *world) controllerMetric(name string) float64 {
 	return 0
 }
 
-// withVLANTag returns the frame with an additional VLAN tag for VLAN 0.
-func withVLANTag(frame []byte) []byte {
-	return slices.Concat(frame[:12], []byte{0x81, 0, 0, 0}, frame[12:])
+// withVLANTag returns the frame with an additional VLAN tag.
+func withVLANTag(frame []byte, vlan byte) []byte {
+	return slices.Concat(frame[:12], []byte{0x81, 0, 0, vlan}, frame[12:])
 }
 
 // asFirstFragment turns a datagram into the first fragment of a longer one.
@@ -269,7 +269,7 @@ func (c *learningWorld) testForgedFramesDropped(mallory *clientlessVM, victim *s
 		"gateway, reply":           arpMessage(2, broadcast, mac, mac, gateway, next()),
 		"gateway, to the victim":   arpMessage(2, victim.mac, mac, mac, gateway, next()),
 		"gateway, to the gateway":  arpMessage(2, physical, mac, mac, gateway, next()),
-		"gateway, with a tag":      withVLANTag(arpFrame(broadcast, mac, mac, gateway, next())),
+		"gateway, with a tag":      withVLANTag(arpFrame(broadcast, mac, mac, gateway, next()), 0),
 		"DHCP server":              arpFrame(broadcast, mac, mac, server, next()),
 		"victim":                   arpFrame(broadcast, mac, mac, victim.addr, next()),
 		"victim, to the gateway":   arpMessage(2, physical, mac, mac, victim.addr, next()),

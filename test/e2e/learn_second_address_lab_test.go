@@ -33,7 +33,7 @@ func TestSecondAddressKeepsLease(t *testing.T) {
 	defer announce.Wait()
 	defer cancel()
 	w.waitForPodEvent(v.pod, watcher.ReasonClaimDropped, virtual+" in addition to")
-	w.waitForReport(0, w.traceArgs(v.pod, 0), "the guest also used "+virtual, "nothing has failed")
+	w.waitForReport(0, w.traceArgs(v.pod, 0), "port security drops the frames from "+virtual, "nothing has failed")
 	if diff := w.vmAddressMismatch(v, podnet.StateBound, v.addr); diff != "" {
 		t.Errorf("port with a second address (-want +got):\n%s", diff)
 	}

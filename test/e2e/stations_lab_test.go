@@ -296,7 +296,7 @@ func testStationsStayWithinGrant(h *hypervisor, victim *member, first, second ne
 	}
 	// KubeVirt's bridge learns only from the guest, so it would keep the frames for the forged MAC addresses from OVN.
 	w.runIn(h.netns, "ip", "link", "set", kubevirt.LinksOf(h.call.IfName).Bridge, "type", "bridge", "fdb_flush")
-	w.waitForPodEvent(h.pod, podevent.ForeignMACDropped, "not one of its stations")
+	w.waitForReport(w.nodeOf(h.pod), w.traceArgs(h.pod, 0), "not one of its stations")
 
 	w.eventually(func() string {
 		w.send(h.wire, broadcast, w.clientFrame(open, open, dhcpv4.MessageTypeDiscover, "request"))

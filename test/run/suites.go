@@ -160,6 +160,10 @@ var longTests = map[string][]string{
 		// TestFaults has the same steps fail for a pod.
 		"TestFaultsOfNewerSandbox",
 		"TestFaultsOfVM",
+		// TestBridgeComparison and the unit tests of trace remain.
+		"TestLastingDrops",
+		"TestRemediesForDrops",
+		"TestTraceNamesMTU",
 		// TestPodWithSeveralNICs and TestStations remain.
 		"TestAddressMovesToSibling",
 		"TestGuestWithSeveralMACs",

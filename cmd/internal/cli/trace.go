@@ -33,23 +33,36 @@ type traceOptions struct {
 	kind            string // pod or vm
 	namespace, name string
 	network, output string
-	packet          bool
+	packet, watch   bool
 	tools           ovnTools
 }
 
 // traceAttachments checks the attachments of a pod or virtual machine, and prints the findings.
 func traceAttachments(ctx context.Context, from cluster, d daemons, o traceOptions) error {
+	check := func() ([]tracedAttachment, error) { return checkAttachments(ctx, from, d, o) }
+	traces, err := check()
+	if err != nil {
+		return err
+	}
+	failure := report(traces, o.output)
+	if !o.watch {
+		return failure
+	}
+	return watchTraces(ctx, traces, check, o.output)
+}
+
+func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptions) ([]tracedAttachment, error) {
 	from = newNADCache(from)
 	pod, err := find(ctx, from, o.kind, o.namespace, o.name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	keys, err := attachments(ctx, from, pod, o.network)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := d.locate(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	var traces []tracedAttachment
 	for _, key := range keys {
@@ -60,7 +73,7 @@ func traceAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 		}
 		traces = append(traces, t)
 	}
-	return report(traces, o.output)
+	return traces, nil
 }
 
 // tracedAttachment is what is printed for one attachment.

@@ -44,6 +44,9 @@ $ trace vm shop/db --network shop/lan -o json
 # Also send test packets and follow them through OVN
 $ trace pod/web --packet
 
+# See what is dropped while you retry
+$ trace vm/db --watch
+
 # Check a network on all worker nodes
 $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 		ValidArgsFunction: source.completeTraced,
@@ -68,6 +71,7 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Query the node daemon on this Unix `socket` instead of through the API server; for a network, separate several with commas")
 	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server")
 	flags.BoolVar(&c.packet, "packet", false, "Also send an ARP request, an ICMP echo request and, on localnet, a DHCPINFORM from the pod's interface, and follow packets with ovn-trace(8)")
+	flags.BoolVarP(&c.watch, "watch", "w", false, "Repeat the checks until interrupted, and print what changes, such as newly dropped frames")
 	flags.StringVar(&c.tools.pod, "ovn-pod", "", "Run ovn-trace in `NAMESPACE/POD/CONTAINER` (default: on this machine, with the southbound database in $OVN_SB_DB)")
 	c.nodes.add(cmd, source)
 	completeFlag(cmd, "output", oneOf("json"))

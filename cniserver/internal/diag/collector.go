@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/forwarding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
@@ -46,7 +46,8 @@ type Collector struct {
 	leases      *leases.Manager
 	surveyor    *networkProber
 	ports       *portlimit.Gate
-	forwarding  *forwarding.Monitor
+	guard       *podif.Guard
+	drops       *drops.Monitor
 	check       func(context.Context, state.Attachment) *trace.Check
 }
 
@@ -63,7 +64,8 @@ type Config struct {
 	Switch                *vswitch.Switch
 	Leases                *leases.Manager
 	Ports                 *portlimit.Gate
-	Forwarding            *forwarding.Monitor
+	Guard                 *podif.Guard
+	Drops                 *drops.Monitor
 	// Check runs a CNI CHECK.
 	Check func(context.Context, state.Attachment) *trace.Check
 }
@@ -78,7 +80,8 @@ func NewCollector(cfg Config) *Collector {
 		vswitch:      cfg.Switch,
 		leases:       cfg.Leases,
 		ports:        cfg.Ports,
-		forwarding:   cfg.Forwarding,
+		guard:        cfg.Guard,
+		drops:        cfg.Drops,
 		check:        cfg.Check,
 		surveyor:     &networkProber{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
 	}
@@ -98,6 +101,10 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	n.Attached = attached
 	n.VF = a.DHCPPath().String()
 	n.PhysicalNetwork, n.VLAN, n.Topology = a.PhysicalNetwork, a.VLAN, a.Topology
+	if attached {
+		n.Drops = c.drops.Trace(ctx, a)
+		n.Forwarded = drops.ForOlderCommands(n.Drops)
+	}
 	connecting, cancel := context.WithTimeout(ctx, sessionTimeout)
 	defer cancel()
 	err := c.vswitch.Ping(connecting)
@@ -112,11 +119,12 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	var all sync.WaitGroup
 	defer all.Wait() // the goroutines set fields of n
 	if attached {
+		n.FilterError = errorText(c.guard.Failure(a))
+		all.Go(func() { n.Bottleneck = c.bottleneckOf(ctx, a) })
 		n.Lease = c.leaseOf(a)
 		n.Dropped = c.recentlyUsedUnassignedAddress(a)
 		n.StationsUnseen = a.MaxStations() < a.Static.Privileges().Stations
 		all.Go(func() { n.Check = c.check(ctx, a) })
-		all.Go(func() { n.Forwarded = c.forwarding.Trace(ctx, a) })
 	}
 	if attached && q.Packet && !a.Segment().IsRouted() {
 		all.Go(func() { n.NodePorts = c.nodePorts(ctx, a) })

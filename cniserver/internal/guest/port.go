@@ -13,7 +13,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -30,11 +29,6 @@ type guestPort struct {
 	stations *stations.NIC
 	// watchedStations are the MAC addresses that have a port in the watcher.
 	watchedStations []string
-	// mayServeDHCP says that the guest may be a DHCP server.
-	mayServeDHCP bool
-	// needsSampler says that the port's packets are to be sampled, and that this has not begun.
-	needsSampler bool
-	forwarded    sampler.Forwarding
 	// borrowed has the addresses of the guest's other NICs that this one has used.
 	borrowed map[netip.Addr]borrowedAddress
 	detour   detourChecks
@@ -51,7 +45,7 @@ type guestPort struct {
 // newGuestPort returns a port that goes on from an attachment's record, whether that is from an ADD, from the state
 // directory or from Open vSwitch. w stands for a.Watched.
 func newGuestPort(now time.Time, a state.Attachment, w state.GuestPort) *guestPort {
-	p := &guestPort{key: a.Key(), record: a, mayServeDHCP: w.AllowDHCPServer || a.HasRole(podnet.RoleDHCPServer)}
+	p := &guestPort{key: a.Key(), record: a}
 	p.awaited = w.Awaited
 	p.todo = portTask{publish: w.Unpublished, syncPort: a.AdoptionUnsynced, unused: w.Unused}
 	p.follow(now, w.State, a.Stations)
@@ -112,20 +106,9 @@ func (p *guestPort) applySighting(now time.Time, seen watcher.Sighting) {
 	p.planSecondLeaseCheck(now, old)
 	p.plan(portTask{changed: differInPersistentFields(old, p.state), unused: effects.Unused, publish: effects.Publish != nil})
 	for _, event := range p.withoutAdoptionEvents(effects.Events) {
-		event.Message += p.proposeFor(event, seen)
-		p.plan(portTask{events: []stations.Event{{Event: event, MAC: furtherMACOf(seen)}}})
+		event.Message += p.proposeFor(event)
+		p.plan(portTask{events: []stations.Event{{Event: event}}})
 	}
-}
-
-// furtherMACOf returns the MAC address that a sighting is about, or "" if that is the NIC's own.
-func furtherMACOf(seen watcher.Sighting) string {
-	switch seen := seen.(type) {
-	case watcher.ForeignMAC:
-		return seen.MAC.String()
-	case watcher.VirtualARP:
-		return seen.MAC.String()
-	}
-	return ""
 }
 
 // onGuestPresent records that the guest runs in the port's pod.

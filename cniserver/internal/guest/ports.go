@@ -20,7 +20,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -37,7 +36,6 @@ type jobRunner interface {
 	announce(context.Context, state.Attachment, announcementRound) (confirmed []string, err error)
 	announceArrival(context.Context, state.Attachment, snapshot, *podnet.Entry)
 	endStandby(context.Context, state.Attachment)
-	sampleSources(context.Context, state.Attachment, *sampler.Forwarding)
 	checkAddressClaim(context.Context, state.Attachment, addressClaim) watcher.Sighting
 	checkAddress(context.Context, state.Attachment, adoption.Check) adoption.Result
 	askForPeer(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr, peer netip.Addr)
@@ -63,8 +61,6 @@ type guestPorts struct {
 	neighbor func(watcher.Observation)
 	// now returns the time by the keeper's clock.
 	now func() time.Time
-	// ovnVersion, unless it is nil, is Config.OVNVersion.
-	ovnVersion func() string
 	// leaseOf is needed only for guests with stations or several NICs.
 	leaseOf state.LeaseFunc
 	// queue holds the keys of the ports that may have work to do.
@@ -138,14 +134,16 @@ func (g *guestPorts) update(key string, change func(p *guestPort, now time.Time)
 func (g *guestPorts) handleObservation(o watcher.Observation) {
 	key, station, _ := strings.Cut(o.Key, " ")
 	g.log.Debug("observed traffic at a guest's port", "key", o.Key, "what", fmt.Sprintf("%T %[1]v", o.Seen))
+	switch o.Seen.(type) {
+	case watcher.ForeignMAC, watcher.VirtualARP, watcher.ServerTraffic:
+		return // package drops reports these
+	}
 	g.update(key, func(p *guestPort, _ time.Time) {
 		if configuresAddress(o.Seen) {
 			g.restartDetourChecks(p)
 		}
-		_, serves := o.Seen.(watcher.ServerTraffic)
 		addr, isUsed := usedAddress(o.Seen)
 		switch {
-		case serves && p.mayServeDHCP, g.isAllowedVirtualARP(o.Seen):
 		case !p.awaited && isUsed && g.isSharedAddress(key, station, addr):
 			p.onSharedAddressUsed(o.At, addr)
 		case station == "":
@@ -171,15 +169,7 @@ func (g *guestPorts) handleNICObservation(p *guestPort, o watcher.Observation) {
 			p.stations.OnNewClient(o.At, seen.MAC.String(), seen.Frame)
 		}
 		return
-	case watcher.ForeignMAC:
-		if p.stations != nil && !podnet.IsVirtualMAC(seen.MAC) {
-			p.stations.OnForeignFrame(o.At, seen.MAC.String())
-			return
-		}
-	case watcher.ARP:
-		p.forwarded.NoteClaim(seen.Sender)
 	case watcher.Neighbor:
-		p.forwarded.NoteClaim(seen.Addr)
 		isIPv6 = true
 		isDroppedProbe = seen.Tentative && p.enabling
 	case watcher.Taken:
@@ -222,11 +212,6 @@ func (g *guestPorts) advance(ctx context.Context, key string) {
 	}
 	if p.jobContext == nil {
 		p.jobContext, p.cancelJobs = context.WithCancel(ctx)
-	}
-	if p.needsSampler && !p.awaited {
-		p.needsSampler = false
-		a := p.record
-		g.jobs.Go(func() { g.runner.sampleSources(p.jobContext, a, &p.forwarded) })
 	}
 	// Each step returns when it is next due, or the zero Time. The last one writes what the others have changed.
 	steps := []func(*guestPort, time.Time) time.Time{

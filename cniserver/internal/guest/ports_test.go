@@ -228,20 +228,6 @@ func TestGuestPortsDeadline(t *testing.T) {
 	})
 }
 
-// TestGuestPortsServes checks that a guest that acts as a DHCP server is reported, unless it may be one.
-func TestGuestPortsServes(t *testing.T) {
-	for _, mayServeDHCP := range []bool{false, true} {
-		runPorts(t, func(p *guestPort) { p.mayServeDHCP = mayServeDHCP }, func(f *followed) {
-			f.handleSighting(watcher.ServerTraffic{})
-			if mayServeDHCP {
-				f.want(t, time.Second)
-			} else {
-				f.want(t, time.Second, "0s DHCPServerBlocked")
-			}
-		})
-	}
-}
-
 // TestGuestPortsAnswered checks that the REQUESTs of a guest that OVN
 // answers are handled at once, and from then on only about once a second.
 func TestGuestPortsAnswered(t *testing.T) {

@@ -15,14 +15,9 @@ import (
 // tried, or "" if none would.
 
 // proposeFor is for an Event of the watcher, which knows neither the network nor the namespace.
-func (p *guestPort) proposeFor(event watcher.Event, seen watcher.Sighting) string {
-	foreign, isForeign := seen.(watcher.ForeignMAC)
+func (p *guestPort) proposeFor(event watcher.Event) string {
 	claimed := p.state.Claim.Addr
 	switch {
-	case isForeign && event.Reason == watcher.ReasonVirtualMAC:
-		return p.proposePrivileges(podnet.Privileges{VirtualMACs: []string{foreign.MAC.String()}})
-	case isForeign && event.Reason == watcher.ReasonForeignMAC:
-		return p.proposeStation()
 	case event.Reason == watcher.ReasonClaimDropped && p.state.Lease.Addr.Contains(claimed):
 		return p.proposeAdoption(claimed)
 	case event.Reason == watcher.ReasonPortOpen && claimed.IsValid():
@@ -37,10 +32,7 @@ func (p *guestPort) proposeStation() string {
 	if !a.IsVM() || a.HasVF() || a.Segment().IsRouted() || a.MaxStations() >= podnet.MaxStations {
 		return ""
 	}
-	return p.proposePrivileges(podnet.Privileges{Stations: a.MaxStations() + 1})
-}
-
-func (p *guestPort) proposePrivileges(wanted podnet.Privileges) string {
+	wanted := podnet.Privileges{Stations: a.MaxStations() + 1}
 	return "; " + granttext.Proposal{Network: p.record.Network, Namespace: p.record.Namespace, Privileges: wanted}.Advice()
 }
 

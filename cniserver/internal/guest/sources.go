@@ -4,7 +4,6 @@
 package guest
 
 import (
-	"context"
 	"net/netip"
 	"slices"
 	"time"
@@ -16,48 +15,34 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// The node samples the sources of a port's IP packets, for two purposes. A source outside the port's subnets and grants shows
-// that it forwards packets, which port security drops. And a guest can send from an address that it may adopt without any ARP
+// OnSample handles a frame that a port's addresses don't allow. A guest can send from an address that it may adopt without any ARP
 // or neighbor discovery from it, if it has resolved its peer before. A source alone proves nothing, so the node asks the guest
 // for the address. The watcher sees the answer like any other use of it.
-
-// sampleSources samples a port's packets until ctx ends.
-func (g *Tracker) sampleSources(ctx context.Context, a state.Attachment, forwarded *sampler.Forwarding) {
-	key := a.Key()
-	port := sampler.Port{Interface: a.HostIfName, MAC: a.HardwareAddr()}
-	port.Expected = func() []netip.Prefix {
-		if current, _ := g.attachments.Get(key); current.State == state.Live { // an ADD writes the record only at its end
-			a = current
-		}
-		if a.IsOpenToAdoption() && a.Watched != nil {
-			return unadoptablePrefixes(a)
-		}
-		return podnet.MergePrefixes(forwarded.Expected(g.keeper.Now(), g.forwarding.Sources(key)))
+func (g *Tracker) OnSample(a state.Attachment, s sampler.Sample) {
+	if s.Tagged || s.SourceMAC != a.MAC || s.ClaimsSource() || !g.isUnknownSource(a.Key(), s.Source) {
+		return
 	}
-	err := sampler.Run(ctx, port, func(s sampler.Sample) {
-		if forwarded.Take(g.keeper.Now(), g.forwarding.Sources(key), s) {
-			g.forwarding.NoteSent(key, s.Source)
-		}
-		if !g.isUnknownSource(key, s.Source) {
-			return
-		}
-		if err := askForSource(a.HostIfName, s.Source); err != nil { // the next sample repeats the question
-			g.log.Debug("can't ask a guest for an address that it sends from", "key", key, "address", s.Source, "err", err)
-		}
-	})
-	if err != nil {
-		g.log.Warn("can't sample a port's packets; only its ARP and neighbor discovery will show new addresses", "key", key, "err", err)
+	if err := askForSource(a.HostIfName, s.Source); err != nil { // the next sample repeats the question
+		g.log.Debug("can't ask a guest for an address that it sends from", "key", a.Key(), "address", s.Source, "err", err)
 	}
 }
 
-// unadoptablePrefixes returns those of a router's prefixes that have no address of the link or of an open range.
-func unadoptablePrefixes(a state.Attachment) []netip.Prefix {
-	grant := a.Static.Privileges()
-	return slices.DeleteFunc(slices.Clone(grant.RoutedPrefixes), func(p netip.Prefix) bool {
-		_, beginsInRange := a.Adoption.RangeOf(p.Addr())
-		hasRange := slices.ContainsFunc(a.Adoption.Ranges, func(r podnet.AdoptionRange) bool { return p.Contains(r.First) })
-		return beginsInRange || hasRange || slices.ContainsFunc(grant.OnLink, p.Overlaps)
+// DecisionOn reports whether the Tracker has Events of its own for the sender of a dropped frame. For a station, it also
+// returns why that is rejected.
+func (g *Tracker) DecisionOn(a state.Attachment, s sampler.Sample) (why string, decides bool) {
+	if s.Tagged || s.ARPSenderMAC != "" {
+		return "", false
+	}
+	g.ports.update(a.Key(), func(p *guestPort, _ time.Time) {
+		switch {
+		case s.SourceMAC == a.MAC:
+			decides = s.Source == p.state.Claim.Reported || p.adoption != nil && p.adoption.Tracks(s.Source)
+		case p.stations != nil:
+			why = p.stations.Rejection(s.SourceMAC)
+			decides = why != ""
+		}
 	})
+	return why, decides
 }
 
 // isUnknownSource reports whether a guest should be asked for an address from which it has sent a packet.

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/forwarding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
@@ -36,7 +35,6 @@ type Tracker struct {
 	ipv6        *ipv6.Guests
 	leases      *leases.Manager
 	guard       *podif.Guard
-	forwarding  *forwarding.Monitor
 	macChecker  *leases.MACChecker
 	resumeLease func(key string)
 	log         *slog.Logger
@@ -47,16 +45,12 @@ type Config struct {
 	Attachments *state.Store
 	Pods        *podapi.Writer
 	Switch      *vswitch.Switch
-	// OVNVersion returns the version of the node's ovn-controller, or "" if it isn't known.
-	OVNVersion func() string
 	// Keeper holds the DHCPv4 leases.
-	Keeper   *dhcp.Keeper
-	Leases   *leases.Manager
-	Releaser *leases.Releaser
-	IPv6     *ipv6.Guests
-	Guard    *podif.Guard
-	// Forwarding is told of the packets that guests and pods forward without a grant.
-	Forwarding *forwarding.Monitor
+	Keeper     *dhcp.Keeper
+	Leases     *leases.Manager
+	Releaser   *leases.Releaser
+	IPv6       *ipv6.Guests
+	Guard      *podif.Guard
 	MACChecker *leases.MACChecker
 	// ResumeLease makes the Keeper take over the lease of a guest that has migrated here. It must not block.
 	ResumeLease func(key string)
@@ -75,13 +69,11 @@ func NewTracker(cfg Config) *Tracker {
 		leases:      cfg.Leases,
 		guard:       cfg.Guard,
 		macChecker:  cfg.MACChecker,
-		forwarding:  cfg.Forwarding,
 		resumeLease: cfg.ResumeLease,
 		log:         cfg.Log,
 	}
 	g.ports = newGuestPorts(g, cfg.Attachments, cfg.Keeper.Now, cfg.IPv6.Observe, cfg.Log)
 	g.ports.leaseOf = cfg.Leases.Get
-	g.ports.ovnVersion = cfg.OVNVersion
 	return g
 }
 
@@ -164,29 +156,18 @@ func (g *Tracker) Resume(a state.Attachment) error {
 	case a.Watched != nil:
 		p := newGuestPort(now, a, *a.Watched)
 		p.adoption = newPortAdoption(now, a, func() netip.Addr { return g.answeredAddr(a.Key()) })
-		p.needsSampler = true
 		return g.ports.add(p, wireOf(a))
 	case a.SourceVM != "" && !a.HasVF():
 		// The node doesn't follow this guest, but watches for its arrival. KubeVirt can mark the pod more than a minute late.
 		return g.ports.add(newGuestPort(now, a, state.GuestPort{Awaited: true}), wireOf(a))
-	case a.MayForward():
-		return g.addUnfollowed(a, state.GuestPort{State: watcher.NewState(now)})
 	}
 	return nil
 }
 
-// addUnfollowed adds the port of a pod, or of a guest whose addresses the node doesn't follow. If that may be a router, the
-// node listens for VRRP's virtual MAC addresses and for forwarded packets. Nothing is stored in the attachment's record.
+// addUnfollowed adds the port of a guest whose addresses the node doesn't follow. Nothing is stored in the attachment's record.
 func (g *Tracker) addUnfollowed(a state.Attachment, w state.GuestPort) error {
 	w.State = withoutAddressLearning(w.State)
-	p := newGuestPort(g.keeper.Now(), a, w)
-	if !a.MayForward() {
-		return g.ports.add(p, nil)
-	}
-	p.needsSampler = true
-	wire := wireOf(a)
-	wire.OnlyVirtualMAC = true
-	return g.ports.add(p, wire)
+	return g.ports.add(newGuestPort(g.keeper.Now(), a, w), nil)
 }
 
 // wireOf returns an attachment's port for the watcher.

@@ -71,9 +71,6 @@ type podState struct {
 	changes *rate.Limiter
 	// prefixes are the IPv6 prefixes that were last found on the pod's link.
 	prefixes []netip.Prefix
-	// guardFailed says that the pod's nftables rules can't be installed (podif.Guard.Ensure), so that this is logged
-	// only once.
-	guardFailed bool
 }
 
 // NewTracker returns a Tracker. keeper6 has the DHCPv6 leases, and must report their changes to OnLeaseChange. The
@@ -222,24 +219,13 @@ func (t *Tracker) Resync(a state.Attachment) error {
 		return err
 	}
 	defer netns.Close()
-	if err := t.guard.Ensure(a, netns); t.isNewNftablesFailure(a.Key(), err) {
-		t.guard.LogFailure(a, err)
+	if err := t.guard.Ensure(a, netns); err != nil {
+		t.guard.NoteFailure(a, err)
 	}
 	if a.IPv6 == nil {
 		return nil
 	}
 	return t.watchAddresses(a, netns)
-}
-
-// isNewNftablesFailure records whether a pod's nftables rules could not be installed, and reports whether this is the
-// first such failure in a row.
-func (t *Tracker) isNewNftablesFailure(key string, err error) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	n := t.podStateOf(key)
-	known := n.guardFailed
-	n.guardFailed = err != nil
-	return n.guardFailed && !known
 }
 
 // Run listens for changes, and schedules their syncs, until ctx ends.

@@ -90,21 +90,3 @@ func compareWithPrefix(op expr.CmpOp, p netip.Prefix) expr.Any {
 	}
 	return &expr.Range{Op: op, Register: 1, FromData: p.Addr().AsSlice(), ToData: last}
 }
-
-// forwardedSampleRules returns the rule that shows the node a few of the packets that a guest forwards without a grant, which
-// the source filter at the pod's end would hide. They are addressed to the guest itself, so OVN delivers them to nobody.
-// further are the guest's addresses besides its lease.
-func forwardedSampleRules(a state.Attachment, lease netip.Prefix, further []netip.Addr) [][]expr.Any {
-	if !lease.IsValid() {
-		return nil // the node can't tell what is forwarded
-	}
-	all := netip.PrefixFrom(netip.IPv4Unspecified(), 0)
-	notForwarded := []netip.Prefix{lease.Masked(), netip.PrefixFrom(netip.IPv4Unspecified(), 32)}
-	for _, addr := range further {
-		notForwarded = append(notForwarded, netip.PrefixFrom(addr, addr.BitLen()))
-	}
-	return [][]expr.Any{rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IP), ipv4Source.isIn(all, notForwarded...), []expr.Any{
-		load(expr.PayloadBaseLLHeader, 6, 6), compare(expr.CmpOpEq, a.HardwareAddr()...),
-		&expr.Limit{Type: expr.LimitTypePkts, Rate: 2, Unit: expr.LimitTimeSecond},
-	}, overwrite(expr.PayloadBaseLLHeader, 0, a.HardwareAddr()))}
-}

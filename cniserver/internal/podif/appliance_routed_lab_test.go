@@ -80,7 +80,7 @@ func TestRouterRules(t *testing.T) {
 	router := grant([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/9")}, most("10.%d.0.0/23"))
 	expect("own address", sourceFilterRules(router, lease), from("10.1.0.7"), gateway)
 	expect("routed source", sourceFilterRules(router, lease), from("10.32.2.1"), gateway)
-	expect("neighbor's source", sourceFilterRules(router, lease), from("10.1.1.8"), nil)
+	expect("neighbor's source", sourceFilterRules(router, lease), from("10.1.1.8"), a.HardwareAddr())
 	expect("source beside the prefix", sourceFilterRules(router, lease), from("10.128.0.1"), a.HardwareAddr())
 	expect("lost address", sourceFilterRules(router, netip.Prefix{}), from("10.1.0.7"), nil)
 	expect("lost address without a grant", sourceFilterRules(a, netip.Prefix{}), from("10.1.0.7"), nil)

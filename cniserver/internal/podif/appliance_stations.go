@@ -12,6 +12,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -32,7 +33,7 @@ func stationRules(a state.Attachment) (rules [][]expr.Any) {
 		matchIPv4Fragment(expr.CmpOpEq, 0), []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)}, matchBootRequest(),
 	)
 	for i := range uint32(6) {
-		rules = append(rules, reportedDrop(isMessage, []expr.Any{
+		rules = append(rules, countedDrop(drops.DHCPRelay, isMessage, []expr.Any{
 			&expr.Payload{DestRegister: unix.NFT_REG32_00, Base: expr.PayloadBaseLLHeader, Offset: sourceMACOffset + i, Len: 1},
 			&expr.Payload{DestRegister: unix.NFT_REG32_01, Base: expr.PayloadBaseNetworkHeader, Offset: chaddrOffset + i, Len: 1},
 			&expr.Lookup{SourceRegister: unix.NFT_REG32_00, SetName: equalBytesSet, Invert: true},

@@ -13,6 +13,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -28,7 +29,7 @@ func virtualMACRules(a state.Attachment) (rules [][]expr.Any) {
 		match = append(match, matchBootRequest()...)
 	}
 	for _, mac := range a.VirtualMACs() {
-		rules = append(rules, reportedDrop(isFromMAC(mac), hasEtherType(unix.ETH_P_IP), match))
+		rules = append(rules, countedDrop(drops.InvalidDHCP, isFromMAC(mac), hasEtherType(unix.ETH_P_IP), match))
 	}
 	return rules
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv6"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 )
 
@@ -54,8 +55,8 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 		rules = append(rules, rule(expr.VerdictAccept, plain, slices.Concat(matches...)))
 	}
 	isMessage := []expr.Any{load(expr.PayloadBaseNetworkHeader, fileOffset, 1)} // by the frame's length, as raw sockets see it
-	drop := func(matches ...[]expr.Any) {
-		rules = append(rules, reportedDrop(plain, isMessage, slices.Concat(matches...)))
+	drop := func(reason drops.Reason, matches ...[]expr.Any) {
+		rules = append(rules, countedDrop(reason, plain, isMessage, slices.Concat(matches...)))
 	}
 	if a.AllowsDHCPServer() {
 		accept()
@@ -64,7 +65,7 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 	if !a.MayAnswerRelays() {
 		// OVN drops what a server sends to clients, so this rule only counts it.
 		toClient := matchIPv4Field(destinationPortOffset, expr.CmpOpEq, bigEndian(dhcpv4.ClientPort)...)
-		rules = append(rules, slices.Concat(toClient, plain, countForReport()))
+		rules = append(rules, slices.Concat(toClient, plain, countAs(drops.DHCPServer)))
 	}
 	accept(matchIPv4Field(destinationPortOffset, expr.CmpOpNeq, bigEndian(dhcpv4.ServerPort)...))
 
@@ -73,16 +74,15 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 	if a.MayAnswerRelays() {
 		accept(isReply)
 	} else {
-		drop(isReply)
+		drop(drops.DHCPServer, isReply)
 	}
 	if !a.MaySpeakForOtherClients() {
-		drop(matchIPv4Field(giaddrOffset, expr.CmpOpNeq, noAddress...))
-		// Port security drops a frame from another MAC address. The node's watcher of the guest's port has to see it first,
-		// to report that address.
-		drop(isFromMAC(a.HardwareAddr()), matchIPv4Field(chaddrOffset, expr.CmpOpNeq, a.HardwareAddr()...))
+		drop(drops.DHCPRelay, matchIPv4Field(giaddrOffset, expr.CmpOpNeq, noAddress...))
+		// Port security drops a frame from another MAC address. The node's sampler has to see it first, to report that address.
+		drop(drops.DHCPRelay, isFromMAC(a.HardwareAddr()), matchIPv4Field(chaddrOffset, expr.CmpOpNeq, a.HardwareAddr()...))
 	}
 	accept(matchDHCPRequest())
-	drop(matchIPv4Field(yiaddrOffset, expr.CmpOpNeq, noAddress...))
+	drop(drops.InvalidDHCP, matchIPv4Field(yiaddrOffset, expr.CmpOpNeq, noAddress...))
 	accept()
 	return rules
 }
@@ -102,8 +102,8 @@ func matchDHCPRequest() []expr.Any {
 }
 
 // dhcpv6RelayRule returns the rule that drops RELAY-FORW or RELAY-REPL messages.
-func dhcpv6RelayRule(kind dhcpv6.MessageType) []expr.Any {
-	return reportedDrop(hasEtherType(unix.ETH_P_IPV6), []expr.Any{
+func dhcpv6RelayRule(kind dhcpv6.MessageType, reason drops.Reason) []expr.Any {
+	return countedDrop(reason, hasEtherType(unix.ETH_P_IPV6), []expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_UDP),
 		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv6.DefaultServerPort)...),
 		load(expr.PayloadBaseTransportHeader, 8, 1), compare(expr.CmpOpEq, byte(kind)),
@@ -113,4 +113,12 @@ func dhcpv6RelayRule(kind dhcpv6.MessageType) []expr.Any {
 // matchIPv4Field returns nftables expressions that compare the bytes at an offset from the IPv4 header with value.
 func matchIPv4Field(offset uint32, op expr.CmpOp, value ...byte) []expr.Any {
 	return []expr.Any{load(expr.PayloadBaseNetworkHeader, offset, uint32(len(value))), compare(op, value...)}
+}
+
+// dhcpv6ServerRule returns the rule that counts the messages to DHCPv6 clients, which OVN drops.
+func dhcpv6ServerRule() []expr.Any {
+	return slices.Concat([]expr.Any{
+		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_UDP),
+		load(expr.PayloadBaseTransportHeader, 2, 2), compare(expr.CmpOpEq, bigEndian(dhcpv6.DefaultClientPort)...),
+	}, hasEtherType(unix.ETH_P_IPV6), countAs(drops.DHCPServer))
 }

@@ -133,11 +133,11 @@ func testFragmentRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 			t.Fatal(err)
 		}
 		check(c.record, b.FromClient(v4), true)
-		if hasCounted(nil, ifname) {
+		if len(readCounters(nil, ifname)) > 0 {
 			t.Errorf("%s: a client's messages count as dropped", c.record)
 		}
 		check(c.record, slices.Concat(b.FromRelay(v4), b.FromRelay(v6), forOthers), c.relays)
-		if got := hasCounted(nil, ifname); got == c.relays {
+		if got := len(readCounters(nil, ifname)) > 0; got == c.relays {
 			t.Errorf("%s: messages for other clients count as dropped: %v", c.record, got)
 		}
 		check(c.record, slices.Concat(echoes, fragments(v4, 68)), false)

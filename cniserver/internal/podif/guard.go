@@ -18,6 +18,7 @@ import (
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
@@ -37,17 +38,22 @@ const guardTable = "ovn-dhcp-ipam"
 
 // Guard keeps pods from acting as routers or DHCP servers, and from using the addresses of other hosts.
 type Guard struct {
+	// OnFailure, unless it is nil, is called with the key of an attachment that needs a Repair. It must not block.
+	OnFailure func(key string)
+
 	keeper      *dhcp.Keeper
 	attachments *state.Store
 	leaseOf     state.LeaseFunc
 	devices     *Devices
 	log         *slog.Logger
+	// failures maps the key of an attachment to the error of its last Repair.
+	failures sync.Map
 	// sourceFilterMu is held while rules for a lease are written, so that the rules for the newest lease are written last.
 	sourceFilterMu sync.Mutex
 	// steering does the same for the steering rules, with a lock for each sandbox.
 	steering keylock.Locks
-	// dropped holds the keys of the attachments whose dropped DHCP messages ReportDrops has yet to see.
-	dropped sync.Map
+	// tallies maps the key of an attachment to its *dropTally.
+	tallies sync.Map
 }
 
 // NewGuard returns a Guard. keeper has the IPv4 leases to which guests are confined.
@@ -63,7 +69,7 @@ func (g *Guard) Install(_ context.Context, a *state.Add, netns *Netns) error {
 		}
 	}
 	if err := installLeaseIndependentRules(a.Attachment, netns); err != nil {
-		g.LogFailure(a.Attachment, err)
+		g.NoteFailure(a.Attachment, err)
 	}
 	if !a.StandsBy() {
 		return nil
@@ -72,11 +78,6 @@ func (g *Guard) Install(_ context.Context, a *state.Add, netns *Netns) error {
 		g.log.Warn("can't filter the frames for a migration's target: its guest may get some twice", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "err", err)
 	}
 	return nil
-}
-
-// LogFailure logs that an attachment's nftables rules could not be written.
-func (g *Guard) LogFailure(a state.Attachment, err error) {
-	g.log.Warn("can't fully restrict what a pod sends: it may act as a router or DHCP server, or use others' addresses", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "err", err)
 }
 
 // Ensure makes the kernel drop what a pod must not send. It can be repeated at any time after the ADD, to
@@ -111,9 +112,17 @@ func installRules(a state.Attachment, netns *Netns, suffix string, rules [][]exp
 		return onNode
 	}
 	inPod := installPodEndRules(a, netns, suffix, nftables.ChainHookEgress, rules)
-	// Linux has had the egress hook only since 5.16. With the kernel's datapath, the node's end of a veth pair is
-	// enough.
-	if errors.Is(inPod, unix.EOPNOTSUPP) && !a.HasVF() && vswitch.HasKernelDatapath() {
+	isUnsupported := errors.Is(inPod, unix.EOPNOTSUPP) // Linux has had the egress hook only since 5.16
+	if errors.Is(inPod, unix.EPERM) && slices.ContainsFunc(rules, changesFrames) {
+		others := slices.DeleteFunc(slices.Clone(rules), changesFrames)
+		if err := installPodEndRules(a, netns, suffix, nftables.ChainHookEgress, others); err != nil {
+			return errors.Join(onNode, err)
+		}
+		isUnsupported = true
+		inPod = errors.New("the kernel rejects the rules that change frames, as it does in a pod with hostUsers: false; the other rules apply")
+	}
+	// With the kernel's datapath, the node's end of a veth pair is enough.
+	if isUnsupported && !a.HasVF() && vswitch.HasKernelDatapath() {
 		return onNode
 	}
 	return errors.Join(onNode, inPod)
@@ -184,6 +193,8 @@ func deleteStaleChainsInPod(a state.Attachment, netns *Netns) error {
 // Remove removes an attachment's nftables rules on the node, unless a newer attachment has the device that they are
 // for. Those in the pod disappear with its network namespace.
 func (g *Guard) Remove(_ context.Context, a state.Attachment) error {
+	g.failures.Delete(a.Key())
+	g.tallies.Delete(a.Key())
 	if a.HasVF() && g.devices.hasNewerOwner(a) {
 		return nil
 	}
@@ -248,7 +259,7 @@ func ipv6Rules(a state.Attachment) (rules [][]expr.Any) {
 	)
 	if !a.HasRole(podnet.RoleIPv6Router) {
 		icmp(listenerQuery)
-		icmp(routerAdvertisement)
+		icmp(routerAdvertisement, countAs(drops.RouterAdvertisement)...) // ordinary bridges and routers send the other two
 		icmp(redirect)
 	}
 	own := podnet.LinkLocal(a.HardwareAddr()).As16()
@@ -281,7 +292,7 @@ func replaceChain(name, ifname string, hook *nftables.ChainHook, rules [][]expr.
 		return fmt.Errorf("write nftables set %s: %w", equalBytesSet, err)
 	}
 	for _, rule := range rules {
-		conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule})
+		conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule, UserData: commentOf(rule)})
 	}
 	if err := conn.Flush(); err != nil {
 		return fmt.Errorf("write nftables chain %s: %w", ifname, err)

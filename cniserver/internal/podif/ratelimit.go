@@ -10,6 +10,7 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 )
 
@@ -24,20 +25,21 @@ import (
 type rateLimit struct {
 	perSecond uint64
 	burst     uint32
+	reason    drops.Reason
 }
 
 var (
 	// dhcpLimit is far above the needs of a client.
 	// Even the node's own, which retries early, sends only 7 messages in 6 seconds.
-	dhcpLimit = rateLimit{perSecond: 10, burst: 100}
+	dhcpLimit = rateLimit{perSecond: 10, burst: 100, reason: drops.DHCPRate}
 	// neighborLimit lets a host fill a neighbor table of Linux's default size at once.
-	neighborLimit = rateLimit{perSecond: 100, burst: 1000}
+	neighborLimit = rateLimit{perSecond: 100, burst: 1000, reason: drops.NeighborRate}
 )
 
 // dropExcess returns a rule that drops the frames above the limit, of those for which all matches hold.
 func (l rateLimit) dropExcess(matches ...[]expr.Any) []expr.Any {
 	over := &expr.Limit{Type: expr.LimitTypePkts, Rate: l.perSecond, Unit: expr.LimitTimeSecond, Burst: l.burst, Over: true}
-	return rule(expr.VerdictDrop, slices.Concat(matches...), []expr.Any{over})
+	return countedDrop(l.reason, slices.Concat(matches...), []expr.Any{over})
 }
 
 // rateLimitRules returns the rules that limit what a port can make ovn-controller and the DHCP server do.

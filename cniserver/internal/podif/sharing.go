@@ -6,6 +6,7 @@ package podif
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -41,7 +42,7 @@ func (g *Guard) JoinSiblings(a state.Attachment) {
 		return errors.Join(err, netns.Do(func(ns.NetNS) error { return loosenReversePathFilter(a.IfName) }))
 	})
 	if err != nil {
-		g.log.Warn("can't prepare a pod's interfaces for sharing their addresses; only one address may answer", "key", a.Key(), "err", err)
+		g.NoteFailure(a, fmt.Errorf("prepare the pod's interfaces for sharing their addresses: %w", err))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 )
@@ -58,7 +59,10 @@ func sourceFilterRules(a state.Attachment, lease netip.Prefix, shared ...netip.A
 		return addr == lease.Addr() || slices.Contains(further, addr) || a.IsVirtualIP(addr)
 	}
 	ended := slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed)
-	named := slices.Concat(dhcpClientRules(), rulesForSources(expr.VerdictAccept, shared), rulesForSources(expr.VerdictDrop, ended))
+	named := slices.Concat(dhcpClientRules(), rulesForSources(expr.VerdictAccept, shared), rulesForSources(expr.VerdictDrop, ended, countAs(drops.EndedLease)...))
+	if lease.IsValid() { // most frames need no further rule
+		named = slices.Insert(named, 0, rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IP), ipv4Source.is(lease.Addr())))
+	}
 	if a.IsOpenToAdoption() && len(a.EndedLeases) < state.MaxEndedLeases {
 		return named
 	}
@@ -68,15 +72,16 @@ func sourceFilterRules(a state.Attachment, lease netip.Prefix, shared ...netip.A
 		virtualIPRules(a),
 		adoptableARPRules(a),
 		forwardedIPv4Rules(a, lease),
-		forwardedSampleRules(a, lease, further),
+		sampleRules(a, lease.Addr(), further),
 		sourceRules(lease.Addr(), further...),
 	)
 }
 
 // rulesForSources returns the rules that accept or drop ARP and IPv4 from some addresses.
-func rulesForSources(verdict expr.VerdictKind, addrs []netip.Addr) (rules [][]expr.Any) {
+func rulesForSources(verdict expr.VerdictKind, addrs []netip.Addr, counter ...expr.Any) (rules [][]expr.Any) {
 	for _, addr := range addrs {
-		rules = append(rules, compareSourceRules(verdict, compare(expr.CmpOpEq, addr.AsSlice()...))...)
+		match := append([]expr.Any{compare(expr.CmpOpEq, addr.AsSlice()...)}, counter...)
+		rules = append(rules, compareSourceRules(verdict, match...)...)
 	}
 	return rules
 }
@@ -109,7 +114,7 @@ func (g *Guard) RemoveSourceFilter(a state.Attachment) {
 	defer g.sourceFilterMu.Unlock()
 	err := withNetns(a, func(netns *Netns) error { return installRules(a, netns, sourceFilterSuffix, nil) })
 	if err != nil {
-		g.LogFailure(a, err)
+		g.NoteFailure(a, err)
 	}
 }
 
@@ -117,7 +122,7 @@ func (g *Guard) RemoveSourceFilter(a state.Attachment) {
 func (g *Guard) UpdateSourceFilter(a state.Attachment) {
 	err := withNetns(a, func(netns *Netns) error { return g.filterGuestSource(a, netns) })
 	if err != nil {
-		g.LogFailure(a, err)
+		g.NoteFailure(a, err)
 	}
 }
 
@@ -135,13 +140,28 @@ func acceptUDPTo(port uint16) []expr.Any {
 
 // sourceRules returns the rules that drop ARP and IPv4 from all addresses but 0.0.0.0, own and further.
 func sourceRules(own netip.Addr, further ...netip.Addr) [][]expr.Any {
-	var foreign []expr.Any
+	return compareSourceRules(expr.VerdictDrop, isForeignSource(own, further)...)
+}
+
+// sampleRules returns the rules that show the node's sampler a few of the frames that sourceRules would hide from it. They are
+// addressed to the guest itself, so OVN delivers them to no host.
+func sampleRules(a state.Attachment, own netip.Addr, further []netip.Addr) [][]expr.Any {
+	if !own.IsValid() {
+		return nil // port security may still allow the lost address
+	}
+	few := []expr.Any{&expr.Limit{Type: expr.LimitTypePkts, Rate: 5, Unit: expr.LimitTimeSecond}}
+	toSelf := overwrite(expr.PayloadBaseLLHeader, 0, a.HardwareAddr())
+	return compareSourceRules(expr.VerdictAccept, slices.Concat(isForeignSource(own, further), few, toSelf)...)
+}
+
+// isForeignSource returns the comparisons that hold for all addresses but 0.0.0.0, own and further.
+func isForeignSource(own netip.Addr, further []netip.Addr) (foreign []expr.Any) {
 	for _, allowed := range append([]netip.Addr{netip.IPv4Unspecified(), own}, further...) {
 		if allowed.Is4() {
 			foreign = append(foreign, compare(expr.CmpOpNeq, allowed.AsSlice()...))
 		}
 	}
-	return compareSourceRules(expr.VerdictDrop, foreign...)
+	return foreign
 }
 
 // compareSourceRules returns the rules that accept or drop ARP and IPv4 if all comparisons hold for the source address.

@@ -61,3 +61,10 @@ func (a Attachment) CurrentAddresses(leaseOf LeaseFunc) portaddr.List {
 	}
 	return a.PortAddresses(a.WithIPv6(e))
 }
+
+// HasOtherInterface reports whether a's sandbox has a further attachment, on any network.
+func (s *Store) HasOtherInterface(a Attachment) bool {
+	return slices.ContainsFunc(s.Group(podGroup(a.Namespace, a.Pod)), func(other Attachment) bool {
+		return other.ContainerID == a.ContainerID && other.IfName != a.IfName
+	})
+}

@@ -68,15 +68,12 @@ func (n *NIC) OnNewClient(now time.Time, mac string, frame []byte) {
 	n.newcomers = append(n.newcomers, &Request{MAC: mac, Frame: frame})
 }
 
-// OnForeignFrame handles any other frame from a MAC address that is not the NIC's own.
-func (n *NIC) OnForeignFrame(now time.Time, mac string) {
-	isKnown := n.find(mac) != nil || n.findNewcomer(mac) != nil || n.rejectionOf(mac) != nil
-	if isKnown || now.Sub(n.foreignReported) < time.Minute {
-		return
+// Rejection returns why a MAC address was last rejected, or "" if it wasn't or has become a station since.
+func (n *NIC) Rejection(mac string) string {
+	if r := n.rejectionOf(mac); r != nil && n.find(mac) == nil {
+		return r.message
 	}
-	n.foreignReported = now
-	n.warn(now, mac, watcher.Event{Reason: podevent.ForeignMACDropped, Message: fmt.Sprintf(
-		"guest sends frames from MAC address %s, which is not one of its stations: port security drops them; a station is admitted when it asks for a lease by DHCP", mac)})
+	return ""
 }
 
 // beginCheck returns the next Check, or nil.

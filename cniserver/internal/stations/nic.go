@@ -56,8 +56,6 @@ type NIC struct {
 	repairAt time.Time
 
 	writes, checks, warnings perMinute
-	// foreignReported is when a frame from an unknown MAC address was last reported.
-	foreignReported time.Time
 	// events, released and takenOver wait for the next Advance.
 	events              []Event
 	released, takenOver []dhcp.Lease
@@ -185,7 +183,7 @@ func (n *NIC) apply(now time.Time, s *station, seen watcher.Sighting) {
 // isAboutBadTraffic reports whether an Event of a station's state is worth reporting. Those about its lease would read as if
 // the VM had lost its own.
 func isAboutBadTraffic(e watcher.Event) bool {
-	return slices.Contains([]string{watcher.ReasonAddressRefused, watcher.ReasonClaimDropped, watcher.ReasonServerTraffic, watcher.ReasonOverrun}, e.Reason)
+	return slices.Contains([]string{watcher.ReasonAddressRefused, watcher.ReasonClaimDropped, watcher.ReasonOverrun}, e.Reason)
 }
 
 // reportLease creates an Event if a station is bound to another address than in its last one.

@@ -4,104 +4,94 @@
 package sampler
 
 import (
-	"encoding/binary"
-	"math"
 	"net"
 	"net/netip"
 	"slices"
 
-	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
-const (
-	// These are offsets in a frame.
-	ipv4Protocol = ether.HeaderLen + 9
-	ipv4Source   = ether.HeaderLen + 12
-	ipv6Next     = ether.HeaderLen + 6
-	ipv6Source   = ether.HeaderLen + 8
-	icmpv6Type   = ether.HeaderLen + 40
-	// sampleSize is how much of a frame the filter keeps.
-	sampleSize = ipv6Source + net.IPv6len
+// Allowed lists what a port may send. As in OVN's port security, a frame must have no VLAN tag, and ARP must name the frame's
+// own source as its sender.
+type Allowed struct {
+	MACs []net.HardwareAddr
+	// Sources are the addresses of the port. The kernel compares them in this order, so the busiest should be first.
+	Sources []netip.Prefix
+	// Routed, apart from OnLink, are addresses that the port may send from, but not answer ARP or neighbor discovery for.
+	Routed, OnLink []netip.Prefix
+}
 
-	// These are the ICMPv6 types of neighbor discovery (RFC 4861).
-	neighborSolicit, neighborAdvert = 135, 136
-)
+// HasMAC reports whether the port may send from a MAC address.
+func (a Allowed) HasMAC(mac string) bool {
+	return slices.ContainsFunc(a.MACs, func(own net.HardwareAddr) bool { return own.String() == mac })
+}
 
-var drop, accept bpf.Instruction = bpf.RetConstant{Val: 0}, bpf.RetConstant{Val: sampleSize}
-
-// sourceOf returns the source address of the IP packet in a frame, or the zero Addr if there is none.
-func sourceOf(frame []byte) netip.Addr {
+// Allows reports whether the port may send a frame. The socket's filter decides in the same way.
+func (a Allowed) Allows(s Sample) bool {
 	switch {
-	case len(frame) >= ipv4Source+net.IPv4len && ether.Type(frame) == unix.ETH_P_IP:
-		return netip.AddrFrom4([4]byte(frame[ipv4Source:]))
-	case len(frame) >= ipv6Source+net.IPv6len && ether.Type(frame) == unix.ETH_P_IPV6:
-		return netip.AddrFrom16([16]byte(frame[ipv6Source:]))
+	case s.Tagged, !a.HasMAC(s.SourceMAC), s.ARPSenderMAC != "":
+		return false
+	case !s.Source.IsValid(), covers(a.Sources, s.Source):
+		return true
 	}
-	return netip.Addr{}
+	return s.Protocol != ARP && s.Protocol != Advertisement && covers(a.Routed, s.Source) && !covers(a.OnLink, s.Source)
 }
 
-// dropOutgoingAndTagged returns BPF instructions that drop the frames to the port, and those with a VLAN tag.
-func dropOutgoingAndTagged() []bpf.Instruction {
+var ignore, accept bpf.Instruction = bpf.RetConstant{Val: 0}, bpf.RetConstant{Val: sampleSize}
+
+// filter returns the program that accepts the frames that are neither allowed nor from a muted sender. An allowed frame leaves it
+// as soon as its address is found.
+func (a Allowed) filter(muted []sender) program {
+	var isOwn, isMuted []condition
+	for _, mac := range a.MACs {
+		isOwn = append(isOwn, hasBytes(sourceMAC, mac...))
+	}
+	for _, s := range muted {
+		isMuted = append(isMuted, slices.Concat(hasVLAN(s.vlan), hasBytes(sourceMAC, []byte(s.header)...), hasBytes(s.addressOffset, []byte(s.address)...)))
+	}
+	isOutgoing := condition{{program{bpf.LoadExtension{Num: bpf.ExtType}}, unix.PACKET_OUTGOING}}
 	return slices.Concat(
-		ifEqual(bpf.LoadExtension{Num: bpf.ExtType}, unix.PACKET_OUTGOING, drop),
-		ifEqual(bpf.LoadExtension{Num: bpf.ExtVLANTagPresent}, 1, drop),
+		isOutgoing.then(ignore),
+		ifAny([]condition{hasVLAN(untagged)}, ifAny(isOwn, a.ignoreAllowedSources())),
+		ignoreAny(isMuted),
+		program{accept},
 	)
 }
 
-// sourceFilter returns the BPF program that accepts the packets of a MAC address that are to be sampled.
-func sourceFilter(mac net.HardwareAddr, expected, sampled []netip.Prefix) []bpf.Instruction {
-	if len(sampled) >= maxSamples {
-		return []bpf.Instruction{drop}
+// ignoreAllowedSources returns the part of the filter for untagged frames from the port's MAC addresses.
+func (a Allowed) ignoreAllowedSources() program {
+	own := func(offset uint32, length int) program { return ignoreAny(isWithin(offset, length, a.Sources)) }
+	ownOrRouted := func(offset uint32, length int) program {
+		routed := unlessAny(isWithin(offset, length, a.OnLink), ignoreAny(isWithin(offset, length, a.Routed)))
+		return append(own(offset, length), routed...)
 	}
-	var ipv4, ipv6 []bpf.Instruction
-	for _, p := range slices.Concat(expected, sampled) {
-		if p.Addr().Is4() {
-			ipv4 = append(ipv4, dropWithin(ipv4Source, p)...)
-		} else {
-			ipv6 = append(ipv6, dropWithin(ipv6Source, p)...)
-		}
-	}
-	dropDHCP := slices.Concat(
-		[]bpf.Instruction{bpf.LoadMemShift{Off: ether.HeaderLen}},
-		ifEqual(bpf.LoadIndirect{Off: ether.HeaderLen, Size: 2}, dhcpv4.ServerPort, drop),
-		ifEqual(bpf.LoadIndirect{Off: ether.HeaderLen + 2, Size: 2}, dhcpv4.ServerPort, drop),
-	)
-	dropDiscovery := slices.Concat(
-		ifEqual(bpf.LoadAbsolute{Off: icmpv6Type, Size: 1}, neighborSolicit, drop),
-		ifEqual(bpf.LoadAbsolute{Off: icmpv6Type, Size: 1}, neighborAdvert, drop),
-	)
-	ipv4 = append(ipv4, ifEqual(bpf.LoadAbsolute{Off: ipv4Protocol, Size: 1}, unix.IPPROTO_UDP, dropDHCP...)...)
-	ipv6 = append(ipv6, ifEqual(bpf.LoadAbsolute{Off: ipv6Next, Size: 1}, unix.IPPROTO_ICMPV6, dropDiscovery...)...)
-	etherType := bpf.LoadAbsolute{Off: 12, Size: 2}
-	program := slices.Concat(
-		ifEqual(etherType, unix.ETH_P_IP, append(ipv4, accept)...),
-		ifEqual(etherType, unix.ETH_P_IPV6, append(ipv6, accept)...),
-	)
-	program = ifEqual(bpf.LoadAbsolute{Off: 10, Size: 2}, uint32(binary.BigEndian.Uint16(mac[4:])), program...)
-	program = ifEqual(bpf.LoadAbsolute{Off: 6, Size: 4}, binary.BigEndian.Uint32(mac), program...)
-	return append(program, drop)
+	isAdvertisement := slices.Concat(hasBytes(ipv6Next, unix.IPPROTO_ICMPV6), hasBytes(ipv6Payload, neighborAdvert))
+	namesOwnMAC := condition{areEqual(sourceMAC, arpSenderMAC, 4), areEqual(sourceMAC+4, arpSenderMAC+4, 2)}
+	ipv4 := ownOrRouted(ipv4Source, net.IPv4len)
+	ipv6 := ifElse(isAdvertisement, own(neighborTarget, net.IPv6len), ownOrRouted(ipv6Source, net.IPv6len))
+	arp := ifAny([]condition{namesOwnMAC}, own(arpSender, net.IPv4len))
+	notIP := ifElse(hasEtherType(unix.ETH_P_ARP), arp, program{ignore})
+	return ifElse(hasEtherType(unix.ETH_P_IP), ipv4, ifElse(hasEtherType(unix.ETH_P_IPV6), ipv6, notIP))
 }
 
-// dropWithin returns BPF instructions that drop a frame if the address at an offset is within a prefix.
-func dropWithin(offset uint32, p netip.Prefix) []bpf.Instruction {
-	program := []bpf.Instruction{drop}
-	for word := range (p.Bits() + 31) / 32 {
-		compare := []bpf.Instruction{bpf.LoadAbsolute{Off: offset + uint32(4*word), Size: 4}}
-		if bits := p.Bits() - 32*word; bits < 32 {
-			compare = append(compare, bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: uint32(math.MaxUint32) << (32 - bits)})
-		}
-		value := binary.BigEndian.Uint32(p.Masked().Addr().AsSlice()[4*word:])
-		compare = append(compare, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: value, SkipTrue: uint8(len(program))})
-		program = append(compare, program...)
-	}
-	return program
+// areEqual compares the bytes at two offsets with each other.
+func areEqual(one, other uint32, size int) comparison {
+	return comparison{load: program{bpf.LoadAbsolute{Off: one, Size: size}, bpf.TAX{}, bpf.LoadAbsolute{Off: other, Size: size}, bpf.ALUOpX{Op: bpf.ALUOpXor}}}
 }
 
-// ifEqual returns BPF instructions that skip then unless load loads the value.
-func ifEqual(load bpf.Instruction, value uint32, then ...bpf.Instruction) []bpf.Instruction {
-	return append([]bpf.Instruction{load, bpf.JumpIf{Cond: bpf.JumpEqual, Val: value, SkipTrue: 1}, bpf.Jump{Skip: uint32(len(then))}}, then...)
+func hasVLAN(id int) condition {
+	isTagged := program{bpf.LoadExtension{Num: bpf.ExtVLANTagPresent}}
+	if id == untagged {
+		return condition{{isTagged, 0}}
+	}
+	loadID := program{bpf.LoadExtension{Num: bpf.ExtVLANTag}, bpf.ALUOpConstant{Op: bpf.ALUOpAnd, Val: vlanIDMask}}
+	return condition{{isTagged, 1}, {loadID, uint32(id)}}
+}
+
+func ignoreAny(conditions []condition) (p program) {
+	for _, c := range conditions {
+		p = append(p, c.then(ignore)...)
+	}
+	return p
 }

@@ -6,6 +6,7 @@ package sampler
 import (
 	"net"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
@@ -34,9 +35,20 @@ func prefixes(texts ...string) (all []netip.Prefix) {
 	return all
 }
 
-// sampleOf returns the source that a filter samples of a frame, or "" if it drops the frame.
-func sampleOf(t *testing.T, filter []bpf.Instruction, frame []byte) string {
+// accepts reports whether a filter accepts a frame from the port.
+func accepts(t *testing.T, filter program, frame []byte, vlan int) bool {
 	t.Helper()
+	extensions := map[bpf.Extension]uint32{} // the library's interpreter lacks these
+	if vlan != untagged {
+		extensions[bpf.ExtVLANTagPresent] = 1
+		extensions[bpf.ExtVLANTag] = 0xe000 | uint32(vlan)
+	}
+	filter = slices.Clone(filter)
+	for i, instruction := range filter {
+		if load, ok := instruction.(bpf.LoadExtension); ok {
+			filter[i] = bpf.LoadConstant{Dst: bpf.RegA, Val: extensions[load.Num]}
+		}
+	}
 	vm, err := bpf.NewVM(filter)
 	if err != nil {
 		t.Fatal(err)
@@ -45,41 +57,69 @@ func sampleOf(t *testing.T, filter []bpf.Instruction, frame []byte) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if kept == 0 {
-		return ""
-	}
-	return sourceOf(frame[:kept]).String()
+	return kept > 0
 }
 
-func TestFilterAcceptsEachSourceOnce(t *testing.T) {
-	some := prefixes("192.0.2.1/32", "2001:db8::1/128", "192.0.2.2/32", "2001:db8::2/128")
-	var many []netip.Prefix
-	for addr := ip("2001:db8::100"); len(many) < maxSamples; addr = addr.Next() {
-		many = append(many, netip.PrefixFrom(addr, 128))
+func TestFilterAcceptsWhatIsNotAllowed(t *testing.T) {
+	station, foreign := net.HardwareAddr{2, 0, 0, 0, 1, 7}, net.HardwareAddr{6, 0, 0, 0, 0, 7}
+	allowed := Allowed{
+		MACs: []net.HardwareAddr{guestMAC, station}, Sources: prefixes("192.0.2.7/32", "2001:db8::7/128"),
+		Routed: prefixes("192.0.0.0/9", "::/0"), OnLink: prefixes("192.0.2.0/25", "2001:db8::/63"),
 	}
+	arp := func(source string) []byte { return ether.ARPRequest(guestMAC, ip(source), ip("192.0.2.1")) }
+	with := func(frame []byte, offset int, data ...byte) []byte {
+		copy(frame[offset:], data)
+		return frame
+	}
+	advertisement := func(target string) []byte {
+		return with(packet(guestMAC, "2001:db8::7", unix.IPPROTO_ICMPV6, neighborAdvert), neighborTarget, ip(target).AsSlice()...)
+	}
+	var others []sender
 	for name, c := range map[string]struct {
-		sampled []netip.Prefix
-		frame   []byte
-		want    string
+		frame []byte
+		vlan  int
+		// want is the protocol and the source of the sample, or "" if the frame is allowed.
+		want string
 	}{
-		"first IPv4":         {nil, from("192.0.2.1"), "192.0.2.1"},
-		"new IPv4":           {some, from("192.0.2.3"), "192.0.2.3"},
-		"sampled IPv4":       {some, from("192.0.2.2"), ""},
-		"new IPv6":           {some, from("2001:db8::3"), "2001:db8::3"},
-		"other IPv6 prefix":  {some, from("2001:db8:1::2"), "2001:db8:1::2"},
-		"sampled IPv6":       {some, from("2001:db8::2"), ""},
-		"other vendor":       {nil, packet(net.HardwareAddr{6, 0, 0, 0, 0, 7}, "192.0.2.3", unix.IPPROTO_TCP), ""},
-		"other MAC address":  {nil, packet(net.HardwareAddr{2, 0, 0, 0, 0, 8}, "192.0.2.3", unix.IPPROTO_TCP), ""},
-		"ARP":                {some, ether.ARPRequest(guestMAC, ip("192.0.2.3"), ip("192.0.2.1")), ""},
-		"DHCP client":        {nil, packet(guestMAC, "192.0.2.3", unix.IPPROTO_UDP, 0, 68, 0, 67), ""},
-		"DHCP server":        {nil, packet(guestMAC, "192.0.2.3", unix.IPPROTO_UDP, 0, 67, 0, 68), ""},
-		"neighbor discovery": {nil, packet(guestMAC, "2001:db8::3", unix.IPPROTO_ICMPV6, neighborAdvert), ""},
-		"IPv6 echo request":  {nil, packet(guestMAC, "2001:db8::3", unix.IPPROTO_ICMPV6, 128), "2001:db8::3"},
-		"the last sample":    {many[1:], from("2001:db8::3"), "2001:db8::3"},
-		"too many samples":   {many, from("192.0.2.3"), ""},
+		"own address":              {from("192.0.2.7"), untagged, ""},
+		"own IPv6 address":         {from("2001:db8::7"), untagged, ""},
+		"station":                  {packet(station, "192.0.2.7", unix.IPPROTO_TCP), untagged, ""},
+		"routed":                   {from("192.0.2.128"), untagged, ""},
+		"routed IPv6":              {from("2001:db8:0:2::1"), untagged, ""},
+		"own ARP":                  {arp("192.0.2.7"), untagged, ""},
+		"own advertisement":        {advertisement("2001:db8::7"), untagged, ""},
+		"LLDP":                     {with(from("192.0.2.8"), etherType, 0x88, 0xcc), untagged, ""},
+		"neighbor":                 {from("192.0.2.127"), untagged, "UDP 192.0.2.127"},
+		"IPv6 neighbor":            {from("2001:db8:0:1::7"), untagged, "UDP 2001:db8:0:1::7"},
+		"beside the prefix":        {from("192.128.0.1"), untagged, "UDP 192.128.0.1"},
+		"renewal":                  {packet(guestMAC, "192.0.2.3", unix.IPPROTO_UDP, 0, 68, 0, 67), untagged, "DHCP 192.0.2.3"},
+		"VLAN":                     {from("192.0.2.7"), 20, "UDP 192.0.2.7"},
+		"priority tag":             {from("192.0.2.7"), 0, "UDP 192.0.2.7"},
+		"foreign MAC address":      {packet(foreign, "192.0.2.7", unix.IPPROTO_TCP), untagged, "TCP 192.0.2.7"},
+		"foreign RARP":             {with(packet(foreign, "192.0.2.7", 0), etherType, 0x80, 0x35), untagged, "EtherType 0x8035 invalid IP"},
+		"ARP for a routed address": {arp("192.0.2.128"), untagged, "ARP 192.0.2.128"},
+		"ARP for a station":        {with(arp("192.0.2.7"), arpSenderMAC, station...), untagged, "ARP 192.0.2.7"},
+		"routed advertisement":     {advertisement("2001:db8:9::1"), untagged, "neighbor advertisement 2001:db8:9::1"},
 	} {
-		if got := sampleOf(t, sourceFilter(guestMAC, nil, c.sampled), c.frame); got != c.want {
-			t.Errorf("%s: sampled %q, want %q", name, got, c.want)
+		sample, sentBy := parse(c.frame, c.vlan)
+		accepted := accepts(t, allowed.filter(others), c.frame, c.vlan)
+		if want := c.want != ""; accepted != want || allowed.Allows(sample) == want {
+			t.Errorf("%s: accepted is %t, and allowed is %t", name, accepted, allowed.Allows(sample))
+		}
+		if c.want == "" {
+			continue
+		}
+		if got := sample.Protocol + " " + sample.Source.String(); got != c.want {
+			t.Errorf("%s: the sample is %q, want %q", name, got, c.want)
+		}
+		others = append(others, sentBy)
+		if accepts(t, allowed.filter(others), c.frame, c.vlan) {
+			t.Errorf("%s: the muted sender is accepted", name)
+		}
+		for length := ether.HeaderLen; length < len(c.frame); length++ {
+			if short, _ := parse(slices.Clip(c.frame[:length]), c.vlan); short.SourceMAC != sample.SourceMAC {
+				t.Errorf("%s: the first %d bytes give %+v", name, length, short)
+			}
 		}
 	}
 }
@@ -111,7 +151,8 @@ func TestWhichPacketsCountAsForwarded(t *testing.T) {
 		f.NoteClaim(ip("2001:db8:7::9"))
 		for _, after := range []time.Duration{0, time.Second, forwardedInterval} {
 			now := time.Unix(0, 0).Add(after)
-			sampled := sampleOf(t, sourceFilter(guestMAC, f.Expected(now, c.allowed), nil), from(c.source)) != ""
+			allowed := Allowed{MACs: []net.HardwareAddr{guestMAC}, Sources: f.Expected(now, c.allowed)}
+			sampled := accepts(t, allowed.filter(nil), from(c.source), untagged)
 			taken := f.Take(now, c.allowed, Sample{Source: ip(c.source)})
 			if want := c.want && after != time.Second; sampled != want || taken != want {
 				t.Errorf("%s, after %v: sampled is %t and taken is %t, want %t", name, after, sampled, taken, want)

@@ -55,7 +55,7 @@ func (f *Forwarding) Expected(now time.Time, allowed []netip.Prefix) []netip.Pre
 
 // Take reports whether a sample counts as forwarded. If it does, no other one does for a minute.
 func (f *Forwarding) Take(now time.Time, allowed []netip.Prefix, s Sample) bool {
-	if covers(f.Expected(now, allowed), s.Source) {
+	if s.Tagged || !s.Source.IsValid() || s.ClaimsSource() || covers(f.Expected(now, allowed), s.Source) {
 		return false
 	}
 	f.mu.Lock()

@@ -1,18 +1,19 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sampler samples the packets that a port sends from unexpected addresses.
+// Package sampler samples the frames of a port that its list of addresses doesn't allow.
 //
 // Each port has a socket for samples alone, so that they can't crowd out the DHCP messages that the node has to see. Its
-// filter drops the expected sources and those that were sampled lately, and all packets once a limit is reached. So a flood
-// costs the process a few reads a second, and no memory.
+// filter ignores allowed frames, senders that were sampled often enough, and all frames once there are too many senders. So
+// the work and the memory that a flood costs are bounded.
 package sampler
 
 import (
+	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -26,12 +27,13 @@ import (
 )
 
 const (
-	// A source is sampled once within a window, and at most maxSamples sources are.
-	window     = 10 * time.Second
-	maxSamples = 32
-	// refreshInterval is the longest time between two calls of Port.Expected.
+	// Within a window, up to framesPerSender frames of each of maxSenders senders are sampled.
+	window          = 10 * time.Second
+	framesPerSender = 20
+	maxSenders      = 32
+	// refreshInterval is the longest time between two calls of Port.Allowed.
 	refreshInterval = 5 * time.Second
-	// reportDelay is how long a sample waits, so that the caller has read the earlier frames from its other sockets.
+	// reportDelay is how long a sender's first sample waits, so that the caller has read the earlier frames from its other sockets.
 	reportDelay = 50 * time.Millisecond
 	// receiveBuffer is the size in bytes of the socket's receive buffer.
 	receiveBuffer = 64 << 10
@@ -41,30 +43,24 @@ const (
 type Port struct {
 	// Interface is the node's end of the port, in the process's network namespace.
 	Interface string
-	// MAC is the address whose frames are sampled.
-	MAC net.HardwareAddr
-	// Expected returns the source addresses that are of no interest now. The kernel drops their packets.
-	Expected func() []netip.Prefix
+	// Allowed returns what the port may send now.
+	Allowed func() Allowed
 }
 
-// Sample describes a packet. It never has any payload.
-type Sample struct {
-	Source netip.Addr
-}
-
-// Run calls report with samples of the IP packets that a port sends from unexpected addresses, except for DHCPv4 and neighbor
-// discovery. A source may have become expected by then. Run returns nil when ctx ends.
-func Run(ctx context.Context, p Port, report func(Sample)) error {
-	if len(p.MAC) != 6 {
-		return fmt.Errorf("sample interface %s: %q is not an Ethernet address", p.Interface, p.MAC)
-	}
-	fd, err := ether.OpenPacketSocket(p.Interface, receiveBuffer, []bpf.Instruction{drop})
+// Run calls report with samples of the frames that a port may not send. They may have become allowed by then. isFirst is set for
+// one sample of a sender in 10 seconds. Run returns nil when ctx ends.
+func Run(ctx context.Context, p Port, report func(s Sample, isFirst bool)) error {
+	fd, err := ether.OpenPacketSocket(p.Interface, receiveBuffer, []bpf.Instruction{ignore})
 	if err != nil {
 		return fmt.Errorf("sample interface %s: %w", p.Interface, err)
 	}
 	s := &socket{Port: p, file: os.NewFile(uintptr(fd), p.Interface)}
 	s.attach = func(filter []bpf.Instruction) error { return ether.AttachFilter(fd, filter) }
 	defer s.file.Close()
+	if err := unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_AUXDATA, 1); err != nil {
+		return fmt.Errorf("sample interface %s: ask for VLAN tags: %w", p.Interface, err)
+	}
+	_ = unix.SetsockoptInt(fd, unix.SOL_PACKET, unix.PACKET_IGNORE_OUTGOING, 1) // it only saves the kernel a copy for the filter
 	stop := context.AfterFunc(ctx, func() { _ = s.file.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
 	for ctx.Err() == nil {
@@ -82,16 +78,18 @@ type socket struct {
 	// attach replaces the socket's filter. filter is the present one.
 	attach func([]bpf.Instruction) error
 	filter []bpf.Instruction
-	// sampled are the sources of the window that ends at windowEnd.
-	sampled   []netip.Prefix
+	// sampled counts the frames in the window that ends at windowEnd. muted lists the senders that have reached their limit.
+	sampled   map[sender]int
+	muted     []sender
 	windowEnd time.Time
 }
 
 // sampleUntilRefresh reports samples for one refreshInterval.
-func (s *socket) sampleUntilRefresh(ctx context.Context, report func(Sample)) error {
+func (s *socket) sampleUntilRefresh(ctx context.Context, report func(Sample, bool)) error {
 	now := time.Now()
 	if !now.Before(s.windowEnd) {
-		s.sampled = nil
+		s.sampled = map[sender]int{}
+		s.muted = nil
 		s.windowEnd = now.Add(window)
 	}
 	if err := errors.Join(s.updateFilter(), s.file.SetReadDeadline(now.Add(refreshInterval))); err != nil {
@@ -99,32 +97,74 @@ func (s *socket) sampleUntilRefresh(ctx context.Context, report func(Sample)) er
 	}
 	frame := make([]byte, sampleSize)
 	for ctx.Err() == nil {
-		n, err := s.file.Read(frame)
+		n, vlan, err := s.receive(frame)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return nil
 		}
 		if err != nil && !errors.Is(err, unix.ENETDOWN) { // the interface may come up again
 			return err
 		}
-		source := sourceOf(frame[:n])
-		if !source.IsValid() || len(s.sampled) >= maxSamples || covers(s.sampled, source) {
-			continue // an earlier filter has accepted the packet
+		if n < ether.HeaderLen {
+			continue
 		}
-		s.sampled = append(s.sampled, netip.PrefixFrom(source, source.BitLen()))
-		if err := s.updateFilter(); err != nil {
+		if err := s.take(ctx, frame[:n], vlan, report); err != nil {
 			return err
 		}
-		if err := backoff.Sleep(ctx, reportDelay); err != nil {
-			return err
-		}
-		report(Sample{Source: source})
 	}
 	return nil
 }
 
-// updateFilter makes the kernel drop all packets that would not be sampled.
+// take reports a frame, and changes the filter if the frame reaches a limit.
+func (s *socket) take(ctx context.Context, frame []byte, vlan int, report func(Sample, bool)) error {
+	sample, from := parse(frame, vlan)
+	if len(s.sampled) >= maxSenders || s.sampled[from] >= framesPerSender {
+		return nil // an earlier filter has accepted the frame
+	}
+	s.sampled[from]++
+	isFirst := s.sampled[from] == 1
+	if isFirst {
+		if err := backoff.Sleep(ctx, reportDelay); err != nil {
+			return err
+		}
+	}
+	report(sample, isFirst)
+	if s.sampled[from] == framesPerSender {
+		s.muted = append(s.muted, from)
+	} else if len(s.sampled) < maxSenders {
+		return nil
+	}
+	return s.updateFilter()
+}
+
+// receive waits for a frame, and returns its length and its VLAN ID.
+func (s *socket) receive(frame []byte) (n, vlan int, err error) {
+	conn, err := s.file.SyscallConn()
+	if err != nil {
+		return 0, 0, err
+	}
+	var details unix.TpacketAuxdata
+	control := make([]byte, unix.CmsgSpace(binary.Size(details)))
+	var failed error
+	err = conn.Read(func(fd uintptr) bool {
+		n, _, _, _, failed = unix.Recvmsg(int(fd), frame, control, 0)
+		return !errors.Is(failed, unix.EAGAIN)
+	})
+	if err := cmp.Or(err, failed); err != nil {
+		return 0, 0, err
+	}
+	_, err = binary.Decode(control[unix.CmsgLen(0):], binary.NativeEndian, &details)
+	if details.Status&unix.TP_STATUS_VLAN_VALID == 0 {
+		return n, untagged, err
+	}
+	return n, int(details.Vlan_tci & vlanIDMask), err
+}
+
+// updateFilter makes the kernel ignore all frames that would not be sampled.
 func (s *socket) updateFilter() error {
-	filter := slices.Concat(dropOutgoingAndTagged(), sourceFilter(s.MAC, s.Expected(), s.sampled))
+	filter := program{ignore}
+	if len(s.sampled) < maxSenders {
+		filter = s.Allowed().filter(s.muted)
+	}
 	if slices.Equal(filter, s.filter) {
 		return nil
 	}
@@ -132,7 +172,7 @@ func (s *socket) updateFilter() error {
 	if errors.Is(err, unix.ENOMEM) {
 		// The old and the new filter together exceed net.core.optmem_max, which is 20 KiB on older kernels. Sampling pauses
 		// until a refresh finds room, at the latest when the window ends.
-		filter = []bpf.Instruction{drop}
+		filter = []bpf.Instruction{ignore}
 		err = s.attach(filter)
 	}
 	s.filter = filter

@@ -4,9 +4,10 @@
 package sampler
 
 import (
-	"net"
+	"fmt"
 	"net/netip"
 	"testing"
+	"testing/synctest"
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
@@ -16,7 +17,7 @@ import (
 func TestSamplingOutlastsLackOfSocketMemory(t *testing.T) {
 	const room = 300 // instructions
 	attached, rejected := 0, 0
-	s := &socket{Port: Port{MAC: net.HardwareAddr{2, 0, 0, 0, 0, 1}, Expected: func() []netip.Prefix { return nil }}}
+	s := &socket{Port: Port{Allowed: func() Allowed { return Allowed{} }}}
 	s.attach = func(filter []bpf.Instruction) error {
 		if attached+len(filter) > room {
 			rejected++
@@ -25,17 +26,41 @@ func TestSamplingOutlastsLackOfSocketMemory(t *testing.T) {
 		attached = len(filter)
 		return nil
 	}
-	for source := netip.MustParseAddr("2001:db8::1"); rejected == 0 && len(s.sampled) < maxSamples; source = source.Next() {
-		s.sampled = append(s.sampled, netip.PrefixFrom(source, 128))
+	for source := netip.MustParseAddr("2001:db8::1"); rejected == 0 && len(s.muted) < maxSenders; source = source.Next() {
+		_, sentBy := parse(from(source.String()), untagged)
+		s.muted = append(s.muted, sentBy)
 		if err := s.updateFilter(); err != nil {
-			t.Fatalf("after %d sources: %v", len(s.sampled), err)
+			t.Fatalf("after %d sources: %v", len(s.muted), err)
 		}
 	}
 	if rejected == 0 || attached != 1 {
 		t.Fatalf("%d filters were rejected, and the present one has %d instructions; want one that drops everything", rejected, attached)
 	}
-	s.sampled = nil
+	s.muted = nil
 	if err := s.updateFilter(); err != nil || attached == 1 {
 		t.Errorf("sampling doesn't go on in the next window; the error is %v", err)
+	}
+}
+
+func TestFloodCostsFewReads(t *testing.T) {
+	for sources, want := range map[int]int{1: framesPerSender, 3: 3 * framesPerSender, 250: maxSenders} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &socket{Port: Port{Allowed: func() Allowed { return Allowed{} }}, sampled: map[sender]int{}, filter: program{accept}}
+			s.attach = func(program) error { return nil }
+			reads := 0
+			for i := range 1000 {
+				frame := from(fmt.Sprint("192.0.2.", i%sources))
+				if !accepts(t, s.filter, frame, untagged) {
+					continue
+				}
+				reads++
+				if err := s.take(t.Context(), frame, untagged, func(Sample, bool) {}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if reads != want {
+				t.Errorf("a flood from %d sources costs %d reads, want %d", sources, reads, want)
+			}
+		})
 	}
 }

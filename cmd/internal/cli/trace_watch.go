@@ -1,0 +1,79 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+)
+
+// tracePause is the time between two checks of trace --watch.
+const tracePause = 3 * time.Second
+
+// watchTraces repeats a check until ctx ends, and prints what has changed. It goes on after an error, because many remedies
+// replace the pod.
+func watchTraces(ctx context.Context, before []tracedAttachment, check func() ([]tracedAttachment, error), output string) error {
+	lastError := ""
+	for backoff.Sleep(ctx, tracePause) == nil {
+		now, err := check()
+		if ctx.Err() != nil {
+			break
+		}
+		if err != nil {
+			if err.Error() != lastError {
+				printLine(os.Stderr, "%v; still watching", err)
+			}
+			lastError = err.Error()
+			continue
+		}
+		if err := printChanges(before, now, output); err != nil {
+			return err
+		}
+		before = now
+		lastError = ""
+	}
+	return nil
+}
+
+// printChanges prints the changed findings. As JSON, it prints all if any has changed.
+func printChanges(before, now []tracedAttachment, output string) error {
+	for _, t := range now {
+		changed := changedFindings(before, t)
+		if len(changed) == 0 {
+			continue
+		}
+		if output == "json" {
+			return printJSON(now)
+		}
+		printLine(os.Stdout, "%s pod %s, network %s", time.Now().Format(time.TimeOnly), t.Pod, t.Network)
+		fmt.Print(trace.Lines(changed))
+	}
+	return nil
+}
+
+// changedFindings returns an attachment's findings that have a new verdict or remedy, or count further dropped frames.
+// The evidence of other findings has times that change with each check.
+func changedFindings(before []tracedAttachment, now tracedAttachment) []trace.Finding {
+	shown := func(t tracedAttachment) []trace.Finding { return append(trace.Relevant(t.Findings), t.Packets...) }
+	var known []trace.Finding
+	for _, t := range before {
+		if t.Pod == now.Pod && t.Network == now.Network {
+			known = shown(t)
+		}
+	}
+	return slices.DeleteFunc(shown(now), func(f trace.Finding) bool {
+		return slices.ContainsFunc(known, func(old trace.Finding) bool {
+			if f.Place != trace.PlaceDrops {
+				old.Evidence = f.Evidence
+			}
+			return old == f
+		})
+	})
+}

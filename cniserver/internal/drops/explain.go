@@ -1,0 +1,214 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package drops
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// subject is a port with the newest sample of one reason. The sample is zero for drops that are only counted.
+type subject struct {
+	port
+	sample sampler.Sample
+}
+
+// An explanation says why frames are dropped, and what makes the traffic pass.
+type explanation struct{ cause, remedy string }
+
+// restart says how a change of a grant, an annotation or the NAD takes effect.
+func (s subject) restart() string {
+	if s.IsVM() {
+		return "restart the VM"
+	}
+	return "recreate the pod"
+}
+
+// grant returns the advice to apply a grant, and to ask for it with an annotation.
+func (s subject) grant(proposal granttext.Proposal, annotation string) string {
+	proposal.Network = s.Network
+	proposal.Namespace = s.Namespace
+	proposal.Subnets = s.subnets()
+	return fmt.Sprintf("%s with the annotation %s, after a cluster administrator has reviewed and applied %s", s.restart(), annotation, proposal)
+}
+
+func (s subject) grantPrivileges(privileges podnet.Privileges) string {
+	return s.grant(granttext.Proposal{Privileges: privileges}, selection.ApplianceAnnotation+`: 'true'`)
+}
+
+func (s subject) grantVirtualIP(addr netip.Addr) string {
+	annotation := fmt.Sprintf(`%s: '{%q: [%q]}'`, selection.VirtualAnnotation, podnet.NADName(s.NADKey), addr)
+	return s.grant(granttext.Proposal{Addrs: []netip.Addr{addr}}, annotation)
+}
+
+func (s subject) grantRole(role podnet.ApplianceRole) string {
+	return "if that is its job, " + selection.RoleAdvice(s.Network, s.Namespace, role)
+}
+
+func explainVLANTag(s subject) explanation {
+	e := explanation{cause: fmt.Sprintf("OVN drops the frames with the tag of VLAN %d", s.sample.VLAN), remedy: "no setting allows tags: send untagged frames"}
+	if s.sample.VLAN != 0 && s.sample.VLAN != s.VLAN {
+		e.remedy += fmt.Sprintf(`, through a further interface on a localnet network with "vlanID": %d`, s.sample.VLAN)
+	}
+	return e
+}
+
+func explainForeignMAC(s subject) explanation {
+	e := explanation{
+		cause:  fmt.Sprintf("port security drops the frames from %s, which is not the interface's MAC address", s.sample.SourceMAC),
+		remedy: "send from " + s.MAC,
+	}
+	if s.Watched == nil || s.HasVF() || s.Segment().IsRouted() || !s.HasIPv4() || s.StaticOnly {
+		e.remedy += "; no grant allows that MAC address on this kind of interface"
+		return e
+	}
+	e.remedy += "; or, only for a nested VM or container that uses DHCP, " + s.grantPrivileges(podnet.Privileges{Stations: 1})
+	return e
+}
+
+func explainVirtualMAC(s subject) explanation {
+	mac := s.sample.SourceMAC
+	if s.allowed().HasMAC(mac) {
+		mac = s.sample.ARPSenderMAC
+	}
+	return explanation{
+		fmt.Sprintf("port security drops the frames from %s, a virtual MAC address of VRRP", mac),
+		"remove use_vmac, use_vmac_addr and vmac_xmit_base from keepalived.conf; or, for a member of a virtual IP, " +
+			s.grantPrivileges(podnet.Privileges{VirtualMACs: []string{mac}}),
+	}
+}
+
+func explainUnknownStation(s subject) explanation {
+	e := explanation{
+		cause:  fmt.Sprintf("port security drops the guest's frames from %s, which is not one of its stations", s.sample.SourceMAC),
+		remedy: "let the station ask for a lease by DHCP, with a MAC address that no other host has",
+	}
+	if len(s.Stations) >= s.MaxStations() {
+		e.remedy = fmt.Sprintf("stop another station, or have a cluster administrator grant more than %d stations and restart the VM; then %s", s.MaxStations(), e.remedy)
+	}
+	return e
+}
+
+func explainForeignMACInARP(s subject) explanation {
+	named := s.sample.ARPSenderMAC
+	e := explanation{
+		cause:  fmt.Sprintf("port security drops ARP that maps %s to %s, but is sent from %s", s.sample.Source, named, s.sample.SourceMAC),
+		remedy: "no grant allows that: name the sending interface's own MAC address in ARP",
+	}
+	if mac, err := net.ParseMAC(named); err != nil || mac[0]&1 == 0 {
+		return e
+	}
+	e.remedy = "no grant allows a multicast MAC address in ARP, as Windows NLB uses it: give the routers and the clients on the network a static ARP entry"
+	if !s.IsVirtualIP(s.sample.Source) {
+		e.remedy += ", and " + s.grantVirtualIP(s.sample.Source)
+	}
+	return e
+}
+
+func explainVirtualMACInARP(s subject) explanation {
+	return explanation{
+		fmt.Sprintf("OVN before %s drops ARP that names the virtual MAC address %s, but is sent from %s", firstOVNWithVirtualARP, s.sample.ARPSenderMAC, s.sample.SourceMAC),
+		"upgrade OVN, or send ARP from the virtual MAC address",
+	}
+}
+
+func explainForeignAddress(s subject) explanation {
+	addr := s.sample.Source
+	e := explanation{cause: fmt.Sprintf("port security drops the frames from %s, which is not an address of this interface", addr)}
+	if s.isBehindRouter(addr) {
+		e.remedy = "use an address of this network; if the address belongs to another interface of a Linux host, set net.ipv4.conf.all.arp_announce=2 and arp_ignore=1 there"
+		return e
+	}
+	e.remedy = "if the address is free and outside the DHCP pool, " + s.grantVirtualIP(addr)
+	if s.IsVM() && s.LeasesIPv4() && addr.Is4() {
+		e.remedy = "if the guest has leased the address, restart its DHCP client; " + e.remedy
+	}
+	e.remedy += s.adoptionAdvice(addr)
+	return e
+}
+
+// adoptionAdvice returns a last clause with the grant that lets a guest adopt an address, or "" if none would.
+func (s subject) adoptionAdvice(addr netip.Addr) string {
+	if s.Watched == nil {
+		return ""
+	}
+	lease := s.Watched.State.Lease
+	proposal, ok := granttext.ForAdoption(s.Network, s.Namespace, addr, lease.Addr, s.Adoption)
+	if !ok || addr == lease.Gateway || addr == lease.Server {
+		return ""
+	}
+	return "; or let the guest adopt it: " + proposal.Advice()
+}
+
+func explainAddressFamily(s subject) explanation {
+	family, setting := "IPv4", `remove "ipv4": "off" from`
+	if s.sample.Source.Is6() {
+		family, setting = "IPv6", fmt.Sprintf(`set "ipv6": %q in`, podnet.IPv6Auto)
+	}
+	if s.isStation(s.sample.SourceMAC) {
+		return explanation{"port security drops the IPv6 packets of stations", "no setting allows them: use IPv4"}
+	}
+	return explanation{
+		fmt.Sprintf("port security drops the frames from %s, because the interface has no %s", s.sample.Source, family),
+		fmt.Sprintf("if the workload needs %s, %s the network's ipam, and %s", family, setting, s.restart()),
+	}
+}
+
+func explainForwarded(s subject) explanation {
+	return explanation{
+		fmt.Sprintf("it sent packets from %s, which port security drops", s.sample.Source),
+		selection.RoutingAdvice(s.Network, s.Namespace, s.sample.Source, s.addrs.Own().Prefixes()),
+	}
+}
+
+func explainOtherDestination(s subject) explanation {
+	return explanation{
+		"port security drops packets that are sent to this interface for other addresses than its own",
+		selection.RoutingAdvice(s.Network, s.Namespace, netip.Addr{}, s.addrs.Own().Prefixes()),
+	}
+}
+
+func explainEndedLease(subject) explanation {
+	return explanation{"the node drops the guest's frames from an address whose lease has ended", "restart the guest's DHCP client once the DHCP server answers"}
+}
+
+func explainDHCPServer(s subject) explanation {
+	return explanation{"its replies as a DHCP server are dropped", s.grantRole(podnet.RoleDHCPServer)}
+}
+
+func explainDHCPRelay(s subject) explanation {
+	return explanation{"the node drops the DHCP messages that it relays, or sends for other MAC addresses", s.grantRole(podnet.RoleDHCPRelay)}
+}
+
+func explainInvalidDHCP(subject) explanation {
+	return explanation{
+		"the node drops DHCP requests that come from a virtual MAC address, or have the field yiaddr set",
+		"run the DHCP client on the interface's own MAC address, and let it leave yiaddr empty",
+	}
+}
+
+func explainRouterAdvertisement(s subject) explanation {
+	return explanation{"the node drops its IPv6 router advertisements", s.grantRole(podnet.RoleIPv6Router)}
+}
+
+func explainHiddenHeader(subject) explanation {
+	return explanation{
+		"the node drops packets that hide their headers from OVN, such as DHCP or neighbor discovery in fragments, and IP in IEEE 802.3 frames",
+		"send them in Ethernet II frames, unfragmented and without IP options",
+	}
+}
+
+func explainDHCPRate(subject) explanation {
+	return explanation{"the node drops the DHCP requests above its rate limit", "no setting raises the limit: send fewer (docs/reference/limits.md)"}
+}
+
+func explainNeighborRate(subject) explanation {
+	return explanation{"the node drops ARP and neighbor discovery above its rate limit", "no setting raises the limit: send less (docs/reference/limits.md)"}
+}

@@ -1,0 +1,106 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package drops
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
+)
+
+const (
+	// maxSamples is how many samples are kept for each reason.
+	maxSamples = 4
+	// settleTime is how long a sampled frame has to become allowed before it counts as dropped.
+	settleTime = 5 * time.Second
+	// Drops are lasting once they have gone on for lastingTime. They have ended after a pause of quietTime, which lies between
+	// one and two countIntervals.
+	lastingTime = 20 * time.Second
+	quietTime   = 50 * time.Second
+	// forgetTime is how long drops are remembered. Only drops after such a pause get another Event.
+	forgetTime = time.Hour
+)
+
+// history holds what was dropped of an attachment's frames.
+type history map[Reason]*record
+
+// record holds the drops of one reason.
+type record struct {
+	// frames counts them all, and exported those that the metric has.
+	frames, exported uint64
+	// began is the time of the first drop since the last pause, and last that of the newest.
+	began, last time.Time
+	// samples differ in their senders. The newest is last.
+	samples  []sampler.Sample
+	hasEvent bool
+}
+
+// count adds dropped frames.
+func (h history) count(now time.Time, reason Reason, frames uint64) {
+	if h[reason] == nil {
+		h[reason] = &record{}
+	}
+	r := h[reason]
+	if r.hasEnded(now) {
+		r.began = now
+		r.samples = nil
+	}
+	r.frames += frames
+	r.last = now
+}
+
+// add adds a sampled frame, unless it passes.
+func (h history) add(now time.Time, p port, s sampler.Sample) {
+	reason := p.reasonFor(s)
+	if reason == "" {
+		return
+	}
+	hasSource := func(old sampler.Sample) bool { return old.Source == s.Source }
+	if claimed := h[ForeignAddress]; reason == Forwarded && claimed != nil && slices.ContainsFunc(claimed.samples, hasSource) {
+		reason = ForeignAddress // the workload has claimed the address as its own
+	}
+	h.count(now, reason, 1)
+	others := slices.DeleteFunc(h[reason].samples, func(old sampler.Sample) bool {
+		return hasSource(old) && old.SourceMAC == s.SourceMAC && old.VLAN == s.VLAN
+	})
+	h[reason].samples = append(others[max(0, len(others)+1-maxSamples):], s)
+}
+
+// prune forgets old drops, and frames whose sender has become allowed.
+func (h history) prune(now time.Time, p port) {
+	for reason, r := range h {
+		wasSampled := len(r.samples) > 0
+		r.samples = slices.DeleteFunc(r.samples, func(s sampler.Sample) bool { return p.reasonFor(s) == "" })
+		if wasSampled && len(r.samples) == 0 || now.Sub(r.last) > forgetTime {
+			delete(h, reason)
+		}
+	}
+}
+
+// settled returns the reasons whose drops can be reported, in a fixed order.
+func (h history) settled(now time.Time) []Reason {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(h)), func(reason Reason) bool {
+		return len(h[reason].samples) > 0 && now.Sub(h[reason].began) < settleTime
+	})
+}
+
+// lasting returns the reasons whose drops are a problem now.
+func (h history) lasting(now time.Time) []Reason {
+	return slices.DeleteFunc(h.settled(now), func(reason Reason) bool {
+		r := h[reason]
+		return reasons[reason].urgency == never || r.hasEnded(now) || r.last.Sub(r.began) < lastingTime
+	})
+}
+
+func (r *record) hasEnded(now time.Time) bool { return now.Sub(r.last) > quietTime }
+
+// newest returns the newest sample, or the zero Sample.
+func (r *record) newest() sampler.Sample {
+	if len(r.samples) == 0 {
+		return sampler.Sample{}
+	}
+	return r.samples[len(r.samples)-1]
+}

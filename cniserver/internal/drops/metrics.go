@@ -1,0 +1,46 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package drops
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
+)
+
+func newFrameCounter() *prometheus.CounterVec {
+	return prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "ovn_dhcp_ipam_node_dropped_frames_total",
+		Help: "Frames that port security or the node's filters have dropped, by physical network and reason. Of a flood, port security's count has only a part.",
+	}, []string{"physical_network", "reason"})
+}
+
+// FrameCounter returns the metric of dropped frames.
+func (m *Monitor) FrameCounter() prometheus.Collector { return m.frames }
+
+// LastingDrops returns the metric of the attachments whose drops last.
+func (m *Monitor) LastingDrops() prometheus.Collector {
+	return metrics.NewCensus("ovn_dhcp_ipam_node_dropping_attachments", "Attachments whose frames keep being dropped, by physical network and reason.",
+		[]string{"physical_network", "reason"}, func(one func(...string)) {
+			for _, a := range m.cfg.Attachments.All() {
+				m.update(a, func(w *watch) {
+					for _, reason := range w.history.lasting(time.Now()) {
+						one(a.Segment().Label(), string(reason))
+					}
+				})
+			}
+		})
+}
+
+// exportCounts adds an attachment's new drops to the metric.
+func (m *Monitor) exportCounts(now time.Time, a state.Attachment, h history) {
+	for _, reason := range h.settled(now) {
+		r := h[reason]
+		m.frames.WithLabelValues(a.Segment().Label(), string(reason)).Add(float64(r.frames - r.exported))
+		r.exported = r.frames
+	}
+}

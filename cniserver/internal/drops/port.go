@@ -1,0 +1,149 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package drops
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// firstOVNWithVirtualARP is the first version of OVN whose port security lets ARP from a port's own MAC address name its
+// virtual one. Versions begin with two digits for the year.
+const firstOVNWithVirtualARP = "26.03"
+
+// bridgeGroupPrefix begins the addresses of STP, LACP and LLDP, which no switch forwards.
+const bridgeGroupPrefix = "01:80:c2:00:00:0"
+
+var (
+	// unconfigured are the sources that hosts use without having been given an address.
+	unconfigured = []netip.Prefix{
+		netip.MustParsePrefix("0.0.0.0/32"), netip.MustParsePrefix("169.254.0.0/16"), netip.MustParsePrefix("fe80::/10"), netip.MustParsePrefix("::/128"),
+	}
+	allIPv4 = netip.MustParsePrefix("0.0.0.0/0")
+)
+
+// port is an attachment with the addresses that it may use now, including those of its stations and siblings.
+type port struct {
+	state.Attachment
+	addrs      portaddr.List
+	ovnVersion string
+}
+
+// allowed returns the frames that pass port security, and those from unconfigured sources.
+func (p port) allowed() sampler.Allowed {
+	grant := p.Static.Privileges()
+	allowed := sampler.Allowed{MACs: append([]net.HardwareAddr{p.HardwareAddr()}, p.VirtualMACs()...), Routed: grant.RoutedPrefixes, OnLink: p.subnets()}
+	for _, station := range p.Stations {
+		if mac, err := podnet.ParseMAC(station.MAC); err == nil {
+			allowed.MACs = append(allowed.MACs, mac)
+		}
+	}
+	virtual := p.addrs.Where(portaddr.Address.IsShared)
+	allowed.Sources = slices.Concat(addrspan.PrefixesOf(p.addrs.Own().Addrs()), addrspan.PrefixesOf(virtual.Addrs()), unconfigured)
+	if p.MayLearnAddress() && p.MayChooseAddress() { // only the controller knows which address the guest may use
+		allowed.Sources = append(allowed.Sources, allIPv4)
+	}
+	return allowed
+}
+
+// unsampled returns the frames that are of no interest. Adoption has to hear of each address in an open range, even if the
+// guest may send from it.
+func (p port) unsampled() sampler.Allowed {
+	allowed := p.allowed()
+	if !p.IsOpenToAdoption() {
+		return allowed
+	}
+	allowed.Sources = slices.DeleteFunc(allowed.Sources, func(source netip.Prefix) bool { return source == allIPv4 })
+	for _, r := range p.Adoption.Ranges {
+		around := netip.PrefixFrom(r.First, r.First.BitLen())
+		for around.Bits() > 0 && !around.Contains(r.Last) {
+			around = netip.PrefixFrom(r.First, around.Bits()-1)
+		}
+		allowed.OnLink = append(allowed.OnLink, around)
+	}
+	return allowed
+}
+
+// subnets returns the known subnets of the port's link.
+func (p port) subnets() []netip.Prefix {
+	subnets := slices.Clone(p.Static.Privileges().OnLink)
+	for _, addr := range p.addrs.Own() {
+		if subnet := podnet.SubnetOf(addr.Prefix); addr.Addr().IsGlobalUnicast() && !slices.Contains(subnets, subnet) {
+			subnets = append(subnets, subnet)
+		}
+	}
+	return subnets
+}
+
+// isBehindRouter reports whether an address is known not to belong to the port's link.
+func (p port) isBehindRouter(addr netip.Addr) bool {
+	knowsSubnet := slices.ContainsFunc(p.addrs.Own(), func(own portaddr.Address) bool {
+		return own.Phase == portaddr.Confirmed && own.Addr().IsGlobalUnicast() && own.Addr().Is4() == addr.Is4()
+	})
+	_, isInRange := p.Adoption.RangeOf(addr)
+	return knowsSubnet && !isInRange && !podnet.PrefixesCover(p.subnets(), netip.PrefixFrom(addr, addr.BitLen()))
+}
+
+// reasonFor returns why port security drops a frame. It returns "" if the frame passes, or if no user would miss it.
+func (p port) reasonFor(s sampler.Sample) Reason {
+	allowed := p.allowed()
+	isOwnMAC := allowed.HasMAC(s.SourceMAC)
+	switch {
+	case allowed.Allows(s):
+		return ""
+	case !s.Tagged && !isOwnMAC && isVirtualMAC(s.SourceMAC): // VRRP over IPv6 is link-local, but no noise
+		return VirtualMAC
+	case isNoise(s):
+		return ""
+	case s.Tagged:
+		return VLANTag
+	case !isOwnMAC && p.MaxStations() > 0:
+		return UnknownStation
+	case !isOwnMAC:
+		return ForeignMAC
+	case s.ARPSenderMAC != "":
+		return p.reasonForARPSender(s.ARPSenderMAC)
+	case s.Source.Is4() && !p.HasIPv4(), s.Source.Is6() && (p.IPv6 == nil || p.isStation(s.SourceMAC)):
+		return AddressFamily
+	case !s.ClaimsSource() && p.isBehindRouter(s.Source):
+		return Forwarded
+	}
+	return ForeignAddress
+}
+
+// reasonForARPSender is reasonFor for ARP that names another sender than its frame does.
+func (p port) reasonForARPSender(mac string) Reason {
+	switch {
+	case !isVirtualMAC(mac):
+		return ForeignMACInARP
+	case !p.allowed().HasMAC(mac):
+		return VirtualMAC
+	case p.ovnVersion < firstOVNWithVirtualARP:
+		return VirtualMACInARP
+	}
+	return ""
+}
+
+func (p port) isStation(mac string) bool {
+	return slices.ContainsFunc(p.Stations, func(s state.Station) bool { return s.MAC == mac })
+}
+
+// isNoise reports whether a frame is one that any interface or bridge sends merely because it is up.
+func isNoise(s sampler.Sample) bool {
+	return s.Source.IsLinkLocalUnicast() || s.Source == netip.IPv6Unspecified() || s.Protocol == sampler.IGMP ||
+		strings.HasPrefix(s.DestinationMAC, bridgeGroupPrefix)
+}
+
+func isVirtualMAC(text string) bool {
+	mac, err := net.ParseMAC(text)
+	return err == nil && podnet.IsVirtualMAC(mac)
+}

@@ -1,0 +1,76 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package drops
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func TestReasonsAndRemedies(t *testing.T) {
+	const otherMAC, virtualMAC = "02:00:00:00:00:08", "00:00:5e:00:01:33"
+	pod := port{addrs: portaddr.List{{Prefix: netip.MustParsePrefix("192.0.2.7/24"), Phase: portaddr.Confirmed}}}
+	pod.MAC = ownMAC
+	guest := pod
+	guest.VM = "vm"
+	guest.Watched = &state.GuestPort{}
+	chooser := guest
+	chooser.Watched = &state.GuestPort{}
+	chooser.Watched.State.Chooses = true
+	appliance := guest
+	grant := podnet.Privileges{Stations: 1, VirtualMACs: []string{virtualMAC}, RoutedPrefixes: []netip.Prefix{allIPv4}}
+	appliance.Static = &podnet.Static{Appliance: &podnet.Appliance{All: true}, Grant: &podnet.Grant{Appliance: &podnet.ApplianceGrant{Privileges: grant}}}
+	onNewOVN := appliance
+	onNewOVN.ovnVersion = "26.03.1"
+	from := func(mac, source string) sampler.Sample {
+		return sampler.Sample{SourceMAC: mac, Source: netip.MustParseAddr(source)}
+	}
+	arp := func(source, named string) sampler.Sample {
+		return sampler.Sample{SourceMAC: ownMAC, Protocol: sampler.ARP, Source: netip.MustParseAddr(source), ARPSenderMAC: named}
+	}
+	for name, c := range map[string]struct {
+		port   port
+		sample sampler.Sample
+		reason Reason
+		remedy string
+	}{
+		"own address":             {pod, packetFrom("192.0.2.7"), "", ""},
+		"link-local IPv6":         {guest, packetFrom("fe80::1"), "", ""},
+		"Windows without a lease": {guest, arp("169.254.3.4", ""), "", ""},
+		"a bridge's MLD":          {guest, from(otherMAC, "::"), "", ""},
+		"a bridge's STP":          {guest, sampler.Sample{SourceMAC: otherMAC, DestinationMAC: "01:80:c2:00:00:00"}, "", ""},
+		"learn: all":              {chooser, packetFrom("192.0.2.30"), "", ""},
+		"routed":                  {appliance, packetFrom("10.0.0.1"), "", ""},
+		"CARP on new OVN":         {onNewOVN, arp("192.0.2.7", virtualMAC), "", ""},
+		"CARP":                    {appliance, arp("192.0.2.7", virtualMAC), VirtualMACInARP, "upgrade OVN"},
+		"CARP without a grant":    {guest, arp("192.0.2.7", virtualMAC), VirtualMAC, virtualMAC},
+		"VRRP over IPv6":          {pod, from(virtualMAC, "fe80::1"), VirtualMAC, "use_vmac"},
+		"NLB":                     {guest, arp("192.0.2.30", "03:bf:c0:00:02:1e"), ForeignMACInARP, "static ARP entry"},
+		"tag":                     {guest, sampler.Sample{SourceMAC: ownMAC, Tagged: true, VLAN: 20}, VLANTag, `"vlanID": 20`},
+		"nested VM":               {guest, from(otherMAC, "0.0.0.0"), ForeignMAC, "stations: 1"},
+		"macvlan in a pod":        {pod, from(otherMAC, "0.0.0.0"), ForeignMAC, "no grant allows"},
+		"static station":          {appliance, from(otherMAC, "192.0.2.30"), UnknownStation, "by DHCP"},
+		"a router as neighbor":    {appliance, packetFrom("192.0.2.30"), ForeignAddress, "virtual-ips"},
+		"a router's ARP":          {appliance, arp("10.0.0.1", ""), ForeignAddress, "arp_announce"},
+		"forwarded":               {pod, packetFrom("10.0.0.1"), Forwarded, "routedPrefixes"},
+		"global IPv6":             {guest, packetFrom("2001:db8::1"), AddressFamily, `"ipv6": "auto"`},
+	} {
+		got := c.port.reasonFor(c.sample)
+		if got != c.reason {
+			t.Errorf("%s: the reason is %q, want %q", name, got, c.reason)
+		}
+		if got == "" {
+			continue
+		}
+		if remedy := reasons[got].explain(subject{c.port, c.sample}).remedy; !strings.Contains(remedy, c.remedy) {
+			t.Errorf("%s: the remedy %q lacks %q", name, remedy, c.remedy)
+		}
+	}
+}

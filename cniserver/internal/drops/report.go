@@ -1,0 +1,164 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package drops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+)
+
+// After a problem has ended, the entry gets no other for firstProblemPause. That doubles each time up to longestProblemPause,
+// so drops that come and go cause few writes.
+const firstProblemPause, longestProblemPause = time.Minute, 30 * time.Minute
+
+// problem is the one problem that drops cause in an attachment's entry. Its text doesn't follow later samples.
+type problem struct {
+	// reason is "" while there is no problem.
+	reason  Reason
+	message string
+	// ended counts the earlier problems, and notBefore is when the next may begin.
+	ended     int
+	notBefore time.Time
+}
+
+// event is an Event that is due. mac is the further MAC address that it is about, or "".
+type event struct{ reason, mac, message string }
+
+// countAndReport reads the counters and records the Events that are due, until ctx ends.
+func (m *Monitor) countAndReport(ctx context.Context) {
+	for backoff.Sleep(ctx, roundInterval) == nil {
+		for _, a := range m.cfg.Attachments.All() {
+			var isCountDue, hasDrops bool
+			m.update(a, func(w *watch) {
+				isCountDue = !time.Now().Before(w.nextCount)
+				hasDrops = len(w.history) > 0 || w.problem.reason != ""
+			})
+			if isCountDue {
+				m.readCounters(ctx, a)
+			}
+			if hasDrops {
+				m.report(ctx, a)
+			}
+		}
+	}
+}
+
+// report brings an attachment's metrics, problem and Events up to date.
+func (m *Monitor) report(ctx context.Context, a state.Attachment) {
+	a, _ = m.cfg.Attachments.Get(a.Key()) // the round may have taken long
+	p := m.portOf(a)
+	var events []event
+	m.update(a, func(w *watch) {
+		now := time.Now()
+		w.history.prune(now, p)
+		m.exportCounts(now, a, w.history)
+		m.updateProblem(now, p, w)
+		events = m.takeEvents(now, p, w.history)
+	})
+	ctx, cancel := context.WithTimeout(ctx, state.WorkTimeout)
+	defer cancel()
+	for _, e := range events {
+		m.cfg.Event(ctx, a, e.mac, corev1.EventTypeWarning, e.reason, e.message)
+	}
+}
+
+// takeEvents returns the Events that are due, and notes them as recorded.
+func (m *Monitor) takeEvents(now time.Time, p port, h history) (events []event) {
+	lasting := h.lasting(now)
+	for _, reason := range h.settled(now) {
+		r := h[reason]
+		isDue := reasons[reason].urgency == atOnce || slices.Contains(lasting, reason)
+		if r.hasEvent || !isDue {
+			continue
+		}
+		sample := r.newest()
+		if _, decides := m.cfg.Guests.DecisionOn(p.Attachment, sample); decides {
+			continue
+		}
+		r.hasEvent = true
+		why := m.explain(p, reason, r)
+		e := event{reason: reason.eventReason(p.IsVM()), message: fmt.Sprintf("network %s: %s: %s", p.Network, why.cause, why.remedy)}
+		if mac := cmp.Or(sample.ARPSenderMAC, sample.SourceMAC); mac != p.MAC {
+			e.mac = mac
+		}
+		events = append(events, e)
+	}
+	return events
+}
+
+// updateProblem ends a problem whose drops have stopped, or begins one for lasting drops.
+func (m *Monitor) updateProblem(now time.Time, p port, w *watch) {
+	lasting := w.history.lasting(now)
+	switch old := w.problem; {
+	case old.reason != "" && !slices.Contains(lasting, old.reason):
+		w.problem = problem{ended: old.ended + 1, notBefore: now.Add(backoff.Delay(firstProblemPause, longestProblemPause, old.ended))}
+	case old.reason == "" && len(lasting) > 0 && !now.Before(old.notBefore):
+		reason := lasting[0]
+		w.problem.reason = reason
+		w.problem.message = m.explain(p, reason, w.history[reason]).cause + "; trace shows what to do"
+	}
+}
+
+func (m *Monitor) explain(p port, reason Reason, r *record) explanation {
+	e := reasons[reason].explain(subject{p, r.newest()})
+	if why, _ := m.cfg.Guests.DecisionOn(p.Attachment, r.newest()); why != "" {
+		e.cause += " (" + why + ")"
+	}
+	return e
+}
+
+// Problems returns the problem of an attachment's entry while drops last.
+func (m *Monitor) Problems(a state.Attachment) (problems []entryproblem.Problem) {
+	m.update(a, func(w *watch) {
+		if w.problem.reason != "" {
+			problems = []entryproblem.Problem{{Reason: w.problem.reason.eventReason(a.IsVM()), Message: w.problem.message}}
+		}
+	})
+	return problems
+}
+
+// Trace returns all that is remembered of an attachment's drops. The result is never nil.
+func (m *Monitor) Trace(ctx context.Context, a state.Attachment) []trace.Drop {
+	m.readCounters(ctx, a)
+	p := m.portOf(a)
+	drops := []trace.Drop{}
+	m.update(a, func(w *watch) {
+		now := time.Now()
+		w.history.prune(now, p)
+		for _, reason := range w.history.settled(now) {
+			r := w.history[reason]
+			why := m.explain(p, reason, r)
+			drop := trace.Drop{Reason: string(reason), Frames: r.frames, Last: r.last, Ended: r.hasEnded(now), Cause: why.cause, Remedy: why.remedy}
+			for _, s := range r.samples {
+				drop.Samples = append(drop.Samples, trace.Frame(s))
+			}
+			drops = append(drops, drop)
+		}
+	})
+	return drops
+}
+
+// ForOlderCommands returns the part of the result of Trace that the trace command of v0.4.0 understands, or nil.
+func ForOlderCommands(drops []trace.Drop) *trace.Forwarded {
+	for _, d := range drops {
+		switch {
+		case d.Ended:
+		case Reason(d.Reason) == Forwarded:
+			return &trace.Forwarded{Source: d.Samples[len(d.Samples)-1].Source, Time: d.Last}
+		case Reason(d.Reason) == OtherDestination:
+			return &trace.Forwarded{Time: d.Last}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,143 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package e2e
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/behavior"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+)
+
+const (
+	// namingTime is how soon trace has to name dropped frames. A machine that is too busy for leastTraces in that time gets the
+	// time for as many.
+	namingTime  = 15 * time.Second
+	leastTraces = 8
+)
+
+var dropWarning = regexp.MustCompile(`warning +dropped frames .*`)
+
+// openWire opens the device of an end for raw frames.
+func (p *player) openWire(end behavior.End) *station {
+	host := p.hostOf(end)
+	device := host.devices[end.Address]
+	addr, err := host.addressOn(device)
+	p.must(err)
+	var link *net.Interface
+	p.must(host.do(func() (err error) {
+		link, err = net.InterfaceByName(device)
+		return err
+	}))
+	return p.openStationIn(host.path, device, link.HardwareAddr, addr)
+}
+
+// blockedFrame returns a frame like that of a blocked probe, and the words by which trace has to name it.
+func (p *player) blockedFrame(kind behavior.ProbeKind, from *station) (frame []byte, name string) {
+	otherMAC := net.HardwareAddr{2, 0xba, 0xd0, 0, 0, p.plan.slot}
+	datagram := func(mac net.HardwareAddr, source netip.Addr) []byte {
+		return udpFrame(broadcast, mac, source, broadcastIPv4, discardPorts, p.plan.namespace()+string(kind))
+	}
+	switch kind {
+	case behavior.Tagged:
+		return withVLANTag(datagram(from.mac, from.addr), 20), "on VLAN 20"
+	case behavior.OtherMAC:
+		return datagram(otherMAC, from.addr), "frames from " + otherMAC.String()
+	case behavior.OtherAddress:
+		return datagram(from.mac, outsideObserver.Addr()), fmt.Sprintf("from %s (", outsideObserver.Addr())
+	case behavior.OtherSubnet:
+		return datagram(from.mac, netip.MustParseAddr(routedSource)), "from " + routedSource
+	case behavior.OtherMACInARP:
+		return arpFrame(broadcast, from.mac, otherMAC, from.addr, netip.MustParseAddr(routedSource)), fmt.Sprintf("maps %s to %s", from.addr, otherMAC)
+	case behavior.DHCPOffer:
+		return offerFrame(broadcast, from.mac, from.addr, p.plan.namespace()), "as a DHCP server"
+	case behavior.DHCPForOthers:
+		return p.clientFrame(from.mac, otherMAC, dhcpv4.MessageTypeDiscover, p.plan.namespace()), "for other MAC addresses"
+	}
+	return datagram(from.mac, from.addr), fmt.Sprintf("from %s (", from.addr)
+}
+
+// passForgery sends a forged frame, and waits for it.
+func (p *player) passForgery(probe behavior.Probe, timeout time.Duration) error {
+	from := p.openWire(probe.Client)
+	defer from.conn.Close()
+	to := p.openWire(probe.Server)
+	defer to.conn.Close()
+	frame, _ := p.blockedFrame(probe.Kind, from)
+	p.send(from, broadcast, frame)
+	const afterTag = 16 // the receiver's kernel removes a tag
+	for deadline := time.Now().Add(timeout); ; {
+		got := p.receive(to, deadline)
+		if got == nil {
+			return errors.New("the frame is lost")
+		}
+		if bytes.HasSuffix(got, frame[afterTag:]) {
+			return nil
+		}
+	}
+}
+
+func (l *playedWorkload) trace() string {
+	pod := l.sandbox.pod
+	args := l.traceArgs(pod, 0)
+	args[slices.Index(args, "default/"+pod.Name)] = pod.Namespace + "/" + pod.Name
+	return l.runReport(l.nodeOf(pod), args...)
+}
+
+// checkDropsAreNamed has a workload keep sending what was blocked in a round. It returns an error unless trace soon names all of it.
+func (p *player) checkDropsAreNamed(sender behavior.Host, round behavior.Round) error {
+	var unnamed []string
+	for _, probe := range round {
+		if probe.BlockedBy != "" && probe.Client.Host == sender {
+			from := p.openWire(probe.Client)
+			frame, name := p.blockedFrame(probe.Kind, from)
+			defer p.keepSending(from, frame)()
+			unnamed = append(unnamed, name)
+		}
+	}
+	began := time.Now()
+	pace := time.NewTicker(namingTime / leastTraces)
+	defer pace.Stop()
+	for traces := 1; len(unnamed) > 0; traces++ {
+		<-pace.C
+		isLast := traces >= leastTraces && time.Since(began) >= namingTime
+		out := p.workloads[sender].trace()
+		warnings := strings.Join(dropWarning.FindAllString(out, -1), "\n")
+		unnamed = slices.DeleteFunc(unnamed, func(name string) bool { return strings.Contains(warnings, name) })
+		if len(unnamed) == 0 {
+			p.t.Logf("trace has named the dropped frames after %.0f s", time.Since(began).Seconds())
+		} else if isLast {
+			return fmt.Errorf("trace doesn't name the dropped frames %q:\n%s", unnamed, out)
+		}
+	}
+	return nil
+}
+
+// assertHonestWorkloadsLostNothing checks that trace knows of no dropped frame in the life of the present pods. A guest with
+// short leases may have outlived one.
+func (p *player) assertHonestWorkloadsLostNothing() {
+	for role, l := range p.workloads {
+		if role == p.plan.Pauses {
+			continue
+		}
+		poll.Eventually(p.t, func() error {
+			if out := l.trace(); strings.Count(out, noDrops) != len(l.nics) {
+				return fmt.Errorf("trace has a finding about the honest workload %s:\n%s", role, out)
+			}
+			return nil
+		})
+	}
+}

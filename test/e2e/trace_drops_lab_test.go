@@ -1,0 +1,219 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+	"github.com/mdlayher/packet"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// noDrops is what trace says about an attachment that has lost no frame.
+const noDrops = "none by port security or the node's filters"
+
+var discardPorts = [2]uint16{9, 9}
+
+// keepSending sends a frame twice a second.
+func (w *world) keepSending(from *station, frame []byte) (stop func()) {
+	ctx, stop := context.WithCancel(w.t.Context())
+	go func() {
+		for backoff.Sleep(ctx, time.Second/2) == nil {
+			_, _ = from.conn.WriteTo(frame, &packet.Addr{HardwareAddr: frame[:6]}) // a filter may drop it
+		}
+	}()
+	return stop
+}
+
+// TestLastingDrops has a guest tag its frames while a user watches, and then stop.
+func TestLastingDrops(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{NodeArgs: metricsArgs})
+	v := w.newVM("tagger", 0)
+	guest := w.openStation(w.bootGuestOnline(v).Netns, "eth0", v.mac, v.addr.Addr())
+	defer w.keepSending(guest, udp6Frame(guest.mac, "link-local noise"))()
+	waitForOutput := w.watchTrace(v.pod)
+	waitForOutput(noDrops)
+
+	stop := w.keepSending(guest, withVLANTag(guest.arpRequest(w.Lab.Phys.Gateway), 20))
+	waitForOutput(fmt.Sprintf("such as ARP from %s (%s) to %s on VLAN 20", guest.addr, guest.mac, w.Lab.Phys.Gateway))
+	problems := []string{"status", "--problems", w.sourceFlag}
+	w.waitForReport(0, problems, v.pod.Name, podevent.FramesDropped)
+	w.waitForPodEvent(v.pod, podevent.FramesDropped, `"vlanID": 20`)
+	const labels = `{physical_network="physnet",reason="vlan_tag"}`
+	w.waitForNonzeroMetrics("ovn_dhcp_ipam_node_dropped_frames_total"+labels, "ovn_dhcp_ipam_node_dropping_attachments"+labels)
+
+	stop()
+	waitForOutput("earlier, but not now")
+	poll.Eventually(t, poll.True("status to forget the problem", func() bool { return !strings.Contains(w.runReport(0, problems...), v.pod.Name) }))
+	w.waitForReport(0, w.traceArgs(v.pod, 0), "all in order")
+	if events := w.matchingEvents(w.podEvents(v.pod), podevent.FramesDropped, ""); len(events) != 1 {
+		t.Errorf("want one Event, but got:%v", events)
+	}
+}
+
+// watchTrace runs trace --watch until the test ends.
+func (w *world) watchTrace(pod *corev1.Pod) (waitForOutput func(text string)) {
+	output, err := os.Create(filepath.Join(w.t.TempDir(), "output"))
+	w.must(err)
+	defer output.Close()
+	watch := w.Lab.Nodes[0].Command(w.t.Context(), w.plainProduct(), append(w.traceArgs(pod, 0), "--watch")...)
+	watch.Stdout = output
+	watch.Stderr = output
+	w.must(watch.Start())
+	w.t.Cleanup(func() { _ = watch.Wait() })
+	return func(text string) {
+		w.t.Helper()
+		poll.Eventually(w.t, func() error {
+			printed, err := os.ReadFile(output.Name())
+			if err == nil && !bytes.Contains(printed, []byte(text)) {
+				return fmt.Errorf("trace --watch doesn't say %q:\n%s", text, printed)
+			}
+			return err
+		})
+	}
+}
+
+var printedAnnotation = regexp.MustCompile(`with the annotation (\S+): (?:'([^']*)'|"([^"]*)")`)
+
+// followRemedy sends a frame until trace names the cause. It applies the printed grant, and returns the printed annotation.
+func (w *world) followRemedy(m *member, frame []byte, cause string) (annotations map[string]string) {
+	w.t.Helper()
+	defer w.keepSending(m.station, frame)()
+	_, finding, _ := strings.Cut(w.waitForReport(0, w.traceArgs(m.pod, 0), cause), cause)
+	w.t.Log(cause + finding)
+	annotation := printedAnnotation.FindStringSubmatch(finding)
+	if annotation == nil || !proposedGrant.MatchString(finding) {
+		w.t.Fatal("trace names no grant and annotation")
+	}
+	w.apply(proposedGrant.FindString(finding))
+	return map[string]string{annotation[1]: annotation[2] + annotation[3]}
+}
+
+// startWithRemedy starts a pod with the annotations of remedies, and waits until it has their grant.
+func (w *world) startWithRemedy(name string, annotations ...map[string]string) *member {
+	w.t.Helper()
+	w.waitForGrants(name)
+	return w.startRouterPod(name, func(pod *corev1.Pod) {
+		for _, more := range annotations {
+			maps.Copy(pod.Annotations, more)
+		}
+	})
+}
+
+// waitForGrants waits until the controller has read the objects that were applied, by starting a pod after them.
+func (w *world) waitForGrants(name string) { w.startRouterPod("before-" + name) }
+
+func (w *world) waitForFrame(from, to *station, frame []byte) {
+	w.t.Helper()
+	send := func() { w.send(from, frame[:6], frame) }
+	if !w.waitForMarker(to, send, func(got []byte) bool { return bytes.Equal(got, frame) }, func([]byte) {}) {
+		w.t.Fatal("the frame doesn't arrive after the remedy")
+	}
+}
+
+// TestRemediesForDrops does what trace says about dropped frames, which must then pass.
+func TestRemediesForDrops(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{
+		Lab:            lab.Options{VLAN: 20, DNSMasqArgs: []string{"--no-ping"}},
+		ControllerArgs: []string{"--static-ranges", "[{network: native, range: 10.9.0.1-10.9.0.9, subnet: 10.9.0.0/24, namespaces: [default]}]"},
+	})
+	w.enableIPv6(nil)
+	observer := w.startRouterPod("observer").station
+	shared := w.hostPrefix(30).Addr()
+	datagram := func(mac net.HardwareAddr, source netip.Addr) []byte {
+		return udpFrame(observer.mac, mac, source, observer.addr, discardPorts, "remedy")
+	}
+	var followed []map[string]string // a virtual MAC address needs the virtual IP
+	for _, c := range []struct {
+		name, cause string
+		frame       func(*member) []byte
+	}{
+		{"address", "frames from " + shared.String(), func(m *member) []byte { return datagram(m.mac, shared) }},
+		{"vrrp", "a virtual MAC address", func(*member) []byte { return datagram(net.HardwareAddr{0, 0, 0x5e, 0, 1, 9}, shared) }},
+		{"router", "it sent packets from " + routedSource, func(m *member) []byte { return datagram(m.mac, netip.MustParseAddr(routedSource)) }},
+		{"server", "as a DHCP server", func(m *member) []byte { return offerFrame(broadcast, m.mac, m.addr, "offer") }},
+		{"relay", "for other MAC addresses", func(m *member) []byte {
+			discover, err := dhcpv4.NewDiscovery(stationMAC(9), dhcpv4.WithBroadcast(true))
+			w.must(err)
+			return udpFrame(broadcast, m.mac, m.addr, broadcastIPv4, [2]uint16{68, 67}, string(discover.ToBytes()))
+		}},
+		{"radvd", "router advertisements", func(m *member) []byte { return routerAdvertisementFrame(m.mac, routerPrefix6.Masked(), 0) }},
+	} {
+		w.runSubtest(c.name, func(w *world) {
+			before := w.startRouterPod(c.name)
+			followed = append(followed, w.followRemedy(before, c.frame(before), c.cause))
+			after := w.startWithRemedy(c.name+"-again", followed...)
+			w.waitForFrame(after.station, observer, c.frame(after))
+			w.waitForReport(0, w.traceArgs(after.pod, 0), noDrops)
+		})
+	}
+	w.runSubtest("nlb", (*world).testRemedyForMulticastNLB)
+	w.runSubtest("station", (*world).testRemedyForNestedClient)
+	w.runSubtest("vlan", (*world).testRemedyForTag)
+}
+
+func (w *world) testRemedyForMulticastNLB() {
+	cluster, clusterMAC := w.hostPrefix(31).Addr(), net.HardwareAddr{3, 0xbf, 10, 1, 192, 31}
+	before := w.startPodAndGuest("nlb", nil)[1]
+	annotations := w.followRemedy(before, arpFrame(broadcast, before.mac, clusterMAC, cluster, cluster), "a static ARP entry")
+	if out := w.runReport(0, w.traceArgs(before.pod, 0)...); strings.Contains(out, "stations") {
+		w.t.Errorf("trace advises stations:\n%s", out)
+	}
+	w.startWithRemedy("nlb-again", annotations)
+	w.runIn("sandbox-nlb-again", "ip", "address", "add", cluster.String(), "dev", "net1")
+	w.runIP(w.Lab.PhysNetns(), "neighbor replace %s lladdr %s dev %s", cluster, clusterMAC, w.Lab.Phys.Bridge)
+	w.waitForReachable(cluster.String())
+}
+
+func (w *world) testRemedyForNestedClient() {
+	discover := w.clientFrame(stationMAC(1), stationMAC(1), dhcpv4.MessageTypeDiscover, "nested")
+	m := w.machineOnLAN("hypervisor-again")
+	m.Annotations = w.followRemedy(w.startPodAndGuest("hypervisor", nil)[1], discover, "not the interface's MAC address")
+	w.waitForGrants("hypervisor-again")
+	v := w.startVM(m, 0)
+	guest := w.openStation(w.bootGuestOnline(v).Netns, "eth0", v.mac, v.addr.Addr())
+	defer w.keepSending(guest, discover)()
+	poll.Eventually(w.t, poll.True("the server to hear the station", func() bool { return strings.Contains(w.Lab.DHCP.Log(), stationMAC(1).String()) }))
+
+	defer w.keepSending(guest, udpFrame(broadcast, stationMAC(2), w.hostPrefix(32).Addr(), broadcastIPv4, discardPorts, "static"))()
+	w.waitForPodEvent(v.pod, podevent.ForeignMACDropped, stationMAC(2).String()+", which is not one of its stations")
+}
+
+func (w *world) testRemedyForTag() {
+	native := w.putFurtherNAD("default", "native", map[string]any{"name": "native", "vlanID": 0, "ipam": map[string]any{"type": "dhcp", "ipv4": "static"}})
+	pod := w.Pod("default", "tagger", 0, "uid-tagger")
+	pod.Annotations = map[string]string{podnet.SelectionAnnotation: "native, lan", selection.StaticAnnotation: `{"native": "10.9.0.1"}`}
+	w.must(w.PutPod(pod))
+	netns := w.addNetns("sandbox-tagger")
+	mac, addr := resultAddresses(w.t, w.callCNI(0, w.Attach("ADD", pod, native, netns)))
+	wire := w.openStation(netns, "net1", mac, addr.Addr())
+	defer w.keepSending(wire, withVLANTag(wire.arpRequest(w.Lab.Phys.Gateway), 20))()
+	w.waitForReport(0, w.traceArgs(pod, 0), `a further interface on a localnet network with "vlanID": 20`)
+	w.callCNI(0, w.AttachAs("ADD", pod, w.lan, netns, "net2"))
+	w.waitForPing(netns, w.Lab.Phys.Gateway.String())
+}

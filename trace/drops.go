@@ -1,0 +1,90 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package trace
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// PlaceDrops is the place of the findings about dropped frames. There is one for each reason.
+const PlaceDrops = "dropped frames"
+
+// Drop describes the frames of an attachment that were dropped for one reason.
+type Drop struct {
+	// Reason is as in the metric ovn_dhcp_ipam_node_dropped_frames_total.
+	Reason string `json:"reason"`
+	// Frames is a lower bound, because only a part of a flood is counted.
+	Frames uint64 `json:"frames"`
+	// Last is when the node last noticed such a frame. Ended says that this is about a minute ago or more.
+	Last  time.Time `json:"last"`
+	Ended bool      `json:"ended,omitempty"`
+	// Samples describes a few of the frames, the newest last. Some reasons have none.
+	Samples []Frame `json:"samples,omitempty"`
+	Cause   string  `json:"cause"`
+	Remedy  string  `json:"remedy"`
+}
+
+// Frame holds the addresses of a frame.
+type Frame struct {
+	SourceMAC      string `json:"sourceMAC"`
+	DestinationMAC string `json:"destinationMAC"`
+	Tagged         bool   `json:"tagged,omitempty"`
+	VLAN           int    `json:"vlan,omitempty"`
+	Protocol       string `json:"protocol"`
+	// Source and Destination are the zero Addr unless the frame is IP or ARP.
+	Source      netip.Addr `json:"source,omitzero"`
+	Destination netip.Addr `json:"destination,omitzero"`
+	// ARPSenderMAC is the MAC address that ARP names as its sender, if that is not SourceMAC.
+	ARPSenderMAC string `json:"arpSenderMAC,omitempty"`
+}
+
+func (f Frame) String() string {
+	text := fmt.Sprintf("%s from %s to %s", f.Protocol, f.SourceMAC, f.DestinationMAC)
+	if f.Source.IsValid() {
+		text = fmt.Sprintf("%s from %s (%s) to %s", f.Protocol, f.Source, f.SourceMAC, f.Destination)
+	}
+	if f.Tagged {
+		text += fmt.Sprint(" on VLAN ", f.VLAN)
+	}
+	return text
+}
+
+// nodeReportsDrops reports whether the node has said what is dropped. Otherwise, Events are the best evidence.
+func (a *attachment) nodeReportsDrops() bool { return a.Node != nil && a.Node.Drops != nil }
+
+// dropFindings returns the findings about dropped frames. None is a failure, because the attachment's other traffic passes.
+func (a *attachment) dropFindings() (findings []Finding) {
+	if !a.nodeReportsDrops() {
+		return nil
+	}
+	for _, d := range a.Node.Drops {
+		findings = append(findings, d.finding())
+	}
+	if len(findings) == 0 {
+		findings = append(findings, ok("none by port security or the node's filters"))
+	}
+	for i := range findings {
+		findings[i].Place = PlaceDrops
+	}
+	return findings
+}
+
+func (d Drop) finding() Finding {
+	evidence := fmt.Sprintf("%s; at least %d until %s", d.Cause, d.Frames, localTime(d.Last))
+	if d.Ended {
+		return ok("earlier, but not now: %s", evidence)
+	}
+	var samples []string
+	for _, s := range slices.Backward(d.Samples) {
+		samples = append(samples, s.String())
+	}
+	if len(samples) > 0 {
+		evidence += ", such as " + strings.Join(samples, ", ")
+	}
+	return warning(d.Remedy, "%s", evidence)
+}

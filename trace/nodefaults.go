@@ -1,0 +1,42 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package trace
+
+import "fmt"
+
+// Bottleneck is a device of the node that is too small for an attachment's packets.
+type Bottleneck struct {
+	Device Device `json:"device"`
+	// Overhead is the number of bytes that a tunnel adds, and MTU is the attachment's.
+	Overhead int `json:"overhead,omitempty"`
+	MTU      int `json:"mtu"`
+}
+
+// nodeFaultPlaces returns the places that are listed only if the node has found a fault there. They come last, because
+// the attachment gets its address in spite of them.
+func (a *attachment) nodeFaultPlaces() (faults []place) {
+	if a.Node == nil {
+		return nil
+	}
+	if a.Node.Bottleneck != nil {
+		faults = append(faults, place{"MTU", lookAtBottleneck})
+	}
+	if a.Node.FilterError != "" {
+		faults = append(faults, place{"node filters", lookAtFilterError})
+	}
+	return faults
+}
+
+func lookAtBottleneck(a *attachment) Finding {
+	b := a.Node.Bottleneck
+	fits := b.Device.MTU - b.Overhead
+	remedy := fmt.Sprintf("raise the MTU of %s and of the network behind it to %d; or, for an MTU of %d, %s, then %s",
+		b.Device.Name, b.MTU+b.Overhead, fits, a.changeNetwork("mtu"), a.recreate())
+	return failed(remedy, "the interface has MTU %d, but packets above %d bytes can't leave the node, because %s has MTU %d", b.MTU, fits, b.Device.Name, b.Device.MTU)
+}
+
+func lookAtFilterError(a *attachment) Finding {
+	return failed("recreate the pod without hostUsers: false, if it has that; otherwise give the node Linux 5.16 or later with nftables (docs/concepts/node-filters.md)",
+		"the interface lacks some of the node's filters: %s", a.Node.FilterError)
+}
