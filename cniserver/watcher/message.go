@@ -206,8 +206,13 @@ func (r dhcpRequest) isAnsweredBy(reply dhcpv4.MessageType) bool {
 // pendingRequests are a port's latest requests, the oldest first.
 type pendingRequests []dhcpRequest
 
-// add keeps a REQUEST, and replaces an earlier one of the same transaction.
+// add keeps a REQUEST, and replaces an earlier one of the same transaction. A DISCOVER doesn't end the wait for an ACK,
+// because the node repeats a new station's DISCOVER, and that copy can come after the station's REQUEST.
 func (rs *pendingRequests) add(r dhcpRequest) {
+	earlier, _ := rs.find(r.at, r.xid)
+	if earlier.kind == dhcpv4.MessageTypeRequest && r.kind == dhcpv4.MessageTypeDiscover && !r.rapid {
+		return
+	}
 	rs.remove(r.xid)
 	if len(*rs) == requestsKept {
 		*rs = slices.Delete(*rs, 0, 1)

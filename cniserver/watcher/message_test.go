@@ -51,3 +51,13 @@ func TestGuestLeaseHasRoutes(t *testing.T) {
 		t.Errorf("routes after a renewal with only a router = %v, want none", got)
 	}
 }
+
+func TestLateDiscoverHidesNoAck(t *testing.T) {
+	l := frameInterpreter{mac: guestMAC()}
+	l.interpretFrame(start(), toServer(dhcpv4.MessageTypeRequest, 7), false)
+	l.interpretFrame(start(), toServer(dhcpv4.MessageTypeDiscover, 7), false)
+	got := l.interpretFrame(start(), fromServer(dhcpv4.MessageTypeAck, 7), true)
+	if _, ok := got.(Ack); !ok {
+		t.Errorf("the ACK shows %+v, want a lease", got)
+	}
+}
