@@ -126,6 +126,20 @@ groups:
     annotations:
       summary: 'A layer2 network has a gateway node that can''t carry its traffic: {{ $labels.reason }}.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpgatewaynodeunusable
+  - alert: OVNDHCPFramesDropped
+    expr: 'sum by (physical_network, reason) (ovn_dhcp_ipam_node_dropping_attachments) > 0'
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} attachments on {{ $labels.physical_network }} keep losing frames: {{ $labels.reason }}.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpframesdropped
+  - alert: OVNDHCPFiltersNotInstalled
+    expr: 'sum by (instance) (ovn_dhcp_ipam_node_unfiltered_attachments) > 0'
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} attachments on node {{ $labels.instance }} lack some of their filters.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpfiltersnotinstalled
   - alert: OVNDHCPPortLimit
     expr: 'ovn_dhcp_ipam_node_segment_ports >= ignoring (physical_network, enforced) group_left () (0.9 * ovn_dhcp_ipam_node_segment_port_limit{enforced="true"} or ovn_dhcp_ipam_node_segment_port_limit{enforced="false"})'
     for: 5m
