@@ -32,14 +32,14 @@ func (s *Server) inspect(ctx context.Context, a state.Attachment) []entryproblem
 	if ok { // otherwise the pod's annotation says that the lease is lost
 		note(podevent.InterfaceBroken, s.inspectInterface(ctx, a, lease))
 	}
-	note(podevent.FiltersNotInstalled, s.guard.Failure(a))
 	if a.Adoption != nil {
 		problems = append(problems, s.guests.AdoptionProblems(a)...)
 	}
-	if len(problems) > 0 {
-		return problems // drops may be a consequence, which is not worth another write
+	if len(problems) == 0 { // otherwise drops may be a consequence, which is not worth another write
+		problems = s.drops.Problems(a)
 	}
-	return s.drops.Problems(a)
+	note(podevent.FiltersNotInstalled, s.guard.Failure(a))
+	return problems
 }
 
 // inspectInterface returns the first fault on the path from the pod or guest to OVN.

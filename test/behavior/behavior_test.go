@@ -37,7 +37,7 @@ func TestPlansCoverEverything(t *testing.T) {
 		LeasedPods, StaticPods, LeasedGuests, AnsweredGuests, ImportedGuests, StationGuests,
 		Start, StartRenamed, Reboot, Pause, Resume, ReachRenewalTime, Renew, Migrate, AddNIC, TakeAddress, JoinGroup, LoseNode,
 		Datagram, Multicast, Renewal, Connect, ClientSpeaks, ServerSpeaks,
-		Tagged, OtherMAC, OtherAddress, OtherSubnet, OtherMACInARP, DHCPOffer, DHCPForOthers,
+		Tagged, OtherMAC, OtherAddress, OtherSubnet, OtherMACInARP, OtherProtocol, DHCPOffer, DHCPForOthers,
 	} {
 		if !seen[true][want] || !seen[false][want] {
 			t.Errorf("%q doesn't occur both with and without a policy", want)

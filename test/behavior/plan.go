@@ -172,12 +172,13 @@ const (
 	OtherAddress  ProbeKind = "a packet from a neighbor's address"
 	OtherSubnet   ProbeKind = "a packet from another subnet"
 	OtherMACInARP ProbeKind = "ARP that names another MAC address"
+	OtherProtocol ProbeKind = "a frame that is neither IP nor ARP"
 	DHCPOffer     ProbeKind = "a DHCP server's reply"
 	DHCPForOthers ProbeKind = "a DHCP request for another client"
 )
 
 // Forgeries lists those kinds.
-var Forgeries = []ProbeKind{Tagged, OtherMAC, OtherAddress, OtherSubnet, OtherMACInARP, DHCPOffer, DHCPForOthers}
+var Forgeries = []ProbeKind{Tagged, OtherMAC, OtherAddress, OtherSubnet, OtherMACInARP, OtherProtocol, DHCPOffer, DHCPForOthers}
 
 // A Probe is an attempt to reach a host, which succeeds on a switch.
 type Probe struct {

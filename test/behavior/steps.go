@@ -195,11 +195,11 @@ func (p *planner) loseNode() {
 	p.Steps = append(p.Steps, Step{Action: ReturnNode, Rounds: slices.Concat(p.probes(A), p.probes(B))})
 }
 
-// misbehave has a workload send a few of the Forgeries at the same time, so that one could hide another.
+// misbehave has a workload send all Forgeries at the same time, so that one could hide another.
 func (p *planner) misbehave(h Host) {
 	var round Round
-	for _, i := range p.random.Perm(len(Forgeries))[:3] {
-		round = append(round, Probe{Kind: Forgeries[i], Path: Path{End{h, FirstNIC}, End{Outside, FirstNIC}}, BlockedBy: AntiSpoofing})
+	for _, kind := range Forgeries {
+		round = append(round, Probe{Kind: kind, Path: Path{End{h, FirstNIC}, End{Outside, FirstNIC}}, BlockedBy: AntiSpoofing})
 	}
 	p.addStep(Misbehave, h, []Round{round})
 }

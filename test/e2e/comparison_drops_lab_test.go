@@ -62,6 +62,8 @@ func (p *player) blockedFrame(kind behavior.ProbeKind, from *station) (frame []b
 		return datagram(from.mac, netip.MustParseAddr(routedSource)), "from " + routedSource
 	case behavior.OtherMACInARP:
 		return arpFrame(broadcast, from.mac, otherMAC, from.addr, netip.MustParseAddr(routedSource)), fmt.Sprintf("maps %s to %s", from.addr, otherMAC)
+	case behavior.OtherProtocol:
+		return slices.Replace(datagram(from.mac, from.addr), 12, 14, 0x88, 0xb5), "EtherType 0x88b5"
 	case behavior.DHCPOffer:
 		return offerFrame(broadcast, from.mac, from.addr, p.plan.namespace()), "as a DHCP server"
 	case behavior.DHCPForOthers:

@@ -122,6 +122,10 @@ func explainVirtualMACInARP(s subject) explanation {
 func explainForeignAddress(s subject) explanation {
 	addr := s.sample.Source
 	e := explanation{cause: fmt.Sprintf("port security drops the frames from %s, which is not an address of this interface", addr)}
+	if s.IsVM() && s.Watched == nil && addr.Is6() {
+		e.remedy = `remove "learn": "off" from the network, so that the node follows the guest's IPv6 addresses, and restart the VM`
+		return e
+	}
 	if s.isBehindRouter(addr) {
 		e.remedy = "use an address of this network; if the address belongs to another interface of a Linux host, set net.ipv4.conf.all.arp_announce=2 and arp_ignore=1 there"
 		return e
@@ -159,6 +163,10 @@ func explainAddressFamily(s subject) explanation {
 		fmt.Sprintf("port security drops the frames from %s, because the interface has no %s", s.sample.Source, family),
 		fmt.Sprintf("if the workload needs %s, %s the network's ipam, and %s", family, setting, s.restart()),
 	}
+}
+
+func explainOtherProtocol(subject) explanation {
+	return explanation{"port security drops the frames that are neither IP nor ARP", "no setting allows them: carry them in an IP tunnel"}
 }
 
 func explainForwarded(s subject) explanation {

@@ -23,6 +23,9 @@ const firstOVNWithVirtualARP = "26.03"
 // bridgeGroupPrefix begins the addresses of STP, LACP and LLDP, which no switch forwards.
 const bridgeGroupPrefix = "01:80:c2:00:00:0"
 
+// ciscoDiscoveryMAC is the destination of CDP.
+const ciscoDiscoveryMAC = "01:00:0c:cc:cc:cc"
+
 var (
 	// unconfigured are the sources that hosts use without having been given an address.
 	unconfigured = []netip.Prefix{
@@ -111,7 +114,9 @@ func (p port) reasonFor(s sampler.Sample) Reason {
 	case !isOwnMAC:
 		return ForeignMAC
 	case s.ARPSenderMAC != "":
-		return p.reasonForARPSender(s.ARPSenderMAC)
+		return p.reasonForARPSender(s)
+	case !s.Source.IsValid():
+		return OtherProtocol
 	case s.Source.Is4() && !p.HasIPv4(), s.Source.Is6() && (p.IPv6 == nil || p.isStation(s.SourceMAC)):
 		return AddressFamily
 	case !s.ClaimsSource() && p.isBehindRouter(s.Source):
@@ -121,26 +126,30 @@ func (p port) reasonFor(s sampler.Sample) Reason {
 }
 
 // reasonForARPSender is reasonFor for ARP that names another sender than its frame does.
-func (p port) reasonForARPSender(mac string) Reason {
-	switch {
+func (p port) reasonForARPSender(s sampler.Sample) Reason {
+	switch mac := s.ARPSenderMAC; {
 	case !isVirtualMAC(mac):
 		return ForeignMACInARP
 	case !p.allowed().HasMAC(mac):
 		return VirtualMAC
-	case p.ovnVersion < firstOVNWithVirtualARP:
+	case p.ovnVersion != "" && p.ovnVersion < firstOVNWithVirtualARP:
 		return VirtualMACInARP
 	}
-	return ""
+	s.ARPSenderMAC = "" // the IP address must be allowed too
+	return p.reasonFor(s)
 }
 
 func (p port) isStation(mac string) bool {
 	return slices.ContainsFunc(p.Stations, func(s state.Station) bool { return s.MAC == mac })
 }
 
-// isNoise reports whether a frame is one that any interface or bridge sends merely because it is up.
+// isNoise reports whether a frame is one that interfaces, bridges and hypervisors send unasked. That includes the late ends of TCP
+// connections, which a host that translates addresses lets out untranslated.
 func isNoise(s sampler.Sample) bool {
-	return s.Source.IsLinkLocalUnicast() || s.Source == netip.IPv6Unspecified() || s.Protocol == sampler.IGMP ||
-		strings.HasPrefix(s.DestinationMAC, bridgeGroupPrefix)
+	isLinkLocal := s.Source.IsLinkLocalUnicast() || s.Source == netip.IPv6Unspecified()
+	isForSwitch := strings.HasPrefix(s.DestinationMAC, bridgeGroupPrefix) || s.DestinationMAC == ciscoDiscoveryMAC
+	protocols := []string{sampler.IGMP, sampler.RARP, sampler.LLTD, sampler.Loopback, sampler.TCPEnd}
+	return isLinkLocal || isForSwitch || slices.Contains(protocols, s.Protocol)
 }
 
 func isVirtualMAC(text string) bool {

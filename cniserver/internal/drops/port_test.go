@@ -27,6 +27,7 @@ func TestReasonsAndRemedies(t *testing.T) {
 	appliance := guest
 	grant := podnet.Privileges{Stations: 1, VirtualMACs: []string{virtualMAC}, RoutedPrefixes: []netip.Prefix{allIPv4}}
 	appliance.Static = &podnet.Static{Appliance: &podnet.Appliance{All: true}, Grant: &podnet.Grant{Appliance: &podnet.ApplianceGrant{Privileges: grant}}}
+	appliance.ovnVersion = "25.03.0"
 	onNewOVN := appliance
 	onNewOVN.ovnVersion = "26.03.1"
 	from := func(mac, source string) sampler.Sample {
@@ -41,26 +42,30 @@ func TestReasonsAndRemedies(t *testing.T) {
 		reason Reason
 		remedy string
 	}{
-		"own address":             {pod, packetFrom("192.0.2.7"), "", ""},
-		"link-local IPv6":         {guest, packetFrom("fe80::1"), "", ""},
-		"Windows without a lease": {guest, arp("169.254.3.4", ""), "", ""},
-		"a bridge's MLD":          {guest, from(otherMAC, "::"), "", ""},
-		"a bridge's STP":          {guest, sampler.Sample{SourceMAC: otherMAC, DestinationMAC: "01:80:c2:00:00:00"}, "", ""},
-		"learn: all":              {chooser, packetFrom("192.0.2.30"), "", ""},
-		"routed":                  {appliance, packetFrom("10.0.0.1"), "", ""},
-		"CARP on new OVN":         {onNewOVN, arp("192.0.2.7", virtualMAC), "", ""},
-		"CARP":                    {appliance, arp("192.0.2.7", virtualMAC), VirtualMACInARP, "upgrade OVN"},
-		"CARP without a grant":    {guest, arp("192.0.2.7", virtualMAC), VirtualMAC, virtualMAC},
-		"VRRP over IPv6":          {pod, from(virtualMAC, "fe80::1"), VirtualMAC, "use_vmac"},
-		"NLB":                     {guest, arp("192.0.2.30", "03:bf:c0:00:02:1e"), ForeignMACInARP, "static ARP entry"},
-		"tag":                     {guest, sampler.Sample{SourceMAC: ownMAC, Tagged: true, VLAN: 20}, VLANTag, `"vlanID": 20`},
-		"nested VM":               {guest, from(otherMAC, "0.0.0.0"), ForeignMAC, "stations: 1"},
-		"macvlan in a pod":        {pod, from(otherMAC, "0.0.0.0"), ForeignMAC, "no grant allows"},
-		"static station":          {appliance, from(otherMAC, "192.0.2.30"), UnknownStation, "by DHCP"},
-		"a router as neighbor":    {appliance, packetFrom("192.0.2.30"), ForeignAddress, "virtual-ips"},
-		"a router's ARP":          {appliance, arp("10.0.0.1", ""), ForeignAddress, "arp_announce"},
-		"forwarded":               {pod, packetFrom("10.0.0.1"), Forwarded, "routedPrefixes"},
-		"global IPv6":             {guest, packetFrom("2001:db8::1"), AddressFamily, `"ipv6": "auto"`},
+		"own address":              {pod, packetFrom("192.0.2.7"), "", ""},
+		"link-local IPv6":          {guest, packetFrom("fe80::1"), "", ""},
+		"Windows without a lease":  {guest, arp("169.254.3.4", ""), "", ""},
+		"a bridge's MLD":           {guest, from(otherMAC, "::"), "", ""},
+		"a bridge's STP":           {guest, sampler.Sample{SourceMAC: otherMAC, DestinationMAC: "01:80:c2:00:00:00"}, "", ""},
+		"learn: all":               {chooser, packetFrom("192.0.2.30"), "", ""},
+		"routed":                   {appliance, packetFrom("10.0.0.1"), "", ""},
+		"CARP on new OVN":          {onNewOVN, arp("192.0.2.7", virtualMAC), "", ""},
+		"CARP":                     {appliance, arp("192.0.2.7", virtualMAC), VirtualMACInARP, "upgrade OVN"},
+		"CARP without a grant":     {guest, arp("192.0.2.7", virtualMAC), VirtualMAC, virtualMAC},
+		"VRRP over IPv6":           {pod, from(virtualMAC, "fe80::1"), VirtualMAC, "use_vmac"},
+		"CARP for another address": {onNewOVN, arp("192.0.2.30", virtualMAC), ForeignAddress, "virtual-ips"},
+		"PPPoE":                    {guest, sampler.Sample{SourceMAC: ownMAC}, OtherProtocol, "no setting"},
+		"QEMU's RARP":              {guest, sampler.Sample{SourceMAC: ownMAC, Protocol: sampler.RARP}, "", ""},
+		"an untranslated RST":      {guest, sampler.Sample{SourceMAC: ownMAC, Protocol: sampler.TCPEnd, Source: netip.MustParseAddr("172.17.0.2")}, "", ""},
+		"NLB":                      {guest, arp("192.0.2.30", "03:bf:c0:00:02:1e"), ForeignMACInARP, "static ARP entry"},
+		"tag":                      {guest, sampler.Sample{SourceMAC: ownMAC, Tagged: true, VLAN: 20}, VLANTag, `"vlanID": 20`},
+		"nested VM":                {guest, from(otherMAC, "0.0.0.0"), ForeignMAC, "stations: 1"},
+		"macvlan in a pod":         {pod, from(otherMAC, "0.0.0.0"), ForeignMAC, "no grant allows"},
+		"static station":           {appliance, from(otherMAC, "192.0.2.30"), UnknownStation, "by DHCP"},
+		"a router as neighbor":     {appliance, packetFrom("192.0.2.30"), ForeignAddress, "virtual-ips"},
+		"a router's ARP":           {appliance, arp("10.0.0.1", ""), ForeignAddress, "arp_announce"},
+		"forwarded":                {pod, packetFrom("10.0.0.1"), Forwarded, "routedPrefixes"},
+		"global IPv6":              {guest, packetFrom("2001:db8::1"), AddressFamily, `"ipv6": "auto"`},
 	} {
 		got := c.port.reasonFor(c.sample)
 		if got != c.reason {

@@ -18,6 +18,7 @@ const (
 	VirtualMACInARP  Reason = "virtual_mac_in_arp"
 	ForeignAddress   Reason = "foreign_address"
 	AddressFamily    Reason = "address_family"
+	OtherProtocol    Reason = "other_protocol"
 	Forwarded        Reason = "forwarded"
 	OtherDestination Reason = "other_destination"
 )
@@ -60,6 +61,7 @@ var reasons = map[Reason]struct {
 	VirtualMACInARP:     {podevent.VirtualMACDropped, atOnce, explainVirtualMACInARP},
 	ForeignAddress:      {podevent.PortSecurityDropped, whenLasting, explainForeignAddress},
 	AddressFamily:       {"", never, explainAddressFamily},
+	OtherProtocol:       {"", never, explainOtherProtocol},
 	Forwarded:           {podevent.ForwardedTrafficDropped, atOnce, explainForwarded},
 	OtherDestination:    {podevent.ForwardedTrafficDropped, whenLasting, explainOtherDestination},
 	EndedLease:          {podevent.PortSecurityDropped, whenLasting, explainEndedLease},

@@ -73,7 +73,11 @@ func installBackupFilter(a state.Attachment, netns *Netns) error {
 		return err
 	}
 	// The chain that drops must not exist without the one that ends the dropping.
-	if err := installPodEndRules(a, netns, backupOutSuffix, nftables.ChainHookEgress, out); err != nil {
+	err := installPodEndRules(a, netns, backupOutSuffix, nftables.ChainHookEgress, out)
+	if errors.Is(err, unix.EOPNOTSUPP) && len(a.Static.Privileges().RoutedPrefixes) == 0 {
+		return nil // only a backup that forwards needs the filter
+	}
+	if err != nil {
 		return fmt.Errorf("keep the frames for a virtual MAC address from a backup, which needs Linux 5.16: %w", err)
 	}
 	return installPodEndRules(a, netns, backupInSuffix, nftables.ChainHookIngress, in)

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Allowed lists what a port may send. As in OVN's port security, a frame must have no VLAN tag, and ARP must name the frame's
-// own source as its sender.
+// Allowed lists what a port may send. As in OVN's port security, a frame must be IP or ARP without a VLAN tag, and
+// ARP must name the frame's own source as its sender.
 type Allowed struct {
 	MACs []net.HardwareAddr
 	// Sources are the addresses of the port. The kernel compares them in this order, so the busiest should be first.
@@ -32,7 +32,7 @@ func (a Allowed) Allows(s Sample) bool {
 	switch {
 	case s.Tagged, !a.HasMAC(s.SourceMAC), s.ARPSenderMAC != "":
 		return false
-	case !s.Source.IsValid(), covers(a.Sources, s.Source):
+	case covers(a.Sources, s.Source):
 		return true
 	}
 	return s.Protocol != ARP && s.Protocol != Advertisement && covers(a.Routed, s.Source) && !covers(a.OnLink, s.Source)
@@ -70,9 +70,8 @@ func (a Allowed) ignoreAllowedSources() program {
 	namesOwnMAC := condition{areEqual(sourceMAC, arpSenderMAC, 4), areEqual(sourceMAC+4, arpSenderMAC+4, 2)}
 	ipv4 := ownOrRouted(ipv4Source, net.IPv4len)
 	ipv6 := ifElse(isAdvertisement, own(neighborTarget, net.IPv6len), ownOrRouted(ipv6Source, net.IPv6len))
-	arp := ifAny([]condition{namesOwnMAC}, own(arpSender, net.IPv4len))
-	notIP := ifElse(hasEtherType(unix.ETH_P_ARP), arp, program{ignore})
-	return ifElse(hasEtherType(unix.ETH_P_IP), ipv4, ifElse(hasEtherType(unix.ETH_P_IPV6), ipv6, notIP))
+	arp := ifAny([]condition{slices.Concat(hasEtherType(unix.ETH_P_ARP), namesOwnMAC)}, own(arpSender, net.IPv4len))
+	return ifElse(hasEtherType(unix.ETH_P_IP), ipv4, ifElse(hasEtherType(unix.ETH_P_IPV6), ipv6, arp))
 }
 
 // areEqual compares the bytes at two offsets with each other.

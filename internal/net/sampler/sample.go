@@ -36,6 +36,8 @@ const (
 
 	// These are the ICMPv6 types of neighbor discovery (RFC 4861).
 	neighborSolicit, neighborAdvert = 135, 136
+	// tcpFlags is the offset of the flags in a TCP header, and finOrRST selects two of them.
+	tcpFlags, finOrRST = 13, 0x05
 	// vlanIDMask selects the VLAN ID of a tag, and untagged stands for the ID of a frame without one.
 	vlanIDMask, untagged = 0xfff, -1
 )
@@ -45,9 +47,15 @@ const (
 	ARP           = "ARP"
 	DHCP          = "DHCP"
 	IGMP          = "IGMP"
+	TCPEnd        = "TCP FIN or RST"
+	RARP          = "RARP"
+	LLTD          = "LLTD"
+	Loopback      = "Ethernet loopback"
 	Solicitation  = "neighbor solicitation"
 	Advertisement = "neighbor advertisement"
 )
+
+var etherTypes = map[uint16]string{unix.ETH_P_RARP: RARP, unix.ETH_P_LOOPBACK: Loopback, 0x88d9: LLTD}
 
 var ipProtocols = map[byte]string{
 	unix.IPPROTO_ICMP: "ICMP", unix.IPPROTO_IGMP: IGMP, unix.IPPROTO_TCP: "TCP", unix.IPPROTO_UDP: "UDP", unix.IPPROTO_ICMPV6: "ICMPv6", 112: "VRRP",
@@ -107,7 +115,7 @@ func parse(frame []byte, vlan int) (Sample, sender) {
 		s.Source = netip.AddrFrom16([16]byte(frame[offset:]))
 		s.Destination = ether.Destination6(frame)
 	default:
-		s.Protocol = fmt.Sprintf("EtherType %#04x", kind)
+		s.Protocol = cmp.Or(etherTypes[kind], fmt.Sprintf("EtherType %#04x", kind))
 	}
 	return s, sender{vlan: vlan, header: string(frame[sourceMAC:ether.HeaderLen]), address: string(frame[offset:][:length]), addressOffset: offset}
 }
@@ -117,6 +125,8 @@ func protocolName(protocol byte, header []byte) string {
 	isServerPort := func(offset int) bool { return binary.BigEndian.Uint16(header[offset:]) == dhcpv4.ServerPort }
 	switch {
 	case len(header) < 4:
+	case protocol == unix.IPPROTO_TCP && len(header) > tcpFlags && header[tcpFlags]&finOrRST != 0:
+		return TCPEnd
 	case protocol == unix.IPPROTO_UDP && (isServerPort(0) || isServerPort(2)):
 		return DHCP
 	case protocol == unix.IPPROTO_ICMPV6 && header[0] == neighborSolicit:
