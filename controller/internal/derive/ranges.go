@@ -90,7 +90,7 @@ func (s *staticRanges) grantRequest(network, namespace string, request *podnet.S
 
 func grantFrom(list staticrange.List, network, namespace string, request *podnet.Static) (*podnet.Grant, error) {
 	if len(list.Ranges) == 0 && len(request.All()) > 0 {
-		return nil, fmt.Errorf("network %q has no static ranges: a cluster administrator can grant them with a NetworkGrant, but not on a NAD (docs/guides/static-addresses.md)", network)
+		return nil, fmt.Errorf("network %q has no static ranges: a cluster administrator can grant them with a NetworkGrant (docs/guides/static-addresses.md)", network)
 	}
 	grant, err := list.Ranges.Grant(namespace, request)
 	if err != nil || request == nil || request.Appliance == nil {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/privileges"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonerr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -67,7 +68,7 @@ func decodeSpec(from *unstructured.Unstructured) (spec v1alpha1.NetworkGrantSpec
 	data, _ := json.Marshal(from.Object["spec"]) // it was read from JSON
 	unknown, err := kjson.UnmarshalStrict(data, &spec)
 	if err := cmp.Or(append(unknown, err)...); err != nil {
-		return spec, fmt.Errorf("spec: %w", err)
+		return spec, fmt.Errorf("spec: %w", jsonerr.Explain(data, err))
 	}
 	return spec, nil
 }
