@@ -35,7 +35,7 @@ func lookAtGateway(a *attachment) Finding {
 	case podnet.VMName(a.Subject) != "":
 		return skipped("the node doesn't ask for it in a guest's name")
 	}
-	return skipped("the pod has no gateway, and no DHCP server on its subnet")
+	return skipped("the pod's lease or static range names neither a gateway nor a DHCP server on its subnet")
 }
 
 // silentSite is the finding about a site that hasn't answered the node's test.

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
@@ -206,6 +205,9 @@ func (a *attachment) missingAddresses(port *Port) portaddr.List {
 	reported := entryproblem.Controller.Read(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject))[a.NADKey]
 	allowed := portaddr.Allowed(a.entry, podnet.VMName(a.Subject) != "", reported.Problems)
 	return allowed.Where(func(address portaddr.Address) bool {
+		if address.IsShared() && listsPrefixWith(port.PortSecurity, address.Addr()) {
+			return false
+		}
 		return address.Phase == portaddr.Confirmed && !listsAddress(slices.Concat(port.Addresses, port.PortSecurity), address.Addr())
 	})
 }
@@ -226,32 +228,10 @@ func listsAddress(column []string, addr netip.Addr) bool {
 	return slices.Contains(strings.Fields(strings.Join(column, " ")), addr.String())
 }
 
-func lookAtPolicies(a *attachment) Finding {
-	if a.Controller == nil || a.Controller.Busy {
-		return unknown("no information from the controller")
-	}
-	var names, undeclared []string
-	isolated, allowed := sets.New[string](), sets.New[string]()
-	for _, p := range a.Controller.Policies {
-		names = append(names, p.Name)
-		isolated.Insert(p.Isolates...)
-		allowed.Insert(p.Allows...)
-		for _, port := range a.Controller.UndeclaredPorts[p.Name] {
-			undeclared = append(undeclared, port+" in MultiNetworkPolicy "+p.Name)
-		}
-	}
-	slices.Sort(names)
-	slices.Sort(undeclared)
-	switch blocked := sets.List(isolated.Difference(allowed)); {
-	case len(undeclared) > 0 && a.address().IsValid() && !slices.Contains(blocked, "Egress"): // a pod's ports count once it has an address
-		return warning("correct the port's name or protocol, or declare it in the ports of a container; nothing if it is meant for other pods",
-			"a named port allows nothing here, because no destination pod declares it: %s", strings.Join(undeclared, ", "))
-	case slices.Equal(blocked, []string{"Ingress"}):
-		return warning("nothing if the pod is only a client; otherwise add an ingress rule, or correct the policy if it has an InvalidPolicy Event", "Ingress: only DHCP, ARP and replies are allowed, by MultiNetworkPolicy %s", strings.Join(names, ", "))
-	case len(blocked) > 0:
-		return failed("add a rule to one of them, or take the pod out of their podSelector; if one has an InvalidPolicy Event, correct that first", "%s: only DHCP and ARP are allowed, by MultiNetworkPolicy %s", strings.Join(blocked, " and "), strings.Join(names, ", "))
-	case len(names) > 0:
-		return ok("only what MultiNetworkPolicy %s allows can pass", strings.Join(names, ", "))
-	}
-	return ok("none selects the pod")
+// listsPrefixWith reports whether a port's column port_security allows an IP address by a prefix, as it does for a range.
+func listsPrefixWith(column []string, addr netip.Addr) bool {
+	return slices.ContainsFunc(strings.Fields(strings.Join(column, " ")), func(word string) bool {
+		prefix, err := netip.ParsePrefix(word)
+		return err == nil && prefix.Contains(addr)
+	})
 }

@@ -17,3 +17,17 @@ func TestUndeclaredPortIsNamed(t *testing.T) {
 		t.Errorf("want a warning about the port, got:\n%s", text)
 	}
 }
+
+func TestIncompleteQuarantineIsShown(t *testing.T) {
+	e := healthy()
+	ingress := []string{"Ingress"}
+	e.Controller.Policies = []Policy{
+		{Name: "default/web", Isolates: ingress, Allows: ingress},
+		{Name: "default/quarantine", Isolates: []string{"Egress", "Ingress"}},
+	}
+	const want = "by MultiNetworkPolicy default/quarantine; Ingress: what MultiNetworkPolicy default/web allows"
+	text := strings.Join(strings.Fields(Text(Diagnose(now, *e))), " ")
+	if !strings.Contains(text, want) || strings.Contains(text, "FAILED") {
+		t.Errorf("want a warning with %q, got:\n%s", want, text)
+	}
+}

@@ -26,7 +26,7 @@ func (a *attachment) requestChanged() bool {
 // requestAdvice is the remedy for a request that the controller has not granted.
 func (a *attachment) requestAdvice() string {
 	const (
-		forAddresses  = "ask for a free address of a range that names the pod's namespace: see docs/guides/static-addresses.md"
+		forAddresses  = "ask for a free address of a range that names the pod's namespace, or have an administrator grant one: see docs/guides/static-addresses.md"
 		forPrivileges = "ask only for privileges that are granted to the pod's namespace, and that it can use: see docs/guides/appliances.md"
 	)
 	request, _ := selection.Parse(a.Subject.Annotations, a.Subject.Namespace).StaticRequest(a.NADKey) // nil after an error
