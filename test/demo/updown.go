@@ -102,6 +102,8 @@ export OVN_SB_DB='unix:%[1]s/central/ovnsb_db.sock'
 # how a pod stands.
 lab() { nsenter --target %[2]d --mount --pid --net -- "$@"; }
 node() { _node=$1; shift; lab nsenter --target "$(cat '%[1]s'/"$_node"/ovs-vswitchd.pid)" --mount --net -- "$@"; }
+# "site COMMAND" runs a command on the physical network's gateway.
+site() { lab nsenter --target "$(cat '%[1]s'/phys/dnsmasq.pid)" --net -- "$@"; }
 pod() {
 	_pod=$(lab ip netns list | awk '{print $1}' | grep -e "-$1\$") || { echo "no pod $1 in the lab" >&2; return 1; }
 	shift; lab ip netns exec "$_pod" "$@"
