@@ -112,8 +112,12 @@ func (s *MACChecker) Check(ctx context.Context, a *state.Add) error {
 }
 
 // mayBeInfrastructure reports whether a workload may itself be the server or router that Recheck would find.
+// With IPv4, Recheck recognizes a workload that has a role by its addresses.
 func mayBeInfrastructure(a state.Attachment) bool {
-	return a.HasRole(podnet.RoleDHCPServer) || a.HasRole(podnet.RoleIPv6Router) && !a.HasIPv4()
+	if a.HasIPv4() {
+		return a.AllowsDHCPServer()
+	}
+	return a.HasRole(podnet.RoleDHCPServer) || a.HasRole(podnet.RoleIPv6Router)
 }
 
 // checkHosts returns the hosts that a search finds, or an error if one of them has a MAC address of the attachment.

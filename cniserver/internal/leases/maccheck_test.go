@@ -69,3 +69,18 @@ func TestGuestIsNoRivalOfItself(t *testing.T) {
 		}
 	}
 }
+
+func TestServerWithIPv4IsRechecked(t *testing.T) {
+	var a state.Attachment
+	a.Static = &podnet.Static{
+		Appliance: &podnet.Appliance{All: true},
+		Grant:     &podnet.Grant{Appliance: &podnet.ApplianceGrant{Privileges: podnet.Privileges{Roles: []podnet.ApplianceRole{podnet.RoleDHCPServer}}}},
+	}
+	if mayBeInfrastructure(a) {
+		t.Error("the role DHCPServer exempts an attachment with IPv4 from the recheck")
+	}
+	a.Router = true
+	if !mayBeInfrastructure(a) {
+		t.Error("allowDHCPServer doesn't exempt an attachment from the recheck")
+	}
+}
