@@ -34,3 +34,11 @@ func (n Network) DHCPServerPort(switchName, port string, sources []netip.Prefix)
 func (n Network) IPv6RouterPort(switchName, port string) nbdb.ACL {
 	return n.guard(switchName, port, "ipv6RouterAllow", priorityPhysical, and(fmt.Sprintf("inport == %q", port), matchRouting), actionAllow)
 }
+
+// AdvertisingPort returns the ACL that exempts a port's router advertisements from egress policies. Most releases of OVN
+// do that themselves, but 23.03.0 doesn't.
+func (n Network) AdvertisingPort(switchName, port string) nbdb.ACL {
+	out := n.guard(switchName, port, "advertisementAllow", priorityAllow, and(fmt.Sprintf("inport == %q", port), "nd_ra"), actionAllow)
+	out.Options = map[string]string{"apply-after-lb": "true"}
+	return out
+}

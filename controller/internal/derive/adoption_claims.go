@@ -217,6 +217,8 @@ func (ad *adoptions) checkLimits(nic *adoptingNIC, a netip.Addr, from staticrang
 func (ad *adoptions) admitClaim(nic *adoptingNIC, a netip.Addr) error {
 	err := ad.arbiter.admit(nic.entry, nic.holder.Network, portaddr.Request(portaddr.Adopted, a))
 	switch {
+	case errors.Is(err, errGatewayOrServer) && !ad.arbiter.isGateway(nic.entry.key, nic.holder.Network, a):
+		return fmt.Errorf("%s is the address of a DHCP server: give the guest another address; to be that server, it needs the role DHCPServer, and a range of only this address that is open to adoption", a)
 	case errors.Is(err, errGatewayOrServer):
 		from, _ := nic.ranges.Adoptable(nic.holder.Namespace, a) // the callers have checked the range
 		proposal := granttext.Proposal{Network: nic.holder.Network, Namespace: nic.holder.Namespace, Adoption: true, Subnets: []netip.Prefix{from.Subnet}}

@@ -24,7 +24,7 @@ func (pp *podPorts) rolesExtension(port admittedPort, routed []netip.Prefix) (x 
 		x.acls = append(x.acls, guards.UntrackedDHCPAgent(on, name)...)
 	}
 	if granted.HasRole(podnet.RoleIPv6Router) && guards.IPv6 {
-		x.acls = append(x.acls, guards.IPv6RouterPort(on, name))
+		x.acls = append(x.acls, guards.IPv6RouterPort(on, name), guards.AdvertisingPort(on, name))
 	}
 	return x
 }

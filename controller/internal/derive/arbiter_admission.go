@@ -105,21 +105,6 @@ func (arb *addressArbiter) findRival(e annotationEntry, network string, a portad
 	return false, nil
 }
 
-// isOthersGatewayOrServer is like isGatewayOrServer, but ignores the gateways that the attachment itself may be.
-func (arb *addressArbiter) isOthersGatewayOrServer(e annotationEntry, network string, a netip.Addr) bool {
-	return arb.isGatewayOrServer(e.key, network, a) && !arb.ranges.forNetwork(network).ForRequest(e.key.Namespace(), e.static).GivesGateway(a)
-}
-
-// isGatewayOrServer reports whether an address is that of a gateway or DHCP server on a port's segment.
-func (arb *addressArbiter) isGatewayOrServer(k rowgroup.Key, network string, a netip.Addr) bool {
-	for nad := range arb.ports.nadsByGateway.Get(a.String()) {
-		if nad == k.NAD() || arb.networks.shareSegment(network, arb.networks.nads.Get(nad).network) {
-			return true
-		}
-	}
-	return slices.Contains(arb.networks.layoutOfPort(k).gatewayAndServer(), a)
-}
-
 // allowedAddresses returns those of a client's addresses that its port may use, and the problems with the rest. If two ports
 // want the same address, only one gets it, and both pods get a problem. clientTaken means that another port holds the DHCP
 // client identifier. The client then gets no address of its own, because the lease belongs to that other port.

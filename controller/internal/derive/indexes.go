@@ -26,8 +26,9 @@ type portIndexes struct {
 	// attachedNADs holds the element "" for each NAD that has attached pods, in any zone. Pods whose annotation has a
 	// backup copy of their port's row (see portRecord) don't count.
 	attachedNADs index[string]
-	// nadsByGateway maps the address of a gateway or DHCP server to the NADs whose entries name it.
+	// nadsByGateway and nadsByServer map the address of a gateway or DHCP server to the NADs whose entries name it.
 	nadsByGateway index[string]
+	nadsByServer  index[string]
 }
 
 func newPortIndexes(d *graph, zone string) *portIndexes {
@@ -44,6 +45,7 @@ func newPortIndexes(d *graph, zone string) *portIndexes {
 		byVirtualIP:     facts.NewIndex[rowgroup.Key](d),
 		byPod:           facts.NewIndex[rowgroup.Key](d),
 		attachedNADs:    facts.NewIndex[string](d),
+		nadsByServer:    facts.NewIndex[string](d),
 		nadsByGateway:   facts.NewIndex[string](d),
 		byNAD:           facts.NewIndex[rowgroup.Key](d),
 		namespacesByNAD: facts.NewIndex[string](d),
@@ -115,7 +117,7 @@ func (x *portIndexes) indexEntry(e annotationEntry, n int) {
 		x.nadsByGateway.Add(a.String(), e.key.NAD(), n)
 	}
 	if e.Server.IsValid() {
-		x.nadsByGateway.Add(e.Server.String(), e.key.NAD(), n)
+		x.nadsByServer.Add(e.Server.String(), e.key.NAD(), n)
 	}
 	for _, station := range e.stations {
 		x.indexEntry(station, n)

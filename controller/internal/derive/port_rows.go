@@ -114,7 +114,7 @@ func (pp *podPorts) portRows(k rowgroup.Key, p *pod, e annotationEntry, addrs, v
 		rows.ACLs = pp.networks.policyNetwork(network).AskingPort(on.Switch, name)
 	}
 	if e.guestSetsIPv4() {
-		rows.ACLs = pp.sharingGuestACLs(name, network, slices.Concat(virtual, e.adoptedAsGateway(addrs)))
+		rows.ACLs = pp.sharingGuestACLs(name, network, slices.Concat(virtual, e.adoptedForClients(addrs)))
 	}
 	return rows
 }

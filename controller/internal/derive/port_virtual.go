@@ -31,14 +31,14 @@ func (pp *podPorts) sharingGuestACLs(port, network string, shared []netip.Addr) 
 	return []nbdb.ACL{pp.networks.policyNetwork(network).SharingGuest(pp.networks.topology(network).Switch, port, ipv4)}
 }
 
-// adoptedAsGateway returns those of a port's addresses that its guest has adopted as the gateway. The entries of its clients
-// name them, so an open port needs sharingGuestACLs to send from them.
-func (e annotationEntry) adoptedAsGateway(allowed []netip.Addr) (addrs []netip.Addr) {
-	if !e.static.Privileges().HasRole(podnet.RoleGateway) {
-		return nil
-	}
+// adoptedForClients returns those of a port's addresses that its guest has adopted as the gateway or as a DHCP server.
+// The entries of its clients name them, so an open port needs sharingGuestACLs to send from them.
+func (e annotationEntry) adoptedForClients(allowed []netip.Addr) (addrs []netip.Addr) {
+	privileges := e.static.Privileges()
 	for _, granted := range e.adoptedGrants() {
-		if a := granted.Addr.Addr(); !granted.Gateway.IsValid() && slices.Contains(allowed, a) {
+		isGateway := privileges.HasRole(podnet.RoleGateway) && !granted.Gateway.IsValid()
+		hasClients := isGateway || privileges.HasRole(podnet.RoleDHCPServer)
+		if a := granted.Addr.Addr(); hasClients && slices.Contains(allowed, a) {
 			addrs = append(addrs, a)
 		}
 	}
