@@ -44,7 +44,7 @@ func (l *loop) portProblems(k rowgroup.Key) []entryproblem.Problem {
 
 // problemsToRecord returns what the entry of a port should say about its problems.
 func (l *loop) problemsToRecord(k rowgroup.Key) []entryproblem.Problem {
-	problems := l.portProblems(k)
+	problems := slices.DeleteFunc(l.portProblems(k), func(p entryproblem.Problem) bool { return !problem.IsRecorded(p.Reason) })
 	for i, p := range problems {
 		if p.Reason == ReasonRefused {
 			// Each write makes the port due. So an error that differs at each attempt would defeat the backoff.

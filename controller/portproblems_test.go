@@ -101,7 +101,7 @@ func TestProblemsAreOfOneAttachment(t *testing.T) {
 	startWithSouthbound(t, func(b *bench, _ *southboundFake) {
 		b.m.set(t, strings.Replace(fixture.Pod("p2", mac2, "192.0.2.1/24"), `{"ns/net":`, second, 1))
 		b.wantRecorded("with another pod's address", "p2", ReasonAddressInUse)
-		b.wantRecorded("while its address is contested", "p1", ReasonAddressContested)
+		b.wantRecorded("while its address is contested", "p1", "")
 		b.stop()
 		for key, want := range map[string]int{"ns/net": 1, "ns/net/1": 0} {
 			if got := b.loop.answer(b.db, trace.Question{Namespace: "ns", Pod: "p2", NADKey: key}).Problems; len(got) != want {

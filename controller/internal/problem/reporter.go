@@ -143,7 +143,7 @@ func (r *Reporter) annotations(o object.Ref) map[string]map[string]string {
 	}
 	for reason := range r.Messages(o) {
 		marked := map[string]string{podevent.RecordedAnnotation: "true"}
-		if entryproblem.IsAdvisory(reason) {
+		if entryproblem.IsAdvisory(reason) && IsRecorded(reason) {
 			marked[podevent.AdviceRecordedAnnotation] = "true"
 		}
 		maps.Copy(marked, annotations[reason])
@@ -151,6 +151,10 @@ func (r *Reporter) annotations(o object.Ref) map[string]map[string]string {
 	}
 	return annotations
 }
+
+// IsRecorded reports whether a port's problems with this reason are written into its entry. A contest is not, because each
+// retry of another pod's failing ADD would then cause two writes to the healthy pod.
+func IsRecorded(reason string) bool { return reason != podevent.AddressContested }
 
 // remember records what was reported on an object.
 func (r *Reporter) remember(o object.Ref, now map[string]string) {
