@@ -67,9 +67,11 @@ type Attachment struct {
 	Renews  time.Time `json:"renews,omitzero"`
 	// Port is the name of the logical switch port. PortSecurity says which addresses the pod
 	// may send from: its own, any while a guest's is not confirmed (open), or none, which
-	// leaves DHCP. The port is on standby or disabled while a virtual machine is yet to migrate to the pod.
+	// leaves DHCP. The port is disabled while a virtual machine is yet to migrate to the pod.
 	Port         string `json:"port"`
 	PortSecurity string `json:"portSecurity"`
+	// Standby says that the port is ready for that virtual machine, although PortSecurity is disabled.
+	Standby bool `json:"standby,omitempty"`
 	// Binding says whether OVN has bound the port on the pod's node. It is empty if that is not known.
 	Binding string `json:"binding,omitempty"`
 	// Stations are the further DHCP clients behind the NIC of a virtual machine.
@@ -103,7 +105,6 @@ const (
 	SecurityOpen     = "open"
 	SecurityDHCP     = "dhcp"
 	SecurityDisabled = "disabled"
-	SecurityStandby  = "standby"
 )
 
 var securityNames = [...]string{portaddr.DHCPOnly: SecurityDHCP, portaddr.Open: SecurityOpen, portaddr.Pinned: SecurityAddress}
@@ -139,7 +140,8 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 		case err == nil && e.IPAMMode == podnet.IPAMTypeDHCP:
 			a := newAttachment(pod, key, e, slices.Concat(recorded[key], problems))
 			if a.VM != "" && podnet.LauncherOf(pod, networks).Awaited() {
-				a.setAwaitingGuest(e.Migration)
+				a.disablePort()
+				a.Standby = e.Migration != nil && e.Migration.Standby
 			}
 			out = append(out, a)
 		}
@@ -268,7 +270,7 @@ func (a Attachment) binding() string {
 	switch {
 	case i >= 0 && (a.Problems[i].origin == annotationEntry || a.Problems[i].isAbout(a.Network)):
 		return BindingFailed
-	case i >= 0, a.Lease == LeasePending, a.Lease == LeaseExternal, a.awaitsGuest(): // the problem may be another attachment's
+	case i >= 0, a.Lease == LeasePending, a.Lease == LeaseExternal, a.PortSecurity == SecurityDisabled: // the problem may be another attachment's
 		return ""
 	}
 	return BindingBound

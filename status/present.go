@@ -22,12 +22,7 @@ func (a Attachment) Works() bool {
 	if slices.ContainsFunc(a.Problems, func(p Problem) bool { return !p.Advisory }) {
 		return false
 	}
-	return a.hasAddress() || a.awaitsGuest()
-}
-
-// awaitsGuest reports whether a VM has yet to migrate to the attachment.
-func (a Attachment) awaitsGuest() bool {
-	return a.PortSecurity == SecurityDisabled || a.PortSecurity == SecurityStandby
+	return a.hasAddress() || a.PortSecurity == SecurityDisabled
 }
 
 // hasAddress reports whether the attachment has an IPv4 address or, without IPv4, one of IPv6 beyond the link.

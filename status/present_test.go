@@ -5,8 +5,10 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -105,7 +107,9 @@ func TestAdviceStaysWithItsAttachment(t *testing.T) {
 func TestTargetOnStandby(t *testing.T) {
 	p := pod("target", "", `{"default/lan":{"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","dhcp":{"state":"open"},"migration":{"standby":true}}}`)
 	p.Labels = map[string]string{"vm.kubevirt.io/name": "db", "kubevirt.io/migrationJobUID": "job"}
-	if a := Of(p, served, Problems{})[0]; a.PortSecurity != "standby" || !a.Works() {
-		t.Errorf("port = %q and works = %v, want a working port on standby", a.PortSecurity, a.Works())
+	a := Of(p, served, Problems{})[0]
+	row := (&table{now: time.Now}).row(a)
+	if !slices.Contains(row, "standby") || a.PortSecurity != SecurityDisabled || !a.Works() {
+		t.Errorf("got %+v with the row %q, want a working port on standby", a, row)
 	}
 }

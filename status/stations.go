@@ -46,14 +46,11 @@ func stationsOf(e podnet.Entry, allowed portaddr.List) (stations []Station) {
 	return stations
 }
 
-// setAwaitingGuest sets the port security of a migration's target, and of its stations. migration may be nil.
-func (a *Attachment) setAwaitingGuest(migration *podnet.Migration) {
+// disablePort records that the attachment's port, and so each of its stations, is disabled.
+func (a *Attachment) disablePort() {
 	a.PortSecurity = SecurityDisabled
-	if migration != nil && migration.Standby {
-		a.PortSecurity = SecurityStandby
-	}
 	for i := range a.Stations {
-		a.Stations[i].PortSecurity = a.PortSecurity
+		a.Stations[i].PortSecurity = SecurityDisabled
 	}
 }
 
@@ -62,6 +59,7 @@ func (a Attachment) stationLine(s Station) Attachment {
 	line := Attachment{
 		Namespace: a.Namespace, Pod: a.Pod, Node: a.Node, Network: a.Network + "+station", Port: a.Port, Binding: a.Binding,
 		MAC: s.MAC, Address: s.Address, Gateway: s.Gateway, Server: s.Server, Lease: s.Lease, PortSecurity: s.PortSecurity,
+		Standby: a.Standby,
 	}
 	switch {
 	case !s.Expires.IsZero():

@@ -190,7 +190,11 @@ func (t *table) row(a Attachment) []string {
 	if a.Lease == podnet.StateBound && a.reliesOnAdoption() {
 		lease = "adopted"
 	}
-	row := []string{a.Namespace, a.Pod, a.Node, a.Network, a.MAC, strings.Join(addresses, ","), lease, timeLeft(a, t.now()), a.PortSecurity}
+	port := a.PortSecurity
+	if a.Standby {
+		port = "standby"
+	}
+	row := []string{a.Namespace, a.Pod, a.Node, a.Network, a.MAC, strings.Join(addresses, ","), lease, timeLeft(a, t.now()), port}
 	if t.wide {
 		row = append(row, a.Binding, a.Gateway, a.Server, a.Port)
 	}
