@@ -47,18 +47,25 @@ func lookAtPolicies(a *attachment) Finding {
 	if a.Controller == nil || a.Controller.Busy {
 		return unknown("no information from the controller")
 	}
+	f := a.policyIsolation()
+	undeclared := a.Controller.describeUndeclaredPorts()
+	if undeclared == "" || f.Verdict == Failed || !a.address().IsValid() { // a pod's ports count once it has an address
+		return f
+	}
+	const remedy = "correct the port's name or protocol, or declare it in the ports of a container, unless it is meant for other pods"
+	return warning(remedy+clause(f.Remedy), "a named port allows nothing here, because no destination pod declares it: %s; %s", undeclared, f.Evidence)
+}
+
+// policyIsolation is the finding about the directions that policies close.
+func (a *attachment) policyIsolation() Finding {
 	const addRule = "add a rule to one of them, or take the pod out of their podSelector; if one has an InvalidPolicy Event, correct that first"
 	ingress := policyEffectIn("Ingress", a.Controller.Policies)
 	egress := policyEffectIn("Egress", a.Controller.Policies)
-	undeclared := a.Controller.describeUndeclaredPorts()
 	switch {
 	case egress.deniesAll() && ingress.deniesAll():
 		return failed(addRule, "Egress and Ingress: only DHCP and ARP are allowed, by %s", policyNames(egress.isolating, ingress.isolating))
 	case egress.deniesAll() && len(ingress.allowing) == 0:
 		return failed(addRule, "Egress: only DHCP and ARP are allowed, by %s; Ingress: all connections pass, with their replies", policyNames(egress.isolating))
-	case undeclared != "" && a.address().IsValid(): // a pod's ports count once it has an address
-		return warning("correct the port's name or protocol, or declare it in the ports of a container; nothing if it is meant for other pods",
-			"a named port allows nothing here, because no destination pod declares it: %s", undeclared)
 	case egress.deniesAll():
 		return warning("nothing if the pod is only a server; otherwise add an egress rule, or correct the policy if it has an InvalidPolicy Event",
 			"Egress: only DHCP, ARP and replies are allowed, by %s; Ingress: what %s allows can pass", policyNames(egress.isolating), policyNames(ingress.allowing))

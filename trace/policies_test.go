@@ -31,3 +31,12 @@ func TestIncompleteQuarantineIsShown(t *testing.T) {
 		t.Errorf("want a warning with %q, got:\n%s", want, text)
 	}
 }
+
+func TestUndeclaredPortHidesNoClosedDirection(t *testing.T) {
+	e := healthy()
+	e.Controller.Policies = []Policy{{Name: "default/web", Isolates: []string{"Ingress", "Egress"}, Allows: []string{"Egress"}}}
+	e.Controller.UndeclaredPorts = map[string][]string{"default/web": {"Egress tcp/htpp"}}
+	if text := Text(Diagnose(now, *e)); !strings.Contains(text, "tcp/htpp") || !strings.Contains(text, "Ingress: only DHCP") {
+		t.Errorf("want the port and the closed ingress, got:\n%s", text)
+	}
+}
