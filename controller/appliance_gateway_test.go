@@ -117,3 +117,19 @@ func TestInvalidGatewayGrants(t *testing.T) {
 		}, fixture.NAD, edited(gatewayGrant(), "gateway: 192.0.2.1", fmt.Sprintf("gateway: %q", gateway)))
 	}
 }
+
+// TestRoleGivesOnlyNamedGateways has leases with two routers. The grant names one, and has the other in its range.
+func TestRoleGivesOnlyNamedGateways(t *testing.T) {
+	otherClient := entryPod("peer", 8, `"ip_addresses":["192.0.2.201/24"],"gateway_ips":["192.0.2.15"]`)
+	otherClient = edited(otherClient, `"broadcast":true`, `"server":"192.0.2.16"`)
+	for virtual, want := range map[string]string{
+		"192.0.2.1":  "granted",
+		"192.0.2.15": "virtual IP 192.0.2.15 is the gateway of other workloads",
+		"192.0.2.16": "granted", // a firewall can also be the DHCP server
+	} {
+		withGrants(t, "", func(b *grantBench) {
+			b.change(entryPod("ns", 1, staticFields(`"virtual_ips":["`+virtual+`"]`+allPrivileges)))
+			b.wantAnswer("ns", "p1", want)
+		}, fixture.NAD, gatewayGrant(), otherClient, entryPod("peer", 9, gatewayClient))
+	}
+}

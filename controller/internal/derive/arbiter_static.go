@@ -57,7 +57,22 @@ func (arb *addressArbiter) answerStaticRequest(k rowgroup.Key, p *pod, e annotat
 	if err == nil && grant.Appliance != nil {
 		err = arb.fitPrivileges(k, p, e, network, grant.Appliance)
 	}
+	if err == nil && grant.Appliance != nil && grant.Appliance.HasRole(podnet.RoleGateway) {
+		err = arb.checkVirtualGateways(e, network)
+	}
 	return staticAnswerEdit(e.static, grant, err)
+}
+
+// checkVirtualGateways returns an error if an attachment with the role Gateway requests a gateway that the role doesn't
+// give it as a virtual IP. The node can't check that, because it knows only the role.
+func (arb *addressArbiter) checkVirtualGateways(e annotationEntry, network string) error {
+	ranges := arb.ranges.forNetwork(network).ForGateway(e.key.Namespace())
+	for _, a := range e.static.Virtual {
+		if !ranges.GivesGateway(a) && arb.isNamedOnSegment(arb.ports.nadsByGateway, e.key, network, a) {
+			return fmt.Errorf("virtual IP %s is the gateway of other workloads: choose another address, or have it named as a gateway in the grant with the role Gateway", a)
+		}
+	}
+	return nil
 }
 
 // awaitsAdoptions reports whether an entry requests an address that a stopped VM may have adopted, while the records of
