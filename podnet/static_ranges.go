@@ -19,8 +19,8 @@ type staticFields Static
 // staticJSON is the stored form of a Static.
 type staticJSON struct {
 	staticFields
-	// VirtualRanges replaces a list of more than MaxVirtualIPs addresses. An older daemon can still read the entry, and
-	// allows none of them.
+	// VirtualRanges replaces a list of more than MaxVirtualIPs addresses. An older daemon neither allows nor reserves
+	// them, and rejects the entry if its request names virtual MAC addresses.
 	VirtualRanges []string `json:"virtual_ranges,omitempty"`
 }
 
