@@ -49,3 +49,20 @@ func TestRejectedRangesOfVirtualIPs(t *testing.T) {
 		}, append(objects, fixture.NAD)...)
 	}
 }
+
+func TestSiblingsShareRangeAsPrefix(t *testing.T) {
+	const hasPool = `"ip_addresses":["192.0.2.2/24"],"static":{"grant":{},"virtual_ranges":["192.0.2.64-192.0.2.127"]}`
+	startBench(t, func(b *bench) {
+		for port, want := range map[string]string{
+			"ns.net_ns_p2":   "0a:00:00:00:00:02 192.0.2.2 192.0.2.64/26 192.0.2.3",
+			"ns.net.1_ns_p2": "0a:00:00:00:00:03 192.0.2.3 192.0.2.2 192.0.2.64/26",
+		} {
+			if got := b.port("with a sibling", port).PortSecurity[0]; got != want {
+				b.t.Errorf("port security is %q, want %q", got, want)
+			}
+		}
+		if rules := b.rules(); !strings.Contains(rules, "192.0.2.64/26") {
+			b.t.Errorf("no ACL names the range by its prefix:\n%s", rules)
+		}
+	}, fixture.NAD, withSecondNIC(entryPod("ns", 2, hasPool), "0a:00:00:00:00:03", `"192.0.2.3/24"`))
+}

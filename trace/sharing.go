@@ -38,8 +38,9 @@ func (a *attachment) cutSharedAddresses(security []string) (short, shared []stri
 		ofOthers := podnet.Texts(all.SharedWith(own).Addrs())
 		var kept []string
 		for word := range strings.FieldsSeq(element) {
+			first, _, _ := strings.Cut(word, "/") // a range of virtual IPs is written as prefixes
 			switch {
-			case !slices.Contains(ofOthers, word):
+			case !slices.Contains(ofOthers, first):
 				kept = append(kept, word)
 			case !slices.Contains(shared, word):
 				shared = append(shared, word)

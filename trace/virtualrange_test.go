@@ -21,3 +21,14 @@ func TestRangeOfVirtualIPs(t *testing.T) {
 		}
 	}
 }
+
+func TestSharedRangeIsListedOnce(t *testing.T) {
+	const pool = "10.1.192.32/27"
+	e := healthy()
+	sibling := `{"` + e.NADKey + `/1":{"mac_address":"0a:00:00:00:00:77","ipam_mode":"dhcp","dhcp":{},"static":{"grant":{},"virtual_ranges":["` + pool + `"]}},`
+	e.Subject.Annotations[podnet.Annotation] = strings.Replace(bound, "{", sibling, 1)
+	e.Controller.Port.PortSecurity = []string{e.Controller.Port.Addresses[0] + " " + pool}
+	if text := Text(Diagnose(now, *e)); !strings.Contains(text, "["+pool+"]") {
+		t.Errorf("the range is not among the shared addresses:\n%s", text)
+	}
+}

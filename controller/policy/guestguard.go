@@ -83,15 +83,20 @@ func (n Network) StaticRangeGuard(switchName string, ranges []netip.Prefix) nbdb
 // SharingGuest returns the ACL that lets a guest send from its virtual IPv4 addresses while its port is open, although
 // they are PinnedAddresses.
 func (n Network) SharingGuest(switchName, port string, virtual []netip.Addr) nbdb.ACL {
-	sources := sentFrom(virtual)
-	if len(virtual) > podnet.MaxVirtualIPs {
-		sources = sentFrom(addrspan.PrefixesOf(virtual))
-	}
+	sources := sentFrom(compactTexts(virtual))
 	return n.guard(switchName, port, "virtualIPAllow", priorityAsking, and(fmt.Sprintf("inport == %q", port), sources), actionAllow)
 }
 
+// compactTexts returns the texts of a few addresses, or those of the prefixes that many addresses form.
+func compactTexts(addrs []netip.Addr) []string {
+	if len(addrs) <= podnet.MaxVirtualIPs {
+		return podnet.Texts(addrs)
+	}
+	return podnet.Texts(addrspan.PrefixesOf(addrs))
+}
+
 // sentFrom returns a match for ARP and IPv4 from any of some addresses or prefixes.
-func sentFrom[T netip.Addr | netip.Prefix](sources []T) string {
+func sentFrom[T netip.Addr | netip.Prefix | string](sources []T) string {
 	var texts []string
 	for _, source := range sources {
 		texts = append(texts, fmt.Sprint(source))

@@ -36,6 +36,16 @@ var (
 	neighborLimit = rateLimit{perSecond: 100, burst: 1000, reason: drops.NeighborRate}
 )
 
+// announcementsPerVirtualIP is how many frames a load balancer such as MetalLB sends for each address that it takes over.
+const announcementsPerVirtualIP = 10
+
+// neighborLimitOf returns neighborLimit with room to announce all of an attachment's virtual IPs at once.
+func neighborLimitOf(a state.Attachment) rateLimit {
+	limit := neighborLimit
+	limit.burst += announcementsPerVirtualIP * uint32(len(a.Static.VirtualIPs()))
+	return limit
+}
+
 // dropExcess returns a rule that drops the frames above the limit, of those for which all matches hold.
 func (l rateLimit) dropExcess(matches ...[]expr.Any) []expr.Any {
 	over := &expr.Limit{Type: expr.LimitTypePkts, Rate: l.perSecond, Unit: expr.LimitTimeSecond, Burst: l.burst, Over: true}
@@ -50,7 +60,7 @@ func rateLimitRules(a state.Attachment) [][]expr.Any {
 	if a.IPv6 == nil {
 		return rules // port security drops all IPv6
 	}
-	return append(rules, neighborLimit.dropExcess([]expr.Any{
+	return append(rules, neighborLimitOf(a).dropExcess([]expr.Any{
 		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_ICMPV6),
 		load(expr.PayloadBaseTransportHeader, 0, 1), compare(expr.CmpOpGte, neighborSolicitation), compare(expr.CmpOpLte, neighborAdvertisement),
 	}))
@@ -88,7 +98,7 @@ func matchToDHCPServer() []expr.Any {
 func arpRateRule(a state.Attachment) []expr.Any {
 	arp := hasEtherType(unix.ETH_P_ARP)
 	if a.Segment().IsRouted() || a.MayChooseAddress() {
-		return neighborLimit.dropExcess(arp)
+		return neighborLimitOf(a).dropExcess(arp)
 	}
-	return neighborLimit.dropExcess(arp, []expr.Any{load(expr.PayloadBaseNetworkHeader, 14, 4), compare(expr.CmpOpEq, 0, 0, 0, 0)})
+	return neighborLimitOf(a).dropExcess(arp, []expr.Any{load(expr.PayloadBaseNetworkHeader, 14, 4), compare(expr.CmpOpEq, 0, 0, 0, 0)})
 }

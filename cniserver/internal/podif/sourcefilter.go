@@ -79,21 +79,17 @@ func sourceFilterRules(a state.Attachment, lease netip.Prefix, shared ...netip.A
 
 // rulesForSources returns the rules that accept or drop ARP and IPv4 from some addresses.
 func rulesForSources(verdict expr.VerdictKind, addrs []netip.Addr, counter ...expr.Any) (rules [][]expr.Any) {
-	for _, addr := range addrs {
-		match := append([]expr.Any{compare(expr.CmpOpEq, addr.AsSlice()...)}, counter...)
+	for _, span := range addrspan.Of(addrs) {
+		match := append([]expr.Any{compareWithSpan(span)}, counter...)
 		rules = append(rules, compareSourceRules(verdict, match...)...)
 	}
 	return rules
 }
 
 // virtualIPRules returns the rules that accept ARP and IPv4 from an attachment's virtual IPs.
-func virtualIPRules(a state.Attachment) (rules [][]expr.Any) {
-	for _, span := range addrspan.Of(a.Static.VirtualIPs()) {
-		if span.First.Is4() {
-			rules = append(rules, compareSourceRules(expr.VerdictAccept, compare(expr.CmpOpGte, span.First.AsSlice()...), compare(expr.CmpOpLte, span.Last.AsSlice()...))...)
-		}
-	}
-	return rules
+func virtualIPRules(a state.Attachment) [][]expr.Any {
+	ipv4 := slices.DeleteFunc(slices.Clone(a.Static.VirtualIPs()), netip.Addr.Is6)
+	return rulesForSources(expr.VerdictAccept, ipv4)
 }
 
 // adoptableARPRules let ARP from the ranges that are open to a guest reach the node, which otherwise wouldn't learn of a

@@ -6,7 +6,6 @@ package podif
 import (
 	"context"
 	"errors"
-	"net"
 	"net/netip"
 	"slices"
 
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 )
 
@@ -74,8 +74,8 @@ func (g *Guard) prepareSteering(a state.Attachment, netns *Netns) (rules [][]exp
 	}
 	ofPort := a.CurrentAddresses(g.leaseOf)
 	own := ofPort.OfMAC(a.MAC)
-	for _, addr := range ofPort.SharedWith(own) {
-		rules = append(rules, slices.Concat(isFromMAC(a.HardwareAddr()), sendAsOwner(addr)))
+	for _, span := range spansByOwner(ofPort.SharedWith(own)) {
+		rules = append(rules, slices.Concat(isFromMAC(a.HardwareAddr()), sendAsOwner(span)))
 	}
 	for _, sibling := range g.attachments.Siblings(a) {
 		link, err := netns.podEnd(sibling)
@@ -86,10 +86,10 @@ func (g *Guard) prepareSteering(a state.Attachment, netns *Netns) (rules [][]exp
 		if err := replaceForwardingChain(netns, toSibling.Chain, link.Attrs().Index); err != nil {
 			return nil, err
 		}
-		for _, addr := range sibling.CurrentAddresses(g.leaseOf).SharedWith(ofPort) {
-			rules = append(rules, append(sendAsOwner(addr), toSibling))
-			if addr.Addr().Is4() {
-				rules = append(rules, askFromOwnAddress(addr.Addr(), own))
+		for _, span := range spansByOwner(sibling.CurrentAddresses(g.leaseOf).SharedWith(ofPort)) {
+			rules = append(rules, append(sendAsOwner(span), toSibling))
+			if span.First.Is4() {
+				rules = append(rules, askFromOwnAddress(span.Span, own))
 			}
 		}
 		if sibling.HasDetourThrough(a) {
@@ -102,30 +102,29 @@ func (g *Guard) prepareSteering(a state.Attachment, netns *Netns) (rules [][]exp
 	return rules, nil
 }
 
-// sendAsOwner returns nftables expressions that match a NIC's unicast packets from an address, and give them the MAC address
-// of that address's owner.
-func sendAsOwner(addr portaddr.Address) []expr.Any {
+// sendAsOwner returns nftables expressions that match a NIC's unicast packets from a span, and give them the MAC address
+// of that span's owner.
+func sendAsOwner(span ownedSpan) []expr.Any {
 	etherType, source := uint16(unix.ETH_P_IP), ipv4Source
-	if addr.Addr().Is6() {
+	if span.First.Is6() {
 		etherType, source = unix.ETH_P_IPV6, ipv6Source
 	}
-	owner, _ := net.ParseMAC(addr.MAC) // the daemon has formatted it
 	return slices.Concat(
-		source.is(addr.Addr()), hasEtherType(etherType), isUnicastFrame(),
-		overwrite(expr.PayloadBaseLLHeader, sourceMACOffset, owner),
+		source.isInSpan(span.Span), hasEtherType(etherType), isUnicastFrame(),
+		overwrite(expr.PayloadBaseLLHeader, sourceMACOffset, span.owner),
 	)
 }
 
 // askFromOwnAddress returns the rule that replaces a sibling's address in a NIC's ARP requests, as arp_announce=2 would.
 // The neighbor would otherwise learn this NIC's MAC address for it. A NIC without a confirmed address asks by a probe.
 // Linux needs no such rule for neighbor discovery.
-func askFromOwnAddress(ofSibling netip.Addr, own portaddr.List) []expr.Any {
+func askFromOwnAddress(ofSibling addrspan.Span, own portaddr.List) []expr.Any {
 	sender := netip.IPv4Unspecified()
 	if confirmed := own.Own().IPv4().Where(func(a portaddr.Address) bool { return a.Phase == portaddr.Confirmed }); len(confirmed) > 0 {
 		sender = confirmed[0].Addr()
 	}
 	return slices.Concat(
-		isARP(arpRequest), arpSender.is(ofSibling),
+		isARP(arpRequest), arpSender.isInSpan(ofSibling),
 		overwrite(arpSender.base, arpSender.offset, sender.AsSlice()),
 	)
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 )
 
@@ -67,10 +68,10 @@ func detourRules(owner, sibling state.Attachment, addrs portaddr.List) [][]expr.
 		&expr.Verdict{Kind: expr.VerdictGoto, Chain: sibling.IfName + deliverySuffix},
 	)
 	rules := [][]expr.Any{acceptUDPTo(dhcpv4.ClientPort)}
-	for _, addr := range addrs.Addrs() {
+	for _, span := range addrspan.Of(addrs.Addrs()) {
 		rules = append(rules,
-			slices.Concat(isForOwner, hasEtherType(unix.ETH_P_IP), ipv4Destination.is(addr), deliver),
-			slices.Concat(isForOwner, isARP(arpRequest), arpTarget.is(addr), deliver),
+			slices.Concat(isForOwner, hasEtherType(unix.ETH_P_IP), ipv4Destination.isInSpan(span), deliver),
+			slices.Concat(isForOwner, isARP(arpRequest), arpTarget.isInSpan(span), deliver),
 		)
 	}
 	return rules
@@ -78,9 +79,9 @@ func detourRules(owner, sibling state.Attachment, addrs portaddr.List) [][]expr.
 
 // answerAsOwner returns the rules that send a NIC's answers to ARP for an owner's addresses out of the owner's interface.
 func answerAsOwner(owner state.Attachment, addrs portaddr.List) (rules [][]expr.Any) {
-	for _, addr := range addrs.Addrs() {
+	for _, span := range addrspan.Of(addrs.Addrs()) {
 		rules = append(rules, slices.Concat(
-			isAnswerToNeighbor(), arpSender.is(addr),
+			isAnswerToNeighbor(), arpSender.isInSpan(span),
 			overwrite(expr.PayloadBaseLLHeader, sourceMACOffset, owner.HardwareAddr()),
 			overwrite(expr.PayloadBaseNetworkHeader, arpSenderMACOffset, owner.HardwareAddr()),
 			[]expr.Any{&expr.Verdict{Kind: expr.VerdictGoto, Chain: owner.IfName + forwardingSuffix}},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // shareAddresses lets each MAC address of a port use the addresses that its workload has on the NAD. The column addresses
@@ -20,7 +21,7 @@ func (pp *podPorts) shareAddresses(rows *nbdb.Rows, port admittedPort) {
 		return
 	}
 	own := pp.arbiter.allowedOnPort(port.pod, port.entry, port.network)
-	shared := slices.Concat(own, ofSiblings).SharedWith(nil).Addrs()
+	shared := slices.Concat(own, ofSiblings).SharedWith(nil)
 	security := rows.Ports[0].PortSecurity
 	for i, element := range security {
 		security[i] = withSharedAddresses(element, shared)
@@ -53,19 +54,22 @@ func (pp *podPorts) addressesOfSiblings(port admittedPort) (list portaddr.List) 
 
 // withSharedAddresses adds addresses to an element of port_security, but only in the families in which it is pinned. So it
 // switches no family on, and a client without a lease can still use only DHCP.
-func withSharedAddresses(element string, shared []netip.Addr) string {
+func withSharedAddresses(element string, shared portaddr.List) string {
 	words := strings.Fields(element)
 	var pinned []netip.Addr
+	var prefixes []netip.Prefix
 	for _, word := range words {
 		if a, err := netip.ParseAddr(word); err == nil && !a.IsUnspecified() {
 			pinned = append(pinned, a)
 		}
-	}
-	for _, a := range shared {
-		hasFamily := slices.ContainsFunc(pinned, func(own netip.Addr) bool { return own.Is4() == a.Is4() })
-		if hasFamily && !slices.Contains(pinned, a) {
-			words = append(words, a.String())
+		if p, err := netip.ParsePrefix(word); err == nil && word != anyAddress {
+			prefixes = append(prefixes, p)
 		}
 	}
-	return strings.Join(words, " ")
+	missing := shared.Where(func(a portaddr.Address) bool {
+		hasFamily := slices.ContainsFunc(pinned, func(own netip.Addr) bool { return own.Is4() == a.Addr().Is4() })
+		return hasFamily && !slices.Contains(pinned, a.Addr())
+	})
+	virtual := missing.Where(func(a portaddr.Address) bool { return a.IsShared() && !podnet.PrefixesCover(prefixes, a.Prefix) })
+	return strings.Join(slices.Concat(words, podnet.Texts(missing.Own().Addrs()), virtualIPSecurity(virtual.Addrs())), " ")
 }
