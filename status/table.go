@@ -165,8 +165,9 @@ func timeLeft(a Attachment, now time.Time) string {
 
 // briefVirtualIPs returns VirtualIPs, as ranges if there are many.
 func (a Attachment) briefVirtualIPs() []string {
+	const longestList = 4
 	addrs, err := addrspan.Expand(a.VirtualIPs, podnet.MaxVirtualAddrs)
-	if err != nil || len(addrs) <= podnet.MaxVirtualIPs {
+	if err != nil || len(addrs) <= longestList {
 		return a.VirtualIPs
 	}
 	return podnet.Texts(addrspan.Of(addrs))
