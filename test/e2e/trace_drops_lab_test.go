@@ -75,6 +75,16 @@ func TestLastingDrops(t *testing.T) {
 	}
 }
 
+// TestCutOffStaticGuestIsAProblem imports a guest with a static address into a network without an open range.
+func TestCutOffStaticGuestIsAProblem(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	v := w.newVM("imported", 0)
+	addr := w.hostPrefix(77)
+	defer w.startStaticAddress(w.addGuest(v), addr)()
+	w.waitForReport(0, []string{"status", "--problems", w.sourceFlag}, v.pod.Name, addr.Addr().String())
+}
+
 // watchTrace runs trace --watch until the test ends.
 func (w *world) watchTrace(pod *corev1.Pod) (waitForOutput func(text string)) {
 	output, err := os.Create(filepath.Join(w.t.TempDir(), "output"))

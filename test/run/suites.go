@@ -161,6 +161,7 @@ var longTests = map[string][]string{
 		"TestFaultsOfNewerSandbox",
 		"TestFaultsOfVM",
 		// TestBridgeComparison and the unit tests of trace remain.
+		"TestCutOffStaticGuestIsAProblem",
 		"TestLastingDrops",
 		"TestRemediesForDrops",
 		"TestTraceNamesMTU",
