@@ -112,3 +112,14 @@ func TestAdvertisementsPassEgressPolicies(t *testing.T) {
 		b.t.Errorf("none of these ACLs allows advertisements in the stage of egress policies: %q", b.routerACLs())
 	}, edited(fixture.NAD, `"type":"dhcp"`, `"type":"dhcp","ipv6":"slaac"`), grantOfRoles("IPv6Router"), entryPod("ns", 1, staticFields(allPrivileges[1:])))
 }
+
+// TestWitnessAnswersARPItself checks that OVN doesn't answer for the hosts by which a node tells whether it is cut off.
+func TestWitnessAnswersARPItself(t *testing.T) {
+	for role, want := range map[string]string{"DHCPServer": "true", "DHCPRelay": ""} {
+		withGrants(t, "", func(b *grantBench) {
+			if got := b.port(role, port1).Options["disable_arp_nd_rsp"]; got != want {
+				t.Errorf("with the role %s, disable_arp_nd_rsp is %q, want %q", role, got, want)
+			}
+		}, fixture.NAD, grantOfRoles(role), asAppliance(fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateBound)))
+	}
+}

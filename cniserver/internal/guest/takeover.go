@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
@@ -66,18 +67,32 @@ func (g *Tracker) witnessFor(a state.Attachment, addr netip.Addr) netip.Addr {
 }
 
 // hasWitness reports whether a host has shown that the node is not cut off, after askHolder has found the holder of addr silent.
-// Without a gateway, a DHCP server on the link can do that.
+// Without a gateway outside the node, a DHCP server on the link can do that.
 func (g *Tracker) hasWitness(ctx context.Context, a state.Attachment, addr netip.Addr) bool {
-	return g.witnessFor(a, addr).IsValid() || g.resolveNeighbor(ctx, a, g.serverOnLink(a)) != nil
+	if gateway := g.witnessFor(a, addr); gateway.IsValid() && !g.isOnThisNode(a.Segment(), gateway) {
+		return true
+	}
+	server := g.serverOnLink(a)
+	return !g.isOnThisNode(a.Segment(), server) && g.resolveNeighbor(ctx, a, server) != nil
+}
+
+// isOnThisNode reports whether a workload of this node may answer for an address, which it would do even without an uplink.
+func (g *Tracker) isOnThisNode(on state.Segment, addr netip.Addr) bool {
+	for _, a := range g.attachments.All() {
+		if a.State == state.Live && a.Segment() == on && a.CurrentAddresses(g.leases.Get).Has(addr, portaddr.Address.IsUsed) {
+			return true
+		}
+	}
+	return false
 }
 
 // askStationHolder is askHolder for a station. Without a gateway the DHCP server must answer, which the station needs anyway.
 func (g *Tracker) askStationHolder(ctx context.Context, a state.Attachment, addr netip.Addr) (net.HardwareAddr, error) {
 	holder, err := g.askHolder(ctx, a, addr)
-	if holder != nil || err != nil {
+	if holder != nil || err != nil || g.witnessFor(a, addr).IsValid() {
 		return holder, err
 	}
-	if server := g.serverOnLink(a); server.IsValid() && !g.hasWitness(ctx, a, addr) {
+	if server := g.serverOnLink(a); server.IsValid() && g.resolveNeighbor(ctx, a, server) == nil {
 		return nil, fmt.Errorf("the DHCP server %s doesn't answer, so the node may be cut off from the network", server)
 	}
 	return nil, nil

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // portOutcome returns the rows of a port that has passed all checks, the edits of its pod's annotation, and its
@@ -108,6 +109,10 @@ func (pp *podPorts) portRows(k rowgroup.Key, p *pod, e annotationEntry, addrs, v
 	if len(e.adoptedGrants()) > 0 {
 		// After a migration or a quick restart, the VM's previous port in another zone would answer the guest's own probe,
 		// and a guest such as Windows would give the address up.
+		rows.Ports[0].Options[optionNoARPResponder] = "true"
+	}
+	if granted := e.static.Privileges(); granted.HasRole(podnet.RoleGateway) || granted.HasRole(podnet.RoleDHCPServer) {
+		// Before a failover, a node asks for these hosts to see whether it is cut off. OVN would answer on that node itself.
 		rows.Ports[0].Options[optionNoARPResponder] = "true"
 	}
 	if security[0] == anyAddress && p.vm == "" { // the CNI dhcp plugin is acquiring the pod's lease
