@@ -44,6 +44,14 @@ func testStrictReversePathFilter(w *sharingWorld) {
 	}
 	w.waitForPing(w.peers[1].netns, addrs[1].String()) // OVN answers this pod's ARP, so the guest hears none
 	waitForBoth("without a policy")
+
+	const offLink = "198.51.100.1"
+	w.runIP(w.Lab.PhysNetns(), "addr add %s/32 dev %s", offLink, w.Lab.Phys.Bridge)
+	for _, device := range []string{"eth0", "eth1"} {
+		w.t.Log("with the default route on", device)
+		w.runIP(w.Lab.NetnsPath(guest), "route replace default via %s dev %s", w.Lab.Phys.Gateway, device)
+		w.waitForPing(physicalNetwork, "-I", offLink, addrs[1].String())
+	}
 	w.isolate(addrs)
 	waitForBoth("with a policy")
 

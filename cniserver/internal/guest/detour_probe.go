@@ -35,10 +35,10 @@ func addressForDetour(ofNIC portaddr.List) netip.Prefix {
 // pod's rules follow the record. A silent guest keeps its detour, since it may be paused.
 func (g *Tracker) updateDetour(ctx context.Context, owner state.Attachment, addr netip.Prefix) (changed bool) {
 	siblings := g.attachments.Siblings(owner)
-	q := detourQuestion{owner: owner, addr: addr.Addr(), senderIP: addr.Masked().Addr(), senderMAC: podif.HostMAC(owner.ContainerID, owner.IfName)}
+	q := detourQuestion{owner: owner, addr: addr, senderIP: addr.Masked().Addr(), senderMAC: podif.HostMAC(owner.ContainerID, owner.IfName)}
 	detour, answered := q.findDetour(ctx, siblings)
 	if !answered {
-		q.senderIP = g.witnessFor(owner, q.addr)
+		q.senderIP = g.witnessFor(owner, addr.Addr())
 		q.senderMAC = g.resolveNeighbor(ctx, owner, q.senderIP)
 		if q.senderMAC != nil {
 			detour, answered = q.findDetour(ctx, siblings)
@@ -53,7 +53,7 @@ func (g *Tracker) updateDetour(ctx context.Context, owner state.Attachment, addr
 	return true
 }
 
-func (g *Tracker) recordDetour(ctx context.Context, key, detour string) error {
+func (g *Tracker) recordDetour(ctx context.Context, key string, detour state.Detour) error {
 	return g.attachments.WithLock(ctx, key, state.WorkTimeout, func(ctx context.Context, a state.Attachment) error {
 		if ctx.Err() != nil || a.State != state.Live || a.Watched == nil {
 			return nil // the record may be that of a new ADD by now
@@ -69,27 +69,36 @@ func (g *Tracker) recordDetour(ctx context.Context, key, detour string) error {
 
 // detourQuestion is an ARP request for an owner's address, as a neighbor would send it.
 type detourQuestion struct {
-	owner          state.Attachment
-	addr, senderIP netip.Addr
-	senderMAC      net.HardwareAddr
+	owner     state.Attachment
+	addr      netip.Prefix
+	senderIP  netip.Addr
+	senderMAC net.HardwareAddr
 }
 
 // findDetour returns the value for state.GuestPort.Detour. answered is false if the guest is silent on all NICs.
-func (q detourQuestion) findDetour(ctx context.Context, siblings []state.Attachment) (detour string, answered bool) {
+func (q detourQuestion) findDetour(ctx context.Context, siblings []state.Attachment) (detour state.Detour, answered bool) {
 	if q.isAnsweredOn(ctx, q.owner) {
-		return "", true
+		return state.Detour{}, true
 	}
 	for _, sibling := range siblings {
 		if !q.isAnsweredOn(ctx, sibling) {
 			continue
 		}
 		// The guest may have just resumed. And if the owner doesn't even answer a probe, the address has moved (sharing_moves.go).
-		if q.isAnsweredOn(ctx, q.owner) || !guestAnswers(ctx, q.owner.HostIfName, q.addr) {
-			return "", true
+		if q.isAnsweredOn(ctx, q.owner) || !guestAnswers(ctx, q.owner.HostIfName, q.addr.Addr()) {
+			return state.Detour{}, true
 		}
-		return sibling.IfName, true
+		return state.Detour{IfName: sibling.IfName, Subnet: q.addr.Masked(), OnLinkOnly: q.fromOffLink().isAnsweredOn(ctx, q.owner)}, true
 	}
-	return "", false
+	return state.Detour{}, false
+}
+
+// fromOffLink returns the question with a sender that the guest reaches by its default route. That is the dummy address of
+// RFC 7600, which no host has.
+func (q detourQuestion) fromOffLink() detourQuestion {
+	q.senderIP = netip.AddrFrom4([4]byte{192, 0, 0, 8})
+	q.senderMAC = podif.HostMAC(q.owner.ContainerID, q.owner.IfName)
+	return q
 }
 
 // isAnsweredOn reports whether the guest can be asked on a NIC, and answers.
@@ -99,7 +108,7 @@ func (q detourQuestion) isAnsweredOn(ctx context.Context, nic state.Attachment) 
 		return false
 	}
 	defer link.Close()
-	query := neigh.Query{Conn: link, SenderMAC: q.senderMAC, SenderIP: q.senderIP, Target: q.addr}
+	query := neigh.Query{Conn: link, SenderMAC: q.senderMAC, SenderIP: q.senderIP, Target: q.addr.Addr()}
 	if q.owner.HasDetourThrough(nic) { // the answer leaves through the owner's interface
 		answers, err := rawlink.Open("", q.owner.HostIfName, rawlink.Options{})
 		if err != nil {

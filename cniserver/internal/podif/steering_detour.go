@@ -56,7 +56,9 @@ func (g *Guard) installDetour(a state.Attachment, netns *Netns) error {
 
 // detouredAddresses returns the addresses to which a NIC's detour applies.
 func (g *Guard) detouredAddresses(a state.Attachment) portaddr.List {
-	return a.CurrentAddresses(g.leaseOf).OfMAC(a.MAC).IPv4().Where(portaddr.Address.IsUsed)
+	return a.CurrentAddresses(g.leaseOf).OfMAC(a.MAC).IPv4().Where(func(addr portaddr.Address) bool {
+		return addr.IsUsed() && a.Watched.Detour.Subnet.Contains(addr.Addr())
+	})
 }
 
 // detourRules returns the rules that hand unicast packets and ARP requests for an owner's addresses to its sibling. A DHCP
@@ -67,10 +69,14 @@ func detourRules(owner, sibling state.Attachment, addrs portaddr.List) [][]expr.
 		overwrite(expr.PayloadBaseLLHeader, 0, sibling.HardwareAddr()),
 		&expr.Verdict{Kind: expr.VerdictGoto, Chain: sibling.IfName + deliverySuffix},
 	)
+	isDiverted := hasEtherType(unix.ETH_P_IP)
+	if detour := owner.Watched.Detour; detour.OnLinkOnly {
+		isDiverted = append(isDiverted, ipv4Source.isIn(detour.Subnet)...)
+	}
 	rules := [][]expr.Any{acceptUDPTo(dhcpv4.ClientPort)}
 	for _, span := range addrspan.Of(addrs.Addrs()) {
 		rules = append(rules,
-			slices.Concat(isForOwner, hasEtherType(unix.ETH_P_IP), ipv4Destination.isInSpan(span), deliver),
+			slices.Concat(isForOwner, isDiverted, ipv4Destination.isInSpan(span), deliver),
 			slices.Concat(isForOwner, isARP(arpRequest), arpTarget.isInSpan(span), deliver),
 		)
 	}

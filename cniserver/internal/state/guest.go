@@ -25,8 +25,8 @@ type GuestPort struct {
 	SourceNADKey string `json:"source_nad_key,omitempty"`
 	// Unannounced says that the guest has migrated here, and that the physical network may not know that yet.
 	Unannounced bool `json:"unannounced,omitempty"`
-	// Detour is the IfName of the sibling on which the guest accepts this NIC's IPv4 packets, or "" if it does so on this NIC.
-	Detour string `json:"detour,omitempty"`
+	// Detour is zero if the guest accepts this NIC's IPv4 packets on this NIC.
+	Detour Detour `json:"detour,omitzero"`
 	// AllowDHCPServer says that the guest may be a DHCP server.
 	AllowDHCPServer bool `json:"allow_dhcp_server,omitempty"`
 }

@@ -26,9 +26,19 @@ func (s *Store) Siblings(a Attachment) []Attachment {
 	return siblings
 }
 
+// Detour says which IPv4 packets for a NIC its guest accepts only on a sibling.
+type Detour struct {
+	// IfName is that of the sibling.
+	IfName string `json:"ifname"`
+	// Subnet contains the packets' destinations.
+	Subnet netip.Prefix `json:"subnet"`
+	// OnLinkOnly says that it also contains their sources, because the guest's default route uses the NIC itself.
+	OnLinkOnly bool `json:"on_link_only,omitempty"`
+}
+
 // HasDetourThrough reports whether the IPv4 packets for a guest's NIC are handed to this sibling.
 func (a Attachment) HasDetourThrough(sibling Attachment) bool {
-	return a.State == Live && a.Watched != nil && a.Watched.Detour == sibling.IfName
+	return a.State == Live && a.Watched != nil && a.Watched.Detour.IfName == sibling.IfName
 }
 
 // SharesAddresses reports whether an attachment has siblings, or may have stations.
