@@ -108,12 +108,13 @@ func TestGuestStartChangesNoRule(t *testing.T) {
 	}
 }
 
+const policyIsolatingGuests = `{apiVersion: k8s.cni.cncf.io/v1beta1, kind: MultiNetworkPolicy, spec: {podSelector: {}},
+metadata: {namespace: ns, name: deny, annotations: {k8s.v1.cni.cncf.io/policy-for: net}}}`
+
 // TestReplyGuardFollowsOpenPort checks that under a policy too, only address sets follow a port that opens and closes.
 func TestReplyGuardFollowsOpenPort(t *testing.T) {
-	const deny = `{apiVersion: k8s.cni.cncf.io/v1beta1, kind: MultiNetworkPolicy, spec: {podSelector: {}},
-metadata: {namespace: ns, name: deny, annotations: {k8s.v1.cni.cncf.io/policy-for: net}}}`
 	startBench(t, func(b *bench) {
-		b.change(deny)
+		b.change(policyIsolatingGuests)
 		before := b.rules()
 		for _, step := range []struct{ address, state, untracked string }{
 			{"192.0.2.1/24", podnet.StateOpen, "192.0.2.0/32"},
@@ -127,6 +128,33 @@ metadata: {namespace: ns, name: deny, annotations: {k8s.v1.cni.cncf.io/policy-fo
 			if sets := (nbdb.Rows{AddressSets: b.db.All().AddressSets}).String(); !strings.Contains(sets, step.untracked) {
 				t.Errorf("%+v: no address set has that prefix:\n%s", step, sets)
 			}
+		}
+	}, fixture.NAD, fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateBound))
+}
+
+// TestReplySlotsOutlastStart starts guests while four others, which never get an address, fill the smallest pool.
+func TestReplySlotsOutlastStart(t *testing.T) {
+	startBench(t, func(b *bench) {
+		b.change(policyIsolatingGuests)
+		smallest := b.rules()
+		set := func(n int, address, state string) {
+			b.change(fixture.VM(fmt.Sprint("vm", n), fmt.Sprintf("0a:00:00:00:01:%02x", n), address, state))
+		}
+		for n := range 5 {
+			set(n, "", podnet.StateOpen)
+		}
+		grown := b.rules()
+		set(4, "192.0.2.104/24", podnet.StateBound)
+		b.stop()
+		b.start()
+		if d := cmp.Diff(grown, b.rules()); d != "" {
+			t.Errorf("rules after one confirmation (-before +now):\n%s", d)
+		}
+		for n := range 4 {
+			set(n, fmt.Sprintf("192.0.2.%d/24", 100+n), podnet.StateBound)
+		}
+		if got, want := strings.Count(b.rules(), "allow-stateless"), strings.Count(smallest, "allow-stateless"); got != want {
+			t.Errorf("without open ports there are %d stateless ACLs, want %d", got, want)
 		}
 	}, fixture.NAD, fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateBound))
 }

@@ -25,12 +25,24 @@ type ReplySlot struct {
 	Sources []netip.Prefix
 }
 
+const replySlotName = "openPortUntracked"
+
+// CountReplySlots returns how many slots of ReplyGuard are among some rows.
+func CountReplySlots(rows nbdb.Rows) (count int) {
+	for _, row := range rows.ACLs {
+		if row.ExternalIDs[idName] == replySlotName {
+			count++
+		}
+	}
+	return count
+}
+
 // ReplyGuard returns an ACL and two address sets for each slot. The sets have their members.
 func (n Network) ReplyGuard(switchName string, slots []ReplySlot) nbdb.Rows {
 	var rows nbdb.Rows
 	everything := netip.PrefixFrom(netip.IPv4Unspecified(), 0)
 	for i, slot := range slots {
-		ids := []id{{idName, "openPortUntracked"}, {idRule, strconv.Itoa(i)}}
+		ids := []id{{idName, replySlotName}, {idRule, strconv.Itoa(i)}}
 		guest, foreign := n.addressSet(familyMAC, ownerCluster, ids...), n.addressSet(familyIPv4, ownerCluster, ids...)
 		guest.Addresses, foreign.Addresses = nbdb.NewMembers(), nbdb.NewMembers()
 		if slot.MAC != "" {

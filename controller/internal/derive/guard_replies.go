@@ -36,11 +36,25 @@ func (g *spoofingGuards) replyGuardRows(network string) nbdb.Rows {
 		mac, list, _ := strings.Cut(member, " ")
 		sources[mac] = append(sources[mac], parseSources(list)...)
 	}
+	size := replyPoolSize(g.rows.Get(rowgroup.Slots(network)).replySlots, len(sources))
 	var slots []policy.ReplySlot
-	for _, mac := range assignMACsToACLSlots(slices.Sorted(maps.Keys(sources))) {
+	for _, mac := range hashIntoSlots(slices.Sorted(maps.Keys(sources)), size) {
 		slots = append(slots, policy.ReplySlot{MAC: mac, Sources: sources[mac]})
 	}
 	return g.networks.policyNetwork(network).ReplyGuard(g.networks.topology(network).Switch, slots)
+}
+
+// replyPoolSize returns how many slots a pool should have. It shrinks only when three quarters are free. Otherwise each start
+// of a guest would add and delete ACLs while ports that stay open happen to fill the pool.
+func replyPoolSize(existing, needed int) int {
+	size := minSlots
+	for size < max(existing, needed) {
+		size *= 2
+	}
+	for size > minSlots && needed <= size/4 {
+		size /= 2
+	}
+	return size
 }
 
 // parseSources returns the addresses and prefixes in a list that is separated by spaces.

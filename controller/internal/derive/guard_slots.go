@@ -65,6 +65,11 @@ func assignMACsToACLSlots(macs []string) []string {
 	for size < len(macs) {
 		size *= 2
 	}
+	return hashIntoSlots(macs, size)
+}
+
+// hashIntoSlots is assignMACsToACLSlots for a hash table of a given size, which must have room for all of macs.
+func hashIntoSlots(macs []string, size int) []string {
 	slots := make([]string, max(size, minSlots))
 	for _, mac := range macs {
 		number := int(crc32.ChecksumIEEE([]byte(mac)) % uint32(size))

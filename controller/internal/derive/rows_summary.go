@@ -10,6 +10,7 @@ import (
 	"unique"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -43,6 +44,8 @@ type rowSummary struct {
 	networkSettings unique.Handle[networkSettings]
 	// leaseJSON is the leaseRecord of a stored lease, as JSON.
 	leaseJSON string
+	// replySlots is the size of a network's pool for policy.ReplyGuard.
+	replySlots int
 }
 
 // storedSummary is the compact form of a rowSummary. Apart from their addresses and client identifiers, most ports of a
@@ -103,7 +106,7 @@ func parseIPv4List(list string) []netip.Addr {
 }
 
 func summarizeRows(k rowgroup.Key, owned nbdb.Rows) rowSummary {
-	h := rowSummary{present: !owned.Empty()}
+	h := rowSummary{present: !owned.Empty(), replySlots: policy.CountReplySlots(owned)}
 	for _, s := range owned.Switches {
 		if text := s.ExternalIDs[settingsKey]; text != "" { // the uplink switch of a layer2 network has no settings
 			h.networkSettings = unique.Make(parseSettings(text))
