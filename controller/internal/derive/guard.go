@@ -125,11 +125,12 @@ func (g *spoofingGuards) addressSetsOfGuestPort(k rowgroup.Key, network string) 
 		if !client.needsAntiSpoofingACLs() {
 			continue
 		}
-		out = append(out, membership{group, open, client.mac}, replySlotMembership(network, client))
+		out = append(out, membership{group, open, client.mac})
 		if client.mac == next.mac && g.learner.learnsAddressOf(k) { // a station never chooses its address
 			out = append(out, membership{group, guard.ChoosingGuests().Name, client.mac})
 			continue
 		}
+		out = append(out, replySlotMembership(network, client))
 		for _, a := range client.ownIPv4() {
 			out = append(out, aclSlotMembership(network, client.mac, a.String()))
 		}

@@ -17,6 +17,9 @@ import (
 // A network with a policy has a second pool of slots, for policy.ReplyGuard. Every open MAC address occupies one, even if it
 // has no IP address. The addresses of a guest's other MAC addresses need no tracking there, because the node steers the
 // packets from these to their owner.
+//
+// A guest that may choose its address is the exception. It needs connections from addresses that are never learned, such as
+// one on a network whose subnet no lease shows.
 
 func replySlotUsersListName(network string) string { return "reply slots on " + network }
 
