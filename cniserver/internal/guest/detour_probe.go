@@ -37,7 +37,8 @@ func (g *Tracker) updateDetour(ctx context.Context, owner state.Attachment, addr
 	siblings := g.attachments.Siblings(owner)
 	q := detourQuestion{owner: owner, addr: addr, senderIP: addr.Masked().Addr(), senderMAC: podif.HostMAC(owner.ContainerID, owner.IfName)}
 	detour, answered := q.findDetour(ctx, siblings)
-	if !answered {
+	// The gateway is asked from the guest's MAC address, which would take the traffic of a guest that now runs elsewhere.
+	if !answered && guestAnswers(ctx, owner.HostIfName, addr.Addr()) {
 		q.senderIP = g.witnessFor(owner, addr.Addr())
 		q.senderMAC = g.resolveNeighbor(ctx, owner, q.senderIP)
 		if q.senderMAC != nil {
