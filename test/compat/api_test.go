@@ -129,7 +129,7 @@ func (s snapshotImporter) Import(path string) (*types.Package, error) {
 	}
 	source, ok := s.sources[path]
 	if !ok {
-		return s.dependencies.Import(path)
+		return s.importDependency(path)
 	}
 	positions := token.NewFileSet()
 	file, err := parser.ParseFile(positions, path, source, 0)
@@ -142,5 +142,17 @@ func (s snapshotImporter) Import(path string) (*types.Package, error) {
 		return nil, err
 	}
 	s.checked[path] = pkg
+	return pkg, nil
+}
+
+// importDependency replaces a removed internal package by an empty one. A snapshot also imports the packages of unexported
+// fields, without using them. If the exported API does use one, the snapshot still fails to compile.
+func (s snapshotImporter) importDependency(path string) (*types.Package, error) {
+	pkg, err := s.dependencies.Import(path)
+	if err == nil || !strings.Contains(path, "/internal/") {
+		return pkg, err
+	}
+	pkg = types.NewPackage(path, "removed")
+	pkg.MarkComplete()
 	return pkg, nil
 }
