@@ -61,6 +61,8 @@ func (b linuxBridge) detach(w *world, s *podSandbox, ifname string) {
 	w.runIP(b.netnsPath, "link delete %s", bridgePortName(s.linuxHost, ifname))
 }
 
+func (linuxBridge) waitForRemoval(*world, *podSandbox) {}
+
 // forgetStation flushes KubeVirt's bridge in the pod. Unlike a switch, that doesn't learn that a MAC address has moved away.
 func (linuxBridge) forgetStation(w *world, s *podSandbox) {
 	w.runIP(s.path, "link set %s type bridge fdb_flush", kubevirt.LinksOf(s.interfaces[0]).Bridge)

@@ -114,6 +114,16 @@ func (n ourNetwork) detach(w *world, s *podSandbox, ifname string) {
 	w.callCNI(w.nodeOf(s.pod), w.AttachAs("DEL", s.pod, n.nads[s.pod.Namespace], s.netns, ifname))
 }
 
+// waitForRemoval allows for a difference in docs/reference/limits.md: OVN answers ARP for a port until its flows are gone.
+func (ourNetwork) waitForRemoval(w *world, s *podSandbox) {
+	node := w.nodeOf(s.pod)
+	poll.Eventually(w.t, poll.True("the removal of the ports of pod "+s.pod.Name, func() bool {
+		ports := w.nbctlOn(node, "--bare", "--columns=name", "find", "Logical_Switch_Port", fmt.Sprintf("options:iface-id-ver=%q", s.pod.UID))
+		return ports == ""
+	}))
+	w.nbctlOn(node, "--wait=hv", "sync")
+}
+
 // forgetStation leaves it to the product to notice.
 func (ourNetwork) forgetStation(*world, *podSandbox) {}
 

@@ -108,6 +108,7 @@ func (p *player) catchUpOnLostNode() {
 	p.nodeIsLost = false
 	for _, s := range p.stranded {
 		p.removeSandbox(s)
+		p.network.waitForRemoval(p.world, s)
 	}
 	for _, l := range p.workloads {
 		if p.nodeOf(l.sandbox.pod) == behavior.LostNode {
