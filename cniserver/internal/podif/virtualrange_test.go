@@ -27,6 +27,7 @@ func virtualRange(mac, first string, size int) (list portaddr.List) {
 func TestRangeNeedsNoMoreRulesThanAddress(t *testing.T) {
 	var a state.Attachment
 	a.MAC = "02:00:00:00:00:01"
+	a.Watched = &state.GuestPort{}
 	for name, rulesFor := range map[string]func(portaddr.List) [][]expr.Any{
 		"source filter": func(l portaddr.List) [][]expr.Any { return sourceFilterRules(a, netip.Prefix{}, l.Addrs()...) },
 		"detour":        func(l portaddr.List) [][]expr.Any { return detourRules(a, a, l) },
