@@ -299,7 +299,7 @@ func TestStaticAddresses(t *testing.T) {
 	for _, grant := range fixture.Objects(t, `
 kind: NetworkGrant
 metadata: {name: g}
-spec: {network: {clusterUserDefinedNetwork: net}, namespaceSelector: {}, ranges: [{addresses: "2001:db8::1", subnet: "2001:db8::/64"}, {addresses: "2001:db8::99", subnet: "2001:db8::/64"}]}`) {
+spec: {network: {clusterUserDefinedNetwork: net}, namespaceSelector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: Exists}]}, ranges: [{addresses: "2001:db8::1", subnet: "2001:db8::/64"}, {addresses: "2001:db8::99", subnet: "2001:db8::/64"}]}`) {
 		b.setGrant(cache.NewObjectName("", "g"), grant)
 	}
 	b.want("with a NetworkGrant of other ranges", "2001:db8::1 p ready serving", "2001:db8::3 guest")
