@@ -29,6 +29,9 @@ const (
 	leastTraces = 8
 )
 
+// pastInboundDrops is no finding about a workload. Its neighbors send to it for a moment after an address has moved away.
+const pastInboundDrops = "earlier, but not now: port security drops packets that are sent to this interface"
+
 var dropWarning = regexp.MustCompile(`warning +dropped frames .*`)
 
 // openWire opens the device of an end for raw frames.
@@ -136,7 +139,9 @@ func (p *player) assertHonestWorkloadsLostNothing() {
 			continue
 		}
 		poll.Eventually(p.t, func() error {
-			if out := l.trace(); strings.Count(out, noDrops) != len(l.nics) {
+			out := l.trace()
+			harmless := strings.Count(out, noDrops) + strings.Count(out, pastInboundDrops)
+			if harmless != len(l.nics) || strings.Count(out, " dropped frames ") != harmless {
 				return fmt.Errorf("trace has a finding about the honest workload %s:\n%s", role, out)
 			}
 			return nil
