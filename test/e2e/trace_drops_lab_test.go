@@ -82,7 +82,7 @@ func TestCutOffStaticGuestIsAProblem(t *testing.T) {
 	v := w.newVM("imported", 0)
 	addr := w.hostPrefix(77)
 	defer w.startStaticAddress(w.addGuest(v), addr)()
-	w.waitForReport(0, []string{"status", "--problems", w.sourceFlag}, v.pod.Name, addr.Addr().String())
+	w.waitForReport(0, []string{"status", "--problems", "-o", "json", w.sourceFlag}, v.pod.Name, addr.Addr().String())
 }
 
 // watchTrace runs trace --watch until the test ends.
