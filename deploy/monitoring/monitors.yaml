@@ -36,6 +36,6 @@ metadata:
 spec:
   selector:
     matchExpressions:
-    - {key: app.kubernetes.io/name, operator: In, values: [ovn-dhcp-ipam-controller, ovn-dhcp-ipam-services]}
+    - {key: app.kubernetes.io/name, operator: In, values: [ovn-dhcp-ipam-controller, ovn-dhcp-ipam-crd, ovn-dhcp-ipam-services]}
   podMetricsEndpoints:
   - port: metrics
