@@ -45,6 +45,20 @@ tests:
       exp_annotations:
         summary: 'Zone c has no working controller, so its policies are not updated.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpzonewithoutcontroller
+- name: OVNDHCPZoneWithoutController fires for a zone of several nodes, but not for a node that was removed
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c1",ovn_zone="east"}', values: '1x5 stale'}
+  - {series: 'ovn_dhcp_ipam_node_zone_info{instance="n2",ovn_zone="removed"}', values: '1x4 stale'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c2",ovn_zone="removed"}', values: '1x5 stale'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPZoneWithoutController
+    exp_alerts:
+    - exp_labels: {severity: critical, ovn_zone: east}
+      exp_annotations:
+        summary: 'Zone east has no working controller, so its policies are not updated.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpzonewithoutcontroller
 - name: OVNDHCPZoneWithoutController is quiet for a restart, a replica that doesn't lead, and without zones
   interval: 1m
   input_series:

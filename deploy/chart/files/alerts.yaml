@@ -10,7 +10,7 @@ groups:
       summary: 'No controller keeps OVN''s northbound database in step.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnocontroller
   - alert: OVNDHCPZoneWithoutController
-    expr: 'count by (ovn_zone) (ovn_dhcp_ipam_node_zone_info or ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""}) unless on (ovn_zone) ovn_dhcp_ipam_controller_zone_synced == 1 unless on () (ovn_dhcp_ipam_controller_leading == 1 unless on (instance) ovn_dhcp_ipam_controller_zone_synced)'
+    expr: 'count by (ovn_zone) (ovn_dhcp_ipam_node_zone_info or ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""} or (last_over_time(ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""}[1d]) unless on (ovn_zone) last_over_time(ovn_dhcp_ipam_node_zone_info[25h]))) unless on (ovn_zone) ovn_dhcp_ipam_controller_zone_synced == 1 unless on () (ovn_dhcp_ipam_controller_leading == 1 unless on (instance) ovn_dhcp_ipam_controller_zone_synced)'
     for: 5m
     labels: {severity: critical}
     annotations:
