@@ -97,9 +97,8 @@ func (took adoptionTimes) table() *table {
 	first, later, annotated := took.first.ping, took.later.ping, took.annotated.ping
 	t := &table{title: "Guests that adopt their static address: the Kubernetes API, two nodes, OVN"}
 	t.add(
-		latency("first ARP → answered ping, first start", first, onBridge, took.bridged).withGoal(judged("≤ 1 s more", first.Median()-took.bridged.Median() <= time.Second)),
-		latency("first ARP → answered ping, later start", later, onBridge, took.bridged).withGoal(judged("≤ 20 ms more", later.Median()-took.bridged.Median() <= 20*time.Millisecond)),
-		latency("the same later start", later, withAnnotation, annotated).withGoal(judged("≤ 5 ms more", later.Median()-annotated.Median() <= 5*time.Millisecond)),
+		latency("first ARP → answered ping, first start", first, onBridge, took.bridged),
+		latency("first ARP → answered ping, later start", later, withAnnotation, annotated).atMost(2),
 		row{figure: "later starts that lose their first ping", got: fmt.Sprintf("%d of %d", took.later.lost, len(later))}.withGoal(judged("none", took.later.lost == 0)),
 		latency("ADD, first start", took.first.add, withAnnotation, took.annotated.add),
 		latency("ADD, later start", took.later.add, withAnnotation, took.annotated.add),

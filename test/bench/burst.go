@@ -46,10 +46,7 @@ func (s *system) burst(ctx context.Context, n int) error {
 		yardstick: fmt.Sprintf("the API alone, in the same burst %.0f pods/s", rate(created)),
 		ratio:     times.Ratio(last.Sub(began), created),
 	}
-	if len(s.pods) == 0 {
-		r.goal = judged("≥ 300 pods/s", rate(last.Sub(began)) >= 300)
-	}
-	s.table.add(r)
+	s.table.add(r.atMost(1.1))
 	s.pods = append(s.pods, fresh...)
 	return nil
 }

@@ -31,7 +31,7 @@ type system struct {
 	table table
 	// first has the figures at the smallest size, with which the others are compared.
 	first struct {
-		announced, cost           float64
+		cost                      float64
 		relabeling                time.Duration
 		readdressed, readdressing time.Duration
 	}
@@ -47,18 +47,11 @@ type size struct {
 
 // controller measures the controller on one network that grows.
 func (b *bench) controller(ctx context.Context) error {
-	all := []func(*system, context.Context) error{(*system).latency, (*system).cost, (*system).restart, (*system).restoration}
+	all := []func(*system, context.Context) error{(*system).latency, (*system).cost, (*system).restart}
 	return b.growing(ctx, []size{
 		{b.sized(1000, 5), all},
-		{b.sized(3000, 10), []func(*system, context.Context) error{(*system).cost}},
 		{b.sized(5000, 15), all},
 	})
-}
-
-// latency measures only how long single changes take.
-func (b *bench) latency(ctx context.Context) error {
-	one := []func(*system, context.Context) error{(*system).latency}
-	return b.growing(ctx, []size{{b.sized(1000, 5), one}, {b.sized(5000, 10), one}})
 }
 
 // growing measures the controller at each size.

@@ -10,7 +10,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 )
 
-// float64(len(samples)) is how many pods are deleted and created again.
+// costSamples is how many pods are deleted and created again.
 const costSamples = 200
 
 // cost measures the processor time that the controller takes for a pod that is

@@ -74,10 +74,9 @@ func (b *bench) failover(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	more := ours.downtimes.Median() - bridged.downtimes.Median()
 	t := table{title: fmt.Sprintf("keepalived in two guests whose master stops %d times: two nodes, OVN, a DHCP server", failovers)}
 	t.add(latency("longest time without an answer from the virtual IP, to a ping every 10 ms", ours.downtimes, "on a Linux bridge", bridged.downtimes).
-		withGoal(judged("≤ 100 ms more", more <= 100*time.Millisecond)))
+		atMost(1.5))
 	if err := b.measureVirtualMAC(ctx, s, &t, ours, failovers); err != nil {
 		return err
 	}

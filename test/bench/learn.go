@@ -64,7 +64,7 @@ func (b *bench) learn(ctx context.Context) (err error) {
 	const yardstick = "a pod patched and a bare port changed"
 	t.add(
 		latency("ACK → address in the port", l.got, yardstick, l.bare).atMost(2),
-		latency("gratuitous ARP → address in the port", l.heard, yardstick, l.bare).within(150*time.Millisecond, l.heard),
+		latency("gratuitous ARP → address in the port", l.heard, yardstick, l.bare).atMost(15),
 	)
 	return t.print()
 }

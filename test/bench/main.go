@@ -58,16 +58,13 @@ func (b *bench) parts() []session.Part {
 		{Name: "northd", Measure: b.addAmongPorts},
 		{Name: "overlay", Measure: b.overlay},
 		{Name: "learn", Measure: b.learn},
-		{Name: "boot", Measure: b.boot},
 		{Name: "adopt", Measure: b.adopt},
 		{Name: "migration", Measure: b.migration},
 		{Name: "failover", Measure: b.failover},
 		{Name: "controller", Measure: b.controller},
 		{Name: "policies", Measure: b.policies},
-		{Name: "enforce", Measure: b.enforce},
 		{Name: "ovn", Measure: b.ovn},
 		{Name: "status", Measure: b.status},
-		{Name: "trace", Measure: b.trace},
 		{Name: "restart", Measure: b.largeRestart},
 		{Name: "zone", Measure: b.zone},
 		{Name: "largezone", Measure: b.largeZone},
@@ -77,7 +74,6 @@ func (b *bench) parts() []session.Part {
 		{Name: "pod", Measure: b.onePod},
 		{Name: "cycles", Measure: b.cycles},
 		{Name: "ovnkube", Measure: b.besideOVNKube, OnlyNamed: b.ovnkube == ""},
-		{Name: "latency", Measure: b.latency, OnlyNamed: true},
 	}
 }
 

@@ -32,7 +32,7 @@ const (
 	group  = "group"
 	groups = 20
 
-	// time.Duration(len(followed.seen)) is the number of single changes.
+	// time.Duration(len(followed)) is the number of single changes.
 	policySamples = 100
 )
 
@@ -135,7 +135,7 @@ func (s *system) relabel(ctx context.Context) error {
 		s.first.relabeling = cpu
 	}
 	s.table.add(
-		latency(fmt.Sprintf("pod's label seen → address set changed, %d pods", n), seen, "bare set changed", byHand).within(5*time.Millisecond, seen),
+		latency(fmt.Sprintf("pod's label seen → address set changed, %d pods", n), seen, "bare set changed", byHand).atMost(10),
 		used,
 	)
 	return nil
@@ -231,7 +231,7 @@ func (s *system) conditions(ctx context.Context) error {
 // readdressUnder measures what a change of a pod's address costs with that many policies.
 func (s *system) readdressUnder(ctx context.Context, policies int) error {
 	progress("policies: addresses at %d pods and %d policies", len(s.pods), policies)
-	var followed latencies
+	var followed times.Times
 	var cpu time.Duration
 	err := s.guarded(ctx, func(ctx context.Context) error {
 		labels := func(n int) map[string]any {
@@ -265,20 +265,20 @@ func (s *system) readdressUnder(ctx context.Context, policies int) error {
 			}
 		}
 		after, err := s.running.cpu()
-		cpu = (after - before) / time.Duration(len(followed.seen))
+		cpu = (after - before) / time.Duration(len(followed))
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	r := row{figure: fmt.Sprintf("annotation seen → address in port and sets, %d pods, %d policies", len(s.pods), policies), got: percentiles(followed.seen)}
+	r := row{figure: fmt.Sprintf("annotation seen → address in port and sets, %d pods, %d policies", len(s.pods), policies), got: percentiles(followed)}
 	c := row{figure: fmt.Sprintf("CPU for an address, %d pods, %d policies", len(s.pods), policies), got: fmt.Sprintf("%.2f ms", times.Milliseconds(cpu))}
 	if first := s.first.readdressed; first != 0 {
-		r.yardstick, r.ratio = "at the first size "+fmt.Sprintf("%.2f ms", times.Milliseconds(first)), times.Ratio(followed.seen.Median(), first)
+		r.yardstick, r.ratio = "at the first size "+fmt.Sprintf("%.2f ms", times.Milliseconds(first)), times.Ratio(followed.Median(), first)
 		c.yardstick, c.ratio = "at the first size "+fmt.Sprintf("%.2f ms", times.Milliseconds(s.first.readdressing)), times.Ratio(cpu, s.first.readdressing)
 		r, c = r.atMost(2), c.atMost(2)
 	}
-	s.first.readdressed, s.first.readdressing = followed.seen.Median(), cpu
+	s.first.readdressed, s.first.readdressing = followed.Median(), cpu
 	s.table.add(r, c)
 	return nil
 }

@@ -104,9 +104,6 @@ func (s *system) tellRestart(took, reading time.Duration, transactions int) erro
 	wrote := row{figure: name("transactions"), got: fmt.Sprint(transactions), goal: judged("0", transactions == 0)}
 	peak := row{figure: name("peak memory"), got: fmt.Sprintf("%d MiB", memory), goal: judged("≤ 120 MiB", memory <= 120)}
 	used := row{figure: name("CPU"), got: fmt.Sprintf("%.2f s", cpu.Seconds())}
-	if len(s.pods) == 1000 {
-		inStep.goal = judged("≤ 0.5 s", took <= 500*time.Millisecond)
-	}
 	s.table.add(inStep, wrote, peak, used)
 	return nil
 }

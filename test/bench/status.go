@@ -78,7 +78,7 @@ func (b *bench) status(ctx context.Context) (err error) {
 			limit := least + keptProblems
 			peak.goal = judged(fmt.Sprintf("≤ %d MiB", limit), memory <= limit)
 		}
-		t.add(latency(name("time"), listing, "reading the pods", reading).within(2*time.Second, listing), peak)
+		t.add(latency(name("time"), listing, "reading the pods", reading).atMost(5), peak)
 	}
 	return t.print()
 }

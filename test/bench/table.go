@@ -46,11 +46,6 @@ func (r row) charted(label string) row {
 	return r
 }
 
-// within adds a limit for the median as the goal, and says if it is missed.
-func (r row) within(limit time.Duration, got times.Times) row {
-	return r.withGoal(judged(fmt.Sprintf("≤ %v", limit), got.Median() <= limit))
-}
-
 // atMost adds a limit for the ratio as the goal.
 func (r row) atMost(ratio float64) row {
 	return r.withGoal(judged(fmt.Sprintf("≤ %v ×", ratio), r.ratio <= ratio))

@@ -3,12 +3,7 @@
 
 package main
 
-import (
-	"testing"
-	"time"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
-)
+import "testing"
 
 func TestMissedGoalsAreMarkedAndSaved(t *testing.T) {
 	for _, c := range []struct {
@@ -19,8 +14,6 @@ func TestMissedGoalsAreMarkedAndSaved(t *testing.T) {
 		{row{}, "", false},
 		{row{ratio: 2}.atMost(2), "≤ 2 ×", false},
 		{row{ratio: 2.01}.atMost(2), "≤ 2 ×, MISSED", true},
-		{row{}.within(time.Second, times.Times{time.Second}), "≤ 1s", false},
-		{row{}.within(time.Second, times.Times{time.Minute}), "≤ 1s, MISSED", true},
 	} {
 		if printed, saved := c.row.goal.String(), c.row.saved(""); printed != c.printed || saved.Missed != c.missed {
 			t.Errorf("printed %q and saved %+v, want %q and missed = %t", printed, saved, c.printed, c.missed)

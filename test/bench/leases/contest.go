@@ -35,11 +35,6 @@ func (b *bench) byCall() entrants {
 	return entrants{of(b.ours), of(b.upstream), of(b.bare)}
 }
 
-// inProcess returns contestants that are functions of this process.
-func (b *bench) inProcess() entrants {
-	return entrants{b.newEngine, nil, func(context.Context) (client, error) { return &bare{}, nil }}
-}
-
 // turns are the times of each contestant, by round.
 type turns [contestants][]times.Times
 

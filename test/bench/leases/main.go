@@ -7,7 +7,7 @@
 // and DHCP server.
 //
 // The plugin calls a daemon by net/rpc over a new connection. That alone takes longer than DHCP's
-// messages. So the daemons are compared with the bare socket behind the same call. The product's
+// messages. So the daemons are compared with the bare socket behind the same call. For IPv6, the product's
 // engine, the dhcp.Keeper of its daemon, is compared with the bare socket in one process.
 //
 //	leases [FLAG...] BIN [PART...]
