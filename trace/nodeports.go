@@ -12,6 +12,9 @@ import (
 
 // NodePorts lists the ports, such as "30080/TCP", whose packets from the physical network never reach a localnet network,
 // because another program's flows on the bridge take them. OVN-Kubernetes does that for the node ports of Services.
+//
+// In its local gateway mode, it does so only for Services with externalTrafficPolicy Local and a host-network endpoint on
+// the node.
 type NodePorts struct {
 	Diverted []string `json:"diverted,omitempty"`
 	// Listening are those of them on which the pod listens. The node can't see the sockets of a guest.

@@ -26,6 +26,9 @@ type NamedPort struct {
 }
 
 // namedRule is the part of a rule that is about one named port.
+//
+// The destinations of an egress rule are the pods that its selectors match. Without peers they are the network's pods of all
+// namespaces, and with an ipBlock those of their addresses that are within the block.
 type namedRule struct {
 	rule
 	port namedport.Key

@@ -13,4 +13,7 @@
 //
 // k8s.io/endpointslice doesn't fit: it knows an endpoint by its pod, and has one address for each pod and family. Here
 // an endpoint is known by its address, so that a migration changes it in place, in one write.
+//
+// Because the Writer doesn't read OVN, it can list an address that OVN doesn't allow while a pod's annotation is unreadable
+// or a NAD is rejected.
 package services

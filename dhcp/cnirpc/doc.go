@@ -9,4 +9,7 @@
 //
 // To save time when pods come in bursts, a call opens one [dhcp.Link] for itself and the Keeper, and reads from
 // the network configuration which device reaches the network once the pod's interface is gone (uplink.go).
+//
+// Unlike the stock daemon, it takes a provided option 50 only as the preferred address, and ignores provided options 52, 53
+// and 54. If an ADD is repeated with a new interface, it releases the old lease and acquires another.
 package cnirpc

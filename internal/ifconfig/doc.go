@@ -6,4 +6,8 @@
 //
 // The kernel removes routes, and secondary addresses, together with an address. So the routes are saved as a
 // [Snapshot] before anything changes. Those of the next lease are derived from it, even by another process.
+//
+// Multipath routes, encapsulating routes and static neighbor entries are not restored, and neither are a route's TCP
+// settings other than mtu and advmss. If something flushes the addresses, the node daemon restores only the leased one, and
+// the dhcp command restores none.
 package ifconfig

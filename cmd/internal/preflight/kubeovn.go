@@ -72,6 +72,11 @@ func (a *analysis) kubeOVN() (safe bool) {
 
 // kubeOVNProtection returns the setting of Kube-OVN's controller that protects our rows; "" if it has none.
 // The last value of a flag counts, and a boolean flag takes a value only after "=".
+//
+// We recommend --enable-external-vpc, because with --gc-interval=0 Kube-OVN stops collecting its own rows too. With the
+// former it tries to create a Vpc for each of our routers every 5 seconds. Their names are invalid in Kubernetes, so it logs
+// an error, and may be slower to import other routers. Neither setting keeps v1.13.15 and v1.14.41 from deleting our ACLs at
+// each start.
 func kubeOVNProtection(containers []corev1.Container) string {
 	var externalVPC bool
 	var interval string

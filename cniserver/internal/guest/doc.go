@@ -51,6 +51,10 @@
 // switches have learned the new location. Until then the node repeats them for some minutes, even after a restart. It uses
 // ARP because that passes policies which deny everything, while RARP doesn't.
 //
+// With learn: off and no ipam.answer, the node waits for KubeVirt's report of the arrival if the VM has a virtual function
+// or comes from another cluster. The source cluster keeps its port until the source pod completes, because any host could
+// forge frames from the guest's new location.
+//
 // # Guests that OVN answers
 //
 // OVN's own DHCP responder answers a guest that sends from no address, or from the port's current one. A guest that

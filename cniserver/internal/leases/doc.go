@@ -25,6 +25,17 @@
 // [dhcp.Keeper.Discover] leaves a record without timers. An ADD that fails releases that lease, while a DEL leaves it
 // to the guest. The field Reported in the attachment's record distinguishes the two cases.
 //
+// A failed ADD keeps the lease only if the VM previously had that address in this cluster. It can't distinguish a lease that
+// was acquired on another hypervisor from a new one.
+//
+// A NIC that a migration moves from another plugin's NAD has no entry to copy, so the server is asked for it. On the same
+// VLAN, that diverts the guest's traffic to the target until the guest next transmits. If a new NIC gets no lease with
+// learn: off, it has no address until the VM restarts.
+//
+// KubeVirt sets no ips in a network selection, but a webhook may. That address is checked only at the VM's start, also
+// against a stored lease, and never fails a migration. ipam.startWithoutLease doesn't apply when servers offer another
+// address.
+//
 // # Guests that OVN answers
 //
 // With ipam.answer the Keeper keeps the guest's lease. It sends from an internal port on the bridge, since OVN answers

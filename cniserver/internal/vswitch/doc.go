@@ -13,4 +13,8 @@
 //
 // A [NodeAccess] lets the daemon itself send on a network, from an internal port that exists only while it is used. For
 // localnet that is on the physical network's bridge, and for layer2 on br-int. [Switch.NodeAccessTo] chooses.
+//
+// The userspace datapath can drop tunnelled packets while a node adds or removes interfaces. If that hits a RELEASE on
+// layer2, the lease stays until it expires. After the loss of the northbound database, a node can't send there until it has
+// a pod on the network again.
 package vswitch

@@ -25,6 +25,10 @@ import (
 const ownMACKey = "ovn-dhcp-ipam/own-mac"
 
 // portExtension is what one privilege adds to a port.
+//
+// Extensions have a cost in OVN. ovn-northd recomputes all flows when a router with IPv4 prefixes starts or ends, and when a
+// port with a virtual MAC address changes. The policies of the latter can also log frames that other pods of its node send
+// to outside hosts.
 type portExtension struct {
 	// sources are further addresses of the attachment's own MAC address in port_security.
 	sources []netip.Prefix

@@ -38,6 +38,12 @@ func AddressesOf(p nbdb.Port) []string {
 }
 
 // mayStandBy reports whether the port of a migration's target may be enabled before the guest arrives.
+//
+// On a layer2 network it may not. No switch learns the guest's location there, so OVN would copy all its traffic to each
+// node that takes part in any migration.
+//
+// OVN's activation-strategy is no alternative, because it works only within one zone. It also sends the port's traffic
+// through tunnels, which nodes may lack, and which have a smaller MTU.
 func (mig *migrations) mayStandBy(e annotationEntry) bool {
 	return e.standby && mig.networks.layoutOfPort(e.key).learnsLocations()
 }
@@ -90,6 +96,8 @@ func (pp *podPorts) mirrorOf(port admittedPort, source annotationEntry) Outcome 
 }
 
 // unlistAddresses makes OVN treat the MAC addresses of an enabled port like those of hosts on the physical network.
+//
+// ovn-northd recomputes all flows for this change, at the start and at the end of a migration.
 func (pp *podPorts) unlistAddresses(rows *nbdb.Rows, port admittedPort) {
 	row := &rows.Ports[0]
 	own := ownElements(*row, row.Addresses)[0]

@@ -15,6 +15,9 @@ import (
 )
 
 // neighborAgeSeconds is how many seconds the router of a layer2 network remembers what it has learned by ARP.
+//
+// If ovn-controller is down for that long on the active gateway node, the router forgets its next hop, and traffic to the
+// site stops.
 const neighborAgeSeconds = "300"
 
 // layer2Layout holds what is specific to the layer2 topology. The network's router relays DHCP, and is the only

@@ -5,6 +5,14 @@
 // API. A file has objects in JSON or YAML, as for kubectl apply, and any name that ends in
 // .json, .yaml or .yml. Several daemons may share a directory: each change is made under a lock,
 // and replaces the whole file.
+//
+// Subdirectories and names that begin with a dot are skipped. Of duplicate objects the first counts, and a NAD overrides a
+// ClusterUserDefinedNetwork of its name. Each adopted address has a file adopted-*.json. The controller's Events are in
+// events/KIND.NAMESPACE.NAME.json, with the kind in lower case, and the node daemon's in
+// events/pod.NAMESPACE.NAME.events.json.
+//
+// Two node daemons on one machine each need their own --state-dir, --ovs-db and mount namespace, because the CNI plugin
+// finds its daemon at a fixed path.
 package directory
 
 import (

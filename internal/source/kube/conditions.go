@@ -30,7 +30,7 @@ const (
 	// maxConditionMessage is the API's limit for the message of a condition.
 	maxConditionMessage = 32768
 	// maxZoneMessage is the limit with zones, for the message in JSON. Each zone repeats a mistake in an object, which
-	// etcd limits to 1.5 MiB.
+	// etcd limits to 1.5 MiB. That holds about 650 conditions with the longest message. Further zones only log a warning.
 	maxZoneMessage = 2000
 )
 
