@@ -13,7 +13,7 @@ import (
 )
 
 // Allowed lists what a port may send. As in OVN's port security, a frame must be IP or ARP without a VLAN tag, and
-// ARP must name the frame's own source as its sender.
+// ARP and neighbor discovery must name the frame's own source as their sender.
 type Allowed struct {
 	MACs []net.HardwareAddr
 	// Sources are the addresses of the port. The kernel compares them in this order, so the busiest should be first.
@@ -66,12 +66,29 @@ func (a Allowed) ignoreAllowedSources() program {
 		routed := unlessAny(isWithin(offset, length, a.OnLink), ignoreAny(isWithin(offset, length, a.Routed)))
 		return append(own(offset, length), routed...)
 	}
-	isAdvertisement := slices.Concat(hasBytes(ipv6Next, unix.IPPROTO_ICMPV6), hasBytes(ipv6Payload, neighborAdvert))
-	namesOwnMAC := condition{areEqual(sourceMAC, arpSenderMAC, 4), areEqual(sourceMAC+4, arpSenderMAC+4, 2)}
 	ipv4 := ownOrRouted(ipv4Source, net.IPv4len)
-	ipv6 := ifElse(isAdvertisement, own(neighborTarget, net.IPv6len), ownOrRouted(ipv6Source, net.IPv6len))
-	arp := ifAny([]condition{slices.Concat(hasEtherType(unix.ETH_P_ARP), namesOwnMAC)}, own(arpSender, net.IPv4len))
+	ipv6 := ifElse(isICMPv6(neighborAdvert),
+		unlessNamesOtherMAC(neighborAdvert, own(neighborTarget, net.IPv6len)),
+		unlessNamesOtherMAC(neighborSolicit, ownOrRouted(ipv6Source, net.IPv6len)))
+	arp := ifAny([]condition{slices.Concat(hasEtherType(unix.ETH_P_ARP), hasSourceMACAt(arpSenderMAC))}, own(arpSender, net.IPv4len))
 	return ifElse(hasEtherType(unix.ETH_P_IP), ipv4, ifElse(hasEtherType(unix.ETH_P_IPV6), ipv6, arp))
+}
+
+// unlessNamesOtherMAC returns a program that runs body, except for neighbor discovery of one type that names another MAC address
+// than its frame's source. It checks the length first, because a load beyond the end would make the filter ignore the frame.
+func unlessNamesOtherMAC(kind byte, body program) program {
+	hasNoOption := hasBytes(ipv6Length, 0, neighborOption-ipv6Payload)
+	harmless := []condition{hasNoOption, hasSourceMACAt(neighborMAC), hasBytes(neighborMAC, make([]byte, macLen)...)}
+	check := unlessAny(harmless, hasBytes(neighborOption, linkLayerOptions[kind]...).then(skip(body)))
+	return append(ifAny([]condition{isICMPv6(kind)}, check), body...)
+}
+
+func isICMPv6(kind byte) condition {
+	return slices.Concat(hasBytes(ipv6Next, unix.IPPROTO_ICMPV6), hasBytes(ipv6Payload, kind))
+}
+
+func hasSourceMACAt(offset uint32) condition {
+	return condition{areEqual(sourceMAC, offset, 4), areEqual(sourceMAC+4, offset+4, 2)}
 }
 
 // areEqual compares the bytes at two offsets with each other.

@@ -161,3 +161,34 @@ func TestWhichPacketsCountAsForwarded(t *testing.T) {
 		}
 	}
 }
+
+func TestNeighborDiscoveryThatNamesAnotherMAC(t *testing.T) {
+	allowed := Allowed{MACs: []net.HardwareAddr{guestMAC}, Sources: prefixes("2001:db8::7/128")}
+	other := net.HardwareAddr{2, 0, 0, 0, 0, 8}
+	option := func(kind byte, mac net.HardwareAddr) []byte { return append([]byte{kind, 1}, mac...) }
+	for name, c := range map[string]struct {
+		kind   byte
+		option []byte
+		want   string
+	}{
+		"own advertisement":    {neighborAdvert, option(2, guestMAC), ""},
+		"bare advertisement":   {neighborAdvert, nil, ""},
+		"empty MAC address":    {neighborAdvert, option(2, make([]byte, macLen)), ""},
+		"forged advertisement": {neighborAdvert, option(2, other), other.String()},
+		"own solicitation":     {neighborSolicit, option(1, guestMAC), ""},
+		"bare solicitation":    {neighborSolicit, nil, ""},
+		"nonce":                {neighborSolicit, option(14, other), ""},
+		"forged solicitation":  {neighborSolicit, option(1, other), other.String()},
+		"echo request":         {128, option(1, other), ""},
+	} {
+		for addr, isOwn := range map[netip.Addr]bool{ip("2001:db8::7"): true, ip("2001:db8::8"): false} {
+			message := slices.Concat([]byte{c.kind, 7: 0}, addr.AsSlice(), c.option)
+			frame := ether.Encapsulate(guestMAC, other, addr, addr, unix.IPPROTO_ICMPV6, 255, message)
+			sample, _ := parse(frame[:min(len(frame), sampleSize)], untagged)
+			accepted := accepts(t, allowed.filter(nil), frame, untagged)
+			if sample.ARPSenderMAC != c.want || accepted != (c.want != "" || !isOwn) {
+				t.Errorf("%s from %s: accepted is %t, and the sample is %+v", name, addr, accepted, sample)
+			}
+		}
+	}
+}

@@ -4,6 +4,7 @@
 package sampler
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -27,12 +28,15 @@ const (
 	ipv4Protocol   = ether.HeaderLen + 9
 	ipv4Source     = ether.HeaderLen + 12
 	ipv4Payload    = ether.HeaderLen + 20 // without options
+	ipv6Length     = ether.HeaderLen + 4
 	ipv6Next       = ether.HeaderLen + 6
 	ipv6Source     = ether.HeaderLen + 8
 	ipv6Payload    = ether.HeaderLen + 40
 	neighborTarget = ipv6Payload + 8
+	neighborOption = neighborTarget + net.IPv6len // the first one
+	neighborMAC    = neighborOption + 2
 	// sampleSize is how much of a frame the filter keeps.
-	sampleSize = neighborTarget + net.IPv6len
+	sampleSize = neighborMAC + macLen
 
 	// These are the ICMPv6 types of neighbor discovery (RFC 4861).
 	neighborSolicit, neighborAdvert = 135, 136
@@ -55,6 +59,9 @@ const (
 	Advertisement = "neighbor advertisement"
 )
 
+// linkLayerOptions has, for each type of neighbor discovery, the type and length of the option that names the sender's MAC address.
+var linkLayerOptions = map[byte][]byte{neighborSolicit: {1, 1}, neighborAdvert: {2, 1}}
+
 var etherTypes = map[uint16]string{unix.ETH_P_RARP: RARP, unix.ETH_P_LOOPBACK: Loopback, 0x88d9: LLTD}
 
 var ipProtocols = map[byte]string{
@@ -70,7 +77,7 @@ type Sample struct {
 	// Source and Destination are the zero Addr unless the frame is IP or ARP. The source of a neighbor advertisement is the
 	// address that it advertises.
 	Source, Destination netip.Addr
-	// ARPSenderMAC is the MAC address that ARP names as its sender, if that is not SourceMAC.
+	// ARPSenderMAC is the MAC address that ARP or neighbor discovery names as its sender, if that is not SourceMAC.
 	ARPSenderMAC string
 }
 
@@ -114,10 +121,23 @@ func parse(frame []byte, vlan int) (Sample, sender) {
 		}
 		s.Source = netip.AddrFrom16([16]byte(frame[offset:]))
 		s.Destination = ether.Destination6(frame)
+		if hasLinkLayerOption(frame) && mac(neighborMAC) != s.SourceMAC {
+			s.ARPSenderMAC = mac(neighborMAC)
+		}
 	default:
 		s.Protocol = cmp.Or(etherTypes[kind], fmt.Sprintf("EtherType %#04x", kind))
 	}
 	return s, sender{vlan: vlan, header: string(frame[sourceMAC:ether.HeaderLen]), address: string(frame[offset:][:length]), addressOffset: offset}
+}
+
+// hasLinkLayerOption reports whether an IPv6 frame is neighbor discovery whose first option names the sender's MAC address.
+// As in OVN, an address of zeros counts as none.
+func hasLinkLayerOption(frame []byte) bool {
+	if len(frame) < neighborMAC+macLen || frame[ipv6Next] != unix.IPPROTO_ICMPV6 {
+		return false
+	}
+	isZero := [macLen]byte(frame[neighborMAC:]) == [macLen]byte{}
+	return !isZero && bytes.Equal(frame[neighborOption:neighborMAC], linkLayerOptions[frame[ipv6Payload]])
 }
 
 // protocolName names what an IP packet carries. header is the start of that.

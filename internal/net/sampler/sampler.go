@@ -170,6 +170,9 @@ func (s *socket) updateFilter() error {
 	}
 	err := s.attach(filter)
 	if errors.Is(err, unix.ENOMEM) {
+		if len(s.muted) == 0 && len(s.filter) <= 1 { // there will never be more room
+			return fmt.Errorf("the filter for the port's addresses exceeds net.core.optmem_max: %w", err)
+		}
 		// The old and the new filter together exceed net.core.optmem_max, which is 20 KiB on older kernels. Sampling pauses
 		// until a refresh finds room, at the latest when the window ends.
 		filter = []bpf.Instruction{ignore}

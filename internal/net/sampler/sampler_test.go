@@ -4,6 +4,7 @@
 package sampler
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"testing"
@@ -39,6 +40,19 @@ func TestSamplingOutlastsLackOfSocketMemory(t *testing.T) {
 	s.muted = nil
 	if err := s.updateFilter(); err != nil || attached == 1 {
 		t.Errorf("sampling doesn't go on in the next window; the error is %v", err)
+	}
+}
+
+func TestFilterThatNeverFitsIsAnError(t *testing.T) {
+	s := &socket{Port: Port{Allowed: func() Allowed { return Allowed{} }}}
+	s.attach = func(filter program) error {
+		if len(filter) > 1 {
+			return unix.ENOMEM
+		}
+		return nil
+	}
+	if err := s.updateFilter(); !errors.Is(err, unix.ENOMEM) {
+		t.Errorf("got the error %v, want ENOMEM", err)
 	}
 }
 
