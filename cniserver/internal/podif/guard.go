@@ -200,7 +200,7 @@ func (g *Guard) Remove(_ context.Context, a state.Attachment) error {
 	}
 	g.leaveSiblings(a)
 	err := deleteChain(a.HostIfName)
-	if a.OVNAnswersGuest() {
+	if a.OVNAnswersGuest() || mayHaveFormerSourceFilter(a) {
 		err = errors.Join(err, deleteChain(a.HostIfName+sourceFilterSuffix))
 	}
 	if a.SourceVM != "" {

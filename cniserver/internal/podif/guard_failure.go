@@ -4,6 +4,7 @@
 package podif
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/google/nftables/expr"
@@ -21,10 +22,14 @@ func (g *Guard) NoteFailure(a state.Attachment, err error) {
 	}
 }
 
-// Repair writes an attachment's rules again. Failure returns the result until the next Repair. The caller holds the
+// Repair repeats each step that calls NoteFailure. Failure returns the result until the next Repair. The caller holds the
 // attachment's lock.
 func (g *Guard) Repair(a state.Attachment) error {
 	err := withNetns(a, func(netns *Netns) error { return g.Ensure(a, netns) })
+	err = cmp.Or(err, g.joinSiblings(a))
+	if mayHaveFormerSourceFilter(a) {
+		err = cmp.Or(err, g.emptySourceFilter(a))
+	}
 	if err == nil || CheckOnNode(a) != nil { // a broken interface is a problem of its own
 		g.failures.Delete(a.Key())
 		return nil

@@ -28,9 +28,15 @@ func (g *Guard) FollowSharedAddresses(_ context.Context, a state.Attachment) err
 // JoinSiblings makes the addresses of an attachment that has just become live work through its siblings, and the reverse,
 // before the ADD returns. It logs a failure.
 func (g *Guard) JoinSiblings(a state.Attachment) {
+	if err := g.joinSiblings(a); err != nil {
+		g.NoteFailure(a, err)
+	}
+}
+
+func (g *Guard) joinSiblings(a state.Attachment) error {
 	siblings := g.attachments.Siblings(a)
 	if len(siblings) == 0 {
-		return
+		return nil
 	}
 	err := withNetns(a, func(netns *Netns) (err error) {
 		for _, nic := range append(siblings, a) {
@@ -42,8 +48,9 @@ func (g *Guard) JoinSiblings(a state.Attachment) {
 		return errors.Join(err, netns.Do(func(ns.NetNS) error { return loosenReversePathFilter(a.IfName) }))
 	})
 	if err != nil {
-		g.NoteFailure(a, fmt.Errorf("prepare the pod's interfaces for sharing their addresses: %w", err))
+		return fmt.Errorf("prepare the pod's interfaces for sharing their addresses: %w", err)
 	}
+	return nil
 }
 
 // leaveSiblings empties the steering rules of an attachment that is being removed. In newer kernels they would apply to

@@ -106,12 +106,20 @@ func adoptableARPRules(a state.Attachment) (rules [][]expr.Any) {
 
 // RemoveSourceFilter lifts the restriction of a guest for which the node no longer keeps a lease. It logs a failure.
 func (g *Guard) RemoveSourceFilter(a state.Attachment) {
-	g.sourceFilterMu.Lock()
-	defer g.sourceFilterMu.Unlock()
-	err := withNetns(a, func(netns *Netns) error { return installRules(a, netns, sourceFilterSuffix, nil) })
-	if err != nil {
+	if err := g.emptySourceFilter(a); err != nil {
 		g.NoteFailure(a, err)
 	}
+}
+
+func (g *Guard) emptySourceFilter(a state.Attachment) error {
+	g.sourceFilterMu.Lock()
+	defer g.sourceFilterMu.Unlock()
+	return withNetns(a, func(netns *Netns) error { return installRules(a, netns, sourceFilterSuffix, nil) })
+}
+
+// mayHaveFormerSourceFilter reports whether OVN may have answered a guest until it adopted an address.
+func mayHaveFormerSourceFilter(a state.Attachment) bool {
+	return a.Adoption != nil && a.AddressKind() == state.GuestDHCP
 }
 
 // UpdateSourceFilter restricts a guest that OVN answers to the address of its current lease. It logs a failure.
