@@ -34,7 +34,7 @@ func (a *Attachment) setAdopted(e podnet.Entry, addresses portaddr.List) {
 
 // addRejections adds the controller's rejections of claims, unless the node daemon has recorded such problems already.
 func (a *Attachment) addRejections(adoption *podnet.Adoption) {
-	if adoption == nil || slices.ContainsFunc(a.Problems, isRecordedRejection) {
+	if adoption == nil || isRecorded(a.Problems, podevent.AddressNotAdopted) {
 		return
 	}
 	// An open lease may be only the ADD's, of which a guest with a static address knows nothing.
@@ -42,10 +42,6 @@ func (a *Attachment) addRejections(adoption *podnet.Adoption) {
 	for _, r := range adoption.Rejected {
 		a.Problems = append(a.Problems, Problem{Reason: podevent.AddressNotAdopted, Message: r.Message, Advisory: works, origin: annotationEntry})
 	}
-}
-
-func isRecordedRejection(p Problem) bool {
-	return p.Reason == podevent.AddressNotAdopted && p.origin == annotationEntry
 }
 
 // reliesOnAdoption reports whether the address that the attachment needs in order to work is an adopted one.

@@ -57,7 +57,7 @@ func (a Attachment) present(problems []Problem, hasEntry bool) []Problem {
 		case p.origin == annotationEntry:
 		case p.origin == node && p.facts != "" && !p.isAbout(a.Network):
 			continue
-		case p.Reason == podevent.AddressNotAdopted && slices.ContainsFunc(problems, isRecordedRejection):
+		case p.origin == node && isRecorded(problems, p.Reason):
 			continue
 		case p.origin == recordingController && hasEntry:
 			continue // without an entry, it may say why the last ADD has failed
@@ -71,6 +71,11 @@ func (a Attachment) present(problems []Problem, hasEntry bool) []Problem {
 		out = append(out, p)
 	}
 	return out
+}
+
+// isRecorded reports whether the entry has a problem with this reason, which an Event would only repeat.
+func isRecorded(problems []Problem, reason string) bool {
+	return slices.ContainsFunc(problems, func(p Problem) bool { return p.Reason == reason && p.origin == annotationEntry })
 }
 
 // isOver reports whether the state of the lease shows that a problem has ended. No Event reports that end.

@@ -58,6 +58,7 @@ func TestWorks(t *testing.T) {
 		"advice is over":            {nil, leased, recordedAdvice, true, ""},
 		"advice still holds":        {nil, leased + recorded("port_problems", podevent.StaticRangeMismatch, true), recordedAdvice, true, "note:StaticRangeMismatch"},
 		"advice only in an Event":   {nil, leased, ofController(podevent.StaticRangeMismatch), true, "note:StaticRangeMismatch"},
+		"drops with their Event":    {nil, leased + recorded("node_problems", podevent.PortSecurityDropped, false), ofNode(podevent.PortSecurityDropped), false, "PortSecurityDropped"},
 		"link down":                 {nil, leased + recorded("node_problems", podevent.InterfaceBroken, false), nil, false, "InterfaceBroken"},
 		"lost, with other advice":   {nil, `"dhcp":{"state":"lost"}`, ofNode(podevent.DHCPRouteOmitted), false, "note:DHCPRouteOmitted DHCPLeaseLost"},
 		"guest after a failed ADD":  {guest, open, ofNode(podevent.FailedCreatePodSandBox), true, ""},
