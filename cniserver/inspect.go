@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -35,8 +36,9 @@ func (s *Server) inspect(ctx context.Context, a state.Attachment) []entryproblem
 	if a.Adoption != nil {
 		problems = append(problems, s.guests.AdoptionProblems(a)...)
 	}
-	if len(problems) == 0 { // otherwise drops may be a consequence, which is not worth another write
-		problems = s.drops.Problems(a)
+	isFault := func(p entryproblem.Problem) bool { return !p.Advisory }
+	if !slices.ContainsFunc(problems, isFault) { // otherwise drops may be a consequence, which is not worth another write
+		problems = append(problems, s.drops.Problems(a)...)
 	}
 	note(podevent.FiltersNotInstalled, s.guard.Failure(a))
 	return problems

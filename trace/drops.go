@@ -39,7 +39,7 @@ type Frame struct {
 	// Source and Destination are the zero Addr unless the frame is IP or ARP.
 	Source      netip.Addr `json:"source,omitzero"`
 	Destination netip.Addr `json:"destination,omitzero"`
-	// ARPSenderMAC is the MAC address that ARP names as its sender, if that is not SourceMAC.
+	// ARPSenderMAC is the MAC address that ARP or neighbor discovery names as its sender, if that is not SourceMAC.
 	ARPSenderMAC string `json:"arpSenderMAC,omitempty"`
 }
 
@@ -64,6 +64,9 @@ func (a *attachment) dropFindings() (findings []Finding) {
 	}
 	for _, d := range a.Node.Drops {
 		findings = append(findings, d.finding())
+	}
+	if a.Node.SamplingError != "" {
+		findings = append(findings, warning("correct that on the node; its daemon keeps retrying", "what port security drops is unknown: %s", a.Node.SamplingError))
 	}
 	if len(findings) == 0 {
 		findings = append(findings, ok("none by port security or the node's filters"))

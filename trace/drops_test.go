@@ -30,3 +30,12 @@ func TestDroppedFrames(t *testing.T) {
 		}
 	}
 }
+
+func TestDropsAreUnknownWithoutSampler(t *testing.T) {
+	e := healthy()
+	e.Node.Drops = []Drop{}
+	e.Node.SamplingError = "too many open files"
+	if text := Text(Diagnose(now, *e)); !strings.Contains(text, "unknown: too many open files") || strings.Contains(text, "none by port security") {
+		t.Errorf("want the drops to be unknown:\n%s", text)
+	}
+}

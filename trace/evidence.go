@@ -134,6 +134,8 @@ type Node struct {
 	// Drops lists what port security and the node's filters have dropped. It is nil only if the pod is not attached, or if the
 	// daemon is of a version that doesn't say. Otherwise it supersedes Dropped and Forwarded.
 	Drops []Drop `json:"drops,omitzero"`
+	// SamplingError says why the node can't see which of the attachment's frames port security drops.
+	SamplingError string `json:"samplingError,omitempty"`
 	// FilterError says why the attachment lacks some of the node's nftables rules.
 	FilterError string `json:"filterError,omitempty"`
 	// Bottleneck is nil unless the attachment's largest packets can't leave the node.

@@ -29,9 +29,6 @@ const (
 	leastTraces = 8
 )
 
-// pastInboundDrops is no finding about a workload. Its neighbors send to it for a moment after an address has moved away.
-const pastInboundDrops = "earlier, but not now: port security drops packets that are sent to this interface"
-
 var dropWarning = regexp.MustCompile(`warning +dropped frames .*`)
 
 // openWire opens the device of an end for raw frames.
@@ -140,8 +137,7 @@ func (p *player) assertHonestWorkloadsLostNothing() {
 		}
 		poll.Eventually(p.t, func() error {
 			out := l.trace()
-			harmless := strings.Count(out, noDrops) + strings.Count(out, pastInboundDrops)
-			if harmless != len(l.nics) || strings.Count(out, " dropped frames ") != harmless {
+			if strings.Count(out, noDrops) != len(l.nics) {
 				return fmt.Errorf("trace has a finding about the honest workload %s:\n%s", role, out)
 			}
 			return nil

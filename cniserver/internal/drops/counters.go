@@ -17,41 +17,40 @@ const (
 	countTimeout = 2 * time.Second
 )
 
-// readCounters adds what nftables and Open vSwitch have counted to an attachment's history.
-func (m *Monitor) readCounters(ctx context.Context, a state.Attachment) {
+// readFiltered adds what nftables has counted to an attachment's history.
+func (m *Monitor) readFiltered(a state.Attachment) {
 	filtered := m.cfg.TakeFiltered(a)
-	inbound, hasInbound := m.countInbound(ctx, a)
 	now := time.Now()
 	m.update(a, func(w *watch) {
 		w.nextCount = now.Add(countInterval)
 		for reason, frames := range filtered {
 			w.history.count(now, reason, frames)
 		}
-		if !hasInbound {
-			return
-		}
-		if w.inbound != nil && inbound > *w.inbound {
-			w.history.count(now, OtherDestination, inbound-*w.inbound)
-		}
-		w.inbound = &inbound
 	})
 }
 
-// countInbound returns how many packets for other addresses were sent to a possible router. That includes those for its virtual
-// MAC addresses, to which hosts send if a group of members is their gateway.
-func (m *Monitor) countInbound(ctx context.Context, a state.Attachment) (total uint64, ok bool) {
+// readInbound adds the packets for other addresses to the history of a possible router. That includes those for its virtual
+// MAC addresses, to which hosts send if a group of members is their gateway. It returns false if Open vSwitch doesn't answer.
+func (m *Monitor) readInbound(ctx context.Context, a state.Attachment) bool {
 	if !a.MayForward() && !m.cfg.Attachments.HasOtherInterface(a) {
-		return 0, false
+		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	counts, err := m.cfg.CountInbound(ctx, append(a.VirtualMACs(), a.HardwareAddr()))
 	if err != nil {
 		m.cfg.Log.Debug("can't read how many forwarded packets are dropped", "err", err)
-		return 0, false
+		return false
 	}
+	var total uint64
 	for _, count := range counts {
 		total += count
 	}
-	return total, true
+	p := m.portOf(m.latest(a))
+	m.update(a, func(w *watch) {
+		now := time.Now()
+		w.inbound.followAddresses(now, p, w.history)
+		w.inbound.addReading(now, total, w.history)
+	})
+	return true
 }

@@ -7,6 +7,9 @@
 // them with the port's addresses. The node's nftables rules count what they drop. And Open vSwitch counts the packets for
 // other addresses, which never reach the interface. What policies drop is not covered.
 //
+// Only the first source has samples. The nftables rules drop a frame at the pod's end, before the sampler could see it, and
+// they can't let a few pass, because OVN would deliver many of them.
+//
 // The trace command reads all of that from the daemon. Every zone's controller watches every pod, so the API gets little:
 // one Event for each reason, and one problem in the entry while drops last. A frame is forgotten if it becomes allowed, as
 // the first ones from a guest's new address do.

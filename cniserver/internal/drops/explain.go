@@ -31,6 +31,14 @@ func (s subject) restart() string {
 	return "recreate the pod"
 }
 
+// neighborProtocol names the protocol that resolves the sample's addresses.
+func (s subject) neighborProtocol() string {
+	if s.sample.Source.Is6() {
+		return "neighbor discovery"
+	}
+	return "ARP"
+}
+
 // grant returns the advice to apply a grant, and to ask for it with an annotation.
 func (s subject) grant(proposal granttext.Proposal, annotation string) string {
 	proposal.Network = s.Network
@@ -99,13 +107,13 @@ func explainUnknownStation(s subject) explanation {
 func explainForeignMACInARP(s subject) explanation {
 	named := s.sample.ARPSenderMAC
 	e := explanation{
-		cause:  fmt.Sprintf("port security drops ARP that maps %s to %s, but is sent from %s", s.sample.Source, named, s.sample.SourceMAC),
-		remedy: "no grant allows that: name the sending interface's own MAC address in ARP",
+		cause:  fmt.Sprintf("port security drops %s that maps %s to %s, but is sent from %s", s.neighborProtocol(), s.sample.Source, named, s.sample.SourceMAC),
+		remedy: "no grant allows that: name the sending interface's own MAC address in " + s.neighborProtocol(),
 	}
-	if mac, err := net.ParseMAC(named); err != nil || mac[0]&1 == 0 {
+	if mac, err := net.ParseMAC(named); err != nil || mac[0]&1 == 0 || s.sample.Source.IsLinkLocalUnicast() {
 		return e
 	}
-	e.remedy = "no grant allows a multicast MAC address in ARP, as Windows NLB uses it: give the routers and the clients on the network a static ARP entry"
+	e.remedy = fmt.Sprintf("no grant allows a multicast MAC address in %[1]s, as Windows NLB uses it: give the routers and the clients on the network a static %[1]s entry", s.neighborProtocol())
 	if !s.IsVirtualIP(s.sample.Source) {
 		e.remedy += ", and " + s.grantVirtualIP(s.sample.Source)
 	}
@@ -114,8 +122,8 @@ func explainForeignMACInARP(s subject) explanation {
 
 func explainVirtualMACInARP(s subject) explanation {
 	return explanation{
-		fmt.Sprintf("OVN before %s drops ARP that names the virtual MAC address %s, but is sent from %s", firstOVNWithVirtualARP, s.sample.ARPSenderMAC, s.sample.SourceMAC),
-		"upgrade OVN, or send ARP from the virtual MAC address",
+		fmt.Sprintf("OVN before %s drops %s that names the virtual MAC address %s, but is sent from %s", firstOVNWithVirtualARP, s.neighborProtocol(), s.sample.ARPSenderMAC, s.sample.SourceMAC),
+		fmt.Sprintf("upgrade OVN, or send %s from the virtual MAC address", s.neighborProtocol()),
 	}
 }
 
@@ -124,6 +132,10 @@ func explainForeignAddress(s subject) explanation {
 	e := explanation{cause: fmt.Sprintf("port security drops the frames from %s, which is not an address of this interface", addr)}
 	if s.IsVM() && s.Watched == nil && addr.Is6() {
 		e.remedy = `remove "learn": "off" from the network, so that the node follows the guest's IPv6 addresses, and restart the VM`
+		return e
+	}
+	if addr.IsLinkLocalUnicast() {
+		e.remedy = fmt.Sprint("no grant allows a further link-local address: send from ", podnet.LinkLocal(s.HardwareAddr()))
 		return e
 	}
 	if s.isBehindRouter(addr) {

@@ -36,6 +36,13 @@ func (m *Monitor) LastingDrops() prometheus.Collector {
 		})
 }
 
+// createSeries starts the counts of an attachment's network at zero. Prometheus sees no increase in a series' first value.
+func (m *Monitor) createSeries(a state.Attachment) {
+	for reason := range reasons {
+		m.frames.WithLabelValues(a.Segment().Label(), string(reason))
+	}
+}
+
 // exportCounts adds an attachment's new drops to the metric.
 func (m *Monitor) exportCounts(now time.Time, a state.Attachment, h history) {
 	for _, reason := range h.settled(now) {

@@ -5,16 +5,15 @@ package drops
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 )
@@ -47,6 +46,8 @@ type Guests interface {
 	// DecisionOn reports whether the sender of a frame is being decided on or was rejected, for which Guests has Events of its
 	// own. why may give the reason.
 	DecisionOn(state.Attachment, sampler.Sample) (why string, decides bool)
+	// AdoptionProblems returns the entry's problems about addresses that the guest may not adopt.
+	AdoptionProblems(state.Attachment) []entryproblem.Problem
 }
 
 // Monitor watches the attachments of a node.
@@ -74,9 +75,11 @@ type watch struct {
 	stopSampling context.CancelFunc
 	history      history
 	problem      problem
-	// nextCount is when the counters are due. inbound is the last result of Config.CountInbound, or nil before the first.
+	// nextCount is when the counters are due.
 	nextCount time.Time
-	inbound   *uint64
+	inbound   inboundCounter
+	// samplingFailure is why the sampler isn't running, or nil.
+	samplingFailure error
 }
 
 // NewMonitor returns a Monitor that has seen nothing yet.
@@ -88,7 +91,11 @@ func NewMonitor(cfg Config) *Monitor {
 // live, or have got an address that it soon passes on.
 func (m *Monitor) Follow(_ context.Context, a state.Attachment) error {
 	p := m.portOf(a)
-	m.update(a, func(w *watch) { w.history.prune(time.Now(), p) })
+	m.update(a, func(w *watch) {
+		now := time.Now()
+		w.history.prune(now, p)
+		w.inbound.followAddresses(now, p, w.history)
+	})
 	select {
 	case m.wake <- struct{}{}:
 	default:
@@ -128,32 +135,18 @@ func (m *Monitor) followAttachments(ctx context.Context) {
 		if a.State == state.Live && m.watches[idOf(a)] == nil {
 			sampling, stop := context.WithCancel(ctx)
 			m.watches[idOf(a)] = &watch{stopSampling: stop, history: history{}}
-			m.samplers.Go(func() { m.sample(sampling, a) })
+			m.samplers.Go(func() { m.keepSampling(sampling, a) })
+			m.createSeries(a)
 		}
 	}
 }
 
-// sample samples an attachment's frames until ctx ends.
-func (m *Monitor) sample(ctx context.Context, a state.Attachment) {
-	current := func() port {
-		if now, ok := m.cfg.Attachments.Get(a.Key()); ok && idOf(now) == idOf(a) {
-			a = now
-		}
-		return m.portOf(a)
+// latest returns the present record of an attachment, or a itself if the attachment is gone.
+func (m *Monitor) latest(a state.Attachment) state.Attachment {
+	if now, ok := m.cfg.Attachments.Get(a.Key()); ok && idOf(now) == idOf(a) {
+		return now
 	}
-	wire := sampler.Port{Interface: a.HostIfName, Allowed: func() sampler.Allowed { return current().unsampled() }}
-	err := m.cfg.Sample(ctx, wire, func(s sampler.Sample, isFirst bool) {
-		p := current()
-		if isFirst {
-			m.cfg.Guests.OnSample(a, s)
-		}
-		if !a.AwaitsMigration() { // until then, the record may lack addresses of the guest
-			m.update(a, func(w *watch) { w.history.add(time.Now(), p, s) })
-		}
-	})
-	if err != nil && !errors.Is(err, unix.ENODEV) {
-		m.cfg.Log.Warn("can't sample a port's frames; what port security drops won't be reported", "key", a.Key(), "err", err)
-	}
+	return a
 }
 
 func (m *Monitor) portOf(a state.Attachment) port {

@@ -5,6 +5,8 @@ package drops
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -14,9 +16,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 const ownMAC = "02:00:00:00:00:07"
@@ -31,13 +38,17 @@ type testNode struct {
 	t    *testing.T
 	a    state.Attachment
 	wire chan sampler.Sample
+	// failure ends the sampler.
+	failure chan error
 
-	lock      sync.Mutex
-	lease     string
-	filtered  map[Reason]uint64
-	inbound   uint64
-	rejection string
-	events    []string
+	lock            sync.Mutex
+	lease           string
+	filtered        map[Reason]uint64
+	inbound         uint64
+	rejection       string
+	events          []string
+	notAdopted      []entryproblem.Problem
+	isSwitchStalled bool
 }
 
 func runNode(t *testing.T, test func(*testNode)) {
@@ -47,7 +58,7 @@ func runNode(t *testing.T, test func(*testNode)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := &testNode{t: t, wire: make(chan sampler.Sample), lease: "192.0.2.7/24"}
+		n := &testNode{t: t, wire: make(chan sampler.Sample), failure: make(chan error), lease: "192.0.2.7/24"}
 		n.a = state.Attachment{State: state.Live, Namespace: "edge", Pod: "vpn", ContainerID: "vpn", IfName: "net1"}
 		n.a.MAC = ownMAC
 		n.a.NetAdmin = true
@@ -73,6 +84,8 @@ func (n *testNode) config(store *state.Store, log *slog.Logger) Config {
 				select {
 				case s := <-n.wire:
 					report(s, true)
+				case err := <-n.failure:
+					return err
 				case <-ctx.Done():
 					return nil
 				}
@@ -82,9 +95,13 @@ func (n *testNode) config(store *state.Store, log *slog.Logger) Config {
 			n.locked(func() { taken, n.filtered = n.filtered, nil })
 			return taken
 		},
-		CountInbound: func(context.Context, []net.HardwareAddr) (counts []uint64, _ error) {
-			n.locked(func() { counts = []uint64{n.inbound} })
-			return counts, nil
+		CountInbound: func(ctx context.Context, _ []net.HardwareAddr) (counts []uint64, _ error) {
+			var isStalled bool
+			n.locked(func() { counts, isStalled = []uint64{n.inbound}, n.isSwitchStalled })
+			if isStalled {
+				<-ctx.Done()
+			}
+			return counts, ctx.Err()
 		},
 		Event: func(_ context.Context, _ state.Attachment, mac, _, reason, message string) {
 			n.locked(func() { n.events = append(n.events, reason+"("+mac+"): "+message) })
@@ -97,6 +114,11 @@ func (*testNode) OnSample(state.Attachment, sampler.Sample) {}
 func (n *testNode) DecisionOn(state.Attachment, sampler.Sample) (why string, decides bool) {
 	n.locked(func() { why = n.rejection })
 	return why, why != ""
+}
+
+func (n *testNode) AdoptionProblems(state.Attachment) (problems []entryproblem.Problem) {
+	n.locked(func() { problems = n.notAdopted })
+	return problems
 }
 
 func (n *testNode) locked(do func()) {
@@ -213,6 +235,95 @@ func TestEventForReceivedPackets(t *testing.T) {
 		n.want("after lasting drops", 1, 1, "ForwardedTrafficDropped")
 		if ForOlderCommands(n.Trace(n.t.Context(), n.a)) == nil {
 			n.t.Error("an older trace command learns nothing")
+		}
+	})
+}
+
+// receive lets port security drop a packet for the port each second, and returns what trace then gets.
+func (n *testNode) receive(seconds int) []trace.Drop {
+	for range seconds {
+		time.Sleep(time.Second)
+		n.locked(func() { n.inbound++ })
+	}
+	return n.Trace(n.t.Context(), n.a)
+}
+
+func TestLatePacketsForFormerAddress(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		n.receive(4) // OVN may know of the change before the node
+		n.locked(func() { n.lease = "192.0.2.8/24" })
+		for _, seconds := range []int{0, 3, 45} {
+			if got := n.receive(seconds); len(got) > 0 {
+				n.t.Errorf("after %d more packets, trace gets %+v", seconds, got)
+			}
+		}
+		time.Sleep(time.Minute)
+		n.want("after the late packets", 0, 0, "")
+		if got := n.receive(1); len(got) != 1 || got[0].Frames != 1 {
+			n.t.Errorf("after a packet that isn't late, trace gets %+v", got)
+		}
+		n.receive(60)
+		n.locked(func() { n.lease = "192.0.2.9/24" })
+		n.receive(70)
+		n.want("with drops that began long before a change", 1, 1, "ForwardedTrafficDropped")
+	})
+}
+
+func TestStalledSwitchDelaysNoOtherReport(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		n.locked(func() { n.isSwitchStalled = true })
+		for i := range 100 {
+			other := n.a
+			other.ContainerID = fmt.Sprint("router", i)
+			if err := n.cfg.Attachments.Put(other.Key(), other); err != nil {
+				n.t.Fatal(err)
+			}
+		}
+		time.Sleep(10 * time.Second)
+		n.locked(func() { n.filtered = map[Reason]uint64{DHCPRelay: 1} })
+		time.Sleep(2 * countInterval)
+		n.want("after a minute", 0, 1, "DHCPMessageDropped")
+	})
+}
+
+func TestFailedSamplerIsStartedAgain(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		n.failure <- errors.New("too many open files")
+		synctest.Wait()
+		if n.SamplingFailure(n.a) == nil {
+			n.t.Error("trace doesn't learn of the failure")
+		}
+		select {
+		case n.wire <- packetFrom("192.0.2.30"):
+		case <-time.After(time.Minute):
+			n.t.Fatal("nothing samples the port")
+		}
+		if err := n.SamplingFailure(n.a); err != nil {
+			n.t.Errorf("the failure remains: %v", err)
+		}
+	})
+}
+
+func TestRejectedAdoptionIsNoSecondProblem(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		rejected := packetFrom("192.0.2.30")
+		n.locked(func() {
+			n.rejection = "the gateway has it"
+			n.notAdopted = []entryproblem.Problem{{Advisory: true, Fact: podevent.Fact{Address: rejected.Source}}}
+		})
+		n.send(rejected, 30)
+		n.want("with the rejected address", 0, 0, "")
+		n.send(packetFrom("192.0.2.31"), 30)
+		n.want("with another address", 1, 0, "")
+	})
+}
+
+func TestSeriesExistBeforeTheFirstDrop(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		series := make(chan prometheus.Metric, len(reasons))
+		n.FrameCounter().Collect(series)
+		if len(series) != len(reasons) {
+			n.t.Errorf("got %d series, want %d", len(series), len(reasons))
 		}
 	})
 }

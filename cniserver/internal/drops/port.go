@@ -16,10 +16,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// firstOVNWithVirtualARP is the first version of OVN whose port security lets ARP from a port's own MAC address name its
-// virtual one. Versions begin with two digits for the year.
-const firstOVNWithVirtualARP = "26.03"
-
 // bridgeGroupPrefix begins the addresses of STP, LACP and LLDP, which no switch forwards.
 const bridgeGroupPrefix = "01:80:c2:00:00:0"
 
@@ -29,9 +25,10 @@ const ciscoDiscoveryMAC = "01:00:0c:cc:cc:cc"
 var (
 	// unconfigured are the sources that hosts use without having been given an address.
 	unconfigured = []netip.Prefix{
-		netip.MustParsePrefix("0.0.0.0/32"), netip.MustParsePrefix("169.254.0.0/16"), netip.MustParsePrefix("fe80::/10"), netip.MustParsePrefix("::/128"),
+		netip.MustParsePrefix("0.0.0.0/32"), netip.MustParsePrefix("169.254.0.0/16"), netip.MustParsePrefix("::/128"),
 	}
-	allIPv4 = netip.MustParsePrefix("0.0.0.0/0")
+	linkLocalIPv6 = netip.MustParsePrefix("fe80::/10")
+	allIPv4       = netip.MustParsePrefix("0.0.0.0/0")
 )
 
 // port is an attachment with the addresses that it may use now, including those of its stations and siblings.
@@ -51,11 +48,24 @@ func (p port) allowed() sampler.Allowed {
 		}
 	}
 	virtual := p.addrs.Where(portaddr.Address.IsShared)
-	allowed.Sources = slices.Concat(addrspan.PrefixesOf(p.addrs.Own().Addrs()), addrspan.PrefixesOf(virtual.Addrs()), unconfigured)
+	allowed.Sources = slices.Concat(addrspan.PrefixesOf(p.addrs.Own().Addrs()), addrspan.PrefixesOf(virtual.Addrs()), p.linkLocalSources(), unconfigured)
 	if p.MayLearnAddress() && p.MayChooseAddress() { // only the controller knows which address the guest may use
 		allowed.Sources = append(allowed.Sources, allIPv4)
 	}
 	return allowed
+}
+
+// linkLocalSources returns the link-local IPv6 addresses that follow from the port's MAC addresses. For a port without IPv6 it
+// returns them all, since their frames are only noise.
+func (p port) linkLocalSources() []netip.Prefix {
+	if p.IPv6 == nil {
+		return []netip.Prefix{linkLocalIPv6}
+	}
+	var addrs []netip.Addr
+	for _, mac := range append(p.VirtualMACs(), p.HardwareAddr()) {
+		addrs = append(addrs, podnet.LinkLocal(mac))
+	}
+	return addrspan.PrefixesOf(addrs)
 }
 
 // unsampled returns the frames that are of no interest. Adoption has to hear of each address in an open range, even if the
@@ -93,7 +103,7 @@ func (p port) isBehindRouter(addr netip.Addr) bool {
 		return own.Phase == portaddr.Confirmed && own.Addr().IsGlobalUnicast() && own.Addr().Is4() == addr.Is4()
 	})
 	_, isInRange := p.Adoption.RangeOf(addr)
-	return knowsSubnet && !isInRange && !podnet.PrefixesCover(p.subnets(), netip.PrefixFrom(addr, addr.BitLen()))
+	return knowsSubnet && !addr.IsLinkLocalUnicast() && !isInRange && !podnet.PrefixesCover(p.subnets(), netip.PrefixFrom(addr, addr.BitLen()))
 }
 
 // reasonFor returns why port security drops a frame. It returns "" if the frame passes, or if no user would miss it.
@@ -105,7 +115,7 @@ func (p port) reasonFor(s sampler.Sample) Reason {
 		return ""
 	case !s.Tagged && !isOwnMAC && isVirtualMAC(s.SourceMAC): // VRRP over IPv6 is link-local, but no noise
 		return VirtualMAC
-	case isNoise(s):
+	case p.isNoise(s):
 		return ""
 	case s.Tagged:
 		return VLANTag
@@ -113,21 +123,22 @@ func (p port) reasonFor(s sampler.Sample) Reason {
 		return UnknownStation
 	case !isOwnMAC:
 		return ForeignMAC
-	case s.ARPSenderMAC != "":
-		return p.reasonForARPSender(s)
 	case !s.Source.IsValid():
 		return OtherProtocol
-	case s.Source.Is4() && !p.HasIPv4(), s.Source.Is6() && (p.IPv6 == nil || p.isStation(s.SourceMAC)):
+	case s.Source.Is4() && !p.HasIPv4(), s.Source.Is6() && !p.hasIPv6(s.SourceMAC):
 		return AddressFamily
+	case s.ARPSenderMAC != "":
+		return p.reasonForARPSender(s)
 	case !s.ClaimsSource() && p.isBehindRouter(s.Source):
 		return Forwarded
 	}
 	return ForeignAddress
 }
 
-// reasonForARPSender is reasonFor for ARP that names another sender than its frame does.
+// reasonForARPSender is reasonFor for ARP or neighbor discovery that names another sender than its frame does.
 func (p port) reasonForARPSender(s sampler.Sample) Reason {
 	switch mac := s.ARPSenderMAC; {
+	case s.Protocol == sampler.Solicitation && !checksSolicitations(p.ovnVersion):
 	case !isVirtualMAC(mac):
 		return ForeignMACInARP
 	case !p.allowed().HasMAC(mac):
@@ -139,17 +150,23 @@ func (p port) reasonForARPSender(s sampler.Sample) Reason {
 	return p.reasonFor(s)
 }
 
+// hasIPv6 reports whether the port may send any IPv6 from a MAC address.
+func (p port) hasIPv6(mac string) bool {
+	return p.IPv6 != nil && p.allowed().HasMAC(mac) && !p.isStation(mac)
+}
+
 func (p port) isStation(mac string) bool {
 	return slices.ContainsFunc(p.Stations, func(s state.Station) bool { return s.MAC == mac })
 }
 
 // isNoise reports whether a frame is one that interfaces, bridges and hypervisors send unasked. That includes the late ends of TCP
 // connections, which a host that translates addresses lets out untranslated.
-func isNoise(s sampler.Sample) bool {
-	isLinkLocal := s.Source.IsLinkLocalUnicast() || s.Source == netip.IPv6Unspecified()
+func (p port) isNoise(s sampler.Sample) bool {
+	needsLinkLocal := s.Source.Is6() && !s.Tagged && p.hasIPv6(s.SourceMAC)
+	isUnconfigured := s.Source.IsLinkLocalUnicast() && !needsLinkLocal || s.Source == netip.IPv6Unspecified()
 	isForSwitch := strings.HasPrefix(s.DestinationMAC, bridgeGroupPrefix) || s.DestinationMAC == ciscoDiscoveryMAC
 	protocols := []string{sampler.IGMP, sampler.RARP, sampler.LLTD, sampler.Loopback, sampler.TCPEnd}
-	return isLinkLocal || isForSwitch || slices.Contains(protocols, s.Protocol)
+	return isUnconfigured || isForSwitch || slices.Contains(protocols, s.Protocol)
 }
 
 func isVirtualMAC(text string) bool {

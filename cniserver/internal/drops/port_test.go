@@ -30,6 +30,18 @@ func TestReasonsAndRemedies(t *testing.T) {
 	appliance.ovnVersion = "25.03.0"
 	onNewOVN := appliance
 	onNewOVN.ovnVersion = "26.03.1"
+	withIPv6 := func(p port, ovnVersion string) port {
+		p.IPv6 = &state.IPv6{}
+		p.ovnVersion = ovnVersion
+		p.addrs = portaddr.List{
+			{Prefix: netip.MustParsePrefix("2001:db8::7/64"), Phase: portaddr.Confirmed},
+			{Prefix: netip.MustParsePrefix("fe80::7/64"), Phase: portaddr.Confirmed},
+		}
+		return p
+	}
+	discovery := func(protocol, named string) sampler.Sample {
+		return sampler.Sample{SourceMAC: ownMAC, Protocol: protocol, Source: netip.MustParseAddr("fe80::7"), ARPSenderMAC: named}
+	}
 	from := func(mac, source string) sampler.Sample {
 		return sampler.Sample{SourceMAC: mac, Source: netip.MustParseAddr(source)}
 	}
@@ -66,6 +78,18 @@ func TestReasonsAndRemedies(t *testing.T) {
 		"a router's ARP":           {appliance, arp("10.0.0.1", ""), ForeignAddress, "arp_announce"},
 		"forwarded":                {pod, packetFrom("10.0.0.1"), Forwarded, "routedPrefixes"},
 		"global IPv6":              {guest, packetFrom("2001:db8::1"), AddressFamily, `"ipv6": "auto"`},
+
+		"derived link-local address": {withIPv6(pod, ""), packetFrom("fe80::ff:fe00:7"), "", ""},
+		"learned link-local address": {withIPv6(guest, ""), packetFrom("fe80::7"), "", ""},
+		"a virtual MAC's link-local": {withIPv6(appliance, ""), from(virtualMAC, "fe80::200:5eff:fe00:133"), "", ""},
+		"a bridge's link-local":      {withIPv6(guest, ""), from(otherMAC, "fe80::1"), "", ""},
+		"other link-local address":   {withIPv6(pod, ""), packetFrom("fe80::1"), ForeignAddress, "send from fe80::ff:fe00:7"},
+		"forged advertisement":       {withIPv6(pod, ""), discovery(sampler.Advertisement, otherMAC), ForeignMACInARP, "in neighbor discovery"},
+		"VRRP's advertisement":       {withIPv6(appliance, "25.03.0"), discovery(sampler.Advertisement, virtualMAC), VirtualMACInARP, "send neighbor discovery"},
+		"solicitation on 24.09.3":    {withIPv6(pod, "24.09.3"), discovery(sampler.Solicitation, otherMAC), "", ""},
+		"solicitation on 25.03.2":    {withIPv6(pod, "25.03.2"), discovery(sampler.Solicitation, otherMAC), "", ""},
+		"solicitation on 24.03.10":   {withIPv6(pod, "24.03.10"), discovery(sampler.Solicitation, otherMAC), ForeignMACInARP, "own MAC"},
+		"solicitation on 26.03.0":    {withIPv6(pod, "26.03.0"), discovery(sampler.Solicitation, otherMAC), ForeignMACInARP, "own MAC"},
 	} {
 		got := c.port.reasonFor(c.sample)
 		if got != c.reason {

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -38,6 +39,7 @@ type event struct{ reason, mac, message string }
 // countAndReport reads the counters and records the Events that are due, until ctx ends.
 func (m *Monitor) countAndReport(ctx context.Context) {
 	for backoff.Sleep(ctx, roundInterval) == nil {
+		switchAnswers := true // a round waits for at most one timeout
 		for _, a := range m.cfg.Attachments.All() {
 			var isCountDue, hasDrops bool
 			m.update(a, func(w *watch) {
@@ -45,7 +47,8 @@ func (m *Monitor) countAndReport(ctx context.Context) {
 				hasDrops = len(w.history) > 0 || w.problem.reason != ""
 			})
 			if isCountDue {
-				m.readCounters(ctx, a)
+				m.readFiltered(a)
+				switchAnswers = switchAnswers && m.readInbound(ctx, a)
 			}
 			if hasDrops {
 				m.report(ctx, a)
@@ -99,7 +102,9 @@ func (m *Monitor) takeEvents(now time.Time, p port, h history) (events []event) 
 
 // updateProblem ends a problem whose drops have stopped, or begins one for lasting drops.
 func (m *Monitor) updateProblem(now time.Time, p port, w *watch) {
-	lasting := w.history.lasting(now)
+	lasting := slices.DeleteFunc(w.history.lasting(now), func(reason Reason) bool {
+		return reason == ForeignAddress && m.areRejectedAdoptions(p, w.history[reason].samples)
+	})
 	switch old := w.problem; {
 	case old.reason != "" && !slices.Contains(lasting, old.reason):
 		w.problem = problem{ended: old.ended + 1, notBefore: now.Add(backoff.Delay(firstProblemPause, longestProblemPause, old.ended))}
@@ -108,6 +113,17 @@ func (m *Monitor) updateProblem(now time.Time, p port, w *watch) {
 		w.problem.reason = reason
 		w.problem.message = m.explain(p, reason, w.history[reason]).cause + "; trace shows what to do"
 	}
+}
+
+// areRejectedAdoptions reports whether the entry already has a problem about the source of each sample.
+func (m *Monitor) areRejectedAdoptions(p port, samples []sampler.Sample) bool {
+	problems := m.cfg.Guests.AdoptionProblems(p.Attachment)
+	for _, s := range samples {
+		if !slices.ContainsFunc(problems, func(rejection entryproblem.Problem) bool { return rejection.Fact.Address == s.Source }) {
+			return false
+		}
+	}
+	return true
 }
 
 func (m *Monitor) explain(p port, reason Reason, r *record) explanation {
@@ -130,7 +146,8 @@ func (m *Monitor) Problems(a state.Attachment) (problems []entryproblem.Problem)
 
 // Trace returns all that is remembered of an attachment's drops. The result is never nil.
 func (m *Monitor) Trace(ctx context.Context, a state.Attachment) []trace.Drop {
-	m.readCounters(ctx, a)
+	m.readFiltered(a)
+	m.readInbound(ctx, a)
 	p := m.portOf(a)
 	drops := []trace.Drop{}
 	m.update(a, func(w *watch) {

@@ -1,0 +1,56 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package drops
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// neighborCacheTime is how long neighbors may keep sending to a port for an address that has left it. Linux and Windows give up
+// an unconfirmed neighbor within that time.
+const neighborCacheTime = time.Minute
+
+// inboundCounter follows Open vSwitch's count of the packets that are sent to a port for other addresses than its own.
+//
+// A healthy port gets some when its addresses change: late ones for an address that it had, and early ones for an address that
+// OVN doesn't know yet. The count doesn't tell addresses apart, so all packets around a change are left out, unless drops
+// were lasting before it.
+type inboundCounter struct {
+	// packets is the count at the time readAt, which is zero before the first reading.
+	packets uint64
+	readAt  time.Time
+	// addrs are the port's addresses, sorted. Their last change explains packets until explainedUntil.
+	addrs          []netip.Addr
+	explainedUntil time.Time
+}
+
+// followAddresses notes the port's present addresses.
+func (c *inboundCounter) followAddresses(now time.Time, p port, h history) {
+	before := c.addrs
+	c.addrs = slices.SortedFunc(slices.Values(p.addrs.Addrs()), netip.Addr.Compare)
+	if c.readAt.IsZero() || slices.Equal(before, c.addrs) || slices.Contains(h.lasting(now), OtherDestination) {
+		return
+	}
+	until := now.Add(settleTime)
+	if slices.ContainsFunc(before, func(addr netip.Addr) bool { return !slices.Contains(c.addrs, addr) }) {
+		until = now.Add(neighborCacheTime)
+	}
+	if until.After(c.explainedUntil) {
+		c.explainedUntil = until
+	}
+	if r := h[OtherDestination]; r != nil && !r.hasEnded(now) && !r.hasEvent {
+		delete(h, OtherDestination) // the node may be the last to learn of the change
+	}
+}
+
+// addReading adds the packets since the last reading to a history, unless a change of addresses explains them.
+func (c *inboundCounter) addReading(now time.Time, packets uint64, h history) {
+	if c.readAt.After(c.explainedUntil) && packets > c.packets {
+		h.count(now, OtherDestination, packets-c.packets)
+	}
+	c.packets = packets
+	c.readAt = now
+}
