@@ -23,6 +23,12 @@ type subject struct {
 // An explanation says why frames are dropped, and what makes the traffic pass.
 type explanation struct{ cause, remedy string }
 
+// turnLearningOn is the advice against learn: off, which may come from the network or from the daemons' flag.
+const turnLearningOn = `set "learn": "auto" in the network`
+
+// isUnwatchedGuest reports whether learn: off keeps the node from following a guest's addresses.
+func (s subject) isUnwatchedGuest() bool { return s.IsVM() && s.Watched == nil }
+
 // restart says how a change of a grant, an annotation or the NAD takes effect.
 func (s subject) restart() string {
 	if s.IsVM() {
@@ -130,24 +136,38 @@ func explainVirtualMACInARP(s subject) explanation {
 func explainForeignAddress(s subject) explanation {
 	addr := s.sample.Source
 	e := explanation{cause: fmt.Sprintf("port security drops the frames from %s, which is not an address of this interface", addr)}
-	if s.IsVM() && s.Watched == nil && addr.Is6() {
-		e.remedy = `remove "learn": "off" from the network, so that the node follows the guest's IPv6 addresses, and restart the VM`
-		return e
-	}
 	if addr.IsLinkLocalUnicast() {
 		e.remedy = fmt.Sprint("no grant allows a further link-local address: send from ", podnet.LinkLocal(s.HardwareAddr()))
 		return e
 	}
 	if s.isBehindRouter(addr) {
-		e.remedy = "use an address of this network; if the address belongs to another interface of a Linux host, set net.ipv4.conf.all.arp_announce=2 and arp_ignore=1 there"
+		e.remedy = s.remedyForOffLinkClaim(addr)
 		return e
 	}
 	e.remedy = "if the address is free and outside the DHCP pool, " + s.grantVirtualIP(addr)
 	if s.IsVM() && s.LeasesIPv4() && addr.Is4() {
-		e.remedy = "if the guest has leased the address, restart its DHCP client; " + e.remedy
+		action := "restart its DHCP client"
+		if s.isUnwatchedGuest() {
+			action = turnLearningOn + ", and restart the VM"
+		}
+		e.remedy = fmt.Sprintf("if the guest has leased the address, %s; %s", action, e.remedy)
 	}
 	e.remedy += s.adoptionAdvice(addr)
 	return e
+}
+
+// remedyForOffLinkClaim is for ARP or neighbor discovery from an address of another subnet. The packets from such an address
+// need a routed prefix, which still doesn't allow the claim.
+func (s subject) remedyForOffLinkClaim(addr netip.Addr) string {
+	stopClaiming := "on Linux, set net.ipv4.conf.all.arp_announce=2 and arp_ignore=1"
+	if addr.Is6() {
+		stopClaiming = "let the neighbors route it through this interface's own address"
+	}
+	if podnet.PrefixesCover(s.allowed().Routed, netip.PrefixFrom(addr, addr.BitLen())) {
+		return fmt.Sprintf("a routed prefix allows no %s for the address: %s", s.neighborProtocol(), stopClaiming)
+	}
+	routing := selection.RoutingAdvice(s.Network, s.Namespace, addr, s.addrs.Own().Prefixes())
+	return fmt.Sprintf("use an address of this network; if the address is another interface's: %s; if its packets must leave here, then %s", stopClaiming, routing)
 }
 
 // adoptionAdvice returns a last clause with the grant that lets a guest adopt an address, or "" if none would.
@@ -167,6 +187,9 @@ func explainAddressFamily(s subject) explanation {
 	family, setting := "IPv4", `remove "ipv4": "off" from`
 	if s.sample.Source.Is6() {
 		family, setting = "IPv6", fmt.Sprintf(`set "ipv6": %q in`, podnet.IPv6Auto)
+	}
+	if s.sample.Source.Is6() && s.isUnwatchedGuest() { // it gets no IPv6 even on a network that has it
+		setting = turnLearningOn + ", " + setting
 	}
 	if s.isStation(s.sample.SourceMAC) {
 		return explanation{"port security drops the IPv6 packets of stations", "no setting allows them: use IPv4"}

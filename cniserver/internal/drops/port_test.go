@@ -21,6 +21,8 @@ func TestReasonsAndRemedies(t *testing.T) {
 	guest := pod
 	guest.VM = "vm"
 	guest.Watched = &state.GuestPort{}
+	learnOff := guest
+	learnOff.Watched = nil
 	chooser := guest
 	chooser.Watched = &state.GuestPort{}
 	chooser.Watched.State.Chooses = true
@@ -76,6 +78,9 @@ func TestReasonsAndRemedies(t *testing.T) {
 		"static station":           {appliance, from(otherMAC, "192.0.2.30"), UnknownStation, "by DHCP"},
 		"a router as neighbor":     {appliance, packetFrom("192.0.2.30"), ForeignAddress, "virtual-ips"},
 		"a router's ARP":           {appliance, arp("10.0.0.1", ""), ForeignAddress, "arp_announce"},
+		"ARP without a prefix":     {pod, arp("10.0.0.1", ""), ForeignAddress, "routedPrefixes"},
+		"learn: off":               {learnOff, packetFrom("192.0.2.30"), ForeignAddress, `"learn": "auto"`},
+		"IPv6 with learn: off":     {learnOff, packetFrom("2001:db8::1"), AddressFamily, `"learn": "auto"`},
 		"forwarded":                {pod, packetFrom("10.0.0.1"), Forwarded, "routedPrefixes"},
 		"global IPv6":              {guest, packetFrom("2001:db8::1"), AddressFamily, `"ipv6": "auto"`},
 
