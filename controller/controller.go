@@ -243,6 +243,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	g.Go(func() error { return c.loop.prepare(ctx) })
 	g.Go(func() error { return c.loop.learning.tasks.run(ctx) })
 	g.Go(func() error { return c.loop.watchAdoptions(ctx) })
+	g.Go(func() error { return c.loop.runLeaseStore(ctx) })
 	g.Go(func() error { return c.serveQuestions(ctx) })
 	if c.sb != nil {
 		g.Go(func() error {

@@ -48,6 +48,7 @@ type loop struct {
 	changed      map[object.Ref]bool                      // policies and QoS that have changed in this round
 	learning     learning
 	adopting     adopting
+	publishing   publishing
 	flood        floodRepairs
 	checkedPorts []rowgroup.Key    // ports whose problems may have changed in this round
 	outages      map[string]string // why networks are cut off from the site
@@ -58,6 +59,7 @@ type loop struct {
 func newLoop(cfg Config, p *pending) *loop {
 	m := newLoopMetrics()
 	ranges, _ := staticrange.ParseFlag(cfg.StaticRanges) // New has checked them
+	publishing := newPublishing(cfg)
 	state := derive.New(derive.Options{
 		PluginType:          cfg.PluginType,
 		Zone:                cfg.Zone,
@@ -65,6 +67,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		AnnotationKey:       cfg.AnnotationKey,
 		NoSouthbound:        cfg.SB == "",
 		PreviousAddresses:   cfg.AnnotatePod != nil,
+		PublishLeases:       publishing.store != nil,
 		ACLLoggingRateLimit: cfg.ACLLoggingRateLimit,
 		StaticRanges:        ranges,
 	})
@@ -91,6 +94,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		changed:    map[object.Ref]bool{},
 		learning:   newLearning(cfg.AnnotatePod),
 		adopting:   newAdopting(),
+		publishing: publishing,
 		granting:   newGranting(cfg.Source),
 		flood:      newFloodRepairs(),
 		outages:    map[string]string{},
@@ -104,6 +108,7 @@ func (l *loop) prepare(ctx context.Context) error {
 		return ctx.Err()
 	case <-l.pending.synced:
 	}
+	l.awaitPublishingZones(ctx)
 	l.state.BeginRound(time.Now())
 	parts := inParts(l.pending.takeObjects())
 	for i := range parts {
@@ -160,6 +165,9 @@ func (l *loop) run(ctx context.Context, db Database) error {
 		l.inStep.Store(true)
 		if l.state.HasDue() {
 			continue
+		}
+		if l.zone.err() == nil {
+			l.publishing.setDerived()
 		}
 		select {
 		case <-ctx.Done():

@@ -93,6 +93,7 @@ func (b *bench) start() {
 	go l.prepare(ctx)
 	go l.learning.tasks.run(ctx)
 	go l.watchAdoptions(ctx)
+	go l.runLeaseStore(ctx)
 	go func() {
 		defer close(done)
 		if err := l.run(ctx, b.db); ctx.Err() == nil {

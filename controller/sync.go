@@ -145,6 +145,8 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired derive.Outcome) (s step
 		return s, false
 	}
 	l.setEdit(k, previousAddressEdit, l.previousAddressEdit(k, s.outcome.Previous))
+	l.readLease(k, s.outcome.ReadLease)
+	l.publishLease(k, s.outcome.Publish)
 	l.adopt(k, s.outcome.Adoption)
 	l.setProblems(k, k.String(), slices.Concat(s.outcome.Problems, l.bindingProblems(time.Now(), k, s.outcome.Rows)))
 	if k.Kind == rowgroup.KindNetwork {

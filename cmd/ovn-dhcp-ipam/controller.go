@@ -51,7 +51,7 @@ func runController(ctx context.Context, args []string) error {
 	election.Labels = installation.ElectionLabels(flags.annotationKey)
 	flags.completeController(cfg, from, metrics, log)
 	if source, ok := cfg.Source.(*kube.Source); ok {
-		source.WithAdoptionsIn(election.Namespace).WithRelayIn(election.Namespace).WithGrants()
+		source.WithAdoptionsIn(election.Namespace).WithRelayIn(election.Namespace).WithStoredLeasesIn(election.Namespace).WithGrants()
 		if withNetworks {
 			source.WithClusterNetworks()
 		}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/pager"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -102,7 +103,7 @@ func (c *Cluster) recordKey(ctx context.Context, settings *corev1.ConfigMap, key
 
 // keyInUse returns the key of the daemons that have run before; podnet.OwnAnnotation if none has.
 func (c *Cluster) keyInUse(ctx context.Context) (podnet.AnnotationKey, error) {
-	leases, err := c.typed.CoordinationV1().Leases(c.namespace).List(ctx, metav1.ListOptions{LabelSelector: "!" + adopted.Key})
+	leases, err := c.typed.CoordinationV1().Leases(c.namespace).List(ctx, metav1.ListOptions{LabelSelector: "!" + adopted.Key + ",!" + storedlease.Key})
 	if err != nil {
 		return "", fmt.Errorf("list Leases: %w", err)
 	}

@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"sigs.k8s.io/yaml"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -150,8 +151,9 @@ func (c zonedCluster) patch(object *unstructured.Unstructured, change any, subre
 	must(c.t, err)
 }
 
+// list returns the objects of a kind, except the Leases that are about stored leases.
 func (c zonedCluster) list(kind string) (objects []*unstructured.Unstructured) {
-	list, err := c.resource(kind).List(c.t.Context(), metav1.ListOptions{})
+	list, err := c.resource(kind).List(c.t.Context(), metav1.ListOptions{LabelSelector: "!" + storedlease.Key})
 	must(c.t, err)
 	for _, object := range list.Items {
 		objects = append(objects, &object)

@@ -14,7 +14,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -128,17 +130,36 @@ func (w *world) waitForSinglePort(v *vm) {
 // controller.
 func (w *world) stopVMAndServerWithoutController(v *vm, g *lab.Guest) {
 	w.t.Helper()
-	for node := range w.Lab.Nodes {
-		w.eventually(func() string {
-			if rows := w.nbctlOn(node, "list", "DHCP_Options"); !strings.Contains(rows, v.addr.String()) {
-				return "no stored lease in " + rows
-			}
-			return ""
-		})
-	}
+	w.waitForStoredLease(v)
 	w.must(w.StopController(0, syscall.SIGKILL))
 	w.must(g.Stop(w.t.Context()))
 	worldNode{w, v.node}.deleteLauncher(v, corev1.PodSucceeded)
 	w.must(w.Lab.DHCP.Stop())
 	w.must(w.StartController())
+}
+
+// waitForStoredLease waits until a machine's zone has stored its lease. With a zone on each node, the lease must also be
+// published, and no other zone may have a row for it.
+func (w *world) waitForStoredLease(v *vm) {
+	w.t.Helper()
+	for node := range w.Lab.Nodes {
+		want := node == v.node || !w.hasZonePerNode()
+		w.eventually(func() string {
+			if rows := w.nbctlOn(node, "list", "DHCP_Options"); strings.Contains(rows, v.addr.String()) != want {
+				return fmt.Sprintf("the zone of node %d has these rows, want a stored lease: %v\n%s", node, want, rows)
+			}
+			return ""
+		})
+	}
+	if !w.hasZonePerNode() {
+		return
+	}
+	w.eventually(func() string {
+		leases, err := w.controlPlane.Client.CoordinationV1().Leases(site.Namespace).List(w.t.Context(), metav1.ListOptions{LabelSelector: storedlease.Key})
+		w.must(err)
+		if !strings.Contains(leases.String(), v.addr.String()) {
+			return "no published lease in " + leases.String()
+		}
+		return ""
+	})
 }

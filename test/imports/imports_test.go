@@ -35,9 +35,9 @@ var utilities = []string{"internal/addrspan", "internal/backoff", "internal/name
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.
 var allowed = map[string][]string{
-	"controller":                    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
+	"controller":                    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/adopted", "internal/storedlease"},
 	"controller/internal/ownership": {"controller/internal/derive", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
-	"controller/internal/derive":    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/nadconfig", "internal/config/podnic", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted"},
+	"controller/internal/derive":    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/nadconfig", "internal/config/podnic", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted", "internal/storedlease"},
 	"controller/internal/problem":   {"controller/internal/object", "controller/internal/collections"},
 	"controller/internal/rowgroup":  {"controller/internal/object", "controller/policy", "podnet"},
 	"controller/internal/fixture":   {"controller/internal/object", "sbdb"},
@@ -89,6 +89,7 @@ var allowed = map[string][]string{
 	"sbdb":                             {"models/sb", "internal/ovsdb"},
 	"internal/annotation/entryproblem": {"internal/annotation/entry"},
 	"cmd/internal/referencegen":        {"internal/podevent/catalog", "cniserver/wire"},
+	"internal/storedlease":             {"podnet"},
 	"internal/adopted":                 {},
 	"internal/backoff":                 {},
 	"internal/net":                     {},
@@ -108,7 +109,7 @@ var allowed = map[string][]string{
 	"internal/parse":                   {},
 	"internal/annotation":              {"podnet"},
 	"informersource":                   {"api/v1alpha1", "controller", "internal/source/kube"},
-	"internal/source/kube":             {"api/v1alpha1", "internal/packed", "internal/config/selection", "podnet", "internal/adopted"},
+	"internal/source/kube":             {"api/v1alpha1", "internal/packed", "internal/config/selection", "podnet", "internal/adopted", "internal/storedlease"},
 	"trace":                            {"internal/config/cudn", "internal/config/nadconfig", "podnet", "internal/annotation/leaseend", "internal/config/selection", "internal/adopted"},
 	"status":                           {"podnet", "internal/annotation/leaseend", "internal/config/podnic", "internal/adopted"},
 	"models/generate":                  {"internal/nbschema"},
@@ -117,7 +118,7 @@ var allowed = map[string][]string{
 	"cmd/internal":                     {},
 	"deploy/valuesdoc":                 {},
 	"deploy/crds":                      {},
-	"internal/installation":            {"podnet", "deploy/crds", "internal/adopted"},
+	"internal/installation":            {"podnet", "deploy/crds", "internal/adopted", "internal/storedlease"},
 	"cmd/internal/preflight":           {"internal/config/nadconfig", "podnet", "internal/installation"},
 	"cmd/internal/netcheck":            {"podnet", "trace"},
 	"cmd/internal/cli":                 {"api/v1", "api/v1alpha1", "internal/config/granttext", "internal/config/staticrange", "cniserver/wire", "internal/config/cudn", "cmd/internal/netcheck", "internal/installation", "internal/source/kube", "internal/config/nadconfig", "internal/source/directory", "internal/ovsdb", "internal/config/podnic", "cmd/internal/preflight", "podnet", "status", "trace", "internal/adopted"},

@@ -28,6 +28,9 @@ type sourceObjects struct {
 	nodes      *factMap[string, *node]
 	namespaces *factMap[string, map[string]string] // labels, by name
 
+	// publishingZones has the zones that publish the stored leases of their VMs.
+	publishingZones *factMap[string, bool]
+
 	podsByVM, podsByNode index[string] // without the packed pods
 	allNodes, liveNodes  index[string] // node names, all under the key ""
 }
@@ -45,6 +48,8 @@ func newSourceObjects(d *graph, o Options) *sourceObjects {
 		podsByNode: facts.NewIndex[string](d),
 		allNodes:   facts.NewIndex[string](d),
 		liveNodes:  facts.NewIndex[string](d),
+
+		publishingZones: facts.NewMap[string, bool](d, equal),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -21,6 +22,10 @@ type Outcome struct {
 	// Previous is the pod's previous address, which must be written into its annotation before the port is created. It
 	// is nil if there is nothing to write.
 	Previous *PreviousAddress
+	// ReadLease is the read that the caller has to start before the port can be created; nil for none.
+	ReadLease *LeaseRead
+	// Publish is what other zones should read about a stored lease. nil leaves the published record as it is.
+	Publish *storedlease.Record
 	// Edit is to be made in the pod's annotation once the port's row is written; nil for none.
 	Edit EntryEdit
 	// Record updates the backup copy of the port's row in the pod's annotation. Unlike Edit, it is also applied if the

@@ -140,8 +140,9 @@ func (pp *podPorts) admitToNetwork(k rowgroup.Key, p *pod, e annotationEntry, st
 		}
 		e.ClientID = "" // the guest chose this identifier, and needs its port to try another one
 	}
-	if previous := pp.previous.addressToRequest(k, p, e, network); previous != nil {
-		return admittedPort{}, Outcome{Keep: true, Problems: problems, Previous: previous}, false
+	if wait := pp.previous.waitForAddress(k, p, e, network); wait != nil {
+		wait.Problems = problems
+		return admittedPort{}, *wait, false
 	}
 	port = admittedPort{key: k, pod: p, entry: e, network: network, layout: layout}
 	port.addrs, port.virtual = allowed.Own().Addrs(), allowed.Where(portaddr.Address.IsShared).Addrs()

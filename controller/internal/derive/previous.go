@@ -126,9 +126,9 @@ type PreviousAddress struct {
 	Lease *podnet.StoredLease
 }
 
-// addressToRequest returns the previous address or stored lease that a new port's node should request from the DHCP
-// server. It returns nil if the port has or had an address, or if none is remembered.
-func (pa *previousAddresses) addressToRequest(k rowgroup.Key, p *pod, e annotationEntry, network string) *PreviousAddress {
+// waitForAddress returns the outcome of a new port that has to wait, because its node should request a previous address or
+// stored lease from the DHCP server. It returns nil if the port has or had an address, or if none is remembered.
+func (pa *previousAddresses) waitForAddress(k rowgroup.Key, p *pod, e annotationEntry, network string) *Outcome {
 	if !pa.enabled || p.launcher.Awaited() || e.State != "" || len(e.addrs) > 0 || e.Stored != nil || !e.leasesIPv4() {
 		return nil
 	}
@@ -136,13 +136,17 @@ func (pa *previousAddresses) addressToRequest(k rowgroup.Key, p *pod, e annotati
 	// A node may have got the address meanwhile. The client would decline it, and then ask for it again.
 	isUsable := func(a netip.Addr) bool { return pa.networks.layoutOfPort(k).checkAddress(a) == nil }
 	if p.vm != "" && !pa.written.Get(k) {
-		if lease := pa.leases.storedLease(rowgroup.Lease(network, k.Namespace(), e.mac)); lease != nil && isUsable(lease.Addr.Addr()) {
-			return &PreviousAddress{Client: c, Addr: lease.Addr.Addr(), Lease: lease}
+		lease, wait := pa.leases.leaseToStartOn(k, rowgroup.Lease(network, k.Namespace(), e.mac))
+		if wait != nil {
+			return wait
+		}
+		if lease != nil && isUsable(lease.Addr.Addr()) {
+			return &Outcome{Keep: true, Previous: &PreviousAddress{Client: c, Addr: lease.Addr.Addr(), Lease: lease}}
 		}
 	}
 	// An address from an old row may be an adopted one, which no DHCP server has leased.
 	if a := pa.Get(c); a.IsValid() && isUsable(a) && !pa.arbiter.isListedByOtherNIC(c.mac, c.network, a) && !pa.ranges.isOpen(network, a) {
-		return &PreviousAddress{Client: c, Addr: a}
+		return &Outcome{Keep: true, Previous: &PreviousAddress{Client: c, Addr: a}}
 	}
 	return nil
 }

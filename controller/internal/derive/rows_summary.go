@@ -42,7 +42,7 @@ type rowSummary struct {
 	// networkSettings is read through the method settings. It is a handle, because the summary of every port would
 	// otherwise carry a large unused struct.
 	networkSettings unique.Handle[networkSettings]
-	// leaseJSON is the leaseRecord of a stored lease, as JSON.
+	// leaseJSON is the leaseRow of a stored lease, as JSON.
 	leaseJSON string
 	// replySlots is the size of a network's pool for policy.ReplyGuard.
 	replySlots int

@@ -25,6 +25,8 @@ type Options struct {
 	NoSouthbound bool
 	// PreviousAddresses means that the caller writes Outcome.Previous and Outcome.Adoption into annotations.
 	PreviousAddresses bool
+	// PublishLeases means that the caller acts on Outcome.Publish and Outcome.ReadLease.
+	PublishLeases bool
 	// ACLLoggingRateLimit is as in controller.Config.
 	ACLLoggingRateLimit int
 	// StaticRanges are the items in the installation's settings.
@@ -95,7 +97,7 @@ func New(o Options) *State {
 	st.learner = newLearner(st, o)
 	st.adoptions = newAdoptions(st, o.PreviousAddresses)
 	st.migrations = newMigrations(st)
-	st.leases = newStoredLeases(st, o.PreviousAddresses)
+	st.leases = newStoredLeases(st, o)
 	st.previous = newPreviousAddresses(st, o.PreviousAddresses)
 	st.answers = newDHCPAnswers(st)
 	st.records = newPortRecords(st)

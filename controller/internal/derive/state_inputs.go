@@ -77,6 +77,7 @@ func (st *State) storePod(name string, p *pod) {
 		st.indexPod(name, old, -1)
 	}
 	st.previous.rememberRemovedAddresses(old, p)
+	st.leases.forgetReads(old, p)
 }
 
 // indexPod adds a pod to the indexes if n is 1, and removes it if n is -1.

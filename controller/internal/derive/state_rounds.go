@@ -184,7 +184,7 @@ func (st *State) desiredRows(k rowgroup.Key) (out Outcome) {
 // needsNoMoreRows reports whether the port, network or policy with key k has no rows and will get none, so that its
 // derivation can end. Having no rows is not enough: a QoS that selects no address yet, for example, may get some later.
 func (st *State) needsNoMoreRows(k rowgroup.Key, now Outcome) bool {
-	if st.rows.Peek(k).present || now.Keep || !now.Rows.Empty() {
+	if st.rows.Peek(k).present || now.Keep || !now.Rows.Empty() || now.Publish != nil {
 		return false
 	}
 	switch p := st.objects.pods.Peek(k.PodName()); {

@@ -26,8 +26,8 @@ func (s *Source) WithAdoptionsIn(namespace string) *Source {
 	return s
 }
 
-func (s *Source) adoptionLeases() typedcoordinationv1.LeaseInterface {
-	return s.client.typed.CoordinationV1().Leases(s.adoptionNamespace)
+func (s *Source) adoptionLeases() namespaceLeases {
+	return s.client.leasesIn(s.adoptionNamespace)
 }
 
 // WatchAdoptions implements controller.AdoptionStore. It logs errors and tries again.
@@ -37,13 +37,7 @@ func (s *Source) WatchAdoptions(ctx context.Context, changed func(name string, l
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	leases := newStore()
-	leases.filled = synced
-	leases.changed = func(namespace, name string) {
-		lease, _ := leases.object(namespace, name).(*coordinationv1.Lease)
-		changed(name, lease)
-	}
-	return s.client.followLeases(ctx, s.adoptionLeases(), adopted.Selector, leases)
+	return s.adoptionLeases().Follow(ctx, adopted.Selector, changed, synced)
 }
 
 // followLeases keeps a store in step with the Leases that match a label selector, until ctx ends.

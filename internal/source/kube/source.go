@@ -29,6 +29,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -52,6 +53,7 @@ type Source struct {
 	adoptionNamespace string // see WithAdoptionsIn
 	relay             *relay // nil if the zone writes its own conditions: see WithRelayIn
 	grantStatus       *grantStatusWriter
+	storedLeases      storedlease.API // see WithStoredLeasesIn
 
 	mu       sync.Mutex
 	reported map[objectName]report

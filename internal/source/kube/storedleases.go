@@ -1,0 +1,44 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	typedcoordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
+)
+
+// WithStoredLeasesIn sets the namespace in which zones publish the stored leases of their VMs, and returns s. Without one,
+// the zone stores the leases of all zones. Call it before controller.New.
+func (s *Source) WithStoredLeasesIn(namespace string) *Source {
+	s.storedLeases = s.client.leasesIn(namespace)
+	return s
+}
+
+// StoredLeases returns the Leases of the namespace of WithStoredLeasesIn, or nil if there is none.
+func (s *Source) StoredLeases() storedlease.API { return s.storedLeases }
+
+// namespaceLeases gives access to the Leases of one namespace.
+type namespaceLeases struct {
+	typedcoordinationv1.LeaseInterface
+	client *Client
+}
+
+func (c *Client) leasesIn(namespace string) namespaceLeases {
+	return namespaceLeases{c.typed.CoordinationV1().Leases(namespace), c}
+}
+
+// Follow implements storedlease.API. It logs errors and tries again.
+func (n namespaceLeases) Follow(ctx context.Context, selector string, changed func(name string, lease *coordinationv1.Lease), synced func()) error {
+	leases := newStore()
+	leases.filled = synced
+	leases.changed = func(namespace, name string) {
+		lease, _ := leases.object(namespace, name).(*coordinationv1.Lease)
+		changed(name, lease)
+	}
+	return n.client.followLeases(ctx, n, selector, leases)
+}

@@ -1,0 +1,200 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package storedlease
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"reflect"
+	"sync"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/workqueue"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+)
+
+const (
+	requestTimeout = 10 * time.Second
+	// A failed write is repeated after minRetry. The wait then doubles each time, up to maxRetry.
+	minRetry = time.Second
+	maxRetry = 30 * time.Second
+	// sweepPeriod is how often each zone looks for expired records.
+	sweepPeriod = 24 * time.Hour
+)
+
+// API gives access to the Leases of the installation's namespace. All methods but Follow are those of client-go.
+type API interface {
+	Get(ctx context.Context, name string, opts metav1.GetOptions) (*coordinationv1.Lease, error)
+	List(ctx context.Context, opts metav1.ListOptions) (*coordinationv1.LeaseList, error)
+	Create(ctx context.Context, lease *coordinationv1.Lease, opts metav1.CreateOptions) (*coordinationv1.Lease, error)
+	Update(ctx context.Context, lease *coordinationv1.Lease, opts metav1.UpdateOptions) (*coordinationv1.Lease, error)
+	Delete(ctx context.Context, name string, opts metav1.DeleteOptions) error
+	// Follow calls changed for each Lease that matches a label selector, then synced once, then changed for each
+	// change, until ctx ends. lease is nil after a deletion.
+	Follow(ctx context.Context, selector string, changed func(name string, lease *coordinationv1.Lease), synced func()) error
+}
+
+// Store reads and writes the records for one zone. It is safe for concurrent use.
+type Store struct {
+	api   API
+	log   *slog.Logger
+	queue workqueue.TypedInterface[NIC]
+
+	mu        sync.Mutex
+	unwritten map[NIC]Record
+}
+
+// NewStore returns a Store, which writes while RunWriter runs.
+func NewStore(api API, log *slog.Logger) *Store {
+	return &Store{api: api, log: log, queue: workqueue.NewTyped[NIC](), unwritten: map[NIC]Record{}}
+}
+
+// Read returns the record of a NIC. Its Lease is nil if there is none.
+func (s *Store) Read(ctx context.Context, nic NIC) (Record, error) {
+	published, err := s.readPublished(ctx, nic)
+	if r, ok := s.unwrittenRecord(nic); ok && r.mayReplace(published) {
+		return r, nil
+	}
+	return published, err
+}
+
+func (s *Store) readPublished(ctx context.Context, nic NIC) (Record, error) {
+	lease, err := s.api.Get(ctx, nic.leaseName(), metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return Record{}, nil
+	}
+	if err != nil {
+		return Record{}, err
+	}
+	return decode(lease)
+}
+
+// Publish has a record written, or removed if it has no lease. It returns at once.
+func (s *Store) Publish(r Record) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unwritten[r.NIC] = r
+	s.queue.Add(r.NIC)
+}
+
+func (s *Store) unwrittenRecord(nic NIC) (Record, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r, ok := s.unwritten[nic]
+	return r, ok
+}
+
+func (s *Store) hasUnwritten() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.unwritten) > 0
+}
+
+// RunWriter writes the records, one at a time, until ctx ends.
+func (s *Store) RunWriter(ctx context.Context) error {
+	context.AfterFunc(ctx, s.queue.ShutDown)
+	failures := 0
+	for {
+		nic, _ := s.queue.Get()
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		err := s.flush(ctx, nic)
+		s.queue.Done(nic)
+		if err == nil {
+			failures = 0
+			continue
+		}
+		s.log.Warn("can't publish a VM's stored lease for other zones; trying again", "nic", nic.String(), "err", err)
+		s.queue.Add(nic)
+		if err := backoff.Sleep(ctx, backoff.Delay(minRetry, maxRetry, failures)); err != nil {
+			return err
+		}
+		failures++
+	}
+}
+
+// flush writes the unwritten record of a NIC, if it has one.
+func (s *Store) flush(ctx context.Context, nic NIC) error {
+	r, ok := s.unwrittenRecord(nic)
+	if !ok {
+		return nil
+	}
+	if err := s.write(ctx, r); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if reflect.DeepEqual(s.unwritten[nic], r) {
+		delete(s.unwritten, nic)
+	}
+	return nil
+}
+
+func (s *Store) write(ctx context.Context, r Record) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	existing, err := s.api.Get(ctx, r.leaseName(), metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err) && r.Lease == nil:
+		return nil
+	case apierrors.IsNotFound(err):
+		_, err := s.api.Create(ctx, r.encode(), metav1.CreateOptions{})
+		return err
+	case err != nil:
+		return err
+	}
+	published, _ := decode(existing) // an invalid record counts as none
+	if !r.mayReplace(published) {
+		return nil
+	}
+	if r.Lease == nil {
+		return s.deleteUnchanged(ctx, existing)
+	}
+	want := r.encode()
+	if want.Annotations[Key] == existing.Annotations[Key] {
+		return nil
+	}
+	want.ResourceVersion = existing.ResourceVersion
+	_, err = s.api.Update(ctx, want, metav1.UpdateOptions{})
+	return err
+}
+
+func (s *Store) deleteUnchanged(ctx context.Context, lease *coordinationv1.Lease) error {
+	unchanged := &metav1.Preconditions{ResourceVersion: &lease.ResourceVersion}
+	return s.api.Delete(ctx, lease.Name, metav1.DeleteOptions{Preconditions: unchanged})
+}
+
+// RunSweeper calls Sweep once a day until ctx ends. Each zone does so at another time.
+func (s *Store) RunSweeper(ctx context.Context) error {
+	for wait := rand.N(sweepPeriod); backoff.Sleep(ctx, wait) == nil; wait = sweepPeriod {
+		if err := s.Sweep(ctx); err != nil {
+			s.log.Warn("can't remove the records of expired stored leases", "err", err)
+		}
+	}
+	return ctx.Err()
+}
+
+// Sweep removes expired records. A zone removes its own when they expire, so these are from zones that are gone or have
+// lost their database.
+func (s *Store) Sweep(ctx context.Context) error {
+	selector := fmt.Sprintf("%s=%s,%s<%d", Key, kindRecord, expiresLabel, time.Now().Unix())
+	expired, err := s.api.List(ctx, metav1.ListOptions{LabelSelector: selector, ResourceVersion: "0"}) // from the server's cache
+	if err != nil {
+		return err
+	}
+	for _, lease := range expired.Items {
+		err := s.deleteUnchanged(ctx, &lease)
+		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+			return err
+		}
+	}
+	return nil
+}
