@@ -41,9 +41,6 @@ func (r *record) differ(want *record, removable func(in reference, key string) b
 	if r.members != nil {
 		d.added, d.removed = (*want.members).differ(*r.members)
 	}
-	if r.table.inStep != nil && r.table.inStep(r.row, want.row) {
-		return d
-	}
 	haveModel, wantModel := r.model(), want.model()
 	if haveModel.EqualsModel(wantModel) {
 		return d
@@ -68,8 +65,7 @@ func (r *record) differ(want *record, removable func(in reference, key string) b
 }
 
 // portInStep reports whether an existing port has exactly the wanted value in each column that we write.
-func portInStep(have, want row) bool {
-	a, b := have.(*Port), want.(*Port)
+func portInStep(a, b *Port) bool {
 	sameEnabled := (a.Enabled == nil) == (b.Enabled == nil) && valueOf(a.Enabled) == valueOf(b.Enabled)
 	return a.Name == b.Name && a.Owner == b.Owner && a.Type == b.Type &&
 		a.Tag == b.Tag && a.TagRequest == b.TagRequest && a.DHCPv4Options == b.DHCPv4Options && sameEnabled &&

@@ -81,6 +81,29 @@ func (e *ConflictError) Error() string {
 //
 // Diff changes nothing, except that Members note which of their elements still differ.
 func Diff(key string, have, want Rows) (Change, error) {
+	if isUnchangedPort(key, have, want) {
+		return Change{Key: key}, nil
+	}
+	return diffTables(key, have, want)
+}
+
+// isUnchangedPort reports whether a group is a single port that needs no change. A start compares all ports, and this
+// saves it from building their models.
+func isUnchangedPort(key string, have, want Rows) bool {
+	if len(want.Ports) != 1 || want.count() != 1 {
+		return false
+	}
+	// The only other row must be the port's switch, which belongs to the network's group.
+	if len(have.Ports) != 1 || len(have.Switches) != 1 || have.count() != 2 || have.Switches[0].Owner == key {
+		return false
+	}
+	wanted := want.Ports[0]
+	wanted.Owner = key
+	return portInStep(&have.Ports[0], &wanted)
+}
+
+// diffTables compares the rows of all tables, column by column.
+func diffTables(key string, have, want Rows) (Change, error) {
 	c := Change{Key: key}
 	var parents []*record // rows of ours that others can be on
 	for _, t := range allTables {

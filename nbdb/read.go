@@ -10,25 +10,18 @@ import "slices"
 func (s *Session) Rows(key string, want Rows) Rows {
 	s.mirrors.Lock()
 	defer s.mirrors.Unlock()
-	var have Rows
-	wanted := wantedRecords(want)
+	s.have = Rows{}
+	s.want = want
+	wanted := s.want.records()
 	names := make([]string, 0, 2) // used again for each table
 	for _, t := range allTables {
 		names = t.appendNames(names[:0], wanted)
 		for _, found := range s.find(t.name, key, names...) {
-			s.read(&have, t, found)
+			s.read(&s.have, t, found)
 		}
 	}
-	s.scope.checkSwitches(have.Switches)
-	return have
-}
-
-// wantedRecords returns the records of rows. It allocates nothing if there are none.
-func wantedRecords(want Rows) []record {
-	if want.Empty() {
-		return nil
-	}
-	return new(want).records()
+	s.scope.checkSwitches(s.have.Switches)
+	return s.have
 }
 
 // appendNames appends the names of the wanted rows of this table, and those of the parents that may be in it.

@@ -243,11 +243,14 @@ type MeterBand struct {
 func DHCPOptionsUUID(id string) string { return rowUUID(nb.DHCPOptionsTable, id) }
 
 // Empty reports whether there is no row.
-func (r Rows) Empty() bool {
+func (r Rows) Empty() bool { return r.count() == 0 }
+
+// count returns the number of rows in all tables.
+func (r *Rows) count() int {
 	// A loop over allTables would move r to the heap, and the controller asks this several times for each port.
-	return len(r.Switches)+len(r.Ports)+len(r.PortGroups)+len(r.AddressSets)+len(r.ACLs)+len(r.QoS)+
-		len(r.Routers)+len(r.RouterPorts)+len(r.RouterPolicies)+len(r.DHCPOptions)+len(r.Meters)+len(r.MeterBands)+
-		len(r.StaticRoutes)+len(r.GatewayChassis)+len(r.DHCPRelays)+len(r.Copps) == 0
+	return len(r.Switches) + len(r.Ports) + len(r.PortGroups) + len(r.AddressSets) + len(r.ACLs) + len(r.QoS) +
+		len(r.Routers) + len(r.RouterPorts) + len(r.RouterPolicies) + len(r.DHCPOptions) + len(r.Meters) + len(r.MeterBands) +
+		len(r.StaticRoutes) + len(r.GatewayChassis) + len(r.DHCPRelays) + len(r.Copps)
 }
 
 func (r *Rows) records() []record {

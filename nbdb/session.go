@@ -25,7 +25,10 @@ type Session struct {
 	southbound Southbound // as in Config
 	scope      *scope
 
-	mirrors sync.Mutex // guards the Members of the session's rows
+	mirrors sync.Mutex // guards the Members of the session's rows, have and want
+	// have and want belong to the running call of Rows. Local variables would be allocated on the heap for each port.
+	have, want Rows
+
 	missing missing
 }
 

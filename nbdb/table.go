@@ -40,9 +40,6 @@ type table struct {
 	marked bool
 	// refersToRoot is set if a row can keep another one of its group from being deleted.
 	refersToRoot bool
-	// inStep, if it is set, recognizes most rows that need no change, without the cost of comparing their models column
-	// by column. A start compares all ports.
-	inStep func(have, want row) bool
 	// pack is as ovsdb.Table.Pack.
 	pack func(row any) ovsdb.Packed
 }

@@ -30,7 +30,6 @@ var allTables = []*table{
 		},
 		readOnly: []string{"up"},
 		parents:  []reference{{switchTable, "ports"}},
-		inStep:   portInStep,
 		pack:     packPort,
 	},
 	{

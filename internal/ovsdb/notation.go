@@ -21,7 +21,7 @@ type parser struct {
 }
 
 func newParser(text []byte, recent *recentStrings) parser {
-	return parser{jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowInvalidUTF8(true)), recent}
+	return parser{newMessageDecoder(bytes.NewBuffer(text)), recent}
 }
 
 // recentStrings lets rows share the strings that most of them have, such as the keys of external_ids.

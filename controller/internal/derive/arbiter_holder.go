@@ -18,12 +18,18 @@ import (
 // claim wins. A request displaces no port, and loses against the request of an older pod.
 func (arb *addressArbiter) holderOfIP(e annotationEntry, network string, a portaddr.Address) (rowgroup.Key, bool) {
 	k, ip := e.key, a.Addr()
-	if a.Phase != portaddr.Requested {
-		if arb.ports.byIP.HasOnly(ip.String(), k) {
-			return rowgroup.Key{}, false
-		}
-		return arb.strongerClaimant(k, network, arb.otherClaimants(e, ip), func(k rowgroup.Key) addressClaim { return arb.claimOfIP(k, ip) })
+	if a.Phase == portaddr.Requested {
+		return arb.holderOfRequestedIP(e, network, ip)
 	}
+	if arb.ports.byIP.HasOnly(ip.String(), k) {
+		return rowgroup.Key{}, false
+	}
+	return arb.strongerClaimant(k, network, arb.otherClaimants(e, ip), func(k rowgroup.Key) addressClaim { return arb.claimOfIP(k, ip) })
+}
+
+// holderOfRequestedIP is holderOfIP for a static address that has yet to be granted.
+func (arb *addressArbiter) holderOfRequestedIP(e annotationEntry, network string, ip netip.Addr) (rowgroup.Key, bool) {
+	k := e.key
 	if arb.sharingPortHasVirtualIP(e, ip) {
 		return rowgroup.Key{}, false // the pods that share it already have it, so any other claimant is rejected
 	}
