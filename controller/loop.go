@@ -122,12 +122,13 @@ func (l *loop) prepare(ctx context.Context) error {
 }
 
 // inParts divides objects into small sets, with all nodes in the first. A set can be freed once it has been read, so the
-// names of all pods are no longer in memory when the state has reached its full size.
+// names of all pods are no longer in memory when the state has reached its full size. The sets follow the order of the
+// names, for the reason that rowgroup.Sorted gives.
 func inParts(objects map[object.Ref]bool) []map[object.Ref]bool {
-	const partSize = 800
+	const partSize = 50
 	nodes := map[object.Ref]bool{}
 	parts := []map[object.Ref]bool{nodes, {}}
-	for o := range objects {
+	for _, o := range slices.SortedFunc(maps.Keys(objects), object.Ref.Compare) {
 		if o.Kind == object.KindNode {
 			nodes[o] = true
 			continue

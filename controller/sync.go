@@ -37,7 +37,7 @@ const maxNewPorts = 1000
 // one transaction, unless there are too many new ports. Each of these is created together with its port groups.
 func batches(keys map[rowgroup.Key]bool, exists func(rowgroup.Key) bool) [][]rowgroup.Key {
 	var networks, ports, rest []rowgroup.Key
-	for k := range keys {
+	for _, k := range rowgroup.Sorted(keys) {
 		switch {
 		case k.Kind == rowgroup.KindNetwork && !exists(k):
 			networks = append(networks, k)

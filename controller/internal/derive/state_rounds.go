@@ -41,7 +41,7 @@ func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
 				d.Run(k, func() { st.policies.compile(k.PolicyObject()) })
 			}
 		}
-		for k := range due {
+		for _, k := range rowgroup.Sorted(due) {
 			if k.HasRows() {
 				keys[k] = true
 			}

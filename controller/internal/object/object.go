@@ -4,7 +4,10 @@
 // Package object names the Kubernetes objects that the controller reads.
 package object
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // Kinds of the objects that the controller reads.
 const (
@@ -45,3 +48,8 @@ func (o Ref) String() string {
 
 // NamespacedName returns "namespace/name".
 func (o Ref) NamespacedName() string { return o.Namespace + "/" + o.Name }
+
+// Compare orders objects by kind, namespace and name.
+func (o Ref) Compare(other Ref) int {
+	return cmp.Or(strings.Compare(o.Kind, other.Kind), strings.Compare(o.Namespace, other.Namespace), strings.Compare(o.Name, other.Name))
+}

@@ -133,7 +133,7 @@ func (t *Tracker) Observe(ctx context.Context, db Database, keys map[rowgroup.Ke
 			keys[k] = true
 		}
 	}
-	for k := range keys {
+	for _, k := range rowgroup.Sorted(keys) {
 		rows := db.Rows(k.String(), nbdb.Rows{})
 		network := derive.NetworkOfRows(k, rows)
 		if _, known := t.verdicts[network]; !known && !rows.Empty() {

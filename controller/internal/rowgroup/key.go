@@ -5,6 +5,7 @@ package rowgroup
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -277,6 +278,14 @@ func (k Key) PortName() string { return podnet.PortName(k.parts()) }
 // Compare orders ports by pod, then by attachment.
 func (k Key) Compare(other Key) int {
 	return cmp.Or(strings.Compare(k.PodName(), other.PodName()), strings.Compare(k.NADKey(), other.NADKey()))
+}
+
+// Sorted returns keys in the order of their text. No result depends on the order in which groups are visited. But a start
+// visits all ports several times, and is faster if it reads their memory in the order in which that was allocated.
+func Sorted(keys map[Key]bool) []Key {
+	sorted := slices.AppendSeq(make([]Key, 0, len(keys)), maps.Keys(keys))
+	slices.SortFunc(sorted, func(a, b Key) int { return strings.Compare(a.owner, b.owner) })
+	return sorted
 }
 
 // String returns the owner that the group's rows name in their external_ids.
