@@ -104,11 +104,11 @@ func (sel *portPolicyMatcher) policyMemberships(k rowgroup.Key) (out []membershi
 	return out
 }
 
-// isUnselected reports whether it is certain, without deriving a plain pod's port, that no policy, QoS or address set
+// isUnselected reports whether it is certain, without deriving a port, that no policy, QoS or address set
 // selects it. That needs the port's network to be known: its NAD and its row, if it has one, must agree on it.
 func (sel *portPolicyMatcher) isUnselected(k rowgroup.Key) bool {
 	p := sel.objects.pods.Get(k.PodName())
-	if p == nil || !p.active || p.vm != "" {
+	if p == nil || !p.active {
 		return false
 	}
 	status, row := sel.networks.nads.Get(k.NAD()), sel.rows.Get(k)
