@@ -9,12 +9,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"time"
 
-	"github.com/containernetworking/plugins/pkg/ns"
 	"github.com/mdlayher/packet"
 	"golang.org/x/sys/unix"
 
@@ -99,14 +97,7 @@ func (c *containers) countFrames(do func() error) (count frameCount, err error) 
 // listenToNode opens a socket for the frames that arrive on the node's port of the physical network.
 func (c *containers) listenToNode() (conn *packet.Conn, err error) {
 	const buffer = 64 << 20
-	err = ns.WithNetNSPath(c.Lab.PhysNetns(), func(ns.NetNS) error {
-		port, err := net.InterfaceByName(c.Lab.Nodes[c.node].Name)
-		if err != nil {
-			return err
-		}
-		conn, err = packet.Listen(port, packet.Raw, unix.ETH_P_ALL, nil)
-		return err
-	})
+	conn, err = vethEnd{c.Lab.PhysNetns(), c.Lab.Nodes[c.node].Name}.listen(unix.ETH_P_ALL)
 	if err != nil {
 		return nil, err
 	}

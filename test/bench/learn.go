@@ -113,6 +113,7 @@ type benchGuest struct {
 	pod    *corev1.Pod
 	port   string // name of its logical port
 	device string // the node's end of its interface
+	podEnd vethEnd
 }
 
 // has returns a condition: the port has the guest's MAC address and addr.
@@ -144,6 +145,7 @@ func (l *learning) guest(ctx context.Context, name string) (g benchGuest, err er
 	}
 	g.pod = pod
 	g.device = r.Interfaces[0].Name
+	g.podEnd = vethEnd{l.Lab.NetnsPath(netns), kubevirt.LinksOf(machine.Interface("nic1")).Port}
 	g.port = podnet.PortName("default/lan", pod.Namespace, pod.Name)
 	if g.Guest, err = l.Lab.AddGuest(ctx, netns, machine.Interface("nic1"), mac, name); err != nil {
 		return g, err

@@ -28,7 +28,7 @@ type counting struct {
 // calm is how long the counts have to stay the same before everything that follows from a call is taken to be done.
 const calm = 2 * time.Second
 
-// onePod counts what a healthy pod costs: frames, writes and memory.
+// onePod counts what a healthy pod costs: frames, writes and memory. Then it measures the node's filters.
 func (b *bench) onePod(ctx context.Context) (err error) {
 	n := counting{pods: b.sized(20, 1), renewAfter: time.Duration(b.sized(30, 5)) * time.Second}
 	progress("starting OVN, a node and a DHCP server")
@@ -48,7 +48,10 @@ func (b *bench) onePod(ctx context.Context) (err error) {
 	if err := c.count(ctx, n, &t); err != nil {
 		return err
 	}
-	return t.print()
+	if err := t.print(); err != nil {
+		return err
+	}
+	return c.filters(ctx, b.sized(200, 1))
 }
 
 func (c *containers) count(ctx context.Context, n counting, t *table) error {

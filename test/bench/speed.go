@@ -38,7 +38,6 @@ func (s *speed) start() error {
 		return fmt.Errorf("measure how fast the machine is: %w", err)
 	}
 	go func() {
-		runtime.LockOSThread()
 		for range time.Tick(workEvery) {
 			took, _ := work() // start has checked that this works
 			s.mu.Lock()
@@ -52,16 +51,25 @@ func (s *speed) start() error {
 // work does the piece of work, and returns the processor time that the thread has taken for it.
 func work() (time.Duration, error) {
 	object := map[string]map[string]string{"external_ids": {"namespace": "default", "pod": "true", "network": "lan"}, "options": {"requested-chassis": "node1"}}
+	return threadTime(workTimes, func() error {
+		text, err := json.Marshal(object)
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(text, &map[string]map[string]string{})
+	})
+}
+
+// threadTime returns the processor time that the thread takes for n calls of do.
+func threadTime(n int, do func() error) (time.Duration, error) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
 	var began, ended unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &began); err != nil {
 		return 0, err
 	}
-	for range workTimes {
-		text, err := json.Marshal(object)
-		if err == nil {
-			err = json.Unmarshal(text, &map[string]map[string]string{})
-		}
-		if err != nil {
+	for range n {
+		if err := do(); err != nil {
 			return 0, err
 		}
 	}

@@ -1,0 +1,122 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/containernetworking/plugins/pkg/ns"
+	"github.com/mdlayher/packet"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+)
+
+// framesPerTurn makes a turn so short that the machine's speed is the same in the next one.
+const framesPerTurn = 500
+
+// vethPair joins a pod to its node.
+type vethPair struct{ podEnd, nodeEnd vethEnd }
+
+// vethEnd is an interface in the network namespace at a path.
+type vethEnd struct{ netns, ifname string }
+
+// addBarePair joins a new network namespace to the first node, without the product.
+func addBarePair(ctx context.Context, l *lab.Lab) (vethPair, error) {
+	const name = "bare"
+	netns, err := l.AddNetns(name)
+	if err != nil {
+		return vethPair{}, err
+	}
+	node := l.Nodes[0]
+	return vethPair{vethEnd{netns, name}, vethEnd{node.Netns(), name}}, errors.Join(
+		quiet(node.Command(ctx, "ip", "link", "add", name, "up", "type", "veth", "peer", "name", name, "netns", netns)),
+		quiet(l.InNetns(ctx, name, "ip", "link", "set", name, "up")),
+	)
+}
+
+// costBeside sends a frame over two pairs by turns, and returns the median of its processor time on each. The sending
+// thread also does the kernel's work at the node's end.
+func (p vethPair) costBeside(other vethPair, frame []byte, turns int) (own, ofOther time.Duration, err error) {
+	var senders [2]*packet.Conn
+	for i, pair := range []vethPair{p, other} {
+		if senders[i], err = pair.podEnd.listen(0); err != nil {
+			return 0, 0, err
+		}
+		defer senders[i].Close()
+		if err := pair.checkArrival(senders[i], frame); err != nil {
+			return 0, 0, err
+		}
+	}
+	var costs [2]times.Times
+	for range turns {
+		for i, sender := range senders {
+			cost, err := sendTurn(sender, frame)
+			if err != nil {
+				return 0, 0, err
+			}
+			costs[i] = append(costs[i], cost)
+		}
+	}
+	return costs[0].Median(), costs[1].Median(), nil
+}
+
+// checkArrival returns an error unless a turn's frames pass the node's end. A socket for one protocol gets them only after
+// the rules there. It isn't open in the measured turns, since it would add to the yardstick.
+func (p vethPair) checkArrival(sender *packet.Conn, frame []byte) error {
+	receiver, err := p.nodeEnd.listen(ether.Type(frame))
+	if err != nil {
+		return err
+	}
+	defer receiver.Close()
+	if err := receiver.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+		return err
+	}
+	for sent := range framesPerTurn {
+		if _, err := sender.WriteTo(frame, &packet.Addr{HardwareAddr: frame[:6]}); err != nil {
+			return fmt.Errorf("send on %s: %w", p.podEnd.ifname, err)
+		}
+		for received := make([]byte, len(frame)); !bytes.Equal(received, frame); {
+			if _, _, err := receiver.ReadFrom(received); err != nil {
+				return fmt.Errorf("only %d frames have arrived at %s: %w", sent, p.nodeEnd.ifname, err)
+			}
+		}
+	}
+	return nil
+}
+
+// listen opens a packet socket. With the EtherType 0 it receives nothing.
+func (e vethEnd) listen(etherType uint16) (conn *packet.Conn, err error) {
+	err = ns.WithNetNSPath(e.netns, func(ns.NetNS) error {
+		device, err := net.InterfaceByName(e.ifname)
+		if err != nil {
+			return err
+		}
+		conn, err = packet.Listen(device, packet.Raw, int(etherType), nil)
+		return err
+	})
+	return conn, err
+}
+
+// sendTurn sends a frame framesPerTurn times by plain system calls, and returns the mean processor time of one.
+func sendTurn(sender *packet.Conn, frame []byte) (took time.Duration, err error) {
+	raw, err := sender.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	closed := raw.Control(func(fd uintptr) {
+		took, err = threadTime(framesPerTurn, func() error {
+			_, err := unix.Write(int(fd), frame)
+			return err
+		})
+	})
+	return took / framesPerTurn, errors.Join(closed, err)
+}
