@@ -35,7 +35,7 @@ var listedCases = slices.Concat(
 	// Addresses, routes, rules and MTU; the filter for copied replies; the nftables rules for IPv6, DHCP, fragments and rates.
 	casesOf("./cniserver/internal/podif", "TestReconfigure", "TestReconfigureKeepsChanges", "TestCopyReplies", "TestGuard/node's_end", "TestFragmentRules/node's_end", "TestRateRules/node's_end"),
 	// nftables has had its egress hook since Linux 5.16.
-	onNewKernels(casesOf("./cniserver/internal/podif", "TestGuard/pod's_end", "TestFragmentRules/pod's_end", "TestRateRules/pod's_end", "TestRulesFollowRename", "TestRouterRules", "TestStationRules", "TestBroadcastReplyRules", "TestBackupFilter")),
+	onNewKernels(casesOf("./cniserver/internal/podif", "TestGuard/pod's_end", "TestFragmentRules/pod's_end", "TestRateRules/pod's_end", "TestRulesFollowRename", "TestOrdinaryTrafficRules", "TestRouterRules", "TestStationRules", "TestBroadcastReplyRules", "TestBackupFilter")),
 	onNewKernels(casesOf("./test/e2e", "TestVirtualMAC")), // failovers with a virtual MAC address, and its rules
 	// The filter of a port on standby, and the flush of its conntrack zone.
 	onNewKernels(casesOf("./test/e2e", "TestSwitchover/23.03")),

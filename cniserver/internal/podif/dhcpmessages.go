@@ -50,7 +50,7 @@ const (
 // them must have accepted all other protocols.
 func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 	var rules [][]expr.Any
-	plain := slices.Concat(hasEtherType(unix.ETH_P_IP), matchIPv4Field(0, expr.CmpOpEq, 0x45), matchIPv4Fragment(expr.CmpOpEq, 0))
+	plain := slices.Concat(hasEtherType(unix.ETH_P_IP), isWholeWithoutOptions())
 	accept := func(matches ...[]expr.Any) {
 		rules = append(rules, rule(expr.VerdictAccept, plain, slices.Concat(matches...)))
 	}
@@ -85,6 +85,11 @@ func dhcpv4Rules(a state.Attachment) [][]expr.Any {
 	drop(drops.InvalidDHCP, matchIPv4Field(yiaddrOffset, expr.CmpOpNeq, noAddress...))
 	accept()
 	return rules
+}
+
+// isWholeWithoutOptions matches an IPv4 packet that is no fragment and has no options.
+func isWholeWithoutOptions() []expr.Any {
+	return slices.Concat(matchIPv4Field(0, expr.CmpOpEq, 0x45), matchIPv4Fragment(expr.CmpOpEq, 0))
 }
 
 // matchBootRequest matches the DHCP messages that go from a client toward a server.

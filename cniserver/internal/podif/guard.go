@@ -97,6 +97,11 @@ func installLeaseIndependentRules(a state.Attachment, netns *Netns) error {
 
 // leaseIndependentFilterRules returns the nftables rules of an attachment that don't depend on its lease.
 func leaseIndependentFilterRules(a state.Attachment) [][]expr.Any {
+	return slices.Concat(ordinaryTrafficRules(a), restrictionRules(a))
+}
+
+// restrictionRules returns the rules that drop, limit or change what an attachment sends.
+func restrictionRules(a state.Attachment) [][]expr.Any {
 	rules := slices.Concat(rateLimitRules(a), applianceRules(a), transportHeaderRules(a))
 	if a.IPv6 == nil {
 		return rules
