@@ -136,6 +136,7 @@ func installRules(a state.Attachment, netns *Netns, suffix string, rules [][]exp
 // installPodEndRules writes a chain for each name that the pod's interface gets. In older kernels a chain stays with its
 // device, and can't name one that is missing. In newer ones it stays with the name, so a chain must already exist for
 // the name that KubeVirt will give: the guest must not send unfiltered frames until the daemon notices the rename.
+// After the rename only that chain is kept, or each frame would pass the rules twice.
 func installPodEndRules(a state.Attachment, netns *Netns, suffix string, hook *nftables.ChainHook, rules [][]expr.Any) error {
 	link, err := netns.podEnd(a)
 	if err != nil {
@@ -145,14 +146,34 @@ func installPodEndRules(a state.Attachment, netns *Netns, suffix string, hook *n
 	if err != nil {
 		return err
 	}
-	failed := replaceChain(a.IfName+suffix, link.Attrs().Name, hook, rules, inPod)
-	if later := podEndNames(a)[0]; later != a.IfName {
-		err := replaceChain(later+suffix, later, hook, rules, inPod)
-		if !errors.Is(err, unix.ENOENT) {
-			failed = errors.Join(failed, err)
-		}
+	present := link.Attrs().Name
+	later := podEndNames(a)[0]
+	if later == a.IfName {
+		return replaceChain(a.IfName+suffix, present, hook, rules, inPod)
 	}
-	return failed
+	err = replaceChain(later+suffix, later, hook, rules, inPod)
+	if err == nil && present == later {
+		return deleteChainInPod(a.IfName+suffix, inPod)
+	}
+	if errors.Is(err, unix.ENOENT) {
+		err = nil // the kernel can't name a missing device
+	}
+	return errors.Join(err, replaceChain(a.IfName+suffix, present, hook, rules, inPod))
+}
+
+// deleteChainInPod deletes a chain, if there is one. It adds the chain first, because the kernel takes many milliseconds
+// to reject a batch.
+func deleteChainInPod(name string, inPod nftables.ConnOption) error {
+	conn, table, err := openGuardTable(inPod)
+	if err != nil {
+		return err
+	}
+	defer closeLater(conn)
+	conn.DelChain(conn.AddChain(&nftables.Chain{Name: name, Table: table}))
+	if err := conn.Flush(); err != nil {
+		return fmt.Errorf("delete nftables chain %s: %w", name, err)
+	}
+	return nil
 }
 
 // nftablesOption returns the option for a connection in the pod, or an error if the kernel has no netfilter

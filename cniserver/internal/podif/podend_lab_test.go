@@ -72,8 +72,15 @@ func TestRulesFollowRename(t *testing.T) {
 				must(kubevirt.Bridge(a.Netns, a.IfName))
 				expect("after the rename", true, false)
 			}
-			must(installRules(a, netns, sourceFilterSuffix, sourceRules(second)))
-			expect("with a new lease", false, true)
+			for range 2 { // the second time, the chain for the first name is gone
+				must(installRules(a, netns, sourceFilterSuffix, sourceRules(second)))
+				expect("with a new lease", false, true)
+			}
+			chains, err := new(nftables.Conn).ListChains()
+			must(err)
+			if len(chains) != 2 {
+				t.Errorf("a frame passes %d chains, want one at each end", len(chains))
+			}
 
 			for _, command := range []string{"del other", "del net1", "del k6t-net1", "add net1 type veth peer name other", "set other up"} {
 				cnitest.RunIP(t, "link", command)

@@ -61,7 +61,8 @@ func sourceFilterRules(a state.Attachment, lease netip.Prefix, shared ...netip.A
 	ended := slices.DeleteFunc(slices.Clone(a.EndedLeases), isAllowed)
 	named := slices.Concat(dhcpClientRules(), rulesForSources(expr.VerdictAccept, shared), rulesForSources(expr.VerdictDrop, ended, countAs(drops.EndedLease)...))
 	if lease.IsValid() { // most frames need no further rule
-		named = slices.Insert(named, 0, rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IP), ipv4Source.is(lease.Addr())))
+		fromLease := rule(expr.VerdictAccept, ipv4Source.is(lease.Addr()), hasEtherType(unix.ETH_P_IP))
+		named = slices.Insert(named, 0, fromLease, rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_IPV6)))
 	}
 	if a.IsOpenToAdoption() && len(a.EndedLeases) < state.MaxEndedLeases {
 		return named
