@@ -4,7 +4,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -113,7 +111,7 @@ func (s *installation) addFilteredGuest(ctx context.Context, network site.Networ
 
 // costliestFrame measures each kind of frame, and returns the row with the highest ratio.
 func (p filteredPort) costliestFrame(bare vethPair, turns int) (row, error) {
-	var rows []row
+	var costs []frameCost
 	for _, kind := range []struct {
 		name  string
 		frame []byte
@@ -123,20 +121,20 @@ func (p filteredPort) costliestFrame(bare vethPair, turns int) (row, error) {
 		{"TCP over IPv6", p.frame(unix.IPPROTO_TCP, podnet.LinkLocal(p.mac))},
 		{"UDP over IPv6", p.frame(unix.IPPROTO_UDP, podnet.LinkLocal(p.mac))},
 	} {
-		got, yardstick, err := p.costBeside(bare, kind.frame, turns)
+		cost, err := p.costBeside(bare, kind.frame, turns)
 		if err != nil {
 			return row{}, fmt.Errorf("%s from %s: %w", kind.name, p.workload, err)
 		}
-		r := row{
-			figure:    "a frame from " + p.workload,
-			got:       fmt.Sprintf("%d ns", got.Nanoseconds()),
-			yardstick: fmt.Sprintf("a bare veth pair %d ns", yardstick.Nanoseconds()),
-			ratio:     times.Ratio(got, yardstick),
-		}
-		progress("%s from %s: %s, %.2f × %s", kind.name, p.workload, r.got, r.ratio, r.yardstick)
-		rows = append(rows, r)
+		progress("%s from %s: %.2f × a bare veth pair", kind.name, p.workload, cost.ratio())
+		costs = append(costs, cost)
 	}
-	return slices.MaxFunc(rows, func(a, b row) int { return cmp.Compare(a.ratio, b.ratio) }), nil
+	worst := slices.MaxFunc(costs, compareRatios)
+	return row{
+		figure:    "a frame from " + p.workload,
+		got:       fmt.Sprintf("%d ns", worst.got.Nanoseconds()),
+		yardstick: fmt.Sprintf("a bare veth pair %d ns", worst.yardstick.Nanoseconds()),
+		ratio:     worst.ratio(),
+	}, nil
 }
 
 // frame returns a small packet for a neighbor. Its transport header has only the ports, since no filter reads more of it.

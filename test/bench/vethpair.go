@@ -5,10 +5,12 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/containernetworking/plugins/pkg/ns"
@@ -21,7 +23,7 @@ import (
 )
 
 // framesPerTurn makes a turn so short that the machine's speed is the same in the next one.
-const framesPerTurn = 500
+const framesPerTurn = 200
 
 // vethPair joins a pod to its node.
 type vethPair struct{ podEnd, nodeEnd vethEnd }
@@ -43,30 +45,37 @@ func addBarePair(ctx context.Context, l *lab.Lab) (vethPair, error) {
 	)
 }
 
-// costBeside sends a frame over two pairs by turns, and returns the median of its processor time on each. The sending
-// thread also does the kernel's work at the node's end.
-func (p vethPair) costBeside(other vethPair, frame []byte, turns int) (own, ofOther time.Duration, err error) {
+// frameCost is the processor time for a frame in one turn, and in the yardstick's turn after it.
+type frameCost struct{ got, yardstick time.Duration }
+
+func (c frameCost) ratio() float64 { return times.Ratio(c.got, c.yardstick) }
+
+func compareRatios(a, b frameCost) int { return cmp.Compare(a.ratio(), b.ratio()) }
+
+// costBeside sends a frame over two pairs by turns, and returns the cost with the median ratio. The sending thread also
+// does the kernel's work at the node's end.
+func (p vethPair) costBeside(yardstick vethPair, frame []byte, turns int) (median frameCost, err error) {
 	var senders [2]*packet.Conn
-	for i, pair := range []vethPair{p, other} {
+	for i, pair := range []vethPair{p, yardstick} {
 		if senders[i], err = pair.podEnd.listen(0); err != nil {
-			return 0, 0, err
+			return median, err
 		}
 		defer senders[i].Close()
 		if err := pair.checkArrival(senders[i], frame); err != nil {
-			return 0, 0, err
+			return median, err
 		}
 	}
-	var costs [2]times.Times
-	for range turns {
-		for i, sender := range senders {
-			cost, err := sendTurn(sender, frame)
-			if err != nil {
-				return 0, 0, err
-			}
-			costs[i] = append(costs[i], cost)
+	costs := make([]frameCost, turns)
+	for i := range costs {
+		if costs[i].got, err = sendTurn(senders[0], frame); err != nil {
+			return median, err
+		}
+		if costs[i].yardstick, err = sendTurn(senders[1], frame); err != nil {
+			return median, err
 		}
 	}
-	return costs[0].Median(), costs[1].Median(), nil
+	slices.SortFunc(costs, compareRatios)
+	return costs[turns/2], nil
 }
 
 // checkArrival returns an error unless a turn's frames pass the node's end. A socket for one protocol gets them only after
