@@ -149,6 +149,9 @@ type DHCPStatus struct {
 	// Former is the client's previous address on the network, while it has no address.
 	// The node daemon requests it first.
 	Former netip.Addr `json:"former,omitzero"`
+	// Source is the address from which a guest's DHCP client sends while its port is open, if the entry doesn't have
+	// that address. The guest may, for example, be renewing a lease that the node has missed.
+	Source netip.Addr `json:"source,omitzero"`
 	// Stored is the lease on which a virtual machine starts if no server answers. Like Former, the
 	// controller writes it, and it is removed when the ADD reports its result.
 	Stored *StoredLease `json:"stored_lease,omitempty"`

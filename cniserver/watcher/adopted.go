@@ -4,6 +4,7 @@
 package watcher
 
 import (
+	"net/netip"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -46,4 +47,5 @@ func (n *stateTransition) bindToAdopted() {
 	}
 	n.Phase = podnet.StateBound
 	n.Overdue = false
+	n.Source = netip.Addr{}
 }

@@ -68,7 +68,7 @@ func (l *frameInterpreter) interpretFrame(now time.Time, frame []byte, toGuest b
 		if !ok || d.From != dhcpv4.ServerPort || d.To != dhcpv4.ClientPort {
 			return nil
 		}
-		return l.interpretReply(now, d.Payload, source, addrFromBytes(frame[ether.HeaderLen:][12:16]))
+		return l.interpretReply(now, d.Payload, source, ipv4Source(frame))
 	}
 	if ether.IsAnnouncementFrame(frame) {
 		return nil // the node has sent it, so it doesn't show that the guest runs or uses the address
@@ -108,7 +108,7 @@ func (l *frameInterpreter) interpretFrame(now time.Time, frame []byte, toGuest b
 	case d.From == dhcpv4.ServerPort && d.To == dhcpv4.ClientPort:
 		return ServerTraffic{}
 	case d.To == dhcpv4.ServerPort:
-		return l.interpretClientMessage(now, d.Payload)
+		return l.interpretClientMessage(now, d.Payload, ipv4Source(frame))
 	}
 	return nil
 }
@@ -132,3 +132,6 @@ func (l *frameInterpreter) interpretARP(b []byte) Sighting {
 	sender, target := netip.AddrFrom4([4]byte(b[14:18])), netip.AddrFrom4([4]byte(b[24:28]))
 	return ARP{Sender: sender, Target: target, Gratuitous: sender == target}
 }
+
+// ipv4Source returns the source address of a frame that has a whole IPv4 header.
+func ipv4Source(frame []byte) netip.Addr { return addrFromBytes(frame[ether.HeaderLen:][12:16]) }

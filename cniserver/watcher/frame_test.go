@@ -100,10 +100,11 @@ func TestHearGuest(t *testing.T) {
 		frame []byte
 		want  Sighting
 	}{
-		{"DISCOVER", toServer(dhcpv4.MessageTypeDiscover, 7), Discover{}},
-		{"REQUEST", request, Request{[4]byte{7}, addr("192.0.2.10")}},
-		{"renewal", toServer(dhcpv4.MessageTypeRequest, 7, func(m *dhcpv4.DHCPv4) { m.ClientIPAddr = net.IP{192, 0, 2, 10} }), Request{[4]byte{7}, addr("192.0.2.10")}},
-		{"REQUEST of nothing", toServer(dhcpv4.MessageTypeRequest, 7), Request{XID: [4]byte{7}}},
+		{"DISCOVER", toServer(dhcpv4.MessageTypeDiscover, 7), Discover{addr("192.0.2.2")}},
+		{"DISCOVER from 0.0.0.0", slices.Replace(toServer(dhcpv4.MessageTypeDiscover, 7), 26, 30, 0, 0, 0, 0), Discover{}},
+		{"REQUEST", request, Request{[4]byte{7}, addr("192.0.2.10"), addr("192.0.2.2")}},
+		{"renewal", toServer(dhcpv4.MessageTypeRequest, 7, func(m *dhcpv4.DHCPv4) { m.ClientIPAddr = net.IP{192, 0, 2, 10} }), Request{[4]byte{7}, addr("192.0.2.10"), addr("192.0.2.2")}},
+		{"REQUEST of nothing", toServer(dhcpv4.MessageTypeRequest, 7), Request{XID: [4]byte{7}, Source: addr("192.0.2.2")}},
 		{"DECLINE", toServer(dhcpv4.MessageTypeDecline, 7, option(dhcpv4.OptionRequestedIPAddress, 192, 0, 2, 10)), Decline{addr("192.0.2.10")}},
 		{"RELEASE", toServer(dhcpv4.MessageTypeRelease, 7, func(m *dhcpv4.DHCPv4) { m.ClientIPAddr = net.IP{192, 0, 2, 10} }), Release{addr("192.0.2.10")}},
 		{"INFORM", toServer(dhcpv4.MessageTypeInform, 7), Inform{}},
@@ -136,7 +137,7 @@ func TestHearGuest(t *testing.T) {
 		{"cut neighbor advertisement", announces(guestMAC(), "2001:db8::7")[:icmpType], nil},
 		{"fragment", fragment, nil},
 		{"cut", request[:len(request)-1], nil},
-		{"padded", append(slices.Clone(request), 0, 0), Request{[4]byte{7}, addr("192.0.2.10")}},
+		{"padded", append(slices.Clone(request), 0, 0), Request{[4]byte{7}, addr("192.0.2.10"), addr("192.0.2.2")}},
 		{"nothing", nil, nil},
 	} {
 		l := frameInterpreter{mac: guestMAC()}

@@ -21,19 +21,22 @@ import (
 const bootp = dhcpv4.MessageTypeNone
 
 // interpretClientMessage decodes a message from the guest to a DHCP server, other than a RELEASE or DECLINE.
-func (l *frameInterpreter) interpretClientMessage(now time.Time, payload []byte) Sighting {
+func (l *frameInterpreter) interpretClientMessage(now time.Time, payload []byte, source netip.Addr) Sighting {
 	m, ok := l.decode(payload, dhcpv4.OpcodeBootRequest)
 	if !ok {
 		return nil
 	}
+	if source.IsUnspecified() {
+		source = netip.Addr{}
+	}
 	switch m.MessageType() {
 	case dhcpv4.MessageTypeDiscover, bootp:
 		l.requests.add(newDHCPRequest(now, m))
-		return Discover{}
+		return Discover{Source: source}
 	case dhcpv4.MessageTypeRequest:
 		r := newDHCPRequest(now, m)
 		l.requests.add(r)
-		return Request{XID: r.xid, Addr: r.addr}
+		return Request{XID: r.xid, Addr: r.addr, Source: source}
 	case dhcpv4.MessageTypeInform:
 		l.requests.remove(m.TransactionID) // its ACK grants nothing
 		return Inform{}

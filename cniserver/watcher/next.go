@@ -63,12 +63,14 @@ func (n *stateTransition) applySighting(seen Sighting) {
 		n.onLeaseFromADD(e.Lease)
 	case Discover:
 		n.allowAnyAddressForNewExchange()
+		n.noteSource(e.Source)
 	case Request:
 		if n.Phase == podnet.StateBound && e.Addr.IsValid() && !n.hasAddress(e.Addr) {
 			// The guest remembers another address, for example from before this daemon was down. If it were restricted
 			// to the port's address, it would not get the answer.
 			n.allowAnyAddressForNewExchange()
 		}
+		n.noteSource(e.Source)
 	case Nak:
 		n.allowAnyAddressForNewExchange()
 		n.forgetSecondLease(e.Addr)
@@ -114,6 +116,13 @@ func (n *stateTransition) applySighting(seen Sighting) {
 	}
 }
 
+// noteSource records the source address of a DHCP request, if the guard of an open port wouldn't know it.
+func (n *stateTransition) noteSource(source netip.Addr) {
+	if n.Phase != podnet.StateBound && source.IsValid() && !n.hasAddress(source) {
+		n.Source = source
+	}
+}
+
 // reportBadTraffic reports forbidden or excessive traffic of a guest, regardless of where its address comes from.
 func (n *stateTransition) reportBadTraffic(seen Sighting) {
 	switch e := seen.(type) {
@@ -150,6 +159,7 @@ func (n *stateTransition) expireLeases() {
 		n.addEvent(true, ReasonLeaseLost, "lease of %s has expired: the port has only its adopted addresses", addr)
 	case n.Confirmed:
 		n.Phase, n.Lapsed = podnet.StateLost, addr
+		n.Source = addr // if the node has missed a renewal, the next one comes from there
 		n.addEvent(true, ReasonLeaseLost, "lease of %s has expired: the port has no address", addr)
 	case !n.Void && !n.Absent:
 		n.addEvent(true, ReasonProbeExpired, "guest did not take %s before the lease expired: the port has no address", addr)
@@ -304,6 +314,7 @@ func (n *stateTransition) allowAddressChange(to netip.Addr) bool {
 
 func (n *stateTransition) restrictToAddress() {
 	n.Phase, n.Confirmed, n.Void, n.Probe, n.Overdue = podnet.StateBound, true, false, dhcp.Lease{}, false
+	n.Source = netip.Addr{}
 }
 
 // onARP handles the guest's claim by ARP that sender is its address.

@@ -616,3 +616,26 @@ func TestDeadline(t *testing.T) {
 		}
 	}
 }
+
+// TestPublishedSource checks that the controller learns of an unknown address from which the guest's DHCP client sends.
+func TestPublishedSource(t *testing.T) {
+	x, y := addr("192.0.2.10"), addr("192.0.2.20")
+	for _, c := range []struct {
+		name, situation string
+		seen            []Sighting
+		want            netip.Addr
+	}{
+		{name: "renews its lease", situation: "open, probed", seen: []Sighting{Request{Addr: x, Source: x}}},
+		{name: "takes another offer", situation: "open, probed", seen: []Sighting{Discover{}, Request{Addr: y}}},
+		{name: "discovers from an old address", situation: "bound", seen: []Sighting{Discover{Source: y}}, want: y},
+		{name: "renews a missed lease", situation: "bound", seen: []Sighting{Request{Addr: y, Source: y}}, want: y},
+		{name: "has renewed it", situation: "bound", seen: []Sighting{Request{Addr: y, Source: y}, Ack{leaseOf(y.String(), start().Add(time.Hour))}}},
+		{name: "may have renewed unseen", situation: "lost", want: x},
+	} {
+		s, now := situation(t, c.situation)
+		s, _ = after(s, now, c.seen...)
+		if got := s.Published.Source; got != c.want {
+			t.Errorf("guest %s: source %v, want %v", c.name, got, c.want)
+		}
+	}
+}

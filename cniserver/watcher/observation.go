@@ -42,13 +42,18 @@ type Sighting interface{ sighting() }
 
 type (
 	// Discover is the guest's DISCOVER or BOOTP request, with which it begins to look for a new lease.
-	Discover struct{}
+	Discover struct {
+		// Source is the packet's source address, or the zero Addr for 0.0.0.0.
+		Source netip.Addr
+	}
 
 	// Request is the guest's REQUEST.
 	Request struct {
 		XID [4]byte
 		// Addr is the address that the guest asks for, or the zero Addr if it names none.
 		Addr netip.Addr
+		// Source is as in Discover.
+		Source netip.Addr
 	}
 
 	// Ack is a server's ACK to a REQUEST, or to a DISCOVER with Rapid Commit, or its BOOTP reply. The request that it

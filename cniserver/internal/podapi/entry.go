@@ -88,6 +88,7 @@ func GuestEntry(a state.Attachment, p watcher.Publication) podnet.Entry {
 		lease = dhcp.Lease{Addr: p.Addr, Gateway: p.Gateway, Server: p.Server, Expires: p.Expires}
 	}
 	e := buildEntry(a, p.State, lease, []dhcp.Route{p.ServerRoute})
+	e.DHCP.Source = p.Source
 	if a.Watched != nil && a.HasVF() && !lease.Expires.IsZero() {
 		e.DHCP.Renews = a.Watched.State.Opened.UTC().Truncate(time.Second) // a past time, since the node may miss renewals on a VF
 	}
