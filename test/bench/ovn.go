@@ -52,10 +52,10 @@ func (b *bench) ovn(ctx context.Context) (err error) {
 }
 
 // measure measures each yardstick while the database has no rows of policies or guests, which would make it dearer.
-// The second yardstick of a start writes the port as often as the controller has to: DHCP gives the address
+// A yardstick writes the port as often as the controller has to: DHCP gives the address
 // only after the port is up, and a guest confirms it later.
 func (s *ovnSite) measure(ctx context.Context, t *table) error {
-	var bare, bareInSteps, minimal, minimalInSteps, pod, guest ovnCosts
+	var bare, minimal, pod, guest ovnCosts
 	phases := []struct {
 		name          string
 		before, after func(context.Context) error
@@ -63,9 +63,7 @@ func (s *ovnSite) measure(ctx context.Context, t *table) error {
 		costs         *ovnCosts
 	}{
 		{name: "bare ports", start: s.startBare, costs: &bare},
-		{name: "bare ports in steps", start: s.startBareInSteps, costs: &bareInSteps},
-		{name: "a policy's minimal rows", before: s.addMinimalPolicy, start: s.startMinimal, costs: &minimal},
-		{name: "the same in steps", start: s.startMinimalInSteps, after: s.removeMinimalPolicy, costs: &minimalInSteps},
+		{name: "a policy's minimal rows", before: s.addMinimalPolicy, start: s.startMinimal, after: s.removeMinimalPolicy, costs: &minimal},
 		{name: "pods under a policy", before: s.addPolicy, start: s.startPod, after: s.removePolicy, costs: &pod},
 		{name: "guests", before: s.startFirstGuest, start: s.startGuest, costs: &guest},
 	}
@@ -83,11 +81,9 @@ func (s *ovnSite) measure(ctx context.Context, t *table) error {
 			return fmt.Errorf("after %s: %w", p.name, err)
 		}
 	}
-	t.add(guest.beside("a guest", "a bare port", bare, 2)...)
-	t.add(guest.beside("a guest, step for step", "a bare port in the same steps", bareInSteps, 0)...)
+	t.add(guest.beside("a guest", "a bare port in the same steps", bare, 1.5)...)
 	t.add(guest.recomputeRows("a guest", "a bare port", bare)...)
-	t.add(pod.beside("a pod under a policy", "minimal rows", minimal, 1.2)...)
-	t.add(pod.beside("a pod under a policy, step for step", "minimal rows in the same steps", minimalInSteps, 0)...)
+	t.add(pod.beside("a pod under a policy", "minimal rows in the same steps", minimal, 1.2)...)
 	t.add(pod.recomputeRows("a pod under a policy", "minimal rows", minimal)...)
 	return s.measureAppliances(ctx, t, guest, bare)
 }

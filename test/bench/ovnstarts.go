@@ -104,18 +104,10 @@ func (s *ovnSite) removeMinimalPolicy(ctx context.Context) error {
 }
 
 func (s *ovnSite) startBare(ctx context.Context, a attachment) error {
-	return s.startByHand(ctx, a, nil, portState{a.addr, a.addr})
-}
-
-func (s *ovnSite) startBareInSteps(ctx context.Context, a attachment) error {
 	return s.startByHand(ctx, a, nil, portState{"", anyAddress}, portState{a.addr, anyAddress}, portState{a.addr, a.addr})
 }
 
 func (s *ovnSite) startMinimal(ctx context.Context, a attachment) error {
-	return s.startByHand(ctx, a, joinMinimal(a), portState{a.addr, a.addr})
-}
-
-func (s *ovnSite) startMinimalInSteps(ctx context.Context, a attachment) error {
 	return s.startByHand(ctx, a, joinMinimal(a), portState{"", noAddress}, portState{a.addr, a.addr})
 }
 
