@@ -265,9 +265,10 @@ func TestDeniedAddressIsGuarded(t *testing.T) {
 }
 
 // TestKeptPortIsGuarded checks the guards of a port that stays as it is because its annotation, entry or NAD can't be
-// read. An open port must stay guarded, and the address of any other port must stay closed to open ports.
+// read. An open port must stay guarded, and the address of any other port must stay closed to guests that choose theirs.
 func TestKeptPortIsGuarded(t *testing.T) {
-	second := strings.NewReplacer("name: net", "name: second", "ns/net", "ns/second").Replace(fixture.NAD)
+	second := strings.NewReplacer("name: net", "name: second", "ns/net", "ns/second").Replace
+	nads := map[string]string{podnet.StateOpen: fixture.NAD, podnet.StateBound: fixture.LearningNAD}
 	onSecond := func(pod string) string { return strings.ReplaceAll(pod, "ns/net", "ns/second") }
 	const port = "ns.second_ns_p1"
 	for name, unknown := range map[string]func(b *bench){
@@ -307,7 +308,7 @@ func TestKeptPortIsGuarded(t *testing.T) {
 					if b.db.transactions != before {
 						t.Errorf("%s: a restart has changed something", state)
 					}
-				}, fixture.NAD, second, onSecond(fixture.VM("p1", mac1, "192.0.2.2/24", state)))
+				}, nads[state], second(nads[state]), onSecond(fixture.VM("p1", mac1, "192.0.2.2/24", state)))
 			}
 		})
 	}

@@ -365,10 +365,10 @@ func TestMigrationKeepsSets(t *testing.T) {
 					made()
 					rows := z.db.All()
 					sets := slices.DeleteFunc(rows.AddressSets, func(s nbdb.AddressSet) bool {
-						return s.ExternalIDs["k8s.ovn.org/owner-type"] == "Cluster" && s.Name != guard.PinnedAddresses().Name
+						return s.ExternalIDs["k8s.ovn.org/owner-type"] == "Cluster"
 					})
-					// A zone with a port of the guest has the set of the policy, and that of all pinned addresses.
-					if len(sets) != 2*min(1, len(rows.Ports)-1) {
+					// A zone with a port of the guest has the set of the policy.
+					if len(sets) != min(1, len(rows.Ports)-1) {
 						t.Errorf("zones %v: zone %q has address sets %v", zones, z.name, sets)
 					}
 					for _, s := range sets {

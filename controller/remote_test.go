@@ -99,8 +99,10 @@ spec: {podSelector: {matchExpressions: [{key: team, operator: DoesNotExist}]}, i
 		step(fmt.Sprintf(policy, "namespaceSelector: {matchLabels: {team: s}}"), "with a policy for other namespaces")
 		step("kind: Namespace\nmetadata: {name: ns, labels: {team: s}}", "after the namespace has got the label", 1, 2, 3)
 		step("- MultiNetworkPolicy ns/peers", "without the policy")
-		step(fixture.VM("local", mac1, "192.0.2.100/24", "open"), "with a guest that must not take their addresses", 1, 2, 3)
+		step(fixture.VM("local", mac1, "192.0.2.100/24", "open"), "with a guest that leases its address")
+		step(fixture.LearningNAD, "with a guest that must not choose their addresses", 1, 2, 3)
 		step(local, "without the guest")
+		b.change(fixture.NAD)
 
 		b.change(zonedNode("n2", "z1", "True"))
 		b.wantNetworkAnd("after their node has joined the zone", "ns.net_ns_local", "ns.net_ns_remote1", "ns.net_ns_remote2", "ns.net_ns_remote3")

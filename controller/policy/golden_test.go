@@ -170,6 +170,7 @@ func networkRows() map[string]nbdb.Rows {
 		"guard-open-addresses":            {ACLs: testNetwork.OpenPortAddresses(podnet.SwitchName(testNetwork.Name), "pod1", []netip.Addr{netip.MustParseAddr("10.0.0.7"), netip.MustParseAddr("10.0.0.8")}, false)},
 		"guard-guests":                    testNetwork.GuestGuard(podnet.SwitchName(testNetwork.Name), "physical"),
 		"dual-stack-guard-guests":         {ACLs: dualStack.GuestGuard(podnet.SwitchName(testNetwork.Name), "physical").ACLs},
+		"guard-leasing-guests":            testNetwork.LeasingGuestGuard(podnet.SwitchName(testNetwork.Name), "physical"),
 		"guard-slots":                     testNetwork.GuestSlots(podnet.SwitchName(testNetwork.Name), []Slot{{"0a:00:00:00:00:01", []string{"10.0.0.7"}}, {}}),
 		"guard-asking-port":               {ACLs: testNetwork.AskingPort(podnet.SwitchName(testNetwork.Name), "pod1")},
 		"guard-open-chooses":              {ACLs: testNetwork.OpenPortAddresses(podnet.SwitchName(testNetwork.Name), "pod2", nil, true)},

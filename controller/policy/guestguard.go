@@ -26,10 +26,12 @@ import (
 // the difference only if each ACL that refers to the set makes one flow for each member, and matches a second field. That
 // is why some rules are two ACLs. TestGuestGuardIsIncremental checks it.
 
+const openGuestsName = "openPorts"
+
 // OpenGuests returns the address set of the MAC addresses of guests whose ports are not pinned to an address. It
 // should also have those of OpenGuestsPadding.
 func (n Network) OpenGuests() nbdb.AddressSet {
-	return n.addressSet(familyMAC, ownerCluster, id{idName, "openPorts"})
+	return n.addressSet(familyMAC, ownerCluster, id{idName, openGuestsName})
 }
 
 // OpenGuestsPadding returns two group addresses, from which OVN accepts no frame. ovn-controller follows only the
@@ -46,32 +48,64 @@ func (n Network) PinnedAddresses() nbdb.AddressSet {
 	return n.addressSet(familyIPv4, ownerCluster, id{idName, "pinnedAddresses"})
 }
 
-// GuestGuard returns the ACLs for OpenGuests, and their address sets. An open port may ask a DHCP server for an
-// address, ask by ARP whether that is free (RFC 5227), and send what GuestSlots or ChoosingGuests allow. It must never
-// send from PinnedAddresses: those of the network's gateways and DHCP servers, and those that other ports are pinned
-// to. What comes from the physical network is not from an open port, whatever its MAC address.
+// DHCPSources returns the address set of the free addresses from which the DHCP clients of OpenGuests send.
+func (n Network) DHCPSources() nbdb.AddressSet {
+	return n.addressSet(familyIPv4, ownerCluster, id{idName, "dhcpSources"})
+}
+
+// LeasingGuestGuard returns the ACLs for OpenGuests, and their address sets, if none of these guests chooses its address
+// or forwards for others. An open port may ask by ARP whether an address is free (RFC 5227), send what GuestSlots allow,
+// and send to DHCP servers from DHCPSources. PodGuard allows its requests from 0.0.0.0. The rows list only what is
+// allowed, so they don't depend on the addresses of other ports.
+func (n Network) LeasingGuestGuard(switchName, localnetPort string) nbdb.Rows {
+	rows, sources := n.openGuestRows(switchName, localnetPort), n.DHCPSources()
+	match := and(inSet("ip4.src", sources), matchDHCPClient)
+	rows.AddressSets = append(rows.AddressSets, sources)
+	rows.ACLs = append(rows.ACLs, n.openGuestACL(switchName, "openPortAllow", priorityOwn, match, actionAllow))
+	return rows
+}
+
+// GuestGuard is like LeasingGuestGuard, but for guests whose addresses can't be listed, such as ChoosingGuests. An open
+// port may send to DHCP servers from any address. But it must never send from PinnedAddresses: those of the network's
+// gateways and DHCP servers, and those that other ports are pinned to.
 func (n Network) GuestGuard(switchName, localnetPort string) nbdb.Rows {
-	open, choosing, pinned := n.OpenGuests(), n.ChoosingGuests(), n.PinnedAddresses()
-	guard := func(kind string, priority int, match, action string) nbdb.ACL {
-		return n.guard(switchName, open.ExternalIDs[idName], kind, priority, match, action)
-	}
-	from := func(field string, set nbdb.AddressSet) string { return fmt.Sprintf("%s == {$%s}", field, set.Name) }
-	of := from("eth.src", open)
-	acls := []nbdb.ACL{
-		guard("openPortPhysical", priorityPhysical, and(fmt.Sprintf("inport == %q", localnetPort), of), actionAllow),
-		guard("openPortGuard", priorityTaken, and(of, from("ip4.src", pinned)), actionDrop),
-		guard("openPortGuardARP", priorityTaken, and(of, from("arp.spa", pinned)), actionDrop),
-		guard("openPortAllow", priorityOwn, and(of, "ip4", matchDHCPClient), actionAllow),
-		guard("openPortAllowARP", priorityOwn, and(of, matchProbe), actionAllow),
-		guard("openPortChooses", priorityOwn, from("eth.src", choosing), actionAllow),
-		guard("openPortDeny", priorityOpen, and(of, "!eth.mcast"), actionDrop),
-		guard("openPortDenyMulticast", priorityOpen, and(of, "eth.mcast"), actionDrop),
-	}
-	ipv6 := guard("openPortIPv6", priorityTaken, and(of, "ip6"), actionDrop)
+	rows, pinned := n.openGuestRows(switchName, localnetPort), n.PinnedAddresses()
+	of := inSet("eth.src", n.OpenGuests())
+	rows.AddressSets = append(rows.AddressSets, pinned)
+	rows.ACLs = append(rows.ACLs,
+		n.openGuestACL(switchName, "openPortGuard", priorityTaken, and(of, inSet("ip4.src", pinned)), actionDrop),
+		n.openGuestACL(switchName, "openPortGuardARP", priorityTaken, and(of, inSet("arp.spa", pinned)), actionDrop),
+		n.openGuestACL(switchName, "openPortAllow", priorityOwn, and(of, "ip4", matchDHCPClient), actionAllow),
+		n.openGuestACL(switchName, "openPortChooses", priorityOwn, inSet("eth.src", n.ChoosingGuests()), actionAllow),
+	)
+	return rows
+}
+
+// openGuestRows returns the rows that LeasingGuestGuard and GuestGuard have in common. What comes from the physical
+// network is not from an open port, whatever its MAC address.
+func (n Network) openGuestRows(switchName, localnetPort string) nbdb.Rows {
+	of := inSet("eth.src", n.OpenGuests())
+	ipv6 := actionDrop
 	if n.IPv6 {
-		ipv6.Action = actionAllow // port security limits it to the port's own addresses
+		ipv6 = actionAllow // port security limits it to the port's own addresses
 	}
-	return nbdb.Rows{AddressSets: []nbdb.AddressSet{open, choosing, pinned}, ACLs: append(acls, ipv6)}
+	acls := []nbdb.ACL{
+		n.openGuestACL(switchName, "openPortPhysical", priorityPhysical, and(fmt.Sprintf("inport == %q", localnetPort), of), actionAllow),
+		n.openGuestACL(switchName, "openPortAllowARP", priorityOwn, and(of, matchProbe), actionAllow),
+		n.openGuestACL(switchName, "openPortDeny", priorityOpen, and(of, "!eth.mcast"), actionDrop),
+		n.openGuestACL(switchName, "openPortDenyMulticast", priorityOpen, and(of, "eth.mcast"), actionDrop),
+		n.openGuestACL(switchName, "openPortIPv6", priorityTaken, and(of, "ip6"), ipv6),
+	}
+	return nbdb.Rows{AddressSets: []nbdb.AddressSet{n.OpenGuests(), n.ChoosingGuests()}, ACLs: acls}
+}
+
+func (n Network) openGuestACL(switchName, kind string, priority int, match, action string) nbdb.ACL {
+	return n.guard(switchName, openGuestsName, kind, priority, match, action)
+}
+
+// inSet returns a match for packets that have a member of an address set in a field.
+func inSet(field string, set nbdb.AddressSet) string {
+	return fmt.Sprintf("%s == {$%s}", field, set.Name)
 }
 
 // StaticRangeGuard returns the ACL that keeps ChoosingGuests from sending from a network's static IPv4 ranges.

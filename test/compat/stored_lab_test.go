@@ -36,8 +36,13 @@ var migrated = map[string][]*regexp.Regexp{
 		regexp.MustCompile(`^ACL 33ff2c92-\S+ match: `),
 		// A station may also use its VM's address now.
 		regexp.MustCompile(`^Logical_Switch_Port 61c985ee-\S+ port_security: 02:57:00:00:00:01 `),
+		// The guard of the network "imported" lists what open ports may send now, and has no pinned addresses.
+		regexp.MustCompile(`^Address_Set efe05e80-|(^ACL|acls: \[uuid) (9369c456|3661c13f|dee84f3a)-|^ACL bfd76274-\S+ match: `),
 	},
 }
+
+// migratedOnLayer2 matches the pinned addresses and their ACLs, which a network without learn: all no longer has.
+var migratedOnLayer2 = regexp.MustCompile(`^Address_Set 512a112d-|(^ACL|acls: \[uuid) (68cca1dd|feb60a2b|45004c6b)-|^ACL 5fef8442-\S+ match: `)
 
 var migratedBefore82dac3d = []*regexp.Regexp{
 	// Of 0bccf8b, and replaced since b0298c7: an open port's security without 0.0.0.0/0, the guard
@@ -89,7 +94,11 @@ func checkUpgrade(t *testing.T, name string, archive []byte) {
 	storedSets := s.rows(s.northbound(), "Address_Set")
 	s.upgrade(sandboxes)
 	s.checkRenewal(sandboxes)
-	s.checkKept(s.withRenamedSets(stored, storedSets), s.facts(sandboxes), migrated[name]...)
+	replaced := slices.Clone(migrated[name])
+	if s.Lab.Overlay != nil {
+		replaced = append(replaced, migratedOnLayer2)
+	}
+	s.checkKept(s.withRenamedSets(stored, storedSets), s.facts(sandboxes), replaced...)
 	must(t, s.checkACLsHaveNames())
 	s.checkTraffic(sandboxes)
 	if s.Lab.Overlay == nil {

@@ -11,11 +11,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -98,4 +100,44 @@ func TestSecondLeaseKeepsFirst(t *testing.T) {
 
 	w.runIn(g.Netns, "ip", "addr", "del", first.String(), "dev", "eth0")
 	w.waitForVMAddress(v, podnet.StateBound, second)
+}
+
+// TestRenewalFromUnknownAddress has a guest with an open port renew leases that its node doesn't know. The request must
+// leave the node if the address is free, but not if it is the gateway's, or that of a pod on another node.
+func TestRenewalFromUnknownAddress(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
+	victim := w.attachMember("default", "db", 1, nil)
+	v := w.newVM("vm1", 0)
+	g := w.addGuest(v)
+	w.runIn(g.Netns, "ip", "link", "set", "eth0", "up")
+	guest := w.openStation(g.Netns, "eth0", v.mac, v.addr.Addr())
+	uplink := map[string]*station{"uplink": w.openStationIn(w.Lab.PhysNetns(), w.Lab.Nodes[0].Name, nil, netip.Addr{})}
+	w.must(w.Lab.DHCP.Stop()) // an answer could pin the port
+
+	// renew sends a REQUEST, ARP and a datagram from an address, and returns those that leave the node.
+	round := 0
+	renew := func(from netip.Addr) []string {
+		round++
+		m, err := dhcpv4.New(dhcpv4.WithMessageType(dhcpv4.MessageTypeRequest), dhcpv4.WithHwAddr(v.mac), dhcpv4.WithClientIP(from.AsSlice()))
+		w.must(err)
+		frames := map[string][]byte{
+			"REQUEST":  udpFrame(broadcast, v.mac, from, broadcastIPv4, [2]uint16{68, 67}, fmt.Sprint(string(m.ToBytes()), "round ", round)),
+			"ARP":      arpFrame(broadcast, v.mac, v.mac, from, w.Lab.Phys.Host(250)),
+			"datagram": udpFrame(broadcast, v.mac, from, broadcastIPv4, [2]uint16{9, 9}, "forged"),
+		}
+		marker := udpFrame(broadcast, v.mac, guest.addr, broadcastIPv4, [2]uint16{9, 9}, fmt.Sprint("marker ", round))
+		return w.sendAndCollect(guest, frames, marker, uplink, func(string, []byte) {})["uplink"]
+	}
+	for _, taken := range []netip.Addr{victim.addr, w.Lab.Phys.Gateway} {
+		w.eventually(func() string {
+			e, _ := w.entry(v.pod, "default/lan")
+			w.waitForFlows(0)
+			if left := renew(taken); len(left) > 0 {
+				t.Fatalf("the guest has sent %q from %s", left, taken)
+			}
+			return cmp.Diff(taken.String(), e.DHCP.Source.String())
+		})
+	}
+	w.eventually(func() string { return cmp.Diff([]string{"REQUEST"}, renew(w.Lab.Phys.Host(77))) })
 }

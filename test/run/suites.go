@@ -165,6 +165,8 @@ var longTests = map[string][]string{
 		"TestLastingDrops",
 		"TestRemediesForDrops",
 		"TestTraceNamesMTU",
+		// TestMaliciousGuest, TestPublishedSource and TestOpenPortLosesAddressOfOthers remain.
+		"TestRenewalFromUnknownAddress",
 		// TestPodWithSeveralNICs and TestStations remain.
 		"TestAddressMovesToSibling",
 		"TestGuestWithSeveralMACs",

@@ -57,6 +57,20 @@ func (arb *addressArbiter) anyOtherPortWithIP(k rowgroup.Key, network string, ip
 	return rowgroup.Key{}, false
 }
 
+// isUnclaimed reports whether no gateway, DHCP server or other workload on a port's segment has or wants an IP address.
+func (arb *addressArbiter) isUnclaimed(k rowgroup.Key, network string, ip netip.Addr) bool {
+	_, claimed := arb.firstConflictingPort(k, network, arb.ports.byIP.Get(ip.String()), func(rowgroup.Key) bool { return true })
+	return !claimed && !arb.isGatewayOrServer(k, network, ip)
+}
+
+// mayUseWhileOpen reports whether an open port may send from an address in its row. A row that is kept unchanged can have
+// an address that has since gone to another port.
+func (arb *addressArbiter) mayUseWhileOpen(k rowgroup.Key, network string, ip netip.Addr) bool {
+	claims := func(k rowgroup.Key) addressClaim { return arb.claimOfIP(k, ip) }
+	_, lost := arb.strongerClaimant(k, network, arb.ports.byIP.Get(ip.String()), claims)
+	return !lost && !arb.isGatewayOrServer(k, network, ip)
+}
+
 // isListedByOtherNIC reports whether an entry on the segment lists an IP address as its own, and doesn't have this MAC address.
 // No client should then ask for it: a DHCP server that has lost its database would lease it, and the controller reject it.
 func (arb *addressArbiter) isListedByOtherNIC(mac, network string, ip netip.Addr) bool {

@@ -19,6 +19,11 @@ func (arb *addressArbiter) isOthersGatewayOrServer(e annotationEntry, network st
 	return isOthers && !arb.ranges.forNetwork(network).ForRequest(e.key.Namespace(), e.static).GivesGateway(a)
 }
 
+// isGatewayOrServer reports whether an address is that of any gateway or DHCP server on a port's segment.
+func (arb *addressArbiter) isGatewayOrServer(k rowgroup.Key, network string, a netip.Addr) bool {
+	return arb.isGateway(k, network, a) || arb.isNamedOnSegment(arb.ports.nadsByServer, k, network, a)
+}
+
 // isGateway reports whether an address is that of a gateway on a port's segment, or of the server to which it relays.
 func (arb *addressArbiter) isGateway(k rowgroup.Key, network string, a netip.Addr) bool {
 	return arb.isNamedOnSegment(arb.ports.nadsByGateway, k, network, a) || slices.Contains(arb.networks.layoutOfPort(k).gatewayAndServer(), a)

@@ -131,8 +131,8 @@
 // of the entry (arbiter_holder.go).
 //
 // A zone's database holds the addresses of other zones only where its own rules need them: as the peers of a policy or QoS
-// that selects one of its ports (policy_idle.go), and as pinned addresses while one of its ports can become open
-// (guard.go). It also has the stored leases of zones that don't publish theirs (lease.go).
+// that selects one of its ports (policy_idle.go), and as pinned addresses while one of its guests chooses its address or forwards
+// (guard_pinned.go). It also has the stored leases of zones that don't publish theirs (lease.go).
 //
 // Most pods of other zones stay packed, and only their addresses are indexed (input_podstore.go). Their ports are derived
 // only while such a rule needs them (remote.go).

@@ -4,9 +4,6 @@
 package derive
 
 import (
-	"net/netip"
-	"slices"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -50,27 +47,17 @@ func (g *spoofingGuards) hasGuests(network string) bool {
 	return g.members.hasMembers(guestPortsListName(network))
 }
 
-// guardedNetworksListName returns the name of a member list that no database row uses. It lists the networks whose guests
-// in this zone must be kept from sending from the addresses of a network's ports: the network itself, and those of its
-// segment on which guests may choose their addresses. Any other guest can send only from addresses that were admitted.
-func guardedNetworksListName(network string) string { return "guarded against " + network }
-
-// guardedNetworks returns the members of that list.
-func (g *spoofingGuards) guardedNetworks(network string) []string {
-	name := guardedNetworksListName(network)
-	if !g.members.hasMembers(name) {
-		return nil
-	}
-	return slices.Collect(g.members.membersOf(name).All())
-}
-
 // antiSpoofingRows returns the ACLs, port groups and address sets that keep a network's ports from harming other hosts.
 func (g *spoofingGuards) antiSpoofingRows(n *nad) nbdb.Rows {
 	names, guard := g.networks.topology(n.conf.Name), g.networks.policyNetwork(n.conf.Name)
 	on, physical := names.Switch, names.SitePort
 	var rows nbdb.Rows
 	if g.hasGuests(n.conf.Name) {
-		rows = guard.GuestGuard(on, physical)
+		if g.needsPinnedAddresses(n.conf.Name) {
+			rows = guard.GuestGuard(on, physical)
+		} else {
+			rows = guard.LeasingGuestGuard(on, physical)
+		}
 		reserved := g.ranges.forNetwork(n.conf.Name)
 		if g.learner.letsGuestsChoose(n.conf.Name) { // only such guests can send from another network's ranges
 			reserved = g.ranges.onSegment(n.conf.Name)
@@ -93,20 +80,17 @@ func (g *spoofingGuards) antiSpoofingRows(n *nad) nbdb.Rows {
 // addressSetsOfGuestPort returns the address sets and member lists that a guest's port in this zone belongs to. While its
 // port security allows all IPv4 addresses, ACLs use these sets to limit what the guest may send.
 //
-// The result is computed from the port's database row and not from the pod's annotation, for two reasons. First, the
+// Whether the port is open is read from its database row and not from the pod's annotation, for two reasons. First, the
 // ACLs match by MAC address, and a pod that is rejected for using another port's MAC address must not bring that port
 // under them. Second, only the row shows that port security allows all addresses because the guest's leased address
 // belongs to another port. That happens when a guest sends another guest's client identifier and gets its lease.
-func (g *spoofingGuards) addressSetsOfGuestPort(k rowgroup.Key, network string) []membership {
+func (g *spoofingGuards) addressSetsOfGuestPort(k rowgroup.Key, e annotationEntry, network string) []membership {
 	group, guard := rowgroup.Network(network), g.networks.policyNetwork(network)
 	open := guard.OpenGuests().Name
 	g.derivations.Begin(rowgroup.Slots(network))
-	out := []membership{{group, guestPortsListName(network), k.PortName()}, {group, guardedNetworksListName(network), network}}
-	if g.learner.letsGuestsChoose(network) {
-		for _, other := range g.networks.neighbors.Get(network) {
-			out = append(out, membership{group, guardedNetworksListName(other), network})
-		}
-	}
+	out := []membership{{group, guestPortsListName(network), k.PortName()}}
+	out = append(out, g.guardedNetworkMemberships(k, e, network)...)
+	out = append(out, g.dhcpSourceMemberships(e, network)...)
 	for _, mac := range policy.OpenGuestsPadding() {
 		out = append(out, membership{group, open, mac})
 	}
@@ -132,48 +116,19 @@ func (g *spoofingGuards) addressSetsOfGuestPort(k rowgroup.Key, network string) 
 		}
 		out = append(out, replySlotMembership(network, client))
 		for _, a := range client.ownIPv4() {
-			out = append(out, aclSlotMembership(network, client.mac, a.String()))
+			if g.arbiter.mayUseWhileOpen(k, network, a) {
+				out = append(out, aclSlotMembership(network, client.mac, a.String()))
+			}
 		}
 	}
 	return out
 }
 
-// reservedAddressMembers returns what a port adds to the address set PinnedAddresses, which a guest without a confirmed
-// address may not send from. The set holds the addresses of all ports except those of such guests, in all zones, as
-// well as virtual IPs and the addresses of gateways and DHCP servers. known is false if the port's annotation entry,
-// network or node is unknown. If its row is kept unchanged for that reason, the addresses are taken from the row.
-func (g *spoofingGuards) reservedAddressMembers(k rowgroup.Key, p *pod, e annotationEntry, network string, known bool) []membership {
-	guarded := g.guardedNetworks(network)
-	if len(guarded) == 0 {
+// dhcpSourceMemberships lets a guest whose port is open send to DHCP servers from the address that its node has
+// reported, unless that is somebody else's.
+func (g *spoofingGuards) dhcpSourceMemberships(e annotationEntry, network string) []membership {
+	if !e.Source.Is4() || !g.arbiter.isUnclaimed(e.key, network, e.Source) {
 		return nil
 	}
-	var taken []netip.Addr
-	if known {
-		for _, a := range g.arbiter.allowedOnPort(p, e, network) {
-			if a.IsOwn() && !e.clientWithMAC(a.MAC).hasUnconfirmedGuestAddress() {
-				taken = append(taken, a.Addr())
-			}
-		}
-		taken = append(taken, e.static.VirtualIPs()...)
-		taken = append(taken, e.gateways...)
-		taken = append(taken, e.Server)
-		taken = append(taken, g.networks.layoutOfPort(k).gatewayAndServer()...)
-	} else if h := g.rows.Get(k); g.podPorts.desiredPort(k).Keep {
-		taken = parseIPv4List(h.virtual)
-		for _, client := range h.clients() {
-			if !client.open {
-				taken = append(taken, client.ownIPv4()...)
-			}
-		}
-	}
-	var out []membership
-	for _, on := range guarded {
-		pinned := g.networks.policyNetwork(on).PinnedAddresses().Name
-		for _, a := range taken {
-			if a.Is4() {
-				out = append(out, membership{rowgroup.Network(on), pinned, a.String()})
-			}
-		}
-	}
-	return out
+	return []membership{{rowgroup.Network(network), g.networks.policyNetwork(network).DHCPSources().Name, e.Source.String()}}
 }

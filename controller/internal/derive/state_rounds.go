@@ -138,7 +138,7 @@ func (st *State) membershipsOf(k rowgroup.Key) []membership {
 	}
 	mayOpen := e.guestSetsIPv4() || e.maxStations() > 0
 	if mayOpen && st.objects.locationOf(p) == inOurZone || p.vm != "" && h.asForwarded().needsAntiSpoofingACLs() || h.openStations != "" {
-		out = append(out, st.guards.addressSetsOfGuestPort(k, network)...)
+		out = append(out, st.guards.addressSetsOfGuestPort(k, e, network)...)
 	}
 	if known {
 		out = append(out, st.nodePorts.daemonPortMemberships(k, p, network)...)
