@@ -185,6 +185,9 @@ func TestRemediesForDrops(t *testing.T) {
 	w.runSubtest("nlb", (*world).testRemedyForMulticastNLB)
 	w.runSubtest("station", (*world).testRemedyForNestedClient)
 	w.runSubtest("vlan", (*world).testRemedyForTag)
+	w.runSubtest("frames", func(w *world) { w.testRemediesThatChangeFrames(observer) })
+	w.runSubtest("rates", func(w *world) { w.testRemediesForFloods(observer) })
+	w.runSubtest("arp_announce", (*world).testRemedyForARPFromOtherInterface)
 }
 
 func (w *world) testRemedyForMulticastNLB() {

@@ -164,6 +164,8 @@ var longTests = map[string][]string{
 		"TestCutOffStaticGuestIsAProblem",
 		"TestLastingDrops",
 		"TestRemediesForDrops",
+		"TestRemediesInNetworkSettings",
+		"TestRemedyForEndedLease",
 		"TestTraceNamesMTU",
 		// TestMaliciousGuest, TestPublishedSource and TestOpenPortLosesAddressOfOthers remain.
 		"TestRenewalFromUnknownAddress",
