@@ -29,6 +29,9 @@ type inboundCounter struct {
 
 // followAddresses notes the port's present addresses.
 func (c *inboundCounter) followAddresses(now time.Time, p port, h history) {
+	if c.readAt.IsZero() && p.IsVM() { // its MAC address may just have had other addresses, in its previous pod
+		c.explainedUntil = now.Add(neighborCacheTime)
+	}
 	before := c.addrs
 	c.addrs = slices.SortedFunc(slices.Values(p.addrs.Addrs()), netip.Addr.Compare)
 	if c.readAt.IsZero() || slices.Equal(before, c.addrs) || slices.Contains(h.lasting(now), OtherDestination) {

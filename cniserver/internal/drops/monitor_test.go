@@ -269,6 +269,21 @@ func TestLatePacketsForFormerAddress(t *testing.T) {
 	})
 }
 
+func TestLatePacketsForGuestsPreviousPod(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		n.a.VM = "vm"
+		if err := n.cfg.Attachments.Put(n.a.Key(), n.a); err != nil {
+			n.t.Fatal(err)
+		}
+		if got := n.receive(45); len(got) > 0 {
+			n.t.Errorf("at first, trace gets %+v", got)
+		}
+		if got := n.receive(45); len(got) != 1 {
+			n.t.Errorf("later, trace gets %+v", got)
+		}
+	})
+}
+
 func TestStalledSwitchDelaysNoOtherReport(t *testing.T) {
 	runNode(t, func(n *testNode) {
 		n.locked(func() { n.isSwitchStalled = true })
