@@ -227,12 +227,17 @@ size: build
 	done
 
 .PHONY: bench bench-leases bench-programs
-bench: $(if $(OVNKUBE),ovnkube) needs-kube bench-programs $(if $(BASE),bench-base) ## measure, each figure beside a yardstick of the same run (PARTS="add controller", SAVE=FILE, OVNKUBE=DIR, BASE=REVISION)
+bench: $(if $(OVNKUBE),ovnkube) $(if $(OVN_KUBERNETES),bench-cluster) needs-kube bench-programs $(if $(BASE),bench-base) ## measure, each figure beside a yardstick of the same run (PARTS="add controller", SAVE=FILE, OVNKUBE=DIR, OVN_KUBERNETES=DIR, BASE=REVISION)
 	@$(BIN)/bench/bench -logs $(BIN)/bench/logs $(if $(SAVE),-save "$(SAVE)") $(if $(OVNKUBE),-ovnkube "$(OVNKUBE)") \
-		$(if $(BASE),-against $(BIN)/base) $(BIN) $(BIN)/bench/hello $(PARTS)
+		$(if $(OVN_KUBERNETES),-ovn-kubernetes "$(OVN_KUBERNETES)") $(if $(BASE),-against $(BIN)/base) $(BIN) $(BIN)/bench/hello $(PARTS)
 
 bench-programs: build
 	$(GO_BUILD) -o $(BIN)/bench/ ./test/bench ./test/bench/hello ./test/bench/leases
+
+.PHONY: bench-cluster
+bench-cluster:
+	@test/cluster/ovn-kubernetes.sh check "$(OVN_KUBERNETES)"
+	@$(MAKE) --no-print-directory root packages-ovn-kubernetes ovn26 tools image IMAGE= ARCHES=$$(go env GOARCH) IMAGE_ARGS='--out "$(abspath $(BIN))/image"'
 
 # The commands of another revision, which are built in a worktree of their own.
 .PHONY: bench-base

@@ -9,7 +9,7 @@
 # those of the ones before it too; the default is system. race is only the C
 # compiler that Go's race detector needs, and docs and shellcheck are only what the
 # targets of those names need. ovn-kubernetes is system, and what OVN-Kubernetes'
-# image runs on its host. It does nothing if the programs are there.
+# image and the benchmark beside it run. It does nothing if the programs are there.
 # Services of the packages that it installs are neither started nor enabled: the
 # lab runs its own.
 set -eu
@@ -76,6 +76,7 @@ system xz-utils xz
 system zstd zstd
 system docker-registry docker-registry
 ovn-kubernetes iptables iptables
+ovn-kubernetes dnsmasq-utils dhcp_release
 docs mkdocs /usr/bin/mkdocs
 docs mkdocs-material /usr/share/mkdocs/themes/material
 docs npm npm

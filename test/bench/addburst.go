@@ -171,8 +171,5 @@ func (s *addBursts) rows(ctx context.Context) ([]row, error) {
 		return nil, err
 	}
 	rows = append(rows, row{figure: "an ADD of the last burst", got: percentiles(s.last.times())})
-	for _, step := range steps {
-		rows = append(rows, row{figure: "  " + step.name, got: percentiles(step.times)})
-	}
-	return append(rows, row{figure: "  the rest: plugin, socket, queue, checks", got: percentiles(rest)}), nil
+	return append(rows, stepRows(steps, rest)...), nil
 }

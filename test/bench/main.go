@@ -37,6 +37,8 @@ type bench struct {
 	tiny  bool   // whether the parts only show that they work
 	// ovnkube is the build of OVN-Kubernetes that is measured too; "" for none.
 	ovnkube ovnkube.Build
+	// ovnKubernetes is the folder with the image and chart of OVN-Kubernetes; "" for none.
+	ovnKubernetes string
 }
 
 // sized returns a number of pods, ports or samples: the one that is measured, or the tiny one.
@@ -74,6 +76,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "pod", Measure: b.onePod},
 		{Name: "cycles", Measure: b.cycles},
 		{Name: "ovnkube", Measure: b.besideOVNKube, OnlyNamed: b.ovnkube == ""},
+		{Name: nodePart, Measure: b.besideOVNKubeNode, OnlyNamed: b.ovnKubernetes == "", IsolatesItself: true},
 	}
 }
 
@@ -85,6 +88,7 @@ func run(args []string) (err error) {
 	base := flags.String("against", "", "measure the named parts by turns with the commands in this `folder` too, and compare")
 	timeWork := flags.Bool("speed", false, "time a fixed piece of work beside the measurements, as -against does")
 	flags.Func("ovnkube", "also measure the build of OVN-Kubernetes in this `folder`", b.setOVNKube)
+	flags.StringVar(&b.ovnKubernetes, "ovn-kubernetes", "", "also measure beside the OVN-Kubernetes whose image and chart are in this `folder`")
 	flags.Parse(args) // exits with an error
 	if flags.NArg() < 2 {
 		return errors.New("usage: bench [FLAG...] BIN HELLO [PART...]; the parts are " + session.Names(b.parts()))
@@ -105,7 +109,11 @@ func run(args []string) (err error) {
 			return err
 		}
 	}
-	return s.Run(b.parts(), names)
+	err = s.Run(b.parts(), names)
+	if len(names) == 0 && b.ovnKubernetes == "" {
+		fmt.Printf("\nThe part %s was left out, because %v.\n", nodePart, errNoOVNKubernetes)
+	}
+	return err
 }
 
 func (b *bench) setOVNKube(folder string) error {

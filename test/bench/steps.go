@@ -74,3 +74,12 @@ func stepsOf(adds calls, log string) (steps []step, rest times.Times, err error)
 	}
 	return steps, rest, nil
 }
+
+// stepRows returns a row for each step, and one for the time outside of them.
+func stepRows(steps []step, rest times.Times) []row {
+	var rows []row
+	for _, step := range steps {
+		rows = append(rows, row{figure: "  " + step.name, got: percentiles(step.times)})
+	}
+	return append(rows, row{figure: "  the rest: plugin, socket, queue, checks", got: percentiles(rest)})
+}

@@ -8,10 +8,12 @@ package main
 import (
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/figures"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/session"
 )
 
 // TestEveryPart runs each part at its tiny size, and doesn't judge its times.
@@ -24,7 +26,8 @@ func TestEveryPart(t *testing.T) {
 	}
 	saved := filepath.Join(bin, "figures.json")
 	args := []string{"-tiny", "-parallel", "4", "-limit", "8m", "-save", saved, bin, filepath.Join(bin, "bench/hello")}
-	parts := new(bench).parts()
+	// One part needs an OVN-Kubernetes, which the tests don't have.
+	parts := slices.DeleteFunc(new(bench).parts(), func(p session.Part) bool { return p.Name == nodePart })
 	for _, p := range parts {
 		args = append(args, p.Name)
 	}

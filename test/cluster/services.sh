@@ -25,6 +25,7 @@ start() { # SERVICE
 	containerd) set -- "$1" --config /etc/containerd.toml ;;
 	kubelet) set -- "$1" --config /etc/kubelet.yaml --kubeconfig /etc/kubernetes/kubelet.conf --hostname-override "$(hostname)" \
 		--node-ip "$(cat /etc/address)" ;;
+	dhcp) set -- "$1" daemon ;;
 	systemdpeer) ;;
 	*) echo "there is no service $1" >&2; return 1 ;;
 	esac

@@ -37,8 +37,10 @@ func (s *Session) measureIsolated(parts []Part, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := lab.Isolate(); err != nil {
-		return err
+	if !chosen[0].IsolatesItself {
+		if err := lab.Isolate(); err != nil {
+			return err
+		}
 	}
 	// A program that the part starts may have parts of its own.
 	if err := os.Unsetenv(partEnv); err != nil {

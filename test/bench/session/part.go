@@ -16,6 +16,8 @@ type Part struct {
 	Measure func(context.Context) error
 	// OnlyNamed leaves the part out unless it is named.
 	OnlyNamed bool
+	// IsolatesItself is for a part that makes its own namespaces, and needs the host's control groups for that.
+	IsolatesItself bool
 }
 
 // Names returns the parts' names as a list for people.
