@@ -46,7 +46,7 @@ func TestRemoteGuestCausesNoTransaction(t *testing.T) {
 func TestOpenPortLosesAddressOfOthers(t *testing.T) {
 	const address = "192.0.2.1"
 	expecting := fixture.VM("p1", mac1, address+"/24", podnet.StateOpen)
-	renewing := edited(fixture.VM("p1", mac1, "192.0.2.9/24", podnet.StateOpen), `"state":`, `"source":"`+address+`","state":`)
+	renewing := edited(fixture.VM("p1", mac1, "192.0.2.9/24", podnet.StateOpen), "0.0.0.0", address)
 	guests := map[string]string{"expected": expecting, "unreadable": expecting, "renewed": renewing}
 	rivals := map[string]string{
 		"lease":   remotePod(1, "t"),
@@ -84,6 +84,25 @@ func TestForwardingGuestHasPinnedAddresses(t *testing.T) {
 			if !strings.Contains(b.rules(), guard.PinnedAddresses().Name) {
 				t.Errorf("with %s, no ACL has the pinned addresses", privilege)
 			}
+		})
+	}
+}
+
+// TestGuardWithoutReportedSource has the entries of an older node daemon, whose guest may renew from any free address.
+func TestGuardWithoutReportedSource(t *testing.T) {
+	guest := func(state string) string {
+		return edited(fixture.VM("p1", mac1, "192.0.2.9/24", state), `"source":"0.0.0.0",`, "")
+	}
+	for _, state := range []string{podnet.StateOpen, podnet.StateLost} {
+		startBesideGuest(t, guest(podnet.StateBound), func(b *bench) {
+			b.change(remotePod(3, "t"))
+			b.change(guest(state))
+			b.wantInRows("in the state "+state, 3)
+			if strings.Contains(b.rules(), guard.DHCPSources().Name) {
+				t.Errorf("in the state %s, the guest may renew only from reported addresses", state)
+			}
+			b.change(guest(podnet.StateBound))
+			b.wantInRows("with a lease")
 		})
 	}
 }

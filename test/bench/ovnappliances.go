@@ -92,7 +92,7 @@ func (s *ovnSite) startAppliance(ctx context.Context, a attachment, request stri
 		return "", err
 	}
 	for _, step := range []struct{ state, security string }{{"open", anyAddress}, {"bound", a.addr}} {
-		networks = withEntryFields(a.leased(), fmt.Sprintf(`"dhcp":{"state":%q,"server":"10.255.255.253"},"static":%s`, step.state, granted))
+		networks = withEntryFields(a.leased(), fmt.Sprintf(`"dhcp":{"state":%q,"source":"0.0.0.0","server":"10.255.255.253"},"static":%s`, step.state, granted))
 		if err := s.putGuest(a, networks); err != nil {
 			return "", err
 		}

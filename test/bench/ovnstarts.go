@@ -26,7 +26,7 @@ func (s *ovnSite) startPod(ctx context.Context, a attachment) error {
 func (s *ovnSite) startGuest(ctx context.Context, a attachment) error {
 	labels := fmt.Sprintf(`"vm.kubevirt.io/name":%q`, a.pod)
 	in := func(state string) string {
-		return strings.TrimSuffix(a.leased(), "}}") + fmt.Sprintf(`,"dhcp":{"state":%q,"server":"10.255.255.253"}}}`, state)
+		return strings.TrimSuffix(a.leased(), "}}") + fmt.Sprintf(`,"dhcp":{"state":%q,"source":"0.0.0.0","server":"10.255.255.253"}}}`, state)
 	}
 	if err := s.report(ctx, a, labels, a.announced(), portState{"", anyAddress}); err != nil {
 		return err

@@ -70,6 +70,9 @@ func LeasedEntry(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) podn
 	}
 	e := buildEntry(a, state, lease, routes)
 	e.DHCP.NeverLeased = state == podnet.StateLost
+	if state == podnet.StateOpen {
+		e.DHCP.Source = netip.IPv4Unspecified() // a guest that boots has no address
+	}
 	if !a.IsVM() && !lease.Expires.IsZero() {
 		e.DHCP.Renews = lease.Renew.UTC().Truncate(time.Second)
 		e.DHCP.LeaseTime = uint32(lease.Expires.Sub(lease.Acquired).Round(time.Second) / time.Second)
@@ -88,11 +91,23 @@ func GuestEntry(a state.Attachment, p watcher.Publication) podnet.Entry {
 		lease = dhcp.Lease{Addr: p.Addr, Gateway: p.Gateway, Server: p.Server, Expires: p.Expires}
 	}
 	e := buildEntry(a, p.State, lease, []dhcp.Route{p.ServerRoute})
-	e.DHCP.Source = p.Source
+	e.DHCP.Source = dhcpSource(a, p)
 	if a.Watched != nil && a.HasVF() && !lease.Expires.IsZero() {
 		e.DHCP.Renews = a.Watched.State.Opened.UTC().Truncate(time.Second) // a past time, since the node may miss renewals on a VF
 	}
 	return e
+}
+
+// dhcpSource returns the address, other than that of its lease, from which a guest may send to DHCP servers. It is
+// 0.0.0.0 if there is none, and the zero Addr if the node can't tell. The controller then allows every free address.
+func dhcpSource(a state.Attachment, p watcher.Publication) netip.Addr {
+	switch {
+	case a.HasVF(): // its requests may pass the node unseen
+		return netip.Addr{}
+	case p.State == podnet.StateOpen && p.Addr.IsValid() && !p.Source.IsValid():
+		return netip.IPv4Unspecified()
+	}
+	return p.Source
 }
 
 // SameEntry reports whether two annotation entries give a port the same addresses, state and DHCP settings.

@@ -57,10 +57,14 @@ func (arb *addressArbiter) anyOtherPortWithIP(k rowgroup.Key, network string, ip
 	return rowgroup.Key{}, false
 }
 
-// isUnclaimed reports whether no gateway, DHCP server or other workload on a port's segment has or wants an IP address.
-func (arb *addressArbiter) isUnclaimed(k rowgroup.Key, network string, ip netip.Addr) bool {
-	_, claimed := arb.firstConflictingPort(k, network, arb.ports.byIP.Get(ip.String()), func(rowgroup.Key) bool { return true })
-	return !claimed && !arb.isGatewayOrServer(k, network, ip)
+// belongsToOther reports whether a gateway, a DHCP server or another workload on a port's segment has an IP address. The
+// unconfirmed address of another guest doesn't count, because the server may have leased it to this port's.
+func (arb *addressArbiter) belongsToOther(k rowgroup.Key, network string, ip netip.Addr) bool {
+	_, taken := arb.firstConflictingPort(k, network, arb.ports.byIP.Get(ip.String()), func(other rowgroup.Key) bool {
+		_, e, ok := arb.objects.annotationEntryOf(other)
+		return !ok || !e.clientWithAddr(ip).hasUnconfirmedGuestAddress() || slices.Contains(e.grantedAddrs(), ip)
+	})
+	return taken || arb.isGatewayOrServer(k, network, ip)
 }
 
 // mayUseWhileOpen reports whether an open port may send from an address in its row. A row that is kept unchanged can have

@@ -127,7 +127,7 @@ func (g *spoofingGuards) addressSetsOfGuestPort(k rowgroup.Key, e annotationEntr
 // dhcpSourceMemberships lets a guest whose port is open send to DHCP servers from the address that its node has
 // reported, unless that is somebody else's.
 func (g *spoofingGuards) dhcpSourceMemberships(e annotationEntry, network string) []membership {
-	if !e.Source.Is4() || !g.arbiter.isUnclaimed(e.key, network, e.Source) {
+	if !e.Source.Is4() || e.Source.IsUnspecified() || g.arbiter.belongsToOther(e.key, network, e.Source) {
 		return nil
 	}
 	return []membership{{rowgroup.Network(network), g.networks.policyNetwork(network).DHCPSources().Name, e.Source.String()}}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // The open port of an ordinary guest passes only the addresses that are listed for it. No such list is possible for a guest
@@ -32,20 +33,27 @@ func (g *spoofingGuards) needsPinnedAddresses(network string) bool {
 	return slices.Contains(g.guardedNetworks(network), network)
 }
 
-// guardedNetworkMemberships records which networks' pinned addresses a guest's port needs. It needs them even while it is
-// pinned itself, because they would otherwise all have to be written each time that it opens.
+// guardedNetworkMemberships records which networks' pinned addresses a guest's port needs. A guest that chooses or
+// forwards needs them even while it is pinned, because they would otherwise all be written each time that its port opens.
 func (g *spoofingGuards) guardedNetworkMemberships(k rowgroup.Key, e annotationEntry, network string) (out []membership) {
 	var against []string
 	switch {
 	case g.learner.letsGuestsChoose(network):
 		against = append([]string{network}, g.networks.neighbors.Get(network)...)
-	case g.learner.learnsAddressOf(k), e.maxStations() > 0, g.mayRoute(k, e):
+	case g.learner.learnsAddressOf(k) || e.maxStations() > 0 || g.mayRoute(k, e) || e.hasUnknownDHCPSource():
 		against = []string{network}
 	}
 	for _, other := range against {
 		out = append(out, membership{rowgroup.Network(network), guardedNetworksListName(other), network})
 	}
 	return out
+}
+
+// hasUnknownDHCPSource reports whether a guest's port is open, and its node doesn't say from which address the guest may
+// renew a lease. Node daemons up to v0.4.0 never say that.
+func (e annotationEntry) hasUnknownDHCPSource() bool {
+	isOpen := e.State == podnet.StateOpen || e.State == podnet.StateLost
+	return isOpen && e.leasesIPv4() && !e.Source.IsValid()
 }
 
 // mayRoute reports whether a guest's port may have routed prefixes. The row of a port that is kept unchanged can have
