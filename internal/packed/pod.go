@@ -8,7 +8,7 @@
 package packed
 
 import (
-	"reflect"
+	"encoding/json"
 	"strings"
 	"unique"
 
@@ -21,16 +21,17 @@ import (
 
 // Pod holds the parts of a pod that the controller reads. It is immutable.
 type Pod struct {
-	// text has the key, the UID, the variables of the labels and those of the annotations. The offsets say where the last
-	// three begin. Four strings would take more memory.
-	text                           string
-	uidAt, labelsAt, annotationsAt uint32
+	// text has the key, the UID and the variables of the templates, of which those of the labels come first. Separate strings
+	// would take more memory than the offsets.
+	text                          string
+	uidAt, variablesAt, labelsEnd uint32
 
 	labelTemplate, annotationTemplate unique.Handle[string]
+	ownerTemplate                     unique.Handle[string] // of the owners as JSON
 	created                           metav1.Time
+	deleted                           *metav1.Time
 	placement                         unique.Handle[placement]
 	ports                             namedport.List
-	rare                              *rareFields // nil if they are all empty
 }
 
 type placement struct {
@@ -38,29 +39,28 @@ type placement struct {
 	phase corev1.PodPhase
 }
 
-type rareFields struct {
-	deleted *metav1.Time
-	owners  []metav1.OwnerReference
-}
-
 // NewPod packs a pod's name, UID, times of creation and deletion, labels, annotations, owners, node, named ports and phase.
 func NewPod(pod *corev1.Pod) *Pod {
-	key := pod.Namespace + "/" + pod.Name
-	labels, annotations := NewMap(pod.Labels), NewMap(pod.Annotations)
 	p := &Pod{
-		text:               key + string(pod.UID) + labels.variables + annotations.variables,
-		uidAt:              uint32(len(key)),
-		labelsAt:           uint32(len(key) + len(pod.UID)),
-		annotationsAt:      uint32(len(key) + len(pod.UID) + len(labels.variables)),
-		labelTemplate:      labels.template,
-		annotationTemplate: annotations.template,
-		created:            pod.CreationTimestamp,
-		placement:          unique.Make(placement{pod.Spec.NodeName, pod.Status.Phase}),
-		ports:              namedport.Of(pod),
+		created:   pod.CreationTimestamp,
+		deleted:   pod.DeletionTimestamp,
+		placement: unique.Make(placement{pod.Spec.NodeName, pod.Status.Phase}),
+		ports:     namedport.Of(pod),
 	}
-	if pod.DeletionTimestamp != nil || len(pod.OwnerReferences) > 0 {
-		p.rare = &rareFields{pod.DeletionTimestamp, pod.OwnerReferences}
+	key := pod.Namespace + "/" + pod.Name
+	p.uidAt = uint32(len(key))
+	p.variablesAt = p.uidAt + uint32(len(pod.UID))
+
+	var texts packer
+	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
+		texts.ownerName = owner.Name
 	}
+	p.labelTemplate = texts.templateOfMap(pod.Labels)
+	p.labelsEnd = p.variablesAt + uint32(len(texts.joinedVariables()))
+	p.annotationTemplate = texts.templateOfMap(pod.Annotations)
+	owners, _ := json.Marshal(pod.OwnerReferences) // strings and booleans can't fail
+	p.ownerTemplate = unique.Make(texts.templateOf(string(owners)))
+	p.text = key + string(pod.UID) + texts.joinedVariables()
 	return p
 }
 
@@ -68,8 +68,10 @@ func NewPod(pod *corev1.Pod) *Pod {
 func (p *Pod) Unpack() *corev1.Pod {
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
-			UID:               types.UID(p.text[p.uidAt:p.labelsAt]),
+			UID:               types.UID(p.text[p.uidAt:p.variablesAt]),
 			CreationTimestamp: p.created,
+			DeletionTimestamp: p.deleted,
+			OwnerReferences:   p.owners(),
 			Labels:            p.Labels().Unpack(),
 			Annotations:       p.annotations().Unpack(),
 		},
@@ -77,9 +79,6 @@ func (p *Pod) Unpack() *corev1.Pod {
 		Status: corev1.PodStatus{Phase: p.placement.Value().phase},
 	}
 	pod.Namespace, pod.Name = p.Name()
-	if p.rare != nil {
-		pod.DeletionTimestamp, pod.OwnerReferences = p.rare.deleted, p.rare.owners
-	}
 	return pod
 }
 
@@ -96,13 +95,19 @@ func (p *Pod) Name() (namespace, name string) {
 func (p *Pod) Node() string { return p.placement.Value().node }
 
 // Labels returns the pod's labels.
-func (p *Pod) Labels() Map { return Map{p.labelTemplate, p.text[p.labelsAt:p.annotationsAt]} }
+func (p *Pod) Labels() Map { return Map{p.labelTemplate, p.text[p.variablesAt:p.labelsEnd]} }
 
-func (p *Pod) annotations() Map { return Map{p.annotationTemplate, p.text[p.annotationsAt:]} }
+func (p *Pod) annotations() Map { return Map{p.annotationTemplate, p.text[p.variablesAt:]} }
+
+func (p *Pod) owners() (owners []metav1.OwnerReference) {
+	text := fillTemplate(p.ownerTemplate.Value(), splitVariables(p.text[p.variablesAt:]))
+	_ = json.Unmarshal([]byte(text), &owners) // can't fail, because NewPod has encoded the text
+	return owners
+}
 
 // Equal reports whether two pods have the same fields.
 func (p *Pod) Equal(other *Pod) bool {
 	return p.text == other.text && p.uidAt == other.uidAt && p.created.Equal(&other.created) &&
-		p.Labels() == other.Labels() && p.annotations() == other.annotations() &&
-		p.placement == other.placement && p.ports == other.ports && reflect.DeepEqual(p.rare, other.rare)
+		p.Labels() == other.Labels() && p.annotations() == other.annotations() && p.ownerTemplate == other.ownerTemplate &&
+		p.placement == other.placement && p.ports == other.ports && p.deleted.Equal(other.deleted)
 }
