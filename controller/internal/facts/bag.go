@@ -23,6 +23,7 @@ func (b *bag[T]) add(e T, n int) {
 	case b.n == 0:
 		b.first, b.n = e, n
 	case b.first == e:
+		b.first = e // a map replaces its key too, so all bags share the memory of the latest copy
 		b.n += n
 	case b.others == nil:
 		b.others = map[T]int{e: n}

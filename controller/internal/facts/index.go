@@ -3,7 +3,10 @@
 
 package facts
 
-import "iter"
+import (
+	"hash/maphash"
+	"iter"
+)
 
 // Index has a set of elements for each value. It counts how often an element was added: a port is added both for the
 // pod that wants it and for its row in the database.
@@ -12,7 +15,17 @@ type Index[E, K comparable] struct {
 	any      *Signals[string, K] // the readers of whether a value has any elements
 	// lone is nil unless NewCompactIndex has made the Index. It takes the place of elements for the values that have one
 	// element and no reader.
-	lone map[string]E
+	lone map[fingerprint]E
+}
+
+// fingerprint stands for a value whose text isn't kept. It has 128 bits from random seeds, so two values have the same one
+// no more often than two random UUIDs are equal.
+type fingerprint [2]uint64
+
+var fingerprintSeeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+
+func fingerprintOf(value string) fingerprint {
+	return fingerprint{maphash.String(fingerprintSeeds[0], value), maphash.String(fingerprintSeeds[1], value)}
 }
 
 // NewIndex returns an empty Index.
@@ -23,14 +36,18 @@ func NewIndex[E, K comparable](to *Graph[K]) Index[E, K] {
 // NewCompactIndex returns an Index that takes less memory if most of its values have one element and are never read.
 func NewCompactIndex[E, K comparable](to *Graph[K]) Index[E, K] {
 	x := NewIndex[E](to)
-	x.lone = map[string]E{}
+	x.lone = map[fingerprint]E{}
 	return x
 }
 
 // expand moves a value from lone to elements, and returns the latter.
 func (x Index[E, K]) expand(value string) *Map[string, bag[E], K] {
-	if e, ok := x.lone[value]; ok {
-		delete(x.lone, value)
+	if x.lone == nil {
+		return x.elements
+	}
+	key := fingerprintOf(value)
+	if e, ok := x.lone[key]; ok {
+		delete(x.lone, key)
 		f := x.elements.at(value)
 		f.value.add(e, 1)
 		f.exists = true
@@ -51,7 +68,7 @@ func (x Index[E, K]) Add(value string, k E, n int) {
 		x.any.Changed(value)
 	}
 	if x.lone != nil && f.value.n == 1 && len(f.value.others) == 0 && f.readers.ended() {
-		x.lone[value] = f.value.first
+		x.lone[fingerprintOf(value)] = f.value.first
 		delete(x.elements.by, value)
 	}
 }
