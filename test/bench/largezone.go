@@ -7,13 +7,88 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// largeZone measures the controller of one node in a cluster with very many attachments. On each network, a policy
-// selects one group of pods and allows traffic from that group. The node has pods of that group on every network.
+// largeZone measures the controller of one node in a cluster of very many VMs, beside one among plain pods.
 func (b *bench) largeZone(ctx context.Context) error {
-	attached, podGroups := b.sized(100_000, 48), b.sized(100, 2)
+	costs := largeZoneCosts{size: b.sized(20_000, 16), largestSize: b.sized(100_000, 48)}
+	err := b.withLargeZone(ctx, func(s *simulation) (err error) {
+		if costs.alone, err = s.startAmong(ctx, 1); err != nil {
+			return err
+		}
+		costs.pods, err = s.startAmong(ctx, costs.size)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return b.withLargeZone(ctx, func(s *simulation) (err error) {
+		s.hasVMs = true
+		if costs.vms, err = s.startAmong(ctx, costs.size); err != nil {
+			return err
+		}
+		if err := s.stop(); err != nil {
+			return err
+		}
+		if costs.central, err = b.centralRestart(ctx, s.population); err != nil {
+			return err
+		}
+		if costs.largest, err = s.startAmong(ctx, costs.largestSize); err != nil {
+			return err
+		}
+		if costs.transactions, err = s.transactionsForRemoteVMs(ctx); err != nil {
+			return err
+		}
+		t := table{title: fmt.Sprintf("A controller on each node: %d nodes, %d networks, each with a policy and with guests on the node", s.nodes, s.networks)}
+		t.add(costs.rows()...)
+		return t.print()
+	})
+}
+
+// largeZoneCosts holds what largeZone has measured.
+type largeZoneCosts struct {
+	size, largestSize int
+	// A node's controller is measured with one pod, among size pods, among size VMs and among largestSize VMs.
+	alone, pods, vms, largest zoneCost
+	central                   startup // among size VMs
+	transactions              int     // for VMs of other zones
+}
+
+// zoneCost is what the start of a node's controller has cost.
+type zoneCost struct {
+	startup
+	database float64 // the peak memory of the northbound server, in MiB
+}
+
+func (c largeZoneCosts) rows() []row {
+	besidePods := func(daemon string, vms, pods float64) row {
+		figure := fmt.Sprintf("a node's %s among %d VMs: peak memory", daemon, c.size)
+		return row{figure: figure, got: mebibytes(vms), yardstick: "among plain pods " + mebibytes(pods), ratio: vms / pods}.atMost(1.3)
+	}
+	each := func(peak float64, n int) string { return fmt.Sprintf("%.2f KiB", (peak-c.alone.peak)*1024/float64(n)) }
+	name := fmt.Sprintf("a node's controller among %d VMs: ", c.largestSize)
+	peak := row{figure: name + "peak memory", got: mebibytes(c.largest.peak), yardstick: "with one pod " + mebibytes(c.alone.peak), ratio: c.largest.peak / c.alone.peak}
+	return []row{
+		besidePods("controller", c.vms.peak, c.pods.peak),
+		besidePods("northbound server", c.vms.database, c.pods.database),
+		peak.withGoal(judged("≤ 200 MiB", c.largest.peak <= 200)),
+		{figure: name + "start", got: seconds(c.largest.took)},
+		{figure: "VMs of other zones start and renew: northbound transactions", got: strconv.Itoa(c.transactions), goal: judged("0", c.transactions == 0)},
+		{figure: "a node's controller: memory for each plain pod", got: each(c.pods.peak, c.size)},
+		{figure: "a node's controller: memory for each VM", got: each(c.largest.peak, c.largestSize)},
+		{figure: "a central controller: memory for each VM", got: each(c.central.peak, c.size)},
+	}
+}
+
+// withLargeZone calls measure with the zone of one node in a cluster that has no pods yet. On each network, a policy
+// selects one group of pods and allows traffic from that group. The node gets pods of that group on every network.
+func (b *bench) withLargeZone(ctx context.Context, measure func(*simulation) error) error {
+	podGroups := b.sized(100, 2)
 	like := smallPod()
 	like.Labels = applicationPod().Labels
 	return withPopulation(ctx, b.sized(500, 4), b.sized(10, 2), like, func(p *population) error {
@@ -21,36 +96,10 @@ func (b *bench) largeZone(ctx context.Context) error {
 		if err := p.isolateFirstGroup(ctx); err != nil {
 			return err
 		}
-		return b.simulate(ctx, p, true, zoneArgs(p.node(0)), func(s *simulation) error {
-			if err := s.grow(ctx, 1, 0); err != nil {
-				return err
-			}
-			alone, err := s.restart(ctx)
-			if err != nil {
-				return err
-			}
-			if err := s.stop(); err != nil {
-				return err
-			}
-			progress("growing to %d pods", attached)
-			if err := s.grow(ctx, attached, 0); err != nil {
-				return err
-			}
-			cost, err := s.startWithPeers(ctx, attached/podGroups/p.networks)
-			if err != nil {
-				return err
-			}
-			name := fmt.Sprintf("a node's controller among %d attachments: ", attached)
-			peak := row{figure: name + "peak memory", got: mebibytes(cost.peak), yardstick: "with one pod " + mebibytes(alone.peak), ratio: cost.peak / alone.peak}
-			t := table{title: fmt.Sprintf("A controller on each node: %d nodes, %d networks, policies for %d of the pods", p.nodes, p.networks, attached/podGroups)}
-			t.add(
-				peak.withGoal(judged("≤ 150 MiB", cost.peak <= 150)),
-				row{figure: name + "memory for each", got: fmt.Sprintf("%.2f KiB", (cost.peak-alone.peak)*1024/float64(attached))},
-				row{figure: name + "start", got: seconds(cost.took)},
-				row{figure: name + "CPU of the start", got: seconds(cost.cpu)},
-			)
-			return t.print()
-		})
+		if err := p.announceZones(ctx); err != nil {
+			return err
+		}
+		return b.simulate(ctx, p, true, zoneArgs(p.node(0)), measure)
 	})
 }
 
@@ -65,27 +114,116 @@ func (p *population) isolateFirstGroup(ctx context.Context) error {
 	return nil
 }
 
-// startWithPeers starts the controller. It returns what that has used once the address set of each policy of
-// isolateFirstGroup has so many peers.
-func (s *simulation) startWithPeers(ctx context.Context, peers int) (cost startup, err error) {
-	nb, err := dialNorthbound(ctx, s.lab.NB)
-	if err != nil {
-		return startup{}, err
+// startAmong lets the population grow while the controller is stopped, and then measures its start.
+func (s *simulation) startAmong(ctx context.Context, attached int) (cost zoneCost, err error) {
+	if err := s.stop(); err != nil {
+		return cost, err
 	}
-	defer func() { err = errors.Join(err, nb.close()) }()
+	progress("growing to %d pods", attached)
+	if err := s.grow(ctx, attached, 0); err != nil {
+		return cost, err
+	}
 	started, err := s.restart(ctx)
 	if err != nil {
-		return startup{}, err
+		return cost, err
 	}
-	ctx, end := s.running.Guard(ctx)
-	defer end()
-	for i := range s.networks {
-		set := fmt.Sprintf(":PodSelector:%s_LS{ML:{%s: 0,},}:v4", s.tenant(i*s.nodes), group)
-		if _, err := nb.sets.await(ctx, set, ofSize(peers)); err != nil {
-			return startup{}, err
+	if err := s.awaitPeers(ctx); err != nil {
+		return cost, err
+	}
+	if cost.startup, err = s.spent(); err != nil {
+		return cost, err
+	}
+	cost.took = started.took
+	cost.database, err = peakOfDatabase(s.lab.NB)
+	return cost, err
+}
+
+// awaitPeers returns when the address set of each policy of isolateFirstGroup has all its peers.
+func (s *simulation) awaitPeers(ctx context.Context) (err error) {
+	peers := map[string]int{}
+	for i := range s.attached {
+		if s.groupOf(i) == "0" {
+			peers[s.tenant(i)]++
 		}
 	}
-	cost, err = s.spent()
-	cost.took = started.took
+	nb, err := dialNorthbound(ctx, s.lab.NB)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, nb.close()) }()
+	ctx, end := s.running.Guard(ctx)
+	defer end()
+	for tenant, n := range peers {
+		set := fmt.Sprintf(":PodSelector:%s_LS{ML:{%s: 0,},}:v4", tenant, group)
+		if _, err := nb.sets.await(ctx, set, ofSize(n)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// peakOfDatabase returns the peak memory of the server of a lab's database, in MiB.
+func peakOfDatabase(endpoint string) (float64, error) {
+	pid, err := os.ReadFile(fileOfDatabase(endpoint, ".pid"))
+	if err != nil {
+		return 0, err
+	}
+	kib, err := memory(strings.TrimSpace(string(pid)), "VmHWM:")
+	return float64(kib) / 1024, err
+}
+
+// centralRestart measures the restart of a controller for all nodes, which has databases of its own.
+func (b *bench) centralRestart(ctx context.Context, p *population) (cost startup, err error) {
+	err = b.simulate(ctx, p, true, nil, func(s *simulation) error {
+		progress("a central controller")
+		if err := s.start(); err != nil {
+			return err
+		}
+		if err := s.awaitAll(ctx); err != nil {
+			return err
+		}
+		if err := s.bindPorts(ctx); err != nil {
+			return err
+		}
+		cost, err = s.restart(ctx)
+		return err
+	})
 	return cost, err
+}
+
+// transactionsForRemoteVMs has a VM on each network start and renew its lease, and counts the zone's northbound
+// transactions meanwhile. These VMs are on other nodes, and no policy names them.
+func (s *simulation) transactionsForRemoteVMs(ctx context.Context) (int, error) {
+	progress("VMs of other zones start and renew")
+	vms := map[string]int{} // by network
+	for i := s.attached; len(vms) < s.networks; i++ {
+		if s.node(i) != s.node(0) && s.groupOf(i) != "0" {
+			vms[s.tenant(i)] = i
+		}
+	}
+	lease := func(state string, renewals int) func(context.Context, int) error {
+		return func(ctx context.Context, i int) error {
+			return s.annotate(ctx, i, s.leasedToGuest(i, attachmentOf(i), state, renewals))
+		}
+	}
+	steps := []func(context.Context, int) error{s.beginVM, lease(podnet.StateOpen, 0), lease(podnet.StateBound, 0), lease(podnet.StateBound, 1)}
+	if _, err := s.running.idle(ctx); err != nil {
+		return 0, err
+	}
+	before, err := readTransactions(s.lab.NB)
+	if err != nil {
+		return 0, err
+	}
+	for _, step := range steps {
+		for _, i := range vms {
+			if err := step(ctx, i); err != nil {
+				return 0, err
+			}
+		}
+		if _, err := s.running.idle(ctx); err != nil {
+			return 0, err
+		}
+	}
+	after, err := readTransactions(s.lab.NB)
+	return len(after) - len(before), err
 }

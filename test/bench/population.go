@@ -29,6 +29,8 @@ type population struct {
 	attached, others int
 	// groupOf returns the label "group" of the i-th attached pod. Without it, pods have no such label.
 	groupOf func(i int) string
+	// hasVMs means that each attached pod runs a virtual machine.
+	hasVMs bool
 }
 
 // populate creates nodes and networks. Pods will be like the one given.
@@ -57,7 +59,18 @@ func populate(ctx context.Context, plane *kube.ControlPlane, nodes, networks int
 func (p *population) node(i int) string   { return fmt.Sprintf("worker-%d", i%p.nodes) }
 func (p *population) tenant(i int) string { return fmt.Sprintf("tenant%d", i/p.nodes%p.networks) }
 func (p *population) port(i int) string {
-	return podnet.PortName(p.tenant(i)+"/"+network, p.tenant(i), attachmentOf(i).pod)
+	return podnet.PortName(p.tenant(i)+"/"+network, p.tenant(i), p.podName(i))
+}
+
+// vlan returns the VLAN of the i-th pod's network.
+func (p *population) vlan(i int) int { return 100 + i/p.nodes%p.networks }
+
+// podName returns the name of the i-th attached pod.
+func (p *population) podName(i int) string {
+	if p.hasVMs {
+		return "virt-launcher-" + vmName(i) + "-x7k2p"
+	}
+	return attachmentOf(i).pod
 }
 
 func (p *population) createNetwork(ctx context.Context, i int) error {
@@ -67,7 +80,7 @@ func (p *population) createNetwork(ctx context.Context, i int) error {
 		return err
 	}
 	return createNAD(ctx, p.plane, site.Network{Namespace: tenant, Name: network, Config: map[string]any{
-		"name": tenant, "topology": "localnet", "role": "secondary", "physicalNetworkName": "physnet", "vlanID": 100 + i,
+		"name": tenant, "topology": "localnet", "role": "secondary", "physicalNetworkName": "physnet", "vlanID": p.vlan(i * p.nodes),
 		"ipam": map[string]any{"type": "dhcp"},
 	}})
 }
@@ -101,8 +114,11 @@ func (p *population) pod(i int, name string) *corev1.Pod {
 
 func (p *population) attachedPod(i int) *corev1.Pod {
 	a := attachmentOf(i)
-	pod := p.pod(i, a.pod)
+	pod := p.pod(i, p.podName(i))
 	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, podnet.SelectionAnnotation, network)
+	if p.hasVMs {
+		makeLauncher(pod, i)
+	}
 	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, annotation, p.leased(i, a))
 	if p.groupOf != nil {
 		pod.Labels[group] = p.groupOf(i)
@@ -123,6 +139,9 @@ func (p *population) otherPod(i int) *corev1.Pod {
 
 // leased returns the annotation of the i-th pod, as a node daemon writes it.
 func (p *population) leased(i int, a attachment) string {
+	if p.hasVMs {
+		return p.leasedToGuest(i, a, podnet.StateBound, 0)
+	}
 	return fmt.Sprintf(`{"%s/%s":{"ip_addresses":["%[3]s/8"],"mac_address":%[4]q,"gateway_ips":["10.255.255.254"],`+
 		`"ip_address":"%[3]s/8","gateway_ip":"10.255.255.254","role":"secondary","ipam_mode":"dhcp",`+
 		`"dhcp":{"state":"bound","expires":"2100-01-01T00:00:00Z","server":"10.255.255.253"}}}`, p.tenant(i), network, a.addr, a.mac)
@@ -130,8 +149,13 @@ func (p *population) leased(i int, a attachment) string {
 
 // readdress writes another address into the annotation of the i-th pod.
 func (p *population) readdress(ctx context.Context, i int, a attachment) error {
-	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, annotation, p.leased(i, a))
-	_, err := p.plane.Client.CoreV1().Pods(p.tenant(i)).Patch(ctx, a.pod, types.MergePatchType, patch, metav1.PatchOptions{})
+	return p.annotate(ctx, i, p.leased(i, a))
+}
+
+// annotate replaces the annotation of the i-th pod.
+func (p *population) annotate(ctx context.Context, i int, value string) error {
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, annotation, value)
+	_, err := p.plane.Client.CoreV1().Pods(p.tenant(i)).Patch(ctx, p.podName(i), types.MergePatchType, patch, metav1.PatchOptions{})
 	return err
 }
 

@@ -14,9 +14,14 @@ import (
 // transaction is a record of a database's file, see ovsdb(5). It has the changed rows by table.
 type transaction map[string]json.RawMessage
 
+// fileOfDatabase returns the path of a file that a lab keeps beside a database's socket.
+func fileOfDatabase(endpoint, extension string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(endpoint, "unix:"), ".sock") + extension
+}
+
 // readTransactions returns the transactions in the file of a lab's database, except one that is still being written.
 func readTransactions(endpoint string) ([]transaction, error) {
-	file := strings.TrimSuffix(strings.TrimPrefix(endpoint, "unix:"), ".sock") + ".db" // a lab keeps it beside the socket
+	file := fileOfDatabase(endpoint, ".db")
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err

@@ -126,7 +126,7 @@ var allowed = map[string][]string{
 	"internal/store":                   {"internal/keylock"},
 	"test":                             {"test/image", "test/lab", "test/poll", "test/testenv", "test/site", "test/kube", "test/kubevirt", "test/kubelet"},
 	"test/site":                        {"test/lab", "test/poll", "test/testenv", "test/kube", "test/kubevirt", "podnet"},
-	"test/bench":                       {"test/poll", "test/bench/figures", "test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "test/kubevirt", "test/ovnkube", "controller", "nbdb", "internal/source/kube", "dhcp", "podnet", "internal/net/ether"}, // it acts as a guest
+	"test/bench":                       {"test/poll", "test/bench/figures", "test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "test/kubevirt", "test/ovnkube", "controller", "nbdb", "internal/source/kube", "internal/storedlease", "dhcp", "podnet", "internal/net/ether"}, // it acts as a guest
 	"test/vfio":                        {"test/vfio/card"},
 	"cmd/ovn-k8s-cni-overlay":          {"cniserver/wire"},
 
