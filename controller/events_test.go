@@ -67,6 +67,7 @@ func TestIncrementalMatchesFullSync(t *testing.T) {
 			}
 			prepare := func(l *loop, m *memory) {
 				sb.use(l, m)
+				l.state.SetZonePublishes("z2", seed%5 > 0) // the pods of its VMs are packed then
 				setChassis(l, w.allChassis()...)
 			}
 			(&bench{zone: zone, configure: configure, prepare: prepare}).run(t, func(b *bench) {

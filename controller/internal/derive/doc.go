@@ -134,8 +134,8 @@
 // that selects one of its ports (policy_idle.go), and as pinned addresses while one of its guests chooses its address or forwards
 // (guard_pinned.go). It also has the stored leases of zones that don't publish theirs (lease.go).
 //
-// Most pods of other zones stay packed, and only their addresses are indexed (input_podstore.go). Their ports are derived
-// only while such a rule needs them (remote.go).
+// Most pods of other zones stay packed, and only their addresses and VMs are indexed (input_podstore.go). Their ports are
+// derived only while such a rule needs them (remote.go).
 //
 // An [Observer] is in no zone and sees no rows. It reports which addresses pods have for certain (observer.go).
 //

@@ -148,7 +148,9 @@ func (s *sourceObjects) setNode(name string, from *corev1.Node) (pods []object.R
 	for pod := range s.podsByNode.Get(name) {
 		pods = append(pods, object.Pod(pod))
 	}
-	if n.inZone(s.zone) && !old.inZone(s.zone) { // no other change of its node affects how a packed pod is stored
+	joinedZone := n.inZone(s.zone) && !old.inZone(s.zone)
+	stoppedPublishing := s.isInOtherPublishingZone(old) && !s.isInOtherPublishingZone(n)
+	if joinedZone || stoppedPublishing { // no other change of its node affects how a packed pod is stored
 		pods = append(pods, s.pods.packedOnNode(name)...)
 	}
 	return pods

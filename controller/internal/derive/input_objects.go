@@ -31,8 +31,9 @@ type sourceObjects struct {
 	// publishingZones has the zones that publish the stored leases of their VMs.
 	publishingZones *factMap[string, bool]
 
-	podsByVM, podsByNode index[string] // without the packed pods
-	allNodes, liveNodes  index[string] // node names, all under the key ""
+	podsByVM            index[string]
+	podsByNode          index[string] // without the packed pods
+	allNodes, liveNodes index[string] // node names, all under the key ""
 }
 
 func newSourceObjects(d *graph, o Options) *sourceObjects {
@@ -44,7 +45,7 @@ func newSourceObjects(d *graph, o Options) *sourceObjects {
 		pods:       newPodStore(d, o.AnnotationKey),
 		nodes:      facts.NewMap[string, *node](d, (*node).same),
 		namespaces: facts.NewMap[string, map[string]string](d, maps.Equal),
-		podsByVM:   facts.NewIndex[string](d),
+		podsByVM:   facts.NewCompactIndex[string](d),
 		podsByNode: facts.NewIndex[string](d),
 		allNodes:   facts.NewIndex[string](d),
 		liveNodes:  facts.NewIndex[string](d),
@@ -66,7 +67,9 @@ func (s *sourceObjects) setNAD(o object.Ref, from *unstructured.Unstructured) NA
 
 // indexPod adds a pod to the indexes by node and by VM if n is 1, and removes it if n is -1.
 func (s *sourceObjects) indexPod(name string, p *pod, n int) {
-	s.podsByNode.Add(p.node, name, n)
+	if p.packed == nil {
+		s.podsByNode.Add(p.node, name, n)
+	}
 	for _, vm := range p.vmNames() {
 		s.podsByVM.Add(vm, name, n)
 	}

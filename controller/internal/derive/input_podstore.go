@@ -108,12 +108,18 @@ func (s *podStore) packedOnNode(node string) (pods []object.Ref) {
 	return pods
 }
 
-// mayPack reports whether a pod can be kept packed. That is so if it can affect this zone in only two ways: by claiming
-// an address, and through the address sets that remotePorts watches. A VM has a stored lease in every zone, and
-// adoptionRecords.beginWait looks for grants only among the parsed pods.
+// mayPack reports whether a pod can be kept packed. That is so if it can affect this zone in only two ways: by being found
+// under its addresses or its VM, and through the address sets that remotePorts watches. adoptionRecords.beginWait looks
+// for grants only among the parsed pods.
 func (s *sourceObjects) mayPack(p *pod) bool {
-	if s.usedWithoutDatabase() || s.locationOf(p) != inOtherZone || p.vm != "" || len(p.entries) == 0 {
+	if s.usedWithoutDatabase() || s.locationOf(p) != inOtherZone {
 		return false
+	}
+	if p.vm != "" && s.storesLeasesOf(p) {
+		return false // the derivations of its ports start those of its leases
+	}
+	if len(p.entries) == 0 && p.vm == "" {
+		return false // a source that has many such pods doesn't pack them, so this would only make a copy
 	}
 	return !slices.ContainsFunc(p.entries, func(e annotationEntry) bool {
 		writtenByUs := e.record != nil && e.record.Zone == s.zone || e.report.Zone == s.zone // and has to be removed

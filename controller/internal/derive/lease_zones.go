@@ -35,7 +35,12 @@ func (st *State) SetZonePublishes(zone string, publishes bool) (pods []object.Re
 
 // storesLeasesOf reports whether this zone stores a pod's leases. It does unless another zone publishes them.
 func (s *sourceObjects) storesLeasesOf(p *pod) bool {
-	return s.locationOf(p) != inOtherZone || !slices.ContainsFunc(s.nodes.Get(p.node).zones, s.publishingZones.Get)
+	return !s.isInOtherPublishingZone(s.nodes.Get(p.node))
+}
+
+// isInOtherPublishingZone reports whether a node exists, and is in another zone that publishes its leases.
+func (s *sourceObjects) isInOtherPublishingZone(n *node) bool {
+	return s.zone != "" && n != nil && !n.inZone(s.zone) && slices.ContainsFunc(n.zones, s.publishingZones.Get)
 }
 
 // LeaseRead is the read of a NIC's published record, for which a new port waits.

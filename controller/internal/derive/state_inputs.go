@@ -43,7 +43,7 @@ func (st *State) SetPod(o object.Ref, from *corev1.Pod) PodUpdate {
 
 // SetPackedPod is like SetPod for a pod that exists. If it keeps the pod packed, it shares the memory with the caller.
 func (st *State) SetPackedPod(o object.Ref, from *packed.Pod) PodUpdate {
-	if st.objects.pods.packed[from.Key()] == from && !st.objects.nodes.Peek(from.Node()).inZone(st.objects.zone) {
+	if st.objects.pods.packed[from.Key()] == from && st.objects.isInOtherPublishingZone(st.objects.nodes.Peek(from.Node())) {
 		return PodUpdate{} // as after most changes of a pod's status
 	}
 	p := parsePod(from.Unpack(), st.objects.annotation)
@@ -82,8 +82,8 @@ func (st *State) storePod(name string, p *pod) {
 
 // indexPod adds a pod to the indexes if n is 1, and removes it if n is -1.
 func (st *State) indexPod(name string, p *pod, n int) {
+	st.objects.indexPod(name, p, n)
 	if p.packed == nil {
-		st.objects.indexPod(name, p, n)
 		st.indexPorts(name, p, n)
 	} else {
 		st.indexPortsOfPackedPod(p, n)
