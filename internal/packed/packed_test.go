@@ -56,7 +56,7 @@ func TestPodsOfVMsShareTheirTemplates(t *testing.T) {
 		return p
 	}
 	a, b := pack("billing", "192.0.2.1/24"), pack("web-7", "2001:db8::17/64")
-	if a.labelTemplate != b.labelTemplate || a.annotationTemplate != b.annotationTemplate || a.ownerTemplate != b.ownerTemplate {
+	if a.templates != b.templates {
 		t.Errorf("the templates of %+v and %+v differ", a, b)
 	}
 }

@@ -26,12 +26,16 @@ type Pod struct {
 	text                          string
 	uidAt, variablesAt, labelsEnd uint32
 
-	labelTemplate, annotationTemplate unique.Handle[string]
-	ownerTemplate                     unique.Handle[string] // of the owners as JSON
-	created                           metav1.Time
-	deleted                           *metav1.Time
-	placement                         unique.Handle[placement]
-	ports                             namedport.List
+	templates unique.Handle[templates]
+	created   metav1.Time
+	deleted   *metav1.Time
+	placement unique.Handle[placement]
+	ports     namedport.List
+}
+
+type templates struct {
+	labels, annotations unique.Handle[string]
+	owners              unique.Handle[string] // as JSON
 }
 
 type placement struct {
@@ -55,11 +59,13 @@ func NewPod(pod *corev1.Pod) *Pod {
 	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil {
 		texts.ownerName = owner.Name
 	}
-	p.labelTemplate = texts.templateOfMap(pod.Labels)
+	var t templates
+	t.labels = texts.templateOfMap(pod.Labels)
 	p.labelsEnd = p.variablesAt + uint32(len(texts.joinedVariables()))
-	p.annotationTemplate = texts.templateOfMap(pod.Annotations)
+	t.annotations = texts.templateOfMap(pod.Annotations)
 	owners, _ := json.Marshal(pod.OwnerReferences) // strings and booleans can't fail
-	p.ownerTemplate = unique.Make(texts.templateOf(string(owners)))
+	t.owners = unique.Make(texts.templateOf(string(owners)))
+	p.templates = unique.Make(t)
 	p.text = key + string(pod.UID) + texts.joinedVariables()
 	return p
 }
@@ -95,12 +101,12 @@ func (p *Pod) Name() (namespace, name string) {
 func (p *Pod) Node() string { return p.placement.Value().node }
 
 // Labels returns the pod's labels.
-func (p *Pod) Labels() Map { return Map{p.labelTemplate, p.text[p.variablesAt:p.labelsEnd]} }
+func (p *Pod) Labels() Map { return Map{p.templates.Value().labels, p.text[p.variablesAt:p.labelsEnd]} }
 
-func (p *Pod) annotations() Map { return Map{p.annotationTemplate, p.text[p.variablesAt:]} }
+func (p *Pod) annotations() Map { return Map{p.templates.Value().annotations, p.text[p.variablesAt:]} }
 
 func (p *Pod) owners() (owners []metav1.OwnerReference) {
-	text := fillTemplate(p.ownerTemplate.Value(), splitVariables(p.text[p.variablesAt:]))
+	text := fillTemplate(p.templates.Value().owners.Value(), splitVariables(p.text[p.variablesAt:]))
 	_ = json.Unmarshal([]byte(text), &owners) // can't fail, because NewPod has encoded the text
 	return owners
 }
@@ -108,6 +114,6 @@ func (p *Pod) owners() (owners []metav1.OwnerReference) {
 // Equal reports whether two pods have the same fields.
 func (p *Pod) Equal(other *Pod) bool {
 	return p.text == other.text && p.uidAt == other.uidAt && p.created.Equal(&other.created) &&
-		p.Labels() == other.Labels() && p.annotations() == other.annotations() && p.ownerTemplate == other.ownerTemplate &&
+		p.variablesAt == other.variablesAt && p.templates == other.templates &&
 		p.placement == other.placement && p.ports == other.ports && p.deleted.Equal(other.deleted)
 }

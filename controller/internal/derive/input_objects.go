@@ -70,6 +70,9 @@ func (s *sourceObjects) indexPod(name string, p *pod, n int) {
 	if p.packed == nil {
 		s.podsByNode.Add(p.node, name, n)
 	}
+	if len(p.entries) > 0 {
+		name = p.entries[0].key.PodName() // the same text, in memory that the indexes of ports keep anyway
+	}
 	for _, vm := range p.vmNames() {
 		s.podsByVM.Add(vm, name, n)
 	}
