@@ -119,7 +119,7 @@ func (s *sourceObjects) mayPack(p *pod) bool {
 		return false // the derivations of its ports start those of its leases
 	}
 	if len(p.entries) == 0 && p.vm == "" {
-		return false // a source that has many such pods doesn't pack them, so this would only make a copy
+		return false // the informers of an embedding program hold all such pods, so packing them would only add a copy
 	}
 	return !slices.ContainsFunc(p.entries, func(e annotationEntry) bool {
 		writtenByUs := e.record != nil && e.record.Zone == s.zone || e.report.Zone == s.zone // and has to be removed

@@ -28,7 +28,9 @@ func (st *State) SetZonePublishes(zone string, publishes bool) (pods []object.Re
 		for pod := range s.podsByNode.Peek(name) {
 			pods = append(pods, object.Pod(pod))
 		}
-		pods = append(pods, s.pods.packedOnNode(name)...)
+		if !publishes { // otherwise the packed pods stay packed
+			pods = append(pods, s.pods.packedOnNode(name)...)
+		}
 	}
 	return pods
 }
