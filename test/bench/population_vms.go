@@ -31,6 +31,11 @@ func makeLauncher(pod *corev1.Pod, i int) {
 		"kubevirt.io/vm-generation":               "1",
 	}
 	launcher := vm.Start(pod.Spec.NodeName)
+	if i%2 == 1 { // every second VM has migrated
+		launcher = vm.Target("drained-node", pod.Spec.NodeName)
+		kubevirt.MarkTargetReady(launcher)
+		kubevirt.MarkRunning(launcher)
+	}
 	pod.Labels = launcher.Labels
 	pod.Annotations = launcher.Annotations
 	pod.OwnerReferences = launcher.OwnerReferences
