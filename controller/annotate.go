@@ -26,7 +26,7 @@ import (
 // apierrors.IsNotFound.
 type AnnotatePod func(ctx context.Context, namespace, name string, uid types.UID, annotation string, change func(old string) (string, error)) error
 
-// formerTimeout limits the read of a stored lease and the write of a previous address, for which the port waits.
+// formerTimeout limits the write of a previous address, for which the port waits.
 const formerTimeout = 2 * time.Second
 
 // editKind says what an edit is about. The edits of one write are applied in this order.

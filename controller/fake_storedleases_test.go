@@ -5,6 +5,8 @@ package controller
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"sync/atomic"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -26,7 +28,9 @@ func (s publishingSource) StoredLeases() storedlease.API { return s.api }
 // leaseAPI is a storedlease.API in memory.
 type leaseAPI struct {
 	leaseStore
-	gets atomic.Int32
+	gets      atomic.Int32
+	searches  atomic.Int32 // counts the lists of the records with one address
+	overQuota atomic.Bool  // makes Create fail
 }
 
 func (a *leaseAPI) Get(_ context.Context, name string, _ metav1.GetOptions) (lease *coordinationv1.Lease, err error) {
@@ -43,6 +47,9 @@ func (a *leaseAPI) List(_ context.Context, opts metav1.ListOptions) (*coordinati
 	if err != nil {
 		return nil, err
 	}
+	if strings.Contains(opts.LabelSelector, "address") {
+		a.searches.Add(1)
+	}
 	list := &coordinationv1.LeaseList{}
 	a.locked(func() {
 		for _, lease := range a.leases {
@@ -55,6 +62,9 @@ func (a *leaseAPI) List(_ context.Context, opts metav1.ListOptions) (*coordinati
 }
 
 func (a *leaseAPI) Create(_ context.Context, lease *coordinationv1.Lease, _ metav1.CreateOptions) (*coordinationv1.Lease, error) {
+	if a.overQuota.Load() {
+		return nil, errors.New("exceeded quota")
+	}
 	return lease, a.replaceLease(lease.Name, "", lease)
 }
 

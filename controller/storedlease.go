@@ -20,6 +20,10 @@ import (
 // knows, it stores the leases of all zones.
 const zonesStartWait = 5 * time.Second
 
+// leaseReadWait is how long a new port waits for its VM's published lease while the API fails. It leaves the node time
+// to install the port, and to wait for the DHCP server, within the same ADD.
+const leaseReadWait = 8 * time.Second
+
 // storedLeaseSource is the Source of the Kubernetes API.
 type storedLeaseSource interface {
 	StoredLeases() storedlease.API
@@ -30,8 +34,9 @@ type publishing struct {
 	store *storedlease.Store // nil if this controller neither writes nor reads records
 	// last has the records that were passed to the store, as long as they are derived.
 	last map[rowgroup.Key]*storedlease.Record
-	// zonesAtStart delivers the first list of the zones that publish.
-	zonesAtStart chan []string
+	// listed is closed once zonesAtStart has the first list of the zones that publish.
+	listed       chan struct{}
+	zonesAtStart map[string]bool
 	derived      chan struct{} // closed once the leases of all the zone's VMs were passed to the store
 	setDerived   func()
 }
@@ -40,7 +45,8 @@ func newPublishing(cfg Config) publishing {
 	derived := make(chan struct{})
 	p := publishing{
 		last:         map[rowgroup.Key]*storedlease.Record{},
-		zonesAtStart: make(chan []string, 1),
+		listed:       make(chan struct{}),
+		zonesAtStart: map[string]bool{},
 		derived:      derived,
 		setDerived:   sync.OnceFunc(func() { close(derived) }),
 	}
@@ -66,7 +72,7 @@ func (l *loop) runLeaseStore(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-l.publishing.derived:
-			return store.Announce(ctx, l.zone.name, l.source.Node(l.zone.name))
+			return store.RunAnnouncer(ctx, l.zone.name, l.source.Node)
 		}
 	})
 	return g.Wait()
@@ -74,17 +80,18 @@ func (l *loop) runLeaseStore(ctx context.Context) error {
 
 // watchPublishingZones tells the loop which zones publish their leases, until ctx ends. It runs beside the loop.
 func (l *loop) watchPublishingZones(ctx context.Context) error {
-	var atStart []string
 	listed := false
 	changed := func(zone string, publishes bool) {
-		if publishes && !listed {
-			atStart = append(atStart, zone)
+		if !listed {
+			l.publishing.zonesAtStart[zone] = publishes
+			return
 		}
 		l.pending.call(func(Database) { l.setZonePublishes(zone, publishes) })
 	}
 	return l.publishing.store.WatchZones(ctx, changed, func() {
 		listed = true
-		l.publishing.zonesAtStart <- atStart
+		close(l.publishing.listed)
+		l.pending.call(func(Database) { l.takeZonesAtStart() }) // in case the loop has stopped waiting
 	})
 }
 
@@ -97,11 +104,17 @@ func (l *loop) awaitPublishingZones(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(zonesStartWait):
-	case zones := <-l.publishing.zonesAtStart:
-		for _, zone := range zones {
-			l.setZonePublishes(zone, true)
-		}
+	case <-l.publishing.listed:
+		l.takeZonesAtStart()
 	}
+}
+
+// takeZonesAtStart applies the first list of zones, unless that was already done.
+func (l *loop) takeZonesAtStart() {
+	for zone, publishes := range l.publishing.zonesAtStart {
+		l.setZonePublishes(zone, publishes)
+	}
+	clear(l.publishing.zonesAtStart)
 }
 
 func (l *loop) setZonePublishes(zone string, publishes bool) {
@@ -129,8 +142,10 @@ func (l *loop) readLease(port rowgroup.Key, read *derive.LeaseRead) {
 		return
 	}
 	l.state.BeginLeaseRead(port, read)
+	deadline := time.Now().Add(leaseReadWait)
 	l.learning.tasks.add(port.String(), func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, formerTimeout)
+		// A read that has spent its time waiting behind other tasks still gets a chance.
+		ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline), formerTimeout))
 		defer cancel()
 		r, err := l.publishing.store.Read(ctx, read.NIC)
 		if err != nil {

@@ -246,6 +246,35 @@ func TestPublishedLease(t *testing.T) {
 			time.Sleep(time.Minute)
 			z.wantStart("ns", "n2", 3)
 		},
+		"the API fails briefly at the start": func(z *leaseZones) {
+			z.stopVM(1)
+			z.api.failWith(errors.New("too many requests"))
+			time.AfterFunc(5*time.Second, func() { z.api.failWith(nil) })
+			z.wantStart("ns", "n2", 1)
+		},
+		"given to another VM while its zone is down": func(z *leaseZones) {
+			z.zones["n1"].stop()
+			z.stopVM(1)
+			z.set(strings.ReplaceAll(nthLauncher(2, "n3", storedAddr, podnet.StateBound), mac1, "0a:00:00:00:00:03"))
+			z.stopVM(2)
+			if records := z.leases("record"); len(records) != 1 {
+				z.t.Errorf("%d records are published, want only the other VM's", len(records))
+			}
+			z.wantStart("ns", "n2", 0)
+		},
+		"its node registers again": func(z *leaseZones) {
+			before := z.leases("zone")
+			z.set("{kind: Node, metadata: {name: n1, uid: second}}")
+			for _, lease := range before {
+				if *lease.Spec.HolderIdentity != "n1" {
+					continue
+				}
+				if err := z.api.DeleteAdoption(z.t.Context(), &lease); err != nil {
+					z.t.Fatal(err)
+				}
+			}
+			z.wantStored(1, "n1")
+		},
 		"rollback": func(z *leaseZones) {
 			for _, lease := range z.leases("zone") {
 				if err := z.api.DeleteAdoption(z.t.Context(), &lease); err != nil {

@@ -32,6 +32,8 @@ const (
 	kindZone   = "zone"
 	// expiresLabel has the end of a record's DHCP lease in Unix seconds, so that the API server can select expired records.
 	expiresLabel = "ovn-dhcp-ipam/expires"
+	// addressLabel has a record's addressHash, so that the API server can select the records with one address.
+	addressLabel = "ovn-dhcp-ipam/address-hash"
 )
 
 // NIC identifies the holder of a lease. It includes the namespace, so that no VM gets the lease of another namespace's VM.
@@ -46,7 +48,7 @@ func (n NIC) String() string { return n.Network + "/" + n.Namespace + "/" + n.MA
 
 func (n NIC) leaseName() string { return hashedName("stored-lease", n.String()) }
 
-// hashedName returns the name of a Lease for a text that need not be valid in a name.
+// hashedName returns a name or label value for a text that need not be valid in one.
 func hashedName(prefix, text string) string {
 	return fmt.Sprintf("%s-%.16x", prefix, sha256.Sum256([]byte(text)))
 }
@@ -80,7 +82,7 @@ func (r Record) mayReplace(published Record) bool {
 // encode returns the Kubernetes Lease for a record that has a lease.
 func (r Record) encode() *coordinationv1.Lease {
 	text, _ := json.Marshal(r) // can't fail, because the lease was read from JSON
-	labels := map[string]string{Key: kindRecord}
+	labels := map[string]string{Key: kindRecord, addressLabel: r.addressHash()}
 	if !r.Lease.Expires.IsZero() {
 		labels[expiresLabel] = strconv.FormatInt(r.Lease.Expires.Unix(), 10)
 	}

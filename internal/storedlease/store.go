@@ -22,7 +22,7 @@ import (
 
 const (
 	requestTimeout = 10 * time.Second
-	// A failed write is repeated after minRetry. The wait then doubles each time, up to maxRetry.
+	// A failed request is repeated after minRetry. For a write, the wait then doubles each time, up to maxRetry.
 	minRetry = time.Second
 	maxRetry = 30 * time.Second
 	// sweepPeriod is how often each zone looks for expired records.
@@ -45,7 +45,7 @@ type API interface {
 type Store struct {
 	api   API
 	log   *slog.Logger
-	queue workqueue.TypedInterface[NIC]
+	queue workqueue.TypedRateLimitingInterface[NIC]
 
 	mu        sync.Mutex
 	unwritten map[NIC]Record
@@ -53,10 +53,11 @@ type Store struct {
 
 // NewStore returns a Store, which writes while RunWriter runs.
 func NewStore(api API, log *slog.Logger) *Store {
-	return &Store{api: api, log: log, queue: workqueue.NewTyped[NIC](), unwritten: map[NIC]Record{}}
+	retries := workqueue.NewTypedItemExponentialFailureRateLimiter[NIC](minRetry, maxRetry)
+	return &Store{api: api, log: log, queue: workqueue.NewTypedRateLimitingQueue(retries), unwritten: map[NIC]Record{}}
 }
 
-// Read returns the record of a NIC. Its Lease is nil if there is none.
+// Read returns the record of a NIC. Its Lease is nil if there is none. It repeats a failed request until ctx ends.
 func (s *Store) Read(ctx context.Context, nic NIC) (Record, error) {
 	published, err := s.readPublished(ctx, nic)
 	if r, ok := s.unwrittenRecord(nic); ok && r.mayReplace(published) {
@@ -66,14 +67,18 @@ func (s *Store) Read(ctx context.Context, nic NIC) (Record, error) {
 }
 
 func (s *Store) readPublished(ctx context.Context, nic NIC) (Record, error) {
-	lease, err := s.api.Get(ctx, nic.leaseName(), metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return Record{}, nil
+	for {
+		lease, err := s.api.Get(ctx, nic.leaseName(), metav1.GetOptions{})
+		if err == nil {
+			return decode(lease)
+		}
+		if apierrors.IsNotFound(err) {
+			return Record{}, nil
+		}
+		if backoff.Sleep(ctx, minRetry) != nil {
+			return Record{}, err
+		}
 	}
-	if err != nil {
-		return Record{}, err
-	}
-	return decode(lease)
 }
 
 // Publish has a record written, or removed if it has no lease. It returns at once.
@@ -97,10 +102,9 @@ func (s *Store) hasUnwritten() bool {
 	return len(s.unwritten) > 0
 }
 
-// RunWriter writes the records, one at a time, until ctx ends.
+// RunWriter writes the records, one at a time, until ctx ends. A record that is refused doesn't hold up the others.
 func (s *Store) RunWriter(ctx context.Context) error {
 	context.AfterFunc(ctx, s.queue.ShutDown)
-	failures := 0
 	for {
 		nic, _ := s.queue.Get()
 		if ctx.Err() != nil {
@@ -109,15 +113,11 @@ func (s *Store) RunWriter(ctx context.Context) error {
 		err := s.flush(ctx, nic)
 		s.queue.Done(nic)
 		if err == nil {
-			failures = 0
+			s.queue.Forget(nic)
 			continue
 		}
 		s.log.Warn("can't publish a VM's stored lease for other zones; trying again", "nic", nic.String(), "err", err)
-		s.queue.Add(nic)
-		if err := backoff.Sleep(ctx, backoff.Delay(minRetry, maxRetry, failures)); err != nil {
-			return err
-		}
-		failures++
+		s.queue.AddRateLimited(nic)
 	}
 }
 
@@ -142,34 +142,58 @@ func (s *Store) write(ctx context.Context, r Record) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	existing, err := s.api.Get(ctx, r.leaseName(), metav1.GetOptions{})
-	switch {
-	case apierrors.IsNotFound(err) && r.Lease == nil:
-		return nil
-	case apierrors.IsNotFound(err):
-		_, err := s.api.Create(ctx, r.encode(), metav1.CreateOptions{})
-		return err
-	case err != nil:
+	if apierrors.IsNotFound(err) {
+		return s.create(ctx, r)
+	}
+	if err != nil {
 		return err
 	}
+	return s.replace(ctx, existing, r)
+}
+
+// create writes the record of a NIC that has none in the API.
+func (s *Store) create(ctx context.Context, r Record) error {
+	if r.Lease == nil {
+		return nil
+	}
+	isLatest, err := s.removeRivals(ctx, r)
+	if err != nil || !isLatest {
+		return err
+	}
+	_, err = s.api.Create(ctx, r.encode(), metav1.CreateOptions{})
+	return err
+}
+
+// replace updates or removes the record that a NIC has in the API.
+func (s *Store) replace(ctx context.Context, existing *coordinationv1.Lease, r Record) error {
 	published, _ := decode(existing) // an invalid record counts as none
 	if !r.mayReplace(published) {
 		return nil
 	}
-	if r.Lease == nil {
-		return s.deleteUnchanged(ctx, existing)
+	if r.Lease == nil || r.addressHash() != existing.Labels[addressLabel] {
+		// The NIC has lost the published address. If it has another one, that may have rivals.
+		if err := s.deleteUnchanged(ctx, existing); err != nil {
+			return err
+		}
+		return s.create(ctx, r)
 	}
 	want := r.encode()
 	if want.Annotations[Key] == existing.Annotations[Key] {
 		return nil
 	}
 	want.ResourceVersion = existing.ResourceVersion
-	_, err = s.api.Update(ctx, want, metav1.UpdateOptions{})
+	_, err := s.api.Update(ctx, want, metav1.UpdateOptions{})
 	return err
 }
 
+// deleteUnchanged deletes a Lease unless it has changed. It is no error if the Lease is already gone.
 func (s *Store) deleteUnchanged(ctx context.Context, lease *coordinationv1.Lease) error {
 	unchanged := &metav1.Preconditions{ResourceVersion: &lease.ResourceVersion}
-	return s.api.Delete(ctx, lease.Name, metav1.DeleteOptions{Preconditions: unchanged})
+	err := s.api.Delete(ctx, lease.Name, metav1.DeleteOptions{Preconditions: unchanged})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
 }
 
 // RunSweeper calls Sweep once a day until ctx ends. Each zone does so at another time.
@@ -192,7 +216,7 @@ func (s *Store) Sweep(ctx context.Context) error {
 	}
 	for _, lease := range expired.Items {
 		err := s.deleteUnchanged(ctx, &lease)
-		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+		if err != nil && !apierrors.IsConflict(err) {
 			return err
 		}
 	}

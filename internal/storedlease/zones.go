@@ -5,6 +5,9 @@ package storedlease
 
 import (
 	"context"
+	"maps"
+	"slices"
+	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -14,21 +17,45 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
-// ZoneLease returns the Lease which announces that a zone publishes the leases of its VMs.
-func ZoneLease(zone string) *coordinationv1.Lease {
-	return &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{Name: hashedName("stored-leases-of-zone", zone), Labels: map[string]string{Key: kindZone}},
-		Spec:       coordinationv1.LeaseSpec{HolderIdentity: &zone},
+// nodeCheckPeriod is how often a zone checks whether its node has registered again.
+const nodeCheckPeriod = 30 * time.Second
+
+// zoneLease returns the Lease which announces that a zone publishes the leases of its VMs. node is the node that the zone
+// is named after, or nil. Kubernetes deletes the Lease together with that node.
+func zoneLease(zone string, node *corev1.Node) *coordinationv1.Lease {
+	meta := metav1.ObjectMeta{Labels: map[string]string{Key: kindZone}}
+	id := zone
+	if node != nil {
+		// The Lease of an earlier node with this name may still await its deletion, so each node has its own.
+		id += "/" + string(node.UID)
+		meta.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Node", Name: node.Name, UID: node.UID}}
 	}
+	meta.Name = hashedName("stored-leases-of-zone", id)
+	return &coordinationv1.Lease{ObjectMeta: meta, Spec: coordinationv1.LeaseSpec{HolderIdentity: &zone}}
 }
 
-// Announce waits until all records are written, and then creates a zone's Lease. It keeps trying until ctx ends. node is
-// the node that the zone is named after, or nil. Kubernetes deletes the Lease together with that node.
-func (s *Store) Announce(ctx context.Context, zone string, node *corev1.Node) error {
-	lease := ZoneLease(zone)
-	if node != nil {
-		lease.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "Node", Name: node.Name, UID: node.UID}}
+// RunAnnouncer announces a zone, and does so again whenever its node has registered again, until ctx ends. cachedNode
+// returns the node with a name, or nil. A Lease that an administrator deletes for a rollback stays deleted.
+func (s *Store) RunAnnouncer(ctx context.Context, zone string, cachedNode func(name string) *corev1.Node) error {
+	owner := cachedNode(zone)
+	if err := s.announce(ctx, zoneLease(zone, owner)); err != nil {
+		return err
 	}
+	for owner != nil && backoff.Sleep(ctx, nodeCheckPeriod) == nil {
+		node := cachedNode(zone)
+		if node == nil || node.UID == owner.UID {
+			continue
+		}
+		owner = node
+		if err := s.announce(ctx, zoneLease(zone, owner)); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// announce waits until all records are written, and then creates a zone's Lease. It keeps trying until ctx ends.
+func (s *Store) announce(ctx context.Context, lease *coordinationv1.Lease) error {
 	for s.hasUnwritten() {
 		if err := backoff.Sleep(ctx, minRetry); err != nil {
 			return err
@@ -52,8 +79,10 @@ func (s *Store) WatchZones(ctx context.Context, changed func(zone string, publis
 	zones := map[string]string{} // by the name of the Lease
 	return s.api.Follow(ctx, Key+"="+kindZone, func(name string, lease *coordinationv1.Lease) {
 		if lease == nil || lease.Spec.HolderIdentity == nil {
-			changed(zones[name], false)
+			zone := zones[name]
 			delete(zones, name)
+			hasAnother := slices.Contains(slices.Collect(maps.Values(zones)), zone)
+			changed(zone, hasAnother)
 			return
 		}
 		zones[name] = *lease.Spec.HolderIdentity

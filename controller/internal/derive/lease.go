@@ -129,12 +129,19 @@ func (sl *storedLeases) desiredLease(k rowgroup.Key) Outcome {
 	}
 	conf := nads[0].conf
 	p, e := sl.newestReport(k)
-	switch {
-	case p == nil && sl.isStillValid(k, existing.StoredLease, existing.Segment, conf):
+	if p != nil {
+		return sl.reportedLease(k, p, e, conf, existing)
+	}
+	if sl.isStillValid(k, existing.StoredLease, existing.Segment, conf) {
 		return Outcome{Rows: existing.rows(k)}
-	case p == nil:
-		return Outcome{Publish: sl.withdrawal(k, existing)}
-	case p.vm != "" && !sl.objects.storesLeasesOf(p):
+	}
+	return Outcome{Publish: sl.withdrawal(k, existing)}
+}
+
+// reportedLease is desiredLease for a NIC whose newest pod is p.
+func (sl *storedLeases) reportedLease(k rowgroup.Key, p *pod, e annotationEntry, conf *podnet.NetConf, existing leaseRow) Outcome {
+	if p.vm != "" && !sl.objects.storesLeasesOf(p) {
+		// The VM has moved to a zone that takes over its record, so only the row is removed.
 		return Outcome{}
 	}
 	row := leaseRow{StoredLease: sl.leaseInEntry(k, p, e, conf), Segment: leaseSegmentOf(conf)}
