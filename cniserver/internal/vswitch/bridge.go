@@ -60,7 +60,7 @@ func (b localnetAccess) WithLink(ctx context.Context, own net.HardwareAddr, do f
 		return err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
-	ready, cancel := context.WithTimeout(ctx, portTimeout)
+	ready, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
 	if err := session.Await(ready, func() (bool, error) {
 		i := findInterface(session, port)

@@ -58,7 +58,10 @@ func (v *Switch) isolateFromIPStack(name string) error {
 }
 
 const (
-	portTimeout    = 2 * time.Second // for ovs-vswitchd to create or delete an internal port
+	// createTimeout is how long ovs-vswitchd may take to create an internal port. On a busy node it stalls for seconds.
+	createTimeout = 8 * time.Second
+	// deleteTimeout is how long it may take to delete the port's device.
+	deleteTimeout  = 2 * time.Second
 	deviceInterval = 5 * time.Millisecond
 )
 
@@ -167,7 +170,7 @@ func removeIsolatedPort(ctx context.Context, s *ovsdb.Session, name string) erro
 // the tap, it doesn't do so later either. awaitDeviceRemoval deletes such a tap itself.
 func awaitDeviceRemoval(ctx context.Context, name string) error {
 	var link netlink.Link
-	err := wait.PollUntilContextTimeout(ctx, deviceInterval, portTimeout, true, func(context.Context) (gone bool, err error) {
+	err := wait.PollUntilContextTimeout(ctx, deviceInterval, deleteTimeout, true, func(context.Context) (gone bool, err error) {
 		link, err = netdev.FindLink(netlink.LinkByName, name)
 		return link == nil, err
 	})
