@@ -150,7 +150,8 @@ type DHCPStatus struct {
 	// The node daemon requests it first.
 	Former netip.Addr `json:"former,omitzero"`
 	// Source is the address from which a guest's DHCP client sends while its port is open, if the entry doesn't have
-	// that address. The guest may, for example, be renewing a lease that the node has missed.
+	// that address. The guest may, for example, be renewing a lease that the node has missed. 0.0.0.0 means that the node
+	// expects no such address. If the field is missing, the node can't tell, and DHCP passes from every free address.
 	Source netip.Addr `json:"source,omitzero"`
 	// Stored is the lease on which a virtual machine starts if no server answers. Like Former, the
 	// controller writes it, and it is removed when the ADD reports its result.

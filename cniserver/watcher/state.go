@@ -58,7 +58,7 @@ type State struct {
 	Second dhcp.Lease `json:"second,omitzero"`
 	// Lapsed is the address whose lease has expired, until the port has another lease. A renewal may have been missed.
 	Lapsed netip.Addr `json:"lapsed,omitzero"`
-	// Source is podnet.DHCPStatus.Source.
+	// Source is the address, other than its lease's, from which the guest's DHCP client sends while the port is open.
 	Source netip.Addr `json:"source,omitzero"`
 	// Untimed says that a server was seen to grant a lease without T1 and T2, so that an ACK without them is normal on
 	// this network, and need not be the answer to an INFORM.
@@ -112,7 +112,7 @@ func Migrated(now time.Time, phase string, lease dhcp.Lease) State {
 type Publication struct {
 	// State is podnet.StateOpen, StateBound or StateLost.
 	State string `json:"state"`
-	// Source is podnet.DHCPStatus.Source.
+	// Source is the address, other than its lease's, from which the guest's DHCP client sends while the port is open.
 	Source netip.Addr `json:"source,omitzero"`
 	// Addr is the zero Prefix if there is no address. The fields below are then zero, too.
 	Addr    netip.Prefix `json:"addr,omitzero"`
