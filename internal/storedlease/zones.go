@@ -20,9 +20,9 @@ import (
 // nodeCheckPeriod is how often a zone checks whether its node has registered again.
 const nodeCheckPeriod = 30 * time.Second
 
-// zoneLease returns the Lease which announces that a zone publishes the leases of its VMs. node is the node that the zone
+// ZoneLease returns the Lease which announces that a zone publishes the leases of its VMs. node is the node that the zone
 // is named after, or nil. Kubernetes deletes the Lease together with that node.
-func zoneLease(zone string, node *corev1.Node) *coordinationv1.Lease {
+func ZoneLease(zone string, node *corev1.Node) *coordinationv1.Lease {
 	meta := metav1.ObjectMeta{Labels: map[string]string{Key: kindZone}}
 	id := zone
 	if node != nil {
@@ -38,7 +38,7 @@ func zoneLease(zone string, node *corev1.Node) *coordinationv1.Lease {
 // returns the node with a name, or nil. A Lease that an administrator deletes for a rollback stays deleted.
 func (s *Store) RunAnnouncer(ctx context.Context, zone string, cachedNode func(name string) *corev1.Node) error {
 	owner := cachedNode(zone)
-	if err := s.announce(ctx, zoneLease(zone, owner)); err != nil {
+	if err := s.announce(ctx, ZoneLease(zone, owner)); err != nil {
 		return err
 	}
 	for owner != nil && backoff.Sleep(ctx, nodeCheckPeriod) == nil {
@@ -47,7 +47,7 @@ func (s *Store) RunAnnouncer(ctx context.Context, zone string, cachedNode func(n
 			continue
 		}
 		owner = node
-		if err := s.announce(ctx, zoneLease(zone, owner)); err != nil {
+		if err := s.announce(ctx, ZoneLease(zone, owner)); err != nil {
 			return err
 		}
 	}

@@ -61,7 +61,7 @@ func (p *population) fieldsOfNIC(i int) string {
 func (p *population) announceZones(ctx context.Context) error {
 	leases := p.plane.Client.CoordinationV1().Leases(namespace)
 	for i := range p.nodes {
-		if _, err := leases.Create(ctx, storedlease.ZoneLease(p.node(i)), metav1.CreateOptions{}); err != nil {
+		if _, err := leases.Create(ctx, storedlease.ZoneLease(p.node(i), nil), metav1.CreateOptions{}); err != nil {
 			return err
 		}
 	}
