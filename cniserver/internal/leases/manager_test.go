@@ -55,7 +55,7 @@ func TestInherit(t *testing.T) {
 	expires, server := time.Date(2026, 8, 1, 12, 0, 0, 0, time.UTC), addr("10.1.0.2")
 	a := &state.Add{Attachment: state.Attachment{OnNetwork: state.OnNetwork{MAC: mac.String()}}, HWAddr: mac, Guest: state.Guest{SourcePod: "launcher", Entry: podnet.Entry{
 		MAC: mac, Addrs: []netip.Prefix{prefix("10.1.0.5/24")}, Gateways: []netip.Addr{addr("10.1.0.1")},
-		DHCP: podnet.DHCPStatus{State: podnet.StateOpen, Expires: expires, Server: server},
+		DHCP: podnet.DHCPStatus{State: podnet.StateOpen, Expires: expires, Server: server, Source: addr("10.1.0.9")},
 	}}}
 	same := func(t time.Time) time.Time { return t }
 	if err := inheritLeaseFromMigrationSource(a, expires.Add(-time.Hour), same); err != nil {

@@ -153,6 +153,10 @@ func MigratedState(now time.Time, mac net.HardwareAddr, e podnet.Entry, toLeaseC
 	lease.ClientID, _ = hex.DecodeString(e.DHCP.ClientID) // it was checked when it was read
 	port := watcher.Migrated(now, e.DHCP.State, lease)
 	port.HasAdopted = e.DHCP.State == podnet.StateBound && state.HasAdoptedIPv4(e.Adoption)
+	if !e.DHCP.Source.IsUnspecified() {
+		port.Source = e.DHCP.Source
+		port.Published.Source = e.DHCP.Source
+	}
 	return port
 }
 
