@@ -138,6 +138,8 @@ type Node struct {
 	SamplingError string `json:"samplingError,omitempty"`
 	// FilterError says why the attachment lacks some of the node's nftables rules.
 	FilterError string `json:"filterError,omitempty"`
+	// Unpoliced says that the attachment's interface on the node has no filter that limits the rate of what the pod sends.
+	Unpoliced bool `json:"unpoliced,omitempty"`
 	// Bottleneck is nil unless the attachment's largest packets can't leave the node.
 	Bottleneck *Bottleneck `json:"bottleneck,omitempty"`
 	// NodePorts is nil unless the question asks for packets, and the bridge diverts some ports or can't be read.

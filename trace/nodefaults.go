@@ -3,7 +3,11 @@
 
 package trace
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
 
 // Bottleneck is a device of the node that is too small for an attachment's packets.
 type Bottleneck struct {
@@ -25,7 +29,23 @@ func (a *attachment) nodeFaultPlaces() (faults []place) {
 	if a.Node.FilterError != "" {
 		faults = append(faults, place{"node filters", lookAtFilterError})
 	}
+	if a.Node.Unpoliced && a.hasEgressLimit() {
+		faults = append(faults, place{"bandwidth", lookAtUnenforcedLimit})
+	}
 	return faults
+}
+
+func (a *attachment) hasEgressLimit() bool {
+	if a.Subject == nil {
+		return false
+	}
+	limits, err := podnet.ParseBandwidth(a.Subject.Annotations)
+	return err == nil && limits.Egress > 0
+}
+
+func lookAtUnenforcedLimit(a *attachment) Finding {
+	return warning("check that the node has Open vSwitch's kernel datapath and the modules sch_ingress, cls_matchall, cls_basic and act_police (search ovs-vswitchd's log for \"policing\"); then "+a.recreate(),
+		"%s is not enforced: the node's interface has no policing filter, because the kernel rejected it or the pod was annotated after it started", podnet.EgressBandwidthAnnotation)
 }
 
 func lookAtBottleneck(a *attachment) Finding {

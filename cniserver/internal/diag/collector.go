@@ -121,6 +121,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	defer all.Wait() // the goroutines set fields of n
 	if attached {
 		n.FilterError = errorText(c.guard.Failure(a))
+		n.Unpoliced = isUnpoliced(a.HostIfName)
 		all.Go(func() { n.Bottleneck = c.bottleneckOf(ctx, a) })
 		n.Lease = c.leaseOf(a)
 		n.Dropped = c.recentlyUsedUnassignedAddress(a)
