@@ -225,7 +225,7 @@ func (t *table) row(a Attachment) []string {
 func (t *table) End(unread []string) error {
 	var b strings.Builder
 	if t.widths == nil {
-		b.WriteString("No attachments found.\n")
+		b.WriteString("No attachments match.\n")
 	}
 	for _, what := range unread {
 		fmt.Fprintln(&b, "not read:", plaintext.Line(what))

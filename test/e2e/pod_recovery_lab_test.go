@@ -130,7 +130,7 @@ func TestDeadNode(t *testing.T) {
 	for _, pod := range []*corev1.Pod{replacement, moved} {
 		w.waitForReport(1, w.traceArgs(pod, 0), "nobody else claims it", "all in order")
 	}
-	w.waitForReport(1, []string{"status", "--problems", w.sourceFlag}, "No attachments found")
+	w.waitForReport(1, []string{"status", "--problems", w.sourceFlag}, "No attachments match")
 	w.must(w.Delete("pod", "default", stranded.Name))
 	w.must(w.Delete("pod", "default", "stranded-static"))
 }

@@ -1,0 +1,21 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package status
+
+import (
+	"strings"
+	"testing"
+)
+
+// A table is also empty if a filter such as --problems leaves out every attachment.
+func TestEmptyTableDoesNotDenyThatAttachmentsExist(t *testing.T) {
+	var out strings.Builder
+	empty := table{w: &out}
+	if err := empty.End(nil); err != nil {
+		t.Fatal(err)
+	}
+	if want := "No attachments match.\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}
