@@ -123,7 +123,11 @@ func (v *importedVM) waitForNodeProblems(n int) {
 	v.w.eventually(func() string {
 		pod, err := v.w.GetPod(v.pod.Namespace, v.pod.Name)
 		v.w.must(err)
-		if report := entryproblem.Node.Read(pod.Annotations[v.w.Annotation()])[v.nadKey()]; len(report.Problems) != n {
+		report := entryproblem.Node.Read(pod.Annotations[v.w.Annotation()])[v.nadKey()]
+		if n > 0 { // the drops from rejected addresses become a further problem if they last
+			report.Problems = slices.DeleteFunc(report.Problems, func(p entryproblem.Problem) bool { return p.Reason == podevent.PortSecurityDropped })
+		}
+		if len(report.Problems) != n {
 			return fmt.Sprintf("the node reports %v, want %d problems", report.Problems, n)
 		}
 		return ""

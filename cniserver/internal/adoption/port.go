@@ -40,8 +40,10 @@ const (
 	answerTimeout = time.Minute
 	// An address that was not adopted is checked again after firstRetry, and then at intervals that grow to longestRetry.
 	firstRetry, longestRetry = 10 * time.Second, 5 * time.Minute
-	// forgetAfter is how long an address that was not adopted counts as a problem after its last use.
+	// forgetAfter is how long an address that was not adopted is remembered after its last use.
 	forgetAfter = 5 * time.Minute
+	// solvedAfter is how long after its last use such an address is a problem of a guest that has a working one.
+	solvedAfter = time.Minute
 	// maxOutside is how many addresses outside the ranges are tracked. They don't count toward podnet.MaxAdopted, the
 	// limit for the others.
 	maxOutside = podnet.MaxAdoptedPerFamily
@@ -429,9 +431,10 @@ func (p *Port) TakeOutcomes() []Outcome {
 }
 
 // Problems describes each address that the guest has recently used, and could not adopt.
-func (p *Port) Problems() (problems []Outcome) {
+func (p *Port) Problems(now time.Time) (problems []Outcome) {
 	for _, c := range p.candidates {
-		if c.problem != "" {
+		isSolved := p.HasAddress && c.stage == rejected && now.Sub(c.lastUsed) >= solvedAfter
+		if c.problem != "" && !isSolved {
 			problems = append(problems, Outcome{Addr: c.addr, Message: c.problem})
 		}
 	}

@@ -124,12 +124,30 @@ func TestAddressOfAnotherHostIsRetriedWhenUsed(t *testing.T) {
 	}
 	f.assertClaims("[] []")
 	f.assertOutcomes()
-	if len(f.Problems()) != 1 {
-		t.Errorf("problems %v", f.Problems())
+	if len(f.Problems(f.now)) != 1 {
+		t.Errorf("problems %v", f.Problems(f.now))
 	}
 	f.pass(forgetAfter)
-	if len(f.Problems()) != 0 {
-		t.Errorf("an unused address is still a problem: %v", f.Problems())
+	if len(f.Problems(f.now)) != 0 {
+		t.Errorf("an unused address is still a problem: %v", f.Problems(f.now))
+	}
+}
+
+func TestUnusedFurtherAddressIsSoonNoProblem(t *testing.T) {
+	f := newFixture(t, offerWith(1, 20))
+	f.HasAddress = true
+	f.use(70)
+	f.pass(outsideDelay)
+	f.assertOutcomes("outside the ranges")
+	f.pass(time.Minute)
+	if got := f.Problems(f.now); len(got) != 0 {
+		t.Errorf("an unused address is still a problem: %v", got)
+	}
+	f.use(70)
+	f.pass(0)
+	f.assertOutcomes()
+	if got := f.Problems(f.now); len(got) != 1 {
+		t.Errorf("after another use, got the problems %v, want one", got)
 	}
 }
 
@@ -336,8 +354,8 @@ func TestNumberOfAddressesIsLimited(t *testing.T) {
 		f.Finish(f.now, check, Result{})
 	}
 	claims := f.Claims()
-	if err := claims.Validate(); err != nil || len(claims.Addrs) != podnet.MaxAdopted || len(f.Problems()) != maxOutside {
-		t.Errorf("%d claims (%v) and %d problems", len(claims.Addrs), err, len(f.Problems()))
+	if err := claims.Validate(); err != nil || len(claims.Addrs) != podnet.MaxAdopted || len(f.Problems(f.now)) != maxOutside {
+		t.Errorf("%d claims (%v) and %d problems", len(claims.Addrs), err, len(f.Problems(f.now)))
 	}
 	overflows := slices.DeleteFunc(f.TakeOutcomes(), func(o Outcome) bool { return !strings.Contains(o.Message, "too many addresses") })
 	if len(overflows) != 1 {

@@ -59,7 +59,12 @@ func (h history) add(now time.Time, p port, s sampler.Sample) {
 		return
 	}
 	hasSource := func(old sampler.Sample) bool { return old.Source == s.Source }
-	if claimed := h[ForeignAddress]; reason == Forwarded && claimed != nil && slices.ContainsFunc(claimed.samples, hasSource) {
+	isClaimed := h[ForeignAddress] != nil && slices.ContainsFunc(h[ForeignAddress].samples, hasSource)
+	answersProbe := s.ClaimsSource() && s.Destination.IsUnspecified()
+	if reason == ForeignAddress && isClaimed && answersProbe {
+		return // the node keeps asking a guest for such an address, and the answers are not the guest's traffic
+	}
+	if reason == Forwarded && isClaimed {
 		reason = ForeignAddress // the workload has claimed the address as its own
 	}
 	h.count(now, reason, 1)

@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -319,17 +320,47 @@ func TestFailedSamplerIsStartedAgain(t *testing.T) {
 	})
 }
 
-func TestRejectedAdoptionIsNoSecondProblem(t *testing.T) {
+func TestLastingDropsAfterRejectedAdoption(t *testing.T) {
 	runNode(t, func(n *testNode) {
 		rejected := packetFrom("192.0.2.30")
+		n.a.Adoption = &podnet.Adoption{Open: true, Ranges: []podnet.AdoptionRange{{First: rejected.Source, Last: rejected.Source, PerNIC: 1}}}
+		if err := n.cfg.Attachments.Put(n.a.Key(), n.a); err != nil {
+			n.t.Fatal(err)
+		}
 		n.locked(func() {
-			n.rejection = "the gateway has it"
-			n.notAdopted = []entryproblem.Problem{{Advisory: true, Fact: podevent.Fact{Address: rejected.Source}}}
+			n.rejection = "over the limit"
+			n.notAdopted = []entryproblem.Problem{{Message: "raise addressesPerNIC", Advisory: true, Fact: podevent.Fact{Address: rejected.Source}}}
 		})
 		n.send(rejected, 30)
-		n.want("with the rejected address", 0, 0, "")
-		n.send(packetFrom("192.0.2.31"), 30)
-		n.want("with another address", 1, 0, "")
+		n.want("while the guest uses the address", 1, 0, "")
+		if got := n.Trace(n.t.Context(), n.a)[0].Remedy; got != "raise addressesPerNIC" {
+			n.t.Errorf("got the remedy %q, want that of the rejection", got)
+		}
+		time.Sleep(time.Minute)
+		n.want("after a pause", 0, 0, "")
+	})
+}
+
+func TestAnswersToProbesDoNotHideOrProlongDrops(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		packet := packetFrom("192.0.2.30")
+		n.send(packet, 1)
+		n.send(sampler.Sample{SourceMAC: ownMAC, Protocol: "ARP", Source: packet.Source, Destination: netip.IPv4Unspecified()}, 30)
+		n.want("after the answers", 0, 0, "")
+		if got := n.Trace(n.t.Context(), n.a)[0].Samples; len(got) != 1 || got[0] != trace.Frame(packet) {
+			n.t.Errorf("got the samples %v, want the packet", got)
+		}
+	})
+}
+
+func TestLastingFilteredFramesAreAProblem(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		time.Sleep(roundInterval + time.Second) // the counters have just been read
+		for range 62 {
+			n.locked(func() { n.filtered = map[Reason]uint64{DHCPServer: 1} })
+			time.Sleep(time.Second)
+		}
+		n.want("after a minute", 1, 1, "DHCPMessageDropped")
 	})
 }
 

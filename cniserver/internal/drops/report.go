@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -15,7 +16,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -102,9 +102,7 @@ func (m *Monitor) takeEvents(now time.Time, p port, h history) (events []event) 
 
 // updateProblem ends a problem whose drops have stopped, or begins one for lasting drops.
 func (m *Monitor) updateProblem(now time.Time, p port, w *watch) {
-	lasting := slices.DeleteFunc(w.history.lasting(now), func(reason Reason) bool {
-		return reason == ForeignAddress && m.areRejectedAdoptions(p, w.history[reason].samples)
-	})
+	lasting := w.history.lasting(now)
 	switch old := w.problem; {
 	case old.reason != "" && !slices.Contains(lasting, old.reason):
 		w.problem = problem{ended: old.ended + 1, notBefore: now.Add(backoff.Delay(firstProblemPause, longestProblemPause, old.ended))}
@@ -115,21 +113,27 @@ func (m *Monitor) updateProblem(now time.Time, p port, w *watch) {
 	}
 }
 
-// areRejectedAdoptions reports whether the entry already has a problem about the source of each sample.
-func (m *Monitor) areRejectedAdoptions(p port, samples []sampler.Sample) bool {
-	problems := m.cfg.Guests.AdoptionProblems(p.Attachment)
-	for _, s := range samples {
-		if !slices.ContainsFunc(problems, func(rejection entryproblem.Problem) bool { return rejection.Fact.Address == s.Source }) {
-			return false
+// adoptionRemedy says why a guest can't adopt an address of a range that is open to it, and what to do. It returns "" for
+// any other address.
+func (m *Monitor) adoptionRemedy(p port, addr netip.Addr) string {
+	if _, inRange := p.Adoption.RangeOf(addr); !inRange {
+		return ""
+	}
+	for _, rejection := range m.cfg.Guests.AdoptionProblems(p.Attachment) {
+		if rejection.Fact.Address == addr {
+			return rejection.Message
 		}
 	}
-	return true
+	return ""
 }
 
 func (m *Monitor) explain(p port, reason Reason, r *record) explanation {
 	e := reasons[reason].explain(subject{p, r.newest()})
 	if why, _ := m.cfg.Guests.DecisionOn(p.Attachment, r.newest()); why != "" {
 		e.cause += " (" + why + ")"
+	}
+	if reason == ForeignAddress {
+		e.remedy = cmp.Or(m.adoptionRemedy(p, r.newest().Source), e.remedy)
 	}
 	return e
 }

@@ -68,11 +68,11 @@ func (p *guestPort) hasAddress() bool {
 
 // AdoptionProblems describes the addresses that an attachment's guest uses, and can't adopt.
 func (g *Tracker) AdoptionProblems(a state.Attachment) (problems []entryproblem.Problem) {
-	g.ports.update(a.Key(), func(p *guestPort, _ time.Time) {
+	g.ports.update(a.Key(), func(p *guestPort, now time.Time) {
 		if p.adoption == nil {
 			return
 		}
-		for _, o := range p.adoption.Problems() {
+		for _, o := range p.adoption.Problems(now) {
 			fact := podevent.Fact{Attachment: a.NADKey, Address: o.Addr}
 			problems = append(problems, entryproblem.Problem{Reason: podevent.AddressNotAdopted, Message: o.Message, Advisory: p.hasAddress(), Fact: fact})
 		}
