@@ -50,7 +50,10 @@ func (b *bench) startAdopter(namespace string, n int, replacements ...string) ad
 	b.change(edited(adopterPod(namespace, n), replacements...))
 	g := adopter{b: b, namespace: namespace, name: fmt.Sprint("p", n)}
 	g.mac = g.entry().MAC.String()
-	g.edit(func(e *podnet.Entry) { e.DHCP.State = podnet.StateOpen })
+	g.edit(func(e *podnet.Entry) {
+		e.DHCP.State = podnet.StateOpen
+		e.DHCP.Source = netip.IPv4Unspecified()
+	})
 	return g
 }
 

@@ -104,7 +104,7 @@ func dhcpSource(a state.Attachment, p watcher.Publication) netip.Addr {
 	switch {
 	case a.HasVF(): // its requests may pass the node unseen
 		return netip.Addr{}
-	case p.State == podnet.StateOpen && p.Addr.IsValid() && !p.Source.IsValid():
+	case p.State == podnet.StateOpen && !p.Source.IsValid():
 		return netip.IPv4Unspecified()
 	}
 	return p.Source

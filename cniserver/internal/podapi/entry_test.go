@@ -29,7 +29,7 @@ func TestPublicationEntry(t *testing.T) {
 		{p, `"ip_addresses":["192.0.2.10/24"],"mac_address":"02:00:00:00:00:07","gateway_ips":["192.0.2.1"],"ip_address":"192.0.2.10/24","gateway_ip":"192.0.2.1","role":"secondary","ipam_mode":"dhcp","dhcp":{"state":"open","source":"0.0.0.0","expires":"` +
 			lease.Expires.Truncate(time.Second).Format(time.RFC3339) + `","server":"192.0.2.2"}`, false},
 		{chosen, `"ip_addresses":["192.0.2.10/24"],"mac_address":"02:00:00:00:00:07","gateway_ips":["192.0.2.1"],"ip_address":"192.0.2.10/24","gateway_ip":"192.0.2.1","role":"secondary","ipam_mode":"dhcp","dhcp":{"state":"bound","server":"192.0.2.2"}`, true},
-		{watcher.Publication{State: podnet.StateOpen}, `"ip_addresses":null,"mac_address":"02:00:00:00:00:07","role":"secondary","ipam_mode":"dhcp","dhcp":{"state":"open"}`, false},
+		{watcher.Publication{State: podnet.StateOpen}, `"ip_addresses":null,"mac_address":"02:00:00:00:00:07","role":"secondary","ipam_mode":"dhcp","dhcp":{"state":"open","source":"0.0.0.0"}`, false},
 		{watcher.Publication{State: podnet.StateLost}, `"ip_addresses":null,"mac_address":"02:00:00:00:00:07","role":"secondary","ipam_mode":"dhcp","dhcp":{"state":"lost"}`, false},
 	} {
 		a := state.Attachment{OnNetwork: state.OnNetwork{MAC: lease.HardwareAddr.String()}}
