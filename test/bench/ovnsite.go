@@ -39,16 +39,15 @@ func (s *ovnSite) populate(ports, local int) error {
 	if err := os.Mkdir(s.objects(), 0o755); err != nil {
 		return err
 	}
-	var others []string
 	for i := range ports {
 		a, chassis := s.next(), otherChassis
 		if i < local {
 			chassis = s.Nodes[0].Chassis
 		}
-		others = append(others, a.podObject(chassis, "", a.leased()))
-	}
-	if err := s.put("pods", strings.Join(others, "\n")); err != nil {
-		return err
+		// Each pod has its own file, because the controller rewrites the whole file when it annotates a pod.
+		if err := s.put(a.pod, a.podObject(chassis, "", a.leased())); err != nil {
+			return err
+		}
 	}
 	config := fmt.Sprintf(`{"cniVersion":"1.0.0","name":%q,"type":"ovn-k8s-cni-overlay","netAttachDefName":%q,"topology":"localnet",`+
 		`"role":"secondary","physicalNetworkName":%q,"ipam":{"type":"dhcp"}}`, network, nadKey, s.Phys.Network)
