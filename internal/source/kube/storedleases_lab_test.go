@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
@@ -33,8 +34,10 @@ func TestSweepOfStoredLeases(t *testing.T) {
 			Lease: &podnet.StoredLease{Addr: netip.MustParsePrefix("192.0.2.5/24"), Expires: expires},
 		})
 	}
+	// Without a node, the announcer returns as soon as the records and the zone's Lease are written.
+	noNode := func(string) *corev1.Node { return nil }
 	awaitWrites := func() {
-		if err := store.Announce(ctx, "zone", nil); err != nil {
+		if err := store.RunAnnouncer(ctx, "zone", noNode); err != nil {
 			t.Fatal(err)
 		}
 	}
