@@ -28,10 +28,12 @@ func TestSweepOfStoredLeases(t *testing.T) {
 	api := namespaceLeases{LeaseInterface: kube.New(t, kube.Options{}).Client.CoordinationV1().Leases("default")}
 	store := storedlease.NewStore(api, slog.New(slog.DiscardHandler))
 	go store.RunWriter(ctx)
+	// Each record needs an address of its own, because a newer record replaces those that have its address.
+	addrs := map[string]string{"endless": "192.0.2.5/24", "expired": "192.0.2.6/24", "renewed": "192.0.2.7/24"}
 	publish := func(namespace string, expires time.Time) {
 		store.Publish(storedlease.Record{
 			NIC:   storedlease.NIC{Network: "lan", Namespace: namespace, MAC: "mac"},
-			Lease: &podnet.StoredLease{Addr: netip.MustParsePrefix("192.0.2.5/24"), Expires: expires},
+			Lease: &podnet.StoredLease{Addr: netip.MustParsePrefix(addrs[namespace]), Expires: expires},
 		})
 	}
 	// Without a node, the announcer returns as soon as the records and the zone's Lease are written.
