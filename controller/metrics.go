@@ -55,7 +55,7 @@ func newLoopMetrics() loopMetrics {
 func (c *Controller) register(with prometheus.Registerer) error {
 	m := c.loop.metrics
 	return metrics.Register(with, m.rounds, m.delays, m.reported, m.problems, m.floodRepairs, m.claims, c.loop.state.Metrics(), c.loop.state.AdoptionMetrics(),
-		c.loop.zoneMetric(),
+		c.loop.zoneMetric(), c.loop.unpublishedLeasesMetric(),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_controller_leading",
 			Help: "Whether this process keeps the northbound database in step: 1 or 0.",
@@ -78,6 +78,19 @@ func (l *loop) zoneMetric() prometheus.Collector {
 			return 1
 		}
 		return 0
+	})
+}
+
+// unpublishedLeasesMetric returns the gauge by which an alert finds stored leases that the Kubernetes API rejects.
+func (l *loop) unpublishedLeasesMetric() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "ovn_dhcp_ipam_controller_unpublished_leases",
+		Help: "Stored leases of VMs whose latest change has not been published for other zones.",
+	}, func() float64 {
+		if l.publishing.store == nil {
+			return 0
+		}
+		return float64(l.publishing.store.Unwritten())
 	})
 }
 

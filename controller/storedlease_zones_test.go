@@ -320,3 +320,19 @@ func TestStoredLeaseInRollingUpgrade(t *testing.T) {
 		z.wantStored(1, "n1")
 	})
 }
+
+func TestRejectedPublicationIsCounted(t *testing.T) {
+	runLeaseZones(t, nil, func(z *leaseZones) {
+		const metric = "ovn_dhcp_ipam_controller_unpublished_leases"
+		z.api.overQuota.Store(true)
+		z.runVM(1, "n1", 1)
+		if got, _ := z.zones["n1"].gauge(metric); got != 1 {
+			z.t.Errorf("with a full quota, %v leases count as unpublished, want 1", got)
+		}
+		z.api.overQuota.Store(false)
+		time.Sleep(time.Minute)
+		if got, _ := z.zones["n1"].gauge(metric); got != 0 {
+			z.t.Errorf("without the quota, %v leases count as unpublished, want 0", got)
+		}
+	})
+}

@@ -269,6 +269,26 @@ tests:
   - eval_time: 18m
     alertname: OVNDHCPLeasesNotOnDisk
     exp_alerts: []
+- name: OVNDHCPLeasesNotPublished fires
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_unpublished_leases{instance="a"}', values: '1x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPLeasesNotPublished
+    exp_alerts:
+    - exp_labels: {severity: warning, instance: a}
+      exp_annotations:
+        summary: 'The controller a can''t publish 1 stored leases for other zones.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpleasesnotpublished
+- name: OVNDHCPLeasesNotPublished is quiet
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_unpublished_leases{instance="a"}', values: '0x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPLeasesNotPublished
+    exp_alerts: []
 - name: OVNDHCPCleanupPending fires
   interval: 1m
   input_series:

@@ -83,6 +83,13 @@ spec:
       annotations:
         summary: 'The disk of {{ $labels.instance }} doesn''t take the records of {{ $value }} leases.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpleasesnotondisk
+    - alert: OVNDHCPLeasesNotPublished
+      expr: 'ovn_dhcp_ipam_controller_unpublished_leases > 0'
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: 'The controller {{ $labels.instance }} can''t publish {{ $value }} stored leases for other zones.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpleasesnotpublished
     - alert: OVNDHCPCleanupPending
       expr: 'ovn_dhcp_ipam_node_attachments{state="leaving"} > 0'
       for: 30m

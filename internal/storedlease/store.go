@@ -96,10 +96,11 @@ func (s *Store) unwrittenRecord(nic NIC) (Record, bool) {
 	return r, ok
 }
 
-func (s *Store) hasUnwritten() bool {
+// Unwritten returns the number of records that have yet to be written or removed.
+func (s *Store) Unwritten() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.unwritten) > 0
+	return len(s.unwritten)
 }
 
 // RunWriter writes the records, one at a time, until ctx ends. A record that is refused doesn't hold up the others.

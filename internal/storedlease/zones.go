@@ -56,7 +56,7 @@ func (s *Store) RunAnnouncer(ctx context.Context, zone string, cachedNode func(n
 
 // announce waits until all records are written, and then creates a zone's Lease. It keeps trying until ctx ends.
 func (s *Store) announce(ctx context.Context, lease *coordinationv1.Lease) error {
-	for s.hasUnwritten() {
+	for s.Unwritten() > 0 {
 		if err := backoff.Sleep(ctx, minRetry); err != nil {
 			return err
 		}
