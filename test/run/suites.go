@@ -152,7 +152,7 @@ var (
 // longTests names the tests and subtests of the suite long, as go test prints them. Every feature keeps a test with real
 // parts in another suite.
 var longTests = map[string][]string{
-	"./test/compat": {"TestRenamingLosesNoPacket"},
+	"./test/compat": {"TestGoAPIFindsBreaks", "TestRenamingLosesNoPacket"},
 	"./test/grants": {"TestEmbeddedController", "TestStatusHasOneWriter", "TestUpgradeAndRemoval", "TestWithoutRightToListGrants"},
 	e2e: {
 		// TestStatus remains.
@@ -191,6 +191,11 @@ var longTests = map[string][]string{
 		"TestMigrationWithLateRecord",
 		"TestSwitchoverAfterNewLease",
 		"TestSwitchoverOfEachSource",
+		// TestGuestsAdoptAddresses and TestAdoptionRecords remain.
+		"TestAdoptionOnMixedNetwork",
+		"TestWindowsGuestInTwoZones",
+		// TestMigrationToAnotherNamespace remains.
+		"TestMigrationToAnotherCluster",
 		// TestPodsAnnounceAddresses remains.
 		"TestGuestsAnnounceAddresses",
 		// TestWithoutEvents declines addresses too, and TestEventData fails an ADD for one.
@@ -252,16 +257,24 @@ var longTests = map[string][]string{
 	},
 	// The suite quick runs these without the race detector. Their packages' other tests start the same goroutines.
 	"./controller": {
+		"TestAdoptedAddressMigratesAfterItsRangeHasChanged",
 		"TestAnyMistakenKey",
 		"TestIncrementalMatchesFullSync",
+		"TestKeptPortIsGuarded",
 		"TestMigrationInAnyOrder",
 		"TestMigrationInEveryOrder",
 		"TestMistakeInAnotherItemHarmsNoVM",
 		"TestObserverAgreesWithRows",
+		"TestPolicyObjects",
 		"TestPolicyObjectsFollowEveryChange",
+		"TestPortOutlivesEvents",
+		"TestRangeOfVirtualIPsIsShared",
+		"TestRangesMoveIntoGrantsWithoutChangeOfPorts",
+		"TestSlots",
 	},
-	"./dhcp":           {"TestDiskFull/refused,_always", "TestKeeperRefusedAlways"},
+	"./dhcp":           {"TestDiskFull/refused,_always", "TestKeeperProperty6", "TestKeeperRefusedAlways"},
 	"./internal/ovsdb": {"TestLargeMessages"},
+	"./test/run":       {"TestEveryTestIsInExactlyOneSlowSuite"},
 
 	// These check the tests' own parts, which many other tests use.
 	"./nbdb":      {"TestFakeMatchesOVSDBServer"},
@@ -277,6 +290,7 @@ var longTests = map[string][]string{
 // them once more with the race detector.
 var sequentialPackages = []string{
 	"./cmd/internal/referencegen",
+	"./cniserver/internal/adoption",
 	"./cniserver/internal/cnierr",
 	"./cniserver/internal/cniresult",
 	"./cniserver/internal/sriov",
@@ -287,17 +301,36 @@ var sequentialPackages = []string{
 	"./controller/internal/problem",
 	"./controller/internal/rowgroup",
 	"./deploy/valuesdoc",
+	"./internal/adopted",
+	"./internal/annotation/entry",
 	"./internal/annotation/entryproblem",
+	"./internal/annotation/networkstatus",
+	"./internal/annotation/nodeaddr",
+	"./internal/annotation/portaddr",
+	"./internal/backoff",
 	"./internal/config/nadconfig",
 	"./internal/config/podnic",
 	"./internal/config/selection",
 	"./internal/config/staticrange",
+	"./internal/ipamoption",
+	"./internal/namedport",
+	"./internal/net/ether",
+	"./internal/packed",
+	"./internal/parse/jsonobject",
+	"./internal/parse/spelling",
 	"./internal/plaintext",
 	"./internal/podevent",
 	"./podnet",
 	"./status",
+	"./test/behavior",
+	"./test/bench/chart",
+	"./test/bench/times",
+	"./test/chaos",
 	"./test/docs",
 	"./test/imports",
+	"./test/poll",
+	"./test/seed",
+	"./trace",
 }
 
 // suiteOf returns the least of the suites lab, kube and system that provides what a top-level test of a package needs. The
