@@ -65,7 +65,7 @@ var mainJob = []string{
 }
 
 // longest lists the end-to-end tests that keep a lab for minutes. They start before the others.
-var longest = []string{"TestChaos", "TestFaults", "TestFaultsOfNewerSandbox", "TestFaultsOfVM"}
+var longest = []string{"TestChaos", "TestFaults", "TestFaultsOfNewerSandbox", "TestFaultsOfVM", "TestRouter"}
 
 // packageSuites, e2eSuites and interconnectTests name the tests that need more than the suite lab provides. Every test that they don't
 // name is in the suite lab. longTests and sequentialPackages then move tests to the suite long. So each test with the build

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// neighborCacheTime is how long neighbors may keep sending to a port for an address that has left it. Linux and Windows give up
-// an unconfirmed neighbor within that time.
-const neighborCacheTime = time.Minute
+// changeTime is how long a change of a port's addresses explains dropped packets. Within that time, Linux and Windows give up
+// an unconfirmed neighbor, and even a busy OVN allows a new address.
+const changeTime = time.Minute
 
 // inboundCounter follows Open vSwitch's count of the packets that are sent to a port for other addresses than its own.
 //
@@ -27,23 +27,16 @@ type inboundCounter struct {
 	explainedUntil time.Time
 }
 
-// followAddresses notes the port's present addresses.
+// followAddresses notes the port's present addresses. The port's start is a change too, because a previous sandbox may
+// have had the same MAC address.
 func (c *inboundCounter) followAddresses(now time.Time, p port, h history) {
-	if c.readAt.IsZero() && p.IsVM() { // its MAC address may just have had other addresses, in its previous pod
-		c.explainedUntil = now.Add(neighborCacheTime)
-	}
 	before := c.addrs
 	c.addrs = slices.SortedFunc(slices.Values(p.addrs.Addrs()), netip.Addr.Compare)
-	if c.readAt.IsZero() || slices.Equal(before, c.addrs) || slices.Contains(h.lasting(now), OtherDestination) {
+	hasChanged := c.readAt.IsZero() || !slices.Equal(before, c.addrs)
+	if !hasChanged || slices.Contains(h.lasting(now), OtherDestination) {
 		return
 	}
-	until := now.Add(settleTime)
-	if slices.ContainsFunc(before, func(addr netip.Addr) bool { return !slices.Contains(c.addrs, addr) }) {
-		until = now.Add(neighborCacheTime)
-	}
-	if until.After(c.explainedUntil) {
-		c.explainedUntil = until
-	}
+	c.explainedUntil = now.Add(changeTime)
 	if r := h[OtherDestination]; r != nil && !r.hasEnded(now) && !r.hasEvent {
 		delete(h, OtherDestination) // the node may be the last to learn of the change
 	}

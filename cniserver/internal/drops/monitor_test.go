@@ -230,7 +230,9 @@ func TestEventForReceivedPackets(t *testing.T) {
 				time.Sleep(countInterval)
 			}
 		}
-		read(50, 60, 60, 70, 3, 4)
+		read(50) // the count at the port's start
+		time.Sleep(2 * changeTime)
+		read(60, 60, 70, 3, 4)
 		n.want("after single bursts and a new flow", 0, 0, "")
 		read(5, 6, 7)
 		n.want("after lasting drops", 1, 1, "ForwardedTrafficDropped")
@@ -251,6 +253,7 @@ func (n *testNode) receive(seconds int) []trace.Drop {
 
 func TestLatePacketsForFormerAddress(t *testing.T) {
 	runNode(t, func(n *testNode) {
+		time.Sleep(2 * changeTime)
 		n.receive(4) // OVN may know of the change before the node
 		n.locked(func() { n.lease = "192.0.2.8/24" })
 		for _, seconds := range []int{0, 3, 45} {
@@ -270,12 +273,9 @@ func TestLatePacketsForFormerAddress(t *testing.T) {
 	})
 }
 
-func TestLatePacketsForGuestsPreviousPod(t *testing.T) {
+// Neighbors keep sending to a restarted pod or VM, whose MAC address is the same, before OVN allows its address again.
+func TestPacketsForPreviousSandbox(t *testing.T) {
 	runNode(t, func(n *testNode) {
-		n.a.VM = "vm"
-		if err := n.cfg.Attachments.Put(n.a.Key(), n.a); err != nil {
-			n.t.Fatal(err)
-		}
 		if got := n.receive(45); len(got) > 0 {
 			n.t.Errorf("at first, trace gets %+v", got)
 		}
