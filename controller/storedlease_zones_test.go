@@ -323,15 +323,17 @@ func TestStoredLeaseInRollingUpgrade(t *testing.T) {
 
 func TestRejectedPublicationIsCounted(t *testing.T) {
 	runLeaseZones(t, nil, func(z *leaseZones) {
-		const metric = "ovn_dhcp_ipam_controller_unpublished_leases"
+		metric := z.zones["n1"].loop.unpublishedLeasesMetric()
 		z.api.overQuota.Store(true)
 		z.runVM(1, "n1", 1)
-		if got, _ := z.zones["n1"].gauge(metric); got != 1 {
+		synctest.Wait()
+		if got := onlyValue(z.t, metric); got != 1 {
 			z.t.Errorf("with a full quota, %v leases count as unpublished, want 1", got)
 		}
 		z.api.overQuota.Store(false)
 		time.Sleep(time.Minute)
-		if got, _ := z.zones["n1"].gauge(metric); got != 0 {
+		synctest.Wait()
+		if got := onlyValue(z.t, metric); got != 0 {
 			z.t.Errorf("without the quota, %v leases count as unpublished, want 0", got)
 		}
 	})

@@ -24,15 +24,6 @@ func TestZoneMetric(t *testing.T) {
 
 func (b *bench) wantZoneSynced(when string, want float64) {
 	b.t.Helper()
-	got, labels := b.gauge("ovn_dhcp_ipam_controller_zone_synced")
-	if got != want || labels["ovn_zone"] != b.zone {
-		b.t.Errorf("%s: the metric is %v with the labels %v, want %v for zone %s", when, got, labels, want, b.zone)
-	}
-}
-
-// gauge returns the first series of one of the controller's gauges.
-func (b *bench) gauge(name string) (value float64, labels map[string]string) {
-	b.t.Helper()
 	synctest.Wait()
 	registry := prometheus.NewRegistry()
 	if err := (&Controller{loop: b.loop}).register(registry); err != nil {
@@ -43,15 +34,10 @@ func (b *bench) gauge(name string) (value float64, labels map[string]string) {
 		b.t.Fatal(err)
 	}
 	for _, family := range families {
-		if family.GetName() != name {
-			continue
+		m := family.Metric[0]
+		if family.GetName() == "ovn_dhcp_ipam_controller_zone_synced" && m.Label[0].GetValue() == b.zone && m.Gauge.GetValue() == want {
+			return
 		}
-		labels = map[string]string{}
-		for _, label := range family.Metric[0].Label {
-			labels[label.GetName()] = label.GetValue()
-		}
-		return family.Metric[0].Gauge.GetValue(), labels
 	}
-	b.t.Fatalf("the controller has no metric %s", name)
-	return 0, nil
+	b.t.Errorf("%s: the metric of zone %s is not %v", when, b.zone, want)
 }
