@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 )
 
 // node is the node that all pods are on.
@@ -70,7 +71,7 @@ func (b *bench) growing(ctx context.Context, sizes []size) (err error) {
 	s := &system{
 		cluster: c, log: filepath.Join(l.Dir, "controller.log"),
 		command: func() *exec.Cmd {
-			return exec.Command(b.program("ovn-dhcp-ipam"), "controller", "--nb", l.NB,
+			return shipped.Command(context.Background(), b.program("ovn-dhcp-ipam"), "controller", "--nb", l.NB,
 				"--kubeconfig", c.kubeconfig, "--leader-elect-resource-namespace", namespace)
 		},
 		table: table{title: "The controller: pods of the Kubernetes API on one network, a northbound database without ovn-northd"},

@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 )
 
 // otherChassis has the ports that are not on the lab's node. It is only a row in the southbound database.
@@ -69,7 +69,7 @@ func (s *ovnSite) put(name, objects string) error {
 }
 
 func (s *ovnSite) startController(program string) (*process, error) {
-	cmd := exec.Command(program, "controller", "--objects", s.objects(), "--nb", s.NB, "--sb", s.SB, "--static-ranges", applianceGrants())
+	cmd := shipped.Command(context.Background(), program, "controller", "--objects", s.objects(), "--nb", s.NB, "--sb", s.SB, "--static-ranges", applianceGrants())
 	return start(cmd, filepath.Join(s.Dir, "controller.log"))
 }
 

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -22,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 )
 
 // simulation is a controller between a population and OVN's databases, without ovn-northd.
@@ -76,7 +76,7 @@ func (b *bench) simulate(ctx context.Context, p *population, southbound bool, ar
 }
 
 func (s *simulation) start() (err error) {
-	s.running, err = start(exec.Command(s.program, s.args...), filepath.Join(s.lab.Dir, "controller.log"))
+	s.running, err = start(shipped.Command(context.Background(), s.program, s.args...), filepath.Join(s.lab.Dir, "controller.log"))
 	return err
 }
 

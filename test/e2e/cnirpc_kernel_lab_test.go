@@ -67,9 +67,13 @@ func (h *cniHost) testVRF() {
 		h.t.Fatalf("the VRF has no default route:\n%s", routes)
 	}
 	want := h.ipv4Setup(pod.netns, pod.addr)
+	// Where the daemon may bind the client port, as containerd 2 allows, its socket has to be in the VRF. Otherwise the
+	// kernel would answer each of the server's ACKs with "port unreachable".
+	h.runIn(pod.netns, "sh", "-c", "echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start")
 	h.waitForRenewals(pod.addr, 2)
-	// Without a socket in the VRF, the kernel would answer each of the server's ACKs with "port unreachable".
-	if counters := h.runIn(pod.netns, "nstat", "-as", "IcmpOutDestUnreachs"); strings.Contains(counters, "IcmpOutDestUnreachs") {
+	before := h.runIn(pod.netns, "nstat", "-as", "IcmpOutDestUnreachs")
+	h.waitForRenewals(pod.addr, 2)
+	if counters := h.runIn(pod.netns, "nstat", "-as", "IcmpOutDestUnreachs"); counters != before {
 		h.t.Errorf("the pod has rejected the server's replies:\n%s", counters)
 	}
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 )
 
 // TestCRDCommand runs the command crd with the rights that the chart gives it in the form interconnect.
@@ -33,7 +34,7 @@ func TestCRDCommand(t *testing.T) {
 	})
 	kubeconfig, err := api.Kubeconfig(user)
 	w.must(err)
-	installer := exec.CommandContext(t.Context(), w.binary("ovn-dhcp-ipam"), "crd", "--kubeconfig", kubeconfig)
+	installer := shipped.Command(t.Context(), w.binary("ovn-dhcp-ipam"), "crd", "--kubeconfig", kubeconfig)
 	installer.Stderr = t.Output()
 	w.must(installer.Start())
 	poll.Eventually(t, func() error { return run("kubectl", "get", "networkgrants") })

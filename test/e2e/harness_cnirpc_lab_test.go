@@ -25,6 +25,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -100,7 +101,9 @@ func (h *cniHost) command(args ...string) *exec.Cmd {
 	h.t.Helper()
 	bin, err := binaries()
 	h.must(err)
-	args = append([]string{h.root + filepath.Join(bin, "ovn-dhcp-ipam"), "dhcp", "--socket", h.socket, "--state-dir", h.root + h.state, "--log-level", "debug"}, args...)
+	wrapper, err := shipped.Wrapper("dhcp")
+	h.must(err)
+	args = slices.Concat(wrapper, []string{h.root + filepath.Join(bin, "ovn-dhcp-ipam"), "dhcp", "--socket", h.socket, "--state-dir", h.root + h.state, "--log-level", "debug"}, args)
 	if h.root != "" {
 		args = slices.Concat([]string{"unshare", "--mount", "--propagation", "slave", "sh", "-c", containerScript, "sh"}, args, []string{"--host-prefix", h.root})
 	}

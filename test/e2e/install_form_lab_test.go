@@ -20,6 +20,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -107,7 +108,7 @@ func TestForeignPluginStays(t *testing.T) {
 	w := &world{t: t}
 	dir := t.TempDir()
 	install := func() ([]byte, error) {
-		return exec.CommandContext(t.Context(), w.binary("ovn-dhcp-ipam"), "install", "--cni-bin-dir", dir).CombinedOutput()
+		return shipped.Command(t.Context(), w.binary("ovn-dhcp-ipam"), "install", "--cni-bin-dir", dir).CombinedOutput()
 	}
 	for range 2 {
 		if out, err := install(); err != nil {

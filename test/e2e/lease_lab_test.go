@@ -38,6 +38,7 @@ func TestRenewals(t *testing.T) {
 	pod, netns := w.newPod("web", 0)
 	call := w.Attach("ADD", pod, w.lan, netns)
 	addr := w.callCNI(0, call).IPs[0].Address.IP.String()
+	w.assertShippedPrivileges(netns)
 	ack := "DHCPACK(br0) " + addr
 	w.waitForServerLog(ack, 2)
 	discovers := strings.Count(w.Lab.DHCP.Log(), "DHCPDISCOVER")
@@ -106,7 +107,7 @@ func TestLeaseLost(t *testing.T) {
 		}
 		return ""
 	})
-	w.waitForPodEvent(pod, "DHCPLeaseLost", addr.Addr().String())
+	w.waitForPodEvent(pod, "DHCPLeaseLost", addr.String()+" on network lan: DHCP server")
 	w.waitForNonzeroMetrics(`ovn_dhcp_ipam_node_leases{physical_network="physnet",state="lost"}`, `ovn_dhcp_ipam_dhcp_renewals_total{family="IPv4",result="unanswered"}`)
 	w.must(kea.Start(t.Context()))
 	w.waitForPodAddress(pod, netns, addr)

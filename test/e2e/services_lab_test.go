@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -30,6 +29,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -257,7 +257,7 @@ func (w kubeWorld) startWriter(name string) *lab.Process {
 	w.t.Helper()
 	kubeconfig, err := w.api.Kubeconfig(servicesUser)
 	w.must(err)
-	cmd := exec.CommandContext(w.t.Context(), w.binary("ovn-dhcp-ipam"), "services", "--kubeconfig", kubeconfig, "--form", w.Form())
+	cmd := shipped.Command(w.t.Context(), w.binary("ovn-dhcp-ipam"), "services", "--kubeconfig", kubeconfig, "--form", w.Form())
 	p, err := lab.StartProcess(cmd, filepath.Join(w.Lab.Dir, "services-"+name+".log"))
 	w.must(err)
 	w.t.Cleanup(func() {

@@ -7,10 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 )
 
 // StartController starts a controller; the first is number 0. With a zone for each node, a number stands for one
@@ -23,7 +24,8 @@ func (s *Site) StartController() error {
 		if err != nil {
 			return err
 		}
-		d, err := start(exec.Command(s.binary("ovn-dhcp-ipam"), s.supported(args)...), s.controllerFile(i, zone, ".log"))
+		cmd := shipped.Command(context.Background(), s.binary("ovn-dhcp-ipam"), s.supported(args)...)
+		d, err := start(cmd, s.controllerFile(i, zone, ".log"))
 		if err != nil {
 			return err
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 )
 
 // Options describe a site.
@@ -34,7 +35,8 @@ type Options struct {
 	Bin string
 	// NodeArgs and ControllerArgs are further flags of the daemons.
 	NodeArgs, ControllerArgs []string
-	// NodeWrapper is a command that executes the node daemon, whose command line is appended to it.
+	// NodeWrapper is a command that executes the node daemon, whose command line is appended to it. It then has to limit the
+	// daemon's capabilities. Otherwise each daemon has those of its manifest.
 	NodeWrapper []string
 	// AnyVersion leaves out the flags that the version in Bin doesn't know. Each flag must have a value then.
 	AnyVersion bool
@@ -200,7 +202,11 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 	}
 	args := slices.Concat(command, source, s.formArgs(),
 		[]string{"--node-name", n.Name, "--cluster-id", "site", "--state-dir", s.StateDir(i), "--cni-bin-dir", s.options.Bin, "--log-level", "debug"}, s.options.NodeArgs)
-	args = slices.Concat(s.options.NodeWrapper, []string{s.binary("ovn-dhcp-ipam")}, s.supported(args))
+	wrapper, err := s.nodeWrapper()
+	if err != nil {
+		return err
+	}
+	args = slices.Concat(wrapper, []string{s.binary("ovn-dhcp-ipam")}, s.supported(args))
 	if clock := s.clocks[i]; clock != nil {
 		args = append(clock.Command(), args...)
 	}
@@ -220,6 +226,17 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 		conn, err := net.Dial("unix", s.CNISocket(i))
 		return err == nil && conn.Close() == nil
 	})
+}
+
+// nodeWrapper returns the command that executes the node daemon with its capabilities.
+func (s *Site) nodeWrapper() ([]string, error) {
+	if s.options.NodeWrapper != nil {
+		return s.options.NodeWrapper, nil
+	}
+	if s.options.AnyVersion {
+		return shipped.Wrapper("node", "NET_BIND_SERVICE") // versions up to v0.5.0 need it to renew a lease
+	}
+	return shipped.Wrapper("node")
 }
 
 // SetBootClock gives the daemon of the i-th node a boot clock that is ahead of the machine's,

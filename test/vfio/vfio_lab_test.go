@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/image"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 )
 
 // testMessage matches the first line of a message from a test, which the daemons' logs would bury.
@@ -90,6 +91,11 @@ func writeImage(t *testing.T, file, modules string) {
 	m.Add("/etc/passwd", []byte("root:x:0:0::/:/bin/false\n"))
 	m.Add("/etc/group", []byte("root:x:0:\n"))
 	m.Add("/node-pod.json", nodePodSpec(t))
+	for _, manifest := range shipped.Manifests {
+		if err := m.File("/"+manifest, "../../"+manifest); err != nil {
+			t.Fatal(err)
+		}
+	}
 	m.Dir("/var/lib/misc")
 	m.Link("/var/run", "/run")
 	for _, err := range []error{

@@ -48,9 +48,9 @@ type Options struct {
 	Inode NetnsInode
 	// IPv6 selects the filter for IPv6 instead of the one for IPv4: see Link.SelectFamily.
 	IPv6 bool
-	// LeasedAddr is an IPv4 address whose DHCP client port stays bound while the Link is open. A server sends its
-	// reply to a renewal by unicast. The kernel doesn't count packet sockets as listeners, so without a bound UDP
-	// socket it would answer with ICMP "port unreachable".
+	// LeasedAddr is an IPv4 address whose DHCP client port stays bound while the Link is open, if this process may
+	// bind it. A server sends its reply to a renewal by unicast. The kernel doesn't count packet sockets as listeners, so
+	// without a bound UDP socket it answers with ICMP "port unreachable".
 	LeasedAddr netip.Addr
 	// Mark is the packet mark (SO_MARK) of the frames that the Link sends, or 0 for none.
 	Mark int
@@ -115,7 +115,8 @@ func (l *Link) bind(fd int) error {
 }
 
 // bindClientPort binds a UDP socket, which is never read, for Options.LeasedAddr. It is no error if the interface
-// doesn't have the address or another process has the port, because the kernel then sends no ICMP error anyway.
+// doesn't have the address or another process has the port, because the kernel then sends no ICMP error anyway. Nor is it
+// one if the port is reserved for CAP_NET_BIND_SERVICE, as it is by default: the ICMP error is only untidy, and servers ignore it.
 func (l *Link) bindClientPort(leased netip.Addr) error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -128,7 +129,7 @@ func (l *Link) bindClientPort(leased netip.Addr) error {
 	}
 	if err != nil {
 		_ = unix.Close(fd)
-		if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.EADDRINUSE) {
+		if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.EADDRINUSE) || errors.Is(err, unix.EACCES) {
 			return nil
 		}
 		return fmt.Errorf("bind %s port %d: %w", leased, dhcpClientPort, err)

@@ -16,6 +16,8 @@ import (
 
 	"github.com/containernetworking/cni/pkg/skel"
 	types100 "github.com/containernetworking/cni/pkg/types/100"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 )
 
 // program returns the command of a daemon that listens on socket and has its files, if any, in dir.
@@ -23,7 +25,7 @@ type program func(socket, dir string) *exec.Cmd
 
 func ours(path string) program {
 	return func(socket, dir string) *exec.Cmd {
-		return exec.Command(path, "dhcp", "--socket", socket, "--state-dir", filepath.Join(dir, "state"))
+		return shipped.Command(context.Background(), path, "dhcp", "--socket", socket, "--state-dir", filepath.Join(dir, "state"))
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/vfio/card"
 )
 
@@ -66,17 +67,13 @@ func run(manifest string, command []string) error {
 	if flag := os.Getenv("WITH_FLAG"); flag != "" {
 		command = append(command, flag)
 	}
-	capabilities := "-all"
-	for _, name := range container.SecurityContext.Capabilities.Add {
-		if string(name) != os.Getenv("WITHOUT_CAPABILITY") {
-			capabilities += ",+" + strings.ToLower(string(name))
-		}
-	}
-	setpriv, err := exec.LookPath("setpriv")
+	isWithheld := func(name corev1.Capability) bool { return string(name) == os.Getenv("WITHOUT_CAPABILITY") }
+	wrapper := shipped.Limit(slices.DeleteFunc(container.SecurityContext.Capabilities.Add, isWithheld))
+	program, err := exec.LookPath(wrapper[0])
 	if err != nil {
 		return err
 	}
-	return unix.Exec(setpriv, append([]string{setpriv, "--inh-caps=-all", "--bounding-set=" + capabilities}, command...), os.Environ())
+	return unix.Exec(program, slices.Concat(wrapper, command), os.Environ())
 }
 
 type mount struct {
