@@ -33,6 +33,7 @@ func (s *Server) inspect(ctx context.Context, a state.Attachment) []entryproblem
 	if ok { // otherwise the pod's annotation says that the lease is lost
 		note(podevent.InterfaceBroken, s.inspectInterface(ctx, a, lease))
 	}
+	note(podevent.RenewalNotSent, s.leases.RenewalError(a))
 	if a.Adoption != nil {
 		problems = append(problems, s.guests.AdoptionProblems(a)...)
 	}

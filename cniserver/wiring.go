@@ -63,7 +63,7 @@ func (s *Server) createComponents() (err error) {
 	leaseOf := func(a state.Attachment) (dhcp.Lease, bool) { return s.leases.Get(a) } // the lease manager needs the guard
 	s.guard = podif.NewGuard(s.keeper, s.attachments, leaseOf, devices, cfg.Log)
 	s.guard.OnFailure = func(key string) { s.reconciler.Start(checkGuard, key) }
-	s.updater = leases.NewUpdater(s.attachments, s.pods, s.vswitch, s.guard, cfg.NodeName)
+	s.updater = leases.NewUpdater(s.keeper, s.attachments, s.pods, s.vswitch, s.guard, cfg.NodeName)
 	s.leases = leases.NewManager(leases.Config{
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Guard: s.guard,
 		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Probe: cfg.Probe, Log: cfg.Log,

@@ -238,12 +238,7 @@ func (x *exchange) sendAndAwait(ctx context.Context, q query4, frame []byte, wai
 		} else {
 			x.stats.Discovers++
 		}
-		err := x.conn.Send(frame)
-		if rawlink.IsLinkGone(err) {
-			return fmt.Errorf("send DHCP message: %w", err)
-		}
-		x.stats.SendErr = err // any other error is treated like a lost frame
-		return nil
+		return x.send(frame)
 	}
 	lease, answer := Lease{}, error(nil)
 	err := x.messages.Transmit(ctx, x.conn, send, wait, func(frame []byte) bool {

@@ -57,5 +57,6 @@ func renewLease(ctx context.Context, c conn, cfg Config, opts keeperOptions, lea
 		}
 	}
 	q.sent = x.keeper.now()
-	return x.sendAndAwait(ctx, q, ether.UDPFrame(lease.HardwareAddr, hopHW, from, to, m.ToBytes()), wait)
+	renewed, err := x.sendAndAwait(ctx, q, ether.UDPFrame(lease.HardwareAddr, hopHW, from, to, m.ToBytes()), wait)
+	return renewed, x.explainSilence(err)
 }

@@ -122,7 +122,8 @@ func (x *exchange) multicast6(ctx context.Context, q query6, tries int) (Lease, 
 		x.messages = rawlink.Retransmitter{}
 	}
 	for try := 0; (tries == 0 || try < tries) && ctx.Err() == nil; try++ {
-		send := rawlink.BestEffortSender(x.conn, frameToServers6(x.cfg.HardwareAddr, q.newMessage(time.Since(x.began)).ToBytes()))
+		message := frameToServers6(x.cfg.HardwareAddr, q.newMessage(time.Since(x.began)).ToBytes())
+		send := func() error { return x.send(message) }
 		lease, answer, preferred := Lease{}, error(nil), -1
 		err := x.messages.Transmit(ctx, x.conn, send, retransmitDelay(firstWait6, try), func(frame []byte) bool {
 			neigh.AnswerSolicitation(ctx, x.conn, x.cfg.HardwareAddr, frame)

@@ -30,7 +30,9 @@ func renewLease6(ctx context.Context, c conn, cfg Config, opts keeperOptions, le
 	ask := func(kind dhcpv6.MessageType, server []byte, tries int) (Lease, error) {
 		ctx, cancel := context.WithTimeoutCause(ctx, wait/2, rawlink.ErrNoAnswer) // there can be two exchanges
 		defer cancel()
-		return opts.newExchange(c, cfg).multicast6(ctx, query6{kind: kind, addr: lease.Addr.Addr(), server: server, held: true}, tries)
+		x := opts.newExchange(c, cfg)
+		renewed, err := x.multicast6(ctx, query6{kind: kind, addr: lease.Addr.Addr(), server: server, held: true}, tries)
+		return renewed, x.explainSilence(err)
 	}
 	kind, server := dhcpv6.MessageTypeRenew, lease.ServerID
 	if rebinding {

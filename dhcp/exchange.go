@@ -104,3 +104,21 @@ func retransmitDelay(first time.Duration, n int) time.Duration {
 	d := backoff.Delay(first, longestWait, n)
 	return d*3/4 + rand.N(d/2)
 }
+
+// send sends a DHCP message. Unless the link is gone, it only notes an error, and the message counts as lost.
+func (x *exchange) send(frame []byte) error {
+	err := x.conn.Send(frame)
+	if rawlink.IsLinkGone(err) {
+		return fmt.Errorf("send DHCP message: %w", err)
+	}
+	x.stats.SendErr = err
+	return nil
+}
+
+// explainSilence replaces rawlink.ErrNoAnswer if the exchange's last message could not be sent.
+func (x *exchange) explainSilence(err error) error {
+	if errors.Is(err, rawlink.ErrNoAnswer) && x.stats.SendErr != nil {
+		return fmt.Errorf("send DHCP message: %w", x.stats.SendErr)
+	}
+	return err
+}

@@ -66,7 +66,7 @@ func renewByBroadcast(ctx context.Context, c conn, cfg Config, opts keeperOption
 		x.keeper.metrics.countRejection(nil)
 		return partner.lease, nil
 	}
-	return renewed, err
+	return renewed, x.explainSilence(err)
 }
 
 // longestLeaseConn is a conn that remembers the longest lease that any server, such as a failover partner, grants in

@@ -78,6 +78,9 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 	if err == nil || lock.ctx.Err() == nil {
 		k.metrics.countRenewal(err)
 	}
+	if ctx.Err() == nil { // an attempt that the lease's expiry has cut short shows nothing
+		k.setUnsent(lock.entry, unsentRenewal{err: localFailure(err), acquired: r.Lease.Acquired})
+	}
 	_, rejected := errors.AsType[*rejectionError](err)
 	switch {
 	case err == nil:
@@ -164,7 +167,11 @@ func (k *Keeper) rediscover(lock *keyLock, r leaseRecord) error {
 		k.saveRecord(lock.entry, r)
 		return nil
 	}
-	if silence, ok := errors.AsType[*SilenceError](err); ok && silence.Conflict != "" {
+	silence, unanswered := errors.AsType[*SilenceError](err)
+	if unanswered && silence.SendErr == nil {
+		k.setUnsent(lock.entry, unsentRenewal{}) // whatever kept the renewal from being sent has ended
+	}
+	if unanswered && silence.Conflict != "" {
 		started = k.Now().Add(declineWait) // this attempt may have ended before the wait after its DECLINE was over
 	}
 	_, nak := errors.AsType[*rejectionError](err)

@@ -19,6 +19,8 @@ type keyState struct {
 	holder *keyLock
 	// goneNetnsID is the ID of the network namespace whose removal was reported to the caller. Keeper.mu guards it.
 	goneNetnsID string
+	// unsent is the last renewal, if it could not be sent. Keeper.mu guards it.
+	unsent unsentRenewal
 	// requestedCheck is the check that Confirm or Refresh has requested since the key was last queued. Its time is
 	// that of the request. Keeper.mu guards it.
 	requestedCheck linkCheck

@@ -120,6 +120,9 @@ func (a *attachment) onStoredLease() bool {
 
 // lookAtLease looks at the result of the pod's own requests.
 func lookAtLease(a *attachment) Finding {
+	if a.Node != nil && a.Node.RenewalError != "" {
+		return failed("fix that on the node or in the pod; the DHCP server is not the cause", "%s", a.Node.RenewalError)
+	}
 	if a.hasLostIPv4() {
 		return a.ipv6Lease()
 	}

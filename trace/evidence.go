@@ -129,6 +129,8 @@ type Node struct {
 	Check   *Check   `json:"check,omitempty"`
 	Lease   *Lease   `json:"lease,omitempty"`
 	Dropped *Dropped `json:"dropped,omitempty"`
+	// RenewalError says why the node could not send the last request to renew a lease, if it couldn't.
+	RenewalError string `json:"renewalError,omitempty"`
 	// Forwarded is nil unless port security has lately dropped packets that the attachment forwards.
 	Forwarded *Forwarded `json:"forwarded,omitempty"`
 	// Drops lists what port security and the node's filters have dropped. It is nil only if the pod is not attached, or if the

@@ -561,6 +561,14 @@ const (
 	// Remedy: Run `trace`. Undo the change, or recreate the pod.
 	InterfaceBroken = "InterfaceBroken"
 
+	// The node can't send the request that renews the lease, so the pod loses its address when the lease expires. The DHCP
+	// server is not the cause.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Fix the cause given in the message. "No buffer space available" usually means that a filter in the pod drops the request.
+	RenewalNotSent = "RenewalNotSent"
+
 	// The pod's node has no bridge for the network's physical network.
 	//
 	// Type: Warning

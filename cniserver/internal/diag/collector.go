@@ -124,6 +124,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 		n.Unpoliced = isUnpoliced(a.HostIfName)
 		all.Go(func() { n.Bottleneck = c.bottleneckOf(ctx, a) })
 		n.Lease = c.leaseOf(a)
+		n.RenewalError = errorText(c.leases.RenewalError(a))
 		n.Dropped = c.recentlyUsedUnassignedAddress(a)
 		n.StationsUnseen = a.MaxStations() < a.Static.Privileges().Stations
 		all.Go(func() { n.Check = c.check(ctx, a) })

@@ -4,6 +4,7 @@
 package leases
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,6 +162,14 @@ const releaseTimeout = 5 * time.Second
 // should have. An attachment without IPv4 lacks nothing, and gets the zero Lease.
 func (m *Manager) Get(a state.Attachment) (lease dhcp.Lease, ok bool) {
 	return m.sourceOf(a.AddressKind()).current(a)
+}
+
+// RenewalError returns an error if the node could not send the last request to renew one of an attachment's leases.
+func (m *Manager) RenewalError(a state.Attachment) error {
+	if err := cmp.Or(m.keeper.RenewalError(a.Key()), m.keeper6.RenewalError(a.Key())); err != nil {
+		return fmt.Errorf("the node can't send the request to renew the lease: %w", err)
+	}
+	return nil
 }
 
 // OnSegment returns the leases that this node's attachments have on a segment.

@@ -22,6 +22,7 @@ import (
 
 // Updater keeps pods, their annotations and Open vSwitch in sync with their leases.
 type Updater struct {
+	keeper      *dhcp.Keeper
 	attachments *state.Store
 	pods        *podapi.Writer
 	vswitch     *vswitch.Switch
@@ -29,9 +30,9 @@ type Updater struct {
 	node        string
 }
 
-// NewUpdater returns an Updater, whose methods are callbacks for a dhcp.Keeper.
-func NewUpdater(attachments *state.Store, pods *podapi.Writer, vswitch *vswitch.Switch, guard *podif.Guard, node string) *Updater {
-	return &Updater{attachments: attachments, pods: pods, vswitch: vswitch, guard: guard, node: node}
+// NewUpdater returns an Updater, whose methods are callbacks for the keeper.
+func NewUpdater(keeper *dhcp.Keeper, attachments *state.Store, pods *podapi.Writer, vswitch *vswitch.Switch, guard *podif.Guard, node string) *Updater {
+	return &Updater{keeper: keeper, attachments: attachments, pods: pods, vswitch: vswitch, guard: guard, node: node}
 }
 
 // OnChange applies a lease that the server has changed. The new address is added before the old one is removed. If only
@@ -116,7 +117,11 @@ func (u *Updater) OnLost(ctx context.Context, key string, lease dhcp.Lease) erro
 	if err != nil {
 		return err
 	}
-	u.pods.Event(ctx, a, corev1.EventTypeWarning, podevent.DHCPLeaseLost, fmt.Sprintf("the pod has lost address %s on network %s: DHCP server %s did not renew the lease before it expired, or a server rejected it", lease.Addr, a.Network, lease.Server)+lostLeaseAdvice(a))
+	cause := fmt.Sprintf("DHCP server %s did not renew the lease before it expired, or a server rejected it", lease.Server)
+	if err := u.keeper.RenewalError(key); err != nil {
+		cause = fmt.Sprintf("the lease has expired, because node %s could not send the request to renew it: %v", u.node, err)
+	}
+	u.pods.Event(ctx, a, corev1.EventTypeWarning, podevent.DHCPLeaseLost, fmt.Sprintf("the pod has lost address %s on network %s: %s", lease.Addr, a.Network, cause)+lostLeaseAdvice(a))
 	return nil
 }
 
