@@ -135,8 +135,8 @@ func (w *world) startReachableImports(count int) (vms []*importedVM, addrs []net
 func (v *importedVM) waitForOfferedRanges(want int) {
 	v.w.t.Helper()
 	v.w.eventually(func() string {
-		if got := v.entry().Adoption.Ranges; len(got) != want {
-			return fmt.Sprintf("the guest may adopt from %v, want %d ranges", got, want)
+		if got := v.entry().Adoption; got == nil || len(got.Ranges) != want {
+			return fmt.Sprintf("the guest's adoption is %+v, want %d ranges", got, want)
 		}
 		return ""
 	})

@@ -20,6 +20,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
@@ -32,10 +33,19 @@ var lifecycleEvents = map[string]func(*lifecycleWorld){
 	"node restart":         func(w *lifecycleWorld) { w.withoutNodeDaemons(func(int) {}) },
 	"lost state directory": func(w *lifecycleWorld) { w.withoutNodeDaemons(w.removeStateDir) },
 	"lost database":        func(w *lifecycleWorld) { w.withoutController(w.emptyNorthbound) },
-	"narrowed ranges":      changeRanges(strings.NewReplacer("10-", "40-", "50-", "58-", "70-", "78-").Replace(lifecycleRanges)),
-	"closed ranges":        changeRanges(strings.ReplaceAll(lifecycleRanges, ", adopt: true", "")),
+	"narrowed ranges":      changeRanges(narrowRanges(lifecycleRanges)),
+	"closed ranges":        changeRanges(closeRanges(lifecycleRanges)),
 	"removed ranges":       changeRanges("[]"),
+	"changed grants":       (*lifecycleWorld).changeGrants,
 }
+
+// narrowRanges removes the guests' addresses from lifecycleRanges.
+func narrowRanges(ranges string) string {
+	return strings.NewReplacer("10-", "40-", "50-", "58-", "70-", "78-").Replace(ranges)
+}
+
+// closeRanges ends the adoption in lifecycleRanges.
+func closeRanges(ranges string) string { return strings.ReplaceAll(ranges, ", adopt: true", "") }
 
 // TestLifecycle takes a guest of each of the addressSources through each of the lifecycleEvents: where it has started,
 // after a migration, and in the middle of another. The guests stay quiet, and a host outside must reach all their
@@ -69,6 +79,10 @@ type lifecycleWorld struct {
 	controller int
 	// checks counts the calls of checkGuests.
 	checks int
+	// grantEvents counts the calls of changeGrants. grantWitnesses and witnessRanges are for waitForGrantChanges.
+	grantEvents    int
+	grantWitnesses []*importedVM
+	witnessRanges  []v1alpha1.AddressRange
 }
 
 func newLifecycleWorld(t *testing.T) *lifecycleWorld {
