@@ -191,7 +191,7 @@ GENERATED := models api deploy/crds deploy/monitoring/prometheusrule.yaml nbdb/h
 
 .PHONY: lint
 lint: vet size ## run vet, staticcheck and actionlint, and check the other modules, generated code and the programs' size
-	$(STATIC) go vet -tags faultinjection ./dhcp ./cniserver/internal/fault
+	$(STATIC) go vet -tags faultinjection ./dhcp ./cniserver/internal/fault ./internal/panics
 	$(STATIC) go vet -C deploy/image .
 	$(STATIC) go vet -C test/embed -tags lab ./...
 	$(STATIC) $(LESS_GC) go run $(STATICCHECK) -tags $(TAGS) ./...

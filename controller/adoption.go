@@ -106,7 +106,11 @@ func (l *loop) recordIn(lease *coordinationv1.Lease) *adopted.Record {
 	if lease == nil {
 		return nil
 	}
-	r, err := adopted.FromLease(lease)
+	var r adopted.Record
+	err := l.panics.Try("read", "Lease "+lease.Name, func() (err error) {
+		r, err = adopted.FromLease(lease)
+		return err
+	})
 	if err != nil {
 		l.log.Warn("ignoring an invalid record of an adopted address; delete it", "err", err)
 		return nil

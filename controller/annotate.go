@@ -137,7 +137,11 @@ func (l *loop) write(ctx context.Context, p *portEdits, edits editSet) (result w
 			if e == nil {
 				continue
 			}
-			edited, err := e.apply(value)
+			var edited string
+			err := l.panics.Try("annotate", p.key.String(), func() (err error) {
+				edited, err = e.apply(value)
+				return err
+			})
 			result.errs[kind] = err
 			if err == nil {
 				value = edited

@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -33,6 +34,7 @@ type loop struct {
 	features   databaseFeatures                         // of the present session
 	annotation podnet.AnnotationKey
 	log        *slog.Logger
+	panics     *panics.Catcher
 	pending    *pending
 	prepared   chan struct{} // closed when prepare has returned
 	state      *derive.State
@@ -60,6 +62,7 @@ func newLoop(cfg Config, p *pending) *loop {
 	m := newLoopMetrics()
 	ranges, _ := staticrange.ParseFlag(cfg.StaticRanges) // New has checked them
 	publishing := newPublishing(cfg)
+	catcher := panics.NewCatcher(cfg.Log)
 	state := derive.New(derive.Options{
 		PluginType:          cfg.PluginType,
 		Zone:                cfg.Zone,
@@ -70,6 +73,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		PublishLeases:       publishing.store != nil,
 		ACLLoggingRateLimit: cfg.ACLLoggingRateLimit,
 		StaticRanges:        ranges,
+		Panics:              catcher,
 	})
 	source := resolveSource(cfg.Source, cfg.Log)
 	problems := problem.NewReporter(source, cfg.Log, m.reported, m.problems)
@@ -82,6 +86,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		revisions:  revisions,
 		annotation: cfg.AnnotationKey,
 		log:        cfg.Log,
+		panics:     catcher,
 		pending:    p,
 		prepared:   make(chan struct{}),
 		state:      state,
@@ -212,7 +217,7 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	began := time.Now()
 	events := l.pending.take()
 	for _, call := range events.calls {
-		call(db)
+		l.contain("call", "", func() { call(db) })
 	}
 	l.wrote = false
 	keys := events.keys
@@ -233,7 +238,7 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	}
 	l.state.DeriveDue(keys)
 	l.maintainAdoptions()
-	l.reportNADs()
+	l.contain("report", "NADs", l.reportNADs)
 	l.reportPolicyObjects()
 	for _, batch := range batches(keys, l.state.Exists) {
 		if err := l.sync(ctx, db, batch); err != nil {
@@ -244,9 +249,12 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 		return err
 	}
 	l.metrics.ended(began, events.first, l.wrote)
+	l.reportGrantStatuses()
+	for from, problems := range l.state.TakeFailures() {
+		l.problems.Set(from, problems)
+	}
 	l.problems.Flush(ctx)
 	l.recordProblems()
-	l.reportGrantStatuses()
 	for o := range events.objects {
 		if l.gone(o) {
 			l.problems.Forget(o)
@@ -255,11 +263,14 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	return nil
 }
 
+// contain does work that no object is to blame for. If it panics, the log and the metric show that, and the loop goes on.
+func (l *loop) contain(work, subject string, do func()) { _ = l.panics.Do(work, subject, do) }
+
 // lookAtAll reads objects from the source again. Nodes come first: what a pod gets depends on its node.
 func (l *loop) lookAtAll(objects map[object.Ref]bool) {
 	for o := range objects {
 		if o.Kind == object.KindNode {
-			l.lookAtNode(o.Name)
+			l.state.Contain("look", o, func() { l.lookAtNode(o.Name) })
 		}
 	}
 	for o := range objects {
@@ -269,6 +280,13 @@ func (l *loop) lookAtAll(objects map[object.Ref]bool) {
 
 // look reads an object from the source again.
 func (l *loop) look(o object.Ref) {
+	if o.Kind != object.KindNode {
+		l.state.Contain("look", o, func() { l.store(o) })
+	}
+}
+
+// store passes an object of any kind but Node from the source to the state.
+func (l *loop) store(o object.Ref) {
 	if o.Name == "" && l.granting.rights != nil {
 		l.state.SetRangesForbidden(o.Kind, l.granting.rights.IsForbidden(o.Kind))
 		return
@@ -342,6 +360,9 @@ func (l *loop) lookAtNode(name string) {
 func (l *loop) gone(o object.Ref) bool {
 	if o.Kind == object.KindPod {
 		return l.source.Pod(o.Namespace, o.Name) == nil
+	}
+	if o.Kind == object.KindNode {
+		return l.source.Node(o.Name) == nil
 	}
 	return l.source.Object(o.Kind, o.Namespace, o.Name) == nil
 }

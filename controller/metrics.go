@@ -53,6 +53,9 @@ func newLoopMetrics() loopMetrics {
 
 // register registers the controller's metrics; with may be nil.
 func (c *Controller) register(with prometheus.Registerer) error {
+	if err := c.loop.panics.Register(with); err != nil {
+		return err
+	}
 	m := c.loop.metrics
 	return metrics.Register(with, m.rounds, m.delays, m.reported, m.problems, m.floodRepairs, m.claims, c.loop.state.Metrics(), c.loop.state.AdoptionMetrics(),
 		c.loop.zoneMetric(), c.loop.unpublishedLeasesMetric(),

@@ -70,7 +70,7 @@ func (l *loop) recordProblems() {
 			continue
 		}
 		seen[k] = true
-		l.setEdit(k, reportEdit, l.reportEdit(k))
+		l.contain("report", k.String(), func() { l.setEdit(k, reportEdit, l.reportEdit(k)) })
 	}
 }
 

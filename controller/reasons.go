@@ -66,4 +66,7 @@ const (
 	// ReasonRefused: the northbound database refused the rows, or has others of the same name.
 	// The controller tries again.
 	ReasonRefused = podevent.NorthboundRefused // "NorthboundRefused"
+	// ReasonInternalError: the controller has panicked in its work on the object. The object's rows stay as they are,
+	// except that a policy allows nothing.
+	ReasonInternalError = podevent.InternalError // "InternalError"
 )

@@ -110,29 +110,36 @@ func (l *loop) reconcileMACBindings(now time.Time, all map[observedMAC]bool) {
 	}
 	useless := map[observedMAC][]sbdb.MACBinding{}
 	for h := range all {
-		var c derive.BindingDecision
-		var bindings []sbdb.MACBinding
-		network, ok := l.learning.networks[h.routerPort]
-		if ok {
-			bindings = l.learning.sb.MACBindings(h.routerPort, h.mac)
-			c = l.state.Learner().EvaluateBindings(now, network, h.mac, bindings)
-		}
-		// Expired bindings have counted once more: their chassis' clock may be slow.
-		c.Useless = append(c.Useless, l.ageMACBindings(now, h, bindings)...)
-		if before := l.learning.recalls[h].port; before != c.Port && before != (rowgroup.Key{}) {
-			l.setProblems(before, observedOf(before), nil)
-			delete(l.learning.accepted, before)
-		}
-		delete(l.learning.recalls, h)
-		if len(c.Useless) > 0 {
-			useless[h] = c.Useless
-		}
-		if c.Port != (rowgroup.Key{}) {
-			l.act(now, h, c)
+		if l.panics.Do("learn", h.mac, func() { l.reconcileObserved(now, h, useless) }) != nil {
+			delete(l.learning.recalls, h) // it would be due at once, again and again
 		}
 	}
 	if len(useless) > 0 {
 		l.learning.tasks.add("useless", func(ctx context.Context) { l.unlearn(ctx, useless) })
+	}
+}
+
+// reconcileObserved acts on the MAC bindings of one MAC address, and adds those to useless that should be removed.
+func (l *loop) reconcileObserved(now time.Time, h observedMAC, useless map[observedMAC][]sbdb.MACBinding) {
+	var c derive.BindingDecision
+	var bindings []sbdb.MACBinding
+	network, ok := l.learning.networks[h.routerPort]
+	if ok {
+		bindings = l.learning.sb.MACBindings(h.routerPort, h.mac)
+		c = l.state.Learner().EvaluateBindings(now, network, h.mac, bindings)
+	}
+	// Expired bindings have counted once more: their chassis' clock may be slow.
+	c.Useless = append(c.Useless, l.ageMACBindings(now, h, bindings)...)
+	if before := l.learning.recalls[h].port; before != c.Port && before != (rowgroup.Key{}) {
+		l.setProblems(before, observedOf(before), nil)
+		delete(l.learning.accepted, before)
+	}
+	delete(l.learning.recalls, h)
+	if len(c.Useless) > 0 {
+		useless[h] = c.Useless
+	}
+	if c.Port != (rowgroup.Key{}) {
+		l.act(now, h, c)
 	}
 }
 

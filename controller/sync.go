@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
 
@@ -80,6 +81,9 @@ func (l *loop) divide(ctx context.Context, db Database, refusal error, keys []ro
 				l.refused(s, refusal)
 			}
 		}
+		if panics.Is(refusal) {
+			l.state.ReplacePolicies(keys[0], refusal)
+		}
 		return nil
 	}
 	half := len(keys) / 2
@@ -123,18 +127,18 @@ func (l *loop) steps(db Database, keys []rowgroup.Key) []step {
 			work = append(work, slices.DeleteFunc(groups, l.isRetried)...)
 		}
 	}
-	steps = slices.DeleteFunc(steps, func(s step) bool { return s.makesPort() && l.waits(s) })
+	steps = slices.DeleteFunc(steps, func(s step) bool { return l.waitsForFailedGroup(s) || s.makesPort() && l.waits(s) })
 	slices.SortFunc(steps, func(a, b step) int { return strings.Compare(a.change.Key, b.change.Key) })
 	return steps
 }
 
 // step returns what to do about one key; act is false if there is nothing to do.
 func (l *loop) step(db Database, k rowgroup.Key) (s step, act bool) {
-	l.state.Derive(k, func(desired derive.Outcome) bool {
+	bug := l.state.Derive(k, func(desired derive.Outcome) bool {
 		s, act = l.plan(db, k, desired)
 		return act
 	})
-	return s, act
+	return s, act && bug == nil
 }
 
 // plan compares what was derived for a group with the database.
@@ -226,6 +230,21 @@ func (l *loop) waits(s step) bool {
 	return false
 }
 
+// waitsForFailedGroup reports whether a step would create or change a port, although a panic keeps one of its port groups
+// from following. The port is then tried again later.
+func (l *loop) waitsForFailedGroup(s step) bool {
+	if !s.key.IsPort() || s.want.Empty() {
+		return false
+	}
+	for _, group := range l.state.PortGroups(s.key) {
+		if bug := l.state.FailureOf(group); bug != nil {
+			l.refused(s, fmt.Errorf("the port is not written until the rows of %s can be derived: %w", group, bug))
+			return true
+		}
+	}
+	return false
+}
+
 // isRetried reports whether a group couldn't be written the last time, so that its retry is scheduled.
 func (l *loop) isRetried(k rowgroup.Key) bool { return l.retries.NumRequeues(k) > 0 }
 
@@ -241,7 +260,8 @@ func (s step) makesPort() bool {
 	return s.key.IsPort() && s.change.AddsPort()
 }
 
-// transact writes steps in one transaction. refusal is the error if the database refuses it, err any other.
+// transact writes steps in one transaction. refusal is the error if the database refuses it or a bug keeps it
+// from being sent, and err any other.
 func (l *loop) transact(ctx context.Context, db Database, steps []step) (refusal, err error) {
 	if len(steps) == 0 {
 		return nil, nil
@@ -250,9 +270,11 @@ func (l *loop) transact(ctx context.Context, db Database, steps []step) (refusal
 	for i, s := range steps {
 		changes[i] = s.change
 	}
-	if err := db.Apply(ctx, changes...); errors.Is(err, nbdb.ErrRefused) {
+	err = l.panics.Try("write", "a transaction", func() error { return db.Apply(ctx, changes...) })
+	if errors.Is(err, nbdb.ErrRefused) || panics.Is(err) {
 		return err, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	l.wrote = true
@@ -272,7 +294,7 @@ func (l *loop) refused(s step, err error) {
 	l.log.Warn("can't write to OVN's northbound database; trying again", "key", s.key.String(), "retry", wait, "err", err)
 	problems := slices.Clone(s.outcome.Problems)
 	for _, o := range l.state.AffectedObjects(s.key) {
-		problems = append(problems, problem.New(o, ReasonRefused, err.Error()))
+		problems = append(problems, problem.New(o, derive.ReasonOf(err, ReasonRefused), err.Error()))
 	}
 	l.setProblems(s.key, s.key.String(), problems)
 }

@@ -19,6 +19,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -33,10 +34,11 @@ import (
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Config is what a Controller needs. All fields but AnnotationKey are required.
+// Config is what a Controller needs. All fields but AnnotationKey and Metrics are required.
 type Config struct {
 	// Kubernetes is the configuration of the API's clients.
 	Kubernetes *rest.Config
@@ -44,7 +46,9 @@ type Config struct {
 	PluginType string
 	// AnnotationKey is the pod annotation that says which NADs are in use.
 	AnnotationKey podnet.AnnotationKey
-	Log           *slog.Logger
+	// Metrics is where the Controller registers its metrics; nil for nowhere.
+	Metrics prometheus.Registerer
+	Log     *slog.Logger
 }
 
 // A Controller keeps NADs in step with networks. Several can run at the same time; that only wastes work.
@@ -52,6 +56,7 @@ type Controller struct {
 	pluginType string
 	annotation podnet.AnnotationKey
 	log        *slog.Logger
+	panics     *panics.Catcher
 	dynamic    dynamic.Interface
 	metadata   metadata.Interface
 	queue      workqueue.TypedRateLimitingInterface[cache.ObjectName]
@@ -82,8 +87,11 @@ func New(cfg Config) (*Controller, error) {
 	if err := cfg.AnnotationKey.Validate(); err != nil {
 		return nil, fmt.Errorf("networks: AnnotationKey: %w", err)
 	}
-	c := &Controller{pluginType: cfg.PluginType, annotation: cfg.AnnotationKey, log: cfg.Log}
-	var err error
+	c := &Controller{pluginType: cfg.PluginType, annotation: cfg.AnnotationKey, log: cfg.Log, panics: panics.NewCatcher(cfg.Log)}
+	err := c.panics.Register(cfg.Metrics)
+	if err != nil {
+		return nil, fmt.Errorf("networks: %w", err)
+	}
 	if c.dynamic, err = dynamic.NewForConfig(cfg.Kubernetes); err != nil {
 		return nil, fmt.Errorf("client of the Kubernetes API: %w", err)
 	}
@@ -153,7 +161,10 @@ func tell(informer cache.SharedIndexInformer, changed func(name cache.ObjectName
 // work brings a network in step. If that fails, it queues another try.
 func (c *Controller) work(ctx context.Context, name cache.ObjectName) {
 	defer c.queue.Done(name)
-	err := c.sync(ctx, name)
+	err := c.panics.Try("network", name.String(), func() error { return c.sync(ctx, name) })
+	if panics.Is(err) {
+		err = c.reportBug(ctx, name, err) // the network's next change has it tried again
+	}
 	if err == nil {
 		c.queue.Forget(name)
 		return
@@ -170,16 +181,25 @@ func (c *Controller) work(ctx context.Context, name cache.ObjectName) {
 func (c *Controller) namespaceChanged(name cache.ObjectName) {
 	for _, object := range c.clusterwide.GetStore().List() {
 		network, ok := object.(*v1.ClusterUserDefinedNetwork)
-		if !ok || !cudn.Served(network) {
+		if !ok {
 			continue
 		}
-		selected, err := c.selects(network, name.Name)
-		nad, there := get[podnet.NetworkAttachmentDefinition](c.nads, name.Name+"/"+network.Name)
-		has := there && metav1.IsControlledBy(nad, network)
-		if err == nil && selected != has {
+		due := true // after a panic, too, so that the network's condition reports it
+		_ = c.panics.Do("network", network.Name, func() { due = c.isOutOfStepIn(network, name.Name) })
+		if due {
 			c.queue.Add(cache.ObjectName{Name: network.Name})
 		}
 	}
+}
+
+func (c *Controller) isOutOfStepIn(network *v1.ClusterUserDefinedNetwork, namespace string) bool {
+	if !cudn.Served(network) {
+		return false
+	}
+	selected, err := c.selects(network, namespace)
+	nad, there := get[podnet.NetworkAttachmentDefinition](c.nads, namespace+"/"+network.Name)
+	has := there && metav1.IsControlledBy(nad, network)
+	return err == nil && selected != has
 }
 
 // awaitServed returns when the API has the CRDs of all objects, or when ctx ends.

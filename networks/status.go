@@ -104,6 +104,16 @@ func (c *Controller) setCondition(ctx context.Context, r schema.GroupVersionReso
 	return nil
 }
 
+// reportBug says in the condition of a ClusterUserDefinedNetwork that the work on it has panicked.
+func (c *Controller) reportBug(ctx context.Context, name cache.ObjectName, bug error) error {
+	network, there := get[v1.ClusterUserDefinedNetwork](c.clusterwide, name.String())
+	if !there {
+		return nil
+	}
+	result := outcome{problems: []string{"its NetworkAttachmentDefinitions stay as they are: " + bug.Error()}}
+	return c.setCondition(ctx, clusterwideResource(), network, network.Status, result.condition())
+}
+
 // unservedAfter is how long OVN-Kubernetes has to start serving a network.
 const unservedAfter = 10 * time.Second
 

@@ -84,7 +84,7 @@ func runController(ctx context.Context, args []string) error {
 	if !withNetworks || from.kube == nil {
 		return runDaemon(lead(ofZone, c.Run))
 	}
-	n, err := networks.New(networks.Config{Kubernetes: from.kube.RESTConfig(), PluginType: flags.pluginType, AnnotationKey: flags.annotationKey, Log: log})
+	n, err := networks.New(networks.Config{Kubernetes: from.kube.RESTConfig(), PluginType: flags.pluginType, AnnotationKey: flags.annotationKey, Metrics: metrics.registry, Log: log})
 	if err != nil {
 		return err
 	}

@@ -42,6 +42,7 @@ func runServices(ctx context.Context, args []string) error {
 	}
 	cfg.Kubernetes, cfg.Log = client.RESTConfig(), log
 	cfg.PluginType, cfg.AnnotationKey = flags.pluginType, flags.annotationKey
+	cfg.Metrics = metrics.registry
 	writer, err := services.New(cfg)
 	if err != nil {
 		return err

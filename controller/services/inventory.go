@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -24,6 +25,7 @@ import (
 type inventory struct {
 	observer *derive.Observer
 	changed  func(service cache.ObjectName)
+	panics   *panics.Catcher
 
 	pods     map[string]map[string]*corev1.Pod    // by namespace and name
 	services map[string]map[string]*service       // by namespace and name
@@ -80,7 +82,10 @@ func (inv *inventory) setService(name cache.ObjectName, from *corev1.Service) {
 		collections.Delete(inv.services, name.Namespace, name.Name)
 		return
 	}
-	s := parseService(from)
+	var s *service
+	if bug := inv.panics.Do("read", "Service "+name.String(), func() { s = parseService(from) }); bug != nil {
+		s = &service{Service: from, selector: labels.Everything(), err: bug} // as with invalid annotations
+	}
 	collections.Put(inv.services, name.Namespace, name.Name, s)
 	inv.checkNAD(s)
 	for _, pod := range inv.pods[name.Namespace] {
@@ -149,7 +154,7 @@ func (inv *inventory) lookUp(name cache.ObjectName) (s *service, p problem, back
 		return nil, problem{}, nil
 	}
 	if s.err != nil {
-		p = problem{podevent.InvalidService, s.err.Error()}
+		p = problem{derive.ReasonOf(s.err, podevent.InvalidService), s.err.Error()}
 	} else if why := inv.unusable[name]; why != "" {
 		p = problem{podevent.NetworkUnusable, fmt.Sprintf("annotation %s: NetworkAttachmentDefinition %s %s", NetworkAnnotation, s.nad, why)}
 		s = &service{Service: s.Service, selector: s.selector} // the name may be mistyped

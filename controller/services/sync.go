@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -43,15 +44,35 @@ type history struct {
 // errCacheBehind means that the cache lacks a write of ours. A plan from it could list an address twice.
 var errCacheBehind = errors.New("the cache of EndpointSlices is out of date")
 
+// containedSync is sync. If that panics, the Service keeps its slices and gets an Event, and its next change has it tried again.
+func (w *Writer) containedSync(ctx context.Context, name cache.ObjectName) error {
+	err := w.options.Panics.Try("service", name.String(), func() error { return w.sync(ctx, name) })
+	if !panics.Is(err) {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if s := w.inventory.services[name.Namespace][name.Name]; s != nil {
+		h := w.histories[name]
+		w.report(s.Service, problem{podevent.InternalError, err.Error()}, &h, time.Now())
+		w.histories[name] = h
+	}
+	return nil
+}
+
+// lookUp returns what the inventory knows about a Service now, and its history.
+func (w *Writer) lookUp(name cache.ObjectName, now time.Time) (*service, problem, []backend, history) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.inventory.update(now)
+	s, trouble, backends := w.inventory.lookUp(name)
+	return s, trouble, backends, w.histories[name]
+}
+
 // sync puts the slices of one Service right. The queue keeps two of them from running for the same Service.
 func (w *Writer) sync(ctx context.Context, name cache.ObjectName) error {
 	now := time.Now()
-	w.mu.Lock()
-	w.inventory.update(now)
-	s, trouble, backends := w.inventory.lookUp(name)
-	h := w.histories[name]
-	w.mu.Unlock()
-
+	s, trouble, backends, h := w.lookUp(name, now)
 	if now.Sub(h.writtenAt) < cacheLimit && w.cacheLacks(h.written) {
 		return errCacheBehind
 	}

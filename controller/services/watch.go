@@ -98,7 +98,9 @@ func storing[T any](w *Writer, set func(cache.ObjectName, *T)) cache.ResourceEve
 	store := func(named, object any) {
 		name, _ := cache.DeletionHandlingObjectToName(named) // all have metadata
 		typed, _ := object.(*T)
-		w.change(func() { set(name, typed) })
+		w.change(func() {
+			_ = w.options.Panics.Do("look", name.String(), func() { set(name, typed) }) // the log and the metric show it
+		})
 	}
 	return cache.ResourceEventHandlerFuncs{
 		AddFunc:    func(object any) { store(object, object) },

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -29,6 +30,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -40,6 +42,8 @@ type Config struct {
 	PluginType    string
 	AnnotationKey podnet.AnnotationKey
 	StaticRanges  string
+	// Metrics is where the Writer registers its metrics; nil for nowhere.
+	Metrics prometheus.Registerer
 	// Log must be set.
 	Log *slog.Logger
 }
@@ -80,6 +84,10 @@ func New(cfg Config) (*Writer, error) {
 		return nil, fmt.Errorf("services: StaticRanges: %w", err)
 	}
 	options := derive.Options{PluginType: cmp.Or(cfg.PluginType, derive.DefaultPluginType), AnnotationKey: cfg.AnnotationKey, StaticRanges: ranges}
+	options.Panics = panics.NewCatcher(cfg.Log)
+	if err := options.Panics.Register(cfg.Metrics); err != nil {
+		return nil, fmt.Errorf("services: %w", err)
+	}
 	protobuf := rest.CopyConfig(cfg.Kubernetes)
 	protobuf.ContentType = runtime.ContentTypeProtobuf
 	typed, err := kubernetes.NewForConfig(protobuf)
@@ -114,6 +122,7 @@ func (w *Writer) Run(ctx context.Context) error {
 	w.queue = workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[cache.ObjectName](minRetry, maxRetry))
 	defer w.queue.ShutDown()
 	w.inventory = newInventory(derive.NewObserver(w.options), w.queue.Add)
+	w.inventory.panics = w.options.Panics
 
 	if err := w.watch(ctx, &running); err != nil {
 		return err
@@ -144,7 +153,7 @@ func (w *Writer) work(ctx context.Context) {
 		if over {
 			return
 		}
-		if err := w.sync(ctx, name); err != nil {
+		if err := w.containedSync(ctx, name); err != nil {
 			w.queue.AddRateLimited(name)
 		} else {
 			w.queue.Forget(name)

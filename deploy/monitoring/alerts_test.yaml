@@ -289,6 +289,26 @@ tests:
   - eval_time: 18m
     alertname: OVNDHCPLeasesNotPublished
     exp_alerts: []
+- name: OVNDHCPInternalError fires
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_panics_total{work="read",instance="a"}', values: '1x20'}
+  alert_rule_test:
+  - eval_time: 5m
+    alertname: OVNDHCPInternalError
+    exp_alerts:
+    - exp_labels: {severity: warning, instance: a}
+      exp_annotations:
+        summary: 'A bug has stopped the work of a on an object, an attachment or a frame.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpinternalerror
+- name: OVNDHCPInternalError is quiet
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_panics_total{work="read",instance="a"}', values: '1x80'}
+  alert_rule_test:
+  - eval_time: 70m
+    alertname: OVNDHCPInternalError
+    exp_alerts: []
 - name: OVNDHCPCleanupPending fires
   interval: 1m
   input_series:

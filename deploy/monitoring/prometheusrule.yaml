@@ -90,6 +90,12 @@ spec:
       annotations:
         summary: 'The controller {{ $labels.instance }} can''t publish {{ $value }} stored leases for other zones.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpleasesnotpublished
+    - alert: OVNDHCPInternalError
+      expr: 'sum by (instance) (increase(ovn_dhcp_ipam_panics_total[1h]) > 0 or (ovn_dhcp_ipam_panics_total unless ovn_dhcp_ipam_panics_total offset 1h)) > 0'
+      labels: {severity: warning}
+      annotations:
+        summary: 'A bug has stopped the work of {{ $labels.instance }} on an object, an attachment or a frame.'
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpinternalerror
     - alert: OVNDHCPCleanupPending
       expr: 'ovn_dhcp_ipam_node_attachments{state="leaving"} > 0'
       for: 30m

@@ -463,6 +463,13 @@ const (
 	// Object: Pod, NetworkAttachmentDefinition, MultiNetworkPolicy, NetworkQoS
 	// Remedy: Fix the cause given in the message. The controller retries.
 	NorthboundRefused = "NorthboundRefused"
+
+	// A bug stopped the work on this object. Its rows stay as they are, but a policy allows nothing and a grant is void.
+	//
+	// Type: Warning
+	// Object: Pod, NetworkAttachmentDefinition, MultiNetworkPolicy, NetworkQoS, NetworkGrant, ClusterUserDefinedNetwork, Namespace, Node, Service
+	// Remedy: Report the stack from the daemon's log. Undo the object's last change: each change makes the daemon try again.
+	InternalError = "InternalError"
 )
 
 // Events of the controller about networks and policies.

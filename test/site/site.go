@@ -375,8 +375,14 @@ func (d *daemon) stop(sig syscall.Signal) error {
 }
 
 // crashed reports whether the log, which has also that of earlier processes, tells of a panic or a data race.
+// A panic that the daemon has recovered from counts, unless a test has injected it.
 func (d *daemon) crashed() bool {
 	log, err := os.ReadFile(d.Log)
+	for line := range bytes.Lines(log) {
+		if bytes.Contains(line, []byte("recovered from a panic")) && !bytes.Contains(line, []byte("injected fault")) {
+			return true
+		}
+	}
 	return err != nil || slices.ContainsFunc([]string{"panic: ", "fatal error: ", "DATA RACE"}, func(sign string) bool {
 		return bytes.Contains(log, []byte(sign))
 	})

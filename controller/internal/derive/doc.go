@@ -15,6 +15,7 @@
 // A State (state*.go) consists of the parts below. Each part has a field for every part that it reads, and these are all
 // listed above it. It doesn't reach one part through another; parts_test.go checks both rules.
 //
+//	failures failures*.go which work has panicked, and what takes the place of its result
 //	sourceObjects input_*.go the NADs, pods, nodes and namespaces
 //	existingRows rows*.go what is in the database
 //	portIndexes indexes.go the ports by MAC address, IP address, pod and NAD
@@ -65,6 +66,13 @@
 // not enough, the entry gets a port record, which replaces the row as evidence (record_format.go). A rule that asks which
 // port or NAD came first must therefore read lastKnownPort or lastKnownSettings, and needsRecord must return true
 // whenever the rule applies.
+//
+// # Panics
+//
+// A panic is contained in the work on one object or group of rows. An object that can't be read is replaced by a
+// stand-in that counts as invalid (failures_standins.go). A group that can't be derived keeps its rows, except that a
+// policy then allows nothing (failures_derivations.go). Where many NADs or grants add up to one result, halving finds
+// those that cause the panic, and they count as invalid.
 //
 // # Topologies
 //

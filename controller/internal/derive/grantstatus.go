@@ -15,13 +15,15 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 )
 
 // grantStatuses computes the status of NetworkGrants. It reads no rows, so all zones get the same result.
 type grantStatuses struct {
-	ranges *staticRanges
-	usage  *addressUsage
+	failures *failures
+	ranges   *staticRanges
+	usage    *addressUsage
 
 	byNetwork map[string]map[types.UID]v1alpha1.NetworkGrantStatus
 	// stale holds the networks on which a status may have changed since the last call of take.
@@ -29,7 +31,7 @@ type grantStatuses struct {
 }
 
 func newGrantStatuses(st *State) *grantStatuses {
-	gs := &grantStatuses{ranges: st.ranges, byNetwork: map[string]map[types.UID]v1alpha1.NetworkGrantStatus{}, stale: map[string]bool{}}
+	gs := &grantStatuses{failures: st.failures, ranges: st.ranges, byNetwork: map[string]map[types.UID]v1alpha1.NetworkGrantStatus{}, stale: map[string]bool{}}
 	gs.usage = newAddressUsage(st, func(network string) { gs.stale[network] = true })
 	return gs
 }
@@ -40,7 +42,8 @@ func (gs *grantStatuses) isDue() bool { return len(gs.stale) > 0 && gs.usage.isK
 // take returns the status of all grants.
 func (gs *grantStatuses) take() map[types.UID]v1alpha1.NetworkGrantStatus {
 	for network := range gs.stale {
-		gs.update(network)
+		affected := func() []object.Ref { return gs.ranges.objectsOf(network) }
+		_ = gs.failures.contain(task{workStatus, network}, affected, func() { gs.update(network) }) // TakeFailures reports it
 	}
 	clear(gs.stale)
 	all := map[types.UID]v1alpha1.NetworkGrantStatus{}

@@ -60,7 +60,10 @@ func (s *sourceObjects) setNAD(o object.Ref, from *unstructured.Unstructured) NA
 		s.nads.Set(o.NamespacedName(), nil, false)
 		return NADInfo{}
 	}
-	n := parseNAD(from, s.plugin)
+	return s.storeNAD(o, parseNAD(from, s.plugin))
+}
+
+func (s *sourceObjects) storeNAD(o object.Ref, n *nad) NADInfo {
 	s.nads.Set(o.NamespacedName(), n, true)
 	return NADInfo{Name: n.name, Created: n.created, Declaration: n.declared, Ours: n.ours, Valid: n.conf != nil}
 }

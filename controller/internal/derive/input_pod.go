@@ -52,21 +52,26 @@ type pod struct {
 	packed *packed.Pod
 }
 
-func parsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *pod {
-	out := &pod{
+// podWithoutAttachments returns the parts of a pod that need no parsing.
+func podWithoutAttachments(p *corev1.Pod) *pod {
+	return &pod{
 		namespace:   p.Namespace,
 		uid:         string(podnet.UID(p)),
 		labels:      p.Labels,
-		namedPorts:  namedport.Of(p),
 		node:        p.Spec.NodeName,
 		created:     p.CreationTimestamp.Time,
-		annotation:  annotation.Value(p),
 		vm:          podnet.VMName(p),
 		active:      p.Spec.NodeName != "" && p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed,
 		terminating: p.DeletionTimestamp != nil,
-		entries:     []annotationEntry{},
-		delegated:   selection.Parse(p.Annotations, p.Namespace).DelegatedFields(),
 	}
+}
+
+func parsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *pod {
+	out := podWithoutAttachments(p)
+	out.namedPorts = namedport.Of(p)
+	out.annotation = annotation.Value(p)
+	out.entries = []annotationEntry{}
+	out.delegated = selection.Parse(p.Annotations, p.Namespace).DelegatedFields()
 	networks, err := annotation.Parse(out.annotation)
 	if out.vm != "" {
 		out.launcher = podnet.LauncherOf(p, networks)

@@ -21,6 +21,7 @@ type networks struct {
 	controller string // see policy.Network
 
 	derivations *graph
+	failures    *failures
 	objects     *sourceObjects
 	rows        *existingRows
 	ports       *portIndexes
@@ -40,6 +41,8 @@ type networks struct {
 	disputes   *factMap[string, networkConflict] // by network
 	// changed means that the NADs were evaluated again, and the controller has not yet reported their problems.
 	changed bool
+	// blamed holds the NADs that make evaluateNADs panic, by name.
+	blamed map[string]error
 }
 
 // servedNADs lists the served NADs of a network. The first one defines the network. If all of its NADs are rejected, the
@@ -57,6 +60,7 @@ func newNetworks(st *State) *networks {
 		idPrefix:    "ovn-dhcp-ipam/",
 		controller:  "ovn-dhcp-ipam",
 		derivations: st.derivations,
+		failures:    st.failures,
 		objects:     st.objects,
 		rows:        st.rows,
 		ports:       st.ports,

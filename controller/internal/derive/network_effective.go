@@ -17,6 +17,9 @@ func (nets *networks) effectiveNADs() []*nad {
 	postponed := nets.renamesBlockedByPorts()
 	var all []*nad
 	for _, n := range nets.objects.nads.All() {
+		if bug := nets.blamed[n.name]; bug != nil && n.ours {
+			n = standInNAD(n.source, n, bug)
+		}
 		if n.legacy != nil && postponed[n.pendingNetworkRename()] {
 			n = n.withConf(n.legacy)
 		}

@@ -102,7 +102,10 @@ func (d *nadDecisions) add(n nadCandidate) (out nadStatus, winner string) {
 // updateNADStatus evaluates all NADs again, and stores which of them are served.
 func (nets *networks) updateNADStatus() {
 	nets.changed = true
-	now := nets.evaluateNADs()
+	now, ok := nets.containedEvaluation()
+	if !ok {
+		return
+	}
 	nets.nads.SetAll(now.nads)
 	nets.served.SetAll(now.networks)
 	nets.neighbors.SetAll(neighborsAmong(now.networks))
@@ -130,7 +133,7 @@ func (nets *networks) evaluateNADs() nadDecisions {
 	for _, n := range nets.effectiveNADs() {
 		if n.conf == nil {
 			if n.ours {
-				d.nads[n.name] = nadStatus{reason: podevent.InvalidNetworkConfig, message: n.err.Error()}
+				d.nads[n.name] = nadStatus{reason: ReasonOf(n.err, podevent.InvalidNetworkConfig), message: n.err.Error()}
 			}
 			continue
 		}

@@ -45,7 +45,8 @@ func (a Attachment) same(other Attachment) bool {
 	return a.Migrated == other.Migrated && a.Doubtful == other.Doubtful && slices.Equal(a.Addrs, other.Addrs)
 }
 
-// NewObserver returns an Observer without objects. It uses only the options PluginType, AnnotationKey and StaticRanges.
+// NewObserver returns an Observer without objects. It uses only the options PluginType, AnnotationKey,
+// StaticRanges and Panics.
 func NewObserver(o Options) *Observer {
 	o.Zone = noZone
 	return &Observer{st: New(o), byPod: map[string]map[rowgroup.Key]Attachment{}}
@@ -83,7 +84,7 @@ func (o *Observer) Update(now time.Time) (changed []string) {
 	o.st.UpdateRanges()
 	for d.HasDue() {
 		if d.IsDue(rowgroup.NADStatus()) {
-			d.Run(rowgroup.NADStatus(), o.st.networks.acceptValidNADs)
+			_ = o.st.run(workDerive, rowgroup.NADStatus(), o.st.networks.acceptValidNADs)
 			continue
 		}
 		for k := range d.TakeDue() {
@@ -94,12 +95,15 @@ func (o *Observer) Update(now time.Time) (changed []string) {
 			}
 		}
 	}
+	clear(o.st.failures.unreported) // the controllers report on these objects
 	return changed
 }
 
 func (o *Observer) updatePort(k rowgroup.Key) (changed bool) {
 	var now Attachment
-	o.st.derivations.Run(k, func() { now = o.attachmentOf(k) })
+	if o.st.run(workDerive, k, func() { now = o.attachmentOf(k) }) != nil {
+		now = Attachment{} // an address that can't be checked may be another pod's
+	}
 	if o.st.needsNoMoreRows(k, Outcome{}) {
 		o.st.derivations.End(k)
 	}

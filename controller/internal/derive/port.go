@@ -14,6 +14,7 @@ import (
 
 // podPorts derives the logical switch ports of pods.
 type podPorts struct {
+	failures   *failures
 	objects    *sourceObjects
 	rows       *existingRows
 	ports      *portIndexes
@@ -32,6 +33,7 @@ type podPorts struct {
 
 func newPodPorts(st *State, derived map[rowgroup.Key]Outcome) *podPorts {
 	return &podPorts{
+		failures:   st.failures,
 		objects:    st.objects,
 		rows:       st.rows,
 		ports:      st.ports,
@@ -56,12 +58,22 @@ func (pp *podPorts) desiredPort(k rowgroup.Key) Outcome {
 	known := pp.derived
 	out, ok := known[k]
 	if !ok {
-		out = pp.removeIfReservedMAC(k, pp.derivePort(k))
+		if bug := pp.failures.catcher.Do(workDerive, k.String(), func() { out = pp.removeIfReservedMAC(k, pp.derivePort(k)) }); bug != nil {
+			out = pp.failedPort(k, bug)
+		}
 		if len(known) < maxDerivedPorts {
 			known[k] = out
 		}
 	}
 	return out
+}
+
+// failedPort returns the outcome for a port whose derivation has panicked. It keeps its row as long as its pod runs here.
+func (pp *podPorts) failedPort(k rowgroup.Key, bug error) Outcome {
+	if _, _, out, ok := pp.admitPod(k); !ok {
+		return out
+	}
+	return rejectPort(k, true, podevent.InternalError, "the port of attachment %s is neither created nor changed: %v", k.NADKey(), bug)
 }
 
 // removeIfReservedMAC changes an outcome that keeps an existing port into one that deletes it, if the port has the MAC

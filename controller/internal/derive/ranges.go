@@ -16,6 +16,7 @@ import (
 // staticRanges holds the addresses that a cluster administrator has set aside for static use on each network. A NAD
 // can't change them.
 type staticRanges struct {
+	failures *failures
 	objects  *sourceObjects
 	networks *networks
 
@@ -36,10 +37,13 @@ type staticRanges struct {
 	// lists holds what all items add up to, by network. changed holds the networks for which that is out of date.
 	lists   *factMap[string, staticrange.List]
 	changed map[string]bool
+	// blamed holds the grants that make the running merge panic, by name.
+	blamed map[string]error
 }
 
 func newStaticRanges(st *State, configured []staticrange.Item) *staticRanges {
 	s := &staticRanges{
+		failures:        st.failures,
 		objects:         st.objects,
 		networks:        st.networks,
 		configured:      configured,

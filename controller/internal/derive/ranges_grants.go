@@ -53,12 +53,16 @@ type grantVerdict struct {
 	nadErr error
 }
 
-// setGrant stores a NetworkGrant; nil means that it is gone.
-func (s *staticRanges) setGrant(name string, from *unstructured.Unstructured) {
-	var now *networkGrant
-	if from != nil {
-		now = &networkGrant{staticrange.ParseObject(from), name, from.GetUID(), from.GetGeneration(), from.GetCreationTimestamp().Time}
+// parseGrant reads a NetworkGrant. It returns nil for nil.
+func parseGrant(name string, from *unstructured.Unstructured) *networkGrant {
+	if from == nil {
+		return nil
 	}
+	return &networkGrant{staticrange.ParseObject(from), name, from.GetUID(), from.GetGeneration(), from.GetCreationTimestamp().Time}
+}
+
+// setGrant stores a NetworkGrant; nil means that it is gone.
+func (s *staticRanges) setGrant(name string, now *networkGrant) {
 	old := s.grants[name]
 	if deepEqual(old, now) {
 		return // as after a change of its status
@@ -165,6 +169,9 @@ func (s *staticRanges) appendGrants(items []staticrange.Item, network string) []
 // checkGrants stores a verdict for each grant of a network, the oldest first. It appends to older.
 func (s *staticRanges) checkGrants(network string, older []staticrange.Item) {
 	for _, g := range slices.SortedFunc(maps.Values(s.grantsByNetwork[network]), (*networkGrant).compareAge) {
+		if bug := s.blamed[g.name]; bug != nil {
+			g = g.voided(bug)
+		}
 		v := grantVerdict{grant: g, item: g.Item, nadErr: s.checkNADOf(g)}
 		v.reason, v.item.Err = s.checkGrant(g, older)
 		s.verdicts[network] = append(s.verdicts[network], v)
@@ -175,7 +182,7 @@ func (s *staticRanges) checkGrants(network string, older []staticrange.Item) {
 // checkGrant returns the reason of a grant's condition, and an error if the grant is void.
 func (s *staticRanges) checkGrant(g *networkGrant, older []staticrange.Item) (reason string, err error) {
 	if g.Err != nil {
-		return podevent.InvalidSpec, g.Err
+		return ReasonOf(g.Err, podevent.InvalidSpec), g.Err
 	}
 	if err := s.checkNetworkOf(g); err != nil {
 		return podevent.UnknownNetwork, err

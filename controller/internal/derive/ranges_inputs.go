@@ -47,12 +47,16 @@ func (s *staticRanges) setClusterNetwork(name string, from *unstructured.Unstruc
 // merge adds up the items of the networks on which any has changed, and returns these networks.
 func (s *staticRanges) merge() (networks []string) {
 	for network := range s.changed {
-		items := slices.DeleteFunc(slices.Clone(s.configured), func(it staticrange.Item) bool { return it.Network != network })
-		items = append(items, s.annotated.Peek(network).items...)
-		items = s.appendGrants(items, network)
-		s.lists.Set(network, staticrange.Merge(items), len(items) > 0)
+		s.containedMerge(network)
 		networks = append(networks, network)
 	}
 	clear(s.changed)
 	return networks
+}
+
+func (s *staticRanges) mergeNetwork(network string) {
+	items := slices.DeleteFunc(slices.Clone(s.configured), func(it staticrange.Item) bool { return it.Network != network })
+	items = append(items, s.annotated.Peek(network).items...)
+	items = s.appendGrants(items, network)
+	s.lists.Set(network, staticrange.Merge(items), len(items) > 0)
 }

@@ -105,7 +105,7 @@ func (s *staticRanges) grantProblems() (problems []problem.Problem) {
 	for _, verdicts := range s.verdicts {
 		for _, v := range verdicts {
 			if v.item.Err != nil {
-				problems = append(problems, problem.New(object.Ref{Kind: object.KindGrant, Name: v.grant.name}, podevent.InvalidGrant, v.item.Err.Error()))
+				problems = append(problems, problem.New(object.Ref{Kind: object.KindGrant, Name: v.grant.name}, ReasonOf(v.item.Err, podevent.InvalidGrant), v.item.Err.Error()))
 			}
 		}
 	}

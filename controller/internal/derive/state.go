@@ -9,6 +9,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -31,6 +32,8 @@ type Options struct {
 	ACLLoggingRateLimit int
 	// StaticRanges are the items in the installation's settings.
 	StaticRanges []staticrange.Item
+	// Panics contains the panics in the work on one object. If it is nil, they reach the caller.
+	Panics *panics.Catcher
 }
 
 // These are the types of package facts, which tracks what each computation has read, so that it runs again when that
@@ -48,6 +51,7 @@ type (
 // State itself only connects its parts. Each part has a field for every part that it reads, and those are listed before it.
 type State struct {
 	derivations *graph
+	failures    *failures
 	objects     *sourceObjects
 	rows        *existingRows
 	ports       *portIndexes
@@ -81,6 +85,7 @@ func New(o Options) *State {
 	derivedPorts := map[rowgroup.Key]Outcome{}
 	d := facts.NewGraph(func(k rowgroup.Key) { delete(derivedPorts, k) })
 	st := &State{derivations: d}
+	st.failures = newFailures(d, o.Panics)
 	st.objects = newSourceObjects(d, o)
 	st.rows = newExistingRows(d)
 	st.ports = newPortIndexes(d, o.Zone)

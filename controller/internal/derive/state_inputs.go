@@ -32,13 +32,9 @@ type PodUpdate struct {
 // SetPod stores a pod; nil means that it is gone.
 func (st *State) SetPod(o object.Ref, from *corev1.Pod) PodUpdate {
 	if from == nil {
-		return st.setPod(o, nil)
+		return st.readPod(o, nil, nil)
 	}
-	p := parsePod(from, st.objects.annotation)
-	if st.objects.mayPack(p) {
-		p.packed = packed.NewPod(from)
-	}
-	return st.setPod(o, p)
+	return st.readPod(o, func() *corev1.Pod { return from }, func() *packed.Pod { return packed.NewPod(from) })
 }
 
 // SetPackedPod is like SetPod for a pod that exists. If it keeps the pod packed, it shares the memory with the caller.
@@ -46,11 +42,23 @@ func (st *State) SetPackedPod(o object.Ref, from *packed.Pod) PodUpdate {
 	if st.objects.pods.packed[from.Key()] == from && st.objects.isInOtherPublishingZone(st.objects.nodes.Peek(from.Node())) {
 		return PodUpdate{} // as after most changes of a pod's status
 	}
-	p := parsePod(from.Unpack(), st.objects.annotation)
-	if st.objects.mayPack(p) {
-		p.packed = from
+	return st.readPod(o, from.Unpack, func() *packed.Pod { return from })
+}
+
+// readPod stores the pod that the two functions return in its two forms. They are nil if the pod is gone.
+func (st *State) readPod(o object.Ref, plain func() *corev1.Pod, pack func() *packed.Pod) (update PodUpdate) {
+	if plain == nil {
+		st.failures.read(o, func() { update = st.setPod(o, nil) }, func(error) { st.storePod(o.NamespacedName(), nil) })
+		return update
 	}
-	return st.setPod(o, p)
+	st.failures.read(o, func() {
+		p := parsePod(plain(), st.objects.annotation)
+		if st.objects.mayPack(p) {
+			p.packed = pack()
+		}
+		update = st.setPod(o, p)
+	}, func(bug error) { st.storePod(o.NamespacedName(), standInPod(plain(), bug)) })
+	return update
 }
 
 func (st *State) setPod(o object.Ref, p *pod) PodUpdate {
@@ -71,13 +79,27 @@ func (st *State) storePod(name string, p *pod) {
 		return
 	}
 	if p != nil {
-		st.indexPod(name, p, +1) // add before removing, so that an unchanged element doesn't appear to change
+		st.indexNewPod(name, p, old) // add before removing, so that an unchanged element doesn't appear to change
 	}
 	if old != nil {
 		st.indexPod(name, old, -1)
 	}
 	st.previous.rememberRemovedAddresses(old, p)
 	st.leases.forgetReads(old, p)
+}
+
+// indexNewPod adds a pod that has just replaced old to the indexes. If that panics, it puts old back and removes what it
+// has added: the removal takes the same steps, and so panics at the same point.
+func (st *State) indexNewPod(name string, p, old *pod) {
+	indexed := false
+	defer func() {
+		if !indexed {
+			st.objects.pods.set(name, old)
+			st.indexPod(name, p, -1)
+		}
+	}()
+	st.indexPod(name, p, +1)
+	indexed = true
 }
 
 // indexPod adds a pod to the indexes if n is 1, and removes it if n is -1.
@@ -133,15 +155,19 @@ type NADInfo struct {
 }
 
 // SetNamespace stores a namespace, and returns its problems. nil means that it is gone.
-func (st *State) SetNamespace(name string, from *unstructured.Unstructured) []problem.Problem {
+func (st *State) SetNamespace(name string, from *unstructured.Unstructured) (problems []problem.Problem) {
 	var labels map[string]string
 	if from != nil {
 		labels = map[string]string{corev1.LabelMetadataName: name}
 		maps.Copy(labels, from.GetLabels())
 	}
-	st.ranges.namespaceChanged(name, st.objects.namespaces.Peek(name), labels)
-	st.objects.namespaces.Set(name, labels, labels != nil)
-	return st.logging.setFromNamespace(name, from)
+	old := st.objects.namespaces.Peek(name)
+	st.objects.namespaces.Set(name, labels, labels != nil) // first, so that policies have the labels even after a panic
+	st.failures.read(object.Ref{Kind: object.KindNamespace, Name: name}, func() {
+		st.ranges.namespaceChanged(name, old, labels)
+		problems = st.logging.setFromNamespace(name, from)
+	}, nil)
+	return problems
 }
 
 // SetOtherNetworkOwner records which other program owns a network's rows. holder is a description for the problems of
@@ -151,9 +177,15 @@ func (st *State) SetOtherNetworkOwner(network, holder string) {
 }
 
 // SetNAD stores a NetworkAttachmentDefinition. nil means that it is gone; the result is the zero value then.
-func (st *State) SetNAD(o object.Ref, from *unstructured.Unstructured) NADInfo {
+func (st *State) SetNAD(o object.Ref, from *unstructured.Unstructured) (info NADInfo) {
 	old := st.ranges.networkOfNAD(o.NamespacedName())
-	info := st.objects.setNAD(o, from)
+	st.failures.readWithStatus(o, func() { info = st.objects.setNAD(o, from) }, func(bug error) {
+		if from == nil {
+			info = st.objects.setNAD(o, nil)
+			return
+		}
+		info = st.objects.storeNAD(o, standInNAD(from, st.objects.nads.Peek(o.NamespacedName()), bug))
+	})
 	st.ranges.nadChanged(o.NamespacedName(), old)
 	return info
 }
@@ -166,8 +198,9 @@ func (st *State) SetNode(name string, from *corev1.Node) (pods []object.Ref) {
 
 // SetNodeAddresses stores what is known about a node's own addresses. It returns an error if that has changed and is
 // partly invalid. The valid parts count even then.
-func (st *State) SetNodeAddresses(name string, evidence nodeaddr.Evidence) error {
-	return st.nodeAddrs.set(name, evidence)
+func (st *State) SetNodeAddresses(name string, evidence nodeaddr.Evidence) (err error) {
+	st.failures.read(object.Ref{Kind: object.KindNode, Name: name}, func() { err = st.nodeAddrs.set(name, evidence) }, nil)
+	return err
 }
 
 // SetChassis stores the sorted names of all chassis, by their host names.
@@ -182,7 +215,20 @@ func (st *State) SetPhysicalNetworks(byChassis map[string][]string) {
 
 // SetPolicy stores a MultiNetworkPolicy or a NetworkQoS, and reports whether it has changed. nil means that it is gone.
 func (st *State) SetPolicy(o object.Ref, from *unstructured.Unstructured) (changed bool) {
-	return st.policies.setPolicy(o, from)
+	st.failures.readWithStatus(o, func() { changed = st.policies.setPolicy(o, from) }, func(bug error) {
+		if from == nil {
+			changed = st.policies.setPolicy(o, nil) || changed
+			return
+		}
+		standIn, last := standInPolicy(from, nil, bug), st.policies.all.Peek(o)
+		if changed = !last.isStandIn() || !last.same(standIn); changed {
+			st.storeStandIn(o, standIn)
+		}
+	})
+	if !st.policies.all.Peek(o).isStandIn() {
+		st.failures.qos.Set(o, false, false)
+	}
+	return changed
 }
 
 // ForgetPreviousAddress forgets a client's previous address, so that its port no longer waits for the address to be
@@ -198,17 +244,25 @@ func (st *State) SetWhyLayer2Unsupported(why string) {
 
 // SetRows records which rows the database has for the port, network or policy with key k.
 func (st *State) SetRows(k rowgroup.Key, owned nbdb.Rows) {
-	st.storeRows(k, summarizeRows(k, owned))
-	st.storeNetworkRows(k, owned)
+	st.readRows(k, func() {
+		st.storeRows(k, summarizeRows(k, owned))
+		st.storeNetworkRows(k, owned)
+	})
 }
 
 // RecordWrite records which rows were written for the port, network or policy with key k. A write doesn't change
 // whether OVN has bound a port.
 func (st *State) RecordWrite(k rowgroup.Key, rows nbdb.Rows) {
-	now := summarizeRows(k, rows)
-	now.bound = now.present && st.rows.Peek(k).bound
-	st.storeRows(k, now)
-	st.storeNetworkRows(k, rows)
+	st.readRows(k, func() {
+		now := summarizeRows(k, rows)
+		now.bound = now.present && st.rows.Peek(k).bound
+		st.storeRows(k, now)
+		st.storeNetworkRows(k, rows)
+	})
+}
+
+func (st *State) readRows(k rowgroup.Key, store func()) {
+	_ = st.failures.contain(task{workRead, k.String()}, func() []object.Ref { return st.blamedFor(k) }, store) // TakeFailures reports it
 }
 
 // storeNetworkRows records the topology and the gateway chassis if the rows are those of a network.

@@ -91,7 +91,13 @@ func (st *State) UndeclaredPorts(k rowgroup.Key) map[string][]string {
 
 // TakePolicyStatus returns the status of the policies and QoS that were compiled since the last call.
 func (st *State) TakePolicyStatus() map[object.Ref]PolicyStatus {
-	return st.policies.takePolicyStatus()
+	all := st.policies.takePolicyStatus()
+	for o, status := range all {
+		if obj := st.policies.all.Peek(o); obj.isStandIn() {
+			all[o] = statusOfStandIn(o, obj, status)
+		}
+	}
+	return all
 }
 
 // SiblingPorts returns the enabled ports of the guest's other pods. They may have the addresses that

@@ -8,17 +8,33 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // SetClusterNetwork stores a ClusterUserDefinedNetwork, and returns its problems. nil means that it is gone.
-func (st *State) SetClusterNetwork(name string, from *unstructured.Unstructured) []problem.Problem {
-	return st.ranges.setClusterNetwork(name, from)
+func (st *State) SetClusterNetwork(name string, from *unstructured.Unstructured) (problems []problem.Problem) {
+	o := object.Ref{Kind: object.KindClusterNetwork, Name: name}
+	st.failures.read(o, func() { problems = st.ranges.setClusterNetwork(name, from) }, func(bug error) {
+		network := podnet.ClusterNetworkName(name)
+		if st.ranges.annotated.Set(network, standInAnnotation(name, st.ranges.annotated.Peek(network), bug), from != nil) {
+			st.ranges.discardVerdicts(network)
+		}
+	})
+	return problems
 }
 
 // SetGrant stores a NetworkGrant; nil means that it is gone.
 func (st *State) SetGrant(name string, from *unstructured.Unstructured) {
-	st.ranges.setGrant(name, from)
+	o := object.Ref{Kind: object.KindGrant, Name: name}
+	st.failures.readWithStatus(o, func() { st.ranges.setGrant(name, parseGrant(name, from)) }, func(bug error) {
+		if from == nil {
+			st.ranges.setGrant(name, nil)
+			return
+		}
+		st.ranges.setGrant(name, standInGrant(from, st.ranges.grants[name], bug))
+	})
 }
 
 // SetRangesForbidden records whether the controller lacks the right to list a kind of object that can have static ranges.

@@ -32,13 +32,13 @@ func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
 	}
 	for d.HasDue() {
 		if d.IsDue(rowgroup.NADStatus()) {
-			d.Run(rowgroup.NADStatus(), st.networks.updateNADStatus)
+			_ = st.run(workDerive, rowgroup.NADStatus(), st.networks.updateNADStatus)
 			continue
 		}
 		due := d.TakeDue()
 		for k := range due { // policies come first, so that no port is derived with only some of them
 			if k.IsCompile() {
-				d.Run(k, func() { st.policies.compile(k.PolicyObject()) })
+				_ = st.run(workDerive, k, func() { st.policies.compile(k.PolicyObject()) })
 			}
 		}
 		for _, k := range rowgroup.Sorted(due) {
@@ -46,13 +46,13 @@ func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
 				keys[k] = true
 			}
 			if k.Kind == rowgroup.KindAdoption {
-				d.Run(k, func() { st.adoptions.maintain(k) })
+				_ = st.run(workDerive, k, func() { st.adoptions.maintain(k) })
 			}
 			if k.Kind == rowgroup.KindNodeAddresses {
-				d.Run(k, func() { st.learner.updateNodeAddressSet(k) })
+				_ = st.run(workDerive, k, func() { st.learner.updateNodeAddressSet(k) })
 			}
 			if k.Kind == rowgroup.KindRemotePorts {
-				d.Run(k, func() { st.remote.beginNeeded(k) })
+				_ = st.run(workDerive, k, func() { st.remote.beginNeeded(k) })
 			}
 			if k.IsPort() || k.Kind == rowgroup.KindSelection && d.Has(k) {
 				st.deriveMemberships(k.Port(), keys)
@@ -82,17 +82,24 @@ func (st *State) UpdateMemberships(keys []rowgroup.Key) {
 }
 
 func (st *State) setMemberships(port rowgroup.Key) {
-	st.derivations.Run(port, func() {
+	err := st.run(workMemberships, port, func() {
 		st.members.replaceForPort(port, st.membershipsOf(port))
 		st.leases.beginTrackingLease(port)
 	})
+	if err != nil {
+		st.derivations.Run(port, func() {
+			_ = st.failures.catcher.Do(workMemberships, "the stand-in of "+port.String(), func() { // the port has a problem already
+				st.members.replaceForPort(port, st.strictestMemberships(port))
+			})
+		})
+	}
 }
 
 // Derive derives the rows of the port, network or policy with key k, and passes them to plan, which reports whether
 // something has to be written. Whatever plan reads from the State becomes a dependency of these rows, so they are
-// derived again when that changes.
-func (st *State) Derive(k rowgroup.Key, plan func(Outcome) (write bool)) {
-	st.derivations.Run(k, func() {
+// derived again when that changes. Derive returns an error after a panic, and the rows must then stay as they are.
+func (st *State) Derive(k rowgroup.Key, plan func(Outcome) (write bool)) error {
+	return st.run(workPlan, k, func() {
 		out := st.desiredRows(k)
 		if !plan(out) && st.needsNoMoreRows(k, out) {
 			st.derivations.End(k)
@@ -159,6 +166,9 @@ func (st *State) desiredRows(k rowgroup.Key) (out Outcome) {
 		out = st.switches.desiredNetwork(k)
 	case rowgroup.KindPort:
 		out = st.podPorts.desiredPort(k)
+		if bug := st.failures.failed[task{workMemberships, k.String()}]; bug != nil {
+			out = st.podPorts.failedPort(k, bug) // it must not be created or opened without its port groups
+		}
 		out.Record = st.records.recordEdit(k, out)
 	case rowgroup.KindNodePort:
 		out = st.nodePorts.desiredDaemonPort(k)
@@ -176,6 +186,7 @@ func (st *State) desiredRows(k rowgroup.Key) (out Outcome) {
 	case rowgroup.KindLease:
 		out = st.leases.desiredLease(k)
 	}
+	out.Keep = out.Keep || out.Rows.Empty() && st.isKeptForFailedQoS(k)
 	out.Rows = st.logging.withACLLogging(k, out.Rows)
 	st.members.fillMembers(&out.Rows)
 	return out

@@ -76,14 +76,15 @@ func (g *Graph[K]) TakeDue() map[K]bool {
 	return due
 }
 
-// Run calls do as the derivation k, which it adds if necessary, and records what do reads. Calls may be nested.
+// Run calls do as the derivation k, which it adds if necessary, and records what do reads. Calls may be nested. If
+// do panics, what it has read until then stays recorded.
 func (g *Graph[K]) Run(k K, do func()) {
 	delete(g.due, k)
 	outer := g.current
+	defer func() { g.current = outer }()
 	if g.current = g.all[k]; g.current == nil {
 		g.current = &derivation[K]{key: k}
 		g.all[k] = g.current
 	}
 	do()
-	g.current = outer
 }

@@ -257,6 +257,9 @@ func (k Key) HasRows() bool {
 // IsCompile reports whether Compile has made the key.
 func (k Key) IsCompile() bool { return k.Kind == kindCompilePolicy || k.Kind == kindCompileQoS }
 
+// IsOfPolicy reports whether Policy or Compile has made the key.
+func (k Key) IsOfPolicy() bool { return k.Kind == KindPolicy || k.Kind == KindQoS || k.IsCompile() }
+
 // IsPort reports whether the group is a pod's port.
 func (k Key) IsPort() bool { return k.Kind == KindPort }
 

@@ -30,6 +30,13 @@ type Item struct {
 // MayContain reports whether an item has an address, or may be meant to have it.
 func (it Item) MayContain(a netip.Addr) bool { return it.unbounded || it.Ranges.Contains(a) }
 
+// Voided returns an item that is void because of err, and may be meant to have any address.
+func (it Item) Voided(err error) Item {
+	it.Err = err
+	it.unbounded = true
+	return it
+}
+
 // Mistake returns Err together with the item's origin, or nil if the item is valid.
 func (it Item) Mistake() error {
 	if it.Err == nil {

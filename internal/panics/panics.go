@@ -1,0 +1,146 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package panics keeps a bug in the work on one object, attachment or frame from ending the whole process.
+//
+// A [Catcher] turns a panic into an error, counts it, and logs its stack once. Its caller decides what becomes of the
+// subject of the work. Code that runs under a Catcher must release its locks with defer.
+//
+// A test binary contains only the panics that a test has injected. Any other one fails the test, as it would without a
+// Catcher.
+package panics
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"runtime/debug"
+	"sync"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Error is what a contained panic is turned into. It is the same each time that a bug strikes in the same way.
+type Error struct{ Value string }
+
+func (e Error) Error() string { return "internal error, which is a bug in ovn-dhcp-ipam: " + e.Value }
+
+// Is reports whether an error is, or wraps, a contained panic.
+func Is(err error) bool { return errors.As(err, new(Error)) }
+
+// Injected is the value of a panic that a test has asked for. It names the moment.
+type Injected string
+
+func (i Injected) String() string { return "injected fault " + string(i) }
+
+// site identifies the place of a panic by its innermost callers.
+type site [8]uintptr
+
+// caught is a panic, with the stack of the goroutine in which it began.
+type caught struct {
+	value any
+	stack []byte
+	site  site
+}
+
+// Error is what the runtime prints if nothing contains the panic.
+func (p *caught) Error() string { return fmt.Sprintf("%v\n\n%s", p.value, p.stack) }
+
+// catch calls do, and returns its panic or nil.
+func catch(do func()) (p *caught) {
+	defer func() {
+		switch value := recover().(type) {
+		case nil:
+		case *caught:
+			p = value
+		default:
+			p = &caught{value: value, stack: debug.Stack()}
+			runtime.Callers(3, p.site[:])
+		}
+	}()
+	do()
+	return nil
+}
+
+// Catcher contains panics. It is safe for concurrent use. A nil Catcher contains none.
+type Catcher struct {
+	// Inject reports whether to panic at a moment, which is "before" or "after", the work and its subject. It is nil
+	// unless a test sets it, or the program is built with the tag faultinjection.
+	Inject func(moment string) bool
+
+	log    *slog.Logger
+	total  *prometheus.CounterVec
+	logged sync.Map // the sites whose stack is in the log
+}
+
+// NewCatcher returns a Catcher that logs to log.
+func NewCatcher(log *slog.Logger) *Catcher {
+	total := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "ovn_dhcp_ipam_panics_total",
+		Help: "Panics that stopped the work on one object, attachment or frame, by the kind of work. Each is a bug.",
+	}, []string{"work"})
+	return &Catcher{Inject: injector(), log: log, total: total}
+}
+
+// Register registers the counter of panics, which all Catchers of a registry share. with may be nil. Call it before Do.
+func (c *Catcher) Register(with prometheus.Registerer) error {
+	if with == nil {
+		return nil
+	}
+	err := with.Register(c.total)
+	if other, ok := errors.AsType[prometheus.AlreadyRegisteredError](err); ok {
+		if shared, ok := other.ExistingCollector.(*prometheus.CounterVec); ok {
+			c.total = shared
+			return nil
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("register metrics: %w", err)
+	}
+	return nil
+}
+
+// Do calls do, and returns an Error if that panics. work is a label of the metric, so it must be a constant. subject says
+// in the log what was worked on.
+func (c *Catcher) Do(work, subject string, do func()) error {
+	if c == nil {
+		do()
+		return nil
+	}
+	p := catch(func() {
+		c.inject("before", work, subject)
+		do()
+		c.inject("after", work, subject)
+	})
+	if p == nil {
+		return nil
+	}
+	if _, injected := p.value.(Injected); testing.Testing() && !injected {
+		panic(p)
+	}
+	value := fmt.Sprintf("%.300s", fmt.Sprint(p.value))
+	c.total.WithLabelValues(work).Inc()
+	if _, logged := c.logged.LoadOrStore(p.site, true); !logged {
+		c.log.Error("recovered from a panic; please report this bug", "work", work, "subject", subject, "panic", value, "stack", string(p.stack))
+	}
+	return Error{value}
+}
+
+// Try is like Do for work that can fail. It returns the error of do if that doesn't panic.
+func (c *Catcher) Try(work, subject string, do func() error) (err error) {
+	if bug := c.Do(work, subject, func() { err = do() }); bug != nil {
+		return bug
+	}
+	return err
+}
+
+func (c *Catcher) inject(when, work, subject string) {
+	if c.Inject == nil {
+		return
+	}
+	if moment := when + " " + work + " " + subject; c.Inject(moment) {
+		panic(Injected(moment))
+	}
+}
