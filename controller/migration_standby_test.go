@@ -87,3 +87,60 @@ func TestStandby(t *testing.T) {
 		}
 	}
 }
+
+// portOf returns the port of a pod, in whichever zone it is.
+func (v *moving) portOf(pod string) nbdb.Port {
+	v.t.Helper()
+	for _, z := range v.zones {
+		for _, p := range z.db.All().Ports {
+			if p.Name == "ns.net_ns_"+pod {
+				return p
+			}
+		}
+	}
+	v.t.Fatalf("%s has no port", pod)
+	return nbdb.Port{}
+}
+
+// TestMigrationWithOtherPlugin checks our only port of a guest whose other pod has no entry of ours.
+func TestMigrationWithOtherPlugin(t *testing.T) {
+	const source, target = "pod1", "pod2"
+	own := mac1 + " " + guestAddress
+	leaveToOtherPlugin := func(v *moving, pod string) {
+		v.set(pod, "{}", "metadata", "annotations", podnet.Annotation)
+		v.settle()
+	}
+	for name, test := range map[string]func(*moving){
+		"the guest comes": func(v *moving) {
+			leaveToOtherPlugin(v, source)
+			v.editEntry(v.launch(1, true), func(e *podnet.Entry) { e.Migration = &podnet.Migration{Standby: true} })
+			v.wantEnabledPort(target, "unknown", own)
+			v.markTargetReady(target)
+			v.wantEnabledPort(target, own, own)
+		},
+		"the guest leaves": func(v *moving) {
+			leaveToOtherPlugin(v, v.launch(1, true))
+			v.wantEnabledPort(source, "unknown", own)
+			v.markTargetReady(target)
+			if p := v.portOf(source); p.Enabled == nil || *p.Enabled || len(p.Addresses) > 0 {
+				v.t.Errorf("the port that the guest has left is %+v, want it disabled", p)
+			}
+		},
+		"the guest stays": func(v *moving) {
+			leaveToOtherPlugin(v, v.launch(1, true))
+			v.set(target, "Failed", "status", "phase")
+			v.settle()
+			v.wantEnabledPort(source, own, own)
+		},
+	} {
+		for _, zones := range [][]string{{""}, {"z0", "z1"}} {
+			t.Run(name+"/"+strings.Join(zones, "+"), func(t *testing.T) { migrate(t, zones, test) })
+		}
+	}
+}
+
+// markTargetReady marks a target as KubeVirt does when it sees the guest run there, and waits for the controllers.
+func (v *moving) markTargetReady(pod string) {
+	v.set(pod, "2000-01-01 00:00:00 +0000 UTC", "metadata", "annotations", "kubevirt.io/migration-target-ready-timestamp")
+	v.settle()
+}

@@ -37,7 +37,7 @@ const (
 	maxRounds            = 20
 )
 
-// errLeaseUnknown reports that a guest from another cluster has no network, because its lease has not been found.
+// errLeaseUnknown reports that a guest from another cluster or plugin has no network, because its lease has not been found.
 var errLeaseUnknown = errors.New("the guest's lease is not known")
 
 // announcing is the progress of making the physical network learn that a NIC's MAC addresses are on this node now.
@@ -180,8 +180,10 @@ func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announ
 	for i, n := range pending {
 		sending.Go(func() { errs[i] = n.send(ctx, a) })
 	}
-	// This node doesn't know the lease of a guest from another cluster.
-	lacksLease := a.SourceVM == "" && a.LeasesIPv4() && !own.Lease.Addr.IsValid() && !state.HasAdoptedIPv4(a.Adoption)
+	// This node doesn't know the lease of a guest from another cluster, nor that of one from another plugin if no server has
+	// answered the ADD.
+	hadNoEntry := a.SourceVM == "" || a.Watched != nil && a.Watched.SourcePod == ""
+	lacksLease := hadNoEntry && a.LeasesIPv4() && !own.Lease.Addr.IsValid() && !state.HasAdoptedIPv4(a.Adoption)
 	switch {
 	case lacksLease && a.OVNAnswersGuest():
 		err = errLeaseUnknown // the keeper asks for it

@@ -44,7 +44,8 @@
 // guest (switchover.go). The [Tracker] also writes migration.arrived into the annotation, for which any other port
 // has to wait. It takes the NIC's addresses from the annotation, and follows the guest
 // from there. A NIC that is new in the target has no lease to take over. It is followed from the ADD on, but its guest
-// is absent ([watcher.State.Absent]) until the arrival, as in a pod that has not started yet.
+// is absent ([watcher.State.Absent]) until the arrival, as in a pod that has not started yet. A NIC that
+// comes from another plugin or link is awaited like any other, with the lease that the ADD has found from the node's own port.
 //
 // For each MAC address of the NIC, the node then sends ARP requests for a next hop, or else router solicitations
 // (announce.go). OVN drops them while the port is disabled, so the first answer shows that the port is enabled and that the

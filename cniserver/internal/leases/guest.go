@@ -5,6 +5,7 @@ package leases
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -33,16 +34,34 @@ type guestSource interface {
 	describeStartWithoutLease(*state.Add) string
 }
 
-// acquireForGuest gets the lease of a VM. It asks no server for a guest that will migrate here.
+// acquireForGuest gets the lease of a VM. It asks no server for a guest that will migrate here with its lease.
 func (m *Manager) acquireForGuest(ctx context.Context, a *state.Add, source guestSource) error {
 	a.LeaseUnused = a.OVNAnswersGuest() && mayDoWithoutLease(a)
 	if !a.Guest.Migrating {
 		return m.askServerOrStartWithoutIt(ctx, a, source)
 	}
+	if a.Guest.NewToNetwork {
+		if err := m.findLeaseOfRunningGuest(ctx, a, source); err != nil {
+			return err
+		}
+	}
 	if err := inheritLeaseFromMigrationSource(a, m.keeper.Now(), m.keeper.FromWallClock); err != nil {
 		return err
 	}
 	return m.interfaces.AssignMAC(ctx, a)
+}
+
+// findLeaseOfRunningGuest asks the servers for the lease of a guest that still runs elsewhere, and makes it the entry that
+// the ADD inherits. The requests come from the node's own port. The lease is the guest's, so the node neither renews it
+// before the arrival, nor releases it if the ADD fails.
+func (m *Manager) findLeaseOfRunningGuest(ctx context.Context, a *state.Add, source guestSource) error {
+	err := m.askServerOrStartWithoutIt(ctx, a, source)
+	if err := errors.Join(err, m.keeper.Forget(context.WithoutCancel(ctx), a.Key())); err != nil {
+		return err
+	}
+	a.Guest.Entry = m.pods.WithWallClock(podapi.LeasedEntry(a.Attachment, a.Lease, []dhcp.Route{a.Lease.ServerRoute()}))
+	a.Guest.Entry.Adoption = a.Adoption
+	return nil
 }
 
 // inheritLeaseFromMigrationSource takes the guest's address from the pod that the guest still runs in. A guest from another cluster has no

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -75,6 +76,9 @@ func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease d
 	for _, p := range pods {
 		e, ok := findEntryWithLeaseMAC(p, r.pods.Annotation(), a, lease)
 		switch {
+		case !ok && !unused && continuesWithOtherPlugin(p, r.pods.Annotation(), a):
+			by.Client = true
+			return by, nil
 		case !ok:
 		case unused && e.Leased().IsValid() && e.Leased() == by.Instead.Addr: // the VM's other pod doesn't use this lease either
 		case !v6 || slices.ContainsFunc(e.Addrs, func(addr netip.Prefix) bool { return addr.Addr() == lease.Addr.Addr() }):
@@ -85,6 +89,20 @@ func (r *Releaser) SuccessorsOf(ctx context.Context, a state.Attachment, lease d
 		}
 	}
 	return by, err
+}
+
+// continuesWithOtherPlugin reports whether the attachment's guest has migrated to pod, in which another plugin serves its
+// NIC. That plugin may be on the same link.
+func continuesWithOtherPlugin(pod *corev1.Pod, annotation podnet.AnnotationKey, a state.Attachment) bool {
+	isOtherPodOfVM := a.IsVM() && pod.Namespace == a.Namespace && podnet.VMName(pod) == a.VM && podnet.UID(pod) != a.UID
+	if !isOtherPodOfVM || pod.Status.Phase != corev1.PodRunning || !podnet.LauncherOf(pod, podnet.Networks{}).Target {
+		return false
+	}
+	nics := podnic.Of(pod, annotation)
+	isOurs := func(nic podnic.NIC) bool {
+		return nic.Interface == a.IfName && nic.Entry.IPAMMode == podnet.IPAMTypeDHCP
+	}
+	return nics.Reports(a.IfName, nil) && !slices.ContainsFunc(nics.NICs, isOurs)
 }
 
 // errSuccessorMayLease postpones the RELEASE of a DHCPv6 lease. The lease can't just be left to the newer sandbox: an

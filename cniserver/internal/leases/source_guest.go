@@ -95,8 +95,8 @@ func (m *Manager) discoverGuestLease(ctx context.Context, a *state.Add, cfg dhcp
 		a.Lease, err = m.keeper.Discover(ctx, a.Key(), client)
 		return err
 	}
-	switch a.DHCPPath().Way {
-	case state.WayHandoff:
+	switch way := a.DHCPPath().Way; {
+	case way == state.WayHandoff:
 		return m.handoffs.Borrow(ctx, a.Device.PCI, a.HWAddr, func(ctx context.Context, ifname string) error {
 			link, err := netdev.OpenIsolated(ifname)
 			if err != nil {
@@ -105,12 +105,12 @@ func (m *Manager) discoverGuestLease(ctx context.Context, a *state.Add, cfg dhcp
 			defer link.Close()
 			return ask(ctx, dhcp.Client{IfName: ifname, Link: link})
 		})
-	case state.WayNodePort:
+	case way == state.WayNodePort, a.Guest.Migrating:
 		// The frames have the source address of the node's port, and ask for broadcast replies. So it doesn't
 		// matter where the switches and the NIC expect the guest's MAC address.
 		err := ask(ctx, dhcp.Client{Netns: a.Netns, IfName: a.IfName, Guest: true})
 		if _, silent := errors.AsType[*dhcp.SilenceError](err); silent {
-			return fmt.Errorf("%w (%s; %s)", err, a.DHCPPath(), nodePortAdvice)
+			return fmt.Errorf("%w (%s)", err, explainSilenceAtNodePort(a))
 		}
 		if err != nil {
 			return err
@@ -120,8 +120,14 @@ func (m *Manager) discoverGuestLease(ctx context.Context, a *state.Add, cfg dhcp
 	return ask(ctx, dhcp.Client{Netns: a.Netns, IfName: a.IfName})
 }
 
-// nodePortAdvice names the switch setting that drops requests from the node's own port.
-const nodePortAdvice = "a switch drops such requests if its DHCP snooping verifies MAC addresses; see ipam.borrowVF in docs/guides/sr-iov.md"
+// explainSilenceAtNodePort says why an ADD asks through the node's own port, and which switch setting drops such requests.
+func explainSilenceAtNodePort(a *state.Add) string {
+	const snooping = "a switch drops such requests if its DHCP snooping verifies MAC addresses"
+	if a.Guest.Migrating {
+		return "the node asks the DHCP server through its own port, because the guest still runs on another node; " + snooping
+	}
+	return fmt.Sprintf("%s; %s; see ipam.borrowVF in docs/guides/sr-iov.md", a.DHCPPath(), snooping)
+}
 
 // hiddenLeaseAdvice names the server setting with which an ADD finds the lease of any guest.
 const hiddenLeaseAdvice = `ISC dhcpd finds a guest's earlier lease by MAC address only with "ignore-client-uids true;"`

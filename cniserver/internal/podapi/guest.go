@@ -49,6 +49,9 @@ func (r *Reader) FindGuest(ctx context.Context, pod *corev1.Pod, ifname string, 
 			return inheritNIC(g, source.Name, nic, conf), nil
 		}
 		g.MAC = sourceNICs.ReportedMAC(ifname) // the previous NAD may be another plugin's
+		if sourceNICs.Reports(ifname, request.MAC) {
+			g = withoutLeaseToInherit(g, conf)
+		}
 	}
 	if g.MAC == nil || own.UsesMAC(g.MAC, request.NADKey) {
 		g.MAC = r.deriveUnusedMAC(pod, request.NADKey, own, sourceNICs)
@@ -57,8 +60,7 @@ func (r *Reader) FindGuest(ctx context.Context, pod *corev1.Pod, ifname string, 
 }
 
 // inheritNIC returns g with what a migration's target inherits from a NIC of the source pod. conf is the target's
-// network. If that is on another link than the NIC was, the target inherits only the MAC address, and the ADD treats
-// the NIC as new.
+// network. If that is on another link than the NIC was, the target inherits only the MAC address.
 func inheritNIC(g state.Guest, sourcePod string, nic podnic.NIC, conf *podnet.NetConf) state.Guest {
 	g.MAC = nic.Entry.MAC
 	switch {
@@ -71,6 +73,19 @@ func inheritNIC(g state.Guest, sourcePod string, nic podnic.NIC, conf *podnet.Ne
 		// An older version's annotation entry doesn't name its link. The controller knows both NADs, and copies the
 		// lease if it is valid here.
 		g.Migrating = true
+	default:
+		return withoutLeaseToInherit(g, conf)
+	}
+	return g
+}
+
+// withoutLeaseToInherit returns g for a NIC that the running guest uses on a link or with a plugin of which the target
+// can inherit nothing. The two may well be one broadcast domain, whose switches must not learn the MAC address here yet.
+// Only a layer2 network is certain to be apart, so the ADD treats the NIC as new there.
+func withoutLeaseToInherit(g state.Guest, conf *podnet.NetConf) state.Guest {
+	if g.Target && !state.SegmentOf(conf.Link()).IsRouted() {
+		g.Migrating = true
+		g.NewToNetwork = true
 	}
 	return g
 }

@@ -107,7 +107,7 @@ func (w *Writer) PublishAddress(ctx context.Context, a *state.Add) error {
 	e := LeasedEntry(a.Attachment, a.Lease, a.Routes)
 	if a.Guest.Migrating && (a.LeasesIPv4() || a.GuestSetsIPv4()) {
 		e = GuestEntry(a.Attachment, a.MigratedState.Published)
-		if a.OVNAnswersGuest() && a.Guest.SourcePod != "" {
+		if a.OVNAnswersGuest() && (a.Guest.SourcePod != "" || a.Guest.NewToNetwork) {
 			e.FollowLease(a.Guest.Entry)
 		}
 	}

@@ -71,7 +71,7 @@ func (g *Guard) Install(_ context.Context, a *state.Add, netns *Netns) error {
 	if err := installLeaseIndependentRules(a.Attachment, netns); err != nil {
 		g.NoteFailure(a.Attachment, err)
 	}
-	if !a.StandsBy() {
+	if !a.StandsBy() || a.HasVF() {
 		return nil
 	}
 	if err := installStandbyFilter(a.Attachment); err != nil {

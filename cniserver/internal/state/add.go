@@ -73,8 +73,12 @@ func (a *Add) WatchesPort() bool { return a.Conf.Learn != podnet.LearnOff || !a.
 func (a *Add) IsMigrationTarget() bool { return a.Guest.Target || a.Guest.Migrating }
 
 // StandsBy reports whether the port is to be enabled before the guest migrates to it. That needs a source pod of the same
-// VM, a port on which the node hears the guest, and a physical network that learns where the guest is.
+// VM, a port on which the node hears the guest, and a physical network that learns where the guest is. A NIC that is new to
+// the network has no other port there to wait for.
 func (a *Add) StandsBy() bool {
+	if a.Guest.NewToNetwork {
+		return true
+	}
 	hasOwnSource := a.Guest.SourcePod != "" && a.Guest.SourceVM == a.Namespace+"/"+a.Guest.VM
 	return a.Guest.Target && hasOwnSource && !a.HasVF() && !a.Segment().IsRouted()
 }
@@ -85,7 +89,8 @@ type Guest struct {
 	// MAC is the NIC's MAC address, unless the pod asks for another one.
 	MAC net.HardwareAddr
 	// Entry is the annotation entry of the pod that the VM migrates from, and SourcePod is that pod's name. Both are
-	// zero unless that pod is in this cluster and has the NIC on the same link.
+	// zero unless that pod is in this cluster and has the NIC on the same link. With NewToNetwork, Entry has the lease
+	// that the ADD finds.
 	Entry     podnet.Entry
 	SourcePod string
 	// SourceNADKey is the key of Entry.
@@ -94,6 +99,9 @@ type Guest struct {
 	SourceVM string
 	// Target says that KubeVirt has made the pod for a migration that is under way. The NIC may be a new one.
 	Target bool
+	// NewToNetwork says that the Migrating guest uses the NIC on another link or with another plugin, so that there is no
+	// lease to inherit.
+	NewToNetwork bool
 	// Absent says that the guest doesn't run in the pod yet: see podapi.Reader.GuestAbsent.
 	Absent bool
 }
@@ -102,6 +110,6 @@ type Guest struct {
 type Workload struct {
 	// VM is the name of the pod's virtual machine, or "" if it has none.
 	VM string
-	// Migrating says that the VM still runs elsewhere with this attachment, and will migrate to the pod.
+	// Migrating says that the VM still runs elsewhere with this NIC, and will migrate to the pod.
 	Migrating bool
 }

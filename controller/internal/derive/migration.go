@@ -43,6 +43,9 @@ type migrationState struct {
 	// arrived means that the port is still disabled, but the guest already runs in its pod. Address sets then count the
 	// addresses as belonging to this port.
 	arrived bool
+	// newToNetwork means that the port is enabled for a guest that still uses its NIC on another link or with another
+	// plugin.
+	newToNetwork bool
 	// edit changes the annotation of the port's pod once the port's row is written. It is nil if there is nothing to
 	// change.
 	edit EntryEdit
@@ -71,7 +74,7 @@ func (mig *migrations) stateOf(k rowgroup.Key, p *pod, e annotationEntry) migrat
 	}
 	theirs, ok := mig.networks.sameNICIn(e, other)
 	if !ok {
-		return migrationState{} // the pod that runs the guest doesn't have this NIC on the same link
+		return mig.stateWithoutCounterpart(p, e, other)
 	}
 	out := migrationState{disabled: true}
 	if !p.launcher.Awaited() {
@@ -82,6 +85,16 @@ func (mig *migrations) stateOf(k rowgroup.Key, p *pod, e annotationEntry) migrat
 		out.edit = mig.copyLeaseEdit(theirs.key, other)
 	}
 	return out
+}
+
+// stateWithoutCounterpart returns the state of a port of pod p if the guest runs in another pod, which has no port for the
+// same NIC on the same link. The guest may be on that link all the same, since another plugin can serve the NIC there.
+func (mig *migrations) stateWithoutCounterpart(p *pod, e annotationEntry, guest *pod) migrationState {
+	if p.launcher.Awaited() {
+		return migrationState{newToNetwork: mig.mayStandBy(e)}
+	}
+	hasLeft := guest.launcher.Arrived && !p.created.After(guest.created)
+	return migrationState{disabled: hasLeft}
 }
 
 // waitsForSourceZone reports whether a guest has migrated to pod p, and the controller of another zone has yet to

@@ -5,6 +5,7 @@ package derive
 
 import (
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
@@ -18,6 +19,9 @@ import (
 //
 // The target's port is on standby. It only mirrors the source's, so it counts as disabled wherever ports compete for an
 // address.
+//
+// If the guest comes from another plugin's network, or goes to one, only one of the two ports is ours. That port has
+// unknownAddress in the same way, with its own port security.
 
 const (
 	// unlistedKey is the key of external_ids that holds the port's own element of the column addresses during a migration.
@@ -55,9 +59,32 @@ func (mig *migrations) hasStandbyTarget(port admittedPort) bool {
 	})
 }
 
-// prepareSwitchover changes the outcome of a port if it is the source or the target of a migration with a standby.
+// hasTargetWithoutNIC reports whether the guest of a port is to migrate to a pod that has no port for the same NIC, or none
+// yet. Another plugin may serve the NIC there, and then nothing announces the guest's departure in time.
+func (mig *migrations) hasTargetWithoutNIC(port admittedPort) bool {
+	if !port.layout.learnsLocations() || port.pod.launcher.Awaited() {
+		return false
+	}
+	return slices.ContainsFunc(mig.objects.podsOfGuest(port.pod), func(name string) bool {
+		other := mig.objects.pods.Get(name)
+		if !other.active || !other.launcher.Awaited() || other.namespace != port.pod.namespace {
+			return false
+		}
+		_, hasNIC := mig.networks.sameNICIn(port.entry, other)
+		return !hasNIC && !slices.ContainsFunc(other.entries, other.isOVNKubeTarget) // its MAC address may yet be replaced
+	})
+}
+
+// prepareSwitchover changes the outcome of a port if it is the source or the target of a migration whose switchover needs
+// no controller.
 func (pp *podPorts) prepareSwitchover(out *Outcome, port admittedPort, migration migrationState) {
-	if !migration.disabled && pp.migrations.hasStandbyTarget(port) {
+	if migration.newToNetwork {
+		// OVN answers DHCP only for a listed address, which OVN 23.03 would announce from the guest's MAC address.
+		out.Rows.Ports[0].DHCPv4Options = ""
+		pp.unlistAddresses(&out.Rows, port)
+		return
+	}
+	if !migration.disabled && (pp.migrations.hasStandbyTarget(port) || pp.migrations.hasTargetWithoutNIC(port)) {
 		pp.unlistAddresses(&out.Rows, port)
 		return
 	}

@@ -84,6 +84,14 @@ func (p Pod) ReportedMAC(ifname string) net.HardwareAddr {
 	return nil
 }
 
+// Reports reports whether Multus has attached, with any plugin, an interface with this name or MAC address. mac may be nil.
+func (p Pod) Reports(ifname string, mac net.HardwareAddr) bool {
+	return slices.ContainsFunc(p.reported, func(status networkStatus) bool {
+		reported, err := podnet.ParseMAC(status.MAC)
+		return status.Interface == ifname || err == nil && bytes.Equal(reported, mac)
+	})
+}
+
 // nameBySelection names the nameless NICs on a NAD in the order of the selection, if that has as many left.
 func (p Pod) nameBySelection(nad string) {
 	var names []string
