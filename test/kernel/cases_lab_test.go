@@ -28,6 +28,8 @@ var listedCases = slices.Concat(
 	casesOf("./dhcp/cnirpc", "TestWayOut", "TestAnotherInterface", "TestFollow"),
 	// The filter on a guest's port, and its replacement during a flood.
 	casesOf("./cniserver/watcher", "TestWatchLab", "TestForgeryLab", "TestFloodLab", "TestGoneLab"),
+	// The sampler's filter for more addresses than the kernel has room for.
+	casesOf("./internal/net/sampler", "TestLongListsLab"),
 	// Address notifications from other namespaces.
 	casesOf("./cniserver/internal/ipv6", "TestAddressEvents"),
 	// The link settings and the nftables table that isolate the node's port.

@@ -38,6 +38,22 @@ func (a Allowed) Allows(s Sample) bool {
 	return s.Protocol != ARP && s.Protocol != Advertisement && covers(a.Routed, s.Source) && !covers(a.OnLink, s.Source)
 }
 
+// shortened returns lists of at most limit prefixes, which allow no frame that a doesn't. limit must be at least 2.
+func (a Allowed) shortened(limit int) Allowed {
+	a.Sources = a.Sources[:min(len(a.Sources), limit)]
+	a.Routed = a.Routed[:min(len(a.Routed), limit)]
+	a.OnLink = slices.DeleteFunc(slices.Clone(a.OnLink), func(p netip.Prefix) bool { return !slices.ContainsFunc(a.Routed, p.Overlaps) })
+	const steps = 32
+	for step := steps; len(a.OnLink) > limit; step-- { // widen the prefixes until enough of them are equal
+		for i, p := range a.OnLink {
+			a.OnLink[i] = netip.PrefixFrom(p.Addr(), min(p.Bits(), p.Addr().BitLen()*step/steps)).Masked()
+		}
+		slices.SortFunc(a.OnLink, netip.Prefix.Compare)
+		a.OnLink = slices.Compact(a.OnLink)
+	}
+	return a
+}
+
 var ignore, accept bpf.Instruction = bpf.RetConstant{Val: 0}, bpf.RetConstant{Val: sampleSize}
 
 // filter returns the program that accepts the frames that are neither allowed nor from a muted sender. An allowed frame leaves it

@@ -37,6 +37,9 @@ const (
 	reportDelay = 50 * time.Millisecond
 	// receiveBuffer is the size in bytes of the socket's receive buffer.
 	receiveBuffer = 64 << 10
+	// maxPrefixes is the length to which each list of Allowed is cut for the filter. While the kernel has no room for the filter,
+	// that length is halved, down to minPrefixes.
+	maxPrefixes, minPrefixes = 512, 2
 )
 
 // Port is the port of a pod or guest.
@@ -78,6 +81,9 @@ type socket struct {
 	// attach replaces the socket's filter. filter is the present one.
 	attach func([]bpf.Instruction) error
 	filter []bpf.Instruction
+	// allowed is what the filter was made from, and halvings counts how often its lists were too long.
+	allowed  Allowed
+	halvings int
 	// sampled counts the frames in the window that ends at windowEnd. muted lists the senders that have reached their limit.
 	sampled   map[sender]int
 	muted     []sender
@@ -127,7 +133,9 @@ func (s *socket) take(ctx context.Context, frame []byte, vlan int, report func(S
 			return err
 		}
 	}
-	report(sample, isFirst)
+	if !s.allowed.Allows(sample) { // the filter may lack some of the port's addresses
+		report(sample, isFirst)
+	}
 	if s.sampled[from] == framesPerSender {
 		s.muted = append(s.muted, from)
 	} else if len(s.sampled) < maxSenders {
@@ -163,23 +171,31 @@ func (s *socket) receive(frame []byte) (n, vlan int, err error) {
 func (s *socket) updateFilter() error {
 	filter := program{ignore}
 	if len(s.sampled) < maxSenders {
-		filter = s.Allowed().filter(s.muted)
+		s.allowed = s.Allowed()
+		filter = s.allowed.shortened(maxPrefixes >> s.halvings).filter(s.muted)
 	}
 	if slices.Equal(filter, s.filter) {
 		return nil
 	}
-	err := s.attach(filter)
-	if errors.Is(err, unix.ENOMEM) {
-		if len(s.muted) == 0 && len(s.filter) <= 1 { // there will never be more room
-			return fmt.Errorf("the filter for the port's addresses exceeds net.core.optmem_max: %w", err)
-		}
-		// The old and the new filter together exceed net.core.optmem_max, which is 20 KiB on older kernels. Sampling pauses
-		// until a refresh finds room, at the latest when the window ends.
-		filter = []bpf.Instruction{ignore}
+	var err error = unix.ENOMEM
+	if len(filter) <= unix.BPF_MAXINSNS {
 		err = s.attach(filter)
 	}
-	s.filter = filter
-	return err
+	if !errors.Is(err, unix.ENOMEM) {
+		s.filter = filter
+		return err
+	}
+	if len(s.muted) > 0 || len(s.filter) > 1 {
+		// The old and the new filter together exceed net.core.optmem_max, which is 20 KiB on older kernels. Sampling pauses
+		// until a refresh finds room, at the latest when the window ends.
+		s.filter = program{ignore}
+		return s.attach(s.filter)
+	}
+	if maxPrefixes>>s.halvings == minPrefixes {
+		return fmt.Errorf("the filter for the port's addresses exceeds net.core.optmem_max: %w", err)
+	}
+	s.halvings++
+	return s.updateFilter()
 }
 
 func covers(prefixes []netip.Prefix, addr netip.Addr) bool {
