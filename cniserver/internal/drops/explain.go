@@ -255,3 +255,10 @@ func explainDHCPRate(subject) explanation {
 func explainNeighborRate(subject) explanation {
 	return explanation{"the node drops ARP and neighbor discovery above its rate limit", "no setting raises the limit: send less (docs/reference/limits.md)"}
 }
+
+func explainNeighborAnswerRate(subject) explanation {
+	return explanation{
+		"the node drops ARP replies and neighbor advertisements above its rate limit",
+		"unless the workload sends them unasked, another host asks for its address too often: find that host with tcpdump, and stop it (docs/reference/limits.md)",
+	}
+}

@@ -33,6 +33,7 @@ const (
 	HiddenHeader        Reason = "hidden_header"
 	DHCPRate            Reason = "dhcp_rate"
 	NeighborRate        Reason = "neighbor_rate"
+	NeighborAnswerRate  Reason = "neighbor_answer_rate"
 )
 
 // urgency says when drops are worth an Event.
@@ -72,6 +73,7 @@ var reasons = map[Reason]struct {
 	HiddenHeader:        {podevent.FramesDropped, whenLasting, explainHiddenHeader},
 	DHCPRate:            {podevent.FramesDropped, whenLasting, explainDHCPRate},
 	NeighborRate:        {podevent.FramesDropped, whenLasting, explainNeighborRate},
+	NeighborAnswerRate:  {podevent.FramesDropped, whenLasting, explainNeighborAnswerRate},
 }
 
 // IsKnown reports whether r is one of the constants.

@@ -56,14 +56,25 @@ func (l rateLimit) dropExcess(matches ...[]expr.Any) []expr.Any {
 func rateLimitRules(a state.Attachment) [][]expr.Any {
 	hasManyClients := a.MayAnswerRelays() || a.MaySpeakForOtherClients()
 	mayServe := a.AllowsDHCPServer() || hasManyClients && !a.Segment().IsRouted() // on layer2, it could flood OVN's relay
-	rules := [][]expr.Any{dhcpRateRule(mayServe), arpRateRule(a)}
+	rules := append([][]expr.Any{dhcpRateRule(mayServe)}, arpRateRules(a)...)
 	if a.IPv6 == nil {
 		return rules // port security drops all IPv6
 	}
-	return append(rules, neighborLimitOf(a).dropExcess([]expr.Any{
-		&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_ICMPV6),
-		load(expr.PayloadBaseTransportHeader, 0, 1), compare(expr.CmpOpGte, neighborSolicitation), compare(expr.CmpOpLte, neighborAdvertisement),
-	}))
+	hasType := func(kind byte) []expr.Any {
+		return []expr.Any{
+			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, compare(expr.CmpOpEq, unix.IPPROTO_ICMPV6),
+			load(expr.PayloadBaseTransportHeader, 0, 1), compare(expr.CmpOpEq, kind),
+		}
+	}
+	return append(rules, neighborRateRules(a, hasType(neighborSolicitation), hasType(neighborAdvertisement))...)
+}
+
+// neighborRateRules returns a rule that limits a port's questions, and one that limits its answers. Other hosts decide how
+// many answers it sends, so with one limit for both they could keep it from finding its gateway.
+func neighborRateRules(a state.Attachment, isQuestion, isAnswer []expr.Any) [][]expr.Any {
+	questions, answers := neighborLimitOf(a), neighborLimitOf(a)
+	answers.reason = drops.NeighborAnswerRate
+	return [][]expr.Any{questions.dropExcess(isQuestion), answers.dropExcess(isAnswer)}
 }
 
 // dhcpRateRule returns the rule that limits datagrams to the port of DHCP servers. Unicasts count too, since they can
@@ -91,14 +102,17 @@ func matchToDHCPServer() []expr.Any {
 	}
 }
 
-// arpRateRule returns the rule that limits ARP. A router sends it to ovn-controller whenever the sender's address is new
+// arpRateRules returns the rules that limit ARP. A router sends it to ovn-controller whenever the sender's address is new
 // or was another port's. On a physical network a pod can have any number of neighbors, so only ARP from 0.0.0.0 counts
 // there, which OVN allows on every port whose address isn't confirmed yet. The exception is a guest that may choose its
 // address, since OVN learns from its ARP.
-func arpRateRule(a state.Attachment) []expr.Any {
-	arp := hasEtherType(unix.ETH_P_ARP)
-	if a.Segment().IsRouted() || a.MayChooseAddress() {
-		return neighborLimitOf(a).dropExcess(arp)
+func arpRateRules(a state.Attachment) [][]expr.Any {
+	const operation, sender, reply = 6, 14, 2
+	arpWith := func(offset uint32, op expr.CmpOp, value ...byte) []expr.Any {
+		return append(hasEtherType(unix.ETH_P_ARP), load(expr.PayloadBaseNetworkHeader, offset, uint32(len(value))), compare(op, value...))
 	}
-	return neighborLimitOf(a).dropExcess(arp, []expr.Any{load(expr.PayloadBaseNetworkHeader, 14, 4), compare(expr.CmpOpEq, 0, 0, 0, 0)})
+	if a.Segment().IsRouted() || a.MayChooseAddress() {
+		return neighborRateRules(a, arpWith(operation, expr.CmpOpNeq, 0, reply), arpWith(operation, expr.CmpOpEq, 0, reply))
+	}
+	return [][]expr.Any{neighborLimitOf(a).dropExcess(arpWith(sender, expr.CmpOpEq, 0, 0, 0, 0))}
 }

@@ -26,7 +26,7 @@ import (
 )
 
 // TestRateRules checks at each end of a pod's interface that a limit's burst passes, and little more. Frames of other
-// kinds must all pass.
+// kinds must all pass. Answers, which any other host can ask for, must leave the limit for questions untouched.
 func TestRateRules(t *testing.T) {
 	t.Run("node's end", func(t *testing.T) { testRateRules(t, "other", nftables.ChainHookIngress) })
 	t.Run("pod's end", func(t *testing.T) { testRateRules(t, "net1", nftables.ChainHookEgress) })
@@ -50,6 +50,8 @@ func testRateRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 	arp := func(sender netip.Addr) []byte {
 		return slices.Concat(to, from, []byte{8, 6, 0, 1, 8, 0, 6, 4, 0, 1}, from, sender.AsSlice(), make([]byte, 6), v4.To.AsSlice())
 	}
+	arpReply := arp(v4.From)
+	arpReply[ether.HeaderLen+7] = 2
 	icmp6 := func(kind byte) []byte {
 		own := podnet.LinkLocal(from).AsSlice()
 		return slices.Concat(to, from, []byte{0x86, 0xdd, 0x60, 0, 0, 0, 0, 24, 58, 255}, own, own, []byte{kind, 0, 0, 0, 0, 0, 0, 0}, own)
@@ -64,6 +66,7 @@ func testRateRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 	server.Router = true
 	routed.Network, routed.Topology = "blue", podnet.TopologyLayer2
 	unlimited := rateLimit{burst: 2 * neighborLimit.burst}
+	marker := b.Whole(v4, 9)[0].Frames[0]
 
 	for name, test := range map[string]struct {
 		attachment state.Attachment
@@ -83,6 +86,8 @@ func testRateRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 		"ARP on localnet":           {plain, arp(v4.From), unlimited},
 		"ARP with learn: all":       {choosing, arp(v4.From), neighborLimit},
 		"the same after an upgrade": {upgraded, arp(v4.From), neighborLimit},
+		"ARP reply on localnet":     {plain, arpReply, unlimited},
+		"ARP reply on layer2":       {routed, arpReply, neighborLimit},
 		"ARP on layer2":             {routed, arp(v4.From), neighborLimit},
 		"neighbor solicitation":     {plain, icmp6(neighborSolicitation), neighborLimit},
 		"neighbor advertisement":    {plain, icmp6(neighborAdvertisement), neighborLimit},
@@ -92,11 +97,28 @@ func testRateRules(t *testing.T, ifname string, hook *nftables.ChainHook) {
 		if err := replaceChain(ifname, ifname, hook, leaseIndependentFilterRules(test.attachment)); err != nil {
 			t.Fatal(err)
 		}
-		got := countPassing(t, pod, outside, test.frame, int(unlimited.burst), b.Whole(v4, 9)[0].Frames[0])
+		got := countPassing(t, pod, outside, test.frame, int(unlimited.burst), marker)
 		least := int(test.want.burst)
 		most := least + 1 + int(time.Since(began).Seconds()*float64(test.want.perSecond))
 		if got < least || got > most {
 			t.Errorf("%s: %d of %d frames pass, want %d to %d", name, got, unlimited.burst, least, most)
+		}
+	}
+	for name, test := range map[string]struct {
+		attachment       state.Attachment
+		answer, question []byte
+	}{
+		"ARP with learn: all": {choosing, arpReply, arp(v4.From)},
+		"ARP on layer2":       {routed, arpReply, arp(v4.From)},
+		"neighbor discovery":  {plain, icmp6(neighborAdvertisement), icmp6(neighborSolicitation)},
+	} {
+		if err := replaceChain(ifname, ifname, hook, leaseIndependentFilterRules(test.attachment)); err != nil {
+			t.Fatal(err)
+		}
+		countPassing(t, pod, outside, test.answer, int(unlimited.burst), marker)
+		want := int(neighborLimit.burst)
+		if got := countPassing(t, pod, outside, test.question, want, marker); got != want {
+			t.Errorf("%s: after many answers, only %d of %d questions pass", name, got, want)
 		}
 	}
 }
