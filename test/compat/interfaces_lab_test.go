@@ -28,8 +28,8 @@ var (
 	commandHelp = regexp.MustCompile(`(?m)^  (\w+)  `)
 	// flagHelp matches a flag in a daemon's help. The recordings have one dash, as the releases printed.
 	flagHelp = regexp.MustCompile(`(?m)^  -?(-\w[\w-]*)( \S+)?\s+.*?( \(default [^()]+\))?$`)
-	// pflagHelp matches a line of cobra's help: shorthand, name, value and default.
-	pflagHelp = regexp.MustCompile(`(?m)^  (?:(-\w), |    )-(-[\w-]+)( \S+)?  .*?( \(default [^()]+\))?$`)
+	// pflagHelp matches a line of cobra's help: shorthand, name, value and default. A Boolean flag needs no value.
+	pflagHelp = regexp.MustCompile(`(?m)^  (?:(-\w), |    )-(-[\w-]+)(?:\[=true\|false\])?( \S+)?  .*?( \(default [^()]+\))?$`)
 )
 
 // asGoFlags rewrites the flags in cobra's help as package flag prints them, where a shorthand is a flag of its own.
