@@ -25,10 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
-const (
-	sandboxPrefix = "pod-"
-	annotation    = "k8s.ovn.org/pod-networks"
-)
+const sandboxPrefix = "pod-"
 
 // machine is the machine of a recording.
 type machine struct {
@@ -39,6 +36,7 @@ type machine struct {
 // sandbox is what the runtime and the kernel knew of a pod at the time of the recording.
 type sandbox struct {
 	Pod                 string
+	Node                int `json:",omitempty"`
 	Call                site.Call
 	NetnsInode          string
 	HostIfName, HostMAC string
@@ -85,20 +83,45 @@ func recordStoredData(t *testing.T, source string, c setup, workloads []workload
 	for _, box := range sandboxes {
 		poll.Eventually(t, func() error { return s.call("CHECK", box) })
 	}
-	must(t, s.StopNode(0, syscall.SIGTERM))
-	must(t, s.StopController(0, syscall.SIGTERM))
+	files := s.stopAndRecord(sandboxes)
+	files = append(files, readTree(t, "objects", s.Objects)...)
+	return txtar.Format(&txtar.Archive{Files: files})
+}
+
+// stopAndRecord stops the daemons and the DHCP server, and returns all files of a recording but those with the objects.
+func (s testSite) stopAndRecord(sandboxes []sandbox) []txtar.File {
+	t := s.t
+	s.stopDaemons(syscall.SIGTERM)
 	must(t, s.Lab.DHCP.Stop())
 	files := []txtar.File{
 		{Name: "machine", Data: encodeAll(t, []machine{thisMachine(t)})},
-		{Name: "setup", Data: encodeAll(t, []setup{c})},
+		{Name: "setup", Data: encodeAll(t, []setup{s.setup})},
 		{Name: "sandboxes", Data: encodeAll(t, sandboxes)},
-		{Name: "northbound", Data: encodeAll(t, s.northboundRows())},
-		{Name: "vswitch", Data: encodeAll(t, s.vswitchRows())},
 		{Name: "server-leases", Data: readFile(t, s.serverLeaseFile())},
 	}
-	files = append(files, readTree(t, "state", s.StateDir(0))...)
-	files = append(files, readTree(t, "objects", s.Objects)...)
-	return txtar.Format(&txtar.Archive{Files: files})
+	for i := range s.Lab.Nodes {
+		node := s.on(i)
+		files = append(files,
+			txtar.File{Name: node.fileName("northbound"), Data: encodeAll(t, node.northboundRows())},
+			txtar.File{Name: node.fileName("vswitch"), Data: encodeAll(t, node.vswitchRows())})
+		files = append(files, readTree(t, node.fileName("state"), s.StateDir(i))...)
+	}
+	return files
+}
+
+func (s testSite) stopDaemons(signal syscall.Signal) {
+	for i := range s.Lab.Nodes {
+		must(s.t, s.StopNode(i, signal))
+	}
+	must(s.t, s.StopController(0, signal))
+}
+
+// fileName returns the name that a file or folder of the node has in a recording.
+func (s testSite) fileName(name string) string {
+	if !s.setup.Zones {
+		return name
+	}
+	return s.Lab.Nodes[s.node].Name + "/" + name
 }
 
 // readTree returns the files below dir that are not hidden, with prefix in place of dir.

@@ -48,18 +48,31 @@ func replay(t *testing.T, archive []byte) (testSite, []sandbox) {
 		c = decodeAll[setup](t, data)[0]
 	}
 	s := c.start(t, checkout)
-	must(t, s.StopNode(0, syscall.SIGKILL))
-	must(t, s.StopController(0, syscall.SIGKILL))
-	must(t, os.RemoveAll(s.StateDir(0)))
+	s.stopDaemons(syscall.SIGKILL)
 
 	files := s.relocate(recorded, s.addVeth)
-	files.extract(t, "state", s.StateDir(0))
-	files.extract(t, "objects", s.Objects)
+	if c.Zones {
+		s.restoreAPIObjects(files)
+	} else {
+		files.extract(t, "objects", s.Objects)
+	}
 	s.restoreServerLeases(files)
+	for i := range s.Lab.Nodes {
+		s.on(i).restoreNode(files)
+	}
 	sandboxes := decodeAll[sandbox](t, files["sandboxes"])
-	s.transact(s.northbound(), decodeAll[any](t, files["northbound"])...)
+	// As on a node that is upgraded, the ports work before the daemons start. A lost REQUEST is repeated much later.
+	s.awaitGateway(sandboxes)
+	return s, sandboxes
+}
+
+// restoreNode restores a node's state directory, and the rows of its zone and its Open vSwitch.
+func (s testSite) restoreNode(files recording) {
+	must(s.t, os.RemoveAll(s.StateDir(s.node)))
+	files.extract(s.t, s.fileName("state"), s.StateDir(s.node))
+	s.transact(s.northbound(), decodeAll[any](s.t, files[s.fileName("northbound")])...)
 	var operations []any
-	for _, r := range decodeAll[row](t, files["vswitch"]) {
+	for _, r := range decodeAll[row](s.t, files[s.fileName("vswitch")]) {
 		operations = append(operations, r)
 		if r.Table == "Port" {
 			operations = append(operations, map[string]any{
@@ -69,9 +82,6 @@ func replay(t *testing.T, archive []byte) (testSite, []sandbox) {
 		}
 	}
 	s.transact(s.vswitch(), operations...)
-	// As on a node that is upgraded, the ports work before the daemons start. A lost REQUEST is repeated much later.
-	s.awaitGateway(sandboxes)
-	return s, sandboxes
 }
 
 // restoreServerLeases restarts the DHCP server with the recorded leases. They end within an hour, so that a renewal shows.
@@ -84,6 +94,9 @@ func (s testSite) restoreServerLeases(files recording) {
 
 // timestamp matches the times of this century. The zero time is not one of them.
 var timestamp = regexp.MustCompile(`20\d\d-\d\d-\d\dT\d\d:\d\d:\d\d`)
+
+// expiresLabel matches the time in the label of a published lease.
+var expiresLabel = regexp.MustCompile(`("ovn-dhcp-ipam/expires":")(\d+)`)
 
 // relocate creates a recording's network namespaces and interfaces, and returns its files as if they were written here
 // and now. It replaces only the boot id, the times, and the identifiers of the namespaces and interfaces.
@@ -117,11 +130,17 @@ func (s testSite) relocate(recorded recording, addInterface func(sandbox)) recor
 			must(s.t, err)
 			return at.Add(shift).AppendFormat(nil, layout)
 		})
+		files[name] = expiresLabel.ReplaceAllFunc(files[name], func(text []byte) []byte {
+			parts := expiresLabel.FindSubmatch(text)
+			seconds, err := strconv.ParseInt(string(parts[2]), 10, 64)
+			must(s.t, err)
+			return fmt.Appendf(nil, "%s%d", parts[1], time.Unix(seconds, 0).Add(shift).Unix())
+		})
 	}
 	return files
 }
 
 func (s testSite) addVeth(box sandbox) {
-	s.onNode("ip", "link", "add", box.HostIfName, "address", box.HostMAC, "up", "type", "veth",
+	s.on(box.Node).onNode("ip", "link", "add", box.HostIfName, "address", box.HostMAC, "up", "type", "veth",
 		"peer", "name", box.Call.IfName, "address", box.MAC, "netns", box.Call.Netns)
 }

@@ -24,8 +24,10 @@ type row struct {
 
 type database struct{ endpoint, name string }
 
-func (s testSite) northbound() database { return database{s.Lab.NB, "OVN_Northbound"} }
-func (s testSite) vswitch() database    { return database{s.Lab.Nodes[0].OVSDB, "Open_vSwitch"} }
+func (s testSite) northbound() database {
+	return database{s.Lab.Nodes[s.node].Zone.NB, "OVN_Northbound"}
+}
+func (s testSite) vswitch() database { return database{s.Lab.Nodes[s.node].OVSDB, "Open_vSwitch"} }
 
 // transact runs operations, and returns the rows that each has selected.
 func (s testSite) transact(db database, operations ...any) [][]map[string]any {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -29,6 +30,8 @@ type setup struct {
 	StaticRanges string `json:",omitempty"`
 	// RouterAdvertisements makes the physical network's router advertise ipv6Prefix for SLAAC.
 	RouterAdvertisements bool `json:",omitempty"`
+	// Zones installs the form interconnect on two nodes, with the objects in the Kubernetes API.
+	Zones bool `json:",omitempty"`
 }
 
 // start starts a site with the commands of a source tree. Its DHCP server leases addresses for 12 hours.
@@ -47,6 +50,14 @@ func (c setup) start(t *testing.T, source string) testSite {
 	}
 	if c.RouterAdvertisements {
 		options.Lab.DNSMasqArgs = append(options.Lab.DNSMasqArgs, "--enable-ra", "--dhcp-range="+ipv6Prefix+",ra-only,64,12h", "--ra-param=br0,4,1800")
+	}
+	if c.Zones {
+		options.AnyVersion = false // the form's flags are all known since v0.5.0
+		options.Kube = kube.New(t, kube.Options{})
+		options.Form = "interconnect"
+		options.Overlays = filepath.Join(source, "deploy/overlays")
+		options.Lab.Nodes = 2
+		options.Lab.ZonePerNode = true
 	}
 	s := startSite(t, options)
 	s.setup = c

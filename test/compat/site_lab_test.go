@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -40,16 +41,26 @@ func commands(t *testing.T, source string) string {
 	})
 }
 
-// testSite is a site of one node, whose methods end the test at an error.
+// testSite is a site whose methods end the test at an error.
 type testSite struct {
 	*site.Site
 	t     *testing.T
 	setup setup
+	// node is the node that the methods work on.
+	node int
+	// api is nil if the objects are in a directory.
+	api *kube.ControlPlane
+}
+
+// on returns the same site, with methods that work on a node and its zone.
+func (s testSite) on(node int) testSite {
+	s.node = node
+	return s
 }
 
 func startSite(t *testing.T, options site.Options) testSite {
 	t.Helper()
-	return testSite{Site: site.New(t, options), t: t}
+	return testSite{Site: site.New(t, options), t: t, api: options.Kube}
 }
 
 // startDHCPCommand starts the dhcp command, which runs until stop is called or the test ends. It must then exit with status 0.
@@ -70,7 +81,7 @@ func (s testSite) startDHCPCommand(cmd *exec.Cmd) (process *lab.Process, stop fu
 
 func (s testSite) onNode(name string, args ...string) []byte {
 	s.t.Helper()
-	return output(s.t, s.Lab.Nodes[0].Command(s.t.Context(), name, args...))
+	return output(s.t, s.Lab.Nodes[s.node].Command(s.t.Context(), name, args...))
 }
 
 func (s testSite) inPod(sandbox, name string, args ...string) []byte {

@@ -113,7 +113,7 @@ func checkUpgrade(t *testing.T, name string, archive []byte) {
 // TestStoredDataWithoutStateDirectory has the current build go by the records in Open vSwitch alone.
 func TestStoredDataWithoutStateDirectory(t *testing.T) {
 	t.Parallel()
-	for _, file := range []string{"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2", "85ba8c5a/stored", "85ba8c5a/stored-layer2"} {
+	for _, file := range []string{"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2", "85ba8c5a/stored", "85ba8c5a/stored-layer2", "1ce64497/stored", "1ce64497/stored-layer2"} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
 			s, sandboxes := replay(t, readFile(t, "testdata/"+file+".txtar"))
@@ -132,17 +132,24 @@ func TestStoredDataWithoutStateDirectory(t *testing.T) {
 // upgrade starts the daemons, and waits until both are at work on the recorded state.
 func (s testSite) upgrade(sandboxes []sandbox) {
 	must(s.t, s.StartController())
-	must(s.t, s.StartNode(s.t.Context(), 0))
-	fresh := s.attach(s.Pod("default", "fresh", 0, "uid-fresh"), s.network("lan"))
+	s.upgradeNode(sandboxes)
+}
+
+// upgradeNode starts the node's daemon, and waits until it and its zone's controller are at work on the recorded state.
+func (s testSite) upgradeNode(sandboxes []sandbox) {
+	must(s.t, s.StartNode(s.t.Context(), s.node))
+	fresh := s.attach(s.Pod("default", fmt.Sprint("fresh", s.node), s.node, "uid-fresh"), s.network("lan"))
 	must(s.t, s.call("DEL", fresh))
 	for _, box := range sandboxes {
-		poll.Eventually(s.t, func() error { return s.call("CHECK", box) })
+		if box.Node == s.node {
+			poll.Eventually(s.t, func() error { return s.call("CHECK", box) })
+		}
 	}
 }
 
 func (s testSite) call(command string, box sandbox) error {
 	box.Call.Command = command
-	if _, err := s.CNI(s.t.Context(), 0, box.Call); err != nil {
+	if _, err := s.CNI(s.t.Context(), box.Node, box.Call); err != nil {
 		return fmt.Errorf("%s of pod %s: %w", command, box.Pod, err)
 	}
 	return nil
@@ -150,11 +157,20 @@ func (s testSite) call(command string, box sandbox) error {
 
 // facts returns a line for each stored value.
 func (s testSite) facts(sandboxes []sandbox) []string {
-	facts := slices.Concat(rowFacts(s.northboundRows()), rowFacts(s.vswitchRows()), recordFacts(s.t, s.StateDir(0)), s.adoptionFacts())
+	facts := s.adoptionFacts()
+	for i := range s.Lab.Nodes {
+		node := s.on(i)
+		facts = slices.Concat(facts, rowFacts(node.northboundRows()), rowFacts(node.vswitchRows()), recordFacts(s.t, s.StateDir(i)))
+	}
+	return append(facts, s.annotationFacts(sandboxes)...)
+}
+
+func (s testSite) annotationFacts(sandboxes []sandbox) []string {
+	var facts []string
 	for _, box := range sandboxes {
 		pod, err := s.GetPod("default", box.Pod)
 		must(s.t, err)
-		for _, value := range decodeAll[any](s.t, []byte(pod.Annotations[annotation])) {
+		for _, value := range decodeAll[any](s.t, []byte(pod.Annotations[s.Annotation()])) {
 			facts = append(facts, jsonFacts("annotation of "+box.Pod+" ", value)...)
 		}
 	}
@@ -381,7 +397,7 @@ func (s testSite) checkDerivedMACs(sandboxes []sandbox) {
 
 // attachAgain makes an ADD and a DEL. It returns an error unless the pod gets the recorded MAC address.
 func (s testSite) attachAgain(box sandbox) error {
-	result, err := s.CNI(s.t.Context(), 0, box.Call)
+	result, err := s.CNI(s.t.Context(), box.Node, box.Call)
 	if err != nil {
 		return fmt.Errorf("ADD of pod %s: %w", box.Pod, err)
 	}

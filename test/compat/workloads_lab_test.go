@@ -133,7 +133,7 @@ func (s testSite) attachWorkload(w workload) sandbox {
 }
 
 func (s testSite) podOf(w workload) *corev1.Pod {
-	pod := s.Pod("default", w.name, 0, "uid-"+w.name)
+	pod := s.Pod("default", w.name, s.node, "uid-"+w.name)
 	pod.Labels = map[string]string{"app": w.name}
 	if w.vm {
 		pod.Labels["vm.kubevirt.io/name"] = w.name
@@ -156,11 +156,11 @@ func (s testSite) attach(pod *corev1.Pod, network site.Network) sandbox {
 	if hash, static := pod.Annotations[corev1.MirrorPodAnnotationKey]; static {
 		call.Args = strings.Replace(call.Args, string(pod.UID), hash, 1)
 	}
-	result, err := s.CNI(s.t.Context(), 0, call)
+	result, err := s.CNI(s.t.Context(), s.node, call)
 	must(s.t, err)
 	hostLink := strings.Fields(string(s.onNode("ip", "-brief", "link", "show", result.Interfaces[0].Name)))
 	box := sandbox{
-		Pod: pod.Name, Call: call, NetnsInode: inode,
+		Pod: pod.Name, Node: s.node, Call: call, NetnsInode: inode,
 		HostIfName: result.Interfaces[0].Name, HostMAC: hostLink[2],
 		MAC: result.Interfaces[1].Mac,
 	}
