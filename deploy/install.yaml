@@ -420,7 +420,7 @@ spec:
               key: OVN_SB_DB
               name: ovn-databases
               optional: true
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.4.0
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.6.0-dev
         livenessProbe:
           failureThreshold: 6
           httpGet:
@@ -692,7 +692,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: spec.nodeName
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.4.0
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.6.0-dev
         name: node
         readinessProbe:
           httpGet:
@@ -756,7 +756,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: spec.nodeName
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.4.0
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.6.0-dev
         name: install
         securityContext:
           allowPrivilegeEscalation: false

@@ -11,7 +11,7 @@
 #
 # The same commit gives the same files, whoever makes them and where. It needs Go and GNU tar.
 set -eu
-version=${1:?a version, as v0.4.0}
+version=${1:?a version, as v1.2.3}
 cd "$(dirname "$0")/.."
 image=ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam
 
@@ -19,7 +19,7 @@ fail() { echo "release.sh: $*" >&2; exit 1; }
 
 # The manifests name the version that they install.
 for line in "version: ${version#v}" "appVersion: $version"; do
-	grep -qxF "$line" deploy/chart/Chart.yaml || fail "deploy/chart/Chart.yaml does not say \"$line\""
+	grep -qxF "$line" deploy/chart/Chart.yaml || fail "deploy/chart/Chart.yaml does not say \"$line\"; run deploy/set-version.sh $version and commit that"
 done
 ! grep -n "image: $image" deploy/install.yaml | grep -vF ":$version" || fail "deploy/install.yaml installs another version than $version"
 

@@ -6,7 +6,7 @@
 # version of such a module only by the tag FOLDER/VERSION, so the script pushes these tags for the commit of the tag
 # VERSION. You can run it again, but it never moves a tag.
 set -eu
-version=${1:?a version, as v0.4.0}
+version=${1:?a version, as v1.2.3}
 remote=${2:?a git remote, as origin}
 
 commit=$(git rev-parse --quiet --verify "refs/tags/$version^{commit}") || {

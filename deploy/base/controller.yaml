@@ -37,7 +37,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: controller
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.4.0
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.6.0-dev
         args:
         - controller
         - --leader-elect-resource-namespace=$(NAMESPACE)

@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// lastRelease is the commit of v0.4.0.
-const lastRelease = "85ba8c5a"
+// lastRelease is the commit of v0.5.0.
+const lastRelease = "1ce64497"
 
 const (
 	helmUpgrade  = "helm upgrade --namespace ovn-dhcp-ipam ovn-dhcp-ipam "

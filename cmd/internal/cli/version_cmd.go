@@ -11,6 +11,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// sourceVersion is the version that the chart and the manifests have too. deploy/set-version.sh changes it.
+const sourceVersion = "v0.6.0-dev"
+
 // addVersion adds the command version and the flag --version, which print the same line.
 func addVersion(root *cobra.Command) {
 	root.AddCommand(&cobra.Command{
@@ -34,6 +37,15 @@ func printVersion() error {
 	if !ok {
 		return errors.New("the program was built without version information")
 	}
-	fmt.Println(Program, info.Main.Version, info.GoVersion)
+	fmt.Println(versionLine(info.Main.Version, info.GoVersion))
 	return nil
+}
+
+// versionLine adds sourceVersion unless Go has found the same in a tag. Without a tag, Go knows at most the commit.
+func versionLine(built, goVersion string) string {
+	line := fmt.Sprintf("%s %s %s", Program, built, goVersion)
+	if built == sourceVersion {
+		return line
+	}
+	return line + " (source " + sourceVersion + ")"
 }

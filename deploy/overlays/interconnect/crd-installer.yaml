@@ -35,7 +35,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: crd
-        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.4.0
+        image: ghcr.io/ovn-dhcp-ipam/ovn-dhcp-ipam:v0.6.0-dev
         args:
         - crd
         - --metrics-bind-address=:9410
