@@ -133,3 +133,20 @@ func TestRoleGivesOnlyNamedGateways(t *testing.T) {
 		}, fixture.NAD, gatewayGrant(), otherClient, entryPod("peer", 9, gatewayClient))
 	}
 }
+
+// TestGatewayInsideOtherRange has a firewall adopt the gateway, which lies in the open range of another grant.
+func TestGatewayInsideOtherRange(t *testing.T) {
+	for name, replacements := range map[string][]string{
+		"for no namespace": {"namespaces: [ns, peer]", "namespaceSelector: {matchLabels: {team: none}}", "1-192.0.2.19", "1-192.0.2.9"},
+		"with a limit":     {"true}", "true, addressesPerNamespace: 1}", "1-192.0.2.19", "1-192.0.2.2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withGrants(t, "", func(b *grantBench) {
+				if name == "with a limit" {
+					b.startAdopter("ns", 2).adopt(2)
+				}
+				b.startFirewall("ns", 1).adopt(1)
+			}, fixture.NAD, edited(clientsGrant(), replacements...), gatewayGrant())
+		})
+	}
+}

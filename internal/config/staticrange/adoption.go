@@ -142,10 +142,10 @@ type Share struct {
 
 // Shares returns the limits for a namespace that adopts the address a from a range. Unless that range sets a limit, the
 // other open ranges that contain the address count too. A namespace could otherwise spend its share of a wide range on
-// all of a narrow one inside it.
+// all of a narrow one inside it. They don't count for a gateway, which is none of the addresses that they share out.
 func (all Ranges) Shares(from Range, a netip.Addr) []Share {
 	shares := []Share{{from, all.NamespaceLimit(from)}}
-	if from.Adoption.PerNamespace > 0 {
+	if from.Adoption.PerNamespace > 0 || from.givesGateway(a) {
 		return shares
 	}
 	for _, other := range all {
@@ -176,8 +176,9 @@ func (all Ranges) equalShare(r Range) int {
 			usable--
 		}
 	}
-	const plenty = 1 << 30 // fits into any int
-	return int(min(max(usable/int64(len(slices.Compact(namespaces))), 1), plenty))
+	const plenty = 1 << 30                             // fits into any int
+	sharers := max(len(slices.Compact(namespaces)), 1) // a selector may match no namespace
+	return int(min(max(usable/int64(sharers), 1), plenty))
 }
 
 // size returns the number of addresses in a range. They differ only in their last 32 bits.
