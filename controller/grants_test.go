@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -62,9 +61,7 @@ func withGrants(t *testing.T, zone string, test func(b *grantBench), objects ...
 // wantStatus checks for a text in "USED/FREE REASON: MESSAGE".
 func (b *grantBench) wantStatus(grant types.UID, want string) {
 	b.t.Helper()
-	time.Sleep(grantStatusInterval)
-	synctest.Wait()
-	s := b.statuses.Load().(map[types.UID]v1alpha1.NetworkGrantStatus)[grant]
+	s := b.wantedStatuses()[grant]
 	if got := fmt.Sprintf("%d/%d %s: %s", s.Used, s.Free, s.Conditions[0].Reason, s.Conditions[0].Message); !strings.Contains(got, want) {
 		b.t.Errorf("the status of %s is %q, want %q", grant, got, want)
 	}
@@ -234,9 +231,11 @@ func TestOwnerOfNADCannotSwitchGrantOff(t *testing.T) {
 		edited(theirNAD, `"net"`, `"other"`):     `defines the network "other"`,
 	} {
 		withGrants(t, "", func(b *grantBench) {
+			b.writeStatuses()
 			b.change(change)
+			b.applyGrant(edited(older, "true}", "true, keepFor: 1d}"))
+			b.wantLasting("Granted: granted to ns")
 			b.wantAnswerToNewPod("ns", "granted")
-			b.wantStatus("g1", "Granted: granted to ns")
 			b.wantStatus("g1", "check spec.network: NetworkAttachmentDefinition peer/net "+want)
 			b.wantStatus("g2", "ConflictingGrant: it conflicts with NetworkGrant g1")
 		}, fixture.NAD, theirNAD, older, younger)

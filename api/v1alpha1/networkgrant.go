@@ -200,10 +200,14 @@ type Privileges struct {
 // ConditionReady is the type of the condition that says whether a grant is in effect.
 const ConditionReady = "Ready"
 
-// NetworkGrantStatus is for people to read. No controller decides by it.
+// NetworkGrantStatus says whether a grant is in effect. The controllers read it too, so that what is in effect stays so.
 type NetworkGrantStatus struct {
 	// Network is the name in the spec.config of the network's NetworkAttachmentDefinitions.
 	Network string `json:"network,omitempty"`
+
+	// NetworkAttachmentDefinition repeats that of the spec once it has been found to define the network. The grant then stays
+	// on the network, whatever becomes of it.
+	NetworkAttachmentDefinition string `json:"networkAttachmentDefinition,omitempty"`
 
 	// Ranges lists the first few ranges.
 	Ranges string `json:"ranges,omitempty"`
@@ -216,6 +220,10 @@ type NetworkGrantStatus struct {
 	// Free is how many further addresses of the ranges workloads can get.
 	// +optional
 	Free int64 `json:"free"`
+
+	// Reserved lists the addresses of the ranges that workloads can't get because of other grants, such as their gateways.
+	// +listType=atomic
+	Reserved []string `json:"reserved,omitempty"`
 
 	// Conditions has the condition Ready, which says whether the grant is in effect, or why not.
 	// +listType=map

@@ -439,9 +439,21 @@ spec:
                 description: Network is the name in the spec.config of the network's
                   NetworkAttachmentDefinitions.
                 type: string
+              networkAttachmentDefinition:
+                description: |-
+                  NetworkAttachmentDefinition repeats that of the spec once it has been found to define the network. The grant then stays
+                  on the network, whatever becomes of it.
+                type: string
               ranges:
                 description: Ranges lists the first few ranges.
                 type: string
+              reserved:
+                description: Reserved lists the addresses of the ranges that workloads
+                  can't get because of other grants, such as their gateways.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
               used:
                 description: |-
                   Used is how many addresses of the ranges are static addresses, virtual IPs or adopted addresses on the network, in any

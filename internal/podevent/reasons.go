@@ -695,14 +695,14 @@ const (
 	// Remedy: Correct the field that the message names.
 	InvalidSpec = "InvalidSpec"
 
-	// No NAD defines the grant's network.
+	// No NAD defines the grant's network, or the NAD that it names doesn't.
 	//
 	// Status: False
 	// Object: NetworkGrant
 	// Remedy: Create the network, or [correct its name](grants.md#name-the-network).
 	UnknownNetwork = "UnknownNetwork"
 
-	// The grant [contradicts](grants.md#mistakes) an older one, the annotation or the flag.
+	// The grant [contradicts](grants.md#mistakes) one that takes precedence, the annotation or the flag.
 	//
 	// Status: False
 	// Object: NetworkGrant

@@ -82,7 +82,8 @@ var rejectedOnApply = []mistake{
 
 var namedInCondition = []mistake{
 	{"default/lan", "default/lna", "False UnknownNetwork"},
-	{"default/lan", "shop/lan", "check spec.network: NetworkAttachmentDefinition shop/lan doesn't exist"},
+	{"default/lan", "shop/lan", "False UnknownNetwork: spec.network: NetworkAttachmentDefinition shop/lan doesn't exist"},
+	{"default/lan", "shop/lan, name: lan", "check spec.network: NetworkAttachmentDefinition shop/lan doesn't exist"},
 	{"default/lan", "default/lan, name: physnet", `defines the network "lan", not "physnet"`},
 	{"networkAttachmentDefinition: default/", "clusterUserDefinedNetwork: ", "False UnknownNetwork"},
 	{"192.0/24", "192.0/23", "False ConflictingGrant: it conflicts with NetworkGrant first"},

@@ -16,7 +16,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // grantStatuses computes the status of NetworkGrants. It reads no rows, so all zones get the same result.
@@ -60,12 +62,13 @@ func (gs *grantStatuses) update(network string) {
 		return
 	}
 	used := gs.usage.on(network)
-	reserved := slices.DeleteFunc(sortedDistinct(gs.ranges.forNetwork(network).Reserved()), func(a netip.Addr) bool {
+	all := gs.ranges.forNetwork(network)
+	reserved := slices.DeleteFunc(sortedDistinct(all.Reserved()), func(a netip.Addr) bool {
 		_, isUsed := slices.BinarySearchFunc(used, a, netip.Addr.Compare)
 		return isUsed
 	})
 	for _, v := range verdicts {
-		collections.Put(gs.byNetwork, network, v.grant.uid, v.status(used, reserved))
+		collections.Put(gs.byNetwork, network, v.grant.uid, v.status(all, used, reserved))
 	}
 }
 
@@ -75,9 +78,9 @@ func sortedDistinct(addrs []netip.Addr) []netip.Addr {
 }
 
 // status returns the status of a grant. reserved holds the unused addresses that no workload can get.
-func (v grantVerdict) status(used, reserved []netip.Addr) v1alpha1.NetworkGrantStatus {
+func (v grantVerdict) status(all staticrange.Ranges, used, reserved []netip.Addr) v1alpha1.NetworkGrantStatus {
 	ranges := v.item.Ranges
-	status := v1alpha1.NetworkGrantStatus{Network: v.item.Network, Ranges: firstFew(ranges), Used: ranges.Count(used)}
+	status := v1alpha1.NetworkGrantStatus{Network: v.item.Network, NetworkAttachmentDefinition: v.confirmedNAD, Ranges: firstFew(ranges), Used: ranges.Count(used)}
 	ready := metav1.Condition{
 		Type:               v1alpha1.ConditionReady,
 		Status:             metav1.ConditionFalse,
@@ -88,6 +91,7 @@ func (v grantVerdict) status(used, reserved []netip.Addr) v1alpha1.NetworkGrantS
 	if v.item.Err == nil {
 		ready.Status = metav1.ConditionTrue
 		status.Free = ranges.Size() - status.Used - ranges.Count(reserved)
+		status.Reserved = podnet.Texts(ranges.Ceded(all))
 	}
 	status.Conditions = []metav1.Condition{ready}
 	return status

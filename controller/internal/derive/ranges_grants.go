@@ -33,6 +33,11 @@ func (g *networkGrant) compareAge(other *networkGrant) int {
 	return cmp.Or(g.created.Compare(other.created), cmp.Compare(g.name, other.name))
 }
 
+// comparePrecedence puts the grants that have been in effect first, and then the older ones.
+func (g *networkGrant) comparePrecedence(other *networkGrant) int {
+	return cmp.Or(cmp.Compare(g.Standing, other.Standing), g.compareAge(other))
+}
+
 // selects reports whether a grant names or selects the namespace with these labels. They are nil if it doesn't exist.
 func (g *networkGrant) selects(namespace map[string]string) bool {
 	if g.Selector == nil {
@@ -51,6 +56,10 @@ type grantVerdict struct {
 	missing []string
 	// nadErr is set if the NAD that the grant names doesn't define its network.
 	nadErr error
+	// confirmedNAD is that NAD if it defines the network or has done so.
+	confirmedNAD string
+	// isForeign means that the network exists, but may not be the one that is meant. The grant then closes nothing on it.
+	isForeign bool
 }
 
 // parseGrant reads a NetworkGrant. It returns nil for nil.
@@ -65,7 +74,7 @@ func parseGrant(name string, from *unstructured.Unstructured) *networkGrant {
 func (s *staticRanges) setGrant(name string, now *networkGrant) {
 	old := s.grants[name]
 	if deepEqual(old, now) {
-		return // as after a change of its status
+		return // as after a change of its counts
 	}
 	if old != nil {
 		delete(s.grants, name)
@@ -157,8 +166,10 @@ func (s *staticRanges) appendGrants(items []staticrange.Item, network string) []
 			v.item = v.item.WithNamespaces(slices.Sorted(maps.Keys(s.selected[v.grant.name])))
 		}
 		v.missing = slices.DeleteFunc(slices.Clone(v.grant.Namespaces), exists)
-		items = append(items, v.item)
-		if v.reason == podevent.UnknownNetwork {
+		if !v.isForeign {
+			items = append(items, v.item)
+		}
+		if v.isForeign || v.reason == podevent.UnknownNetwork {
 			misplaced = append(misplaced, v.item)
 		}
 	}
@@ -166,37 +177,43 @@ func (s *staticRanges) appendGrants(items []staticrange.Item, network string) []
 	return items
 }
 
-// checkGrants stores a verdict for each grant of a network, the oldest first. It appends to older.
-func (s *staticRanges) checkGrants(network string, older []staticrange.Item) {
-	for _, g := range slices.SortedFunc(maps.Values(s.grantsByNetwork[network]), (*networkGrant).compareAge) {
+// checkGrants stores a verdict for each grant of a network, the oldest first. It appends to preceding.
+func (s *staticRanges) checkGrants(network string, preceding []staticrange.Item) {
+	for _, g := range slices.SortedFunc(maps.Values(s.grantsByNetwork[network]), (*networkGrant).comparePrecedence) {
 		if bug := s.blamed[g.name]; bug != nil {
 			g = g.voided(bug)
 		}
-		v := grantVerdict{grant: g, item: g.Item, nadErr: s.checkNADOf(g)}
-		v.reason, v.item.Err = s.checkGrant(g, older)
+		defined := s.networkOfNAD(g.NAD)
+		v := grantVerdict{grant: g, item: g.Item, nadErr: s.checkNADOf(g), confirmedNAD: g.ConfirmedNAD(defined)}
+		v.isForeign = len(s.nadsByNetwork[network]) > 0 && !g.MeansNetwork(defined)
+		v.reason, v.item.Err = s.checkGrant(g, preceding)
 		s.verdicts[network] = append(s.verdicts[network], v)
-		older = append(older, v.item)
+		preceding = append(preceding, v.item)
 	}
+	slices.SortFunc(s.verdicts[network], func(a, b grantVerdict) int { return a.grant.compareAge(b.grant) })
 }
 
 // checkGrant returns the reason of a grant's condition, and an error if the grant is void.
-func (s *staticRanges) checkGrant(g *networkGrant, older []staticrange.Item) (reason string, err error) {
+func (s *staticRanges) checkGrant(g *networkGrant, preceding []staticrange.Item) (reason string, err error) {
 	if g.Err != nil {
 		return ReasonOf(g.Err, podevent.InvalidSpec), g.Err
 	}
 	if err := s.checkNetworkOf(g); err != nil {
 		return podevent.UnknownNetwork, err
 	}
-	if err := g.Conflict(older); err != nil {
-		return podevent.ConflictingGrant, err
+	err = g.Conflict(preceding)
+	if err == nil {
+		return podevent.Granted, nil
 	}
-	return podevent.Granted, nil
+	if g.generation > 1 {
+		err = fmt.Errorf("as edited in generation %d, %w", g.generation, err)
+	}
+	return podevent.ConflictingGrant, err
 }
 
-// checkNetworkOf returns an error if no NAD defines a grant's network. Any NAD will do, or the owner of the one that the
-// grant names could switch it off for other tenants.
+// checkNetworkOf returns an error if no NAD defines a grant's network, or if the grant may be meant for another one.
 func (s *staticRanges) checkNetworkOf(g *networkGrant) error {
-	if len(s.nadsByNetwork[g.Network]) > 0 {
+	if len(s.nadsByNetwork[g.Network]) > 0 && g.MeansNetwork(s.networkOfNAD(g.NAD)) {
 		return nil
 	}
 	if err := s.checkNADOf(g); err != nil {

@@ -48,7 +48,7 @@ func (st *State) SetRangesForbidden(kind string, isForbidden bool) {
 func (st *State) UpdateRanges() (changed bool) {
 	networks := st.ranges.merge()
 	for _, network := range networks {
-		st.adopted.needed = st.adopted.needed || st.ranges.needsRecords(network)
+		st.adopted.needed = st.adopted.needed || st.ranges.needsRecords(network) || st.ranges.misplaced.Len() > 0
 		st.grantStatus.usage.invalidate(network)
 	}
 	return len(networks) > 0

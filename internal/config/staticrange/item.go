@@ -25,6 +25,8 @@ type Item struct {
 	Err error
 	// unbounded means that a void item may be meant to have addresses that Ranges lacks.
 	unbounded bool
+	// ceded holds the addresses of Ranges that other items have kept from workloads, so that it has none of them to lose.
+	ceded []netip.Addr
 }
 
 // MayContain reports whether an item has an address, or may be meant to have it.
@@ -68,15 +70,16 @@ func (it Item) WithNamespaces(namespaces []string) Item {
 	return it
 }
 
-// Conflict returns an error if a NetworkGrant contradicts a valid older item of its network, or would take an address from one.
-func (it Item) Conflict(older []Item) error {
-	for _, other := range older {
+// Conflict returns an error if a NetworkGrant contradicts a valid item of its network that takes precedence, or would take
+// an address from one.
+func (it Item) Conflict(preceding []Item) error {
+	for _, other := range preceding {
 		if other.Err != nil || other.Network != it.Network {
 			continue
 		}
 		err := it.checkAgainst(other)
 		for _, r := range it.Ranges {
-			if a := other.Ranges.addressLostTo(r); a.IsValid() && err == nil {
+			if a := other.Ranges.addressLostTo(r, other.ceded); a.IsValid() && err == nil {
 				err = fmt.Errorf("%s is %s here, but workloads can get it there", a, r.role(a))
 			}
 		}
@@ -134,7 +137,7 @@ func Merge(items []Item) List {
 func (l *List) protect(void Item) {
 	for _, r := range void.Ranges {
 		closed := Range{First: r.First, Last: r.Last, Grant: podnet.Grant{Subnet: r.Subnet}, void: true}
-		if !slices.ContainsFunc(l.Ranges, closed.contradicts) && !l.Ranges.addressLostTo(closed).IsValid() {
+		if !slices.ContainsFunc(l.Ranges, closed.contradicts) && !l.Ranges.addressLostTo(closed, nil).IsValid() {
 			l.Ranges = append(l.Ranges, closed)
 		}
 	}

@@ -29,7 +29,12 @@ type Object struct {
 	Item
 	Selector labels.Selector
 	// NAD is the "namespace/name" of a NAD that should define the network, or "".
-	NAD string
+	NAD      string
+	Standing Standing
+	// namesNetwork means that the spec has the network's name, which otherwise is taken from the NAD's own.
+	namesNetwork bool
+	// confirmedNAD is the NAD that has been found to define the network, or "".
+	confirmedNAD string
 }
 
 // ParseObject reads a NetworkGrant. It repeats the CRD's checks, which a directory of objects doesn't make.
@@ -46,7 +51,9 @@ func ParseObject(from *unstructured.Unstructured) Object {
 	} else {
 		it.salvageSpec(spec)
 	}
-	return Object{Item: it.WithNamespaces(spec.Namespaces), Selector: selector, NAD: spec.Network.NetworkAttachmentDefinition}
+	o := Object{Item: it.WithNamespaces(spec.Namespaces), Selector: selector, NAD: spec.Network.NetworkAttachmentDefinition, namesNetwork: spec.Network.Name != ""}
+	o.readStatus(from)
+	return o
 }
 
 func (it *Item) salvageSpec(spec v1alpha1.NetworkGrantSpec) {

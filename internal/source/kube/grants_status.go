@@ -28,6 +28,12 @@ import (
 // grantStatusLease names the zone that writes the status of NetworkGrants.
 const grantStatusLease = "network-grant-status"
 
+// oldCRDPause is how long the fields that the CRD lacks are left out of statuses, before they are tried again.
+const oldCRDPause = 5 * time.Minute
+
+// errOldCRD means that the API server has dropped fields from a status.
+var errOldCRD = errors.New("the CRD of NetworkGrant is older than the controller, and lacks fields of the status: update it")
+
 // grantStatusWriter writes the status of NetworkGrants. All zones know what that should be, but only the holder of a Lease
 // writes it. As with the collector of conditions, nobody renews the Lease, and another zone takes it only when a status is
 // overdue. So an idle cluster makes no requests.
@@ -40,6 +46,9 @@ type grantStatusWriter struct {
 	changed  chan struct{} // signals a change of wanted or of a grant
 	// decoded holds the grants as of the last look, by their resource versions.
 	decoded map[string]v1alpha1.NetworkGrant
+
+	// hasOldCRD is set during oldCRDPause.
+	hasOldCRD atomic.Bool
 
 	// isStandby means that another zone held the Lease at the last look.
 	isStandby bool
@@ -89,9 +98,24 @@ func (w *grantStatusWriter) sync(ctx context.Context) error {
 	}
 	var errs []error
 	for _, grant := range outdated {
-		errs = append(errs, ignoreRace(w.write(ctx, grant)))
+		err := w.write(ctx, grant)
+		if errors.Is(err, errOldCRD) {
+			w.source.client.log.Warn("can't write the whole status of NetworkGrants", "err", err)
+			w.pauseNewFields()
+			break
+		}
+		errs = append(errs, ignoreRace(err))
 	}
 	return errors.Join(errs...)
+}
+
+// pauseNewFields keeps the writer from repeating writes that have no effect.
+func (w *grantStatusWriter) pauseNewFields() {
+	w.hasOldCRD.Store(true)
+	time.AfterFunc(oldCRDPause, func() {
+		w.hasOldCRD.Store(false)
+		signal(w.changed)
+	})
 }
 
 // ignoreRace returns nil for the error of a write that another write has preceded.
@@ -118,6 +142,10 @@ func (w *grantStatusWriter) outdated() map[string]*v1alpha1.NetworkGrant {
 		conditions := slices.Clone(grant.Status.Conditions)
 		meta.SetStatusCondition(&conditions, status.Conditions[0])
 		status.Conditions = conditions
+		if w.hasOldCRD.Load() {
+			status.NetworkAttachmentDefinition = grant.Status.NetworkAttachmentDefinition
+			status.Reserved = grant.Status.Reserved
+		}
 		if !equality.Semantic.DeepEqual(status, grant.Status) {
 			grant.Status = status
 			outdated[grant.ResourceVersion] = new(grant)
@@ -184,9 +212,12 @@ func (w *grantStatusWriter) write(ctx context.Context, grant *v1alpha1.NetworkGr
 	if err != nil {
 		return err
 	}
-	_, err = w.source.client.dynamic.Resource(v1alpha1.NetworkGrantResource()).Patch(ctx, grant.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
+	stored, err := w.source.client.dynamic.Resource(v1alpha1.NetworkGrantResource()).Patch(ctx, grant.Name, types.JSONPatchType, patch, metav1.PatchOptions{}, "status")
 	if apierrors.IsNotFound(err) {
 		return nil
+	}
+	if err == nil && stored.GetResourceVersion() == grant.ResourceVersion {
+		return errOldCRD // The status differs, and yet the write has changed nothing.
 	}
 	return err
 }
