@@ -48,9 +48,9 @@ func TestContainers(t *testing.T) {
 
 	t.Run("the node daemon sees the tuning plugin's files", func(t *testing.T) {
 		h := newHost(t, bin)
-		d := h.start(node, "sh", "-c", awaitScript("test -e /run/cni/tuning/pod_net1.json"))
+		d := h.start(node, "sh", "-c", awaitScript("ls /run/cni/tuning | grep pod_net1.json"))
 		poll.Eventually(t, d.logged("started"))
-		h.shell("mkdir -p run/cni/tuning; touch run/cni/tuning/pod_net1.json")
+		h.shell("mkdir -p -m 600 run/cni/tuning; touch run/cni/tuning/pod_net1.json")
 		poll.Eventually(t, d.logged("found"))
 	})
 

@@ -5,11 +5,9 @@ package podif
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -76,7 +74,7 @@ func CheckInPod(a state.Attachment, lease dhcp.Lease) error {
 		return err
 	}
 	on, attrs, mtu := " of interface "+a.IfName, link.Attrs(), state.PodMTU(a.MTU, lease.MTU)
-	if hasTunedMTU(a) {
+	if attrs.MTU != mtu && isTuned(a) {
 		mtu = attrs.MTU
 	}
 	err = cmp.Or(
@@ -133,10 +131,10 @@ func (p *Netns) routesOf(link netlink.Link) (out []string, err error) {
 // tuningDir is where the CNI tuning plugin saves an interface's previous settings, to restore them.
 const tuningDir = "/run/cni/tuning"
 
-// hasTunedMTU reports whether the tuning plugin has changed the interface's MTU
-// after this plugin set it. The tuning plugin's result doesn't say so.
-func hasTunedMTU(a state.Attachment) bool {
-	data, err := os.ReadFile(filepath.Join(tuningDir, a.ContainerID+"_"+a.IfName+".json"))
-	var before struct{ MTU int }
-	return err == nil && json.Unmarshal(data, &before) == nil && before.MTU != 0
+// isTuned reports whether the tuning plugin has changed the interface's settings, such as its MTU, after this plugin set
+// them. The tuning plugin's result doesn't say so. Its directory has the mode 0600, so without the capability
+// DAC_READ_SEARCH the files can be listed, but not opened.
+func isTuned(a state.Attachment) bool {
+	files, _ := os.ReadDir(tuningDir) // it is missing until the plugin first needs it
+	return slices.ContainsFunc(files, func(f os.DirEntry) bool { return f.Name() == a.ContainerID+"_"+a.IfName+".json" })
 }

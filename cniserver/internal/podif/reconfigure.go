@@ -77,9 +77,5 @@ func (p *Netns) leasedInterface(a state.Attachment, link netlink.Link, save func
 
 // leaseSettings returns what a lease puts on an attachment's interface.
 func leaseSettings(a state.Attachment, lease dhcp.Lease, routes []dhcp.Route) ifconfig.Lease {
-	l := ifconfig.Lease{Addr: lease.Addr, Gateway: lease.Gateway, Routes: ifconfig.LeaseRoutes(routes)}
-	if !hasTunedMTU(a) {
-		l.MTU = state.PodMTU(a.MTU, lease.MTU)
-	}
-	return l
+	return ifconfig.Lease{Addr: lease.Addr, Gateway: lease.Gateway, Routes: ifconfig.LeaseRoutes(routes), MTU: state.PodMTU(a.MTU, lease.MTU)}
 }
