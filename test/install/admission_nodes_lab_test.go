@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
@@ -35,12 +36,13 @@ func testNodeAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kubernete
 	}
 	register("n1")
 	register("n2")
+	allowDeletingNode(t, plane, "n1")
 	for _, c := range []struct{ node, patch, want string }{
 		{"n2", `{"metadata":{"annotations":{"ovn-dhcp-ipam/node-addresses":"[]"}}}`, "another node"},
 		{"n1", `{"metadata":{"annotations":{"ovn-dhcp-ipam/protect-addresses":"false"}}}`, "of the annotations only"},
 		{"n1", `{"metadata":{"annotations":{"kept":null}}}`, "of the annotations only"},
 		{"n1", `{"metadata":{"labels":{"a":"b"}}}`, "labels"},
-		{"n1", `{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Node","name":"gone","uid":"1"}]}}`, "owner"}, // an admission plugin may reject it before the policy
+		{"n1", `{"metadata":{"ownerReferences":[{"apiVersion":"v1","kind":"Node","name":"gone","uid":"1"}]}}`, "nor owners may be changed"},
 		{"n1", `{"status":{"phase":"Terminated"}}`, "neither status"},
 	} {
 		poll.Eventually(t, func() error { // the API server begins to apply a policy some time after it is made
@@ -69,4 +71,21 @@ func testNodeAdmission(t *testing.T, plane *kube.ControlPlane, daemon *kubernete
 	}
 	register("n1")
 	poll.Eventually(t, isPublished)
+}
+
+// allowDeletingNode gives the node daemon the right to delete a Node. Without that right, the admission plugin
+// OwnerReferencesPermissionEnforcement, which most clusters don't enable, rejects a new owner before our policy sees it.
+func allowDeletingNode(t *testing.T, plane *kube.ControlPlane, node string) {
+	name := metav1.ObjectMeta{Name: "delete-" + node}
+	_, err := plane.Client.RbacV1().ClusterRoles().Create(t.Context(), &rbacv1.ClusterRole{
+		ObjectMeta: name,
+		Rules:      []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"nodes", "nodes/status"}, ResourceNames: []string{node}, Verbs: []string{"delete"}}},
+	}, metav1.CreateOptions{})
+	must(t, err)
+	_, err = plane.Client.RbacV1().ClusterRoleBindings().Create(t.Context(), &rbacv1.ClusterRoleBinding{
+		ObjectMeta: name,
+		RoleRef:    rbacv1.RoleRef{Kind: "ClusterRole", Name: name.Name},
+		Subjects:   []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: namespace, Name: "ovn-dhcp-ipam-node"}},
+	}, metav1.CreateOptions{})
+	must(t, err)
 }
