@@ -128,7 +128,7 @@ test: root packages-test ## run gofmt, go vet, all unit tests, and the main job 
 
 # test/run/suites.go puts each test into exactly one of the suites lab, kube, system and long.
 .PHONY: test-lab test-kube test-system test-long needs-lab needs-kube needs-system
-needs-lab: root packages-lab ovn25
+needs-lab: root packages-lab ovn25 ovn26
 needs-kube: needs-lab kube-tools
 needs-system: needs-kube packages qemu tools
 test-lab: needs-lab ## run the tests with the race detector, on two versions of OVN and all DHCP servers (PKG, RUN)

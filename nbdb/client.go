@@ -4,9 +4,12 @@
 package nbdb
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
@@ -90,7 +93,13 @@ func (c *Client) Run(ctx context.Context, serve func(ctx context.Context, s *Ses
 				return err
 			}
 		}
-		return serve(ctx, &Session{session: s, held: held, southbound: c.southbound, scope: scope})
+		session := &Session{session: s, held: held, southbound: c.southbound, scope: scope}
+		var sweeper sync.WaitGroup
+		defer sweeper.Wait()
+		sweepCtx, stopSweeper := context.WithCancel(ctx)
+		defer stopSweeper()
+		sweeper.Go(func() { session.keepSweeping(sweepCtx, cmp.Or(c.cfg.Log, slog.Default())) })
+		return serve(ctx, session)
 	})
 	return context.Cause(ctx)
 }

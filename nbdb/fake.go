@@ -145,6 +145,11 @@ func (s *fakeServer) state() fakeTables {
 	return s.tables
 }
 
+// Select finds no rows. A Session asks only for NB_Global, which ovn-northd would have created.
+func (s *fakeServer) Select(context.Context, string, []string, ...libovsdb.Condition) ([]libovsdb.Row, error) {
+	return nil, nil
+}
+
 // Commit makes a transaction, like ovsdb.Session.Commit.
 func (s *fakeServer) Commit(_ context.Context, ops ...libovsdb.Operation) error {
 	if len(ops) == 0 {

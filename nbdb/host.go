@@ -32,13 +32,21 @@ type HostClient interface {
 	Watch(changed func(table string, row any)) (stop func())
 }
 
-// refresh has a session on a host's client read the rows that changes have written, since the client's
+// refresh has a session on a host's client read the rows that a transaction has written, since the client's
 // events come later. Other sessions have these rows already.
-func (s *Session) refresh(ctx context.Context, changes []Change) error {
+func (s *Session) refresh(ctx context.Context, written []ovsdb.RowID) error {
 	host, ok := s.session.(*ovsdb.HostSession)
 	if !ok {
 		return nil
 	}
+	if err := host.Refresh(ctx, written); err != nil {
+		return fmt.Errorf("read OVN's northbound database: %w", err)
+	}
+	return nil
+}
+
+// writtenRows returns the rows that changes insert, change or delete.
+func writtenRows(changes []Change) []ovsdb.RowID {
 	var written []ovsdb.RowID
 	for _, c := range changes {
 		for _, e := range c.edits {
@@ -46,8 +54,5 @@ func (s *Session) refresh(ctx context.Context, changes []Change) error {
 			written = append(written, ovsdb.RowID{Table: r.table.name, UUID: *r.uuid})
 		}
 	}
-	if err := host.Refresh(ctx, written); err != nil {
-		return fmt.Errorf("read OVN's northbound database: %w", err)
-	}
-	return nil
+	return written
 }

@@ -56,14 +56,14 @@ func (s *Session) read(rows *Rows, t *table, stored any) {
 }
 
 // find returns the session's rows of a table that are found by a group's key, or have one of the names. The key may
-// be "" for none.
+// be "" for none. It leaves out retired rows.
 func (s *Session) find(table, key string, names ...string) []any {
 	found := s.session.Find(table, append(names, key)...)
 	// Keys and names share one index, and anybody can give a row a name that looks like a key.
 	return slices.DeleteFunc(found, func(row any) bool {
 		id := identify(row)
 		hasKey := key != "" && id.key == key
-		return !hasKey && !slices.Contains(names, id.name)
+		return id.key == retiredKey || !hasKey && !slices.Contains(names, id.name)
 	})
 }
 

@@ -30,6 +30,8 @@ type Session struct {
 	have, want Rows
 
 	missing missing
+
+	sweeping sync.RWMutex // keeps the sweeper from deleting a row that Apply is about to fill again
 }
 
 // connection is the part of ovsdb.Session and ovsdb.HostSession that a Session uses.
@@ -39,6 +41,7 @@ type connection interface {
 	Find(table string, keys ...string) []any
 	Row(table, uuid string) any
 	Rows(table string) []any
+	Select(ctx context.Context, table string, columns []string, where ...libovsdb.Condition) ([]libovsdb.Row, error)
 	Serves(table string) bool
 	Set(table, uuid string) ovsdb.Set
 }
@@ -84,15 +87,24 @@ var ErrRefused = errors.New("refused by OVN's northbound database")
 //
 // If a port group should have a port that doesn't exist, Apply leaves the port out. Watch reports
 // the group when the port appears. If nothing else is to be done, Apply makes no transaction.
+//
+// A deleted switch, router or port group is gone from the session at once. In the database it remains, empty and
+// without owner, until ovn-northd has seen it so. This or a later session then deletes it.
 func (s *Session) Apply(ctx context.Context, changes ...Change) error {
 	ops := s.operations(changes)
 	if len(ops) == 0 {
 		return nil
 	}
-	if err := s.transact(ctx, slices.Concat(s.held, ops, s.precaution(changes))); err != nil {
+	if err := s.retireRows(ctx, ops); err != nil {
 		return err
 	}
-	return s.refresh(ctx, changes)
+	s.sweeping.RLock()
+	defer s.sweeping.RUnlock()
+	revived, checks := s.reviveRows(ops)
+	if err := s.transact(ctx, slices.Concat(s.held, checks, ops, s.precaution(changes))); err != nil {
+		return err
+	}
+	return s.refresh(ctx, append(writtenRows(changes), rowIDs(revived)...))
 }
 
 // operations returns the operations that make the changes. It notes which ports are missing.

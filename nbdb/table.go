@@ -40,6 +40,9 @@ type table struct {
 	marked bool
 	// refersToRoot is set if a row can keep another one of its group from being deleted.
 	refersToRoot bool
+	// emptied is set if rows are retired before they are deleted: see retire.go. It has an empty value for each column that we
+	// write, except for the name and external_ids. The table must have a column "ports", and no other may refer to it.
+	emptied libovsdb.Row
 	// pack is as ovsdb.Table.Pack.
 	pack func(row any) ovsdb.Packed
 }

@@ -3,7 +3,11 @@
 
 package nbdb
 
-import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
+import (
+	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
+)
 
 // Tables that are treated specially somewhere.
 const (
@@ -21,6 +25,7 @@ var allTables = []*table{
 		rows:     rowsOf(func(r *Rows) *[]Switch { return &r.Switches }, switchFromModel),
 		columns:  []string{"name", externalIDs, "other_config"},
 		optional: []string{"other_config"}, // for a host's model
+		emptied:  libovsdb.Row{"ports": uuidSet(), "acls": uuidSet(), "qos_rules": uuidSet(), "other_config": ovsMap(nil)},
 	},
 	{
 		name: portTable,
@@ -38,6 +43,7 @@ var allTables = []*table{
 		columns:         []string{"name", externalIDs, "ports"},
 		members:         "ports",
 		membersArePorts: true,
+		emptied:         libovsdb.Row{"ports": uuidSet(), "acls": uuidSet()},
 	},
 	{
 		name:    addressSetTable,
@@ -65,6 +71,7 @@ var allTables = []*table{
 		rows:     rowsOf(func(r *Rows) *[]Router { return &r.Routers }, routerFromModel),
 		columns:  []string{"name", "options", externalIDs, "copp"},
 		optional: []string{"copp"}, // for a host's model
+		emptied:  libovsdb.Row{"ports": uuidSet(), "policies": uuidSet(), "static_routes": uuidSet(), "copp": uuidSet(), "options": ovsMap(nil)},
 	},
 	{
 		name:         nb.LogicalRouterPortTable,

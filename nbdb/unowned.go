@@ -28,6 +28,9 @@ func networkOf(ids map[string]string) string {
 
 // lookupKey returns the key for which Session.Rows returns a row with these external_ids; "" for none.
 func lookupKey(ids map[string]string) string {
+	if isRetired(ids) {
+		return retiredKey
+	}
 	if ids[OwnerKey] != "" || ids[ownNetworkKey] != "" {
 		return ids[OwnerKey]
 	}

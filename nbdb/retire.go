@@ -1,0 +1,107 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nbdb
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/google/uuid"
+	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+)
+
+// ovn-northd handles all changes since its last run at once. Some versions go wrong if these changes delete a row and create
+// one with the same name: OVN 25.09.0 to 25.09.3, 26.03.0 and 26.03.1 remove such a port group from the southbound database, which
+// turns its ACLs off. The same happens to a group that stays while its switch is deleted and created.
+//
+// So Apply doesn't delete the rows from which ovn-northd makes datapaths and port groups. It retires them: it empties them, and
+// replaces their external_ids by a mark. A Session treats a retired row as gone. If a row with its name is wanted again, Apply
+// fills the retired one instead of inserting another. The sweeper deletes the rest once ovn-northd has seen them empty. The
+// marks are all the state that there is, so a later session or controller goes on where this one ends.
+
+// retiredKey is the only key in the external_ids of a retired row. Its value is new for each transaction. The
+// session finds retired rows by it, as it finds others by the key of their group.
+const retiredKey = "ovn-dhcp-ipam/retired"
+
+func isRetired(ids map[string]string) bool { return len(ids) == 1 && ids[retiredKey] != "" }
+
+// retirableTable returns the table of a name if its rows are retired, and otherwise nil.
+func retirableTable(name string) *table {
+	i := slices.IndexFunc(allTables, func(t *table) bool { return t.name == name && t.emptied != nil })
+	if i < 0 {
+		return nil
+	}
+	return allTables[i]
+}
+
+func deletesRetirable(op operation) bool {
+	return op.Op == libovsdb.OperationDelete && retirableTable(op.Table) != nil
+}
+
+// retireRows changes the operations that delete rows of retirable tables, so that they retire them. It leaves them as they
+// are if no ovn-northd has ever run on the database, since the first one begins with a full recompute.
+func (s *Session) retireRows(ctx context.Context, ops []operation) error {
+	if !slices.ContainsFunc(ops, deletesRetirable) {
+		return nil
+	}
+	global, err := s.readGlobal(ctx)
+	if err != nil || !global.hasNorthd {
+		return err
+	}
+	mark := ovsMap(map[string]string{retiredKey: uuid.NewString()})
+	for i := range ops {
+		if op := &ops[i]; deletesRetirable(*op) {
+			op.Op = libovsdb.OperationUpdate
+			op.Row = maps.Clone(retirableTable(op.Table).emptied)
+			op.Row[externalIDs] = mark
+		}
+	}
+	return nil
+}
+
+// reviveRows changes the operations that insert a row with the name of a retired one, so that they fill that row. It returns
+// these rows, and the checks that they are still retired.
+func (s *Session) reviveRows(ops []operation) (revived []retiredRow, checks []operation) {
+	for i := range ops {
+		op := &ops[i]
+		if op.Op != libovsdb.OperationInsert || retirableTable(op.Table) == nil {
+			continue
+		}
+		name, _ := op.Row["name"].(string)
+		rows := s.retiredRows(op.Table, name)
+		if len(rows) == 0 {
+			continue
+		}
+		row := rows[0]
+		op.Op = libovsdb.OperationUpdate
+		op.UUID = ""
+		op.Where = byUUID(row.uuid)
+		revived = append(revived, row)
+		checks = append(checks, wait("make sure that "+noun(op.Table)+" "+name+" is unused", op.Table, row.unchanged(), "name", name))
+	}
+	return revived, checks
+}
+
+// retiredRow is a row as it was retired.
+type retiredRow struct{ table, uuid, mark string }
+
+// retiredRows returns the retired rows of a table that have a name. With retiredKey for the name, it returns all.
+func (s *Session) retiredRows(table, name string) []retiredRow {
+	var rows []retiredRow
+	for _, found := range s.session.Find(table, name) {
+		if m := found.(rowModel); isRetired(m.GetExternalIDs()) {
+			rows = append(rows, retiredRow{table: table, uuid: m.GetUUID(), mark: m.GetExternalIDs()[retiredKey]})
+		}
+	}
+	return rows
+}
+
+// unchanged returns the conditions that the row meets unless it has been used again since, by us or by another program.
+func (r retiredRow) unchanged() []libovsdb.Condition {
+	return append(byUUID(r.uuid),
+		libovsdb.NewCondition(externalIDs, libovsdb.ConditionEqual, ovsMap(map[string]string{retiredKey: r.mark})),
+		libovsdb.NewCondition("ports", libovsdb.ConditionEqual, uuidSet()),
+	)
+}

@@ -1,0 +1,136 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// TestReversals undoes changes while ovn-northd is paused, so that it handles a change and its reversal in one run.
+//
+// OVN 25.09.0 to 25.09.3, 26.03.0 and 26.03.1 lose a port group that is deleted and created in one run. The last two also abort
+// if one switch is deleted and another is created.
+func TestReversals(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newestOVN(t)}})
+	t.Logf("OVN has the version %s", w.ovnVersion())
+	pod := w.Pod("default", "web", 0, "uid-web")
+	pod.Labels = map[string]string{"app": "web"}
+	pod.Spec.Containers[0].Ports = []corev1.ContainerPort{{Name: "http", ContainerPort: 80}}
+	web := w.attachAsMember(pod)
+	client := w.attachMember("other", "client", 0, nil)
+	stations := map[string]*station{"web": web.station, "client": client.station}
+	want := map[string]bool{"client>web tcp/80": true, "client>web tcp/81": false}
+	const allowHTTP = "tcp.dst==80"
+
+	createPolicy := func(w *world) {
+		w.apply(policyYAML("p", "{podSelector: {matchLabels: {app: web}}, ingress: [{ports: [{port: http}]}]}"))
+		w.waitForRow("ACL", "match", allowHTTP, true)
+	}
+	deletePolicy := func(w *world) {
+		w.deleteObject("MultiNetworkPolicy", "default", "p")
+		w.waitForRow("ACL", "match", allowHTTP, false)
+	}
+	createNetwork := func(w *world, name string) {
+		w.putFurtherNAD("default", name, map[string]any{"name": name, "netAttachDefName": "default/" + name, "vlanID": 7})
+		w.waitForRow("Logical_Switch_Port", "name", name+"_ovn_localnet_port", true)
+	}
+	deleteNetwork := func(w *world, name string) {
+		w.must(w.Delete("nad", "default", name))
+		w.waitForRow("Logical_Switch_Port", "name", name+"_ovn_localnet_port", false)
+	}
+	createPolicy(w)
+	createNetwork(w, "spare")
+	w.waitForTraffic("at first", stations, want)
+
+	for _, reversal := range []struct {
+		name string
+		do   func(w *world)
+	}{
+		{"the only policy", func(w *world) {
+			deletePolicy(w)
+			createPolicy(w)
+		}},
+		{"the only policy, across a restart", func(w *world) {
+			deletePolicy(w)
+			w.must(w.StopController(0, syscall.SIGKILL))
+			w.must(w.StartController())
+			createPolicy(w)
+		}},
+		{"a label", func(w *world) {
+			w.relabel(web, nil)
+			w.waitForRow("ACL", "match", allowHTTP, false)
+			w.relabel(web, pod.Labels)
+			w.waitForRow("ACL", "match", allowHTTP, true)
+		}},
+		{"a network", func(w *world) {
+			deleteNetwork(w, "spare")
+			createNetwork(w, "spare")
+		}},
+		{"one network for another", func(w *world) {
+			deleteNetwork(w, "spare")
+			createNetwork(w, "next")
+		}},
+	} {
+		w.runSubtest(reversal.name, func(w *world) {
+			w.must(w.Lab.WhileNorthdIsPaused(w.t.Context(), func() { reversal.do(w) }))
+			if why := w.probe(client.station, web.station, "tcp/81", false); why != "" {
+				w.t.Errorf("the policy doesn't hold: %s", why)
+			}
+			w.assertRecomputeChangesNothing()
+			w.waitForTraffic("afterwards", stations, want)
+		})
+	}
+
+	deletePolicy(w)
+	deleteNetwork(w, "next")
+	w.waitForRow("Logical_Switch", "name", "spare_", false)
+	w.waitForRow("Logical_Switch", "name", "next_", false)
+	w.waitForRow("Port_Group", "external_ids", "Netpol", false)
+	w.waitForRow("Port_Group", "external_ids", "retired", false)
+}
+
+// newestOVN returns lab.Options.OVN for the newest OVN that Debian has, or for the version that LAB_OVN chooses.
+func newestOVN(t *testing.T) string {
+	t.Helper()
+	if os.Getenv(lab.OVNEnv) != "" {
+		return ""
+	}
+	folder, err := lab.OVN26()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return folder
+}
+
+// waitForRow waits until a northbound table has a row with a text in a column, or until it has none.
+func (w *world) waitForRow(table, column, text string, exists bool) {
+	w.t.Helper()
+	w.eventually(func() string {
+		values := w.nbctl("--bare", "--columns="+column, "list", table)
+		if strings.Contains(values, text) != exists {
+			return fmt.Sprintf("whether a row of %s has %q in %s is not yet %v:\n%s", table, text, column, exists, values)
+		}
+		return ""
+	})
+}
+
+// assertRecomputeChangesNothing checks that OVN has computed what the northbound database says.
+func (w *world) assertRecomputeChangesNothing() {
+	w.t.Helper()
+	if err := w.Lab.CheckRecompute(w.t.Context()); err != nil {
+		w.t.Error(err)
+	}
+}
