@@ -110,6 +110,8 @@ type Node struct {
 	VSwitchError string `json:"vswitchError,omitempty"`
 	MappingError string `json:"mappingError,omitempty"`
 	Bridge       string `json:"bridge,omitempty"`
+	// OVNVersion is that of the node's ovn-controller, such as "26.03.1"; "" if the daemon doesn't say.
+	OVNVersion string `json:"ovnVersion,omitempty"`
 	// Ports says how full the network's VLAN is on the node; nil if the daemon doesn't say.
 	Ports *PortUsage `json:"ports,omitempty"`
 	// Attached says that an ADD has succeeded, and that no DEL has come since.

@@ -53,7 +53,7 @@ func lookAtSouthbound(a *attachment) Finding {
 	case a.Controller.SouthboundError != "":
 		return failed("check that its ovsdb-server is running, and that the controller's --sb has its address; without this database, ovn-controller binds no port", "the controller can't reach it: %s", a.Controller.SouthboundError)
 	}
-	return ok("the controller reports no problem with it")
+	return a.withOVNFault(ok("the controller reports no problem with it"), northdAbort)
 }
 
 // aboutAddresses reports whether a problem with this reason is about the port's address.

@@ -48,6 +48,9 @@ func lookAtPolicies(a *attachment) Finding {
 		return unknown("no information from the controller")
 	}
 	f := a.policyIsolation()
+	if len(a.Controller.Policies) > 0 {
+		f = a.withOVNFault(f, lostPortGroup)
+	}
 	undeclared := a.Controller.describeUndeclaredPorts()
 	if undeclared == "" || f.Verdict == Failed || !a.address().IsValid() { // a pod's ports count once it has an address
 		return f

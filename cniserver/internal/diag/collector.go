@@ -97,6 +97,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	n = trace.Node{Name: c.node, Unprivileged: errorText(c.unprivileged), PluginError: c.pluginLookupError(), Add: c.recent.lastAdd(q)}
+	n.OVNVersion = c.ports.OVNVersion()
 	a, attached := c.findAttachment(q)
 	n.Attached = attached
 	n.VF = a.DHCPPath().String()
