@@ -42,6 +42,7 @@ func TestFirstPolicyAndOpenConnections(t *testing.T) {
 	change(denyIngress, true)
 	w.must(allowed.reversed().exchange(waitTimeout))
 	w.waitForStall("a tracked connection that is now forbidden", forbidden.reversed())
+	w.assertRecomputeChangesNothing()
 }
 
 // TestFlowsOfReusedAddress checks what the policy guide says about the UDP flows that a protected server had with the

@@ -138,6 +138,7 @@ func (w *world) testPolicies() {
 		step.change()
 		w.waitForTraffic(step.name, stations, step.want)
 	}
+	w.assertRecomputeChangesNothing()
 	w.assertMatchesParsed()
 }
 
@@ -157,6 +158,7 @@ func TestPolicyFollowsAddress(t *testing.T) {
 	w.waitForTraffic("without address", stations, map[string]bool{"web>peer udp/53": false, "web>moved udp/53": false})
 	w.setAddresses(peer, "10.1.192.50/24")
 	w.waitForTraffic("with another one", stations, map[string]bool{"web>peer udp/53": false, "web>moved udp/53": true})
+	w.assertRecomputeChangesNothing()
 }
 
 // TestLeaseUnderDeny has a pod that is denied everything from its creation. It must still
@@ -243,6 +245,7 @@ func TestQoS(t *testing.T) {
 
 	w.must(w.Delete("pod", "default", "web"))
 	w.eventually(func() string { return rules() })
+	w.assertRecomputeChangesNothing()
 }
 
 // setAddresses sets the addresses in a pod's annotation. It stops the node's daemon

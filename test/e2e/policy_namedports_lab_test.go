@@ -56,5 +56,6 @@ func TestNamedPorts(t *testing.T) {
 	allowEgressTo(fmt.Sprintf("{ipBlock: {cidr: %s, except: [%s/32]}}", w.Lab.Phys.Subnet, stations["b"].addr))
 	w.waitForTraffic("egress to a block", stations, map[string]bool{
 		"client>a tcp/80": true, "client>c udp/80": true, "client>c tcp/80": false, "client>b tcp/81": false})
+	w.assertRecomputeChangesNothing()
 	w.assertMatchesParsed()
 }
