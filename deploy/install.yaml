@@ -466,6 +466,9 @@ spec:
       - effect: NoSchedule
         key: node-role.kubernetes.io/control-plane
         operator: Exists
+      - effect: NoSchedule
+        key: node-role.kubernetes.io/master
+        operator: Exists
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:

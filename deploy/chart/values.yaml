@@ -128,7 +128,7 @@ controller:
   # replicas: 2
   # Node labels that are required in addition to `kubernetes.io/os: linux`.
   # nodeSelector: {}
-  # The pods' tolerations. If you don't set them, the control plane's taint is tolerated.
+  # The pods' tolerations. If you don't set them, the control plane's taints are tolerated.
   # tolerations:
   # The pods' affinity. If you don't set it, control plane nodes are preferred.
   # affinity:
@@ -147,7 +147,7 @@ services:
   # replicas: 2
   # Node labels that are required in addition to `kubernetes.io/os: linux`.
   # nodeSelector: {}
-  # The pods' tolerations. If you don't set them, the control plane's taint is tolerated.
+  # The pods' tolerations. If you don't set them, the control plane's taints are tolerated.
   # tolerations:
   # The pods' affinity. If you don't set it, control plane nodes are preferred.
   # affinity:
@@ -156,5 +156,5 @@ services:
 crdInstaller:
   # Node labels that are required in addition to `kubernetes.io/os: linux`. Control plane nodes are preferred.
   nodeSelector: {}
-  # Tolerations in addition to that of the control plane's taint.
+  # Tolerations in addition to those of the control plane's taints.
   tolerations: []

@@ -106,7 +106,7 @@ func TestValuesTakeEffect(t *testing.T) {
 		},
 		"-f chart/values-openshift.yaml --set crdInstaller.nodeSelector.role=infra,crdInstaller.tolerations[0].key=infra": {
 			{"Deployment ovn-dhcp-ipam/ovn-dhcp-ipam-crd", "..nodeSelector.role", "infra"},
-			{"Deployment ovn-dhcp-ipam/ovn-dhcp-ipam-crd", "..tolerations[1].key", "infra"},
+			{"Deployment ovn-dhcp-ipam/ovn-dhcp-ipam-crd", "..tolerations[-1].key", "infra"},
 			{"Role ovn-dhcp-ipam/ovn-dhcp-ipam-crd-scc", "..resourceNames[*]", "nonroot-v2"},
 		},
 		"--set paths.ovsRun=/run/ovs/": {

@@ -30,6 +30,7 @@ spec:
         {{- toYaml $controller.tolerations | nindent 8 }}
         {{- else }}
         - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+        - {key: node-role.kubernetes.io/master, operator: Exists, effect: NoSchedule} # OpenShift has this taint instead
         {{- end }}
       affinity:
         {{- if hasKey $controller "affinity" }}

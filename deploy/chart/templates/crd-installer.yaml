@@ -26,6 +26,7 @@ spec:
       nodeSelector: {{ include "ovn-dhcp-ipam.nodeSelector" $installer.nodeSelector }}
       tolerations:
       - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+      - {key: node-role.kubernetes.io/master, operator: Exists, effect: NoSchedule} # OpenShift has this taint instead
       {{- with $installer.tolerations }}
       {{- toYaml . | nindent 6 }}
       {{- end }}

@@ -27,6 +27,7 @@ spec:
         {{- toYaml $services.tolerations | nindent 8 }}
         {{- else }}
         - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+        - {key: node-role.kubernetes.io/master, operator: Exists, effect: NoSchedule} # OpenShift has this taint instead
         {{- end }}
       affinity:
         {{- if hasKey $services "affinity" }}

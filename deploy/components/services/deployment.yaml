@@ -16,6 +16,7 @@ spec:
       nodeSelector: {kubernetes.io/os: linux}
       tolerations:
       - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+      - {key: node-role.kubernetes.io/master, operator: Exists, effect: NoSchedule} # OpenShift has this taint instead
       affinity:
         nodeAffinity:
           # Who has its node has its rights.

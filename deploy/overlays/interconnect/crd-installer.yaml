@@ -21,6 +21,7 @@ spec:
       nodeSelector: {kubernetes.io/os: linux}
       tolerations:
       - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
+      - {key: node-role.kubernetes.io/master, operator: Exists, effect: NoSchedule} # OpenShift has this taint instead
       affinity:
         nodeAffinity:
           # Whoever controls its node gets its rights.
