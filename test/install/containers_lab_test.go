@@ -13,14 +13,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
 // TestContainers has runc run the containers that mount directories of the host.
 func TestContainers(t *testing.T) {
 	t.Parallel()
-	bin := t.TempDir()
-	must(t, site.Build(t.Context(), bin))
+	bin := commands(t)
 	zones := podTemplates(t, objects(t, tool(t, "kubectl", "kustomize", "overlays/interconnect")))
 	node := zones["ovn-dhcp-ipam-node"].Spec
 	controller := zones["ovn-dhcp-ipam-controller"].Spec

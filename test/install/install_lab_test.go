@@ -7,15 +7,38 @@
 package install
 
 import (
+	"context"
+	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
+
+var buildCommands = sync.OnceValues(func() (string, error) {
+	bin, err := os.MkdirTemp("", "bin") // goes with the lab's mount namespace
+	if err != nil {
+		return "", err
+	}
+	if err := os.Chmod(bin, 0o755); err != nil {
+		return "", err
+	}
+	return bin, site.Build(context.Background(), bin)
+})
+
+// commands builds the product's commands once, and returns their folder.
+func commands(t *testing.T) string {
+	t.Helper()
+	bin, err := buildCommands()
+	must(t, err)
+	return bin
+}
 
 // tool runs a program of test/tools and returns its standard output.
 func tool(t *testing.T, name string, args ...string) []byte {
