@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"strconv"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonerr"
@@ -93,21 +94,47 @@ type Request struct {
 // the one whose position gives the interface that name (net1, net2, …). A pod that
 // doesn't select this NAD asks for nothing in particular. That is so without
 // Kubernetes, and for a default network.
+//
+// Multus counts the defaultNetworks of its own configuration first, and we can't see how many it has. So an element at an
+// earlier position also fits, if it is the only one. If a pod has several, the call for the last of them returns an error,
+// so the pod never starts with its requests mixed up.
 func FindRequest(selections []Selection, nadName, ifname string) (Request, error) {
 	selected := false
+	var earlier []Selection
 	for i, s := range selections {
 		if s.Namespace+"/"+s.Name != nadName {
 			continue
 		}
-		if cmp.Or(s.Interface, fmt.Sprintf("net%d", i+1)) == ifname {
+		if cmp.Or(s.Interface, interfaceAt(i+1)) == ifname {
 			return s.request()
+		}
+		if s.Interface == "" && i+1 < positionOf(ifname) {
+			earlier = append(earlier, s)
 		}
 		selected = true
 	}
-	if selected {
+	switch {
+	case !selected:
+		return Request{NADKey: nadName}, nil
+	case len(earlier) == 0:
 		return Request{}, fmt.Errorf("annotation %s: no element attaches %s as interface %q", SelectionAnnotation, nadName, ifname)
+	case len(earlier) > 1:
+		return Request{}, fmt.Errorf(`annotation %s: several elements could attach %s as interface %q, because Multus has attached other networks first: set the field "interface" in each of them`,
+			SelectionAnnotation, nadName, ifname)
 	}
-	return Request{NADKey: nadName}, nil
+	return earlier[0].request()
+}
+
+// interfaceAt returns the name that Multus gives to the interface at a position after the default network.
+func interfaceAt(position int) string { return "net" + strconv.Itoa(position) }
+
+// positionOf is the inverse of interfaceAt. It returns 0 for any other name.
+func positionOf(ifname string) int {
+	position, err := strconv.Atoi(strings.TrimPrefix(ifname, "net"))
+	if err != nil || interfaceAt(position) != ifname {
+		return 0
+	}
+	return position
 }
 
 func (s *Selection) request() (Request, error) {

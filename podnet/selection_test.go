@@ -26,6 +26,9 @@ func TestFindRequest(t *testing.T) {
 		{"comma list with interface", "ns/lan@eth5", "eth5", Request{NADKey: "ns/lan"}},
 		{"by position", twice, "net1", Request{NADKey: "ns/lan"}},
 		{"the second one", twice, "net3", Request{NADKey: "ns/lan/1", MAC: mac, DefaultRoute: true}},
+		{"after Multus' defaultNetworks", `[{"name":"lan","mac":"02:00:00:00:00:07"}]`, "net2", Request{NADKey: "ns/lan", MAC: mac}},
+		{"after defaultNetworks, at the position of another NAD", "lan, other", "net2", Request{NADKey: "ns/lan"}},
+		{"after defaultNetworks, beside one with an interface", "lan@eth5, lan", "net12", Request{NADKey: "ns/lan/1"}},
 		{"by interface before position", "lan@net2,lan@net1", "net1", Request{NADKey: "ns/lan/1"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -61,6 +64,25 @@ func TestSelectionsRefused(t *testing.T) {
 		}
 		if err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got error %v, want one with %q", test.annotation, err, test.want)
+		}
+	}
+}
+
+func TestInterfaceWithoutElement(t *testing.T) {
+	for _, test := range []struct{ annotation, ifname, want string }{
+		{"lan, lan", "net3", `several elements could attach ns/lan as interface "net3"`},
+		{"lan, other, lan", "net4", `set the field "interface"`},
+		{"other, lan", "net1", "no element attaches"},
+		{"lan", "net02", "no element attaches"},
+		{"lan", "eth2", "no element attaches"},
+		{"lan", "2", "no element attaches"},
+	} {
+		selections, err := ParseSelections(test.annotation, "ns")
+		if err == nil {
+			_, err = FindRequest(selections, "ns/lan", test.ifname)
+		}
+		if err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("%s as %s: got error %v, want one with %q", test.annotation, test.ifname, err, test.want)
 		}
 	}
 }

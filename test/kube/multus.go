@@ -68,6 +68,29 @@ func (c *ControlPlane) NewMultus(node *lab.Node, kubeconfig, pluginDir string) (
 	return &Multus{node: node, path: path, bin: pluginDir + string(filepath.ListSeparator) + bin, config: config}, err
 }
 
+// SetDefaultNetworks makes Multus attach every pod to some NADs of a namespace, before the networks that the pod selects.
+func (m *Multus) SetDefaultNetworks(namespace string, nads ...string) error {
+	var config map[string]any
+	if err := json.Unmarshal(m.config, &config); err != nil {
+		return err
+	}
+	// Multus reads defaultNetworks only together with clusterNetwork, which replaces delegates.
+	clusterNetwork, err := json.Marshal(config["delegates"].([]any)[0])
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(config["confDir"].(string), "cluster-network.conf")
+	if err := os.WriteFile(path, clusterNetwork, 0o644); err != nil {
+		return err
+	}
+	delete(config, "delegates")
+	config["clusterNetwork"] = path
+	config["multusNamespace"] = namespace
+	config["defaultNetworks"] = nads
+	m.config, err = json.Marshal(config)
+	return err
+}
+
 // A Sandbox is a pod's sandbox, as the container runtime describes it to CNI plugins.
 type Sandbox struct {
 	Pod *corev1.Pod
