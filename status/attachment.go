@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -118,9 +119,9 @@ const (
 
 // Of returns the attachments of a pod: those in its annotation, and one for each other
 // NAD that it selects. served reports whether a NAD ("namespace/name") is one with
-// DHCP. reported has what was reported on pods.
+// DHCP. reported has what was reported on pods. An attachment of a pod that is ending is listed until its DEL.
 func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Attachment {
-	if !podnet.Live(pod) {
+	if podend.Completed(pod) {
 		return nil
 	}
 	problems := reported.byPod[podnet.UID(pod)]
@@ -152,8 +153,13 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 		}
 	}
 	for _, s := range podnic.Of(pod, podnet.AnnotationKeyOf(pod)).Selections() {
-		if !slices.Contains(networks.Keys(), s.NADKey) && served(s.Namespace+"/"+s.Name) {
-			out = append(out, newAttachment(pod, s.NADKey, entryOfOVNKubernetes(pod, s.NADKey), problems))
+		if slices.Contains(networks.Keys(), s.NADKey) {
+			continue
+		}
+		e := entryOfOVNKubernetes(pod, s.NADKey)
+		isOver := e.MAC == nil && podend.Begun(pod)
+		if !isOver && served(s.Namespace+"/"+s.Name) {
+			out = append(out, newAttachment(pod, s.NADKey, e, problems))
 		}
 	}
 	return out

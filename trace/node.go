@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -20,7 +21,9 @@ func lookAtPod(a *attachment) Finding {
 	switch pod := a.Subject; {
 	case pod == nil:
 		return failed("check the name, and the namespace (-n)", "pod %s/%s does not exist", a.Namespace, a.Pod)
-	case !podnet.Live(pod):
+	case podend.Begun(pod) && !podend.Completed(pod) && a.hasEntry:
+		return ok("it is terminating on node %s, and keeps its address until the container runtime detaches it", pod.Spec.NodeName)
+	case podend.Begun(pod):
 		return failed("if the pod is still needed, create it again: it gets an address again", "it has completed or is being deleted, so its address is released")
 	case pod.Spec.NodeName == "":
 		return failed("see what the scheduler is waiting for: kubectl describe pod", "it is not scheduled to a node yet")

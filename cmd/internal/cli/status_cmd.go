@@ -6,6 +6,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -85,7 +86,10 @@ func (c *statusCommand) run(ctx context.Context, args []string) error {
 	}
 	if only.name != "" {
 		c.namespace = cmp.Or(only.namespace, c.namespace, "default")
-		if _, err := find(ctx, from, only.kind, c.namespace, only.name); err != nil {
+		_, err := find(ctx, from, only.kind, c.namespace, only.name)
+		if c.watch && errors.Is(err, errNoLivePod) {
+			printLine(os.Stderr, "%v; still watching", err)
+		} else if err != nil {
 			return err
 		}
 	}

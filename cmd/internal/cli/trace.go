@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
@@ -41,6 +42,9 @@ type traceOptions struct {
 func traceAttachments(ctx context.Context, from cluster, d daemons, o traceOptions) error {
 	check := func() ([]tracedAttachment, error) { return checkAttachments(ctx, from, d, o) }
 	traces, err := check()
+	if o.watch && errors.Is(err, errNoLivePod) {
+		return watchTraces(ctx, nil, check, o.output)
+	}
 	if err != nil {
 		return err
 	}
@@ -107,8 +111,11 @@ func report(traces []tracedAttachment, output string) (err error) {
 	return err
 }
 
-// find reads a pod, or finds the pod of a virtual machine: the one that the guest runs in, or else the newest that is
-// live.
+// errNoLivePod is no reason to end a watch, because a VM has no pod for a moment when it restarts.
+var errNoLivePod = errors.New("no live pod")
+
+// find reads a pod, or finds the pod of a virtual machine: the one that the guest runs in, or else the newest that has
+// not completed.
 func find(ctx context.Context, from cluster, kind, namespace, name string) (found *corev1.Pod, err error) {
 	if kind == "pod" {
 		return from.GetPod(ctx, namespace, name)
@@ -120,7 +127,7 @@ func find(ctx context.Context, from cluster, kind, namespace, name string) (foun
 				continue
 			}
 			all = append(all, &pod)
-			if podnet.Live(&pod) && (found == nil || found.CreationTimestamp.Before(&pod.CreationTimestamp)) {
+			if !podend.Completed(&pod) && (found == nil || found.CreationTimestamp.Before(&pod.CreationTimestamp)) {
 				found = &pod
 			}
 		}
@@ -130,7 +137,7 @@ func find(ctx context.Context, from cluster, kind, namespace, name string) (foun
 		return nil, err
 	}
 	if found == nil {
-		return nil, fmt.Errorf("virtual machine %s/%s has no live pod; \"kubectl -n %[1]s get vm,vmi\" shows whether it exists and is started", namespace, name)
+		return nil, fmt.Errorf("virtual machine %s/%s has %w; \"kubectl -n %[1]s get vm,vmi\" shows whether it exists and is started", namespace, name, errNoLivePod)
 	}
 	if source, _ := podnet.AnnotationKeyOf(found).Elsewhere(found, all); source != nil {
 		return source, nil // it migrates to the newest
