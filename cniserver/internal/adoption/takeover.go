@@ -63,7 +63,8 @@ func (p *Port) rejectAfterCheck(now time.Time, c *candidate, result Result) {
 		p.reject(now, c, fmt.Sprintf("the node can't check whether another host has it, and will retry: %v", result.Err))
 	} else {
 		c.contest = contest{}
-		p.reject(now, c, fmt.Sprintf("the host with MAC address %s has it: switch that host off, or give the guest another address", result.Host))
+		// The host may be anything on the network, such as a node.
+		p.reject(now, c, fmt.Sprintf("the host with MAC address %s has it: give the guest another address, or, if the guest is a copy of that host, stop the original", result.Host))
 	}
 	if !p.HasAddress && !c.hasPartner {
 		return

@@ -33,6 +33,15 @@ func (f *fixture) assertTakeovers(want ...podnet.Takeover) {
 	}
 }
 
+// TestAdviceSparesOtherHost checks the remedy for an address that is in use. The node can't tell who has answered, and
+// that may be another node.
+func TestAdviceSparesOtherHost(t *testing.T) {
+	f := newFixture(t, offerWith(1))
+	f.use(30)
+	f.check(0, checkOfShared, partnerAnswers)
+	f.assertOutcomes("02:00:00:00:00:09 has it: give the guest another address, or, if the guest is a copy of that host, stop the original")
+}
+
 func TestTakeoverNeedsSilenceOfEachHolder(t *testing.T) {
 	f := newFixture(t, offerWith(2, 20))
 	f.use(30)

@@ -49,10 +49,10 @@ func probeAdopted(ctx context.Context, link *rawlink.Link, a *state.Add) error {
 			return err
 		}
 		if host != nil {
-			// Remedy: Switch the other host off. If it should keep the address, stop the VM, release the address, and
-			// give the guest another one.
+			// Remedy: If the VM is a copy of the other host, stop the original. Otherwise stop the VM, release the
+			// address, and give the guest another one.
 			return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf(
-				"adopted address %s is in use on %s by the host with MAC address %s: switch that host off, or stop the VM and run kubectl ovn-dhcp release %s", addr, a.Segment(), host, addr))
+				"adopted address %s is in use on %s by the host with MAC address %s: if the VM is a copy of that host, stop the original; otherwise stop the VM and run kubectl ovn-dhcp release %s", addr, a.Segment(), host, addr))
 		}
 	}
 	return nil
