@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -166,6 +167,24 @@ func leases(t *testing.T) map[string]string {
 		}
 	}
 	return given
+}
+
+// expiries returns when leases end, in seconds since 1970, by MAC address.
+func expiries(t *testing.T) map[string]int {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(dir, "leases"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ends := map[string]int{}
+	for line := range strings.Lines(string(data)) {
+		if fields := strings.Fields(line); len(fields) >= 2 {
+			if ends[fields[1]], err = strconv.Atoi(fields[0]); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	return ends
 }
 
 // reach checks that each pod can ping the others on the network.

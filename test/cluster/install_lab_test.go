@@ -44,10 +44,35 @@ func TestInstall(t *testing.T) {
 	if len(web) != 1 {
 		t.Fatalf("pods %v", web)
 	}
+	waitForRenewal := watchRenewal(t, web[0])
 	unchanged(t, web)
+	t.Run("confinement", testConfinement)
 	firstDay(t, checkout)
 	t.Run("VFIO enabled", enableVFIO)
+	waitForRenewal()
 	unchanged(t, web)
+}
+
+// watchRenewal returns a function that waits until a pod's lease has been renewed. A later expiry alone doesn't show
+// that, since rebinding and a new lease have the same effect. Only a renewal is sent to the server's address.
+func watchRenewal(t *testing.T, pod attached) (wait func()) {
+	t.Helper()
+	shell(t, fmt.Sprintf(`phys nft 'table ip renewals { chain input { type filter hook input priority 0;
+		ip saddr %s ip daddr 10.1.192.1 udp dport 67 counter; }; }'`, pod.address))
+	t.Cleanup(func() { shell(t, "phys nft delete table ip renewals") })
+	began := expiries(t)[pod.mac]
+	return func() {
+		t.Helper()
+		eventually(t, func() string {
+			if _, err := try("phys nft list table ip renewals | grep 'packets [1-9]'"); err != nil {
+				return "the DHCP server has received no renewal from " + pod.name
+			}
+			if expiries(t)[pod.mac] <= began {
+				return "the DHCP server has not extended the lease of " + pod.name
+			}
+			return ""
+		})
+	}
 }
 
 // enableVFIO checks that the container runtime gives the node daemon what test/vfio runs it with.

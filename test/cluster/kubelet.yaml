@@ -14,4 +14,5 @@ imageGCLowThresholdPercent: 99
 localStorageCapacityIsolation: false
 makeIPTablesUtilChains: false
 nodeStatusUpdateFrequency: 5s
+podPidsLimit: 4096 # as on OpenShift
 volumePluginDir: /var/lib/kubelet/volume-plugins

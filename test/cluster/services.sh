@@ -106,6 +106,13 @@ ovn_kubernetes() { # NODE GATEWAY
 	start systemdpeer
 }
 
+# base_spec prints containerd's OCI specification with only CRI-O's default capabilities. It leaves out the limit of
+# open files, which containerd ignores in its own.
+base_spec() {
+	ctr oci spec | tr -d ' \n' |
+		sed -E 's/,"CAP_(AUDIT_WRITE|MKNOD|NET_RAW|SETFCAP|SYS_CHROOT)"//g; s/"rlimits":\[[^]]*\]/"rlimits":[]/'
+}
+
 boot() { # NODE CONTROL GATEWAY
 	umount --lazy /old
 	mount --make-rshared /
@@ -120,6 +127,7 @@ boot() { # NODE CONTROL GATEWAY
 	bridge) plain_ovn "$1" "$2" ;;
 	ovn-kubernetes) ovn_kubernetes "$1" "$3" ;;
 	esac
+	base_spec >/etc/base-spec.json
 	start containerd
 	local image
 	for image in /cluster/*.tar; do

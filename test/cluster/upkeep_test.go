@@ -7,10 +7,7 @@ package cluster
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 )
@@ -35,24 +32,6 @@ func renewed(t *testing.T, all []attached) {
 		}
 		return ""
 	})
-}
-
-// expiries returns when leases end, in seconds since 1970, by MAC address.
-func expiries(t *testing.T) map[string]int {
-	t.Helper()
-	data, err := os.ReadFile(filepath.Join(dir, "leases"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ends := map[string]int{}
-	for line := range strings.Lines(string(data)) {
-		if fields := strings.Fields(line); len(fields) >= 2 {
-			if ends[fields[1]], err = strconv.Atoi(fields[0]); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	return ends
 }
 
 // olderVersion returns the folder deploy of a revision, whose image is then on the nodes. It returns "" if the
