@@ -108,6 +108,11 @@ func (l *Lab) compareWithRecompute(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for _, n := range l.Nodes {
+		if err := n.forgetLeftovers(ctx, before, after); err != nil {
+			return err
+		}
+	}
 	differences := slices.Concat(before.without(after, "- "), after.without(before, "+ "))
 	if len(differences) == 0 {
 		return nil
