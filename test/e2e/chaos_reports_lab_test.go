@@ -195,10 +195,12 @@ func (c *chaosRun) causeDefect(ctx context.Context, defect chaos.Defect, victim 
 		}
 		return []pingSource{victim}, func() error { return set("up") }, set("down")
 	case chaos.NoBridgeMapping:
-		// After a restart, ovn-controller keeps patch ports that have no mapping until it has seen 20 changes.
-		err := runCommand(c.Lab.Nodes[uplinkNode].Command(ctx, "ovn-appctl", "-t", "ovn-controller", "debug/ignore-startup-delay"))
-		if err != nil {
-			return nil, nil, err
+		// After a restart, ovn-controller before 25.09 keeps patch ports that have no mapping until it has seen 20 changes.
+		if c.ovnVersion() < "25.09" {
+			err := runCommand(c.Lab.Nodes[uplinkNode].Command(ctx, "ovn-appctl", "-t", "ovn-controller", "debug/ignore-startup-delay"))
+			if err != nil {
+				return nil, nil, err
+			}
 		}
 		if err := c.Lab.Nodes[uplinkNode].KeepTunnelARPOutOfOVN(ctx); err != nil {
 			return nil, nil, err
