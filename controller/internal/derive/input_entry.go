@@ -20,9 +20,9 @@ type annotationEntry struct {
 	key rowgroup.Key
 	// isVM means that the pod runs a virtual machine.
 	isVM bool
-	// standby is podnet.Migration.Standby.
-	standby bool
-	mac     string
+	// standby and heard are podnet.Migration.Standby and Arrived.
+	standby, heard bool
+	mac            string
 	// addrs are the attachment's IP addresses, IPv4 first and without duplicates. Each has the prefix length of its
 	// subnet. Adopted addresses are not among them: see input_addresses.go.
 	addrs    []netip.Prefix
@@ -92,6 +92,7 @@ func parseEntry(annotation podnet.AnnotationKey, networks podnet.Networks, nadKe
 	if e.Migration != nil {
 		out.yieldedTo = string(e.Migration.YieldedTo)
 		out.standby = e.Migration.Standby
+		out.heard = e.Migration.Arrived
 	}
 	out.setClientID(out.ClientID)
 	out.stations, out.admission = stationEntries(e), e.Admission

@@ -75,6 +75,13 @@ func (mig *migrations) hasTargetWithoutNIC(port admittedPort) bool {
 	})
 }
 
+// isUnannounced reports whether a guest has arrived at a port that was on standby, and its node daemon has not noticed. That
+// daemon may be down, and port security drops QEMU's RARP. So OVN has to announce the guest, if its address is certain.
+func (mig *migrations) isUnannounced(port admittedPort) bool {
+	e := port.entry
+	return port.pod.launcher.Arrived && mig.mayStandBy(e) && !e.heard && len(port.addrs) > 0 && !e.hasUnconfirmedGuestAddress()
+}
+
 // prepareSwitchover changes the outcome of a port if it is the source or the target of a migration whose switchover needs
 // no controller.
 func (pp *podPorts) prepareSwitchover(out *Outcome, port admittedPort, migration migrationState) {
@@ -83,6 +90,9 @@ func (pp *podPorts) prepareSwitchover(out *Outcome, port admittedPort, migration
 		out.Rows.Ports[0].DHCPv4Options = ""
 		pp.unlistAddresses(&out.Rows, port)
 		return
+	}
+	if !migration.disabled && pp.migrations.isUnannounced(port) {
+		out.Rows.Ports[0].Options[optionNoAnnouncement] = "false"
 	}
 	if !migration.disabled && (pp.migrations.hasStandbyTarget(port) || pp.migrations.hasTargetWithoutNIC(port)) {
 		pp.unlistAddresses(&out.Rows, port)
