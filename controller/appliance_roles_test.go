@@ -120,6 +120,6 @@ func TestWitnessAnswersARPItself(t *testing.T) {
 			if got := b.port(role, port1).Options["disable_arp_nd_rsp"]; got != want {
 				t.Errorf("with the role %s, disable_arp_nd_rsp is %q, want %q", role, got, want)
 			}
-		}, fixture.NAD, grantOfRoles(role), asAppliance(fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateBound)))
+		}, fixture.NAD, grantOfRoles(role), asAppliance(fixture.Pod("p1", mac1, "192.0.2.1/24")))
 	}
 }

@@ -156,6 +156,9 @@ func (l *loop) run(ctx context.Context, db Database) error {
 	}
 	l.features = resolveDatabase(db)
 	l.state.SetWhyLayer2Unsupported(overlayObstacle(l.zone.name, l.features.hasDHCPRelay))
+	if err := l.readNorthdVersion(ctx, db); err != nil {
+		return err
+	}
 	for _, owner := range db.Keys() {
 		l.pending.addOwner(owner)
 	}

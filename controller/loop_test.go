@@ -27,6 +27,9 @@ const (
 
 // bench runs a loop on a rowStore, in a synctest bubble.
 type bench struct {
+	// wrap gives the database further optional interfaces. It may be nil.
+	wrap func(*rowStore) Database
+
 	t    *testing.T
 	m    *memory
 	db   *rowStore
@@ -94,9 +97,13 @@ func (b *bench) start() {
 	go l.learning.tasks.run(ctx)
 	go l.watchAdoptions(ctx)
 	go l.runLeaseStore(ctx)
+	var db Database = b.db
+	if b.wrap != nil {
+		db = b.wrap(b.db)
+	}
 	go func() {
 		defer close(done)
-		if err := l.run(ctx, b.db); ctx.Err() == nil {
+		if err := l.run(ctx, db); ctx.Err() == nil {
 			b.t.Errorf("loop ended: %v", err)
 		}
 	}()

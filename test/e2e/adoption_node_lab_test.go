@@ -272,9 +272,7 @@ func testNetworkWithoutAdoption(a, _ worldNode) {
 		return strings.Split(all, "\n")
 	}
 	before := rows()
-	if slices.ContainsFunc(before, func(row string) bool {
-		return strings.Contains(row, "disable_arp_nd_rsp") || strings.Contains(row, "10.1.192.10/")
-	}) {
+	if slices.ContainsFunc(before, func(row string) bool { return strings.Contains(row, "10.1.192.10/") }) {
 		w.t.Errorf("rows of a network without adoption:\n%s", strings.Join(before, "\n"))
 	}
 

@@ -43,8 +43,8 @@ const (
 	// even if its value is "false".
 	optionNoAnnouncement = "disable_garp_rarp"
 	// optionNoARPResponder stops OVN from answering ARP and neighbor discovery for a port. It is set on the port of a
-	// guest whose address is not confirmed, on ports with adopted addresses, and on those of gateways and DHCP servers.
-	// OVN supports it since 24.03.
+	// guest that is on localnet or whose address is not confirmed, on ports with adopted addresses, and on those of
+	// gateways and DHCP servers. OVN supports it since 24.09.
 	optionNoARPResponder = "disable_arp_nd_rsp"
 	// optionNoUnicastLookup has OVN treat the MAC address of a port that also has unknownAddress like that of no port.
 	// OVN supports it since 24.09.

@@ -36,6 +36,8 @@ type networks struct {
 	otherOwners *factMap[string, string]
 	// unsupported maps a topology to the reason why this installation can't have networks with it.
 	unsupported *factMap[string, string]
+	// lacksARPOption has the topology on which OVN answers the physical network's ARP, if no option can stop that.
+	lacksARPOption *factMap[string, bool]
 	// routerMACs maps the uplink MAC address of a layer2 network's router, within its group, to that network.
 	routerMACs *factMap[macGroup, map[string]string]
 	disputes   *factMap[string, networkConflict] // by network
@@ -73,6 +75,8 @@ func newNetworks(st *State) *networks {
 		gateways:    st.gateways,
 		disputes:    facts.NewMap[string, networkConflict](st.derivations, deepEqual),
 		routerMACs:  facts.NewMap[macGroup, map[string]string](st.derivations, deepEqual),
+
+		lacksARPOption: facts.NewMap[string, bool](st.derivations, equal),
 	}
 	if st.objects.plugin == DefaultPluginType {
 		nets.idPrefix = "k8s.ovn.org/"

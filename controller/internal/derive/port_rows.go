@@ -47,6 +47,7 @@ func (pp *podPorts) portOutcome(port admittedPort, problems []problem.Problem) O
 		out.addrs = addrs
 	}
 	pp.prepareSwitchover(&out, port, migration)
+	pp.stopARPAnswersForGuest(&out.Rows.Ports[0], port)
 	if port.nad != nil {
 		out.Problems = append(out.Problems, ignoredSelectionProblems(k, p, port.nad)...)
 	}
