@@ -35,6 +35,7 @@ spec:
     metadata:
       labels: {app: db}
     spec:
+      evictionStrategy: LiveMigrateIfPossible
       domain:
         memory: {guest: 1Gi}
         devices: # add your disks

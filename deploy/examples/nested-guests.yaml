@@ -22,6 +22,7 @@ spec:
       annotations:
         ovn-dhcp-ipam/appliance: "true"
     spec:
+      evictionStrategy: LiveMigrateIfPossible
       domain:
         memory: {guest: 8Gi}
         devices: # add your disks

@@ -38,6 +38,7 @@ spec:
         ovn-dhcp-ipam/appliance: "true"
         ovn-dhcp-ipam/static-addresses: '{"branch": ["10.2.0.1", "2001:db8:2::1"]}'
     spec:
+      evictionStrategy: LiveMigrateIfPossible
       domain:
         memory: {guest: 1Gi}
         devices: # add your disks

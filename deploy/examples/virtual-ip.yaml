@@ -32,6 +32,7 @@ spec:
       annotations:
         ovn-dhcp-ipam/virtual-ips: '{"lan": ["10.1.192.30", "2001:db8:1::30"]}'
     spec:
+      evictionStrategy: LiveMigrateIfPossible
       domain:
         memory: {guest: 1Gi}
         devices: # add your disks
@@ -56,6 +57,7 @@ spec:
         ovn-dhcp-ipam/static-addresses: '{"lan": "10.1.192.21"}' # proxy-a leases its own address
         ovn-dhcp-ipam/virtual-ips: '{"lan": ["10.1.192.30", "2001:db8:1::30"]}'
     spec:
+      evictionStrategy: LiveMigrateIfPossible
       domain:
         memory: {guest: 1Gi}
         devices: # add your disks

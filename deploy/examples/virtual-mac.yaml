@@ -44,6 +44,7 @@ spec:
         ovn-dhcp-ipam/virtual-ips: '{"lan": ["10.1.192.30"]}'
         ovn-dhcp-ipam/appliance: "true"
     spec:
+      evictionStrategy: LiveMigrateIfPossible
       domain:
         memory: {guest: 1Gi}
         devices: # add your disks
@@ -68,6 +69,7 @@ spec:
         ovn-dhcp-ipam/virtual-ips: '{"lan": ["10.1.192.30"]}'
         ovn-dhcp-ipam/appliance: "true"
     spec:
+      evictionStrategy: LiveMigrateIfPossible
       domain:
         memory: {guest: 1Gi}
         devices: # add your disks

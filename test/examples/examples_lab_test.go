@@ -6,30 +6,20 @@
 package examples
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 )
 
-const root = "../../"
-
 func TestMain(m *testing.M) { lab.Main(m) }
 
 func TestExamples(t *testing.T) {
 	c := newChecker(t)
-	for _, pattern := range []string{"README.md", "docs/*/*.md", "deploy/examples/*"} {
-		files, err := filepath.Glob(root + pattern)
-		if err != nil || len(files) == 0 {
-			t.Fatalf("no files match %s: %v", pattern, err)
-		}
-		for _, file := range files {
-			for _, e := range examplesIn(t, file) {
-				if err := c.check(e); err != nil {
-					t.Errorf("%s:%d: %v", strings.TrimPrefix(file, root), e.line, err)
-				}
+	for _, file := range filesWithExamples(t) {
+		for _, e := range examplesIn(t, file) {
+			if err := c.check(e); err != nil {
+				t.Errorf("%s:%d: %v", strings.TrimPrefix(file, root), e.line, err)
 			}
 		}
 	}
@@ -40,18 +30,6 @@ func TestExamples(t *testing.T) {
 		}
 	}
 	t.Run("mistakes are found", func(t *testing.T) { testMistakes(t, c) })
-}
-
-func examplesIn(t *testing.T, file string) []example {
-	t.Helper()
-	data, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if filepath.Ext(file) == ".md" {
-		return extract(string(data))
-	}
-	return []example{{1, formatYAML, string(data)}}
 }
 
 // testMistakes puts a mistake into a real example, and expects an error that names it.
