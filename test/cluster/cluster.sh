@@ -10,11 +10,14 @@
 #   cluster.sh up DIR IMAGE...   start it, with everything in DIR, and the images in the nodes
 #   cluster.sh down DIR          end it and remove DIR
 #
-# DIR/env has the settings for a shell: kubectl, helm, ovn-nbctl and ovn-sbctl then
+# DIR/env has the settings for a shell: kubectl, helm, virtctl, ovn-nbctl and ovn-sbctl then
 # work on the cluster, "node n1 COMMAND" runs a command on a node, "machine reboot n1"
 # reboots one, "phys COMMAND" runs one on the physical network, and "control COMMAND" one in
 # the network of the control plane and the registry. LEASE_TIME is how
 # long the DHCP server's leases are, 12h by default, and a file in DIR/reservations with "MAC,ADDRESS" reserves an address.
+#
+# The cluster's addresses are someone else's outside of its namespaces. So any other client of the API, such as k9s, needs
+# "control COMMAND" too. Without that it gets no credentials, and connects to nothing.
 #
 # With POD_NETWORK=ovn-kubernetes the cluster has no OVN and no pod network until ovn-kubernetes.sh
 # installs them. Its nodes then have one NIC, which is on the physical network.
@@ -61,22 +64,43 @@ up() {
 	commands "$(cat "/proc/$unshare/task/$unshare/children")"
 }
 
+# outside_config prints the kubeconfig of clients that are outside of the cluster's network namespace. They ask for
+# credentials before they connect.
+outside_config() {
+	cat <<-'END'
+		apiVersion: v1
+		kind: Config
+		current-context: outside
+		contexts: [{name: outside, context: {cluster: outside, user: outside}}]
+		clusters: [{name: outside, cluster: {server: "https://127.0.0.1:0"}}]
+		users: [{name: outside, user: {exec: {apiVersion: client.authentication.k8s.io/v1, interactiveMode: Never, command: sh,
+		  args: [-c, 'echo "This client is outside of the test cluster. Run it as: control COMMAND" >&2; exit 1']}}}]
+	END
+}
+
 # commands PID writes the commands that act in the cluster, by way of its process 1.
 commands() {
 	local pid=${1% } enter program path
 	enter="nsenter --target $pid --mount --net --pid -- env CLUSTER=$dir"
+	outside_config >"$dir/pki/outside.conf"
+	cat >"$dir/bin/control" <<-END
+		#!/bin/sh
+		[ "\${KUBECONFIG-}" != '$dir/pki/outside.conf' ] || KUBECONFIG='$dir/pki/admin.conf'
+		exec nsenter --target $pid --net -- "\$@"
+	END
 	for program in kubectl helm ovn-nbctl ovn-sbctl; do
-		path=$(PATH="$tools:$PATH" command -v "$program")
-		printf '#!/bin/sh\nexec nsenter --target %s --net -- %s "$@"\n' "$pid" "$path" >"$dir/bin/$program"
+		wrap_client "$dir" "$(PATH="$tools:$PATH" command -v "$program")"
 	done
+	if path=$(command -v virtctl); then
+		wrap_client "$dir" "$path"
+	fi
 	printf '#!/bin/sh\nexec %s %s/machine.sh run "$@"\n' "$enter" "$here" >"$dir/bin/node"
 	printf '#!/bin/sh\nexec %s %s/machine.sh "$@"\n' "$enter" "$here" >"$dir/bin/machine"
 	printf '#!/bin/sh\nexec %s nsenter --net=/run/netns/phys -- "$@"\n' "$enter" >"$dir/bin/phys"
-	printf '#!/bin/sh\nexec nsenter --target %s --net -- "$@"\n' "$pid" >"$dir/bin/control"
 	chmod 755 "$dir"/bin/*
 	cat >"$dir/env" <<-END
 		export CLUSTER='$dir' PATH='$dir/bin':\$PATH:/usr/sbin:/sbin
-		export KUBECONFIG='$dir/pki/admin.conf'
+		export KUBECONFIG='$dir/pki/outside.conf'
 	END
 	[ "$POD_NETWORK" = ovn-kubernetes ] || echo "export OVN_NB_DB=tcp:$control:6641 OVN_SB_DB=tcp:$control:6642" >>"$dir/env"
 }

@@ -13,6 +13,12 @@ runs() { # PID
 	[ -n "$(tr -d '\0' 2>/dev/null <"/proc/$1/cmdline")" ]
 } 2>/dev/null
 
+# wrap_client gives a cluster's env a command that runs a program in the cluster's network namespace.
+wrap_client() { # DIR PROGRAM
+	printf '#!/bin/sh\nexec %q %q "$@"\n' "$1/bin/control" "$2" >"$1/bin/${2##*/}"
+	chmod 755 "$1/bin/${2##*/}"
+}
+
 # hierarchies lists them; with version 2 of cgroups there is one.
 hierarchies() {
 	if [ -e /sys/fs/cgroup/cgroup.controllers ]; then
