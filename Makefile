@@ -86,6 +86,15 @@ test-ovn-kubernetes: ## follow the quickstart beside your own OVN-Kubernetes, on
 	OVN_KUBERNETES="$$(realpath "$(OVN_KUBERNETES)")" POD_NETWORK=ovn-kubernetes $(STATIC) go test -C test/cluster -vet off \
 		-tags cluster,ovnkubernetes -count 1 -timeout 3h -v -run '^TestOVNKubernetes$$/($(value RUN))'
 
+.PHONY: test-kubevirt-ovn-kubernetes
+test-kubevirt-ovn-kubernetes: ## follow the guides for virtual machines on your own KubeVirt and OVN-Kubernetes (KUBEVIRT=DIR, OVN_KUBERNETES=DIR, RUN=PATTERN)
+	@test/cluster/kubevirt.sh check "$(KUBEVIRT)"
+	@test/cluster/ovn-kubernetes.sh check "$(OVN_KUBERNETES)"
+	@$(MAKE) --no-print-directory root packages-ovn-kubernetes ovn26 qemu tools
+	KUBEVIRT="$$(realpath "$(KUBEVIRT)")" OVN_KUBERNETES="$$(realpath "$(OVN_KUBERNETES)")" POD_NETWORK=ovn-kubernetes \
+		$(STATIC) go test -C test/cluster -vet off -tags cluster,kubevirt,ovnkubernetes -count 1 -timeout 3h -v \
+		-run '^TestKubeVirtOnOVNKubernetes$$/($(value RUN))'
+
 .PHONY: interop ovnkube
 interop: ovnkube needs-kube ## run beside your own binaries of OVN-Kubernetes (OVNKUBE=DIR)
 	OVNKUBE="$$(realpath "$(OVNKUBE)")" $(RACE) go test -race -vet off -tags lab,interop -count 1 -timeout 30m -v ./test/interop

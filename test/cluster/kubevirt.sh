@@ -25,8 +25,9 @@ indexes() { # ARCHIVE
 
 check() {
 	local manifest=$dir/kubevirt-operator.yaml operator archive names='' component image missing=''
-	[ -d "$dir" ] || fail "KUBEVIRT=\"$dir\" is not a directory: run \"make test-kubevirt KUBEVIRT=DIR\" with KubeVirt's manifests and image archives in DIR"
+	[ -d "$dir" ] || fail "KUBEVIRT=\"$dir\" is not a directory: set KUBEVIRT=DIR, with KubeVirt's manifests, image archives and virtctl in DIR"
 	[ -f "$manifest" ] || fail "$dir has no kubevirt-operator.yaml"
+	[ -f "$dir/virtctl" ] && [ -x "$dir/virtctl" ] || fail "$dir has no executable file virtctl"
 	operator=$(sed -En 's|^[ -]*image: *"?([^ "@]*/virt-operator:[^ "@]*)"? *$|\1|p' <(tr -d '\r' <"$manifest") | tail -n 1)
 	[ -n "$operator" ] || fail "$manifest names no image of the form REGISTRY/virt-operator:TAG"
 	for archive in "$dir"/*.tar; do
@@ -68,6 +69,8 @@ resource() {
 install() {
 	local node
 	check
+	[ -f "${CLUSTER-}/options" ] || fail "the shell has not read the env of a cluster"
+	wrap_client "$CLUSTER" "$(realpath --no-symlinks "$dir/virtctl")"
 	for node in $nodes; do prepare_node "$node"; done
 	kubectl apply --server-side --force-conflicts -f "$dir/kubevirt-operator.yaml"
 	kubectl -n kubevirt scale deployment/virt-operator --replicas 1

@@ -27,7 +27,7 @@ const guestTimeout = 10 * time.Minute
 // guestImage is the container image with the guest's kernel and initial RAM disk. Its tag is 1.
 const guestImage = "localhost/guest"
 
-// guestInit runs a DHCP client on each NIC that appears, and a shell for each connection to port 23.
+// guestInit runs a DHCP client on each NIC that appears, and a shell for each connection to port 23. Port 22 greets.
 // The guest computes its own checksums, because Open vSwitch's userspace datapath forwards frames as they are.
 const guestInit = `#!/bin/sh
 export PATH=/bin:/usr/sbin
@@ -37,6 +37,7 @@ for module in $(cat /modules/order); do insmod /modules/$module; done
 sysctl -q -w net.ipv4.conf.all.arp_ignore=1 net.ipv4.conf.all.arp_announce=2
 ip link set lo up
 nc -ll -p 23 -e sh &
+nc -ll -p 22 -e sh -c "echo greeting" &
 while sleep 1; do
 	for nic in /sys/class/net/eth*; do
 		read -r state <$nic/operstate && [ $state = down ] || continue

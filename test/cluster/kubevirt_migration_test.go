@@ -69,7 +69,7 @@ spec:
 	}
 	shell(t, source.virsh(old, "migrate-setspeed", "1000"))
 
-	succeeds(t, target.kubectl("wait vmim/move --for=jsonpath={.status.phase}=Succeeded --timeout 1m"))
+	succeeds(t, target.kubectl("wait vmim --all --for=jsonpath={.status.phase}=Succeeded --timeout 1m"))
 	target.running(t)
 	if node := target.pod(t).Spec.NodeName; node == old.Spec.NodeName {
 		t.Errorf("the VM is still on %s", node)

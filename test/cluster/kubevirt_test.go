@@ -36,50 +36,47 @@ var (
 
 // TestKubeVirt runs guests on the real KubeVirt whose manifests and images are in the folder $KUBEVIRT.
 func TestKubeVirt(t *testing.T) {
+	checkKVMUntouched(t)
+	runScenarios(t, logs, installKubeVirt, []scenario{
+		{"Boot", central.with(setting.boot)},
+		{"Restart", central.with(setting.restart)},
+		{"Policy", central.with(setting.policy)},
+		{"Hotplug", central.with(setting.hotplug)},
+		{"AnswerOVN", central.with(setting.answerOVN)},
+		{"IPv6", central.with(setting.ipv6)},
+		{"Outage", central.with(setting.outage)},
+		{"Migration", central.with(setting.migration)},
+		{"MigrationToNamespace", central.with(setting.migrationToNamespace)},
+		{"ZonesMigration", zones.with(setting.migration)},
+		{"ZonesMigrationToNamespace", zones.with(setting.migrationToNamespace)},
+	})
+}
+
+// with returns a scenario's function that first installs the product in this setting.
+func (s setting) with(run func(setting, *testing.T)) func(*testing.T) {
+	return func(t *testing.T) {
+		s.install(t)
+		run(s, t)
+	}
+}
+
+// installKubeVirt installs KubeVirt, unless a kept cluster has it, and the guest's image.
+func installKubeVirt(t *testing.T) {
+	t.Helper()
+	shell(t, `kubectl -n kubevirt wait kubevirt/kubevirt --for=condition=Available --timeout 0 || test/cluster/kubevirt.sh install "$KUBEVIRT"`)
+	importGuest(t)
+	t.Log(shell(t, `kubectl -n kubevirt get kubevirt -o 'jsonpath=KubeVirt {.items[0].status.observedKubeVirtVersion}'`))
+}
+
+// checkKVMUntouched fails the test if this machine's /dev/kvm has changed when the test ends.
+func checkKVMUntouched(t *testing.T) {
+	t.Helper()
 	before := kvmDevice(t)
 	t.Cleanup(func() {
 		if now := kvmDevice(t); now != before {
 			t.Errorf("this machine's /dev/kvm was %s, and is %s", before, now)
 		}
 	})
-
-	// The first scenario that runs installs KubeVirt, so that a pattern that matches none fails early.
-	ready := false
-	for _, scenario := range []struct {
-		name    string
-		setting setting
-		run     func(setting, *testing.T)
-	}{
-		{"Boot", central, setting.boot},
-		{"Restart", central, setting.restart},
-		{"Policy", central, setting.policy},
-		{"Hotplug", central, setting.hotplug},
-		{"AnswerOVN", central, setting.answerOVN},
-		{"IPv6", central, setting.ipv6},
-		{"Outage", central, setting.outage},
-		{"Migration", central, setting.migration},
-		{"MigrationToNamespace", central, setting.migrationToNamespace},
-		{"ZonesMigration", zones, setting.migration},
-		{"ZonesMigrationToNamespace", zones, setting.migrationToNamespace},
-	} {
-		passed := t.Run(scenario.name, func(t *testing.T) {
-			logs(t)
-			if !ready {
-				shell(t, `test/cluster/kubevirt.sh install "$KUBEVIRT"`)
-				importGuest(t)
-				ready = true
-			}
-			scenario.setting.install(t)
-			scenario.run(scenario.setting, t)
-		})
-		if !passed && !ready {
-			t.Fatal("KubeVirt is not installed, so no scenario can run")
-		}
-	}
-	if !ready {
-		t.Fatal("the pattern matches no scenario")
-	}
-	t.Log(shell(t, `kubectl -n kubevirt get kubevirt -o 'jsonpath=KubeVirt {.items[0].status.observedKubeVirtVersion}'`))
 }
 
 // kvmDevice describes this machine's /dev/kvm, without opening it.

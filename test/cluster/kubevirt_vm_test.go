@@ -18,15 +18,15 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 )
 
-// A vm is a VirtualMachine of the real KubeVirt. Its first NIC is named nic1.
+// A vm is a VirtualMachine of the real KubeVirt. The method create names its first NIC nic1.
 type vm struct {
 	namespace, name string
 	network         string // the name of the NAD
 }
 
-// A nic is a NIC's addresses, as the ADD has reported them.
+// A nic is a NIC's name in the VM, and its addresses as the ADD has reported them.
 type nic struct {
-	mac, address string
+	name, mac, address string
 }
 
 const vmManifest = `
@@ -39,11 +39,21 @@ metadata:
 spec:
   runStrategy: %[4]s
   template:
+    spec:
+      networks: [{name: nic1, multus: {networkName: %[3]s}}]
+      domain:
+        devices:
+          interfaces: [{name: nic1, bridge: {}}]`
+
+// guestPatch is a merge patch that gives a VM the tests' small guest in place of its disks. It takes the VM's name and the image.
+const guestPatch = `
+spec:
+  template:
     metadata:
-      labels: {vm: %[2]s}
+      labels: {vm: %s}
     spec:
       terminationGracePeriodSeconds: 0
-      networks: [{name: nic1, multus: {networkName: %[3]s}}]
+      volumes: null
       domain:
         memory: {guest: 256Mi}
         # With a limit, KubeVirt migrates over one connection. Over several, QEMU exceeds a low bandwidth by far.
@@ -51,17 +61,29 @@ spec:
         resources: {requests: {cpu: 100m}, limits: {cpu: 1}}
         firmware:
           kernelBoot:
-            container: {image: "%[5]s:1", kernelPath: /boot/vmlinuz, initrdPath: /boot/initrd}
+            container: {image: "%s:1", kernelPath: /boot/vmlinuz, initrdPath: /boot/initrd}
             kernelArgs: console=ttyS0 quiet no_timer_check
         devices:
+          disks: null
           autoattachGraphicsDevice: false
-          autoattachMemBalloon: false
-          interfaces: [{name: nic1, bridge: {}}]`
+          autoattachMemBalloon: false`
+
+// withGuest returns the VM's manifest with the tests' guest.
+func (v vm) withGuest(t *testing.T, manifest string) string {
+	t.Helper()
+	patch := fmt.Sprintf(guestPatch, v.name, guestImage)
+	return shell(t, "kubectl patch --local -f - -o yaml --type merge -p '"+patch+"' <<'END'\n"+manifest+"\nEND")
+}
 
 // create makes the VM, and deletes it when the test ends.
 func (v vm) create(t *testing.T, runStrategy string) {
 	t.Helper()
-	create(t, fmt.Sprintf(vmManifest, v.namespace, v.name, v.network, runStrategy, guestImage))
+	create(t, v.withGuest(t, fmt.Sprintf(vmManifest, v.namespace, v.name, v.network, runStrategy)))
+	v.deleteAtEnd(t)
+}
+
+// deleteAtEnd deletes the VM when the test ends.
+func (v vm) deleteAtEnd(t *testing.T) {
 	t.Cleanup(func() {
 		v.logs(t)
 		v.delete(t)
@@ -149,16 +171,16 @@ func (v vm) nic(t *testing.T, name string) nic {
 			}
 			return ""
 		})
-		return nic{s.MAC, s.IPs[0]}
+		return nic{name, s.MAC, s.IPs[0]}
 	}
 	t.Fatalf("network-status has no address for %s: %s", name, text)
 	return nic{}
 }
 
-// keeps checks that the VM's current pod has the first NIC's addresses, and waits until the guest answers there.
+// keeps checks that the VM's current pod has a NIC's addresses, and waits until the guest answers there.
 func (v vm) keeps(t *testing.T, before nic) {
 	t.Helper()
-	if now := v.nic(t, "nic1"); now != before {
+	if now := v.nic(t, before.name); now != before {
 		t.Fatalf("the NIC had %+v, and has %+v", before, now)
 	}
 	answers(t, before.address)
@@ -184,11 +206,11 @@ func (v vm) bound(t *testing.T, address string) {
 	})
 }
 
-// restart does what "virtctl restart" does, and waits until the VM runs in a new pod.
+// restart restarts the VM, and waits until it runs in a new pod.
 func (v vm) restart(t *testing.T) {
 	t.Helper()
 	old := v.pod(t)
-	shell(t, fmt.Sprintf("kubectl replace --raw /apis/subresources.kubevirt.io/v1/namespaces/%s/virtualmachines/%s/restart -f - <<<{}", v.namespace, v.name))
+	shell(t, "virtctl -n "+v.namespace+" restart "+v.name)
 	v.leaves(t, old)
 }
 

@@ -28,12 +28,22 @@ image_name() { # ARCHIVE
 
 check() {
 	local file
-	[ -d "$dir" ] || fail "OVN_KUBERNETES=\"$dir\" is not a directory: run \"make test-ovn-kubernetes OVN_KUBERNETES=DIR\" with OVN-Kubernetes' image.tar and chart in DIR"
+	[ -d "$dir" ] || fail "OVN_KUBERNETES=\"$dir\" is not a directory: set OVN_KUBERNETES=DIR, with OVN-Kubernetes' image.tar and chart in DIR"
 	for file in Chart.yaml values-single-node-zone.yaml crds/k8s.ovn.org_{networkqoses,userdefinednetworks}.yaml; do
 		[ -f "$dir/chart/$file" ] || fail "$dir has no chart/$file: copy OVN-Kubernetes' folder helm/ovn-kubernetes to $dir/chart with \"cp -RL\""
 	done
 	[ -f "$dir/image.tar" ] || fail "$dir has no image.tar: write OVN-Kubernetes' image there with \"docker save\""
 	image=$(image_name "$dir/image.tar")
+}
+
+# route_to_pods lets the API server reach webhooks and aggregated APIs in a node's pods. A real one runs on a node.
+route_to_pods() { # NODE
+	local subnet
+	subnet=$(kubectl get node "$1" -o 'jsonpath={.metadata.annotations.k8s\.ovn\.org/node-subnets}' |
+		sed -En 's|.*"default":\["([0-9./]+)".*|\1|p')
+	[ -n "$subnet" ] || fail "OVN-Kubernetes has given $1 no IPv4 subnet"
+	control ip route replace "$subnet" via "${control%.*}.2"
+	phys ip route replace "$subnet" via "${gateway%.*}.1${1#n}"
 }
 
 install() { # FLAG...
@@ -54,6 +64,7 @@ install() { # FLAG...
 		kubectl -n ovn-kubernetes logs -l component=network --all-containers --prefix --ignore-errors --tail 20
 		fail "OVN-Kubernetes is not ready, see above"
 	}
+	for node in $nodes; do route_to_pods "$node"; done
 }
 
 command=${1-} dir=${2-}

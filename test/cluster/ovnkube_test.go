@@ -17,12 +17,7 @@ type ovnKube struct{}
 // $OVN_KUBERNETES, and then runs the scenarios.
 func TestOVNKubernetes(t *testing.T) {
 	var o ovnKube
-	// The first scenario that runs installs both, so that a pattern that matches none fails early.
-	ready := false
-	for _, scenario := range []struct {
-		name string
-		run  func(*testing.T)
-	}{
+	runScenarios(t, o.logs, o.install, []scenario{
 		{"Quickstart", o.quickstart},
 		{"Leases", o.leases},
 		{"Policy", o.policy},
@@ -40,22 +35,13 @@ func TestOVNKubernetes(t *testing.T) {
 		{"LostDatabases", o.lostDatabases},
 		{"Reboot", o.reboot},
 		{"LocalGateway", o.localGateway},
-	} {
-		passed := t.Run(scenario.name, func(t *testing.T) {
-			o.logs(t)
-			if !ready {
-				o.install(t)
-				ready = true
-			}
-			scenario.run(t)
-		})
-		if !passed && !ready {
-			t.Fatal("the installation has failed, so no scenario can run")
-		}
-	}
-	if !ready {
-		t.Fatal("the pattern matches no scenario")
-	}
+	})
+	o.logVersions(t)
+}
+
+// logVersions logs what the scenarios have run with.
+func (ovnKube) logVersions(t *testing.T) {
+	t.Helper()
 	t.Log(shell(t, `
 		kubectl -n ovn-kubernetes exec daemonset/ovnkube-node -c ovn-northd -- sh -c 'cat /root/git_info; ovn-northd --version'
 		node n1 ovs-vswitchd --version

@@ -98,6 +98,8 @@ ovn_kubernetes() { # NODE GATEWAY
 		-- set Bridge breth0 datapath_type=netdev external_ids:bridge-uplink=eth0 other_config:hwaddr="02:00:00:00:00:1${1#n}"
 	# The userspace datapath only copies a port's frames, so the kernel would answer them too.
 	nft 'table netdev uplink { chain ingress { type filter hook ingress device eth0 priority 0; policy drop; }; }'
+	# For the same reason, the node's ends of pods' veth pairs would answer ARP requests for the management port.
+	sysctl -q -w net.ipv4.conf.all.arp_ignore=1
 	start ovs-vswitchd
 	until ip link set breth0 up; do sleep 0.1; done
 	ip address add "$(cat /etc/address)/24" dev breth0

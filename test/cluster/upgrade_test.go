@@ -138,8 +138,14 @@ type outsidePing struct {
 func startOutsidePing(t *testing.T, pod attached) *outsidePing {
 	t.Helper()
 	shell(t, "phys ping -c 1 -w 60 "+pod.address)
+	return startPingFrom(t, "10.1.192.1", pod)
+}
+
+// startPingFrom pings a pod from an address of the physical network, whether or not the pod answers.
+func startPingFrom(t *testing.T, source string, pod attached) *outsidePing {
+	t.Helper()
 	// The ping is in another PID namespace, so a shell there interrupts it when its input ends.
-	script := fmt.Sprintf("ping -n -i %g %s & read -r line; kill -INT $!; wait", pingInterval.Seconds(), pod.address)
+	script := fmt.Sprintf("ping -n -I %s -i %g %s & read -r line; kill -INT $!; wait", source, pingInterval.Seconds(), pod.address)
 	cmd := exec.Command(filepath.Join(dir, "bin/phys"), "sh", "-c", script)
 	p := &outsidePing{pod: pod}
 	cmd.Stdout = &p.output

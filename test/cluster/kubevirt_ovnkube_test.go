@@ -1,0 +1,137 @@
+//go:build cluster && kubevirt && ovnkubernetes
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestKubeVirtOnOVNKubernetes follows the quickstart beside the OVN-Kubernetes in the folder $OVN_KUBERNETES, and runs
+// guests there on the KubeVirt in $KUBEVIRT.
+func TestKubeVirtOnOVNKubernetes(t *testing.T) {
+	var o ovnKube
+	checkKVMUntouched(t)
+	install := func(t *testing.T) {
+		o.install(t)
+		installKubeVirt(t)
+	}
+	runScenarios(t, o.logs, install, []scenario{
+		{"Guides", o.guides},
+		{"AnswerOVN", zones.answerOVN},
+	})
+	o.logVersions(t)
+}
+
+// stranger is an address of the physical network that no policy admits.
+const stranger = "10.1.192.2"
+
+// guides creates the VM of the guide, and protects it with the policy of the next guide. It then migrates the VM to the
+// other zone and restarts it. The policy has to hold throughout.
+func (o ovnKube) guides(t *testing.T) {
+	machine := vm{"default", "db", "lan"}
+	first := startByGuide(t, machine)
+	shell(t, "phys ip address add "+stranger+"/24 dev br0")
+	t.Cleanup(func() { shell(t, "phys ip address delete "+stranger+"/24 dev br0") })
+	strangerPings := "phys ping -c 3 -W 2 -I " + stranger + " " + first.address
+	webPings := "kubectl exec web -- ping -c 3 -W 2 " + first.address
+	succeeds(t, strangerPings+" && "+webPings)
+
+	apply(t, codeBlock(t, "docs/guides/policies.md", "yaml", "kind: MultiNetworkPolicy"))
+	apply(t, `
+apiVersion: k8s.cni.cncf.io/v1beta1
+kind: MultiNetworkPolicy
+metadata:
+  name: gateway
+  annotations: {k8s.v1.cni.cncf.io/policy-for: lan}
+spec:
+  podSelector: {matchLabels: {app: db}}
+  policyTypes: [Ingress]
+  ingress: [{from: [{ipBlock: {cidr: 10.1.192.1/32}}]}]`)
+	succeeds(t, "! "+strangerPings)
+	enforced := func() {
+		t.Helper()
+		answers(t, first.address)
+		succeeds(t, "kubectl exec web -- timeout 20 nc -w 10 "+first.address+" 22 | grep -x greeting")
+		if out, err := try(webPings); !strings.Contains(out, "3 packets transmitted, 0 packets received") {
+			t.Errorf("the policy admits the pod web only to port 22, so its pings must get no reply: %v\n%s", err, out)
+		}
+		succeeds(t, "kubectl ovn-dhcp trace vm/db")
+	}
+	enforced()
+	forbidden := startPingFrom(t, stranger, attached{name: machine.name, address: first.address})
+
+	migrate(t, machine, machine, first, func() {
+		shell(t, codeBlock(t, "docs/guides/live-migration.md", "", "virtctl migrate"))
+	})
+	enforced()
+
+	boot := connect(t, first.address).bootID(t)
+	machine.restart(t)
+	machine.keeps(t, first)
+	machine.bound(t, first.address)
+	if connect(t, first.address).bootID(t) == boot {
+		t.Error("the guest has not booted again")
+	}
+	enforced()
+	summary := forbidden.summary(t)
+	t.Logf("from an address that the policy forbids: %s", summary)
+	if !strings.HasSuffix(summary, " 0 received") {
+		t.Errorf("the policy has let pings through:\n%s", &forbidden.output)
+	}
+}
+
+// startByGuide runs the commands of the guide for VMs with the tests' guest, and waits until that has taken its lease.
+func startByGuide(t *testing.T, machine vm) nic {
+	t.Helper()
+	const page = "docs/guides/virtual-machines.md"
+	work := t.TempDir()
+	manifest := machine.withGuest(t, codeBlock(t, page, "yaml", "kind: VirtualMachine"))
+	if err := os.WriteFile(filepath.Join(work, "db.yaml"), []byte(manifest), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	machine.deleteAtEnd(t)
+	// The last command would watch for ever.
+	status := shell(t, "cd "+work+"\n"+strings.Replace(codeBlock(t, page, "", "kubectl apply"), " --watch", "", 1))
+	machine.running(t)
+	first := machine.nic(t, "lan")
+	if !strings.Contains(status, first.address+"/") {
+		t.Errorf("the guide's commands don't show the address %s:\n%s", first.address, status)
+	}
+	answers(t, first.address)
+	machine.bound(t, first.address)
+	return first
+}
+
+// codeBlock returns a document's first fenced block of a language that contains a text.
+func codeBlock(t *testing.T, document, language, text string) string {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join("../..", document))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, block := range regexp.MustCompile("(?ms)^```(\\w*)\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
+		if block[1] == language && strings.Contains(block[2], text) {
+			return block[2]
+		}
+	}
+	t.Fatalf("%s has no block with %q", document, text)
+	return ""
+}
+
+// summary ends the ping, and returns its counts of requests and replies. It must have sent requests.
+func (p *outsidePing) summary(t *testing.T) string {
+	t.Helper()
+	err := p.stop()
+	summary := regexp.MustCompile(`[1-9]\d* packets transmitted, \d+ received`).FindString(p.output.String())
+	if err != nil || summary == "" {
+		t.Fatalf("ping to %s: %v\n%s", p.pod.name, err, &p.output)
+	}
+	return summary
+}
