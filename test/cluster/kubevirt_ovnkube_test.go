@@ -6,6 +6,7 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,6 +26,7 @@ func TestKubeVirtOnOVNKubernetes(t *testing.T) {
 	runScenarios(t, o.logs, install, []scenario{
 		{"Guides", o.guides},
 		{"AnswerOVN", zones.answerOVN},
+		{"ChangeNetwork", o.changeNetwork},
 	})
 	o.logVersions(t)
 }
@@ -85,6 +87,55 @@ spec:
 	if !strings.HasSuffix(summary, " 0 received") {
 		t.Errorf("the policy has let pings through:\n%s", &forbidden.output)
 	}
+}
+
+// changeNetwork moves a running guest from a localnet network of OVN-Kubernetes to ours on the same physical network, and
+// back. It has to keep its address and a TCP connection.
+func (ovnKube) changeNetwork(t *testing.T) {
+	apply(t, `
+apiVersion: k8s.cni.cncf.io/v1
+kind: NetworkAttachmentDefinition
+metadata: {name: theirs}
+spec:
+  config: |
+    {"cniVersion": "1.0.0", "name": "theirs", "type": "ovn-k8s-cni-overlay", "netAttachDefName": "default/theirs",
+     "topology": "localnet", "physicalNetworkName": "physnet"}`)
+	first := nic{name: "nic1", mac: "02:00:00:00:02:01"}
+	machine := vm{"default", "changing", "theirs"}
+	machine.create(t, "Halted")
+	machine.set(t, "domain/devices/interfaces/0/macAddress", first.mac)
+	shell(t, "virtctl start "+machine.name)
+	machine.running(t)
+	first.address = succeeds(t, "grep "+first.mac+` "$CLUSTER/leases" | cut -d ' ' -f 3`)
+	answers(t, first.address)
+	guest := connect(t, first.address)
+	boot := guest.bootID(t)
+
+	change := func(network string) {
+		t.Helper()
+		old := machine.pod(t)
+		ping := startOutsidePing(t, attached{name: machine.name, address: first.address})
+		machine.network = network
+		machine.set(t, "networks/0/multus/networkName", network)
+		machine.leaves(t, old)
+		succeeds(t, machine.kubectl("wait vmim --all --for=jsonpath={.status.phase}=Succeeded --timeout 1m"))
+		if now := guest.bootID(t); now != boot {
+			t.Errorf("the guest's boot ID was %q, and is %q", boot, now)
+		}
+		t.Logf("to the network %s: %s", network, ping.summary(t))
+	}
+	change("lan")
+	machine.keeps(t, first)
+	machine.bound(t, first.address)
+	change("theirs")
+	answers(t, first.address)
+}
+
+// set sets a field in the spec of the VM's template.
+func (v vm) set(t *testing.T, path, value string) {
+	t.Helper()
+	patch := fmt.Sprintf(`[{"op": "add", "path": "/spec/template/spec/%s", "value": %q}]`, path, value)
+	shell(t, v.kubectl("patch vm "+v.name+" --type json -p '"+patch+"'"))
 }
 
 // startByGuide runs the commands of the guide for VMs with the tests' guest, and waits until that has taken its lease.
