@@ -8,7 +8,6 @@ package compat
 import (
 	"bytes"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,6 +26,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 )
 
 const policyKind, qosKind = "MultiNetworkPolicy", "NetworkQoS"
@@ -110,7 +110,7 @@ func (c zonedCluster) startController(source, zone string) {
 	l := lab.New(c.t, lab.Options{})
 	kubeconfig, err := c.Kubeconfig(zone, "system:masters")
 	must(c.t, err)
-	cmd := exec.CommandContext(c.t.Context(), filepath.Join(commands(c.t, source), "ovn-dhcp-ipam"), "controller", "--kubeconfig", kubeconfig,
+	cmd := shipped.Command(c.t.Context(), filepath.Join(commands(c.t, source), "ovn-dhcp-ipam"), "controller", "--kubeconfig", kubeconfig,
 		"--nb", l.NB, "--zone", zone, "--plugin-type=ovn-dhcp", "--networks=false", "--leader-elect=false",
 		"--leader-elect-resource-namespace=default", "--socket", filepath.Join(l.Dir, "controller.sock"))
 	process, err := lab.StartProcess(cmd, filepath.Join(l.Dir, "controller.log"))

@@ -26,6 +26,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -124,7 +125,9 @@ func newDHCPHost(t *testing.T, source string) dhcpHost {
 
 // startDaemon starts the dhcp command, as an argument of wrapper if there is one, and returns when it listens.
 func (h dhcpHost) startDaemon(wrapper ...string) (stop func()) {
-	args := slices.Concat(wrapper, []string{h.program, "dhcp", "--socket", h.socket, "--state-dir", h.stateDir, "--log-level", "debug"})
+	limit, err := shipped.Wrapper("dhcp")
+	must(h.t, err)
+	args := slices.Concat(wrapper, limit, []string{h.program, "dhcp", "--socket", h.socket, "--state-dir", h.stateDir, "--log-level", "debug"})
 	process, stop := h.startDHCPCommand(h.Lab.InNetns(context.WithoutCancel(h.t.Context()), dhcpHostNetns, args[0], args[1:]...))
 	poll.Eventually(h.t, func() error {
 		select {

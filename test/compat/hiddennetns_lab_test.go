@@ -8,12 +8,13 @@ package compat
 import (
 	"bytes"
 	"context"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 )
 
 // TestDHCPCommandWithoutNetnsMount upgrades the dhcp command's pod from v0.3.0, which mounted all of /var/run. If the new pod
@@ -29,7 +30,7 @@ func TestDHCPCommandWithoutNetnsMount(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join(commands(t, checkout), "ovn-dhcp-ipam"), "dhcp", "--state-dir", h.stateDir, "--host-prefix", t.TempDir(), "--socket=/s")
+	cmd := shipped.Command(ctx, filepath.Join(commands(t, checkout), "ovn-dhcp-ipam"), "dhcp", "--state-dir", h.stateDir, "--host-prefix", t.TempDir(), "--socket=/s")
 	cmd.Env = append(cmd.Environ(), inPod)
 	out, err := cmd.CombinedOutput()
 	want := "paths.netns=" + filepath.Dir(sandboxes[0].Call.Netns)

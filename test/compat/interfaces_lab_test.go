@@ -8,6 +8,7 @@ package compat
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -84,7 +86,7 @@ func TestRoutes(t *testing.T) {
 	node := s.Lab.Nodes[0]
 	const dhcpAddress = "127.0.0.1:9412" // this daemon shares the controller's network namespace
 	dir := t.TempDir()
-	s.startDHCPCommand(exec.Command(filepath.Join(commands(t, checkout), "ovn-dhcp-ipam"), "dhcp", "--socket", filepath.Join(dir, "dhcp.sock"),
+	s.startDHCPCommand(shipped.Command(context.Background(), filepath.Join(commands(t, checkout), "ovn-dhcp-ipam"), "dhcp", "--socket", filepath.Join(dir, "dhcp.sock"),
 		"--state-dir", filepath.Join(dir, "state"), "--metrics-bind-address", dhcpAddress, "--pprof"))
 	dialers := map[string]func() (net.Conn, error){
 		"dhcp":              func() (net.Conn, error) { return net.Dial("tcp", dhcpAddress) },
