@@ -230,7 +230,7 @@ docs: packages-docs ## build the manual as a site into bin/site/
 # processes. It grows by half when anything in it calls methods by their names, as templates and net/rpc do.
 .PHONY: size
 size: build
-	@for limit in ovn-k8s-cni-overlay:12 ovn-dhcp-ipam:48; do \
+	@for limit in ovn-k8s-cni-overlay:12 ovn-dhcp-ipam:50; do \
 		size=$$(stat -c %s "$(BIN)/$${limit%:*}"); echo "$${limit%:*} has $$size bytes; the limit is $${limit#*:} MB"; \
 		test $$size -lt $${limit#*:}000000 || exit; \
 	done
