@@ -153,15 +153,12 @@ var (
 // parts in another suite.
 var longTests = map[string][]string{
 	"./test/compat": {"TestGoAPIFindsBreaks", "TestRenamingLosesNoPacket"},
-	"./test/grants": {"TestEmbeddedController", "TestStatusHasOneWriter", "TestUpgradeAndRemoval", "TestWithoutRightToListGrants"},
+	"./test/grants": {"TestEmbeddedController", "TestStatusHasOneWriter"},
 	e2e: {
-		// TestStatus remains.
-		"TestStatusFollowsTheNetwork",
 		// TestFaults has the same steps fail for a pod.
 		"TestFaultsOfNewerSandbox",
 		"TestFaultsOfVM",
 		// TestBridgeComparison and the unit tests of trace remain.
-		"TestCutOffStaticGuestIsAProblem",
 		"TestLastingDrops",
 		"TestRemediesForDrops",
 		"TestRemediesInNetworkSettings",
@@ -191,29 +188,20 @@ var longTests = map[string][]string{
 		"TestMigrationWithLateRecord",
 		"TestSwitchoverAfterNewLease",
 		"TestSwitchoverOfEachSource",
-		// TestGuestsAdoptAddresses and TestAdoptionRecords remain.
-		"TestAdoptionOnMixedNetwork",
-		"TestWindowsGuestInTwoZones",
-		// TestMigrationToAnotherNamespace remains.
-		"TestMigrationToAnotherCluster",
-		// TestPodsAnnounceAddresses remains.
-		"TestGuestsAnnounceAddresses",
 		// TestWithoutEvents declines addresses too, and TestEventData fails an ADD for one.
-		"TestServerLosesManyLeases",
 		"TestTakenAddressWithoutAnswers",
-		// TestLifecycle/lost_state_directory remains, and takes the same guests through two migrations.
+		// The remaining cases of TestLifecycle also restart each daemon, migrate the guests, and change their ranges.
 		"TestLifecycle/closed_ranges",
 		"TestLifecycle/controller_restart",
-		"TestLifecycle/lost_database",
 		"TestLifecycle/migration",
 		"TestLifecycle/narrowed_ranges",
-		"TestLifecycle/node_restart",
 		"TestLifecycle/removed_ranges",
 		// TestImportExample applies and changes a grant, and the controller's tests have the rules.
 		"TestGrantChangesLoseNoPing",
 		"TestProposedGrants",
-		// The tests of internal/installation install the same CRD.
-		"TestCRDCommand",
+		// TestGrantGuides, TestRouter and TestKeepalived remain.
+		"TestFirewallAsGateway",
+		"TestSharedPool",
 		// TestBridgeComparison plays a few of these seeds.
 		"TestBridgeComparisonOfManySeeds",
 		// TestLeasesForOthersByRole remains, and TestRoleRules has the node's rules for each role.
@@ -222,15 +210,12 @@ var longTests = map[string][]string{
 		"TestDHCPServerMigrates",
 		// TestPodsAnnounceAddresses replaces pods too.
 		"TestJobsReuseSmallPool",
-		// TestMigration has busy connections under a policy, and TestForms the ACLs for silent ones.
-		"TestConnectionsSurviveMigration",
 		// These check advice of the policy guide. TestPolicies has the rules that it uses.
 		"TestFirstPolicyAndOpenConnections",
 		"TestFlowsOfReusedAddress",
 		// TestKeepalived has failovers without a virtual MAC address, and TestBackupFilter has the backup's rules.
 		"TestVirtualMAC",
-		// TestStationFollowsLossOfZone has a failover to another VM, and the controller's tests have the rules.
-		"TestAdoptedAddressFollowsFailover",
+		// TestAdoptedAddressFollowsFailover and TestStationFollowsLossOfZone remain.
 		"TestKeepalivedWithAdoptedAddress",
 		"TestMacvlanDeviceFollowsFailover",
 		"TestStationFollowsFailover",
@@ -239,9 +224,6 @@ var longTests = map[string][]string{
 		"TestSwitchover/23.03",
 		"TestNativeDHCP/23.03",
 		"TestPath/directory",
-		"TestGrantGuides",
-		"TestFirewallAsGateway",
-		"TestSharedPool",
 		"TestStaticGuest/23.03",
 		// The other suites run these on OVN 25.03, or with dnsmasq.
 		"TestFixedAddress/Kea",
