@@ -90,6 +90,7 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 		k.markRejected(lock, r, started)
 	default:
 		lock.entry.recordFailure(started)
+		lock.entry.retry.unsent = localFailure(err) != nil && !errors.Is(err, errGone)
 	}
 	return err
 }
@@ -168,14 +169,14 @@ func (k *Keeper) rediscover(lock *keyLock, r leaseRecord) error {
 		return nil
 	}
 	silence, unanswered := errors.AsType[*SilenceError](err)
-	if unanswered && silence.SendErr == nil {
-		k.setUnsent(lock.entry, unsentRenewal{}) // whatever kept the renewal from being sent has ended
-	}
 	if unanswered && silence.Conflict != "" {
 		started = k.Now().Add(declineWait) // this attempt may have ended before the wait after its DECLINE was over
 	}
 	_, nak := errors.AsType[*rejectionError](err)
 	_, other := errors.AsType[*OtherAddressError](err)
+	if nak || other || unanswered && silence.SendErr == nil {
+		k.setUnsent(lock.entry, unsentRenewal{}) // whatever kept the renewal from being sent has ended
+	}
 	if rejected := nak || other; rejected != lock.entry.retry.rejected {
 		lock.entry.retry.rejected, lock.entry.retry.failures = rejected, 0
 	}

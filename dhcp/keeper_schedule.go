@@ -31,6 +31,8 @@ type retryState struct {
 	failures     int
 	// rejected is true if the last of these exchanges failed because a server rejected the request.
 	rejected bool
+	// unsent is true if the last of them was a renewal that could not be sent, although the interface exists.
+	unsent bool
 	// lastCallback is when a callback last failed. callbackFailures is how many callbacks in a row have failed.
 	lastCallback     time.Time
 	callbackFailures int
@@ -61,12 +63,19 @@ const (
 
 	firstReleaseRetry, longestReleaseRetry   = time.Second, time.Minute
 	firstCallbackRetry, longestCallbackRetry = time.Second, time.Minute
+	// A renewal that wasn't sent has burdened no server, and is reported as a problem until the next attempt.
+	firstUnsentRetry, longestUnsentRetry = time.Second, time.Minute
 )
 
 // nextJob returns what the Keeper does next for a lease, such as a renewal, and when. A time in the past means now, and
 // idle has no time. The result depends only on the arguments.
 func nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, time.Time) {
 	what, at := r.nextLeaseJob(now, p)
+	if p.unsent && (what == renew || what == rebind) {
+		if again := retryTime(p.lastExchange, p.failures, firstUnsentRetry, longestUnsentRetry, p.jitter); again.Before(at) {
+			at = again
+		}
+	}
 	what, at = p.linkCheck.earlierJob(r.State, what, at, p.jitter)
 	if r.wasLeaseChangeReported() && !p.unwrittenPending {
 		return what, at
