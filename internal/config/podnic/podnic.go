@@ -32,6 +32,8 @@ type NIC struct {
 type Pod struct {
 	NICs       []NIC
 	selections []podnet.Selection
+	// attachedAs maps the NAD key of a selection's element to the interface whose ADD has used that element.
+	attachedAs map[string]string
 	reported   []networkStatus
 }
 
@@ -52,12 +54,27 @@ func Of(pod *corev1.Pod, annotation podnet.AnnotationKey) Pod {
 		e, _, _ := networks.Entry(key)
 		p.NICs = append(p.NICs, NIC{Key: key, Interface: cmp.Or(e.NIC.Interface, p.reportedInterface(e.MAC)), Entry: e})
 	}
+	p.attachedAs = p.findAttached()
 	for _, nic := range p.NICs {
 		if nic.Interface == "" {
 			p.nameBySelection(podnet.NADName(nic.Key))
 		}
 	}
 	return p
+}
+
+// findAttached returns the value of attachedAs. It differs from the elements' positions if Multus has defaultNetworks.
+func (p Pod) findAttached() map[string]string {
+	if !slices.ContainsFunc(p.selections, func(s podnet.Selection) bool { return s.Interface == "" }) {
+		return nil
+	}
+	attachedAs := map[string]string{}
+	for _, nic := range p.NICs {
+		if request, err := podnet.FindRequest(p.selections, podnet.NADName(nic.Key), nic.Interface); err == nil {
+			attachedAs[request.NADKey] = nic.Interface
+		}
+	}
+	return attachedAs
 }
 
 // reportedInterface returns the only interface that Multus reports with a MAC address, or "".
@@ -116,7 +133,7 @@ func (p Pod) nameBySelection(nad string) {
 
 // interfaceAt returns the name that Multus gives to the interface of the selection's i-th element.
 func (p Pod) interfaceAt(i int) string {
-	return cmp.Or(p.selections[i].Interface, fmt.Sprint("net", i+1))
+	return cmp.Or(p.selections[i].Interface, p.attachedAs[p.selections[i].NADKey], fmt.Sprint("net", i+1))
 }
 
 func (p Pod) has(ifname string) bool {

@@ -81,3 +81,12 @@ func TestSelections(t *testing.T) {
 		}
 	}
 }
+
+// TestSelectionsBehindDefaultNetworks has a pod whose only element became net2, because Multus has attached a network of
+// another plugin first. The element must have the key of its entry, or status would list a second attachment.
+func TestSelectionsBehindDefaultNetworks(t *testing.T) {
+	pod := podWith("lan", first, `[{"interface":"net1","mac":"02:00:00:00:00:09"},{"interface":"net2","mac":"02:00:00:00:00:01"}]`)
+	if got := pod.Selections(); len(got) != 1 || got[0].NADKey != "ns/lan" {
+		t.Errorf("selections %+v, want only ns/lan", got)
+	}
+}
