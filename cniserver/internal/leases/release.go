@@ -100,9 +100,10 @@ func continuesWithOtherPlugin(pod *corev1.Pod, annotation podnet.AnnotationKey, 
 	}
 	nics := podnic.Of(pod, annotation)
 	isOurs := func(nic podnic.NIC) bool {
-		return nic.Interface == a.IfName && nic.Entry.IPAMMode == podnet.IPAMTypeDHCP
+		isSameNIC := nic.Interface == a.IfName || nic.Entry.MAC.String() == a.MAC // KubeVirt renames net1 in a migration
+		return isSameNIC && nic.Entry.IPAMMode == podnet.IPAMTypeDHCP
 	}
-	return nics.Reports(a.IfName, nil) && !slices.ContainsFunc(nics.NICs, isOurs)
+	return nics.Reports(a.IfName, a.HardwareAddr()) && !slices.ContainsFunc(nics.NICs, isOurs)
 }
 
 // errSuccessorMayLease postpones the RELEASE of a DHCPv6 lease. The lease can't just be left to the newer sandbox: an
