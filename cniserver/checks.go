@@ -20,6 +20,7 @@ const (
 	checkOlderPort     reconcile.Name = "upgrade port"
 	checkRemoval       reconcile.Name = "finish removal"
 	checkLostLease     reconcile.Name = "resume lease"
+	checkMigratedLease reconcile.Name = "take over lease"
 	checkRecordCopy    reconcile.Name = "copy record"
 	checkSharing       reconcile.Name = "follow shared addresses"
 	checkGuard         reconcile.Name = "repair guard"
@@ -84,6 +85,11 @@ func (s *Server) checks() []reconcile.Check {
 			DueOnSurvey: s.retries.needsLeaseResumed,
 			AtOnce:      retriesAtOnce, FirstRetry: firstUndoRetry,
 			Failure: "can't resume a lease; will retry",
+		},
+		{
+			Name: checkMigratedLease, Run: reconcile.Once(s.retries.takeOverLease), // due when a guest has arrived
+			AtOnce: retriesAtOnce, FirstRetry: firstUndoRetry,
+			Failure: "can't take over the lease of a guest that has migrated here; will retry",
 		},
 		{
 			Name: checkRecordCopy, Run: reconcile.Once(s.vswitch.UpdateRecord),

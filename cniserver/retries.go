@@ -149,10 +149,18 @@ func (r *backgroundRetrier) needsLeaseResumed(a state.Attachment) bool {
 
 // resumeLease hands a lease whose stored record was lost back to the lease keeper, which renews it from then on.
 func (r *backgroundRetrier) resumeLease(ctx context.Context, a state.Attachment) error {
+	if r.needsLeaseResumed(a) {
+		r.log.Warn("a lease has no record; requesting it again", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName)
+	}
+	return r.takeOverLease(ctx, a)
+}
+
+// takeOverLease hands a lease that the keeper doesn't know to the keeper. That is normal after a migration, since the
+// source's node has renewed the guest's lease so far.
+func (r *backgroundRetrier) takeOverLease(ctx context.Context, a state.Attachment) error {
 	if !r.needsLeaseResumed(a) {
 		return nil
 	}
-	r.log.Warn("a lease has no record; requesting it again", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName)
 	defer r.reconciler.Schedule(checkEntry, a.Key(), restoreInterval) // the annotation was not repaired while the lease was unknown
 	return r.leases.Resume(ctx, a)
 }

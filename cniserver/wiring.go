@@ -72,7 +72,7 @@ func (s *Server) createComponents() (err error) {
 	s.macChecker = leases.NewMACChecker(pods, s.vswitch, s.leases, cfg.NodeName)
 	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.guard, s.reconciler, cfg.Log)
 	s.guests = guest.NewTracker(guest.Config{
-		ResumeLease: func(key string) { s.reconciler.Start(checkLostLease, key) },
+		ResumeLease: func(key string) { s.reconciler.Start(checkMigratedLease, key) },
 		Attachments: s.attachments, Pods: s.pods, Switch: s.vswitch, Keeper: s.keeper,
 		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Guard: s.guard, MACChecker: s.macChecker, Log: cfg.Log,
 	})

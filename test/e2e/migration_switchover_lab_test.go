@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -188,6 +189,9 @@ func TestSwitchoverOfEachSource(t *testing.T) {
 		})
 		w.completeMigrations(sources)
 		w.checkGuests("after the migration")
+		if strings.Contains(w.Logs(), "a lease has no record") {
+			t.Error("a node has warned of a lost record, although it only took over the lease of a migrated guest")
+		}
 	})
 }
 
