@@ -20,10 +20,19 @@ const globalTable = "NB_Global"
 // global is what we read of that row.
 type global struct {
 	uuid string
-	// hasNorthd is set if an ovn-northd has ever run on the database.
-	hasNorthd bool
+	// northdVersion is "" unless an ovn-northd has ever run on the database.
+	northdVersion string
 	// ovn-northd copies nbCfg to sbCfg when the southbound database has the results of all earlier changes.
 	nbCfg, sbCfg float64
+}
+
+func (g global) hasNorthd() bool { return g.northdVersion != "" }
+
+// NorthdVersion returns the version that ovn-northd has written into the database, such as "24.03.9-20.33.0-76.8". It
+// returns "" if no ovn-northd has run yet.
+func (s *Session) NorthdVersion(ctx context.Context) (string, error) {
+	g, err := s.readGlobal(ctx)
+	return g.northdVersion, err
 }
 
 func (s *Session) readGlobal(ctx context.Context) (global, error) {
@@ -36,7 +45,8 @@ func (s *Session) readGlobal(ctx context.Context) (global, error) {
 	}
 	id, _ := rows[0]["_uuid"].(libovsdb.UUID)
 	options, _ := rows[0]["options"].(libovsdb.OvsMap)
-	g := global{uuid: id.GoUUID, hasNorthd: options.GoMap["northd_internal_version"] != nil}
+	g := global{uuid: id.GoUUID}
+	g.northdVersion, _ = options.GoMap["northd_internal_version"].(string)
 	g.nbCfg, _ = rows[0]["nb_cfg"].(float64)
 	g.sbCfg, _ = rows[0]["sb_cfg"].(float64)
 	return g, nil
@@ -52,7 +62,7 @@ const (
 // increment nb_cfg at any time.
 func (s *Session) awaitNorthd(ctx context.Context) (global, error) {
 	g, err := s.readGlobal(ctx)
-	if err != nil || !g.hasNorthd {
+	if err != nil || !g.hasNorthd() {
 		return g, err
 	}
 	increment := g.mutate("increment nb_cfg", *libovsdb.NewMutation("nb_cfg", libovsdb.MutateOperationAdd, 1))

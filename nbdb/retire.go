@@ -47,7 +47,7 @@ func (s *Session) retireRows(ctx context.Context, ops []operation) error {
 		return nil
 	}
 	global, err := s.readGlobal(ctx)
-	if err != nil || !global.hasNorthd {
+	if err != nil || !global.hasNorthd() {
 		return err
 	}
 	mark := ovsMap(map[string]string{retiredKey: uuid.NewString()})

@@ -88,7 +88,7 @@ func (s *Session) sweep(ctx context.Context) error {
 	// OVN 26.03.0 and 26.03.1 abort if one run of ovn-northd handles the deletion of a datapath and the creation of any
 	// other incrementally. The next transaction of any program may be such a creation.
 	isDatapath := func(row retiredRow) bool { return row.table != nb.PortGroupTable }
-	if global.hasNorthd && slices.ContainsFunc(rows, isDatapath) {
+	if global.hasNorthd() && slices.ContainsFunc(rows, isDatapath) {
 		ops = append(ops, global.recomputeDatapaths())
 	}
 	s.sweeping.Lock()
