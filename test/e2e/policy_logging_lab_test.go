@@ -119,4 +119,5 @@ func TestPolicyLogging(t *testing.T) {
 		}
 		return ""
 	})
+	w.assertRecomputeChangesNothing()
 }

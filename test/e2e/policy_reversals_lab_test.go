@@ -94,10 +94,24 @@ func TestReversals(t *testing.T) {
 		})
 	}
 
+	w.runSubtest("the deletion of an emptied switch, and a new one", func(w *world) {
+		// The controller asks ovn-northd to catch up, and is stopped until it has.
+		w.waitForRow("Logical_Switch", "name", "spare_", false)
+		w.must(w.Lab.WhileNorthdIsPaused(w.t.Context(), func() {
+			before := w.nbctlOn(0, "get", "NB_Global", ".", "nb_cfg")
+			deleteNetwork(w, "next")
+			w.nbctlOn(0, "wait-until", "NB_Global", ".", "nb_cfg>"+before)
+			w.must(w.SignalController(1, syscall.SIGSTOP))
+		}))
+		w.must(w.Lab.WhileNorthdIsPaused(w.t.Context(), func() {
+			w.must(w.SignalController(1, syscall.SIGCONT))
+			w.waitForRow("Logical_Switch", "name", "next_", false)
+			createNetwork(w, "last")
+		}))
+		w.assertRecomputeChangesNothing()
+	})
+
 	deletePolicy(w)
-	deleteNetwork(w, "next")
-	w.waitForRow("Logical_Switch", "name", "spare_", false)
-	w.waitForRow("Logical_Switch", "name", "next_", false)
 	w.waitForRow("Port_Group", "external_ids", "Netpol", false)
 	w.waitForRow("Port_Group", "external_ids", "retired", false)
 }
