@@ -58,7 +58,7 @@ var allowed = map[string][]string{
 	cni + "podapi":       {cni + "cnierr", cni + "state", "cniserver/watcher", "dhcp", "podnet", "internal/config/podnic", "internal/config/selection", "internal/annotation/networkstatus"},
 	cni + "vswitch":      {cni + "cnierr", cni + "netdev", cni + "state", "cniserver/wire", "dhcp", "internal/keylock", "internal/ovsdb", "models/ovs", "podnet"},
 	cni + "podif":        {cni + "drops", cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio", "internal/ifconfig", "internal/keylock", "internal/net/ether"},
-	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "internal/keylock", "podnet", "vfio", "internal/config/selection", "internal/framebudget", "internal/net/neigh", "internal/net/rawlink"},
+	cni + "leases":       {cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "internal/keylock", "podnet", "vfio", "internal/config/podnic", "internal/config/selection", "internal/framebudget", "internal/net/neigh", "internal/net/rawlink"},
 	cni + "ipv6":         {cni + "leases", cni + "netdev", cni + "podapi", cni + "podif", cni + "reconcile", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet", "internal/framebudget", "internal/net/neigh", "internal/net/rawlink"},
 	cni + "adoption":     {"podnet"},
 	cni + "stations":     {cni + "state", "cniserver/watcher", "dhcp", "podnet"},
@@ -124,10 +124,10 @@ var allowed = map[string][]string{
 	"cmd/internal/cli":                 {"internal/podend", "api/v1", "api/v1alpha1", "internal/config/granttext", "internal/config/staticrange", "cniserver/wire", "internal/config/cudn", "cmd/internal/netcheck", "internal/installation", "internal/source/kube", "internal/config/nadconfig", "internal/source/directory", "internal/ovsdb", "internal/config/podnic", "cmd/internal/preflight", "podnet", "status", "trace", "internal/adopted"},
 	"internal/config/selection":        {"internal/config/granttext", "podnet", "internal/config/privileges", "internal/parse/jsonobject", "internal/config/nadconfig", "internal/parse/spelling"},
 	"internal/store":                   {"internal/keylock"},
-	"test":                             {"test/image", "test/lab", "test/poll", "test/testenv", "test/site", "test/kube", "test/kubevirt", "test/kubelet"},
-	"test/site":                        {"test/lab", "test/poll", "test/testenv", "test/kube", "test/kubevirt", "podnet"},
-	"test/bench":                       {"test/poll", "test/bench/figures", "test/bench/session", "test/bench/times", "test/lab", "test/site", "test/kube", "test/kubevirt", "test/ovnkube", "controller", "nbdb", "internal/source/kube", "internal/storedlease", "dhcp", "podnet", "internal/net/ether"}, // it acts as a guest
-	"test/vfio":                        {"test/vfio/card"},
+	"test":                             {"test/image", "test/lab", "test/poll", "test/testenv", "test/site", "test/kube", "test/kubevirt", "test/kubelet", "test/shipped"},
+	"test/site":                        {"test/lab", "test/poll", "test/testenv", "test/kube", "test/kubevirt", "test/shipped", "podnet"},
+	"test/bench":                       {"test/poll", "test/bench/figures", "test/bench/session", "test/bench/times", "test/lab", "test/site", "test/shipped", "test/kube", "test/kubevirt", "test/ovnkube", "controller", "nbdb", "internal/source/kube", "internal/storedlease", "dhcp", "podnet", "internal/net/ether"}, // it acts as a guest
+	"test/vfio":                        {"test/vfio/card", "test/shipped"},
 	"cmd/ovn-k8s-cni-overlay":          {"cniserver/wire"},
 
 	"internal/annotation/entry":         {"internal/annotation/entry", "podnet"},
