@@ -21,7 +21,7 @@ const monitoring = "../../deploy/monitoring/"
 type described struct{ help, labels string }
 
 // description matches the text of a prometheus.Desc.
-var description = regexp.MustCompile(`^Desc\{fqName: "(\w+)", help: "(.*)", constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
+var description = regexp.MustCompile(`^Desc\{fqName: "(\w+)", help: "(.*)", unit: "\w*", constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
 
 // ourMetrics returns the metrics of node daemon and controller, by name.
 func ourMetrics(t *testing.T) map[string]described {
