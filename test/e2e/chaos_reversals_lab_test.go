@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -104,9 +105,11 @@ func (c *chaosRun) reverse(r chaos.Reversal) {
 		await("ACL", "match", "tcp.dst==81", true)
 		c.applyPolicy(80)
 	case chaos.EditLabels:
+		selected := c.selectedPorts()
 		c.editPlainPods(func(pod *corev1.Pod) { metav1.SetMetaDataLabel(&pod.ObjectMeta, "exempt", "true") })
-		await("ACL", "match", "tcp.dst==80", false)
+		c.waitForSelectedPorts(0)
 		c.editPlainPods(func(pod *corev1.Pod) { delete(pod.Labels, "exempt") })
+		c.waitForSelectedPorts(selected)
 	case chaos.RecreateQoS:
 		c.deleteObject("NetworkQoS", "default", "q")
 		await("QoS", "action", "dscp=10", false)
@@ -124,6 +127,21 @@ func (c *chaosRun) reverse(r chaos.Reversal) {
 	}
 	await("ACL", "match", "tcp.dst==80", true)
 	await("QoS", "action", "dscp=10", true)
+}
+
+// selectedPorts returns the number of ports in the policy's port group.
+func (c *chaosRun) selectedPorts() int {
+	return len(strings.Fields(c.nbctl("--bare", "--columns=ports", "find", "Port_Group", `external_ids:"k8s.ovn.org/name"="default:chaos"`)))
+}
+
+func (c *chaosRun) waitForSelectedPorts(want int) {
+	c.t.Helper()
+	c.eventually(func() string {
+		if got := c.selectedPorts(); got != want {
+			return fmt.Sprintf("the policy selects %d ports, want %d", got, want)
+		}
+		return ""
+	})
 }
 
 func (c *chaosRun) editPlainPods(change func(*corev1.Pod)) {
