@@ -4,6 +4,7 @@
 package dhcp
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -125,7 +126,7 @@ func (x *exchange) multicast6(ctx context.Context, q query6, tries int) (Lease, 
 		message := frameToServers6(x.cfg.HardwareAddr, q.newMessage(time.Since(x.began)).ToBytes())
 		send := func() error { return x.send(message) }
 		lease, answer, preferred := Lease{}, error(nil), -1
-		err := x.messages.Transmit(ctx, x.conn, send, retransmitDelay(firstWait6, try), func(frame []byte) bool {
+		err := x.messages.Transmit(ctx, x.conn, send, cmp.Or(q.wait, retransmitDelay(firstWait6, try)), func(frame []byte) bool {
 			neigh.AnswerSolicitation(ctx, x.conn, x.cfg.HardwareAddr, frame)
 			found, reason := q.parseReply(frame)
 			if _, discarded := errors.AsType[discardReason](reason); discarded {

@@ -27,23 +27,25 @@ func (*noBindingError) Unwrap() error { return rawlink.ErrNoAnswer }
 // renewLease6 is renewLease for IPv6. If a server has no binding, the client keeps its address and requests it from
 // that server (RFC 8415, 18.2.10.1).
 func renewLease6(ctx context.Context, c conn, cfg Config, opts keeperOptions, lease Lease, rebinding bool, wait time.Duration) (Lease, error) {
-	ask := func(kind dhcpv6.MessageType, server []byte, tries int) (Lease, error) {
-		ctx, cancel := context.WithTimeoutCause(ctx, wait/2, rawlink.ErrNoAnswer) // there can be two exchanges
-		defer cancel()
+	ask := func(ctx context.Context, q query6, tries int) (Lease, error) {
+		q.addr, q.held = lease.Addr.Addr(), true
 		x := opts.newExchange(c, cfg)
-		renewed, err := x.multicast6(ctx, query6{kind: kind, addr: lease.Addr.Addr(), server: server, held: true}, tries)
+		renewed, err := x.multicast6(ctx, q, tries)
 		return renewed, x.explainSilence(err)
 	}
-	kind, server := dhcpv6.MessageTypeRenew, lease.ServerID
+	// The next attempt may be hours away, so this one waits as long for a slow server as a renewal of IPv4 does.
+	first := query6{kind: dhcpv6.MessageTypeRenew, server: lease.ServerID, wait: wait}
 	if rebinding {
-		kind, server = dhcpv6.MessageTypeRebind, nil
+		first = query6{kind: dhcpv6.MessageTypeRebind, wait: wait}
 	}
-	renewed, err := ask(kind, server, 1)
+	renewed, err := ask(ctx, first, 1)
 	unknown, ok := errors.AsType[*noBindingError](err)
 	if !ok {
 		return renewed, err
 	}
-	renewed, err = ask(dhcpv6.MessageTypeRequest, unknown.server, requestTries6)
+	ctx, cancel := context.WithTimeoutCause(ctx, wait/2, rawlink.ErrNoAnswer)
+	defer cancel()
+	renewed, err = ask(ctx, query6{kind: dhcpv6.MessageTypeRequest, server: unknown.server}, requestTries6)
 	if _, rejected := errors.AsType[*rejectionError](err); rejected && !bytes.Equal(unknown.server, lease.ServerID) {
 		// A server that never had the lease can't end it.
 		return Lease{}, fmt.Errorf("%w from the lease's server, and another server rejects the lease: %v", rawlink.ErrNoAnswer, err)

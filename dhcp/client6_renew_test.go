@@ -82,3 +82,17 @@ func TestNoBinding(t *testing.T) {
 		})
 	}
 }
+
+// TestSlowServerRenews6 has a server reply after three seconds, which is in time for a renewal of IPv4 too.
+func TestSlowServerRenews6(t *testing.T) {
+	onStage6(t, func(s *stage, server *server6, lease Lease) {
+		var w *wire
+		w = newWire(s.t, func(request sent) [][]byte {
+			w.later(3*time.Second, server.answer(request.frame)...)
+			return nil
+		})
+		if _, err := renewLease6(s.t.Context(), w, client6().Config, keeperOptions{now: time.Now}, lease, false, renewTimeout); err != nil {
+			s.t.Error(err)
+		}
+	})
+}
