@@ -48,6 +48,8 @@ func TestMultusDefaultNetworks(t *testing.T) {
 	if err != nil || !strings.Contains(string(got), requested+"/24") {
 		t.Errorf("net2 has %s (error: %v), want %s", got, err, requested)
 	}
+	// The lab has one subnet for both networks, so the pod would reply through net1, whose port may not use this address.
+	must(t, s.Lab.InNetns(t.Context(), "once", "ip", "link", "set", "net1", "down").Run())
 	poll.Eventually(t, func() error { return s.Lab.InPhys(t.Context(), "ping", "-c1", "-W1", requested).Run() })
 
 	const remedy = `set the field "interface"`
