@@ -105,9 +105,9 @@ func (c *chaosRun) reverse(r chaos.Reversal) {
 		await("ACL", "match", "tcp.dst==81", true)
 		c.applyPolicy(80)
 	case chaos.EditLabels:
-		selected := c.selectedPorts()
-		c.editPlainPods(func(pod *corev1.Pod) { metav1.SetMetaDataLabel(&pod.ObjectMeta, "exempt", "true") })
-		c.waitForSelectedPorts(0)
+		selected := c.selectedPorts() // with those of pods that stay as they are
+		edited := c.editPlainPods(func(pod *corev1.Pod) { metav1.SetMetaDataLabel(&pod.ObjectMeta, "exempt", "true") })
+		c.waitForSelectedPorts(selected - edited)
 		c.editPlainPods(func(pod *corev1.Pod) { delete(pod.Labels, "exempt") })
 		c.waitForSelectedPorts(selected)
 	case chaos.RecreateQoS:
@@ -144,10 +144,13 @@ func (c *chaosRun) waitForSelectedPorts(want int) {
 	})
 }
 
-func (c *chaosRun) editPlainPods(change func(*corev1.Pod)) {
+// editPlainPods changes the attached plain pods, and returns their number.
+func (c *chaosRun) editPlainPods(change func(*corev1.Pod)) (edited int) {
 	for _, p := range c.pods {
 		if p.now != nil && !p.machine {
 			c.must(c.ChangePod("default", p.podName, change))
+			edited++
 		}
 	}
+	return edited
 }

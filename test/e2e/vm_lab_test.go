@@ -197,6 +197,7 @@ func TestVMMigrationTarget(t *testing.T) {
 	// The migration fails: the target is deleted, and the source keeps its address.
 	call.Command = "DEL"
 	w.callCNI(1, call)
+	w.must(w.Delete("pod", target.Namespace, target.Name))
 	w.waitForPortAddresses(sourcePort, mac.String()+" "+addr.Addr().String())
 	w.attachMember("default", "later", 1, nil) // the server has handled any earlier message then
 	if log := w.Lab.DHCP.Log(); strings.Count(log, mac.String()) != said || w.lease(mac.String()) == nil {
