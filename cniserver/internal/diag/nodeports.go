@@ -60,7 +60,9 @@ func listeningPorts(netns string) (ports []vswitch.TransportPort, err error) {
 		if err != nil {
 			return err
 		}
+		//lint:ignore SA1019 The replacement needs the kernel module tcp_diag, which a node may lack.
 		tcp4, tcp4Err := proc.NetTCP()
+		//lint:ignore SA1019 The same holds for IPv6.
 		tcp6, tcp6Err := proc.NetTCP6()
 		udp4, udp4Err := proc.NetUDP()
 		udp6, udp6Err := proc.NetUDP6()
