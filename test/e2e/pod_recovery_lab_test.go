@@ -130,9 +130,12 @@ func TestDeadNode(t *testing.T) {
 	for _, pod := range []*corev1.Pod{replacement, moved} {
 		w.waitForReport(1, w.traceArgs(pod, 0), "nobody else claims it", "all in order")
 	}
-	w.waitForReport(1, []string{"status", "--problems", w.sourceFlag}, "No attachments match")
+	// The stranded pods have had no DEL, so they are listed with the addresses that they have lost. No other pod is.
+	problems := []string{"status", "--problems", w.sourceFlag}
+	w.waitForReport(1, problems, stranded.Name+" ", "stranded-static")
 	w.must(w.Delete("pod", "default", stranded.Name))
 	w.must(w.Delete("pod", "default", "stranded-static"))
+	w.waitForReport(1, problems, "No attachments match")
 }
 
 // TestDiskFull fills the disk with the daemon's records. The pod must keep its lease, with normal renewals.
