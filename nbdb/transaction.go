@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // transaction collects what has to be done, so that one operation writes each row, however many
@@ -15,6 +17,8 @@ import (
 // Rows are addressed by UUID.
 type transaction struct {
 	checks, detached, removals []operation
+	// leavingPorts are the ports that the server removes when they are detached.
+	leavingPorts []*record
 
 	rows  map[string]*write // by UUID
 	order []*write
@@ -75,12 +79,36 @@ func (t *table) memberAtoms(elements []string, port func(name string) (uuid stri
 // remove deletes a row. If nothing but references keeps the row, the server does that itself. But it
 // first refuses to delete what that row refers to.
 func (t *transaction) remove(r *record) {
-	if r.table.parents == nil || r.table.refersToRoot {
-		t.removals = append(t.removals, operation{
-			what:      "delete " + r.table.name + " " + r.name,
-			Operation: libovsdb.Operation{Op: libovsdb.OperationDelete, Table: r.table.name, Where: byUUID(*r.uuid)},
-		})
+	if r.table.name == portTable {
+		t.leavingPorts = append(t.leavingPorts, r)
 	}
+	if r.table.parents == nil || r.table.refersToRoot {
+		t.removals = append(t.removals, deletion(r))
+	}
+}
+
+func deletion(r *record) operation {
+	return operation{
+		what:      "delete " + r.table.name + " " + r.name,
+		Operation: libovsdb.Operation{Op: libovsdb.OperationDelete, Table: r.table.name, Where: byUUID(*r.uuid)},
+	}
+}
+
+// portDeletions returns the operations that must precede the change of a port group.
+//
+// ovsdb-server checks weak references table by table, in the order in which a transaction first changes the tables. If it
+// comes to a changed group before it comes to the deletion of a member, the group keeps the reference. A port that returns has
+// the same UUID, and the server crashes when that port leaves the group.
+func (t *transaction) portDeletions() (ops []operation) {
+	if !slices.ContainsFunc(t.order, func(w *write) bool { return w.table == nb.PortGroupTable }) {
+		return nil
+	}
+	for _, port := range t.leavingPorts {
+		if t.rows[*port.uuid] == nil { // otherwise another group of rows takes the port over
+			ops = append(ops, deletion(port))
+		}
+	}
+	return ops
 }
 
 func (t *transaction) place(e edit) {
@@ -114,7 +142,7 @@ func (t *transaction) place(e edit) {
 // operations returns the checks first, since they are about the state before. A row can refer to
 // one that is inserted later.
 func (t *transaction) operations() []operation {
-	ops := slices.Concat(t.checks, t.detached)
+	ops := slices.Concat(t.checks, t.portDeletions(), t.detached)
 	for _, w := range t.order {
 		ops = append(ops, w.operations()...)
 	}
