@@ -27,7 +27,7 @@ check() {
 	local manifest=$dir/kubevirt-operator.yaml operator archive names='' component image missing=''
 	[ -d "$dir" ] || fail "KUBEVIRT=\"$dir\" is not a directory: set KUBEVIRT=DIR, with KubeVirt's manifests, image archives and virtctl in DIR"
 	[ -f "$manifest" ] || fail "$dir has no kubevirt-operator.yaml"
-	[ -f "$dir/virtctl" ] && [ -x "$dir/virtctl" ] || fail "$dir has no executable file virtctl"
+	[[ -f $dir/virtctl && -x $dir/virtctl ]] || fail "$dir has no executable file virtctl"
 	operator=$(sed -En 's|^[ -]*image: *"?([^ "@]*/virt-operator:[^ "@]*)"? *$|\1|p' <(tr -d '\r' <"$manifest") | tail -n 1)
 	[ -n "$operator" ] || fail "$manifest names no image of the form REGISTRY/virt-operator:TAG"
 	for archive in "$dir"/*.tar; do
