@@ -53,9 +53,13 @@ func (s Span) Contains(a netip.Addr) bool { return s.First.Compare(a) <= 0 && a.
 func (s Span) Prefixes() []netip.Prefix {
 	var out []netip.Prefix
 	for from := s.First; from.IsValid() && s.Contains(from); {
-		p := netip.PrefixFrom(from, 0)
-		for p.Masked().Addr() != from || !s.Contains(LastOf(p)) {
-			p = netip.PrefixFrom(from, p.Bits()+1)
+		p := netip.PrefixFrom(from, from.BitLen())
+		for p.Bits() > 0 {
+			wider := netip.PrefixFrom(from, p.Bits()-1)
+			if wider.Masked() != wider || !s.Contains(LastOf(wider)) {
+				break
+			}
+			p = wider
 		}
 		out = append(out, p)
 		from = LastOf(p).Next()
@@ -65,12 +69,19 @@ func (s Span) Prefixes() []netip.Prefix {
 
 // LastOf returns the highest address of a prefix.
 func LastOf(p netip.Prefix) netip.Addr {
-	bytes := p.Addr().AsSlice()
-	for bit := p.Bits(); bit < p.Addr().BitLen(); bit++ {
-		bytes[bit/8] |= 0x80 >> (bit % 8)
+	if !p.IsValid() {
+		return netip.Addr{}
 	}
-	a, _ := netip.AddrFromSlice(bytes) // it has the length of an address
-	return a
+	bytes := p.Addr().As16()
+	hostBits := p.Addr().BitLen() - p.Bits()
+	for i := len(bytes) - 1; hostBits > 0; i-- {
+		bytes[i] |= 0xff >> max(8-hostBits, 0)
+		hostBits -= 8
+	}
+	if p.Addr().Is4() {
+		return netip.AddrFrom16(bytes).Unmap()
+	}
+	return netip.AddrFrom16(bytes)
 }
 
 // Of returns the fewest spans that have exactly these distinct addresses, sorted.

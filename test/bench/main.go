@@ -65,6 +65,7 @@ func (b *bench) parts() []session.Part {
 		{Name: "failover", Measure: b.failover},
 		{Name: "controller", Measure: b.controller},
 		{Name: "policies", Measure: b.policies},
+		{Name: "grants", Measure: b.grants},
 		{Name: "ovn", Measure: b.ovn},
 		{Name: "status", Measure: b.status},
 		{Name: "restart", Measure: b.largeRestart},

@@ -156,7 +156,7 @@ func (ad *adoptions) deriveAdoption(k rowgroup.Key, p *pod, e annotationEntry, n
 	}
 	nic := &adoptingNIC{pod: p, entry: e, holder: holderOf(e, network)}
 	if p.vm != "" {
-		nic.ranges = ad.ranges.forNetwork(network).ForRequest(k.Namespace(), e.static)
+		nic.ranges = ad.ranges.forNamespace(network, k.Namespace()).ForRequest(k.Namespace(), e.static)
 		ad.deriveGuest(nic)
 	}
 	upToDate := nic.want.IsZero() && e.adoption.IsZero() || deepEqual(&nic.want, e.adoption)

@@ -144,7 +144,7 @@ func (ad *adoptions) confirmClaim(nic *adoptingNIC, r *adoptionRecord) error {
 	if err != nil {
 		return err
 	}
-	overShare := slices.ContainsFunc(nic.ranges.Shares(from, r.Addr), func(share staticrange.Share) bool {
+	overShare := slices.ContainsFunc(ad.shares(nic, from, r.Addr), func(share staticrange.Share) bool {
 		return ad.countEarlierRecords(r, share.Range) >= share.Limit
 	})
 	beingDeleted := false
@@ -288,10 +288,15 @@ func (ad *adoptions) checkNICLimit(nic *adoptingNIC, a netip.Addr, from staticra
 	return nil
 }
 
+// shares returns the limits for a NIC that adopts an address from a range. They depend on other namespaces' ranges too.
+func (ad *adoptions) shares(nic *adoptingNIC, from staticrange.Range, a netip.Addr) []staticrange.Share {
+	return ad.ranges.forNetwork(nic.holder.Network).ForRequest(nic.holder.Namespace, nic.entry.static).Shares(from, a)
+}
+
 // checkNamespaceLimit returns an error if the NIC's namespace has its whole share of a range in other addresses.
 func (ad *adoptions) checkNamespaceLimit(nic *adoptingNIC, a netip.Addr, from staticrange.Range, abandoned []netip.Addr) error {
 	var undecided error
-	for _, share := range nic.ranges.Shares(from, a) {
+	for _, share := range ad.shares(nic, from, a) {
 		others := slices.DeleteFunc(slices.Collect(ad.adopted.byNamespace.Get(namespaceKey(nic.holder))), func(other netip.Addr) bool {
 			return other == a || !share.Contains(other) || slices.Contains(abandoned, other)
 		})

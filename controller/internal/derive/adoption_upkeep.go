@@ -125,7 +125,7 @@ func (ad *adoptions) upkeepDelay(r *adoptionRecord) time.Duration {
 
 // keepFor returns how long a stopped VM keeps the address of a record.
 func (ad *adoptions) keepFor(r *adoptionRecord) time.Duration {
-	from, err := ad.ranges.forNetwork(r.Network).ForGateway(r.Namespace).Adoptable(r.Namespace, r.Addr)
+	from, err := ad.ranges.forNamespace(r.Network, r.Namespace).ForGateway(r.Namespace).Adoptable(r.Namespace, r.Addr)
 	if err != nil && (ad.ranges.mistakeAt(r.Network, r.Addr) != nil || ad.ranges.checkRights() != nil) {
 		return staticrange.MaxKeepFor // The time in the void or unread item is not known.
 	}

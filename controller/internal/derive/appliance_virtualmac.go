@@ -106,7 +106,7 @@ func (arb *addressArbiter) checkNotVirtualMAC(k rowgroup.Key, mac, network strin
 	if !podnet.IsVirtualMAC(hw) || arb.alreadyUsesMAC(k, mac) {
 		return nil
 	}
-	if owners := arb.ranges.appliancesOf(network).OwnersOf(mac); len(owners) > 0 {
+	if owners := arb.ranges.outline(network).MACOwners[mac]; len(owners) > 0 {
 		return fmt.Errorf("it is granted to namespace %s %s", owners[0], podevent.AsVirtualMAC)
 	}
 	if member, found := arb.firstConflictingPort(k, network, arb.ports.byVirtualMAC.Get(mac), arb.stillHasGrant); found {

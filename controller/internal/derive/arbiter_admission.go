@@ -85,7 +85,7 @@ func (arb *addressArbiter) findRival(e annotationEntry, network string, a portad
 		}
 	}
 	yieldsToRanges := a.YieldsTo(portaddr.StaticRange) && e.isVM && podnet.MACOf(ip).String() != e.mac
-	if yieldsToRanges && arb.ranges.forNetwork(network).ContainsValid(ip) {
+	if yieldsToRanges && arb.ranges.forAddress(network, ip).ContainsValid(ip) {
 		return false, errInStaticRange
 	}
 	if a.YieldsTo(portaddr.AdoptionRecord) {
@@ -96,10 +96,10 @@ func (arb *addressArbiter) findRival(e annotationEntry, network string, a portad
 	if a.YieldsTo(portaddr.GatewayOrServer) && arb.isOthersGatewayOrServer(e, network, ip) {
 		return false, errGatewayOrServer
 	}
-	if yieldsToRanges && arb.ranges.forNetwork(network).Contains(ip) {
+	if yieldsToRanges && arb.ranges.forAddress(network, ip).Contains(ip) {
 		return true, errInStaticRange
 	}
-	if a.YieldsTo(portaddr.NeighborRange) && arb.ranges.onSegment(network).Contains(ip) {
+	if a.YieldsTo(portaddr.NeighborRange) && arb.ranges.isReservedOnSegment(network, ip) {
 		return true, errInStaticRange
 	}
 	return false, nil

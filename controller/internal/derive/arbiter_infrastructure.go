@@ -16,7 +16,7 @@ import (
 // than one that the attachment itself may be.
 func (arb *addressArbiter) isOthersGatewayOrServer(e annotationEntry, network string, a netip.Addr) bool {
 	isOthers := arb.isGateway(e.key, network, a) || arb.isNamedOnSegment(arb.ports.nadsByServer, e.key, network, a) && !arb.mayBeServer(e, network, a)
-	return isOthers && !arb.ranges.forNetwork(network).ForRequest(e.key.Namespace(), e.static).GivesGateway(a)
+	return isOthers && !arb.ranges.forNamespace(network, e.key.Namespace()).ForRequest(e.key.Namespace(), e.static).GivesGateway(a)
 }
 
 // isGatewayOrServer reports whether an address is that of any gateway or DHCP server on a port's segment.
@@ -46,7 +46,7 @@ func (arb *addressArbiter) mayBeServer(e annotationEntry, network string, a neti
 	if !e.static.Privileges().HasRole(podnet.RoleDHCPServer) {
 		return false
 	}
-	ranges := arb.ranges.forNetwork(network).ForRequest(e.key.Namespace(), e.static)
+	ranges := arb.ranges.forNamespace(network, e.key.Namespace()).ForRequest(e.key.Namespace(), e.static)
 	if record := arb.adopted.get(network, a); record == nil || record.Namespace != e.key.Namespace() {
 		ranges = slices.DeleteFunc(slices.Clone(ranges), func(r staticrange.Range) bool { return r.First != r.Last })
 	}

@@ -66,7 +66,7 @@ func (arb *addressArbiter) answerStaticRequest(k rowgroup.Key, p *pod, e annotat
 // checkVirtualGateways returns an error if an attachment with the role Gateway requests a gateway that the role doesn't
 // give it as a virtual IP. The node can't check that, because it knows only the role.
 func (arb *addressArbiter) checkVirtualGateways(e annotationEntry, network string) error {
-	ranges := arb.ranges.forNetwork(network).ForGateway(e.key.Namespace())
+	ranges := arb.ranges.forNamespace(network, e.key.Namespace()).ForGateway(e.key.Namespace())
 	for _, a := range e.static.Virtual {
 		if !ranges.GivesGateway(a) && arb.isNamedOnSegment(arb.ports.nadsByGateway, e.key, network, a) {
 			return fmt.Errorf("virtual IP %s is the gateway of other workloads: choose another address, or have it named as a gateway in the grant with the role Gateway", a)
@@ -156,10 +156,9 @@ func (arb *addressArbiter) staticRangeProblems(k rowgroup.Key, e annotationEntry
 	report := func(reason, format string, args ...any) {
 		problems = append(problems, problem.New(object.Pod(k.PodName()), reason, fmt.Sprintf("network %q: ", network)+fmt.Sprintf(format, args...)))
 	}
-	ranges := arb.ranges.forNetwork(network)
 	for _, address := range e.clientAddresses().Own() {
 		switch a := address.Addr(); {
-		case address.HasGrant(), !ranges.Contains(a), slices.Contains(e.static.All(), a):
+		case address.HasGrant(), !arb.ranges.forAddress(network, a).Contains(a), slices.Contains(e.static.All(), a):
 		case errors.Is(arb.checkRivals(e, network, address), errInStaticRange): // allowedAddresses reports it
 		default:
 			report(podevent.StaticRangeMismatch, "the pod has %s without a grant, and keeps it; a static range must not overlap the DHCP server's pool", a)

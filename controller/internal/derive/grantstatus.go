@@ -5,7 +5,6 @@ package derive
 
 import (
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
@@ -27,15 +25,43 @@ type grantStatuses struct {
 	ranges   *staticRanges
 	usage    *addressUsage
 
-	byNetwork map[string]map[types.UID]v1alpha1.NetworkGrantStatus
 	// stale holds the networks on which a status may have changed since the last call of take.
 	stale map[string]bool
 }
 
 func newGrantStatuses(st *State) *grantStatuses {
-	gs := &grantStatuses{failures: st.failures, ranges: st.ranges, byNetwork: map[string]map[types.UID]v1alpha1.NetworkGrantStatus{}, stale: map[string]bool{}}
-	gs.usage = newAddressUsage(st, func(network string) { gs.stale[network] = true })
+	gs := &grantStatuses{failures: st.failures, ranges: st.ranges, stale: map[string]bool{}}
+	gs.usage = newAddressUsage(st, gs.usageChanged)
 	return gs
+}
+
+// usageChanged discards the statuses that count an address.
+func (gs *grantStatuses) usageChanged(at addrOnNetwork) {
+	for _, v := range gs.ranges.verdicts[at.network] {
+		if v.status != nil && v.item.Ranges.Contains(at.addr) {
+			v.status = nil
+			gs.stale[at.network] = true
+		}
+	}
+}
+
+// rangesChanged discards the statuses that a merge has made wrong. The grants that it has checked have none.
+func (gs *grantStatuses) rangesChanged(network string, change listChange) {
+	if change.isGeneral || len(gs.ranges.verdicts[network]) == 0 {
+		gs.invalidate(network)
+		return
+	}
+	gs.usage.rangesChanged(network, change.ranges)
+	gs.stale[network] = true
+}
+
+// invalidate discards all statuses on a network.
+func (gs *grantStatuses) invalidate(network string) {
+	gs.usage.invalidate(network)
+	for _, v := range gs.ranges.verdicts[network] {
+		v.status = nil
+	}
+	gs.stale[network] = true
 }
 
 // isDue reports whether take may have something new.
@@ -48,27 +74,33 @@ func (gs *grantStatuses) take() map[types.UID]v1alpha1.NetworkGrantStatus {
 		_ = gs.failures.contain(task{workStatus, network}, affected, func() { gs.update(network) }) // TakeFailures reports it
 	}
 	clear(gs.stale)
-	all := map[types.UID]v1alpha1.NetworkGrantStatus{}
-	for _, statuses := range gs.byNetwork {
-		maps.Copy(all, statuses)
+	all := make(map[types.UID]v1alpha1.NetworkGrantStatus, len(gs.ranges.grants))
+	for _, verdicts := range gs.ranges.verdicts {
+		for _, v := range verdicts {
+			if v.status != nil {
+				all[v.grant.uid] = *v.status
+			}
+		}
 	}
 	return all
 }
 
+// update computes the missing statuses on a network.
 func (gs *grantStatuses) update(network string) {
-	delete(gs.byNetwork, network)
 	verdicts := gs.ranges.verdicts[network]
 	if len(verdicts) == 0 {
 		return
 	}
 	used := gs.usage.on(network)
-	all := gs.ranges.forNetwork(network)
-	reserved := slices.DeleteFunc(sortedDistinct(all.Reserved()), func(a netip.Addr) bool {
+	links := gs.ranges.outline(network).Links
+	reserved := slices.DeleteFunc(sortedDistinct(links.Reserved()), func(a netip.Addr) bool {
 		_, isUsed := slices.BinarySearchFunc(used, a, netip.Addr.Compare)
 		return isUsed
 	})
 	for _, v := range verdicts {
-		collections.Put(gs.byNetwork, network, v.grant.uid, v.status(all, used, reserved))
+		if v.status == nil {
+			v.status = new(v.computeStatus(links, used, reserved))
+		}
 	}
 }
 
@@ -77,8 +109,8 @@ func sortedDistinct(addrs []netip.Addr) []netip.Addr {
 	return slices.Compact(addrs)
 }
 
-// status returns the status of a grant. reserved holds the unused addresses that no workload can get.
-func (v grantVerdict) status(all staticrange.Ranges, used, reserved []netip.Addr) v1alpha1.NetworkGrantStatus {
+// computeStatus returns the status of a grant. reserved holds the unused addresses that no workload can get.
+func (v *grantVerdict) computeStatus(links staticrange.Ranges, used, reserved []netip.Addr) v1alpha1.NetworkGrantStatus {
 	ranges := v.item.Ranges
 	status := v1alpha1.NetworkGrantStatus{Network: v.item.Network, NetworkAttachmentDefinition: v.confirmedNAD, Ranges: firstFew(ranges), Used: ranges.Count(used)}
 	ready := metav1.Condition{
@@ -91,14 +123,14 @@ func (v grantVerdict) status(all staticrange.Ranges, used, reserved []netip.Addr
 	if v.item.Err == nil {
 		ready.Status = metav1.ConditionTrue
 		status.Free = ranges.Size() - status.Used - ranges.Count(reserved)
-		status.Reserved = podnet.Texts(ranges.Ceded(all))
+		status.Reserved = podnet.Texts(ranges.Ceded(links))
 	}
 	status.Conditions = []metav1.Condition{ready}
 	return status
 }
 
 // message returns the message of the condition Ready.
-func (v grantVerdict) message() string {
+func (v *grantVerdict) message() string {
 	if v.item.Err != nil {
 		return v.item.Err.Error()
 	}

@@ -13,11 +13,11 @@ import (
 )
 
 // addressUsage follows which addresses are granted to a workload, or kept for a stopped VM. It collects those of a network
-// when it is first asked, and then follows them one by one until the network's grants or NADs change.
+// when it is first asked, and then follows them one by one.
 type addressUsage struct {
 	ranges  *staticRanges
 	adopted *adoptionRecords
-	changed func(network string)
+	changed func(addrOnNetwork)
 
 	// granted holds how many entries are granted an address, by NAD.
 	granted map[string]map[netip.Addr]int
@@ -25,7 +25,7 @@ type addressUsage struct {
 	used map[string][]netip.Addr
 }
 
-func newAddressUsage(st *State, changed func(network string)) *addressUsage {
+func newAddressUsage(st *State, changed func(addrOnNetwork)) *addressUsage {
 	return &addressUsage{
 		ranges:  st.ranges,
 		adopted: st.adopted,
@@ -59,7 +59,26 @@ func (u *addressUsage) on(network string) []netip.Addr {
 // invalidate has the addresses of a network collected again.
 func (u *addressUsage) invalidate(network string) {
 	delete(u.used, network)
-	u.changed(network)
+}
+
+// nadMoved looks at the addresses of a NAD again, on its old and new network.
+func (u *addressUsage) nadMoved(nad, old, now string) {
+	for a := range u.granted[nad] {
+		u.update(addrOnNetwork{old, a})
+		u.update(addrOnNetwork{now, a})
+	}
+}
+
+// rangesChanged looks at the recorded addresses in some ranges again.
+func (u *addressUsage) rangesChanged(network string, ranges staticrange.Ranges) {
+	if len(ranges) == 0 {
+		return
+	}
+	for a := range u.adopted.byNetwork.Peek(network) {
+		if ranges.Contains(a) {
+			u.update(addrOnNetwork{network, a})
+		}
+	}
 }
 
 // countEntry adds the granted addresses of an entry if n is 1, and removes them if n is -1.
@@ -95,7 +114,7 @@ func (u *addressUsage) update(at addrOnNetwork) {
 	default:
 		u.used[at.network] = slices.Delete(used, i, i+1)
 	}
-	u.changed(at.network)
+	u.changed(at)
 }
 
 // isKept reports whether an address has a record, in an open range or a void item of its network.
@@ -104,7 +123,7 @@ func (u *addressUsage) isKept(at addrOnNetwork) bool {
 		return false
 	}
 	mayContain := func(it staticrange.Item) bool { return it.MayContain(at.addr) }
-	return u.ranges.isOpen(at.network, at.addr) || slices.ContainsFunc(u.ranges.lists.Peek(at.network).Void, mayContain)
+	return u.ranges.isOpen(at.network, at.addr) || slices.ContainsFunc(u.ranges.lists.void.Peek(at.network), mayContain)
 }
 
 func (u *addressUsage) isGranted(at addrOnNetwork) bool {

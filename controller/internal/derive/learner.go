@@ -79,7 +79,7 @@ func newLearner(st *State, o Options) *AddressLearner {
 func (l *AddressLearner) Networks() []string {
 	var names []string
 	for network := range l.networks.served.All() {
-		if l.hasLearningRouter(network) || len(l.ranges.openIPv4Prefixes(network)) > 0 {
+		if l.hasLearningRouter(network) || l.ranges.outline(network).IsOpenForIPv4 {
 			names = append(names, network)
 		}
 	}

@@ -40,7 +40,7 @@ func (l *AddressLearner) isUnseen(p *pod, e annotationEntry, network string) boo
 	if l.disabled || !e.claims().Unseen || !e.guestSetsIPv4() || e.static != nil {
 		return false
 	}
-	return slices.ContainsFunc(l.ranges.forNetwork(network).OpenTo(p.namespace), func(r podnet.AdoptionRange) bool { return r.First.Is4() })
+	return slices.ContainsFunc(l.ranges.forNamespace(network, p.namespace).OpenTo(p.namespace), func(r podnet.AdoptionRange) bool { return r.First.Is4() })
 }
 
 // unseenMemberships returns the memberships of a guest's port in this zone, whose row is about to be next.
@@ -58,7 +58,7 @@ func (l *AddressLearner) unseenMemberships(k rowgroup.Key, network string, next 
 }
 
 func (l *AddressLearner) hasUnseenGuests(network string) bool {
-	return l.members.hasMembers(unseenPortsKey(network)) && len(l.ranges.openIPv4Prefixes(network)) > 0
+	return l.members.hasMembers(unseenPortsKey(network)) && l.ranges.outline(network).IsOpenForIPv4
 }
 
 // unseenRows returns the rows that lead the ARP of unseen guests to a network's learner.

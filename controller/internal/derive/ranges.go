@@ -26,7 +26,9 @@ type staticRanges struct {
 	grants          map[string]*networkGrant // by name
 	grantsByNetwork map[string]map[string]*networkGrant
 	nadsByNetwork   map[string]map[string]bool
-	verdicts        map[string][]grantVerdict // by network
+	verdicts        map[string][]*grantVerdict // by network, the oldest grant first
+	// due holds the names of the grants whose verdicts are out of date, by network.
+	due map[string]map[string]bool
 	// selected holds the namespaces that match a selector, by the name of its grant.
 	selected map[string]map[string]bool
 	// misplaced holds the grants whose network is unknown, by the name that they give it. They may be meant for any other.
@@ -35,7 +37,7 @@ type staticRanges struct {
 	forbidden *factMap[string, bool]
 
 	// lists holds what all items add up to, by network. changed holds the networks for which that is out of date.
-	lists   *factMap[string, staticrange.List]
+	lists   *rangeLists
 	changed map[string]bool
 	// blamed holds the grants that make the running merge panic, by name.
 	blamed map[string]error
@@ -51,11 +53,12 @@ func newStaticRanges(st *State, configured []staticrange.Item) *staticRanges {
 		grants:          map[string]*networkGrant{},
 		grantsByNetwork: map[string]map[string]*networkGrant{},
 		nadsByNetwork:   map[string]map[string]bool{},
-		verdicts:        map[string][]grantVerdict{},
+		verdicts:        map[string][]*grantVerdict{},
+		due:             map[string]map[string]bool{},
 		selected:        map[string]map[string]bool{},
 		misplaced:       facts.NewMap[string, []staticrange.Item](st.derivations, deepEqual),
 		forbidden:       facts.NewMap[string, bool](st.derivations, deepEqual),
-		lists:           facts.NewMap[string, staticrange.List](st.derivations, deepEqual),
+		lists:           newRangeLists(st.derivations),
 		changed:         map[string]bool{},
 	}
 	for _, it := range configured {
@@ -64,29 +67,40 @@ func newStaticRanges(st *State, configured []staticrange.Item) *staticRanges {
 	return s
 }
 
+// forNetwork returns all ranges of a network. Any changed item makes the running derivation due, so a port should ask
+// forNamespace or forAddress where it can. The caller must not change the result of any of the three.
 func (s *staticRanges) forNetwork(network string) staticrange.Ranges {
-	return slices.Clone(s.lists.Get(network).Ranges)
+	return s.lists.whole.Get(network).Ranges
 }
 
-// appliancesOf returns the privileges that a cluster administrator has granted on a network.
-func (s *staticRanges) appliancesOf(network string) staticrange.Appliances {
-	return s.lists.Get(network).Appliances
+// forNamespace returns a network's ranges, for questions about what one namespace may have.
+func (s *staticRanges) forNamespace(network, namespace string) staticrange.Ranges {
+	return s.lists.forNamespace(network, namespace).Ranges
+}
+
+// forAddress returns a network's ranges, for questions about those that contain an address.
+func (s *staticRanges) forAddress(network string, a netip.Addr) staticrange.Ranges {
+	return s.lists.forAddress(network, a)
+}
+
+func (s *staticRanges) outline(network string) staticrange.Outline {
+	return s.lists.outlines.Get(network)
 }
 
 // needsRecords reports whether guests may have adopted addresses on a network.
-func (s *staticRanges) needsRecords(network string) bool { return s.lists.Get(network).NeedsRecords() }
+func (s *staticRanges) needsRecords(network string) bool { return s.outline(network).NeedsRecords }
 
 // grantRequest returns the permission to use the static addresses and privileges that a pod requests, or an error that says why the
 // network's ranges don't allow them.
 func (s *staticRanges) grantRequest(network, namespace string, request *podnet.Static) (*podnet.Grant, error) {
-	grant, err := grantFrom(s.lists.Get(network), network, namespace, request)
+	grant, err := grantFrom(s.lists.forNamespace(network, namespace), network, namespace, request)
 	if err == nil {
 		return grant, nil
 	}
 	if mistake := s.likelyMistake(network, namespace, request.All()); mistake != nil {
 		return nil, fmt.Errorf("%w; this may be the cause: %w", err, mistake)
 	}
-	if proposal, ok := s.lists.Get(network).Propose(network, namespace, request); ok {
+	if proposal, ok := s.lists.whole.Get(network).Propose(network, namespace, request); ok {
 		return nil, fmt.Errorf("%w; %s", err, proposal.Advice())
 	}
 	return nil, err
@@ -106,11 +120,17 @@ func grantFrom(list staticrange.List, network, namespace string, request *podnet
 
 // onSegment returns the ranges of a network, followed by those of the other networks on its segment.
 func (s *staticRanges) onSegment(network string) staticrange.Ranges {
-	ranges := s.forNetwork(network)
+	ranges := slices.Clip(s.forNetwork(network))
 	for _, other := range s.networks.neighbors.Get(network) {
 		ranges = append(ranges, s.forNetwork(other)...)
 	}
 	return ranges
+}
+
+// isReservedOnSegment reports whether an address is in any of the ranges that onSegment returns.
+func (s *staticRanges) isReservedOnSegment(network string, a netip.Addr) bool {
+	reserves := func(network string) bool { return s.forAddress(network, a).Contains(a) }
+	return reserves(network) || slices.ContainsFunc(s.networks.neighbors.Get(network), reserves)
 }
 
 // mayBeOpen reports whether an address is open to adoption, or may be meant to be by a void item.
@@ -125,7 +145,7 @@ func (s *staticRanges) isOpenOnSegment(network string, a netip.Addr) bool {
 
 // openRanges returns those ranges of a network that are open to adoption.
 func (s *staticRanges) openRanges(network string) staticrange.Ranges {
-	return slices.DeleteFunc(s.forNetwork(network), func(r staticrange.Range) bool { return r.Adoption == nil })
+	return slices.DeleteFunc(slices.Clone(s.forNetwork(network)), func(r staticrange.Range) bool { return r.Adoption == nil })
 }
 
 // openIPv4Prefixes returns the IPv4 ranges of a network that are open to adoption.
@@ -135,7 +155,7 @@ func (s *staticRanges) openIPv4Prefixes(network string) []netip.Prefix {
 
 // isOpen reports whether an address is in a range that is open to adoption.
 func (s *staticRanges) isOpen(network string, a netip.Addr) bool {
-	return slices.ContainsFunc(s.lists.Get(network).Ranges, func(r staticrange.Range) bool { return r.Adoption != nil && r.Contains(a) })
+	return slices.ContainsFunc(s.forAddress(network, a), func(r staticrange.Range) bool { return r.Adoption != nil && r.Contains(a) })
 }
 
 func ipv4PrefixesOf(ranges staticrange.Ranges) []netip.Prefix {

@@ -15,7 +15,7 @@ import (
 
 // containedMerge is mergeNetwork, in which the grants that make it panic are void. If it panics whatever the grants are,
 // the network keeps its ranges.
-func (s *staticRanges) containedMerge(network string) {
+func (s *staticRanges) containedMerge(network string) (change listChange) {
 	oldestFirst := func() (names []string) {
 		for _, g := range slices.SortedFunc(maps.Values(s.grantsByNetwork[network]), (*networkGrant).compareAge) {
 			names = append(names, g.name)
@@ -23,23 +23,26 @@ func (s *staticRanges) containedMerge(network string) {
 		return names
 	}
 	t := task{workMerge, "ranges of " + network}
-	isRetry := false
+	attempts := 0
 	err := s.failures.catcher.Share(t.work, t.subject, oldestFirst, func(blamed map[string]error) {
-		if isRetry {
-			delete(s.verdicts, network)
+		attempts++
+		if attempts > 1 {
+			delete(s.verdicts, network) // they may be incomplete
+			s.markAllDue(network)
 		}
-		isRetry = true
 		s.blamed = blamed
-		s.mergeNetwork(network)
+		change = s.mergeNetwork(network)
 	})
 	s.failures.record(t, func() []object.Ref { return s.objectsOf(network) }, err)
-	if err == nil {
-		return
+	if attempts == 1 {
+		return change
 	}
-	delete(s.verdicts, network) // they may be incomplete
-	list := s.lists.Peek(network)
-	list.Void = []staticrange.Item{staticrange.Item{Origin: "the " + t.subject, Network: network}.Voided(err)} // so that no adopted address is released
-	s.lists.Set(network, list, true)
+	s.markAllDue(network) // The next change on the network gives the blamed grants another try.
+	if err != nil {
+		delete(s.verdicts, network)
+		s.lists.addFailure(network, staticrange.Item{Origin: "the " + t.subject, Network: network}.Voided(err)) // so that no adopted address is released
+	}
+	return listChange{isGeneral: true}
 }
 
 // objectsOf returns the objects that give a network its ranges.

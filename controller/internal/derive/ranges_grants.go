@@ -5,8 +5,6 @@ package derive
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -17,7 +15,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // networkGrant holds the parts of a NetworkGrant that the controller reads.
@@ -46,22 +43,6 @@ func (g *networkGrant) selects(namespace map[string]string) bool {
 	return namespace != nil && g.Selector.Matches(labels.Set(namespace))
 }
 
-// grantVerdict is what has become of a NetworkGrant, given the other objects.
-type grantVerdict struct {
-	grant *networkGrant
-	item  staticrange.Item
-	// reason is that of the condition Ready.
-	reason string
-	// missing lists the namespaces that the grant names, and that don't exist.
-	missing []string
-	// nadErr is set if the NAD that the grant names doesn't define its network.
-	nadErr error
-	// confirmedNAD is that NAD if it defines the network or has done so.
-	confirmedNAD string
-	// isForeign means that the network exists, but may not be the one that is meant. The grant then closes nothing on it.
-	isForeign bool
-}
-
 // parseGrant reads a NetworkGrant. It returns nil for nil.
 func parseGrant(name string, from *unstructured.Unstructured) *networkGrant {
 	if from == nil {
@@ -80,13 +61,13 @@ func (s *staticRanges) setGrant(name string, now *networkGrant) {
 		delete(s.grants, name)
 		collections.Delete(s.grantsByNetwork, old.Network, name)
 		delete(s.selected, name)
-		s.discardVerdicts(old.Network)
+		s.markDue(old)
 	}
 	if now != nil {
 		s.grants[name] = now
 		collections.Put(s.grantsByNetwork, now.Network, name, now)
 		s.selectNamespaces(now)
-		s.discardVerdicts(now.Network)
+		s.markDue(now)
 	}
 }
 
@@ -102,9 +83,17 @@ func (s *staticRanges) selectNamespaces(g *networkGrant) {
 	}
 }
 
-// discardVerdicts has the grants of a network checked again.
-func (s *staticRanges) discardVerdicts(network string) {
-	delete(s.verdicts, network)
+// markDue has a grant checked again in the next merge, or forgotten if it has left its network.
+func (s *staticRanges) markDue(g *networkGrant) {
+	collections.Put(s.due, g.Network, g.name, true)
+	s.changed[g.Network] = true
+}
+
+// markAllDue has all grants of a network checked again.
+func (s *staticRanges) markAllDue(network string) {
+	for _, g := range s.grantsByNetwork[network] {
+		s.markDue(g)
+	}
 	s.changed[network] = true
 }
 
@@ -115,7 +104,7 @@ func (s *staticRanges) namespaceChanged(name string, old, now map[string]string)
 		if g.selects(old) == g.selects(now) {
 			continue
 		}
-		s.changed[g.Network] = true
+		s.markDue(g)
 		if g.Selector != nil && g.selects(now) {
 			collections.Put(s.selected, g.name, name, true)
 		} else {
@@ -124,19 +113,17 @@ func (s *staticRanges) namespaceChanged(name string, old, now map[string]string)
 	}
 }
 
-// nadChanged notes the networks whose grants depend on a NAD that has changed. old is the network that it defined before.
-func (s *staticRanges) nadChanged(name, old string) {
-	now := s.networkOfNAD(name)
-	if now == old {
-		return
-	}
+// nadChanged notes the grants that depend on a NAD that has moved from one network to another. "" stands for none.
+func (s *staticRanges) nadChanged(name, old, now string) {
 	collections.Delete(s.nadsByNetwork, old, name)
 	if now != "" {
 		collections.Put(s.nadsByNetwork, now, name, true)
 	}
+	wasLast := len(s.nadsByNetwork[old]) == 0
+	isFirst := len(s.nadsByNetwork[now]) == 1
 	for _, g := range s.grants {
-		if g.NAD == name || g.Network == old || g.Network == now {
-			s.discardVerdicts(g.Network)
+		if g.NAD == name || wasLast && g.Network == old || isFirst && g.Network == now {
+			s.markDue(g)
 		}
 	}
 }
@@ -151,85 +138,4 @@ func (s *staticRanges) networkOfNAD(name string) string {
 		return n.conf.Name
 	}
 	return n.declared.Network
-}
-
-// appendGrants appends the grants of a network, with their present namespaces, to the items that take precedence.
-func (s *staticRanges) appendGrants(items []staticrange.Item, network string) []staticrange.Item {
-	if s.verdicts[network] == nil {
-		s.checkGrants(network, slices.Clone(items))
-	}
-	exists := func(namespace string) bool { return s.objects.namespaces.Peek(namespace) != nil }
-	var misplaced []staticrange.Item
-	for i := range s.verdicts[network] {
-		v := &s.verdicts[network][i]
-		if v.grant.Selector != nil {
-			v.item = v.item.WithNamespaces(slices.Sorted(maps.Keys(s.selected[v.grant.name])))
-		}
-		v.missing = slices.DeleteFunc(slices.Clone(v.grant.Namespaces), exists)
-		if !v.isForeign {
-			items = append(items, v.item)
-		}
-		if v.isForeign || v.reason == podevent.UnknownNetwork {
-			misplaced = append(misplaced, v.item)
-		}
-	}
-	s.misplaced.Set(network, misplaced, len(misplaced) > 0)
-	return items
-}
-
-// checkGrants stores a verdict for each grant of a network, the oldest first. It appends to preceding.
-func (s *staticRanges) checkGrants(network string, preceding []staticrange.Item) {
-	for _, g := range slices.SortedFunc(maps.Values(s.grantsByNetwork[network]), (*networkGrant).comparePrecedence) {
-		if bug := s.blamed[g.name]; bug != nil {
-			g = g.voided(bug)
-		}
-		defined := s.networkOfNAD(g.NAD)
-		v := grantVerdict{grant: g, item: g.Item, nadErr: s.checkNADOf(g), confirmedNAD: g.ConfirmedNAD(defined)}
-		v.isForeign = len(s.nadsByNetwork[network]) > 0 && !g.MeansNetwork(defined)
-		v.reason, v.item.Err = s.checkGrant(g, preceding)
-		s.verdicts[network] = append(s.verdicts[network], v)
-		preceding = append(preceding, v.item)
-	}
-	slices.SortFunc(s.verdicts[network], func(a, b grantVerdict) int { return a.grant.compareAge(b.grant) })
-}
-
-// checkGrant returns the reason of a grant's condition, and an error if the grant is void.
-func (s *staticRanges) checkGrant(g *networkGrant, preceding []staticrange.Item) (reason string, err error) {
-	if g.Err != nil {
-		return ReasonOf(g.Err, podevent.InvalidSpec), g.Err
-	}
-	if err := s.checkNetworkOf(g); err != nil {
-		return podevent.UnknownNetwork, err
-	}
-	err = g.Conflict(preceding)
-	if err == nil {
-		return podevent.Granted, nil
-	}
-	if g.generation > 1 {
-		err = fmt.Errorf("as edited in generation %d, %w", g.generation, err)
-	}
-	return podevent.ConflictingGrant, err
-}
-
-// checkNetworkOf returns an error if no NAD defines a grant's network, or if the grant may be meant for another one.
-func (s *staticRanges) checkNetworkOf(g *networkGrant) error {
-	if len(s.nadsByNetwork[g.Network]) > 0 && g.MeansNetwork(s.networkOfNAD(g.NAD)) {
-		return nil
-	}
-	if err := s.checkNADOf(g); err != nil {
-		return err
-	}
-	return fmt.Errorf("spec.network: no NetworkAttachmentDefinition of type %s defines the network %q", s.objects.plugin, g.Network)
-}
-
-// checkNADOf returns an error if a grant names a NAD that doesn't define its network.
-func (s *staticRanges) checkNADOf(g *networkGrant) error {
-	switch defined := s.networkOfNAD(g.NAD); {
-	case g.NAD == "" || defined == g.Network:
-		return nil
-	case defined == "":
-		return fmt.Errorf("spec.network: NetworkAttachmentDefinition %s doesn't exist, or is no DHCP network of type %s", g.NAD, s.objects.plugin)
-	default:
-		return fmt.Errorf("spec.network: NetworkAttachmentDefinition %s defines the network %.100q, not %q; if you mean that network, put its name into spec.network.name", g.NAD, defined, g.Network)
-	}
 }

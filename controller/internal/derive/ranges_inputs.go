@@ -39,24 +39,37 @@ func (s *staticRanges) setClusterNetwork(name string, from *unstructured.Unstruc
 		}
 	}
 	if s.annotated.Set(network, now, len(now.items) > 0) {
-		s.discardVerdicts(network)
+		s.markAllDue(network)
 	}
 	return problems
 }
 
-// merge adds up the items of the networks on which any has changed, and returns these networks.
-func (s *staticRanges) merge() (networks []string) {
+// merge adds up the items of the networks on which any has changed, and returns the changes by network.
+func (s *staticRanges) merge() map[string]listChange {
+	if len(s.changed) == 0 {
+		return nil
+	}
+	changes := map[string]listChange{}
 	for network := range s.changed {
-		s.containedMerge(network)
-		networks = append(networks, network)
+		changes[network] = s.containedMerge(network)
 	}
 	clear(s.changed)
-	return networks
+	return changes
 }
 
-func (s *staticRanges) mergeNetwork(network string) {
-	items := slices.DeleteFunc(slices.Clone(s.configured), func(it staticrange.Item) bool { return it.Network != network })
-	items = append(items, s.annotated.Peek(network).items...)
-	items = s.appendGrants(items, network)
-	s.lists.Set(network, staticrange.Merge(items), len(items) > 0)
+func (s *staticRanges) mergeNetwork(network string) listChange {
+	items := slices.DeleteFunc(staticrange.Pointers(s.configured), func(it *staticrange.Item) bool { return it.Network != network })
+	items = append(items, staticrange.Pointers(s.annotated.Peek(network).items)...)
+	s.updateVerdicts(network, items)
+	var misplaced []staticrange.Item
+	for _, v := range s.verdicts[network] {
+		if !v.isForeign {
+			items = append(items, v.item)
+		}
+		if v.isForeign || v.reason == podevent.UnknownNetwork {
+			misplaced = append(misplaced, *v.item)
+		}
+	}
+	s.misplaced.Set(network, misplaced, len(misplaced) > 0)
+	return s.lists.set(network, items)
 }

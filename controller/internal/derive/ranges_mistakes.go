@@ -31,7 +31,7 @@ func (s *staticRanges) voidItems(network string) []staticrange.Item {
 		misplaced = append(misplaced, items...)
 	}
 	slices.SortFunc(misplaced, func(a, b staticrange.Item) int { return cmp.Compare(a.Origin, b.Origin) })
-	return slices.Concat(s.lists.Get(network).Void, s.lists.Get("").Void, misplaced)
+	return slices.Concat(s.lists.void.Get(network), s.lists.void.Get(""), misplaced)
 }
 
 // mistakeAt returns the mistake of a void item that may be meant to have an address, or nil.
@@ -50,7 +50,7 @@ func (s *staticRanges) checkNotVoid(network, namespace string, a netip.Addr) err
 	if mistake == nil {
 		return nil
 	}
-	if _, err := s.forNetwork(network).ForGateway(namespace).Adoptable(namespace, a); err == nil {
+	if _, err := s.forNamespace(network, namespace).ForGateway(namespace).Adoptable(namespace, a); err == nil {
 		return nil
 	}
 	return fmt.Errorf("%s is not adopted until a cluster administrator corrects the ranges: %w", a, mistake)

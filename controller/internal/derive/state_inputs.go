@@ -186,7 +186,10 @@ func (st *State) SetNAD(o object.Ref, from *unstructured.Unstructured) (info NAD
 		}
 		info = st.objects.storeNAD(o, standInNAD(from, st.objects.nads.Peek(o.NamespacedName()), bug))
 	})
-	st.ranges.nadChanged(o.NamespacedName(), old)
+	if now := st.ranges.networkOfNAD(o.NamespacedName()); now != old {
+		st.ranges.nadChanged(o.NamespacedName(), old, now)
+		st.grantStatus.usage.nadMoved(o.NamespacedName(), old, now)
+	}
 	return info
 }
 

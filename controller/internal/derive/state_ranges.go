@@ -19,7 +19,7 @@ func (st *State) SetClusterNetwork(name string, from *unstructured.Unstructured)
 	st.failures.read(o, func() { problems = st.ranges.setClusterNetwork(name, from) }, func(bug error) {
 		network := podnet.ClusterNetworkName(name)
 		if st.ranges.annotated.Set(network, standInAnnotation(name, st.ranges.annotated.Peek(network), bug), from != nil) {
-			st.ranges.discardVerdicts(network)
+			st.ranges.markAllDue(network)
 		}
 	})
 	return problems
@@ -46,12 +46,12 @@ func (st *State) SetRangesForbidden(kind string, isForbidden bool) {
 // UpdateRanges applies the stored objects to the static ranges, and reports whether these may have changed. Call it
 // before DeriveDue.
 func (st *State) UpdateRanges() (changed bool) {
-	networks := st.ranges.merge()
-	for _, network := range networks {
+	changes := st.ranges.merge()
+	for network, change := range changes {
 		st.adopted.needed = st.adopted.needed || st.ranges.needsRecords(network) || st.ranges.misplaced.Len() > 0
-		st.grantStatus.usage.invalidate(network)
+		st.grantStatus.rangesChanged(network, change)
 	}
-	return len(networks) > 0
+	return len(changes) > 0
 }
 
 // StaticRangeMistakes returns what is wrong with Options.StaticRanges, given the present NADs.
@@ -66,7 +66,7 @@ func (st *State) GrantStatusesDue() bool { return st.grantStatus.isDue() }
 // InvalidateGrantStatuses makes the statuses due.
 func (st *State) InvalidateGrantStatuses() {
 	for network := range st.ranges.grantsByNetwork {
-		st.grantStatus.usage.invalidate(network)
+		st.grantStatus.invalidate(network)
 	}
 }
 

@@ -130,6 +130,15 @@ func (f *Map[N, V, K]) changed(name N, x *fact[V, K]) {
 	}
 }
 
+// ChangedWhere is Changed for each thing whose name matches. It looks at all names.
+func (f *Map[N, V, K]) ChangedWhere(matches func(N) bool) {
+	for name, x := range f.by {
+		if matches(name) {
+			f.changed(name, x)
+		}
+	}
+}
+
 // ChangedFor makes those readers of a thing due that the change concerns.
 func (f *Map[N, V, K]) ChangedFor(name N, concerns func(K) bool) {
 	if x := f.by[name]; x != nil {

@@ -54,6 +54,10 @@ func (all Appliances) OwnersOf(mac string) []string {
 	return slices.Compact(owners)
 }
 
+func (all Appliances) hasVirtualMACs() bool {
+	return slices.ContainsFunc(all, func(r ApplianceRule) bool { return len(r.VirtualMACs) > 0 })
+}
+
 // checkOwners returns an error if several namespaces could use one of the virtual MAC addresses, and so take each other's
 // traffic.
 func (all Appliances) checkOwners(macs []string) error {

@@ -64,6 +64,9 @@ func (all Ranges) ForGateway(namespace string) Ranges {
 			requested = append(requested, r)
 		}
 	}
+	if len(requested) == 0 {
+		return all
+	}
 	return append(requested, all...)
 }
 

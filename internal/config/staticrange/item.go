@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Item is what an administrator grants in one piece. A mistake makes the whole item void, but no other.
@@ -108,47 +106,21 @@ func (it Item) checkAgainst(other Item) error {
 	return nil
 }
 
-// List is what the items of one network add up to.
-type List struct {
-	// Ranges includes those of void items, without namespaces, so that guests that choose their address stay out of them.
-	Ranges     Ranges
-	Appliances Appliances
-	Void       []Item
-}
-
-// Merge adds up the items of one network.
-func Merge(items []Item) List {
-	var l List
-	for _, it := range items {
-		if it.Err != nil {
-			l.Void = append(l.Void, it)
-			continue
-		}
-		l.Ranges = append(l.Ranges, it.Ranges...)
-		l.Appliances = append(l.Appliances, it.Appliances...)
-	}
-	for _, it := range l.Void {
-		l.protect(it)
-	}
-	return l
-}
-
-// protect adds the ranges and subnets of a void item for no namespace, except ranges that would harm a valid one.
-func (l *List) protect(void Item) {
-	for _, r := range void.Ranges {
-		closed := Range{First: r.First, Last: r.Last, Grant: podnet.Grant{Subnet: r.Subnet}, void: true}
-		if !slices.ContainsFunc(l.Ranges, closed.contradicts) && !l.Ranges.addressLostTo(closed, nil).IsValid() {
-			l.Ranges = append(l.Ranges, closed)
+// MayConflict is a quick test of two items. If it returns false, Conflict finds nothing between them, in either order.
+func (it *Item) MayConflict(other *Item) bool {
+	for i := range it.Ranges {
+		for j := range other.Ranges {
+			if it.Ranges[i].mayConflict(&other.Ranges[j]) {
+				return true
+			}
 		}
 	}
-	for _, rule := range void.Appliances {
-		if rule.Range == nil {
-			l.Appliances = append(l.Appliances, ApplianceRule{Subnet: rule.Subnet})
-		}
-	}
+	return it.Appliances.hasVirtualMACs() && other.Appliances.hasVirtualMACs()
 }
 
-// NeedsRecords reports whether guests may have adopted addresses from the list.
-func (l List) NeedsRecords() bool {
-	return l.Ranges.AnyOpen() || slices.ContainsFunc(l.Void, func(it Item) bool { return it.unbounded || len(it.Ranges) > 0 })
+func (r *Range) mayConflict(other *Range) bool {
+	if r.Subnet == other.Subnet && r.Gateway == other.Gateway || !r.Subnet.Overlaps(other.Subnet) {
+		return false
+	}
+	return r.overlaps(*other) || slices.ContainsFunc(r.reserved(), other.Contains) || slices.ContainsFunc(other.reserved(), r.Contains)
 }

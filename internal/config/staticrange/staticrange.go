@@ -87,6 +87,11 @@ func (all Ranges) Contains(a netip.Addr) bool {
 	return slices.ContainsFunc(all, func(r Range) bool { return r.Contains(a) })
 }
 
+// Overlaps reports whether any of the ranges has an address of a prefix.
+func (all Ranges) Overlaps(p netip.Prefix) bool {
+	return slices.ContainsFunc(all, func(r Range) bool { return r.Contains(p.Addr()) || p.Contains(r.First) })
+}
+
 // ContainsValid is like Contains, but ignores the ranges of void items.
 func (all Ranges) ContainsValid(a netip.Addr) bool {
 	return slices.ContainsFunc(all, func(r Range) bool { return !r.void && r.Contains(a) })

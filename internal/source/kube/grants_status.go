@@ -10,11 +10,11 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -44,8 +44,10 @@ type grantStatusWriter struct {
 	patience time.Duration
 	wanted   atomic.Pointer[map[types.UID]v1alpha1.NetworkGrantStatus]
 	changed  chan struct{} // signals a change of wanted or of a grant
-	// decoded holds the grants as of the last look, by their resource versions.
-	decoded map[string]v1alpha1.NetworkGrant
+	// edited has the names of the grants that the watch has reported since the last look, as its keys.
+	edited sync.Map
+	// decoded holds the grants as of the last look, by name.
+	decoded map[string]*v1alpha1.NetworkGrant
 
 	// hasOldCRD is set during oldCRDPause.
 	hasOldCRD atomic.Bool
@@ -58,7 +60,18 @@ type grantStatusWriter struct {
 }
 
 func newGrantStatusWriter(s *Source) *grantStatusWriter {
-	return &grantStatusWriter{source: s, patience: 10*time.Second + rand.N(10*time.Second), changed: make(chan struct{}, 1)}
+	return &grantStatusWriter{
+		source:   s,
+		patience: 10*time.Second + rand.N(10*time.Second),
+		changed:  make(chan struct{}, 1),
+		decoded:  map[string]*v1alpha1.NetworkGrant{},
+	}
+}
+
+// grantChanged notes that the watch has reported a grant.
+func (w *grantStatusWriter) grantChanged(name string) {
+	w.edited.Store(name, true)
+	signal(w.changed)
 }
 
 // SetGrantStatuses implements controller.GrantStatusWriter. With zones, it needs the namespace of WithAdoptionsIn.
@@ -128,50 +141,59 @@ func ignoreRace(err error) error {
 
 // outdated returns the grants whose status has to change, with the new status, by their resource versions.
 func (w *grantStatusWriter) outdated() map[string]*v1alpha1.NetworkGrant {
+	w.decodeEdited()
 	wanted := w.wanted.Load()
 	if wanted == nil {
 		return nil
 	}
-	w.decoded = w.decodeGrants()
 	outdated := map[string]*v1alpha1.NetworkGrant{}
 	for _, grant := range w.decoded {
 		status, ok := (*wanted)[grant.UID]
 		if !ok || status.Conditions[0].ObservedGeneration != grant.Generation {
 			continue // The controller has yet to read this version.
 		}
-		conditions := slices.Clone(grant.Status.Conditions)
-		meta.SetStatusCondition(&conditions, status.Conditions[0])
-		status.Conditions = conditions
 		if w.hasOldCRD.Load() {
 			status.NetworkAttachmentDefinition = grant.Status.NetworkAttachmentDefinition
 			status.Reserved = grant.Status.Reserved
 		}
-		if !equality.Semantic.DeepEqual(status, grant.Status) {
-			grant.Status = status
-			outdated[grant.ResourceVersion] = new(grant)
+		if hasStatus(grant, status) {
+			continue
 		}
+		updated := *grant
+		updated.Status = status
+		updated.Status.Conditions = slices.Clone(grant.Status.Conditions)
+		meta.SetStatusCondition(&updated.Status.Conditions, status.Conditions[0])
+		outdated[grant.ResourceVersion] = &updated
 	}
 	return outdated
 }
 
-// decodeGrants returns the present grants by their resource versions. It decodes only those that have changed.
-func (w *grantStatusWriter) decodeGrants() map[string]v1alpha1.NetworkGrant {
-	stored, ok := w.source.followed[v1alpha1.NetworkGrantKind]
-	if !ok {
-		return nil
+// hasStatus reports whether a grant has a wanted status, apart from the time of its condition and from other conditions. It
+// runs for all grants after each change, and so uses no reflection.
+func hasStatus(grant *v1alpha1.NetworkGrant, want v1alpha1.NetworkGrantStatus) bool {
+	got := &grant.Status
+	condition := want.Conditions[0]
+	stored := meta.FindStatusCondition(got.Conditions, condition.Type)
+	if stored == nil {
+		return false
 	}
-	grants := map[string]v1alpha1.NetworkGrant{}
-	for _, name := range stored.namesIn("") {
+	condition.LastTransitionTime = stored.LastTransitionTime
+	return *stored == condition && got.Network == want.Network && got.NetworkAttachmentDefinition == want.NetworkAttachmentDefinition &&
+		got.Ranges == want.Ranges && got.Used == want.Used && got.Free == want.Free && slices.Equal(got.Reserved, want.Reserved)
+}
+
+// decodeEdited brings decoded up to date.
+func (w *grantStatusWriter) decodeEdited() {
+	for key := range w.edited.Range {
+		w.edited.Delete(key)
+		name := key.(string)
+		delete(w.decoded, name)
 		object := w.source.Object(v1alpha1.NetworkGrantKind, "", name)
-		if object == nil {
-			continue
-		}
-		grant, ok := w.decoded[object.GetResourceVersion()]
-		if ok || runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &grant) == nil {
-			grants[grant.ResourceVersion] = grant
+		grant := &v1alpha1.NetworkGrant{}
+		if object != nil && runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, grant) == nil {
+			w.decoded[name] = grant
 		}
 	}
-	return grants
 }
 
 // noteProgress begins the wait for the holder anew if any of the awaited grants has been written.

@@ -184,7 +184,7 @@ func (s *Source) Run(ctx context.Context, changed func(kind, namespace, name str
 				s.restoreCondition(objectName{kind, cache.NewObjectName(namespace, name)})
 			}
 			if kind == v1alpha1.NetworkGrantKind {
-				signal(s.grantStatus.changed)
+				s.grantStatus.grantChanged(name)
 			}
 			changed(kind, namespace, name)
 		}

@@ -1,0 +1,130 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package staticrange
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// List is what the items of one network add up to.
+type List struct {
+	// Ranges includes those of void items, without namespaces, so that guests that choose their address stay out of them.
+	Ranges     Ranges
+	Appliances Appliances
+	Void       []Item
+}
+
+// Merge adds up the items of one network.
+func Merge(items []Item) List {
+	return MergePointers(Pointers(items))
+}
+
+// Pointers returns a pointer to each item.
+func Pointers(items []Item) (pointers []*Item) {
+	for i := range items {
+		pointers = append(pointers, &items[i])
+	}
+	return pointers
+}
+
+// MergePointers is Merge for a caller that keeps many items, and doesn't want to copy them.
+func MergePointers(items []*Item) List {
+	l := List{Ranges: slices.Grow(Ranges(nil), len(items))}
+	for _, it := range items {
+		if it.Err != nil {
+			l.Void = append(l.Void, *it)
+			continue
+		}
+		l.Ranges = append(l.Ranges, it.Ranges...)
+		l.Appliances = append(l.Appliances, it.Appliances...)
+	}
+	for _, it := range l.Void {
+		l.protect(it)
+	}
+	return l
+}
+
+// protect adds the ranges and subnets of a void item for no namespace, except ranges that would harm a valid one.
+func (l *List) protect(void Item) {
+	for _, r := range void.Ranges {
+		closed := Range{First: r.First, Last: r.Last, Grant: podnet.Grant{Subnet: r.Subnet}, void: true}
+		if !slices.ContainsFunc(l.Ranges, closed.contradicts) && !l.Ranges.addressLostTo(closed, nil).IsValid() {
+			l.Ranges = append(l.Ranges, closed)
+		}
+	}
+	for _, rule := range void.Appliances {
+		if rule.Range == nil {
+			l.Appliances = append(l.Appliances, ApplianceRule{Subnet: rule.Subnet})
+		}
+	}
+}
+
+// NeedsRecords reports whether guests may have adopted addresses from the list.
+func (l List) NeedsRecords() bool {
+	return l.Ranges.AnyOpen() || slices.ContainsFunc(l.Void, func(it Item) bool { return it.unbounded || len(it.Ranges) > 0 })
+}
+
+// Closed returns the ranges that the list has from void items.
+func (l List) Closed() Ranges {
+	first := len(l.Ranges)
+	for first > 0 && l.Ranges[first-1].void {
+		first--
+	}
+	return l.Ranges[first:]
+}
+
+// Outline is the part of a List that concerns every namespace. What a namespace may have depends only on the Outline and on the
+// items that name the namespace. Its Shares, and the result of Propose, depend on all items.
+type Outline struct {
+	// Links has a range for each distinct pair of subnet and gateway. These have no addresses, except for a granted gateway's.
+	Links Ranges
+	// Subnets holds those that the rules for appliances name.
+	Subnets map[netip.Prefix]bool
+	// MACOwners holds the sorted namespaces that have each virtual MAC address.
+	MACOwners map[string][]string
+
+	IsOpen, IsOpenForIPv4 bool // to adoption, in any range
+	NeedsRecords          bool
+}
+
+// Outline returns the outline of a list.
+func (l List) Outline() Outline {
+	type link struct {
+		subnet  netip.Prefix
+		gateway netip.Addr
+		access  gatewayAccess
+	}
+	o := Outline{Subnets: map[netip.Prefix]bool{}, MACOwners: map[string][]string{}, NeedsRecords: l.NeedsRecords()}
+	seen := map[link]bool{}
+	for i := range l.Ranges {
+		r := &l.Ranges[i]
+		o.IsOpen = o.IsOpen || r.Adoption != nil
+		o.IsOpenForIPv4 = o.IsOpenForIPv4 || r.Adoption != nil && r.First.Is4()
+		if key := (link{r.Subnet, r.Gateway, r.access}); !seen[key] {
+			seen[key] = true
+			o.Links = append(o.Links, r.asLink())
+		}
+	}
+	for _, rule := range l.Appliances {
+		o.Subnets[rule.Subnet] = true
+		for _, mac := range rule.VirtualMACs {
+			owners := append(o.MACOwners[mac], rule.Namespaces...)
+			slices.Sort(owners)
+			o.MACOwners[mac] = slices.Compact(owners)
+		}
+	}
+	return o
+}
+
+func (r Range) asLink() Range {
+	link := Range{Grant: podnet.Grant{Subnet: r.Subnet, Gateway: r.Gateway}, access: r.access}
+	if r.access == gatewayGranted {
+		link.First = r.First
+		link.Last = r.Last
+	}
+	return link
+}
