@@ -50,16 +50,23 @@ func (v *validator) prefix(at *field.Path, s string) netip.Prefix {
 }
 
 // cut returns prefixes that cover p without parts. It halves p until each piece is free of parts, or inside one.
-func cut(p netip.Prefix, parts []netip.Prefix) []netip.Prefix {
+// One part can make 128 pieces, so it stops as soon as it has more than maxElements.
+func cut(p netip.Prefix, parts []netip.Prefix) []netip.Prefix { return appendPieces(nil, p, parts) }
+
+func appendPieces(pieces []netip.Prefix, p netip.Prefix, parts []netip.Prefix) []netip.Prefix {
+	if len(pieces) > maxElements {
+		return pieces
+	}
 	parts = slices.DeleteFunc(slices.Clone(parts), func(part netip.Prefix) bool { return !part.Overlaps(p) })
 	if len(parts) == 0 {
-		return []netip.Prefix{p}
+		return append(pieces, p)
 	}
 	if slices.ContainsFunc(parts, func(part netip.Prefix) bool { return part.Bits() <= p.Bits() }) {
-		return nil
+		return pieces
 	}
 	half := p.Addr().AsSlice()
 	half[p.Bits()/8] |= 0x80 >> (p.Bits() % 8)
 	second, _ := netip.AddrFromSlice(half) // can't fail: half has the length of an address
-	return append(cut(netip.PrefixFrom(p.Addr(), p.Bits()+1), parts), cut(netip.PrefixFrom(second, p.Bits()+1), parts)...)
+	pieces = appendPieces(pieces, netip.PrefixFrom(p.Addr(), p.Bits()+1), parts)
+	return appendPieces(pieces, netip.PrefixFrom(second, p.Bits()+1), parts)
 }

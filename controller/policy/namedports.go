@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -50,11 +51,15 @@ func (c *Compiled) addNamedRule(r namedRule) {
 		return
 	}
 	group := r.network.portGroup(ownerPolicy, r.policy, id{idNamedPort, portID(r.port)})
-	if !slices.ContainsFunc(c.NamedPorts, func(p NamedPort) bool { return p.Port == r.port }) {
-		c.NamedPorts = append(c.NamedPorts, NamedPort{r.port, group})
-	}
+	c.NamedPorts = append(c.NamedPorts, NamedPort{r.port, group})
 	r.template = group.Name
 	c.namedRules = append(c.namedRules, r)
+}
+
+// distinctPorts returns the ports without repetitions, sorted.
+func distinctPorts(ports []NamedPort) []NamedPort {
+	slices.SortFunc(ports, func(a, b NamedPort) int { return strings.Compare(portID(a.Port), portID(b.Port)) })
+	return slices.CompactFunc(ports, func(a, b NamedPort) bool { return a.Port == b.Port })
 }
 
 // destinationSets returns the templates for the pods that an egress rule leads to. Only pods have named ports, so a rule
@@ -110,14 +115,17 @@ func (c Compiled) Resolve(numbersOf Numbers) (nbdb.Rows, error) {
 	rows := c.Rows
 	rows.PortGroups = slices.Clip(rows.PortGroups)
 	rows.ACLs = slices.Clip(rows.ACLs)
+	fitting, err := c.fitNamedRules(numbersOf)
 	for _, p := range c.NamedPorts {
+		if !fitting.templates[p.Group.Name] {
+			continue
+		}
 		for _, number := range numbersOf(p.Group.Name) {
 			group := nbdb.PortGroup{Name: NumberedRow(p.Group.Name, number), ExternalIDs: numberedIDs(p.Group.ExternalIDs, number)}
 			rows.PortGroups = append(rows.PortGroups, group)
 		}
 	}
-	allowances, err := c.namedAllowances(numbersOf)
-	for _, a := range allowances {
+	for _, a := range fitting.allowances(numbersOf) {
 		rows.ACLs = append(rows.ACLs, a.acl())
 	}
 	return rows, err
@@ -133,21 +141,6 @@ func (c Compiled) UndeclaredPorts(numbersOf Numbers) []string {
 	}
 	slices.Sort(ports)
 	return slices.Compact(ports)
-}
-
-// namedAllowances returns what the named ports allow, up to maxElements. The error says which rules are left out.
-func (c Compiled) namedAllowances(numbersOf Numbers) ([]allowance, error) {
-	var out []allowance
-	room := maxElements
-	for _, r := range c.namedRules {
-		room -= r.elements(numbersOf)
-		if room < 0 {
-			return out, fmt.Errorf("the named ports allow nothing from port %q of %s rule %d on, because the pods' numbers for them make more than %d combinations with the peers; use numbers instead",
-				r.port.Name, r.direction, r.index, maxElements)
-		}
-		out = append(out, r.allowances(numbersOf)...)
-	}
-	return out, nil
 }
 
 // elements returns how many combinations of a peer and a number the rule has.

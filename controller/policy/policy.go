@@ -28,8 +28,12 @@ type Policy struct {
 	// Pods selects the pods that the policy applies to.
 	Pods *Selector
 
-	rules map[Direction][]traffic // only has the directions that the policy is about
+	rules    map[Direction][]traffic // only has the directions that the policy is about
+	elements int
 }
+
+// Elements returns how many rules, peers, prefixes, ports and labels the policy has.
+func (p *Policy) Elements() int { return p.elements }
 
 // Values of idBlock: blockNone is for ACLs whose peers are selectors or any address, blockAll for
 // the ACL with all address blocks of a rule.
@@ -71,6 +75,7 @@ func ParsePolicy(u *unstructured.Unstructured) (*Policy, error) {
 			p.rules[d] = nil
 		}
 	}
+	p.elements = v.elements
 	return p, v.err()
 }
 
@@ -178,6 +183,7 @@ func (p *Policy) Compile(n Network) Compiled {
 		c.addRule(r)
 	}
 	c.Sets = distinct(c.Sets)
+	c.NamedPorts = distinctPorts(c.NamedPorts)
 	return c
 }
 

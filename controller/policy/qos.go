@@ -27,7 +27,11 @@ type QoS struct {
 	networks []networkSelector
 	priority int
 	rules    []qosRule
+	elements int
 }
+
+// Elements returns how many rules, peers, prefixes, ports and labels the QoS has.
+func (q *QoS) Elements() int { return q.elements }
 
 type networkSelector struct {
 	// rendered is set if only the NADs of ClusterUserDefinedNetworks count.
@@ -79,6 +83,7 @@ func ParseQoS(u *unstructured.Unstructured) (*QoS, error) {
 	if err := v.err(); err != nil {
 		return nil, err
 	}
+	q.elements = v.elements
 	return q, nil
 }
 

@@ -52,7 +52,8 @@ func (p *Policy) MigratedGroup(n Network) nbdb.PortGroup {
 // allows. c is the result of Compile.
 func (p *Policy) MigratedRows(n Network, c Compiled, numbersOf Numbers) nbdb.Rows {
 	group := p.MigratedGroup(n)
-	allowances, _ := c.namedAllowances(numbersOf) // Resolve returns the same error
+	fitting, _ := c.fitNamedRules(numbersOf) // Resolve returns the same error
+	allowances := fitting.allowances(numbersOf)
 	for _, r := range p.rulesOn(n, group.Name) {
 		allowances = append(allowances, r.allowances(r.ends(references(r.sets(n))))...)
 	}

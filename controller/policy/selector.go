@@ -34,6 +34,12 @@ func (s *Selector) Key() string {
 	return s.namespaces.text + "_" + s.pods.text
 }
 
+// weight returns how many elements a copy of the selector counts as. Each of its address sets has the whole text.
+func (s *Selector) weight() int {
+	const bytesPerElement = 512
+	return 1 + len(s.Key())/bytesPerElement
+}
+
 // Namespace returns the only namespace that the selector can select pods in. It returns "" if that
 // depends on the namespaces' labels.
 func (s *Selector) Namespace() string { return s.namespace }
@@ -116,6 +122,7 @@ var operators = map[string]selection.Operator{
 func (v *validator) labels(at *field.Path, spec metav1.LabelSelector) labelSelector {
 	before := v.errors()
 	var requirements []string
+	var parsed []labels.Requirement
 	out := everything()
 	require := func(at *field.Path, written any, key string, operator selection.Operator, values []string) {
 		requirement, err := labels.NewRequirement(key, operator, values)
@@ -123,7 +130,7 @@ func (v *validator) labels(at *field.Path, spec metav1.LabelSelector) labelSelec
 			v.note(at, written, err.Error())
 			return
 		}
-		out.selector = out.selector.Add(*requirement)
+		parsed = append(parsed, *requirement)
 	}
 	for _, key := range slices.Sorted(maps.Keys(spec.MatchLabels)) {
 		out.label = Label{key, spec.MatchLabels[key]}
@@ -143,6 +150,7 @@ func (v *validator) labels(at *field.Path, spec metav1.LabelSelector) labelSelec
 	if v.errors() > before {
 		return everything()
 	}
+	out.selector = out.selector.Add(parsed...) // Each call copies and sorts all requirements.
 	out.text = selectorText(spec.MatchLabels, requirements)
 	return out
 }

@@ -55,11 +55,20 @@ func (v *validator) traffic(at *field.Path, peersField string, peers []networkin
 	}
 	if len(ports) > 0 {
 		t.l4, t.named = v.ports(at.Child("ports"), ports)
-		v.count(at.Child("ports"), len(t.named)*(len(t.peers)+len(t.blocks))) // each name has rows of its own for the peers
+		v.count(at.Child("ports"), len(t.named)*t.peersWeight()) // each name has rows of its own for the peers
 	}
 	slices.SortFunc(t.blocks, netip.Prefix.Compare)
 	t.blocks = slices.Compact(t.blocks)
 	return t
+}
+
+// peersWeight returns how many elements a copy of the peers counts as.
+func (t traffic) peersWeight() int {
+	weight := len(t.blocks)
+	for _, p := range t.peers {
+		weight += p.weight()
+	}
+	return weight
 }
 
 // peerSelector converts a peer that selects pods.

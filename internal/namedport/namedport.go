@@ -82,14 +82,26 @@ func (l List) all(yield func(Key, int) bool) {
 	}
 }
 
+// Index finds the ports of a List. It reads the List only once, when it is first asked, because a policy can have thousands of
+// names and a pod thousands of ports. It is not safe for concurrent use.
+type Index struct {
+	list    List
+	numbers map[Key]int
+}
+
+// Index returns an Index of the ports.
+func (l List) Index() *Index { return &Index{list: l} }
+
 // Number returns the number of a port. If several containers declare it, the first one counts, as it does for a Service.
-func (l List) Number(port Key) (number int, ok bool) {
-	for key, number := range l.all {
-		if key == port {
-			return number, true
+func (x *Index) Number(port Key) (number int, ok bool) {
+	if x.numbers == nil {
+		x.numbers = map[Key]int{}
+		for key, number := range x.list.all {
+			x.numbers[key] = cmp.Or(x.numbers[key], number)
 		}
 	}
-	return 0, false
+	number, ok = x.numbers[port]
+	return number, ok
 }
 
 // Containers returns the containers of a trimmed pod: one that has all the ports, or none if the List is empty.

@@ -26,7 +26,7 @@ func TestList(t *testing.T) {
 		{"TCP", "http"}: 8080, {"TCP", "proxy"}: 65535, {"UDP", "dns"}: 53,
 		{"TCP", "dns"}: 0, {"TCP", "setup"}: 0, {"TCP", "zero"}: 0, {"TCP", "large"}: 0, {"TCP", ""}: 0,
 	} {
-		if got, ok := list.Number(key); got != want || ok != (want != 0) {
+		if got, ok := list.Index().Number(key); got != want || ok != (want != 0) {
 			t.Errorf("Number(%v) = %d, %v, want %d", key, got, ok, want)
 		}
 	}

@@ -29,6 +29,9 @@ type policyObject struct {
 	policy *policy.Policy // nil for a QoS
 	qos    *policy.QoS    // nil for a policy, and when it can't be read
 	err    error          // why it can't be read
+	// overLimit returns what takes its place while it applies to more than maxNetworks networks. It is nil if err is set.
+	overLimit   func() *policyObject
+	maxNetworks int
 }
 
 func parsePolicyObject(u *unstructured.Unstructured) *policyObject {
@@ -37,6 +40,9 @@ func parsePolicyObject(u *unstructured.Unstructured) *policyObject {
 		obj.policy, obj.err = policy.ParsePolicy(u)
 	} else {
 		obj.qos, obj.err = policy.ParseQoS(u)
+	}
+	if obj.err == nil {
+		obj.limitNetworks()
 	}
 	return obj
 }
@@ -118,6 +124,10 @@ type policyObjects struct {
 	// isolatingOn maps a network to these policies, which make OVN track its connections.
 	isolatingOn index[object.Ref]
 	sets        *factMap[string, *sharedAddressSet] // by the row's name
+	// resolving maps the template of a named port's address sets to the policies that need its rows, and resolvedBy is the
+	// reverse.
+	resolving  index[rowgroup.Key]
+	resolvedBy map[rowgroup.Key][]string
 	// retained maps a namespaceOnNetwork to the names of the policies that stay on the network although their NAD is
 	// deleted or rejected: see retainedNetworks.
 	retained   index[string]
@@ -150,6 +160,8 @@ func newPolicyObjects(st *State) *policyObjects {
 		selectorReaders:  facts.NewSignals[namespaceOnNetwork](d),
 		isolating:        facts.NewIndex[object.Ref](d),
 		isolatingOn:      facts.NewIndex[object.Ref](d),
+		resolving:        facts.NewIndex[rowgroup.Key](d),
+		resolvedBy:       map[rowgroup.Key][]string{},
 		retained:         facts.NewIndex[string](d),
 		retainedOn:       map[object.Ref][]string{},
 		sets:             facts.NewMap[string, *sharedAddressSet](d, nil),
@@ -250,9 +262,11 @@ func (ps *policyObjects) compile(o object.Ref) {
 	for _, network := range retained {
 		networks[network] = true
 	}
+	obj = obj.onNetworks(len(networks))
 	for network := range ps.networksByObject[o] {
 		if !networks[network] {
 			ps.replaceCompiled(o, network, compiledPolicy{})
+			ps.updateResolvedTemplates(rowgroup.Policy(o, network))
 		}
 	}
 	for network := range networks {
@@ -267,6 +281,7 @@ func (ps *policyObjects) compile(o object.Ref) {
 			now.idle = idle
 			ps.replaceCompiled(o, network, now)
 		}
+		ps.updateResolvedTemplates(rowgroup.Policy(o, network))
 	}
 	ps.networksByObject[o] = networks
 	if len(networks) == 0 {

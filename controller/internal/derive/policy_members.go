@@ -47,9 +47,10 @@ func (ps *policyObjects) membershipsFor(k rowgroup.Key, port policyView, p *pod)
 	if len(addrs) == 0 && !port.unknownAddresses {
 		return out
 	}
+	namedPorts := p.namedPorts.Index()
 	for _, namespace := range []string{p.namespace, ""} {
 		for name, s := range selectorCandidatesForPod(ps, ps.setsByPods, namespaceOnNetwork{port.network, namespace}, p.labels) {
-			if s.local && port.port == "" || !s.local && port.standby || !s.selects(p, namespaceLabels) {
+			if s.local && port.port == "" || !s.local && port.standby || !s.selects(p, namedPorts, namespaceLabels) {
 				continue
 			}
 			key := rowgroup.AddressSet(port.network, name)
@@ -60,7 +61,7 @@ func (ps *policyObjects) membershipsFor(k rowgroup.Key, port policyView, p *pod)
 				switch {
 				case !s.Holds(a):
 				case s.IsTemplate():
-					out = append(out, namedPortMemberships(membership{key, name, a}, p, s.Port)...)
+					out = append(out, namedPortMemberships(membership{key, name, a}, namedPorts, s.Port)...)
 				default:
 					out = append(out, membership{key, name, a})
 				}
@@ -73,6 +74,7 @@ func (ps *policyObjects) membershipsFor(k rowgroup.Key, port policyView, p *pod)
 // portGroupMemberships returns the port groups of the policies and default denies that apply to a port of this zone.
 func (ps *policyObjects) portGroupMemberships(port policyView, p *pod, namespaceLabels map[string]string) (out []membership) {
 	isolated := map[policy.Direction]bool{}
+	namedPorts := p.namedPorts.Index()
 	for o, c := range selectorCandidatesForPod(ps, ps.policiesByPods, namespaceOnNetwork{port.network, p.namespace}, p.labels) {
 		if !c.policy().Pods.Matches(p.namespace, namespaceLabels, p.labels) {
 			continue
@@ -90,7 +92,7 @@ func (ps *policyObjects) portGroupMemberships(port policyView, p *pod, namespace
 			out = append(out, membership{key, c.policy().MigratedGroup(c.network).Name, port.port})
 		}
 		for _, named := range c.compiled.NamedPorts {
-			out = append(out, namedPortMemberships(membership{key, named.Group.Name, port.port}, p, named.Port)...)
+			out = append(out, namedPortMemberships(membership{key, named.Group.Name, port.port}, namedPorts, named.Port)...)
 		}
 	}
 	for d, yes := range isolated {

@@ -18,8 +18,8 @@ func numbersListName(template string) string { return "numbers of " + template }
 
 // namedPortMemberships turns the membership in a template into that in the row for the number which a named port has in
 // a pod, and notes that the number is in use. It returns nothing if the pod lacks the port.
-func namedPortMemberships(template membership, p *pod, port namedport.Key) []membership {
-	number, ok := p.namedPorts.Number(port)
+func namedPortMemberships(template membership, ports *namedport.Index, port namedport.Key) []membership {
+	number, ok := ports.Number(port)
 	if !ok {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (ps *policyObjects) numbersOf(template string) (numbers []int) {
 // undeclaredPorts returns the named ports that no destination pod declares, by the name of each policy of a port.
 func (ps *policyObjects) undeclaredPorts(k rowgroup.Key) map[string][]string {
 	out := map[string][]string{}
-	for _, group := range ps.members.portGroups(k) {
+	for _, group := range slices.Compact(ps.members.portGroups(k)) {
 		if ports := ps.compiled.Get(group).compiled.UndeclaredPorts(ps.numbersOf); len(ports) > 0 {
 			out[group.Namespace()+"/"+group.Name()] = ports
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
@@ -24,9 +25,9 @@ type sharedAddressSet struct {
 }
 
 // selects reports whether a pod's addresses may belong to the set.
-func (s *sharedAddressSet) selects(p *pod, namespaceLabels map[string]string) bool {
+func (s *sharedAddressSet) selects(p *pod, ports *namedport.Index, namespaceLabels map[string]string) bool {
 	if s.IsTemplate() {
-		if _, ok := p.namedPorts.Number(s.Port); !ok {
+		if _, ok := ports.Number(s.Port); !ok {
 			return false
 		}
 	}
@@ -72,6 +73,9 @@ func (ps *policyObjects) desiredAddressSet(k rowgroup.Key) Outcome {
 	}
 	if !shared.IsTemplate() {
 		return Outcome{Rows: nbdb.Rows{AddressSets: []nbdb.AddressSet{shared.Row}}}
+	}
+	if !ps.resolving.Has(shared.Row.Name) {
+		return Outcome{}
 	}
 	var out Outcome
 	for _, number := range ps.numbersOf(shared.Row.Name) {
