@@ -69,11 +69,17 @@ func (e annotationEntry) claims() podnet.Claims {
 	return e.vm.claims
 }
 
+// maxEntryAddresses limits the IP addresses of an entry, since each is compared with the others. No node writes as many.
+const maxEntryAddresses = 64
+
 func parseEntry(annotation podnet.AnnotationKey, networks podnet.Networks, nadKey string) annotationEntry {
 	e, _, err := networks.Entry(nadKey)
 	if err == nil && e.IPAMMode != podnet.IPAMTypeDHCP {
 		err = fmt.Errorf("annotation %s: entry %q: field ipam_mode: must be %q for a DHCP network, is %q",
 			annotation, nadKey, podnet.IPAMTypeDHCP, e.IPAMMode)
+	}
+	if err == nil && len(e.Addrs) > maxEntryAddresses {
+		err = fmt.Errorf("annotation %s: entry %q: field ip_addresses: has %d addresses, but the limit is %d", annotation, nadKey, len(e.Addrs), maxEntryAddresses)
 	}
 	if err != nil {
 		return annotationEntry{err: err}

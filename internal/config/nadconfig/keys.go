@@ -175,7 +175,7 @@ func correctMistakes(plugin jsonobject.Object, mistakes []Mistake) jsonobject.Ob
 		case ipamScope:
 			ipam = append(ipam, m.correction)
 		case relayScope:
-			ipam = ipam.With("relay", jsonobject.Object{m.correction}.Encode())
+			ipam = append(ipam, jsonobject.Member{Key: "relay", Value: jsonobject.Object{m.correction}.Encode()})
 		}
 	}
 	return plugin.With("ipam", ipam.Encode()) // encoding/json merges duplicate ipam objects

@@ -30,6 +30,10 @@ const (
 	anyNamespace     = "*"
 )
 
+// maxAttachments is how many entries podnet allows a pod. It limits the keys of an annotation, since each can expand to
+// hundreds of addresses.
+const maxAttachments = 256
+
 // StaticRequest returns the static addresses, virtual IPs and privileges that the pod requests for the attachment with a NAD key,
 // or nil for none. A mistake in the annotations is an error on every attachment, since the pod would otherwise start
 // with addresses that it doesn't expect.
@@ -114,6 +118,9 @@ func parseAddressesByNAD(value, namespace string, attachments []string, parse fu
 	}
 	if len(duplicates) > 0 {
 		return nil, fmt.Errorf("invalid value %.200q: %w", value, duplicates[0])
+	}
+	if len(written) > maxAttachments {
+		return nil, fmt.Errorf("it has %d keys, but a pod can have only %d attachments", len(written), maxAttachments)
 	}
 	out := map[string][]netip.Addr{}
 	for _, name := range slices.Sorted(maps.Keys(written)) {

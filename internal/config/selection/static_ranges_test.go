@@ -4,10 +4,11 @@
 package selection
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
+
+	"k8s.io/apimachinery/pkg/util/json"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -37,6 +38,21 @@ func TestRangesOfVirtualIPs(t *testing.T) {
 		var read *podnet.Static
 		if err := json.Unmarshal(stored, &read); err != nil || !read.SameRequest(request) {
 			t.Errorf("%s is read as %v, with the error %v", stored, read, err)
+		}
+	}
+}
+
+func TestAttachmentsWithRangesAreLimited(t *testing.T) {
+	for count, isValid := range map[int]bool{256: true, 257: false} {
+		var nads, ranges []string
+		for i := range count {
+			nads = append(nads, fmt.Sprint("n", i))
+			ranges = append(ranges, fmt.Sprintf(`"n%d": "10.0.0.0/30"`, i))
+		}
+		annotations := map[string]string{podnet.SelectionAnnotation: strings.Join(nads, ","), VirtualAnnotation: "{" + strings.Join(ranges, ",") + "}"}
+		_, err := Parse(annotations, "ns").StaticRequest("ns/n0")
+		if (err == nil) != isValid {
+			t.Errorf("with ranges for %d attachments, the error is %v", count, err)
 		}
 	}
 }
