@@ -511,7 +511,7 @@ const (
 	InvalidNetworkConfig = "InvalidNetworkConfig"
 
 	// Another NAD defines the same network differently, the NADs of the network's running pods disagree, or `topology`
-	// has changed while the network has pods.
+	// has changed while the network has pods. Or `name` has changed while the NAD's pods have granted addresses or privileges.
 	//
 	// Type: Warning
 	// Object: NetworkAttachmentDefinition

@@ -137,6 +137,9 @@ type addressClaim struct {
 func (arb *addressArbiter) strongerClaimant(k rowgroup.Key, network string, ports iter.Seq[rowgroup.Key], claimOf func(rowgroup.Key) addressClaim) (rowgroup.Key, bool) {
 	return arb.firstConflictingPort(k, network, ports, func(other rowgroup.Key) bool {
 		theirs, ours := claimOf(other), claimOf(k)
+		if !arb.networks.isOnSegmentOf(k, network) {
+			ours.has = false // The port is about to follow its NAD here, and has the address only on its old segment.
+		}
 		if arb.networks.networkOfPort(other) != network && theirs.weak == ours.weak && !arb.startedInConflict(k) && !arb.startedInConflict(other) {
 			// Up to v0.4.0 each network had owners of its own, so both ports may be running with the address. Then both keep it.
 			if arb.isRunningWith(k, ours) {

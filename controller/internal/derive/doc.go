@@ -60,7 +60,7 @@
 // on its switch, under ovn-dhcp-ipam/settings (network_settings.go).
 //
 // A pod keeps its rows if its annotation can't be read, or if its NAD is deleted or becomes invalid. If the NAD is changed
-// to name another network, the port moves there.
+// to name another network, the port moves there as a newcomer, unless any port of the NAD has a grant (network_moves.go).
 //
 // These decisions survive the loss of the database. An entry with an address proves that its NAD was served. Where that is
 // not enough, the entry gets a port record, which replaces the row as evidence (record_format.go). A rule that asks which

@@ -35,6 +35,8 @@ type nadDecisions struct {
 	// recorded maps the name of a switch to its network, for the networks whose ports' rows are backed up in the pods'
 	// annotations.
 	recorded map[string]string
+	// awaited lists the networks whose switch is all that keeps a NAD of another network from being served.
+	awaited []string
 }
 
 // nadCandidate is a valid NAD that may be served, together with the current state of its network.
@@ -42,6 +44,8 @@ type nadCandidate struct {
 	*nad
 	networkSettings networkSettings
 	inUse           bool
+	// switchHolder is the network, and portNamesHolder the NAD, whose rows have names that this NAD needs; "" for none.
+	switchHolder, portNamesHolder string
 	// disruptive describes how the NAD would change the network in a way that disconnects its pods. It is "" if it
 	// wouldn't.
 	disruptive string
@@ -88,6 +92,15 @@ func (d *nadDecisions) add(n nadCandidate) (out nadStatus, winner string) {
 		out.reason = podevent.ConflictingNetworkConfig
 		out.message = uplinkConflict
 		winner = ""
+	case n.portNamesHolder != "":
+		out.reason = podevent.NameCollision
+		out.message = fmt.Sprintf("its ports would have the same names as those of NetworkAttachmentDefinition %s, which still exist", n.portNamesHolder)
+		winner = "" // The ports of a NAD that isn't served have their backup copies anyway.
+	case n.switchHolder != "":
+		out.reason = podevent.NameCollision
+		out.message = fmt.Sprintf("network %q would have the same switch as network %q, which still exists", name, n.switchHolder)
+		winner = n.switchHolder
+		d.awaited = append(d.awaited, winner)
 	default:
 		out.conf = n.conf
 		winner = ""
@@ -141,10 +154,15 @@ func (nets *networks) evaluateNADs() nadDecisions {
 			d.nads[n.name] = nadStatus{reason: podevent.InvalidNetworkConfig, message: fmt.Sprintf("topology %q %s", n.conf.Topology, why)}
 			continue
 		}
+		if err := nets.checkMove(n); err != nil {
+			d.nads[n.name] = nadStatus{reason: podevent.ConflictingNetworkConfig, message: err.Error()}
+			continue
+		}
 		byNetwork[n.conf.Name] = append(byNetwork[n.conf.Name], n)
 		names[podnet.Prefix(n.name)]++
 	}
 	var all []nadCandidate
+	foreign := nets.foreignSwitches()
 	for name, nads := range byNetwork {
 		if holder := nets.otherOwners.Get(name); holder != "" {
 			message := fmt.Sprintf("network %q belongs to %s", name, holder)
@@ -156,6 +174,8 @@ func (nets *networks) evaluateNADs() nadDecisions {
 		s, inUse := nets.agreedSettings(name, nads)
 		for _, n := range nads {
 			c := nadCandidate{nad: n, networkSettings: s, inUse: inUse, disruptive: nets.rows.disruptiveChange(n.conf)}
+			c.switchHolder = nets.switchHolder(name, foreign)
+			c.portNamesHolder = nets.portNamesHolder(n)
 			c.rank = nets.rankNAD(n, s, names[podnet.Prefix(n.name)] > 1)
 			all = append(all, c)
 		}
@@ -166,9 +186,10 @@ func (nets *networks) evaluateNADs() nadDecisions {
 		status, winner := d.add(c)
 		d.nads[c.name] = status
 		if winner != "" { // a rejected NAD's ports on the winning network don't count: their portRecord holds that network's settings
-			d.disputes.addRejectedNAD(winner, nets.nadHasPods(c.nad) && !slices.Contains(slices.Collect(nets.rows.networksByNAD.Get(c.name)), winner))
+			d.disputes.addRejectedNAD(winner, nets.nadHasPods(c.nad) && !nets.nadHasPortsOn(c.nad, winner))
 		}
 	}
+	d.releaseAwaitedSwitches()
 	for _, network := range d.recorded {
 		if len(d.networks[network]) == 0 {
 			nets.addPlaceholderNAD(d.networks, network)
@@ -213,7 +234,7 @@ func (nets *networks) rankNAD(n *nad, wanted networkSettings, namesCollide bool)
 	if namesCollide && nets.nadHasPorts(n) {
 		rank += hasPorts
 	}
-	if (namesCollide || wanted == networkSettings{}) && nets.ports.attachedNADs.Has(n.name) {
+	if (namesCollide || wanted == networkSettings{}) && nets.nadHasPods(n) {
 		rank += attached
 	}
 	return rank
@@ -223,8 +244,8 @@ func (nets *networks) rankNAD(n *nad, wanted networkSettings, namesCollide bool)
 // the zero settings if any will do. inUse means that the network has ports and that some NAD wants other settings.
 //
 // A network keeps its settings until all NADs with ports on it agree on new ones. One NAD therefore can't move the pods
-// of another, even while that other NAD is missing, for example because it is being replaced. A rejected NAD has no
-// ports, and so no influence. Because rows can be lost, attached pods count as ports, unless their NAD differs from the
+// of another, even while that other NAD is missing or names another network. A rejected or newly arrived NAD has no
+// ports here, and so no influence. Because rows can be lost, attached pods count as ports, unless their NAD differs from the
 // network's known settings.
 func (nets *networks) agreedSettings(network string, nads []*nad) (s networkSettings, inUse bool) {
 	s = nets.rows.lastKnownSettings(network)
@@ -233,14 +254,14 @@ func (nets *networks) agreedSettings(network string, nads []*nad) (s networkSett
 	}
 	inUse = nets.rows.byNetwork.Has(network)
 	for name := range nets.rows.nadsByNetwork.Get(network) {
-		if n := nets.objects.nads.Get(name); n == nil || n.conf == nil || nets.layoutOf(n.conf).whyUnsupported() != "" {
+		if !slices.ContainsFunc(nads, func(n *nad) bool { return n.name == name }) {
 			return s, inUse
 		}
 	}
 	var agreed networkSettings
 	for _, n := range nads {
 		mayHavePorts := s == networkSettings{} || s == n.settings()
-		if !nets.nadHasPorts(n) && !(mayHavePorts && nets.nadHasPods(n)) {
+		if !nets.nadHasPortsOn(n, network) && !(mayHavePorts && nets.nadHasPods(n)) {
 			continue
 		}
 		agreed = cmp.Or(agreed, n.settings())
@@ -252,6 +273,10 @@ func (nets *networks) agreedSettings(network string, nads []*nad) (s networkSett
 }
 
 func (nets *networks) nadHasPorts(n *nad) bool { return nets.rows.networksByNAD.Has(n.name) }
+
+func (nets *networks) nadHasPortsOn(n *nad, network string) bool {
+	return slices.Contains(slices.Collect(nets.rows.networksByNAD.Get(n.name)), network)
+}
 
 // nadHasPods reports whether a NAD has ports, or attached pods in any zone.
 func (nets *networks) nadHasPods(n *nad) bool {

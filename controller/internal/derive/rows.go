@@ -27,11 +27,12 @@ type existingRows struct {
 	byOptions                  index[rowgroup.Key] // by the UUID of their DHCP_Options row
 	// These indexes return names.
 	networksByNAD, nadsByNetwork       index[string] // only the pairs of NAD and network that have ports
+	nadsByPrefix                       index[string] // the NADs that have ports, by the prefix of their names
 	networksBySwitch, networksByPolicy index[string]
 	nodePortsByNetwork, nodePortsByMAC index[string] // the names of the nodes
 
 	// These indexes are built from the backup copies of ports' rows in the pods' annotations. These copies are also
-	// counted in byNetwork, networksByNAD, nadsByNetwork and networksByPolicy.
+	// counted in byNetwork, networksByNAD, nadsByNetwork, nadsByPrefix and networksByPolicy.
 	recordedNetworks index[string]          // all under the key ""
 	recordedSettings index[networkSettings] // by network
 
@@ -49,6 +50,7 @@ func newExistingRows(d *graph) *existingRows {
 		byOptions:          facts.NewIndex[rowgroup.Key](d),
 		networksByNAD:      facts.NewIndex[string](d),
 		nadsByNetwork:      facts.NewIndex[string](d),
+		nadsByPrefix:       facts.NewIndex[string](d),
 		networksBySwitch:   facts.NewIndex[string](d),
 		networksByPolicy:   facts.NewIndex[string](d),
 		nodePortsByNetwork: facts.NewIndex[string](d),
@@ -100,6 +102,7 @@ func (rows *existingRows) indexPortOnNetwork(k rowgroup.Key, network string, n i
 	rows.byNetwork.Add(network, k, n)
 	rows.networksByNAD.Add(k.NAD(), network, n)
 	rows.nadsByNetwork.Add(network, k.NAD(), n)
+	rows.nadsByPrefix.Add(podnet.Prefix(k.NAD()), k.NAD(), n)
 }
 
 // storeTopology records the topology of a network's existing rows. It infers that from the name of the switch, because
