@@ -48,6 +48,35 @@ func TestConnectionsSurviveMigration(t *testing.T) {
 	})
 }
 
+// TestMigrationRevivesCutConnection pins a risk that docs/operations/security.md names, and its remedy: a connection that
+// the removal of an ingress rule has cut carries data again after a migration, unless egress is denied too.
+func TestMigrationRevivesCutConnection(t *testing.T) {
+	t.Parallel()
+	w := newConnectedGuest(t, "")
+	w.applyGuestPolicy("Ingress")
+	w.guest.waitForIsolation(w.outside, false)
+	c := w.outside.connect(w.guest, guestPort)
+	idle := w.outside.connect(w.guest, guestPort) // It sends only at the end, when c may be waiting to retransmit.
+	w.must(c.exchange(waitTimeout))
+	w.apply(policyYAML("vm", "{"+selectVMs+", policyTypes: [Ingress]}"))
+	w.waitForStall("a connection without its rule", c)
+
+	w.migrateAndRestartController()
+	if err := c.exchange(waitTimeout); err != nil {
+		t.Fatalf("the connection stays cut after a migration, so the manual is out of date: %v", err)
+	}
+	if !w.outside.isSYNDropped(0, w.guest, guestPort) {
+		t.Error("a new connection opens without a rule")
+	}
+
+	w.apply(policyYAML("vm", "{"+selectVMs+", policyTypes: [Ingress, Egress]}"))
+	w.waitForStall("a connection under a policy that denies all", c)
+	w.migrateAndRestartController()
+	if idle.exchange(3*time.Second) == nil {
+		t.Error("a connection carries data after a migration, although both directions are denied")
+	}
+}
+
 const (
 	selectVMs   = "podSelector: {matchLabels: {kubevirt.io: virt-launcher}}"
 	selectPeers = "podSelector: {matchLabels: {app: peer}}"

@@ -171,6 +171,8 @@ var longTests = map[string][]string{
 		"TestGuestWithSeveralMACs",
 		"TestGuestWithStrictReversePathFilter",
 		"TestImportedGuestWithTwoNICs",
+		// TestConnectionsSurviveMigration remains.
+		"TestMigrationRevivesCutConnection",
 		// TestOpenPortRepliesOnlyFromItsAddresses remains.
 		"TestConnectionSurvivesExpiredLease",
 		// The unit tests of takeovers in cniserver/internal remain.
@@ -282,6 +284,7 @@ var sequentialPackages = []string{
 	"./controller/internal/facts",
 	"./controller/internal/problem",
 	"./controller/internal/rowgroup",
+	"./controller/internal/tenancy",
 	"./deploy/valuesdoc",
 	"./internal/adopted",
 	"./internal/annotation/entry",
