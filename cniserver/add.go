@@ -55,6 +55,7 @@ func (s *Server) attemptAdd(ctx context.Context, c cniCall, config nadconfig.Con
 		return err
 	}
 	conf := config.Conf
+	defer s.ports.Release(state.Attachment{ContainerID: c.containerID, IfName: c.ifname}) // even if prepare panics
 	a, netns, err := s.preparer.prepare(ctx, c, config)
 	s.recent.Begin(c.args, c.ifname, conf, err)
 	if err != nil {
@@ -66,7 +67,6 @@ func (s *Server) attemptAdd(ctx context.Context, c cniCall, config nadconfig.Con
 	}
 	stopWatching := s.ovn.watchEntry(a, last != nil)
 	defer stopWatching()
-	defer s.ports.Release(a.Attachment)
 	defer func() {
 		if left, ok := s.attachments.Get(a.Key()); ok && left.State != state.Live {
 			s.retries.retrySoon(a.Key()) // the ADD has failed, and could not be undone completely
@@ -75,7 +75,7 @@ func (s *Server) attemptAdd(ctx context.Context, c cniCall, config nadconfig.Con
 	if err := s.runSteps(ctx, a, netns); err != nil {
 		return fmt.Errorf("attach pod %s/%s to network %s: %w", a.Namespace, a.Pod, a.Network, err)
 	}
-	if err := catchPanic(s.log, func() error {
+	if err := s.attachments.Panics.Try("step", a.Key()+" deliver", func() error {
 		result, err := cniresult.Marshal(conf, a.Attachment, a.Lease, a.Routes)
 		if err != nil {
 			return err

@@ -26,6 +26,7 @@ const (
 	checkGuard         reconcile.Name = "repair guard"
 	checkDrops         reconcile.Name = "watch drops"
 	checkGuestPod      reconcile.Name = "reread guest's pod"
+	checkGuestPort     reconcile.Name = "restart guest's port"
 )
 
 const (
@@ -43,6 +44,8 @@ const (
 	firstUndoRetry = time.Second
 	// longestGuardRetry is the longest pause after the kernel has rejected an attachment's rules, which it may always do.
 	longestGuardRetry = 5 * time.Minute
+	// guestRestartDelay is the time between a panic in the work on a guest's port and that port's restart.
+	guestRestartDelay = 5 * time.Second
 	// retriesAtOnce is how many attachments are removed, or have their leases resumed, at the same time.
 	retriesAtOnce = 16
 )
@@ -119,9 +122,14 @@ func (s *Server) checks() []reconcile.Check {
 		},
 		s.announcer.Check(),
 		{
-			Name: checkGuestPod, Run: reconcile.Once(s.guests.RereadPod), // due when a lost record has been restored
+			Name: checkGuestPort, Run: reconcile.Once(s.restartGuestPort), // due after a panic
+			Failure: "can't watch a guest's port again; will retry",
+			LogOnce: true,
+		},
+		{
+			Name: checkGuestPod, Run: reconcile.Once(s.guests.RereadPod), // due when a lost record has been restored, or the port restarted
 			Unlocked: true,
-			Failure:  "can't read the pod of a guest whose record was lost; will retry",
+			Failure:  "can't read the pod of a guest whose updates were missed; will retry",
 		},
 	}
 	return append(checks, s.ipv6.Checks()...)

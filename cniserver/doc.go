@@ -94,4 +94,10 @@
 // Three loops look at the whole node. If the state directory is lost or is an older copy, recover.go restores the records
 // from their copies in Open vSwitch before each survey. monitor.go inspects a few attachments in each round, and
 // recheck.go searches each segment for the gateways that ADDs couldn't find.
+//
+// # Panics
+//
+// A panic in the work on one attachment ends only that work, and gives the pod an Event (panics.go). A step, a check, a
+// sampler or a job of a lease has then failed, and is undone or repeated as after an error. A frame is lost. A guest's
+// port starts again from its record.
 package cniserver

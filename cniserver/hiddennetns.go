@@ -25,14 +25,14 @@ import (
 // findHiddenNetns returns the attachments with a hidden network namespace.
 func (s *Server) findHiddenNetns() (hidden []state.Attachment) {
 	isMounted := map[string]bool{}
-	for _, a := range s.attachments.All() {
+	s.attachments.Survey(func(a state.Attachment) {
 		if ns.IsNSorErr(a.Netns) == nil {
 			isMounted[filepath.Dir(a.Netns)] = true
 		}
 		if s.runsWithoutNetns(a.Key()) {
 			hidden = append(hidden, a)
 		}
-	}
+	})
 	// In a directory that shows other namespaces, the runtime has removed the path, and a process keeps the namespace alive.
 	return slices.DeleteFunc(hidden, func(a state.Attachment) bool { return isMounted[filepath.Dir(a.Netns)] })
 }

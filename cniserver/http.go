@@ -20,6 +20,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/unixsocket"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
@@ -27,7 +28,7 @@ import (
 // httpServer returns the server for CNI calls and the requests of the trace command. Ending ctx cancels the calls.
 func (s *Server) httpServer(ctx context.Context) *http.Server {
 	mux := http.NewServeMux()
-	mux.Handle("POST "+trace.Path, trace.Handler(s.evidence.Answer))
+	mux.HandleFunc("POST "+trace.Path, s.serveTrace)
 	mux.Handle("/", s)
 	return &http.Server{
 		Handler:           mux,
@@ -36,6 +37,14 @@ func (s *Server) httpServer(ctx context.Context) *http.Server {
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ConnContext:       contextWithCallerConn,
 		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelWarn),
+	}
+}
+
+// serveTrace answers a request of the trace command.
+func (s *Server) serveTrace(w http.ResponseWriter, r *http.Request) {
+	bug := s.attachments.Panics.Do("trace", "a question", func() { trace.Handler(s.evidence.Answer).ServeHTTP(w, r) })
+	if bug != nil {
+		http.Error(w, bug.Error(), http.StatusInternalServerError)
 	}
 }
 
@@ -85,7 +94,11 @@ func (s *Server) handleRequest(to *cniResponse) error {
 	}
 	started := time.Now()
 	var steps []string
-	err = s.dispatchCall(context.WithValue(to.r.Context(), stepTimesKey{}, &steps), c, to)
+	ctx := context.WithValue(to.r.Context(), stepTimesKey{}, &steps)
+	err = s.attachments.Panics.Try("call", c.key(), func() error { return s.dispatchCall(ctx, c, to) })
+	if panics.Is(err) {
+		s.bugs.reportCall(c, err)
+	}
 	took := time.Since(started)
 	s.metrics.observeCall(c.command, took, err)
 	log := s.log.With("command", c.command, "sandbox", c.containerID, "ifname", c.ifname, "pod", c.args["K8S_POD_NAMESPACE"]+"/"+c.args["K8S_POD_NAME"],

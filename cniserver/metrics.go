@@ -50,25 +50,25 @@ func (s *Server) registerMetrics(with prometheus.Registerer) error {
 	return metrics.Register(with, s.metrics.calls, s.metrics.steps, s.metrics.events, s.ports, s.drops.FrameCounter(), s.drops.LastingDrops(),
 		metrics.NewCensus("ovn_dhcp_ipam_node_attachments", "Attachments of the node's pods, by state: adding, live or leaving.",
 			[]string{"state"}, func(one func(...string)) {
-				for _, a := range s.attachments.All() {
+				s.attachments.Survey(func(a state.Attachment) {
 					one(a.State)
-				}
+				})
 			}),
 		metrics.NewCensus("ovn_dhcp_ipam_node_leases", "Leases of the node's pods and guests, by physical network and state: bound, open or lost.",
 			[]string{"physical_network", "state"}, func(one func(...string)) {
-				for _, a := range s.attachments.All() {
+				s.attachments.Survey(func(a state.Attachment) {
 					if a.State == state.Live {
 						one(a.Segment().Label(), s.leaseState(a))
 					}
-				}
+				})
 			}),
 		metrics.NewCensus("ovn_dhcp_ipam_node_unfiltered_attachments", "Attachments that lack some of the node's nftables rules, by physical network.",
 			[]string{"physical_network"}, func(one func(...string)) {
-				for _, a := range s.attachments.All() {
+				s.attachments.Survey(func(a state.Attachment) {
 					if s.guard.Failure(a) != nil {
 						one(a.Segment().Label())
 					}
-				}
+				})
 			}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_node_waiting_adds",
@@ -100,9 +100,9 @@ func (m serverMetrics) observeCall(command string, took time.Duration, err error
 type stepTimesKey struct{}
 
 // timeStep runs or undoes a step, records its duration, and returns that duration.
-func (s *attacher) timeStep(ctx context.Context, action string, step addStep, work func() error) (took time.Duration, err error) {
+func (s *attacher) timeStep(ctx context.Context, key, action string, step addStep, work func() error) (took time.Duration, err error) {
 	began := time.Now()
-	err = s.runCatchingPanic(action+" "+step.name, work)
+	err = s.runCatchingPanic(key, action+" "+step.name, work)
 	took = time.Since(began)
 	s.times.WithLabelValues(action, step.name).Observe(took.Seconds())
 	if times, ok := ctx.Value(stepTimesKey{}).(*[]string); ok {

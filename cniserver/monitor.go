@@ -108,18 +108,27 @@ func (m *attachmentMonitor) checkBatch(ctx context.Context) {
 		if !due || a.State != state.Live || m.attachments.IsReplaced(a) {
 			continue
 		}
-		inspecting, cancel := context.WithTimeout(ctx, inspectTimeout)
-		problems := entryproblem.Trim(m.inspect(inspecting, a))
-		void := inspecting.Err() != nil
-		cancel()
-		if void {
+		inTime := true
+		m.attachments.Contain("survey", key, func() { inTime = m.checkOne(ctx, a, before, suspects[key]) })
+		if !inTime {
 			return
 		}
-		m.suspects[key] = len(problems) > 0
-		if !slices.Equal(problems, before) && (len(problems) == 0 || suspects[key]) {
-			m.writeProblems(ctx, a, problems)
-		}
 	}
+}
+
+// checkOne checks an attachment whose entry has the problems before. It returns false if the inspection has timed out.
+func (m *attachmentMonitor) checkOne(ctx context.Context, a state.Attachment, before []entryproblem.Problem, isSuspect bool) bool {
+	inspecting, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	problems := entryproblem.Trim(m.inspect(inspecting, a))
+	if inspecting.Err() != nil {
+		return false
+	}
+	m.suspects[a.Key()] = len(problems) > 0
+	if !slices.Equal(problems, before) && (len(problems) == 0 || isSuspect) {
+		m.writeProblems(ctx, a, problems)
+	}
+	return true
 }
 
 // nextBatch returns the sorted keys that follow those of the previous batch.

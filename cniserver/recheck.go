@@ -30,13 +30,15 @@ func (s *Server) recheckMACs(ctx context.Context) error {
 			return err
 		}
 		unchecked := map[state.Segment][]state.Attachment{}
-		for _, a := range s.attachments.All() {
+		s.attachments.Survey(func(a state.Attachment) {
 			if a.State == state.Live && a.MACUnchecked {
 				unchecked[a.Segment()] = append(unchecked[a.Segment()], a)
 			}
-		}
+		})
 		for on, attachments := range unchecked {
-			err := s.recheckMACsOnSegment(ctx, on, attachments)
+			err := s.attachments.Panics.Try("check", "the MAC addresses on "+on.Label(), func() error {
+				return s.recheckMACsOnSegment(ctx, on, attachments)
+			})
 			if err != nil && ctx.Err() == nil {
 				s.log.Warn("can't check the MAC addresses that pods have asked for; will retry", "err", err)
 			}

@@ -54,3 +54,12 @@ func (r *recordRecoverer) restoreRecord(a state.Attachment) error {
 	}
 	return errors.Join(r.ipv6.Resync(a), r.guests.Resume(a))
 }
+
+// restartGuestPort makes a guest's port go on from its record and its pod, as after a restart of the daemon.
+func (s *Server) restartGuestPort(_ context.Context, a state.Attachment) error {
+	if a.State != state.Live {
+		return nil
+	}
+	defer s.reconciler.Schedule(checkGuestPod, a.Key(), 0)
+	return s.guests.Resume(a)
+}

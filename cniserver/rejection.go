@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -134,16 +135,18 @@ func (o *ovnWaiter) awaitRejection(ctx context.Context, a *state.Add, wanted pod
 // unlessRejected calls wait, and ends it early if awaitRejection returns a rejection.
 func (o *ovnWaiter) unlessRejected(ctx context.Context, a *state.Add, wanted podevent.Fact, suspect func(context.Context) bool, wait func(context.Context) error) (*podapi.Rejection, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	found := make(chan *podapi.Rejection, 1)
-	go func() {
+	var found *podapi.Rejection
+	var watching panics.Group
+	watching.Go(func() {
 		defer cancel()
-		found <- o.awaitRejection(ctx, a, wanted, suspect)
-	}()
+		found = o.awaitRejection(ctx, a, wanted, suspect)
+	})
 	err := func() error {
 		defer cancel()
 		return wait(ctx)
 	}()
-	return <-found, err
+	watching.Wait()
+	return found, err
 }
 
 // unlessPortRejected wraps a step that waits for the controller, so that it fails as soon as the controller rejects the

@@ -30,6 +30,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
@@ -159,6 +160,7 @@ type Server struct {
 	restorer        *annotationRestorer
 	reconciler      *reconcile.Reconciler
 	monitor         *attachmentMonitor
+	bugs            *panicReporter
 	// unconnected holds the keys of the attachments for which a GuestNotConnected Event was created.
 	unconnected sync.Map
 	// hiddenNetns holds the attachments whose network namespace was hidden when Run began.
@@ -200,6 +202,7 @@ func (s *Server) Run(ctx context.Context) error {
 	defer s.stateLock.Close()
 	defer s.ovn.closing.Wait()
 	ctx = framebudget.NewContext(ctx, s.frames)
+	ctx = panics.NewContext(ctx, s.attachments.Panics)
 	if err := s.handoffs.Recover(ctx); err != nil {
 		// The next hand-off of a device between vfio-pci and its NIC driver repeats the recovery. Pods without such a
 		// device don't depend on it.
@@ -224,6 +227,7 @@ func (s *Server) Run(ctx context.Context) error {
 			return nil
 		})
 	}
+	start(s.bugs.run)
 	start(s.vswitch.Run)
 	if publish := s.cfg.PublishNodeAddresses; publish != nil {
 		start(hostaddr.Publisher{Node: s.cfg.NodeName, Switch: s.vswitch, Publish: publish, Log: s.log}.Run)
@@ -251,14 +255,7 @@ func (s *Server) Run(ctx context.Context) error {
 	g.Go(func() error { return s.reconciler.Run(ctx) })
 	g.Go(func() error { return s.monitor.run(ctx) })
 	g.Go(func() error { return s.ipv6.Run(ctx) })
-	g.Go(func() error {
-		return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, func(pod *corev1.Pod) {
-			s.ovn.rejections.onPodUpdate(pod, s.cfg.AnnotationKey)
-			s.reconciler.OnPodUpdate(pod)
-			s.monitor.onPodUpdate(pod)
-			s.guests.OnPodUpdate(pod)
-		})
-	})
+	g.Go(func() error { return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, s.onPodUpdate) })
 	server := s.httpServer(calls)
 	s.serving.Store(true)
 	defer s.serving.Store(false)
@@ -281,15 +278,31 @@ func (s *Server) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
+// onPodUpdate passes a pod's new state to the components that follow it.
+func (s *Server) onPodUpdate(pod *corev1.Pod) {
+	bug := s.attachments.Panics.Do("update", "Pod "+pod.Namespace+"/"+pod.Name, func() {
+		s.ovn.rejections.onPodUpdate(pod, s.cfg.AnnotationKey)
+		s.reconciler.OnPodUpdate(pod)
+		s.monitor.onPodUpdate(pod)
+		s.guests.OnPodUpdate(pod)
+	})
+	if bug == nil {
+		return
+	}
+	for _, a := range s.attachments.OfPod(pod) {
+		s.bugs.report(a, bug)
+	}
+}
+
 // disableNodeEndIPStacks turns off the node's IP stack on the host-side interfaces of the pods that an older version has
 // attached.
 func (s *Server) disableNodeEndIPStacks() {
-	for _, a := range s.attachments.All() {
+	s.attachments.Survey(func(a state.Attachment) {
 		if a.State != state.Live {
-			continue
+			return
 		}
 		if err := podif.DisableNodeEndIPStack(a); err != nil {
 			s.log.Warn("can't turn off the node's IP stack on the node's end of a pod's interface", "pod", a.Namespace+"/"+a.Pod, "ifname", a.IfName, "err", err)
 		}
-	}
+	})
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -149,7 +148,7 @@ func (s *attacher) runSteps(ctx context.Context, a *state.Add, netns *podif.Netn
 	steps := s.steps(netns)
 	for i, step := range steps {
 		s.recent.BeginStep(a, step.name)
-		took, err := s.timeStep(ctx, "do", step, func() error { return step.do(ctx, a) })
+		took, err := s.timeStep(ctx, a.Key(), "do", step, func() error { return step.do(ctx, a) })
 		s.recent.EndStep(a, step.name, took, err)
 		if err == nil {
 			continue
@@ -179,7 +178,7 @@ func (s *attacher) undo(ctx context.Context, a state.Attachment, done []addStep)
 		_, err := s.attachments.Keep(a.Key(), a) // even if the disk fails, the state in memory stops the background repairs
 		return err
 	}
-	if err := s.runCatchingPanic("undo: mark record", mark); err != nil {
+	if err := s.runCatchingPanic(a.Key(), "undo: mark record", mark); err != nil {
 		// The disk may be full. That is one more reason to continue with the undo.
 		s.log.Warn("can't write an attachment's record", "sandbox", a.ContainerID, "ifname", a.IfName, "err", err)
 	}
@@ -189,7 +188,7 @@ func (s *attacher) undo(ctx context.Context, a state.Attachment, done []addStep)
 		if step.undo == nil {
 			continue
 		}
-		_, err := s.timeStep(ctx, "undo", step, func() error {
+		_, err := s.timeStep(ctx, a.Key(), "undo", step, func() error {
 			ctx, cancel := context.WithTimeout(ctx, undoStepTimeout)
 			defer cancel()
 			return step.undo(ctx, a)
@@ -210,37 +209,19 @@ func (s *attacher) undo(ctx context.Context, a state.Attachment, done []addStep)
 		a.ReleasePending = true
 		return s.attachments.Put(a.Key(), a)
 	}
-	return s.runCatchingPanic("undo: delete record", func() error { return s.attachments.Delete(a.Key()) })
+	return s.runCatchingPanic(a.Key(), "undo: delete record", func() error { return s.attachments.Delete(a.Key()) })
 }
 
 // runCatchingPanic runs one action that has an effect outside of the process, and converts a panic to an error. Tests can inject a
 // fault before and after the action.
-func (s *attacher) runCatchingPanic(what string, do func() error) error {
+func (s *attacher) runCatchingPanic(key, what string, do func() error) error {
 	if err := fault.Inject("before " + what); err != nil {
 		return err
 	}
-	return catchPanic(s.log, func() error {
+	return s.attachments.Panics.Try("step", key+" "+what, func() error {
 		if err := do(); err != nil {
 			return err
 		}
 		return fault.Inject("after " + what)
 	})
-}
-
-// catchPanic returns what do returns, or an error if do panics, so that its caller undoes what has been done. do runs in
-// a goroutine of its own. If it can't leave a pod's network namespace, its thread ends with it.
-func catchPanic(log *slog.Logger, do func() error) error {
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		defer func() {
-			if p := recover(); p != nil {
-				log.Error("recovered from panic", "panic", p, "stack", string(debug.Stack()))
-				err = fmt.Errorf("panic: %v", p)
-			}
-			done <- err
-		}()
-		err = do()
-	}()
-	return <-done
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
 )
 
@@ -57,6 +58,12 @@ func (s *Server) createComponents() (err error) {
 	}
 
 	s.pods = podapi.NewWriter(pods, s.attachments, s.keeper.WallClock, s.metrics.events, cfg.Log)
+	s.bugs = newPanicReporter(s.attachments, s.pods)
+	s.attachments.Panics = panics.NewCatcher(cfg.Log)
+	s.attachments.Panics.OnPanic = s.bugs.onPanic
+	if err := s.attachments.Panics.Register(cfg.Metrics); err != nil {
+		return err
+	}
 	s.reconciler = reconcile.New(s.attachments, cfg.Log)
 	devices := podif.NewDevices(s.handoffs, s.attachments, pods, cfg.Representors, cfg.Log)
 	s.interfaces = podif.NewInterfaces(devices, s.vswitch)
@@ -73,6 +80,7 @@ func (s *Server) createComponents() (err error) {
 	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.guard, s.reconciler, cfg.Log)
 	s.guests = guest.NewTracker(guest.Config{
 		ResumeLease: func(key string) { s.reconciler.Start(checkMigratedLease, key) },
+		RestartPort: func(key string) { s.reconciler.Schedule(checkGuestPort, key, guestRestartDelay) },
 		Attachments: s.attachments, Pods: s.pods, Switch: s.vswitch, Keeper: s.keeper,
 		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Guard: s.guard, MACChecker: s.macChecker, Log: cfg.Log,
 	})

@@ -24,6 +24,8 @@ type keyState struct {
 	// requestedCheck is the check that Confirm or Refresh has requested since the key was last queued. Its time is
 	// that of the request. Keeper.mu guards it.
 	requestedCheck linkCheck
+	// notBefore is the end of the pause after a panic.
+	notBefore time.Time
 	// at is when the key's next job, such as a renewal, is due. position is the key's index in queue, or -1.
 	at       time.Time
 	queue    *jobQueue
@@ -41,6 +43,13 @@ func (e *keyState) recordFailure(started time.Time) {
 	e.retry.lastExchange, e.retry.jitter = started, rand.Float64()
 	e.retry.failures++
 	e.retry.linkCheck = e.retry.linkCheck.afterTimeout(started)
+}
+
+// recordCallbackFailure records that a callback has just failed.
+func (e *keyState) recordCallbackFailure(now time.Time) {
+	e.retry.lastCallback = now
+	e.retry.jitter = rand.Float64()
+	e.retry.callbackFailures++
 }
 
 // lockPriority decides whether a caller that wants a key interrupts the holder of its lock.
@@ -71,6 +80,7 @@ type keyLock struct {
 // lockKey waits until the key is free, and locks it. It interrupts a holder of lower priority, and goes before Run's
 // next job for the key.
 func (k *Keeper) lockKey(ctx context.Context, key string, priority lockPriority) (*keyLock, error) {
+	ctx = k.keyContext(ctx, key)
 	for {
 		k.mu.Lock()
 		if k.stopped {
@@ -96,6 +106,14 @@ func (k *Keeper) lockKey(ctx context.Context, key string, priority lockPriority)
 			return nil, context.Cause(ctx)
 		}
 	}
+}
+
+// keyContext applies KeeperConfig.KeyContext. That may panic, so the caller must not hold k.mu.
+func (k *Keeper) keyContext(ctx context.Context, key string) context.Context {
+	if k.cfg.KeyContext == nil {
+		return ctx
+	}
+	return k.cfg.KeyContext(ctx, key)
 }
 
 // stopWaitingForLock gives up the wait for holder's lock. If the key is unlocked by now and in no queue, it queues the
@@ -126,9 +144,6 @@ func (k *Keeper) lockKeyState(ctx context.Context, e *keyState, priority lockPri
 		heap.Remove(e.queue, e.position)
 	}
 	lock := &keyLock{key: e.key, entry: e, priority: priority, keeper: k, done: make(chan struct{})}
-	if k.cfg.KeyContext != nil {
-		ctx = k.cfg.KeyContext(ctx, e.key)
-	}
 	lock.ctx, lock.cancel = context.WithCancelCause(ctx)
 	e.holder = lock
 	k.running.Add(1)
@@ -159,7 +174,7 @@ func (k *Keeper) enqueueNextJob(e *keyState) {
 	}
 	e.retry.scheduleLinkCheck(e.requestedCheck, r)
 	e.requestedCheck = linkCheck{}
-	what, at := nextJob(k.Now(), r, e.retry)
+	what, at := k.planNextJob(e, r)
 	if what != idle {
 		e.at, e.queue = at, &k.queues[what.queueID(r.Client.Guest)]
 		heap.Push(e.queue, e)

@@ -5,7 +5,6 @@ package dhcp
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 )
 
@@ -22,8 +21,7 @@ func (k *Keeper) notifyLeaseChange(lock *keyLock, r leaseRecord) error {
 		return nil
 	}
 	if lock.ctx.Err() == nil {
-		p.lastCallback, p.jitter = k.Now(), rand.Float64()
-		p.callbackFailures++
+		lock.entry.recordCallbackFailure(k.Now())
 	}
 	return err
 }
@@ -69,9 +67,11 @@ func (k *Keeper) runCallbacks(ctx context.Context, lock *keyLock, r *leaseRecord
 // reportInterfacesGoneAtStart calls OnGone for the leases whose network namespace is already gone when Run starts.
 func (k *Keeper) reportInterfacesGoneAtStart(ctx context.Context) {
 	for key, r := range k.records.All() {
-		if ctx.Err() == nil && !k.netnsExists(r) {
-			k.reportInterfaceGone(ctx, key)
-		}
+		_ = contain(ctx, key, func() {
+			if ctx.Err() == nil && !k.netnsExists(r) {
+				k.reportInterfaceGone(ctx, key)
+			}
+		})
 	}
 }
 

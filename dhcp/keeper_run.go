@@ -85,7 +85,7 @@ func (k *Keeper) startDueJobs(ctx context.Context) time.Duration {
 			q.free--
 			lock := k.lockKeyState(ctx, e, priorityJob)
 			k.running.Go(func() {
-				err := k.runNextJob(lock)
+				err := k.containNextJob(lock)
 				lock.unlock()
 				lock.closing.Wait() // the job counts as running until its socket is closed, which limits the open sockets
 				k.mu.Lock()
@@ -93,7 +93,7 @@ func (k *Keeper) startDueJobs(ctx context.Context) time.Duration {
 				k.mu.Unlock()
 				k.wakeRunLoop()
 				if errors.Is(err, errGone) {
-					k.reportInterfaceGone(ctx, lock.key)
+					_ = contain(ctx, lock.key, func() { k.reportInterfaceGone(ctx, lock.key) })
 				}
 			})
 		}
@@ -131,6 +131,7 @@ func (a jobKind) queueID(guest bool) queueID {
 
 // runNextJob does the job that is due for a key. It logs an error, unless the job was interrupted, and also returns it.
 func (k *Keeper) runNextJob(lock *keyLock) error {
+	lock.ctx = k.keyContext(lock.ctx, lock.key)
 	r, ok := k.records.Get(lock.key)
 	if !ok {
 		return nil

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
 // stage runs a Keeper in virtual time, with a scripted server. It is the
@@ -91,7 +93,7 @@ func (s *stage) start() {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	done := make(chan error, 1)
 	s.k = k
-	go func() { done <- k.Run(ctx) }()
+	go func() { done <- k.Run(panics.NewContext(ctx, panics.NewCatcher(cfg.Log))) }()
 	s.stop = func() {
 		cancel()
 		if err := <-done; !errors.Is(err, context.Canceled) {

@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
 // Config is what a Watcher needs.
@@ -32,6 +34,7 @@ type Watcher struct {
 	mu           sync.Mutex
 	taps         map[string]*portSocket // by key
 	begun, ended bool                   // set by Run
+	panics       *panics.Catcher        // set by Run
 }
 
 // New returns a Watcher without ports.
@@ -95,6 +98,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 		return errors.New("watch ports: Run was called twice")
 	}
 	w.begun = true
+	w.panics = panics.FromContext(ctx)
 	for _, t := range w.taps {
 		w.readers.Go(func() { w.readPort(t) })
 	}
@@ -133,28 +137,35 @@ func (w *Watcher) readPort(t *portSocket) {
 		w.readers.Go(func() { w.sampleForwarded(ctx, t, report) })
 	}
 	buf := make([]byte, frameSize)
-	for {
-		err := t.setReadDeadline(w.cfg.Now())
-		if !w.watches(t) {
-			return
+	for w.watches(t) {
+		if w.panics.Do("frame", t.Key, func() { w.readOnce(t, buf, report) }) != nil {
+			time.Sleep(time.Second / quotaRate) // the panic may have come before the frame was read, or counted for its quota
 		}
-		if err == nil {
-			err = t.applyStations() // after the deadline is set, so that a later SetStations ends the read
+	}
+}
+
+// readOnce waits for a port's next frame or timer, and reports what that means.
+func (w *Watcher) readOnce(t *portSocket, buf []byte, report func(Sighting)) {
+	err := t.setReadDeadline(w.cfg.Now())
+	if !w.watches(t) {
+		return
+	}
+	if err == nil {
+		err = t.applyStations() // after the deadline is set, so that a later SetStations ends the read
+	}
+	if err == nil {
+		err = t.readFrame(w.cfg.Now, buf, report)
+	}
+	there, timersErr := t.runTimers(w.cfg.Now(), report)
+	err = errors.Join(err, timersErr)
+	if err != nil {
+		w.cfg.Log.Warn("error while watching a guest's port", "port", t.Key, "interface", t.Interface, "err", err)
+	}
+	if !there {
+		w.mu.Lock()
+		if w.taps[t.Key] == t {
+			delete(w.taps, t.Key)
 		}
-		if err == nil {
-			err = t.readFrame(w.cfg.Now, buf, report)
-		}
-		there, timersErr := t.runTimers(w.cfg.Now(), report)
-		err = errors.Join(err, timersErr)
-		if err != nil {
-			w.cfg.Log.Warn("error while watching a guest's port", "port", t.Key, "interface", t.Interface, "err", err)
-		}
-		if !there {
-			w.mu.Lock()
-			if w.taps[t.Key] == t {
-				delete(w.taps, t.Key)
-			}
-			w.mu.Unlock()
-		}
+		w.mu.Unlock()
 	}
 }

@@ -75,7 +75,11 @@ func (s *Server) serveCalls(ctx context.Context, in io.Reader, conn *net.UnixCon
 			continue
 		}
 		calls.Go(func() {
-			result, err := s.handleCall(ctx, request.ServiceMethod, &args)
+			var result any
+			err := s.panics.Try("call", args.ContainerID, func() (err error) {
+				result, err = s.handleCall(ctx, request.ServiceMethod, &args)
+				return err
+			})
 			to.send(request, result, err)
 		})
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ifconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
 )
 
@@ -61,6 +62,7 @@ type Server struct {
 	idle *time.Timer
 	// closing counts the Links being closed, which may take longer than their calls.
 	closing sync.WaitGroup
+	panics  *panics.Catcher
 }
 
 const freeMemoryDelay = time.Second
@@ -70,8 +72,11 @@ func New(cfg Config) (*Server, error) {
 	if cfg.StateDir == "" || cfg.Log == nil || cfg.Timeout <= 0 {
 		return nil, errors.New("server of the CNI dhcp plugin: StateDir, Log and a positive Timeout are required")
 	}
-	s := &Server{cfg: cfg, idle: time.AfterFunc(freeMemoryDelay, debug.FreeOSMemory)}
-	var err error
+	s := &Server{cfg: cfg, idle: time.AfterFunc(freeMemoryDelay, debug.FreeOSMemory), panics: panics.NewCatcher(cfg.Log)}
+	err := s.panics.Register(cfg.Metrics)
+	if err != nil {
+		return nil, err
+	}
 	s.frames, err = framebudget.New(cfg.MaxFrameRate, cfg.Metrics)
 	if err != nil {
 		return nil, err
@@ -107,6 +112,7 @@ func (s *Server) Run(ctx context.Context, listener *net.UnixListener) error {
 	defer s.closing.Wait()
 	defer s.idle.Stop()
 	ctx = framebudget.NewContext(ctx, s.frames)
+	ctx = panics.NewContext(ctx, s.panics)
 	// A canceled call releases its lease, so the Keeper has to outlive the calls.
 	keeping, endKeeping := context.WithCancel(context.WithoutCancel(ctx))
 	defer endKeeping()

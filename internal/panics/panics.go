@@ -16,8 +16,8 @@ import (
 	"log/slog"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"sync"
-	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -34,6 +34,9 @@ func Is(err error) bool { return errors.As(err, new(Error)) }
 type Injected string
 
 func (i Injected) String() string { return "injected fault " + string(i) }
+
+// Fatal is the value of a panic after which its goroutine must not go on. No Catcher contains it.
+type Fatal string
 
 // site identifies the place of a panic by its innermost callers.
 type site [8]uintptr
@@ -64,11 +67,16 @@ func catch(do func()) (p *caught) {
 	return nil
 }
 
+// Occurs reports whether do panics. It neither counts nor logs that, so the caller has to repeat the work under a Catcher.
+func Occurs(do func()) bool { return catch(do) != nil }
+
 // Catcher contains panics. It is safe for concurrent use. A nil Catcher contains none.
 type Catcher struct {
 	// Inject reports whether to panic at a moment, which is "before" or "after", the work and its subject. It is nil
 	// unless a test sets it, or the program is built with the tag faultinjection.
 	Inject func(moment string) bool
+	// OnPanic, unless it is nil, is called for each contained panic. It must not block, since the caller of Do may hold locks.
+	OnPanic func(subject string, bug error)
 
 	log    *slog.Logger
 	total  *prometheus.CounterVec
@@ -117,7 +125,10 @@ func (c *Catcher) Do(work, subject string, do func()) error {
 	if p == nil {
 		return nil
 	}
-	if _, injected := p.value.(Injected); testing.Testing() && !injected {
+	if _, fatal := p.value.(Fatal); fatal {
+		panic(p)
+	}
+	if _, injected := p.value.(Injected); !injected && isTestBinary() {
 		panic(p)
 	}
 	value := fmt.Sprintf("%.300s", fmt.Sprint(p.value))
@@ -125,7 +136,16 @@ func (c *Catcher) Do(work, subject string, do func()) error {
 	if _, logged := c.logged.LoadOrStore(p.site, true); !logged {
 		c.log.Error("recovered from a panic; please report this bug", "work", work, "subject", subject, "panic", value, "stack", string(p.stack))
 	}
+	if c.OnPanic != nil {
+		c.OnPanic(subject, Error{value})
+	}
 	return Error{value}
+}
+
+// isTestBinary reports whether "go test" has built this program.
+func isTestBinary() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && strings.HasSuffix(info.Path, ".test")
 }
 
 // Try is like Do for work that can fail. It returns the error of do if that doesn't panic.

@@ -76,3 +76,18 @@ func TestShareBlamesOnlyCulprits(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupPassesPanicToCatcher(t *testing.T) {
+	var log bytes.Buffer
+	err := NewCatcher(slog.New(slog.NewTextHandler(&log, nil))).Do("check", "a pod", func() {
+		var g Group
+		g.Go(panicInGoroutine)
+		g.Go(func() {})
+		g.Wait()
+	})
+	if !Is(err) || !strings.Contains(log.String(), "panicInGoroutine") {
+		t.Errorf("error %v, want a panic with its original stack in the log:\n%s", err, &log)
+	}
+}
+
+func panicInGoroutine() { panic(Injected("here")) }

@@ -465,6 +465,7 @@ const (
 	NorthboundRefused = "NorthboundRefused"
 
 	// A bug stopped the work on this object. Its rows stay as they are, but a policy allows nothing and a grant is void.
+	// On a node, the work on one interface has failed, and is repeated.
 	//
 	// Type: Warning
 	// Object: Pod, NetworkAttachmentDefinition, MultiNetworkPolicy, NetworkQoS, NetworkGrant, ClusterUserDefinedNetwork, Namespace, Node, Service

@@ -52,9 +52,8 @@ func (w *world) testFaults() {
 			}
 		}
 	}
-	// A panic is undone like an error. The log tells of it, which would be a fault otherwise.
+	// A panic is undone like an error.
 	try("ADD", "panic", "after do publish address")
-	w.must(os.Truncate(filepath.Join(w.Lab.Nodes[0].Dir, "node.log"), 0))
 	w.t.Logf("%d moments of an ADD and %d of a DEL, %d cases", len(moments["ADD"]), len(moments["DEL"]), cases)
 	if len(moments["ADD"]) < 19 || len(moments["DEL"]) < 14 {
 		w.t.Errorf("moments are missing: %q", moments)

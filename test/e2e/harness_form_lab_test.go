@@ -37,6 +37,7 @@ var optOuts = map[string]optOut{
 	"TestClusterUserDefinedNetwork":   {installation.InPlace, needsOurNADs},
 	"TestNodeReadsFewPods":            {installation.InPlace, "it counts the search for OVN-Kubernetes in a cluster that doesn't have it"},
 	"TestGrantChangesLoseNoPing":      {installation.InPlace, needsOurNADs},
+	"TestPanicsInController":          {installation.InPlace, needsOurNADs},
 	"TestImportExample":               {installation.InPlace, needsOurNADs},
 }
 

@@ -139,7 +139,7 @@ var allowed = map[string][]string{
 // dependency's path.
 var forbidden = map[string][]string{
 	"cmd/ovn-k8s-cni-overlay": {"k8s.io/", "github.com/ovn-org/libovsdb", "github.com/vishvananda/netlink"},
-	"cmd/ovn-dhcp-ipam":       {"github.com/ovn-org/libovsdb/client"},
+	"cmd/ovn-dhcp-ipam":       {"github.com/ovn-org/libovsdb/client", "testing"},
 	"dhcp":                    {"k8s.io/"},
 	"api/v1":                  {"k8s.io/api/", "k8s.io/client-go", module + "podnet"},
 	"cniserver/wire":          {"k8s.io/", "github.com/ovn-org/libovsdb"},

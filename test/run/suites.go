@@ -124,6 +124,7 @@ var (
 		"TestNetworkStatus":                      kube,
 		"TestNodeReadsFewPods":                   kube,
 		"TestOwnAnnotation":                      kube,
+		"TestPanicsInController":                 kube,
 		"TestPath":                               kube,
 		"TestChainedPlugins":                     kube,
 		"TestPodReplacedDuringAdd":               kube,

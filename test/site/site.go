@@ -35,6 +35,8 @@ type Options struct {
 	Bin string
 	// NodeArgs and ControllerArgs are further flags of the daemons.
 	NodeArgs, ControllerArgs []string
+	// Env is added to the environment of all daemons.
+	Env []string
 	// NodeWrapper is a command that executes the node daemon, whose command line is appended to it. It then has to limit the
 	// daemon's capabilities. Otherwise each daemon has those of its manifest.
 	NodeWrapper []string
@@ -213,6 +215,7 @@ func (s *Site) StartNode(ctx context.Context, i int) (err error) {
 	// The daemon outlives ctx: it ends with StopNode, or with the lab.
 	cmd := n.Command(context.WithoutCancel(ctx), args[0], args[1:]...)
 	cmd.Env = append(append(cmd.Env, "OVN_DHCP_IPAM_WALL_CLOCK="+s.wallClock(i)), s.NodeEnv...)
+	cmd.Env = append(cmd.Env, s.options.Env...)
 	if s.nodes[i], err = start(cmd, filepath.Join(n.Dir, "node.log")); err != nil {
 		return err
 	}

@@ -54,11 +54,11 @@ type Announcer struct {
 // Announcer's Check.
 func New(attachments *state.Store, entryOf func(state.Attachment) podnet.Entry) *Announcer {
 	n := &Announcer{attachments: attachments, entryOf: entryOf, schedules: map[string]schedule{}}
-	for key, a := range attachments.All() {
+	attachments.Survey(func(a state.Attachment) {
 		for _, announcement := range n.pendingAfterAdd(a) {
-			n.record(key, announcement.finished())
+			n.record(a.Key(), announcement.finished())
 		}
-	}
+	})
 	return n
 }
 

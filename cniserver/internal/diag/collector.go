@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
@@ -20,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -118,7 +118,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 		c.checkNetwork(ctx, q, &n)
 		return n
 	}
-	var all sync.WaitGroup
+	var all panics.Group
 	defer all.Wait() // the goroutines set fields of n
 	if attached {
 		n.FilterError = errorText(c.guard.Failure(a))

@@ -8,20 +8,20 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"sync"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // checkNetwork fills in n, the node's answer, when the trace command asks about a whole network.
 func (c *Collector) checkNetwork(ctx context.Context, q trace.Question, n *trace.Node) {
 	n.Network = &trace.NodeNetwork{HasLeases: c.hasLeases(q.Network.Name)}
-	var both sync.WaitGroup
+	var both panics.Group
 	if q.PhysicalNetwork != "" {
 		both.Go(func() { c.checkVLAN(ctx, q, n) })
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
@@ -83,7 +84,7 @@ func (s *networkProber) dhcpServersOnOtherVLANs(ctx context.Context, but state.S
 	}
 	delete(vlans, but.VLAN)
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all panics.Group
 	found := map[int]trace.Servers{}
 	for vlan := range vlans {
 		all.Go(func() {

@@ -26,13 +26,13 @@ func (m *Monitor) FrameCounter() prometheus.Collector { return m.frames }
 func (m *Monitor) LastingDrops() prometheus.Collector {
 	return metrics.NewCensus("ovn_dhcp_ipam_node_dropping_attachments", "Attachments whose frames keep being dropped, by physical network and reason.",
 		[]string{"physical_network", "reason"}, func(one func(...string)) {
-			for _, a := range m.cfg.Attachments.All() {
+			m.cfg.Attachments.Survey(func(a state.Attachment) {
 				m.update(a, func(w *watch) {
 					for _, reason := range w.history.lasting(time.Now()) {
 						one(a.Segment().Label(), string(reason))
 					}
 				})
-			}
+			})
 		})
 }
 

@@ -40,7 +40,7 @@ type event struct{ reason, mac, message string }
 func (m *Monitor) countAndReport(ctx context.Context) {
 	for backoff.Sleep(ctx, roundInterval) == nil {
 		switchAnswers := true // a round waits for at most one timeout
-		for _, a := range m.cfg.Attachments.All() {
+		m.cfg.Attachments.Survey(func(a state.Attachment) {
 			var isCountDue, hasDrops bool
 			m.update(a, func(w *watch) {
 				isCountDue = !time.Now().Before(w.nextCount)
@@ -53,7 +53,7 @@ func (m *Monitor) countAndReport(ctx context.Context) {
 			if hasDrops {
 				m.report(ctx, a)
 			}
-		}
+		})
 	}
 }
 

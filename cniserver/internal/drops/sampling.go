@@ -22,7 +22,7 @@ const firstSamplerRetry, longestSamplerRetry = time.Second, 30 * time.Second
 func (m *Monitor) keepSampling(ctx context.Context, a state.Attachment) {
 	isLogged := false
 	for failures := 0; ; failures++ {
-		err := m.sample(ctx, a)
+		err := m.cfg.Attachments.Panics.Try("sample", a.Key(), func() error { return m.sample(ctx, a) })
 		if errors.Is(err, unix.ENODEV) {
 			err = nil // a missing interface has no frames, and is reported elsewhere
 		}

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
@@ -25,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -176,7 +176,7 @@ func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announ
 	all := announcementsOf(a, own)
 	pending := slices.DeleteFunc(all, func(n announcement) bool { return slices.Contains(round.confirmed, n.mac.String()) })
 	errs := make([]error, len(pending))
-	var sending sync.WaitGroup
+	var sending panics.Group
 	for i, n := range pending {
 		sending.Go(func() { errs[i] = n.send(ctx, a) })
 	}

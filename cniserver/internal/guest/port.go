@@ -40,6 +40,8 @@ type guestPort struct {
 	// jobContext is that of the port's jobs. It is nil until the port is first advanced.
 	jobContext context.Context
 	cancelJobs context.CancelFunc
+	// isBroken says that advancing the port has panicked. It starts no more jobs, and waits for its restart.
+	isBroken bool
 }
 
 // newGuestPort returns a port that goes on from an attachment's record, whether that is from an ADD, from the state

@@ -63,6 +63,8 @@ type guestPorts struct {
 	now func() time.Time
 	// leaseOf is needed only for guests with stations or several NICs.
 	leaseOf state.LeaseFunc
+	// restart is Config.RestartPort.
+	restart func(key string)
 	// queue holds the keys of the ports that may have work to do.
 	queue workqueue.TypedDelayingInterface[string]
 	jobs  sync.WaitGroup
@@ -207,12 +209,27 @@ func (g *guestPorts) advance(ctx context.Context, key string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p := g.ports[key]
-	if p == nil {
+	if p == nil || p.isBroken {
 		return
 	}
 	if p.jobContext == nil {
 		p.jobContext, p.cancelJobs = context.WithCancel(ctx)
 	}
+	p.isBroken = !g.contain("guest", key, func() { g.queue.AddAfter(key, g.runSteps(p)) })
+}
+
+// contain calls do, and returns false if that panics. The port may then wait for a job that never finishes, so it is
+// restarted.
+func (g *guestPorts) contain(work, key string, do func()) bool {
+	if g.attachments.Panics.Do(work, key, do) == nil {
+		return true
+	}
+	g.restart(key)
+	return false
+}
+
+// runSteps advances all state machines of a port, and returns the time until one of them is due.
+func (g *guestPorts) runSteps(p *guestPort) time.Duration {
 	// Each step returns when it is next due, or the zero Time. The last one writes what the others have changed.
 	steps := []func(*guestPort, time.Time) time.Time{
 		g.advanceSwitchover, g.advanceMoveChecks, g.advanceDetour,
@@ -224,7 +241,7 @@ func (g *guestPorts) advance(ctx context.Context, key string) {
 			sleep = min(sleep, next.Sub(now))
 		}
 	}
-	g.queue.AddAfter(key, sleep)
+	return sleep
 }
 
 // advanceLease runs the timers of the guest's own lease.
@@ -245,7 +262,7 @@ func (g *guestPorts) start(p *guestPort, job func(context.Context, state.Attachm
 	g.jobs.Go(func() {
 		defer cancel()
 		if a, ok := g.attachments.Get(p.key); ok {
-			job(ctx, a)
+			g.contain("job", p.key, func() { job(ctx, a) })
 		}
 	})
 	return cancel

@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -415,5 +416,21 @@ func TestAbsentGuestIsNotOverdue(t *testing.T) {
 	}
 	runPorts(t, absent, func(f *followed) { // the address goes with the lease, but the guest has missed nothing
 		f.want(t, 2*time.Hour, "1h0m0s open invalid IP")
+	})
+}
+
+func TestPortThatPanicsWaitsForItsRestart(t *testing.T) {
+	runPorts(t, func(*guestPort) {}, func(f *followed) {
+		restarts := 0
+		f.restart = func(string) { restarts++ }
+		f.attachments.Panics = panics.NewCatcher(f.log)
+		f.attachments.Panics.Inject = func(moment string) bool { return moment == "before guest vm" }
+		for range 3 {
+			f.update("vm", func(*guestPort, time.Time) {})
+			synctest.Wait()
+		}
+		if restarts != 1 {
+			t.Errorf("the port has asked for %d restarts, want 1", restarts)
+		}
 	})
 }

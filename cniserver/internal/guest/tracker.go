@@ -54,6 +54,8 @@ type Config struct {
 	MACChecker *leases.MACChecker
 	// ResumeLease makes the Keeper take over the lease of a guest that has migrated here. It must not block.
 	ResumeLease func(key string)
+	// RestartPort has Resume called for an attachment after a pause, because the work on its port has panicked. It must not block.
+	RestartPort func(key string)
 	Log         *slog.Logger
 }
 
@@ -74,6 +76,7 @@ func NewTracker(cfg Config) *Tracker {
 	}
 	g.ports = newGuestPorts(g, cfg.Attachments, cfg.Keeper.Now, cfg.IPv6.Observe, cfg.Log)
 	g.ports.leaseOf = cfg.Leases.Get
+	g.ports.restart = cfg.RestartPort
 	return g
 }
 
@@ -185,9 +188,11 @@ func (g *Tracker) ResumeAll() {
 		if a.State != state.Live {
 			continue
 		}
-		if err := g.Resume(a); err != nil {
-			g.log.Warn("can't watch a guest's port; changes of the guest's address won't be noticed", "pod", a.Namespace+"/"+a.Pod, "key", key, "err", err)
-		}
+		g.ports.contain("guest", key, func() {
+			if err := g.Resume(a); err != nil {
+				g.log.Warn("can't watch a guest's port; changes of the guest's address won't be noticed", "pod", a.Namespace+"/"+a.Pod, "key", key, "err", err)
+			}
+		})
 	}
 }
 

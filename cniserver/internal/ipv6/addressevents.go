@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
 // addressMonitor reports changes of IPv6 addresses and of what routers announce, in the network namespaces of pods. One
@@ -149,7 +150,8 @@ func (e *addressMonitor) listen(ctx context.Context, socket *os.File) error {
 			return errors.Join(err, failed)
 		}
 		if id, ok := namespaceID(control[:n]); ok {
-			e.reportChange(id, parseDuplicateAddr(message[:size]))
+			// The message may be about any interface of the namespace, so only the log and the metric show a panic.
+			_ = panics.FromContext(ctx).Do("frame", "a netlink message", func() { e.reportChange(id, parseDuplicateAddr(message[:size])) })
 		}
 	}
 }

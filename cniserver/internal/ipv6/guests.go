@@ -44,15 +44,17 @@ type guestAddresses struct {
 	toProbe []netip.Addr
 }
 
-// addressesOf returns the addresses of an attachment's guest. The caller holds g.mu. The addresses in the attachment's record
-// are the initial value.
-func (g *Guests) addressesOf(a state.Attachment) *guestAddresses {
+// update calls change with the addresses of an attachment's guest. The addresses in the attachment's record are the
+// initial value.
+func (g *Guests) update(a state.Attachment, change func(*guestAddresses)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	known := g.guests[a.Key()]
 	if known == nil {
 		known = &guestAddresses{Addresses: watcher.NewAddresses(a.HardwareAddr(), state.MaxIPv6, addrsOf(a.IPv6.Addrs))}
 		g.guests[a.Key()] = known
 	}
-	return known
+	change(known)
 }
 
 func addrsOf(prefixes []netip.Prefix) (addrs []netip.Addr) {
@@ -68,14 +70,14 @@ func (g *Guests) Observe(o watcher.Observation) {
 	if !ok || a.IPv6 == nil || a.State == state.Leaving || isAboutVirtualIP(a, o.Seen) {
 		return
 	}
-	g.mu.Lock()
-	known := g.addressesOf(a)
-	v := known.See(o.At, o.Seen)
-	if v.Ask.IsValid() && !a.HasVF() { // the node can't send through a virtual function that is passed to the guest
-		known.toProbe = append(known.toProbe, v.Ask)
-		v.Look = o.At
-	}
-	g.mu.Unlock()
+	var v watcher.Verdict
+	g.update(a, func(known *guestAddresses) {
+		v = known.See(o.At, o.Seen)
+		if v.Ask.IsValid() && !a.HasVF() { // the node can't send through a virtual function that is passed to the guest
+			known.toProbe = append(known.toProbe, v.Ask)
+			v.Look = o.At
+		}
+	})
 	switch {
 	case v.Refused.IsValid():
 		g.onRejected(o.Key, v.Refused)
@@ -107,9 +109,9 @@ func (g *Guests) forgetAttachment(key string) {
 
 // CurrentAddresses returns the addresses that an attachment's guest has at a time, and schedules the next sync.
 func (g *Guests) CurrentAddresses(a state.Attachment, at time.Time) *state.IPv6 {
-	g.mu.Lock()
-	addrs, next := g.addressesOf(a).Own(at)
-	g.mu.Unlock()
+	var addrs []netip.Addr
+	var next time.Time
+	g.update(a, func(known *guestAddresses) { addrs, next = known.Own(at) })
 	now := &state.IPv6{Mode: a.IPv6.Mode}
 	if static := a.Static.IPv6(); static.IsValid() && !slices.Contains(addrs, static) {
 		addrs = append(addrs, static)

@@ -108,17 +108,21 @@ func (d *Devices) takeOver(ctx context.Context, a state.Attachment) error {
 			// Remedy: Check the device plugin, which allocated the same VF to two pods. Then recreate one of the pods.
 			return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("deviceID: Invalid value: %q: the device is in use by pod %s/%s", a.Device.PCI, older.Namespace, older.Pod))
 		}
-		// A call that still works on the older attachment has to end first.
-		unlock, err := d.attachments.Preempt(ctx, older.Key(), state.ErrSuperseded)
-		if err == nil {
-			err = d.restoreDevice(older)
-			unlock()
-		}
-		if err != nil {
+		if err := d.restoreDeviceOfOlder(ctx, older); err != nil {
 			return fmt.Errorf("detach device %s from its previous pod: %w", a.Device.PCI, err)
 		}
 	}
 	return nil
+}
+
+// restoreDeviceOfOlder ends any call that still works on an older attachment, and then restores its device.
+func (d *Devices) restoreDeviceOfOlder(ctx context.Context, older state.Attachment) error {
+	unlock, err := d.attachments.Preempt(ctx, older.Key(), state.ErrSuperseded)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return d.restoreDevice(older)
 }
 
 // isDoneWithDevice reports whether an older attachment no longer needs its device, though its DEL is still to come: it belongs to

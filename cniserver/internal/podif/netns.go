@@ -18,6 +18,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -68,6 +69,16 @@ func (p *Netns) IsHost() (bool, error) {
 	}
 	err := unix.Fstat(int(p.Fd()), &other)
 	return own.Dev == other.Dev && own.Ino == other.Ino, err
+}
+
+// Do calls do in the namespace. That takes another goroutine, whose panic Do passes on to its caller.
+func (p *Netns) Do(do func(ns.NetNS) error) error {
+	var inside panics.Group
+	defer inside.Wait()
+	return p.NetNS.Do(func(host ns.NetNS) (err error) {
+		inside.Do(func() { err = do(host) })
+		return err
+	})
 }
 
 // Close closes the namespace and its netlink handle.

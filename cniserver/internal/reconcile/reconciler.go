@@ -107,7 +107,7 @@ func (r *Reconciler) WatchRecords() {
 
 func (r *Reconciler) onWrite(a state.Attachment) {
 	for _, c := range r.checks {
-		if c.DueOnWrite == nil || !c.DueOnWrite(a) {
+		if !r.isDue(c.DueOnWrite, a) {
 			continue
 		}
 		r.Schedule(c.Name, a.Key(), 0)
@@ -123,11 +123,20 @@ func (r *Reconciler) onWrite(a state.Attachment) {
 func (r *Reconciler) Survey() {
 	for key, a := range r.attachments.All() {
 		for _, c := range r.checks {
-			if c.DueOnSurvey != nil && c.DueOnSurvey(a) {
+			if r.isDue(c.DueOnSurvey, a) {
 				r.Start(c.Name, key)
 			}
 		}
 	}
+}
+
+// isDue asks a check's condition, which may be nil. If that panics, the check is not due, but the others are still asked.
+func (r *Reconciler) isDue(condition func(state.Attachment) bool, a state.Attachment) (due bool) {
+	if condition == nil {
+		return false
+	}
+	r.attachments.Contain("survey", a.Key(), func() { due = condition(a) })
+	return due
 }
 
 // Run runs the checks that come due until ctx ends, and then waits for those that are running.
@@ -201,7 +210,7 @@ func (r *Reconciler) awaitTurn(ctx context.Context, c *registered, key string) (
 	}
 }
 
-// runCheck runs a check on an attachment's present record.
+// runCheck runs a check on an attachment's present record. A panic counts as a failure.
 func (r *Reconciler) runCheck(ctx context.Context, c *registered, key string) (next time.Duration, err error) {
 	a, ok := r.attachments.Get(key)
 	if !ok && !c.WithoutRecord {
@@ -212,7 +221,11 @@ func (r *Reconciler) runCheck(ctx context.Context, c *registered, key string) (n
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	return c.Run(ctx, a)
+	err = r.attachments.Panics.Try("check", key+" "+string(c.Name), func() (err error) {
+		next, err = c.Run(ctx, a)
+		return err
+	})
+	return next, err
 }
 
 func (r *Reconciler) progressOf(t task) (p progress, unfinished bool) {

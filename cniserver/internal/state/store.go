@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -35,6 +36,9 @@ type Store struct {
 	// OnWrite, unless it is nil, is called after each Put and Keep. It must be set before the first of them, and must not
 	// block.
 	OnWrite func(Attachment)
+	// Panics contains the panics of the work on single attachments, and reports them on their pods. For that, the first
+	// word of a subject must be the attachment's key.
+	Panics *panics.Catcher
 }
 
 // Open reads the records in dir.

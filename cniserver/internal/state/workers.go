@@ -13,7 +13,7 @@ import (
 var ErrBusy = errors.New("another CNI call for the attachment is still running")
 
 // WithLock locks an attachment, and calls work if the attachment still has a record. timeout applies to the wait for
-// the lock, and again to the work.
+// the lock, and again to the work. A panic of work becomes an error.
 func (s *Store) WithLock(ctx context.Context, key string, timeout time.Duration, work func(context.Context, Attachment) error) error {
 	waiting, stop := context.WithTimeoutCause(ctx, timeout, ErrBusy)
 	defer stop()
@@ -25,9 +25,20 @@ func (s *Store) WithLock(ctx context.Context, key string, timeout time.Duration,
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if a, ok := s.Get(key); ok {
-		return work(ctx, a)
+		return s.Panics.Try("check", key, func() error { return work(ctx, a) })
 	}
 	return nil
+}
+
+// Contain calls do, which works on one attachment, and needs no other reaction to a panic than its report. work is as in
+// panics.Catcher.Do.
+func (s *Store) Contain(work, key string, do func()) { _ = s.Panics.Do(work, key, do) }
+
+// Survey calls look for each attachment, without its lock. A panic ends only that call.
+func (s *Store) Survey(look func(Attachment)) {
+	for key, a := range s.All() {
+		s.Contain("survey", key, func() { look(a) })
+	}
 }
 
 const (

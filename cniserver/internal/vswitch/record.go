@@ -120,7 +120,7 @@ func (v *Switch) RecoverRecords(ctx context.Context, records *state.Store, resto
 			continue // an ADD or a DEL holds its lock
 		}
 		if i := findInterface(session, i.Name); i != nil && lost(i) {
-			errs = errors.Join(errs, restore(a))
+			errs = errors.Join(errs, records.Panics.Try("check", a.Key(), func() error { return restore(a) }))
 		}
 		unlock()
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
 var (
@@ -55,7 +57,7 @@ func InNetns(path string, wanted NetnsInode, do func() error) (NetnsInode, error
 		if back := netns.Set(own); back != nil {
 			// Whatever the caller did from now on would happen in the wrong
 			// namespace. The thread stays locked, so it ends with the goroutine.
-			panic(fmt.Sprintf("can't leave netns %s: %v", path, back))
+			panic(panics.Fatal(fmt.Sprintf("can't leave netns %s: %v", path, back)))
 		}
 		runtime.UnlockOSThread()
 	}()
