@@ -214,7 +214,7 @@ SHELLCHECK_SINCE := 43b572d
 .PHONY: shellcheck
 shellcheck: packages-shellcheck ## run shellcheck on new and changed scripts
 	set -o pipefail; git diff -z --name-only --diff-filter=d $(SHELLCHECK_SINCE) -- '*.sh' .ci/run | \
-		xargs -0 -r shellcheck --external-sources --source-path=SCRIPTDIR
+		xargs -0 -r shellcheck --exclude=SC2119 --external-sources --source-path=SCRIPTDIR
 
 .PHONY: govulncheck
 govulncheck: ## look for known vulnerabilities in the code that the commands call; needs the Internet

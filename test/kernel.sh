@@ -30,6 +30,7 @@ modules='virtio_pci 9p 9pnet_virtio overlay crc32c_generic openvswitch vport-gen
 
 # add_module PATTERN moves modules into the folder $to, with those that they depend on.
 add_module() {
+	# shellcheck disable=SC2044 # the names of modules have no spaces
 	for file in $(find linux -name "$(echo "$1" | sed 's/[-_]/[-_]/g').ko*"); do
 		[ -e "$file" ] || continue # it was moved meanwhile, as a dependency
 		name=${file##*/}

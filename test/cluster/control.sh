@@ -6,6 +6,7 @@
 # what is not on a node, and then boots the nodes. cluster.sh starts it.
 set -euo pipefail
 here=$(dirname "${BASH_SOURCE[0]}")
+# shellcheck disable=SC1091 # cluster.sh writes it
 . "$1/options"
 . "$here/nodes.sh"
 export PATH=$TOOLS:$PATH
@@ -124,6 +125,7 @@ ovn() {
 
 # registry starts one for images, whose only account is "admin" with the password "secret".
 registry() {
+	# shellcheck disable=SC2016 # a password's hash
 	echo 'admin:$2b$04$ovndhcpipamtestregistea0j1y44JA68brH/fFzaFHi3ElOXq.rm' >"$keys/htpasswd"
 	cat >"$CLUSTER/registry.yaml" <<-END
 		version: 0.1

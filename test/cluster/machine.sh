@@ -16,6 +16,7 @@ set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 command=$1 node=$2
 shift 2
+# shellcheck disable=SC1091 # cluster.sh writes it
 . "${CLUSTER:?}/options"
 . "$here/nodes.sh"
 number=${node#n} disk=$CLUSTER/nodes/$node
@@ -114,8 +115,8 @@ boot() {
 	fi
 	setsid nsenter --net="/run/netns/$node" unshare --mount --uts --pid --fork --propagation private \
 		"$here/init.sh" "$node" "$disk" >>"$CLUSTER/log/$node.log" 2>&1 </dev/null &
-	local unshare=$! try
-	for try in $(seq 6000); do
+	local unshare=$!
+	for _ in $(seq 6000); do
 		[ ! -e "$disk/run.booted" ] || break
 		kill -0 "$unshare" 2>/dev/null || break
 		sleep 0.1
@@ -126,7 +127,7 @@ boot() {
 
 # halt ends the node's process 1, and the kernel all others: as pulling the plug.
 halt() {
-	local pid try
+	local pid
 	pid=$(cat "$disk/run.pid")
 	kill -KILL "$pid"
 	while runs "$pid"; do sleep 0.05; done

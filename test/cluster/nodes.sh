@@ -1,5 +1,6 @@
 # Copyright The ovn-dhcp-ipam Authors
 # SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash disable=SC2034 # other scripts use the variables
 #
 # What the scripts of the cluster know of its nodes: names, addresses, processes, and their
 # control groups, one in each hierarchy.

@@ -1,5 +1,6 @@
 # Copyright The ovn-dhcp-ipam Authors
 # SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
 #
 # The services of a node:
 #
