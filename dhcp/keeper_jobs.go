@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
 // withConn runs one exchange on the client's interface, which it opens and closes. For a guest it uses the link that
@@ -75,24 +76,51 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 		}
 		return renewLease(ctx, p, r.Client.config(), k.exchangeOptions(), *r.Lease, rebinding, timeout)
 	})
+	result := resultOfRenewal(err)
 	if err == nil || lock.ctx.Err() == nil {
-		k.metrics.countRenewal(err)
+		k.metrics.countRenewal(result)
 	}
 	if ctx.Err() == nil { // an attempt that the lease's expiry has cut short shows nothing
-		k.setUnsent(lock.entry, unsentRenewal{err: localFailure(err), acquired: r.Lease.Acquired})
+		var unsent unsentRenewal
+		if result == renewalUnsent {
+			unsent = unsentRenewal{err: err, acquired: r.Lease.Acquired}
+		}
+		k.setUnsent(lock.entry, unsent)
 	}
-	_, rejected := errors.AsType[*rejectionError](err)
 	switch {
 	case err == nil:
 		k.markBound(lock, r, lease)
 	case lock.ctx.Err() != nil:
-	case rejected:
+	case result == renewalRefused:
 		k.markRejected(lock, r, started)
 	default:
 		lock.entry.recordFailure(started)
-		lock.entry.retry.unsent = localFailure(err) != nil && !errors.Is(err, errGone)
+		lock.entry.retry.renewSoon = result == renewalUnsent && !errors.Is(err, errGone)
 	}
 	return err
+}
+
+// renewalResult says how an attempt to renew a lease has ended. Its values are labels of a metric.
+type renewalResult string
+
+const (
+	renewalProlonged  renewalResult = "prolonged"
+	renewalRefused    renewalResult = "refused"
+	renewalUnanswered renewalResult = "unanswered"
+	renewalUnsent     renewalResult = "failed" // on this host, before any server could answer
+)
+
+func resultOfRenewal(err error) renewalResult {
+	_, rejected := errors.AsType[*rejectionError](err)
+	switch {
+	case err == nil:
+		return renewalProlonged
+	case rejected:
+		return renewalRefused
+	case errors.Is(err, rawlink.ErrNoAnswer):
+		return renewalUnanswered
+	}
+	return renewalUnsent
 }
 
 // markRejected ends the use of a lease that a server has rejected in the exchange that began at started. It forgets the

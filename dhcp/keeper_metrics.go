@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
 // keeperMetrics counts what servers answer to a Keeper's clients. Without a Keeper it is nil, and counts nothing.
@@ -34,8 +33,8 @@ func newKeeperMetrics(registry prometheus.Registerer, k *Keeper) (*keeperMetrics
 			Help: "Attempts to renew a lease, by result: prolonged, refused, unanswered, or failed before a server could be asked.",
 		}, []string{"result"}),
 	}
-	for _, result := range []string{"prolonged", "refused", "unanswered", "failed"} {
-		m.renewals.WithLabelValues(result) // so that rates start from 0
+	for _, result := range []renewalResult{renewalProlonged, renewalRefused, renewalUnanswered, renewalUnsent} {
+		m.renewals.WithLabelValues(string(result)) // so that rates start from 0
 	}
 	return m, metrics.Register(registry, m.naks, m.declines, m.renewals,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -65,14 +64,6 @@ func (m *keeperMetrics) countDecline() {
 }
 
 // countRenewal counts an attempt to renew a lease by its result.
-func (m *keeperMetrics) countRenewal(err error) {
-	result := "failed"
-	if _, rejected := errors.AsType[*rejectionError](err); rejected {
-		result = "refused"
-	} else if errors.Is(err, rawlink.ErrNoAnswer) {
-		result = "unanswered"
-	} else if err == nil {
-		result = "prolonged"
-	}
-	m.renewals.WithLabelValues(result).Inc()
+func (m *keeperMetrics) countRenewal(result renewalResult) {
+	m.renewals.WithLabelValues(string(result)).Inc()
 }

@@ -31,8 +31,9 @@ type retryState struct {
 	failures     int
 	// rejected is true if the last of these exchanges failed because a server rejected the request.
 	rejected bool
-	// unsent is true if the last of them was a renewal that could not be sent, although the interface exists.
-	unsent bool
+	// renewSoon is true if the last of them was a renewal that could not be sent, although the interface exists. It ends
+	// with the failures, whereas keyState.unsent outlasts the lease to explain its loss.
+	renewSoon bool
 	// lastCallback is when a callback last failed. callbackFailures is how many callbacks in a row have failed.
 	lastCallback     time.Time
 	callbackFailures int
@@ -71,7 +72,7 @@ const (
 // idle has no time. The result depends only on the arguments.
 func nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, time.Time) {
 	what, at := r.nextLeaseJob(now, p)
-	if p.unsent && (what == renew || what == rebind) {
+	if p.renewSoon && (what == renew || what == rebind) {
 		if again := retryTime(p.lastExchange, p.failures, firstUnsentRetry, longestUnsentRetry, p.jitter); again.Before(at) {
 			at = again
 		}

@@ -35,7 +35,7 @@ func TestNext(t *testing.T) {
 		"renewing, half":           {"30m1s", kept, retryState{lastExchange: at("30m"), jitter: 0.5}, renew, at("41m15s")},
 		"renewing, a minute":       {"51m", kept, retryState{lastExchange: at("51m"), jitter: 0.5}, renew, at("52m")},
 		"renewing, not beyond":     {"52m", kept, retryState{lastExchange: at("52m"), jitter: 0.5}, renew, at("52m30s")},
-		"renewing, not sent":       {"30m1s", kept, retryState{lastExchange: at("30m"), failures: 9, unsent: true, jitter: 0.5}, renew, at("31m")},
+		"renewing, not sent":       {"30m1s", kept, retryState{lastExchange: at("30m"), failures: 9, renewSoon: true, jitter: 0.5}, renew, at("31m")},
 		"T2":                       {"52m30s", kept, retryState{lastExchange: at("52m")}, rebind, at("52m30s")},
 		"T2, spread":               {"52m30s", kept, retryState{jitter: 0.5}, rebind, at("52m37.03125s")},
 		"early T2, spread":         {"16s", leaseRecord{State: bound, Lease: &early, Notified: &early}, retryState{jitter: 0.5}, rebind, at("16.25s")},

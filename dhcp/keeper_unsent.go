@@ -3,12 +3,7 @@
 
 package dhcp
 
-import (
-	"errors"
-	"time"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
-)
+import "time"
 
 // unsentRenewal is an attempt to renew a lease that has failed on this host, before any server could answer.
 type unsentRenewal struct {
@@ -35,12 +30,4 @@ func (k *Keeper) setUnsent(e *keyState, unsent unsentRenewal) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e.unsent = unsent
-}
-
-// localFailure returns the error of a renewal, unless a server has rejected the request or could have answered it.
-func localFailure(err error) error {
-	if _, rejected := errors.AsType[*rejectionError](err); rejected || errors.Is(err, rawlink.ErrNoAnswer) {
-		return nil
-	}
-	return err
 }
