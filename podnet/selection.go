@@ -117,13 +117,17 @@ func FindRequest(selections []Selection, nadName, ifname string) (Request, error
 	case !selected:
 		return Request{NADKey: nadName}, nil
 	case len(earlier) == 0:
-		return Request{}, fmt.Errorf("annotation %s: no element attaches %s as interface %q", SelectionAnnotation, nadName, ifname)
+		return Request{}, fmt.Errorf("annotation %s: no element attaches %s as interface %q; %s", SelectionAnnotation, nadName, ifname, defaultNetworksAdvice)
 	case len(earlier) > 1:
-		return Request{}, fmt.Errorf(`annotation %s: several elements could attach %s as interface %q, because Multus has attached other networks first: set the field "interface" in each of them`,
-			SelectionAnnotation, nadName, ifname)
+		return Request{}, fmt.Errorf(`annotation %s: several elements could attach %s as interface %q, because Multus has attached other networks first: set the field "interface" in each of them; %s`,
+			SelectionAnnotation, nadName, ifname, defaultNetworksAdvice)
 	}
 	return earlier[0].request()
 }
+
+// defaultNetworksAdvice is for a pod that selects a NAD which Multus attaches anyway. No element fits that attachment, and
+// the field "interface" doesn't help.
+const defaultNetworksAdvice = "if the NAD is one of Multus' defaultNetworks, remove it from the annotation, since the pod gets it anyway"
 
 // interfaceAt returns the name that Multus gives to the interface at a position after the default network.
 func interfaceAt(position int) string { return "net" + strconv.Itoa(position) }

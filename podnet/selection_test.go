@@ -73,6 +73,7 @@ func TestInterfaceWithoutElement(t *testing.T) {
 		{"lan, lan", "net3", `several elements could attach ns/lan as interface "net3"`},
 		{"lan, other, lan", "net4", `set the field "interface"`},
 		{"other, lan", "net1", "no element attaches"},
+		{"lan@lan1", "net1", "defaultNetworks, remove it"},
 		{"lan", "net02", "no element attaches"},
 		{"lan", "eth2", "no element attaches"},
 		{"lan", "2", "no element attaches"},
