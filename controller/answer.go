@@ -96,6 +96,7 @@ func (c *Controller) ask(ctx context.Context, q trace.Question) trace.Controller
 func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 	k := rowgroup.Port(q.NADKey, q.Namespace, q.Pod)
 	out := trace.Controller{Problems: map[string]string{}, Advisories: map[string]string{}, Policies: l.state.Policies(k)}
+	out.PodUnseen = q.Network == nil && l.source.Pod(q.Namespace, q.Pod) == nil
 	out.UndeclaredPorts = l.state.UndeclaredPorts(k)
 	for _, p := range l.portProblems(k) {
 		messages := out.Problems

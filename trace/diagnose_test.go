@@ -110,6 +110,10 @@ func TestDiagnose(t *testing.T) {
 		"no port":            {func(e *Evidence) { e.Controller.Port = nil }, "logical port", "default.lan_default_web"},
 		"port not bound":     {func(e *Evidence) { e.Controller.Port.Bound = false }, "binding", "no chassis"},
 		"bound elsewhere":    {func(e *Evidence) { e.Controller.Problems = map[string]string{"PortNotBound": "on node2"} }, "binding", "on node2"},
+		"the controller has missed the ADD": {func(e *Evidence) {
+			failing(e, StepAwaitOVN, "not installed")
+			e.Controller.PodUnseen = true
+		}, "logical port", "has not created default.lan_default_web"},
 		"refused during the ADD": {func(e *Evidence) {
 			failing(e, StepAwaitOVN, "any wording")
 			e.Node.Add.ReportedOnPod = new(true)

@@ -296,6 +296,8 @@ type Controller struct {
 	NADProblems map[string]string `json:"nadProblems,omitempty"`
 	// Advisories are problems in spite of which the attachment works.
 	Advisories map[string]string `json:"advisories,omitempty"`
+	// PodUnseen says that the controller's source of objects has not shown it the pod with an attachment.
+	PodUnseen bool `json:"podUnseen,omitempty"`
 	// Port is the logical switch port, nil if there is none.
 	Port *Port `json:"port,omitempty"`
 	// Policies are the MultiNetworkPolicies that select the pod on this network.

@@ -120,6 +120,9 @@ func lookAtPort(a *attachment) Finding {
 		return warning("nothing: it is enabled once the guest has migrated to this pod", "%s is disabled: the virtual machine's guest runs in another pod", name)
 	case a.Controller.Port != nil:
 		return ok("%s exists", name)
+	case a.Controller.PodUnseen && a.stuckAt(StepAwaitOVN): // a failed ADD has removed its entry
+		return failed("see in the controller's log whether it can watch pods; if this persists after the next ADD, restart the controller",
+			"the controller has not created %s, because it has not seen the pod's attachment", name)
 	case a.hasEntry:
 		return failed("see the controller's log; check that it serves this zone (--zone), and has --plugin-type "+a.PluginType, "the controller has not created %s", name)
 	}

@@ -109,6 +109,7 @@ var (
 		"TestChaos":                              kube,
 		"TestClusterUserDefinedNetwork":          kube,
 		"TestDeviceFromDRA":                      kube,
+		"TestEtcdRestored":                       kube,
 		"TestEventData":                          kube,
 		"TestEvents":                             kube,
 		"TestExternalDHCP":                       kube,

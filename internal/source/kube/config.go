@@ -83,6 +83,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	// Each change of a watch would be compressed on its own. That takes more time than it saves.
 	config.DisableCompression = true
+	config.Wrap(newRelister)
 	access, err := newAPI(config, cfg.Component)
 	return &Client{api: access, component: cfg.Component, log: cfg.Log, tooMany: newEventFilter(clock.RealClock{})}, err
 }
