@@ -6,6 +6,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -214,10 +215,12 @@ func (w *panicWorld) waitForPanicsOnNode(works ...string) {
 func (w *panicWorld) waitForGuestFollowed(v *vm, g *lab.Guest, n byte) {
 	w.t.Helper()
 	old := v.addr
-	w.eventually(func() string {
+	poll.Eventually(w.t, func() error {
 		w.guestLeases++
 		v.addr = w.restartDHCPClient(g, w.guestLeases, duidArgs(n)...)
-		return w.vmAddressMismatch(v, podnet.StateBound, v.addr)
+		attempt, cancel := context.WithTimeout(w.t.Context(), 3*time.Second)
+		defer cancel()
+		return poll.Wait(attempt, poll.Missing(func() string { return w.vmAddressMismatch(v, podnet.StateBound, v.addr) }))
 	})
 	if v.addr == old {
 		w.t.Fatalf("the guest has kept %s, so the node had nothing to notice", old)
