@@ -280,7 +280,7 @@ cycles: root packages-lab ## attach and detach pods a thousand times (CYCLES), a
 	CYCLES=$(or $(CYCLES),1000) $(STATIC) go test -vet off -tags lab -timeout 60m -count 1 -v -run 'TestCycles$$' ./test/e2e
 
 .PHONY: chaos
-chaos: root packages-lab $(if $(KUBE),kube-tools) $(if $(TOPOLOGY)$(filter 25.03,$(LAB_OVN)),ovn25) $(if $(filter newest,$(LAB_OVN)),ovn26) ## have pods come and go while daemons, servers and networks fail (SEED, N operations, SITES side by side, KUBE=1 with the Kubernetes API, RELAY=1 behind a DHCP relay, SB southbound servers, TOPOLOGY=layer2)
+chaos: root packages-lab $(if $(KUBE),kube-tools) ovn25 $(if $(filter newest,$(LAB_OVN)),ovn26) ## have pods come and go while daemons, servers and networks fail (SEED, N operations, SITES side by side, KUBE=1 with the Kubernetes API, RELAY=1 behind a DHCP relay, SB southbound servers, TOPOLOGY=layer2)
 	SEED=$(or $(SEED),random) N=$(or $(N),1000) SITES=$(SITES) KUBE=$(KUBE) RELAY=$(RELAY) SB=$(SB) TOPOLOGY=$(TOPOLOGY) $(STATIC) go test -vet off -tags lab -timeout 0 -parallel $(or $(SITES),1) -count 1 -v -run 'TestChaos$$' ./test/e2e
 
 # Coverage guides the fuzz targets if go test compiles them for that, which takes minutes the first time. A

@@ -172,6 +172,8 @@ type Round struct {
 	// Defect is caused after the round. Victim, modulo the number of attachments, selects the one that it breaks.
 	Defect Defect
 	Victim int
+	// Reversals come last.
+	Reversals []Reversal
 
 	adopters int // how many of the last Pods are adopters
 }
@@ -187,6 +189,7 @@ func (s *Site) Round(most int) Round {
 	r := Round{Pods: make([][]Operation, len(s.Pods)), adopters: s.adopters}
 	others := len(s.Pods) - s.adopters
 	r.Defect, r.Victim = defectOf(s.seed, s.rounds)
+	r.Reversals = reversalsOf(s.seed, s.rounds)
 	s.rounds++
 	quiet := s.random.IntN(quietRounds) == 0
 	for range min(most, 1+s.random.IntN(longest)) {

@@ -119,6 +119,8 @@ func chaosFaults(setup chaosSetup) chaos.Faults {
 
 // TestChaos creates, deletes and moves pods while daemons, servers and networks fail. After each round, all
 // must agree on which pods and leases there are, and status and trace must agree with a ping from each attachment.
+// After every third round, changes of a policy, labels, a QoS or a network are undone while ovn-northd is paused. Before and
+// after that, and at the end, a full recompute of OVN must change nothing.
 // The environment variables SEED, N and SITES set the seed (see package
 // seed), the number of operations, and the number of sites that run side by side, each with the next seed. With KUBE
 // set, the pods are in the Kubernetes API. RELAY=1 puts the DHCPv4 server behind a relay, and SB is the number of
@@ -185,7 +187,7 @@ type chaosRun struct {
 // newChaos creates a site.
 func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 	topology := setup.chosen()
-	options := site.Options{Lab: lab.Options{Nodes: chaosNodes, NBServers: 3, SBServers: setup.sbServers, DNSMasqArgs: quickRenewalArgs}}
+	options := site.Options{Lab: lab.Options{Nodes: chaosNodes, NBServers: 3, SBServers: setup.sbServers, DNSMasqArgs: quickRenewalArgs, FixedConntrack: true}}
 	topology.prepare(t, &options)
 	for _, privilege := range topology.privileges {
 		addStaticRanges(&options, privilege.grants)
@@ -235,6 +237,7 @@ func newChaos(t *testing.T, setup chaosSetup) *chaosRun {
 	}
 	c.addAdopters()
 	c.startResidents()
+	c.applyRules()
 	// The pods that may have static addresses share virtual IPs with a plain pod and a machine that lease theirs.
 	for i, addr := range topology.static {
 		c.pods[i].static = addr
@@ -272,6 +275,7 @@ func (c *chaosRun) run(seed uint64, n int) {
 			c.must(c.emptyLogs())
 		}
 	}
+	c.checkRecompute(c.t.Context())
 	last := chaos.Round{Pods: make([][]chaos.Operation, len(s.Pods))}
 	for i, pod := range s.Pods {
 		if pod.Exists {
@@ -283,6 +287,7 @@ func (c *chaosRun) run(seed uint64, n int) {
 		c.t.Log(c.evidence())
 		c.t.Fatalf("seed %d, when all pods go: %v\n%v", seed, err, c.story)
 	}
+	c.checkRecompute(c.t.Context())
 	c.t.Logf("seed %d: %d operations in %d rounds took %v, the slowest round %v; %d calls had to be repeated; %d defects were found",
 		seed, n, rounds, time.Since(began).Round(time.Second), slowest.Round(time.Millisecond), c.repeated(), c.defects)
 	if c.tunnel.count > 0 {
@@ -344,7 +349,10 @@ func (c *chaosRun) runRound(s *chaos.Site, r chaos.Round) error {
 			return err
 		}
 	}
-	return c.checkReports(ctx, r)
+	if err := c.checkReports(ctx, r); err != nil {
+		return err
+	}
+	return c.runReversals(ctx, r.Reversals)
 }
 
 // callGC calls GC on each node, for each network of the workloads.

@@ -31,6 +31,9 @@ type Options struct {
 	// OVN is the folder with the OVN and OVS to run, as OVN25 returns it. "" means the one that
 	// OVNEnv chooses, or else the system's.
 	OVN string
+	// FixedConntrack runs the ovs-vswitchd of OVN25 in place of the system's, whose userspace datapath may abort when
+	// a packet meets an expired connection. It has no effect with another OVN than the system's.
+	FixedConntrack bool
 	// Nodes is the number of nodes, 1 to 100. 0 means 1.
 	Nodes int
 	// ZonePerNode gives each node its own databases and ovn-northd, as OVN-Kubernetes does.
@@ -197,6 +200,12 @@ func start(ctx context.Context, o Options) (*Lab, error) {
 	release, err := newRelease(ovn)
 	if err != nil {
 		return nil, err
+	}
+	if o.FixedConntrack && ovn == "" {
+		release.vswitchd, err = OVN25()
+		if err != nil {
+			return nil, err
+		}
 	}
 	datapath, err := chooseDatapath()
 	if err != nil {

@@ -19,6 +19,8 @@ type release struct {
 	bin     string // folder of the programs; "" means PATH
 	share   string // folder of the packages' data
 	install string // the script that installs it
+	// vswitchd is the folder of another release that provides ovs-vswitchd and its schema, or "".
+	vswitchd string
 }
 
 // newRelease returns the release in a folder that test/ovn25.sh has filled. "" means the
@@ -45,7 +47,12 @@ var releasePrograms = [...]string{
 }
 
 // program returns the name or path by which to start one of the programs.
-func (r release) program(name string) string { return filepath.Join(r.bin, name) }
+func (r release) program(name string) string {
+	if name == "ovs-vswitchd" && r.vswitchd != "" {
+		return filepath.Join(r.vswitchd, "bin", name)
+	}
+	return filepath.Join(r.bin, name)
+}
 
 // command is exec.CommandContext for one of the programs.
 func (r release) command(ctx context.Context, name string, args ...string) *exec.Cmd {
@@ -60,9 +67,16 @@ func (r release) env() []string {
 	return []string{"PATH=" + r.bin + ":" + os.Getenv("PATH")}
 }
 
-func (r release) schemaNB() string  { return filepath.Join(r.share, "ovn/ovn-nb.ovsschema") }
-func (r release) schemaSB() string  { return filepath.Join(r.share, "ovn/ovn-sb.ovsschema") }
-func (r release) schemaOVS() string { return filepath.Join(r.share, "openvswitch/vswitch.ovsschema") }
+func (r release) schemaNB() string { return filepath.Join(r.share, "ovn/ovn-nb.ovsschema") }
+func (r release) schemaSB() string { return filepath.Join(r.share, "ovn/ovn-sb.ovsschema") }
+
+func (r release) schemaOVS() string {
+	const schema = "openvswitch/vswitch.ovsschema"
+	if r.vswitchd != "" {
+		return filepath.Join(r.vswitchd, "root/usr/share", schema)
+	}
+	return filepath.Join(r.share, schema)
+}
 
 // missing returns the programs and schemas that are not installed.
 func (r release) missing() []string {
