@@ -47,6 +47,8 @@ const (
 	ReasonFamilyTurnedOff = podevent.IPFamilyTurnedOff // "IPFamilyTurnedOff"
 	// ReasonInvalidGrant: a grant of static ranges or privileges is invalid, and has no effect.
 	ReasonInvalidGrant = podevent.InvalidGrant // "InvalidGrant"
+	// ReasonUnknownNamespace: a NetworkGrant names a namespace that doesn't exist, and that resembles another.
+	ReasonUnknownNamespace = podevent.UnknownNamespace // "UnknownNamespace"
 	// ReasonAdoptionNotRecorded: the record of an adopted address can't be read or written. The controller tries again.
 	ReasonAdoptionNotRecorded = podevent.AdoptionNotRecorded // "AdoptionNotRecorded"
 	// ReasonFlood: a virtual machine's guest uses so many addresses that

@@ -475,7 +475,7 @@ const (
 
 // Events of the controller about networks and policies.
 const (
-	// The keys in the message have no effect, or not the intended one. The network still works.
+	// The keys or annotations in the message have no effect, or not the intended one. The network still works.
 	//
 	// Type: Warning
 	// Object: NetworkAttachmentDefinition
@@ -488,6 +488,13 @@ const (
 	// Object: NetworkGrant, ClusterUserDefinedNetwork
 	// Remedy: Correct the field that the message names.
 	InvalidGrant = "InvalidGrant"
+
+	// A grant names a namespace that doesn't exist, and another one has a similar name. The grant still works for its other namespaces.
+	//
+	// Type: Warning
+	// Object: NetworkGrant
+	// Remedy: Correct the name, or create the namespace.
+	UnknownNamespace = "UnknownNamespace"
 
 	// A node in `ipam.relay.nodes` does not exist. The network works if another gateway node does.
 	//

@@ -37,7 +37,7 @@ var utilities = []string{"internal/panics", "internal/addrspan", "internal/backo
 var allowed = map[string][]string{
 	"controller":                    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/adopted", "internal/storedlease"},
 	"controller/internal/ownership": {"controller/internal/derive", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
-	"controller/internal/derive":    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/nadconfig", "internal/config/podnic", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted", "internal/storedlease"},
+	"controller/internal/derive":    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/cudn", "internal/config/nadconfig", "internal/config/podnic", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/adopted", "internal/storedlease"},
 	"controller/internal/problem":   {"controller/internal/object", "controller/internal/collections"},
 	"controller/internal/rowgroup":  {"controller/internal/object", "controller/policy", "podnet"},
 	"controller/internal/fixture":   {"controller/internal/object", "sbdb"},
@@ -80,7 +80,7 @@ var allowed = map[string][]string{
 	"cniserver/wire":                   {},
 	"api":                              {},
 	"networks":                         {"api/v1", "podnet", "internal/config/cudn"},
-	"internal/config/cudn":             {"internal/config/nadconfig", "api/v1", "podnet", "internal/config/staticrange"},
+	"internal/config/cudn":             {"internal/config/nadconfig", "api/v1", "podnet", "internal/config/staticrange", "internal/parse/spelling"},
 	"internal/config/staticrange":      {"internal/parse/jsonerr", "internal/config/granttext", "api/v1alpha1", "podnet", "internal/config/privileges"},
 	"internal/config/privileges":       {"podnet", "internal/parse/spelling"},
 	"internal/source/directory":        {"api/v1alpha1", "api/v1", "podnet", "internal/config/cudn", "internal/config/nadconfig", "controller/policy", "internal/adopted"},

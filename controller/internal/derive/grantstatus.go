@@ -138,8 +138,13 @@ func (v *grantVerdict) message() string {
 		return "spec.namespaceSelector selects no namespace"
 	}
 	message := "granted to " + firstFew(v.item.Namespaces)
-	if len(v.missing) > 0 {
-		message += "; there is no namespace " + firstFew(v.missing)
+	missing := slices.Clone(v.missing)
+	for _, typo := range v.typos {
+		message += "; " + typo.String()
+		missing = slices.DeleteFunc(missing, func(name string) bool { return name == typo.written })
+	}
+	if len(missing) > 0 {
+		message += "; there is no namespace " + firstFew(missing)
 	}
 	if v.nadErr != nil {
 		message += "; check " + v.nadErr.Error()

@@ -5,6 +5,7 @@ package derive
 
 import (
 	"maps"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -39,6 +41,8 @@ type nad struct {
 	intended, legacy *podnet.NetConf
 	// warning names the keys that have no effect.
 	warning string
+	// misplaced names the annotations that have no effect.
+	misplaced string
 	// otherPlugins describes the plugins that are chained with ours.
 	otherPlugins nadconfig.OtherPlugins
 	// hasDevices means that each attachment gets a device, such as a virtual function, from a device plugin.
@@ -56,6 +60,9 @@ func parseNAD(u *unstructured.Unstructured, pluginType string) *nad {
 	n.legacy = read.Legacy
 	n.err = read.Refusal()
 	n.warning = read.Warning()
+	if n.ours {
+		n.misplaced = strings.Join(cudn.NADWarnings(u), "; ")
+	}
 	n.otherPlugins = read.OtherPlugins
 	n.hasDevices = u.GetAnnotations()["k8s.v1.cni.cncf.io/resourceName"] != ""
 	return n
@@ -75,7 +82,7 @@ func (n *nad) mayBeTypoOf(pluginType string) bool {
 func (n *nad) settings() networkSettings { return settingsOf(n.conf) }
 
 func (n *nad) same(other *nad) bool {
-	return n.config == other.config && n.created.Equal(other.created) && n.hasDevices == other.hasDevices &&
+	return n.config == other.config && n.created.Equal(other.created) && n.hasDevices == other.hasDevices && n.misplaced == other.misplaced &&
 		maps.Equal(n.source.GetLabels(), other.source.GetLabels()) &&
 		equality.Semantic.DeepEqual(n.source.GetOwnerReferences(), other.source.GetOwnerReferences())
 }
@@ -85,8 +92,10 @@ func (n *nad) configKeyProblems() []problem.Problem {
 	if n.hasInvalidJSONKey() {
 		problems = append(problems, problem.New(object.NAD(n.name), podevent.InvalidNetworkConfig, "new attachments are rejected: "+n.err.Error()))
 	}
-	if n.warning != "" {
-		problems = append(problems, problem.New(object.NAD(n.name), podevent.UnknownNetworkConfigKey, n.warning))
+	for _, warning := range []string{n.warning, n.misplaced} {
+		if warning != "" {
+			problems = append(problems, problem.New(object.NAD(n.name), podevent.UnknownNetworkConfigKey, warning))
+		}
 	}
 	return problems
 }

@@ -33,6 +33,8 @@ type staticRanges struct {
 	selected map[string]map[string]bool
 	// misplaced holds the grants whose network is unknown, by the name that they give it. They may be meant for any other.
 	misplaced *factMap[string, []staticrange.Item]
+	// misspelled holds the grants that may be meant for other namespaces than they name, by network.
+	misspelled *factMap[string, []misspelledItem]
 	// forbidden holds the kinds of object that the controller may not list. They may open any address to adoption.
 	forbidden *factMap[string, bool]
 
@@ -57,6 +59,7 @@ func newStaticRanges(st *State, configured []staticrange.Item) *staticRanges {
 		due:             map[string]map[string]bool{},
 		selected:        map[string]map[string]bool{},
 		misplaced:       facts.NewMap[string, []staticrange.Item](st.derivations, deepEqual),
+		misspelled:      facts.NewMap[string, []misspelledItem](st.derivations, deepEqual),
 		forbidden:       facts.NewMap[string, bool](st.derivations, deepEqual),
 		lists:           newRangeLists(st.derivations),
 		changed:         map[string]bool{},

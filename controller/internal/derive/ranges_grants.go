@@ -100,6 +100,9 @@ func (s *staticRanges) markAllDue(network string) {
 // namespaceChanged notes the grants that begin or cease to select a namespace, given its old and new labels. That makes
 // no grant valid or void.
 func (s *staticRanges) namespaceChanged(name string, old, now map[string]string) {
+	if (old == nil) != (now == nil) {
+		s.recheckTypos(name)
+	}
 	for _, g := range s.grants {
 		if g.selects(old) == g.selects(now) {
 			continue

@@ -62,7 +62,11 @@ func (s *staticRanges) mergeNetwork(network string) listChange {
 	items = append(items, staticrange.Pointers(s.annotated.Peek(network).items)...)
 	s.updateVerdicts(network, items)
 	var misplaced []staticrange.Item
+	var misspelled []misspelledItem
 	for _, v := range s.verdicts[network] {
+		if len(v.typos) > 0 {
+			misspelled = append(misspelled, misspelledItem{v.item, v.typos})
+		}
 		if !v.isForeign {
 			items = append(items, v.item)
 		}
@@ -71,5 +75,6 @@ func (s *staticRanges) mergeNetwork(network string) listChange {
 		}
 	}
 	s.misplaced.Set(network, misplaced, len(misplaced) > 0)
+	s.misspelled.Set(network, misspelled, len(misspelled) > 0)
 	return s.lists.set(network, items)
 }

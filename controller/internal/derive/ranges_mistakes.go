@@ -68,7 +68,7 @@ func (s *staticRanges) likelyMistake(network, namespace string, requested []neti
 			return unknownNetworkError(it)
 		}
 	}
-	return s.checkRights()
+	return cmp.Or(s.typoFor(network, namespace, requested), s.checkRights())
 }
 
 // checkRights returns an error if ranges may be missing, because the controller may not list their objects.
@@ -100,12 +100,16 @@ func (s *staticRanges) settingsMistakes() (messages []string) {
 	return slices.Compact(messages)
 }
 
-// grantProblems returns a problem for each void NetworkGrant.
+// grantProblems returns a problem for each void NetworkGrant, and for each namespace that seems to be misspelled.
 func (s *staticRanges) grantProblems() (problems []problem.Problem) {
 	for _, verdicts := range s.verdicts {
 		for _, v := range verdicts {
+			grant := object.Ref{Kind: object.KindGrant, Name: v.grant.name}
+			for _, typo := range v.typos {
+				problems = append(problems, problem.New(grant, podevent.UnknownNamespace, "spec.namespaces: "+typo.String()))
+			}
 			if v.item.Err != nil {
-				problems = append(problems, problem.New(object.Ref{Kind: object.KindGrant, Name: v.grant.name}, ReasonOf(v.item.Err, podevent.InvalidGrant), v.item.Err.Error()))
+				problems = append(problems, problem.New(grant, ReasonOf(v.item.Err, podevent.InvalidGrant), v.item.Err.Error()))
 			}
 		}
 	}

@@ -22,6 +22,7 @@ type grantVerdict struct {
 	reason string
 	// missing lists the namespaces that the grant names, and that don't exist.
 	missing []string
+	typos   []namespaceTypo
 	// nadErr is set if the NAD that the grant names doesn't define its network.
 	nadErr error
 	// confirmedNAD is that NAD if it defines the network or has done so.
@@ -137,6 +138,7 @@ func (s *staticRanges) judge(g *networkGrant, preceding []staticrange.Item, last
 	v := grantVerdict{grant: g, item: last, nadErr: s.checkNADOf(g), confirmedNAD: g.ConfirmedNAD(defined)}
 	v.isForeign = len(s.nadsByNetwork[g.Network]) > 0 && !g.MeansNetwork(defined)
 	v.missing = slices.DeleteFunc(slices.Clone(g.Namespaces), func(name string) bool { return s.objects.namespaces.Peek(name) != nil })
+	v.typos = s.findTypos(&v)
 	v.reason, item.Err = s.checkGrant(g, preceding)
 	if !deepEqual(last, &item) {
 		v.item = &item

@@ -5,15 +5,11 @@ package cudn
 
 import (
 	"errors"
-	"maps"
-	"slices"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 )
 
 // Validate is Check for a network that no API server has held against the CRD.
@@ -49,20 +45,4 @@ func Validate(network *v1.ClusterUserDefinedNetwork) error {
 		return errs.ToAggregate()
 	}
 	return Check(network)
-}
-
-// Warnings names the annotations of a network that have our prefix but no meaning, and the void items of its static ranges.
-func Warnings(network *v1.ClusterUserDefinedNetwork) []string {
-	known := []string{AnnotationAnswer, AnnotationBorrowVF, AnnotationGuestClientID, AnnotationIPv4, AnnotationIPv6, AnnotationLearn, AnnotationRelease, AnnotationStartWithoutLease, staticrange.Annotation}
-	var warnings []string
-	for _, key := range slices.Sorted(maps.Keys(network.Annotations)) {
-		if strings.HasPrefix(key, "ovn-dhcp-ipam/") && !slices.Contains(known, key) {
-			warnings = append(warnings, "unknown annotation "+key+" is ignored")
-		}
-	}
-	items, _ := staticrange.ParseAnnotation(network.Annotations[staticrange.Annotation]) // an item has the error too
-	for _, it := range staticrange.Merge(items).Void {
-		warnings = append(warnings, "an invalid item grants nothing: "+it.Mistake().Error())
-	}
-	return warnings
 }
