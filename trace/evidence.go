@@ -112,6 +112,8 @@ type Node struct {
 	Bridge       string `json:"bridge,omitempty"`
 	// OVNVersion is that of the node's ovn-controller, such as "26.03.1"; "" if the daemon doesn't say.
 	OVNVersion string `json:"ovnVersion,omitempty"`
+	// UserspaceOVSVersion is that of the node's ovs-vswitchd if it runs the userspace datapath, and otherwise "".
+	UserspaceOVSVersion string `json:"userspaceOVSVersion,omitempty"`
 	// Ports says how full the network's VLAN is on the node; nil if the daemon doesn't say.
 	Ports *PortUsage `json:"ports,omitempty"`
 	// Attached says that an ADD has succeeded, and that no DEL has come since.

@@ -32,3 +32,15 @@ func TestOVNFaults(t *testing.T) {
 		}
 	}
 }
+
+func TestFaultOfUserspaceDatapath(t *testing.T) {
+	for version, want := range map[string]bool{"": false, "3.1.0": true, "3.1.3": false} {
+		e := healthy()
+		e.Node.UserspaceOVSVersion = version
+		e.Controller.Policies = []Policy{{Name: "default/p"}}
+		got := slices.ContainsFunc(Diagnose(now, *e), func(f Finding) bool { return strings.Contains(f.Evidence, version+" can abort") })
+		if got != want {
+			t.Errorf("whether version %q is named is %v, want %v", version, got, want)
+		}
+	}
+}

@@ -50,6 +50,7 @@ func lookAtPolicies(a *attachment) Finding {
 	f := a.policyIsolation()
 	if len(a.Controller.Policies) > 0 {
 		f = a.withOVNFault(f, lostPortGroup)
+		f = a.withOVNFault(f, conntrackAbort)
 	}
 	undeclared := a.Controller.describeUndeclaredPorts()
 	if undeclared == "" || f.Verdict == Failed || !a.address().IsValid() { // a pod's ports count once it has an address

@@ -124,6 +124,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 		n.FilterError = errorText(c.guard.Failure(a))
 		n.Unpoliced = isUnpoliced(a.HostIfName)
 		all.Go(func() { n.Bottleneck = c.bottleneckOf(ctx, a) })
+		all.Go(func() { n.UserspaceOVSVersion, _ = c.vswitch.UserspaceVersion(connecting) }) // It only adds a note to a finding.
 		n.Lease = c.leaseOf(a)
 		n.RenewalError = errorText(c.leases.RenewalError(a))
 		n.Dropped = c.recentlyUsedUnassignedAddress(a)

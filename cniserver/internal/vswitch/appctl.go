@@ -6,9 +6,11 @@ package vswitch
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"path/filepath"
 )
 
 const maxAppctlReply = 4 << 10
@@ -35,4 +37,39 @@ func Appctl(ctx context.Context, socket, command string, args ...string) (string
 		return "", fmt.Errorf("%s has rejected %s: %q", socket, command, reply.Error)
 	}
 	return reply.Result, nil
+}
+
+// askVSwitchd sends a command to the node's ovs-vswitchd.
+func (v *Switch) askVSwitchd(ctx context.Context, command string, args ...string) (string, error) {
+	dir, err := v.runDir()
+	if err != nil {
+		return "", err
+	}
+	// A killed ovs-vswitchd leaves its socket behind, so there can be several.
+	sockets, err := filepath.Glob(filepath.Join(dir, "ovs-vswitchd.*ctl"))
+	errs := []error{fmt.Errorf("no ovs-vswitchd answers in %s", dir), err}
+	for _, socket := range sockets {
+		reply, err := Appctl(ctx, socket, command, args...)
+		if err == nil {
+			return reply, nil
+		}
+		errs = append(errs, err)
+	}
+	return "", errors.Join(errs...)
+}
+
+// UserspaceVersion returns the version of ovs-vswitchd, such as "3.1.0", or "" if the integration bridge uses the kernel's datapath.
+func (v *Switch) UserspaceVersion(ctx context.Context) (version string, err error) {
+	isUserspace, err := v.IsUserspace(ctx)
+	if err != nil || !isUserspace {
+		return "", err
+	}
+	reply, err := v.askVSwitchd(ctx, "version")
+	if err != nil {
+		return "", err
+	}
+	if _, err := fmt.Sscanf(reply, "ovs-vswitchd (Open vSwitch) %s", &version); err != nil {
+		return "", fmt.Errorf("parse the version %q of ovs-vswitchd: %w", reply, err)
+	}
+	return version, nil
 }

@@ -5,9 +5,6 @@ package vswitch
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"path/filepath"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 )
@@ -35,19 +32,6 @@ func (v *Switch) flushLearnedMACs(ctx context.Context, physicalNetwork string) e
 	if err != nil {
 		return err
 	}
-	dir, err := v.runDir()
-	if err != nil {
-		return err
-	}
-	// A killed ovs-vswitchd leaves its socket behind, so there can be several.
-	sockets, err := filepath.Glob(filepath.Join(dir, "ovs-vswitchd.*ctl"))
-	errs := []error{fmt.Errorf("no ovs-vswitchd answers in %s", dir), err}
-	for _, socket := range sockets {
-		_, err := Appctl(ctx, socket, "fdb/flush", bridge)
-		if err == nil {
-			return nil
-		}
-		errs = append(errs, err)
-	}
-	return errors.Join(errs...)
+	_, err = v.askVSwitchd(ctx, "fdb/flush", bridge)
+	return err
 }
