@@ -156,7 +156,7 @@ func (l *loop) run(ctx context.Context, db Database) error {
 	}
 	l.features = resolveDatabase(db)
 	l.state.SetWhyLayer2Unsupported(overlayObstacle(l.zone.name, l.features.hasDHCPRelay))
-	if err := l.readNorthdVersion(ctx, db); err != nil {
+	if err := l.readNorthdVersion(ctx); err != nil {
 		return err
 	}
 	for _, owner := range db.Keys() {

@@ -19,9 +19,9 @@ var _ northdVersionReader = (*nbdb.Session)(nil)
 
 // readNorthdVersion stores the version of ovn-northd at the start of a session. Only the series matters, and a new one
 // converts the database, which ends the session.
-func (l *loop) readNorthdVersion(ctx context.Context, db Database) error {
-	reader, ok := db.(northdVersionReader)
-	if !ok {
+func (l *loop) readNorthdVersion(ctx context.Context) error {
+	reader := l.features.northd
+	if reader == nil {
 		return nil
 	}
 	version, err := reader.NorthdVersion(ctx)

@@ -153,15 +153,17 @@ func (fallbackSource) DeleteAdoption(context.Context, *coordinationv1.Lease) err
 
 // databaseFeatures is what a Database offers through its optional interfaces.
 type databaseFeatures struct {
-	recomputer   Recomputer // nil if the database can't recompute
+	recomputer   Recomputer          // nil if the database can't recompute
+	northd       northdVersionReader // nil if the database can't tell the version
 	hasDHCPRelay bool
 }
 
 // resolveDatabase finds out what the database of one session offers.
 func resolveDatabase(db Database) databaseFeatures {
 	recomputer, _ := db.(Recomputer)
+	northd, _ := db.(northdVersionReader)
 	checker, ok := db.(DHCPRelayChecker)
-	return databaseFeatures{recomputer: recomputer, hasDHCPRelay: !ok || checker.HasDHCPRelay()}
+	return databaseFeatures{recomputer: recomputer, northd: northd, hasDHCPRelay: !ok || checker.HasDHCPRelay()}
 }
 
 // logMissingInterfaces logs the optional interfaces that a Database lacks.
