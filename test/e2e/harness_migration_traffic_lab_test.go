@@ -28,6 +28,7 @@ func (w *world) startTraffic(g *lab.Guest, v *vm) *guestTraffic {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
 	defer cancel()
+	w.must(w.Lab.DisableTCPSequenceCheck(ctx))
 	stream, err := w.Lab.StartStream(ctx, g.Netns)
 	w.must(err)
 	u := &guestTraffic{world: w, stream: stream, lease: w.lease(v.mac.String()), vm: v}

@@ -4,6 +4,7 @@
 package lab
 
 import (
+	"context"
 	"fmt"
 	"os"
 )
@@ -54,6 +55,21 @@ func (l *Lab) TxOffload() string {
 		return "on"
 	}
 	return "off"
+}
+
+// DisableTCPSequenceCheck applies the manual's setting for migrations under a policy on the userspace datapath. If the first
+// segment that its conntrack sees of a connection follows 64 KiB of lost ones, and the replies are lost too, it drops all
+// retransmissions until the entry expires. The kernel's conntrack checks no sequence numbers of such a connection.
+func (l *Lab) DisableTCPSequenceCheck(ctx context.Context) error {
+	if l.UsesKernelDatapath() {
+		return nil
+	}
+	for _, n := range l.Nodes {
+		if _, err := output(n.Command(ctx, "ovs-appctl", "dpctl/ct-disable-tcp-seq-chk")); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkDatapath asks the kernel whether a bridge really has the lab's datapath.
