@@ -230,13 +230,19 @@ func (n *Node) addFlows(ctx context.Context, lines lineSet) error {
 var (
 	flowCookie    = regexp.MustCompile(`cookie=0x(\w+), `)
 	conjunctionID = regexp.MustCompile(`(conj_id=|conjunction\()\d+`)
+	// unusedZones matches actions of a multicast flow that load a conntrack zone, and that no output to a port follows.
+	unusedZones = regexp.MustCompile(`(?:set_field:[^,]+->reg13,)+(set_field:[^,]+->reg13,|set_field:0x8\w{3}->reg15$)`)
 )
 
 // normalizeFlow removes what depends on the order in which ovn-controller has handled logical flows: the cookie of a flow that
-// several of them share, the IDs of conjunctions, and the order of a flow's conjunctions.
+// several of them share, the IDs of conjunctions, and the order of a flow's conjunctions. It also removes the unused zone that
+// a multicast flow still loads for a port that has left the node.
 func normalizeFlow(flow string) string {
 	flow = flowCookie.ReplaceAllString(strings.TrimSpace(flow), "")
 	flow = conjunctionID.ReplaceAllString(flow, "${1}ID")
+	if strings.Contains(flow, "reg15=0x800") {
+		flow = unusedZones.ReplaceAllString(flow, "$1")
+	}
 	match, actions, _ := strings.Cut(flow, "actions=")
 	if !strings.HasPrefix(actions, "conjunction(") {
 		return flow

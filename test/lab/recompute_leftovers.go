@@ -14,9 +14,10 @@ import (
 )
 
 // Until its next recompute, ovn-controller may keep the flows of a port that has moved to another node, and those of a
-// switch whose last port has left the node. No packet of the node's own ports meets them.
+// switch whose last port has left the node. No packet of the node's own ports meets them. It may also lack the flow that
+// chooses the conntrack zones for the kernel's "packet too big" about such a port's packets, which the node no longer sends.
 
-// forgetLeftovers removes such flows from before, if the recompute has removed them. Flows of deleted ports and switches
+// forgetLeftovers ignores such flows if the recompute has removed or added them. Flows of deleted ports and switches
 // are not among them, since others can get their tunnel keys.
 func (n *Node) forgetLeftovers(ctx context.Context, before, after lineSet) error {
 	isLocal, err := n.localPlaces(ctx)
@@ -33,6 +34,9 @@ func (n *Node) forgetLeftovers(ctx context.Context, before, after lineSet) error
 		}
 		p := placeOfFlow(line)
 		return isElsewhere(p) || isElsewhere(place{datapath: p.datapath})
+	})
+	maps.DeleteFunc(after, func(line string, _ bool) bool {
+		return !before[line] && strings.HasPrefix(line, n.Name+": ") && zoneLookup.MatchString(line) && isElsewhere(placeOfFlow(line))
 	})
 	return nil
 }
@@ -71,6 +75,7 @@ func (n *Node) localPlaces(ctx context.Context) (map[place]bool, error) {
 
 var (
 	flowDatapath = regexp.MustCompile(`metadata=(0x\w+)|set_field:(0x\w+)->metadata`)
+	zoneLookup   = regexp.MustCompile(`priority=100,reg14=\w+,metadata=\w+ actions=(set_field:[^,]+->reg1[123],)+resubmit\(,8\)$`)
 	flowPort     = regexp.MustCompile(`reg1[45]=(0x\w+)`)
 )
 
