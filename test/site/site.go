@@ -236,10 +236,16 @@ func (s *Site) nodeWrapper() ([]string, error) {
 	if s.options.NodeWrapper != nil {
 		return s.options.NodeWrapper, nil
 	}
-	if s.options.AnyVersion {
+	if s.options.AnyVersion && !s.knowsSourceVersion() {
 		return shipped.Wrapper("node", "NET_BIND_SERVICE") // versions up to v0.5.0 need it to renew a lease
 	}
 	return shipped.Wrapper("node")
+}
+
+// knowsSourceVersion reports whether the installed program prints the version of its source, as untagged builds after v0.5.0 do.
+func (s *Site) knowsSourceVersion() bool {
+	line, _ := exec.Command(s.binary("ovn-dhcp-ipam"), "version").Output() // the oldest versions lack the command
+	return strings.Contains(string(line), "(source v")
 }
 
 // SetBootClock gives the daemon of the i-th node a boot clock that is ahead of the machine's,
