@@ -38,20 +38,29 @@ var captured = regexp.MustCompile(`IP ([0-9.]+)\.68 > .* Request from ([0-9a-f:]
 const releaseFilter = "(udp dst port 67 and udp[248:2] = 0x3501 and udp[250] = 7) or " +
 	"(udp dst port 6081 and udp[58+2:2] = 67 and udp[58+248:2] = 0x3501 and udp[58+250] = 7)"
 
-// captureReleases starts to capture the RELEASEs that leave the nodes.
+// captureReleases starts to capture the RELEASEs that leave the nodes. One that leaves just as the link goes down is seen only
+// at the node's end.
 func (c *chaosRun) captureReleases() releaseCapture {
 	c.t.Helper()
-	return releaseCapture{capture: c.startCapture(c.Lab.InPhys, filepath.Join(c.Lab.Dir, "phys", "releases.log")), lost: map[string]string{}}
+	file := filepath.Join(c.Lab.Dir, "phys", "releases.log")
+	for i, n := range c.Lab.Nodes {
+		if c.topology.uplinkNode(i) == i {
+			c.startCapture(n.Command, "phys0", file)
+		}
+	}
+	return releaseCapture{capture: c.startCapture(c.Lab.InPhys, "any", file), lost: map[string]string{}}
 }
 
-// startCapture starts to write the RELEASEs in a network namespace to a file. in makes a command that runs there.
-func (c *chaosRun) startCapture(in func(context.Context, string, ...string) *exec.Cmd, file string) *lab.Process {
+// startCapture starts to append the RELEASEs on a device to a file. in makes a command that runs in its network namespace.
+func (c *chaosRun) startCapture(in func(context.Context, string, ...string) *exec.Cmd, device, file string) *lab.Process {
 	c.t.Helper()
-	cmd := in(c.t.Context(), "tcpdump", "-l", "-nn", "-i", "any", "--immediate-mode", releaseFilter)
+	const ready = "listening on"
+	before, _ := os.ReadFile(file) // the first capture creates it
+	cmd := in(c.t.Context(), "tcpdump", "-l", "-nn", "-p", "-i", device, "--immediate-mode", releaseFilter)
 	p, err := lab.StartProcess(cmd, file)
 	c.must(err)
 	c.eventually(func() string {
-		if log, err := os.ReadFile(p.Log); !strings.Contains(string(log), "listening on") {
+		if log, err := os.ReadFile(p.Log); strings.Count(string(log), ready) <= strings.Count(string(before), ready) {
 			return fmt.Sprintf("tcpdump says %q (%v)", log, err)
 		}
 		return ""

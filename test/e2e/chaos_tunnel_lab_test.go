@@ -35,7 +35,7 @@ func (c *chaosRun) watchTunnel() tunnelLosses {
 		return tunnelLosses{}
 	}
 	n := c.Lab.Nodes[withoutUplink]
-	return tunnelLosses{capture: c.startCapture(n.Command, filepath.Join(n.Dir, "releases.log"))}
+	return tunnelLosses{capture: c.startCapture(n.Command, "any", filepath.Join(n.Dir, "releases.log"))}
 }
 
 // beginRound begins a round.
