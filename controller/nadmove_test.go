@@ -4,6 +4,8 @@
 package controller
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
@@ -63,4 +65,24 @@ func TestMovingPortTakesNothing(t *testing.T) {
 			}, fixture.NAD, fixture.Pod("p1", mac1, "192.0.2.1/24"), nadOn("a", "other"), edited(older, "ns/net", "ns/a"))
 		})
 	}
+}
+
+func TestNADWithGrantsIsRejectedInAllZones(t *testing.T) {
+	onVLAN := func(nad string) string { return edited(nad, `"topology"`, `"vlanID":77,"topology"`) }
+	withGrants(t, "z1", func(b *grantBench) {
+		b.change(entryPod("ns", 1, hasOwn))
+		b.change(onVLAN(nadOn("net", "other")))
+		b.stop()
+		b.db.clear()
+		b.zone = "z2"
+		b.start()
+		b.change(edited(entryPod("ns", 2, hasLease), "ns/net", "ns/other", "n1", "n2"))
+		if got := b.port("in the other zone", "ns.other_ns_p2").Addresses; !slices.Equal(got, []string{mac2 + " 192.0.2.10"}) {
+			t.Errorf("the other network's pod has the addresses %q", got)
+		}
+		b.change(edited(fixture.Pod("p3", "0a:00:00:00:00:03", ""), "n1", "n2"))
+		if rows := b.db.String(); strings.Contains(rows, "ns.net_ns_p3") {
+			t.Errorf("the other zone serves the NAD:\n%s", rows)
+		}
+	}, fixture.NAD, onVLAN(nadOn("other", "other")), networkGrant(1), zonedNode("n1", "z1", "True"), zonedNode("n2", "z2", "True"))
 }

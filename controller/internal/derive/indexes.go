@@ -26,6 +26,8 @@ type portIndexes struct {
 	// attachedNADs holds the element "" for each NAD that has attached pods, in any zone. Pods whose annotation has a
 	// backup copy of their port's row (see portRecord) don't count.
 	attachedNADs index[string]
+	// grantingNetworks holds, by NAD, the networks on which a port record of any zone has a port with grants.
+	grantingNetworks index[string]
 	// nadsByGateway and nadsByServer map the address of a gateway or DHCP server to the NADs whose entries name it.
 	nadsByGateway index[string]
 	nadsByServer  index[string]
@@ -37,18 +39,19 @@ func newPortIndexes(d *graph, zone string) *portIndexes {
 		newAddressIndex = facts.NewCompactIndex[rowgroup.Key, rowgroup.Key]
 	}
 	return &portIndexes{
-		byMAC:           newAddressIndex(d),
-		byIP:            newAddressIndex(d),
-		byClient:        newAddressIndex(d),
-		byRequest:       facts.NewIndex[rowgroup.Key](d),
-		byVirtualMAC:    facts.NewIndex[rowgroup.Key](d),
-		byVirtualIP:     facts.NewIndex[rowgroup.Key](d),
-		byPod:           facts.NewIndex[rowgroup.Key](d),
-		attachedNADs:    facts.NewIndex[string](d),
-		nadsByServer:    facts.NewIndex[string](d),
-		nadsByGateway:   facts.NewIndex[string](d),
-		byNAD:           facts.NewIndex[rowgroup.Key](d),
-		namespacesByNAD: facts.NewIndex[string](d),
+		byMAC:            newAddressIndex(d),
+		byIP:             newAddressIndex(d),
+		byClient:         newAddressIndex(d),
+		byRequest:        facts.NewIndex[rowgroup.Key](d),
+		byVirtualMAC:     facts.NewIndex[rowgroup.Key](d),
+		byVirtualIP:      facts.NewIndex[rowgroup.Key](d),
+		byPod:            facts.NewIndex[rowgroup.Key](d),
+		grantingNetworks: facts.NewIndex[string](d),
+		attachedNADs:     facts.NewIndex[string](d),
+		nadsByServer:     facts.NewIndex[string](d),
+		nadsByGateway:    facts.NewIndex[string](d),
+		byNAD:            facts.NewIndex[rowgroup.Key](d),
+		namespacesByNAD:  facts.NewIndex[string](d),
 	}
 }
 

@@ -3,7 +3,11 @@
 
 package derive
 
-import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+import (
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+)
 
 // networkRename holds the two names of a network whose plugin list is named differently from its first plugin. legacy is
 // the first plugin's name.
@@ -48,10 +52,8 @@ func (nets *networks) renamesBlockedByPorts() map[networkRename]bool {
 		if n.legacy == nil {
 			continue
 		}
-		for network := range nets.rows.networksByNAD.Get(n.name) {
-			if network == n.legacy.Name {
-				postponed[n.pendingNetworkRename()] = true
-			}
+		if nets.nadHasPortsOn(n, n.legacy.Name) || slices.Contains(slices.Collect(nets.ports.grantingNetworks.Get(n.name)), n.legacy.Name) {
+			postponed[n.pendingNetworkRename()] = true
 		}
 	}
 	return postponed

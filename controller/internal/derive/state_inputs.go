@@ -119,6 +119,9 @@ func (st *State) indexPod(name string, p *pod, n int) {
 		} else if p.wasAttached(e) {
 			st.ports.attachedNADs.Add(e.key.NAD(), "", n)
 		}
+		if row := st.objects.recordedRow(p, e); row.present && e.hasGrants() {
+			st.ports.grantingNetworks.Add(e.key.NAD(), row.network, n)
+		}
 		st.ports.indexEntry(e, n)
 		st.grantStatus.usage.countEntry(e, n)
 		st.adopted.needed = st.adopted.needed || len(e.adoptedGrants()) > 0
