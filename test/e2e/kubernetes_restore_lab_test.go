@@ -57,6 +57,7 @@ func (w kubeWorld) restoreEtcd() {
 	}
 	w.must(w.SignalController(0, syscall.SIGSTOP))
 	w.must(w.SignalNode(0, syscall.SIGSTOP))
+	time.Sleep(5 * time.Second) // The daemons take a shorter outage for the restart of one of several API servers.
 	err := w.api.RestoreEtcd(w.t.Context())
 	w.must(errors.Join(err, w.SignalController(0, syscall.SIGCONT), w.SignalNode(0, syscall.SIGCONT)))
 }

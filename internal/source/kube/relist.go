@@ -6,7 +6,12 @@ package kube
 import (
 	"net/http"
 	"sync"
+	"time"
 )
+
+// shortestRestore is the least time for which a restore of etcd makes the API unreachable. It is longer than a reflector's
+// first two pauses, so that the restart of one of several API servers causes no lists.
+const shortestRestore = 5 * time.Second
 
 // relister is a transport that makes reflectors list again after the API server was unreachable.
 //
@@ -16,7 +21,7 @@ import (
 // rejects the watches from before its start anyway.
 type relister struct {
 	next http.RoundTripper
-	// doubted holds the positions from which a request has got no answer, until a list has replaced them.
+	// doubted holds the time since which requests from a position have got no answer, until a list has replaced it.
 	doubted sync.Map
 }
 
@@ -35,12 +40,14 @@ func (r *relister) RoundTrip(request *http.Request) (*http.Response, error) {
 	if from.version == "" || from.version == "0" {
 		return r.next.RoundTrip(request)
 	}
-	_, isDoubted := r.doubted.Load(from)
+	sent := time.Now()
 	resumesWatch := query.Get("watch") == "true" && query.Get("sendInitialEvents") != "true"
 	response, err := r.next.RoundTrip(request)
+	since, hasFailed := r.doubted.Load(from)
+	isDoubted := hasFailed && time.Since(since.(time.Time)) >= shortestRestore
 	switch {
 	case err != nil:
-		r.doubted.Store(from, true)
+		r.doubted.LoadOrStore(from, sent)
 	case response.StatusCode == http.StatusOK && isDoubted && resumesWatch:
 		// The watch expires only now, because a reflector can't be stopped while it waits to retry a streaming list.
 		_ = response.Body.Close()

@@ -8,6 +8,8 @@ import (
 	"net/http/httptest"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // fixedStatus answers each request with itself. 0 stands for an unreachable server.
@@ -20,7 +22,9 @@ func (s fixedStatus) RoundTrip(*http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: int(s), Header: http.Header{"Retry-After": {"1"}}, Body: http.NoBody}, nil
 }
 
-func TestWatchResumesUnlessServerWasUnreachable(t *testing.T) {
+func TestWatchResumesUnlessServerWasUnreachable(t *testing.T) { synctest.Test(t, testRelister) }
+
+func testRelister(t *testing.T) {
 	const list = "/pods?resourceVersion=7"
 	const watch = list + "&watch=true"
 	var r relister
@@ -33,6 +37,8 @@ func TestWatchResumesUnlessServerWasUnreachable(t *testing.T) {
 		{"a busy server", watch, 429, 429, true},
 		{"a server that lags behind", list, 504, 504, true},
 		{"the usual renewal", watch, 200, 200, true},
+		{"one of several servers is down", watch, 0, 0, false},
+		{"another server", watch, 200, 200, true},
 		{"an outage", watch, 0, 0, false},
 		{"the outage goes on", watch, 0, 0, false},
 		{"another reflector", watch + "&labelSelector=a", 200, 200, true},
@@ -40,8 +46,10 @@ func TestWatchResumesUnlessServerWasUnreachable(t *testing.T) {
 		{"a streaming list", watch + "&sendInitialEvents=true", 200, 200, true},
 		{"the watch after a list of the same version", watch, 200, 200, true},
 		{"another outage", watch, 0, 0, false},
+		{"that outage goes on", watch, 0, 0, false},
 		{"a list after a restore", list, 504, 504, false},
 	} {
+		time.Sleep(shortestRestore / 2)
 		r.next = step.server
 		response, err := r.RoundTrip(httptest.NewRequest(http.MethodGet, step.url, nil))
 		if err != nil {
