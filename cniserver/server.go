@@ -291,6 +291,9 @@ func (s *Server) onPodUpdate(pod *corev1.Pod) {
 	}
 	for _, a := range s.attachments.OfPod(pod) {
 		s.bugs.report(a, bug)
+		if a.IsVM() {
+			s.reconciler.Schedule(checkGuestPod, a.Key(), 0) // The guest's port may have missed this update.
+		}
 	}
 }
 
