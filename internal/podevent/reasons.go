@@ -469,7 +469,7 @@ const (
 	//
 	// Type: Warning
 	// Object: Pod, NetworkAttachmentDefinition, MultiNetworkPolicy, NetworkQoS, NetworkGrant, ClusterUserDefinedNetwork, Namespace, Node, Service
-	// Remedy: Report the stack from the daemon's log. Undo the object's last change: each change makes the daemon try again.
+	// Remedy: Report the stack from the daemon's log. Undo the object's last change: a change of its spec makes the daemon try again.
 	InternalError = "InternalError"
 )
 
@@ -533,7 +533,7 @@ const (
 	// Remedy: Correct the field named in the message.
 	InvalidPolicy = "InvalidPolicy"
 
-	// The object is invalid and has no effect.
+	// The object is invalid and has no effect, or is too large for some of its networks.
 	//
 	// Type: Warning
 	// Object: NetworkQoS

@@ -134,8 +134,7 @@ func (st *State) strictestMemberships(k rowgroup.Key) (out []membership) {
 // whatever the NADs are.
 func (nets *networks) containedEvaluation() (d nadDecisions, ok bool) {
 	oldestFirst := func() (names []string) {
-		byAge := func(a, b *nad) int { return cmp.Or(a.created.Compare(b.created), cmp.Compare(a.name, b.name)) }
-		for _, n := range slices.SortedFunc(maps.Values(maps.Collect(nets.objects.nads.All())), byAge) {
+		for _, n := range slices.SortedFunc(maps.Values(maps.Collect(nets.objects.nads.All())), (*nad).compareAge) {
 			names = append(names, n.name)
 		}
 		return names

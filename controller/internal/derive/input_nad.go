@@ -4,6 +4,7 @@
 package derive
 
 import (
+	"cmp"
 	"maps"
 	"strings"
 	"time"
@@ -80,6 +81,10 @@ func (n *nad) mayBeTypoOf(pluginType string) bool {
 }
 
 func (n *nad) settings() networkSettings { return settingsOf(n.conf) }
+
+func (n *nad) compareAge(other *nad) int {
+	return cmp.Or(n.created.Compare(other.created), cmp.Compare(n.name, other.name))
+}
 
 func (n *nad) same(other *nad) bool {
 	return n.config == other.config && n.created.Equal(other.created) && n.hasDevices == other.hasDevices && n.misplaced == other.misplaced &&

@@ -53,7 +53,7 @@ type nadCandidate struct {
 }
 
 func (c nadCandidate) compare(other nadCandidate) int {
-	return cmp.Or(other.rank-c.rank, c.created.Compare(other.created), cmp.Compare(c.name, other.name))
+	return cmp.Or(other.rank-c.rank, c.compareAge(other.nad))
 }
 
 // add decides whether a valid NAD is served. The NADs that take precedence must have been added before. If the NAD is

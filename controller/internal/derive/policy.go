@@ -256,7 +256,7 @@ func (ps *policyObjects) policiesUsingRows(k rowgroup.Key) []object.Ref {
 // compile compiles a policy or QoS for each network that it applies to.
 func (ps *policyObjects) compile(o object.Ref) {
 	obj := ps.all.Get(o)
-	networks := ps.networksOf(obj)
+	networks, omitted := ps.networksOf(obj)
 	retained := ps.retainedNetworks(o, obj, networks)
 	ps.setRetainedNetworks(o, retained)
 	for _, network := range retained {
@@ -291,14 +291,19 @@ func (ps *policyObjects) compile(o object.Ref) {
 	if status.Ours {
 		status.Problems = ps.problems(o, obj)
 	}
+	if len(omitted) > 0 {
+		message := fmt.Sprintf("the rules don't apply to the networks %s: %v", firstFew(omitted), obj.overLimitError())
+		status.Problems = append(status.Problems, problem.New(o, podevent.InvalidNetworkQoS, message))
+	}
 	ps.unreported[o] = status
 	if obj == nil {
 		ps.derivations.End(rowgroup.Compile(o))
 	}
 }
 
-func (ps *policyObjects) networksOf(obj *policyObject) map[string]bool {
-	networks := map[string]bool{}
+// networksOf returns the networks to which an object applies, and those that a QoS selects beyond its limit.
+func (ps *policyObjects) networksOf(obj *policyObject) (networks map[string]bool, omitted []string) {
+	networks = map[string]bool{}
 	switch {
 	case obj == nil:
 	case obj.policy != nil:
@@ -306,13 +311,14 @@ func (ps *policyObjects) networksOf(obj *policyObject) map[string]bool {
 			ps.addNetworksOfNAD(nad, networks)
 		}
 	case obj.qos != nil:
-		for name, status := range ps.networks.nads.All() {
-			if n := ps.objects.nads.Get(name); status.conf != nil && n != nil && obj.qos.Selects(n.source, ps.objects.namespaceLabels(n.source.GetNamespace())) {
-				networks[status.network] = true
-			}
+		selected := ps.networksSelectedBy(obj)
+		kept := min(len(selected), obj.maxNetworks)
+		for _, network := range selected[:kept] {
+			networks[network] = true
 		}
+		omitted = selected[kept:]
 	}
-	return networks
+	return networks, omitted
 }
 
 // addNetworksOfNAD adds the network of a NAD that a policy names. If the NAD is deleted or rejected, its ports are

@@ -5,6 +5,7 @@ package derive
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -17,13 +18,42 @@ const maxElementsOnAllNetworks = 50000
 func (obj *policyObject) limitNetworks() {
 	obj.maxNetworks = maxElementsOnAllNetworks / max(1, obj.elements())
 	obj.overLimit = sync.OnceValue(func() *policyObject {
-		return standInPolicy(obj.source, obj.policy, fmt.Errorf(
-			"with %d rules, peers, address blocks, ports and labels, it may apply to only %d networks; divide the networks among several objects",
-			obj.elements(), obj.maxNetworks))
+		return standInPolicy(obj.source, obj.policy, obj.overLimitError())
 	})
 }
 
-// onNetworks returns a policy or QoS as it applies to this many networks: itself, or an invalid one if that is too many.
+func (obj *policyObject) overLimitError() error {
+	return fmt.Errorf("with %d rules, peers, address blocks, ports and labels, it may apply to only %d networks; divide the networks among several objects",
+		obj.elements(), obj.maxNetworks)
+}
+
+// networksSelectedBy returns the networks of the NADs that a QoS selects. Those of its own namespace come first, and then
+// the older ones, so that another tenant's new NADs push none of them over the limit.
+func (ps *policyObjects) networksSelectedBy(obj *policyObject) (networks []string) {
+	var own, others []*nad
+	for name, status := range ps.networks.nads.All() {
+		n := ps.objects.nads.Get(name)
+		switch {
+		case status.conf == nil || n == nil || !obj.qos.Selects(n.source, ps.objects.namespaceLabels(n.source.GetNamespace())):
+		case n.source.GetNamespace() == obj.source.GetNamespace():
+			own = append(own, n)
+		default:
+			others = append(others, n)
+		}
+	}
+	slices.SortFunc(own, (*nad).compareAge)
+	slices.SortFunc(others, (*nad).compareAge)
+	seen := map[string]bool{}
+	for _, n := range slices.Concat(own, others) {
+		if network := ps.networks.nads.Get(n.name).network; !seen[network] {
+			seen[network] = true
+			networks = append(networks, network)
+		}
+	}
+	return networks
+}
+
+// onNetworks returns a policy as it applies to this many networks: itself, or an invalid one if that is too many.
 // It returns nil for nil.
 func (obj *policyObject) onNetworks(count int) *policyObject {
 	if obj == nil || obj.err != nil || count <= obj.maxNetworks {
