@@ -125,6 +125,7 @@ func TestNADDoesNotRedirectGrant(t *testing.T) {
 func TestOlderGrantWins(t *testing.T) {
 	withGrants(t, "", func(b *grantBench) {
 		b.wantStatus("g10", "0/0 ConflictingGrant: it conflicts with NetworkGrant g2")
+		b.wantStatus("g10", "192.0.2.0/24 via 192.0.2.19 there, 192.0.2.0/25 via 192.0.2.19 here")
 		b.wantProblem("in a conflict", "NetworkGrant g10: InvalidGrant")
 		b.wantAnswerToNewPod("ns", "granted")
 		b.wantAnswerToNewPod("peer", "conflicts with NetworkGrant g2")

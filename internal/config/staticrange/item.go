@@ -95,7 +95,8 @@ func (it Item) checkAgainst(other Item) error {
 	}
 	for _, r := range it.Ranges {
 		if i := slices.IndexFunc(other.Ranges, r.contradicts); i >= 0 {
-			return invalid("range", r.String(), "overlaps "+other.Ranges[i].String()+", which has another subnet or gateway")
+			theirs := other.Ranges[i]
+			return invalid("range", r.String(), fmt.Sprintf("overlaps %s, which has another subnet or gateway (%s there, %s here)", theirs, theirs.describeLink(), r.describeLink()))
 		}
 	}
 	for _, rule := range it.Appliances {

@@ -52,6 +52,14 @@ func (r Range) contradicts(other Range) bool {
 	return r.overlaps(other) && (r.Subnet != other.Subnet || otherGateway)
 }
 
+// describeLink returns the settings that contradicts compares.
+func (r Range) describeLink() string {
+	if !r.Gateway.IsValid() {
+		return r.Subnet.String()
+	}
+	return fmt.Sprintf("%s via %s", r.Subnet, r.Gateway)
+}
+
 // role returns what an address of the range's subnet is if no pod can have it; "" if one can.
 func (r Range) role(a netip.Addr) string {
 	if a == r.Gateway {
