@@ -24,9 +24,6 @@ func (b *bench) grants(ctx context.Context) error {
 	return withPopulation(ctx, 1, 1, smallPod(), func(p *population) error {
 		p.hasVMs = true
 		return b.simulate(ctx, p, false, nil, func(s *simulation) error {
-			if err := s.start(); err != nil {
-				return err
-			}
 			small, err := s.editAmongGrants(ctx, few, edits)
 			if err != nil {
 				return err
@@ -51,8 +48,9 @@ func (b *bench) grants(ctx context.Context) error {
 func (s *simulation) editAmongGrants(ctx context.Context, grants, edits int) (float64, error) {
 	const size = 16
 	progress("grants: growing to %d", grants)
-	ctx, end := s.running.Guard(ctx)
-	defer end()
+	if err := s.stop(); err != nil { // A running watch can miss seeded pods, because many share a resource version.
+		return 0, err
+	}
 	for i := range grants {
 		if err := s.applyGrant(ctx, i, size); err != nil {
 			return 0, err
@@ -61,6 +59,11 @@ func (s *simulation) editAmongGrants(ctx context.Context, grants, edits int) (fl
 	if err := s.grow(ctx, grants, 0); err != nil {
 		return 0, err
 	}
+	if err := s.start(); err != nil {
+		return 0, err
+	}
+	ctx, end := s.running.Guard(ctx)
+	defer end()
 	if err := s.awaitAll(ctx); err != nil {
 		return 0, err
 	}
