@@ -265,3 +265,14 @@ func TestForbiddenGrantsFreeNoAddress(t *testing.T) {
 		b.wantProblem("when it is known that there is no grant", "")
 	}, fixture.NAD, networkGrant(1))
 }
+
+func TestEditedRangeChangesRowsOnlyForGuestsThatChoose(t *testing.T) {
+	for nad, want := range map[string]bool{fixture.NAD: false, fixture.LearningNAD: true} {
+		withGrants(t, "", func(b *grantBench) {
+			b.change(networkGrant(1, "192.0.2.10-192.0.2.19", "192.0.2.32/28"))
+			if got := strings.Contains(b.db.String(), "192.0.2.32/28"); got != want {
+				b.t.Errorf("whether a row has the range is %v, want %v, with %s", got, want, nad)
+			}
+		}, nad, networkGrant(1), fixture.VM("p1", mac1, "192.0.2.100/24", "bound"))
+	}
+}

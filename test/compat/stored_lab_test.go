@@ -38,11 +38,16 @@ var migrated = map[string][]*regexp.Regexp{
 		regexp.MustCompile(`^Logical_Switch_Port 61c985ee-\S+ port_security: 02:57:00:00:00:01 `),
 		// The guard of the network "imported" lists what open ports may send now, and has no pinned addresses.
 		regexp.MustCompile(`^Address_Set efe05e80-|(^ACL|acls: \[uuid) (9369c456|3661c13f|dee84f3a)-|^ACL bfd76274-\S+ match: `),
+		unusedRangeGuard,
 	},
+	"1ce64497": {unusedRangeGuard},
 }
 
-// migratedOnLayer2 matches the pinned addresses and their ACLs, which a network without learn: all no longer has.
-var migratedOnLayer2 = regexp.MustCompile(`^Address_Set 512a112d-|(^ACL|acls: \[uuid) (68cca1dd|feb60a2b|45004c6b)-|^ACL 5fef8442-\S+ match: `)
+// unusedRangeGuard matches the ACL with the static ranges of the network "imported", on which no guest chooses its address.
+var unusedRangeGuard = regexp.MustCompile(`(^ACL|acls: \[uuid) b936ab48-`)
+
+// migratedOnLayer2 matches the pinned addresses, their ACLs and that of the static ranges, which a network without learn: all no longer has.
+var migratedOnLayer2 = regexp.MustCompile(`^Address_Set 512a112d-|(^ACL|acls: \[uuid) (68cca1dd|feb60a2b|45004c6b|33ff2c92)-|^ACL 5fef8442-\S+ match: `)
 
 var migratedBefore82dac3d = []*regexp.Regexp{
 	// Of 0bccf8b, and replaced since b0298c7: an open port's security without 0.0.0.0/0, the guard

@@ -55,15 +55,9 @@ func (g *spoofingGuards) antiSpoofingRows(n *nad) nbdb.Rows {
 	if g.hasGuests(n.conf.Name) {
 		if g.needsPinnedAddresses(n.conf.Name) {
 			rows = guard.GuestGuard(on, physical)
+			rows.ACLs = append(rows.ACLs, g.staticRangeACLs(n.conf.Name)...)
 		} else {
 			rows = guard.LeasingGuestGuard(on, physical)
-		}
-		reserved := g.ranges.forNetwork(n.conf.Name)
-		if g.learner.letsGuestsChoose(n.conf.Name) { // only such guests can send from another network's ranges
-			reserved = g.ranges.onSegment(n.conf.Name)
-		}
-		if ranges := ipv4PrefixesOf(reserved); len(ranges) > 0 {
-			rows.ACLs = append(rows.ACLs, guard.StaticRangeGuard(on, ranges))
 		}
 		nodes := g.learner.nodeGuardRows(n.conf.Name)
 		rows.AddressSets = append(rows.AddressSets, nodes.AddressSets...)
@@ -75,6 +69,20 @@ func (g *spoofingGuards) antiSpoofingRows(n *nad) nbdb.Rows {
 	}
 	rows.ACLs = append(rows.ACLs, guard.PodGuard(on, physical, n.conf.AllowDHCPServer)...)
 	return rows
+}
+
+// staticRangeACLs keeps the guests that choose their address out of the static ranges. Each such guest makes its network need
+// pinned addresses, so other networks can do without this ACL, which changes with every range.
+func (g *spoofingGuards) staticRangeACLs(network string) []nbdb.ACL {
+	reserved := g.ranges.forNetwork(network)
+	if g.learner.letsGuestsChoose(network) { // only such guests can send from another network's ranges
+		reserved = g.ranges.onSegment(network)
+	}
+	prefixes := ipv4PrefixesOf(reserved)
+	if len(prefixes) == 0 {
+		return nil
+	}
+	return []nbdb.ACL{g.networks.policyNetwork(network).StaticRangeGuard(g.networks.topology(network).Switch, prefixes)}
 }
 
 // addressSetsOfGuestPort returns the address sets and member lists that a guest's port in this zone belongs to. While its
