@@ -5,6 +5,7 @@ package derive
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -25,12 +26,14 @@ type grantStatuses struct {
 	ranges   *staticRanges
 	usage    *addressUsage
 
+	// all holds the last status of each grant, and may still have those of deleted ones.
+	all map[types.UID]v1alpha1.NetworkGrantStatus
 	// stale holds the networks on which a status may have changed since the last call of take.
 	stale map[string]bool
 }
 
 func newGrantStatuses(st *State) *grantStatuses {
-	gs := &grantStatuses{failures: st.failures, ranges: st.ranges, stale: map[string]bool{}}
+	gs := &grantStatuses{failures: st.failures, ranges: st.ranges, all: map[types.UID]v1alpha1.NetworkGrantStatus{}, stale: map[string]bool{}}
 	gs.usage = newAddressUsage(st, gs.usageChanged)
 	return gs
 }
@@ -38,8 +41,8 @@ func newGrantStatuses(st *State) *grantStatuses {
 // usageChanged discards the statuses that count an address.
 func (gs *grantStatuses) usageChanged(at addrOnNetwork) {
 	for _, v := range gs.ranges.verdicts[at.network] {
-		if v.status != nil && v.item.Ranges.Contains(at.addr) {
-			v.status = nil
+		if v.hasStatus && v.item.Ranges.Contains(at.addr) {
+			v.hasStatus = false
 			gs.stale[at.network] = true
 		}
 	}
@@ -59,7 +62,7 @@ func (gs *grantStatuses) rangesChanged(network string, change listChange) {
 func (gs *grantStatuses) invalidate(network string) {
 	gs.usage.invalidate(network)
 	for _, v := range gs.ranges.verdicts[network] {
-		v.status = nil
+		v.hasStatus = false
 	}
 	gs.stale[network] = true
 }
@@ -74,15 +77,18 @@ func (gs *grantStatuses) take() map[types.UID]v1alpha1.NetworkGrantStatus {
 		_ = gs.failures.contain(task{workStatus, network}, affected, func() { gs.update(network) }) // TakeFailures reports it
 	}
 	clear(gs.stale)
-	all := make(map[types.UID]v1alpha1.NetworkGrantStatus, len(gs.ranges.grants))
-	for _, verdicts := range gs.ranges.verdicts {
-		for _, v := range verdicts {
-			if v.status != nil {
-				all[v.grant.uid] = *v.status
-			}
-		}
+	if len(gs.all) > len(gs.ranges.grants) {
+		gs.forgetDeleted()
 	}
-	return all
+	return maps.Clone(gs.all)
+}
+
+func (gs *grantStatuses) forgetDeleted() {
+	exists := map[types.UID]bool{}
+	for _, g := range gs.ranges.grants {
+		exists[g.uid] = true
+	}
+	maps.DeleteFunc(gs.all, func(uid types.UID, _ v1alpha1.NetworkGrantStatus) bool { return !exists[uid] })
 }
 
 // update computes the missing statuses on a network.
@@ -98,8 +104,9 @@ func (gs *grantStatuses) update(network string) {
 		return isUsed
 	})
 	for _, v := range verdicts {
-		if v.status == nil {
-			v.status = new(v.computeStatus(links, used, reserved))
+		if !v.hasStatus {
+			gs.all[v.grant.uid] = v.status(links, used, reserved)
+			v.hasStatus = true
 		}
 	}
 }
@@ -109,8 +116,8 @@ func sortedDistinct(addrs []netip.Addr) []netip.Addr {
 	return slices.Compact(addrs)
 }
 
-// computeStatus returns the status of a grant. reserved holds the unused addresses that no workload can get.
-func (v *grantVerdict) computeStatus(links staticrange.Ranges, used, reserved []netip.Addr) v1alpha1.NetworkGrantStatus {
+// status returns the status of a grant. reserved holds the unused addresses that no workload can get.
+func (v *grantVerdict) status(links staticrange.Ranges, used, reserved []netip.Addr) v1alpha1.NetworkGrantStatus {
 	ranges := v.item.Ranges
 	status := v1alpha1.NetworkGrantStatus{Network: v.item.Network, NetworkAttachmentDefinition: v.confirmedNAD, Ranges: firstFew(ranges), Used: ranges.Count(used)}
 	ready := metav1.Condition{

@@ -27,8 +27,8 @@ type staticRanges struct {
 	grantsByNetwork map[string]map[string]*networkGrant
 	nadsByNetwork   map[string]map[string]bool
 	verdicts        map[string][]*grantVerdict // by network, the oldest grant first
-	// due holds the names of the grants whose verdicts are out of date, by network.
-	due map[string]map[string]bool
+	// due holds the grants whose verdicts are out of date, by network and name, as they were when they became due.
+	due map[string]map[string]*networkGrant
 	// selected holds the namespaces that match a selector, by the name of its grant.
 	selected map[string]map[string]bool
 	// misplaced holds the grants whose network is unknown, by the name that they give it. They may be meant for any other.
@@ -56,7 +56,7 @@ func newStaticRanges(st *State, configured []staticrange.Item) *staticRanges {
 		grantsByNetwork: map[string]map[string]*networkGrant{},
 		nadsByNetwork:   map[string]map[string]bool{},
 		verdicts:        map[string][]*grantVerdict{},
-		due:             map[string]map[string]bool{},
+		due:             map[string]map[string]*networkGrant{},
 		selected:        map[string]map[string]bool{},
 		misplaced:       facts.NewMap[string, []staticrange.Item](st.derivations, deepEqual),
 		misspelled:      facts.NewMap[string, []misspelledItem](st.derivations, deepEqual),

@@ -85,7 +85,9 @@ func (s *staticRanges) selectNamespaces(g *networkGrant) {
 
 // markDue has a grant checked again in the next merge, or forgotten if it has left its network.
 func (s *staticRanges) markDue(g *networkGrant) {
-	collections.Put(s.due, g.Network, g.name, true)
+	if s.due[g.Network][g.name] == nil {
+		collections.Put(s.due, g.Network, g.name, g)
+	}
 	s.changed[g.Network] = true
 }
 

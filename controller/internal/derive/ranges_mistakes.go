@@ -104,6 +104,9 @@ func (s *staticRanges) settingsMistakes() (messages []string) {
 func (s *staticRanges) grantProblems() (problems []problem.Problem) {
 	for _, verdicts := range s.verdicts {
 		for _, v := range verdicts {
+			if v.isValid() && len(v.typos) == 0 {
+				continue
+			}
 			grant := object.Ref{Kind: object.KindGrant, Name: v.grant.name}
 			for _, typo := range v.typos {
 				problems = append(problems, problem.New(grant, podevent.UnknownNamespace, "spec.namespaces: "+typo.String()))

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -29,8 +28,8 @@ type grantVerdict struct {
 	confirmedNAD string
 	// isForeign means that the network exists, but may not be the one that is meant. The grant then closes nothing on it.
 	isForeign bool
-	// status is nil while it is out of date.
-	status *v1alpha1.NetworkGrantStatus
+	// hasStatus means that grantStatuses has the present status of the grant.
+	hasStatus bool
 }
 
 func (v *grantVerdict) isValid() bool { return v.reason == podevent.Granted }
@@ -94,16 +93,16 @@ func (s *staticRanges) replaceDueVerdicts(network string) (pending []*grantVerdi
 	due := s.due[network]
 	delete(s.due, network)
 	replaced := map[string]*grantVerdict{}
-	all := slices.DeleteFunc(s.verdicts[network], func(v *grantVerdict) bool {
-		if !due[v.grant.name] {
-			return false
+	all := s.verdicts[network]
+	for name, g := range due {
+		if i, found := slices.BinarySearchFunc(all, &grantVerdict{grant: g}, (*grantVerdict).compareAge); found {
+			replaced[name] = all[i]
+			all = slices.Delete(all, i, i+1)
 		}
-		replaced[v.grant.name] = v
-		return true
-	})
+	}
+	void := slices.DeleteFunc(slices.Clone(all), (*grantVerdict).isValid)
 	for _, old := range replaced {
-		losers := slices.DeleteFunc(old.rivalsAmong(all), (*grantVerdict).isValid)
-		pending = append(pending, losers...)
+		pending = append(pending, old.rivalsAmong(void)...)
 	}
 	for name := range due {
 		g := s.grantsByNetwork[network][name]
