@@ -123,6 +123,9 @@ func (c *cluster) isDefined(network string) bool {
 func (c *cluster) mayGain(h holding, before holdings) bool {
 	switch h.kind {
 	case readyGrant:
+		if h.value != "" {
+			return true // Only the loss of an address matters. The grant itself is a holding too.
+		}
 		meant := c.grants[h.of].Spec.Network
 		return meant.Name == h.network || slices.Contains(c.named[meant.NetworkAttachmentDefinition], h.network)
 	case portSettings:
