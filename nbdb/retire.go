@@ -10,16 +10,21 @@ import (
 
 	"github.com/google/uuid"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
 )
 
 // ovn-northd handles all changes since its last run at once. Some versions go wrong if these changes delete a row and create
 // one with the same name: OVN 25.09.0 to 25.09.3, 26.03.0 and 26.03.1 remove such a port group from the southbound database, which
 // turns its ACLs off. The same happens to a group that stays while its switch is deleted and created.
 //
-// So Apply doesn't delete the rows from which ovn-northd makes datapaths and port groups. It retires them: it empties them, and
+// So Apply doesn't delete switches and port groups. It retires them: it empties them, and
 // replaces their external_ids by a mark. A Session treats a retired row as gone. If a row with its name is wanted again, Apply
 // fills the retired one instead of inserting another. The sweeper deletes the rest once ovn-northd has seen them empty. The
 // marks are all the state that there is, so a later session or controller goes on where this one ends.
+//
+// A router is deleted at once, together with its ports. ovn-northd removes MAC bindings only in a run that deletes a port. If
+// ovn-controller wrote one for an emptied router, it would keep the datapath from being deleted, and fail all of ovn-northd's transactions.
 
 // retiredKey is the only key in the external_ids of a retired row. Its value is new for each transaction. The
 // session finds retired rows by it, as it finds others by the key of their group.
@@ -40,15 +45,24 @@ func deletesRetirable(op operation) bool {
 	return op.Op == libovsdb.OperationDelete && retirableTable(op.Table) != nil
 }
 
-// retireRows changes the operations that delete rows of retirable tables, so that they retire them. It leaves them as they
-// are if no ovn-northd has ever run on the database, since the first one begins with a full recompute.
-func (s *Session) retireRows(ctx context.Context, ops []operation) error {
-	if !slices.ContainsFunc(ops, deletesRetirable) {
-		return nil
+func deletesRouter(op operation) bool {
+	return op.Op == libovsdb.OperationDelete && op.Table == nb.LogicalRouterTable
+}
+
+// retireRows changes the operations that delete rows of retirable tables, so that they retire them. If one deletes a router, it
+// adds the same precaution as a sweep. It leaves them as they are if no ovn-northd has ever run on the database, since the first
+// one begins with a full recompute.
+func (s *Session) retireRows(ctx context.Context, ops []operation) ([]operation, error) {
+	hasRouter := slices.ContainsFunc(ops, deletesRouter)
+	if !hasRouter && !slices.ContainsFunc(ops, deletesRetirable) {
+		return ops, nil
 	}
 	global, err := s.readGlobal(ctx)
 	if err != nil || !global.hasNorthd() {
-		return err
+		return ops, err
+	}
+	if hasRouter {
+		ops = append(ops, global.recomputeDatapaths())
 	}
 	mark := ovsMap(map[string]string{retiredKey: uuid.NewString()})
 	for i := range ops {
@@ -58,7 +72,7 @@ func (s *Session) retireRows(ctx context.Context, ops []operation) error {
 			op.Row[externalIDs] = mark
 		}
 	}
-	return nil
+	return ops, nil
 }
 
 // reviveRows changes the operations that insert a row with the name of a retired one, so that they fill that row. It returns

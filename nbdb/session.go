@@ -88,14 +88,15 @@ var ErrRefused = errors.New("refused by OVN's northbound database")
 // If a port group should have a port that doesn't exist, Apply leaves the port out. Watch reports
 // the group when the port appears. If nothing else is to be done, Apply makes no transaction.
 //
-// A deleted switch, router or port group is gone from the session at once. In the database it remains, empty and
+// A deleted switch or port group is gone from the session at once. In the database it remains, empty and
 // without owner, until ovn-northd has seen it so. This or a later session then deletes it.
 func (s *Session) Apply(ctx context.Context, changes ...Change) error {
 	ops := s.operations(changes)
 	if len(ops) == 0 {
 		return nil
 	}
-	if err := s.retireRows(ctx, ops); err != nil {
+	ops, err := s.retireRows(ctx, ops)
+	if err != nil {
 		return err
 	}
 	s.sweeping.RLock()

@@ -71,7 +71,6 @@ var allTables = []*table{
 		rows:     rowsOf(func(r *Rows) *[]Router { return &r.Routers }, routerFromModel),
 		columns:  []string{"name", "options", externalIDs, "copp"},
 		optional: []string{"copp"}, // for a host's model
-		emptied:  libovsdb.Row{"ports": uuidSet(), "policies": uuidSet(), "static_routes": uuidSet(), "copp": uuidSet(), "options": ovsMap(nil)},
 	},
 	{
 		name:         nb.LogicalRouterPortTable,

@@ -14,6 +14,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -108,6 +109,35 @@ func TestReversals(t *testing.T) {
 			w.waitForRow("Logical_Switch", "name", "next_", false)
 			createNetwork(w, "last")
 		}))
+		w.assertRecomputeChangesNothing()
+	})
+
+	w.runSubtest("a MAC binding that comes after its router's port is gone", func(w *world) {
+		router := podnet.LearnerName("learning")
+		createLearning := func() {
+			w.putFurtherNAD("default", "learning", map[string]any{"name": "learning", "netAttachDefName": "default/learning", "vlanID": 8, "learn": podnet.LearnAll})
+			w.waitForRow("Logical_Router_Port", "name", podnet.LearnerPortName("learning"), true)
+		}
+		createLearning()
+		w.must(w.Lab.WhileNorthdIsPaused(w.t.Context(), func() {
+			deleteNetwork(w, "learning")
+			createLearning()
+			w.nbctlOn(0, "lr-add", "foreign")
+		}))
+		w.assertRecomputeChangesNothing()
+		w.must(w.Lab.WhileNorthdIsPaused(w.t.Context(), func() {
+			deleteNetwork(w, "learning")
+			w.must(w.SignalController(1, syscall.SIGSTOP))
+		}))
+		// ovn-controller can write such a row for as long as the router's datapath exists.
+		datapaths, err := w.Lab.Sbctl(w.t.Context(), "--bare", "--columns=_uuid", "find", "Datapath_Binding", "external_ids:name="+router)
+		w.must(err)
+		for datapath := range strings.FieldsSeq(datapaths) {
+			_, err := w.Lab.Sbctl(w.t.Context(), "create", "MAC_Binding", "datapath="+datapath, "logical_port="+podnet.LearnerPortName("learning"), "ip=192.0.2.1")
+			w.must(err)
+		}
+		w.must(w.SignalController(1, syscall.SIGCONT))
+		w.waitForRow("Logical_Router", "name", router, false)
 		w.assertRecomputeChangesNothing()
 	})
 
