@@ -25,7 +25,7 @@ import (
 // if one switch is deleted and another is created.
 func TestReversals(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newestOVN(t)}})
+	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newestOVN(t), FixedConntrack: true}})
 	t.Logf("OVN has the version %s", w.ovnVersion())
 	pod := w.Pod("default", "web", 0, "uid-web")
 	pod.Labels = map[string]string{"app": "web"}
