@@ -145,7 +145,7 @@ func (t *table) diff(key string, have, want []record) ([]edit, error) {
 			return nil, err
 		}
 		if h < 0 || *have[h].owner != key {
-			*w.uuid = rowUUID(t.name, w.name)
+			*w.uuid = t.newUUID(w.name)
 			// Somebody may have renamed the group's row. It is kept then, since one transaction
 			// can't delete and insert the same UUID.
 			if renamed := slices.IndexFunc(have, func(h record) bool { return *h.owner == key && *h.uuid == *w.uuid }); renamed >= 0 {

@@ -25,6 +25,8 @@ import (
 //
 // A router is deleted at once, together with its ports. ovn-northd removes MAC bindings only in a run that deletes a port. If
 // ovn-controller wrote one for an emptied router, it would keep the datapath from being deleted, and fail all of ovn-northd's transactions.
+// The next router of that name gets another UUID. If one run of OVN 26.03 sees a router go and return with the same UUID, it
+// keeps the freed datapath instead of the new one, and may crash. The unique names of its ports keep a router from being created twice.
 
 // retiredKey is the only key in the external_ids of a retired row. Its value is new for each transaction. The
 // session finds retired rows by it, as it finds others by the key of their group.

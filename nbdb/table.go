@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/google/uuid"
 	"github.com/ovn-org/libovsdb/model"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
@@ -43,6 +44,8 @@ type table struct {
 	// emptied is set if rows are retired before they are deleted: see retire.go. It has an empty value for each column that we
 	// write, except for the name and external_ids. The table must have a column "ports", and no other may refer to it.
 	emptied libovsdb.Row
+	// randomUUID is set if a row that is created again must get another UUID: see retire.go.
+	randomUUID bool
 	// pack is as ovsdb.Table.Pack.
 	pack func(row any) ovsdb.Packed
 }
@@ -88,6 +91,14 @@ func rowsOf[R any, P rowPointer[R], M rowModel](field func(*Rows) *[]R, fromMode
 		},
 		clone: func(r *Rows) { *field(r) = slices.Clone(*field(r)) },
 	}
+}
+
+// newUUID returns the UUID for a row that is to be inserted.
+func (t *table) newUUID(name string) string {
+	if t.randomUUID {
+		return uuid.NewString()
+	}
+	return rowUUID(t.name, name)
 }
 
 func (t *table) record(r row) record { return record{table: t, row: r, header: r.header()} }

@@ -67,10 +67,11 @@ var allTables = []*table{
 		storesParent: true,
 	},
 	{
-		name:     nb.LogicalRouterTable,
-		rows:     rowsOf(func(r *Rows) *[]Router { return &r.Routers }, routerFromModel),
-		columns:  []string{"name", "options", externalIDs, "copp"},
-		optional: []string{"copp"}, // for a host's model
+		name:       nb.LogicalRouterTable,
+		rows:       rowsOf(func(r *Rows) *[]Router { return &r.Routers }, routerFromModel),
+		columns:    []string{"name", "options", externalIDs, "copp"},
+		optional:   []string{"copp"}, // for a host's model
+		randomUUID: true,
 	},
 	{
 		name:         nb.LogicalRouterPortTable,

@@ -119,11 +119,15 @@ func TestReversals(t *testing.T) {
 			w.waitForRow("Logical_Router_Port", "name", podnet.LearnerPortName("learning"), true)
 		}
 		createLearning()
+		first := w.nbctlOn(0, "get", "Logical_Router", router, "_uuid")
 		w.must(w.Lab.WhileNorthdIsPaused(w.t.Context(), func() {
 			deleteNetwork(w, "learning")
 			createLearning()
 			w.nbctlOn(0, "lr-add", "foreign")
 		}))
+		if w.nbctlOn(0, "get", "Logical_Router", router, "_uuid") == first {
+			w.t.Error("the router has returned with the same UUID, which makes ovn-northd 26.03 use freed memory")
+		}
 		w.assertRecomputeChangesNothing()
 		w.must(w.Lab.WhileNorthdIsPaused(w.t.Context(), func() {
 			deleteNetwork(w, "learning")
