@@ -13,7 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 )
 
 // zonesStartWait is how long a starting controller waits to learn which zones publish their stored leases. Until it

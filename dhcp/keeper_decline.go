@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 )
 
 // DeclineLease forgets a key, and sends a DECLINE for an IPv4 lease whose address another host uses. Unlike Decline, it

@@ -10,7 +10,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 )
 
 // staticFields is a Static without its methods.

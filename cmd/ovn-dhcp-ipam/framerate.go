@@ -7,7 +7,7 @@ import (
 	"errors"
 	"strconv"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 )
 
 // addMaxFrameRate adds the flag --max-frame-rate.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ifconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ifconfig"
 )
 
 // applyLease configures the interface with a lease that has changed, and announces a new address. It is the Keeper's OnChange.

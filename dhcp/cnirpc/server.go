@@ -20,9 +20,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ifconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ifconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/store"
 )

@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 )
 

@@ -20,7 +20,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/directory"
 	kubesource "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"

@@ -288,7 +288,7 @@ var sequentialPackages = []string{
 	"./controller/internal/rowgroup",
 	"./controller/internal/tenancy",
 	"./deploy/valuesdoc",
-	"./internal/adopted",
+	"./internal/records/adopted",
 	"./internal/annotation/entry",
 	"./internal/annotation/entryproblem",
 	"./internal/annotation/networkstatus",

@@ -15,7 +15,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/directory"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ifconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ifconfig"
 )
 
 // Reconfigure replaces one lease by another on the pod's interface, and keeps what later plugins have set up. now is

@@ -16,7 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ifconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ifconfig"
 )
 
 // TestReconfigureKeepsChanges changes a pod as later plugins do, and then takes it through the life of a lease.

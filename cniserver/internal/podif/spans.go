@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/nftables/expr"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 )
 
 // An ownedSpan is consecutive addresses of one MAC address. Rules match spans, because each packet walks all rules, and a NIC

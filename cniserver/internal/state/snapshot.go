@@ -6,7 +6,7 @@ package state
 import (
 	"context"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ifconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ifconfig"
 )
 
 // SnapshotSaver returns a function that stores the Snapshot of an attachment. It takes the attachment's lock.

@@ -10,11 +10,11 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 )
 
 // addrOnNetwork identifies the record of an adopted address.

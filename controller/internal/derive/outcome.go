@@ -7,7 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )

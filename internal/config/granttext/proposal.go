@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	kjson "sigs.k8s.io/json"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )

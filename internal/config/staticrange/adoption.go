@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 

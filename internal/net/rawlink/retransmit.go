@@ -10,7 +10,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 )
 
 // replyAfterEgress is how long to wait for the reply to a frame that has left the node, before sending it again.

@@ -14,7 +14,7 @@ import (
 	typedcoordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 )
 
 var errNoAdoptionNamespace = errors.New("the program that embeds the controller has set no namespace for the Leases of adopted addresses")

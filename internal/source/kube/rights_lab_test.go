@@ -37,7 +37,7 @@ import (
 	"k8s.io/klog/v2"
 	sigsyaml "sigs.k8s.io/yaml"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/adopted"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/networks"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"

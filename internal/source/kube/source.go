@@ -29,7 +29,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 

@@ -9,7 +9,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	typedcoordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/storedlease"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 )
 
 // WithStoredLeasesIn sets the namespace in which zones publish the stored leases of their VMs, and returns s. Without one,
