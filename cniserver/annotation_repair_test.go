@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -22,8 +23,8 @@ import (
 // olderAnnotation is what guestAttached's pod may have had before its lease.
 const olderAnnotation = `{"ns/lan":{"ip_address":"192.0.2.7/24","ip_addresses":["192.0.2.7/24"],"ipam_mode":"dhcp","mac_address":"02:00:00:00:00:07"}}`
 
-// guestAttached returns the attachment of a guest with a lease, its pod, and the restorer of the pod's annotation.
-func guestAttached(t *testing.T) (state.Attachment, *corev1.Pod, *annotationRestorer) {
+// guestAttached returns the attachment of a guest with a lease, its pod, and a Syncer for the pod's annotation.
+func guestAttached(t *testing.T) (state.Attachment, *corev1.Pod, *portsync.Syncer) {
 	t.Helper()
 	lease, pod, records := cnitest.Lease("192.0.2.10"), cnitest.Launcher("web", 0, ""), cnitest.NewStore(t)
 	a := state.Attachment{
@@ -36,9 +37,9 @@ func guestAttached(t *testing.T) (state.Attachment, *corev1.Pod, *annotationRest
 	log := slog.New(slog.DiscardHandler)
 	wallClock := func(t time.Time) time.Time { return t }
 	events := prometheus.NewCounterVec(prometheus.CounterOpts{}, []string{"type", "reason"})
-	return a, pod, &annotationRestorer{
-		attachments: records, leases: &leases.Manager{},
-		pods: podapi.NewWriter(podapi.NewReader(cnitest.Pods{pod}, podnet.Annotation, ""), records, wallClock, events, log),
+	return a, pod, &portsync.Syncer{
+		Ports: state.Ports{Records: records, LeaseOf: new(leases.Manager).Get},
+		Pods:  podapi.NewWriter(podapi.NewReader(cnitest.Pods{pod}, podnet.Annotation, ""), records, wallClock, events, log),
 	}
 }
 
@@ -48,13 +49,13 @@ func TestRestoredSoon(t *testing.T) {
 	for _, wrong := range []string{"", olderAnnotation} {
 		synctest.Test(t, func(t *testing.T) {
 			a, pod, r := guestAttached(t)
-			s := &Server{attacher: &attacher{attachments: r.attachments, pods: r.pods}, restorer: r}
-			checks := runChecks(t, s, checkOf(t, s, checkEntry))
+			s := &Server{attacher: &attacher{attachments: r.Ports.Records, pods: r.Pods, syncer: r}}
+			checks := runChecks(t, s, checkOf(t, s, portsync.CheckEntry))
 			pod.Annotations[podnet.Annotation] = wrong
 			checks.OnPodUpdate(pod)
 			time.Sleep(2 * time.Second)
 			synctest.Wait()
-			if now := pod.Annotations[podnet.Annotation]; r.isEntryWrong(a, now) {
+			if now := pod.Annotations[podnet.Annotation]; r.IsEntryWrong(a, now) {
 				t.Errorf("annotation %q has become %q", wrong, now)
 			}
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -91,7 +92,7 @@ type attachmentChecker struct {
 	interfaces *podif.Interfaces
 	vswitch    *vswitch.Switch
 	pods       *podapi.Writer
-	restorer   *annotationRestorer
+	syncer     *portsync.Syncer
 	log        *slog.Logger
 }
 
@@ -150,14 +151,14 @@ func (c *attachmentChecker) compareAnnotation(ctx context.Context, a state.Attac
 		return cnierr.Expect("pod with UID "+string(a.UID), "one")
 	}
 	value := c.pods.Annotation().Value(pod)
-	if !c.restorer.isEntryWrong(a, value) {
+	if !c.syncer.IsEntryWrong(a, value) {
 		return nil
 	}
 	found := cnierr.None
 	if e, ok, err := podnet.EntryIn(value, a.NADKey); ok && err == nil {
 		found = annotationWithOnlyEntry(a, e)
 	}
-	return cnierr.Expect("annotation "+c.pods.Annotation().String(), annotationWithOnlyEntry(a, c.pods.WithWallClock(c.restorer.expectedEntryWithoutRoutes(a))), found)
+	return cnierr.Expect("annotation "+c.pods.Annotation().String(), annotationWithOnlyEntry(a, c.pods.WithWallClock(c.syncer.ExpectedEntry(a))), found)
 }
 
 // annotationWithOnlyEntry returns an annotation that contains only this entry.

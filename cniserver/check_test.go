@@ -51,8 +51,8 @@ func TestSettled(t *testing.T) {
 // within seconds, so that this can't be seen from outside.
 func TestCheckAnnotation(t *testing.T) {
 	a, pod, r := guestAttached(t)
-	c := &attachmentChecker{pods: r.pods, restorer: r}
-	right := annotationWithOnlyEntry(a, r.expectedEntryWithoutRoutes(a))
+	c := &attachmentChecker{pods: r.Pods, syncer: r}
+	right := annotationWithOnlyEntry(a, r.ExpectedEntry(a))
 	differs := "annotation k8s.ovn.org/pod-networks: expected " + right + ", found "
 	for _, test := range []struct{ annotation, want string }{
 		{right, ""}, {"", differs + cnierr.None}, {olderAnnotation, differs + olderAnnotation},

@@ -4,9 +4,8 @@
 package cniserver
 
 import (
+	"slices"
 	"time"
-
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -14,25 +13,18 @@ import (
 
 // These are the names of the checks in this package.
 const (
-	checkEntry         reconcile.Name = "restore entry"
 	checkNetworkStatus reconcile.Name = "update network-status"
 	checkBinding       reconcile.Name = "check binding"
 	checkOlderPort     reconcile.Name = "upgrade port"
 	checkRemoval       reconcile.Name = "finish removal"
 	checkLostLease     reconcile.Name = "resume lease"
 	checkMigratedLease reconcile.Name = "take over lease"
-	checkRecordCopy    reconcile.Name = "copy record"
-	checkSharing       reconcile.Name = "follow shared addresses"
-	checkGuard         reconcile.Name = "repair guard"
-	checkDrops         reconcile.Name = "watch drops"
+	checkProblems      reconcile.Name = "report problems"
 	checkGuestPod      reconcile.Name = "reread guest's pod"
 	checkGuestPort     reconcile.Name = "restart guest's port"
 )
 
 const (
-	// restoreInterval is the minimum time between two checks of an attachment's entry in the pod's annotation, so that
-	// the daemon doesn't fight with a user or controller that keeps changing it.
-	restoreInterval = time.Second
 	// statusDelay is how long a stale network-status waits for its update. Addresses that arrive together then cost one
 	// write, and so does each second of a dispute with another writer.
 	statusDelay = time.Second
@@ -42,8 +34,6 @@ const (
 	bindingTimeout = 30 * time.Second
 	// firstUndoRetry is the time until the first attempt to undo what a CNI call has left. Most outages are short.
 	firstUndoRetry = time.Second
-	// longestGuardRetry is the longest pause after the kernel has rejected an attachment's rules, which it may always do.
-	longestGuardRetry = 5 * time.Minute
 	// guestRestartDelay is the time between a panic in the work on a guest's port and that port's restart.
 	guestRestartDelay = 5 * time.Second
 	// retriesAtOnce is how many attachments are removed, or have their leases resumed, at the same time.
@@ -54,11 +44,6 @@ const (
 // says otherwise, it holds the attachment's lock, and is repeated state.RetryInterval after a failure.
 func (s *Server) checks() []reconcile.Check {
 	checks := []reconcile.Check{
-		{
-			Name: checkEntry, Run: reconcile.Once(s.restorer.restoreEntry),
-			DueOnUpdate: s.restorer.needsRestoring, UpdateDelay: restoreInterval,
-			Failure: "can't restore a pod's annotation; will retry",
-		},
 		{
 			Name: checkNetworkStatus, Run: reconcile.Once(s.updateNetworkStatus),
 			DueOnUpdate: s.needsNetworkStatusUpdate, UpdateDelay: statusDelay,
@@ -95,30 +80,12 @@ func (s *Server) checks() []reconcile.Check {
 			Failure: "can't take over the lease of a guest that has migrated here; will retry",
 		},
 		{
-			Name: checkRecordCopy, Run: reconcile.Once(s.vswitch.UpdateRecord),
-			DueOnWrite: state.Attachment.IsLiveVM, // a quiet guest never repeats what the node has seen, whereas a pod can be read again
-			Unlocked:   true,                      // a slow database must delay no migration
-			Failure:    "can't update the copy of an attachment's record in Open vSwitch; will retry",
-		},
-		{
-			Name: checkSharing, Run: reconcile.Once(s.guard.FollowSharedAddresses),
-			DueOnWrite: s.attachments.SharesAddresses, WithSiblings: true,
-			// A pod's new lease changes its annotation, but not its record.
-			DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return s.attachments.SharesAddresses(a) },
-			Failure:     "can't update the nftables rules for the addresses of a pod's other interfaces or stations; will retry",
-			LogOnce:     true,
-		},
-		{
-			Name: checkGuard, Run: reconcile.Once(s.repairGuard), // due when rules could not be written
-			LongestRetry: longestGuardRetry,
-			Failure:      "can't write a pod's nftables rules; will retry",
-			LogOnce:      true,
-		},
-		{
-			Name: checkDrops, Run: reconcile.Once(s.drops.Follow),
-			DueOnWrite: func(a state.Attachment) bool { return a.State == state.Live }, WithSiblings: true,
-			Unlocked: true,
-			Failure:  "can't watch which frames of a pod are dropped; will retry",
+			Name: checkProblems, Run: s.monitor.check,
+			DueOnSurvey: func(a state.Attachment) bool { return a.State == state.Live },
+			DueOnUpdate: s.monitor.hasProblems, UpdateDelay: monitorInterval,
+			Unlocked: true, WithoutRecord: true,
+			FirstRetry: monitorInterval,
+			Failure:    "can't write the problems of an attachment into the pod's annotation; will retry",
 		},
 		s.announcer.Check(),
 		{
@@ -132,5 +99,5 @@ func (s *Server) checks() []reconcile.Check {
 			Failure:  "can't read the pod of a guest whose updates were missed; will retry",
 		},
 	}
-	return append(checks, s.ipv6.Checks()...)
+	return slices.Concat(checks, s.syncer.Checks(), s.drops.Checks(), s.ipv6.Checks())
 }

@@ -15,14 +15,16 @@
 //   - sriov: whether an ADD borrows a virtual function
 //   - podapi: the pod's annotation and Events
 //   - vswitch: ports in Open vSwitch
-//   - podif: the pod's interface, addresses, routes and nftables rules
+//   - podif: the pod's interface, addresses and routes
+//   - drops: reports of the frames that port security and the node's filters drop
+//   - filter: nftables rules
+//   - portsync: makes the rules, the port and the entry match the record and the lease
 //   - leases: acquiring, updating and releasing leases
 //   - announce: announcements of the new addresses
 //   - static: the grant of static addresses and virtual IPs, and the probe for duplicates
 //   - ipv6: the IPv6 addresses of pods and guests
 //   - stations: which further DHCP clients a guest's NIC has
 //   - adoption: which addresses the node claims for a guest
-//   - drops: reports of the frames that port security and the node's filters drop
 //   - guest: what virtual machines do after the ADD
 //   - portlimit: the limit on the node's ports
 //   - hostaddr: the node's own addresses
@@ -86,14 +88,13 @@
 // # Repair
 //
 // After its ADD, an attachment is kept right by the checks in checks.go, which one reconciler runs. A check becomes due
-// when the pod changes, when the survey every 10 seconds finds work for it, or at the time that its last run returned.
-// The checks restore an annotation entry that someone has changed or removed, update Multus' network-status, report a
-// guest that KubeVirt hasn't connected, protect the ports of older versions from ovnkube-node's clean-ups, finish
-// removals, resume leases whose records are lost, and follow IPv6 addresses. Package guest has queues of its own.
+// when the pod or the record changes, when the survey every 5 seconds finds work for it, or at the time that its last run returned.
+// The checks restore the nftables rules, the port in Open vSwitch and the annotation entry (package portsync), update Multus'
+// network-status, report problems and dropped frames, finish removals, resume leases whose records are lost, and follow IPv6
+// addresses. Package guest has a queue of its own.
 //
-// Three loops look at the whole node. If the state directory is lost or is an older copy, recover.go restores the records
-// from their copies in Open vSwitch before each survey. monitor.go inspects a few attachments in each round, and
-// recheck.go searches each segment for the gateways that ADDs couldn't find.
+// Two tasks look at the whole node. If the state directory was lost or is an older copy, recover.go restores the records
+// from their copies in Open vSwitch before each survey. recheck.go searches each segment for the gateways that ADDs couldn't find.
 //
 // # Panics
 //

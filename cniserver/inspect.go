@@ -41,7 +41,7 @@ func (s *Server) inspect(ctx context.Context, a state.Attachment) []entryproblem
 	if !slices.ContainsFunc(problems, isFault) { // otherwise drops may be a consequence, which is not worth another write
 		problems = append(problems, s.drops.Problems(a)...)
 	}
-	note(podevent.FiltersNotInstalled, s.guard.Failure(a))
+	note(podevent.FiltersNotInstalled, s.filters.Failure(a.Key()))
 	return problems
 }
 

@@ -65,7 +65,7 @@ func (s *Server) registerMetrics(with prometheus.Registerer) error {
 		metrics.NewCensus("ovn_dhcp_ipam_node_unfiltered_attachments", "Attachments that lack some of the node's nftables rules, by physical network.",
 			[]string{"physical_network"}, func(one func(...string)) {
 				s.attachments.Survey(func(a state.Attachment) {
-					if s.guard.Failure(a) != nil {
+					if s.filters.Failure(a.Key()) != nil {
 						one(a.Segment().Label())
 					}
 				})
@@ -81,7 +81,7 @@ func (s *Server) leaseState(a state.Attachment) string {
 	if a.LacksIPv6() {
 		return podnet.StateLost
 	}
-	return s.restorer.expectedEntryWithoutRoutes(a).DHCP.State
+	return s.syncer.ExpectedEntry(a).DHCP.State
 }
 
 // observeCall records a CNI call that has ended.

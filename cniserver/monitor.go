@@ -6,7 +6,6 @@ package cniserver
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -16,22 +15,22 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 const (
-	// monitorInterval is the time between two rounds of attachmentMonitor.
+	// monitorInterval is the shortest time between two inspections of an attachment.
 	monitorInterval = 5 * time.Second
-	// monitorBatch is how many healthy attachments a round checks, so that a full node costs no more than a small one.
+	// monitorBatch is how many healthy attachments are inspected in that time, so that a full node costs no more than a small one.
 	monitorBatch = 20
 	// inspectTimeout is how long the check of one attachment waits for Open vSwitch's database.
 	inspectTimeout = time.Second
 )
 
-// attachmentMonitor checks the attachments in turn, and writes the problems that it finds into their entries in the pods'
+// attachmentMonitor inspects attachments, and writes the problems that it finds into their entries in the pods'
 // annotations (entryproblem.Node). That is how the status command, which can't reach the node, learns of a link that is
 // down.
 type attachmentMonitor struct {
@@ -39,12 +38,9 @@ type attachmentMonitor struct {
 	pods        *podapi.Writer
 	// inspect returns the problems that keep an attachment from working. Its result must be ignored if ctx has ended.
 	inspect func(context.Context, state.Attachment) []entryproblem.Problem
-	log     *slog.Logger
 
-	// last is the key at which the previous batch ended. suspects holds the keys of the attachments that had a
-	// problem in the previous round.
-	last     string
-	suspects map[string]bool
+	// suspects has the keys of the attachments whose last inspection has found a problem.
+	suspects sync.Map
 
 	mu       sync.Mutex
 	recorded map[podEntry][]entryproblem.Problem // what the annotations say
@@ -54,15 +50,6 @@ type attachmentMonitor struct {
 type podEntry struct {
 	uid    ktypes.UID
 	nadKey string
-}
-
-func (m *attachmentMonitor) run(ctx context.Context) error {
-	for {
-		if err := backoff.Sleep(ctx, monitorInterval); err != nil {
-			return err
-		}
-		m.checkBatch(ctx)
-	}
 }
 
 // onPodUpdate records the problems that a pod's annotation lists. They may date from before a restart of the daemon, or
@@ -78,78 +65,62 @@ func (m *attachmentMonitor) onPodUpdate(pod *corev1.Pod) {
 	}
 }
 
-// recordedProblems returns the problems that the pods' annotations list for these attachments, and forgets those of all
-// other attachments.
-func (m *attachmentMonitor) recordedProblems(attachments map[string]state.Attachment) map[podEntry][]entryproblem.Problem {
+// recordedProblems returns the problems that the pod's annotation lists for an attachment.
+func (m *attachmentMonitor) recordedProblems(a state.Attachment) []entryproblem.Problem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	kept := map[podEntry][]entryproblem.Problem{}
-	for _, a := range attachments {
-		e := podEntry{a.UID, a.NADKey}
-		if problems, ok := m.recorded[e]; ok {
-			kept[e] = problems
-		}
-	}
-	m.recorded = kept
-	return maps.Clone(kept)
+	return m.recorded[podEntry{a.UID, a.NADKey}]
 }
 
-// checkBatch checks the next batch of attachments, and all attachments that have or had a problem. A problem is written
-// once two rounds in a row have found one, since a renewal or KubeVirt may be changing the interface.
-func (m *attachmentMonitor) checkBatch(ctx context.Context) {
-	all := m.attachments.All()
-	recorded := m.recordedProblems(all)
-	batch := m.nextBatch(slices.Sorted(maps.Keys(all)))
-	suspects := m.suspects
-	m.suspects = map[string]bool{}
-	for key, a := range all {
-		before := recorded[podEntry{a.UID, a.NADKey}]
-		due := suspects[key] || len(before) > 0 || slices.Contains(batch, key)
-		if !due || a.State != state.Live || m.attachments.IsReplaced(a) {
-			continue
-		}
-		inTime := true
-		m.attachments.Contain("survey", key, func() { inTime = m.checkOne(ctx, a, before, suspects[key]) })
-		if !inTime {
-			return
-		}
-	}
+func (m *attachmentMonitor) hasProblems(_ *corev1.Pod, a state.Attachment) bool {
+	return len(m.recordedProblems(a)) > 0
 }
 
-// checkOne checks an attachment whose entry has the problems before. It returns false if the inspection has timed out.
-func (m *attachmentMonitor) checkOne(ctx context.Context, a state.Attachment, before []entryproblem.Problem, isSuspect bool) bool {
+// check inspects an attachment. A problem is written once two inspections in a row have found one, since a renewal or KubeVirt
+// may be changing the interface.
+func (m *attachmentMonitor) check(ctx context.Context, a state.Attachment) (next time.Duration, err error) {
+	_, isSuspect := m.suspects.LoadAndDelete(a.Key())
+	if a.State != state.Live || m.attachments.IsReplaced(a) {
+		m.forgetRemovedEntries()
+		return reconcile.Done, nil
+	}
 	inspecting, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	problems := entryproblem.Trim(m.inspect(inspecting, a))
 	if inspecting.Err() != nil {
-		return false
+		return monitorInterval, nil
 	}
-	m.suspects[a.Key()] = len(problems) > 0
-	if !slices.Equal(problems, before) && (len(problems) == 0 || isSuspect) {
-		m.writeProblems(ctx, a, problems)
+	next = healthyInterval(m.attachments.Len())
+	if len(problems) > 0 {
+		m.suspects.Store(a.Key(), true)
+		next = monitorInterval
 	}
-	return true
+	if slices.Equal(problems, m.recordedProblems(a)) || len(problems) > 0 && !isSuspect {
+		return next, nil
+	}
+	if err := m.pods.UpdateProblems(ctx, a, problems); !errors.Is(err, state.ErrSuperseded) {
+		return next, err
+	}
+	return reconcile.Done, nil
 }
 
-// nextBatch returns the sorted keys that follow those of the previous batch.
-func (m *attachmentMonitor) nextBatch(keys []string) []string {
-	start, found := slices.BinarySearch(keys, m.last)
-	if found {
-		start++
-	}
-	batch := slices.Concat(keys[start:], keys[:start])[:min(len(keys), monitorBatch)]
-	if len(batch) > 0 {
-		m.last = batch[len(batch)-1]
-	}
-	return batch
+// healthyInterval returns the time between two inspections of a healthy attachment on a node with this many attachments.
+func healthyInterval(attachments int) time.Duration {
+	return max(monitorInterval, monitorInterval*time.Duration(attachments)/monitorBatch)
 }
 
-// writeProblems writes problems into an attachment's annotation entry. If that fails, the next round tries again.
-func (m *attachmentMonitor) writeProblems(ctx context.Context, a state.Attachment, problems []entryproblem.Problem) {
-	writing, cancel := context.WithTimeout(ctx, state.WorkTimeout)
-	defer cancel()
-	err := m.pods.UpdateProblems(writing, a, problems)
-	if err != nil && ctx.Err() == nil && !errors.Is(err, state.ErrSuperseded) {
-		m.log.Warn("can't write the problems of an attachment into the pod's annotation; will retry", "pod", a.Namespace+"/"+a.Pod, "err", err)
+// forgetRemovedEntries forgets the problems of entries that no attachment has. A pod that is deleted by force has no further update.
+func (m *attachmentMonitor) forgetRemovedEntries() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.recorded) == 0 {
+		return
 	}
+	isUsed := map[podEntry]bool{}
+	for _, a := range m.attachments.All() {
+		if a.State != state.Leaving {
+			isUsed[podEntry{a.UID, a.NADKey}] = true
+		}
+	}
+	maps.DeleteFunc(m.recorded, func(e podEntry, _ []entryproblem.Problem) bool { return !isUsed[e] })
 }

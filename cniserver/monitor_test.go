@@ -5,10 +5,9 @@ package cniserver
 
 import (
 	"context"
-	"fmt"
-	"log/slog"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
@@ -30,11 +29,13 @@ func TestMonitorRecordsPresentProblems(t *testing.T) {
 		{"fault outlasts a restart", [][]entryproblem.Problem{down}, down},
 		{"repair during a restart", [][]entryproblem.Problem{nil}, nil},
 	} {
-		m := &attachmentMonitor{attachments: r.attachments, pods: r.pods, log: slog.New(slog.DiscardHandler), recorded: map[podEntry][]entryproblem.Problem{}}
+		m := &attachmentMonitor{attachments: r.Ports.Records, pods: r.Pods, recorded: map[podEntry][]entryproblem.Problem{}}
 		for _, found := range test.rounds {
 			m.inspect = func(context.Context, state.Attachment) []entryproblem.Problem { return found }
 			m.onPodUpdate(pod)
-			m.checkBatch(t.Context())
+			if _, err := m.check(t.Context(), a); err != nil {
+				t.Fatal(err)
+			}
 		}
 		if got := entryproblem.Node.Read(pod.Annotations[podnet.Annotation])[a.NADKey].Problems; !slices.Equal(got, test.want) {
 			t.Errorf("%s: the entry has %v, want %v", test.name, got, test.want)
@@ -45,14 +46,10 @@ func TestMonitorRecordsPresentProblems(t *testing.T) {
 	}
 }
 
-func TestMonitorReachesAllAttachments(t *testing.T) {
-	var keys []string
-	for i := range 2*monitorBatch + 5 {
-		keys = append(keys, fmt.Sprintf("%03d", i))
-	}
-	m := &attachmentMonitor{}
-	got := slices.Concat(m.nextBatch(keys), m.nextBatch(keys), m.nextBatch(keys))
-	if want := slices.Concat(keys, keys[:monitorBatch-5]); !slices.Equal(got, want) {
-		t.Errorf("three batches = %v, want %v", got, want)
+func TestFullNodeIsInspectedLessOften(t *testing.T) {
+	for attachments, want := range map[int]time.Duration{1: 5 * time.Second, 20: 5 * time.Second, 240: time.Minute} {
+		if got := healthyInterval(attachments); got != want {
+			t.Errorf("with %d attachments, the interval is %v, want %v", attachments, got, want)
+		}
 	}
 }

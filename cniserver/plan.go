@@ -132,10 +132,10 @@ func newAdd(in planInput, kind state.AddressKind, static *podnet.Static) *state.
 		Args:       in.call.args,
 		Conf:       in.conf,
 		HWAddr:     in.mac,
-		Bandwidth:  in.request.bandwidth,
 		HostName:   leases.HostName(in.pod, in.guest.VM),
 		Guest:      in.guest,
 	}
+	a.Limits = new(state.Limits(in.request.bandwidth))
 	a.SetAddressKind(kind)
 	a.Static = static
 	a.StaticOnly = in.addressSettings().staticOnly

@@ -5,12 +5,10 @@ package cniserver
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -26,7 +24,6 @@ type recordRecoverer struct {
 	vswitch     *vswitch.Switch
 	interfaces  *podif.Interfaces
 	guests      *guest.Tracker
-	ipv6        *ipv6.Tracker
 	reconciler  *reconcile.Reconciler
 	log         *slog.Logger
 }
@@ -52,7 +49,7 @@ func (r *recordRecoverer) restoreRecord(a state.Attachment) error {
 	if a.IsVM() {
 		defer r.reconciler.Start(checkGuestPod, a.Key()) // without a record, the pod's updates were ignored
 	}
-	return errors.Join(r.ipv6.Resync(a), r.guests.Resume(a))
+	return r.guests.Resume(a)
 }
 
 // restartGuestPort makes a guest's port go on from its record and its pod, as after a restart of the daemon.

@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -29,7 +29,6 @@ type repairNode struct {
 	stateDir string
 	pod      *corev1.Pod
 	keeper   *dhcp.Keeper
-	restorer *annotationRestorer
 }
 
 func newRepairNode(t *testing.T) *repairNode {
@@ -50,9 +49,8 @@ func newRepairNode(t *testing.T) *repairNode {
 	metrics := newServerMetrics()
 	pods := podapi.NewWriter(podapi.NewReader(cnitest.Pods{n.pod}, podnet.Annotation, ""), records, n.keeper.WallClock, metrics.events, log)
 	manager := leases.NewManager(leases.Config{Keeper: n.keeper, Keeper6: newKeeper(), Attachments: records, Pods: pods, Log: log})
-	guard := podif.NewGuard(nil, records, manager.Get, nil, log)
-	n.attacher = &attacher{attachments: records, pods: pods, guard: guard, leases: manager, times: metrics.steps, log: log}
-	n.restorer = &annotationRestorer{attachments: records, pods: pods, leases: manager}
+	n.attacher = &attacher{attachments: records, pods: pods, leases: manager, times: metrics.steps, log: log}
+	n.syncer = &portsync.Syncer{Ports: state.Ports{Records: records, LeaseOf: manager.Get, HasKeeper: n.keeper.Holds}, Pods: pods}
 	return n
 }
 
@@ -101,7 +99,7 @@ func (n *repairNode) assertNoRepair(key string) {
 	if n.leases.HasLeaseWithoutKeeper(a) {
 		n.t.Errorf("the released lease of %s would be requested again", key)
 	}
-	n.must(n.restorer.restoreEntry(n.t.Context(), a))
+	n.must(n.syncer.RepairEntry(n.t.Context(), a))
 	n.assertNoEntry()
 }
 
@@ -202,13 +200,13 @@ func TestUnfinishedDelOnBrokenDiskIsNotRepaired(t *testing.T) {
 	n.assertNoRepair(a.Key())
 }
 
-// TestLateUpdateLeavesEntryRemoved lets background work write an entry that it has prepared before the DEL.
+// TestLateUpdateLeavesEntryRemoved lets background work sync an attachment after its DEL.
 func TestLateUpdateLeavesEntryRemoved(t *testing.T) {
 	n := newRepairNode(t)
 	a, done := n.attach("only")
-	lease, _ := n.leases.Get(a)
 	n.must(n.undo(t.Context(), a, done))
-	n.must(n.pods.UpdateEntry(t.Context(), a, podapi.LeasedEntry(a, lease, nil)))
+	_, err := n.syncer.Sync(t.Context(), a.Key(), portsync.NewLease)
+	n.must(err)
 	n.assertNoEntry()
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
@@ -82,7 +83,7 @@ func (r *backgroundRetrier) run(ctx context.Context) error {
 			r.reconciler.Start(checkRemoval, state.Key(on.ContainerID, on.IfName))
 		}
 		r.reconciler.Survey()
-		if err := backoff.Sleep(ctx, backoff.Delay(firstUndoRetry, state.RetryInterval, round)); err != nil {
+		if err := backoff.Sleep(ctx, backoff.Delay(firstUndoRetry, state.SurveyInterval, round)); err != nil {
 			return err
 		}
 	}
@@ -161,6 +162,6 @@ func (r *backgroundRetrier) takeOverLease(ctx context.Context, a state.Attachmen
 	if !r.needsLeaseResumed(a) {
 		return nil
 	}
-	defer r.reconciler.Schedule(checkEntry, a.Key(), restoreInterval) // the annotation was not repaired while the lease was unknown
+	defer r.reconciler.Schedule(portsync.CheckEntry, a.Key(), firstUndoRetry) // Resume is not repeated if only its write of the entry fails
 	return r.leases.Resume(ctx, a)
 }

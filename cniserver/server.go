@@ -157,7 +157,6 @@ type Server struct {
 	// keeper holds the DHCPv4 leases, and keeper6 the DHCPv6 leases.
 	keeper, keeper6 *dhcp.Keeper
 	updater         *leases.Updater
-	restorer        *annotationRestorer
 	reconciler      *reconcile.Reconciler
 	monitor         *attachmentMonitor
 	bugs            *panicReporter
@@ -253,7 +252,6 @@ func (s *Server) Run(ctx context.Context) error {
 	g.Go(func() error { return s.retries.run(ctx) })
 	g.Go(func() error { return s.recheckMACs(ctx) })
 	g.Go(func() error { return s.reconciler.Run(ctx) })
-	g.Go(func() error { return s.monitor.run(ctx) })
 	g.Go(func() error { return s.ipv6.Run(ctx) })
 	g.Go(func() error { return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, s.onPodUpdate) })
 	server := s.httpServer(calls)
@@ -282,8 +280,8 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) onPodUpdate(pod *corev1.Pod) {
 	bug := s.attachments.Panics.Do("update", "Pod "+pod.Namespace+"/"+pod.Name, func() {
 		s.ovn.rejections.onPodUpdate(pod, s.cfg.AnnotationKey)
-		s.reconciler.OnPodUpdate(pod)
 		s.monitor.onPodUpdate(pod)
+		s.reconciler.OnPodUpdate(pod)
 		s.guests.OnPodUpdate(pod)
 	})
 	if bug == nil {

@@ -15,11 +15,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/fault"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/static"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
@@ -33,7 +35,8 @@ type attacher struct {
 	attachments *state.Store
 	pods        *podapi.Writer
 	interfaces  *podif.Interfaces
-	guard       *podif.Guard
+	filters     *filter.Filters
+	syncer      *portsync.Syncer
 	vswitch     *vswitch.Switch
 	ovn         *ovnWaiter
 	announcer   *announce.Announcer
@@ -69,7 +72,7 @@ func (s *attacher) steps(netns *podif.Netns) []addStep {
 		{"announce MAC", s.pods.PublishMAC, s.withdrawMAC},
 		{trace.StepAwaitGrant, s.ovn.unlessPortRejected(s.static.AwaitGrant), nil},
 		{"plug", inPod(s.interfaces.Plug), s.interfaces.Unplug},
-		{"install guard", inPod(s.guard.Install), s.guard.Remove},
+		{"install guard", inPod(s.filters.Install), s.filters.Remove},
 		{"join OVS", s.vswitch.AddPort, s.vswitch.RemovePort},
 		{trace.StepAwaitOVN, s.ovn.unlessPortRejected(s.ovn.awaitPort), nil},
 		{trace.StepClaimStatic, s.static.Claim, nil},
@@ -138,7 +141,9 @@ func (s *attacher) markRecordLive(_ context.Context, a *state.Add) error {
 	if err := s.attachments.Put(a.Key(), live); err != nil {
 		return err
 	}
-	s.guard.JoinSiblings(live)
+	if len(s.attachments.Siblings(live)) > 0 { // their addresses must work through each other when the ADD returns
+		s.syncer.SyncFilters(live)
+	}
 	return nil
 }
 

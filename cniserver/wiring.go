@@ -12,12 +12,14 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/static"
@@ -67,51 +69,53 @@ func (s *Server) createComponents() (err error) {
 	s.reconciler = reconcile.New(s.attachments, cfg.Log)
 	devices := podif.NewDevices(s.handoffs, s.attachments, pods, cfg.Representors, cfg.Log)
 	s.interfaces = podif.NewInterfaces(devices, s.vswitch)
-	leaseOf := func(a state.Attachment) (dhcp.Lease, bool) { return s.leases.Get(a) } // the lease manager needs the guard
-	s.guard = podif.NewGuard(s.keeper, s.attachments, leaseOf, devices, cfg.Log)
-	s.guard.OnFailure = func(key string) { s.reconciler.Start(checkGuard, key) }
-	s.updater = leases.NewUpdater(s.keeper, s.attachments, s.pods, s.vswitch, s.guard, cfg.NodeName)
+	leaseOf := func(a state.Attachment) (dhcp.Lease, bool) { return s.leases.Get(a) } // the lease manager needs the syncer
+	ports := state.Ports{Records: s.attachments, LeaseOf: leaseOf, HasKeeper: s.keeper.Holds}
+	s.filters = filter.New(ports, devices, cfg.Log)
+	s.syncer = &portsync.Syncer{
+		Ports: ports, Filters: s.filters, Switch: s.vswitch, Interfaces: s.interfaces, Pods: s.pods, Reconciler: s.reconciler, Log: cfg.Log,
+	}
+	s.updater = leases.NewUpdater(s.keeper, s.attachments, s.pods, s.syncer, cfg.NodeName)
 	s.leases = leases.NewManager(leases.Config{
-		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Guard: s.guard,
+		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Sync: s.syncer.Sync,
 		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Probe: cfg.Probe, Log: cfg.Log,
 	})
 	s.static = &static.Steps{Attachments: s.attachments, Pods: pods, Interfaces: s.interfaces, Timeout: cfg.InstallTimeout}
 	s.macChecker = leases.NewMACChecker(pods, s.vswitch, s.leases, cfg.NodeName)
-	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.guard, s.reconciler, cfg.Log)
+	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.syncer.Sync, s.reconciler, cfg.Log)
 	s.guests = guest.NewTracker(guest.Config{
 		ResumeLease: func(key string) { s.reconciler.Start(checkMigratedLease, key) },
 		RestartPort: func(key string) { s.reconciler.Schedule(checkGuestPort, key, guestRestartDelay) },
 		Attachments: s.attachments, Pods: s.pods, Switch: s.vswitch, Keeper: s.keeper,
-		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Guard: s.guard, MACChecker: s.macChecker, Log: cfg.Log,
+		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Sync: s.syncer.Sync, MACChecker: s.macChecker, Log: cfg.Log,
 	})
 	s.ports = portlimit.New(portlimit.Config{
 		MaxPorts: cfg.MaxPorts, OVNRunDir: cfg.OVNRunDir, OVSDB: cfg.OVSDB, Switch: s.vswitch, Attachments: s.attachments, Log: cfg.Log,
 	})
 	s.drops = drops.NewMonitor(drops.Config{
 		Attachments: s.attachments, Lease: s.leases.Get, OVNVersion: s.ports.OVNVersion, Guests: s.guests, Event: s.pods.EventAboutMAC, Log: cfg.Log,
-		Sample: sampler.Run, TakeFiltered: s.guard.TakeDrops, CountInbound: s.vswitch.DroppedForOtherAddresses,
+		Reconciler: s.reconciler, Sample: sampler.Run, TakeFiltered: s.filters.TakeDrops, CountInbound: s.vswitch.DroppedForOtherAddresses,
 	})
 	s.evidence = diag.NewCollector(diag.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, Unprivileged: checkPrivilege(s.missing),
-		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType, Ports: s.ports, Guard: s.guard, Drops: s.drops,
+		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType, Ports: s.ports, Filters: s.filters, Drops: s.drops,
 		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace,
 	})
 
-	s.restorer = &annotationRestorer{attachments: s.attachments, pods: s.pods, leases: s.leases}
-	s.announcer = announce.New(s.attachments, s.restorer.expectedEntryWithoutRoutes)
+	s.announcer = announce.New(s.attachments, s.syncer.ExpectedEntry)
 	s.ovn = &ovnWaiter{
 		vswitch: s.vswitch, pods: pods, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: cfg.Log,
 		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.isBusy, announcer: s.announcer,
 	}
-	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, log: cfg.Log, recorded: map[podEntry][]entryproblem.Problem{}}
+	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, recorded: map[podEntry][]entryproblem.Problem{}}
 	s.retries = &backgroundRetrier{
 		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, reconciler: s.reconciler, log: cfg.Log,
-		recordRecoverer: &recordRecoverer{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, ipv6: s.ipv6, reconciler: s.reconciler, log: cfg.Log},
+		recordRecoverer: &recordRecoverer{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, reconciler: s.reconciler, log: cfg.Log},
 		undo:            func(ctx context.Context, a state.Attachment) error { return s.undo(ctx, a, s.steps(nil)) },
 		remove:          s.detachWithLockHeld,
 	}
 	s.preparer = &addPreparer{cfg: cfg, missing: s.missing, attachments: s.attachments, pods: s.pods, devices: devices, vswitch: s.vswitch, macChecker: s.macChecker, ports: s.ports}
-	s.comparer = &attachmentChecker{leases: s.leases, interfaces: s.interfaces, vswitch: s.vswitch, pods: s.pods, restorer: s.restorer, log: cfg.Log}
+	s.comparer = &attachmentChecker{leases: s.leases, interfaces: s.interfaces, vswitch: s.vswitch, pods: s.pods, syncer: s.syncer, log: cfg.Log}
 	s.reconciler.Register(s.checks()...)
 	s.reconciler.WatchRecords()
 	return nil

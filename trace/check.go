@@ -33,7 +33,7 @@ func lookAtInterface(a *attachment) Finding {
 	case PartInterface:
 		return failed("undo the change to the interface, or "+a.recreate(), "%s", check.Error)
 	case PartPort:
-		return failed(a.recreate(), "the Open vSwitch port was deleted or changed: %s", check.Error)
+		return failed("the node daemon restores it within 10 seconds, unless another port has its iface-id; otherwise "+a.recreate(), "the Open vSwitch port was deleted or changed: %s", check.Error)
 	}
 	if check.Error != "" && check.Part != PartBinding {
 		return pending("CNI CHECK fails for another reason")

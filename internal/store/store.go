@@ -248,6 +248,13 @@ func (s *Store[T]) Get(key string) (record T, ok bool) {
 	return r.record, ok
 }
 
+// Len returns the number of records.
+func (s *Store[T]) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.records)
+}
+
 // All returns the records by key.
 func (s *Store[T]) All() map[string]T {
 	s.mu.Lock()

@@ -89,15 +89,17 @@ func (s *Store[T]) change() {
 // SyncLater writes the changes of Put, Keep and Delete to the disk, about a second after they were made.
 // When ctx ends, it writes the rest at once, and returns. When the disk fails, it tries again, less and
 // less often. It logs when the disk starts to fail, when it works again, and if it still fails at the end.
+// It also writes the files again that another program has removed.
 func (s *Store[T]) SyncLater(ctx context.Context) error {
+	restore := time.NewTicker(restoreInterval)
+	defer restore.Stop()
 	failures := 0 // in a row
 	for ended := false; !ended; {
 		failing := failures > 0
-		if !failing {
-			select {
-			case <-s.changed:
-			case <-ctx.Done():
-			}
+		if failing {
+			s.findLostFiles()
+		} else {
+			s.awaitWork(ctx, restore.C)
 		}
 		ended = backoff.Sleep(ctx, backoff.Delay(syncDelay, longestPause, failures)) != nil
 		err := errors.Join(s.rewrite(), s.sync())

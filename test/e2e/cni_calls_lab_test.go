@@ -147,6 +147,7 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	vsctl := func(args ...string) func() { return func() { w.vsctl(0, args...) } }
+	w.addRivalPort("default.lan_default_web")
 	const route = "10.77.0.0/16 via 10.1.192.9"
 	for _, test := range []struct {
 		change, back func()

@@ -6,6 +6,7 @@
 package e2e
 
 import (
+	"fmt"
 	"maps"
 	"path/filepath"
 	"testing"
@@ -130,4 +131,14 @@ func (w *world) runSubtest(name string, test func(*world)) {
 		own.t = t
 		test(&own)
 	})
+}
+
+func (w *world) preparePods(n int) []site.Call {
+	w.t.Helper()
+	var calls []site.Call
+	for i := range n {
+		pod, netns := w.newPod(fmt.Sprint("web", i), 0)
+		calls = append(calls, w.Attach("ADD", pod, w.lan, netns))
+	}
+	return calls
 }

@@ -43,9 +43,6 @@ func TestEchoedInformIsNoLease(t *testing.T) {
 	w.waitForVMAddress(v, podnet.StateBound, v.addr)
 	w.waitForGuestReachable(g, v.addr)
 
-	// The watcher must also hold where the node's rules don't drop the INFORM. With the userspace datapath, only those in
-	// the pod are in effect.
-	w.runIn(v.netns, "nft", "flush", "ruleset")
 	guest := w.openStation(g.Netns, "eth0", v.mac, v.addr.Addr())
 	frame := func(kind dhcpv4.MessageType, to netip.Addr, more ...dhcpv4.Modifier) []byte {
 		m, err := dhcpv4.New(append(more, dhcpv4.WithMessageType(kind), dhcpv4.WithHwAddr(v.mac),
@@ -57,6 +54,9 @@ func TestEchoedInformIsNoLease(t *testing.T) {
 	inform := frame(dhcpv4.MessageTypeInform, broadcastIPv4, dhcpv4.WithYourIP(stolen.AsSlice()), dhcpv4.WithRequestedOptions(dhcpv4.OptionIPAddressLeaseTime))
 	request := frame(dhcpv4.MessageTypeRequest, w.hostPrefix(251).Addr())
 	w.eventually(func() string { // the REQUEST has to come before the answer
+		// The watcher must also hold where the node's rules don't drop the INFORM. With the userspace datapath, only those in
+		// the pod are in effect, and the daemon soon restores them.
+		w.runIn(v.netns, "nft", "flush", "ruleset")
 		w.send(guest, broadcast, inform)
 		w.send(guest, broadcast, request)
 		if w.eventsAbout(v, stolen) != "" {

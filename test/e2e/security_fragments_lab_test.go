@@ -83,12 +83,12 @@ func (w *world) testDisguisedFrames(from, to *station, netns string, paths ...di
 	check("with conntrack", true)
 
 	// OVN alone drops fragments to all hosts. With the userspace datapath, only the rules in the pod are in effect.
+	w.must(w.StopNode(0, syscall.SIGTERM)) // it would restore them
 	w.runIn(netns, "nft", "flush", "ruleset")
 	all := disguise.Path{FromMAC: from.mac, ToMAC: broadcast, From: from.addr, To: broadcastIPv4}
 	w.assertDatagramsDropped("without the pod's rules", from, to, slices.Concat(b.Ordinary(all, 68), b.Unusual(all, 68), b.Tagged(all, 68)))
 
 	// A daemon that starts adds the rules where they are missing, as after an upgrade.
-	w.must(w.StopNode(0, syscall.SIGTERM))
 	w.must(w.StartNode(w.t.Context(), 0))
 	w.eventually(func() string {
 		if !strings.Contains(w.runIn(netns, "nft", "list", "ruleset"), "drop") {

@@ -32,16 +32,6 @@ func (w *world) callAtOnce(command string, calls []site.Call) {
 	w.must(group.Wait())
 }
 
-func (w *world) preparePods(n int) []site.Call {
-	w.t.Helper()
-	var calls []site.Call
-	for i := range n {
-		pod, netns := w.newPod(fmt.Sprint("web", i), 0)
-		calls = append(calls, w.Attach("ADD", pod, w.lan, netns))
-	}
-	return calls
-}
-
 // TestSitePolicedStart starts four pods against dhcpd, which pings each address for a second before it offers it.
 func TestSitePolicedStart(t *testing.T) {
 	t.Parallel()

@@ -84,11 +84,15 @@ func TestReportsAfterRenewals(t *testing.T) {
 	})
 
 	port := podnet.PortName("default/lan", "default", "web")
-	w.vsctl(0, "del-port", w.vsctl(0, "--bare", "--columns=name", "find", "Interface", "external_ids:iface-id="+port))
+	host := w.vsctl(0, "--bare", "--columns=name", "find", "Interface", "external_ids:iface-id="+port)
+	w.addRivalPort(port)
+	w.vsctl(0, "del-port", host)
 	out := w.waitForReport(0, append(w.traceArgs(web, 0), "-o", "json"), "the Open vSwitch port was deleted", "delete the pod and create it again")
 	if strings.Contains(out, "ovn-controller") {
 		t.Errorf("trace blames ovn-controller for a deleted port:\n%s", out)
 	}
+	w.vsctl(0, "del-port", rivalPort)
+	w.waitForReport(0, w.traceArgs(web, 0), "all in order")
 	call.Command = "DEL"
 	w.callCNI(0, call)
 	call.Command = "ADD"

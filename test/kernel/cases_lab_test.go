@@ -34,10 +34,12 @@ var listedCases = slices.Concat(
 	casesOf("./cniserver/internal/ipv6", "TestAddressEvents"),
 	// The link settings and the nftables table that isolate the node's port.
 	casesOf("./cniserver/internal/netdev", "TestIsolate", "TestIsolateBorrowed", "TestDisableIPStack"),
-	// Addresses, routes, rules and MTU; the filter for copied replies; the nftables rules for IPv6, DHCP, fragments and rates.
-	casesOf("./cniserver/internal/podif", "TestReconfigure", "TestReconfigureKeepsChanges", "TestCopyReplies", "TestGuard/node's_end", "TestFragmentRules/node's_end", "TestRateRules/node's_end"),
+	// Addresses, routes, rules and MTU; the filter for copied replies.
+	casesOf("./cniserver/internal/podif", "TestReconfigure", "TestReconfigureKeepsChanges", "TestCopyReplies"),
+	// The nftables rules for IPv6, DHCP, fragments and rates.
+	casesOf("./cniserver/internal/filter", "TestGuard/node's_end", "TestFragmentRules/node's_end", "TestRateRules/node's_end"),
 	// nftables has had its egress hook since Linux 5.16.
-	onNewKernels(casesOf("./cniserver/internal/podif", "TestGuard/pod's_end", "TestFragmentRules/pod's_end", "TestRateRules/pod's_end", "TestRulesFollowRename", "TestOrdinaryTrafficRules", "TestRouterRules", "TestStationRules", "TestBroadcastReplyRules", "TestBackupFilter")),
+	onNewKernels(casesOf("./cniserver/internal/filter", "TestApplyWritesWhatDiffers", "TestGuard/pod's_end", "TestFragmentRules/pod's_end", "TestRateRules/pod's_end", "TestRulesFollowRename", "TestOrdinaryTrafficRules", "TestRouterRules", "TestStationRules", "TestBroadcastReplyRules", "TestBackupFilter")),
 	onNewKernels(casesOf("./test/e2e", "TestVirtualMAC")), // failovers with a virtual MAC address, and its rules
 	// The filter of a port on standby, and the flush of its conntrack zone.
 	onNewKernels(casesOf("./test/e2e", "TestSwitchover/23.03")),

@@ -132,6 +132,25 @@ func (n *Node) startOVS(ctx context.Context) error {
 	return n.ns.addAddr(n.wiring.cables[0].bridge, n.encap)
 }
 
+// LoseDatabase ends Open vSwitch and ovn-controller, and starts them with a new database that has only the node's bridges and
+// settings. That happens to a node whose Open vSwitch runs in a container with a database of its own.
+func (n *Node) LoseDatabase(ctx context.Context) error {
+	if err := n.StopController(); err != nil {
+		return err
+	}
+	if _, err := n.lab.Kill(n.Name + "/ovs-vswitchd"); err != nil {
+		return err
+	}
+	flush := n.Command(ctx, "ip", "-4", "address", "flush", "dev", n.wiring.cables[0].bridge)
+	if err := errors.Join(n.ovs.db.stop(), os.Remove(n.ovs.db.path(".db")), run(flush)); err != nil {
+		return err
+	}
+	if err := n.startOVS(ctx); err != nil {
+		return err
+	}
+	return n.StartController()
+}
+
 // KeepTunnelARPOutOfOVN sends the node's ARP frames for its tunnels only to the uplink, until ovs-vswitchd restarts.
 // Call it before you remove the bridge mapping of several networks.
 //

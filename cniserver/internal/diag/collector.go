@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
@@ -46,7 +47,7 @@ type Collector struct {
 	leases      *leases.Manager
 	surveyor    *networkProber
 	ports       *portlimit.Gate
-	guard       *podif.Guard
+	filters     *filter.Filters
 	drops       *drops.Monitor
 	check       func(context.Context, state.Attachment) *trace.Check
 }
@@ -64,7 +65,7 @@ type Config struct {
 	Switch                *vswitch.Switch
 	Leases                *leases.Manager
 	Ports                 *portlimit.Gate
-	Guard                 *podif.Guard
+	Filters               *filter.Filters
 	Drops                 *drops.Monitor
 	// Check runs a CNI CHECK.
 	Check func(context.Context, state.Attachment) *trace.Check
@@ -80,7 +81,7 @@ func NewCollector(cfg Config) *Collector {
 		vswitch:      cfg.Switch,
 		leases:       cfg.Leases,
 		ports:        cfg.Ports,
-		guard:        cfg.Guard,
+		filters:      cfg.Filters,
 		drops:        cfg.Drops,
 		check:        cfg.Check,
 		surveyor:     &networkProber{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
@@ -121,7 +122,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	var all panics.Group
 	defer all.Wait() // the goroutines set fields of n
 	if attached {
-		n.FilterError = errorText(c.guard.Failure(a))
+		n.FilterError = errorText(c.filters.Failure(a.Key()))
 		n.Unpoliced = isUnpoliced(a.HostIfName)
 		all.Go(func() { n.Bottleneck = c.bottleneckOf(ctx, a) })
 		all.Go(func() { n.UserspaceOVSVersion, _ = c.vswitch.UserspaceVersion(connecting) }) // It only adds a note to a finding.

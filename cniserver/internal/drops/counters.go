@@ -22,7 +22,6 @@ func (m *Monitor) readFiltered(a state.Attachment) {
 	filtered := m.cfg.TakeFiltered(a)
 	now := time.Now()
 	m.update(a, func(w *watch) {
-		w.nextCount = now.Add(countInterval)
 		for reason, frames := range filtered {
 			w.history.count(now, reason, frames)
 		}
@@ -30,17 +29,17 @@ func (m *Monitor) readFiltered(a state.Attachment) {
 }
 
 // readInbound adds the packets for other addresses to the history of a possible router. That includes those for its virtual
-// MAC addresses, to which hosts send if a group of members is their gateway. It returns false if Open vSwitch doesn't answer.
-func (m *Monitor) readInbound(ctx context.Context, a state.Attachment) bool {
+// MAC addresses, to which hosts send if a group of members is their gateway.
+func (m *Monitor) readInbound(ctx context.Context, a state.Attachment) {
 	if !a.MayForward() && !m.cfg.Attachments.HasOtherInterface(a) {
-		return true
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
 	counts, err := m.cfg.CountInbound(ctx, append(a.VirtualMACs(), a.HardwareAddr()))
 	if err != nil {
 		m.cfg.Log.Debug("can't read how many forwarded packets are dropped", "err", err)
-		return false
+		return
 	}
 	var total uint64
 	for _, count := range counts {
@@ -52,5 +51,4 @@ func (m *Monitor) readInbound(ctx context.Context, a state.Attachment) bool {
 		w.inbound.followAddresses(now, p, w.history)
 		w.inbound.addReading(now, total, w.history)
 	})
-	return true
 }

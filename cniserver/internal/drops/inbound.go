@@ -44,7 +44,7 @@ func (c *inboundCounter) followAddresses(now time.Time, p port, h history) {
 
 // addReading adds the packets since the last reading to a history, unless a change of addresses explains them.
 func (c *inboundCounter) addReading(now time.Time, packets uint64, h history) {
-	if c.readAt.After(c.explainedUntil) && packets > c.packets {
+	if !c.readAt.Before(c.explainedUntil) && packets > c.packets {
 		h.count(now, OtherDestination, packets-c.packets)
 	}
 	c.packets = packets

@@ -12,19 +12,18 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 )
-
-// roundInterval is the time between two rounds of reports.
-const roundInterval = 2 * time.Second
 
 // Config is what a Monitor needs.
 type Config struct {
 	Attachments *state.Store
 	Lease       state.LeaseFunc
+	// Reconciler must have the Monitor's Checks.
+	Reconciler *reconcile.Reconciler
 	// OVNVersion returns the version of the node's ovn-controller, or "" if it isn't known.
 	OVNVersion func() string
 	// Sample is sampler.Run.
@@ -52,115 +51,105 @@ type Guests interface {
 
 // Monitor watches the attachments of a node.
 type Monitor struct {
-	cfg    Config
-	frames *prometheus.CounterVec
-	// wake makes Run look for new attachments.
-	wake     chan struct{}
+	cfg      Config
+	frames   *prometheus.CounterVec
 	samplers sync.WaitGroup
 
 	mu      sync.Mutex
-	watches map[attachmentID]*watch
+	watches map[string]*watch // by the attachment's key; nil after Run
 }
-
-// attachmentID tells an attachment from a later one with the same key.
-type attachmentID struct {
-	key        string
-	hostIfName string
-}
-
-func idOf(a state.Attachment) attachmentID { return attachmentID{a.Key(), a.HostIfName} }
 
 // watch is what the Monitor knows about a live attachment.
 type watch struct {
+	// hostIfName tells the attachment from a later one with the same key.
+	hostIfName   string
 	stopSampling context.CancelFunc
 	history      history
 	problem      problem
-	// nextCount is when the counters are due.
-	nextCount time.Time
-	inbound   inboundCounter
+	// isReportDue says that a report has been scheduled.
+	isReportDue bool
+	inbound     inboundCounter
 	// samplingFailure is why the sampler isn't running, or nil.
 	samplingFailure error
 }
 
 // NewMonitor returns a Monitor that has seen nothing yet.
 func NewMonitor(cfg Config) *Monitor {
-	return &Monitor{cfg: cfg, frames: newFrameCounter(), wake: make(chan struct{}, 1), watches: map[attachmentID]*watch{}}
+	return &Monitor{cfg: cfg, frames: newFrameCounter(), watches: map[string]*watch{}}
 }
 
-// Follow applies a new record of an attachment without waiting for the next round. The attachment may have just become
-// live, or have got an address that it soon passes on.
-func (m *Monitor) Follow(_ context.Context, a state.Attachment) error {
+// follow applies a new record of an attachment. The attachment may have just become live or been removed, or have got an
+// address that it soon passes on.
+func (m *Monitor) follow(ctx context.Context, a state.Attachment) error {
+	m.startOrStopWatching(ctx, a)
+	if a.State != state.Live {
+		return nil
+	}
 	p := m.portOf(a)
 	m.update(a, func(w *watch) {
 		now := time.Now()
 		w.history.prune(now, p)
 		w.inbound.followAddresses(now, p, w.history)
 	})
-	select {
-	case m.wake <- struct{}{}:
-	default:
-	}
 	return nil
 }
 
-// Run watches and reports until ctx ends.
-func (m *Monitor) Run(ctx context.Context) error {
-	var reporter sync.WaitGroup // a slow API server must not delay the samples that adoption needs
-	reporter.Go(func() { m.countAndReport(ctx) })
-	defer reporter.Wait()
-	defer m.samplers.Wait()
-	for {
-		m.followAttachments(ctx)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(roundInterval):
-		case <-m.wake:
-		}
-	}
-}
-
-// followAttachments watches the live attachments, and forgets all others.
-func (m *Monitor) followAttachments(ctx context.Context) {
-	all := m.cfg.Attachments.All()
+func (m *Monitor) startOrStopWatching(ctx context.Context, a state.Attachment) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for id, w := range m.watches {
-		if a := all[id.key]; a.State != state.Live || idOf(a) != id {
-			w.stopSampling()
-			delete(m.watches, id)
-		}
+	key := a.Key()
+	if w := m.watches[key]; w != nil && (a.State != state.Live || a.HostIfName != w.hostIfName) {
+		w.stopSampling()
+		delete(m.watches, key)
 	}
-	for _, a := range all {
-		if a.State == state.Live && m.watches[idOf(a)] == nil {
-			sampling, stop := context.WithCancel(ctx)
-			m.watches[idOf(a)] = &watch{stopSampling: stop, history: history{}}
-			m.samplers.Go(func() { m.keepSampling(sampling, a) })
-			m.createSeries(a)
-		}
+	if a.State != state.Live || m.watches == nil || m.watches[key] != nil {
+		return
 	}
+	sampling, stop := context.WithCancel(context.WithoutCancel(ctx))
+	m.watches[key] = &watch{hostIfName: a.HostIfName, stopSampling: stop, history: history{}}
+	m.samplers.Go(func() { m.keepSampling(sampling, a) })
+	m.createSeries(a)
+	m.cfg.Reconciler.Schedule(checkFiltered, key, reportInterval)
+	m.cfg.Reconciler.Schedule(checkInbound, key, reportInterval)
+}
+
+// Run waits until ctx ends, and then ends all samplers.
+func (m *Monitor) Run(ctx context.Context) error {
+	<-ctx.Done()
+	defer m.samplers.Wait()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, w := range m.watches {
+		w.stopSampling()
+	}
+	m.watches = nil
+	return nil
 }
 
 // latest returns the present record of an attachment, or a itself if the attachment is gone.
 func (m *Monitor) latest(a state.Attachment) state.Attachment {
-	if now, ok := m.cfg.Attachments.Get(a.Key()); ok && idOf(now) == idOf(a) {
+	if now, ok := m.cfg.Attachments.Get(a.Key()); ok && now.HostIfName == a.HostIfName {
 		return now
 	}
 	return a
 }
 
 func (m *Monitor) portOf(a state.Attachment) port {
-	addrs := a.CurrentAddresses(m.cfg.Lease).OfMAC(a.MAC)
-	addrs = append(addrs, m.cfg.Attachments.SharedAddresses(a, a.MAC, m.cfg.Lease)...)
-	isUsable := func(addr portaddr.Address) bool { return addr.IsUsed() && addr.Phase != portaddr.Lost }
-	return port{Attachment: a, addrs: addrs.Where(isUsable), ovnVersion: m.cfg.OVNVersion()}
+	sources := state.Ports{Records: m.cfg.Attachments, LeaseOf: m.cfg.Lease}.Of(a).Sources()
+	return port{Attachment: a, addrs: sources, ovnVersion: m.cfg.OVNVersion()}
 }
 
-// update calls change with an attachment's watch, if it has one.
+// update calls change with an attachment's watch, if it has one. It schedules a report for as long as there are drops.
 func (m *Monitor) update(a state.Attachment, change func(*watch)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if w := m.watches[idOf(a)]; w != nil {
-		change(w)
+	w := m.watches[a.Key()]
+	if w == nil || w.hostIfName != a.HostIfName {
+		return
+	}
+	change(w)
+	if !w.isReportDue && (len(w.history) > 0 || w.problem.reason != "") {
+		w.isReportDue = true
+		m.cfg.Reconciler.Schedule(checkReport, a.Key(), reportInterval)
 	}
 }

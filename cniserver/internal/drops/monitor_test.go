@@ -18,6 +18,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
@@ -67,6 +68,9 @@ func runNode(t *testing.T, test func(*testNode)) {
 			t.Fatal(err)
 		}
 		n.Monitor = NewMonitor(n.config(store, log))
+		n.cfg.Reconciler.Register(n.Checks()...)
+		n.cfg.Reconciler.WatchRecords()
+		go n.cfg.Reconciler.Run(t.Context())
 		go n.Run(t.Context())
 		synctest.Wait()
 		test(n)
@@ -75,7 +79,7 @@ func runNode(t *testing.T, test func(*testNode)) {
 
 func (n *testNode) config(store *state.Store, log *slog.Logger) Config {
 	return Config{
-		Attachments: store, Guests: n, Log: log, OVNVersion: func() string { return "" },
+		Attachments: store, Reconciler: reconcile.New(store, log), Guests: n, Log: log, OVNVersion: func() string { return "" },
 		Lease: func(state.Attachment) (lease dhcp.Lease, ok bool) {
 			n.locked(func() { lease.Addr = netip.MustParsePrefix(n.lease) })
 			return lease, true
@@ -209,7 +213,7 @@ func TestEventNamesFurtherMACUnlessGuestsHaveRejectedIt(t *testing.T) {
 			n.t.Errorf("trace gets %+v", got)
 		}
 		n.locked(func() { n.rejection = "" })
-		time.Sleep(roundInterval)
+		time.Sleep(reportInterval)
 		n.want("afterwards", 0, 1, "ForeignMACDropped(02:00:00:00:00:08)")
 	})
 }
@@ -355,7 +359,7 @@ func TestAnswersToProbesDoNotHideOrProlongDrops(t *testing.T) {
 
 func TestLastingFilteredFramesAreAProblem(t *testing.T) {
 	runNode(t, func(n *testNode) {
-		time.Sleep(roundInterval + time.Second) // the counters have just been read
+		time.Sleep(reportInterval + time.Second) // the counters have just been read
 		for range 62 {
 			n.locked(func() { n.filtered = map[Reason]uint64{DHCPServer: 1} })
 			time.Sleep(time.Second)

@@ -36,44 +36,25 @@ type problem struct {
 // event is an Event that is due. mac is the further MAC address that it is about, or "".
 type event struct{ reason, mac, message string }
 
-// countAndReport reads the counters and records the Events that are due, until ctx ends.
-func (m *Monitor) countAndReport(ctx context.Context) {
-	for backoff.Sleep(ctx, roundInterval) == nil {
-		switchAnswers := true // a round waits for at most one timeout
-		m.cfg.Attachments.Survey(func(a state.Attachment) {
-			var isCountDue, hasDrops bool
-			m.update(a, func(w *watch) {
-				isCountDue = !time.Now().Before(w.nextCount)
-				hasDrops = len(w.history) > 0 || w.problem.reason != ""
-			})
-			if isCountDue {
-				m.readFiltered(a)
-				switchAnswers = switchAnswers && m.readInbound(ctx, a)
-			}
-			if hasDrops {
-				m.report(ctx, a)
-			}
-		})
-	}
-}
-
 // report brings an attachment's metrics, problem and Events up to date.
-func (m *Monitor) report(ctx context.Context, a state.Attachment) {
-	a, _ = m.cfg.Attachments.Get(a.Key()) // the round may have taken long
+func (m *Monitor) report(ctx context.Context, a state.Attachment) error {
+	if a.State != state.Live {
+		return nil
+	}
 	p := m.portOf(a)
 	var events []event
 	m.update(a, func(w *watch) {
 		now := time.Now()
 		w.history.prune(now, p)
+		w.isReportDue = false
 		m.exportCounts(now, a, w.history)
 		m.updateProblem(now, p, w)
 		events = m.takeEvents(now, p, w.history)
 	})
-	ctx, cancel := context.WithTimeout(ctx, state.WorkTimeout)
-	defer cancel()
 	for _, e := range events {
 		m.cfg.Event(ctx, a, e.mac, corev1.EventTypeWarning, e.reason, e.message)
 	}
+	return nil
 }
 
 // takeEvents returns the Events that are due, and notes them as recorded.

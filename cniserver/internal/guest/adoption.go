@@ -54,7 +54,7 @@ func (p *guestPort) recordAdoption() {
 	offerChanged := a.SetAdoption(ad.Offer())
 	claims := ad.Claims()
 	claims.Unseen = a.HasVF() && len(a.OpenIPv4Ranges()) > 0
-	p.plan(portTask{changed: a.LeaseUnused != ad.lease.unused, edit: !claims.Equal(a.Claims) || !claims.Equal(ad.published), syncPort: offerChanged})
+	p.plan(portTask{changed: a.LeaseUnused != ad.lease.unused, sync: offerChanged || !claims.Equal(a.Claims) || !claims.Equal(ad.published)})
 	a.Claims = claims
 	a.LeaseUnused = ad.lease.unused
 	ad.published = claims

@@ -101,7 +101,6 @@ func (g *Tracker) giveUpKeptLease(ctx context.Context, a state.Attachment) error
 		a.Watched.Unused = &unused
 	}
 	g.keepRecord(a)
-	g.guard.RemoveSourceFilter(a)
 	g.ports.update(a.Key(), func(p *guestPort, _ time.Time) {
 		p.state = port
 		p.adoption.lease.unused = false

@@ -79,7 +79,7 @@ func (g *guestPorts) advanceAnnouncement(p *guestPort, now time.Time) time.Time 
 func (p *guestPort) finishRound(now time.Time, confirmed []string, err error) {
 	if p.enabling {
 		p.enabling = false
-		p.plan(portTask{publish: !p.state.Answered, edit: true, syncPort: true}) // Open vSwitch still has the addresses of the ADD
+		p.plan(portTask{publish: !p.state.Answered, sync: true}) // Open vSwitch still has the addresses of the ADD
 	}
 	progress := p.announcing
 	progress.confirmed = append(progress.confirmed, confirmed...)

@@ -76,7 +76,7 @@ func TestAnnouncementIsRepeatedUntilAnswered(t *testing.T) {
 }
 
 func TestArrivalWaitsForNoOtherWrite(t *testing.T) {
-	runPorts(t, func(p *guestPort) { p.awaited, p.todo.syncPort = true, true }, func(f *followed) {
+	runPorts(t, func(p *guestPort) { p.awaited, p.todo.sync = true, true }, func(f *followed) {
 		f.handleSighting(watcher.RARP{})
 		f.want(t, time.Second, "0s", "canceled", "0s arrived")
 	})

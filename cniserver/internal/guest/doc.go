@@ -11,7 +11,7 @@
 // One kind of job, the task, writes for all three (task.go, write.go). A port has one task at a time, the latest state wins,
 // and what fails is retried. The record says what is unfinished, and [Tracker.Resume] goes on from there.
 //
-// A task writes the attachment's record in the state directory first, then the annotation, Events and Open vSwitch.
+// A task writes the attachment's record in the state directory first, then syncs it (package portsync) and creates Events.
 // Last, it releases a lease that the ADD got and the guest doesn't use. That RELEASE is sent from the bridge, since
 // port security restricts the guest's port to the other address. The daemon resolves the next hop from a MAC address of
 // its own, so that the guest's frames still reach the guest.

@@ -49,7 +49,7 @@ type guestPort struct {
 func newGuestPort(now time.Time, a state.Attachment, w state.GuestPort) *guestPort {
 	p := &guestPort{key: a.Key(), record: a}
 	p.awaited = w.Awaited
-	p.todo = portTask{publish: w.Unpublished, syncPort: a.AdoptionUnsynced, unused: w.Unused}
+	p.todo = portTask{publish: w.Unpublished, sync: a.AdoptionUnsynced, unused: w.Unused}
 	p.follow(now, w.State, a.Stations)
 	if w.Unannounced && !w.Awaited {
 		p.announcing = &announcing{due: now}

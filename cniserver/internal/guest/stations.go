@@ -61,7 +61,7 @@ func (g *guestPorts) advanceStations(p *guestPort, now time.Time) time.Time {
 	if work.Write {
 		p.record.Stations = work.Stations
 	}
-	p.plan(portTask{edit: work.Write, events: work.Events})
+	p.plan(portTask{sync: work.Write, events: work.Events})
 	return nic.Deadline(now)
 }
 

@@ -8,8 +8,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -53,7 +53,7 @@ func (g *Tracker) endStandby(ctx context.Context, a state.Attachment) {
 	// The take-over of a guest whose addresses the node doesn't follow replaces its port, which cancels ctx.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)
 	defer cancel()
-	hadFilter, err := podif.RemoveStandbyFilter(a)
+	hadFilter, err := filter.RemoveStandbyFilter(a)
 	if hadFilter || a.AwaitsMigration() { // a guest that the node doesn't follow seems to arrive at each start of the daemon
 		err = errors.Join(err, g.flushConnections(ctx, a))
 	}

@@ -32,10 +32,9 @@ type portTask struct {
 	changed bool
 	// arrived says that the guest has migrated to the port, and that the annotation has to say so before anything else.
 	arrived bool
-	// edit says that the entry needs the present claims and stations, and syncPort that Open vSwitch needs the present
-	// addresses. publish implies both, and says that the entry also needs state.Published.
-	edit, syncPort, publish bool
-	events                  []stations.Event
+	// sync says that the attachment has to be synced. publish implies that, and says that state.Published is new.
+	sync, publish bool
+	events        []stations.Event
 	// unused is the lease that the ADD acquired and that now has to be released, or nil if there is none.
 	unused *dhcp.Lease
 	// giveUpLease says that the guest doesn't need the lease that the node keeps for it.
@@ -58,7 +57,7 @@ func (p *guestPort) snapshot() snapshot {
 
 // changesAddresses reports whether the task tells others which addresses the port has.
 func (t portTask) changesAddresses() bool {
-	return t.arrived || t.publish || t.edit || t.syncPort || t.giveUpLease
+	return t.arrived || t.publish || t.sync || t.giveUpLease
 }
 
 // isUrgent reports whether the task has to run at once. Other tasks run at most once per recordInterval, however often
@@ -75,8 +74,7 @@ func (t portTask) mergeWith(later portTask) portTask {
 	return portTask{
 		changed:     t.changed || later.changed,
 		arrived:     t.arrived || later.arrived,
-		edit:        t.edit || later.edit,
-		syncPort:    t.syncPort || later.syncPort,
+		sync:        t.sync || later.sync,
 		publish:     t.publish || later.publish,
 		events:      slices.Concat(t.events, later.events),
 		unused:      cmp.Or(later.unused, t.unused),

@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -34,7 +34,7 @@ type Tracker struct {
 	keeper      *dhcp.Keeper
 	ipv6        *ipv6.Guests
 	leases      *leases.Manager
-	guard       *podif.Guard
+	sync        portsync.Func
 	macChecker  *leases.MACChecker
 	resumeLease func(key string)
 	log         *slog.Logger
@@ -50,7 +50,7 @@ type Config struct {
 	Leases     *leases.Manager
 	Releaser   *leases.Releaser
 	IPv6       *ipv6.Guests
-	Guard      *podif.Guard
+	Sync       portsync.Func
 	MACChecker *leases.MACChecker
 	// ResumeLease makes the Keeper take over the lease of a guest that has migrated here. It must not block.
 	ResumeLease func(key string)
@@ -69,7 +69,7 @@ func NewTracker(cfg Config) *Tracker {
 		keeper:      cfg.Keeper,
 		ipv6:        cfg.IPv6,
 		leases:      cfg.Leases,
-		guard:       cfg.Guard,
+		sync:        cfg.Sync,
 		macChecker:  cfg.MACChecker,
 		resumeLease: cfg.ResumeLease,
 		log:         cfg.Log,

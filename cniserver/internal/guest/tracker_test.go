@@ -17,6 +17,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -57,6 +58,9 @@ func TestEventsFollowAnnotation(t *testing.T) {
 		counter := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "events"}, []string{"type", "reason"})
 		pods := podapi.NewWriter(podapi.NewReader(api, podnet.Annotation, ""), records, time.Time.UTC, counter, log)
 		tracker := &Tracker{attachments: records, pods: pods, log: log}
+		tracker.sync = func(ctx context.Context, _ string, _ portsync.News) (podnet.Entry, error) {
+			return podnet.Entry{}, pods.Annotate(ctx, a, nil)
+		}
 
 		ctx, cancel := context.WithTimeout(t.Context(), jobTimeout)
 		defer cancel()

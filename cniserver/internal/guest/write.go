@@ -10,13 +10,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // publishTimeout bounds a task's write of the annotation, so that time remains for its Events.
@@ -51,7 +49,7 @@ func (g *Tracker) runTask(ctx context.Context, a state.Attachment, t portTask) (
 		return t, err
 	}
 	// The record has yet to say that it is published.
-	left = portTask{changed: t.publish || t.syncPort, unused: t.unused, giveUpLease: t.giveUpLease}
+	left = portTask{changed: t.publish || t.sync, unused: t.unused, giveUpLease: t.giveUpLease}
 	if t.unused != nil {
 		if err := g.releaseUnusedLease(ctx, key, *t.unused); err != nil {
 			return left, err
@@ -89,7 +87,7 @@ func (g *Tracker) save(ctx context.Context, key string, t portTask) (a state.Att
 	a = g.withSnapshot(old, t.snapshot)
 	a.Watched.Unpublished = t.publish
 	a.Watched.Unused = t.unused
-	a.AdoptionUnsynced = t.syncPort
+	a.AdoptionUnsynced = t.sync && a.Adoption != nil
 	if old.AwaitsMigration() && a.NeedsLeaseKeeper() {
 		if err := g.attachments.Put(key, a); err != nil {
 			return a, false, fmt.Errorf("take over the lease of a guest that has migrated here: %w", err)
@@ -97,10 +95,6 @@ func (g *Tracker) save(ctx context.Context, key string, t portTask) (a state.Att
 		g.resumeLease(key)
 	} else {
 		g.keepRecord(a)
-	}
-	offerChanged := old.SetAdoption(a.Adoption)
-	if offerChanged && a.OVNAnswersGuest() && !g.attachments.IsReplaced(a) {
-		g.guard.UpdateSourceFilter(a)
 	}
 	return a, true, nil
 }
@@ -132,63 +126,32 @@ func (g *Tracker) keepRecord(a state.Attachment) {
 	}
 }
 
-// report makes a task's writes to the annotation, the Events and Open vSwitch, in this order. The guest waits only
-// for the annotation. The Events are created even if that write fails, because a retry doesn't repeat them.
+// report syncs a task's attachment, and then creates its Events, for which the guest must not wait. They are created even if
+// the sync fails, because a retry doesn't repeat them.
 func (g *Tracker) report(ctx context.Context, a state.Attachment, t portTask) (err error) {
-	if t.publish || t.edit {
-		err = g.publish(ctx, a, t)
+	if t.publish || t.sync {
+		err = g.publish(ctx, a, portsync.News(t.publish))
 	}
 	for _, event := range t.events {
 		g.recordEvent(ctx, a, event.MAC, event.Event)
 	}
-	if errors.Is(err, state.ErrSuperseded) || apierrors.IsNotFound(err) {
-		return nil
-	}
-	if err != nil || !t.publish && !t.syncPort {
-		return err
-	}
-	return g.leases.SyncPort(ctx, a)
+	return err
 }
 
-// publish writes all addresses of a NIC into its entry, in one write. If the controller has learned another address
-// meanwhile, the port gets that instead, unless the guest's current address is already confirmed.
-func (g *Tracker) publish(ctx context.Context, a state.Attachment, t portTask) error {
+// publish syncs an attachment, and tells its port what the controller has written into the entry meanwhile.
+func (g *Tracker) publish(ctx context.Context, a state.Attachment, news portsync.News) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
-	var learned *dhcp.Lease
-	var written podnet.Entry
-	err := g.pods.Annotate(ctx, a, func(old string) (string, error) {
-		learned, written = nil, podnet.Entry{}
-		e, ok, err := podnet.EntryIn(old, a.NADKey)
-		answer := e.Admission
-		lease := podapi.LearnedLease(a, e)
-		switch {
-		case t.publish && lease != nil && a.MayLearnAddress() && lease.Addr.Addr() != t.state.Published.Addr.Addr():
-			learned = lease
-		case t.publish:
-			e = g.pods.WithWallClock(podapi.GuestEntry(a, t.state.Published))
-			e.Admission = answer
-		case !ok || err != nil:
-			return old, nil // the node restores such an entry whole
-		}
-		e.Claims = a.Claims
-		if !t.awaited { // until then, the controller copies these from the pod in which the guest runs
-			current, _ := g.attachments.Get(a.Key())
-			e = current.WithIPv6(e)
-			e.Stations = g.pods.StationsOf(a)
-		}
-		written = e
-		return g.pods.Annotation().WithEntry(old, a.NADKey, e)
-	})
-	if err != nil || written.MAC == nil {
+	entry, err := g.sync(ctx, a.Key(), news)
+	if err != nil || entry.MAC == nil {
 		return err
 	}
 	g.ports.update(a.Key(), func(p *guestPort, now time.Time) {
-		if learned != nil {
+		if learned := portsync.NewlyLearned(a, entry); learned != nil && news == portsync.NewLease {
 			p.onAddressLearned(now, *learned)
 		}
 		if p.stations != nil {
-			p.stations.OnEntry(now, written) // a write that changes nothing causes no update of the pod
+			p.stations.OnEntry(now, entry) // a write that changes nothing causes no update of the pod
 		}
 	})
 	return nil

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 	corev1 "k8s.io/api/core/v1"
 
@@ -22,11 +21,11 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -39,9 +38,8 @@ const (
 	// can announce prefixes could cause constant writes to every pod's annotation.
 	changesAtOnce  = 8
 	changeInterval = 30 * time.Second
-	// resyncInterval is how often the daemon calls Resync for all pods. This repairs what others have done
-	// to the node, such as flushing all nftables rules. It takes about four milliseconds for each pod.
-	resyncInterval = 5 * time.Minute
+	// rewatchInterval is how often a pod's addresses are read although no change was reported.
+	rewatchInterval = 5 * time.Minute
 )
 
 // Tracker keeps annotations and Open vSwitch in sync with the IPv6 addresses of pods. The pod's kernel generates most
@@ -52,7 +50,7 @@ type Tracker struct {
 	vswitch     *vswitch.Switch
 	leases      *leases.Manager
 	keeper6     *dhcp.Keeper
-	guard       *podif.Guard
+	publish     portsync.Func
 	events      *addressMonitor
 	guests      *Guests
 	information *statelessDHCPClient
@@ -75,9 +73,9 @@ type podState struct {
 
 // NewTracker returns a Tracker. keeper6 has the DHCPv6 leases, and must report their changes to OnLeaseChange. The
 // caller registers the Tracker's Checks with r.
-func NewTracker(a *state.Store, p *podapi.Writer, v *vswitch.Switch, l *leases.Manager, keeper6 *dhcp.Keeper, g *podif.Guard, r *reconcile.Reconciler, log *slog.Logger) *Tracker {
+func NewTracker(a *state.Store, p *podapi.Writer, v *vswitch.Switch, l *leases.Manager, keeper6 *dhcp.Keeper, publish portsync.Func, r *reconcile.Reconciler, log *slog.Logger) *Tracker {
 	i := &Tracker{
-		attachments: a, pods: p, vswitch: v, leases: l, keeper6: keeper6, guard: g, log: log,
+		attachments: a, pods: p, vswitch: v, leases: l, keeper6: keeper6, publish: publish, log: log,
 		reconciler: r, podStates: map[string]*podState{},
 	}
 	i.events = newAddressMonitor(i.onAddressEvent, log)
@@ -89,15 +87,21 @@ func NewTracker(a *state.Store, p *podapi.Writer, v *vswitch.Switch, l *leases.M
 // These are the names of the Tracker's checks.
 const (
 	checkAddresses   reconcile.Name = "sync IPv6 addresses"
+	checkWatch       reconcile.Name = "watch IPv6 addresses"
 	checkInformation reconcile.Name = "request DHCPv6 information"
 )
 
-// Checks returns the Tracker's work on single attachments. The Tracker itself makes them due.
+// Checks returns the Tracker's work on single attachments.
 func (t *Tracker) Checks() []reconcile.Check {
 	return []reconcile.Check{
 		{
 			Name: checkAddresses, Run: reconcile.Once(t.syncAttachment),
 			Failure: "can't update a pod's IPv6 addresses; will retry",
+		},
+		{
+			Name: checkWatch, Run: t.rewatch,
+			DueOnSurvey: isWatched, // which finds the pods of the previous daemon, and those whose records were restored
+			Failure:     "can't watch a pod's IPv6 addresses; will retry",
 		},
 		{
 			Name: checkInformation, Run: t.information.requestInformation,
@@ -187,54 +191,18 @@ func (t *Tracker) watchAddresses(a state.Attachment, netns *podif.Netns) error {
 	return nil
 }
 
-// resyncLoop calls Resync for all pods every resyncInterval until ctx ends. The first round covers the pods that were
-// attached before the daemon's restart.
-func (t *Tracker) resyncLoop(ctx context.Context) error {
-	for {
-		for key, a := range t.attachments.All() {
-			if a.State != state.Live {
-				continue
-			}
-			err := t.attachments.WithLock(ctx, key, state.WorkTimeout, func(_ context.Context, a state.Attachment) error { return t.Resync(a) })
-			if err != nil && ctx.Err() == nil {
-				t.log.Warn("can't restrict a pod, or watch its IPv6 addresses; will retry", "key", key, "err", err)
-			}
-		}
-		if err := backoff.Sleep(ctx, resyncInterval); err != nil {
-			return err
-		}
-	}
-}
+func isWatched(a state.Attachment) bool { return a.State == state.Live && a.IPv6 != nil }
 
-// Resync installs a pod's nftables rules again, and watches its IPv6 addresses, as its ADD did.
-func (t *Tracker) Resync(a state.Attachment) error {
-	if a.State != state.Live {
-		return nil
+// rewatch watches a pod's IPv6 addresses, as its ADD did.
+func (t *Tracker) rewatch(_ context.Context, a state.Attachment) (next time.Duration, err error) {
+	if !isWatched(a) {
+		return reconcile.Done, nil
 	}
-	netns, err := podif.OpenNetns(a.Netns)
-	if podif.IsNetnsGone(err) {
-		return nil // a DEL will follow
-	}
-	if err != nil {
-		return err
-	}
-	defer netns.Close()
-	if err := t.guard.Ensure(a, netns); err != nil {
-		t.guard.NoteFailure(a, err)
-	}
-	if a.IPv6 == nil {
-		return nil
-	}
-	return t.watchAddresses(a, netns)
+	return rewatchInterval, podif.WithNetns(a, func(netns *podif.Netns) error { return t.watchAddresses(a, netns) })
 }
 
 // Run listens for changes, and schedules their syncs, until ctx ends.
-func (t *Tracker) Run(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return t.events.run(ctx) })
-	g.Go(func() error { return t.resyncLoop(ctx) })
-	return g.Wait()
-}
+func (t *Tracker) Run(ctx context.Context) error { return t.events.run(ctx) }
 
 // syncAttachment updates the attachment's record, Open vSwitch and the annotation with the pod's current IPv6 addresses.
 func (t *Tracker) syncAttachment(ctx context.Context, a state.Attachment) error {
@@ -344,15 +312,14 @@ func (t *Tracker) updateLinkPrefixes(key string, now []netip.Prefix, leased bool
 	return before != nil || !leased
 }
 
-// publishAddresses writes a pod's IPv6 addresses to the attachment's record, Open vSwitch and the annotation, and
-// creates Events. If one fails, it still updates the others.
+// publishAddresses writes a pod's IPv6 addresses to the attachment's record, creates Events, and syncs the attachment.
 func (t *Tracker) publishAddresses(ctx context.Context, a state.Attachment, now *state.IPv6) error {
 	before := a.IPv6
 	a.IPv6 = now
 	now.Unpublished = true
 	t.saveAttachment(a)
 	t.reportAddressChanges(ctx, a, before)
-	if err := errors.Join(t.leases.SyncPort(ctx, a), t.pods.UpdateIPv6(ctx, a)); err != nil {
+	if _, err := t.publish(ctx, a.Key(), portsync.SameLease); err != nil {
 		return err
 	}
 	done := *now

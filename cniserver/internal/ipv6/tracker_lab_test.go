@@ -6,6 +6,7 @@
 package ipv6
 
 import (
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"slices"
@@ -14,12 +15,16 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 )
 
 // TestOrphanedLease checks that port and annotation keep the IPv4 address of a lease whose record is lost.
@@ -35,7 +40,8 @@ func TestOrphanedLease(t *testing.T) {
 	db := cnitest.StartSwitchDatabase(t)
 	// The port is a former daemon's, so it exists before the Switch connects. The Switch would learn of a later change by
 	// ovs-vsctl only some time after that command has returned.
-	db.Vsctl(t, "add-port", "br-int", "c_0", "--", "set", "Interface", "c_0", "external_ids:ip_addresses=192.0.2.7/24")
+	db.Vsctl(t, "add-port", "br-int", "c_0", "--", "set", "Interface", "c_0", "external_ids:ip_addresses=192.0.2.7/24",
+		"external_ids:sandbox=c", "external_ids:pod-if-name=net1", "external_ids:iface-id=ns.lan_ns_p")
 	sw, err := vswitch.New(string(db), "node", "plugin", nil, log)
 	must(err)
 	var running sync.WaitGroup
@@ -55,22 +61,31 @@ func TestOrphanedLease(t *testing.T) {
 	must(records.Put(a.Key(), a))
 	pod := cnitest.Launcher("p", 0, "")
 	pods := podapi.NewWriter(podapi.NewReader(cnitest.Pods{pod}, "", "cluster"), records, keeper.WallClock, nil, log)
-	must(pods.UpdateEntry(ctx, a, podapi.LeasedEntry(a, lease, nil)))
-	manager := leases.NewManager(leases.Config{Keeper: keeper, Attachments: records, Pods: pods, Switch: sw, Log: log})
+	must(pods.PublishAddress(ctx, &state.Add{Attachment: a, Lease: lease}))
+	syncer := &portsync.Syncer{Switch: sw, Pods: pods, Reconciler: reconcile.New(records, log), Log: log}
+	manager := leases.NewManager(leases.Config{Sync: syncer.Sync, Keeper: keeper, Attachments: records, Pods: pods, Switch: sw, Log: log})
+	syncer.Ports = state.Ports{Records: records, LeaseOf: manager.Get, HasKeeper: keeper.Holds}
+	syncer.Filters = filter.New(syncer.Ports, nil, log)
+	syncer.Reconciler.Register(syncer.Checks()...)
+	running.Go(func() { _ = syncer.Reconciler.Run(ctx) })
 
 	want := []netip.Prefix{lease.Addr, netip.MustParsePrefix("2001:db8::7/64")}
 	check := func(when string) {
 		t.Helper()
-		onPort := strings.Trim(db.Vsctl(t, "get", "Interface", "c_0", "external_ids:ip_addresses"), `"`)
-		if onPort != strings.Join(podnet.Texts(want), ",") {
-			t.Errorf("%s: the port has %s, want %v", when, onPort, want)
-		}
+		poll.Eventually(t, func() error {
+			syncer.Reconciler.Survey()
+			onPort := strings.Trim(db.Vsctl(t, "--if-exists", "get", "Interface", "c_0", "external_ids:ip_addresses"), `"`)
+			if onPort != strings.Join(podnet.Texts(want), ",") {
+				return fmt.Errorf("%s: the port has %s, want %v", when, onPort, want)
+			}
+			return nil
+		})
 		e, _, err := pods.Annotation().Entry(pod, a.NADKey)
 		if err != nil || !slices.Equal(e.Addrs, want) {
 			t.Errorf("%s: the annotation has %v (%v), want %v", when, e.Addrs, err, want)
 		}
 	}
-	tracker := NewTracker(records, pods, sw, manager, nil, nil, nil, log)
+	tracker := NewTracker(records, pods, sw, manager, nil, syncer.Sync, nil, log)
 	must(tracker.publishAddresses(ctx, a, &state.IPv6{Mode: podnet.IPv6SLAAC, Addrs: want[1:]}))
 	check("after a change of IPv6 addresses")
 

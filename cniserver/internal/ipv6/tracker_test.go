@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -23,7 +22,7 @@ func TestPostponed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)
 		checks := reconcile.New(cnitest.NewStore(t), log)
-		i := NewTracker(nil, nil, nil, nil, nil, &podif.Guard{}, checks, log)
+		i := NewTracker(nil, nil, nil, nil, nil, nil, checks, log)
 		checks.Register(i.Checks()...)
 		go checks.Run(t.Context())
 		a := state.Attachment{ContainerID: "c", IfName: "net1", OnNetwork: state.OnNetwork{MAC: "02:00:00:00:00:05"}, Addressing: state.Addressing{IPv6: &state.IPv6{Mode: podnet.IPv6SLAAC}}}
@@ -60,7 +59,7 @@ func TestPostponed(t *testing.T) {
 func TestRenumbered(t *testing.T) {
 	a, b := netip.MustParsePrefix("2001:db8:1::/64"), netip.MustParsePrefix("2001:db8:2::/64")
 	for _, leased := range []bool{false, true} {
-		i := NewTracker(nil, nil, nil, nil, nil, &podif.Guard{}, nil, slog.New(slog.DiscardHandler))
+		i := NewTracker(nil, nil, nil, nil, nil, nil, nil, slog.New(slog.DiscardHandler))
 		for n, step := range []struct {
 			now  []netip.Prefix
 			want bool

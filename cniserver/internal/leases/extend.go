@@ -11,8 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -37,7 +37,8 @@ func (u *Updater) applyRenewal(ctx context.Context, a state.Attachment, old, now
 	if !shouldWriteRenewalToAnnotation(old, now) {
 		return err
 	}
-	return errors.Join(err, u.pods.UpdateLeaseTimes(ctx, a, podapi.LeasedEntry(a, now, nil)))
+	_, unsynced := u.syncer.Sync(ctx, a.Key(), portsync.NewLease)
+	return errors.Join(err, unsynced)
 }
 
 // shouldWriteRenewalToAnnotation reports whether a renewal is worth an API write. The renewal of a short lease is published only if the

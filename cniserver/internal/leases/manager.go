@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -29,7 +30,7 @@ type Manager struct {
 	keeper6     *dhcp.Keeper
 	attachments *state.Store
 	pods        *podapi.Writer
-	guard       *podif.Guard
+	sync        portsync.Func
 	vswitch     *vswitch.Switch
 	interfaces  *podif.Interfaces
 	handoffs    *vfio.Handoffs
@@ -46,7 +47,7 @@ type Config struct {
 	Keeper, Keeper6 *dhcp.Keeper
 	Attachments     *state.Store
 	Pods            *podapi.Writer
-	Guard           *podif.Guard
+	Sync            portsync.Func
 	Switch          *vswitch.Switch
 	Interfaces      *podif.Interfaces
 	Handoffs        *vfio.Handoffs
@@ -62,7 +63,7 @@ func NewManager(cfg Config) *Manager {
 		keeper6:     cfg.Keeper6,
 		attachments: cfg.Attachments,
 		pods:        cfg.Pods,
-		guard:       cfg.Guard,
+		sync:        cfg.Sync,
 		vswitch:     cfg.Switch,
 		interfaces:  cfg.Interfaces,
 		handoffs:    cfg.Handoffs,

@@ -13,26 +13,24 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Updater keeps pods, their annotations and Open vSwitch in sync with their leases.
+// Updater applies the changes of leases to the pods' interfaces, syncs their attachments, and creates Events.
 type Updater struct {
 	keeper      *dhcp.Keeper
 	attachments *state.Store
 	pods        *podapi.Writer
-	vswitch     *vswitch.Switch
-	guard       *podif.Guard
+	syncer      *portsync.Syncer
 	node        string
 }
 
 // NewUpdater returns an Updater, whose methods are callbacks for the keeper.
-func NewUpdater(keeper *dhcp.Keeper, attachments *state.Store, pods *podapi.Writer, vswitch *vswitch.Switch, guard *podif.Guard, node string) *Updater {
-	return &Updater{keeper: keeper, attachments: attachments, pods: pods, vswitch: vswitch, guard: guard, node: node}
+func NewUpdater(keeper *dhcp.Keeper, attachments *state.Store, pods *podapi.Writer, syncer *portsync.Syncer, node string) *Updater {
+	return &Updater{keeper: keeper, attachments: attachments, pods: pods, syncer: syncer, node: node}
 }
 
 // OnChange applies a lease that the server has changed. The new address is added before the old one is removed. If only
@@ -52,16 +50,11 @@ func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease)
 	if reason == "" && !a.OVNAnswersGuest() {
 		return u.applyRenewal(ctx, a, old, now)
 	}
-	routes, omitted, err := u.applyLease(ctx, a, old, now)
+	omitted, err := u.applyLease(ctx, a, old, now)
 	if err != nil {
 		return err
 	}
-	if had.Addr != now.Addr {
-		if err := u.vswitch.SyncAddresses(ctx, u.attachments, a, now.Addr); err != nil {
-			return err
-		}
-	}
-	if err := u.pods.UpdateEntry(ctx, a, podapi.LeasedEntry(a, now, routes)); err != nil {
+	if _, err := u.syncer.Sync(ctx, key, portsync.NewLease); err != nil {
 		return err
 	}
 	if reason != "" {
@@ -74,32 +67,31 @@ func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease)
 	return nil
 }
 
-// applyLease moves a pod's interface from one lease to the next, and returns the results of podif.Reconfigure. For a
-// guest it updates the source filter, even if the address is the same: for a moment there may have been no lease.
-func (u *Updater) applyLease(ctx context.Context, a state.Attachment, old, now dhcp.Lease) (routes []dhcp.Route, omitted []string, err error) {
-	if a.OVNAnswersGuest() {
-		return nil, nil, u.updateSourceFilter(ctx, a, old.Addr.Addr(), now.Addr.Addr())
+// applyLease moves a pod's interface from one lease to the next, and returns the routes that podif.Reconfigure has omitted.
+// For a guest it records an address that is no longer leased.
+func (u *Updater) applyLease(ctx context.Context, a state.Attachment, old, now dhcp.Lease) (omitted []string, err error) {
+	if !a.OVNAnswersGuest() {
+		_, omitted, err = podif.Reconfigure(a, old, now, u.attachments.SnapshotSaver(ctx, a.Key()))
+		return omitted, err
 	}
-	return podif.Reconfigure(a, old, now, u.attachments.SnapshotSaver(ctx, a.Key()))
+	if old.Addr.Addr() == now.Addr.Addr() {
+		return nil, nil
+	}
+	return nil, u.endGuestLease(ctx, a, old.Addr.Addr())
 }
 
-// updateSourceFilter updates the filter of a guest that OVN answers, and records an address that is no longer leased.
-// Writing the record also makes the filters of the guest's other NICs follow.
-func (u *Updater) updateSourceFilter(ctx context.Context, a state.Attachment, old, now netip.Addr) error {
-	if old != now {
-		a.AddEndedLease(old)
+// endGuestLease records that a guest must no longer use an address. The filters follow at once, since the attachment's lock may
+// take long. The lock's holder may overwrite the record with an older one, so the change is repeated under the lock.
+func (u *Updater) endGuestLease(ctx context.Context, a state.Attachment, ended netip.Addr) error {
+	withEnded := func(a state.Attachment) state.Attachment {
+		a.AddEndedLease(ended)
+		return a
 	}
-	u.guard.UpdateSourceFilter(a) // at once, since the lock may take long
-	if old == now {
-		return nil
-	}
+	// If the disk fails at either write, SyncLater reports that and tries again.
+	_ = u.attachments.Change(a.Key(), withEnded)
+	u.syncer.SyncFilters(a)
 	return u.attachments.WithLock(ctx, a.Key(), state.WorkTimeout, func(_ context.Context, a state.Attachment) error {
-		if a.State != state.Live {
-			return nil
-		}
-		a.AddEndedLease(old)
-		_, _ = u.attachments.Keep(a.Key(), a) // if the disk fails, SyncLater reports that and tries again
-		u.guard.UpdateSourceFilter(a)         // the lock's previous holder may have written it from the older record
+		_, _ = u.attachments.Keep(a.Key(), withEnded(a))
 		return nil
 	})
 }
@@ -112,9 +104,9 @@ func (u *Updater) OnLost(ctx context.Context, key string, lease dhcp.Lease) erro
 	if !ok || err != nil {
 		return err
 	}
-	_, _, err = u.applyLease(ctx, a, lease, dhcp.Lease{})
-	err = errors.Join(err, u.vswitch.SyncAddresses(ctx, u.attachments, a, netip.Prefix{}), u.pods.UpdateEntry(ctx, a, podapi.EntryWithoutLease(a, podnet.StateLost)))
-	if err != nil {
+	_, err = u.applyLease(ctx, a, lease, dhcp.Lease{})
+	_, unsynced := u.syncer.Sync(ctx, key, portsync.NewLease)
+	if err := errors.Join(err, unsynced); err != nil {
 		return err
 	}
 	cause := fmt.Sprintf("DHCP server %s did not renew the lease before it expired, or a server rejected it", lease.Server)

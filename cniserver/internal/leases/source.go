@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -87,11 +88,12 @@ func clientFromRecord(a state.Attachment, hostName string) (dhcp.Config, error) 
 	return cfg, nil
 }
 
-// resumeInKeeper has the dhcp.Keeper renew an existing lease from now on. It also writes the address into the port's
-// external_ids in Open vSwitch, since the Keeper reports only later changes.
+// resumeInKeeper has the dhcp.Keeper renew an existing lease from now on. It also syncs the attachment,
+// since the Keeper reports only later changes.
 func (m *Manager) resumeInKeeper(ctx context.Context, a state.Attachment, client dhcp.Client, lease dhcp.Lease) error {
 	if err := m.keeper.Resume(ctx, a.Key(), client, lease); err != nil {
 		return err
 	}
-	return m.SyncPort(ctx, a)
+	_, err := m.sync(ctx, a.Key(), portsync.SameLease)
+	return err
 }

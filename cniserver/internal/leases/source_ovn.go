@@ -5,7 +5,6 @@ package leases
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,7 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -146,10 +145,9 @@ func (ovnAnsweredGuestSource) describeStartWithoutLease(*state.Add) string {
 // Reacquire gets the lease of a guest when this node doesn't know it, as after a migration from another cluster. The
 // server grants the same lease again. The caller holds the attachment's lock.
 func (m *Manager) Reacquire(ctx context.Context, a state.Attachment, client dhcp.Config) error {
-	lease, err := m.keeper.Acquire(ctx, a.Key(), clientForOVNAnsweredGuest(a, client))
-	if err != nil {
+	if _, err := m.keeper.Acquire(ctx, a.Key(), clientForOVNAnsweredGuest(a, client)); err != nil {
 		return err
 	}
-	m.guard.UpdateSourceFilter(a)
-	return errors.Join(m.pods.UpdateEntry(ctx, a, podapi.LeasedEntry(a, lease, nil)), m.SyncPort(ctx, a))
+	_, err := m.sync(ctx, a.Key(), portsync.NewLease)
+	return err
 }

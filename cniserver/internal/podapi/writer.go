@@ -43,7 +43,7 @@ func (w *Writer) Annotate(ctx context.Context, a state.Attachment, change func(o
 	return w.annotate(ctx, a, nil, change)
 }
 
-// annotate makes every change of the node daemon to an entry. If read is the attachment's pod, it isn't read again.
+// annotate makes the changes of the node daemon to an entry, other than its removal. If read is the attachment's pod, it isn't read again.
 func (w *Writer) annotate(ctx context.Context, a state.Attachment, read *corev1.Pod, change func(old string) (string, error)) error {
 	whileOwner := func(old string) (string, error) {
 		if w.attachments.IsReplaced(a) {
@@ -58,29 +58,6 @@ func (w *Writer) annotate(ctx context.Context, a state.Attachment, read *corev1.
 		return w.api.AnnotateReadPod(ctx, read, w.annotation.String(), whileOwner)
 	}
 	return w.api.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, w.annotation.String(), whileOwner)
-}
-
-// editEntry changes a part of an attachment's entry, and returns the entry. edit reports whether the entry has to be
-// written, and is called again after a conflict. The result is the zero Entry if the pod is gone, a newer attachment has
-// the entry, or the entry is missing or unreadable: a missing one is restored whole, and the controller reports the other.
-func (w *Writer) editEntry(ctx context.Context, a state.Attachment, edit func(*podnet.Entry) (write bool)) (edited podnet.Entry, err error) {
-	err = w.Annotate(ctx, a, func(old string) (string, error) {
-		edited = podnet.Entry{} // an earlier call may have seen an outdated value
-		e, ok, err := w.annotation.EntryIn(old, a.NADKey)
-		if !ok || err != nil {
-			return old, nil
-		}
-		write := edit(&e)
-		edited = e
-		if !write {
-			return old, nil
-		}
-		return w.annotation.WithEntry(old, a.NADKey, e)
-	})
-	if errors.Is(err, state.ErrSuperseded) {
-		return podnet.Entry{}, nil
-	}
-	return edited, ignoreNotFound(err)
 }
 
 // PublishMAC writes the attachment's MAC address into the pod's annotation, and the controller then creates the logical
@@ -136,7 +113,7 @@ func (w *Writer) writeEntryForAdd(ctx context.Context, a *state.Add, e podnet.En
 	})
 }
 
-// entrySetter returns the change of the annotation that writes an attachment's whole entry.
+// entrySetter returns the change of the annotation that writes an ADD's whole entry.
 func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry) func(old string) (string, error) {
 	return func(old string) (string, error) {
 		now, ok := w.attachments.Get(a.Key())
@@ -144,33 +121,8 @@ func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry) func(old string
 			e = now.WithIPv6(e)
 			e.Claims = now.Claims
 		}
-		if ok && now.State == state.Live { // until then, the ADD knows the stations of a guest that will migrate here
-			e.Stations = w.StationsOf(now)
-		}
 		return w.annotation.WithEntry(old, a.NADKey, w.WithWallClock(e))
 	}
-}
-
-// UpdateIPv6 updates the IPv6 addresses and gateways in the attachment's annotation entry, if there is one, and leaves
-// the rest.
-func (w *Writer) UpdateIPv6(ctx context.Context, a state.Attachment) error {
-	_, err := w.editEntry(ctx, a, func(e *podnet.Entry) bool {
-		*e = a.WithIPv6(*e)
-		return true
-	})
-	return err
-}
-
-// UpdateLeaseTimes copies the times of a renewed lease from an annotation entry to the attachment's entry, and leaves the rest.
-func (w *Writer) UpdateLeaseTimes(ctx context.Context, a state.Attachment, renewed podnet.Entry) error {
-	times := w.WithWallClock(renewed).DHCP
-	_, err := w.editEntry(ctx, a, func(e *podnet.Entry) bool {
-		e.DHCP.Expires = times.Expires
-		e.DHCP.Renews = times.Renews
-		e.DHCP.LeaseTime = times.LeaseTime
-		return true
-	})
-	return err
 }
 
 // UpdateProblems sets the problems that the node daemon has found with an attachment in its entry, if there is one.
@@ -178,12 +130,6 @@ func (w *Writer) UpdateProblems(ctx context.Context, a state.Attachment, problem
 	return ignoreNotFound(w.Annotate(ctx, a, func(old string) (string, error) {
 		return entryproblem.Node.Write(old, a.NADKey, entryproblem.Report{Problems: problems})
 	}))
-}
-
-// UpdateEntry writes the attachment's entry into the pod's annotation. It does nothing if the pod is gone or
-// the attachment is removed. If a newer attachment has replaced it, the error is state.ErrSuperseded.
-func (w *Writer) UpdateEntry(ctx context.Context, a state.Attachment, e podnet.Entry) error {
-	return ignoreNotFound(w.Annotate(ctx, a, w.entrySetter(a, e)))
 }
 
 // ignoreNotFound returns err, or nil if err says that the pod or the attachment no longer exists.

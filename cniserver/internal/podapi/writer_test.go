@@ -58,18 +58,6 @@ var writes = map[string]struct {
 		return w.PublishMAC(ctx, a)
 	}, map[entry.Occasion]bool{entry.Requesting: true, entry.Consuming: true}},
 	"result": {(*Writer).PublishAddress, map[entry.Occasion]bool{entry.Consuming: true}},
-	"whole entry": {func(w *Writer, ctx context.Context, a *state.Add) error {
-		return w.UpdateEntry(ctx, a.Attachment, LeasedEntry(a.Attachment, a.Lease, nil))
-	}, map[entry.Occasion]bool{entry.Consuming: true}},
-	"lease times": {write: func(w *Writer, ctx context.Context, a *state.Add) error {
-		return w.UpdateLeaseTimes(ctx, a.Attachment, LeasedEntry(a.Attachment, a.Lease, nil))
-	}},
-	"IPv6": {write: func(w *Writer, ctx context.Context, a *state.Add) error {
-		return w.UpdateIPv6(ctx, a.Attachment)
-	}},
-	"NIC": {write: func(w *Writer, ctx context.Context, a *state.Add) error {
-		return w.AddNICFieldsToEntry(ctx, a.Attachment, answeredEntry)
-	}},
 	"problems": {write: func(w *Writer, ctx context.Context, a *state.Add) error {
 		return w.UpdateProblems(ctx, a.Attachment, []entryproblem.Problem{{Reason: "AttachmentBroken"}})
 	}},

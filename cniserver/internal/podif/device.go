@@ -6,7 +6,6 @@ package podif
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -86,8 +85,8 @@ func (d *Devices) Representor(pci string, info wire.DeviceInfo) (string, error) 
 	return name, nil
 }
 
-// hasNewerOwner reports whether a newer attachment has taken an attachment's device.
-func (d *Devices) hasNewerOwner(a state.Attachment) bool {
+// HasNewerOwner reports whether a newer attachment has taken an attachment's device.
+func (d *Devices) HasNewerOwner(a state.Attachment) bool {
 	return slices.ContainsFunc(d.attachments.ByDevice(a.Device.PCI), func(other state.Attachment) bool {
 		return other.Sequence > a.Sequence && other.State != state.Leaving && (other.IsPassthrough() || other.Device.MAC != "")
 	})
@@ -144,10 +143,6 @@ func (d *Devices) isDoneWithDevice(ctx context.Context, older, a state.Attachmen
 // setUpRepresentor takes a virtual function from its older attachments, and sets up its representor.
 func (d *Devices) setUpRepresentor(ctx context.Context, a *state.Add) error {
 	if err := d.takeOver(ctx, a.Attachment); err != nil {
-		return err
-	}
-	// These chains were written for the device's previous attachment.
-	if err := errors.Join(deleteChain(a.HostIfName), deleteChain(a.HostIfName+sourceFilterSuffix)); err != nil {
 		return err
 	}
 	if err := setUpNodeEnd(a.HostIfName); err != nil {

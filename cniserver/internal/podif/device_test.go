@@ -160,7 +160,7 @@ func TestDeviceTaken(t *testing.T) {
 			t.Fatal(err)
 		}
 		d := &Devices{attachments: records}
-		if got := d.hasNewerOwner(state.Attachment{Sequence: 1, Endpoint: state.Endpoint{Device: &state.Device{PCI: "0000:3b:10.2"}}}); got != test.want {
+		if got := d.HasNewerOwner(state.Attachment{Sequence: 1, Endpoint: state.Endpoint{Device: &state.Device{PCI: "0000:3b:10.2"}}}); got != test.want {
 			t.Errorf("%s: %v", test.name, got)
 		}
 	}

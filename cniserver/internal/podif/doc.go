@@ -1,8 +1,8 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package podif creates and configures the interface of a pod: the link, its addresses and routes, its IPv6
-// settings, and the nftables rules that restrict what it sends.
+// Package podif creates and configures the interface of a pod: the link, its addresses and routes, and its IPv6
+// settings.
 //
 // # Links
 //
@@ -27,12 +27,4 @@
 // The pod's kernel generates most IPv6 addresses, by the sysctls that are set before the interface is up. The interface
 // in a virtual machine's pod gets none (addr_gen_mode none): an address derived from the guest's MAC address would
 // duplicate the guest's own.
-//
-// # Rules
-//
-// A [Guard] keeps a pod with IPv6 from acting as a router and from claiming the addresses of others, and keeps
-// every pod from forging DHCP messages and from hiding in fragments what OVN would drop. When the lease of a guest that
-// OVN answers ends or changes its address, the Guard drops ARP and IPv4 from the old address. So it doesn't matter how
-// soon OVN follows. It also keeps the frames for a virtual MAC address from a member that is not the master, and steers
-// the packets of a workload with several MAC addresses (steering.go).
 package podif

@@ -115,8 +115,8 @@ func (p *Netns) setUpInterface(a *state.Add) error {
 	return netdev.SetUp(p.Handle, a.IfName)
 }
 
-// withNetns calls do with an attachment's network namespace. It is no error if that is gone.
-func withNetns(a state.Attachment, do func(*Netns) error) error {
+// WithNetns calls do with an attachment's network namespace. It is no error if that is gone.
+func WithNetns(a state.Attachment, do func(*Netns) error) error {
 	netns, err := OpenNetns(a.Netns)
 	if err == nil {
 		defer netns.Close()

@@ -40,7 +40,7 @@ func (v vfNetdev) plug(ctx context.Context, a *state.Add, netns *Netns) error {
 }
 
 func (v vfNetdev) unplug(a state.Attachment) error {
-	if v.devices.hasNewerOwner(a) {
+	if v.devices.HasNewerOwner(a) {
 		return nil
 	}
 	return v.restore(a)
@@ -67,7 +67,7 @@ func (v vfNetdev) restore(a state.Attachment) error {
 
 // exists looks for the interface on the node, where the kernel moves it when the pod's network namespace is deleted.
 func (v vfNetdev) exists(a state.Attachment) (bool, error) {
-	if v.devices.hasNewerOwner(a) || a.Device.Parent == "" {
+	if v.devices.HasNewerOwner(a) || a.Device.Parent == "" {
 		return false, nil
 	}
 	link, err := findDeviceLink(a.Device, nodeLinks)

@@ -28,7 +28,7 @@ func (v vfPassthrough) plug(ctx context.Context, a *state.Add, _ *Netns) error {
 }
 
 func (v vfPassthrough) unplug(a state.Attachment) error {
-	if !v.devices.hasNewerOwner(a) {
+	if !v.devices.HasNewerOwner(a) {
 		v.restore(a)
 	}
 	return nil
@@ -44,7 +44,7 @@ func (v vfPassthrough) restore(a state.Attachment) {
 
 // exists reports whether a process has the device open, as QEMU does while the guest runs.
 func (v vfPassthrough) exists(a state.Attachment) (bool, error) {
-	if v.devices.hasNewerOwner(a) {
+	if v.devices.HasNewerOwner(a) {
 		return false, nil
 	}
 	err := v.devices.handoffs.Unused(a.Device.PCI)

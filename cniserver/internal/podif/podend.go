@@ -18,8 +18,8 @@ import (
 // After the ADD, KubeVirt's bindings bridge and managedTap rename the pod's interface, and give its name and MAC
 // address to a dummy. So in a virtual machine's pod neither identifies the interface.
 
-// podEndNames returns the names that an attachment's interface gets in its pod, the later one first.
-func podEndNames(a state.Attachment) []string {
+// PodEndNames returns the names that an attachment's interface gets in its pod, the later one first.
+func PodEndNames(a state.Attachment) []string {
 	bridged := strings.TrimPrefix(a.IfName, "pod") + "-nic"
 	if !a.IsVM() || len(bridged) >= unix.IFNAMSIZ {
 		return []string{a.IfName}
@@ -27,10 +27,10 @@ func podEndNames(a state.Attachment) []string {
 	return []string{bridged, a.IfName}
 }
 
-// podEnd returns an attachment's interface in the pod, whatever its name is by now.
-func (p *Netns) podEnd(a state.Attachment) (netlink.Link, error) {
+// PodEnd returns an attachment's interface in the pod, whatever its name is by now.
+func (p *Netns) PodEnd(a state.Attachment) (netlink.Link, error) {
 	if a.HasVF() {
-		link, err := findDeviceLink(a.Device, p.links, podEndNames(a)...)
+		link, err := findDeviceLink(a.Device, p.links, PodEndNames(a)...)
 		if err == nil && link == nil {
 			err = fmt.Errorf("device %s has no interface in the pod", a.Device.PCI)
 		}
@@ -53,7 +53,7 @@ func findPodEnd(a state.Attachment) (netlink.Link, error) {
 		return nil, err
 	}
 	defer netns.Close()
-	return netns.podEnd(a)
+	return netns.PodEnd(a)
 }
 
 // OpenPodEnd opens the pod's end of an attachment's veth pair, to send frames on behalf of the guest.
@@ -83,13 +83,13 @@ func CheckGuestAttached(a state.Attachment) error {
 		return err
 	}
 	defer netns.Close()
-	_, err = netns.guestEnd(a)
+	_, err = netns.GuestEnd(a)
 	return err
 }
 
-// guestEnd returns the port of the pod's bridge that leads to the guest, or nil if the pod's interface is on no bridge.
-func (p *Netns) guestEnd(a state.Attachment) (netlink.Link, error) {
-	own, err := p.podEnd(a)
+// GuestEnd returns the port of the pod's bridge that leads to the guest, or nil if the pod's interface is on no bridge.
+func (p *Netns) GuestEnd(a state.Attachment) (netlink.Link, error) {
+	own, err := p.PodEnd(a)
 	if err != nil || own.Attrs().MasterIndex == 0 {
 		return nil, err
 	}

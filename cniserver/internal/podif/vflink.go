@@ -139,7 +139,7 @@ func moveOutOfPod(a state.Attachment) error {
 		return err
 	}
 	defer pod.Close()
-	link, err := findDeviceLink(a.Device, pod.links, append([]string{temporaryLinkName(a.Device.PCI)}, podEndNames(a)...)...)
+	link, err := findDeviceLink(a.Device, pod.links, append([]string{temporaryLinkName(a.Device.PCI)}, PodEndNames(a)...)...)
 	if err != nil || link == nil {
 		return err
 	}

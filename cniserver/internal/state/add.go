@@ -32,8 +32,7 @@ type Add struct {
 	// Conf is CNIConfig, parsed.
 	Conf *podnet.NetConf
 	// HWAddr is Attachment.MAC, parsed.
-	HWAddr    net.HardwareAddr
-	Bandwidth podnet.Bandwidth
+	HWAddr net.HardwareAddr
 	// HostName is the host name that is sent to the DHCP server.
 	HostName string
 	// DHCPPlugin is the path of the CNI dhcp plugin if that plugin acquires the lease, and otherwise empty.

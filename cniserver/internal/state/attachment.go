@@ -40,6 +40,8 @@ type Attachment struct {
 	// SandboxKey is the key of ContainerID in the port's external_ids. It is empty until the daemon has
 	// migrated the record of an older version.
 	SandboxKey string `json:"sandbox_key,omitempty"`
+	// Limits are the port's bandwidth limits. They are nil in the records of v0.5.0 and earlier.
+	Limits *Limits `json:"limits,omitempty"`
 	// Replaced says that a newer attachment has taken this one's place: see Store.IsReplaced.
 	Replaced bool `json:"replaced,omitempty"`
 	// InterfaceMissing says that a lease keeper didn't find the interface in the pod. It is not stored on disk, since the next
@@ -49,6 +51,12 @@ type Attachment struct {
 	OnNetwork
 	Endpoint
 	Addressing
+}
+
+// Limits is the stored form of a podnet.Bandwidth.
+type Limits struct {
+	Ingress int64 `json:"ingress,omitempty"`
+	Egress  int64 `json:"egress,omitempty"`
 }
 
 // OnNetwork identifies an attachment on its network, and has settings from the network's configuration.

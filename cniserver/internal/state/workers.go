@@ -48,6 +48,8 @@ const (
 	WorkTimeout = 10 * time.Second
 	// RetryInterval is the longest time between retries of failed work on an attachment.
 	RetryInterval = 10 * time.Second
+	// SurveyInterval is how often the node looks for work that no event announces, such as rules that were flushed.
+	SurveyInterval = 5 * time.Second
 	// UndoTimeout bounds the undo of work that has failed, such as an ADD.
 	UndoTimeout = 15 * time.Second
 )

@@ -52,11 +52,7 @@ func (s *Store) SharedAddresses(a Attachment, mac string, leaseOf LeaseFunc) por
 	if !s.SharesAddresses(a) {
 		return nil
 	}
-	list := a.CurrentAddresses(leaseOf)
-	for _, sibling := range s.Siblings(a) {
-		list = append(list, sibling.CurrentAddresses(leaseOf)...)
-	}
-	return list.SharedWith(list.OfMAC(mac))
+	return Ports{Records: s, LeaseOf: leaseOf}.Of(a).SharedAddresses(mac)
 }
 
 // CurrentAddresses returns the addresses of an attachment and its stations as the node knows them, which may be before the

@@ -73,11 +73,24 @@ func (v *Switch) AddPort(ctx context.Context, a *state.Add) error {
 	if err != nil {
 		return err
 	}
+	unlock, err := v.lockLogicalPort(ctx, a.Attachment)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	return addPort(ctx, s, a.Attachment)
+}
+
+func (v *Switch) lockLogicalPort(ctx context.Context, a state.Attachment) (unlock func(), err error) {
+	return v.logicalPorts.Lock(ctx, podnet.PortName(a.NADKey, a.Namespace, a.Pod), nil)
+}
+
+func addPort(ctx context.Context, s *ovsdb.Session, a state.Attachment) error {
 	bridge, err := findBridge(s, integrationBridge)
 	if err != nil {
 		return err
 	}
-	ids := portExternalIDs(a.Attachment)
+	ids := portExternalIDs(a)
 	var conflicting string
 	stale := portsWhere(s, func(i *ovs.Interface) bool {
 		same := ifaceID(i.ExternalIDs) == ids[idIface]
@@ -95,7 +108,7 @@ func (v *Switch) AddPort(ctx context.Context, a *state.Add) error {
 		ids[idWithheld] = ids[idIface]
 		delete(ids, idIface)
 	}
-	ops := append(insertAttachmentPort(a.Attachment, ids, a.Bandwidth), mutatePorts(bridge, libovsdb.MutateOperationInsert, newPort))
+	ops := append(insertAttachmentPort(a, ids), mutatePorts(bridge, libovsdb.MutateOperationInsert, newPort))
 	if len(stale) > 0 {
 		ops = slices.Insert(ops, 0, mutatePorts(bridge, libovsdb.MutateOperationDelete, stale...))
 	}
@@ -113,7 +126,8 @@ const (
 
 // insertAttachmentPort returns the operations that insert a new port. As in OVN-Kubernetes, a QoS of the port
 // limits what the pod receives, and policing of the interface limits what it sends.
-func insertAttachmentPort(a state.Attachment, externalIDs map[string]string, limits podnet.Bandwidth) []libovsdb.Operation {
+func insertAttachmentPort(a state.Attachment, externalIDs map[string]string) []libovsdb.Operation {
+	limits := cmp.Or(a.Limits, &state.Limits{})
 	iface := libovsdb.Row{"name": a.HostIfName, "external_ids": ovsMap(externalIDs)}
 	if limits.Egress > 0 {
 		// The rate is in kbit/s, and the burst in kbit. For TCP, ovs-vswitchd.conf.db(5) asks for a burst of at least
@@ -168,7 +182,12 @@ func ovsMap(m map[string]string) libovsdb.OvsMap {
 
 // RemovePort removes the attachment's port from the bridge.
 func (v *Switch) RemovePort(ctx context.Context, a state.Attachment) error {
-	_, err := v.RemoveSandboxPorts(ctx, a.ContainerID, a.IfName)
+	unlock, err := v.lockLogicalPort(ctx, a)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	_, err = v.RemoveSandboxPorts(ctx, a.ContainerID, a.IfName)
 	return err
 }
 
@@ -290,15 +309,6 @@ func (v *Switch) AwaitInstalled(ctx context.Context, a state.Attachment) error {
 	return v.awaitInterface(ctx, a.HostIfName, func(i *ovs.Interface) bool { return i.ExternalIDs[idInstalled] == "true" })
 }
 
-// HasInterface reports whether the database has an interface with this name.
-func (v *Switch) HasInterface(ctx context.Context, name string) (bool, error) {
-	s, err := v.session(ctx)
-	if err != nil {
-		return false, err
-	}
-	return findInterface(s, name) != nil, nil
-}
-
 // awaitInterface waits until ready returns true for a host interface's row. If ctx ends first, the error says which
 // program has not processed the interface.
 func (v *Switch) awaitInterface(ctx context.Context, name string, ready func(*ovs.Interface) bool) error {
@@ -331,8 +341,8 @@ func (v *Switch) awaitInterface(ctx context.Context, name string, ready func(*ov
 
 // findInterface returns the interface with a name, or nil if there is none.
 func findInterface(s *ovsdb.Session, name string) *ovs.Interface {
-	for _, i := range ovsdb.Select(s, ovs.InterfaceTable, func(i *ovs.Interface) bool { return i.Name == name }) {
-		return i
+	for _, i := range s.Find(ovs.InterfaceTable, name) {
+		return i.(*ovs.Interface)
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/ovsdb"
@@ -43,54 +42,6 @@ func copyOf(a state.Attachment) (string, error) {
 	a.Snapshot = nil // it can be large, and would be outdated here
 	record, err := json.Marshal(a)
 	return string(record), err
-}
-
-// UpdateRecord brings the copy of a live attachment's record up to date, and leaves its addresses alone.
-func (v *Switch) UpdateRecord(ctx context.Context, a state.Attachment) error {
-	if a.State != state.Live {
-		return nil
-	}
-	record, err := copyOf(a)
-	if err != nil {
-		return err
-	}
-	s, err := v.session(ctx)
-	if err != nil {
-		return err
-	}
-	if err := s.CatchUp(ctx); err != nil {
-		return err
-	}
-	iface := findInterface(s, a.HostIfName)
-	if iface == nil || !isOwnedBy(a, iface.ExternalIDs) || iface.ExternalIDs[v.idRecord] == record {
-		return nil
-	}
-	if err := s.Commit(ctx, replaceExternalIDs(a.HostIfName, map[string]string{v.idRecord: record}, v.idRecord)); err != nil {
-		return fmt.Errorf("set external_ids of OVS interface %s: %w", a.HostIfName, err)
-	}
-	return nil
-}
-
-// PortIPv4 returns the IPv4 address that was last written to an attachment's interface, or the zero Prefix if there is
-// none.
-func (v *Switch) PortIPv4(ctx context.Context, a state.Attachment) (netip.Prefix, error) {
-	s, err := v.session(ctx)
-	if err != nil {
-		return netip.Prefix{}, err
-	}
-	if err := s.CatchUp(ctx); err != nil {
-		return netip.Prefix{}, err
-	}
-	iface := findInterface(s, a.HostIfName)
-	if iface == nil {
-		return netip.Prefix{}, nil
-	}
-	for text := range strings.SplitSeq(iface.ExternalIDs[idAddresses], ",") {
-		if addr, err := netip.ParsePrefix(text); err == nil && addr.Addr().Is4() && !a.Adoption.Grants(addr.Addr()) {
-			return addr, nil
-		}
-	}
-	return netip.Prefix{}, nil
 }
 
 // RecoverRecords calls restore for each attachment whose record is missing from the state directory but has a copy in
@@ -141,25 +92,4 @@ func recordFromExternalIDs(ids map[string]string, idRecord string) (a state.Atta
 		a.Watched.Unused = nil // the ADD's unused lease was released since, or expires by itself
 	}
 	return a, nil
-}
-
-// SyncAddresses writes the leased address of an attachment to Open vSwitch, together with its IPv6 and adopted
-// addresses. It writes again if the record has changed meanwhile, so that it leaves no older copy of it.
-func (v *Switch) SyncAddresses(ctx context.Context, records *state.Store, a state.Attachment, leased netip.Prefix) error {
-	for {
-		if err := v.WriteRecord(ctx, a, leased); err != nil {
-			return err
-		}
-		now, ok := records.Get(a.Key())
-		if !ok || haveSameCopy(a, now) {
-			return nil
-		}
-		a = now
-	}
-}
-
-func haveSameCopy(a, b state.Attachment) bool {
-	ofA, _ := copyOf(a) // WriteRecord reports a record that can't be encoded
-	ofB, _ := copyOf(b)
-	return ofA == ofB
 }

@@ -29,6 +29,8 @@ type Switch struct {
 	idRecord string
 	// node is the node's name in the API.
 	node string
+	// logicalPorts has a lock for each iface-id, so that SyncPort can't bring back what an ADD or DEL has just removed.
+	logicalPorts keylock.Locks
 	// internalPorts are the locks of the internal ports.
 	internalPorts keylock.Locks
 	nodePortUsers portUserCounts
@@ -48,8 +50,8 @@ func New(endpoint, node, plugin string, with prometheus.Registerer, log *slog.Lo
 		Database: ovsdb.MustDatabase(ovs.Schema(),
 			ovsdb.Table{Name: ovs.OpenvSwitchTable, Row: &ovs.OpenvSwitch{}, Columns: []string{"external_ids"}},
 			ovsdb.Table{Name: ovs.BridgeTable, Row: &ovs.Bridge{}, Columns: []string{"name", "datapath_type", "external_ids", "ports"}},
-			ovsdb.Table{Name: ovs.PortTable, Row: &ovs.Port{}, Columns: []string{"name", "interfaces", "tag"}},
-			ovsdb.Table{Name: ovs.InterfaceTable, Row: &ovs.Interface{}, Columns: []string{"name", "external_ids", "error", "ofport"}},
+			ovsdb.Table{Name: ovs.PortTable, Row: &ovs.Port{}, Columns: []string{"name", "interfaces", "tag", "qos"}, Keys: portName},
+			ovsdb.Table{Name: ovs.InterfaceTable, Row: &ovs.Interface{}, Columns: []string{"name", "external_ids", "error", "ofport"}, Keys: interfaceName},
 			ovsdb.Table{Name: ovs.QoSTable, Row: &ovs.QoS{}, Columns: []string{"external_ids"}},
 		),
 	}.Checked()
@@ -58,6 +60,10 @@ func New(endpoint, node, plugin string, with prometheus.Registerer, log *slog.Lo
 		nodePortUsers: portUserCounts{counts: map[string]int{}}, current: make(chan *ovsdb.Session, 1),
 	}, err
 }
+
+func portName(row any) []string { return []string{row.(*ovs.Port).Name} }
+
+func interfaceName(row any) []string { return []string{row.(*ovs.Interface).Name} }
 
 // Run keeps a session with the database until ctx ends.
 func (v *Switch) Run(ctx context.Context) error {

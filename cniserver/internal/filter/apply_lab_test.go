@@ -1,0 +1,125 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build lab
+
+package filter
+
+import (
+	"errors"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// apply stores attachments as live ones, and applies the rules of the first.
+func (n *testNode) apply(all ...state.Attachment) {
+	n.t.Helper()
+	n.put(all...)
+	if err := errors.Join(n.Apply(all[0].Key()), n.Failure(all[0].Key())); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// replaceChain writes a single chain in the thread's network namespace.
+func replaceChain(name, device string, hook *nftables.ChainHook, rules [][]expr.Any) error {
+	return commit(nil, part{sets: equalBytesSetFor(rules), chains: []chain{{name: name, device: device, hook: *hook, rules: rules}}})
+}
+
+// readCounters returns the counters of a chain that are above zero.
+func readCounters(t *testing.T, name string) []ruleCount {
+	t.Helper()
+	r, err := readChains("", []string{name}, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slices.DeleteFunc(r.chains[name], func(c ruleCount) bool { return c.frames == 0 })
+}
+
+func nft(t *testing.T, args ...string) string {
+	t.Helper()
+	out, err := exec.Command("nft", args...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("nft %s: %v: %s", args, err, out)
+	}
+	return string(out)
+}
+
+// TestApplyWritesWhatDiffers damages a pod's rules in several ways. Apply must restore them, and otherwise keep their handles.
+func TestApplyWritesWhatDiffers(t *testing.T) {
+	a := cnitest.EnterPod(t, 1500, 0)
+	a.HostIfName = "other"
+	n := newTestNode(t)
+	n.apply(a)
+	list := func(option string) string {
+		return nft(t, option, "list chain netdev ovn-dhcp-ipam other") + nft(t, option, "list chain netdev ovn-dhcp-ipam net1")
+	}
+	want := list("--stateless")
+	for _, damage := range []string{
+		"flush ruleset", "flush chain netdev ovn-dhcp-ipam other", "delete chain netdev ovn-dhcp-ipam net1",
+		strings.Repeat("insert rule netdev ovn-dhcp-ipam net1 accept;", maxRulesRead+1),
+	} {
+		nft(t, damage)
+		if !n.NeedsRepair(a) {
+			t.Errorf("%.40s: the damage is not noticed", damage)
+		}
+		n.apply(a)
+		if got := list("--stateless"); got != want {
+			t.Errorf("%.40s: the rules are\n%s\nwant\n%s", damage, got, want)
+		}
+	}
+	handles := list("--handle")
+	nft(t, "add table ip others")
+	if n.NeedsRepair(a) {
+		t.Error("another program's table counts as damage")
+	}
+	n.apply(a)
+	if got := list("--handle"); got != handles {
+		t.Errorf("intact rules were written again:\n%s\nwant\n%s", got, handles)
+	}
+}
+
+func TestRepairLoosensReversePathFilter(t *testing.T) {
+	const setting = "/proc/sys/net/ipv4/conf/net1/rp_filter"
+	a := cnitest.EnterPod(t, 1500, 0)
+	a.HostIfName = "other"
+	a.NADKey = "default/lan/1"
+	sibling := a
+	sibling.IfName = "net0"
+	sibling.NADKey = "default/lan"
+	cnitest.RunIP(t, "link add net0 type veth")
+	if err := os.WriteFile(setting, []byte("1"), 0); err != nil {
+		t.Fatal(err)
+	}
+	a.Sequence = 1
+	newTestNode(t).apply(a, sibling)
+	if value, err := os.ReadFile(setting); string(value) != "2\n" {
+		t.Errorf("rp_filter is %q (%v), want 2", value, err)
+	}
+}
+
+func TestRepairRemovesFormerSourceFilter(t *testing.T) {
+	leased, adopted := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
+	a := cnitest.EnterPod(t, 1500, 0)
+	a.HostIfName = "other"
+	a.VM = "vm1"
+	a.Adoption = &podnet.Adoption{}
+	a.LeaveDHCPToGuest()
+	if err := replaceChain(a.IfName+sourceFilterSuffix, a.IfName, nftables.ChainHookEgress, sourceRules(leased)); err != nil {
+		t.Fatal(err)
+	}
+	newTestNode(t).apply(a)
+	if !maySendFrom(t, a.IfName, adopted) {
+		t.Error("the guest is still restricted to its former lease")
+	}
+}

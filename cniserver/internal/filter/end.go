@@ -1,0 +1,116 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package filter
+
+import (
+	"cmp"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+)
+
+// end is what the kernel has at one end of an attachment's interface.
+type end struct {
+	// netns is the path of the pod's network namespace, and empty for the node's end.
+	netns string
+	// outcomes has the parts that were written, by name.
+	outcomes map[string]outcome
+	// generation is that of the last reading.
+	generation uint32
+	// counters maps the handles of rules to their last readings.
+	counters map[uint64]uint64
+}
+
+// apply writes the wanted parts that differ from the previous ones, or from what the kernel has. It first adds the growth of
+// the counters to grown, since new rules count from zero. pod is nil at the node's end.
+func (e *end) apply(pod *podif.Netns, previous, wanted []part, grown map[drops.Reason]uint64) error {
+	before := e.outcomes
+	e.outcomes = map[string]outcome{}
+	if len(wanted) == 0 {
+		return nil
+	}
+	have, err := readChains(e.netns, chainNamesOf(wanted), 0)
+	if err != nil {
+		return err
+	}
+	e.noteGrowth(grown, have)
+	e.generation = have.generation
+	var changed []part
+	for _, p := range wanted {
+		o, wasWritten := before[p.name]
+		isSame := wasWritten && slices.ContainsFunc(previous, func(old part) bool { return reflect.DeepEqual(old, p) })
+		switch {
+		case isSame && o.matches(have):
+			e.outcomes[p.name] = o
+		case slices.ContainsFunc(p.chains, func(c chain) bool { return len(c.rules)+len(have.chains[c.name]) > 0 }):
+			changed = append(changed, p)
+		}
+	}
+	if len(changed) == 0 {
+		return nil
+	}
+	written, err := writeParts(pod, changed)
+	maps.Copy(e.outcomes, written)
+	return err
+}
+
+// isIntact reports whether the kernel still has the rules that were written.
+func (e *end) isIntact() bool {
+	names := e.chainNames()
+	if len(names) == 0 {
+		return true
+	}
+	have, err := readChains(e.netns, names, e.generation)
+	if err != nil {
+		return false
+	}
+	if have.generation == e.generation {
+		return true
+	}
+	for _, o := range e.outcomes {
+		if !o.matches(have) {
+			return false
+		}
+	}
+	e.generation = have.generation
+	return true
+}
+
+// matches reports whether each chain has as many rules as were written.
+func (o outcome) matches(have reading) bool {
+	for name, rules := range o.rules {
+		if len(have.chains[name]) != min(rules, maxRulesRead) {
+			return false
+		}
+	}
+	return true
+}
+
+// shortfall returns the first reason why the kernel lacks rules for good, or nil.
+func (e *end) shortfall() (err error) {
+	for _, name := range slices.Sorted(maps.Keys(e.outcomes)) {
+		err = cmp.Or(err, e.outcomes[name].shortfall)
+	}
+	return err
+}
+
+// chainNames returns the names of the chains that were written.
+func (e *end) chainNames() (names []string) {
+	for _, o := range e.outcomes {
+		names = slices.AppendSeq(names, maps.Keys(o.rules))
+	}
+	return names
+}
+
+func chainNamesOf(parts []part) (names []string) {
+	for _, p := range parts {
+		for _, c := range p.chains {
+			names = append(names, c.name)
+		}
+	}
+	return names
+}

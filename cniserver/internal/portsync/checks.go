@@ -1,0 +1,124 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package portsync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// These are the names of the Syncer's checks.
+const (
+	checkFilters   reconcile.Name = "sync filters"
+	checkRulesKept reconcile.Name = "look for lost rules"
+	checkPort      reconcile.Name = "sync port"
+	// CheckEntry restores an entry that another client of the API has changed or removed.
+	CheckEntry reconcile.Name = "sync entry"
+)
+
+const (
+	// restoreInterval is the minimum time between two repairs of an entry, so that the daemon doesn't fight with a user or
+	// controller that keeps changing it.
+	restoreInterval = time.Second
+	// longestFilterRetry is the longest pause after the kernel has rejected an attachment's rules, which it may always do.
+	longestFilterRetry = 5 * time.Minute
+)
+
+// Checks returns the steps of Sync as checks.
+func (s *Syncer) Checks() []reconcile.Check {
+	isLive := func(a state.Attachment) bool { return a.State == state.Live }
+	return []reconcile.Check{
+		{
+			Name: checkFilters, Run: reconcile.Once(s.repairFilters),
+			DueOnWrite: func(a state.Attachment) bool { return a.State != state.Adding }, WithSiblings: true,
+			Unlocked:   true,
+			FirstRetry: time.Second, LongestRetry: longestFilterRetry,
+			Failure: "can't write a pod's nftables rules; will retry",
+			LogOnce: true,
+		},
+		{
+			Name: checkRulesKept, Run: reconcile.Once(s.lookForLostRules),
+			DueOnSurvey: isLive,
+			Unlocked:    true,
+			Failure:     "can't check a pod's nftables rules; will retry",
+			LogOnce:     true,
+		},
+		{
+			Name: checkPort, Run: reconcile.Once(s.repairPort),
+			DueOnWrite: isLive, DueOnSurvey: isLive,
+			Unlocked:   true, // a slow database must delay no migration
+			FirstRetry: time.Second, LongestRetry: state.SurveyInterval,
+			Failure: "can't update a pod's port in Open vSwitch; will retry",
+			LogOnce: true,
+		},
+		{
+			Name: CheckEntry, Run: reconcile.Once(s.RepairEntry),
+			DueOnUpdate: s.needsEntryRepair, UpdateDelay: restoreInterval,
+			Failure: "can't restore a pod's annotation; will retry",
+		},
+	}
+}
+
+// repairFilters applies an attachment's rules, and records one Event if some are missing.
+func (s *Syncer) repairFilters(ctx context.Context, a state.Attachment) error {
+	err := s.Filters.Apply(a.Key())
+	if failure := s.Filters.TakeFailure(a.Key()); failure != nil {
+		message := fmt.Sprintf("network %s: interface %s lacks some of the node's filters: %v", a.Network, a.IfName, failure)
+		s.Pods.Event(ctx, a, corev1.EventTypeWarning, podevent.FiltersNotInstalled, message)
+	}
+	return err
+}
+
+// lookForLostRules has lost rules restored at once, even during the pause after the kernel has rejected others.
+func (s *Syncer) lookForLostRules(_ context.Context, a state.Attachment) error {
+	if s.Filters.NeedsRepair(a) {
+		s.Reconciler.Schedule(checkFilters, a.Key(), 0)
+	}
+	return nil
+}
+
+// repairPort syncs an attachment's port. The session logs an outage of the database once for all attachments.
+func (s *Syncer) repairPort(ctx context.Context, a state.Attachment) error {
+	err := s.syncPort(ctx, a)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return reconcile.ErrNotYet
+	}
+	return err
+}
+
+// needsEntryRepair reports whether RepairEntry has work in this version of an attachment's pod. That includes an older
+// version's entry, which lacks the fields that identify a VM's NIC.
+func (s *Syncer) needsEntryRepair(pod *corev1.Pod, a state.Attachment) bool {
+	if s.isContradicted(a, s.Pods.Annotation().Value(pod)) {
+		return true
+	}
+	if !a.IsLiveVM() || s.Ports.Records.IsReplaced(a) {
+		return false
+	}
+	e, ok, err := s.Pods.Annotation().Entry(pod, a.NADKey)
+	return ok && err == nil && e.NIC != a.NIC()
+}
+
+// RepairEntry syncs an attachment's entry if that is still necessary, and tells the pod's owner.
+func (s *Syncer) RepairEntry(ctx context.Context, a state.Attachment) error {
+	pod, err := s.Pods.PodOf(ctx, a)
+	if err != nil || pod == nil || !s.needsEntryRepair(pod, a) {
+		return err
+	}
+	wasWrong := s.IsEntryWrong(a, s.Pods.Annotation().Value(pod))
+	if _, err := s.syncEntry(ctx, a, SameLease); err != nil || !wasWrong {
+		return err
+	}
+	s.Pods.Event(ctx, a, corev1.EventTypeWarning, podevent.PodNetworksRestored, fmt.Sprintf(
+		"annotation %s: entry %q for network %s was changed or removed by another client of the API; it has been restored", s.Pods.Annotation().String(), a.NADKey, a.Network))
+	return nil
+}
