@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -52,10 +53,9 @@ func (p *Port) Advance(now time.Time) (check Check, ok bool) {
 		if at.IsZero() || now.Before(at) {
 			continue
 		}
-		if c.stage == claimed && c.takeover.isDue() {
-			c.takeover.asked = true
+		if c.stage == claimed && c.takeover.Begin(now) {
 			p.running++
-			return Check{Addr: c.addr, Probe: true, HasPartner: true, takeover: c.takeover.offer}, true
+			return Check{Addr: c.addr, Probe: true, HasPartner: true, takeover: c.takeover.Offer}, true
 		}
 		if cause := p.obstacle(c); cause != "" {
 			p.reject(now, c, cause)
@@ -100,8 +100,8 @@ func (p *Port) dueTime(c *candidate) time.Time {
 	switch {
 	case c.stage == rejected:
 		return c.lastUsed.Add(forgetAfter)
-	case c.stage == claimed && c.takeover.isDue():
-		return c.lastUsed // in the past: it is due at once
+	case c.stage == claimed && !c.takeover.Due.IsZero():
+		return c.takeover.Due
 	case c.stage == claimed:
 		return c.due
 	case c.stage == checking, isRejected:
@@ -192,7 +192,7 @@ func (p *Port) Finish(now time.Time, check Check, result Result) {
 		c.stage = waiting
 	default:
 		c.stage = claimed
-		c.takeover = takeover{}
+		c.takeover = takeover.Progress{}
 		c.due = now.Add(answerTimeout)
 		c.replaces = slices.Clone(result.Abandoned)
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
 )
 
 var silentWithoutGateway = Result{NoWitness: true}
@@ -63,11 +65,11 @@ func TestMasterWinsPartitionWithoutGateway(t *testing.T) {
 func TestYieldingEndsWhenHolderAnswers(t *testing.T) {
 	f := newFixture(t, offerWith(2, 20))
 	f.takeAndLose(silentWithoutGateway)
-	f.runChecks(standbyInterval, silentWithoutGateway)
+	f.runChecks(takeover.StandbyInterval, silentWithoutGateway)
 	f.assertClaims("[] []")
 	f.assertOutcomes("has adopted", "may be cut off")
-	f.runChecks(standbyInterval, partnerAnswers)
-	f.runChecks(standbyInterval, silentWithoutGateway)
+	f.runChecks(takeover.StandbyInterval, partnerAnswers)
+	f.runChecks(takeover.StandbyInterval, silentWithoutGateway)
 	f.assertClaims("[192.0.2.30] []")
 }
 
@@ -82,6 +84,6 @@ func TestRepeatedFailoversWithoutGatewayAreQuick(t *testing.T) {
 func TestNodeThatHearsGatewayDoesNotYield(t *testing.T) {
 	f := newFixture(t, offerWith(2, 20))
 	f.takeAndLose(Result{})
-	f.runChecks(standbyInterval, Result{})
+	f.runChecks(takeover.StandbyInterval, Result{})
 	f.assertClaims("[192.0.2.30] []")
 }

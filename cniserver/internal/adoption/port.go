@@ -22,6 +22,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -84,8 +85,10 @@ type candidate struct {
 	standby bool
 	// hasPartner says that another VM of the namespace is known to have held the address.
 	hasPartner bool
-	takeover   takeover
-	contest    contest
+	takeover   takeover.Progress
+	// noWitness is Result.NoWitness of the check that has found the holder silent.
+	noWitness bool
+	contest   contest
 }
 
 // Port is the state of adoption at one guest's port.
@@ -155,7 +158,8 @@ func (p *Port) SetOffer(now time.Time, offer *podnet.Adoption) {
 		case offer.Grants(c.addr):
 			p.adopt(now, c)
 		case c.stage == claimed && !rejection.Takeover.IsZero():
-			c.onTakeoverOffered(rejection.Takeover)
+			c.hasPartner = true
+			c.takeover.OnOffer(rejection.Takeover, now)
 		case c.stage == claimed && isRejected && p.wasOvertaken(c):
 			c.stage = waiting
 			c.due = now
@@ -338,7 +342,7 @@ func (p *Port) isProbedByNode(addr netip.Addr) bool {
 	if c == nil || c.stage == rejected {
 		return false
 	}
-	return c.stage == checking || c.standby || c.takeover.asked
+	return c.stage == checking || c.standby || c.takeover.Questions > 0
 }
 
 // OnDHCP records that the guest asks for a lease. An address that it has used just before may be that of its previous
@@ -391,10 +395,10 @@ func (p *Port) othersThan(addr netip.Addr) (others []netip.Addr) {
 func (p *Port) adopt(now time.Time, c *candidate) {
 	p.remove(func(other *candidate) bool { return other == c })
 	message := fmt.Sprintf("the guest has adopted %s", c.addr)
-	if c.takeover.accepted {
+	if c.takeover.Accepted {
 		message += " from another VM that no longer answers for it"
 	}
-	if c.takeover.noWitness {
+	if c.takeover.Accepted && c.noWitness {
 		p.contests[c.addr] = contest{taken: now, losses: c.contest.losses}
 	}
 	if len(c.replaces) > 0 {
@@ -450,8 +454,8 @@ func (p *Port) Claims() (claims podnet.Claims) {
 		}
 		claims.Addrs = append(claims.Addrs, c.addr)
 		abandoned = append(abandoned, c.replaces...)
-		if c.takeover.accepted {
-			claims.Takeovers = append(claims.Takeovers, c.takeover.offer)
+		if c.takeover.Accepted {
+			claims.Takeovers = append(claims.Takeovers, c.takeover.Offer)
 		}
 	}
 	for _, granted := range p.offer.Addrs() {

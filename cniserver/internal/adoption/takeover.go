@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -16,43 +17,22 @@ import (
 // such an address is on standby: it is checked regularly, until the guest no longer has it or the other host is silent.
 
 const (
-	// standbyInterval is the time between two checks of an address on standby.
-	standbyInterval = time.Second
 	// Unless the other host is known to be a partner, slowStandbyInterval applies after quickStandbyChecks. Many imported guests
 	// may wait for their originals at once, and switches limit the rate of ARP.
 	quickStandbyChecks  = 5
 	slowStandbyInterval = 15 * time.Second
 )
 
-// takeover is the progress of a podnet.Takeover for a claimed address.
-type takeover struct {
-	offer podnet.Takeover
-	// asked says that the check of the holder has begun, and accepted that it has found the holder silent.
-	asked, accepted bool
-	// noWitness is Result.NoWitness of the check that has found the holder silent.
-	noWitness bool
-}
-
-func (t takeover) isDue() bool { return !t.offer.IsZero() && !t.asked }
-
-// onTakeoverOffered plans to ask the holder, unless the offer is known.
-func (c *candidate) onTakeoverOffered(offer podnet.Takeover) {
-	c.hasPartner = true
-	if c.takeover.offer != offer {
-		c.takeover = takeover{offer: offer}
-	}
-}
-
 // finishTakeover applies the result of asking the holder of a claimed address.
 func (p *Port) finishTakeover(now time.Time, check Check, result Result) {
 	c := p.find(check.Addr)
 	switch {
-	case c == nil || c.stage != claimed || c.takeover.offer != check.takeover:
+	case c == nil || c.stage != claimed || c.takeover.Offer != check.takeover:
 	case result.Err != nil || result.Host != nil:
 		p.rejectAfterCheck(now, c, result)
 	default:
-		c.takeover.accepted = true
-		c.takeover.noWitness = result.NoWitness
+		c.takeover.Accepted = true
+		c.noWitness = result.NoWitness
 	}
 }
 
@@ -71,7 +51,7 @@ func (p *Port) rejectAfterCheck(now time.Time, c *candidate, result Result) {
 	}
 	c.stage = waiting
 	c.standby = true
-	c.due = now.Add(standbyInterval)
+	c.due = now.Add(takeover.StandbyInterval)
 	if !c.hasPartner && c.failures > quickStandbyChecks {
 		c.due = now.Add(slowStandbyInterval)
 	}
@@ -98,7 +78,7 @@ func (p *Port) standByForLost(now time.Time, offer *podnet.Adoption) {
 	for _, granted := range p.offer.Addrs() {
 		if addr := granted.Addr(); isLost(addr) && !p.Tracks(addr) {
 			// The pause lets the new holder's port begin to work.
-			lost := &candidate{addr: addr, lastUsed: now, due: now.Add(standbyInterval), standby: true, hasPartner: true}
+			lost := &candidate{addr: addr, lastUsed: now, due: now.Add(takeover.StandbyInterval), standby: true, hasPartner: true}
 			lost.contest = p.contests[addr].afterLoss(now)
 			if lost.contest.yields(now) {
 				lost.due = now // a guest that has given the address up must be seen without it before a fail-back

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -69,10 +70,10 @@ func TestUnprovenSilenceLeadsToStandby(t *testing.T) {
 		f.assertClaims("[] []")
 		f.SetOffer(f.now, offerWith(2, 20))
 		for range 600 {
-			f.check(standbyInterval, checkOfShared, result)
+			f.check(takeover.StandbyInterval, checkOfShared, result)
 		}
 		f.assertOutcomes("can't adopt")
-		f.check(standbyInterval, checkOfShared, Result{})
+		f.check(takeover.StandbyInterval, checkOfShared, Result{})
 		f.assertClaims("[192.0.2.30] []")
 		f.assertTakeovers()
 	}
@@ -84,7 +85,7 @@ func TestStandbyForUnknownHostSlowsDown(t *testing.T) {
 	f.use(30)
 	f.check(0, checkOfShared, partnerAnswers)
 	for range quickStandbyChecks {
-		f.check(standbyInterval, checkOfShared, partnerAnswers)
+		f.check(takeover.StandbyInterval, checkOfShared, partnerAnswers)
 	}
 	f.check(slowStandbyInterval, checkOfShared, partnerAnswers)
 }
@@ -92,7 +93,7 @@ func TestStandbyForUnknownHostSlowsDown(t *testing.T) {
 func TestLostAddressIsOnStandbyUntilRemoved(t *testing.T) {
 	f := newFixture(t, offerWith(2, 20, 30))
 	f.SetOffer(f.now, offerWith(2, 20))
-	f.check(standbyInterval, checkOfShared, Result{Removed: true})
+	f.check(takeover.StandbyInterval, checkOfShared, Result{Removed: true})
 	f.pass(time.Minute)
 	f.assertOutcomes()
 	f.use(30)
@@ -116,7 +117,7 @@ func TestFurtherAddressesAreCheckedTogether(t *testing.T) {
 func TestUseAtEndOfStandbyIsChecked(t *testing.T) {
 	f := newFixture(t, offerWith(2, 20, 30))
 	f.SetOffer(f.now, offerWith(2, 20))
-	f.now = f.now.Add(standbyInterval)
+	f.now = f.now.Add(takeover.StandbyInterval)
 	check, _ := f.Advance(f.now)
 	ended := f.now.Add(time.Millisecond)
 	f.Finish(ended, check, Result{Removed: true})

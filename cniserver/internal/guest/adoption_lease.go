@@ -8,10 +8,10 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -52,9 +52,10 @@ func (g *guestPorts) advanceKeptLease(p *guestPort, now time.Time) time.Time {
 	}
 	l.due = time.Time{}
 	l.asking = true
+	leased := p.adoption.answeredAddr()
 	witness := l.witness
 	g.start(p, func(ctx context.Context, a state.Attachment) {
-		lacksLease := g.runner.lacksKeptLease(ctx, a, witness)
+		lacksLease := g.lacksKeptLease(ctx, a, leased, witness)
 		g.finish(p, func(now time.Time) {
 			l.asking = false
 			// A guest that probes for an address doesn't answer for it.
@@ -66,17 +67,15 @@ func (g *guestPorts) advanceKeptLease(p *guestPort, now time.Time) time.Time {
 
 // lacksKeptLease reports whether a guest certainly doesn't have the address of the node's lease. If that is unclear, the
 // guest's next use of an adopted address makes the node ask again.
-func (g *Tracker) lacksKeptLease(ctx context.Context, a state.Attachment, witness netip.Addr) bool {
-	key := a.Key()
-	leased := g.answeredAddr(key)
+func (g *guestPorts) lacksKeptLease(ctx context.Context, a state.Attachment, leased, witness netip.Addr) bool {
 	if !leased.IsValid() {
 		return true // no server has answered so far
 	}
-	lacks, err := hasAbandoned(framebudget.Local(ctx), a.HostIfName, leased, witness)
+	answers, err := g.askGuest(ctx, replacementQuestion(a, leased, witness))
 	if err != nil {
-		g.log.Debug("can't ask a guest for its leased address", "key", key, "err", err)
+		g.log.Debug("can't ask a guest for its leased address", "key", a.Key(), "err", err)
 	}
-	return lacks && err == nil
+	return answers[leased] == probe.No
 }
 
 // giveUpKeptLease releases the lease that the node keeps for a guest which has adopted an address instead. If that guest

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -87,7 +88,7 @@ func TestDroppedAddressIsReportedOnce(t *testing.T) {
 				p.handleSighting(now, c.seen)
 			}
 			if p.claim != nil { // the guest still answers for its lease
-				p.applySighting(now, p.claim.sightingForAnswer(p.claim.present))
+				p.applySighting(now, p.claim.sightingForAnswer(probe.Yes))
 				p.claim = nil
 			}
 			if check, ok := p.adoption.Advance(now); ok {

@@ -218,3 +218,24 @@ func (n announcement) send(ctx context.Context, a state.Attachment) error {
 	}
 	return neigh.Announce(ctx, (*rawlink.Link)(link), n.mac, n.from, n.peer)
 }
+
+// peerTimeout is how long the node asks for a guest's peer. After that, the guest asks again by itself.
+const peerTimeout = time.Second
+
+// askForPeer repeats the ARP request that OVN has dropped before the port had an address. The reply completes the guest's
+// lookup, so the guest needn't wait for its own retry.
+func (g *Tracker) askForPeer(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr, peer netip.Addr) {
+	if a.HasVF() || !peer.Is4() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), peerTimeout)
+	defer cancel()
+	link, err := podif.OpenPodEnd(a)
+	if err == nil {
+		defer link.Close()
+		_, err = neigh.AwaitNextHopReply(ctx, (*rawlink.Link)(link), mac, addr, peer)
+	}
+	if err != nil {
+		g.log.Debug("no answer to ARP from a guest's new address", "key", a.Key(), "address", addr, "peer", peer, "err", err)
+	}
+}

@@ -8,11 +8,10 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -55,22 +54,23 @@ const (
 	oldLease                              // the guest has had a second lease since an earlier check
 )
 
-// addressesToProbe returns the addresses for which to send ARP probes to the guest. It omits the address of a new lease,
-// because the guest would mistake that probe for a conflict (RFC 5227, 2.1.1).
-func (c addressClaim) addressesToProbe() []netip.Addr {
+// question asks whether the guest still has the port's address. The address of a new lease is no witness, because the guest
+// would mistake that probe for a conflict (RFC 5227, 2.1.1).
+func (c addressClaim) question(a state.Attachment) probe.GuestQuestion {
+	q := replacementQuestion(a, c.present, c.claimed)
 	if c.kind == newLease {
-		return []netip.Addr{c.present}
+		q.Witnesses = nil
 	}
-	return []netip.Addr{c.present, c.claimed}
+	return q
 }
 
-// sightingForAnswer returns the observation to apply to the port's state after the guest has answered an ARP probe for
-// the given address, which is the zero Addr if it didn't answer. It returns nil if nothing changes.
-func (c addressClaim) sightingForAnswer(answered netip.Addr) watcher.Sighting {
+// sightingForAnswer returns the observation to apply to the port's state, or nil if nothing changes. Only an old lease needs a
+// witness, since the guest has just made any other claim itself.
+func (c addressClaim) sightingForAnswer(hasPresent probe.Answer) watcher.Sighting {
 	switch {
-	case c.kind == oldLease && answered != c.claimed:
+	case c.kind == oldLease && hasPresent != probe.No:
 		return nil // nothing has changed, or the guest is paused
-	case answered == c.present:
+	case hasPresent == probe.Yes:
 		return watcher.SecondAddress{Addr: c.claimed}
 	}
 	return c.seen
@@ -151,20 +151,15 @@ func (g *guestPorts) advanceClaimCheck(p *guestPort, now time.Time) time.Time {
 	p.checking = true
 	p.nextCheck = now.Add(checkInterval)
 	g.start(p, func(ctx context.Context, a state.Attachment) {
-		result := g.runner.checkAddressClaim(ctx, a, c)
+		result := g.checkAddressClaim(ctx, a, c)
 		g.finish(p, func(now time.Time) { p.finishClaimCheck(now, c, result) })
 	})
 	return time.Time{}
 }
 
 // checkAddressClaim sends the guest an ARP probe for the port's current address, and returns what that shows, or nil.
-func (g *Tracker) checkAddressClaim(ctx context.Context, a state.Attachment, c addressClaim) watcher.Sighting {
-	var answered netip.Addr
-	link, err := rawlink.Open("", a.HostIfName, rawlink.Options{})
-	if err == nil {
-		defer link.Close()
-		answered, err = neigh.ProbeInOrder(ctx, link, link.HardwareAddr(), c.addressesToProbe(), neigh.GuestAddress)
-	}
+func (g *guestPorts) checkAddressClaim(ctx context.Context, a state.Attachment, c addressClaim) watcher.Sighting {
+	answers, err := g.askGuest(ctx, c.question(a))
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -172,7 +167,7 @@ func (g *Tracker) checkAddressClaim(ctx context.Context, a state.Attachment, c a
 		g.log.Warn("can't ask a guest which address it has; its port keeps the present one", "key", a.Key(), "err", err)
 		return nil
 	}
-	return c.sightingForAnswer(answered)
+	return c.sightingForAnswer(answers[c.present])
 }
 
 // finishClaimCheck applies the result of checkAddressClaim, unless the port's address has changed in the meantime.

@@ -9,11 +9,10 @@ import (
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
 // An ARP probe passes every reverse path filter, so the question needs a sender in the guest's subnet, and the guest will
@@ -35,10 +34,10 @@ func addressForDetour(ofNIC portaddr.List) netip.Prefix {
 // pod's rules follow the record. A silent guest keeps its detour, since it may be paused.
 func (g *Tracker) updateDetour(ctx context.Context, owner state.Attachment, addr netip.Prefix) (changed bool) {
 	siblings := g.attachments.Siblings(owner)
-	q := detourQuestion{owner: owner, addr: addr, senderIP: addr.Masked().Addr(), senderMAC: podif.HostMAC(owner.ContainerID, owner.IfName)}
+	q := detourQuestion{prober: g.prober, owner: owner, addr: addr, senderIP: addr.Masked().Addr(), senderMAC: podif.HostMAC(owner.ContainerID, owner.IfName)}
 	detour, answered := q.findDetour(ctx, siblings)
 	// The gateway is asked from the guest's MAC address, which would take the traffic of a guest that now runs elsewhere.
-	if !answered && guestAnswers(ctx, owner.HostIfName, addr.Addr()) {
+	if !answered && q.ownerAnswersProbe(ctx) {
 		q.senderIP = g.witnessFor(owner, addr.Addr())
 		q.senderMAC = g.resolveNeighbor(ctx, owner, q.senderIP)
 		if q.senderMAC != nil {
@@ -70,6 +69,7 @@ func (g *Tracker) recordDetour(ctx context.Context, key string, detour state.Det
 
 // detourQuestion is an ARP request for an owner's address, as a neighbor would send it.
 type detourQuestion struct {
+	prober    *probe.Prober
 	owner     state.Attachment
 	addr      netip.Prefix
 	senderIP  netip.Addr
@@ -86,7 +86,7 @@ func (q detourQuestion) findDetour(ctx context.Context, siblings []state.Attachm
 			continue
 		}
 		// The guest may have just resumed. And if the owner doesn't even answer a probe, the address has moved (sharing_moves.go).
-		if q.isAnsweredOn(ctx, q.owner) || !guestAnswers(ctx, q.owner.HostIfName, q.addr.Addr()) {
+		if q.isAnsweredOn(ctx, q.owner) || !q.ownerAnswersProbe(ctx) {
 			return state.Detour{}, true
 		}
 		return state.Detour{IfName: sibling.IfName, Subnet: q.addr.Masked(), OnLinkOnly: q.fromOffLink().isAnsweredOn(ctx, q.owner)}, true
@@ -104,27 +104,13 @@ func (q detourQuestion) fromOffLink() detourQuestion {
 
 // isAnsweredOn reports whether the guest can be asked on a NIC, and answers.
 func (q detourQuestion) isAnsweredOn(ctx context.Context, nic state.Attachment) bool {
-	link, err := rawlink.Open("", nic.HostIfName, rawlink.Options{})
-	if err != nil {
-		return false
+	path := probe.Path{Interface: nic.HostIfName, SenderIP: q.senderIP, SenderMAC: q.senderMAC}
+	if q.owner.HasDetourThrough(nic) {
+		path.ReplyInterface = q.owner.HostIfName
 	}
-	defer link.Close()
-	query := neigh.Query{Conn: link, SenderMAC: q.senderMAC, SenderIP: q.senderIP, Target: q.addr.Addr()}
-	if q.owner.HasDetourThrough(nic) { // the answer leaves through the owner's interface
-		answers, err := rawlink.Open("", q.owner.HostIfName, rawlink.Options{})
-		if err != nil {
-			return false
-		}
-		defer answers.Close()
-		query.Conn = splitConn{Conn: answers, sender: link}
-	}
-	return query.Resolve(framebudget.Local(ctx)) == nil
+	return q.prober.GuestReplies(ctx, path, q.addr.Addr(), neigh.GuestNIC)
 }
 
-// splitConn sends on another interface than it receives on.
-type splitConn struct {
-	rawlink.Conn
-	sender rawlink.Conn
+func (q detourQuestion) ownerAnswersProbe(ctx context.Context) bool {
+	return q.prober.GuestReplies(ctx, probe.To(q.owner), q.addr.Addr(), neigh.GuestNIC)
 }
-
-func (c splitConn) Send(frame []byte) error { return c.sender.Send(frame) }

@@ -7,6 +7,7 @@
 // guest's. Each NIC has one owner, a guestPort, with three state machines that do no I/O: a [watcher.State] for its lease,
 // an [adoption.Port] and a [stations.NIC]. Frames, updates of the pod and timers change them, and put the port into the one
 // queue (ports.go). All that has to wait, such as a probe, runs as a job of its own, whose result changes the port again.
+// Package probe asks all questions about who has an address.
 //
 // One kind of job, the task, writes for all three (task.go, write.go). A port has one task at a time, the latest state wins,
 // and what fails is retried. The record says what is unfinished, and [Tracker.Resume] goes on from there.

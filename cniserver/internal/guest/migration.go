@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -16,12 +17,11 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -149,14 +149,10 @@ func (g *Tracker) findMigratedGuestLease(ctx context.Context, a state.Attachment
 		return err
 	}
 	defer link.Close()
-	toGuest, err := rawlink.Open("", a.HostIfName, rawlink.Options{})
-	if err != nil {
-		return err
-	}
-	defer toGuest.Close()
 	client.Selected = func(offer dhcp.Lease) error {
-		_, err := neigh.Resolve(framebudget.Local(ctx), toGuest, toGuest.HardwareAddr(), offer.Addr.Addr())
-		if errors.Is(err, neigh.ErrSilent) {
+		addr := offer.Addr.Addr()
+		answers, err := g.prober.AskGuest(ctx, probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, Policy: neigh.GuestNIC})
+		if err == nil && answers[addr] != probe.Yes {
 			return errNotGuestAddress
 		}
 		return err

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/adoption"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -36,15 +37,11 @@ type jobRunner interface {
 	announce(context.Context, state.Attachment, announcementRound) (confirmed []string, err error)
 	announceArrival(context.Context, state.Attachment, snapshot, *podnet.Entry)
 	endStandby(context.Context, state.Attachment)
-	checkAddressClaim(context.Context, state.Attachment, addressClaim) watcher.Sighting
 	checkAddress(context.Context, state.Attachment, adoption.Check) adoption.Result
 	askForPeer(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr, peer netip.Addr)
-	hasMoved(ctx context.Context, from, to state.Attachment, addr netip.Addr) bool
 	updateDetour(ctx context.Context, owner state.Attachment, addr netip.Prefix) (changed bool)
-	lacksKeptLease(ctx context.Context, a state.Attachment, witness netip.Addr) bool
 	checkStation(context.Context, state.Attachment, stations.Check) stations.CheckResult
-	probeStations(context.Context, state.Attachment, stations.Probe) (silent []netip.Addr)
-	askStationHolder(context.Context, state.Attachment, netip.Addr) (net.HardwareAddr, error)
+	askStationHolder(context.Context, state.Attachment, netip.Addr) probe.Finding
 	resendRequest(context.Context, state.Attachment, stations.Request) (hasLeft bool)
 	releaseStationLease(context.Context, state.Attachment, dhcp.Lease)
 }
@@ -63,6 +60,8 @@ type guestPorts struct {
 	now func() time.Time
 	// leaseOf is needed only for guests with stations or several NICs.
 	leaseOf state.LeaseFunc
+	// askGuest is Prober.AskGuest. Only jobs call it.
+	askGuest func(context.Context, probe.GuestQuestion) (probe.Answers, error)
 	// restart is Config.RestartPort.
 	restart func(key string)
 	// queue holds the keys of the ports that may have work to do.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -19,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -55,6 +55,7 @@ func runPorts(t *testing.T, change func(*guestPort), test func(*followed)) {
 			t.Fatal(err)
 		}
 		f.guestPorts = newGuestPorts(f, records, time.Now, func(o watcher.Observation) { f.heard = append(f.heard, o.Seen) }, slog.New(slog.DiscardHandler))
+		f.askGuest = f.answer
 		state, _ := watcher.NewState(time.Now()).Next(time.Now(), watcher.Probed{Lease: cnitest.Lease("192.0.2.10")})
 		port := &guestPort{key: "vm", state: state}
 		change(port)
@@ -70,10 +71,6 @@ func runPorts(t *testing.T, change func(*guestPort), test func(*followed)) {
 			t.Error(err)
 		}
 	})
-}
-
-func (f *followed) checkAddressClaim(_ context.Context, _ state.Attachment, c addressClaim) watcher.Sighting {
-	return c.sightingForAnswer(f.answer(c))
 }
 
 // announce notes a round of announcements, which takes a while.
@@ -135,18 +132,18 @@ func (f *followed) runTask(ctx context.Context, _ state.Attachment, e portTask) 
 	return portTask{}, nil
 }
 
-// answer returns the first address of a check that the guest answers for.
-func (f *followed) answer(c addressClaim) netip.Addr {
+// answer stands in for the prober. A guest that runs answers for any witness.
+func (f *followed) answer(_ context.Context, q probe.GuestQuestion) (probe.Answers, error) {
 	f.noting.Lock()
 	defer f.noting.Unlock()
 	switch {
 	case f.paused:
 	case f.keepsAddress:
-		return c.present
-	case slices.Contains(c.addressesToProbe(), c.claimed):
-		return c.claimed
+		return probe.Answers{q.Addrs[0]: probe.Yes}, nil
+	case len(q.Witnesses) > 0:
+		return probe.Answers{q.Addrs[0]: probe.No}, nil
 	}
-	return netip.Addr{}
+	return nil, nil
 }
 
 func (f *followed) handleSighting(seen ...watcher.Sighting) {

@@ -10,8 +10,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -53,7 +55,7 @@ func (g *guestPorts) advanceMoveChecks(p *guestPort, now time.Time) time.Time {
 		}
 		p.borrowed[addr] = borrowedAddress{nextCheck: now.Add(jobTimeout), moved: b.moved}
 		g.start(p, func(ctx context.Context, a state.Attachment) {
-			moved := g.runner.hasMoved(ctx, owner, a, addr)
+			moved := g.hasMoved(ctx, owner, a, addr)
 			g.finish(p, func(now time.Time) { p.finishMoveCheck(now, owner, addr, moved) })
 		})
 	}
@@ -70,15 +72,15 @@ func (g *guestPorts) siblingWith(p *guestPort, addr netip.Addr) (state.Attachmen
 	return state.Attachment{}, false
 }
 
-// hasMoved reports whether a guest is silent for an address on one NIC, and answers on another. It asks twice, so that
-// a short pause doesn't look like a move.
-func (g *Tracker) hasMoved(ctx context.Context, from, to state.Attachment, addr netip.Addr) bool {
-	for range 2 {
-		if guestAnswers(ctx, from.HostIfName, addr) || !guestAnswers(ctx, to.HostIfName, addr) {
-			return false
-		}
+// hasMoved reports whether a guest is silent for an address on one NIC, and answers on another.
+func (g *guestPorts) hasMoved(ctx context.Context, from, to state.Attachment, addr netip.Addr) bool {
+	addrs := []netip.Addr{addr}
+	q := probe.GuestQuestion{Path: probe.To(from), Addrs: addrs, Witnesses: addrs, WitnessInterface: to.HostIfName, Policy: neigh.GuestNIC}
+	answers, err := g.askGuest(ctx, q)
+	if err != nil {
+		g.log.Debug("can't ask a guest on which NIC it has an address", "key", to.Key(), "address", addr, "err", err)
 	}
-	return true
+	return answers[addr] == probe.No
 }
 
 // finishMoveCheck applies the result of hasMoved.

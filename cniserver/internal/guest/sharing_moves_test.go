@@ -4,8 +4,6 @@
 package guest
 
 import (
-	"context"
-	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -15,12 +13,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
-
-func (f *followed) hasMoved(context.Context, state.Attachment, state.Attachment, netip.Addr) bool {
-	f.noting.Lock()
-	defer f.noting.Unlock()
-	return !f.keepsAddress
-}
 
 // TestSiblingsLeaseMoves checks that the use of a sibling's lease is reported once, and only if the sibling is silent.
 func TestSiblingsLeaseMoves(t *testing.T) {

@@ -4,13 +4,14 @@
 package guest
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -22,7 +23,8 @@ func (g *Tracker) OnSample(a state.Attachment, s sampler.Sample) {
 	if s.Tagged || s.SourceMAC != a.MAC || s.ClaimsSource() || !g.isUnknownSource(a.Key(), s.Source) {
 		return
 	}
-	if err := askForSource(a.HostIfName, s.Source); err != nil { // the next sample repeats the question
+	q := probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{s.Source}, Policy: neigh.GuestSource}
+	if _, err := g.prober.AskGuest(context.Background(), q); err != nil { // the next sample repeats the question
 		g.log.Debug("can't ask a guest for an address that it sends from", "key", a.Key(), "address", s.Source, "err", err)
 	}
 }
@@ -68,18 +70,4 @@ func (p *guestPort) isUnknownSource(addr netip.Addr) bool {
 	isRouted := podnet.PrefixesCover(ad.routed, netip.PrefixFrom(addr, addr.BitLen()))
 	isIgnored := (isRouted || addr.Is6() && ad.NoIPv6) && !ad.Covers(addr)
 	return !isOwn && !isIgnored
-}
-
-// askForSource sends a guest one request for an address.
-func askForSource(hostIfName string, addr netip.Addr) error {
-	link, err := rawlink.Open("", hostIfName, rawlink.Options{})
-	if err != nil {
-		return err
-	}
-	defer link.Close()
-	own := link.HardwareAddr()
-	if addr.Is4() {
-		return link.Send(ether.ARPRequest(own, netip.IPv4Unspecified(), addr))
-	}
-	return link.Send(ether.SolicitationFrame(own, ether.LinkLocal(own), addr))
 }

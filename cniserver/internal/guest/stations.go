@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -32,16 +33,13 @@ func (g *guestPorts) advanceStations(p *guestPort, now time.Time) time.Time {
 			g.finish(p, func(now time.Time) { nic.FinishCheck(now, *check, result) })
 		})
 	}
-	if probe := work.Probe; probe != nil {
-		g.start(p, func(ctx context.Context, a state.Attachment) {
-			silent := g.runner.probeStations(ctx, a, *probe)
-			g.finish(p, func(now time.Time) { nic.FinishProbe(now, *probe, silent) })
-		})
+	if work.Probe != nil {
+		g.startStationProbe(p, now, *work.Probe)
 	}
 	for _, check := range work.HolderChecks {
 		g.start(p, func(ctx context.Context, a state.Attachment) {
-			holder, err := g.runner.askStationHolder(ctx, a, check.Offer.Addr)
-			g.finish(p, func(now time.Time) { nic.FinishHolderCheck(now, check, holder != nil, err) })
+			holder := g.runner.askStationHolder(ctx, a, check.Offer.Addr)
+			g.finish(p, func(now time.Time) { nic.FinishHolderCheck(now, check, holder.Answer == probe.Yes, holder.Err) })
 		})
 	}
 	for _, request := range work.Resend {
@@ -129,7 +127,7 @@ func (g *Tracker) releaseStationLease(ctx context.Context, a state.Attachment, l
 	if by, _ := successors(); !dhcp.Releasable(g.keeper.Now(), lease, by) {
 		return
 	}
-	if holder, _ := g.askHolder(ctx, a, lease.Addr.Addr()); holder != nil {
+	if g.askHolder(ctx, a, lease.Addr.Addr()).Answer == probe.Yes {
 		return // the station has moved, and this node's controller has not said so
 	}
 	err := g.vswitch.NodeAccessTo(a.Segment()).Release(a.WithFrameBudget(ctx), podif.HostMAC(a.ContainerID, a.IfName), lease, successors)

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -27,6 +28,7 @@ import (
 // annotation and Open vSwitch from what is seen at their ports.
 type Tracker struct {
 	ports       *guestPorts
+	prober      *probe.Prober
 	attachments *state.Store
 	pods        *podapi.Writer
 	vswitch     *vswitch.Switch
@@ -62,6 +64,7 @@ type Config struct {
 // NewTracker returns a Tracker that watches no port yet.
 func NewTracker(cfg Config) *Tracker {
 	g := &Tracker{
+		prober:      probe.New(cfg.Switch),
 		attachments: cfg.Attachments,
 		pods:        cfg.Pods,
 		vswitch:     cfg.Switch,
@@ -76,6 +79,7 @@ func NewTracker(cfg Config) *Tracker {
 	}
 	g.ports = newGuestPorts(g, cfg.Attachments, cfg.Keeper.Now, cfg.IPv6.Observe, cfg.Log)
 	g.ports.leaseOf = cfg.Leases.Get
+	g.ports.askGuest = g.prober.AskGuest
 	g.ports.restart = cfg.RestartPort
 	return g
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -130,7 +131,7 @@ func (n *NIC) applyAdmission(now time.Time, answer *podnet.Admission) {
 			n.onTakeoverOffered(now, s, offer, answer.Rejection(s.MAC))
 			continue
 		}
-		s.takeover = takeover{}
+		s.takeover = takeover.Progress{}
 		if why := answer.Rejection(s.MAC); why != "" {
 			n.rejectInUse(now, s.MAC, why)
 			continue

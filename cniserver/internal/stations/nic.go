@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -72,7 +73,9 @@ type station struct {
 	reported netip.Addr
 	// request has yet to be sent again, or is nil.
 	request  *Request
-	takeover takeover
+	takeover takeover.Progress
+	// rejection is the controller's message with the offer of a takeover. It is reported if the holder keeps answering.
+	rejection string
 	liveness
 }
 
@@ -285,7 +288,7 @@ func (n *NIC) nextWrite(now time.Time) time.Time {
 func (n *NIC) Deadline(now time.Time) time.Time {
 	at := n.nextWrite(now)
 	for _, s := range n.stations {
-		at = earliest(at, s.Port.Deadline(), s.leaselessUntil(), s.takeover.due)
+		at = earliest(at, s.Port.Deadline(), s.leaselessUntil(), s.takeover.Due)
 		if !n.probing {
 			at = earliest(at, s.probeTime())
 		}

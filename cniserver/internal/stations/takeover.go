@@ -7,26 +7,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-const (
-	// standbyInterval is the time between two questions to a holder that still answers.
-	standbyInterval = time.Second
-	// holderLeaseWait is how long a holder without an address gets to lease one, before it counts as silent.
-	holderLeaseWait = 5 * time.Second
-)
-
-// takeover is the progress of a podnet.Takeover for a station. The station stays listed meanwhile, for at most leaselessLimit.
-type takeover struct {
-	offer podnet.Takeover
-	// rejection is the controller's message, which is reported if the holder keeps answering.
-	rejection string
-	// due is when to ask the holder, or the zero Time if that is not planned.
-	due time.Time
-	// isRepeated says that an earlier question has not found the holder silent.
-	isRepeated bool
-}
+// holderLeaseWait is how long a holder without an address gets to lease one, before it counts as silent.
+const holderLeaseWait = 5 * time.Second
 
 // HolderCheck asks whether the holder of a station still answers for the offer's address.
 type HolderCheck struct {
@@ -34,29 +20,30 @@ type HolderCheck struct {
 	Offer podnet.Takeover
 }
 
-// onTakeoverOffered handles the controller's answer that another NIC of the namespace holds a station.
+// onTakeoverOffered handles the controller's answer that another NIC of the namespace holds a station. The station stays listed
+// meanwhile, for at most leaselessLimit.
 func (n *NIC) onTakeoverOffered(now time.Time, s *station, offer podnet.Takeover, rejection string) {
 	switch {
-	case offer.Term <= s.Term, offer == s.takeover.offer:
+	case offer.Term <= s.Term, offer == s.takeover.Offer:
 	case s.Admitted:
 		s.conflicts = true // its lease has moved with it
 		n.retire(s, "it has moved to another NIC")
 	case offer.Addr.IsValid():
-		s.takeover = takeover{offer: offer, rejection: rejection, due: now}
+		s.takeover.OnOffer(offer, now)
+		s.rejection = rejection
 	default:
-		s.takeover = takeover{offer: offer, due: now.Add(holderLeaseWait)}
+		s.takeover.OnOffer(offer, now.Add(holderLeaseWait))
 	}
 }
 
 // beginHolderChecks returns the checks that are due.
 func (n *NIC) beginHolderChecks(now time.Time) (checks []HolderCheck) {
 	for _, s := range n.stations {
-		if !isDue(now, s.takeover.due) {
+		if !s.takeover.Begin(now) {
 			continue
 		}
-		s.takeover.due = time.Time{}
-		if s.takeover.offer.Addr.IsValid() {
-			checks = append(checks, HolderCheck{MAC: s.MAC, Offer: s.takeover.offer})
+		if s.takeover.Offer.Addr.IsValid() {
+			checks = append(checks, HolderCheck{MAC: s.MAC, Offer: s.takeover.Offer})
 		} else {
 			n.acceptTakeover(now, s)
 		}
@@ -67,7 +54,7 @@ func (n *NIC) beginHolderChecks(now time.Time) (checks []HolderCheck) {
 // FinishHolderCheck handles the result of a HolderCheck.
 func (n *NIC) FinishHolderCheck(now time.Time, c HolderCheck, answered bool, err error) {
 	s := n.find(c.MAC)
-	if s == nil || s.takeover.offer != c.Offer {
+	if s == nil || s.takeover.Offer != c.Offer {
 		return
 	}
 	switch {
@@ -76,15 +63,15 @@ func (n *NIC) FinishHolderCheck(now time.Time, c HolderCheck, answered bool, err
 	case !answered:
 		n.acceptTakeover(now, s)
 		return
-	case s.takeover.isRepeated: // a short overlap is part of a normal failover
-		n.reject(now, s.MAC, s.takeover.rejection)
+	case s.takeover.Questions > 1: // a short overlap is part of a normal failover
+		n.reject(now, s.MAC, s.rejection)
 	}
-	s.takeover.isRepeated = true
-	s.takeover.due = now.Add(standbyInterval)
+	s.takeover.Due = now.Add(takeover.StandbyInterval)
 }
 
 func (n *NIC) acceptTakeover(now time.Time, s *station) {
-	s.Term = s.takeover.offer.Term
+	s.takeover.Accepted = true
+	s.Term = s.takeover.Offer.Term
 	s.lastLeased = now
 	n.changed = true
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -32,7 +33,7 @@ func TestStationWaitsForSilentHolder(t *testing.T) {
 	n.wait(20 * time.Second)
 	n.wantTerm("while the node is cut off", 0)
 	n.checkErr = nil
-	n.wait(standbyInterval)
+	n.wait(takeover.StandbyInterval)
 	n.wantTerm("once the holder is silent", 1)
 }
 

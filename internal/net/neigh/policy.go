@@ -3,7 +3,10 @@
 
 package neigh
 
-import "time"
+import (
+	"net/netip"
+	"time"
+)
 
 // Policy says how thoroughly to probe for an address. Probing consists of rounds, and a round of several tries.
 type Policy struct {
@@ -28,6 +31,18 @@ type Policy struct {
 	// WaitAfterNextHop, if not 0, shortens a round for an IPv4 address. Each probe is followed by one for
 	// Probe.NextHop. Once the next hop has replied, other hosts have only this long to reply.
 	WaitAfterNextHop time.Duration
+	// SkipsNoTry makes Query.ResolveWith count each request as a first transmission in the node's limit on sent frames.
+	SkipsNoTry bool
+	// InOrder says to use ProbeInOrder where that is possible, which needs no timeout if the host runs.
+	InOrder bool
+}
+
+// waitFor returns how long to wait for the reply to one request for an address.
+func (p Policy) waitFor(addr netip.Addr) time.Duration {
+	if addr.Is6() {
+		return p.NDWait
+	}
+	return p.ARPWait
 }
 
 // These are the settings of all address conflict checks. RFC 5227 sends three probes too, but takes up to nine seconds,
@@ -62,7 +77,30 @@ var (
 	// Adoption is for an address that a running guest already uses, and for which it waits. The guest could exhaust the
 	// rate limit of its port, so a probe that can't be sent doesn't count as unanswered.
 	Adoption = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, NDWait: 150 * time.Millisecond, Rounds: 1, FailOnSendError: true}
+)
 
-	// GuestAddress is for ProbeInOrder and FindSilent, when the node asks a guest whether it still has its IPv4 address.
-	GuestAddress = Policy{Tries: 3, ARPWait: 300 * time.Millisecond}
+// These are the settings for a host on the network that is expected to reply.
+var (
+	// Neighbor is for Query.Resolve.
+	Neighbor = Policy{Tries: ResolveTries, ARPWait: ReplyWait, NDWait: ReplyWait}
+
+	// Holder is for the VM from which an address or a station is to be taken over, so a failover takes at least this long.
+	// Many addresses may move at once. On a switch port the guest would send as many announcements.
+	Holder = Policy{Tries: 3, ARPWait: 200 * time.Millisecond, NDWait: 200 * time.Millisecond, SkipsNoTry: true}
+)
+
+// These are the settings with which the node asks one of its guests. A guest has given an address up if it is silent for it in
+// all rounds. There are two, because the guest may have been paused during one.
+var (
+	// GuestAddress is for an address that the guest may have replaced with another.
+	GuestAddress = Policy{Tries: 3, ARPWait: 300 * time.Millisecond, NDWait: 400 * time.Millisecond / 3, Rounds: 2, InOrder: true}
+
+	// GuestStations is for the stations behind a NIC. They are separate hosts, so they reply in any order.
+	GuestStations = Policy{Tries: 3, ARPWait: 300 * time.Millisecond, Rounds: 2}
+
+	// GuestNIC is for finding out whether the guest answers on a certain NIC.
+	GuestNIC = Policy{Tries: 4, ARPWait: 100 * time.Millisecond, NDWait: 100 * time.Millisecond, Rounds: 2}
+
+	// GuestSource is for an unknown source address. It doesn't wait, because the port's watcher sees the reply.
+	GuestSource = Policy{Tries: 1, Rounds: 1}
 )

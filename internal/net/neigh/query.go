@@ -75,9 +75,15 @@ type Query struct {
 }
 
 // Resolve sends up to ResolveTries requests, until there is a reply. The error is rawlink.ErrNoAnswer if there is none.
-func (q *Query) Resolve(ctx context.Context) error {
-	for range ResolveTries {
-		if err := q.ask(ctx, ReplyWait); !errors.Is(err, rawlink.ErrNoAnswer) {
+func (q *Query) Resolve(ctx context.Context) error { return q.ResolveWith(ctx, Neighbor) }
+
+// ResolveWith is like Resolve, with the tries and waits of a policy.
+func (q *Query) ResolveWith(ctx context.Context, policy Policy) error {
+	for range policy.Tries {
+		if policy.SkipsNoTry {
+			q.requests = rawlink.Retransmitter{}
+		}
+		if err := q.ask(ctx, policy.waitFor(q.Target)); !errors.Is(err, rawlink.ErrNoAnswer) {
 			return err
 		}
 	}

@@ -1,0 +1,70 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+import (
+	"context"
+	"net"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+)
+
+// Socket is a packet socket on an interface of the node.
+type Socket interface {
+	rawlink.Conn
+	HardwareAddr() net.HardwareAddr
+	Close() error
+}
+
+func openGuest(ifname string) (Socket, error) { return rawlink.Open("", ifname, rawlink.Options{}) }
+
+// withGuest calls ask with a link to a guest, and the MAC address to send from. Each call has sockets of its own, so that it
+// reads no replies to earlier requests.
+func (p *Prober) withGuest(path Path, ask func(rawlink.Conn, net.HardwareAddr) error) error {
+	socket, err := p.OpenGuest(path.Interface)
+	if err != nil {
+		return err
+	}
+	defer socket.Close()
+	sender := path.SenderMAC
+	if sender == nil {
+		sender = socket.HardwareAddr()
+	}
+	if path.ReplyInterface == "" {
+		return ask(socket, sender)
+	}
+	replies, err := p.OpenGuest(path.ReplyInterface)
+	if err != nil {
+		return err
+	}
+	defer replies.Close()
+	return ask(splitConn{Conn: replies, sender: socket}, sender)
+}
+
+// splitConn sends on another interface than it receives on.
+type splitConn struct {
+	rawlink.Conn
+	sender rawlink.Conn
+}
+
+func (c splitConn) Send(frame []byte) error { return c.sender.Send(frame) }
+
+// withNetwork calls ask with a link to a guest's network, and the MAC address to send from. That is the guest's own
+// port if the node can send there. A switch doesn't send a frame back to its port, so the guest doesn't see the probes.
+func (p *Prober) withNetwork(ctx context.Context, a state.Attachment, ask func(rawlink.Conn, net.HardwareAddr) error) error {
+	if a.HasVF() {
+		return p.vswitch.NodeAccessTo(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), func(link *dhcp.Link) error {
+			return ask((*rawlink.Link)(link), link.HardwareAddr())
+		})
+	}
+	link, err := podif.OpenPodEnd(a)
+	if err != nil {
+		return err
+	}
+	defer func() { go link.Close() }() // closing takes the kernel long, and the guest is waiting
+	return ask((*rawlink.Link)(link), a.HardwareAddr())
+}
