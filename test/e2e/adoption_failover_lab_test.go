@@ -63,7 +63,11 @@ func (m *clusterMember) waitForBackup() { m.waitForAdopted(m.own...) }
 
 func (m *clusterMember) waitForMaster() { m.waitForAdopted(slices.Concat(m.own, m.shared)...) }
 
-func TestAdoptedAddressFollowsFailover(t *testing.T) { runOnFailoverNodes(t, testAdoptedFailover) }
+func TestAdoptedAddressFollowsFailover(t *testing.T) {
+	cases := failoverCases(testAdoptedFailover)
+	cases["given up at once"] = testNoAnnouncementForFormerHolder
+	runCases(t, startFailoverNodes, cases)
+}
 
 func testAdoptedFailover(a, b worldNode, run byte) {
 	host := 10 + 10*run

@@ -27,16 +27,21 @@ func failoverOptions(nodes int) site.Options {
 // runOnFailoverNodes runs a test for two guests on the same node, and then for two on different nodes. Each run has a
 // number, from which it makes its names and addresses.
 func runOnFailoverNodes(t *testing.T, test func(a, b worldNode, run byte)) {
-	nodes := func(t *testing.T) (worldNode, worldNode) {
-		w := newWorld(t, failoverOptions(2))
-		w.enableIPv6(nil)
-		w.keepOutsideNeighbors()
-		return worldNode{w, 0}, worldNode{w, 1}
-	}
-	runCases(t, nodes, map[string]func(a, b worldNode){
+	runCases(t, startFailoverNodes, failoverCases(test))
+}
+
+func startFailoverNodes(t *testing.T) (worldNode, worldNode) {
+	w := newWorld(t, failoverOptions(2))
+	w.enableIPv6(nil)
+	w.keepOutsideNeighbors()
+	return worldNode{w, 0}, worldNode{w, 1}
+}
+
+func failoverCases(test func(a, b worldNode, run byte)) map[string]func(a, b worldNode) {
+	return map[string]func(a, b worldNode){
 		"same node": func(a, _ worldNode) { test(a, a, 0) },
 		"two nodes": func(a, b worldNode) { test(a, b, 1) },
-	})
+	}
 }
 
 // keepOutsideNeighbors makes the physical network's host trust its neighbor cache for an hour, as routers do.

@@ -67,7 +67,7 @@ var allowed = map[string][]string{
 	cni + "drops":        {"internal/config/granttext", "internal/metrics", "internal/net/sampler", cni + "state", "cniserver/watcher", "dhcp", "podnet", "trace", "internal/config/selection"},
 	cni + "guest":        {cni + "adoption", cni + "probe", cni + "stations", "internal/net/ether", "internal/net/sampler", cni + "ipv6", cni + "leases", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "podnet", "internal/net/framebudget", "internal/net/neigh", "internal/net/rawlink"},
 	cni + "static":       {cni + "cnierr", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "podnet", "internal/net/neigh", "internal/net/rawlink"},
-	cni + "announce":     {cni + "podif", cni + "reconcile", cni + "state", "dhcp", "podnet", "internal/net/framebudget", "internal/net/ether", "internal/net/rawlink"},
+	cni + "announce":     {cni + "podif", cni + "probe", "internal/net/neigh", cni + "reconcile", cni + "state", "dhcp", "podnet", "internal/net/framebudget", "internal/net/ether", "internal/net/rawlink"},
 	cni + "hostaddr":     {cni + "vswitch"},
 	cni + "portlimit":    {cni + "state", cni + "vswitch", "podnet", "trace"},
 	cni + "diag":         {cni + "drops", cni + "portlimit", cni + "leases", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace", "internal/net/framebudget", "internal/config/selection", "internal/net/ether", "internal/net/neigh", "internal/net/rawlink"},

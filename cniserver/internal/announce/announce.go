@@ -19,6 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -43,6 +44,7 @@ const (
 type Announcer struct {
 	attachments *state.Store
 	entryOf     func(state.Attachment) podnet.Entry
+	prober      *probe.Prober
 
 	mu sync.Mutex
 	// schedules are indexed by the attachment's key.
@@ -53,7 +55,7 @@ type Announcer struct {
 // that are confirmed now count as announced, so that a restart of the daemon sends nothing. The caller registers the
 // Announcer's Check.
 func New(attachments *state.Store, entryOf func(state.Attachment) podnet.Entry) *Announcer {
-	n := &Announcer{attachments: attachments, entryOf: entryOf, schedules: map[string]schedule{}}
+	n := &Announcer{attachments: attachments, entryOf: entryOf, prober: probe.New(nil), schedules: map[string]schedule{}}
 	attachments.Survey(func(a state.Attachment) {
 		for _, announcement := range n.pendingAfterAdd(a) {
 			n.record(a.Key(), announcement.finished())
@@ -145,7 +147,7 @@ func (n *Announcer) openAndTry(ctx context.Context, a state.Attachment, due []an
 		return err
 	}
 	defer link.Close()
-	return n.try(ctx, a.Key(), link, due)
+	return n.try(ctx, a.Key(), link, n.withoutMoved(ctx, a, due))
 }
 
 // try sends the next frame of each announcement.

@@ -67,6 +67,16 @@ func (a announcement) postponed(now time.Time) announcement {
 	return a
 }
 
+// unanswered returns the announcement after the guest was silent for its address. A first frame is tried again, because the guest
+// may have yet to configure the address.
+func (a announcement) unanswered(now time.Time) announcement {
+	if a.isRepetition() {
+		return a.finished()
+	}
+	a.tries++
+	return a.postponed(now)
+}
+
 // finished returns an announcement that needs no further try.
 func (a announcement) finished() announcement {
 	a.tries = maxTries

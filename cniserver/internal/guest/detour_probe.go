@@ -15,15 +15,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 )
 
-// An ARP probe passes every reverse path filter, so the question needs a sender in the guest's subnet, and the guest will
-// remember that sender's MAC address. The subnet's lowest address is harmless, since no host has it. Linux before 5.14 takes
-// it for a broadcast address and stays silent, so the second choice is the gateway with its true MAC address.
+// An ARP probe passes every reverse path filter, so the question needs a sender in the guest's subnet. If the guest is silent
+// for probe.OnLinkSender, the second choice is the gateway with its true MAC address.
 
 // addressForDetour returns the address that decides about a NIC's detour, or the zero Prefix if it has none.
 func addressForDetour(ofNIC portaddr.List) netip.Prefix {
-	const longestWithUnusedAddress = 30
 	for _, a := range ofNIC.Own().IPv4() {
-		if a.Phase == portaddr.Confirmed && a.Prefix.Bits() <= longestWithUnusedAddress && a.Prefix != a.Prefix.Masked() {
+		if _, ok := probe.OnLinkSender(a.Prefix); ok && a.Phase == portaddr.Confirmed {
 			return a.Prefix
 		}
 	}
@@ -94,10 +92,9 @@ func (q detourQuestion) findDetour(ctx context.Context, siblings []state.Attachm
 	return state.Detour{}, false
 }
 
-// fromOffLink returns the question with a sender that the guest reaches by its default route. That is the dummy address of
-// RFC 7600, which no host has.
+// fromOffLink returns the question with a sender that the guest reaches by its default route.
 func (q detourQuestion) fromOffLink() detourQuestion {
-	q.senderIP = netip.AddrFrom4([4]byte{192, 0, 0, 8})
+	q.senderIP = probe.OffLinkSender()
 	q.senderMAC = podif.HostMAC(q.owner.ContainerID, q.owner.IfName)
 	return q
 }

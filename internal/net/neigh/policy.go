@@ -101,6 +101,9 @@ var (
 	// GuestNIC is for finding out whether the guest answers on a certain NIC.
 	GuestNIC = Policy{Tries: 4, ARPWait: 100 * time.Millisecond, NDWait: 100 * time.Millisecond, Rounds: 2}
 
+	// GuestAnnouncement is for an address that the node is about to announce. Other announcements wait meanwhile.
+	GuestAnnouncement = Policy{Tries: 1, ARPWait: 100 * time.Millisecond, NDWait: 200 * time.Millisecond, Rounds: 1}
+
 	// GuestSource is for an unknown source address. It doesn't wait, because the port's watcher sees the reply.
 	GuestSource = Policy{Tries: 1, Rounds: 1}
 )

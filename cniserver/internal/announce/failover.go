@@ -1,0 +1,62 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package announce
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
+)
+
+// An adopted address or a station can fail over to another VM before this node learns of it. A frame in the name of the previous
+// holder would then take the traffic back. So the guest is asked before each frame that the schedule has delayed.
+
+// mayHaveMoved reports whether the guest has to be asked before an announcement's next frame.
+func (a announcement) mayHaveMoved(nic state.Attachment) bool {
+	if isStation := a.MAC != nic.MAC; isStation {
+		return a.isRepetition() || !nic.HasTakenOver(a.MAC)
+	}
+	return a.Source == portaddr.Adopted && a.isRepetition()
+}
+
+// withoutMoved returns the announcements that may be sent now, and records the others as unanswered.
+func (n *Announcer) withoutMoved(ctx context.Context, a state.Attachment, due []announcement) (kept []announcement) {
+	silent := make([]bool, len(due))
+	var asking panics.Group
+	for i, announcement := range due {
+		if announcement.mayHaveMoved(a) {
+			asking.Go(func() { silent[i] = !n.guestHas(ctx, a, announcement.Prefix) })
+		}
+	}
+	asking.Wait()
+	for i, announcement := range due {
+		if silent[i] {
+			n.record(a.Key(), announcement.unanswered(time.Now()))
+			continue
+		}
+		kept = append(kept, announcement)
+	}
+	return kept
+}
+
+// guestHas reports whether a guest answers for an address. It sends no ARP probe, because the guest may still be checking the
+// address, and would mistake that for a conflict (RFC 5227, 2.1.1).
+func (n *Announcer) guestHas(ctx context.Context, a state.Attachment, addr netip.Prefix) bool {
+	repliesTo := func(sender netip.Addr) bool {
+		return n.prober.GuestReplies(ctx, probe.Path{Interface: a.HostIfName, SenderIP: sender}, addr.Addr(), neigh.GuestAnnouncement)
+	}
+	if addr.Addr().Is6() {
+		return repliesTo(netip.Addr{})
+	}
+	if sender, ok := probe.OnLinkSender(addr); ok && repliesTo(sender) {
+		return true
+	}
+	return repliesTo(probe.OffLinkSender())
+}
