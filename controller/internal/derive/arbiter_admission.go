@@ -76,7 +76,8 @@ func (arb *addressArbiter) checkRivals(e annotationEntry, network string, a port
 }
 
 // findRival returns an error that describes the first of the rivals to which an address yields, or nil if there is none.
-// sparesHolder means that it is the range of a void item, or a range or record of another network on the segment.
+// sparesHolder means that it is the range of a void item, one from which the guest may adopt the address, or a range or record
+// of another network on the segment.
 func (arb *addressArbiter) findRival(e annotationEntry, network string, a portaddr.Address) (sparesHolder bool, err error) {
 	ip := a.Addr()
 	if a.YieldsTo(portaddr.AnyPort) {
@@ -85,7 +86,7 @@ func (arb *addressArbiter) findRival(e annotationEntry, network string, a portad
 		}
 	}
 	yieldsToRanges := a.YieldsTo(portaddr.StaticRange) && e.isVM && podnet.MACOf(ip).String() != e.mac
-	if yieldsToRanges && arb.ranges.forAddress(network, ip).ContainsValid(ip) {
+	if yieldsToRanges && arb.ranges.forAddress(network, ip).ContainsValid(ip) && !arb.awaitsAdoption(e, network, a) {
 		return false, errInStaticRange
 	}
 	if a.YieldsTo(portaddr.AdoptionRecord) {
@@ -103,6 +104,17 @@ func (arb *addressArbiter) findRival(e annotationEntry, network string, a portad
 		return true, errInStaticRange
 	}
 	return false, nil
+}
+
+// awaitsAdoption reports whether a guest's dynamic address is in a range that is open to it, and its claim is not rejected.
+func (arb *addressArbiter) awaitsAdoption(e annotationEntry, network string, a portaddr.Address) bool {
+	rejects := func(r podnet.RejectedClaim) bool { return r.Addr == a.Addr() }
+	if a.Source != portaddr.DynamicIPv6 || e.adoption != nil && slices.ContainsFunc(e.adoption.Rejected, rejects) {
+		return false
+	}
+	namespace := e.key.Namespace()
+	_, err := arb.ranges.forNamespace(network, namespace).Adoptable(namespace, a.Addr())
+	return err == nil
 }
 
 // allowedAddresses returns those of a client's addresses that its port may use, and the problems with the rest. If two ports

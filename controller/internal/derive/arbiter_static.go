@@ -160,6 +160,7 @@ func (arb *addressArbiter) staticRangeProblems(k rowgroup.Key, e annotationEntry
 		switch a := address.Addr(); {
 		case address.HasGrant(), !arb.ranges.forAddress(network, a).Contains(a), slices.Contains(e.static.All(), a):
 		case errors.Is(arb.checkRivals(e, network, address), errInStaticRange): // allowedAddresses reports it
+		case e.isVM && arb.awaitsAdoption(e, network, address):
 		default:
 			report(podevent.StaticRangeMismatch, "the pod has %s without a grant, and keeps it; a static range must not overlap the DHCP server's pool", a)
 		}
