@@ -219,8 +219,22 @@ func TestVoidGrantTakesNoAddressFromGuest(t *testing.T) {
 			t.Errorf("a void grant has changed the ports from %v to %v", before, after)
 		}
 		b.change(grant)
-		b.wantPort("with a valid grant", mac1+" 192.0.2.1", mac1+" 192.0.2.1 0.0.0.0 fe80::800:ff:fe00:1")
+		b.wantProblem("with an open range", "2001:db8::11, which is in a static range")
+		b.wantPort("with an open range", mac1+" 192.0.2.1 2001:db8::10", mac1+" 192.0.2.1 0.0.0.0 2001:db8::10 fe80::800:ff:fe00:1")
+		b.change(edited(grant, "enabled: true", "enabled: false"))
+		b.wantPort("with a grant without adoption", mac1+" 192.0.2.1", mac1+" 192.0.2.1 fe80::800:ff:fe00:1")
 	}, nad, guest)
+}
+
+func TestRejectedClaimEndsEarlierUse(t *testing.T) {
+	nad := edited(fixture.NAD, `"type":"dhcp"`, `"type":"dhcp","ipv6":"auto"`)
+	const entry = `"dhcp":{"state":"bound","ipv6":true},"ip_addresses":["192.0.2.1/24","2001:db8::10/64","2001:db8::11/64"]`
+	withGrants(t, "", func(b *grantBench) {
+		b.change(networkGrant(1, "}]", `}, {addresses: "2001:db8::10-2001:db8::1f", subnet: "2001:db8::/64"}]`))
+		b.wantProblem("before the claims", "")
+		b.change(asGuest(entryPod("ns", 1, entry+`,"claims":{"addresses":["2001:db8::10","2001:db8::11"]}`), ""))
+		b.wantProblem("beyond the NIC's limit", "2001:db8::11, which is in a static range")
+	}, nad, asGuest(entryPod("ns", 1, entry), ""))
 }
 
 func TestOwnerOfNADCannotSwitchGrantOff(t *testing.T) {

@@ -72,6 +72,11 @@ func (a *Addresses) See(now time.Time, seen Sighting) (v Verdict) {
 		}
 		delete(a.own, s.Addr)
 		delete(a.asked, s.Addr)
+	case Abandoned:
+		if _, had := a.own[s.Addr]; had {
+			v.Look = now
+		}
+		delete(a.own, s.Addr)
 	case Neighbor:
 		_, has := a.own[s.Addr]
 		_, asks := a.asked[s.Addr]

@@ -147,7 +147,8 @@ type (
 	// SecondAddress says that the guest claims Addr, but still answers ARP for the port's address.
 	SecondAddress struct{ Addr netip.Addr }
 
-	// Abandoned says that the guest no longer answers ARP for Addr, the port's address. See State.Second.
+	// Abandoned says that the guest no longer answers ARP for Addr, the port's address. See State.Second. For
+	// Addresses, it says that Addr is no longer one of the guest's dynamic addresses.
 	Abandoned struct{ Addr netip.Addr }
 
 	// Adopted says whether the guest has an adopted IPv4 address. See State.HasAdopted.

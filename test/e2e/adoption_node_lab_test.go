@@ -51,6 +51,7 @@ func TestGuestsAdoptAddresses(t *testing.T) {
 		"early renumbering": testRenumberingBeforeAnswer,
 		"quiet server":      testAddressesThatOnlyAnswer,
 		"without ARP":       testAddressesThatOnlySend,
+		"later grant":       testGrantForAddressInUse,
 		"other network":     testNetworkWithoutAdoption,
 	})
 }

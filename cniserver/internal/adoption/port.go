@@ -251,6 +251,18 @@ func (p *Port) UseDoubtful(now time.Time, addr, peer netip.Addr, doubt string) b
 	return true
 }
 
+// OnEarlierUse records that the guest has used an address before a range was opened for it. A quiet guest may not use it again
+// for long, and may also have removed it, so it is asked first.
+func (p *Port) OnEarlierUse(now time.Time, addr netip.Addr) {
+	if !p.isInRange(addr) || p.offer.Grants(addr) || p.Tracks(addr) {
+		return
+	}
+	if c := p.add(now, addr, ""); c != nil {
+		c.lastUsed = now
+		c.standby = true
+	}
+}
+
 // reportOverflow reports an address for which there is no room, at most once within forgetAfter.
 func (p *Port) reportOverflow(now time.Time, addr netip.Addr) {
 	if now.Sub(p.overflowed) < forgetAfter {

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // advanceAdoption carries out what package adoption decides for a port.
@@ -58,6 +59,18 @@ func (p *guestPort) recordAdoption() {
 	a.Claims = claims
 	a.LeaseUnused = ad.lease.unused
 	ad.published = claims
+}
+
+// forgetAdoptedIPv6 removes adopted addresses from a guest's dynamic ones, where they would outlast their grants.
+func (g *Tracker) forgetAdoptedIPv6(a state.Attachment, offer *podnet.Adoption) {
+	if a.IPv6 == nil {
+		return
+	}
+	for _, dynamic := range a.IPv6.Addrs {
+		if offer.Grants(dynamic.Addr()) {
+			g.ipv6.Observe(watcher.Observation{Key: a.Key(), At: g.keeper.Now(), Seen: watcher.Abandoned{Addr: dynamic.Addr()}})
+		}
+	}
 }
 
 // hasAddress reports whether a guest that may adopt addresses has a leased, static or adopted one.

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/adoption"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -146,6 +148,11 @@ func (p *guestPort) applyOffer(now time.Time, e podnet.Entry) {
 	ad := p.adoption
 	ad.published = e.Claims
 	ad.SetOffer(now, e.Adoption)
+	for _, addr := range portaddr.OfNIC(e, true).From(portaddr.DynamicIPv6, portaddr.Confirmed).Addrs() {
+		if !podif.IsEUI64(addr, e.MAC) { // such an address needs no grant
+			ad.OnEarlierUse(now, addr)
+		}
+	}
 	ad.outcomes = append(ad.outcomes, ad.TakeOutcomes()...)
 	adopted := slices.IndexFunc(ad.outcomes, func(o adoption.Outcome) bool { return o.Adopted && o.Addr.Is4() })
 	switch {

@@ -221,6 +221,7 @@ func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 			}
 			p.onEntry(now, e)
 		})
+		g.forgetAdoptedIPv6(a, e.Adoption)
 	}
 }
 
