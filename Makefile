@@ -24,9 +24,19 @@ BUILD_IMAGE = GOFLAGS= go run -C deploy/image . $(if $(IMAGE),--name '$(IMAGE)')
 # took, at the end of a line, prints how long the line has taken: each has a shell of its own.
 took = && echo "== $(1) took $$SECONDS seconds"
 
+# The help shows these targets first. Each other one is under the last "##@" heading before it.
+FIRST_TARGETS := build demo test-unit test lint
+
 .PHONY: help
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+help:
+	@echo "Start here"
+	@for target in $(FIRST_TARGETS); do \
+		awk -F ':.*## ' -v target=$$target '$$1 == target { printf "  %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST); \
+	done
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } \
+		/^[a-z0-9-]+:.*## / && !index(" $(FIRST_TARGETS) ", " " $$1 " ") { printf "  %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+##@ Try it
 
 .PHONY: build
 build: ## build the commands into bin/
@@ -68,6 +78,8 @@ cluster: root packages tools build image ## start a Kubernetes cluster of two re
 cluster-down: ## end what "make cluster" started
 	@test/cluster/cluster.sh down "$(CLUSTER)"
 
+##@ Test on real nodes, and beside other projects
+
 .PHONY: cluster-test
 cluster-test: root packages ovn25 tools ## run the long tests on real nodes: restarts, upgrades, a reboot, Helm, all overlays
 	$(STATIC) go test -vet off -tags cluster -count 1 -timeout 2h -v ./test/cluster
@@ -102,6 +114,8 @@ interop: ovnkube needs-kube ## run beside your own binaries of OVN-Kubernetes (O
 ovnkube:
 	@test -d "$(OVNKUBE)" || { echo "OVNKUBE=\"$(OVNKUBE)\" is not a directory: run \"make $(MAKECMDGOALS) OVNKUBE=DIR\" with OVN-Kubernetes' binaries in DIR" >&2; exit 1; }
 
+##@ Install and release
+
 .PHONY: image
 image: ## build the container image for amd64 and arm64 into bin/image/, with its SBOM (IMAGE, ARCHES)
 	@mkdir -p $(BIN)
@@ -123,6 +137,8 @@ release: ## make all that a release consists of into bin/release/, and publish n
 .PHONY: manifests
 manifests: ## generate deploy/install.yaml, and the Helm chart's rights, admission policies and alerts
 	command -v kubectl >/dev/null || PATH=$$(test/tools/build.sh kubectl):$$PATH; deploy/generate.sh
+
+##@ Test
 
 # PKG and RUN narrow a target to one package and to the tests that match a pattern.
 narrowed = $(PKG)$(value RUN)
@@ -186,6 +202,8 @@ form:
 test-unit: ## run the tests that need no root and no OVN (PKG, RUN)
 	$(STATIC) go test -vet off $(if $(value RUN),-run '$(value RUN)') $(if $(PKG),./$(PKG:./%=%),./...)
 
+##@ Check the code and the manual
+
 # With all of these build tags, one pass covers every test.
 TAGS := lab,guest,cluster,interop,sites,kernel,kubevirt,ovnkubernetes
 
@@ -235,6 +253,8 @@ size: build
 		test $$size -lt $${limit#*:}000000 || exit; \
 	done
 
+##@ Measure
+
 .PHONY: bench bench-leases bench-programs
 bench: $(if $(OVNKUBE),ovnkube) $(if $(OVN_KUBERNETES),bench-cluster) needs-kube bench-programs $(if $(BASE),bench-base) ## measure, each figure beside a yardstick of the same run (PARTS="add controller", SAVE=FILE, OVNKUBE=DIR, OVN_KUBERNETES=DIR, BASE=REVISION)
 	@$(BIN)/bench/bench -logs $(BIN)/bench/logs $(if $(SAVE),-save "$(SAVE)") $(if $(OVNKUBE),-ovnkube "$(OVNKUBE)") \
@@ -261,6 +281,8 @@ bench-leases: root packages-lab cni-tools bench-programs ## measure the DHCP eng
 .PHONY: vfio
 vfio: root packages-lab qemu ## hand a virtual function of an emulated machine over, and print how long it takes
 	$(STATIC) go test -vet off -tags lab -count 1 -v -run TestEmulatedMachine ./test/vfio
+
+##@ Test at length
 
 .PHONY: test-kernel
 test-kernel: root packages ovn25 ## run tests on the kernel's datapath, in an emulated machine with Linux 5.10 and 6.12 (KERNEL, RUN, PKG)
@@ -298,6 +320,8 @@ fuzz: ## run all fuzz targets side by side, each for a while (FUZZTIME, default 
 			echo "$$0 $$1: $$(echo "$$out" | grep execs | tail -n 1)"; \
 		else echo "$$0 $$1: $$out"; \
 			test "$$(echo "$$out" | grep -vE "^(fuzz: |warning: |--- FAIL: |FAIL)")" = "    context deadline exceeded"; fi'
+
+##@ Maintain
 
 .PHONY: generate
 generate: ## generate models/ from the schemas beside them, CRDs from the types in api/, the second libovsdb adapter, and the manual's reference
