@@ -178,10 +178,12 @@ func TestPanicsOnNode(t *testing.T) {
 	w.panicAt("before * "+netns+":*", "before * "+v.netns+":*", "before update Pod default/*")
 	w.must(w.StopNode(0, syscall.SIGTERM))
 	w.must(w.StartNode(t.Context(), 0))
-	w.waitForPanicsOnNode("check", "guest", "lease", "sample", "survey", "update")
+	w.waitForPanicsOnNode("check", "guest", "lease", "survey", "update")
 	for range 3 {
 		w.assertOtherTenantServed("with panics, after a restart")
 	}
+	w.panicAt("before sample " + netns + ":*") // a check starts the sampler, so none has run yet
+	w.waitForPanicsOnNode("sample")
 	w.panicAt()
 	w.waitForGuestFollowed(v, guest, 2)
 	w.callCNI(0, w.Attach("DEL", web, w.lan, netns))

@@ -29,7 +29,8 @@ func (m *Monitor) Checks() []reconcile.Check {
 		{
 			Name: checkWatch, Run: reconcile.Once(m.follow),
 			DueOnWrite: func(a state.Attachment) bool { return a.State != state.Adding }, WithSiblings: true,
-			Unlocked: true, WithoutRecord: true,
+			DueOnSurvey: m.isUnwatched,
+			Unlocked:    true, WithoutRecord: true,
 			Failure: "can't watch which frames of a pod are dropped; will retry",
 		},
 		{
@@ -48,6 +49,12 @@ func (m *Monitor) Checks() []reconcile.Check {
 			Failure:  "can't report a pod's dropped frames; will retry",
 		},
 	}
+}
+
+func (m *Monitor) isUnwatched(a state.Attachment) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return a.State == state.Live && m.watches[a.Key()] == nil
 }
 
 // whileLive makes the Run of a check that reads counters once in each countInterval.
