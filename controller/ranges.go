@@ -7,6 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 )
 
@@ -18,6 +21,12 @@ type rightsChecker interface {
 	// IsForbidden reports whether objects of a kind may be missing for that reason. When the result changes, the source
 	// reports a change of the kind with an empty name.
 	IsForbidden(kind string) bool
+}
+
+// grantStatusUpdater is an optional interface of a GrantStatusWriter, with which one change needs no copy of all statuses.
+type grantStatusUpdater interface {
+	// UpdateGrantStatuses replaces some of the statuses that NetworkGrants should have, and forgets those that are nil.
+	UpdateGrantStatuses(changes map[types.UID]*v1alpha1.NetworkGrantStatus)
 }
 
 // granting holds what the loop has reported about static ranges.
@@ -58,7 +67,11 @@ func (l *loop) reportGrantStatuses() {
 	if !l.grantStatusesDue() || time.Now().Before(l.granting.nextStatus) {
 		return
 	}
-	l.granting.writer.SetGrantStatuses(l.state.TakeGrantStatuses())
+	if updater, ok := l.granting.writer.(grantStatusUpdater); ok {
+		updater.UpdateGrantStatuses(l.state.TakeGrantStatusChanges())
+	} else {
+		l.granting.writer.SetGrantStatuses(l.state.TakeGrantStatuses())
+	}
 	l.granting.nextStatus = time.Now().Add(grantStatusInterval)
 }
 

@@ -20,7 +20,7 @@ import (
 // grants measures the edit of one NetworkGrant among few and among many. Each grant is for a namespace of its own, and
 // the network has as many VMs as grants.
 func (b *bench) grants(ctx context.Context) error {
-	few, many, edits := b.sized(100, 2), b.sized(1000, 4), b.sized(30, 1)
+	few, many, edits := b.sized(100, 2), b.sized(1000, 4), b.sized(100, 1)
 	return withPopulation(ctx, 1, 1, smallPod(), func(p *population) error {
 		p.hasVMs = true
 		return b.simulate(ctx, p, false, nil, func(s *simulation) error {

@@ -28,7 +28,7 @@ type grantStatuses struct {
 
 	// all holds the last status of each grant, and may still have those of deleted ones.
 	all map[types.UID]v1alpha1.NetworkGrantStatus
-	// stale holds the networks on which a status may have changed since the last call of take.
+	// stale holds the networks on which a status may have changed since the last call of takeChanges.
 	stale map[string]bool
 }
 
@@ -67,32 +67,44 @@ func (gs *grantStatuses) invalidate(network string) {
 	gs.stale[network] = true
 }
 
-// isDue reports whether take may have something new.
+// isDue reports whether takeChanges may have something new.
 func (gs *grantStatuses) isDue() bool { return len(gs.stale) > 0 && gs.usage.isKnown() }
 
 // take returns the status of all grants.
 func (gs *grantStatuses) take() map[types.UID]v1alpha1.NetworkGrantStatus {
-	for network := range gs.stale {
-		affected := func() []object.Ref { return gs.ranges.objectsOf(network) }
-		_ = gs.failures.contain(task{workStatus, network}, affected, func() { gs.update(network) }) // TakeFailures reports it
-	}
-	clear(gs.stale)
-	if len(gs.all) > len(gs.ranges.grants) {
-		gs.forgetDeleted()
-	}
+	gs.takeChanges()
 	return maps.Clone(gs.all)
 }
 
-func (gs *grantStatuses) forgetDeleted() {
+// takeChanges computes the missing statuses and returns them. A deleted grant has the value nil.
+func (gs *grantStatuses) takeChanges() map[types.UID]*v1alpha1.NetworkGrantStatus {
+	changes := map[types.UID]*v1alpha1.NetworkGrantStatus{}
+	for network := range gs.stale {
+		affected := func() []object.Ref { return gs.ranges.objectsOf(network) }
+		_ = gs.failures.contain(task{workStatus, network}, affected, func() { gs.update(network, changes) }) // TakeFailures reports it
+	}
+	clear(gs.stale)
+	if len(gs.all) > len(gs.ranges.grants) {
+		gs.forgetDeleted(changes)
+	}
+	return changes
+}
+
+func (gs *grantStatuses) forgetDeleted(changes map[types.UID]*v1alpha1.NetworkGrantStatus) {
 	exists := map[types.UID]bool{}
 	for _, g := range gs.ranges.grants {
 		exists[g.uid] = true
 	}
-	maps.DeleteFunc(gs.all, func(uid types.UID, _ v1alpha1.NetworkGrantStatus) bool { return !exists[uid] })
+	for uid := range gs.all {
+		if !exists[uid] {
+			delete(gs.all, uid)
+			changes[uid] = nil
+		}
+	}
 }
 
-// update computes the missing statuses on a network.
-func (gs *grantStatuses) update(network string) {
+// update computes the missing statuses on a network, and adds them to changes.
+func (gs *grantStatuses) update(network string, changes map[types.UID]*v1alpha1.NetworkGrantStatus) {
 	verdicts := gs.ranges.verdicts[network]
 	if len(verdicts) == 0 {
 		return
@@ -105,7 +117,9 @@ func (gs *grantStatuses) update(network string) {
 	})
 	for _, v := range verdicts {
 		if !v.hasStatus {
-			gs.all[v.grant.uid] = v.status(links, used, reserved)
+			status := v.status(links, used, reserved)
+			gs.all[v.grant.uid] = status
+			changes[v.grant.uid] = &status
 			v.hasStatus = true
 		}
 	}

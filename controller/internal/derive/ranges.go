@@ -71,7 +71,7 @@ func newStaticRanges(st *State, configured []staticrange.Item) *staticRanges {
 }
 
 // forNetwork returns all ranges of a network. Any changed item makes the running derivation due, so a port should ask
-// forNamespace or forAddress where it can. The caller must not change the result of any of the three.
+// forNamespace or forAddress where it can. The caller must not keep or change the result of any of the three.
 func (s *staticRanges) forNetwork(network string) staticrange.Ranges {
 	return s.lists.whole.Get(network).Ranges
 }

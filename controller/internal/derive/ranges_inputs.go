@@ -61,6 +61,7 @@ func (s *staticRanges) mergeNetwork(network string) listChange {
 	items := slices.DeleteFunc(staticrange.Pointers(s.configured), func(it *staticrange.Item) bool { return it.Network != network })
 	items = append(items, staticrange.Pointers(s.annotated.Peek(network).items)...)
 	s.updateVerdicts(network, items)
+	items = slices.Grow(items, len(s.verdicts[network]))
 	var misplaced []staticrange.Item
 	var misspelled []misspelledItem
 	for _, v := range s.verdicts[network] {

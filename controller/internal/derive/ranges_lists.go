@@ -14,12 +14,15 @@ import (
 )
 
 // rangeLists holds what the items of each network add up to. A derivation says whether it asks about a namespace or about
-// an address, so that a changed item makes only those ports due that it concerns. Nobody may change a list.
+// an address, so that a changed item makes only those ports due that it concerns. Nobody may change a list, or
+// keep it beyond the next merge.
 type rangeLists struct {
 	items    map[string][]*staticrange.Item
 	whole    *factMap[string, staticrange.List]
 	outlines *factMap[string, staticrange.Outline]
 	void     *factMap[string, []staticrange.Item]
+	// spare holds the ranges of each network's previous list, whose memory the next one reuses.
+	spare map[string]staticrange.Ranges
 
 	namespaces *signals[namespaceInList]
 	blocks     *signals[blockInList]
@@ -47,6 +50,7 @@ type listChange struct {
 func newRangeLists(derivations *graph) *rangeLists {
 	return &rangeLists{
 		items:      map[string][]*staticrange.Item{},
+		spare:      map[string]staticrange.Ranges{},
 		whole:      facts.NewMap[string, staticrange.List](derivations, nil),
 		outlines:   facts.NewMap[string, staticrange.Outline](derivations, deepEqual),
 		void:       facts.NewMap[string, []staticrange.Item](derivations, deepEqual),
@@ -79,7 +83,7 @@ func (l *rangeLists) set(network string, items []*staticrange.Item) (change list
 		return change
 	}
 	old := l.whole.Peek(network)
-	now := staticrange.MergePointers(items)
+	now := staticrange.MergeInto(l.spare[network], items)
 	for it := range changed {
 		change.ranges = append(change.ranges, it.Ranges...)
 		for _, namespace := range it.Namespaces {
@@ -94,9 +98,11 @@ func (l *rangeLists) set(network string, items []*staticrange.Item) (change list
 	hasNewVoidItems := l.void.Set(network, now.Void, len(now.Void) > 0)
 	change.isGeneral = hasNewOutline || hasNewVoidItems
 	l.whole.Set(network, now, len(items) > 0)
+	l.spare[network] = old.Ranges
 	l.items[network] = items
 	if len(items) == 0 {
 		delete(l.items, network)
+		delete(l.spare, network)
 	}
 	return change
 }

@@ -5,6 +5,7 @@ package derive
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"strings"
@@ -13,7 +14,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
@@ -86,7 +89,7 @@ func allocationsToEditGrant(t *testing.T, tenants int) float64 {
 		if got := derivePorts(); got < 1 || got > 2 {
 			t.Fatalf("%d ports are derived after an edit, want only those of its namespace", got)
 		}
-		if got := st.TakeGrantStatuses()["g5"].Free; got != int64(size-1) {
+		if got := st.TakeGrantStatusChanges()["g5"].Free; got != int64(size-1) {
 			t.Fatalf("%d addresses are free, want %d", got, size-1)
 		}
 	})
@@ -139,6 +142,7 @@ func TestEditedGrantsEqualFreshOnes(t *testing.T) {
 	grants := map[string]*unstructured.Unstructured{}
 	questions := rangeQuestions()
 	answers := map[rowgroup.Key]string{}
+	statuses := map[types.UID]*v1alpha1.NetworkGrantStatus{}
 	for step := range 600 {
 		for range 1 + r.IntN(2) {
 			n := r.IntN(7)
@@ -155,6 +159,11 @@ func TestEditedGrantsEqualFreshOnes(t *testing.T) {
 			fresh.SetGrant(name, grant)
 		}
 		fresh.UpdateRanges()
+		maps.Copy(statuses, st.TakeGrantStatusChanges())
+		maps.DeleteFunc(statuses, func(_ types.UID, status *v1alpha1.NetworkGrantStatus) bool { return status == nil })
+		if d := cmp.Diff(fresh.TakeGrantStatusChanges(), statuses); d != "" {
+			t.Fatalf("step %d: the changes add up to other statuses (-fresh +edited):\n%s", step, d)
+		}
 		if d := cmp.Diff(fresh.TakeGrantStatuses(), st.TakeGrantStatuses()); d != "" {
 			t.Fatalf("step %d: the statuses differ (-fresh +edited):\n%s", step, d)
 		}

@@ -100,7 +100,12 @@ func (s *staticRanges) replaceDueVerdicts(network string) (pending []*grantVerdi
 			all = slices.Delete(all, i, i+1)
 		}
 	}
-	void := slices.DeleteFunc(slices.Clone(all), (*grantVerdict).isValid)
+	var void []*grantVerdict
+	for _, v := range all {
+		if !v.isValid() {
+			void = append(void, v)
+		}
+	}
 	for _, old := range replaced {
 		pending = append(pending, old.rivalsAmong(void)...)
 	}

@@ -74,3 +74,9 @@ func (st *State) InvalidateGrantStatuses() {
 func (st *State) TakeGrantStatuses() map[types.UID]v1alpha1.NetworkGrantStatus {
 	return st.grantStatus.take()
 }
+
+// TakeGrantStatusChanges is like TakeGrantStatuses, but returns only the statuses that were invalidated or may have changed
+// since the last call of either. A deleted grant has the value nil.
+func (st *State) TakeGrantStatusChanges() map[types.UID]*v1alpha1.NetworkGrantStatus {
+	return st.grantStatus.takeChanges()
+}

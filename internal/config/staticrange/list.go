@@ -20,7 +20,7 @@ type List struct {
 
 // Merge adds up the items of one network.
 func Merge(items []Item) List {
-	return MergePointers(Pointers(items))
+	return MergeInto(nil, Pointers(items))
 }
 
 // Pointers returns a pointer to each item.
@@ -31,9 +31,9 @@ func Pointers(items []Item) (pointers []*Item) {
 	return pointers
 }
 
-// MergePointers is Merge for a caller that keeps many items, and doesn't want to copy them.
-func MergePointers(items []*Item) List {
-	l := List{Ranges: slices.Grow(Ranges(nil), len(items))}
+// MergeInto is Merge for a caller that merges many items often. It overwrites buffer with the ranges if they fit.
+func MergeInto(buffer Ranges, items []*Item) List {
+	l := List{Ranges: slices.Grow(buffer[:0], len(items))}
 	for _, it := range items {
 		if it.Err != nil {
 			l.Void = append(l.Void, *it)
@@ -100,11 +100,17 @@ func (l List) Outline() Outline {
 	}
 	o := Outline{Subnets: map[netip.Prefix]bool{}, MACOwners: map[string][]string{}, NeedsRecords: l.NeedsRecords()}
 	seen := map[link]bool{}
+	var previous link
 	for i := range l.Ranges {
 		r := &l.Ranges[i]
 		o.IsOpen = o.IsOpen || r.Adoption != nil
 		o.IsOpenForIPv4 = o.IsOpenForIPv4 || r.Adoption != nil && r.First.Is4()
-		if key := (link{r.Subnet, r.Gateway, r.access}); !seen[key] {
+		key := link{r.Subnet, r.Gateway, r.access}
+		if i > 0 && key == previous {
+			continue // Most ranges are on one link, and a comparison is cheaper than a lookup.
+		}
+		previous = key
+		if !seen[key] {
 			seen[key] = true
 			o.Links = append(o.Links, r.asLink())
 		}

@@ -42,12 +42,17 @@ type grantStatusWriter struct {
 	// patience is how long the holder may write nothing although a status is outdated. It differs between zones, so that few
 	// try to take over at once.
 	patience time.Duration
-	wanted   atomic.Pointer[map[types.UID]v1alpha1.NetworkGrantStatus]
 	changed  chan struct{} // signals a change of wanted or of a grant
 	// edited has the names of the grants that the watch has reported since the last look, as its keys.
 	edited sync.Map
-	// decoded holds the grants as of the last look, by name.
-	decoded map[string]*v1alpha1.NetworkGrant
+	// decoded holds the grants as of the last look, and uids their keys by name.
+	decoded map[types.UID]*v1alpha1.NetworkGrant
+	uids    map[string]types.UID
+
+	mu     sync.Mutex // guards wanted and unsettled
+	wanted map[types.UID]*v1alpha1.NetworkGrantStatus
+	// unsettled holds the grants whose status may differ from the wanted one.
+	unsettled map[types.UID]bool
 
 	// hasOldCRD is set during oldCRDPause.
 	hasOldCRD atomic.Bool
@@ -61,10 +66,13 @@ type grantStatusWriter struct {
 
 func newGrantStatusWriter(s *Source) *grantStatusWriter {
 	return &grantStatusWriter{
-		source:   s,
-		patience: 10*time.Second + rand.N(10*time.Second),
-		changed:  make(chan struct{}, 1),
-		decoded:  map[string]*v1alpha1.NetworkGrant{},
+		source:    s,
+		patience:  10*time.Second + rand.N(10*time.Second),
+		changed:   make(chan struct{}, 1),
+		decoded:   map[types.UID]*v1alpha1.NetworkGrant{},
+		uids:      map[string]types.UID{},
+		wanted:    map[types.UID]*v1alpha1.NetworkGrantStatus{},
+		unsettled: map[types.UID]bool{},
 	}
 }
 
@@ -76,11 +84,37 @@ func (w *grantStatusWriter) grantChanged(name string) {
 
 // SetGrantStatuses implements controller.GrantStatusWriter. With zones, it needs the namespace of WithAdoptionsIn.
 func (s *Source) SetGrantStatuses(statuses map[types.UID]v1alpha1.NetworkGrantStatus) {
-	if s.author.zone != "" && s.adoptionNamespace == "" {
+	changes := map[types.UID]*v1alpha1.NetworkGrantStatus{}
+	for uid, status := range statuses {
+		changes[uid] = &status
+	}
+	s.grantStatus.mu.Lock()
+	defer s.grantStatus.mu.Unlock()
+	clear(s.grantStatus.wanted)
+	s.grantStatus.want(changes)
+}
+
+// UpdateGrantStatuses is like SetGrantStatuses, but replaces only the given statuses, and forgets those that are nil.
+func (s *Source) UpdateGrantStatuses(changes map[types.UID]*v1alpha1.NetworkGrantStatus) {
+	s.grantStatus.mu.Lock()
+	defer s.grantStatus.mu.Unlock()
+	s.grantStatus.want(changes)
+}
+
+// want stores changed statuses. The caller holds mu.
+func (w *grantStatusWriter) want(changes map[types.UID]*v1alpha1.NetworkGrantStatus) {
+	if w.source.author.zone != "" && w.source.adoptionNamespace == "" {
 		return
 	}
-	s.grantStatus.wanted.Store(&statuses)
-	signal(s.grantStatus.changed)
+	for uid, status := range changes {
+		if status == nil {
+			delete(w.wanted, uid)
+			continue
+		}
+		w.wanted[uid] = status
+		w.unsettled[uid] = true
+	}
+	signal(w.changed)
 }
 
 func (w *grantStatusWriter) run(ctx context.Context) error {
@@ -141,17 +175,20 @@ func ignoreRace(err error) error {
 
 // outdated returns the grants whose status has to change, with the new status, by their resource versions.
 func (w *grantStatusWriter) outdated() map[string]*v1alpha1.NetworkGrant {
-	w.decodeEdited()
-	wanted := w.wanted.Load()
-	if wanted == nil {
-		return nil
+	edited := w.decodeEdited()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, uid := range edited {
+		w.unsettled[uid] = true
 	}
 	outdated := map[string]*v1alpha1.NetworkGrant{}
-	for _, grant := range w.decoded {
-		status, ok := (*wanted)[grant.UID]
-		if !ok || status.Conditions[0].ObservedGeneration != grant.Generation {
-			continue // The controller has yet to read this version.
+	for uid := range w.unsettled {
+		grant := w.decoded[uid]
+		if !lacksStatus(grant, w.wanted[uid]) {
+			delete(w.unsettled, uid)
+			continue
 		}
+		status := *w.wanted[uid]
 		if w.hasOldCRD.Load() {
 			status.NetworkAttachmentDefinition = grant.Status.NetworkAttachmentDefinition
 			status.Reserved = grant.Status.Reserved
@@ -168,8 +205,15 @@ func (w *grantStatusWriter) outdated() map[string]*v1alpha1.NetworkGrant {
 	return outdated
 }
 
-// hasStatus reports whether a grant has a wanted status, apart from the time of its condition and from other conditions. It
-// runs for all grants after each change, and so uses no reflection.
+// lacksStatus reports whether a status is meant for this version of a grant, which doesn't have it. Either may be nil.
+func lacksStatus(grant *v1alpha1.NetworkGrant, want *v1alpha1.NetworkGrantStatus) bool {
+	if grant == nil || want == nil {
+		return false
+	}
+	return want.Conditions[0].ObservedGeneration == grant.Generation && !hasStatus(grant, *want)
+}
+
+// hasStatus reports whether a grant has a wanted status, apart from the time of its condition and from other conditions.
 func hasStatus(grant *v1alpha1.NetworkGrant, want v1alpha1.NetworkGrantStatus) bool {
 	got := &grant.Status
 	condition := want.Conditions[0]
@@ -182,18 +226,22 @@ func hasStatus(grant *v1alpha1.NetworkGrant, want v1alpha1.NetworkGrantStatus) b
 		got.Ranges == want.Ranges && got.Used == want.Used && got.Free == want.Free && slices.Equal(got.Reserved, want.Reserved)
 }
 
-// decodeEdited brings decoded up to date.
-func (w *grantStatusWriter) decodeEdited() {
+// decodeEdited brings decoded up to date, and returns the grants that it has read.
+func (w *grantStatusWriter) decodeEdited() (edited []types.UID) {
 	for key := range w.edited.Range {
 		w.edited.Delete(key)
 		name := key.(string)
-		delete(w.decoded, name)
+		delete(w.decoded, w.uids[name])
+		delete(w.uids, name)
 		object := w.source.Object(v1alpha1.NetworkGrantKind, "", name)
 		grant := &v1alpha1.NetworkGrant{}
 		if object != nil && runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, grant) == nil {
-			w.decoded[name] = grant
+			w.decoded[grant.UID] = grant
+			w.uids[name] = grant.UID
+			edited = append(edited, grant.UID)
 		}
 	}
+	return edited
 }
 
 // noteProgress begins the wait for the holder anew if any of the awaited grants has been written.
