@@ -6,7 +6,7 @@ package controller
 import (
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 )
 
@@ -18,7 +18,7 @@ func (l *loop) ageMACBindings(now time.Time, h observedMAC, bindings []sbdb.MACB
 		timer.Stop()
 		delete(l.learning.expiries, h)
 	}
-	expired, next := derive.ExpiredMACBindings(now, bindings)
+	expired, next := learning.ExpiredMACBindings(now, bindings)
 	if next.IsZero() {
 		return expired
 	}

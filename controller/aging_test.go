@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 )
 
@@ -19,7 +19,7 @@ func TestMACBindingsExpire(t *testing.T) {
 		s.observe(b, first)
 		time.Sleep(time.Minute)
 		s.observe(b, fixture.MACBinding(60, "192.0.2.7"))
-		time.Sleep(time.Until(first.Time.Add(derive.MACBindingLifetime - time.Second)))
+		time.Sleep(time.Until(first.Time.Add(learning.MACBindingLifetime - time.Second)))
 		for _, want := range []int{2, 1, 0} {
 			synctest.Wait()
 			s.do(func() {

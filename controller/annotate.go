@@ -11,7 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 )
@@ -77,7 +77,7 @@ type edit struct {
 }
 
 // entryEdit returns the immediate edit that makes a change in a port's entry, or nil if change is nil.
-func (l *loop) entryEdit(k rowgroup.Key, change derive.EntryEdit) *edit {
+func (l *loop) entryEdit(k rowgroup.Key, change outcome.EntryEdit) *edit {
 	if change == nil {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
@@ -126,9 +126,9 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 		if p.Name != name {
 			continue
 		}
-		disabled := p.Enabled != nil && !*p.Enabled || derive.IsOnStandby(p)
-		port := &trace.Port{Name: name, Addresses: derive.AddressesOf(p), PortSecurity: p.PortSecurity, Disabled: disabled, Bound: l.bound(k)}
-		port.Standby = derive.IsOnStandby(p)
+		disabled := p.Enabled != nil && !*p.Enabled || nbrows.IsOnStandby(p)
+		port := &trace.Port{Name: name, Addresses: nbrows.AddressesOf(p), PortSecurity: p.PortSecurity, Disabled: disabled, Bound: l.bound(k)}
+		port.Standby = nbrows.IsOnStandby(p)
 		if l.learning.sb != nil {
 			b, _ := l.learning.sb.Binding(name)
 			port.Chassis = b.Chassis

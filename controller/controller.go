@@ -18,6 +18,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/acllog"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -175,7 +176,7 @@ func New(cfg Config) (*Controller, error) {
 	var err error
 	if cfg.SB != "" {
 		server.Endpoint = cfg.SB
-		c.sb, err = sbdb.New(sbdb.Config{Server: server, PortKey: derive.PluginKey, PortValue: cfg.PluginType})
+		c.sb, err = sbdb.New(sbdb.Config{Server: server, PortKey: nbrows.PluginKey, PortValue: cfg.PluginType})
 		if err != nil {
 			return nil, fmt.Errorf("controller: %w", err)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -109,7 +109,7 @@ func (b *bench) changesByLoss(restart bool) (changes string, erased bool) {
 	before, ports, problems := b.groups(), b.podPorts(), b.m.reported()
 	inUse := sets.New[string]()
 	for _, p := range ports {
-		inUse.Insert(derive.NetworkIn(p.ExternalIDs))
+		inUse.Insert(nbrows.NetworkIn(p.ExternalIDs))
 	}
 	refused := sets.New[string]()
 	for _, match := range regexp.MustCompile(`(?m)^NetworkAttachmentDefinition (\S+): (Conflicting|NameCollision|Invalid)`).FindAllStringSubmatch(problems, -1) {
@@ -156,7 +156,7 @@ func (b *bench) idleNetworkHoldsBackPods(groups map[string]string, inUse, refuse
 func (b *bench) outlivesPods(group rowgroup.Key, ports map[rowgroup.Key]nbdb.Port, problems string) bool {
 	anyPort := func(test func(rowgroup.Key, nbdb.Port) bool) bool {
 		for k, p := range ports {
-			if derive.NetworkIn(p.ExternalIDs) == group.Network() && test(k, p) {
+			if nbrows.NetworkIn(p.ExternalIDs) == group.Network() && test(k, p) {
 				return true
 			}
 		}

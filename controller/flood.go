@@ -10,7 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
@@ -66,9 +66,9 @@ func (l *loop) checkFlooding(now time.Time, k rowgroup.Key, want nbdb.Rows) {
 	case !l.missesBroadcasts(k):
 		delete(l.flood.missing, k)
 	case wasDisabled: // ovn-northd has yet to hear that it is enabled
-		l.flood.add(k, derive.NetworkOfRows(k, want), now.Add(minRepairWait))
+		l.flood.add(k, nbrows.NetworkOfRows(k, want), now.Add(minRepairWait))
 	default:
-		l.flood.add(k, derive.NetworkOfRows(k, want), now)
+		l.flood.add(k, nbrows.NetworkOfRows(k, want), now)
 	}
 }
 

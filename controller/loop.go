@@ -48,7 +48,7 @@ type loop struct {
 	unwanted     map[rowgroup.Key]time.Time               // when rows were first seen to be unwanted
 	retries      workqueue.TypedRateLimiter[rowgroup.Key] // of what could not be written
 	changed      map[object.Ref]bool                      // policies and QoS that have changed in this round
-	learning     learning
+	learning     learningState
 	adopting     adopting
 	publishing   publishing
 	flood        floodRepairs

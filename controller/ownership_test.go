@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -118,7 +118,7 @@ func TestSwitchOfEarlierVersionKeepsItsPlugin(t *testing.T) {
 		stop()
 		settle()
 		current := db.String()
-		if err := db.Edit(func(rows *nbdb.Rows) { delete(rows.Switches[0].ExternalIDs, derive.PluginKey) }); err != nil {
+		if err := db.Edit(func(rows *nbdb.Rows) { delete(rows.Switches[0].ExternalIDs, nbrows.PluginKey) }); err != nil {
 			t.Fatal(err)
 		}
 		earlier := db.String()
@@ -184,7 +184,7 @@ func TestNetworkChangesPluginType(t *testing.T) {
 	forPluginPairs(t, func(t *testing.T, db *sharedDatabase, first, second string) {
 		db.control(t, first, networkObjects(first, "red", "red"))
 		m, _ := db.control(t, second, networkObjects(second, "red", "red"))
-		if got := strings.Count(db.String(), derive.PluginKey+` = "`+second+`"`); got != 2 || m.reported() != "" {
+		if got := strings.Count(db.String(), nbrows.PluginKey+` = "`+second+`"`); got != 2 || m.reported() != "" {
 			t.Errorf("%d rows name the new type, want switch and port; problems: %s", got, m.reported())
 		}
 	})

@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -48,8 +49,8 @@ type southbound interface {
 // observedMAC is a MAC address that a learner has heard.
 type observedMAC struct{ routerPort, mac string }
 
-// learning handles the addresses that OVN learns. All of it runs in the loop, except the writes.
-type learning struct {
+// learningState handles the addresses that OVN learns. All of it runs in the loop, except the writes.
+type learningState struct {
 	sb       southbound // nil if it is not watched
 	annotate AnnotatePod
 	tasks    *tasks
@@ -69,8 +70,8 @@ type recall struct {
 	port rowgroup.Key
 }
 
-func newLearning(annotate AnnotatePod) learning {
-	return learning{
+func newLearning(annotate AnnotatePod) learningState {
+	return learningState{
 		annotate: annotate,
 		tasks:    newTasks(),
 		networks: map[string]string{},
@@ -121,7 +122,7 @@ func (l *loop) reconcileMACBindings(now time.Time, all map[observedMAC]bool) {
 
 // reconcileObserved acts on the MAC bindings of one MAC address, and adds those to useless that should be removed.
 func (l *loop) reconcileObserved(now time.Time, h observedMAC, useless map[observedMAC][]sbdb.MACBinding) {
-	var c derive.BindingDecision
+	var c learning.BindingDecision
 	var bindings []sbdb.MACBinding
 	network, ok := l.learning.networks[h.routerPort]
 	if ok {
@@ -146,7 +147,7 @@ func (l *loop) reconcileObserved(now time.Time, h observedMAC, useless map[obser
 // forget removes what learners have heard of a pod's guest and is no longer true: of addresses that the guest has
 // given up, and all if the guest is gone. The loop looks at the rest again, since it can mean something else now. A
 // new session with the southbound database reports all rows, and must not come to other conclusions.
-func (l *loop) forget(guests []derive.GuestUpdate) {
+func (l *loop) forget(guests []learning.GuestUpdate) {
 	if l.learning.sb == nil {
 		return
 	}
@@ -167,7 +168,7 @@ func (l *loop) forget(guests []derive.GuestUpdate) {
 func observedOf(k rowgroup.Key) string { return "observed/" + k.String() }
 
 // act acts on a conclusion about a port.
-func (l *loop) act(now time.Time, h observedMAC, c derive.BindingDecision) {
+func (l *loop) act(now time.Time, h observedMAC, c learning.BindingDecision) {
 	from := observedOf(c.Port)
 	l.state.Learner().RecordLearned(now, c.Port, c.Learned)
 	if c.Rejected != "" {
@@ -190,7 +191,7 @@ func (l *loop) act(now time.Time, h observedMAC, c derive.BindingDecision) {
 	if !same || !last.failed {
 		l.state.Learner().RecordAddressChange(now, c.Port)
 	}
-	maps.DeleteFunc(l.learning.accepted, func(_ rowgroup.Key, a acceptance) bool { return now.Sub(a.at) >= derive.ChangeWindow })
+	maps.DeleteFunc(l.learning.accepted, func(_ rowgroup.Key, a acceptance) bool { return now.Sub(a.at) >= grants.ChangeWindow })
 	l.learning.accepted[c.Port] = acceptance{addr: c.Accept.Addr(), at: now}
 	l.log.Info("address learned", "pod", c.Port.PodName(), "nad", c.Port.NADKey(), "address", c.Accept)
 	e := l.entryEdit(c.Port, c.Edit)

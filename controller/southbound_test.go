@@ -16,7 +16,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -179,7 +180,7 @@ func TestLearnAgain(t *testing.T) {
 		b.m.set(t, fixture.VM("p1", mac1, "192.0.2.15/24", podnet.StateOpen))
 		s.observe(b, fixture.MACBinding(20, "192.0.2.16"))
 		b.wantProblem("the seventh change", ReasonAddressRefused)
-		time.Sleep(derive.ChangeWindow + recallAfter)
+		time.Sleep(grants.ChangeWindow + recallAfter)
 		b.wantPort("a minute later", mac1+" 192.0.2.16", mac1+" 192.0.2.16")
 		b.wantProblem("a minute later", "")
 		if len(s.observed) != 1 {
@@ -252,14 +253,14 @@ func TestFlood(t *testing.T) {
 		return found
 	}
 	startWithSouthbound(t, func(b *bench, s *southboundFake) {
-		for n := range derive.FloodLimit + 1 {
+		for n := range learning.FloodLimit + 1 {
 			s.observe(b, fixture.MACBinding(n, fmt.Sprintf("198.51.100.%d", n)))
 		}
 		b.wantProblem("after a flood", ReasonFlood)
 		if !ignored(b) || len(s.observed) != 0 {
 			t.Errorf("after a flood the learner knows %d addresses", len(s.observed))
 		}
-		time.Sleep(derive.FloodPause)
+		time.Sleep(learning.FloodPause)
 		if ignored(b) {
 			t.Error("the port is never listened to again")
 		}
@@ -290,7 +291,7 @@ func TestBinding(t *testing.T) {
 // TestBindingOfNetwork checks that only the ports of pods have to be bound.
 func TestBindingOfNetwork(t *testing.T) {
 	elsewhere := &southboundFake{bindings: map[string]sbdb.Binding{"x": {Chassis: "c1", Hostname: "n1"}}}
-	l := &loop{learning: learning{sb: elsewhere, unbound: map[rowgroup.Key]time.Time{}}}
+	l := &loop{learning: learningState{sb: elsewhere, unbound: map[rowgroup.Key]time.Time{}}}
 	if p := l.bindingProblems(time.Now(), rowgroup.Network("net"), nbdb.Rows{Ports: []nbdb.Port{{Name: "x"}}}); p != nil {
 		t.Errorf("problems %v", p)
 	}

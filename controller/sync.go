@@ -13,7 +13,9 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
@@ -134,7 +136,7 @@ func (l *loop) steps(db Database, keys []rowgroup.Key) []step {
 
 // step returns what to do about one key; act is false if there is nothing to do.
 func (l *loop) step(db Database, k rowgroup.Key) (s step, act bool) {
-	bug := l.state.Derive(k, func(desired derive.Outcome) bool {
+	bug := l.state.Derive(k, func(desired outcome.Outcome) bool {
 		s, act = l.plan(db, k, desired)
 		return act
 	})
@@ -142,7 +144,7 @@ func (l *loop) step(db Database, k rowgroup.Key) (s step, act bool) {
 }
 
 // plan compares what was derived for a group with the database.
-func (l *loop) plan(db Database, k rowgroup.Key, desired derive.Outcome) (s step, act bool) {
+func (l *loop) plan(db Database, k rowgroup.Key, desired outcome.Outcome) (s step, act bool) {
 	s = step{key: k, outcome: desired}
 	if err := l.zone.err(); err != nil && !isNewNetwork(db, k, s.outcome.Rows) {
 		l.suspended(k, err)
@@ -177,7 +179,7 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired derive.Outcome) (s step
 
 // previousAddressEdit returns the edit that tells the node the previous address of a port's client, or nil if previous is
 // nil. The port is created after the write, even if that has failed.
-func (l *loop) previousAddressEdit(k rowgroup.Key, previous *derive.PreviousAddress) *edit {
+func (l *loop) previousAddressEdit(k rowgroup.Key, previous *outcome.PreviousAddress) *edit {
 	if previous == nil {
 		return nil
 	}
@@ -199,7 +201,7 @@ func (l *loop) editAfterRows(s step) {
 }
 
 // portRecordEdit returns the edit that changes the record of a port, or nil if record is nil.
-func portRecordEdit(record *derive.RecordEdit) *edit {
+func portRecordEdit(record *nbrows.RecordEdit) *edit {
 	if record == nil {
 		return nil
 	}
@@ -251,7 +253,7 @@ func (l *loop) isRetried(k rowgroup.Key) bool { return l.retries.NumRequeues(k) 
 // step is one key's part of a transaction.
 type step struct {
 	key     rowgroup.Key
-	outcome derive.Outcome
+	outcome outcome.Outcome
 	want    nbdb.Rows
 	change  nbdb.Change
 }
@@ -294,14 +296,14 @@ func (l *loop) refused(s step, err error) {
 	l.log.Warn("can't write to OVN's northbound database; trying again", "key", s.key.String(), "retry", wait, "err", err)
 	problems := slices.Clone(s.outcome.Problems)
 	for _, o := range l.state.AffectedObjects(s.key) {
-		problems = append(problems, problem.New(o, derive.ReasonOf(err, ReasonRefused), err.Error()))
+		problems = append(problems, problem.New(o, derivation.ReasonOf(err, ReasonRefused), err.Error()))
 	}
 	l.setProblems(s.key, s.key.String(), problems)
 }
 
 // target returns the rows that a group should have at this moment; act is false if
 // there is nothing to do now.
-func (l *loop) target(k rowgroup.Key, d derive.Outcome) (want nbdb.Rows, act bool) {
+func (l *loop) target(k rowgroup.Key, d outcome.Outcome) (want nbdb.Rows, act bool) {
 	if d.Keep || !d.Rows.Empty() || !l.state.Exists(k) {
 		delete(l.unwanted, k)
 		return d.Rows, !d.Rows.Empty()

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
@@ -97,7 +97,7 @@ func TestTakeOverKeepsUnreadablePortsIsolated(t *testing.T) {
 			s.set(s.t, shopNAD("second", "lan", DefaultPluginType, "dhcp"))
 		},
 		"port without NAD": func(s recordedSite) {
-			s.nbctl("remove", "Logical_Switch_Port", "shop.lan_shop_db", "external_ids", derive.NADKey)
+			s.nbctl("remove", "Logical_Switch_Port", "shop.lan_shop_db", "external_ids", nbrows.NADKey)
 		},
 		"groups emptied by an earlier version": func(s recordedSite) {
 			s.nbctl("set", "Logical_Switch", "lan_ovn_localnet_switch", "external_ids:"+nbdb.OwnerKey+"=network/lan", "--",

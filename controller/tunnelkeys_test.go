@@ -34,7 +34,7 @@ func TestKeyShortage(t *testing.T) {
 		{encapsFake{connected: true}, 32766, "only 32767 ports"},
 		{encapsFake{}, 32766, ""},
 	} {
-		l := &loop{learning: learning{sb: test.sb}}
+		l := &loop{learning: learningState{sb: test.sb}}
 		got := l.keyShortage(test.pods)
 		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("%+v: keyShortage(%d) = %q, want %q", test.sb, test.pods, got, test.want)

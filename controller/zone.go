@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 )
 
 // zoneCheck finds out whether the controller's zone has no node. Its name is then most likely
@@ -24,7 +24,7 @@ type zoneCheck struct {
 
 // setNode records a node; nil means that it is gone.
 func (z *zoneCheck) setNode(name string, n *corev1.Node) {
-	if derive.InZone(n, z.name) {
+	if input.InZone(n, z.name) {
 		z.nodes.Insert(name)
 		return
 	}
@@ -51,5 +51,5 @@ func (z *zoneCheck) err() error {
 		return nil
 	}
 	return fmt.Errorf("zone %q has no node, so the controller changes no existing rows: a node is in the zone that its annotation %s names, or else in %q and in the zone of its own name",
-		z.name, derive.NodeZoneAnnotation, derive.DefaultZone)
+		z.name, input.NodeZoneAnnotation, input.DefaultZone)
 }

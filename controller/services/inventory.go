@@ -16,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -154,7 +155,7 @@ func (inv *inventory) lookUp(name cache.ObjectName) (s *service, p problem, back
 		return nil, problem{}, nil
 	}
 	if s.err != nil {
-		p = problem{derive.ReasonOf(s.err, podevent.InvalidService), s.err.Error()}
+		p = problem{derivation.ReasonOf(s.err, podevent.InvalidService), s.err.Error()}
 	} else if why := inv.unusable[name]; why != "" {
 		p = problem{podevent.NetworkUnusable, fmt.Sprintf("annotation %s: NetworkAttachmentDefinition %s %s", NetworkAnnotation, s.nad, why)}
 		s = &service{Service: s.Service, selector: s.selector} // the name may be mistyped

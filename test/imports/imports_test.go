@@ -20,6 +20,16 @@ const module = "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/"
 // cni starts the paths of the internal packages of cniserver.
 const cni = "cniserver/internal/"
 
+// derive starts the paths of the packages below controller/internal/derive.
+const derive = "controller/internal/derive/"
+
+// deriveLayers lists these packages, lowest first, and then derive itself. Each may import those before it.
+var deriveLayers = []string{
+	derive + "derivation", derive + "nbrows", derive + "outcome", derive + "input", derive + "netdef", derive + "grants",
+	derive + "arbiter", derive + "policyrows", derive + "learning", derive + "guests", derive + "portrows", derive + "switchrows",
+	"controller/internal/derive",
+}
+
 // topology is the internal part of podnet: who may import that may import it too.
 const topology = "internal/config/topology"
 
@@ -35,8 +45,8 @@ var utilities = []string{"internal/panics", "internal/net/addrspan", "internal/b
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.
 var allowed = map[string][]string{
-	"controller":                    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/derive", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/records/adopted", "internal/records/storedlease"},
-	"controller/internal/ownership": {"controller/internal/derive", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
+	"controller":                    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/derive", derive + "derivation", derive + "grants", derive + "input", derive + "learning", derive + "nbrows", derive + "outcome", "controller/internal/ownership", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "nbdb", "sbdb", "podnet", "trace", "internal/unixsocket", "internal/metrics", "internal/config/selection", "internal/config/staticrange", "internal/records/adopted", "internal/records/storedlease"},
+	"controller/internal/ownership": {"controller/internal/derive", derive + "input", derive + "nbrows", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "podnet"},
 	"controller/internal/derive":    {"api/v1alpha1", "internal/annotation/entry", "internal/packed", "controller/internal/acllog", "controller/internal/facts", "controller/internal/problem", "controller/internal/rowgroup", "controller/internal/object", "controller/internal/collections", "controller/policy", "nbdb", "sbdb", "podnet", "trace", "internal/config/cudn", "internal/config/nadconfig", "internal/config/podnic", "internal/parse/spelling", "internal/config/selection", "internal/config/staticrange", "internal/records/adopted", "internal/records/storedlease"},
 	"controller/internal/problem":   {"controller/internal/object", "controller/internal/collections"},
 	"controller/internal/rowgroup":  {"controller/internal/object", "controller/policy", "podnet"},
@@ -44,7 +54,7 @@ var allowed = map[string][]string{
 	"controller/internal":           {}, // facts, object, collections
 	"controller/internal/acllog":    {"nbdb"},
 	"controller/policy":             {"nbdb", "podnet"},
-	"controller/services":           {"api/v1alpha1", "controller/internal/derive", "controller/internal/collections", "podnet", "internal/config/staticrange", "internal/records/adopted"},
+	"controller/services":           {"api/v1alpha1", "controller/internal/derive", derive + "derivation", "controller/internal/collections", "podnet", "internal/config/staticrange", "internal/records/adopted"},
 
 	// The layers of the node daemon, lowest first. A new package there needs a rule of its own.
 	"cniserver/internal": {},
@@ -165,6 +175,9 @@ func TestImports(t *testing.T) {
 		}
 		for _, path := range p.Imports {
 			imported, ours := strings.CutPrefix(path, module)
+			if layer := slices.Index(deriveLayers, name); layer > 0 && slices.Contains(deriveLayers[:layer], imported) {
+				continue
+			}
 			if imported == topology {
 				imported = "podnet"
 			}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -17,22 +18,22 @@ func TestPanicWhileIndexingLeavesNoHalfOfPod(t *testing.T) {
 	objects.set(t, fixture.Pod("p1", mac1, "192.0.2.1/24"))
 	objects.storeIn(st)
 	objects.set(t, fixture.Pod("p1", mac2, "192.0.2.2/24"))
-	byIP := st.ports.byIP
+	byIP := st.in.Ports.ByIP
 	func() {
 		defer func() {
 			if recover() == nil {
 				t.Fatal("no panic")
 			}
 		}()
-		st.ports.byIP = index[rowgroup.Key]{} // it panics when it is used, which is after the index of MAC addresses
+		st.in.Ports.ByIP = derivation.Index[rowgroup.Key]{} // it panics when it is used, which is after the index of MAC addresses
 		objects.storeIn(st)
 	}()
-	st.ports.byIP = byIP
-	if st.ports.byMAC.Has(mac2) || !st.ports.byMAC.Has(mac1) {
+	st.in.Ports.ByIP = byIP
+	if st.in.Ports.ByMAC.Has(mac2) || !st.in.Ports.ByMAC.Has(mac1) {
 		t.Error("the index of MAC addresses doesn't match the previous version of the pod")
 	}
 	st.SetPod(object.Pod("ns/p1"), nil)
-	if left := slices.Concat(slices.Collect(st.ports.byMAC.Peek(mac1)), slices.Collect(st.ports.byPod.Peek("ns/p1"))); len(left) > 0 {
+	if left := slices.Concat(slices.Collect(st.in.Ports.ByMAC.Peek(mac1)), slices.Collect(st.in.Ports.ByPod.Peek("ns/p1"))); len(left) > 0 {
 		t.Errorf("the indexes still have %v after the pod is gone", left)
 	}
 }

@@ -16,6 +16,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -41,7 +43,7 @@ func TestPackingChangesNoOutcome(t *testing.T) {
 			if d := cmp.Diff(parsing.settle(), packing.settle()); d != "" {
 				t.Fatalf("seed %d (-parsed +packed):\n%s\nafter the events:\n%s", seed, d, strings.Join(events, "\n"))
 			}
-			if len(packing.objects.pods.packed) > 0 {
+			if packing.in.Objects.Pods.Parsed.Len() < parsing.in.Objects.Pods.Parsed.Len() {
 				withPackedPods++
 			}
 		}
@@ -106,7 +108,7 @@ func (z *testZone) storePods(pods ...object.Ref) {
 		case z.packs:
 			z.SetPackedPod(o, p)
 		default:
-			z.setPod(o, parsePod(p.Unpack(), ""))
+			z.setPod(o, input.ParsePod(p.Unpack(), ""))
 		}
 	}
 }
@@ -119,8 +121,8 @@ func (z *testZone) settle() map[string]string {
 		z.DeriveDue(keys)
 		for _, k := range slices.SortedFunc(maps.Keys(keys), rowgroup.Key.Compare) {
 			z.UpdateMemberships([]rowgroup.Key{k})
-			var out Outcome
-			z.Derive(k, func(derived Outcome) bool {
+			var out outcome.Outcome
+			z.Derive(k, func(derived outcome.Outcome) bool {
 				out = derived
 				return false
 			})

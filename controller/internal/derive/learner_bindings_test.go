@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -18,7 +19,7 @@ import (
 
 func TestDecide(t *testing.T) {
 	var flood, outside []sbdb.MACBinding
-	for n := range FloodLimit + 1 {
+	for n := range learning.FloodLimit + 1 {
 		outside = append(outside, fixture.MACBinding(n, fmt.Sprintf("fe80::%d", n)))
 		flood = append(flood, fixture.MACBinding(n, fmt.Sprintf("192.0.2.%d", 100+n)))
 	}
@@ -34,7 +35,7 @@ func TestDecide(t *testing.T) {
 		accept   string
 		refused  string // part of the reason
 		dropped  int
-		useless  int // how many of dropped are in BindingDecision.Useless, if an address is accepted
+		useless  int // how many of dropped are in learning.BindingDecision.Useless, if an address is accepted
 		flood    bool
 	}{
 		{name: "another address", objects: []string{open}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.1"), fixture.MACBinding(2, "192.0.2.7")},
@@ -60,10 +61,10 @@ func TestDecide(t *testing.T) {
 			port: true, dropped: 1},
 		{name: "neighbor discovery and a probe hide nothing", objects: []string{open}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.7"), fixture.MACBinding(2, "fe80::1"), fixture.MACBinding(3, "0.0.0.0")},
 			port: true, accept: "192.0.2.7/24", dropped: 2, useless: 1},
-		{name: "flood of neighbor discovery", objects: []string{open}, observed: outside, port: true, dropped: FloodLimit + 1},
-		{name: "neighbor discovery of nobody's", objects: []string{fixture.Pod("p2", mac2, "192.0.2.2/24")}, observed: outside, dropped: FloodLimit + 1},
-		{name: "flood", objects: []string{open}, observed: flood, port: true, dropped: FloodLimit + 1, flood: true},
-		{name: "flood of one that is not learned about", objects: []string{fixture.Pod("p1", mac1, "")}, observed: flood, port: true, dropped: FloodLimit + 1, flood: true},
+		{name: "flood of neighbor discovery", objects: []string{open}, observed: outside, port: true, dropped: learning.FloodLimit + 1},
+		{name: "neighbor discovery of nobody's", objects: []string{fixture.Pod("p2", mac2, "192.0.2.2/24")}, observed: outside, dropped: learning.FloodLimit + 1},
+		{name: "flood", objects: []string{open}, observed: flood, port: true, dropped: learning.FloodLimit + 1, flood: true},
+		{name: "flood of one that is not learned about", objects: []string{fixture.Pod("p1", mac1, "")}, observed: flood, port: true, dropped: learning.FloodLimit + 1, flood: true},
 		{name: "a pod's own", objects: []string{fixture.Pod("p1", mac1, "192.0.2.1/24")}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.7")}},
 		{name: "nobody's", objects: []string{fixture.Pod("p2", mac2, "192.0.2.2/24")}, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.7")}},
 		{name: "two have the MAC address", objects: []string{open, fixture.VM("p2", mac1, "", podnet.StateOpen)}, both: true, observed: []sbdb.MACBinding{fixture.MACBinding(1, "192.0.2.7")}},
@@ -118,12 +119,12 @@ func TestConsent(t *testing.T) {
 		m.set(t, nad)
 		m.set(t, strings.Replace(fixture.VM("p1", mac1, "192.0.2.1/24", podnet.StateOpen), `"dhcp":{`, `"dhcp":{"unseen":true,`, 1))
 		st := load(m, DefaultPluginType, "")
-		chooses := st.members.membersOf(st.networks.policyNetwork("net").ChoosingGuests().Name).Has(mac1)
+		chooses := st.in.Members.MembersOf(st.networks.PolicyNetwork("net").ChoosingGuests().Name).Has(mac1)
 		own := st.desiredRows(rowgroup.Slots("net")).Rows.AddressSets[1].Addresses.Has("192.0.2.1")
 		if chooses != any || own == any {
 			t.Errorf("learn %q: the port passes any address: %v, only its own: %v", learn, chooses, own)
 		}
-		if st.learner.hasLearningRouter("net") != any {
+		if st.learner.HasLearningRouter("net") != any {
 			t.Errorf("learn %q: the network has a learner: %v", learn, !any)
 		}
 	}

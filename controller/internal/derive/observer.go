@@ -12,15 +12,15 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
-
-// noZone is the zone of an Observer. No node is in it, so any port may exist in the database of another zone.
-const noZone = "\x00"
 
 // Observer works out which addresses pods have from the Kubernetes objects alone. It applies the same rules as the
 // controllers, but where only the database rows could decide between two ports, neither gets the address. It is not safe
@@ -48,7 +48,7 @@ func (a Attachment) same(other Attachment) bool {
 // NewObserver returns an Observer without objects. It uses only the options PluginType, AnnotationKey,
 // StaticRanges and Panics.
 func NewObserver(o Options) *Observer {
-	o.Zone = noZone
+	o.Zone = input.NoZone
 	return &Observer{st: New(o), byPod: map[string]map[rowgroup.Key]Attachment{}}
 }
 
@@ -79,12 +79,12 @@ func (o *Observer) SetGrant(name string, grant *unstructured.Unstructured) {
 // Update processes the changes since the last call, and returns the pods whose attachments have changed. A pod may be
 // listed more than once.
 func (o *Observer) Update(now time.Time) (changed []string) {
-	d := o.st.derivations
+	d := o.st.in.Derivations
 	o.st.BeginRound(now)
 	o.st.UpdateRanges()
 	for d.HasDue() {
 		if d.IsDue(rowgroup.NADStatus()) {
-			_ = o.st.run(workDerive, rowgroup.NADStatus(), o.st.networks.acceptValidNADs)
+			_ = o.st.run(derivation.WorkDerive, rowgroup.NADStatus(), o.st.networks.AcceptValidNADs)
 			continue
 		}
 		for k := range d.TakeDue() {
@@ -95,17 +95,17 @@ func (o *Observer) Update(now time.Time) (changed []string) {
 			}
 		}
 	}
-	clear(o.st.failures.unreported) // the controllers report on these objects
+	o.st.in.Failures.TakeProblems() // the controllers report on these objects
 	return changed
 }
 
 func (o *Observer) updatePort(k rowgroup.Key) (changed bool) {
 	var now Attachment
-	if o.st.run(workDerive, k, func() { now = o.attachmentOf(k) }) != nil {
+	if o.st.run(derivation.WorkDerive, k, func() { now = o.attachmentOf(k) }) != nil {
 		now = Attachment{} // an address that can't be checked may be another pod's
 	}
-	if o.st.needsNoMoreRows(k, Outcome{}) {
-		o.st.derivations.End(k)
+	if o.st.needsNoMoreRows(k, outcome.Outcome{}) {
+		o.st.in.Derivations.End(k)
 	}
 	old := o.byPod[k.PodName()][k]
 	if len(now.Addrs) == 0 {
@@ -126,12 +126,12 @@ func (o *Observer) Attachments(pod string) (all []Attachment) {
 
 // WhyNADUnusable returns why the NAD with a "namespace/name" is not served, as the end of a sentence; "" if it is served.
 func (o *Observer) WhyNADUnusable(nad string) string {
-	switch n, status := o.st.objects.nads.Get(nad), o.st.networks.nads.Get(nad); {
+	switch n, status := o.st.in.Objects.NADs.Get(nad), o.st.networks.NADs.Get(nad); {
 	case n == nil:
 		return "does not exist"
-	case !n.ours:
-		return "is not a DHCP network of plugin type " + o.st.objects.plugin
-	case status.conf == nil:
+	case !n.Ours:
+		return "is not a DHCP network of plugin type " + o.st.in.Objects.Plugin
+	case status.Conf == nil:
 		return "is invalid: see its Events"
 	}
 	return ""
@@ -139,46 +139,46 @@ func (o *Observer) WhyNADUnusable(nad string) string {
 
 // attachmentOf returns the addresses that a port has, as far as that is certain without the database rows.
 func (o *Observer) attachmentOf(k rowgroup.Key) Attachment {
-	p, e, ok := o.st.objects.annotationEntryOf(k)
-	if !ok || o.st.arbiter.leaseExpiredOnDeadNode(p, e) || o.isMACRejected(e) {
+	p, e, ok := o.st.in.Objects.EntryOf(k)
+	if !ok || o.st.arbiter.LeaseExpiredOnDeadNode(p, e) || o.isMACRejected(e) {
 		return Attachment{}
 	}
-	out := Attachment{NAD: k.NAD(), Migrated: p.launcher.Target}
-	if o.st.migrations.stateOf(k, p, e).disabled {
-		if o.st.objects.podRunningGuest(p, "") != "" {
+	out := Attachment{NAD: k.NAD(), Migrated: p.Launcher.Target}
+	if o.st.migrations.StateOf(k, p, e).Disabled {
+		if o.st.in.Objects.PodRunningGuest(p, "") != "" {
 			return Attachment{}
 		}
 		out.Doubtful = true
 	}
-	network := o.st.networks.networkOfPort(k)
+	network := o.st.networks.NetworkOfPort(k)
 	if network == "" {
 		out.Addrs, out.Doubtful = o.uncontestedAddresses(k, e), true
 		return out
 	}
-	if _, ok := o.st.podPorts.portNameCollision(p, k); ok {
+	if _, ok := o.st.podPorts.PortNameCollision(p, k); ok {
 		return Attachment{}
 	}
-	if _, ok := o.st.arbiter.macHolder(k, e.mac, network); ok {
+	if _, ok := o.st.arbiter.MACHolder(k, e.MAC, network); ok {
 		return Attachment{}
 	}
-	out.Addrs = o.st.arbiter.allowedOnPort(p, e, network).OfMAC(e.mac).Own().Addrs()
+	out.Addrs = o.st.arbiter.AllowedOnPort(p, e, network).OfMAC(e.MAC).Own().Addrs()
 	return out
 }
 
 // isMACRejected reports whether a controller says that it gives an attachment no port because of its MAC address. That
 // is how an Observer learns of the MAC address of a router: only the rows say which layer2 networks have one.
-func (o *Observer) isMACRejected(e annotationEntry) bool {
-	return e.report.Plugin == o.st.objects.plugin && slices.ContainsFunc(e.report.Problems, func(p entryproblem.Problem) bool {
+func (o *Observer) isMACRejected(e input.Entry) bool {
+	return e.Report.Plugin == o.st.in.Objects.Plugin && slices.ContainsFunc(e.Report.Problems, func(p entryproblem.Problem) bool {
 		return p.Reason == podevent.MACAddressInUse
 	})
 }
 
 // uncontestedAddresses returns those addresses of an attachment that no other port wants, on any network. Ports of the
 // same VM don't count.
-func (o *Observer) uncontestedAddresses(k rowgroup.Key, e annotationEntry) (addrs []netip.Addr) {
-	isCompetitor := func(other rowgroup.Key) bool { return other != k && !o.st.objects.sameVM(other, k) }
-	for _, a := range e.clientAddresses().Own().Addrs() {
-		if !slices.ContainsFunc(slices.Collect(o.st.ports.byIP.Get(a.String())), isCompetitor) {
+func (o *Observer) uncontestedAddresses(k rowgroup.Key, e input.Entry) (addrs []netip.Addr) {
+	isCompetitor := func(other rowgroup.Key) bool { return other != k && !o.st.in.Objects.SameVM(other, k) }
+	for _, a := range e.ClientAddresses().Own().Addrs() {
+		if !slices.ContainsFunc(slices.Collect(o.st.in.Ports.ByIP.Get(a.String())), isCompetitor) {
 			addrs = append(addrs, a)
 		}
 	}

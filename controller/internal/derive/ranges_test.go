@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
@@ -72,7 +73,7 @@ func allocationsToEditGrant(t *testing.T, tenants int) float64 {
 		st.DeriveDue(keys)
 		for k := range keys {
 			if k.IsPort() {
-				st.derivations.Run(k, func() { st.podPorts.desiredPort(k) })
+				st.in.Derivations.Run(k, func() { st.podPorts.DesiredPort(k) })
 				ports++
 			}
 		}
@@ -106,21 +107,21 @@ func randomGrant(t *testing.T, r *rand.Rand, n int) *unstructured.Unstructured {
 }
 
 // rangeQuestions returns what ports ask about the ranges, each under the key of a derivation.
-func rangeQuestions() map[rowgroup.Key]func(*staticRanges) string {
-	questions := map[rowgroup.Key]func(*staticRanges) string{}
+func rangeQuestions() map[rowgroup.Key]func(*grants.Ranges) string {
+	questions := map[rowgroup.Key]func(*grants.Ranges) string{}
 	for host := byte(1); host < 64; host += 10 {
 		a := netip.AddrFrom4([4]byte{10, 0, 0, host})
-		questions[rowgroup.Network(a.String())] = func(s *staticRanges) string {
-			return fmt.Sprint(s.forAddress("net", a).ContainsValid(a), s.isReservedOnSegment("net", a), s.isOpen("net", a))
+		questions[rowgroup.Network(a.String())] = func(s *grants.Ranges) string {
+			return fmt.Sprint(s.ForAddress("net", a).ContainsValid(a), s.IsReservedOnSegment("net", a), s.IsOpen("net", a))
 		}
 		for _, namespace := range []string{"a", "b"} {
-			questions[rowgroup.Network(namespace+" adopts "+a.String())] = func(s *staticRanges) string {
-				ranges := s.forNamespace("net", namespace).ForGateway(namespace)
+			questions[rowgroup.Network(namespace+" adopts "+a.String())] = func(s *grants.Ranges) string {
+				ranges := s.ForNamespace("net", namespace).ForGateway(namespace)
 				from, err := ranges.Adoptable(namespace, a)
 				return fmt.Sprint(from, err, ranges.AnyOpen(), ranges.OpenTo(namespace))
 			}
-			questions[rowgroup.Network(namespace+" requests "+a.String())] = func(s *staticRanges) string {
-				grant, err := s.grantRequest("net", namespace, &podnet.Static{Virtual: []netip.Addr{a}, Appliance: &podnet.Appliance{All: true}})
+			questions[rowgroup.Network(namespace+" requests "+a.String())] = func(s *grants.Ranges) string {
+				grant, err := s.GrantRequest("net", namespace, &podnet.Static{Virtual: []netip.Addr{a}, Appliance: &podnet.Appliance{All: true}})
 				if err != nil {
 					return err.Error()
 				}
@@ -168,8 +169,8 @@ func TestEditedGrantsEqualFreshOnes(t *testing.T) {
 			t.Fatalf("step %d: the statuses differ (-fresh +edited):\n%s", step, d)
 		}
 		for k, ask := range questions {
-			if step == 0 || st.derivations.IsDue(k) {
-				st.derivations.Run(k, func() { answers[k] = ask(st.ranges) })
+			if step == 0 || st.in.Derivations.IsDue(k) {
+				st.in.Derivations.Run(k, func() { answers[k] = ask(st.ranges) })
 			}
 			if want := ask(fresh.ranges); answers[k] != want {
 				t.Fatalf("step %d: the answer for %v is %q, want %q", step, k, answers[k], want)

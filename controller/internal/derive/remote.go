@@ -4,6 +4,12 @@
 package derive
 
 import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/policyrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/switchrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
 )
@@ -13,28 +19,28 @@ import (
 // derived only while a rule of this zone may need it. One derivation for all ports of a NAD in a namespace
 // (rowgroup.RemotePorts) watches for such rules, and starts the derivations of the ports.
 //
-// The check for duplicates doesn't depend on this: the addresses of all pods are in portIndexes.
+// The check for duplicates doesn't depend on this: the addresses of all pods are in input.PortIndexes.
 
 // remotePorts decides which ports of packed pods have to be derived.
 type remotePorts struct {
-	derivations *graph
-	objects     *sourceObjects
-	ports       *portIndexes
-	members     *groupMemberships
-	networks    *networks
-	policies    *policyObjects
-	guards      *spoofingGuards
+	derivations *derivation.Graph
+	objects     *input.Objects
+	ports       *input.PortIndexes
+	members     *nbrows.Memberships
+	networks    *netdef.Networks
+	policies    *policyrows.Policies
+	guards      *switchrows.Guards
 }
 
-func newRemotePorts(st *State) *remotePorts {
+func newRemotePorts(in input.Facts, nets *netdef.Networks, policies *policyrows.Policies, guards *switchrows.Guards) *remotePorts {
 	return &remotePorts{
-		derivations: st.derivations,
-		objects:     st.objects,
-		ports:       st.ports,
-		members:     st.members,
-		networks:    st.networks,
-		policies:    st.policies,
-		guards:      st.guards,
+		derivations: in.Derivations,
+		objects:     in.Objects,
+		ports:       in.Ports,
+		members:     in.Members,
+		networks:    nets,
+		policies:    policies,
+		guards:      guards,
 	}
 }
 
@@ -42,14 +48,14 @@ func newRemotePorts(st *State) *remotePorts {
 // anything in this zone. It must cover all that State.membershipsOf can return for such a port. The running derivation
 // depends on all that can change the answers, even if it never calls the function.
 func (rp *remotePorts) neededLabels(nad, namespace string) func(packed.Map) bool {
-	status := rp.networks.nads.Get(nad)
-	if status.conf == nil {
+	status := rp.networks.NADs.Get(nad)
+	if status.Conf == nil {
 		return func(packed.Map) bool { return false }
 	}
-	if len(rp.guards.guardedNetworks(status.network)) > 0 || rp.networks.layoutOf(status.conf).hasNodePorts() {
+	if len(rp.guards.GuardedNetworks(status.Network)) > 0 || rp.networks.LayoutOf(status.Conf).HasNodePorts() {
 		return func(packed.Map) bool { return true }
 	}
-	isPeer := rp.policies.peerMatcher(status.network, namespace)
+	isPeer := rp.policies.PeerMatcher(status.Network, namespace)
 	known := map[packed.Map]bool{} // the pods of a Deployment have the same labels
 	return func(labels packed.Map) bool {
 		needed, ok := known[labels]
@@ -72,13 +78,13 @@ func (rp *remotePorts) add(k rowgroup.Key, p *packed.Pod) {
 // beginNeeded starts the derivations of those ports of a group that are needed.
 func (rp *remotePorts) beginNeeded(group rowgroup.Key) {
 	nad, namespace := group.RemoteNAD(), group.Namespace()
-	if !rp.ports.byNAD.Has(nadInNamespace(nad, namespace)) {
+	if !rp.ports.ByNAD.Has(input.NADInNamespace(nad, namespace)) {
 		rp.derivations.End(group)
 		return
 	}
 	isNeeded := rp.neededLabels(nad, namespace)
-	for k := range rp.ports.byNAD.Peek(nadInNamespace(nad, namespace)) {
-		if p := rp.objects.packedPodOf(k); p != nil && isNeeded(p.Labels()) {
+	for k := range rp.ports.ByNAD.Peek(input.NADInNamespace(nad, namespace)) {
+		if p := rp.objects.PackedPodOf(k); p != nil && isNeeded(p.Labels()) {
 			rp.derivations.Begin(k)
 		}
 	}
@@ -86,6 +92,6 @@ func (rp *remotePorts) beginNeeded(group rowgroup.Key) {
 
 // isUnneeded reports whether a port belongs to a packed pod, and no rule needs it any more.
 func (rp *remotePorts) isUnneeded(k rowgroup.Key) bool {
-	p := rp.objects.packedPodOf(k)
-	return p != nil && len(rp.members.byPort[k]) == 0 && !rp.neededLabels(k.NAD(), k.Namespace())(p.Labels())
+	p := rp.objects.PackedPodOf(k)
+	return p != nil && !rp.members.IsMember(k) && !rp.neededLabels(k.NAD(), k.Namespace())(p.Labels())
 }

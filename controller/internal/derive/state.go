@@ -4,8 +4,16 @@
 package derive
 
 import (
-	"reflect"
-
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/guests"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/policyrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/portrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/switchrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
@@ -36,86 +44,65 @@ type Options struct {
 	Panics *panics.Catcher
 }
 
-// These are the types of package facts, which tracks what each computation has read, so that it runs again when that
-// changes. Here a computation is identified by the key of the rows that it derives.
-type (
-	graph                        = facts.Graph[rowgroup.Key]
-	factMap[N comparable, V any] = facts.Map[N, V, rowgroup.Key]
-	signals[N comparable]        = facts.Signals[N, rowgroup.Key]
-	index[E comparable]          = facts.Index[E, rowgroup.Key]
-)
-
 // State holds what is known about the objects and about our rows, and derives the rows that should exist. It does no I/O
 // and is not safe for concurrent use.
 //
 // State itself only connects its parts. Each part has a field for every part that it reads, and those are listed before it.
 type State struct {
-	derivations *graph
-	failures    *failures
-	objects     *sourceObjects
-	rows        *existingRows
-	ports       *portIndexes
-	nodeAddrs   *nodeAddresses
-	members     *groupMemberships
-	gateways    *gatewayChassisFinder
-	networks    *networks
-	ranges      *staticRanges
-	adopted     *adoptionRecords
-	grantStatus *grantStatuses
-	arbiter     *addressArbiter
-	policies    *policyObjects
-	logging     *policyLogging
-	learner     *AddressLearner
-	adoptions   *adoptions
-	migrations  *migrations
-	leases      *storedLeases
-	previous    *previousAddresses
-	answers     *dhcpAnswers
-	records     *portRecords
-	podPorts    *podPorts
-	guards      *spoofingGuards
-	selections  *portPolicyMatcher
-	nodePorts   *nodeDaemonPorts
+	in          input.Facts
+	gateways    *netdef.Gateways
+	networks    *netdef.Networks
+	ranges      *grants.Ranges
+	adopted     *grants.AdoptionRecords
+	grantStatus *grants.Statuses
+	arbiter     *arbiter.Arbiter
+	policies    *policyrows.Policies
+	logging     *policyrows.Logging
+	learner     *learning.Learner
+	adoptions   *guests.Adoptions
+	migrations  *guests.Migrations
+	leases      *guests.StoredLeases
+	previous    *guests.PreviousAddresses
+	answers     *guests.DHCPAnswers
+	records     *portrows.Records
+	podPorts    *portrows.Ports
+	guards      *switchrows.Guards
+	selections  *portrows.PolicyMatcher
+	nodePorts   *switchrows.NodePorts
 	remote      *remotePorts
-	switches    *switches
+	switches    *switchrows.Switches
+
+	// derivedPorts is the cache of ports' outcomes. The State removes those that are out of date.
+	derivedPorts map[rowgroup.Key]outcome.Outcome
 }
 
 // New returns a State without objects and rows.
 func New(o Options) *State {
-	derivedPorts := map[rowgroup.Key]Outcome{}
+	derivedPorts := map[rowgroup.Key]outcome.Outcome{}
 	d := facts.NewGraph(func(k rowgroup.Key) { delete(derivedPorts, k) })
-	st := &State{derivations: d}
-	st.failures = newFailures(d, o.Panics)
-	st.objects = newSourceObjects(d, o)
-	st.rows = newExistingRows(d)
-	st.ports = newPortIndexes(d, o.Zone)
-	st.nodeAddrs = newNodeAddresses(d, st.ports)
-	st.members = newGroupMemberships(d)
-	st.gateways = newGatewayChassisFinder(d, st.objects, o.NoSouthbound)
-	st.networks = newNetworks(st)
-	st.ranges = newStaticRanges(st, o.StaticRanges)
-	st.adopted = newAdoptionRecords(d)
-	st.grantStatus = newGrantStatuses(st)
-	st.arbiter = newAddressArbiter(st)
-	st.policies = newPolicyObjects(st)
-	st.logging = newPolicyLogging(d, o.ACLLoggingRateLimit)
-	st.learner = newLearner(st, o)
-	st.adoptions = newAdoptions(st, o.PreviousAddresses)
-	st.migrations = newMigrations(st)
-	st.leases = newStoredLeases(st, o)
-	st.previous = newPreviousAddresses(st, o.PreviousAddresses)
-	st.answers = newDHCPAnswers(st)
-	st.records = newPortRecords(st)
-	st.podPorts = newPodPorts(st, derivedPorts)
-	st.guards = newSpoofingGuards(st)
-	st.selections = newPortPolicyMatcher(st)
-	st.nodePorts = newNodeDaemonPorts(st)
-	st.remote = newRemotePorts(st)
-	st.switches = newSwitches(st)
+	st := &State{derivedPorts: derivedPorts}
+	st.in = input.New(d, input.Options{PluginType: o.PluginType, Zone: o.Zone, AnnotationKey: o.AnnotationKey, Panics: o.Panics})
+	st.gateways = netdef.NewGateways(d, st.in.Objects, o.NoSouthbound)
+	st.networks = netdef.New(st.in, st.gateways)
+	st.ranges = grants.NewRanges(st.in, st.networks, o.StaticRanges)
+	st.adopted = grants.NewAdoptionRecords(d)
+	st.grantStatus = grants.NewStatuses(st.in, st.ranges, st.adopted)
+	st.arbiter = arbiter.New(st.in, st.networks, st.ranges, st.adopted)
+	st.policies = policyrows.New(st.in, st.networks)
+	st.logging = policyrows.NewLogging(d, o.ACLLoggingRateLimit)
+	st.learner = learning.New(st.in, st.networks, st.ranges, st.arbiter, o.Learn, o.NoSouthbound)
+	st.adoptions = guests.NewAdoptions(st.in, st.networks, st.ranges, st.adopted, st.arbiter, st.learner, o.PreviousAddresses)
+	st.migrations = guests.NewMigrations(st.in, st.networks)
+	st.leases = guests.NewStoredLeases(st.in, st.networks, st.arbiter, st.learner, o.PreviousAddresses, o.PublishLeases)
+	st.previous = guests.NewPreviousAddresses(st.in, st.networks, st.ranges, st.arbiter, st.leases, o.PreviousAddresses)
+	st.answers = guests.NewDHCPAnswers(st.in, st.networks, st.arbiter)
+	st.records = portrows.NewRecords(st.in, st.networks, st.arbiter, st.policies, st.migrations)
+	st.podPorts = portrows.New(st.in, st.networks, st.arbiter, st.learner, st.adoptions, st.migrations, st.previous, st.answers, derivedPorts)
+	st.guards = switchrows.NewGuards(st.in, st.networks, st.ranges, st.arbiter, st.policies, st.learner, st.podPorts)
+	st.selections = portrows.NewPolicyMatcher(st.in, st.networks, st.arbiter, st.policies, st.migrations, st.podPorts)
+	st.nodePorts = switchrows.NewNodePorts(st.in, st.networks)
+	st.remote = newRemotePorts(st.in, st.networks, st.policies, st.guards)
+	st.switches = switchrows.NewSwitches(st.in, st.networks, st.learner, st.guards)
 	d.Begin(rowgroup.NADStatus())
 	return st
 }
-
-func deepEqual[T any](a, b T) bool { return reflect.DeepEqual(a, b) }
-
-func equal[T comparable](a, b T) bool { return a == b }

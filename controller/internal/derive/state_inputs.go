@@ -5,18 +5,22 @@ package derive
 
 import (
 	"maps"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // PodUpdate holds what the caller of SetPod has to act on at once.
@@ -26,7 +30,7 @@ type PodUpdate struct {
 	// Problems lists the problems of the pod's annotation as a whole, rather than of one attachment.
 	Problems []problem.Problem
 	// Guests lists the changes to those of the pod's existing ports for which OVN may have learned MAC bindings.
-	Guests []GuestUpdate
+	Guests []learning.GuestUpdate
 }
 
 // SetPod stores a pod; nil means that it is gone.
@@ -39,7 +43,7 @@ func (st *State) SetPod(o object.Ref, from *corev1.Pod) PodUpdate {
 
 // SetPackedPod is like SetPod for a pod that exists. If it keeps the pod packed, it shares the memory with the caller.
 func (st *State) SetPackedPod(o object.Ref, from *packed.Pod) PodUpdate {
-	if st.objects.pods.packed[from.Key()] == from && st.objects.isInOtherPublishingZone(st.objects.nodes.Peek(from.Node())) {
+	if st.in.Objects.StaysPacked(from) {
 		return PodUpdate{} // as after most changes of a pod's status
 	}
 	return st.readPod(o, from.Unpack, func() *packed.Pod { return from })
@@ -48,34 +52,34 @@ func (st *State) SetPackedPod(o object.Ref, from *packed.Pod) PodUpdate {
 // readPod stores the pod that the two functions return in its two forms. They are nil if the pod is gone.
 func (st *State) readPod(o object.Ref, plain func() *corev1.Pod, pack func() *packed.Pod) (update PodUpdate) {
 	if plain == nil {
-		st.failures.read(o, func() { update = st.setPod(o, nil) }, func(error) { st.storePod(o.NamespacedName(), nil) })
+		st.in.Failures.Read(o, func() { update = st.setPod(o, nil) }, func(error) { st.storePod(o.NamespacedName(), nil) })
 		return update
 	}
-	st.failures.read(o, func() {
-		p := parsePod(plain(), st.objects.annotation)
-		if st.objects.mayPack(p) {
-			p.packed = pack()
+	st.in.Failures.Read(o, func() {
+		p := input.ParsePod(plain(), st.in.Objects.Annotation)
+		if st.in.Objects.MayPack(p) {
+			p.Packed = pack()
 		}
 		update = st.setPod(o, p)
-	}, func(bug error) { st.storePod(o.NamespacedName(), standInPod(plain(), bug)) })
+	}, func(bug error) { st.storePod(o.NamespacedName(), input.StandInPod(plain(), bug)) })
 	return update
 }
 
-func (st *State) setPod(o object.Ref, p *pod) PodUpdate {
+func (st *State) setPod(o object.Ref, p *input.Pod) PodUpdate {
 	name := o.NamespacedName()
-	update := PodUpdate{Guests: st.learner.guestUpdates(st.objects.pods.Get(name), p)}
+	update := PodUpdate{Guests: st.learner.GuestUpdates(st.in.Objects.Pods.Get(name), p)}
 	st.storePod(name, p)
-	if st.objects.locationOf(p) == inOurZone {
-		update.Attached = p.err != nil || len(p.entries) > 0
-		update.Problems = p.annotationProblems(o)
+	if st.in.Objects.LocationOf(p) == input.InOurZone {
+		update.Attached = p.Err != nil || len(p.Entries) > 0
+		update.Problems = p.AnnotationProblems(o)
 	}
 	return update
 }
 
 // storePod stores a pod; nil means that it is gone.
-func (st *State) storePod(name string, p *pod) {
-	old := st.objects.pods.Get(name)
-	if !st.objects.pods.set(name, p) {
+func (st *State) storePod(name string, p *input.Pod) {
+	old := st.in.Objects.Pods.Get(name)
+	if !st.in.Objects.Pods.Set(name, p) {
 		return
 	}
 	if p != nil {
@@ -84,17 +88,17 @@ func (st *State) storePod(name string, p *pod) {
 	if old != nil {
 		st.indexPod(name, old, -1)
 	}
-	st.previous.rememberRemovedAddresses(old, p)
-	st.leases.forgetReads(old, p)
+	st.previous.RememberRemovedAddresses(old, p)
+	st.leases.ForgetReads(old, p)
 }
 
 // indexNewPod adds a pod that has just replaced old to the indexes. If that panics, it puts old back and removes what it
 // has added: the removal takes the same steps, and so panics at the same point.
-func (st *State) indexNewPod(name string, p, old *pod) {
+func (st *State) indexNewPod(name string, p, old *input.Pod) {
 	indexed := false
 	defer func() {
 		if !indexed {
-			st.objects.pods.set(name, old)
+			st.in.Objects.Pods.Set(name, old)
 			st.indexPod(name, p, -1)
 		}
 	}()
@@ -103,58 +107,41 @@ func (st *State) indexNewPod(name string, p, old *pod) {
 }
 
 // indexPod adds a pod to the indexes if n is 1, and removes it if n is -1.
-func (st *State) indexPod(name string, p *pod, n int) {
-	st.objects.indexPod(name, p, n)
-	if p.packed == nil {
+func (st *State) indexPod(name string, p *input.Pod, n int) {
+	st.in.Objects.IndexPod(name, p, n)
+	if p.Packed == nil {
 		st.indexPorts(name, p, n)
 	} else {
 		st.indexPortsOfPackedPod(p, n)
 	}
-	for _, e := range p.entries {
-		if !p.active || e.err != nil {
+	for _, e := range p.Entries {
+		if !p.Active || e.Err != nil {
 			continue
 		}
-		if r := st.objects.ownPortRecord(p, e); r != nil {
-			st.rows.indexRecord(e.key, r, n)
-		} else if p.wasAttached(e) {
-			st.ports.attachedNADs.Add(e.key.NAD(), "", n)
-		}
-		if row := st.objects.recordedRow(p, e); row.present && e.hasGrants() {
-			st.ports.grantingNetworks.Add(e.key.NAD(), row.network, n)
-		}
-		st.ports.indexEntry(e, n)
-		st.grantStatus.usage.countEntry(e, n)
-		st.adopted.needed = st.adopted.needed || len(e.adoptedGrants()) > 0
+		st.in.IndexEntry(p, e, n)
+		st.grantStatus.Usage.CountEntry(e, n)
+		st.adopted.Needed = st.adopted.Needed || len(e.AdoptedGrants()) > 0
 	}
 }
 
 // indexPorts adds a pod's ports to the indexes and starts their derivations if n is 1, and removes them if n is -1.
-func (st *State) indexPorts(name string, p *pod, n int) {
-	for _, e := range p.entries {
-		st.ports.indexByPodAndNAD(name, e.key, n)
+func (st *State) indexPorts(name string, p *input.Pod, n int) {
+	for _, e := range p.Entries {
+		st.in.Ports.IndexByPodAndNAD(name, e.Key, n)
 		if n > 0 {
-			st.derivations.Begin(e.key)
+			st.in.Derivations.Begin(e.Key)
 		}
 	}
 }
 
 // indexPortsOfPackedPod is like indexPorts, but leaves it to remotePorts which derivations start.
-func (st *State) indexPortsOfPackedPod(p *pod, n int) {
-	for _, e := range p.entries {
-		st.ports.indexByNAD(e.key, n)
+func (st *State) indexPortsOfPackedPod(p *input.Pod, n int) {
+	for _, e := range p.Entries {
+		st.in.Ports.IndexByNAD(e.Key, n)
 		if n > 0 {
-			st.remote.add(e.key, p.packed)
+			st.remote.add(e.Key, p.Packed)
 		}
 	}
-}
-
-// NADInfo says which OVN network a NAD names, and who serves it.
-type NADInfo struct {
-	Name    string // namespace/name
-	Created time.Time
-	Declaration
-	// Ours means that the NAD is a DHCP network of our plugin type. Valid means that its configuration is also valid.
-	Ours, Valid bool
 }
 
 // SetNamespace stores a namespace, and returns its problems. nil means that it is gone.
@@ -164,11 +151,11 @@ func (st *State) SetNamespace(name string, from *unstructured.Unstructured) (pro
 		labels = map[string]string{corev1.LabelMetadataName: name}
 		maps.Copy(labels, from.GetLabels())
 	}
-	old := st.objects.namespaces.Peek(name)
-	st.objects.namespaces.Set(name, labels, labels != nil) // first, so that policies have the labels even after a panic
-	st.failures.read(object.Ref{Kind: object.KindNamespace, Name: name}, func() {
-		st.ranges.namespaceChanged(name, old, labels)
-		problems = st.logging.setFromNamespace(name, from)
+	old := st.in.Objects.Namespaces.Peek(name)
+	st.in.Objects.Namespaces.Set(name, labels, labels != nil) // first, so that policies have the labels even after a panic
+	st.in.Failures.Read(object.Ref{Kind: object.KindNamespace, Name: name}, func() {
+		st.ranges.NamespaceChanged(name, old, labels)
+		problems = st.logging.SetFromNamespace(name, from)
 	}, nil)
 	return problems
 }
@@ -176,22 +163,16 @@ func (st *State) SetNamespace(name string, from *unstructured.Unstructured) (pro
 // SetOtherNetworkOwner records which other program owns a network's rows. holder is a description for the problems of
 // the network's NADs, and "" means that we may serve the network.
 func (st *State) SetOtherNetworkOwner(network, holder string) {
-	st.networks.otherOwners.Set(network, holder, holder != "")
+	st.networks.SetOtherOwner(network, holder)
 }
 
 // SetNAD stores a NetworkAttachmentDefinition. nil means that it is gone; the result is the zero value then.
-func (st *State) SetNAD(o object.Ref, from *unstructured.Unstructured) (info NADInfo) {
-	old := st.ranges.networkOfNAD(o.NamespacedName())
-	st.failures.readWithStatus(o, func() { info = st.objects.setNAD(o, from) }, func(bug error) {
-		if from == nil {
-			info = st.objects.setNAD(o, nil)
-			return
-		}
-		info = st.objects.storeNAD(o, standInNAD(from, st.objects.nads.Peek(o.NamespacedName()), bug))
-	})
-	if now := st.ranges.networkOfNAD(o.NamespacedName()); now != old {
-		st.ranges.nadChanged(o.NamespacedName(), old, now)
-		st.grantStatus.usage.nadMoved(o.NamespacedName(), old, now)
+func (st *State) SetNAD(o object.Ref, from *unstructured.Unstructured) (info input.NADInfo) {
+	old := st.ranges.NetworkOfNAD(o.NamespacedName())
+	info = st.in.SetNAD(o, from)
+	if now := st.ranges.NetworkOfNAD(o.NamespacedName()); now != old {
+		st.ranges.NADChanged(o.NamespacedName(), old, now)
+		st.grantStatus.Usage.NADMoved(o.NamespacedName(), old, now)
 	}
 	return info
 }
@@ -199,59 +180,46 @@ func (st *State) SetNAD(o object.Ref, from *unstructured.Unstructured) (info NAD
 // SetNode stores a node; nil means that it is deleted. If the node has changed, SetNode returns the pods on it, which
 // the caller has to store again with SetPod.
 func (st *State) SetNode(name string, from *corev1.Node) (pods []object.Ref) {
-	return st.objects.setNode(name, from)
+	return st.in.Objects.SetNode(name, from)
 }
 
 // SetNodeAddresses stores what is known about a node's own addresses. It returns an error if that has changed and is
 // partly invalid. The valid parts count even then.
 func (st *State) SetNodeAddresses(name string, evidence nodeaddr.Evidence) (err error) {
-	st.failures.read(object.Ref{Kind: object.KindNode, Name: name}, func() { err = st.nodeAddrs.set(name, evidence) }, nil)
+	st.in.Failures.Read(object.Ref{Kind: object.KindNode, Name: name}, func() { err = st.in.NodeAddrs.Set(name, evidence) }, nil)
 	return err
 }
 
 // SetChassis stores the sorted names of all chassis, by their host names.
 func (st *State) SetChassis(byHost map[string][]string) {
-	st.gateways.setChassis(byHost)
+	st.gateways.SetChassis(byHost)
 }
 
 // SetPhysicalNetworks stores the physical networks that each chassis has a bridge mapping for.
 func (st *State) SetPhysicalNetworks(byChassis map[string][]string) {
-	st.gateways.setPhysicalNetworks(byChassis)
+	st.gateways.SetPhysicalNetworks(byChassis)
 }
 
 // SetPolicy stores a MultiNetworkPolicy or a NetworkQoS, and reports whether it has changed. nil means that it is gone.
 func (st *State) SetPolicy(o object.Ref, from *unstructured.Unstructured) (changed bool) {
-	st.failures.readWithStatus(o, func() { changed = st.policies.setPolicy(o, from) }, func(bug error) {
-		if from == nil {
-			changed = st.policies.setPolicy(o, nil) || changed
-			return
-		}
-		standIn, last := standInPolicy(from, nil, bug), st.policies.all.Peek(o)
-		if changed = !last.isStandIn() || !last.same(standIn); changed {
-			st.storeStandIn(o, standIn)
-		}
-	})
-	if !st.policies.all.Peek(o).isStandIn() {
-		st.failures.qos.Set(o, false, false)
-	}
-	return changed
+	return st.policies.Set(o, from)
 }
 
 // ForgetPreviousAddress forgets a client's previous address, so that its port no longer waits for the address to be
 // written. A stored lease is kept.
-func (st *State) ForgetPreviousAddress(k rowgroup.Key, c DHCPClient) {
-	st.previous.markWritten(k, c)
+func (st *State) ForgetPreviousAddress(k rowgroup.Key, c outcome.DHCPClient) {
+	st.previous.MarkWritten(k, c)
 }
 
 // SetWhyLayer2Unsupported records why this installation can't have layer2 networks. "" means that it can.
 func (st *State) SetWhyLayer2Unsupported(why string) {
-	st.networks.unsupported.Set(podnet.TopologyLayer2, why, why != "")
+	st.networks.SetWhyLayer2Unsupported(why)
 }
 
 // SetRows records which rows the database has for the port, network or policy with key k.
 func (st *State) SetRows(k rowgroup.Key, owned nbdb.Rows) {
 	st.readRows(k, func() {
-		st.storeRows(k, summarizeRows(k, owned))
+		st.storeRows(k, nbrows.Summarize(k, owned))
 		st.storeNetworkRows(k, owned)
 	})
 }
@@ -260,51 +228,64 @@ func (st *State) SetRows(k rowgroup.Key, owned nbdb.Rows) {
 // whether OVN has bound a port.
 func (st *State) RecordWrite(k rowgroup.Key, rows nbdb.Rows) {
 	st.readRows(k, func() {
-		now := summarizeRows(k, rows)
-		now.bound = now.present && st.rows.Peek(k).bound
+		now := nbrows.Summarize(k, rows)
+		now.Bound = now.Present && st.in.Rows.Peek(k).Bound
 		st.storeRows(k, now)
 		st.storeNetworkRows(k, rows)
 	})
 }
 
 func (st *State) readRows(k rowgroup.Key, store func()) {
-	_ = st.failures.contain(task{workRead, k.String()}, func() []object.Ref { return st.blamedFor(k) }, store) // TakeFailures reports it
+	_ = st.in.Failures.Contain(derivation.Task{Work: derivation.WorkRead, Subject: k.String()}, func() []object.Ref { return st.blamedFor(k) }, store) // TakeFailures reports it
 }
 
 // storeNetworkRows records the topology and the gateway chassis if the rows are those of a network.
 func (st *State) storeNetworkRows(k rowgroup.Key, rows nbdb.Rows) {
 	if k.Kind == rowgroup.KindNetwork {
-		st.rows.storeTopology(k.Network(), rows.Switches)
-		st.gateways.rememberWrittenChassis(k.Network(), rows.GatewayChassis)
+		st.in.Rows.StoreTopology(k.Network(), rows.Switches)
+		st.gateways.RememberWrittenChassis(k.Network(), rows.GatewayChassis)
 	}
 }
 
-func (st *State) storeRows(k rowgroup.Key, now rowSummary) {
-	old := st.rows.Peek(k)
+func (st *State) storeRows(k rowgroup.Key, now nbrows.Summary) {
+	old := st.in.Rows.Peek(k)
 	if old == now {
 		return
 	}
-	if k.IsPort() && !old.present {
-		st.previous.rememberAddressOfRow(k, now)
+	if k.IsPort() && !old.Present {
+		st.previous.RememberAddressOfRow(k, now)
 	}
-	if now.present {
-		st.derivations.Begin(k)
+	if now.Present {
+		st.in.Derivations.Begin(k)
 	}
-	st.rows.Set(k, now.stored(), now.present)
-	if now.present {
-		st.indexRows(k, now, +1) // add before removing, so that an unchanged element doesn't appear to change
+	st.in.Rows.Set(k, now)
+	if now.Present {
+		st.in.IndexRows(k, now, +1) // add before removing, so that an unchanged element doesn't appear to change
 	} else {
-		st.learner.forgetPort(k) // a later port with this name is a different port
+		st.learner.ForgetPort(k) // a later port with this name is a different port
 	}
-	if old.present {
-		st.indexRows(k, old, -1)
+	if old.Present {
+		st.in.IndexRows(k, old, -1)
 	}
 }
 
-// indexRows adds the existing rows with key k to the indexes if n is 1, and removes them if n is -1.
-func (st *State) indexRows(k rowgroup.Key, h rowSummary, n int) {
-	st.rows.indexRows(k, h, n)
-	if k.IsPort() {
-		st.ports.indexRow(k, h, n)
-	}
+// SetZonePublishes records whether a zone publishes the leases of its VMs. If that has changed, it returns the zone's
+// pods, which the caller has to store again with SetPod.
+func (st *State) SetZonePublishes(zone string, publishes bool) (pods []object.Ref) {
+	return st.in.Objects.SetZonePublishes(zone, publishes)
+}
+
+// BeginLeaseRead records that the caller has started the read in a port's Outcome.
+func (st *State) BeginLeaseRead(port rowgroup.Key, read *outcome.LeaseRead) {
+	st.leases.BeginRead(port, read)
+}
+
+// EndLeaseRead stores the result of a read, unless the port no longer waits for it.
+func (st *State) EndLeaseRead(port rowgroup.Key, read *outcome.LeaseRead, result storedlease.Record) {
+	st.leases.EndRead(port, read, result)
+}
+
+// SetNorthdVersion records the version of ovn-northd, which is "" if it is not known.
+func (st *State) SetNorthdVersion(version string) {
+	st.networks.SetNorthdVersion(version)
 }

@@ -67,7 +67,7 @@ func TestEqualObjectsMakeNothingDue(t *testing.T) {
 	st := load(m, DefaultPluginType, "")
 	m.storeIn(st)
 	if st.HasDue() {
-		t.Errorf("due after the same objects: %v", st.derivations.TakeDue())
+		t.Errorf("due after the same objects: %v", st.in.Derivations.TakeDue())
 	}
 	m.set(t, `{kind: NetworkAttachmentDefinition, metadata: {namespace: ns, name: other}}`)
 	m.storeIn(st)

@@ -9,6 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/learning"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/policyrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -17,12 +19,12 @@ import (
 )
 
 // Exists reports whether the database has rows for the port, network or policy with key k.
-func (st *State) Exists(k rowgroup.Key) bool { return st.rows.Get(k).present }
+func (st *State) Exists(k rowgroup.Key) bool { return st.in.Rows.Get(k).Present }
 
 // PortsOnSwitch returns how many ports of pods and nodes a port's switch has once that port is written.
 func (st *State) PortsOnSwitch(k rowgroup.Key) int {
-	network := st.networks.networkOfPort(k)
-	ports := st.rows.byNetwork.PeekLen(network) + st.rows.nodePortsByNetwork.PeekLen(network)
+	network := st.networks.NetworkOfPort(k)
+	ports := st.in.Rows.ByNetwork.PeekLen(network) + st.in.Rows.NodePortsByNetwork.PeekLen(network)
 	if !st.Exists(k) {
 		return ports + 1
 	}
@@ -31,39 +33,39 @@ func (st *State) PortsOnSwitch(k rowgroup.Key) int {
 
 // HasSwitch reports whether a network's switch, as last observed, was written under our plugin type.
 func (st *State) HasSwitch(network string) bool {
-	return st.rows.Peek(rowgroup.Network(network)).plugin == st.objects.plugin
+	return st.in.Rows.Peek(rowgroup.Network(network)).Plugin == st.in.Objects.Plugin
 }
 
 // PortUp reports whether the northbound database says that OVN has bound a port.
-func (st *State) PortUp(k rowgroup.Key) bool { return st.rows.Get(k).bound }
+func (st *State) PortUp(k rowgroup.Key) bool { return st.in.Rows.Get(k).Bound }
 
 // PortGroups returns the keys of the port groups and other member lists that contain port k itself, and not just its
 // addresses.
-func (st *State) PortGroups(k rowgroup.Key) []rowgroup.Key { return st.members.portGroups(k) }
+func (st *State) PortGroups(k rowgroup.Key) []rowgroup.Key { return st.in.Members.PortGroups(k) }
 
 // PodUID returns the podnet.UID of a port's pod, which must exist.
 func (st *State) PodUID(k rowgroup.Key) types.UID {
-	return types.UID(st.objects.pods.Get(k.PodName()).uid)
+	return types.UID(st.in.Objects.Pods.Get(k.PodName()).UID)
 }
 
 // HasPolicy reports whether k is the key of a policy or QoS that currently applies to the network named in k.
 func (st *State) HasPolicy(k rowgroup.Key) bool {
-	return st.policies.compiled.Peek(k).object != nil
+	return st.policies.Applies(k)
 }
 
 // AffectedObjects returns the objects to report on if the rows with key k can't be written.
 func (st *State) AffectedObjects(k rowgroup.Key) []object.Ref {
 	var objects []object.Ref
-	if k.IsPort() && st.objects.pods.Get(k.PodName()) != nil {
+	if k.IsPort() && st.in.Objects.Pods.Get(k.PodName()) != nil {
 		objects = append(objects, object.Pod(k.PodName()))
 	}
-	if o := k.PolicyObject(); st.policies.all.Get(o) != nil {
+	if o := k.PolicyObject(); st.policies.Exists(o) {
 		return append(objects, o)
 	}
-	objects = append(objects, st.policies.policiesUsingRows(k)...)
-	for _, nad := range st.networks.served.Get(k.Network()) {
-		if st.objects.nads.Get(nad.name) != nil {
-			objects = append(objects, object.NAD(nad.name))
+	objects = append(objects, st.policies.UsingRows(k)...)
+	for _, nad := range st.networks.Served.Get(k.Network()) {
+		if st.in.Objects.NADs.Get(nad.Name) != nil {
+			objects = append(objects, object.NAD(nad.Name))
 		}
 	}
 	return objects
@@ -71,61 +73,55 @@ func (st *State) AffectedObjects(k rowgroup.Key) []object.Ref {
 
 // HasPorts reports whether the database has ports of pods or nodes on a network.
 func (st *State) HasPorts(network string) bool {
-	return st.rows.hasPorts(network)
+	return st.in.Rows.HasPorts(network)
 }
 
 // TakeNADProblems returns the problems of all NADs if their status was derived again since the last call.
 func (st *State) TakeNADProblems() (problems []problem.Problem, changed bool) {
-	return st.networks.takeNADProblems()
+	return st.networks.TakeNADProblems()
 }
 
 // Policies returns the policies that apply to a port.
 func (st *State) Policies(k rowgroup.Key) (out []trace.Policy) {
-	return st.policies.policiesOfPort(k)
+	return st.policies.OfPort(k)
 }
 
 // UndeclaredPorts returns the named ports that no destination pod declares, by the name of each policy of a port.
 func (st *State) UndeclaredPorts(k rowgroup.Key) map[string][]string {
-	return st.policies.undeclaredPorts(k)
+	return st.policies.UndeclaredPorts(k)
 }
 
 // TakePolicyStatus returns the status of the policies and QoS that were compiled since the last call.
-func (st *State) TakePolicyStatus() map[object.Ref]PolicyStatus {
-	all := st.policies.takePolicyStatus()
-	for o, status := range all {
-		if obj := st.policies.all.Peek(o); obj.isStandIn() {
-			all[o] = statusOfStandIn(o, obj, status)
-		}
-	}
-	return all
+func (st *State) TakePolicyStatus() map[object.Ref]policyrows.Status {
+	return st.policies.TakeStatus()
 }
 
 // SiblingPorts returns the enabled ports of the guest's other pods. They may have the addresses that
 // k is to get, so all must change in one transaction.
 func (st *State) SiblingPorts(k rowgroup.Key) []rowgroup.Key {
-	return st.migrations.siblingPorts(k)
+	return st.migrations.SiblingPorts(k)
 }
 
 // RecordedProblems returns the problems that this controller, or an earlier run of it, has written into the pod's
 // annotation for a port.
 func (st *State) RecordedProblems(k rowgroup.Key) []entryproblem.Problem {
-	return st.records.recordedProblems(k)
+	return st.records.RecordedProblems(k)
 }
 
 // ProblemReportFor returns the report of a port's problems, and whether it has to be written into the pod's annotation.
 func (st *State) ProblemReportFor(k rowgroup.Key, problems []entryproblem.Problem) (r entryproblem.Report, write bool) {
-	return st.records.reportFor(k, problems)
+	return st.records.ReportFor(k, problems)
 }
 
 // AwaitsRelease reports whether a port that is no longer wanted should be kept until its pod's DHCP RELEASE has passed.
 func (st *State) AwaitsRelease(k rowgroup.Key) bool {
-	return st.podPorts.awaitsRelease(k)
+	return st.podPorts.AwaitsRelease(k)
 }
 
 // DescribeNetwork returns what "trace network" needs to know before it asks the nodes.
 func (st *State) DescribeNetwork(network string) *trace.ControllerNetwork {
-	out := &trace.ControllerNetwork{NodePorts: slices.Sorted(st.rows.nodePortsByNetwork.Get(network))}
-	for _, r := range st.ranges.forNetwork(network) {
+	out := &trace.ControllerNetwork{NodePorts: slices.Sorted(st.in.Rows.NodePortsByNetwork.Get(network))}
+	for _, r := range st.ranges.ForNetwork(network) {
 		out.Static = true
 		if r.Gateway.Is4() {
 			out.Gateway = r.Gateway
@@ -136,22 +132,22 @@ func (st *State) DescribeNetwork(network string) *trace.ControllerNetwork {
 
 // UnmappedGateways returns the gateway nodes that were left out of a network's rows because they lack a bridge mapping.
 func (st *State) UnmappedGateways(network string) []string {
-	return st.gateways.written.Get(network).unmapped
+	return st.gateways.Unmapped(network)
 }
 
 // Learner returns the part of the State that decides about MAC bindings.
-func (st *State) Learner() *AddressLearner { return st.learner }
+func (st *State) Learner() *learning.Learner { return st.learner }
 
 // Metrics returns the collector that counts ports. The collector is safe for concurrent use.
-func (st *State) Metrics() prometheus.Collector { return st.rows.portGauge }
+func (st *State) Metrics() prometheus.Collector { return st.in.Rows.PortGauge }
 
 // NetworkOf returns the network of a port; "" if that is not known.
-func (st *State) NetworkOf(k rowgroup.Key) string { return st.networks.networkOfPort(k) }
+func (st *State) NetworkOf(k rowgroup.Key) string { return st.networks.NetworkOfPort(k) }
 
 // PortsOn returns the existing ports of pods on a network.
 func (st *State) PortsOn(network string) []rowgroup.Key {
-	return slices.Collect(st.rows.byNetwork.Get(network))
+	return slices.Collect(st.in.Rows.ByNetwork.Get(network))
 }
 
 // Serves reports whether the ports of a NAD, "namespace/name", get rows.
-func (st *State) Serves(nad string) bool { return st.networks.nads.Get(nad).conf != nil }
+func (st *State) Serves(nad string) bool { return st.networks.NADs.Get(nad).Conf != nil }

@@ -6,15 +6,19 @@ package derive
 import (
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 )
 
 // BeginRound sets the current time for all derivations, and marks the groups of rows that were waiting for this time as
 // due to be derived again.
 func (st *State) BeginRound(now time.Time) {
-	clear(st.podPorts.derived)
-	st.objects.pods.releaseRecent()
-	st.derivations.Advance(now)
+	clear(st.derivedPorts)
+	st.in.Objects.Pods.ReleaseRecent()
+	st.in.Derivations.Advance(now)
 }
 
 // DeriveDue runs the derivations that changes have marked as due. When an input such as a pod changes, everything that
@@ -25,20 +29,20 @@ func (st *State) BeginRound(now time.Time) {
 // address sets each port belongs. Rows come last: DeriveDue only adds their groups to keys, and the controller's loop
 // compares them with the database.
 func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
-	d := st.derivations
-	st.adopted.beginWait(st.objects.pods.parsed)
+	d := st.in.Derivations
+	st.adopted.BeginWait(st.in.Objects.Pods.Parsed)
 	for k := range keys {
 		d.MarkDue(k)
 	}
 	for d.HasDue() {
 		if d.IsDue(rowgroup.NADStatus()) {
-			_ = st.run(workDerive, rowgroup.NADStatus(), st.networks.updateNADStatus)
+			_ = st.run(derivation.WorkDerive, rowgroup.NADStatus(), st.networks.UpdateNADStatus)
 			continue
 		}
 		due := d.TakeDue()
 		for k := range due { // policies come first, so that no port is derived with only some of them
 			if k.IsCompile() {
-				_ = st.run(workDerive, k, func() { st.policies.compile(k.PolicyObject()) })
+				_ = st.run(derivation.WorkDerive, k, func() { st.policies.Compile(k.PolicyObject()) })
 			}
 		}
 		for _, k := range rowgroup.Sorted(due) {
@@ -46,13 +50,13 @@ func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
 				keys[k] = true
 			}
 			if k.Kind == rowgroup.KindAdoption {
-				_ = st.run(workDerive, k, func() { st.adoptions.maintain(k) })
+				_ = st.run(derivation.WorkDerive, k, func() { st.adoptions.Maintain(k) })
 			}
 			if k.Kind == rowgroup.KindNodeAddresses {
-				_ = st.run(workDerive, k, func() { st.learner.updateNodeAddressSet(k) })
+				_ = st.run(derivation.WorkDerive, k, func() { st.learner.UpdateNodeAddressSet(k) })
 			}
 			if k.Kind == rowgroup.KindRemotePorts {
-				_ = st.run(workDerive, k, func() { st.remote.beginNeeded(k) })
+				_ = st.run(derivation.WorkDerive, k, func() { st.remote.beginNeeded(k) })
 			}
 			if k.IsPort() || k.Kind == rowgroup.KindSelection && d.Has(k) {
 				st.deriveMemberships(k.Port(), keys)
@@ -64,7 +68,7 @@ func (st *State) DeriveDue(keys map[rowgroup.Key]bool) {
 // deriveMemberships derives the port groups and address sets that a port belongs to. A change to these doesn't affect
 // the port's own row, unless the row doesn't exist yet: its creation may have been waiting for a port group.
 func (st *State) deriveMemberships(port rowgroup.Key, keys map[rowgroup.Key]bool) {
-	if st.derivations.IsDue(port) || !st.rows.Get(port).present {
+	if st.in.Derivations.IsDue(port) || !st.in.Rows.Get(port).Present {
 		keys[port] = true
 	}
 	st.setMemberships(port)
@@ -75,21 +79,21 @@ func (st *State) deriveMemberships(port rowgroup.Key, keys map[rowgroup.Key]bool
 // be called before Derive, after which a port is no longer due.
 func (st *State) UpdateMemberships(keys []rowgroup.Key) {
 	for _, k := range keys {
-		if k.IsPort() && st.derivations.IsDue(k) {
+		if k.IsPort() && st.in.Derivations.IsDue(k) {
 			st.setMemberships(k)
 		}
 	}
 }
 
 func (st *State) setMemberships(port rowgroup.Key) {
-	err := st.run(workMemberships, port, func() {
-		st.members.replaceForPort(port, st.membershipsOf(port))
-		st.leases.beginTrackingLease(port)
+	err := st.run(derivation.WorkMemberships, port, func() {
+		st.in.Members.ReplaceForPort(port, st.membershipsOf(port))
+		st.leases.BeginTrackingLease(port)
 	})
 	if err != nil {
-		st.derivations.Run(port, func() {
-			_ = st.failures.catcher.Do(workMemberships, "the stand-in of "+port.String(), func() { // the port has a problem already
-				st.members.replaceForPort(port, st.strictestMemberships(port))
+		st.in.Derivations.Run(port, func() {
+			_ = st.in.Failures.Catcher.Do(derivation.WorkMemberships, "the stand-in of "+port.String(), func() { // the port has a problem already
+				st.in.Members.ReplaceForPort(port, st.guards.StrictestMemberships(port))
 			})
 		})
 	}
@@ -98,13 +102,13 @@ func (st *State) setMemberships(port rowgroup.Key) {
 // Derive derives the rows of the port, network or policy with key k, and passes them to plan, which reports whether
 // something has to be written. Whatever plan reads from the State becomes a dependency of these rows, so they are
 // derived again when that changes. Derive returns an error after a panic, and the rows must then stay as they are.
-func (st *State) Derive(k rowgroup.Key, plan func(Outcome) (write bool)) error {
-	return st.run(workPlan, k, func() {
+func (st *State) Derive(k rowgroup.Key, plan func(outcome.Outcome) (write bool)) error {
+	return st.run(derivation.WorkPlan, k, func() {
 		out := st.desiredRows(k)
 		if !plan(out) && st.needsNoMoreRows(k, out) {
-			st.derivations.End(k)
-			st.derivations.End(rowgroup.Selection(k))
-			st.objects.pods.release(k.PodName())
+			st.in.Derivations.End(k)
+			st.in.Derivations.End(rowgroup.Selection(k))
+			st.in.Objects.Pods.Release(k.PodName())
 		}
 	})
 }
@@ -112,7 +116,7 @@ func (st *State) Derive(k rowgroup.Key, plan func(Outcome) (write bool)) error {
 // Keys returns the keys of all ports, networks, policies and the like that have or want rows.
 func (st *State) Keys() map[rowgroup.Key]bool {
 	keys := map[rowgroup.Key]bool{}
-	for k := range st.derivations.Keys() {
+	for k := range st.in.Derivations.Keys() {
 		if k.HasRows() {
 			keys[k] = true
 		}
@@ -121,89 +125,89 @@ func (st *State) Keys() map[rowgroup.Key]bool {
 }
 
 // HasDue reports whether any input has changed, so that the controller's loop has something to derive.
-func (st *State) HasDue() bool { return st.derivations.HasDue() }
+func (st *State) HasDue() bool { return st.in.Derivations.HasDue() }
 
 // DueAt schedules the rows with key k to be derived again at time t, unless they are already scheduled for an earlier
 // time.
-func (st *State) DueAt(k rowgroup.Key, t time.Time) { st.derivations.DueAt(k, t) }
+func (st *State) DueAt(k rowgroup.Key, t time.Time) { st.in.Derivations.DueAt(k, t) }
 
 // NextDue returns the earliest time at which any rows are scheduled to be derived again. ok is false if none are.
-func (st *State) NextDue() (t time.Time, ok bool) { return st.derivations.NextDue() }
+func (st *State) NextDue() (t time.Time, ok bool) { return st.in.Derivations.NextDue() }
 
 // membershipsOf returns what a port is a member of. A new membership for ports of other zones must also be covered by
 // remotePorts.neededLabels.
-func (st *State) membershipsOf(k rowgroup.Key) []membership {
-	out := st.selections.policyMemberships(k)
-	p, e, ok := st.objects.annotationEntryOf(k)
-	h := st.rows.Get(k)
-	network, known := h.network, false
-	if r := st.networks.nadStatusOfPort(k); ok && r.conf != nil && st.objects.locationOf(p) != onUnknownNode {
-		network, known = r.network, true
+func (st *State) membershipsOf(k rowgroup.Key) []nbrows.Membership {
+	out := st.selections.Memberships(k)
+	p, e, ok := st.in.Objects.EntryOf(k)
+	h := st.in.Rows.Get(k)
+	network, known := h.Network, false
+	if r := st.networks.NADStatusOfPort(k); ok && r.Conf != nil && st.in.Objects.LocationOf(p) != input.OnUnknownNode {
+		network, known = r.Network, true
 	}
 	if p == nil || network == "" {
 		return out
 	}
-	mayOpen := e.guestSetsIPv4() || e.maxStations() > 0
-	if mayOpen && st.objects.locationOf(p) == inOurZone || p.vm != "" && h.asForwarded().needsAntiSpoofingACLs() || h.openStations != "" {
-		out = append(out, st.guards.addressSetsOfGuestPort(k, e, network)...)
+	mayOpen := e.GuestSetsIPv4() || e.MaxStations() > 0
+	if mayOpen && st.in.Objects.LocationOf(p) == input.InOurZone || p.VM != "" && h.AsForwarded().NeedsAntiSpoofingACLs() || h.OpenStations != "" {
+		out = append(out, st.guards.AddressSetsOfGuestPort(k, e, network)...)
 	}
 	if known {
-		out = append(out, st.nodePorts.daemonPortMemberships(k, p, network)...)
+		out = append(out, st.nodePorts.Memberships(k, p, network)...)
 	}
 	if ok {
-		out = append(out, st.answers.groupsOfAnsweredPort(k, p, e, network)...)
+		out = append(out, st.answers.GroupsOfAnsweredPort(k, p, e, network)...)
 	}
-	return append(out, st.guards.reservedAddressMembers(k, p, e, network, known)...)
+	return append(out, st.guards.ReservedAddressMembers(k, p, e, network, known)...)
 }
 
 // desiredRows returns the rows that the port, network or policy with key k should have. It depends on the State alone.
-func (st *State) desiredRows(k rowgroup.Key) (out Outcome) {
+func (st *State) desiredRows(k rowgroup.Key) (out outcome.Outcome) {
 	if k.IsSlots() {
-		return st.guards.desiredGuestACLPool(k) // these rows already include their members
+		return st.guards.DesiredGuestACLPool(k) // these rows already include their members
 	}
 	switch k.Kind {
 	case rowgroup.KindNetwork:
-		out = st.switches.desiredNetwork(k)
+		out = st.switches.DesiredNetwork(k)
 	case rowgroup.KindPort:
-		out = st.podPorts.desiredPort(k)
-		if bug := st.failures.failed[task{workMemberships, k.String()}]; bug != nil {
-			out = st.podPorts.failedPort(k, bug) // it must not be created or opened without its port groups
+		out = st.podPorts.DesiredPort(k)
+		if bug := st.in.Failures.Of(derivation.Task{Work: derivation.WorkMemberships, Subject: k.String()}); bug != nil {
+			out = st.podPorts.FailedPort(k, bug) // it must not be created or opened without its port groups
 		}
-		out.Record = st.records.recordEdit(k, out)
+		out.Record = st.records.RecordEdit(k, out)
 	case rowgroup.KindNodePort:
-		out = st.nodePorts.desiredDaemonPort(k)
+		out = st.nodePorts.Desired(k)
 	case rowgroup.KindPolicy:
-		out = st.policies.desiredPolicy(k)
+		out = st.policies.DesiredPolicy(k)
 	case rowgroup.KindDeny:
-		out = st.policies.desiredDefaultDeny(k)
+		out = st.policies.DesiredDefaultDeny(k)
 	case rowgroup.KindSet:
-		out = st.policies.desiredAddressSet(k)
+		out = st.policies.DesiredAddressSet(k)
 	case rowgroup.KindQoS:
-		out = st.policies.desiredQoS(k)
-		out.Problems = st.policies.incompleteAddressSetProblems(k)
+		out = st.policies.DesiredQoS(k)
+		out.Problems = st.policies.IncompleteAddressSetProblems(k)
 	case rowgroup.KindOptions:
-		out = st.answers.desiredOptions(k)
+		out = st.answers.DesiredOptions(k)
 	case rowgroup.KindLease:
-		out = st.leases.desiredLease(k)
+		out = st.leases.DesiredLease(k)
 	}
-	out.Keep = out.Keep || out.Rows.Empty() && st.isKeptForFailedQoS(k)
-	out.Rows = st.logging.withACLLogging(k, out.Rows)
-	st.members.fillMembers(&out.Rows)
+	out.Keep = out.Keep || out.Rows.Empty() && st.policies.IsKeptForFailedQoS(k)
+	out.Rows = st.logging.WithACLLogging(k, out.Rows)
+	st.in.Members.FillMembers(&out.Rows)
 	return out
 }
 
 // needsNoMoreRows reports whether the port, network or policy with key k has no rows and will get none, so that its
 // derivation can end. Having no rows is not enough: a QoS that selects no address yet, for example, may get some later.
-func (st *State) needsNoMoreRows(k rowgroup.Key, now Outcome) bool {
-	if st.rows.Peek(k).present || now.Keep || !now.Rows.Empty() || now.Publish != nil {
+func (st *State) needsNoMoreRows(k rowgroup.Key, now outcome.Outcome) bool {
+	if st.in.Rows.Peek(k).Present || now.Keep || !now.Rows.Empty() || now.Publish != nil {
 		return false
 	}
-	switch p := st.objects.pods.Peek(k.PodName()); {
+	switch p := st.in.Objects.Pods.Peek(k.PodName()); {
 	case k.IsPort() && p != nil:
-		_, wanted := p.entry(k)
+		_, wanted := p.Entry(k)
 		return !wanted || st.remote.isUnneeded(k)
 	case k.Kind == rowgroup.KindQoS:
-		return st.policies.compiled.Peek(k).object == nil
+		return !st.policies.Applies(k)
 	}
 	return true
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 )
@@ -23,7 +24,7 @@ func TestManyWantOneMAC(t *testing.T) {
 	set := func(i int, labels string) {
 		name := fmt.Sprintf("p%d", i)
 		m.set(t, strings.Replace(fixture.Pod(name, mac1, ""), "metadata:", "metadata:\n  labels: {"+labels+"}", 1))
-		st.storePod("ns/"+name, parsePod(m.pod("ns", name), ""))
+		st.storePod("ns/"+name, input.ParsePod(m.pod("ns", name), ""))
 	}
 	derive := func() (derived int) {
 		for {
@@ -33,7 +34,7 @@ func TestManyWantOneMAC(t *testing.T) {
 				return derived
 			}
 			for k := range maps.Keys(keys) {
-				st.derivations.Run(k, func() { st.RecordWrite(k, st.desiredRows(k).Rows) })
+				st.in.Derivations.Run(k, func() { st.RecordWrite(k, st.desiredRows(k).Rows) })
 				derived++
 			}
 		}
@@ -65,7 +66,7 @@ spec: {podSelector: {matchLabels: {app: web}}}
 		st := load(m, DefaultPluginType, "")
 		port := rowgroup.Port("ns/net", "ns", "p")
 		st.DeriveDue(map[rowgroup.Key]bool{port: true})
-		_, derived := st.podPorts.derived[port]
+		_, derived := st.derivedPorts[port]
 		if member := len(st.PortGroups(port)) > 0; derived != selected || member != selected {
 			t.Errorf("with the label %s: derived = %t, in a port group = %t, want both %t", labels, derived, member, selected)
 		}

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -26,14 +27,15 @@ import (
 func dump(st *State) string {
 	var rows nbdb.Rows
 	var lines []string
-	for _, p := range st.networks.nadProblems() {
+	ofNADs, _ := st.TakeNADProblems()
+	for _, p := range ofNADs {
 		lines = append(lines, fmt.Sprintf("%s: %s: %s\n", p.Object, p.Reason, p.Message))
 	}
-	for name, p := range st.objects.pods.parsed.All() {
-		if st.objects.locationOf(p) != inOurZone {
+	for name, p := range st.in.Objects.Pods.Parsed.All() {
+		if st.in.Objects.LocationOf(p) != input.InOurZone {
 			continue
 		}
-		for _, p := range p.annotationProblems(object.Pod(name)) {
+		for _, p := range p.AnnotationProblems(object.Pod(name)) {
 			lines = append(lines, fmt.Sprintf("%s: %s: %s\n", p.Object, p.Reason, p.Message))
 		}
 	}
@@ -129,7 +131,7 @@ func FuzzAnnotation(f *testing.F) {
 		p.Name, p.UID = "zz", "uid-zz"
 		p.Annotations = maps.Clone(p.Annotations)
 		p.Annotations["k8s.ovn.org/pod-networks"] = annotation
-		st.storePod("ns/zz", parsePod(p, ""))
+		st.storePod("ns/zz", input.ParsePod(p, ""))
 		names := map[string]bool{}
 		for k := range st.Keys() {
 			for _, port := range st.desiredRows(k).Rows.Ports {
@@ -204,21 +206,6 @@ func FuzzNAD(f *testing.F) {
 			if got := st.desiredRows(k).Rows; got.String() != want.String() {
 				t.Errorf("%s is\n%s\nit was\n%s", k, got, want)
 			}
-		}
-	})
-}
-
-// FuzzOwner parses external_ids that others may have changed. What is accepted must be written the same way.
-func FuzzOwner(f *testing.F) {
-	for _, owner := range []string{"network/a/b", "port/ns/net/1/ns/web", "set/net/x", "policy/net/ns/p", "deny/net/ns/Ingress", "qos//ns/q", "port/a"} {
-		f.Add(owner, `{"physicalNetworkName":"p","mtu":1400}`)
-	}
-	f.Fuzz(func(t *testing.T, owner, text string) {
-		if k, ok := rowgroup.Parse(owner); ok && k.String() != owner {
-			t.Errorf("%q is read as %q", owner, k)
-		}
-		if s := parseSettings(text); parseSettings(s.String()) != s {
-			t.Errorf("%q is read as %+v", text, s)
 		}
 	})
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -23,7 +25,7 @@ type networkState struct {
 	plugin string // ours
 	// wanted means that a valid NAD of ours names the network. others are the NADs of others that do, by name.
 	wanted bool
-	others []derive.NADInfo
+	others []input.NADInfo
 	// wantedSince is when the oldest valid NAD of ours was created.
 	wantedSince time.Time
 	// ownedSwitch is the network's switch, if a controller of any plugin type has it.
@@ -62,7 +64,7 @@ func (s networkState) heldByOVNKubernetes() string {
 	if s.unowned.Empty() {
 		return ""
 	}
-	otherTopology := slices.ContainsFunc(s.unowned.Ports, func(p nbdb.Port) bool { return p.ExternalIDs[derive.TopologyKey] != podnet.TopologyLocalnet })
+	otherTopology := slices.ContainsFunc(s.unowned.Ports, func(p nbdb.Port) bool { return p.ExternalIDs[nbrows.TopologyKey] != podnet.TopologyLocalnet })
 	if s.name == clusterNetwork || otherTopology {
 		return "OVN-Kubernetes"
 	}
@@ -79,7 +81,7 @@ func (s networkState) heldByOVNKubernetes() string {
 
 // cameFirst reports whether a NAD of OVN-Kubernetes' plugin type has an older claim than ours. One with DHCP may
 // also be for a controller of ours with that type, so the switch decides if there is one, or if both are of the same age.
-func (s networkState) cameFirst(n derive.NADInfo) bool {
+func (s networkState) cameFirst(n input.NADInfo) bool {
 	if n.DHCP {
 		return s.ownedSwitch == nil && n.Created.Before(s.wantedSince)
 	}
@@ -108,16 +110,16 @@ func (s networkState) heldByController() string {
 }
 
 // switchPlugin returns the plugin type of the controller that has the switch; "" if there is none, or
-// if all that is known is that it isn't the default. Earlier versions wrote derive.PluginKey on ports only.
+// if all that is known is that it isn't the default. Earlier versions wrote nbrows.PluginKey on ports only.
 func (s networkState) switchPlugin() string {
 	if s.ownedSwitch == nil {
 		return ""
 	}
 	ids := s.ownedSwitch.ExternalIDs
 	switch {
-	case ids[derive.PluginKey] != "":
-		return ids[derive.PluginKey]
-	case ids[derive.OwnNetworkKey] == "":
+	case ids[nbrows.PluginKey] != "":
+		return ids[nbrows.PluginKey]
+	case ids[nbrows.OwnNetworkKey] == "":
 		return derive.DefaultPluginType
 	}
 	return s.ports().plugin

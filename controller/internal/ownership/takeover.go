@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
@@ -42,7 +43,7 @@ func unownedRows(db Database, network string) nbdb.Rows {
 			return s.Name != podnet.SwitchName(network)
 		}),
 		Ports: slices.DeleteFunc(rows.Ports, func(p nbdb.Port) bool {
-			return p.ExternalIDs["pod"] != "true" || p.ExternalIDs[derive.PluginKey] != "" // not a pod's, or made by us
+			return p.ExternalIDs["pod"] != "true" || p.ExternalIDs[nbrows.PluginKey] != "" // not a pod's, or made by us
 		}),
 		PortGroups:  rows.PortGroups,
 		AddressSets: rows.AddressSets,
@@ -77,7 +78,7 @@ func assignOwners(rows nbdb.Rows, network string) {
 
 // keyOfPort returns the group of a pod's port. Only the port's name has the name of the pod.
 func keyOfPort(p nbdb.Port) (rowgroup.Key, bool) {
-	nadKey, namespace := p.ExternalIDs[derive.NADKey], p.ExternalIDs["namespace"]
+	nadKey, namespace := p.ExternalIDs[nbrows.NADKey], p.ExternalIDs["namespace"]
 	pod, ok := strings.CutPrefix(p.Name, podnet.PortName(nadKey, namespace, ""))
 	return rowgroup.Port(nadKey, namespace, pod), ok && rowgroup.ValidNADKey(nadKey)
 }

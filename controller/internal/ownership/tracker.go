@@ -15,6 +15,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 )
@@ -36,11 +38,11 @@ type Tracker struct {
 	state  *derive.State
 	log    *slog.Logger
 
-	byName    map[string]derive.NADInfo
-	nads      map[string]map[string]derive.NADInfo // those of all plugins, by network and name
-	verdicts  map[string]verdict                   // by network
-	stale     sets.Set[string]                     // networks to decide about in the next round
-	contested sets.Set[string]                     // networks to decide about at recheckAt
+	byName    map[string]input.NADInfo
+	nads      map[string]map[string]input.NADInfo // those of all plugins, by network and name
+	verdicts  map[string]verdict                  // by network
+	stale     sets.Set[string]                    // networks to decide about in the next round
+	contested sets.Set[string]                    // networks to decide about at recheckAt
 	recheckAt time.Time
 }
 
@@ -55,8 +57,8 @@ func NewTracker(pluginType string, state *derive.State, log *slog.Logger) *Track
 		plugin:    pluginType,
 		state:     state,
 		log:       log,
-		byName:    map[string]derive.NADInfo{},
-		nads:      map[string]map[string]derive.NADInfo{},
+		byName:    map[string]input.NADInfo{},
+		nads:      map[string]map[string]input.NADInfo{},
 		verdicts:  map[string]verdict{},
 		stale:     sets.New[string](),
 		contested: sets.New[string](),
@@ -64,12 +66,12 @@ func NewTracker(pluginType string, state *derive.State, log *slog.Logger) *Track
 }
 
 // SetNAD records the new state of the NAD with this namespace/name; the zero value means that it is gone.
-func (t *Tracker) SetNAD(name string, now derive.NADInfo) {
+func (t *Tracker) SetNAD(name string, now input.NADInfo) {
 	if old := t.byName[name]; old.Network != "" {
 		collections.Delete(t.nads, old.Network, name)
 		t.stale.Insert(old.Network)
 	}
-	if now == (derive.NADInfo{}) {
+	if now == (input.NADInfo{}) {
 		delete(t.byName, name)
 		return
 	}
@@ -135,7 +137,7 @@ func (t *Tracker) Observe(ctx context.Context, db Database, keys map[rowgroup.Ke
 	}
 	for _, k := range rowgroup.Sorted(keys) {
 		rows := db.Rows(k.String(), nbdb.Rows{})
-		network := derive.NetworkOfRows(k, rows)
+		network := nbrows.NetworkOfRows(k, rows)
 		if _, known := t.verdicts[network]; !known && !rows.Empty() {
 			t.decideHolder(t.networkState(db, network, ports))
 		}
@@ -202,9 +204,9 @@ func (t *Tracker) summarizePorts(db Database) map[string]portSummary {
 		}
 		n := t.byName[k.NAD()]
 		for _, p := range db.Rows(k.String(), nbdb.Rows{}).Ports {
-			network := derive.NetworkIn(p.ExternalIDs)
+			network := nbrows.NetworkIn(p.ExternalIDs)
 			out[network] = portSummary{
-				plugin:    max(out[network].plugin, p.ExternalIDs[derive.PluginKey]),
+				plugin:    max(out[network].plugin, p.ExternalIDs[nbrows.PluginKey]),
 				otherNADs: out[network].otherNADs || !n.Ours,
 			}
 		}

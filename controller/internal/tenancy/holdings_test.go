@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -80,7 +80,7 @@ func (c *cluster) holdings() holdings {
 		}
 	}
 	for k, rows := range c.rows {
-		add := to(k.Namespace(), derive.NetworkOfRows(k, rows), k.String())
+		add := to(k.Namespace(), nbrows.NetworkOfRows(k, rows), k.String())
 		switch k.Kind {
 		case rowgroup.KindPort:
 			c.addPort(add, k, rows.Ports[0])
@@ -190,7 +190,7 @@ func (c *cluster) addPeers(add adder, k rowgroup.Key, match string) {
 // sourcesOn returns the MAC and IP addresses of a tenant's ports on a network.
 func (c *cluster) sourcesOn(network, tenant string) (sources []string) {
 	for k, rows := range c.rows {
-		if k.IsPort() && k.Namespace() == tenant && derive.NetworkOfRows(k, rows) == network {
+		if k.IsPort() && k.Namespace() == tenant && nbrows.NetworkOfRows(k, rows) == network {
 			sources = append(sources, sourcesOf(rows.Ports[0])...)
 		}
 	}

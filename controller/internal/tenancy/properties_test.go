@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
@@ -47,7 +47,7 @@ func (c *cluster) check(tenant string, before, after holdings) *violation {
 func (c *cluster) misplacedRows() (found []string) {
 	for k, rows := range c.rows {
 		for _, name := range switchesUnder(rows) {
-			if owner := c.switchOwner(name); owner != "" && owner != derive.NetworkOfRows(k, rows) {
+			if owner := c.switchOwner(name); owner != "" && owner != nbrows.NetworkOfRows(k, rows) {
 				found = append(found, fmt.Sprintf("%s is on the switch of %s", k, owner))
 			}
 		}

@@ -1,0 +1,249 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package grants
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
+)
+
+// AddrOnNetwork identifies the record of an adopted address.
+type AddrOnNetwork struct {
+	Network string
+	Addr    netip.Addr
+}
+
+// AddrOf returns the address that a record is for.
+func AddrOf(r adopted.Record) AddrOnNetwork { return AddrOnNetwork{r.Network, r.Addr} }
+
+func (a AddrOnNetwork) key() rowgroup.Key { return rowgroup.Adoption(a.Network, a.Addr.String()) }
+
+// HolderKey returns the value under which ByHolder has the addresses of a NIC.
+func HolderKey(h adopted.Holder) string { return h.MAC + "/" + NamespaceKey(h) }
+
+// NamespaceKey returns the value under which ByNamespace has the addresses of a NIC's namespace on its network.
+func NamespaceKey(h adopted.Holder) string {
+	return input.NamespaceOnNetwork{Network: h.Network, Namespace: h.Namespace}.String()
+}
+
+// AdoptionRecord is a record as the store's watch has shown it. It is immutable.
+type AdoptionRecord struct {
+	adopted.Record
+	// Position orders the records by their creation, in the same way in all zones. Records that were read in one list
+	// have the same position.
+	Position int
+	// NextTakeover is the earliest time at which the address may move again, after the moves that this controller has seen.
+	NextTakeover time.Time
+}
+
+// grantToPod is a static address, virtual IP or adopted address that an entry says is granted.
+type grantToPod struct {
+	uid  string
+	port rowgroup.Key
+	addr netip.Addr
+}
+
+// AdoptionRecords holds the records of adopted addresses, and the writes that are on their way to the store.
+type AdoptionRecords struct {
+	derivations *derivation.Graph
+
+	// Needed means that a range has been open, or an entry has had a grant. Only then is the store watched.
+	Needed bool
+	// Synced means that the store has been read. Until then, ReadErr may say why it hasn't. Neither is a fact, so that a
+	// port costs nothing where adoption isn't used. Each change makes all ports due instead.
+	Synced  bool
+	ReadErr error
+	// earlierGrants holds the grants that entries had when the wait for the records began. It is nil except during that wait.
+	earlierGrants map[grantToPod]bool
+
+	byAddr       *derivation.Map[AddrOnNetwork, *AdoptionRecord]
+	byName       map[string]AddrOnNetwork // by the name of the Lease
+	lastPosition int
+	// attempts holds the latest write of each record, until the watch shows a change of that record.
+	attempts *derivation.Map[AddrOnNetwork, *writeAttempt]
+	// ByHolder, ByNamespace and byNetwork list the addresses that have a record or an attempt.
+	ByHolder, ByNamespace, byNetwork derivation.Index[netip.Addr]
+	// NetworksByAddr lists the networks on which an address has a record or an attempt.
+	NetworksByAddr derivation.Index[string]
+	// deletions holds the recent times at which a holder has lost a record, the oldest first.
+	deletions map[adopted.Holder][]time.Time
+
+	Gauge *prometheus.GaugeVec
+}
+
+// NewAdoptionRecords returns the records of a store that has yet to be read.
+func NewAdoptionRecords(d *derivation.Graph) *AdoptionRecords {
+	return &AdoptionRecords{
+		derivations:    d,
+		byAddr:         facts.NewMap[AddrOnNetwork, *AdoptionRecord](d, nil),
+		byName:         map[string]AddrOnNetwork{},
+		attempts:       facts.NewMap[AddrOnNetwork, *writeAttempt](d, nil),
+		ByHolder:       facts.NewIndex[netip.Addr](d),
+		ByNamespace:    facts.NewIndex[netip.Addr](d),
+		byNetwork:      facts.NewIndex[netip.Addr](d),
+		NetworksByAddr: facts.NewIndex[string](d),
+		deletions:      map[adopted.Holder][]time.Time{},
+		Gauge: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "ovn_dhcp_ipam_controller_adopted_addresses",
+			Help: "Addresses that running and stopped VMs have adopted, in all zones, by the network that their static range names.",
+		}, []string{"network"}),
+	}
+}
+
+// BeginWait begins the wait for the records if they have become necessary. No grant that appears in this zone during the
+// wait has been checked against them.
+func (ar *AdoptionRecords) BeginWait(pods *derivation.Map[string, *input.Pod]) {
+	if !ar.Needed || ar.Synced || ar.Awaited() {
+		return
+	}
+	ar.earlierGrants = map[grantToPod]bool{}
+	for _, p := range pods.All() {
+		for _, e := range p.Entries {
+			for _, a := range e.GrantedAddrs() {
+				ar.earlierGrants[grantToPod{p.UID, e.Key, a}] = true
+			}
+		}
+	}
+}
+
+// Awaited reports whether the records are needed, and haven't been read yet.
+func (ar *AdoptionRecords) Awaited() bool { return ar.earlierGrants != nil }
+
+// Get returns the record of an address, or nil if none is known.
+func (ar *AdoptionRecords) Get(network string, a netip.Addr) *AdoptionRecord {
+	if !ar.Synced {
+		return nil
+	}
+	return ar.byAddr.Get(AddrOnNetwork{network, a})
+}
+
+// HeldBy returns the records of a holder, the oldest first. Their times are whole seconds, so Secondary breaks a tie.
+func (ar *AdoptionRecords) HeldBy(h adopted.Holder) []*AdoptionRecord {
+	var first, secondary []*AdoptionRecord
+	for _, a := range slices.SortedFunc(ar.ByHolder.Get(HolderKey(h)), netip.Addr.Compare) {
+		switch r := ar.Get(h.Network, a); {
+		case r == nil || r.Holder != h:
+		case r.Secondary:
+			secondary = append(secondary, r)
+		default:
+			first = append(first, r)
+		}
+	}
+	records := slices.Concat(first, secondary)
+	slices.SortStableFunc(records, func(a, b *AdoptionRecord) int { return a.Adopted.Compare(b.Adopted) })
+	return records
+}
+
+// ReplaceAll stores the result of a list, by the names of the Leases.
+func (ar *AdoptionRecords) ReplaceAll(records map[string]*adopted.Record) {
+	ar.lastPosition++
+	for name := range ar.byName {
+		if records[name] == nil {
+			ar.store(name, nil)
+		}
+	}
+	for name, r := range records {
+		ar.store(name, r)
+	}
+	ar.Synced, ar.ReadErr, ar.earlierGrants = true, nil, nil
+	ar.markPortsDue()
+}
+
+// Set stores one change that the watch has shown, and returns its address. nil means that the record is deleted.
+func (ar *AdoptionRecords) Set(name string, r *adopted.Record) AddrOnNetwork {
+	at := ar.byName[name]
+	if r != nil {
+		at = AddrOf(*r)
+	}
+	ar.lastPosition++
+	ar.store(name, r)
+	return at
+}
+
+func (ar *AdoptionRecords) store(name string, r *adopted.Record) {
+	at := ar.byName[name]
+	old := ar.byAddr.Peek(at)
+	switch {
+	case r == nil && old == nil:
+		return
+	case r == nil:
+		delete(ar.byName, name)
+		ar.byAddr.Set(at, nil, false)
+		ar.noteDeletion(old.Holder)
+	case old != nil && derivation.DeepEqual(old.Record, *r):
+		return
+	default:
+		at = AddrOf(*r)
+		now := &AdoptionRecord{Record: *r, Position: ar.lastPosition}
+		if old != nil && old.Holder == r.Holder {
+			now.Position = old.Position
+		}
+		if old != nil {
+			now.NextTakeover = old.nextTakeoverIn(r.Term, ar.derivations.Now())
+		}
+		ar.byName[name] = at
+		ar.byAddr.Set(at, now, true)
+		ar.indexRecord(*r, +1) // add before removing, so that an unchanged element doesn't appear to change
+		ar.Gauge.WithLabelValues(at.Network).Inc()
+		ar.derivations.Begin(at.key())
+	}
+	if old != nil {
+		ar.indexRecord(old.Record, -1)
+		ar.Gauge.WithLabelValues(at.Network).Dec()
+	}
+	ar.setAttempt(at, nil)
+}
+
+// indexRecord adds a record to the indexes if n is 1, and removes it if n is -1.
+func (ar *AdoptionRecords) indexRecord(r adopted.Record, n int) {
+	ar.NetworksByAddr.Add(r.Addr.String(), r.Network, n)
+	ar.byNetwork.Add(r.Network, r.Addr, n)
+	ar.ByHolder.Add(HolderKey(r.Holder), r.Addr, n)
+	ar.ByNamespace.Add(NamespaceKey(r.Holder), r.Addr, n)
+}
+
+// noteDeletion records that a holder has lost a record, and forgets the deletions that are older than ChangeWindow.
+func (ar *AdoptionRecords) noteDeletion(h adopted.Holder) {
+	now := ar.derivations.Now()
+	maps.DeleteFunc(ar.deletions, func(_ adopted.Holder, times []time.Time) bool { return now.Sub(times[len(times)-1]) >= ChangeWindow })
+	ar.deletions[h] = append(WithinChangeWindow(now, ar.deletions[h]), now)
+}
+
+// ChangesTooOften reports whether a holder has given up MaxChanges addresses within ChangeWindow.
+func (ar *AdoptionRecords) ChangesTooOften(h adopted.Holder) bool {
+	times := ar.deletions[h]
+	return len(times) >= MaxChanges && !ar.derivations.Passed(times[len(times)-MaxChanges].Add(ChangeWindow))
+}
+
+// SetReadError records why the store hasn't been read yet.
+func (ar *AdoptionRecords) SetReadError(err error) {
+	if ar.Synced || ar.ReadErr != nil && ar.ReadErr.Error() == err.Error() {
+		return
+	}
+	ar.ReadErr = err
+	ar.markPortsDue()
+}
+
+func (ar *AdoptionRecords) markPortsDue() {
+	for k := range ar.derivations.Keys() {
+		if k.IsPort() {
+			ar.derivations.MarkDue(k)
+		}
+	}
+}
+
+// WasGrantedBeforeWait reports whether a port had the grant of an address when the wait for the records began.
+func (ar *AdoptionRecords) WasGrantedBeforeWait(p *input.Pod, port rowgroup.Key, a netip.Addr) bool {
+	return ar.earlierGrants[grantToPod{p.UID, port, a}]
+}

@@ -1,0 +1,159 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package input
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/packed"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Pod holds the parts of a Pod that affect the rows. It is immutable.
+type Pod struct {
+	Namespace  string
+	UID, Node  string
+	Labels     map[string]string
+	NamedPorts namedport.List
+	Created    time.Time
+	Annotation string
+	// Delegated lists the fields of the pod's network selection that only another CNI plugin can implement.
+	Delegated []selection.Delegated
+	// VM is the name of the virtual machine that runs in the pod; "" for none.
+	VM string
+	// SourceVM is the "namespace/name" of a different VM whose guest migrates to this pod, or "" if there is none.
+	SourceVM string
+	// Launcher is what podnet.GuestPod needs to know about a virtual machine's pod.
+	Launcher podnet.Launcher
+	// NICs names the interfaces of a virtual machine's pod that ovnkube-node may have attached. It is nil for other pods.
+	NICs *podnic.Pod
+	// Active means that the pod is scheduled and has not completed. Terminating means that it is being deleted.
+	Active, Terminating bool
+	// Err is why the annotation, or one key in it, can't be read.
+	Err error
+	// Entries is nil when the annotation can't be read at all.
+	Entries []Entry
+	// Packed is the form in which the pod is stored; nil if it is stored as it is. See PodStore.
+	Packed *packed.Pod
+}
+
+// podWithoutAttachments returns the parts of a pod that need no parsing.
+func podWithoutAttachments(p *corev1.Pod) *Pod {
+	return &Pod{
+		Namespace:   p.Namespace,
+		UID:         string(podnet.UID(p)),
+		Labels:      p.Labels,
+		Node:        p.Spec.NodeName,
+		Created:     p.CreationTimestamp.Time,
+		VM:          podnet.VMName(p),
+		Active:      p.Spec.NodeName != "" && p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed,
+		Terminating: p.DeletionTimestamp != nil,
+	}
+}
+
+// ParsePod reads a pod. Mistakes in its annotation are in the field Err of the result or of an entry.
+func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
+	out := podWithoutAttachments(p)
+	out.NamedPorts = namedport.Of(p)
+	out.Annotation = annotation.Value(p)
+	out.Entries = []Entry{}
+	out.Delegated = selection.Parse(p.Annotations, p.Namespace).DelegatedFields()
+	networks, err := annotation.Parse(out.Annotation)
+	if out.VM != "" {
+		out.Launcher = podnet.LauncherOf(p, networks)
+	}
+	if err != nil {
+		out.Err, out.Entries = err, nil
+		return out
+	}
+	records := nbrows.ParseRecords(out.Annotation)
+	reports := entryproblem.Controller.Read(out.Annotation)
+	for _, nadKey := range networks.Keys() {
+		switch {
+		case nadKey == "default": // the cluster's own network
+		case !rowgroup.ValidNADKey(nadKey):
+			out.Err = fmt.Errorf("annotation %s: key %q is not namespace/name or namespace/name/number", annotation, nadKey)
+		default:
+			e := parseEntry(annotation, networks, nadKey)
+			e.setPort(rowgroup.Port(nadKey, p.Namespace, p.Name), out.VM != "")
+			e.Record = records[nadKey]
+			e.Report = reports[nadKey]
+			out.Entries = append(out.Entries, e)
+			out.SourceVM = cmp.Or(out.SourceVM, e.NIC().Origin)
+		}
+	}
+	if out.VM != "" && slices.ContainsFunc(out.Entries, Entry.MayBeFromOVNKubeNode) {
+		out.NICs = new(podnic.Of(p, annotation))
+	}
+	return out
+}
+
+// IsAttaching reports whether the CNI ADD of an attachment has yet to get an address. A migration's target pod doesn't
+// count, because its guest is already running.
+func (p *Pod) IsAttaching(e Entry) bool {
+	if len(e.Addrs) > 0 {
+		return false
+	}
+	if p.VM == "" && !e.IPv6Only {
+		return e.State != podnet.StateLost
+	}
+	return e.State == "" && !p.Launcher.Awaited()
+}
+
+// WasAttached reports whether a pod's annotation proves that an attachment's port has existed. An ADD can't write an
+// address or a guest's DHCP state without a port.
+func (p *Pod) WasAttached(e Entry) bool {
+	return len(e.Addrs) > 0 || e.HadLease() || p.VM != "" && e.State != ""
+}
+
+// AnnotationProblems returns the problems of a pod's annotation as a whole. The pod may be nil.
+func (p *Pod) AnnotationProblems(o object.Ref) []problem.Problem {
+	if p == nil || p.Err == nil {
+		return nil
+	}
+	return []problem.Problem{problem.New(o, podevent.InvalidAnnotation, p.Err.Error())}
+}
+
+// same reports whether two versions of a pod lead to the same rows.
+func (p *Pod) same(other *Pod) bool {
+	return p.UID == other.UID && p.Node == other.Node && p.Created.Equal(other.Created) &&
+		p.Annotation == other.Annotation && p.Active == other.Active && p.Terminating == other.Terminating && p.VM == other.VM &&
+		p.Launcher.Arrived == other.Launcher.Arrived && derivation.DeepEqual(p.NICs, other.NICs) &&
+		slices.Equal(p.Delegated, other.Delegated) && p.NamedPorts == other.NamedPorts &&
+		maps.Equal(p.Labels, other.Labels)
+}
+
+// Entry returns what the annotation says about an attachment; ok is false if it says nothing. Even then, e says
+// whether the pod is a VM's, so that its port stays guarded.
+func (p *Pod) Entry(k rowgroup.Key) (e Entry, ok bool) {
+	for _, e := range p.Entries {
+		if e.Key == k {
+			return e, true
+		}
+	}
+	return Entry{IsVM: p.VM != ""}, false
+}
+
+// HasPortNameCollision reports whether the port of another of the pod's attachments would have the same name as k's.
+func (p *Pod) HasPortNameCollision(k rowgroup.Key) bool {
+	return slices.ContainsFunc(p.Entries, func(e Entry) bool {
+		return e.Key != k && podnet.Prefix(e.Key.NADKey()) == podnet.Prefix(k.NADKey())
+	})
+}

@@ -1,0 +1,146 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nbrows
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// NetworkSettings are what all NADs of a network must agree on. The network's switch has them in its
+// external_ids, so that they outlast the NADs.
+type NetworkSettings struct {
+	PhysicalNetworkName string `json:"physicalNetworkName"`
+	VLANID              int    `json:"vlanID,omitempty"`
+	MTU                 int    `json:"mtu"`
+	Learn               string `json:"learn,omitempty"`
+	AllowDHCPServer     bool   `json:"allowDHCPServer,omitempty"`
+	Answer              string `json:"answer,omitempty"`
+	IPv4                string `json:"ipv4,omitempty"` // empty for dhcp
+	IPv6                string `json:"ipv6,omitempty"` // empty for off
+	StartWithoutLease   bool   `json:"startWithoutLease,omitempty"`
+	Topology            string `json:"topology,omitempty"` // empty for localnet
+	relaySettings
+}
+
+// relaySettings are the additional settings of a layer2 network: its subnet and its DHCP relay.
+type relaySettings struct {
+	Subnet  string `json:"subnet,omitempty"`
+	Server  string `json:"relayServer,omitempty"`
+	Address string `json:"relayAddress,omitempty"`
+	NextHop string `json:"relayNextHop,omitempty"`
+	Nodes   string `json:"relayNodes,omitempty"` // separated by commas
+}
+
+// relay returns the configuration of the DHCP relay, or nil if the network has none.
+func (s relaySettings) relay() *podnet.Relay {
+	if s == (relaySettings{}) {
+		return nil
+	}
+	return &podnet.Relay{Server: podnet.RelayServer(s.Server), Address: s.Address, NextHop: s.NextHop, Nodes: strings.Split(s.Nodes, ",")}
+}
+
+// SettingsOf returns the settings in a NAD's configuration.
+func SettingsOf(c *podnet.NetConf) NetworkSettings {
+	s := NetworkSettings{
+		PhysicalNetworkName: c.PhysicalNetworkName, VLANID: c.VLANID, MTU: c.MTU, Learn: c.Learn,
+		AllowDHCPServer: c.AllowDHCPServer, Answer: c.DHCP.Answer, StartWithoutLease: c.DHCP.StartWithoutLease,
+	}
+	if c.DHCP.HasIPv6() {
+		s.IPv6 = c.DHCP.IPv6
+	}
+	if c.DHCP.IPv4 != podnet.IPv4DHCP {
+		s.IPv4 = c.DHCP.IPv4
+	}
+	if r := c.DHCP.Relay; r != nil {
+		s.Topology = c.Topology
+		s.relaySettings = relaySettings{strings.TrimSpace(c.Subnets), string(r.Server), r.Address, r.NextHop, strings.Join(r.Nodes, ",")}
+	}
+	return s
+}
+
+// parseSettings parses the settings that are stored on a switch. If text is invalid, it returns the zero settings, which
+// no network has.
+func parseSettings(text string) NetworkSettings {
+	var s NetworkSettings
+	if json.Unmarshal([]byte(text), &s) != nil {
+		return NetworkSettings{}
+	}
+	return s
+}
+
+// FirstDifference names the first difference between a NAD's settings (here) and those of its network
+// or another NAD (there); "" if there is none.
+func FirstDifference(here, there NetworkSettings) string {
+	for _, s := range []struct {
+		name        string
+		here, there any
+	}{
+		{"topology", cmp.Or(here.Topology, podnet.TopologyLocalnet), cmp.Or(there.Topology, podnet.TopologyLocalnet)},
+		{"subnets", here.Subnet, there.Subnet},
+		{"ipam.relay.server", here.Server, there.Server},
+		{"ipam.relay.address", here.Address, there.Address},
+		{"ipam.relay.nextHop", here.NextHop, there.NextHop},
+		{"ipam.relay.nodes", here.Nodes, there.Nodes},
+		{"physicalNetworkName", here.PhysicalNetworkName, there.PhysicalNetworkName},
+		{"vlanID", here.VLANID, there.VLANID},
+		{"mtu", here.MTU, there.MTU},
+		{"learn", here.Learn, there.Learn},
+		{"allowDHCPServer", here.AllowDHCPServer, there.AllowDHCPServer},
+		{"ipam.answer", here.Answer, there.Answer},
+		{"ipam.startWithoutLease", here.StartWithoutLease, there.StartWithoutLease},
+		{"ipam.ipv4", cmp.Or(here.IPv4, podnet.IPv4DHCP), cmp.Or(there.IPv4, podnet.IPv4DHCP)},
+		{"ipam.ipv6", cmp.Or(here.IPv6, podnet.IPv6Off), cmp.Or(there.IPv6, podnet.IPv6Off)},
+	} {
+		if s.here != s.there {
+			return fmt.Sprintf("%s is %#v here and %#v there", s.name, s.here, s.there)
+		}
+	}
+	return ""
+}
+
+// ApplyTo returns a configuration with these settings. The zero settings change nothing.
+func (s NetworkSettings) ApplyTo(c podnet.NetConf) *podnet.NetConf {
+	if s == (NetworkSettings{}) {
+		return &c
+	}
+	c.PhysicalNetworkName = s.PhysicalNetworkName
+	c.VLANID = s.VLANID
+	c.MTU = s.MTU
+	c.Learn = s.Learn
+	c.AllowDHCPServer = s.AllowDHCPServer
+	c.DHCP.Answer = s.Answer
+	c.DHCP.IPv4 = s.IPv4
+	c.DHCP.IPv6 = s.IPv6
+	c.DHCP.StartWithoutLease = s.StartWithoutLease
+	c.Topology = cmp.Or(s.Topology, podnet.TopologyLocalnet)
+	c.Subnets = s.Subnet
+	c.DHCP.Relay = s.relay()
+	return &c
+}
+
+// NetConf returns the configuration of a NAD that gives a network these settings; nil if that would be invalid.
+func (s NetworkSettings) NetConf(network, nad string) *podnet.NetConf {
+	conf := podnet.NetConf{NADName: nad, DHCP: podnet.IPAM{Type: podnet.IPAMTypeDHCP}}
+	conf.Name = network
+	text, _ := json.Marshal(*s.ApplyTo(conf)) // strings, numbers and booleans can't fail to marshal
+	valid, err := podnet.ParseNetConf(text)
+	if err != nil || SettingsOf(valid) != s {
+		return nil
+	}
+	return valid
+}
+
+// String returns the form that parseSettings parses.
+func (s NetworkSettings) String() string {
+	text, _ := json.Marshal(s) // strings, numbers and booleans can't fail to marshal
+	return string(text)
+}
+
+// VLAN returns the VLAN of the network, or of its uplink.
+func (s NetworkSettings) VLAN() VLAN { return VLAN{s.PhysicalNetworkName, s.VLANID} }

@@ -1,0 +1,23 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package nbrows
+
+import (
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// VLAN is a broadcast domain of the site.
+type VLAN struct {
+	PhysicalNetwork string
+	ID              int
+}
+
+// VLANOf returns the VLAN that a NAD's configuration names.
+func VLANOf(conf *podnet.NetConf) VLAN { return VLAN{conf.PhysicalNetworkName, conf.VLANID} }
+
+func (v VLAN) String() string {
+	return fmt.Sprintf("physical network %q, VLAN %d", v.PhysicalNetwork, v.ID)
+}

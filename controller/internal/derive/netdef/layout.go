@@ -1,0 +1,122 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package netdef
+
+import (
+	"net/netip"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Layout abstracts the differences between the localnet and layer2 topologies, except for the names of their
+// rows, which are in package topology.
+type Layout interface {
+	// whyUnsupported says why this installation can't have the network; "" if it can.
+	whyUnsupported() string
+	// SiteRows returns the network's switch, and the rows that join it to the physical network.
+	SiteRows(pods nbdb.Switch) outcome.Outcome
+	// AddPortIDs adds the topology's own keys to the external_ids of a pod's port.
+	AddPortIDs(ids map[string]string)
+	// DisabledPortAddresses returns the value of the addresses column for a disabled port.
+	DisabledPortAddresses() []string
+	// CheckMAC and CheckAddress return an error for an address that no pod on the network may use.
+	CheckMAC(mac string) error
+	CheckAddress(a netip.Addr) error
+	// GatewayAndServer returns the addresses of the gateway and the DHCP server, if they are known without a lease.
+	GatewayAndServer() []netip.Addr
+	// Subnets returns the subnets of the network's link and uplink, if they are known without a lease.
+	Subnets() []netip.Prefix
+	// HasNodePorts reports whether a node daemon needs a logical port of its own to send packets on the network.
+	HasNodePorts() bool
+	// LearnsLocations reports whether the frames for a MAC address that no port lists go only to the node that has last
+	// sent from it.
+	LearnsLocations() bool
+}
+
+// localnetLayout holds what is specific to the localnet topology, in which the switch is connected to the physical
+// network on every node.
+type localnetLayout struct {
+	nets *Networks
+	conf *podnet.NetConf // nil if it is not known
+}
+
+func (localnetLayout) whyUnsupported() string          { return "" }
+func (localnetLayout) AddPortIDs(map[string]string)    {}
+func (localnetLayout) DisabledPortAddresses() []string { return nil }
+func (localnetLayout) GatewayAndServer() []netip.Addr  { return nil }
+func (localnetLayout) HasNodePorts() bool              { return false }
+func (localnetLayout) LearnsLocations() bool           { return true }
+
+func (l localnetLayout) CheckMAC(mac string) error {
+	if l.conf == nil {
+		return nil
+	}
+	return l.nets.checkReservedMAC(nbrows.VLANOf(l.conf), mac)
+}
+
+func (l localnetLayout) CheckAddress(a netip.Addr) error {
+	if l.conf == nil {
+		return nil
+	}
+	return l.nets.checkNodeIP(nbrows.VLANOf(l.conf), a)
+}
+
+func (l localnetLayout) Subnets() []netip.Prefix {
+	if l.conf == nil {
+		return nil
+	}
+	return l.nets.nodeSubnetsOn(nbrows.VLANOf(l.conf))
+}
+
+func (l localnetLayout) SiteRows(pods nbdb.Switch) outcome.Outcome {
+	port := localnetPort(podnet.LocalnetPortName(l.conf.Name), pods.Name, l.conf)
+	return outcome.Outcome{Rows: nbdb.Rows{Switches: []nbdb.Switch{pods}, Ports: []nbdb.Port{port}}}
+}
+
+// localnetPort returns the port that joins a switch to a configuration's physical network.
+func localnetPort(name, switchName string, conf *podnet.NetConf) nbdb.Port {
+	return nbdb.Port{
+		Name:       name,
+		Switch:     switchName,
+		Type:       nbrows.TypeLocalnet,
+		Addresses:  []string{nbrows.UnknownAddress},
+		Options:    map[string]string{nbrows.OptionNetworkName: conf.PhysicalNetworkName},
+		Tag:        conf.VLANID,
+		TagRequest: conf.VLANID,
+	}
+}
+
+// RouterPeerPort returns the port that joins a switch to a router's port.
+func RouterPeerPort(name, switchName, routerPort string, ids map[string]string) nbdb.Port {
+	return nbdb.Port{
+		Name:        name,
+		Switch:      switchName,
+		Type:        "router",
+		Addresses:   []string{"router"},
+		Options:     map[string]string{"router-port": routerPort},
+		ExternalIDs: ids,
+	}
+}
+
+// LayoutOf returns the topology-specific rules, localnet or layer2, of a network with a valid configuration.
+func (nets *Networks) LayoutOf(conf *podnet.NetConf) Layout {
+	if router, ok := topology.RouterOf(conf); ok {
+		return layer2Layout{nets: nets, conf: conf, names: topology.Layer2(conf.Name), router: router}
+	}
+	return localnetLayout{nets, conf}
+}
+
+// LayoutOfPort returns the topology-specific rules, localnet or layer2, of a port's network. If the port's NAD is not
+// served, the result imposes no restrictions.
+func (nets *Networks) LayoutOfPort(k rowgroup.Key) Layout {
+	if conf := nets.NADStatusOfPort(k).Conf; conf != nil {
+		return nets.LayoutOf(conf)
+	}
+	return localnetLayout{}
+}

@@ -1,0 +1,213 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package netdef
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/collections"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+)
+
+// routerMACPrefix is the prefix of the MAC addresses of all routers of layer2 networks.
+const routerMACPrefix = "0a:58:"
+
+// uplinkAddresses holds the addresses that a layer2 network's router needs on a VLAN, and that no other router there may
+// use.
+type uplinkAddresses struct {
+	network string
+	// address is the router's own address on the VLAN, from which its MAC address is derived. The site routes subnet to
+	// it.
+	address netip.Addr
+	subnet  netip.Prefix
+}
+
+// overlap returns the NAD field and the value in which the addresses of this router conflict with those of another
+// network's router, or "" if they don't conflict.
+func (c uplinkAddresses) overlap(other uplinkAddresses, nextHop string) string {
+	switch {
+	case c.network == other.network:
+		return ""
+	case c.address == other.address, other.subnet.Contains(c.address):
+		return fmt.Sprintf("ipam.relay.address: %s", c.address)
+	case c.subnet == other.subnet:
+		return fmt.Sprintf("subnets: %s behind %s", c.subnet, nextHop)
+	case c.subnet.Overlaps(other.subnet), c.subnet.Contains(other.address):
+		return fmt.Sprintf("subnets: all or part of %s", c.subnet)
+	}
+	return ""
+}
+
+// uplinkReservations tracks which network's router uses which addresses on each VLAN, while the NADs are evaluated.
+type uplinkReservations struct {
+	nets *Networks
+	// existing holds the addresses of the routers that exist, and reserved those of the NADs that have been accepted so
+	// far.
+	existing, reserved map[nbrows.VLAN][]uplinkAddresses
+	disputes           networkConflicts
+}
+
+// findConflict returns a message that names the network, node or pod which already uses an address that a NAD's router needs,
+// or "" if there is none. It also records the conflict in u.disputes.
+func (u uplinkReservations) findConflict(n *input.NAD) string {
+	s := n.Settings()
+	c, ok := uplinkAddressesOf(s, n.Conf.Name)
+	if !ok {
+		return ""
+	}
+	on := s.VLAN()
+	inUse := fmt.Sprintf(" is in use on %s, by ", on)
+	if err := u.nets.checkNodeIP(on, c.address); err != nil {
+		return fmt.Sprintf("ipam.relay.address: %s is in use on %s: %v, and the router needs an address of its own", c.address, on, err)
+	}
+	competitors := u.reserved[on]
+	if !slices.Contains(u.existing[on], c) { // of two existing routers that overlap, one must be served
+		competitors = slices.Concat(u.existing[on], competitors)
+	}
+	for _, other := range competitors {
+		what := c.overlap(other, s.NextHop)
+		if what == "" {
+			continue
+		}
+		if c.address != other.address && u.isInDatabase(on, c) && u.isInDatabase(on, other) {
+			continue // v0.3.0 allowed subnets to overlap, and an upgrade must not end either network
+		}
+		u.disputes.addRejectedNAD(other.network, u.nets.nadHasPods(n))
+		return what + inUse + fmt.Sprintf("network %q: each network needs its own", other.network)
+	}
+	port, found := u.portWithAddress(on, c.address)
+	if !found {
+		return ""
+	}
+	hasAddress := func(other uplinkAddresses) bool { return other.network == c.network && other.address == c.address }
+	if slices.ContainsFunc(u.existing[on], hasAddress) {
+		u.disputes.addRejectedNAD(c.network, true)
+		return "" // a pod that comes later can't take the address from a running network
+	}
+	u.disputes.addPort(u.nets.LastKnownPort(port).Network, port)
+	return fmt.Sprintf("ipam.relay.address: %s%spod %s: choose an address outside the VLAN's DHCP pool and static ranges", c.address, inUse, port.PodName())
+}
+
+// isInDatabase reports whether the northbound database has a router with these addresses on a VLAN.
+func (u uplinkReservations) isInDatabase(on nbrows.VLAN, c uplinkAddresses) bool {
+	s := u.nets.rows.Get(rowgroup.Network(c.network)).Settings()
+	stored, ok := uplinkAddressesOf(s, c.network)
+	return ok && stored == c && s.VLAN() == on
+}
+
+// portWithAddress returns the port of a localnet network that has an address on a VLAN.
+func (u uplinkReservations) portWithAddress(on nbrows.VLAN, a netip.Addr) (rowgroup.Key, bool) {
+	for _, port := range slices.SortedFunc(u.nets.ports.ByIP.Get(a.String()), rowgroup.Key.Compare) {
+		h := u.nets.LastKnownPort(port)
+		s := u.nets.rows.LastKnownSettings(h.Network)
+		if s.Topology == "" && s.VLAN() == on && h.HasAddr(a) {
+			return port, true
+		}
+	}
+	return rowgroup.Key{}, false
+}
+
+// reserve records that the network of a served NAD uses the addresses that its router needs.
+func (u uplinkReservations) reserve(n *input.NAD) {
+	s := n.Settings()
+	if c, ok := uplinkAddressesOf(s, n.Conf.Name); ok && !slices.Contains(u.reserved[s.VLAN()], c) {
+		u.reserved[s.VLAN()] = append(u.reserved[s.VLAN()], c)
+	}
+}
+
+// macGroup names the MAC addresses on a VLAN that have the same last byte. A port depends on the routers of its group,
+// since a fact for each address would take memory for every port, and one for the VLAN would make all of its ports due.
+type macGroup struct {
+	nbrows.VLAN
+	lastByte string
+}
+
+func macGroupOf(on nbrows.VLAN, mac string) macGroup {
+	return macGroup{on, mac[strings.LastIndexByte(mac, ':')+1:]}
+}
+
+// routerMACs maps the uplink MAC address of each router that exists or is about to be created to the router's network.
+func (u uplinkReservations) routerMACs() map[macGroup]map[string]string {
+	routers := map[macGroup]map[string]string{}
+	for _, claims := range []map[nbrows.VLAN][]uplinkAddresses{u.existing, u.reserved} {
+		for on, all := range claims {
+			for _, c := range all {
+				router := topology.Router{Uplink: netip.PrefixFrom(c.address, c.address.BitLen())}
+				mac := router.UplinkMAC().String()
+				collections.Put(routers, macGroupOf(on, mac), mac, c.network)
+			}
+		}
+	}
+	return routers
+}
+
+// uplinksInUse returns the addresses of the layer2 routers in the database, and of those that existed before the
+// database was lost, according to the backup copies of ports in the pods' annotations.
+func (nets *Networks) uplinksInUse(disputes networkConflicts) uplinkReservations {
+	u := uplinkReservations{nets, map[nbrows.VLAN][]uplinkAddresses{}, map[nbrows.VLAN][]uplinkAddresses{}, disputes}
+	known := slices.Collect(nets.rows.RecordedNetworks.Get(""))
+	for network := range nets.rows.Topologies.All() {
+		known = append(known, network)
+	}
+	slices.Sort(known)
+	for _, network := range slices.Compact(known) {
+		s := nets.rows.LastKnownSettings(network)
+		if c, ok := uplinkAddressesOf(s, network); ok {
+			u.existing[s.VLAN()] = append(u.existing[s.VLAN()], c)
+		}
+	}
+	return u
+}
+
+// checkRouterMAC returns an error if the router of a layer2 network uses a MAC address on a VLAN. A pod loses the
+// address even if it had it first, because the MAC addresses of routers are easy to guess.
+func (nets *Networks) checkRouterMAC(on nbrows.VLAN, mac string) error {
+	if !strings.HasPrefix(mac, routerMACPrefix) {
+		return nil // most ports return here, and so add no dependency that has to be tracked
+	}
+	if network := nets.routerMACs.Get(macGroupOf(on, mac))[mac]; network != "" {
+		return fmt.Errorf("the router of network %q has it on the same VLAN", network)
+	}
+	return nil
+}
+
+// checkReservedMAC returns an error if a node, or a router on the VLAN, has a MAC address.
+func (nets *Networks) checkReservedMAC(on nbrows.VLAN, mac string) error {
+	return cmp.Or(nets.nodeAddrs.CheckMAC(mac), nets.checkRouterMAC(on, mac))
+}
+
+// checkNodeIP returns an error if a node is likely to have an IP address on a VLAN.
+func (nets *Networks) checkNodeIP(on nbrows.VLAN, a netip.Addr) error {
+	return nets.nodeAddrs.CheckIP(on, a, nodeaddr.Likely)
+}
+
+func (nets *Networks) nodeSubnetsOn(on nbrows.VLAN) []netip.Prefix {
+	return nets.nodeAddrs.SubnetsOn(on)
+}
+
+// CheckPortLacksReservedMAC returns an error if an existing port of a localnet network has the MAC address of a node or router.
+func (nets *Networks) CheckPortLacksReservedMAC(k rowgroup.Key) error {
+	h := nets.rows.Get(k)
+	s := nets.rows.Get(rowgroup.Network(h.Network)).Settings()
+	if !h.Present || s.Topology != "" {
+		return nil
+	}
+	return nets.checkReservedMAC(s.VLAN(), h.MAC)
+}
+
+// uplinkAddressesOf returns the addresses that the router of a network with these settings needs on its VLAN. ok is false if
+// the network has no router.
+func uplinkAddressesOf(s nbrows.NetworkSettings, network string) (c uplinkAddresses, ok bool) {
+	uplink, _ := netip.ParsePrefix(s.Address)
+	subnet, _ := netip.ParsePrefix(s.Subnet)
+	return uplinkAddresses{network, uplink.Addr(), subnet}, uplink.Addr().Is4() && subnet.IsValid()
+}

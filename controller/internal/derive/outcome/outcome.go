@@ -1,0 +1,58 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package outcome
+
+import (
+	"net/netip"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Outcome is what was derived for one port, network, policy or other group of rows: the rows that it should have, and
+// the problems found.
+type Outcome struct {
+	Rows nbdb.Rows
+	// Keep leaves existing rows as they are, because too little is known to change them.
+	Keep     bool
+	Problems []problem.Problem
+	// Previous is the pod's previous address, which must be written into its annotation before the port is created. It
+	// is nil if there is nothing to write.
+	Previous *PreviousAddress
+	// ReadLease is the read that the caller has to start before the port can be created; nil for none.
+	ReadLease *LeaseRead
+	// Publish is what other zones should read about a stored lease. nil leaves the published record as it is.
+	Publish *storedlease.Record
+	// Edit is to be made in the pod's annotation once the port's row is written; nil for none.
+	Edit EntryEdit
+	// Record updates the backup copy of the port's row in the pod's annotation. Unlike Edit, it is also applied if the
+	// port has no row or its row is kept unchanged.
+	Record *nbrows.RecordEdit
+	// Adoption is taken at once, whatever becomes of the rows.
+	Adoption AdoptionStep
+	// Outage says why a network is cut off from the physical network; "" if it isn't, or if that is not known.
+	Outage string
+	// Addrs are a port's own addresses, its virtual IPs and the addresses of its stations. Policies match the port by them.
+	Addrs []netip.Addr
+}
+
+// EntryEdit changes a port's entry in its pod's annotation. It may be called more than once, and on any goroutine.
+type EntryEdit func(*podnet.Entry)
+
+// Then returns an edit that applies first and then second. Either may be nil.
+func (first EntryEdit) Then(second EntryEdit) EntryEdit {
+	if first == nil {
+		return second
+	}
+	if second == nil {
+		return first
+	}
+	return func(e *podnet.Entry) {
+		first(e)
+		second(e)
+	}
+}

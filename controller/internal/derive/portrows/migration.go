@@ -1,0 +1,105 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package portrows
+
+import (
+	"net"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/guests"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+)
+
+// withPortDisabled changes the rows of a port whose pod doesn't run the guest: it disables the port and removes its
+// addresses. Two ports with the same address would have conflicting flows.
+func withPortDisabled(rows nbdb.Rows, mac string, placeholder []string) nbdb.Rows {
+	for i := range rows.Ports {
+		p := &rows.Ports[i]
+		p.Addresses, p.PortSecurity, p.Enabled, p.DHCPv4Options = placeholder, []string{mac}, new(bool), ""
+		delete(p.ExternalIDs, nbrows.VirtualKey)
+	}
+	return rows
+}
+
+// prepareSwitchover changes the outcome of a port if it is the source or the target of a migration whose switchover needs
+// no controller.
+func (pp *Ports) prepareSwitchover(out *outcome.Outcome, port admittedPort, migration guests.MigrationState) {
+	if migration.NewToNetwork {
+		// OVN answers DHCP only for a listed address, which OVN 23.03 would announce from the guest's MAC address.
+		out.Rows.Ports[0].DHCPv4Options = ""
+		pp.unlistAddresses(&out.Rows, port)
+		return
+	}
+	if !migration.Disabled && pp.migrations.IsUnannounced(port.pod, port.entry, port.addrs) {
+		out.Rows.Ports[0].Options[nbrows.OptionNoAnnouncement] = "false"
+	}
+	if !migration.Disabled && (pp.migrations.HasStandbyTarget(port.pod, port.entry, port.layout) || pp.migrations.HasTargetWithoutNIC(port.pod, port.entry, port.layout)) {
+		pp.unlistAddresses(&out.Rows, port)
+		return
+	}
+	// A target in another namespace must not use the source's grants and its place in address sets under other policies.
+	source, ok := pp.networks.MigrationSource(port.pod, port.entry)
+	if ok && source.Key.Namespace() == port.key.Namespace() && pp.migrations.MayStandBy(port.entry) {
+		pp.putOnStandby(out, port, source)
+	}
+}
+
+// putOnStandby enables the disabled port of a target, for all that the source's port allows. It doesn't use the target's own
+// entry, which has no addresses yet when its ADD waits for the port.
+func (pp *Ports) putOnStandby(out *outcome.Outcome, target admittedPort, source input.Entry) {
+	mirror := pp.mirrorOf(target, source)
+	row, mirrored := &out.Rows.Ports[0], mirror.Rows.Ports[0]
+	row.Enabled = nil
+	row.Addresses = mirrored.Addresses
+	row.PortSecurity = mirrored.PortSecurity
+	row.ExternalIDs = mirrored.ExternalIDs
+	row.ExternalIDs[nbrows.StandbyKey] = "true"
+	out.Rows.ACLs = mirror.Rows.ACLs
+	out.Addrs = mirror.Addrs
+	pp.unlistAddresses(&out.Rows, target)
+}
+
+// mirrorOf returns the outcome that a port would have with the pod and the entry of its migration's source.
+func (pp *Ports) mirrorOf(port admittedPort, source input.Entry) outcome.Outcome {
+	port.pod = pp.objects.Pods.Get(source.Key.PodName())
+	port.entry = source
+	allowed := pp.arbiter.AllowedOnPort(port.pod, source, pp.networks.NetworkOfPort(source.Key)).OfMAC(source.MAC)
+	port.addrs = allowed.Own().Addrs()
+	port.virtual = allowed.Where(portaddr.Address.IsShared).Addrs()
+	out := outcome.Outcome{Rows: pp.portRows(port.key, port.pod, source, port.addrs, port.virtual, port.network)}
+	out.Addrs = pp.addExtensions(&out, port)
+	return out
+}
+
+// unlistAddresses makes OVN treat the MAC addresses of an enabled port like those of hosts on the physical network.
+//
+// ovn-northd recomputes all flows for this change, at the start and at the end of a migration.
+func (pp *Ports) unlistAddresses(rows *nbdb.Rows, port admittedPort) {
+	row := &rows.Ports[0]
+	own := nbrows.OwnElements(*row, row.Addresses)[0]
+	row.ExternalIDs[nbrows.UnlistedKey] = own
+	row.Addresses = []string{nbrows.UnknownAddress}
+	if row.DHCPv4Options != "" {
+		// OVN answers DHCP only for a listed address. Where it doesn't know the option, it sends this zone's frames to the
+		// source until the arrival is recorded.
+		row.Addresses = []string{own, nbrows.UnknownAddress}
+		row.Options[nbrows.OptionNoUnicastLookup] = "true"
+	}
+	rows.ACLs = append(rows.ACLs, pp.networks.PolicyNetwork(port.network).OtherHostsGuard(row.Switch, row.Name, securedMACs(*row)))
+}
+
+// securedMACs returns the MAC addresses that have an element in a port's port_security.
+func securedMACs(p nbdb.Port) (macs []net.HardwareAddr) {
+	for _, element := range p.PortSecurity {
+		first, _, _ := strings.Cut(element, " ")
+		if mac, err := net.ParseMAC(first); err == nil { // the word can also be vrrpElement
+			macs = append(macs, mac)
+		}
+	}
+	return macs
+}

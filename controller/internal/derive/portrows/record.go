@@ -1,0 +1,127 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package portrows
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/guests"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/policyrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+)
+
+// Records decides what the controller writes about a port into the pod's annotation: a backup copy of the port's
+// database row, and the port's problems.
+type Records struct {
+	objects    *input.Objects
+	rows       *nbrows.Existing
+	networks   *netdef.Networks
+	arbiter    *arbiter.Arbiter
+	policies   *policyrows.Policies
+	migrations *guests.Migrations
+}
+
+// NewRecords returns the rules for port records and reports of problems.
+func NewRecords(
+	in input.Facts,
+	nets *netdef.Networks,
+	arb *arbiter.Arbiter,
+	policies *policyrows.Policies,
+	mig *guests.Migrations,
+) *Records {
+	return &Records{
+		objects:    in.Objects,
+		rows:       in.Rows,
+		networks:   nets,
+		arbiter:    arb,
+		policies:   policies,
+		migrations: mig,
+	}
+}
+
+// RecordEdit returns the edit that makes the backup copy of a port's row in the pod's annotation match the row that the
+// port should have, or nil if no edit is needed.
+func (pr *Records) RecordEdit(k rowgroup.Key, out outcome.Outcome) *nbrows.RecordEdit {
+	p, e, ok := pr.objects.EntryOf(k)
+	if !ok || !pr.mayEditRecord(p, e) {
+		return nil
+	}
+	row := pr.rows.Get(k)
+	if !out.Keep {
+		row = nbrows.Summarize(k, out.Rows)
+	}
+	if out.Keep && !row.Present {
+		return nil // the row is lost, so its backup copy must be kept
+	}
+	var want *nbrows.PortRecord
+	if row.Present && row.Plugin == pr.objects.Plugin && pr.needsRecord(k, p, e, row) {
+		want = pr.recordFor(k, p, e, row)
+	}
+	if derivation.DeepEqual(want, e.Record) {
+		return nil
+	}
+	return &nbrows.RecordEdit{NADKey: k.NADKey(), Record: want}
+}
+
+// mayEditRecord reports whether this controller, and not another one, is responsible for the backup copy of a port's
+// row in the pod's annotation.
+func (pr *Records) mayEditRecord(p *input.Pod, e input.Entry) bool {
+	if e.Record == nil {
+		return pr.objects.LocationOf(p) == input.InOurZone
+	}
+	return pr.objects.MayOverwriteAnnotation(p, e.Record.Plugin, e.Record.Zone)
+}
+
+// recordFor returns the backup copy of a port's row for the pod's annotation, or nil if the network's settings are not
+// known.
+func (pr *Records) recordFor(k rowgroup.Key, p *input.Pod, e input.Entry, row nbrows.Summary) *nbrows.PortRecord {
+	s := pr.rows.LastKnownSettings(row.Network)
+	if nads := pr.networks.Served.Get(row.Network); len(nads) > 0 {
+		s = nads[0].Settings()
+	}
+	if s.NetConf(row.Network, k.NAD()) == nil {
+		return nil
+	}
+	isStarting := !pr.networks.AnyPodOfNIC(p, e, (*input.Pod).WasAttached)
+	return &nbrows.PortRecord{
+		Plugin:     pr.objects.Plugin,
+		Zone:       pr.objects.Zone,
+		PodUID:     p.UID,
+		Network:    row.Network,
+		Settings:   s,
+		MAC:        row.MAC,
+		ClientID:   row.ClientID,
+		Addresses:  row.Addrs,
+		VirtualIPs: row.Virtual,
+		Stations:   row.Stations,
+		Disabled:   row.Disabled,
+		Policies:   strings.Join(slices.Sorted(pr.policies.Retained.Get(input.NamespaceOnNetwork{Network: row.Network, Namespace: k.Namespace()}.String())), " "),
+
+		StartedInConflict: (isStarting || pr.arbiter.StartedInConflict(k)) && pr.arbiter.HasAddressConflict(k, e, row.Network),
+	}
+}
+
+// needsRecord reports whether a port needs a backup copy of its row in the pod's annotation. It does if its row, or its
+// network's, might be derived differently after the database was lost.
+func (pr *Records) needsRecord(k rowgroup.Key, p *input.Pod, e input.Entry, row nbrows.Summary) bool {
+	n := pr.objects.NADs.Get(k.NAD())
+	if n == nil || pr.networks.NADs.Get(k.NAD()).Conf == nil || n.Conf == nil || n.HasInvalidJSONKey() || n.Conf.Name != row.Network {
+		return true // the NAD no longer shows which network the port is on
+	}
+	d := pr.networks.Disputes.Get(row.Network)
+	if d.RejectedNADHasPods || d.RejectedNAD && !p.WasAttached(e) || slices.Contains(d.Ports, k) {
+		return true
+	}
+	return pr.policies.Retained.Has(input.NamespaceOnNetwork{Network: row.Network, Namespace: k.Namespace()}.String()) ||
+		p.HasPortNameCollision(k) ||
+		slices.ContainsFunc(e.Clients(), func(c input.Entry) bool { return pr.arbiter.HasAddressConflict(k, c, row.Network) }) ||
+		!row.Disabled && pr.migrations.WaitsForSourceZone(p, e)
+}

@@ -1,0 +1,48 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package switchrows
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+func slotMACs(n int) (macs []string) {
+	for i := range n {
+		macs = append(macs, fmt.Sprintf("0a:00:00:00:%02x:%02x", i/256, i%256))
+	}
+	return macs
+}
+
+func TestAssignSlots(t *testing.T) {
+	for ports, want := range map[int]int{0: 4, 1: 4, 3: 4, 4: 4, 5: 8, 8: 8, 9: 16, 1000: 1024} {
+		macs := slotMACs(ports)
+		slots := assignMACsToACLSlots(macs)
+		if len(slots) != want {
+			t.Errorf("%d ports have %d slots, want %d", ports, len(slots), want)
+		}
+		taken := slices.DeleteFunc(slices.Sorted(slices.Values(slots)), func(mac string) bool { return mac == "" })
+		if !slices.Equal(taken, macs) {
+			t.Errorf("%d ports have the slots %q", ports, slots)
+		}
+	}
+}
+
+// TestFewSlotsMove checks that the cost of a port that opens or closes doesn't grow with the number of open ones.
+func TestFewSlotsMove(t *testing.T) {
+	macs := slotMACs(900)
+	all := assignMACsToACLSlots(macs)
+	changed := 0
+	for i := range macs {
+		for number, mac := range assignMACsToACLSlots(slices.Delete(slices.Clone(macs), i, i+1)) {
+			if mac != all[number] {
+				changed++
+			}
+		}
+	}
+	if changed > 5*len(macs) {
+		t.Errorf("%d ports change %d slots", len(macs), changed)
+	}
+}
