@@ -5,6 +5,7 @@ package derive
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net/netip"
 	"strings"
@@ -13,7 +14,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/grants"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
@@ -69,7 +73,7 @@ func allocationsToEditGrant(t *testing.T, tenants int) float64 {
 		st.DeriveDue(keys)
 		for k := range keys {
 			if k.IsPort() {
-				st.derivations.Run(k, func() { st.podPorts.desiredPort(k) })
+				st.in.Derivations.Run(k, func() { st.podPorts.DesiredPort(k) })
 				ports++
 			}
 		}
@@ -86,7 +90,7 @@ func allocationsToEditGrant(t *testing.T, tenants int) float64 {
 		if got := derivePorts(); got < 1 || got > 2 {
 			t.Fatalf("%d ports are derived after an edit, want only those of its namespace", got)
 		}
-		if got := st.TakeGrantStatuses()["g5"].Free; got != int64(size-1) {
+		if got := st.TakeGrantStatusChanges()["g5"].Free; got != int64(size-1) {
 			t.Fatalf("%d addresses are free, want %d", got, size-1)
 		}
 	})
@@ -103,21 +107,21 @@ func randomGrant(t *testing.T, r *rand.Rand, n int) *unstructured.Unstructured {
 }
 
 // rangeQuestions returns what ports ask about the ranges, each under the key of a derivation.
-func rangeQuestions() map[rowgroup.Key]func(*staticRanges) string {
-	questions := map[rowgroup.Key]func(*staticRanges) string{}
+func rangeQuestions() map[rowgroup.Key]func(*grants.Ranges) string {
+	questions := map[rowgroup.Key]func(*grants.Ranges) string{}
 	for host := byte(1); host < 64; host += 10 {
 		a := netip.AddrFrom4([4]byte{10, 0, 0, host})
-		questions[rowgroup.Network(a.String())] = func(s *staticRanges) string {
-			return fmt.Sprint(s.forAddress("net", a).ContainsValid(a), s.isReservedOnSegment("net", a), s.isOpen("net", a))
+		questions[rowgroup.Network(a.String())] = func(s *grants.Ranges) string {
+			return fmt.Sprint(s.ForAddress("net", a).ContainsValid(a), s.IsReservedOnSegment("net", a), s.IsOpen("net", a))
 		}
 		for _, namespace := range []string{"a", "b"} {
-			questions[rowgroup.Network(namespace+" adopts "+a.String())] = func(s *staticRanges) string {
-				ranges := s.forNamespace("net", namespace).ForGateway(namespace)
+			questions[rowgroup.Network(namespace+" adopts "+a.String())] = func(s *grants.Ranges) string {
+				ranges := s.ForNamespace("net", namespace).ForGateway(namespace)
 				from, err := ranges.Adoptable(namespace, a)
 				return fmt.Sprint(from, err, ranges.AnyOpen(), ranges.OpenTo(namespace))
 			}
-			questions[rowgroup.Network(namespace+" requests "+a.String())] = func(s *staticRanges) string {
-				grant, err := s.grantRequest("net", namespace, &podnet.Static{Virtual: []netip.Addr{a}, Appliance: &podnet.Appliance{All: true}})
+			questions[rowgroup.Network(namespace+" requests "+a.String())] = func(s *grants.Ranges) string {
+				grant, err := s.GrantRequest("net", namespace, &podnet.Static{Virtual: []netip.Addr{a}, Appliance: &podnet.Appliance{All: true}})
 				if err != nil {
 					return err.Error()
 				}
@@ -139,6 +143,7 @@ func TestEditedGrantsEqualFreshOnes(t *testing.T) {
 	grants := map[string]*unstructured.Unstructured{}
 	questions := rangeQuestions()
 	answers := map[rowgroup.Key]string{}
+	statuses := map[types.UID]*v1alpha1.NetworkGrantStatus{}
 	for step := range 600 {
 		for range 1 + r.IntN(2) {
 			n := r.IntN(7)
@@ -155,12 +160,17 @@ func TestEditedGrantsEqualFreshOnes(t *testing.T) {
 			fresh.SetGrant(name, grant)
 		}
 		fresh.UpdateRanges()
+		maps.Copy(statuses, st.TakeGrantStatusChanges())
+		maps.DeleteFunc(statuses, func(_ types.UID, status *v1alpha1.NetworkGrantStatus) bool { return status == nil })
+		if d := cmp.Diff(fresh.TakeGrantStatusChanges(), statuses); d != "" {
+			t.Fatalf("step %d: the changes add up to other statuses (-fresh +edited):\n%s", step, d)
+		}
 		if d := cmp.Diff(fresh.TakeGrantStatuses(), st.TakeGrantStatuses()); d != "" {
 			t.Fatalf("step %d: the statuses differ (-fresh +edited):\n%s", step, d)
 		}
 		for k, ask := range questions {
-			if step == 0 || st.derivations.IsDue(k) {
-				st.derivations.Run(k, func() { answers[k] = ask(st.ranges) })
+			if step == 0 || st.in.Derivations.IsDue(k) {
+				st.in.Derivations.Run(k, func() { answers[k] = ask(st.ranges) })
 			}
 			if want := ask(fresh.ranges); answers[k] != want {
 				t.Fatalf("step %d: the answer for %v is %q, want %q", step, k, answers[k], want)
