@@ -15,11 +15,11 @@ import (
 )
 
 // recordOn returns the record of a NIC on a network, whose lease ends at some hour.
-func recordOn(network string, segment storedlease.Segment, addr string, hour int) storedlease.Record {
+func recordOn(network string, segment storedlease.Scope, addr string, hour int) storedlease.Record {
 	return storedlease.Record{
-		NIC:     storedlease.NIC{Network: network, Namespace: "ns", MAC: mac1},
-		Segment: segment,
-		Lease:   &podnet.StoredLease{Addr: netip.MustParsePrefix(addr), Expires: time.Date(2000, 1, 1, hour, 0, 0, 0, time.UTC)},
+		NIC:   storedlease.NIC{Network: network, Namespace: "ns", MAC: mac1},
+		Scope: segment,
+		Lease: &podnet.StoredLease{Addr: netip.MustParsePrefix(addr), Expires: time.Date(2000, 1, 1, hour, 0, 0, 0, time.UTC)},
 	}
 }
 
@@ -52,8 +52,8 @@ func wantPublished(t *testing.T, api *leaseAPI, want string) {
 }
 
 func TestStoredLeasesWithOneAddress(t *testing.T) {
-	vlan := storedlease.Segment{VLAN: 7}
-	layer2 := storedlease.Segment{Subnet: "192.0.2.0/24"}
+	vlan := storedlease.Scope{VLAN: 7}
+	layer2 := storedlease.Scope{Subnet: "192.0.2.0/24"}
 	x := recordOn("x", vlan, storedAddr, 1)
 	y := recordOn("y", vlan, storedAddr, 2)
 	type records = []storedlease.Record
@@ -67,7 +67,7 @@ func TestStoredLeasesWithOneAddress(t *testing.T) {
 		"changed address":               {records{x, recordOn("y", vlan, "192.0.2.6/24", 1), y}, "y", 3},
 		"delayed write":                 {records{y, x}, "", 2},
 		"renewal after a delayed write": {records{y, x, recordOn("y", vlan, storedAddr, 3)}, "y", 3},
-		"another VLAN":                  {records{x, recordOn("y", storedlease.Segment{VLAN: 8}, storedAddr, 2)}, "xy", 2},
+		"another VLAN":                  {records{x, recordOn("y", storedlease.Scope{VLAN: 8}, storedAddr, 2)}, "xy", 2},
 		"another layer2 network":        {records{recordOn("x", layer2, storedAddr, 1), recordOn("y", layer2, storedAddr, 2)}, "xy", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -86,8 +86,8 @@ func TestStoredLeasesWithOneAddress(t *testing.T) {
 func TestRefusedStoredLeaseDelaysNoWithdrawal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := &leaseAPI{}
-		x := recordOn("x", storedlease.Segment{}, storedAddr, 1)
-		y := recordOn("y", storedlease.Segment{}, "192.0.2.6/24", 1)
+		x := recordOn("x", storedlease.Scope{}, storedAddr, 1)
+		y := recordOn("y", storedlease.Scope{}, "192.0.2.6/24", 1)
 		writeRecords(t, api, x)
 		api.overQuota.Store(true)
 		writeRecords(t, api, y, storedlease.Record{NIC: x.NIC})

@@ -10,12 +10,14 @@ package podnet
 import (
 	"fmt"
 	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 )
 
 // Topologies, role and IPAM type of the networks that this product serves.
 const (
 	TopologyLocalnet = "localnet"
-	TopologyLayer2   = "layer2"
+	TopologyLayer2   = segment.Layer2
 	RoleSecondary    = "secondary"
 	IPAMTypeDHCP     = "dhcp"
 )

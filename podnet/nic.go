@@ -3,6 +3,8 @@
 
 package podnet
 
+import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
+
 // NIC identifies a virtual machine's NIC across the machine's pods. The NAD key doesn't: a NIC's NAD, and its
 // place in the network selection, can change while the guest runs.
 type NIC struct {
@@ -33,6 +35,9 @@ func (n NIC) SameLink(other NIC) bool {
 	if n.Network == "" || other.Network == "" || n.Topology != other.Topology {
 		return false
 	}
-	sameVLAN := n.Topology == "" && n.PhysicalNetwork == other.PhysicalNetwork && n.VLAN == other.VLAN
-	return n.Network == other.Network || sameVLAN
+	return n.Network == other.Network || n.segment() == other.segment()
+}
+
+func (n NIC) segment() segment.Segment {
+	return segment.Of(n.Topology, n.Network, n.PhysicalNetwork, n.VLAN)
 }

@@ -40,7 +40,7 @@ const plaintext = "internal/plaintext"
 var vocabulary = []string{"internal/config/granttext", "internal/podevent", "internal/plugintype", "internal/annotation/entryproblem", "internal/annotation/nodeaddr", "internal/annotation/portaddr"}
 
 // utilities lists the small helpers without imports from this module, which every package may import.
-var utilities = []string{"internal/panics", "internal/net/addrspan", "internal/backoff", "internal/namedport", "internal/net/eui64", "internal/net/nldump"}
+var utilities = []string{"internal/panics", "internal/net/segment", "internal/net/addrspan", "internal/backoff", "internal/namedport", "internal/net/eui64", "internal/net/nldump"}
 
 // allowed lists what a package, and those below it, may import of this module. The rule with
 // the longest matching path applies. Commands without a rule may import everything.

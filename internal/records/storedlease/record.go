@@ -21,6 +21,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -53,8 +54,8 @@ func hashedName(prefix, text string) string {
 	return fmt.Sprintf("%s-%.16x", prefix, sha256.Sum256([]byte(text)))
 }
 
-// Segment identifies where a lease is valid: on a VLAN, or in the subnet of a layer2 network.
-type Segment struct {
+// Scope is the stored form of where a lease is valid: on a VLAN, or in the subnet of a layer2 network.
+type Scope struct {
 	PhysicalNetwork string `json:"physical_network"`
 	VLAN            int    `json:"vlan,omitempty"`
 	Subnet          string `json:"subnet,omitempty"`
@@ -63,11 +64,19 @@ type Segment struct {
 // Record says which lease a NIC has. It is stored data: new fields must be optional.
 type Record struct {
 	NIC
-	Segment
+	Scope
 	// Lease is nil if the NIC has none. The API then has no record.
 	Lease *podnet.StoredLease `json:"lease"`
 	// PodCreated is the creation time of the pod that has reported the lease.
 	PodCreated time.Time `json:"pod_created"`
+}
+
+// segment returns the segment of a record's lease. Separate layer2 networks can have the same subnet.
+func (r Record) segment() segment.Segment {
+	if r.Subnet != "" {
+		return segment.Segment{Overlay: r.Network}
+	}
+	return segment.Segment{PhysicalNetwork: r.PhysicalNetwork, VLAN: r.VLAN}
 }
 
 // mayReplace reports whether r may replace or remove a published record. A zone that was cut off must not undo what

@@ -5,7 +5,6 @@ package storedlease
 
 import (
 	"context"
-	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
@@ -15,11 +14,7 @@ import (
 
 // addressHash returns what rivals have in common. The record must have a lease.
 func (r Record) addressHash() string {
-	segment := fmt.Sprintf("vlan/%s/%d", r.PhysicalNetwork, r.VLAN)
-	if r.Subnet != "" {
-		segment = "layer2/" + r.Network // separate layer2 networks can have the same subnet
-	}
-	return hashedName("address", segment+"/"+r.Lease.Addr.Addr().String())
+	return hashedName("address", r.segment().Key()+"/"+r.Lease.Addr.Addr().String())
 }
 
 // mayPrecede reports whether there is a sign that r got the address before its rival did. Both must have a lease.

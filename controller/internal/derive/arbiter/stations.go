@@ -38,7 +38,7 @@ func (arb *Arbiter) checkCanHaveStations(k rowgroup.Key, p *input.Pod, e input.E
 	switch {
 	case p.VM == "":
 		return errors.New("only a virtual machine can have further stations")
-	case arb.networks.Topology(arb.networks.NetworkOfPort(k)).Name != podnet.TopologyLocalnet:
+	case !arb.networks.HasOutsideHosts(arb.networks.NetworkOfPort(k)):
 		return errors.New("further stations need a network with the topology localnet")
 	case e.IPv6Only || e.StaticOnly:
 		return errors.New("further stations need a network with a DHCPv4 server")

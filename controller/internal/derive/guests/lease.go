@@ -78,7 +78,7 @@ func NewStoredLeases(in input.Facts, nets *netdef.Networks, arb *arbiter.Arbiter
 // no row.
 type leaseRow struct {
 	*podnet.StoredLease
-	storedlease.Segment
+	storedlease.Scope
 	// PublishedFor is the PodCreated of the record that this zone has published, or nil if it has published none.
 	PublishedFor *time.Time `json:"published_for,omitempty"`
 }
@@ -103,11 +103,11 @@ func (row leaseRow) rows(k rowgroup.Key) nbdb.Rows {
 	}}}
 }
 
-func leaseSegmentOf(conf *podnet.NetConf) storedlease.Segment {
+func leaseScopeOf(conf *podnet.NetConf) storedlease.Scope {
 	if router, ok := topology.RouterOf(conf); ok {
-		return storedlease.Segment{Subnet: router.Subnet().String()}
+		return storedlease.Scope{Subnet: router.Subnet().String()}
 	}
-	return storedlease.Segment{PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID}
+	return storedlease.Scope{PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID}
 }
 
 // BeginTrackingLease starts to maintain the row that keeps a VM's lease for its next pod, if the port is a VM's and the
@@ -138,7 +138,7 @@ func (sl *StoredLeases) DesiredLease(k rowgroup.Key) outcome.Outcome {
 	if p != nil {
 		return sl.reportedLease(k, p, e, conf, existing)
 	}
-	if sl.isStillValid(k, existing.StoredLease, existing.Segment, conf) {
+	if sl.isStillValid(k, existing.StoredLease, existing.Scope, conf) {
 		return outcome.Outcome{Rows: existing.rows(k)}
 	}
 	return outcome.Outcome{Publish: sl.withdrawal(k, existing)}
@@ -150,11 +150,11 @@ func (sl *StoredLeases) reportedLease(k rowgroup.Key, p *input.Pod, e input.Entr
 		// The VM has moved to a zone that takes over its record, so only the row is removed.
 		return outcome.Outcome{}
 	}
-	row := leaseRow{StoredLease: sl.leaseInEntry(k, p, e, conf), Segment: leaseSegmentOf(conf)}
+	row := leaseRow{StoredLease: sl.leaseInEntry(k, p, e, conf), Scope: leaseScopeOf(conf)}
 	if !sl.publishes || sl.objects.LocationOf(p) != input.InOurZone {
 		return outcome.Outcome{Rows: row.rows(k), Publish: sl.withdrawal(k, existing)}
 	}
-	record := &storedlease.Record{NIC: nicOfLease(k), Segment: row.Segment, Lease: row.StoredLease, PodCreated: p.Created.UTC()}
+	record := &storedlease.Record{NIC: nicOfLease(k), Scope: row.Scope, Lease: row.StoredLease, PodCreated: p.Created.UTC()}
 	row.PublishedFor = &record.PodCreated
 	return outcome.Outcome{Rows: row.rows(k), Publish: record}
 }
@@ -169,8 +169,8 @@ func (sl *StoredLeases) withdrawal(k rowgroup.Key, row leaseRow) *storedlease.Re
 
 // isStillValid reports whether a stopped VM still has a lease, which may be nil. It has not if the lease has expired, if
 // the network has moved to another VLAN or layer2 subnet, or if another port has the address.
-func (sl *StoredLeases) isStillValid(k rowgroup.Key, lease *podnet.StoredLease, on storedlease.Segment, conf *podnet.NetConf) bool {
-	if lease == nil || on != leaseSegmentOf(conf) || sl.hasExpired(lease.Expires) {
+func (sl *StoredLeases) isStillValid(k rowgroup.Key, lease *podnet.StoredLease, on storedlease.Scope, conf *podnet.NetConf) bool {
+	if lease == nil || on != leaseScopeOf(conf) || sl.hasExpired(lease.Expires) {
 		return false
 	}
 	return !sl.arbiter.IsListedByOtherNIC("", k.Network(), lease.Addr.Addr())

@@ -41,7 +41,7 @@ func (sl *StoredLeases) leaseToStartOn(port, k rowgroup.Key) (lease *podnet.Stor
 		return sl.leaseInEntry(k, p, e, conf), nil
 	}
 	row := parseLeaseRow(sl.rows.Get(k).LeaseJSON)
-	if sl.isStillValid(k, row.StoredLease, row.Segment, conf) {
+	if sl.isStillValid(k, row.StoredLease, row.Scope, conf) {
 		return row.StoredLease, nil
 	}
 	if !sl.publishes {
@@ -52,7 +52,7 @@ func (sl *StoredLeases) leaseToStartOn(port, k rowgroup.Key) (lease *podnet.Stor
 		return nil, &outcome.Outcome{Keep: true, ReadLease: &outcome.LeaseRead{NIC: nicOfLease(k)}}
 	case read.Result == nil:
 		return nil, &outcome.Outcome{Keep: true}
-	case sl.isStillValid(k, read.Result.Lease, read.Result.Segment, conf):
+	case sl.isStillValid(k, read.Result.Lease, read.Result.Scope, conf):
 		return read.Result.Lease, nil
 	}
 	return nil, nil

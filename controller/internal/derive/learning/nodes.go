@@ -10,7 +10,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/nodeaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Neither a DHCP server nor a probe vouches for an address that a guest chooses. So such a guest can't have the address of
@@ -19,7 +18,7 @@ import (
 // vlanOfChoosingGuests returns the VLAN of a localnet network whose guests may choose their addresses, and false for any
 // other network.
 func (l *Learner) vlanOfChoosingGuests(network string) (nbrows.VLAN, bool) {
-	if !l.LetsGuestsChoose(network) || l.networks.Topology(network).Name != podnet.TopologyLocalnet {
+	if !l.LetsGuestsChoose(network) || !l.networks.HasOutsideHosts(network) {
 		return nbrows.VLAN{}, false
 	}
 	return nbrows.VLANOf(l.networks.Served.Get(network)[0].Conf), true

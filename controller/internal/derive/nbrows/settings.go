@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -26,6 +27,11 @@ type NetworkSettings struct {
 	StartWithoutLease   bool   `json:"startWithoutLease,omitempty"`
 	Topology            string `json:"topology,omitempty"` // empty for localnet
 	relaySettings
+}
+
+// Segment returns the segment of a network with these settings.
+func (s NetworkSettings) Segment(network string) segment.Segment {
+	return segment.Of(s.Topology, network, s.PhysicalNetworkName, s.VLANID)
 }
 
 // relaySettings are the additional settings of a layer2 network: its subnet and its DHCP relay.

@@ -9,11 +9,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 )
-
-// A segment is a broadcast domain. All localnet networks with the same physical network and VLAN are on one segment,
-// whatever their names. A layer2 network is a segment by itself.
 
 // IsOnSegmentOf reports whether a port is on a network, or on another network of the same segment.
 func (nets *Networks) IsOnSegmentOf(k rowgroup.Key, network string) bool {
@@ -25,38 +22,43 @@ func (nets *Networks) ShareSegment(network, other string) bool {
 	if other == network {
 		return true
 	}
-	ours, ok := nets.localnetVLAN(network)
+	ours, ok := nets.segmentOf(network)
 	if !ok {
 		return false
 	}
-	theirs, ok := nets.localnetVLAN(other)
+	theirs, ok := nets.segmentOf(other)
 	return ok && ours == theirs
 }
 
-// localnetVLAN returns the VLAN of a localnet network. ok is false for a layer2 network, and if the network's settings are
-// not known. An Observer knows none, since only the rows say which of a network's NADs defines it.
-func (nets *Networks) localnetVLAN(network string) (on nbrows.VLAN, ok bool) {
+// segmentOf returns the segment of a network. ok is false if the network's settings are not known. An Observer knows none,
+// since only the rows say which of a network's NADs defines it.
+func (nets *Networks) segmentOf(network string) (on segment.Segment, ok bool) {
 	s := nets.rows.LastKnownSettings(network)
 	if nads := nets.Served.Get(network); len(nads) > 0 {
 		s = nads[0].Settings()
 	}
-	return s.VLAN(), s != nbrows.NetworkSettings{} && s.Topology == ""
+	return s.Segment(network), s != nbrows.NetworkSettings{}
+}
+
+// HasOutsideHosts reports whether a network's segment has them. That is known even without the network's other settings.
+func (nets *Networks) HasOutsideHosts(network string) bool {
+	return nbrows.NetworkSettings{Topology: nets.Topology(network).Name}.Segment(network).HasOutsideHosts()
 }
 
 // neighborsAmong maps each served network to the other ones on its segment, if there are any.
 func neighborsAmong(served map[string]ServedNADs) map[string][]string {
-	neighbors, byVLAN := map[string][]string{}, map[nbrows.VLAN][]string{}
+	neighbors, bySegment := map[string][]string{}, map[segment.Segment][]string{}
 	for _, network := range slices.Sorted(maps.Keys(served)) {
 		nads := served[network]
-		if len(nads) == 0 || nads[0].Conf.Topology != podnet.TopologyLocalnet {
+		if len(nads) == 0 {
 			continue
 		}
-		on := nbrows.VLANOf(nads[0].Conf)
-		for _, other := range byVLAN[on] {
+		on := nads[0].Settings().Segment(network)
+		for _, other := range bySegment[on] {
 			neighbors[network] = append(neighbors[network], other)
 			neighbors[other] = append(neighbors[other], network)
 		}
-		byVLAN[on] = append(byVLAN[on], network)
+		bySegment[on] = append(bySegment[on], network)
 	}
 	return neighbors
 }

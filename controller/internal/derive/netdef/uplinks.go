@@ -109,7 +109,7 @@ func (u uplinkReservations) portWithAddress(on nbrows.VLAN, a netip.Addr) (rowgr
 	for _, port := range slices.SortedFunc(u.nets.ports.ByIP.Get(a.String()), rowgroup.Key.Compare) {
 		h := u.nets.LastKnownPort(port)
 		s := u.nets.rows.LastKnownSettings(h.Network)
-		if s.Topology == "" && s.VLAN() == on && h.HasAddr(a) {
+		if s.Segment(h.Network).HasOutsideHosts() && s.VLAN() == on && h.HasAddr(a) {
 			return port, true
 		}
 	}
@@ -198,7 +198,7 @@ func (nets *Networks) nodeSubnetsOn(on nbrows.VLAN) []netip.Prefix {
 func (nets *Networks) CheckPortLacksReservedMAC(k rowgroup.Key) error {
 	h := nets.rows.Get(k)
 	s := nets.rows.Get(rowgroup.Network(h.Network)).Settings()
-	if !h.Present || s.Topology != "" {
+	if !h.Present || !s.Segment(h.Network).HasOutsideHosts() {
 		return nil
 	}
 	return nets.checkReservedMAC(s.VLAN(), h.MAC)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -45,7 +46,7 @@ func (pp *Ports) stopARPAnswersForGuest(row *nbdb.Port, port admittedPort) {
 // nbrows.OptionNoARPResponder would answer for them in the guest's place, so their holder would never be silent. The router of a layer2
 // network needs them in that column, but such a network also needs a newer OVN.
 func leaveARPToGuest(row *nbdb.Port, port admittedPort) {
-	if len(port.entry.AdoptedGrants()) == 0 || row.ExternalIDs[nbrows.TopologyKey] != podnet.TopologyLocalnet {
+	if len(port.entry.AdoptedGrants()) == 0 || segment.Of(row.ExternalIDs[nbrows.TopologyKey], port.network, "", 0).IsRouted() {
 		return
 	}
 	listed := slices.DeleteFunc(slices.Clone(port.addrs), func(a netip.Addr) bool {
