@@ -148,7 +148,7 @@ func (t *table) diff(key string, have, want []record) ([]edit, error) {
 			*w.uuid = t.newUUID(w.name)
 			// Somebody may have renamed the group's row. It is kept then, since one transaction
 			// can't delete and insert the same UUID.
-			if renamed := slices.IndexFunc(have, func(h record) bool { return *h.owner == key && *h.uuid == *w.uuid }); renamed >= 0 {
+			if renamed := slices.IndexFunc(have, func(h record) bool { return *h.owner == key && t.wasRenamed(h, w, want) }); renamed >= 0 && !kept[renamed] {
 				h = renamed
 			}
 		}
@@ -169,6 +169,15 @@ func (t *table) diff(key string, have, want []record) ([]edit, error) {
 		}
 	}
 	return edits, nil
+}
+
+// wasRenamed reports whether a row of a group is the wanted row w under another name. A random UUID doesn't show that, so
+// then it is any row whose name is not wanted.
+func (t *table) wasRenamed(have record, w *record, want []record) bool {
+	if !t.randomUUID {
+		return *have.uuid == *w.uuid
+	}
+	return !slices.ContainsFunc(want, func(other record) bool { return other.name == have.name })
 }
 
 // counterpart returns the index of the row that is to become the wanted one, or -1. Of the rows with the

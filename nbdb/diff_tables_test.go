@@ -303,3 +303,10 @@ func TestOperationsMerge(t *testing.T) {
 		t.Errorf("%d operations, %d of them on the switch, want 3 inserts and 1 mutation", len(ops), mutations)
 	}
 }
+
+func TestRenamedRouterIsNamedBack(t *testing.T) {
+	c, err := diffChanged(func(have *Rows) { have.Routers[0].Name = "x" }, nil)
+	if err != nil || len(c.edits) != 1 || c.edits[0].have == nil || c.edits[0].want == nil {
+		t.Errorf("got the error %v and the change\n%s\nwant only an update of the router", err, c)
+	}
+}
