@@ -32,7 +32,7 @@ func (n *Announcer) withoutMoved(ctx context.Context, a state.Attachment, due []
 	var asking panics.Group
 	for i, announcement := range due {
 		if announcement.mayHaveMoved(a) {
-			asking.Go(func() { silent[i] = !n.guestHas(ctx, a, announcement.Prefix) })
+			asking.Go(func() { silent[i] = !n.guestHas(ctx, a, announcement) })
 		}
 	}
 	asking.Wait()
@@ -46,13 +46,17 @@ func (n *Announcer) withoutMoved(ctx context.Context, a state.Attachment, due []
 	return kept
 }
 
-// guestHas reports whether a guest answers for an address. It sends no ARP probe, because the guest may still be checking the
-// address, and would mistake that for a conflict (RFC 5227, 2.1.1).
-func (n *Announcer) guestHas(ctx context.Context, a state.Attachment, addr netip.Prefix) bool {
+// silencesBeforeProbe is after how many unanswered questions a guest must have finished checking its address.
+const silencesBeforeProbe = 5
+
+// guestHas reports whether a guest answers for an address. Only an ARP probe passes every reverse path filter, but a guest that
+// is still checking the address would mistake that for a conflict (RFC 5227, 2.1.1). So it comes last.
+func (n *Announcer) guestHas(ctx context.Context, a state.Attachment, next announcement) bool {
+	addr := next.Prefix
 	repliesTo := func(sender netip.Addr) bool {
 		return n.prober.GuestReplies(ctx, probe.Path{Interface: a.HostIfName, SenderIP: sender}, addr.Addr(), neigh.GuestAnnouncement)
 	}
-	if addr.Addr().Is6() {
+	if addr.Addr().Is6() || next.silences >= silencesBeforeProbe {
 		return repliesTo(netip.Addr{})
 	}
 	if sender, ok := probe.OnLinkSender(addr); ok && repliesTo(sender) {

@@ -34,6 +34,8 @@ type announcement struct {
 	mac net.HardwareAddr
 	// tries is maxTries when the address has been announced.
 	tries int
+	// silences counts the tries at which the guest did not answer for the address.
+	silences int
 	// due is the time of the next try.
 	due time.Time
 	// firstSent is when the first frame has left, or the zero Time. After it, only the repetition remains.
@@ -74,6 +76,7 @@ func (a announcement) unanswered(now time.Time) announcement {
 		return a.finished()
 	}
 	a.tries++
+	a.silences++
 	return a.postponed(now)
 }
 
