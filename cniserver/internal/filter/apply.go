@@ -70,6 +70,7 @@ func (f *Filters) installedFor(key string) *installed {
 func (f *Filters) Install(_ context.Context, a *state.Add, netns *podif.Netns) error {
 	defer f.lock(a.Key())()
 	_ = f.write(state.Port{Attachment: a.Attachment}, netns) // Apply follows the ADD, and reports a failure that lasts
+	clear(f.installedFor(a.Key()).untaken)                   // these are the drops of the interface's previous attachment
 	if !a.StandsBy() || a.HasVF() {
 		return nil
 	}

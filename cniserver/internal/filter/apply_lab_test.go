@@ -18,6 +18,8 @@ import (
 	"github.com/google/nftables/expr"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -121,5 +123,32 @@ func TestRepairRemovesFormerSourceFilter(t *testing.T) {
 	newTestNode(t).apply(a)
 	if !maySendFrom(t, a.IfName, adopted) {
 		t.Error("the guest is still restricted to its former lease")
+	}
+}
+
+// TestDropsAreCountedOnce has a guest send from an ended lease. Neither a time in which its lease is unknown, nor the next
+// attachment of its interface, may count that frame again.
+func TestDropsAreCountedOnce(t *testing.T) {
+	a := cnitest.EnterPod(t, 1500, 0)
+	a.HostIfName = "other"
+	ofGuest(&a)
+	answeredByOVN(&a)
+	n := newTestNode(t)
+	n.apply(a)
+	if maySendFrom(t, a.IfName, a.EndedLeases[0]) {
+		t.Fatal("the guest can send from its ended lease")
+	}
+	for _, isKnown := range []bool{true, false, true} {
+		n.ports.HasKeeper = func(string) bool { return isKnown }
+		n.apply(a)
+	}
+	if got := n.TakeDrops(a)[drops.EndedLease]; got != 1 {
+		t.Errorf("%d frames were counted, want 1", got)
+	}
+	maySendFrom(t, a.IfName, a.EndedLeases[0])
+	next := newTestNode(t)
+	err := podif.WithNetns(a, func(netns *podif.Netns) error { return next.Install(t.Context(), &state.Add{Attachment: a}, netns) })
+	if got := next.TakeDrops(a); err != nil || len(got) > 0 {
+		t.Errorf("the next attachment has the drops %v and the error %v", got, err)
 	}
 }

@@ -66,13 +66,16 @@ func (in *installed) addDrops(grown map[drops.Reason]uint64) {
 // noteGrowth notes by how much the counters have grown since the previous reading. A frame that OVN drops is counted by each
 // chain that it passes, so only the greatest growth is kept.
 func (e *end) noteGrowth(grown map[drops.Reason]uint64, r reading) {
-	before := e.counters
-	e.counters = map[uint64]uint64{}
-	for _, rules := range r.chains {
+	if e.counters == nil {
+		e.counters = map[string]map[uint64]uint64{}
+	}
+	for name, rules := range r.chains {
+		before := e.counters[name]
+		e.counters[name] = map[uint64]uint64{}
 		sums := map[drops.Reason]uint64{}
 		for _, c := range rules {
 			if c.frames > 0 {
-				e.counters[c.handle] = c.frames
+				e.counters[name][c.handle] = c.frames
 			}
 			if c.frames > before[c.handle] {
 				sums[c.reason] += c.frames - before[c.handle]

@@ -21,8 +21,8 @@ type end struct {
 	outcomes map[string]outcome
 	// generation is that of the last reading.
 	generation uint32
-	// counters maps the handles of rules to their last readings.
-	counters map[uint64]uint64
+	// counters has the last readings that were above zero, by chain and by the handle of the rule.
+	counters map[string]map[uint64]uint64
 }
 
 // apply writes the wanted parts that differ from the previous ones, or from what the kernel has. It first adds the growth of

@@ -62,6 +62,23 @@ func (i *Interfaces) Unplug(_ context.Context, a state.Attachment) error { retur
 // Exists reports whether the node shows that an attachment's interface exists in some network namespace.
 func (i *Interfaces) Exists(a state.Attachment) (bool, error) { return i.nicOf(a).exists(a) }
 
+// IsPlugged reports whether an attachment certainly still has its interface. Unlike Exists, it is false in doubt: after a reboot,
+// a virtual function may be missing from the node because another plugin has it.
+func (i *Interfaces) IsPlugged(a state.Attachment) bool {
+	exists, _ := i.Exists(a) // a device that a guest has open comes with an error
+	if !exists || !a.HasVF() {
+		return exists
+	}
+	if HasLostNetns(a) || CheckOnNode(a) != nil {
+		return false
+	}
+	if a.IsPassthrough() {
+		return true
+	}
+	_, err := findPodEnd(a)
+	return err == nil
+}
+
 // AssignMAC gives the device the attachment's MAC address, unless Plug has done that. Call it after OVN has installed
 // the port.
 func (i *Interfaces) AssignMAC(ctx context.Context, a *state.Add) error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -29,6 +30,8 @@ const (
 	// restoreInterval is the minimum time between two repairs of an entry, so that the daemon doesn't fight with a user or
 	// controller that keeps changing it.
 	restoreInterval = time.Second
+	// portsAtOnce lets the ports of a full node wait for restoreDelay together.
+	portsAtOnce = 256
 	// longestFilterRetry is the longest pause after the kernel has rejected an attachment's rules, which it may always do.
 	longestFilterRetry = 5 * time.Minute
 )
@@ -56,6 +59,7 @@ func (s *Syncer) Checks() []reconcile.Check {
 			Name: checkPort, Run: reconcile.Once(s.repairPort),
 			DueOnWrite: isLive, DueOnSurvey: isLive,
 			Unlocked:   true, // a slow database must delay no migration
+			AtOnce:     portsAtOnce,
 			FirstRetry: time.Second, LongestRetry: state.SurveyInterval,
 			Failure: "can't update a pod's port in Open vSwitch; will retry",
 			LogOnce: true,
@@ -89,6 +93,9 @@ func (s *Syncer) lookForLostRules(_ context.Context, a state.Attachment) error {
 // repairPort syncs an attachment's port. The session logs an outage of the database once for all attachments.
 func (s *Syncer) repairPort(ctx context.Context, a state.Attachment) error {
 	err := s.syncPort(ctx, a)
+	if errors.Is(err, vswitch.ErrPortLost) {
+		err = s.restorePort(ctx, a)
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return reconcile.ErrNotYet
 	}

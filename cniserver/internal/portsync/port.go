@@ -6,20 +6,36 @@ package portsync
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// syncPort makes an attachment's port in Open vSwitch match its state. It restores a lost port if the interface still exists.
+// restoreDelay is how long a port must be missing before it is restored. When ovnkube-node replaces a port, it deletes the old
+// one a moment before it adds its own.
+const restoreDelay = time.Second
+
+// syncPort makes an attachment's port in Open vSwitch match its state. The error is vswitch.ErrPortLost if that takes restorePort.
 func (s *Syncer) syncPort(ctx context.Context, a state.Attachment) error {
-	err := s.Switch.SyncPort(ctx, a, func() (vswitch.WantedPort, bool) { return s.wantedPort(a) })
-	if !errors.Is(err, vswitch.ErrPortLost) {
-		return err
+	return s.Switch.SyncPort(ctx, a, func() (vswitch.WantedPort, bool) { return s.wantedPort(a) })
+}
+
+// restorePort restores a lost port, unless its interface or its pod is gone. ovnkube-node deletes the ports of deleted pods, other
+// than shielded ones. An API that doesn't answer delays only the records of older versions, which lack the bandwidth limits.
+func (s *Syncer) restorePort(ctx context.Context, a state.Attachment) error {
+	if !s.Interfaces.IsPlugged(a) {
+		return nil
 	}
-	if exists, err := s.Interfaces.Exists(a); !exists {
-		return err // nil if the interface went with its port, as in a reboot
+	delay, cancel := context.WithTimeout(ctx, restoreDelay)
+	defer cancel()
+	if pod, err := s.Pods.PodOf(delay, a); err == nil && pod == nil && a.SandboxKey != vswitch.ShieldedSandboxKey {
+		return nil
+	}
+	<-delay.Done()
+	if err := s.syncPort(ctx, a); !errors.Is(err, vswitch.ErrPortLost) {
+		return err
 	}
 	limits, err := s.limitsOf(ctx, a)
 	if limits == nil {
