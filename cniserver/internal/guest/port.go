@@ -27,6 +27,8 @@ type guestPort struct {
 	state    watcher.State
 	adoption *portAdoption
 	stations *stations.NIC
+	// entries counts the versions of the entry that the watch has delivered.
+	entries int
 	// watchedStations are the MAC addresses that have a port in the watcher.
 	watchedStations []string
 	// borrowed has the addresses of the guest's other NICs that this one has used.
@@ -132,6 +134,7 @@ func (p *guestPort) onEntry(now time.Time, e podnet.Entry) {
 	if e.MAC.String() != p.record.MAC || e.DHCP.State == "" { // without a state, the entry is older than what the ADD has read
 		return
 	}
+	p.entries++
 	if p.awaited {
 		p.lastEntry = &e
 	}

@@ -48,11 +48,12 @@ type portTask struct {
 type snapshot struct {
 	state                          watcher.State
 	record                         state.Attachment
+	entries                        int
 	awaited, enabling, unannounced bool
 }
 
 func (p *guestPort) snapshot() snapshot {
-	return snapshot{state: p.state, record: p.record, awaited: p.awaited, enabling: p.enabling, unannounced: p.announcing != nil}
+	return snapshot{state: p.state, record: p.record, entries: p.entries, awaited: p.awaited, enabling: p.enabling, unannounced: p.announcing != nil}
 }
 
 // changesAddresses reports whether the task tells others which addresses the port has.

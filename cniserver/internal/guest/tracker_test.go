@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -72,4 +73,34 @@ func TestEventsFollowAnnotation(t *testing.T) {
 			t.Errorf("the task has left %+v with the error %v, want a timeout and a retry of the annotation alone", left, err)
 		}
 	})
+}
+
+// TestAnswerDuringSyncIsKept has the controller offer a takeover while the Sync that has listed the station is still running. The
+// entry which that Sync returns is older, and must not withdraw the offer.
+func TestAnswerDuringSyncIsKept(t *testing.T) {
+	const station = "02:00:00:00:00:09"
+	a := state.Attachment{State: state.Live}
+	a.MAC = "02:00:00:00:00:01"
+	log := slog.New(slog.DiscardHandler)
+	tracker := &Tracker{attachments: cnitest.NewStore(t), log: log}
+	tracker.ports = newGuestPorts(tracker, tracker.attachments, time.Now, nil, log)
+	defer tracker.ports.queue.ShutDown()
+	p := newGuestPort(time.Now(), a, state.GuestPort{})
+	p.stations = stations.New(time.Now(), 1, []state.Station{{MAC: station, Port: watcher.NewState(time.Now())}})
+	tracker.ports.ports[a.Key()] = p
+
+	written := podnet.Entry{MAC: a.HardwareAddr(), DHCP: podnet.DHCPStatus{State: podnet.StateOpen}}
+	answered := written
+	offer := podnet.Takeover{Term: 1, Addr: netip.MustParseAddr("192.0.2.9")}
+	answered.Admission = &podnet.Admission{Rejected: []podnet.RejectedStation{{MAC: station, Message: "in use", Takeover: offer}}}
+	tracker.sync = func(context.Context, string, portsync.News) (podnet.Entry, error) {
+		p.onEntry(time.Now(), answered)
+		return written, nil
+	}
+	if err := tracker.report(t.Context(), a, portTask{snapshot: p.snapshot(), sync: true}); err != nil {
+		t.Fatal(err)
+	}
+	if checks := p.stations.Advance(time.Now()).HolderChecks; len(checks) != 1 {
+		t.Errorf("the node asks the holder %d times, want once", len(checks))
+	}
 }

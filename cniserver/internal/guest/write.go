@@ -130,7 +130,7 @@ func (g *Tracker) keepRecord(a state.Attachment) {
 // the sync fails, because a retry doesn't repeat them.
 func (g *Tracker) report(ctx context.Context, a state.Attachment, t portTask) (err error) {
 	if t.publish || t.sync {
-		err = g.publish(ctx, a, portsync.News(t.publish))
+		err = g.publish(ctx, a, t)
 	}
 	for _, event := range t.events {
 		g.recordEvent(ctx, a, event.MAC, event.Event)
@@ -139,19 +139,20 @@ func (g *Tracker) report(ctx context.Context, a state.Attachment, t portTask) (e
 }
 
 // publish syncs an attachment, and tells its port what the controller has written into the entry meanwhile.
-func (g *Tracker) publish(ctx context.Context, a state.Attachment, news portsync.News) error {
+func (g *Tracker) publish(ctx context.Context, a state.Attachment, t portTask) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
-	entry, err := g.sync(ctx, a.Key(), news)
+	entry, err := g.sync(ctx, a.Key(), portsync.News(t.publish))
 	if err != nil || entry.MAC == nil {
 		return err
 	}
 	g.ports.update(a.Key(), func(p *guestPort, now time.Time) {
-		if learned := portsync.NewlyLearned(a, entry); learned != nil && news == portsync.NewLease {
+		if learned := portsync.NewlyLearned(a, entry); learned != nil && t.publish {
 			p.onAddressLearned(now, *learned)
 		}
-		if p.stations != nil {
-			p.stations.OnEntry(now, entry) // a write that changes nothing causes no update of the pod
+		// A write that changes nothing causes no update of the pod. An update that has come meanwhile may be newer than entry.
+		if p.stations != nil && p.entries == t.entries {
+			p.stations.OnEntry(now, entry)
 		}
 	})
 	return nil
