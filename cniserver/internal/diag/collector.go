@@ -122,6 +122,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	var all panics.Group
 	defer all.Wait() // the goroutines set fields of n
 	if attached {
+		_ = c.filters.Apply(a.Key()) // rules that were just flushed must not pass for intact; Failure has the result
 		n.FilterError = errorText(c.filters.Failure(a.Key()))
 		n.Unpoliced = isUnpoliced(a.HostIfName)
 		all.Go(func() { n.Bottleneck = c.bottleneckOf(ctx, a) })

@@ -130,6 +130,9 @@ func (f *Filters) write(p state.Port, netns *podif.Netns) error {
 	grown := map[drops.Reason]uint64{}
 	err = errors.Join(err, in.onNode.apply(nil, previous.onNode, wanted.onNode, grown))
 	err = errors.Join(err, in.inPod.apply(netns, previous.inPod, wanted.inPod, grown))
+	if err == nil && (in.onNode.wasDamaged || in.inPod.wasDamaged) {
+		f.log.Info("nftables rules of a running pod were deleted or changed; they have been restored", "pod", p.Namespace+"/"+p.Pod, "ifname", p.IfName)
+	}
 	in.port = p
 	in.links = l
 	in.addDrops(grown)

@@ -7,6 +7,7 @@ package filter
 
 import (
 	"errors"
+	"log/slog"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -62,6 +63,8 @@ func TestApplyWritesWhatDiffers(t *testing.T) {
 	a := cnitest.EnterPod(t, 1500, 0)
 	a.HostIfName = "other"
 	n := newTestNode(t)
+	var log strings.Builder
+	n.log = slog.New(slog.NewTextHandler(&log, nil))
 	n.apply(a)
 	list := func(option string) string {
 		return nft(t, option, "list chain netdev ovn-dhcp-ipam other") + nft(t, option, "list chain netdev ovn-dhcp-ipam net1")
@@ -88,6 +91,9 @@ func TestApplyWritesWhatDiffers(t *testing.T) {
 	n.apply(a)
 	if got := list("--handle"); got != handles {
 		t.Errorf("intact rules were written again:\n%s\nwant\n%s", got, handles)
+	}
+	if got := strings.Count(log.String(), "restored"); got != 4 {
+		t.Errorf("%d repairs were logged, want 4", got)
 	}
 }
 

@@ -19,6 +19,8 @@ type end struct {
 	netns string
 	// outcomes has the parts that were written, by name.
 	outcomes map[string]outcome
+	// wasDamaged says that the last apply has found other rules than were written.
+	wasDamaged bool
 	// generation is that of the last reading.
 	generation uint32
 	// counters has the last readings that were above zero, by chain and by the handle of the rule.
@@ -30,6 +32,7 @@ type end struct {
 func (e *end) apply(pod *podif.Netns, previous, wanted []part, grown map[drops.Reason]uint64) error {
 	before := e.outcomes
 	e.outcomes = map[string]outcome{}
+	e.wasDamaged = false
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -43,6 +46,7 @@ func (e *end) apply(pod *podif.Netns, previous, wanted []part, grown map[drops.R
 	for _, p := range wanted {
 		o, wasWritten := before[p.name]
 		isSame := wasWritten && slices.ContainsFunc(previous, func(old part) bool { return reflect.DeepEqual(old, p) })
+		e.wasDamaged = e.wasDamaged || !o.matches(have)
 		switch {
 		case isSame && o.matches(have):
 			e.outcomes[p.name] = o
