@@ -81,7 +81,7 @@ func (s *Server) checks() []reconcile.Check {
 		},
 		{
 			Name: checkProblems, Run: s.monitor.check,
-			DueOnSurvey: func(a state.Attachment) bool { return a.State == state.Live },
+			DueOnSurvey: state.Attachment.IsLive,
 			DueOnUpdate: s.monitor.hasProblems, UpdateDelay: monitorInterval,
 			Unlocked: true, WithoutRecord: true,
 			FirstRetry: monitorInterval,

@@ -112,7 +112,7 @@ func (n *Announcer) Check() reconcile.Check {
 	return reconcile.Check{
 		Name: checkName, Run: n.announceNew,
 		DueOnUpdate: func(_ *corev1.Pod, a state.Attachment) bool { return len(n.pendingAfterAdd(a)) > 0 },
-		DueOnWrite:  func(a state.Attachment) bool { return a.State == state.Live },
+		DueOnWrite:  state.Attachment.IsLive,
 		UpdateDelay: firstPause, FirstRetry: firstPause, LongestRetry: longestRetry,
 		Unlocked: true, // waiting for a frame must not delay the write that makes OVN let it pass
 		Failure:  "can't announce an address to its neighbors; will retry", LogOnce: true,

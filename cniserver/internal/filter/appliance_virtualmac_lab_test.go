@@ -42,15 +42,8 @@ func TestBackupFilter(t *testing.T) {
 	port := kubevirt.LinksOf(a.IfName).Port
 	cnitest.RunIP(t, "link set", port, "nomaster") // so that its socket gets what the bridge would
 	cnitest.RunIP(t, "link set", port, "up")
-	open := func(ifname string) *packet.Conn {
-		ifi, err := net.InterfaceByName(ifname)
-		must(err)
-		conn, err := packet.Listen(ifi, packet.Raw, experimentalEtherType, nil) // unlike ETH_P_ALL, it reads after the filter
-		must(err)
-		t.Cleanup(func() { conn.Close() })
-		return conn
-	}
-	guest, network := open(port), open("other")
+	// Unlike a socket for ETH_P_ALL, these read after the filter.
+	guest, network := listenFor(t, port, experimentalEtherType), listenFor(t, "other", experimentalEtherType)
 	send := func(at *packet.Conn, to, from net.HardwareAddr) {
 		_, err := at.WriteTo(slices.Concat(to, from, bigEndian(experimentalEtherType), make([]byte, 46)), &packet.Addr{HardwareAddr: to})
 		must(err)

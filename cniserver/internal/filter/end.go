@@ -46,9 +46,10 @@ func (e *end) apply(pod *podif.Netns, previous, wanted []part, grown map[drops.R
 	for _, p := range wanted {
 		o, wasWritten := before[p.name]
 		isSame := wasWritten && slices.ContainsFunc(previous, func(old part) bool { return reflect.DeepEqual(old, p) })
-		e.wasDamaged = e.wasDamaged || !o.matches(have)
+		isIntact := o.matches(have)
+		e.wasDamaged = e.wasDamaged || !isIntact
 		switch {
-		case isSame && o.matches(have):
+		case isSame && isIntact:
 			e.outcomes[p.name] = o
 		case slices.ContainsFunc(p.chains, func(c chain) bool { return len(c.rules)+len(have.chains[c.name]) > 0 }):
 			changed = append(changed, p)

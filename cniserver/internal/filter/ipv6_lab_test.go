@@ -66,19 +66,7 @@ func testGuard(t *testing.T, places ...guardedPlace) {
 	} {
 		cnitest.RunIP(t, command)
 	}
-	open := func(ifname string, protocol int) *packet.Conn {
-		ifi, err := net.InterfaceByName(ifname)
-		if err != nil {
-			t.Fatal(err)
-		}
-		conn, err := packet.Listen(ifi, packet.Raw, protocol, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { conn.Close() })
-		return conn
-	}
-	pod, liar, outside := open("net1", unix.ETH_P_ALL), open("net1", unix.ETH_P_IP), open("out2", unix.ETH_P_ALL)
+	pod, liar, outside := listenFor(t, "net1", unix.ETH_P_ALL), listenFor(t, "net1", unix.ETH_P_IP), listenFor(t, "out2", unix.ETH_P_ALL)
 	all, mac := []byte{0x33, 0x33, 0, 0, 0, 1}, net.HardwareAddr{2, 0, 0, 0, 0, 1}
 	packetFrom := func(source netip.Addr, next byte, payload ...byte) []byte {
 		header := []byte{0x60, 0, 0, 0, 0, byte(len(payload)), next, 255}

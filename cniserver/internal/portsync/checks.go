@@ -38,7 +38,6 @@ const (
 
 // Checks returns the steps of Sync as checks.
 func (s *Syncer) Checks() []reconcile.Check {
-	isLive := func(a state.Attachment) bool { return a.State == state.Live }
 	return []reconcile.Check{
 		{
 			Name: checkFilters, Run: reconcile.Once(s.repairFilters),
@@ -50,14 +49,14 @@ func (s *Syncer) Checks() []reconcile.Check {
 		},
 		{
 			Name: checkRulesKept, Run: reconcile.Once(s.lookForLostRules),
-			DueOnSurvey: isLive,
+			DueOnSurvey: state.Attachment.IsLive,
 			Unlocked:    true,
 			Failure:     "can't check a pod's nftables rules; will retry",
 			LogOnce:     true,
 		},
 		{
 			Name: checkPort, Run: reconcile.Once(s.repairPort),
-			DueOnWrite: isLive, DueOnSurvey: isLive,
+			DueOnWrite: state.Attachment.IsLive, DueOnSurvey: state.Attachment.IsLive,
 			Unlocked:   true, // a slow database must delay no migration
 			AtOnce:     portsAtOnce,
 			FirstRetry: time.Second, LongestRetry: state.SurveyInterval,

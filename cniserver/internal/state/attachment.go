@@ -157,6 +157,9 @@ type Addressing struct {
 // Key identifies the attachment as CNI does, by container and interface.
 func (a Attachment) Key() string { return Key(a.ContainerID, a.IfName) }
 
+// IsLive reports whether the attachment's ADD has succeeded, and it is not being removed.
+func (a Attachment) IsLive() bool { return a.State == Live }
+
 // HardwareAddr returns the attachment's MAC address, or zeros if the record is corrupt.
 func (a Attachment) HardwareAddr() net.HardwareAddr {
 	mac, err := podnet.ParseMAC(a.MAC)
