@@ -115,8 +115,10 @@ func lookAtMTU(a *attachment) Finding {
 		return warning(health.Remedy(j.Causes), "%s", j.Evidence)
 	case j.Reason == podevent.LargePacketsLost:
 		return failedBy(j)
-	case j.Verdict != health.Reachable || a.Node.Reachability.Passes == 0:
-		return skipped("not checked: no host has answered a large probe")
+	case j.Verdict != health.Reachable: // the finding about the gateway says why
+		return skipped("not checked: no host has answered a probe")
+	case a.Node.Reachability.Passes == 0:
+		return unknown("not checked: no host has answered a large probe")
 	}
 	return ok("%s", j.Evidence)
 }

@@ -165,7 +165,8 @@ func (c *rollCall) askNetwork(ctx context.Context, link rawlink.Conn, own net.Ha
 	return nil
 }
 
-// question returns an ARP probe or a neighbor solicitation for an address.
+// question returns an ARP probe or a neighbor solicitation for an address. The host's subnet is unknown, so its reverse path
+// filter might drop an ordinary request.
 func question(sender net.HardwareAddr, addr netip.Addr) []byte {
 	if addr.Is6() {
 		return ether.SolicitationFrame(sender, ether.LinkLocal(sender), addr)

@@ -36,6 +36,22 @@ func (s *segment) senders() (senders []workload) {
 	return senders
 }
 
+// sendersFor returns the workloads to try for a request: its own, which may be the zero value, and one other.
+func (s *segment) sendersFor(r Request, own workload) (senders []workload) {
+	if m := s.members[r.Key]; own.source.IsValid() && (m == nil || !m.mayBeReplaced()) {
+		senders = append(senders, own)
+	}
+	others := slices.DeleteFunc(s.senders(), func(w workload) bool { return w.Key() == r.Key || w.mtu < r.MTU })
+	senders = append(senders, others[:min(len(others), 1)]...)
+	for i, w := range senders {
+		senders[i].mtu = cmp.Or(r.MTU, w.mtu)
+		if r.On.IsRouted() {
+			senders[i].RelayNextHop = cmp.Or(r.Peer, w.RelayNextHop) // the NAD may have changed since the ADD
+		}
+	}
+	return senders
+}
+
 // compareBools orders false before true.
 func compareBools(a, b bool) int {
 	switch {

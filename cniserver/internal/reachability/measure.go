@@ -4,6 +4,7 @@
 package reachability
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -84,7 +85,9 @@ func (m *Monitor) measure(ctx context.Context, s *segment) {
 		})
 		return
 	}
-	e, err := m.examineSegment(ctx, s)
+	var senders []workload
+	m.locked(func() { senders = s.senders() })
+	e, err := m.examineSegment(ctx, s, senders, Request{})
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
@@ -118,9 +121,10 @@ func (m *Monitor) isUnchanged(ctx context.Context, s *segment) bool {
 	switch {
 	case e == nil:
 		return false
-	case len(senders) == 0:
-		return e.FromNode && e.Reply != health.Untested && m.answersStrangers(ctx, s.on, once, neighbor{e.Peer, e.hop.mac}, e.Passes) == e.Reply
-	case senders[0].Key() != e.sender:
+	case e.FromNode:
+		hasSender := slices.ContainsFunc(senders[:min(len(senders), testsPerRound)], func(w workload) bool { return !m.isPaused(ctx, s, w) })
+		return !hasSender && e.Reply != health.Untested && m.answersStrangers(ctx, s.on, once, neighbor{e.Peer, e.hop.mac}, e.Passes) == e.Reply
+	case len(senders) == 0 || senders[0].Key() != e.sender:
 		return false
 	}
 	holds := false
@@ -139,13 +143,22 @@ func (m *Monitor) confirmDoubles(ctx context.Context, s *segment) {
 	}
 }
 
-// examineSegment examines a segment through the first workload that can send, or else from the node.
-func (m *Monitor) examineSegment(ctx context.Context, s *segment) (examination, error) {
-	var senders []workload
+// isPaused reports whether a workload is a guest that doesn't reply. The next round then asks another.
+func (m *Monitor) isPaused(ctx context.Context, s *segment, w workload) bool {
+	if !w.IsVM() || checkPresence(ctx, w) == nil {
+		return false
+	}
+	m.withMember(s, w, func(silent *member) { silent.passedOver = time.Now() })
+	return true
+}
+
+// examineSegment examines a segment through the first workload that can send, or else from the node. r is the zero value unless
+// a user has asked.
+func (m *Monitor) examineSegment(ctx context.Context, s *segment, senders []workload, r Request) (examination, error) {
 	var b background
-	m.locked(func() { senders = s.senders() })
 	for _, w := range senders[:min(len(senders), testsPerRound)] {
 		m.locked(func() { b = s.backgroundOf(w) })
+		b.isRequested = r != Request{}
 		e, err := m.examine(ctx, w, b)
 		if err == nil || ctx.Err() != nil || errors.Is(err, errRecovered) {
 			return e, err
@@ -156,7 +169,7 @@ func (m *Monitor) examineSegment(ctx context.Context, s *segment) (examination, 
 	var peer netip.Addr
 	var mtu int
 	m.locked(func() { peer, mtu, b = s.forNode() })
-	return m.examineFromNode(ctx, s.on, peer, mtu, b)
+	return m.examineFromNode(ctx, s.on, cmp.Or(r.Peer, peer), cmp.Or(r.MTU, mtu), b)
 }
 
 // testStrangers finds out once whether the site answers the probe that the target of a migration will send.

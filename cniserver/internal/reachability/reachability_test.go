@@ -81,6 +81,19 @@ func TestForgedARPCausesFewProbes(t *testing.T) {
 	}
 }
 
+func TestTraceSendsNothingForReplacedPod(t *testing.T) {
+	s := segmentWith(3)
+	own := s.senders()[2]
+	r := Request{Key: own.Key()}
+	if got := s.sendersFor(r, own); len(got) != 2 || got[0].Key() != own.Key() {
+		t.Errorf("the pod isn't the first of two senders: %v", got)
+	}
+	s.members[own.Key()].double.raise(time.Now())
+	if got := s.sendersFor(r, own); len(got) != 1 || got[0].Key() == own.Key() {
+		t.Errorf("another pod should send once the MAC address was heard from outside: %v", got)
+	}
+}
+
 func FuzzFrames(f *testing.F) {
 	f.Add(withTag(ether.ARPRequest(ownMAC, gateway.Next(), gateway), 7))
 	f.Add(echoRequest(ownMAC, ownMAC, gateway.Next(), gateway, 1, smallPacket))

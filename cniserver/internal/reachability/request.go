@@ -6,9 +6,7 @@ package reachability
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -31,8 +29,16 @@ type Request struct {
 func (m *Monitor) Examine(ctx context.Context, r Request) (o health.Observation, isOwn bool, err error) {
 	ctx = framebudget.For(ctx, r.On.Label(), "")
 	s := &segment{on: r.On}
-	m.locked(func() { s = cmp.Or(m.segments[r.On], s) })
-	e, err := m.examineOnRequest(ctx, s, r)
+	var own workload
+	if p, ok := m.cfg.Ports.Live(r.Key); ok && !m.cfg.Ports.Records.IsReplaced(p.Attachment) {
+		own = workloadOf(p)
+	}
+	var senders []workload
+	m.locked(func() {
+		s = cmp.Or(m.segments[r.On], s)
+		senders = s.sendersFor(r, own)
+	})
+	e, err := m.examineSegment(ctx, s, senders, r)
 	if err != nil {
 		return o, false, err
 	}
@@ -44,34 +50,6 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o health.Observation,
 		s.measureSoon(time.Now())
 	}
 	return e.Observation, e.sender != "" && e.sender == r.Key, nil
-}
-
-func (m *Monitor) examineOnRequest(ctx context.Context, s *segment, r Request) (examination, error) {
-	var senders []workload
-	var b background
-	if p, ok := m.cfg.Ports.Live(r.Key); ok && workloadOf(p).source.IsValid() {
-		senders = []workload{workloadOf(p)}
-	}
-	m.locked(func() {
-		others := slices.DeleteFunc(s.senders(), func(w workload) bool { return w.Key() == r.Key || w.mtu < r.MTU })
-		senders = append(senders, others[:min(len(others), 1)]...)
-	})
-	for _, w := range senders {
-		if r.On.IsRouted() {
-			w.RelayNextHop = cmp.Or(r.Peer, w.RelayNextHop) // the NAD may have changed since the ADD
-		}
-		w.mtu = cmp.Or(r.MTU, w.mtu)
-		m.locked(func() { b = s.backgroundOf(w) })
-		b.isRequested = true
-		e, err := m.examine(ctx, w, b)
-		if err == nil || ctx.Err() != nil || errors.Is(err, errRecovered) {
-			return e, err
-		}
-	}
-	var peer netip.Addr
-	var mtu int
-	m.locked(func() { peer, mtu, b = s.forNode() })
-	return m.examineFromNode(ctx, r.On, cmp.Or(r.Peer, peer), cmp.Or(r.MTU, mtu), b)
 }
 
 // FindOtherHolder returns the MAC address of another host that answers for an attachment's address now, or "".

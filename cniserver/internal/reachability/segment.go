@@ -68,7 +68,9 @@ type member struct {
 	published Result
 }
 
-func (m member) canSend() bool { return m.source.IsValid() && m.double.due.IsZero() }
+func (m member) canSend() bool { return m.source.IsValid() && !m.mayBeReplaced() }
+
+func (m member) mayBeReplaced() bool { return !m.double.due.IsZero() }
 
 func (s *segment) wakeUp() {
 	select {
