@@ -32,12 +32,15 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 )
 
 // Dir is a directory of objects. It is safe for concurrent use. The objects
 // that it returns are shared and must not be changed.
 type Dir struct {
+	lockQueue keylock.Locks
+
 	path   string
 	log    *slog.Logger
 	logged sets.Set[string] // problems of files; only Open and Run use it

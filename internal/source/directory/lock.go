@@ -24,6 +24,12 @@ const (
 
 // lock takes the directory's lock, which programs hold while they change an object.
 func (d *Dir) lock(ctx context.Context) (unlock func() error, err error) {
+	// Only one goroutine polls. Many would take the processor from the one that holds the lock.
+	leaveQueue, err := d.lockQueue.Lock(ctx, lockName, nil)
+	if err != nil {
+		return nil, fmt.Errorf("lock object directory by %s: %w", filepath.Join(d.path, lockName), err)
+	}
+	defer leaveQueue()
 	f, err := os.OpenFile(filepath.Join(d.path, lockName), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("lock object directory: %w", err)
