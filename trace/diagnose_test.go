@@ -203,6 +203,24 @@ func TestRunningADDIsStuckOnlyAfterDelay(t *testing.T) {
 	}
 }
 
+func TestSiteIsNotInOrderUnlessChecked(t *testing.T) {
+	for want, r := range map[string]Reachability{
+		"no host has answered a large probe": {},
+		"a filter that drops IP":             {Passes: 1500, LosesPings: true},
+	} {
+		e := healthy()
+		r.Verdict = "reachable"
+		r.Peer = netip.MustParseAddr("192.0.2.1")
+		e.Node.Reachability = &r
+		if r.LosesPings {
+			e.Node.Servers.Servers = nil
+		}
+		if text := Text(Diagnose(now, *e)); !strings.Contains(text, want) || strings.Contains(text, "all in order") {
+			t.Errorf("want %q:\n%s", want, text)
+		}
+	}
+}
+
 func TestText(t *testing.T) {
 	e := healthy()
 	if text := Text(Diagnose(now, *e)); !strings.HasSuffix(text, "\nall in order\n") {

@@ -26,6 +26,8 @@ type Reachability struct {
 	Silent bool       `json:"silent,omitempty"`
 	// Passes is the size of the largest packet that was answered; 0 if that is unknown.
 	Passes int `json:"passes,omitempty"`
+	// LosesPings says that the peer has answered only ARP.
+	LosesPings bool `json:"losesPings,omitempty"`
 	// IsOwn says that the probes went through the attachment's own port.
 	IsOwn bool `json:"isOwn,omitempty"`
 }
@@ -93,6 +95,9 @@ func lookAtGateway(a *attachment) Finding {
 		return skipped("the node knows no gateway to ask, unless the workload itself is one")
 	case j.Verdict == health.Unknown:
 		return unknown("%s", j.Evidence)
+	case a.Node.Reachability.LosesPings && a.entry.DHCP.Server.IsValid() && a.surveyed() && len(a.Node.Servers.Servers) == 0:
+		return warning("look for a filter that drops IP at the node's switch port; if the gateway or a policy always drops ICMP, only the DHCP server is at fault",
+			"answers ARP but no ping, and no DHCP server answers either")
 	case a.Node.Reachability.IsOwn && podnet.VMName(a.Subject) == "":
 		return ok("answers the pod")
 	case a.Node.Reachability.IsOwn:

@@ -83,6 +83,8 @@ type Observation struct {
 
 	// MTU is the size of packets that should pass. Passes is the largest size that does, or 0 if that is unknown.
 	MTU, Passes int
+	// LosesPings says that Peer has answered ARP, but no ping. Passes then holds only for the way out.
+	LosesPings bool
 	// Device is the node's way out, and DeviceMTU the largest packet that fits through it. They are zero if they are unknown.
 	Device    string
 	DeviceMTU int

@@ -82,6 +82,9 @@ func JudgeSilentTarget(o Observation) Judgement {
 }
 
 func judgeSize(o Observation) Judgement {
+	if o.Passes >= o.MTU && o.Passes > 0 && o.LosesPings {
+		return Judgement{Verdict: Reachable, Evidence: fmt.Sprintf("%s answers ARP requests of %d bytes, but no ping, so the way back is not checked", o.Peer, o.MTU)}
+	}
 	if o.Passes >= o.MTU && o.Passes > 0 {
 		return Judgement{Verdict: Reachable, Evidence: fmt.Sprintf("%s answers packets of %d bytes", o.Peer, o.MTU)}
 	}

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -123,6 +124,9 @@ func (o oracle) awaitAgreement(change string, isSettled func(cutOff int, after t
 		lost := o.losePings()
 		after := time.Since(began)
 		problems := o.statusByPod(o.node, "--problems", "--node", o.name())
+		maps.DeleteFunc(problems, func(_ string, a status.Attachment) bool { // the outside host needs no gateway
+			return a.Reachability == status.Reachable && len(a.Problems) == 1 && a.Problems[0].Reason == podevent.GatewaySilent
+		})
 		listed := slices.DeleteFunc(slices.Sorted(maps.Keys(problems)), func(pod string) bool { return problems[pod].Reachability != status.Unreachable })
 		if after > o.limit {
 			o.t.Fatalf("%.0f s after %q on %s, pings to %v fail, and status lists %+v", after.Seconds(), change, o.name(), lost, problems)

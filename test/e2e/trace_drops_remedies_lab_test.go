@@ -164,6 +164,10 @@ func (w *world) testRemediesForLearnOff() {
 	g = w.addGuest(v)
 	w.restartDHCPClient(g, 1, duidArgs(1)...)
 	w.waitForPing(g.Netns, gateway.String())
+	// While its addresses are tentative, Linux would ping from ::1, which is a true finding.
+	poll.Eventually(w.t, poll.True("the guest's IPv6 address", func() bool {
+		return strings.Contains(w.runIn(g.Netns, "ip", "-6", "address", "show", "scope", "global", "-tentative"), "inet6")
+	}))
 	w.waitForPing(g.Netns, routerPrefix6.Addr().String())
 
 	// A guest may choose its link-local address, which is then no finding.

@@ -78,6 +78,9 @@ func (d *diagnosis) checkSilence(node Node) Finding {
 	case connected:
 		return result(trace.Warning, "none", "if the network has only static addresses, set ipam.ipv4 to static; nothing if its server ignores unknown clients; otherwise check the DHCP server and its relay",
 			"the node has the VLAN, since gateway %s answers, but no DHCP server answers on any node", d.neighbor())
+	case node.site().Passes > 0 && !d.neighbor().IsValid():
+		return result(trace.Failed, "none", "check the DHCP server and its relay; if it ignores unknown clients, pass --gateway "+node.site().Peer.String(),
+			"the node has the VLAN, since gateway %s answers, but no DHCP server answers on any checked node", node.site().Peer)
 	case d.connected > 0 && node.Answer.Network == nil:
 		return olderDaemon()
 	case node.found().NeighborError != "":

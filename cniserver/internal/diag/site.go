@@ -22,6 +22,7 @@ func (c *Collector) examineSite(ctx context.Context, r reachability.Request, n *
 	}
 	j := health.Judge(o)
 	n.Reachability = &trace.Reachability{Verdict: string(j.Verdict), Reason: j.Reason, Evidence: j.Evidence, Peer: o.Peer, Passes: o.Passes, IsOwn: isOwn, Silent: o.Reply == health.Failed}
+	n.Reachability.LosesPings = o.LosesPings
 	for _, cause := range j.Causes {
 		n.Reachability.Causes = append(n.Reachability.Causes, trace.Cause(cause))
 	}

@@ -98,6 +98,7 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 	e.hop = hop
 	e.MTU = s.mtu
 	e.Passes, e.byPing = s.measureSize(ctx, hop, b.likelySize)
+	e.LosesPings = !e.byPing && e.Passes > 0
 	if e.Passes == 0 || e.Passes == e.MTU || e.IsRouted {
 		return
 	}

@@ -41,7 +41,8 @@ func (s *segment) resultOf(m *member) Result {
 	r := Result{Report: health.Report{Verdict: j.Verdict}}
 	r.IgnoresProbes = j.Verdict != health.Unknown && m.IsVM() && (s.answersStrangers == health.Failed || s.accepted.Reply != health.Passed)
 	if j.Reason != "" {
-		r.Problem = entryproblem.Problem{Reason: j.Reason, Message: j.Message(), Advisory: j.Verdict == health.Reachable}
+		hasLostGateway := j.Reason == podevent.GatewaySilent && s.hasAnswered
+		r.Problem = entryproblem.Problem{Reason: j.Reason, Message: j.Message(), Advisory: j.Verdict == health.Reachable && !hasLostGateway}
 	}
 	return r
 }

@@ -94,6 +94,18 @@ func TestTraceSendsNothingForReplacedPod(t *testing.T) {
 	}
 }
 
+func TestLostGatewayIsAProblem(t *testing.T) {
+	for _, hasAnswered := range []bool{false, true} {
+		s := segmentWith(1)
+		s.hasAnswered = hasAnswered
+		s.accepted = &examination{Observation: health.Observation{Peer: gateway, Reply: health.Failed}}
+		s.accepted.Witness = gateway.Prev()
+		if r := s.resultOf(&member{}); r.Verdict != health.Reachable || r.Problem.Advisory == hasAnswered {
+			t.Errorf("the gateway has answered before: %t; got %+v", hasAnswered, r)
+		}
+	}
+}
+
 func FuzzFrames(f *testing.F) {
 	f.Add(withTag(ether.ARPRequest(ownMAC, gateway.Next(), gateway), 7))
 	f.Add(echoRequest(ownMAC, ownMAC, gateway.Next(), gateway, 1, smallPacket))
