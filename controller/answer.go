@@ -70,7 +70,7 @@ func (c *Controller) answer(ctx context.Context, q trace.Question) trace.Control
 	databases.Go(func() { uplink = c.uplink(ctx, q) })
 	out := c.ask(ctx, q)
 	databases.Wait()
-	out.Uplink = uplink
+	out.Uplink = withZones(uplink, out.Zones)
 	out.NorthboundError, out.SouthboundError = northbound, southbound
 	return out
 }
@@ -113,7 +113,7 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 	delete(out.NADProblems, ReasonUnknownGateway)  // nor does this; Uplink shows it
 	delete(out.NADProblems, ReasonUnmappedGateway) // nor does this; UnmappedGateways shows it
 	if q.Overlay != nil {
-		out.UnmappedGateways = l.state.UnmappedGateways(q.Overlay.Network)
+		out.Zones, out.UnmappedGateways = l.state.DescribeGateways(q.Overlay.Network)
 	}
 	if q.Request != nil {
 		out.RequestRefusal = l.state.ReviewRequest(k, q.Request)

@@ -45,3 +45,24 @@ func gatewayNodes(gateways []sbdb.Gateway) []trace.GatewayNode {
 	}
 	return nodes
 }
+
+// withZones adds the gateway nodes of other zones, which the southbound database doesn't list. Both arguments may be nil.
+func withZones(uplink *trace.Uplink, zones *trace.Zones) *trace.Uplink {
+	if uplink == nil || zones == nil {
+		return uplink
+	}
+	merged := *uplink
+	merged.Gateways = slices.Clone(zones.Gateways)
+	for i, g := range merged.Gateways {
+		switch {
+		case !g.Active:
+		case g.Name != zones.Own:
+			merged.RouterNode = g.Name
+		case len(uplink.Gateways) == 0:
+			merged.Gateways[i].Active = false
+		default:
+			merged.Gateways[i] = uplink.Gateways[0]
+		}
+	}
+	return &merged
+}

@@ -54,6 +54,7 @@ type loop struct {
 	flood        floodRepairs
 	checkedPorts []rowgroup.Key    // ports whose problems may have changed in this round
 	outages      map[string]string // why networks are cut off from the site
+	routerMoves  map[rowgroup.Key]routerMove
 	edits        editQueue
 	granting     granting
 }
@@ -103,6 +104,8 @@ func newLoop(cfg Config, p *pending) *loop {
 		granting:   newGranting(cfg.Source),
 		flood:      newFloodRepairs(),
 		outages:    map[string]string{},
+
+		routerMoves: map[rowgroup.Key]routerMove{},
 	}
 }
 
@@ -155,7 +158,7 @@ func (l *loop) run(ctx context.Context, db Database) error {
 	case <-l.prepared:
 	}
 	l.features = resolveDatabase(db)
-	l.state.SetWhyLayer2Unsupported(overlayObstacle(l.zone.name, l.features.hasDHCPRelay))
+	l.state.SetWhyLayer2Unsupported(overlayObstacle(l.zone.name, l.features))
 	if err := l.readNorthdVersion(ctx); err != nil {
 		return err
 	}

@@ -153,9 +153,9 @@ func (fallbackSource) DeleteAdoption(context.Context, *coordinationv1.Lease) err
 
 // databaseFeatures is what a Database offers through its optional interfaces.
 type databaseFeatures struct {
-	recomputer   Recomputer          // nil if the database can't recompute
-	northd       northdVersionReader // nil if the database can't tell the version
-	hasDHCPRelay bool
+	recomputer                   Recomputer          // nil if the database can't recompute
+	northd                       northdVersionReader // nil if the database can't tell the version
+	hasDHCPRelay, hasSwitchPeers bool
 }
 
 // resolveDatabase finds out what the database of one session offers.
@@ -163,7 +163,10 @@ func resolveDatabase(db Database) databaseFeatures {
 	recomputer, _ := db.(Recomputer)
 	northd, _ := db.(northdVersionReader)
 	checker, ok := db.(DHCPRelayChecker)
-	return databaseFeatures{recomputer: recomputer, northd: northd, hasDHCPRelay: !ok || checker.HasDHCPRelay()}
+	features := databaseFeatures{recomputer: recomputer, northd: northd, hasDHCPRelay: !ok || checker.HasDHCPRelay()}
+	peers, ok := db.(interface{ HasSwitchPeers() bool })
+	features.hasSwitchPeers = !ok || peers.HasSwitchPeers()
+	return features
 }
 
 // logMissingInterfaces logs the optional interfaces that a Database lacks.

@@ -44,6 +44,7 @@ type southbound interface {
 	MACBindings(routerPort, mac string) []sbdb.MACBinding
 	SetLearners(routerPorts []string)
 	RemoveMACBindings(ctx context.Context, observed ...sbdb.MACBinding) error
+	ForgetMACElsewhere(ctx context.Context, mac string, switchKey, portKey int) error
 }
 
 // observedMAC is a MAC address that a learner has heard.

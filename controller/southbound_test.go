@@ -79,6 +79,8 @@ func (s *southboundFake) SetLearners(ports []string) {
 	})
 }
 
+func (*southboundFake) ForgetMACElsewhere(context.Context, string, int, int) error { return nil }
+
 func (s *southboundFake) RemoveMACBindings(_ context.Context, observed ...sbdb.MACBinding) error {
 	s.do(func() {
 		s.observed = slices.DeleteFunc(s.observed, func(o observation) bool {

@@ -158,6 +158,7 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired outcome.Outcome) (s ste
 	if k.Kind == rowgroup.KindNetwork {
 		l.setOutage(k.Network(), s.outcome.Outage)
 	}
+	l.followRouter(k, s.outcome.Router)
 	l.checkFlooding(time.Now(), k, s.outcome.Rows)
 	if s.want, act = l.target(k, s.outcome); !act {
 		l.retries.Forget(k)

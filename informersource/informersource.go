@@ -42,7 +42,7 @@ type Host struct {
 	// Pods need spec.nodeName and status.phase. A named port in a policy matches only if they also have the ports of
 	// spec.containers, or for a sidecar, the ports and restartPolicy of spec.initContainers.
 	Pods cache.SharedInformer
-	// Nodes need status.addresses and the condition Ready.
+	// Nodes need spec.unschedulable, status.addresses and the condition Ready.
 	Nodes cache.SharedInformer
 	// Namespaces need only their metadata.
 	Namespaces cache.SharedInformer

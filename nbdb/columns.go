@@ -67,7 +67,7 @@ func (r *record) differ(want *record, removable func(in reference, key string) b
 // portInStep reports whether an existing port has exactly the wanted value in each column that we write.
 func portInStep(a, b *Port) bool {
 	sameEnabled := (a.Enabled == nil) == (b.Enabled == nil) && valueOf(a.Enabled) == valueOf(b.Enabled)
-	return a.Name == b.Name && a.Owner == b.Owner && a.Type == b.Type &&
+	return a.Name == b.Name && a.Owner == b.Owner && a.Type == b.Type && a.Peer == b.Peer &&
 		a.Tag == b.Tag && a.TagRequest == b.TagRequest && a.DHCPv4Options == b.DHCPv4Options && sameEnabled &&
 		slices.Equal(a.Addresses, b.Addresses) && slices.Equal(a.PortSecurity, b.PortSecurity) &&
 		maps.Equal(a.Options, b.Options) && maps.Equal(a.ExternalIDs, b.ExternalIDs)

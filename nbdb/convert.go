@@ -25,7 +25,7 @@ func (r *Port) header() header {
 }
 
 func (r *Port) toModel(ids map[string]string) rowModel {
-	return &nb.LogicalSwitchPort{
+	return &nb.PeeredSwitchPort{
 		Name:          r.Name,
 		Type:          r.Type,
 		Addresses:     r.Addresses,
@@ -36,11 +36,12 @@ func (r *Port) toModel(ids map[string]string) rowModel {
 		Dhcpv4Options: optional(r.DHCPv4Options),
 		Enabled:       r.Enabled,
 		Up:            optional(r.Up),
+		Peer:          optional(r.Peer),
 		ExternalIDs:   ids,
 	}
 }
 
-func portFromModel(m *nb.LogicalSwitchPort) Port {
+func portFromModel(m *nb.PeeredSwitchPort) Port {
 	return Port{
 		Name:          m.Name,
 		Type:          m.Type,
@@ -52,6 +53,7 @@ func portFromModel(m *nb.LogicalSwitchPort) Port {
 		DHCPv4Options: valueOf(m.Dhcpv4Options),
 		Enabled:       m.Enabled,
 		Up:            valueOf(m.Up),
+		Peer:          valueOf(m.Peer),
 	}
 }
 

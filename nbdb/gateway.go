@@ -48,6 +48,9 @@ func DHCPRelayUUID(name string) string { return rowUUID(nb.DHCPRelayTable, name)
 // a DHCPRelay, and a RouterPort that refers to one.
 func (s *Session) HasDHCPRelay() bool { return s.session.Serves(nb.DHCPRelayTable) }
 
+// HasSwitchPeers reports whether the server can join two switches, which came with OVN 25.03. If not, it refuses a Port with a Peer.
+func (s *Session) HasSwitchPeers() bool { return s.session.ServesColumn(portTable, "peer") }
+
 func (r *StaticRoute) header() header {
 	return header{name: idOf(r.ExternalIDs), uuid: &r.UUID, owner: &r.Owner, ids: &r.ExternalIDs, parentName: &r.Router}
 }

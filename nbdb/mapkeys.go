@@ -31,7 +31,7 @@ var ruleKeys = []string{
 var managedKeys = map[reference][]string{
 	{nb.LogicalSwitchTable, externalIDs}:     {NetworkKey, "k8s.ovn.org/role", "k8s.ovn.org/topology"},
 	{nb.LogicalSwitchPortTable, externalIDs}: {NetworkKey, "k8s.ovn.org/nad", "k8s.ovn.org/topology", "namespace", "pod"},
-	{nb.LogicalSwitchPortTable, "options"}:   {"iface-id-ver", "requested-chassis", "disable_garp_rarp", "disable_arp_nd_rsp", "force_fdb_lookup", "network_name", "router-port"},
+	{nb.LogicalSwitchPortTable, "options"}:   {"iface-id-ver", "requested-chassis", "disable_garp_rarp", "disable_arp_nd_rsp", "force_fdb_lookup", "network_name", "router-port", "mcast_flood", "requested-tnl-key"},
 	{nb.PortGroupTable, externalIDs}:         ruleKeys,
 	{nb.AddressSetTable, externalIDs}:        ruleKeys,
 	{nb.ACLTable, externalIDs}:               ruleKeys,
@@ -40,7 +40,7 @@ var managedKeys = map[reference][]string{
 	{nb.LogicalRouterTable, externalIDs}:     {NetworkKey},
 	{nb.LogicalRouterTable, "options"}:       {"mac_binding_age_threshold", "always_learn_from_arp_request"},
 	{nb.LogicalRouterPortTable, "options"}:   {"gateway_mtu"},
-	{nb.LogicalSwitchTable, "other_config"}:  {"dhcp_relay_port"},
+	{nb.LogicalSwitchTable, "other_config"}:  {"dhcp_relay_port", "interconn-ts", "requested-tnl-key", "fdb_age_threshold"},
 	{nb.LogicalRouterPortTable, externalIDs}: {NetworkKey},
 	{nb.CoppTable, "meters"}:                 {"arp-resolve", "icmp4-error"},
 	{nb.DHCPOptionsTable, "options"}: {

@@ -17,12 +17,12 @@ type packedPort struct {
 	addresses, portSecurity []string
 	options, externalIDs    pairs
 	tag, tagRequest         *int
-	dhcpv4Options           *string
+	dhcpv4Options, peer     *string
 	enabled, up             *bool
 }
 
 func packPort(row any) ovsdb.Packed {
-	m := row.(*nb.LogicalSwitchPort)
+	m := row.(*nb.PeeredSwitchPort)
 	return &packedPort{
 		uuid:          m.UUID,
 		name:          m.Name,
@@ -36,12 +36,13 @@ func packPort(row any) ovsdb.Packed {
 		dhcpv4Options: m.Dhcpv4Options,
 		enabled:       m.Enabled,
 		up:            m.Up,
+		peer:          m.Peer,
 	}
 }
 
 // Unpack returns the port's model, with new maps.
 func (p *packedPort) Unpack() any {
-	return &nb.LogicalSwitchPort{
+	return &nb.PeeredSwitchPort{
 		UUID:          p.uuid,
 		Name:          p.name,
 		Type:          p.portType,
@@ -54,6 +55,7 @@ func (p *packedPort) Unpack() any {
 		Dhcpv4Options: p.dhcpv4Options,
 		Enabled:       p.enabled,
 		Up:            p.up,
+		Peer:          p.peer,
 	}
 }
 

@@ -95,6 +95,8 @@ type Port struct {
 	Enabled *bool
 	// Up is written only by OVN.
 	Up bool
+	// Peer is the name of the port on the other switch, for the type "switch": see Session.HasSwitchPeers.
+	Peer string
 }
 
 // PortGroup is a row of table Port_Group. Its acls column is not read. Instead, a wanted ACL names

@@ -43,6 +43,7 @@ type connection interface {
 	Rows(table string) []any
 	Select(ctx context.Context, table string, columns []string, where ...libovsdb.Condition) ([]libovsdb.Row, error)
 	Serves(table string) bool
+	ServesColumn(table, column string) bool
 	Set(table, uuid string) ovsdb.Set
 }
 

@@ -77,7 +77,7 @@ func TestPortInStep(t *testing.T) {
 func TestPackedPort(t *testing.T) {
 	filled := filledRows(t)
 	for _, r := range (&Rows{Ports: append(filled.Ports, Port{})}).records() {
-		want := r.model().(*nb.LogicalSwitchPort)
+		want := r.model().(*nb.PeeredSwitchPort)
 		want.UUID = *r.uuid
 		if d := cmp.Diff(want, packPort(want).Unpack()); d != "" {
 			t.Errorf("unpacked port (-want +got):\n%s", d)

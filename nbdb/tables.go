@@ -31,8 +31,9 @@ var allTables = []*table{
 		name: portTable,
 		rows: rowsOf(func(r *Rows) *[]Port { return &r.Ports }, portFromModel),
 		columns: []string{
-			"name", "type", "addresses", "port_security", "options", externalIDs, "tag", "tag_request", "dhcpv4_options", "enabled", "up",
+			"name", "type", "addresses", "port_security", "options", externalIDs, "tag", "tag_request", "dhcpv4_options", "enabled", "up", "peer",
 		},
+		optional: []string{"peer"},
 		readOnly: []string{"up"},
 		parents:  []reference{{switchTable, "ports"}},
 		pack:     packPort,

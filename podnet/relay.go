@@ -24,6 +24,12 @@ const maxGatewayNodes = 8
 // maxSubnetBits leaves room for the router and one more host.
 const maxSubnetBits = 30
 
+// The range of Relay.TunnelKey. OVN-Kubernetes and ovn-ic allocate above it, and ovn-northd counts up from 1.
+const (
+	MinTunnelKey = 1 << 23
+	MaxTunnelKey = 1<<24 - 1<<16 - 1
+)
+
 // Relay says how the router of a layer2 network reaches the site and its DHCP server.
 type Relay struct {
 	// Server is the IPv4 address of the DHCP server.
@@ -34,6 +40,8 @@ type Relay struct {
 	NextHop string `json:"nextHop"`
 	// Nodes have the uplink. The first one that works carries the traffic.
 	Nodes []string `json:"nodes"`
+	// TunnelKey identifies the network in the tunnels between zones. If it is 0, it is derived from the network's name.
+	TunnelKey int `json:"tunnelKey,omitempty"`
 }
 
 // RelayServer is the value of ipam.relay.server.
@@ -175,6 +183,9 @@ func (r *Relay) validate(path *field.Path, subnet netip.Prefix) (errs field.Erro
 		invalid("nextHop", r.NextHop, "must differ from ipam.relay.address, which is a free address for the network's own router")
 	case hasUplink && !isHostIn(uplink, nextHop):
 		invalid("nextHop", r.NextHop, fmt.Sprintf("must be a host of the uplink's subnet, %s", uplink.Masked()))
+	}
+	if r.TunnelKey != 0 && (r.TunnelKey < MinTunnelKey || r.TunnelKey > MaxTunnelKey) {
+		errs = append(errs, field.Invalid(path.Child("tunnelKey"), r.TunnelKey, validation.InclusiveRangeError(MinTunnelKey, MaxTunnelKey)))
 	}
 	return append(errs, validateGatewayNodes(path.Child("nodes"), r.Nodes)...)
 }

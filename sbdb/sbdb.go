@@ -5,7 +5,7 @@
 // bound (tables Port_Binding and Chassis), whether they get broadcasts (table Multicast_Group), and what
 // the learners have observed (table MAC_Binding).
 // The server sends only those rows, so other networks cost nothing. The package writes nothing,
-// except that it deletes rows of MAC_Binding that a learner no longer needs.
+// except that it deletes rows of MAC_Binding that a learner no longer needs, and outdated rows of FDB.
 package sbdb
 
 import (

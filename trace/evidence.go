@@ -326,6 +326,8 @@ type Controller struct {
 	// Uplink is nil unless the question has an Overlay, and the controller a southbound database. It is known
 	// even if the controller is Busy.
 	Uplink *Uplink `json:"uplink,omitempty"`
+	// Zones is set for a layer2 network with a zone on each node.
+	Zones *Zones `json:"zones,omitempty"`
 	// UnmappedGateways are the gateway nodes that the controller passes over, since they lack the bridge mapping.
 	UnmappedGateways []string `json:"unmappedGateways,omitempty"`
 	// Network is nil unless the question has one, and the controller is of a version that knows it.
@@ -340,6 +342,8 @@ type Uplink struct {
 	Gateways []GatewayNode `json:"gateways,omitempty"`
 	// HopMAC is the MAC address that the router has learned for Overlay.Hop; "" for none.
 	HopMAC string `json:"hopMAC,omitempty"`
+	// RouterNode is set if the router is in the zone of another node. Only its controller knows HopMAC, and whether the router works.
+	RouterNode string `json:"routerNode,omitempty"`
 }
 
 // GatewayNode is a node that can have an uplink's port.

@@ -103,6 +103,10 @@ func (l layer2) lookAtGatewayNode(a *attachment) Finding {
 	if uplink == nil {
 		return why
 	}
+	return withZoneFaults(l.gatewayNode(a, uplink), a.Controller.Zones)
+}
+
+func (l layer2) gatewayNode(a *attachment, uplink *Uplink) Finding {
 	nodes := l.conf.DHCP.Relay.Nodes
 	unknownChassis := fmt.Sprintf("check that ovn-controller is running on %s. If a name is wrong, %s", strings.Join(nodes, ", "), a.changeNetwork("ipam.relay.nodes"))
 	standby := uplink.gatewayNodes(func(g GatewayNode) bool { return !g.Active })
@@ -119,6 +123,9 @@ func (l layer2) lookAtGatewayNode(a *attachment) Finding {
 	}
 	if len(uplink.Gateways)+len(a.Controller.UnmappedGateways) < len(nodes) {
 		return warning(unknownChassis, "%s; OVN has a chassis for only %d of the %d gateway nodes", text, len(uplink.Gateways), len(nodes))
+	}
+	if uplink.RouterNode != "" && !a.siteAnswers() {
+		return unknown("not checked: %s should be active, but the controller of its zone hasn't confirmed that", active.Name)
 	}
 	return ok("%s", text)
 }
@@ -155,6 +162,8 @@ func (l layer2) lookAtNextHop(a *attachment) Finding {
 		return ok("the DHCP server is reached at or through %s", hop)
 	case uplink == nil:
 		return why
+	case uplink.RouterNode != "":
+		return unknown("not checked: the controller on %s, which has the router, doesn't answer", uplink.RouterNode)
 	case uplink.HopMAC != "":
 		return ok("the router has learned that %s is at %s; that may have been earlier", hop, uplink.HopMAC)
 	case !a.surveyed() && !a.stuckAt(StepAcquireLease):

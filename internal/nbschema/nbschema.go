@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package nbschema has the tables and columns of OVN's northbound database that we use, but that the oldest
-// supported version lacks: an ACL's tier (OVN 23.06), and the DHCP relay (24.09).
+// supported version lacks: an ACL's tier (OVN 23.06), the DHCP relay (24.09), and a switch port's peer (25.03).
 package nbschema
 
 import (

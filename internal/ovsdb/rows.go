@@ -25,6 +25,8 @@ type table struct {
 	db *Database
 	// lacking is set, before the session is served, if the server lacks the table.
 	lacking bool
+	// lackingColumns are the optional columns that the server is known to lack.
+	lackingColumns []string
 
 	rows  map[string]any      // by UUID
 	sets  map[string]Set      // by UUID, if there is a LargeSet
@@ -68,6 +70,19 @@ func (r *rows) setLacking(table string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.tables[table].lacking = true
+}
+
+// ServesColumn is false for one of Table.Optional that the server lacks. A host's client doesn't tell that.
+func (r *rows) ServesColumn(table, column string) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return !slices.Contains(r.tables[table].lackingColumns, column)
+}
+
+func (r *rows) setLackingColumns(table string, columns []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tables[table].lackingColumns = columns
 }
 
 // Row returns the row of a table with this UUID, or nil.

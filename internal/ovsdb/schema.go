@@ -122,9 +122,9 @@ func (s *Session) monitorRequests(ctx context.Context, db *Database) (map[string
 			s.setLacking(t.Name)
 			continue
 		}
-		columns := slices.DeleteFunc(slices.Clone(t.Columns), func(column string) bool {
-			return slices.Contains(t.Optional, column) && served.Tables[t.Name].Columns[column] == nil
-		})
+		lacking := slices.DeleteFunc(slices.Clone(t.Optional), func(column string) bool { return served.Tables[t.Name].Columns[column] != nil })
+		s.setLackingColumns(t.Name, lacking)
+		columns := slices.DeleteFunc(slices.Clone(t.Columns), func(column string) bool { return slices.Contains(lacking, column) })
 		requests[t.Name] = libovsdb.MonitorRequest{Columns: columns, Where: t.Where}
 	}
 	return requests, nil

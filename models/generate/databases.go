@@ -27,6 +27,7 @@ var databases = []database{
 		variants: []variant{
 			{name: "Tiered_ACL", table: "ACL"},
 			{name: "Relaying_Router_Port", table: "Logical_Router_Port"},
+			{name: "Peered_Switch_Port", table: "Logical_Switch_Port"},
 			{name: "DHCP_Relay", table: "DHCP_Relay"},
 		},
 	},

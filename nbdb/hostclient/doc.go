@@ -15,6 +15,7 @@
 //     is missing, the controller logs it and fails Ready once that table has a row. It can't detect a partial monitor.
 //   - Use models that match the server's schema. nb.FullDatabaseModel matches OVN 23.03.
 //   - For layer2 networks, give the model of Logical_Router_Port the column dhcp_relay, as nb.RelayingRouterPort does.
+//     With zones, also give that of Logical_Switch_Port the column peer, as nb.PeeredSwitchPort does.
 //     Otherwise the controller writes that column again whenever it checks the network.
 //   - Select the server, and reconnect. Ready fails while the client is disconnected. If a reconnect purges the cache,
 //     the controller resyncs all rows. Leader and Elected work as usual.

@@ -117,13 +117,21 @@ func (c *chaosRun) addLayer2Facts(ctx context.Context, want, got chaos.Facts) er
 			want[chaos.Southbound+port] = ""
 		}
 	}
+	switches := []string{names.Switch(), names.Uplink()}
+	if c.hasZonePerNode() {
+		switches = append(switches, names.Transit())
+		want.AddPort(names.SwitchToTransit(), "unknown", "00:00:00:00:00:00")
+		for _, n := range c.Lab.Nodes {
+			want.AddPort(names.TransitPort(n.Name), "unknown", "")
+		}
+	}
 	gateway := o.Gateways[0].Chassis
 	for _, table := range []struct {
 		run           ctl
 		name, columns string
 		rows          []string
 	}{
-		{c.Lab.Nbctl, "Logical_Switch", "name", []string{names.Switch(), names.Uplink()}},
+		{c.Lab.Nbctl, "Logical_Switch", "name", switches},
 		{c.Lab.Nbctl, "Logical_Router", "name", []string{names.Router()}},
 		{c.Lab.Nbctl, "Logical_Router_Port", "name,networks", []string{
 			fmt.Sprint(names.RouterToSwitch(), " ", netip.PrefixFrom(o.Router, o.Subnet.Bits())),

@@ -24,10 +24,7 @@ type optOut struct {
 	reason string
 }
 
-// layer2OptOut applies to every site with a layer2 network.
-var layer2OptOut = optOut{installation.Beside, "layer2 networks need central databases"}
-
-// optOuts lists the other tests and subtests that can't run in the form interconnect.
+// optOuts lists the tests and subtests that can't run in the form interconnect.
 var optOuts = map[string]optOut{
 	"TestStandalone":                  {reason: "the command standalone is for a host without Kubernetes"},
 	"TestChaos/directory":             {reason: "it tests the directory, and TestChaos/Kubernetes is its twin"},
@@ -45,12 +42,12 @@ const needsOurNADs = "it uses a ClusterUserDefinedNetwork, which OVN-Kubernetes 
 
 // formOf returns the form in which a test's site is installed from the shipped manifests. It returns "" if the site is to
 // be as the test asks for it.
-func formOf(t *testing.T, o site.Options) installation.Form {
+func formOf(t *testing.T) installation.Form {
 	t.Helper()
 	if !testenv.WantsInterconnect(t.Name()) {
 		return ""
 	}
-	out, ok := optOutOf(t.Name(), o)
+	out, ok := optOutOf(t.Name())
 	if !ok {
 		return installation.Interconnect
 	}
@@ -58,19 +55,19 @@ func formOf(t *testing.T, o site.Options) installation.Form {
 	return out.form
 }
 
-func optOutOf(test string, o site.Options) (optOut, bool) {
+func optOutOf(test string) (optOut, bool) {
 	for name, out := range optOuts {
 		if test == name || strings.HasPrefix(test, name+"/") {
 			return out, true
 		}
 	}
-	return layer2OptOut, o.Lab.OverlayGateways > 0
+	return optOut{}, false
 }
 
 // applyForm changes a test's options for the form that the run has chosen.
 func applyForm(t *testing.T, o *site.Options) {
 	t.Helper()
-	form := formOf(t, *o)
+	form := formOf(t)
 	if form == "" {
 		return
 	}

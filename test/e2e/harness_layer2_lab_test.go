@@ -64,9 +64,9 @@ func (w *world) joinOverlay() {
 func (w *world) waitForGatewayNode(n *lab.Node) {
 	w.t.Helper()
 	w.eventually(func() string {
-		want, err := w.Lab.Sbctl(w.t.Context(), "get", "Chassis", n.Chassis, "_uuid")
+		want, err := n.Zone.Sbctl(w.t.Context(), "get", "Chassis", n.Chassis, "_uuid")
 		w.must(err)
-		got, err := w.Lab.Sbctl(w.t.Context(), "--bare", "--columns=chassis", "find", "Port_Binding", "type=chassisredirect")
+		got, err := n.Zone.Sbctl(w.t.Context(), "--bare", "--columns=chassis", "find", "Port_Binding", "type=chassisredirect")
 		w.must(err)
 		if got != want {
 			return fmt.Sprintf("the router's uplink is on chassis %q, not on %s (%s)", got, n.Name, want)

@@ -7,6 +7,7 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -41,10 +42,21 @@ func (w *world) traceArgs(pod *corev1.Pod, controller int) []string {
 
 // traceArgsOn is traceArgs for a pod of the namespace default on a node, followed by further arguments.
 func (w *world) traceArgsOn(node int, pod string, controller int, more ...string) []string {
-	args := []string{"trace", "pod", "default/" + pod, w.sourceFlag, "--controller-socket", w.ControllerSocketFor(controller, node)}
+	args := []string{"trace", "pod", "default/" + pod, w.sourceFlag, "--controller-socket", w.controllerSockets(controller, node)}
 	if w.controlPlane != nil {
 		// No kubelet runs that could reach the daemon in a pod.
 		args = append(args, "--node-socket", w.CNISocket(node))
 	}
 	return append(args, more...)
+}
+
+// controllerSockets returns the sockets of a controller in all zones, that of a node first.
+func (w *world) controllerSockets(controller, node int) string {
+	sockets := []string{w.ControllerSocketFor(controller, node)}
+	for other := range w.Lab.Nodes {
+		if socket := w.ControllerSocketFor(controller, other); !slices.Contains(sockets, socket) {
+			sockets = append(sockets, socket)
+		}
+	}
+	return strings.Join(sockets, ",")
 }

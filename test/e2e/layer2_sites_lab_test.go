@@ -111,6 +111,9 @@ func TestSiteOverlayGatewayFails(t *testing.T) {
 	w.waitForGatewayNode(active)
 
 	w.killNode(active)
+	if w.hasZonePerNode() {
+		w.setNodeReady(0, corev1.ConditionUnknown)
+	}
 	w.waitForGatewayNode(standby)
 	for i, p := range pods {
 		w.waitForPingReplies("to "+p.pod.Name, pings[i], 100)
@@ -180,6 +183,9 @@ func TestSiteOverlayMigration(t *testing.T) {
 // ovn-northd would write stray memory into the match, and fail all its transactions until that happens to be UTF-8.
 func (w *world) waitForValidRelayFlows(target *vm) {
 	w.t.Helper()
+	if w.Lab.Nodes[target.node].Zone != w.Lab.Zone {
+		return // only the zone of the router has these flows
+	}
 	want := fmt.Sprintf(`_%s" && eth.src == 00:00:00:00:00:00 && ip4.src == 0.0.0.0`, target.pod.Name)
 	w.eventually(func() string {
 		flows, err := w.Lab.Sbctl(w.t.Context(), "lflow-list")

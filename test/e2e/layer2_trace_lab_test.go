@@ -60,7 +60,7 @@ func TestSiteOverlayTrace(t *testing.T) {
 func (w *world) overlayTraceCommand(pod string, args ...string) *exec.Cmd {
 	args = w.traceArgsOn(noGateway, pod, 0, args...)
 	cmd := w.Lab.Nodes[noGateway].Command(w.t.Context(), w.binary("ovn-dhcp-ipam"), args...)
-	cmd.Env = append(cmd.Environ(), w.Lab.Env()...)
+	cmd.Env = append(cmd.Environ(), w.Lab.Nodes[noGateway].Zone.Env()...)
 	return cmd
 }
 

@@ -111,8 +111,6 @@ func (o Options) withDefaults(p Phys) (Options, error) {
 		return o, fmt.Errorf("overlay gateways: %d is not between 0 and %d, the number of nodes", o.OverlayGateways, o.Nodes)
 	case o.OverlayGateways > 0 && o.Beside != nil:
 		return o, errors.New("beside another lab: there is no overlay")
-	case o.OverlayGateways > 0 && o.ZonePerNode:
-		return o, errors.New("with a zone for each node: there is no overlay")
 	case o.VLAN < 0 || o.VLAN > 4094:
 		return o, fmt.Errorf("vlan: %d is not between 1 and 4094", o.VLAN)
 	case !p.Subnet.Contains(o.RangeFirst) || !p.Subnet.Contains(o.RangeLast) || o.RangeLast.Less(o.RangeFirst):
@@ -325,6 +323,9 @@ func (l *Lab) upSite(ctx context.Context, o Options) error {
 		}
 	}
 	for _, z := range l.Zones {
+		if err := z.AddRemoteChassis(ctx); err != nil {
+			return err
+		}
 		if err := z.awaitNodes(ctx); err != nil {
 			return err
 		}

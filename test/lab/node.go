@@ -105,6 +105,9 @@ func (n *Node) startOVS(ctx context.Context) error {
 		"external_ids:ovn-bridge-datapath-type=" + string(n.lab.datapath),
 		"external_ids:ovn-monitor-all=true",
 	}
+	if len(n.lab.Zones) > 1 {
+		config = append(config, "external_ids:ovn-is-interconn=true")
+	}
 	if n.wiring.mapped {
 		config = append(config, "external_ids:ovn-bridge-mappings="+n.lab.Phys.Network+":br-ex")
 	}

@@ -47,6 +47,21 @@ func (z *Zone) Env() []string {
 	return append([]string{"OVN_NB_DB=" + z.NB, "OVN_SB_DB=" + z.SB, "OVN_RUNDIR=" + z.dir}, z.lab.release.env()...)
 }
 
+// AddRemoteChassis registers the nodes of the other zones, as ovnkube-controller does. A lab without an overlay needs none.
+func (z *Zone) AddRemoteChassis(ctx context.Context) error {
+	for _, n := range z.lab.Nodes {
+		if n.Zone == z || z.lab.Overlay == nil {
+			continue
+		}
+		_, err := z.Sbctl(ctx, "--may-exist", "chassis-add", n.Chassis, "geneve", n.encap.Addr().String(),
+			"--", "set", "Chassis", n.Chassis, "hostname="+n.Name, "other_config:is-remote=true")
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // awaitNodes waits until the zone's nodes have joined it, and have installed their flows.
 func (z *Zone) awaitNodes(ctx context.Context) error {
 	var joined []string

@@ -61,6 +61,7 @@ func (c *cluster) join(ctx context.Context, l *lab.Lab, zonePerNode bool) error 
 func interconnectAnnotations(n *lab.Node, i int) map[string]string {
 	return map[string]string{
 		"k8s.ovn.org/node-chassis-id":                 n.Chassis,
+		"k8s.ovn.org/node-id":                         fmt.Sprint(i + 2),
 		"k8s.ovn.org/node-subnets":                    fmt.Sprintf(`{"default":["10.244.%d.0/24"]}`, i),
 		"k8s.ovn.org/node-transit-switch-port-ifaddr": fmt.Sprintf(`{"ipv4":"100.88.0.%d/16"}`, i+2),
 	}

@@ -76,7 +76,8 @@ func (d daemons) node(ctx context.Context, name string, q trace.Question) ([]byt
 // controller knows its ports.
 func (d daemons) controller(ctx context.Context, node string, q trace.Question) ([]byte, error) {
 	if d.controllerSocket != "" {
-		return trace.Ask(ctx, d.controllerSocket, q)
+		first, _, _ := strings.Cut(d.controllerSocket, ",")
+		return trace.Ask(ctx, first, q)
 	}
 	answer, err := d.exec(ctx, "controller", node, q)
 	if err == nil {

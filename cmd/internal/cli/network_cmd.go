@@ -169,6 +169,7 @@ func (c *traceCommand) checkNetwork(ctx context.Context, network *netcheck.Netwo
 	limited, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	network.Controller, network.ControllerError = answered[trace.Controller](d.controller(limited, "", network.Question))
+	d.completeUplink(limited, "", network.Evidence)
 	if network.Rejected() {
 		return netcheck.Diagnose(network, nil), nil
 	}

@@ -249,19 +249,8 @@ func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key 
 		})
 	})
 	all.Wait()
-	if c := e.Controller; c != nil && c.Uplink != nil && c.Uplink.HopMAC == "" {
-		e.Controller.Uplink = uplinkAgain(ctx, d, e)
-	}
+	d.completeUplink(ctx, pod.Spec.NodeName, e)
 	return e
-}
-
-// uplinkAgain asks the controller once more, since a router may look for its next hop only when the node's survey arrives.
-func uplinkAgain(ctx context.Context, d daemons, e trace.Evidence) *trace.Uplink {
-	c, err := answered[trace.Controller](d.controller(ctx, e.Subject.Spec.NodeName, e.Question))
-	if err != nil {
-		return &trace.Uplink{Error: err.Error()}
-	}
-	return c.Uplink
 }
 
 // answered decodes the answer of a daemon, if there is one.

@@ -69,7 +69,7 @@ $ trace network shop/lan -l node-role.kubernetes.io/worker`),
 	flags.StringVar(&c.daemons.pluginType, "plugin-type", "", "CNI plugin `type` that the daemons serve (default: ovn-dhcp if the network has that type, otherwise ovn-k8s-cni-overlay)")
 	flags.String("daemon-namespace", defaultNamespace, "Look for the daemons' pods in this `namespace`")
 	flags.StringVar(&c.daemons.nodeSocket, "node-socket", "", "Query the node daemon on this Unix `socket` instead of through the API server; separate several with commas, for a pod its own node's first")
-	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server")
+	flags.StringVar(&c.daemons.controllerSocket, "controller-socket", "", "Query the controller on this Unix `socket` instead of through the API server; separate those of several zones with commas, the pod's first")
 	flags.BoolVar(&c.packet, "packet", false, "Also send an ARP request, an ICMP echo request and, on localnet, a DHCPINFORM from the pod's interface, and follow packets with ovn-trace(8)")
 	flags.BoolVarP(&c.watch, "watch", "w", false, "Repeat the checks until interrupted, and print what changes, such as newly dropped frames")
 	flags.StringVar(&c.tools.pod, "ovn-pod", "", "Run ovn-trace in `NAMESPACE/POD/CONTAINER` (default: on this machine, with the southbound database in $OVN_SB_DB)")

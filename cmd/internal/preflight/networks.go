@@ -92,10 +92,14 @@ func (a *analysis) networksOfOVNKubernetes(nads []string) {
 
 // overlay reports what a layer2 network needs beyond a valid configuration.
 func (a *analysis) overlay(nad string, conf *podnet.NetConf) {
-	if a.Form == installation.Interconnect || a.cluster.OVNKubernetes.Zones == installation.MultiNodeZones {
-		a.todo("Change NetworkAttachmentDefinition %s to topology localnet: layer2 doesn't work with zones (docs/guides/layer2.md).", nad)
+	if a.cluster.OVNKubernetes.Zones == installation.MultiNodeZones {
+		a.todo("Change NetworkAttachmentDefinition %s to topology localnet: layer2 doesn't work with zones of several nodes (docs/guides/layer2.md).", nad)
 		return
 	}
-	a.unknown("layer2 network", "%s needs OVN 24.09 or later, and physical network %s on %s (docs/guides/layer2.md)",
-		nad, conf.PhysicalNetworkName, strings.Join(conf.DHCP.Relay.Nodes, ", "))
+	version := "24.09"
+	if a.Form == installation.Interconnect {
+		version = "25.03"
+	}
+	a.unknown("layer2 network", "%s needs OVN %s or later, and physical network %s on %s (docs/guides/layer2.md)",
+		nad, version, conf.PhysicalNetworkName, strings.Join(conf.DHCP.Relay.Nodes, ", "))
 }

@@ -30,6 +30,8 @@ func TestLayer2NADs(t *testing.T) {
 		t.Errorf("the report wants a valid network changed:\n%s", text)
 	}
 	c.OVNKubernetes = installation.OVNKubernetes{Evidence: "node gw1", Zones: installation.ZonePerNode}
+	contains(t, Analyze(c, Options{}).Text(), "shop/blue needs OVN 25.03 or later")
+	c.OVNKubernetes.Zones = installation.MultiNodeZones
 	contains(t, Analyze(c, Options{}).Text(), "Change NetworkAttachmentDefinition shop/blue to topology localnet")
 }
 

@@ -52,7 +52,7 @@ func (rp *remotePorts) neededLabels(nad, namespace string) func(packed.Map) bool
 	if status.Conf == nil {
 		return func(packed.Map) bool { return false }
 	}
-	if len(rp.guards.GuardedNetworks(status.Network)) > 0 || rp.networks.LayoutOf(status.Conf).HasNodePorts() {
+	if len(rp.guards.GuardedNetworks(status.Network)) > 0 {
 		return func(packed.Map) bool { return true }
 	}
 	isPeer := rp.policies.PeerMatcher(status.Network, namespace)

@@ -82,7 +82,7 @@ func New(o Options) *State {
 	d := facts.NewGraph(func(k rowgroup.Key) { delete(derivedPorts, k) })
 	st := &State{derivedPorts: derivedPorts}
 	st.in = input.New(d, input.Options{PluginType: o.PluginType, Zone: o.Zone, AnnotationKey: o.AnnotationKey, Panics: o.Panics})
-	st.gateways = netdef.NewGateways(d, st.in.Objects, o.NoSouthbound)
+	st.gateways = netdef.NewGateways(st.in, o.NoSouthbound)
 	st.networks = netdef.New(st.in, st.gateways)
 	st.ranges = grants.NewRanges(st.in, st.networks, o.StaticRanges)
 	st.adopted = grants.NewAdoptionRecords(d)

@@ -239,11 +239,14 @@ func (st *State) readRows(k rowgroup.Key, store func()) {
 	_ = st.in.Failures.Contain(derivation.Task{Work: derivation.WorkRead, Subject: k.String()}, func() []object.Ref { return st.blamedFor(k) }, store) // TakeFailures reports it
 }
 
-// storeNetworkRows records the topology and the gateway chassis if the rows are those of a network.
+// storeNetworkRows records what the rows of a network or of its transit switch say beyond their summary.
 func (st *State) storeNetworkRows(k rowgroup.Key, rows nbdb.Rows) {
 	if k.Kind == rowgroup.KindNetwork {
 		st.in.Rows.StoreTopology(k.Network(), rows.Switches)
 		st.gateways.RememberWrittenChassis(k.Network(), rows.GatewayChassis)
+	}
+	if k.Kind == rowgroup.KindTransit {
+		st.networks.Transits.Remember(k.Network(), rows)
 	}
 }
 

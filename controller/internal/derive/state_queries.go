@@ -75,7 +75,7 @@ func (st *State) AffectedObjects(k rowgroup.Key) []object.Ref {
 
 // HasPorts reports whether the database has ports of pods or nodes on a network.
 func (st *State) HasPorts(network string) bool {
-	return st.in.Rows.HasPorts(network)
+	return st.in.Rows.HasPorts(network) || st.networks.Transits.IsInUse(network)
 }
 
 // TakeNADProblems returns the problems of all NADs if their status was derived again since the last call.
@@ -123,6 +123,9 @@ func (st *State) AwaitsRelease(k rowgroup.Key) bool {
 // DescribeNetwork returns what "trace network" needs to know before it asks the nodes.
 func (st *State) DescribeNetwork(network string) *trace.ControllerNetwork {
 	out := &trace.ControllerNetwork{NodePorts: slices.Sorted(st.in.Rows.NodePortsByNetwork.Get(network))}
+	if st.networks.Transits.ConfOf(network) != nil {
+		out.NodePorts = st.networks.Transits.UsedBy(network)
+	}
 	for _, r := range st.ranges.ForNetwork(network) {
 		out.Static = true
 		if r.Gateway.Is4() {
@@ -145,11 +148,6 @@ func (st *State) ReviewRequest(k rowgroup.Key, request *podnet.Static) *string {
 	return new("")
 }
 
-// UnmappedGateways returns the gateway nodes that were left out of a network's rows because they lack a bridge mapping.
-func (st *State) UnmappedGateways(network string) []string {
-	return st.gateways.Unmapped(network)
-}
-
 // Learner returns the part of the State that decides about MAC bindings.
 func (st *State) Learner() *learning.Learner { return st.learner }
 
@@ -166,3 +164,24 @@ func (st *State) PortsOn(network string) []rowgroup.Key {
 
 // Serves reports whether the ports of a NAD, "namespace/name", get rows.
 func (st *State) Serves(nad string) bool { return st.networks.NADs.Get(nad).Conf != nil }
+
+// DescribeGateways returns how this zone sees the others on a layer2 network, and the gateway nodes that are passed over for lack of
+// a bridge mapping. zones is nil if there are none.
+func (st *State) DescribeGateways(network string) (zones *trace.Zones, unmapped []string) {
+	conf := st.networks.Transits.ConfOf(network)
+	if conf == nil {
+		return nil, st.gateways.Unmapped(network)
+	}
+	zones = &trace.Zones{Own: st.in.Objects.OwnNode(), Faults: st.networks.Transits.Faults(conf)}
+	for _, g := range st.gateways.StatusInZones(conf) {
+		switch {
+		case !g.IsUnmapped:
+			zones.Gateways = append(zones.Gateways, trace.GatewayNode{Name: g.Node, Active: g.IsActive, PhysicalNetworks: []string{conf.PhysicalNetworkName}})
+		case g.IsActive:
+			zones.Gateways = append(zones.Gateways, trace.GatewayNode{Name: g.Node, Active: true})
+		default:
+			unmapped = append(unmapped, g.Node)
+		}
+	}
+	return zones, unmapped
+}

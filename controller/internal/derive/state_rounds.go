@@ -177,6 +177,8 @@ func (st *State) desiredRows(k rowgroup.Key) (out outcome.Outcome) {
 			out = st.podPorts.FailedPort(k, bug) // it must not be created or opened without its port groups
 		}
 		out.Record = st.records.RecordEdit(k, out)
+	case rowgroup.KindTransit:
+		out = st.switches.DesiredTransit(k)
 	case rowgroup.KindNodePort:
 		out = st.nodePorts.Desired(k)
 	case rowgroup.KindPolicy:

@@ -27,6 +27,8 @@ const (
 	KindPort
 	// KindNodePort is the port of a node's daemon on a layer2 network.
 	KindNodePort
+	// KindTransit is the switch that joins the zones of a layer2 network, with its ports.
+	KindTransit
 	// KindPolicy is a policy on a network: the port group of its pods, and its ACLs.
 	KindPolicy
 	// KindDeny is the default deny for a namespace on a network in one direction: the port group
@@ -63,6 +65,7 @@ var kindNames = [...]string{
 	KindNetwork:       "network",
 	KindPort:          "port",
 	KindNodePort:      "node",
+	KindTransit:       "transit",
 	KindPolicy:        "policy",
 	KindDeny:          "deny",
 	KindSet:           "set",
@@ -97,7 +100,7 @@ func newKey(kind Kind, parts ...string) Key {
 func (k Key) parts() (first, namespace, name string) {
 	_, first, _ = strings.Cut(k.owner, "/")
 	switch k.Kind {
-	case KindNetwork, KindNodeAddresses:
+	case KindNetwork, KindTransit, KindNodeAddresses:
 		return first, "", ""
 	case KindSet, KindOptions, KindNodePort, KindAdoption:
 		first, name = cutLast(first)
@@ -190,6 +193,9 @@ func NodeAddresses(network string) Key { return newKey(KindNodeAddresses, networ
 
 // NodePort returns the key of a node's port on a network.
 func NodePort(network, node string) Key { return newKey(KindNodePort, network, node) }
+
+// Transit returns the key of a network's transit switch.
+func Transit(network string) Key { return newKey(KindTransit, network) }
 
 // Deny returns the key of a namespace's default deny in one direction.
 func Deny(network, namespace string, d policy.Direction) Key {
@@ -303,7 +309,7 @@ func Parse(owner string) (Key, bool) {
 	first, _, _ := k.parts()
 	valid := false
 	switch kind {
-	case KindNetwork:
+	case KindNetwork, KindTransit:
 		valid = first != ""
 	case KindPort:
 		valid = ValidNADKey(first)

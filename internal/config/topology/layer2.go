@@ -4,6 +4,9 @@
 package topology
 
 import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"net"
 	"net/netip"
 	"strings"
@@ -47,6 +50,22 @@ func (l Layer2) NodePort(node string) string { return l.name("node_" + node) }
 // NodePortMAC returns the only MAC address that may send at NodePort.
 func (l Layer2) NodePortMAC(node string) net.HardwareAddr {
 	return podnet.DeriveMAC("node port", "", node, string(l))
+}
+
+// Transit returns the name of the Logical_Switch that joins the zones.
+func (l Layer2) Transit() string { return l.name("zones") }
+
+// SwitchToTransit returns the name of the port of Switch behind which the other zones are.
+func (l Layer2) SwitchToTransit() string { return l.name("switch_to_zones") }
+
+// TransitPort returns the name of a node's port on Transit. In the node's own zone, it is the peer of SwitchToTransit.
+func (l Layer2) TransitPort(node string) string { return l.name("zone_" + node) }
+
+// TunnelKey returns the tunnel key of Transit. configured is the value of ipam.relay.tunnelKey.
+func (l Layer2) TunnelKey(configured int) int {
+	sum := sha256.Sum256([]byte(l))
+	derived := podnet.MinTunnelKey + binary.BigEndian.Uint64(sum[:])%(podnet.MaxTunnelKey-podnet.MinTunnelKey+1)
+	return cmp.Or(configured, int(derived))
 }
 
 // Router has the addresses of a layer2 network's router.

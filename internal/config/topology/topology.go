@@ -7,7 +7,8 @@
 //	layer2     pods ── switch ── router ── uplink switch ── localnet port ── site
 //
 // On localnet every node has the physical network. On layer2 the switch spans the nodes by tunnels, the router relays
-// DHCP, and only the gateway nodes have the physical network.
+// DHCP, and only the gateway nodes have the physical network. With a zone on each node, each zone has its own switch, a transit
+// switch joins them, and only the zone of the active gateway node has the router.
 package topology
 
 import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -20,6 +21,8 @@ type Topology struct {
 	Switch string
 	// SitePort is the port of Switch behind which the site and its DHCP server are.
 	SitePort string
+	// ZonesPort is the port of Switch behind which the other zones are; "" unless it is another than SitePort.
+	ZonesPort string
 }
 
 // Of returns the topology of a network. Stored data names no topology for localnet, so name may be empty.

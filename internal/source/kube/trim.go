@@ -33,7 +33,8 @@ func trim(object any) any {
 		}
 	case *corev1.Node:
 		ready := slices.DeleteFunc(o.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type != corev1.NodeReady })
-		o.Spec, o.Status = corev1.NodeSpec{}, corev1.NodeStatus{Conditions: ready, Addresses: o.Status.Addresses}
+		o.Spec = corev1.NodeSpec{Unschedulable: o.Spec.Unschedulable}
+		o.Status = corev1.NodeStatus{Conditions: ready, Addresses: o.Status.Addresses}
 	}
 	return object
 }

@@ -56,6 +56,9 @@ func (in Facts) IndexEntry(p *Pod, e Entry, n int) {
 	if row := in.Objects.RecordedRow(p, e); row.Present && e.HasGrants() {
 		in.Ports.GrantingNetworks.Add(e.Key.NAD(), row.Network, n)
 	}
+	if in.Objects.HasZones() && p.Node != "" {
+		in.Ports.NodesByNAD.Add(e.Key.NAD(), p.Node, n)
+	}
 	in.Ports.indexEntry(e, n)
 }
 

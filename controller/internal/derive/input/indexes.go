@@ -29,6 +29,8 @@ type PortIndexes struct {
 	// AttachedNADs holds the element "" for each NAD that has attached pods, in any zone. Pods whose annotation has a
 	// backup copy of their port's row (see nbrows.PortRecord) don't count.
 	AttachedNADs derivation.Index[string]
+	// NodesByNAD holds the nodes whose pods have an entry for a NAD. It is empty without zones.
+	NodesByNAD derivation.Index[string]
 	// GrantingNetworks holds, by NAD, the networks on which a port record of any zone has a port with grants.
 	GrantingNetworks derivation.Index[string]
 	// NADsByGateway and NADsByServer map the address of a gateway or DHCP server to the NADs whose entries name it.
@@ -51,6 +53,7 @@ func newPortIndexes(d *derivation.Graph, zone string) *PortIndexes {
 		byVirtualIP:      facts.NewIndex[rowgroup.Key](d),
 		ByPod:            facts.NewIndex[rowgroup.Key](d),
 		GrantingNetworks: facts.NewIndex[string](d),
+		NodesByNAD:       facts.NewIndex[string](d),
 		AttachedNADs:     facts.NewIndex[string](d),
 		NADsByServer:     facts.NewIndex[string](d),
 		NADsByGateway:    facts.NewIndex[string](d),

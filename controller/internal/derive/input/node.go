@@ -6,6 +6,7 @@ package input
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -18,7 +19,11 @@ import (
 const (
 	nodeChassisAnnotation = "k8s.ovn.org/node-chassis-id"
 	NodeZoneAnnotation    = "k8s.ovn.org/zone-name"
+	NodeIDAnnotation      = "k8s.ovn.org/node-id"
 )
+
+// MaxNodeID is the highest tunnel key of a port.
+const MaxNodeID = 1<<15 - 1
 
 // DefaultZone is the zone of all nodes that have no zone annotation.
 const DefaultZone = "global"
@@ -27,6 +32,9 @@ const DefaultZone = "global"
 type Node struct {
 	chassis string // the name of the node's OVN chassis
 	zones   []string
+	// ID is the tunnel key of the node's ports on transit switches, or 0 if it has no valid one.
+	ID       int
+	Cordoned bool
 	// Dead means that the node's condition Ready is false or unknown.
 	Dead bool
 	// DeadSince is when the Ready condition last changed. It is zero if the node is alive, or the condition has no time.
@@ -34,7 +42,8 @@ type Node struct {
 }
 
 func (n *Node) same(other *Node) bool {
-	return n.chassis == other.chassis && slices.Equal(n.zones, other.zones) && n.Dead == other.Dead && n.DeadSince.Equal(other.DeadSince)
+	return n.chassis == other.chassis && slices.Equal(n.zones, other.zones) && n.ID == other.ID && n.Cordoned == other.Cordoned &&
+		n.Dead == other.Dead && n.DeadSince.Equal(other.DeadSince)
 }
 
 // zonesOf returns the zones of a node. Up to v1.3, OVN-Kubernetes names the zone in an annotation.
@@ -54,8 +63,12 @@ func InZone(n *corev1.Node, zone string) bool { return n != nil && slices.Contai
 
 func parseNode(n *corev1.Node) *Node {
 	parsed := &Node{
-		chassis: cmp.Or(n.Annotations[nodeChassisAnnotation], n.Name),
-		zones:   zonesOf(n),
+		chassis:  cmp.Or(n.Annotations[nodeChassisAnnotation], n.Name),
+		zones:    zonesOf(n),
+		Cordoned: n.Spec.Unschedulable,
+	}
+	if id, err := strconv.Atoi(n.Annotations[NodeIDAnnotation]); err == nil && id > 0 && id <= MaxNodeID {
+		parsed.ID = id
 	}
 	for _, c := range n.Status.Conditions {
 		if c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue {
@@ -111,9 +124,34 @@ func (s *Objects) indexNode(name string, n *Node, count int) {
 		return
 	}
 	s.allNodes.Add("", name, count)
+	if n.InZone(s.Zone) {
+		s.zoneNodes.Add("", name, count)
+	}
 	if !n.Dead {
 		s.liveNodes.Add("", name, count)
 	}
+}
+
+// HasZones reports whether the controller serves one of several northbound databases.
+func (s *Objects) HasZones() bool { return s.Zone != "" && s.Zone != NoZone }
+
+// OwnNode returns the node of our zone, or "" unless the zone has exactly one.
+func (s *Objects) OwnNode() (name string) {
+	for node := range s.zoneNodes.Get("") {
+		if name != "" {
+			return ""
+		}
+		name = node
+	}
+	return name
+}
+
+// IDOfNode returns a node's ID, or 0 if it has none.
+func (s *Objects) IDOfNode(name string) int {
+	if n := s.Nodes.Get(name); n != nil {
+		return n.ID
+	}
+	return 0
 }
 
 // ChassisOfNode returns the chassis that a node's annotation names, or else the node's name.

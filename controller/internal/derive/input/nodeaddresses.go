@@ -123,3 +123,10 @@ func (na *NodeAddresses) PossibleIPv4On(on nbrows.VLAN) (addrs []netip.Addr) {
 	}
 	return addrs
 }
+
+// LacksPhysicalNetwork reports whether a node's daemon has published its interfaces, and none of them is on a physical network.
+func (na *NodeAddresses) LacksPhysicalNetwork(node, physicalNetwork string) bool {
+	interfaces := na.interfaces.Get(node)
+	isOnIt := func(i nodeaddr.Interface) bool { return slices.Contains(i.PhysicalNetworks, physicalNetwork) }
+	return len(interfaces) > 0 && na.evidence[node].Published != "" && !slices.ContainsFunc(interfaces, isOnIt)
+}

@@ -34,9 +34,9 @@ type Objects struct {
 	// publishingZones has the zones that publish the stored leases of their VMs.
 	publishingZones *derivation.Map[string, bool]
 
-	podsByVM            derivation.Index[string]
-	podsByNode          derivation.Index[string] // without the packed pods
-	allNodes, liveNodes derivation.Index[string] // node names, all under the key ""
+	podsByVM                       derivation.Index[string]
+	podsByNode                     derivation.Index[string] // without the packed pods
+	allNodes, liveNodes, zoneNodes derivation.Index[string] // node names, all under the key ""
 }
 
 func newObjects(d *derivation.Graph, o Options) *Objects {
@@ -51,6 +51,7 @@ func newObjects(d *derivation.Graph, o Options) *Objects {
 		podsByVM:   facts.NewCompactIndex[string](d),
 		podsByNode: facts.NewIndex[string](d),
 		allNodes:   facts.NewIndex[string](d),
+		zoneNodes:  facts.NewIndex[string](d),
 		liveNodes:  facts.NewIndex[string](d),
 
 		publishingZones: facts.NewMap[string, bool](d, derivation.Equal),

@@ -186,6 +186,9 @@ func (l *Learner) LearningRouterRows(network string) nbdb.Rows {
 		})
 	}
 	ignore("physical", "the site's hosts", priorityIgnorePort, fmt.Sprintf("inport == %q", names.SitePort))
+	if names.ZonesPort != "" {
+		ignore("zones", "other zones", priorityIgnorePort, fmt.Sprintf("inport == %q", names.ZonesPort))
+	}
 	ignore("ip", "IP packets", priorityIgnoreIP, "ip")
 	for k := range l.flooding.All() {
 		if l.networks.NetworkOfPort(k) == network && l.IgnoresPort(k) {

@@ -36,11 +36,12 @@ func (s NetworkSettings) Segment(network string) segment.Segment {
 
 // relaySettings are the additional settings of a layer2 network: its subnet and its DHCP relay.
 type relaySettings struct {
-	Subnet  string `json:"subnet,omitempty"`
-	Server  string `json:"relayServer,omitempty"`
-	Address string `json:"relayAddress,omitempty"`
-	NextHop string `json:"relayNextHop,omitempty"`
-	Nodes   string `json:"relayNodes,omitempty"` // separated by commas
+	Subnet    string `json:"subnet,omitempty"`
+	Server    string `json:"relayServer,omitempty"`
+	Address   string `json:"relayAddress,omitempty"`
+	NextHop   string `json:"relayNextHop,omitempty"`
+	Nodes     string `json:"relayNodes,omitempty"` // separated by commas
+	TunnelKey int    `json:"tunnelKey,omitempty"`
 }
 
 // relay returns the configuration of the DHCP relay, or nil if the network has none.
@@ -48,7 +49,7 @@ func (s relaySettings) relay() *podnet.Relay {
 	if s == (relaySettings{}) {
 		return nil
 	}
-	return &podnet.Relay{Server: podnet.RelayServer(s.Server), Address: s.Address, NextHop: s.NextHop, Nodes: strings.Split(s.Nodes, ",")}
+	return &podnet.Relay{Server: podnet.RelayServer(s.Server), Address: s.Address, NextHop: s.NextHop, Nodes: strings.Split(s.Nodes, ","), TunnelKey: s.TunnelKey}
 }
 
 // SettingsOf returns the settings in a NAD's configuration.
@@ -65,7 +66,7 @@ func SettingsOf(c *podnet.NetConf) NetworkSettings {
 	}
 	if r := c.DHCP.Relay; r != nil {
 		s.Topology = c.Topology
-		s.relaySettings = relaySettings{strings.TrimSpace(c.Subnets), string(r.Server), r.Address, r.NextHop, strings.Join(r.Nodes, ",")}
+		s.relaySettings = relaySettings{strings.TrimSpace(c.Subnets), string(r.Server), r.Address, r.NextHop, strings.Join(r.Nodes, ","), r.TunnelKey}
 	}
 	return s
 }
@@ -93,6 +94,7 @@ func FirstDifference(here, there NetworkSettings) string {
 		{"ipam.relay.address", here.Address, there.Address},
 		{"ipam.relay.nextHop", here.NextHop, there.NextHop},
 		{"ipam.relay.nodes", here.Nodes, there.Nodes},
+		{"ipam.relay.tunnelKey", here.TunnelKey, there.TunnelKey},
 		{"physicalNetworkName", here.PhysicalNetworkName, there.PhysicalNetworkName},
 		{"vlanID", here.VLANID, there.VLANID},
 		{"mtu", here.MTU, there.MTU},

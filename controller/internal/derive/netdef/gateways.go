@@ -30,7 +30,8 @@ const (
 // Gateways finds the OVN chassis of the gateway nodes of layer2 networks. The lookup is needed because
 // Gateway_Chassis, unlike the port option requested-chassis, doesn't accept a host name.
 type Gateways struct {
-	objects *input.Objects
+	objects   *input.Objects
+	nodeAddrs *input.NodeAddresses
 	// byHost maps a host name to the names of its chassis in the southbound database.
 	byHost *derivation.Map[string, []string]
 	// registered is true for the name of each chassis in the southbound database.
@@ -54,10 +55,12 @@ type writtenGateways struct {
 }
 
 // NewGateways returns Gateways that know no chassis yet. With noSouthbound, they wait for none.
-func NewGateways(d *derivation.Graph, objects *input.Objects, noSouthbound bool) *Gateways {
+func NewGateways(in input.Facts, noSouthbound bool) *Gateways {
+	d := in.Derivations
 	g := &Gateways{
 		noSouthbound:       noSouthbound,
-		objects:            objects,
+		objects:            in.Objects,
+		nodeAddrs:          in.NodeAddrs,
 		byHost:             facts.NewMap[string, []string](d, slices.Equal),
 		registered:         facts.NewMap[string, bool](d, derivation.Equal),
 		bridgeMappings:     facts.NewMap[string, *[]string](d, derivation.DeepEqual),
@@ -109,6 +112,8 @@ type gatewayHealth int
 
 const (
 	gatewayHealthy gatewayHealth = iota
+	// gatewayCordoned means that the node may soon be restarted. It counts only with zones, where a failover is slow.
+	gatewayCordoned
 	// gatewayNotReady means that the node is not Ready. It may still forward traffic, if only its kubelet has failed.
 	gatewayNotReady
 	// gatewayDeleted means that the Node object is gone. A deleted node often leaves its chassis behind.
@@ -147,6 +152,10 @@ func (g *Gateways) assessNode(conf *podnet.NetConf, node string) gatewayNode {
 	out := gatewayNode{node: node, chassis: g.chassisOf(conf.Name, node), health: gatewayHealthy}
 	awaited := g.awaitingSouthbound.Get("")
 	out.unregistered = !awaited && !slices.ContainsFunc(out.chassis, g.registered.Get)
+	if g.objects.HasZones() {
+		out.health = g.healthInAnyZone(conf, node)
+		return out
+	}
 	mapped := slices.DeleteFunc(slices.Clone(out.chassis), func(chassis string) bool {
 		networks := g.bridgeMappings.Get(chassis)
 		return networks != nil && !slices.Contains(*networks, conf.PhysicalNetworkName)
@@ -189,6 +198,9 @@ func (g *Gateways) chassisRows(conf *podnet.NetConf, port string) (rows []nbdb.G
 		problems = append(problems, g.nodeProblems(conf, i, all[i])...)
 	}
 	chosen := healthiestGateways(all)
+	if g.objects.HasZones() { // the router's tunnel key differs between zones, so OVN must not send to a remote chassis
+		chosen = []gatewayNode{g.activeGateway(conf)}
+	}
 	var skipped []string
 	for _, gw := range all {
 		if gw.health == gatewayUnmapped && !slices.ContainsFunc(chosen, func(other gatewayNode) bool { return other.node == gw.node }) {
@@ -229,6 +241,8 @@ func (g *Gateways) outageReason(conf *podnet.NetConf) string {
 			causes = append(causes, fmt.Sprintf("%q has no bridge mapping for physical network %q", node, conf.PhysicalNetworkName))
 		case gw.unregistered:
 			causes = append(causes, fmt.Sprintf("OVN has no chassis for %q", node))
+		case g.lacksID(node):
+			causes = append(causes, missingID(node))
 		case gw.health == gatewayDeleted:
 			causes = append(causes, fmt.Sprintf("there is no node %q", node))
 		case gw.health == gatewayNotReady:
@@ -251,6 +265,8 @@ func (g *Gateways) nodeProblems(conf *podnet.NetConf, i int, gw gatewayNode) []p
 		return nil // the NAD is deleted, so there is no object to report on
 	case g.objects.IsNodeDeleted(gw.node), g.objects.IsNodeMissing(gw.node) && len(g.byHost.Get(gw.node)) == 0:
 		return report(podevent.UnknownGatewayNode, fmt.Sprintf("there is no node %q", gw.node))
+	case g.lacksID(gw.node):
+		return report(podevent.UnknownGatewayNode, missingID(gw.node))
 	case gw.health == gatewayUnmapped:
 		return report(podevent.UnmappedGatewayNode, fmt.Sprintf("node %q has no bridge for physical network %q in ovn-bridge-mappings", gw.node, conf.PhysicalNetworkName))
 	}

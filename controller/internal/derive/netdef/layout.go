@@ -106,10 +106,15 @@ func RouterPeerPort(name, switchName, routerPort string, ids map[string]string) 
 
 // LayoutOf returns the topology-specific rules, localnet or layer2, of a network with a valid configuration.
 func (nets *Networks) LayoutOf(conf *podnet.NetConf) Layout {
-	if router, ok := topology.RouterOf(conf); ok {
-		return layer2Layout{nets: nets, conf: conf, names: topology.Layer2(conf.Name), router: router}
+	router, ok := topology.RouterOf(conf)
+	if !ok {
+		return localnetLayout{nets, conf}
 	}
-	return localnetLayout{nets, conf}
+	layout := layer2Layout{nets: nets, conf: conf, names: topology.Layer2(conf.Name), router: router}
+	if nets.objects.HasZones() {
+		return zonedLayer2Layout{layout}
+	}
+	return layout
 }
 
 // LayoutOfPort returns the topology-specific rules, localnet or layer2, of a port's network. If the port's NAD is not

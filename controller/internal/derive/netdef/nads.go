@@ -132,6 +132,9 @@ func (nets *Networks) UpdateNADStatus() {
 	for network := range now.networks {
 		nets.derivations.Begin(rowgroup.Network(network))
 		nets.derivations.Begin(rowgroup.NodeAddresses(network))
+		if nads := now.networks[network]; len(nads) > 0 && nets.tunnelKeyOf(network, nads[0].Settings()) != 0 {
+			nets.derivations.Begin(rowgroup.Transit(network))
+		}
 	}
 }
 
@@ -195,7 +198,7 @@ func (nets *Networks) evaluateNADs() nadDecisions {
 		}
 	}
 	d.releaseAwaitedSwitches()
-	for _, network := range d.recorded {
+	for _, network := range slices.AppendSeq(nets.Transits.orphans(d.networks), maps.Values(d.recorded)) {
 		if len(d.networks[network]) == 0 {
 			nets.addPlaceholderNAD(d.networks, network)
 		}
@@ -219,7 +222,7 @@ func (nets *Networks) AcceptValidNADs() {
 // addPlaceholderNAD gives a network without a served NAD a placeholder, so that its existing ports are still served. It
 // does nothing if the network's last known settings are invalid or unsupported.
 func (nets *Networks) addPlaceholderNAD(to map[string]ServedNADs, network string) {
-	name := slices.Min(slices.Collect(nets.rows.NADsByNetwork.Get(network)))
+	name := slices.Min(slices.AppendSeq(nets.Transits.nadsWithPods(network), nets.rows.NADsByNetwork.Get(network)))
 	conf := nets.rows.LastKnownSettings(network).NetConf(network, name)
 	if conf != nil && nets.LayoutOf(conf).whyUnsupported() == "" {
 		to[network] = ServedNADs{{Name: name, Ours: true, Conf: conf}}
@@ -257,8 +260,8 @@ func (nets *Networks) agreedSettings(network string, nads []*input.NAD) (s nbrow
 	if !slices.ContainsFunc(nads, func(n *input.NAD) bool { return n.Settings() != s }) {
 		return s, false // no NAD wants other settings
 	}
-	inUse = nets.rows.ByNetwork.Has(network)
-	for name := range nets.rows.NADsByNetwork.Get(network) {
+	inUse = nets.rows.ByNetwork.Has(network) || nets.Transits.IsInUse(network)
+	for _, name := range slices.AppendSeq(nets.Transits.nadsWithPods(network), nets.rows.NADsByNetwork.Get(network)) {
 		if !slices.ContainsFunc(nads, func(n *input.NAD) bool { return n.Name == name }) {
 			return s, inUse
 		}
@@ -280,7 +283,7 @@ func (nets *Networks) agreedSettings(network string, nads []*input.NAD) (s nbrow
 func (nets *Networks) nadHasPorts(n *input.NAD) bool { return nets.rows.NetworksByNAD.Has(n.Name) }
 
 func (nets *Networks) nadHasPortsOn(n *input.NAD, network string) bool {
-	return slices.Contains(slices.Collect(nets.rows.NetworksByNAD.Get(n.Name)), network)
+	return slices.Contains(slices.Collect(nets.rows.NetworksByNAD.Get(n.Name)), network) || slices.Contains(nets.Transits.nadsWithPods(network), n.Name)
 }
 
 // nadHasPods reports whether a NAD has ports, or attached pods in any zone.

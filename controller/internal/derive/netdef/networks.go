@@ -32,6 +32,7 @@ type Networks struct {
 	ports       *input.PortIndexes
 	nodeAddrs   *input.NodeAddresses
 	gateways    *Gateways
+	Transits    *Transits
 
 	NADs   *derivation.Map[string, NADStatus]  // by NAD, those of ours only
 	Served *derivation.Map[string, ServedNADs] // by the network's name
@@ -84,6 +85,7 @@ func New(in input.Facts, gateways *Gateways) *Networks {
 
 		LacksARPOption: facts.NewMap[string, bool](in.Derivations, derivation.Equal),
 	}
+	nets.Transits = newTransits(nets)
 	if in.Objects.Plugin == plugintype.OVNKubernetes {
 		nets.IDPrefix = "k8s.ovn.org/"
 		nets.controller = ""
@@ -147,7 +149,11 @@ func (nets *Networks) PortHasIPv4(e input.Entry, network string) bool {
 // existing switch decides.
 func (nets *Networks) Topology(network string) topology.Topology {
 	if nads := nets.Served.Get(network); len(nads) > 0 {
-		return topology.Of(nads[0].Conf.Topology, network)
+		names := topology.Of(nads[0].Conf.Topology, network)
+		if nets.Transits.ConfOf(network) != nil {
+			names.ZonesPort = topology.Layer2(network).SwitchToTransit()
+		}
+		return names
 	}
 	return topology.Of(nets.rows.Topologies.Get(network), network)
 }

@@ -54,6 +54,8 @@ type uplinkReservations struct {
 	// far.
 	existing, reserved map[nbrows.VLAN][]uplinkAddresses
 	disputes           networkConflicts
+	// tunnelKeys maps the keys of transit switches to their networks.
+	tunnelKeys map[int]string
 }
 
 // findConflict returns a message that names the network, node or pod which already uses an address that a NAD's router needs,
@@ -63,6 +65,9 @@ func (u uplinkReservations) findConflict(n *input.NAD) string {
 	c, ok := uplinkAddressesOf(s, n.Conf.Name)
 	if !ok {
 		return ""
+	}
+	if conflict := u.findTunnelKeyConflict(n); conflict != "" {
+		return conflict
 	}
 	on := s.VLAN()
 	inUse := fmt.Sprintf(" is in use on %s, by ", on)
@@ -119,6 +124,7 @@ func (u uplinkReservations) portWithAddress(on nbrows.VLAN, a netip.Addr) (rowgr
 // reserve records that the network of a served NAD uses the addresses that its router needs.
 func (u uplinkReservations) reserve(n *input.NAD) {
 	s := n.Settings()
+	u.reserveTunnelKey(n.Conf.Name, s)
 	if c, ok := uplinkAddressesOf(s, n.Conf.Name); ok && !slices.Contains(u.reserved[s.VLAN()], c) {
 		u.reserved[s.VLAN()] = append(u.reserved[s.VLAN()], c)
 	}
@@ -153,7 +159,7 @@ func (u uplinkReservations) routerMACs() map[macGroup]map[string]string {
 // uplinksInUse returns the addresses of the layer2 routers in the database, and of those that existed before the
 // database was lost, according to the backup copies of ports in the pods' annotations.
 func (nets *Networks) uplinksInUse(disputes networkConflicts) uplinkReservations {
-	u := uplinkReservations{nets, map[nbrows.VLAN][]uplinkAddresses{}, map[nbrows.VLAN][]uplinkAddresses{}, disputes}
+	u := uplinkReservations{nets, map[nbrows.VLAN][]uplinkAddresses{}, map[nbrows.VLAN][]uplinkAddresses{}, disputes, map[int]string{}}
 	known := slices.Collect(nets.rows.RecordedNetworks.Get(""))
 	for network := range nets.rows.Topologies.All() {
 		known = append(known, network)
@@ -161,6 +167,7 @@ func (nets *Networks) uplinksInUse(disputes networkConflicts) uplinkReservations
 	slices.Sort(known)
 	for _, network := range slices.Compact(known) {
 		s := nets.rows.LastKnownSettings(network)
+		u.reserveTunnelKey(network, s)
 		if c, ok := uplinkAddressesOf(s, network); ok {
 			u.existing[s.VLAN()] = append(u.existing[s.VLAN()], c)
 		}

@@ -40,6 +40,8 @@ type Outcome struct {
 	Adoption AdoptionStep
 	// Outage says why a network is cut off from the physical network; "" if it isn't, or if that is not known.
 	Outage string
+	// Router is set for a transit switch.
+	Router *RouterLocation
 	// Addrs are a port's own addresses, its virtual IPs and the addresses of its stations. Policies match the port by them.
 	Addrs []netip.Addr
 }
@@ -63,3 +65,9 @@ func (first EntryEdit) Then(second EntryEdit) EntryEdit {
 
 // AuditEdit sets the field of a port's entry that grants audit mode. A nil Grant removes it.
 type AuditEdit struct{ Grant *audit.Grant }
+
+// RouterLocation says behind which port of a transit switch the network's router is. Both are named by their tunnel keys.
+type RouterLocation struct {
+	MAC                string
+	SwitchKey, PortKey int
+}

@@ -85,6 +85,9 @@ func (g *Guards) antiSpoofingRows(n *input.NAD) nbdb.Rows {
 		rows.PortGroups = append(rows.PortGroups, group)
 		rows.ACLs = append(rows.ACLs, guard.AnsweredPortGuard(physical))
 	}
+	if names.ZonesPort != "" {
+		rows.ACLs = append(rows.ACLs, guard.OtherZones(on, names.ZonesPort)...)
+	}
 	g.addAuditRows(&rows, n.Conf.Name)
 	rows.ACLs = append(rows.ACLs, guard.PodGuard(on, physical, n.Conf.AllowDHCPServer)...)
 	return rows

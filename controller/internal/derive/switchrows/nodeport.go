@@ -38,7 +38,7 @@ func NewNodePorts(in input.Facts, nets *netdef.Networks) *NodePorts {
 // Memberships records that a pod's network needs a logical port for the daemon of the pod's node. The result is
 // an element of a member list that exists only in memory.
 func (np *NodePorts) Memberships(k rowgroup.Key, p *input.Pod, network string) []nbrows.Membership {
-	if p.Node == "" || !np.networks.LayoutOfPort(k).HasNodePorts() {
+	if p.Node == "" || !np.networks.LayoutOfPort(k).HasNodePorts() || np.objects.LocationOf(p) != input.InOurZone {
 		return nil
 	}
 	group := rowgroup.NodePort(network, p.Node)

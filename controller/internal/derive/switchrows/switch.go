@@ -51,6 +51,13 @@ func (sw *Switches) DesiredNetwork(k rowgroup.Key) outcome.Outcome {
 	return sw.networkRows(nads[0])
 }
 
+// DesiredTransit returns the rows that join the zones of a layer2 network.
+func (sw *Switches) DesiredTransit(k rowgroup.Key) outcome.Outcome {
+	out := sw.networks.Transits.Desired(k.Network())
+	protectFromNodeCleanup(out.Rows, k.Network())
+	return out
+}
+
 // networkRows returns the rows of a network: its switch, the rows that connect it to the physical network, the ACLs
 // against spoofing and, if needed, the router that learns guests' addresses from ARP.
 func (sw *Switches) networkRows(n *input.NAD) outcome.Outcome {
@@ -93,7 +100,8 @@ func protectFromNodeCleanup(rows nbdb.Rows, network string) {
 		if strings.HasPrefix(s.Name, "ext_") {
 			s.ExternalIDs[nbdb.NetworkKey] = network
 		}
-		if len(s.OtherConfig) > 0 && s.ExternalIDs[nbrows.OwnNetworkKey] != "" {
+		mayHaveOtherConfig := len(s.OtherConfig) > 0 || s.ExternalIDs[nbrows.TopologyKey] == podnet.TopologyLayer2
+		if mayHaveOtherConfig && s.ExternalIDs[nbrows.OwnNetworkKey] != "" {
 			s.ExternalIDs[nbdb.NetworkKey] = "ovn-dhcp-ipam/" + network
 			delete(s.ExternalIDs, nbrows.TopologyKey)
 		}

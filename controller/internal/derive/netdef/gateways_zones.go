@@ -1,0 +1,64 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package netdef
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// With a zone on each node, OVN can't move a router. Each controller chooses the active gateway node instead, and only the zone of
+// that node has the router. All must make the same choice, so it depends on nothing but the NAD and the Nodes.
+
+func (g *Gateways) healthInAnyZone(conf *podnet.NetConf, node string) gatewayHealth {
+	switch n := g.objects.Nodes.Get(node); {
+	case n == nil || n.ID == 0:
+		return gatewayDeleted
+	case g.nodeAddrs.LacksPhysicalNetwork(node, conf.PhysicalNetworkName):
+		return gatewayUnmapped
+	case n.Dead:
+		return gatewayNotReady
+	case n.Cordoned:
+		return gatewayCordoned
+	}
+	return gatewayHealthy
+}
+
+// activeGateway returns the first of the healthiest gateway nodes.
+func (g *Gateways) activeGateway(conf *podnet.NetConf) gatewayNode {
+	best := slices.MinFunc(conf.DHCP.Relay.Nodes, func(a, b string) int {
+		return cmp.Compare(g.healthInAnyZone(conf, a), g.healthInAnyZone(conf, b))
+	})
+	return g.assessNode(conf, best)
+}
+
+// lacksID reports whether a node exists, but can't have a port on a transit switch.
+func (g *Gateways) lacksID(node string) bool {
+	return g.objects.HasZones() && g.objects.Nodes.Get(node) != nil && g.objects.IDOfNode(node) == 0
+}
+
+func missingID(node string) string {
+	return fmt.Sprintf("node %q has no annotation %s with a number from 1 to %d", node, input.NodeIDAnnotation, input.MaxNodeID)
+}
+
+// GatewayStatus describes a gateway node for the trace command.
+type GatewayStatus struct {
+	Node                 string
+	IsActive, IsUnmapped bool
+}
+
+// StatusInZones describes the gateway nodes that this zone has a chassis for.
+func (g *Gateways) StatusInZones(conf *podnet.NetConf) (all []GatewayStatus) {
+	active := g.activeGateway(conf).node
+	for _, node := range conf.DHCP.Relay.Nodes {
+		if gw := g.assessNode(conf, node); !gw.unregistered && gw.health != gatewayDeleted {
+			all = append(all, GatewayStatus{Node: node, IsActive: node == active, IsUnmapped: gw.health == gatewayUnmapped})
+		}
+	}
+	return all
+}

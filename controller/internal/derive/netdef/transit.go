@@ -1,0 +1,181 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package netdef
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// With a zone on each node, a transit switch joins the zones' switches of a layer2 network. It has one port for each node, and
+// learns which MAC addresses are behind it. So a pod needs no row in other zones, and nobody has to allocate tunnel keys.
+//
+//	pods ── switch ── transit switch ══ tunnel ══ transit switch ── switch ── pods, router
+
+// Keys of external_ids.
+const (
+	// usedByKey is on the port of a node that has had a pod, and names the node. Such a port stays until the node is deleted, since
+	// its daemon may still have to send a RELEASE.
+	usedByKey = "ovn-dhcp-ipam/used-by"
+	// nadsKey lists the network's NADs on the transit switch, separated by spaces. A zone without pods of its own needs them in
+	// order to keep the router after the NADs have been deleted.
+	nadsKey = "ovn-dhcp-ipam/nads"
+)
+
+const optionTunnelKey = "requested-tnl-key"
+
+// Transits derives the transit switches.
+type Transits struct {
+	nets    *Networks
+	written *derivation.Map[string, writtenTransit] // by network
+}
+
+// writtenTransit is what the rows of a transit switch remember.
+type writtenTransit struct{ nads, usedBy []string }
+
+func newTransits(nets *Networks) *Transits {
+	return &Transits{nets: nets, written: facts.NewMap[string, writtenTransit](nets.derivations, derivation.DeepEqual)}
+}
+
+// Remember stores what a network's existing transit switch says.
+func (t *Transits) Remember(network string, rows nbdb.Rows) {
+	var w writtenTransit
+	for _, s := range rows.Switches {
+		w.nads = strings.Fields(s.ExternalIDs[nadsKey])
+	}
+	for _, p := range rows.Ports {
+		if node := p.ExternalIDs[usedByKey]; node != "" {
+			w.usedBy = append(w.usedBy, node)
+		}
+	}
+	slices.Sort(w.usedBy)
+	t.written.Set(network, w, !rows.Empty())
+}
+
+// ConfOf returns the configuration of a network that needs a transit switch, or else nil.
+func (t *Transits) ConfOf(network string) *podnet.NetConf {
+	nads := t.nets.Served.Get(network)
+	if !t.nets.objects.HasZones() || len(nads) == 0 || nads[0].Conf.DHCP.Relay == nil {
+		return nil
+	}
+	return nads[0].Conf
+}
+
+// nadsWithPods returns those NADs of a network's transit switch that have pods in any zone.
+func (t *Transits) nadsWithPods(network string) []string {
+	return slices.DeleteFunc(slices.Clone(t.written.Get(network).nads), func(nad string) bool { return !t.nets.ports.NodesByNAD.Has(nad) })
+}
+
+// IsInUse reports whether a network has a transit switch, and pods in any zone.
+func (t *Transits) IsInUse(network string) bool { return len(t.nadsWithPods(network)) > 0 }
+
+// orphans returns the networks that are in use, but have no served NAD.
+func (t *Transits) orphans(served map[string]ServedNADs) (networks []string) {
+	for network := range t.written.All() {
+		if len(served[network]) == 0 && t.IsInUse(network) {
+			networks = append(networks, network)
+		}
+	}
+	return networks
+}
+
+// UsedBy returns the nodes that have had a pod on a network.
+func (t *Transits) UsedBy(network string) []string { return t.written.Get(network).usedBy }
+
+// nadsOf returns the NADs whose pods may be on a network.
+func (t *Transits) nadsOf(network string) []string {
+	nads := sets.New(t.nadsWithPods(network)...)
+	for _, n := range t.nets.Served.Get(network) {
+		nads.Insert(n.Name)
+	}
+	return sets.List(nads)
+}
+
+// nodesOf returns the nodes that need a port, and those among them that have had a pod.
+func (t *Transits) nodesOf(conf *podnet.NetConf) (all []string, used sets.Set[string]) {
+	used = sets.New(t.UsedBy(conf.Name)...)
+	for _, nad := range t.nadsOf(conf.Name) {
+		used.Insert(slices.Collect(t.nets.ports.NodesByNAD.Get(nad))...)
+	}
+	all = sets.List(used.Clone().Insert(conf.DHCP.Relay.Nodes...).Insert(t.nets.objects.OwnNode()))
+	return slices.DeleteFunc(all, t.nets.objects.IsNodeMissing), used
+}
+
+// Desired returns a network's transit switch with its ports.
+func (t *Transits) Desired(network string) outcome.Outcome {
+	conf := t.ConfOf(network)
+	if conf == nil {
+		return outcome.Outcome{Keep: t.nets.objects.HasZones() && t.nets.rows.Topologies.Get(network) == podnet.TopologyLayer2}
+	}
+	names := topology.Layer2(network)
+	key := names.TunnelKey(conf.DHCP.Relay.TunnelKey)
+	rows := nbdb.Rows{Switches: []nbdb.Switch{{
+		Name:        names.Transit(),
+		OtherConfig: map[string]string{"interconn-ts": names.Transit(), optionTunnelKey: strconv.Itoa(key), "fdb_age_threshold": neighborAgeSeconds},
+		ExternalIDs: map[string]string{nbrows.OwnNetworkKey: network, nbrows.PluginKey: t.nets.objects.Plugin, nadsKey: strings.Join(t.nadsOf(network), " ")},
+	}}}
+	nodes, used := t.nodesOf(conf)
+	for _, node := range nodes {
+		if !t.nets.gateways.lacksID(node) {
+			rows.Ports = append(rows.Ports, t.portOf(network, node, used.Has(node)))
+		}
+	}
+	router, _ := topology.RouterOf(conf)
+	active := t.nets.gateways.activeGateway(conf).node
+	return outcome.Outcome{Rows: rows, Router: &outcome.RouterLocation{MAC: router.GatewayMAC().String(), SwitchKey: key, PortKey: t.nets.objects.IDOfNode(active)}}
+}
+
+func (t *Transits) portOf(network, node string, isUsed bool) nbdb.Port {
+	names := topology.Layer2(network)
+	port := nbdb.Port{
+		Name:        names.TransitPort(node),
+		Switch:      names.Transit(),
+		Addresses:   []string{nbrows.UnknownAddress},
+		Options:     map[string]string{optionTunnelKey: strconv.Itoa(t.nets.objects.IDOfNode(node))},
+		ExternalIDs: map[string]string{nbrows.OwnNetworkKey: network, nbdb.OwnTopologyKey: nbdb.OwnTopology},
+	}
+	if isUsed {
+		port.ExternalIDs[usedByKey] = node
+	}
+	if node == t.nets.objects.OwnNode() {
+		port.Type = "switch"
+		port.Peer = names.SwitchToTransit()
+		return port
+	}
+	port.Type = "remote"
+	port.Options["requested-chassis"] = t.nets.objects.ChassisOfNode(node)
+	return port
+}
+
+// Faults says why this zone can't exchange frames with some of a network's nodes.
+func (t *Transits) Faults(conf *podnet.NetConf) (faults []string) {
+	byID := map[int]string{}
+	nodes, _ := t.nodesOf(conf)
+	for _, node := range nodes {
+		id := t.nets.objects.IDOfNode(node)
+		switch {
+		case id == 0:
+			faults = append(faults, missingID(node))
+		case byID[id] != "":
+			faults = append(faults, fmt.Sprintf("nodes %q and %q both have %s=%d", byID[id], node, input.NodeIDAnnotation, id))
+		case t.nets.gateways.assessNode(conf, node).unregistered:
+			faults = append(faults, fmt.Sprintf("the southbound database of zone %s has no chassis for node %q", t.nets.objects.Zone, node))
+		}
+		byID[id] = node
+	}
+	return faults
+}

@@ -1,0 +1,44 @@
+# A network with the label ovn-dhcp-ipam/serve=true is for the plugin ovn-dhcp. This keeps OVN-Kubernetes from serving it, also where
+# nothing changes the type of its NetworkAttachmentDefinitions, and keeps a network from changing plugins under its pods.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: ovn-dhcp-ipam-labelled-networks
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    objectSelector:
+      matchExpressions: [{key: ovn-dhcp-ipam/serve, operator: Exists}]
+    resourceRules:
+    - {apiGroups: [k8s.cni.cncf.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [network-attachment-definitions]}
+    - {apiGroups: [k8s.ovn.org], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [clusteruserdefinednetworks, userdefinednetworks]}
+  variables:
+  - name: label
+    expression: object.metadata.?labels[?"ovn-dhcp-ipam/serve"].orValue("false")
+  - name: oldLabel
+    expression: 'oldObject == null ? "false" : oldObject.metadata.?labels[?"ovn-dhcp-ipam/serve"].orValue("false")'
+  - name: config
+    expression: object.?spec.?config.orValue("")
+  validations:
+  - expression: variables.label in ["true", "false", variables.oldLabel]
+    messageExpression: '"label ovn-dhcp-ipam/serve: " + variables.label + " must be true or false"'
+  - expression: oldObject == null || (variables.label == "true") == (variables.oldLabel == "true")
+    message: "label ovn-dhcp-ipam/serve can't change: delete the network and its pods, and create it again"
+  - expression: >-
+      variables.label != "true" || oldObject != null || request.resource.group != "k8s.ovn.org" ||
+      object.spec.?network.?localnet.?ipam.?mode.orValue("") in ["DHCP", "Disabled"]
+    message: label ovn-dhcp-ipam/serve is for a ClusterUserDefinedNetwork with topology Localnet, and ipam.mode DHCP or Disabled
+  - expression: >-
+      variables.label != "true" || !variables.config.contains('"ovn-k8s-cni-overlay"') ||
+      oldObject != null && variables.config == oldObject.?spec.?config.orValue("")
+    message: >-
+      a network with the label ovn-dhcp-ipam/serve needs the value labelledNetworks=true in the chart of ovn-dhcp-ipam, and
+      Kubernetes 1.36 or later; without them, write a NetworkAttachmentDefinition of type ovn-dhcp
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: ovn-dhcp-ipam-labelled-networks
+spec:
+  policyName: ovn-dhcp-ipam-labelled-networks
+  validationActions: [Deny]
