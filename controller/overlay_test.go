@@ -130,13 +130,6 @@ func TestGatewayChassis(t *testing.T) {
 	}, overlayNAD)
 }
 
-func TestOverlayIsRefusedInZones(t *testing.T) {
-	startBenchInZone(t, "n1", func(b *bench) {
-		b.wantRows("in a zone")
-		b.wantProblem("in a zone", `topology "layer2" needs one northbound database for all nodes`)
-	}, overlayNAD, nodeYAML("n1", "True"))
-}
-
 func TestDeadGatewayIsLeftOut(t *testing.T) {
 	startBench(t, func(b *bench) {
 		b.m.set(t, nodeYAML("n2", "Unknown"))

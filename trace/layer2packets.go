@@ -25,6 +25,7 @@ func (l layer2) packets(a *attachment) []Packet {
 	toPod := course{ports: []string{names.UplinkToRouter(), names.RouterToSwitch(), pod}, would: "would reach the pod through the relay"}
 	if a.isRouterElsewhere() { // ovn-trace sees only one zone
 		toRouter = course{ports: []string{names.SwitchToTransit()}, does: "leaves the zone for the router", would: "would leave the zone for the router", beyond: l.hints().silentSite}
+		toRouter.endsAtSwitch = true
 		andBack = toRouter
 		toSite = toRouter
 	}
@@ -46,15 +47,11 @@ func (l layer2) packets(a *attachment) []Packet {
 	if a.isAdopted() {
 		return packets
 	}
-	offer := followCommand(names.Uplink(), names.LocalnetPort(), anyMAC, r.UplinkMAC().String(), udp(r.Server, router, 67))
-	if a.isRouterElsewhere() {
-		toPod.ports = []string{pod}
-		relayed := fmt.Sprintf("ip4.src == %s && ip4.dst == %s && ip.ttl == 64 && udp.src == 67 && udp.dst == 68", router, own)
-		offer = followCommand(names.Switch(), names.SwitchToTransit(), routerMAC, a.entry.MAC.String(), relayed)
+	discover := fromPod(broadcastMAC, udp(netip.IPv4Unspecified(), netip.AddrFrom4([4]byte{255, 255, 255, 255}), 68))
+	packets = append(packets, Packet{Name: "DHCPDISCOVER", course: toSite, Command: discover})
+	if !a.isRouterElsewhere() {
+		offer := followCommand(names.Uplink(), names.LocalnetPort(), anyMAC, r.UplinkMAC().String(), udp(r.Server, router, 67))
+		packets = append(packets, Packet{Name: "DHCPOFFER", course: toPod, Command: offer})
 	}
-	return append(packets, []Packet{
-		{Name: "DHCPDISCOVER", course: toSite, Command: fromPod(broadcastMAC, udp(netip.IPv4Unspecified(), netip.AddrFrom4([4]byte{255, 255, 255, 255}), 68))},
-		{Name: "DHCPOFFER", course: toPod, Command: offer},
-		{Name: "renewal", course: toSite, Command: fromPod(routerMAC, udp(own, r.Server, 68))},
-	}...)
+	return append(packets, Packet{Name: "renewal", course: toSite, Command: fromPod(routerMAC, udp(own, r.Server, 68))})
 }

@@ -34,6 +34,8 @@ type course struct {
 	does, would string
 	// beyond is the remedy for a packet that gets there, but has no answer.
 	beyond string
+	// endsAtSwitch says that the last port leads to another switch. ovn-trace applies its port security, but ovn-controller doesn't.
+	endsAtSwitch bool
 }
 
 // leaving returns a course that ends at a localnet port.
@@ -175,6 +177,10 @@ func (p Packet) Finding() Finding {
 func (p Packet) finding() Finding {
 	course := p.course
 	way := parseWay(p.Followed, course.ports...)
+	if course.endsAtSwitch && strings.HasPrefix(way.dropped, "ls_out_apply_port_sec:") {
+		way.dropped = ""
+		way.output = course.ports[len(course.ports)-1]
+	}
 	said := "not sent"
 	if p.reply != nil {
 		said = fmt.Sprintf("to %s: %s", p.to, p.reply.Error)

@@ -17,7 +17,7 @@ import (
 // largeZone measures the controller of one node in a cluster of very many VMs, beside one among plain pods.
 func (b *bench) largeZone(ctx context.Context) error {
 	costs := largeZoneCosts{size: b.sized(20_000, 16), largestSize: b.sized(100_000, 48)}
-	err := b.withLargeZone(ctx, func(s *simulation) (err error) {
+	err := b.withLargeZone(ctx, podnet.TopologyLocalnet, func(s *simulation) (err error) {
 		if costs.alone, err = s.startAmong(ctx, 1); err != nil {
 			return err
 		}
@@ -27,7 +27,15 @@ func (b *bench) largeZone(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return b.withLargeZone(ctx, func(s *simulation) (err error) {
+	err = b.withLargeZone(ctx, podnet.TopologyLayer2, func(s *simulation) (err error) {
+		s.hasVMs = true
+		costs.layer2, err = s.startAmong(ctx, costs.size)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return b.withLargeZone(ctx, podnet.TopologyLocalnet, func(s *simulation) (err error) {
 		s.hasVMs = true
 		if costs.vms, err = s.startAmong(ctx, costs.size); err != nil {
 			return err
@@ -55,8 +63,9 @@ type largeZoneCosts struct {
 	size, largestSize int
 	// A node's controller is measured with one pod, among size pods, among size VMs and among largestSize VMs.
 	alone, pods, vms, largest zoneCost
-	central                   startup // among size VMs
-	transactions              int     // for VMs of other zones
+	layer2                    zoneCost // among size VMs
+	central                   startup  // among size VMs
+	transactions              int      // for VMs of other zones
 }
 
 // zoneCost is what the start of a node's controller has cost.
@@ -76,6 +85,7 @@ func (c largeZoneCosts) rows() []row {
 	return []row{
 		besidePods("controller", c.vms.peak, c.pods.peak),
 		besidePods("northbound server", c.vms.database, c.pods.database),
+		row{figure: "that controller on layer2 networks: peak memory", got: mebibytes(c.layer2.peak), yardstick: "on localnet " + mebibytes(c.vms.peak), ratio: c.layer2.peak / c.vms.peak}.atMost(1.2),
 		peak.withGoal(judged("≤ 200 MiB", c.largest.peak <= 200)),
 		{figure: name + "start", got: seconds(c.largest.took)},
 		{figure: "VMs of other zones start and renew: northbound transactions", got: strconv.Itoa(c.transactions), goal: judged("0", c.transactions == 0)},
@@ -87,12 +97,17 @@ func (c largeZoneCosts) rows() []row {
 
 // withLargeZone calls measure with the zone of one node in a cluster that has no pods yet. On each network, a policy
 // selects one group of pods and allows traffic from that group. The node gets pods of that group on every network.
-func (b *bench) withLargeZone(ctx context.Context, measure func(*simulation) error) error {
+func (b *bench) withLargeZone(ctx context.Context, topology string, measure func(*simulation) error) error {
 	podGroups := b.sized(100, 2)
 	like := smallPod()
 	like.Labels = applicationPod().Labels
 	return withPopulation(ctx, b.sized(500, 4), b.sized(10, 2), like, func(p *population) error {
 		p.groupOf = func(i int) string { return strconv.Itoa((i%p.nodes + i/p.nodes/p.networks) % podGroups) }
+		if topology == podnet.TopologyLayer2 {
+			if err := p.changeToLayer2(ctx); err != nil {
+				return err
+			}
+		}
 		if err := p.isolateFirstGroup(ctx); err != nil {
 			return err
 		}

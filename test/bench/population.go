@@ -5,16 +5,19 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/google/uuid"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -31,13 +34,15 @@ type population struct {
 	groupOf func(i int) string
 	// hasVMs means that each attached pod runs a virtual machine.
 	hasVMs bool
+	// ovn is the folder of the OVN that the networks need, as in lab.Options.
+	ovn string
 }
 
 // populate creates nodes and networks. Pods will be like the one given.
 func populate(ctx context.Context, plane *kube.ControlPlane, nodes, networks int, like *corev1.Pod) (*population, error) {
 	p := &population{plane: plane, nodes: nodes, networks: networks}
 	for i := range nodes {
-		simulated := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: p.node(i)}}
+		simulated := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: p.node(i), Annotations: map[string]string{"k8s.ovn.org/node-id": fmt.Sprint(i + 2)}}}
 		if _, err := plane.Client.CoreV1().Nodes().Create(ctx, simulated, metav1.CreateOptions{}); err != nil {
 			return nil, err
 		}
@@ -79,10 +84,32 @@ func (p *population) createNetwork(ctx context.Context, i int) error {
 	if _, err := p.plane.Client.CoreV1().Namespaces().Create(ctx, created, metav1.CreateOptions{}); err != nil {
 		return err
 	}
-	return createNAD(ctx, p.plane, site.Network{Namespace: tenant, Name: network, Config: map[string]any{
+	return createNAD(ctx, p.plane, p.network(i))
+}
+
+func (p *population) network(i int) site.Network {
+	tenant := p.tenant(i * p.nodes)
+	return site.Network{Namespace: tenant, Name: network, Config: map[string]any{
 		"name": tenant, "topology": "localnet", "role": "secondary", "physicalNetworkName": "physnet", "vlanID": p.vlan(i * p.nodes),
 		"ipam": map[string]any{"type": "dhcp"},
-	}})
+	}}
+}
+
+// changeToLayer2 changes the topology of all networks. Each keeps its VLAN as the uplink.
+func (p *population) changeToLayer2(ctx context.Context) (err error) {
+	nads := p.plane.Dynamic.Resource(schema.GroupVersionResource{Group: "k8s.cni.cncf.io", Version: "v1", Resource: "network-attachment-definitions"})
+	relay := podnet.Relay{Server: "192.0.2.2", Address: "192.0.2.50/24", NextHop: "192.0.2.1", Nodes: []string{p.node(0)}}
+	for i := range p.networks {
+		n := p.network(i)
+		n.Config["topology"] = podnet.TopologyLayer2
+		n.Config["subnets"] = "10.0.0.0/8"
+		n.Config["ipam"] = map[string]any{"type": "dhcp", "relay": relay}
+		if err := errors.Join(nads.Namespace(n.Namespace).Delete(ctx, n.Name, metav1.DeleteOptions{}), createNAD(ctx, p.plane, n)); err != nil {
+			return err
+		}
+	}
+	p.ovn, err = lab.OVN25()
+	return err
 }
 
 // grow adds pods until there are so many with and without an attachment.

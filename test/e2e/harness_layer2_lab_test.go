@@ -55,6 +55,11 @@ func applyOverlayOptions(t *testing.T, o *site.Options) {
 // joinOverlay makes the lab's overlay the world's network.
 func (w *world) joinOverlay() {
 	w.t.Helper()
+	if len(w.Lab.Zones) > 1 && w.controlPlane == nil {
+		for node := range w.Lab.Nodes {
+			w.putZoneNode(node, false, corev1.ConditionTrue)
+		}
+	}
 	w.lan = w.Overlay("lan")
 	w.must(w.PutNetwork(w.lan))
 	w.waitForGatewayNode(w.Lab.Overlay.Gateways[0])
@@ -237,3 +242,12 @@ func (w overlayWorld) routerMAC(p overlayPod) net.HardwareAddr {
 
 // routerPrefix6 is the address of the site's router. Pods and guests have addresses of its prefix.
 var routerPrefix6 = netip.MustParsePrefix("2001:db8:1::1/64")
+
+// killNode has a node fail at once.
+func (w overlayWorld) killNode(n *lab.Node) {
+	w.t.Helper()
+	w.must(n.StopController())
+	for _, port := range n.Ports() {
+		w.must(runCommand(w.Lab.InPhys(w.t.Context(), "ip", "link", "set", port, "down")))
+	}
+}

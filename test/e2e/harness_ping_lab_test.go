@@ -143,3 +143,14 @@ func (w *world) waitForPingReplies(name string, p *lab.Pings, further int) (lost
 	w.t.Logf("pings %s: %v", name, r)
 	return r.Lost
 }
+
+// waitForLostPings waits until several pings in a row get no reply.
+func (w *world) waitForLostPings(netns string, args ...string) {
+	w.t.Helper()
+	w.eventually(func() string {
+		if _, err := w.runPing(netns, "-w3", args); err == nil {
+			return fmt.Sprintf("%s still reaches %v", netns, args)
+		}
+		return ""
+	})
+}

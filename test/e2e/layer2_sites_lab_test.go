@@ -141,15 +141,6 @@ func TestSiteOverlayLastGateway(t *testing.T) {
 	w.waitForExtensions(p)
 }
 
-// killNode has a node fail at once.
-func (w overlayWorld) killNode(n *lab.Node) {
-	w.t.Helper()
-	w.must(n.StopController())
-	for _, port := range n.Ports() {
-		w.must(runCommand(w.Lab.InPhys(w.t.Context(), "ip", "link", "set", port, "down")))
-	}
-}
-
 // TestSiteOverlayMigration migrates a guest in a circle of three nodes, of which one has the uplink. Its
 // connection to the site must stay open, and it must keep its lease.
 func TestSiteOverlayMigration(t *testing.T) {

@@ -108,18 +108,22 @@ func (w *world) waitForNoOfferFinding() {
 
 // testOverlayPackets has ovn-trace follow packets. A policy that denies everything must stop only the echo request.
 func (w *world) testOverlayPackets() {
-	const leaves = "would leave OVN through lan_ovn_layer2_uplink_to_site"
-	w.waitForFinding("web", finding(trace.OK, "ARP request", "answered by 10.50.0.1 at 0a:58:0a:32:00:01; it is answered by OVN"), "--packet")
-	w.waitForFinding("web", finding(trace.OK, "ICMP echo request", "answered by 10.50.0.1; it reaches the router"), "--packet")
+	leaves, arp, echo := "would leave OVN through lan_ovn_layer2_uplink_to_site", "is answered by OVN", "reaches the router"
+	if w.hasZonePerNode() {
+		leaves, arp, echo = "would leave the zone", "leaves the zone", "leaves the zone"
+	} else {
+		w.waitForFinding("web", finding(trace.OK, "DHCPOFFER", "would reach the pod"), "--packet")
+	}
+	w.waitForFinding("web", finding(trace.OK, "ARP request", "answered by 10.50.0.1 at 0a:58:0a:32:00:01; it "+arp), "--packet")
+	w.waitForFinding("web", finding(trace.OK, "ICMP echo request", "answered by 10.50.0.1; it "+echo), "--packet")
 	w.waitForFinding("web", finding(trace.OK, "DHCPDISCOVER", leaves), "--packet")
-	w.waitForFinding("web", finding(trace.OK, "DHCPOFFER", "would reach the pod"), "--packet")
 	w.waitForFinding("web", finding(trace.OK, "renewal", leaves), "--packet")
 
 	w.apply(policyYAML("nothing", "{podSelector: {}, policyTypes: [Ingress, Egress]}"))
 	defer w.deleteObject("MultiNetworkPolicy", "default", "nothing")
 	w.waitForFinding("web", finding(trace.Failed, "ICMP echo request", "OVN drops it, in table ls_in_acl"), "--packet")
 	out, _ := w.overlayTraceCommand("web", "--packet").Output() // it fails
-	if strings.Count(string(out), leaves) != 2 || !strings.Contains(string(out), "would reach the pod") {
+	if strings.Count(string(out), leaves) != 2 || !w.hasZonePerNode() && !strings.Contains(string(out), "would reach the pod") {
 		w.t.Errorf("the policy stops DHCP:\n%s", out)
 	}
 }
@@ -194,7 +198,9 @@ func (w *world) relayWith(key string, value any) site.Network {
 func (w *world) testSilentNextHop() {
 	w.must(w.PutNetwork(w.relayWith("nextHop", "10.1.192.9")))
 	w.waitForFinding("web", finding(trace.Failed, "next hop", "no answer to ARP from 10.1.192.9"))
-	w.waitForFinding("web", finding(trace.Warning, "DHCPDISCOVER", "no MAC address for its next hop"), "--packet")
+	if !w.hasZonePerNode() { // otherwise ovn-trace doesn't get to the router
+		w.waitForFinding("web", finding(trace.Warning, "DHCPDISCOVER", "no MAC address for its next hop"), "--packet")
+	}
 }
 
 // testWithoutMapping takes the bridge mapping from one gateway node after the other. The network works until both lack

@@ -58,9 +58,6 @@ func (c *rollCall) keepOnly(learned []string) {
 }
 
 func (u *Auditor) holdRollCall(ctx context.Context, a state.Attachment, l *learner, c *rollCall) {
-	if a.Segment().IsRouted() {
-		return
-	}
 	limited, cancel := context.WithTimeout(a.WithFrameBudget(ctx), rollCallTimeout)
 	defer cancel()
 	err := u.cfg.Attachments.Panics.Try("check", a.Key(), func() error { return u.runRounds(limited, a, l, c) })

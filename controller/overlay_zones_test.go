@@ -1,0 +1,80 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+)
+
+func zoneNodeYAML(id int, ready string) string {
+	return fmt.Sprintf("kind: Node\nmetadata: {name: n%d, annotations: {k8s.ovn.org/node-id: '%[1]d'}}\nstatus: {conditions: [{type: Ready, status: '%s'}]}", id, ready)
+}
+
+func (b *bench) wantRouters(when string, want int) {
+	b.t.Helper()
+	synctest.Wait()
+	if got := len(b.db.All().Routers); got != want {
+		b.t.Errorf("%s, the zone has %d routers, want %d", when, got, want)
+	}
+}
+
+func TestOverlayNeedsOneNodeWithID(t *testing.T) {
+	startBenchInZone(t, "n1", func(b *bench) {
+		b.wantRows("without an ID")
+		b.wantProblem("without an ID", `node "n1" has no annotation k8s.ovn.org/node-id`)
+	}, overlayNAD, nodeYAML("n1", "True"))
+	startBenchInZone(t, "global", func(b *bench) {
+		b.wantRows("with two nodes")
+		b.wantProblem("with two nodes", "needs a zone for each node")
+	}, overlayNAD, zoneNodeYAML(1, "True"), zoneNodeYAML(2, "True"))
+}
+
+func TestOverlayInZonesNeedsSwitchPeers(t *testing.T) {
+	old := databaseFeatures{hasDHCPRelay: true}
+	if inZone, central := overlayObstacle("n1", old), overlayObstacle("", old); !strings.Contains(inZone, "OVN 25.03") || central != "" {
+		t.Errorf("got %q in a zone, and %q without", inZone, central)
+	}
+}
+
+func TestRouterFollowsGatewayNode(t *testing.T) {
+	startBenchInZone(t, "n1", func(b *bench) {
+		b.wantRouters("on standby", 0)
+		b.m.set(t, zoneNodeYAML(2, "Unknown"))
+		b.wantGateways("while the first is dead", "n1")
+		b.m.set(t, zoneNodeYAML(2, "True"))
+		b.wantRouters("when it is back", 0)
+	}, overlayNAD, zoneNodeYAML(1, "True"), zoneNodeYAML(2, "True"))
+}
+
+func TestRouterStaysForPodsOfOtherZones(t *testing.T) {
+	startBenchInZone(t, "n2", func(b *bench) {
+		b.wantRouters("at first", 1)
+		b.change("- NetworkAttachmentDefinition ns/net")
+		b.stop()
+		b.start()
+		b.wantRouters("without the NAD", 1)
+		b.change("- Pod ns/p1")
+		b.wantRows("without the pod")
+	}, overlayNAD, zoneNodeYAML(1, "True"), zoneNodeYAML(2, "True"), fixture.Pod("p1", "0a:00:00:00:00:01", "192.0.2.7/24"))
+}
+
+func TestTunnelKeyIsExclusive(t *testing.T) {
+	withKey := func(key int) string {
+		return strings.NewReplacer(`name: net`, `name: copy`, `"net"`, `"copy"`, `ns/net`, `ns/copy`, `"nodes"`, fmt.Sprintf(`"tunnelKey":%d,"nodes"`, key)).Replace(overlayNAD)
+	}
+	const derived = 16044993 // all zones and releases must agree on it
+	startBenchInZone(t, "n2", func(b *bench) {
+		b.wantRouters("at first", 1)
+		b.m.set(t, withKey(derived))
+		b.wantRouters("with the same key", 1)
+		b.wantProblem("with the same key", `is in use by network "net": set ipam.relay.tunnelKey`)
+		b.m.set(t, withKey(derived+1))
+		b.wantRouters("with another key", 2)
+	}, overlayNAD, zoneNodeYAML(1, "True"), zoneNodeYAML(2, "True"))
+}
