@@ -33,6 +33,7 @@ var (
 	MACFilter   = Cause{"mac-filter", "MAC filtering by a hypervisor or switch port", "let the node's port use any MAC address (on vSphere: MAC learning or promiscuous mode, and forged transmits), and raise its limit on MAC addresses"}
 	MACInUse    = Cause{"mac-in-use", "another host has the same MAC address", "look the MAC address up in the switches' tables"}
 	Inspection  = Cause{"arp-inspection", "the site rejects the IP address, as ARP inspection does without a binding", "check the switch's DHCP snooping bindings, and that the address belongs to this VLAN"}
+	OtherSubnet = Cause{"other-subnet", "the VLAN has another subnet in the node's rack", "keep the VM in its rack with a nodeSelector"}
 	SwitchMTU   = Cause{"switch-mtu", "the MTU of a switch port on the way is too small", "raise the MTU of the switch ports, or lower the network's mtu"}
 	GatewayMTU  = Cause{"gateway-mtu", "the gateway's MTU is too small", "check the MTU of the gateway's interface"}
 )

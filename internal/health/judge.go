@@ -67,18 +67,25 @@ func Judge(o Observation) Judgement {
 
 // JudgeSilentTarget is Judge for the target of a migration, where nobody has answered a new MAC address on the physical bridge. It
 // assumes that the site answers such an address at the source.
-func JudgeSilentTarget(o Observation) Judgement {
+// subnet is the guest's.
+func JudgeSilentTarget(o Observation, subnet netip.Prefix) Judgement {
 	o.HasAnswered = true
 	j := Judge(o)
 	switch {
 	case o.Reply == Passed && o.FromNode:
 		j = Judgement{Evidence: fmt.Sprint(o.Peer, " answers on the uplink, but not through the bridge"), Causes: []Cause{BridgeVLAN, BridgeFlow}}
+	case o.Reply == Passed && o.Peer.Is4() && subnet.Addr().Is4() && !subnet.Contains(o.Peer):
+		j = Judgement{Evidence: fmt.Sprintf("%s answers the node's workloads, but no host of %s does", o.Peer, subnet.Masked()), Causes: []Cause{OtherSubnet}}
 	case o.Reply == Passed:
 		j = Judgement{Evidence: fmt.Sprint(o.Peer, " answers the node's workloads, but no new MAC address"), Causes: []Cause{MACFilter}}
 	case j.Verdict != Unreachable:
 		j = Judgement{Evidence: "neither the gateway nor the guest answers", Causes: []Cause{SwitchPort, MACFilter, BridgeFlow}}
 	}
-	return Judgement{Unreachable, podevent.SiteUnreachable, j.Evidence, slices.DeleteFunc(j.Causes, func(c Cause) bool { return c == GatewayDown })}
+	j.Causes = slices.DeleteFunc(j.Causes, func(c Cause) bool { return c == GatewayDown })
+	if o.FromNode && slices.Contains(j.Causes, SwitchPort) && len(j.Causes) < 3 { // without a workload, the node doesn't know its rack's subnet
+		j.Causes = append(j.Causes, OtherSubnet)
+	}
+	return Judgement{Unreachable, podevent.SiteUnreachable, j.Evidence, j.Causes}
 }
 
 func judgeSize(o Observation) Judgement {

@@ -25,6 +25,11 @@ var interconnectTests = []string{
 	// Comparison with a bridge
 	"TestBridgeComparisonInAuditMode",
 	"TestBridgeComparisonOfManySeeds",
+	// Layer2 and racks
+	"TestOverlay",
+	"TestRoutedRacks",
+	"TestStaticGuestKeepsLeaseOnLayer2",
+
 	// Migration
 	"TestConnectionsSurviveMigration",
 	"TestLifecycle",

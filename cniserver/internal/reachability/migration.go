@@ -35,7 +35,7 @@ func (m *Monitor) CheckMigration(ctx context.Context, a *state.Add) error {
 	if m.cfg.OnlyOnRequest || !a.Guest.Target || a.Guest.SourcePod == "" {
 		return nil
 	}
-	hosts := hostsToAsk(a.Guest.Entry)
+	hosts, subnet := hostsToAsk(a.Guest.Entry)
 	if len(hosts) == 0 {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (m *Monitor) CheckMigration(ctx context.Context, a *state.Add) error {
 		m.cfg.Log.Warn("can't test whether a migrating guest will reach the site; continuing", "pod", a.Namespace+"/"+a.Pod, "err", err)
 		return ctx.Err()
 	}
-	return m.rejectIfSourceWorks(ctx, a, health.JudgeSilentTarget(o))
+	return m.rejectIfSourceWorks(ctx, a, health.JudgeSilentTarget(o, subnet))
 }
 
 // lastJudgement returns what the node's other workloads have shown about an ADD's segment. It is zero if there are none.
@@ -73,21 +73,22 @@ func (m *Monitor) lastJudgement(a *state.Add) health.Judgement {
 }
 
 // hostsToAsk returns a guest's gateway and its own address. A reply from either shows that both nodes are on one VLAN.
-func hostsToAsk(e podnet.Entry) []netip.Addr {
+func hostsToAsk(e podnet.Entry) (hosts []netip.Addr, subnet netip.Prefix) {
 	own := portaddr.OfNIC(e, true).Own().Where(func(a portaddr.Address) bool { return a.Addr().IsGlobalUnicast() })
 	if len(own) == 0 {
-		return nil
+		return nil, subnet
 	}
+	subnet = own[0].Prefix
 	guest := own[0].Addr()
 	if guest.Is6() {
-		return []netip.Addr{guest, netip.IPv6LinkLocalAllRouters()}
+		return []netip.Addr{guest, netip.IPv6LinkLocalAllRouters()}, subnet
 	}
 	adopted, _ := state.AdoptedIPv4(e.Adoption)
-	hosts := append(slices.Clone(e.Gateways), adopted.Gateway, guest)
-	if own[0].Prefix.Contains(e.DHCP.Server) {
+	hosts = append(slices.Clone(e.Gateways), adopted.Gateway, guest)
+	if subnet.Contains(e.DHCP.Server) {
 		hosts = append(hosts, e.DHCP.Server)
 	}
-	return slices.Compact(slices.DeleteFunc(hosts, func(addr netip.Addr) bool { return !addr.Is4() }))
+	return slices.Compact(slices.DeleteFunc(hosts, func(addr netip.Addr) bool { return !addr.Is4() })), subnet
 }
 
 // askFromBridge reports whether any of the hosts answers a port of the node on the physical bridge.
