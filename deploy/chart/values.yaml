@@ -55,6 +55,10 @@ annotationKey: ""
 # See docs/reference/addresses.md.
 staticRanges: []
 
+# Alongside OVN-Kubernetes, serves the ClusterUserDefinedNetworks with the label `ovn-dhcp-ipam/serve: "true"`. It needs Kubernetes 1.36.
+# With `helm template`, add `--api-versions admissionregistration.k8s.io/v1/MutatingAdmissionPolicy`. See docs/guides/networks.md.
+labelledNetworks: false
+
 dhcpPlugin:
   # Delegates the leases of pods to the CNI `dhcp` plugin in `paths.cniBin`, as OKEP-6224 describes. See
   # docs/guides/cni-dhcp-daemon.md.

@@ -147,6 +147,7 @@ kubernetes() {
 		--service-account-issuer https://kubernetes.default.svc --service-account-key-file "$keys/tokens.pub" \
 		--service-account-signing-key-file "$keys/tokens.key" --service-cluster-ip-range 10.96.0.0/24 \
 		--authorization-mode Node,RBAC --enable-admission-plugins NodeRestriction --allow-privileged \
+		--feature-gates MutatingAdmissionPolicy=true --runtime-config admissionregistration.k8s.io/v1beta1=true \
 		--kubelet-preferred-address-types InternalIP \
 		--enable-aggregator-routing --proxy-client-cert-file "$keys/aggregator.crt" --proxy-client-key-file "$keys/aggregator.key" \
 		--requestheader-client-ca-file "$keys/ca.crt" --requestheader-allowed-names aggregator \
@@ -170,7 +171,9 @@ if [ "$POD_NETWORK" = ovn-kubernetes ]; then
 	router
 	vlan
 	webhook
-	dhcp --interface=vlan100 --dhcp-range="10.1.100.100,10.1.100.200,$LEASE_TIME"
+	dhcp --interface=vlan100 --dhcp-range="10.1.100.100,10.1.100.200,$LEASE_TIME" \
+		--dhcp-range="set:layer2,10.50.0.100,10.50.0.200,255.255.255.0,$LEASE_TIME" \
+		--dhcp-option=tag:layer2,option:classless-static-route,0.0.0.0/0,10.50.0.1,10.1.192.0/24,10.50.0.1
 else
 	dhcp
 	ovn

@@ -85,18 +85,25 @@ func (ovnKube) announce(guest attached) string {
 func (o ovnKube) migration(t *testing.T) {
 	machine, source := o.startGuest(t, "moving", "lan")
 	o.runDHCPClient(t, source)
+	o.migrate(t, machine, source, func(guest attached) { o.connected(t, guest) })
+}
+
+// migrate moves a guest from n1 to n2, and returns it. It calls check during the copy, on arrival and at the end.
+func (o ovnKube) migrate(t *testing.T, machine *kubevirt.Machine, source attached, check func(attached)) attached {
+	t.Helper()
 	target := o.startLauncher(t, machine.Target("n1", "n2"))
 	if target.mac != source.mac || target.address != source.address {
 		t.Fatalf("the source has %+v, and the target %+v", source, target)
 	}
-	o.connected(t, source)
+	check(source)
 
 	shell(t, "kubectl exec "+source.name+" -- ip link delete net1")
 	bridgeGuest(t, target, machine.Interface("nic1"))
 	shell(t, "kubectl exec "+target.name+" -- ip address add "+target.address+"/24 dev net1; "+o.announce(target))
-	o.answers(t, target.address)
+	check(target)
 
 	shell(t, "kubectl label --overwrite pod "+target.name+" kubevirt.io/nodeName=n2; kubectl delete pod "+source.name)
 	o.runDHCPClient(t, target)
-	o.connected(t, target)
+	check(target)
+	return target
 }

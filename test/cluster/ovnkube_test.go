@@ -30,11 +30,14 @@ func TestOVNKubernetes(t *testing.T) {
 		{"NodePort", o.nodePort},
 		{"DHCPDaemon", o.dhcpDaemon},
 		{"PrimaryNetwork", o.primaryNetwork},
+		{"Layer2", o.layer2},
+		{"LabelledNetwork", o.labelledNetwork},
 		{"RestartOVNKubeNode", o.restartOVNKubeNode},
 		{"RestartOVS", o.restartOVS},
 		{"LostDatabases", o.lostDatabases},
 		{"Reboot", o.reboot},
 		{"LocalGateway", o.localGateway},
+		{"Unprivileged", o.unprivileged},
 	})
 	o.logVersions(t)
 }

@@ -60,3 +60,14 @@ func (o ovnKube) localGateway(t *testing.T) {
 		o.waitFor(t, `[ $(kubectl get nodes -o yaml | grep -c '"mode":"local"') = 2 ]`)
 	})
 }
+
+// unprivileged switches ovnkube-node to the mode in which its CNI plugin sets up the pods' interfaces. The cluster stays in that mode.
+// The container keeps its privileges: the chart's value global.unprivilegedMode leaves it a bidirectional mount, which needs them.
+func (o ovnKube) unprivileged(t *testing.T) {
+	o.survives(t, func(attached) {
+		shell(t, `
+			kubectl -n ovn-kubernetes set env daemonset/ovnkube-node -c ovnkube-controller OVN_UNPRIVILEGED_MODE=yes
+			kubectl -n ovn-kubernetes rollout status daemonset/ovnkube-node --timeout 10m`)
+		o.waitFor(t, "node n2 sh -c 'grep -lae --unprivileged-[m]ode /proc/[0-9]*/cmdline'")
+	})
+}

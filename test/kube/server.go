@@ -92,6 +92,8 @@ func (c *ControlPlane) StartAPIServer(ctx context.Context) error {
 		// By default it waits up to a minute for watches to end, and does not end them.
 		"--shutdown-watch-termination-grace-period=10s",
 		"--service-cluster-ip-range=10.96.0.0/16", "--endpoint-reconciler-type=none",
+		// Kubernetes 1.36 has these policies by default.
+		"--feature-gates=MutatingAdmissionPolicy=true", "--runtime-config=admissionregistration.k8s.io/v1beta1=true",
 		// Some clusters have this plugin. It requires a right of whoever sets blockOwnerDeletion.
 		"--enable-admission-plugins=OwnerReferencesPermissionEnforcement",
 		// This plugin would refuse pods, since nothing makes the service account of a namespace.

@@ -23,7 +23,12 @@ import (
 // NAD is a NetworkAttachmentDefinition: its "namespace/name" and its spec.config.
 type NAD struct {
 	Name, Config string
+	// IsLabelled says that it has serveLabel.
+	IsLabelled bool
 }
+
+// serveLabel, with the value "true", marks a network that OVN-Kubernetes generates and we serve.
+const serveLabel = "ovn-dhcp-ipam/serve"
 
 func readNADs(ctx context.Context, config *rest.Config) ([]NAD, error) {
 	client, err := dynamic.NewForConfig(config)
@@ -40,7 +45,7 @@ func readNADs(ctx context.Context, config *rest.Config) ([]NAD, error) {
 	}
 	var nads []NAD
 	for _, item := range list.Items {
-		nad := NAD{Name: item.GetNamespace() + "/" + item.GetName()}
+		nad := NAD{Name: item.GetNamespace() + "/" + item.GetName(), IsLabelled: item.GetLabels()[serveLabel] == "true"}
 		nad.Config, _, _ = unstructured.NestedString(item.Object, "spec", "config")
 		nads = append(nads, nad)
 	}
@@ -55,6 +60,10 @@ func (a *analysis) networks() {
 	var theirs []string
 	for _, nad := range a.cluster.NADs {
 		config := nadconfig.Read(nad.Name, nad.Config, "")
+		if nad.IsLabelled && a.besideOVNKubernetes() && config.PluginType != installation.BesidePluginType {
+			a.todo("Delete the network of NetworkAttachmentDefinition %s, and create it again after the installation: it has the label %s, but OVN-Kubernetes serves it.", nad.Name, serveLabel)
+			continue
+		}
 		if config.HasOVNKubernetesType() && a.besideOVNKubernetes() {
 			theirs = append(theirs, nad.Name)
 			continue
@@ -70,6 +79,22 @@ func (a *analysis) networks() {
 		}
 	}
 	a.networksOfOVNKubernetes(theirs)
+	a.labelledNetworks()
+}
+
+// labelledNetworks reports whether we can serve ClusterUserDefinedNetworks beside OVN-Kubernetes, and turns that on if so.
+func (a *analysis) labelledNetworks() {
+	const subject = "labelled networks"
+	switch {
+	case !a.besideOVNKubernetes():
+	case a.cluster.MutatesByPolicyErr != nil:
+		a.unknown(subject, "%v", a.cluster.MutatesByPolicyErr)
+	case a.cluster.MutatesByPolicy:
+		a.found(subject, "possible: give a ClusterUserDefinedNetwork the label %s=true", serveLabel)
+		a.helm.enable("labelledNetworks")
+	default:
+		a.found(subject, "not possible without MutatingAdmissionPolicy (Kubernetes 1.36); write NADs of type %s", installation.BesidePluginType)
+	}
 }
 
 func (a *analysis) besideOVNKubernetes() bool {

@@ -47,3 +47,12 @@ func TestDHCPNetworksOfOVNKubernetes(t *testing.T) {
 		t.Errorf("the report wants a network of OVN-Kubernetes changed:\n%s", text)
 	}
 }
+
+func TestLabelledNetworks(t *testing.T) {
+	c := Cluster{OVNKubernetes: installation.OVNKubernetes{Evidence: "node gw1", Zones: installation.ZonePerNode}}
+	contains(t, Analyze(c, Options{}).Text(), "not possible without MutatingAdmissionPolicy")
+	c.MutatesByPolicy = true
+	contains(t, Analyze(c, Options{}).Text(), "--set labelledNetworks=true")
+	c.NADs = []NAD{{Name: "shop/lan", IsLabelled: true, Config: `{"type":"ovn-k8s-cni-overlay"}`}}
+	contains(t, Analyze(c, Options{}).Text(), "Delete the network of NetworkAttachmentDefinition shop/lan")
+}

@@ -47,6 +47,10 @@ type Cluster struct {
 	CNIResources    []string
 	CNIResourcesErr error
 
+	// MutatesByPolicy says that the API serves MutatingAdmissionPolicy.
+	MutatesByPolicy    bool
+	MutatesByPolicyErr error
+
 	NADs    []NAD
 	NADsErr error
 
@@ -82,6 +86,9 @@ func Read(ctx context.Context, config *rest.Config, o Options) (Cluster, error) 
 		c.KubeOVNController, c.KubeOVNControllerErr = readKubeOVNController(ctx, client, node.Namespace)
 	}
 	c.CNIResources, c.CNIResourcesErr = cniResources(client)
+	admission, err := servedResources(client, "admissionregistration.k8s.io/v1", "admissionregistration.k8s.io/v1beta1")
+	c.MutatesByPolicy = slices.Contains(admission, "mutatingadmissionpolicies")
+	c.MutatesByPolicyErr = err
 	c.NADs, c.NADsErr = readNADs(ctx, config)
 	if ovnkube := c.ovnkubeNode(); ovnkube != nil && c.OVNKubernetes.Zones == installation.SingleZone {
 		c.Databases, c.DatabasesErr = databases(ctx, client, ovnkube.Namespace)
@@ -130,8 +137,12 @@ func databases(ctx context.Context, client kubernetes.Interface, namespace strin
 }
 
 func cniResources(client kubernetes.Interface) ([]string, error) {
+	return servedResources(client, "k8s.cni.cncf.io/v1", "k8s.cni.cncf.io/v1beta1", "k8s.cni.cncf.io/v1beta2", "k8s.ovn.org/v1alpha1")
+}
+
+func servedResources(client kubernetes.Interface, versions ...string) ([]string, error) {
 	var names []string
-	for _, version := range []string{"k8s.cni.cncf.io/v1", "k8s.cni.cncf.io/v1beta1", "k8s.cni.cncf.io/v1beta2", "k8s.ovn.org/v1alpha1"} {
+	for _, version := range versions {
 		list, err := client.Discovery().ServerResourcesForGroupVersion(version)
 		if apierrors.IsNotFound(err) {
 			continue

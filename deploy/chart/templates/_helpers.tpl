@@ -86,3 +86,15 @@ resources:
   requests: {cpu: 10m, memory: 60Mi}
   {{- end }}
 {{- end }}
+
+{{/* Not empty if OVN-Kubernetes keeps its plugin type, and generates the NADs of user-defined networks. */}}
+{{- define "ovn-dhcp-ipam.isBeside" -}}
+{{- if has (include "ovn-dhcp-ipam.form" .) (list "beside-ovn-kubernetes" "interconnect") }}true{{ end }}
+{{- end }}
+
+{{/* The API version of MutatingAdmissionPolicy, or nothing if the cluster lacks it. */}}
+{{- define "ovn-dhcp-ipam.mutatingPolicyAPI" -}}
+{{- if .Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/MutatingAdmissionPolicy" }}admissionregistration.k8s.io/v1
+{{- else if .Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicy" }}admissionregistration.k8s.io/v1beta1
+{{- end }}
+{{- end }}
