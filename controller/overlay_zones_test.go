@@ -8,11 +8,12 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 )
 
-func zoneNodeYAML(id int, ready string) string {
+func nodeWithID(id int, ready string) string {
 	return fmt.Sprintf("kind: Node\nmetadata: {name: n%d, annotations: {k8s.ovn.org/node-id: '%[1]d'}}\nstatus: {conditions: [{type: Ready, status: '%s'}]}", id, ready)
 }
 
@@ -32,7 +33,7 @@ func TestOverlayNeedsOneNodeWithID(t *testing.T) {
 	startBenchInZone(t, "global", func(b *bench) {
 		b.wantRows("with two nodes")
 		b.wantProblem("with two nodes", "needs a zone for each node")
-	}, overlayNAD, zoneNodeYAML(1, "True"), zoneNodeYAML(2, "True"))
+	}, overlayNAD, nodeWithID(1, "True"), nodeWithID(2, "True"))
 }
 
 func TestOverlayInZonesNeedsSwitchPeers(t *testing.T) {
@@ -45,11 +46,13 @@ func TestOverlayInZonesNeedsSwitchPeers(t *testing.T) {
 func TestRouterFollowsGatewayNode(t *testing.T) {
 	startBenchInZone(t, "n1", func(b *bench) {
 		b.wantRouters("on standby", 0)
-		b.m.set(t, zoneNodeYAML(2, "Unknown"))
+		b.m.set(t, nodeWithID(2, "Unknown"))
 		b.wantGateways("while the first is dead", "n1")
-		b.m.set(t, zoneNodeYAML(2, "True"))
+		b.m.set(t, strings.Replace(nodeWithID(2, "True"), "Ready,", "Ready, lastTransitionTime: '"+time.Now().Format(time.RFC3339)+"',", 1))
+		b.wantRouters("while it starts", 1)
+		time.Sleep(3 * time.Minute)
 		b.wantRouters("when it is back", 0)
-	}, overlayNAD, zoneNodeYAML(1, "True"), zoneNodeYAML(2, "True"))
+	}, overlayNAD, nodeWithID(1, "True"), nodeWithID(2, "True"))
 }
 
 func TestRouterStaysForPodsOfOtherZones(t *testing.T) {
@@ -61,7 +64,7 @@ func TestRouterStaysForPodsOfOtherZones(t *testing.T) {
 		b.wantRouters("without the NAD", 1)
 		b.change("- Pod ns/p1")
 		b.wantRows("without the pod")
-	}, overlayNAD, zoneNodeYAML(1, "True"), zoneNodeYAML(2, "True"), fixture.Pod("p1", "0a:00:00:00:00:01", "192.0.2.7/24"))
+	}, overlayNAD, nodeWithID(1, "True"), nodeWithID(2, "True"), fixture.Pod("p1", "0a:00:00:00:00:01", "192.0.2.7/24"))
 }
 
 func TestTunnelKeyIsExclusive(t *testing.T) {
@@ -76,5 +79,17 @@ func TestTunnelKeyIsExclusive(t *testing.T) {
 		b.wantProblem("with the same key", `is in use by network "net": set ipam.relay.tunnelKey`)
 		b.m.set(t, withKey(derived+1))
 		b.wantRouters("with another key", 2)
-	}, overlayNAD, zoneNodeYAML(1, "True"), zoneNodeYAML(2, "True"))
+	}, overlayNAD, nodeWithID(1, "True"), nodeWithID(2, "True"))
+}
+
+func TestTransitSwitchFollowsRenamedNetwork(t *testing.T) {
+	renamed := strings.Replace(overlayNAD, `"name":"net"`, `"name":"new"`, 1)
+	startBenchInZone(t, "n2", func(b *bench) {
+		b.wantRouters("at first", 1)
+		b.m.set(t, renamed)
+		b.wantRouters("with the new name", 1)
+		if rows := b.db.String(); strings.Contains(rows, "net_ovn_layer2") {
+			t.Errorf("the old network has rows:\n%s", rows)
+		}
+	}, overlayNAD, nodeWithID(1, "True"), nodeWithID(2, "True"), fixture.Pod("p1", "0a:00:00:00:00:01", "192.0.2.7/24"))
 }

@@ -157,6 +157,9 @@ func testVirtualMACOnLayer2(t *testing.T) {
 		w.waitForPing(physicalNetwork, "10.50.0.30")
 		g.failOver(false)
 	}
+	if w.hasZonePerNode() {
+		return // the transit switch sends the backup's zone no frame for the master, so there is nothing to filter
+	}
 	g.removePolicy()
 	g.testBackupGetsOnlyItsOwn()
 }

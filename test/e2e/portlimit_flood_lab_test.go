@@ -110,8 +110,8 @@ func (f *floodLab) attach(name string, network site.Network) {
 	f.waitForFlows()
 }
 
-// putPod creates the i-th pod with the annotation that an ADD would write, and returns its logical port's name.
-func (f *floodLab) putPod(network string, i int) string {
+// putPod creates the i-th pod with the annotation that an ADD would write, and returns its logical port's name and its UID.
+func (f *floodLab) putPod(network string, i int) (port, uid string) {
 	name := fmt.Sprint("bulk", i)
 	pod := f.Pod("default", name, 0, name)
 	entry := podnet.Entry{
@@ -138,7 +138,7 @@ func (f *floodLab) putPod(network string, i int) string {
 	f.must(err)
 	pod.Annotations = map[string]string{f.Annotation(): value}
 	f.must(f.PutPod(pod))
-	return podnet.PortName("default/"+network, "default", name)
+	return podnet.PortName("default/"+network, "default", name), string(pod.UID)
 }
 
 // plug adds n ports in one transaction, and waits for their flows.
@@ -147,13 +147,13 @@ func (f *floodLab) plug(network string, n int) { f.plugAs("internal", network, n
 // plugAs is plug for interfaces of a type of Open vSwitch.
 func (f *floodLab) plugAs(kind, network string, n int) {
 	var add, wait []string
-	var port string
+	var port, uid string
 	for range n {
 		f.ports++
 		name := fmt.Sprint("bulk", f.ports)
-		port = f.putPod(network, f.ports)
+		port, uid = f.putPod(network, f.ports)
 		add = append(add, "--", "add-port", "br-int", name, "--", "set", "Interface", name, "type="+kind,
-			"external_ids:iface-id="+port, "external_ids:iface-id-ver="+name, "external_ids:k8s.ovn.org/network="+network)
+			"external_ids:iface-id="+port, "external_ids:iface-id-ver="+uid, "external_ids:k8s.ovn.org/network="+network)
 		wait = append(wait, "--", "wait-until", "Interface", name, "external_ids:ovn-installed=true")
 	}
 	f.waitForRow("Logical_Switch_Port", "name="+port)

@@ -37,6 +37,20 @@ func TestSiteFloodsOnOverlay(t *testing.T) {
 	g := floodGauge{w.world, withUplink, witness.station, w.discoverFrame(witness.mac)}
 	discard, relay := [2]uint16{9, 9}, [2]uint16{67, 67}
 
+	if w.hasZonePerNode() { // until the transit switch has learned a MAC address, each frame from it counts once more
+		w.eventually(func() string {
+			w.send(guest, broadcast, w.discoverFrame(guest.mac))
+			w.send(guest, broadcast, guest.arpRequest(o.Host(9)))
+			_ = w.Lab.InPhys(t.Context(), "ping", "-c1", "-W0.1", o.Host(9).String()).Run() // the router asks for that address in vain
+			learned, err := w.Lab.Sbctl(t.Context(), "list", "FDB")
+			w.must(err)
+			if !strings.Contains(learned, guest.mac.String()) || !strings.Contains(learned, router.String()) {
+				return "the transit switch has learned only " + learned
+			}
+			return ""
+		})
+		w.nbctl("--wait=hv", "sync")
+	}
 	g.assertLimited("guest's DISCOVER", guest, dhcpAllowance, sameFrames(w.discoverFrame(guest.mac)))
 	g.assertLimited("guest's forged reply", guest, harmlessAllowance, sameFrames(udpFrame(router, guest.mac, o.Server, o.Router, relay, "flood")))
 	g.assertLimited("guest's ARP for many addresses", guest, neighborAllowance, func(n int) []byte {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -98,6 +99,19 @@ func Of(e Evidence) ([]Interface, error) {
 		})
 	}
 	return interfaces, errors.Join(publishedErr, gatewayErr, othersErr, masqueradeErr, e.checkProtect())
+}
+
+// PhysicalNetworks returns those that the node's daemon has found a bridge for, or nil if it has published nothing valid.
+func (e Evidence) PhysicalNetworks() sets.Set[string] {
+	interfaces, _ := parse(e.Published) // Of returns the error
+	if len(interfaces) == 0 {
+		return nil
+	}
+	names := sets.New[string]()
+	for _, i := range interfaces {
+		names.Insert(i.PhysicalNetworks...)
+	}
+	return names
 }
 
 func (e Evidence) checkProtect() error {

@@ -53,6 +53,9 @@ func (in Facts) IndexEntry(p *Pod, e Entry, n int) {
 	} else if p.WasAttached(e) {
 		in.Ports.AttachedNADs.Add(e.Key.NAD(), "", n)
 	}
+	if r := e.Record; in.Objects.RecordedRow(p, e).Present && in.Objects.HasZones() && r.Settings.Segment(r.Network).IsRouted() {
+		in.Rows.IndexRecordedNetwork(e.Key.NAD(), r, n) // any zone may have to build the router, even one that has lost its rows
+	}
 	if row := in.Objects.RecordedRow(p, e); row.Present && e.HasGrants() {
 		in.Ports.GrantingNetworks.Add(e.Key.NAD(), row.Network, n)
 	}

@@ -39,11 +39,13 @@ type Node struct {
 	Dead bool
 	// DeadSince is when the Ready condition last changed. It is zero if the node is alive, or the condition has no time.
 	DeadSince time.Time
+	// ReadySince is the same for a node that is alive.
+	ReadySince time.Time
 }
 
 func (n *Node) same(other *Node) bool {
 	return n.chassis == other.chassis && slices.Equal(n.zones, other.zones) && n.ID == other.ID && n.Cordoned == other.Cordoned &&
-		n.Dead == other.Dead && n.DeadSince.Equal(other.DeadSince)
+		n.Dead == other.Dead && n.DeadSince.Equal(other.DeadSince) && n.ReadySince.Equal(other.ReadySince)
 }
 
 // zonesOf returns the zones of a node. Up to v1.3, OVN-Kubernetes names the zone in an annotation.
@@ -71,7 +73,11 @@ func parseNode(n *corev1.Node) *Node {
 		parsed.ID = id
 	}
 	for _, c := range n.Status.Conditions {
-		if c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue {
+		switch {
+		case c.Type != corev1.NodeReady:
+		case c.Status == corev1.ConditionTrue:
+			parsed.ReadySince = c.LastTransitionTime.Time
+		default:
 			parsed.Dead = true
 			parsed.DeadSince = c.LastTransitionTime.Time
 		}

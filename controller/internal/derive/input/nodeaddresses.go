@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
@@ -24,6 +26,7 @@ type NodeAddresses struct {
 
 	evidence   map[string]nodeaddr.Evidence                  // by node
 	interfaces *derivation.Map[string, []nodeaddr.Interface] // by node
+	mapped     *derivation.Map[string, sets.Set[string]]     // the published physical networks, by node
 	byAddress  derivation.Index[string]                      // the nodes, by MAC or IP address
 	subnets    derivation.Index[netip.Prefix]                // the nodes' subnets, by the VLAN that they are on for certain
 }
@@ -33,6 +36,7 @@ func newNodeAddresses(d *derivation.Graph, ports *PortIndexes) *NodeAddresses {
 		ports:      ports,
 		evidence:   map[string]nodeaddr.Evidence{},
 		interfaces: facts.NewMap[string, []nodeaddr.Interface](d, derivation.DeepEqual),
+		mapped:     facts.NewMap[string, sets.Set[string]](d, derivation.DeepEqual),
 		byAddress:  facts.NewCompactIndex[string](d),
 		subnets:    facts.NewIndex[netip.Prefix](d),
 	}
@@ -47,6 +51,8 @@ func (na *NodeAddresses) Set(node string, evidence nodeaddr.Evidence) error {
 	if evidence == (nodeaddr.Evidence{}) {
 		delete(na.evidence, node)
 	}
+	mapped := evidence.PhysicalNetworks()
+	na.mapped.Set(node, mapped, mapped != nil)
 	old := na.interfaces.Peek(node)
 	now, err := nodeaddr.Of(evidence)
 	if na.interfaces.Set(node, now, len(now) > 0) {
@@ -126,7 +132,6 @@ func (na *NodeAddresses) PossibleIPv4On(on nbrows.VLAN) (addrs []netip.Addr) {
 
 // LacksPhysicalNetwork reports whether a node's daemon has published its interfaces, and none of them is on a physical network.
 func (na *NodeAddresses) LacksPhysicalNetwork(node, physicalNetwork string) bool {
-	interfaces := na.interfaces.Get(node)
-	isOnIt := func(i nodeaddr.Interface) bool { return slices.Contains(i.PhysicalNetworks, physicalNetwork) }
-	return len(interfaces) > 0 && na.evidence[node].Published != "" && !slices.ContainsFunc(interfaces, isOnIt)
+	mapped := na.mapped.Get(node)
+	return mapped != nil && !mapped.Has(physicalNetwork)
 }

@@ -155,11 +155,17 @@ func (rows *Existing) indexNodePort(k rowgroup.Key, n int) {
 // and removes it if n is -1.
 func (rows *Existing) IndexRecord(k rowgroup.Key, r *PortRecord, n int) {
 	rows.indexPortOnNetwork(k, r.Network, n)
-	rows.RecordedNetworks.Add("", r.Network, n)
-	rows.recordedSettings.Add(r.Network, r.Settings, n)
+	rows.IndexRecordedNetwork(k.NAD(), r, n)
 	for name := range strings.FieldsSeq(r.Policies) {
 		rows.NetworksByPolicy.Add(object.Ref{Kind: object.KindPolicy, Namespace: k.Namespace(), Name: name}.String(), r.Network, n)
 	}
+}
+
+// IndexRecordedNetwork is the part of IndexRecord that is about the port's network.
+func (rows *Existing) IndexRecordedNetwork(nad string, r *PortRecord, n int) {
+	rows.RecordedNetworks.Add("", r.Network, n)
+	rows.recordedSettings.Add(r.Network, r.Settings, n)
+	rows.NADsByNetwork.Add(r.Network, nad, n)
 }
 
 // LastKnownSettings returns the settings on a network's switch or, if there is no switch, those in the backup copies of

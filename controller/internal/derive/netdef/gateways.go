@@ -30,8 +30,9 @@ const (
 // Gateways finds the OVN chassis of the gateway nodes of layer2 networks. The lookup is needed because
 // Gateway_Chassis, unlike the port option requested-chassis, doesn't accept a host name.
 type Gateways struct {
-	objects   *input.Objects
-	nodeAddrs *input.NodeAddresses
+	objects     *input.Objects
+	derivations *derivation.Graph
+	nodeAddrs   *input.NodeAddresses
 	// byHost maps a host name to the names of its chassis in the southbound database.
 	byHost *derivation.Map[string, []string]
 	// registered is true for the name of each chassis in the southbound database.
@@ -61,6 +62,7 @@ func NewGateways(in input.Facts, noSouthbound bool) *Gateways {
 		noSouthbound:       noSouthbound,
 		objects:            in.Objects,
 		nodeAddrs:          in.NodeAddrs,
+		derivations:        d,
 		byHost:             facts.NewMap[string, []string](d, slices.Equal),
 		registered:         facts.NewMap[string, bool](d, derivation.Equal),
 		bridgeMappings:     facts.NewMap[string, *[]string](d, derivation.DeepEqual),
@@ -112,8 +114,8 @@ type gatewayHealth int
 
 const (
 	gatewayHealthy gatewayHealth = iota
-	// gatewayCordoned means that the node may soon be restarted. It counts only with zones, where a failover is slow.
-	gatewayCordoned
+	// gatewayRestarting means that the node is cordoned, or has just become Ready. It counts only with zones, where a failover is slow.
+	gatewayRestarting
 	// gatewayNotReady means that the node is not Ready. It may still forward traffic, if only its kubelet has failed.
 	gatewayNotReady
 	// gatewayDeleted means that the Node object is gone. A deleted node often leaves its chassis behind.

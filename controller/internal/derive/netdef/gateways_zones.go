@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -14,6 +15,9 @@ import (
 
 // With a zone on each node, OVN can't move a router. Each controller chooses the active gateway node instead, and only the zone of
 // that node has the router. All must make the same choice, so it depends on nothing but the NAD and the Nodes.
+
+// startUpTime is how long OVN and our controller may need on a node that has become Ready.
+const startUpTime = 2 * time.Minute
 
 func (g *Gateways) healthInAnyZone(conf *podnet.NetConf, node string) gatewayHealth {
 	switch n := g.objects.Nodes.Get(node); {
@@ -23,8 +27,8 @@ func (g *Gateways) healthInAnyZone(conf *podnet.NetConf, node string) gatewayHea
 		return gatewayUnmapped
 	case n.Dead:
 		return gatewayNotReady
-	case n.Cordoned:
-		return gatewayCordoned
+	case n.Cordoned, !g.derivations.Passed(n.ReadySince.Add(startUpTime)):
+		return gatewayRestarting
 	}
 	return gatewayHealthy
 }

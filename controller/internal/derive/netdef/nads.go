@@ -260,7 +260,7 @@ func (nets *Networks) agreedSettings(network string, nads []*input.NAD) (s nbrow
 	if !slices.ContainsFunc(nads, func(n *input.NAD) bool { return n.Settings() != s }) {
 		return s, false // no NAD wants other settings
 	}
-	inUse = nets.rows.ByNetwork.Has(network) || nets.Transits.IsInUse(network)
+	inUse = nets.rows.NADsByNetwork.Has(network) || nets.Transits.IsInUse(network)
 	for _, name := range slices.AppendSeq(nets.Transits.nadsWithPods(network), nets.rows.NADsByNetwork.Get(network)) {
 		if !slices.ContainsFunc(nads, func(n *input.NAD) bool { return n.Name == name }) {
 			return s, inUse

@@ -75,9 +75,9 @@ func (t *Transits) ConfOf(network string) *podnet.NetConf {
 	return nads[0].Conf
 }
 
-// nadsWithPods returns those NADs of a network's transit switch that have pods in any zone.
+// nadsWithPods returns those NADs of a network's transit switch that have attached pods in any zone.
 func (t *Transits) nadsWithPods(network string) []string {
-	return slices.DeleteFunc(slices.Clone(t.written.Get(network).nads), func(nad string) bool { return !t.nets.ports.NodesByNAD.Has(nad) })
+	return slices.DeleteFunc(slices.Clone(t.written.Get(network).nads), func(nad string) bool { return !t.nets.ports.AttachedNADs.Has(nad) })
 }
 
 // IsInUse reports whether a network has a transit switch, and pods in any zone.
@@ -98,9 +98,13 @@ func (t *Transits) UsedBy(network string) []string { return t.written.Get(networ
 
 // nadsOf returns the NADs whose pods may be on a network.
 func (t *Transits) nadsOf(network string) []string {
-	nads := sets.New(t.nadsWithPods(network)...)
+	isServed := func(nad string) bool { return t.nets.NADs.Get(nad).Conf != nil } // perhaps on another network by now
+	nads := sets.New(slices.DeleteFunc(t.nadsWithPods(network), isServed)...)
+	nads.Insert(slices.Collect(t.nets.rows.NADsByNetwork.Get(network))...)
 	for _, n := range t.nets.Served.Get(network) {
-		nads.Insert(n.Name)
+		if t.nets.NADs.Get(n.Name).Network == network { // a placeholder may have the name of a NAD that has moved
+			nads.Insert(n.Name)
+		}
 	}
 	return sets.List(nads)
 }

@@ -18,14 +18,15 @@ import (
 // Since 24.03.9, 25.09.4 and 26.03.2, OVN answers ARP and neighbor discovery from the physical network too, on the port's
 // node and from the port's MAC address. Nothing in this cluster's pods shows that a guest has migrated to another cluster,
 // so these answers would make the switches send its traffic to the node that it has left. Therefore a guest on a localnet
-// network always answers for itself.
+// network always answers for itself. So does one on a layer2 network with zones, whose transit switches would learn the zone that
+// it has just left.
 
-// stopARPAnswersForGuest keeps OVN from answering for the port of a guest on a localnet network.
+// stopARPAnswersForGuest keeps OVN from answering for the port of such a guest.
 //
 // If OVN lacks the option for that, the port lists no IP address of its own. That is not possible while OVN needs the address
 // to answer the guest's DHCP client, or to announce the guest.
 func (pp *Ports) stopARPAnswersForGuest(row *nbdb.Port, port admittedPort) {
-	if port.pod.VM == "" || !port.layout.LearnsLocations() {
+	if port.pod.VM == "" || !port.layout.LearnsLocations() && !pp.objects.HasZones() {
 		return
 	}
 	row.Options[nbrows.OptionNoARPResponder] = "true"
