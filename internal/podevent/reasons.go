@@ -556,6 +556,7 @@ const (
 
 	// Another NAD defines the same network differently, the NADs of the network's running pods disagree, or `topology`
 	// has changed while the network has pods. Or `name` has changed while the NAD's pods have granted addresses or privileges.
+	// Or another layer2 network has the same addresses or tunnel key.
 	//
 	// Type: Warning
 	// Object: NetworkAttachmentDefinition

@@ -34,7 +34,8 @@ spec:
 	shell(t, "kubectl wait --for=condition=NetworkCreated --timeout 5m userdefinednetwork/theirs")
 	theirs := func(name, node string) string { return o.podManifest(name, node, "theirs") }
 	apply(t, theirs("theirs-1", "n1")+theirs("theirs-2", "n2"))
-	theirsWorks := o.connect(attached{name: "theirs-1"}, attached{name: "theirs-2"}, `$(kubectl exec theirs-2 -- ip -4 address show net1 | grep -Po 'inet \K[0-9.]+')`)
+	// TCP would fail there, because the userspace datapath doesn't complete offloaded checksums.
+	const theirsWorks = `kubectl exec theirs-1 -- ping -c 1 -W 2 $(kubectl exec theirs-2 -- ip -4 address show net1 | grep -Po 'inet \K[0-9.]+')`
 	pair := o.startPods(t, "blue")
 	o.answers(t, pair[0].address)
 	o.answers(t, pair[1].address)

@@ -102,7 +102,7 @@ func TestLabelledNetworks(t *testing.T) {
 	awaitConfig("ipam-disabled", ours())
 
 	theirs.Labels["ovn-dhcp-ipam/serve"] = "yes"
-	awaitRejection("mistyped", "yes must be true or false")
+	awaitRejection("mistyped", `"yes" must be true or false`)
 	delete(theirs.Labels, "ovn-dhcp-ipam/serve")
 	awaitRejection("lan", "can't change")
 	awaitConfig("unlabelled", theirs.Spec.Config)

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -23,12 +24,9 @@ import (
 // NAD is a NetworkAttachmentDefinition: its "namespace/name" and its spec.config.
 type NAD struct {
 	Name, Config string
-	// IsLabelled says that it has serveLabel.
+	// IsLabelled says that it has cudn.ServeLabel.
 	IsLabelled bool
 }
-
-// serveLabel, with the value "true", marks a network that OVN-Kubernetes generates and we serve.
-const serveLabel = "ovn-dhcp-ipam/serve"
 
 func readNADs(ctx context.Context, config *rest.Config) ([]NAD, error) {
 	client, err := dynamic.NewForConfig(config)
@@ -45,7 +43,7 @@ func readNADs(ctx context.Context, config *rest.Config) ([]NAD, error) {
 	}
 	var nads []NAD
 	for _, item := range list.Items {
-		nad := NAD{Name: item.GetNamespace() + "/" + item.GetName(), IsLabelled: item.GetLabels()[serveLabel] == "true"}
+		nad := NAD{Name: item.GetNamespace() + "/" + item.GetName(), IsLabelled: item.GetLabels()[cudn.ServeLabel] == "true"}
 		nad.Config, _, _ = unstructured.NestedString(item.Object, "spec", "config")
 		nads = append(nads, nad)
 	}
@@ -61,7 +59,7 @@ func (a *analysis) networks() {
 	for _, nad := range a.cluster.NADs {
 		config := nadconfig.Read(nad.Name, nad.Config, "")
 		if nad.IsLabelled && a.besideOVNKubernetes() && config.PluginType != installation.BesidePluginType {
-			a.todo("Delete the network of NetworkAttachmentDefinition %s, and create it again after the installation: it has the label %s, but OVN-Kubernetes serves it.", nad.Name, serveLabel)
+			a.todo("Delete the network of NetworkAttachmentDefinition %s, and create it again after the installation: it has the label %s, but OVN-Kubernetes serves it.", nad.Name, cudn.ServeLabel)
 			continue
 		}
 		if config.HasOVNKubernetesType() && a.besideOVNKubernetes() {
@@ -90,7 +88,7 @@ func (a *analysis) labelledNetworks() {
 	case a.cluster.MutatesByPolicyErr != nil:
 		a.unknown(subject, "%v", a.cluster.MutatesByPolicyErr)
 	case a.cluster.MutatesByPolicy:
-		a.found(subject, "possible: give a ClusterUserDefinedNetwork the label %s=true", serveLabel)
+		a.found(subject, "possible: give a ClusterUserDefinedNetwork the label %s=true", cudn.ServeLabel)
 		a.helm.enable("labelledNetworks")
 	default:
 		a.found(subject, "not possible without MutatingAdmissionPolicy (Kubernetes 1.36); write NADs of type %s", installation.BesidePluginType)

@@ -23,7 +23,7 @@ spec:
     expression: object.?spec.?config.orValue("")
   validations:
   - expression: variables.label in ["true", "false", variables.oldLabel]
-    messageExpression: '"label ovn-dhcp-ipam/serve: " + variables.label + " must be true or false"'
+    messageExpression: '"label ovn-dhcp-ipam/serve: " + strings.quote(variables.label) + " must be true or false, in lower case"'
   - expression: oldObject == null || (variables.label == "true") == (variables.oldLabel == "true")
     message: "label ovn-dhcp-ipam/serve can't change: delete the network and its pods, and create it again"
   - expression: >-
@@ -34,8 +34,8 @@ spec:
       variables.label != "true" || !variables.config.contains('"ovn-k8s-cni-overlay"') ||
       oldObject != null && variables.config == oldObject.?spec.?config.orValue("")
     message: >-
-      a network with the label ovn-dhcp-ipam/serve needs the value labelledNetworks=true in the chart of ovn-dhcp-ipam, and
-      Kubernetes 1.36 or later; without them, write a NetworkAttachmentDefinition of type ovn-dhcp
+      the label ovn-dhcp-ipam/serve needs the type ovn-dhcp. For a ClusterUserDefinedNetwork, run "helm upgrade" for ovn-dhcp-ipam with
+      labelledNetworks=true, once the cluster has MutatingAdmissionPolicy (Kubernetes 1.36). Or write a NetworkAttachmentDefinition of that type
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

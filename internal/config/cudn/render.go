@@ -35,6 +35,8 @@ const (
 const (
 	// Kind is the kind of a network.
 	Kind = "ClusterUserDefinedNetwork"
+	// ServeLabel, with the value "true", marks a network whose NADs OVN-Kubernetes generates and we serve.
+	ServeLabel = "ovn-dhcp-ipam/serve"
 	// ReservedPrefix begins the annotations that programs write, and users don't.
 	ReservedPrefix = "k8s.ovn.org"
 )

@@ -34,8 +34,16 @@ var remediesOnNAD = map[string]string{
 
 // Warnings names the annotations of a network that look like ours but have no meaning, and the void items of its static ranges.
 func Warnings(network *v1.ClusterUserDefinedNetwork) []string {
-	var warnings []string
-	for _, key := range slices.Sorted(maps.Keys(network.Annotations)) {
+	warnings := unknownAnnotations(network.Annotations)
+	items, _ := staticrange.ParseAnnotation(network.Annotations[staticrange.Annotation]) // an item has the error too
+	for _, it := range staticrange.Merge(items).Void {
+		warnings = append(warnings, "an invalid item grants nothing: "+it.Mistake().Error())
+	}
+	return warnings
+}
+
+func unknownAnnotations(annotations map[string]string) (warnings []string) {
+	for _, key := range slices.Sorted(maps.Keys(annotations)) {
 		switch meant := meantAnnotation(key); {
 		case meant == key:
 		case meant != "":
@@ -44,9 +52,17 @@ func Warnings(network *v1.ClusterUserDefinedNetwork) []string {
 			warnings = append(warnings, "unknown annotation "+key+" is ignored")
 		}
 	}
-	items, _ := staticrange.ParseAnnotation(network.Annotations[staticrange.Annotation]) // an item has the error too
-	for _, it := range staticrange.Merge(items).Void {
-		warnings = append(warnings, "an invalid item grants nothing: "+it.Mistake().Error())
+	return warnings
+}
+
+// LabelledNADWarnings takes the place of Warnings for a NAD that OVN-Kubernetes has generated for us. It returns nil for any other.
+func LabelledNADWarnings(nad metav1.Object) []string {
+	if nad.GetLabels()[ServeLabel] != "true" || metav1.GetControllerOf(nad) == nil {
+		return nil
+	}
+	warnings := unknownAnnotations(nad.GetAnnotations())
+	if _, ok := nad.GetAnnotations()[staticrange.Annotation]; ok {
+		warnings = append(warnings, fmt.Sprintf("annotation %s has no effect beside OVN-Kubernetes: %s", staticrange.Annotation, remediesOnNAD[staticrange.Annotation]))
 	}
 	return warnings
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	v1 "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1"
 )
 
@@ -34,5 +36,16 @@ func TestWarningsSuggestAnnotation(t *testing.T) {
 		if got := strings.Join(Warnings(network), "; "); got != want {
 			t.Errorf("%s: got %q, want %q", key, got, want)
 		}
+	}
+}
+
+func TestLabelledNADWarnings(t *testing.T) {
+	nad := &metav1.ObjectMeta{
+		Labels:          map[string]string{ServeLabel: "true"},
+		Annotations:     map[string]string{AnnotationIPv6: "auto", "ovn-dhcp-ipam/relase": "never", "ovn-dhcp-ipam/static-ranges": "[]"},
+		OwnerReferences: []metav1.OwnerReference{{Kind: Kind, Controller: new(true)}},
+	}
+	if got := LabelledNADWarnings(nad); len(got) != 2 || !strings.Contains(got[0], AnnotationRelease) || !strings.Contains(got[1], "NetworkGrant") {
+		t.Errorf("got %q", got)
 	}
 }

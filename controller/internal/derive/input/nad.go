@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/spelling"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -63,7 +64,11 @@ func parseNAD(u *unstructured.Unstructured, pluginType string) *NAD {
 	n.Err = read.Refusal()
 	n.warning = read.Warning()
 	if n.Ours {
-		n.misplaced = strings.Join(cudn.NADWarnings(u), "; ")
+		warnings := cudn.NADWarnings(u)
+		if n.Conf != nil && n.Conf.Type != plugintype.OVNKubernetes {
+			warnings = append(warnings, cudn.LabelledNADWarnings(u)...)
+		}
+		n.misplaced = strings.Join(warnings, "; ")
 	}
 	n.OtherPlugins = read.OtherPlugins
 	n.HasDevices = u.GetAnnotations()["k8s.v1.cni.cncf.io/resourceName"] != ""
