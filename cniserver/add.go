@@ -6,7 +6,9 @@ package cniserver
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/containernetworking/cni/pkg/types"
 
@@ -15,12 +17,26 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // handleAdd attaches a pod to a network, and passes the result to
 // deliver. If a step or deliver fails or panics, it undoes what it has done.
 func (s *Server) handleAdd(ctx context.Context, c cniCall, deliver func(json.RawMessage) error) error {
+	if trunk.IsVLAN(c.ifname) {
+		// Remedy: Change `interface` in the pod's network selection.
+		return cnierr.WithCode(types.ErrInvalidEnvironmentVariables, fmt.Errorf("CNI_IFNAME %q: such names are reserved for the VLANs of trunks", c.ifname))
+	}
+	config, err := c.netConf(s.cfg.PluginType)
+	if err != nil {
+		return err
+	}
+	return s.add(ctx, c, config, deliver)
+}
+
+// add is handleAdd for a call of the runtime, or for a tagged VLAN.
+func (s *Server) add(ctx context.Context, c cniCall, config nadconfig.Config, deliver func(json.RawMessage) error) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.AddTimeout)
 	defer cancel()
 	unlock, err := s.attachments.Lock(ctx, c.key(), func(error) { cancel() })
@@ -28,12 +44,11 @@ func (s *Server) handleAdd(ctx context.Context, c cniCall, deliver func(json.Raw
 		return err
 	}
 	defer unlock()
-	config, err := c.netConf(s.cfg.PluginType)
-	if err != nil {
-		return err
-	}
 	conf := config.Conf
 	if old, ok := s.attachments.Get(c.key()); ok && old.State == state.Live && podif.IsPlugged(old) && !s.postponed.Has(c.attachment()) {
+		if err := s.completeTrunk(ctx, c, old); err != nil {
+			return err
+		}
 		result, err := s.resultOfRepeatedAdd(old, conf)
 		if err != nil {
 			return err
@@ -44,13 +59,14 @@ func (s *Server) handleAdd(ctx context.Context, c cniCall, deliver func(json.Raw
 	if err != nil {
 		return err
 	}
+	leave = sync.OnceFunc(leave)
 	defer leave()
-	return retryAfterDecline(ctx, func(last *conflictError) error { return s.attemptAdd(ctx, c, config, last, deliver) })
+	return retryAfterDecline(ctx, func(last *conflictError) error { return s.attemptAdd(ctx, c, config, last, leave, deliver) })
 }
 
 // attemptAdd makes one attempt at an ADD. The caller holds the attachment's lock. last is the conflict that ended the
-// previous attempt, or nil.
-func (s *Server) attemptAdd(ctx context.Context, c cniCall, config nadconfig.Config, last *conflictError, deliver func(json.RawMessage) error) error {
+// previous attempt, or nil. endTurn lets the next ADD of its queue begin.
+func (s *Server) attemptAdd(ctx context.Context, c cniCall, config nadconfig.Config, last *conflictError, endTurn func(), deliver func(json.RawMessage) error) error {
 	if err := s.removeLeftovers(ctx, c); err != nil {
 		return err
 	}
@@ -76,12 +92,18 @@ func (s *Server) attemptAdd(ctx context.Context, c cniCall, config nadconfig.Con
 		return fmt.Errorf("attach pod %s/%s to network %s: %w", a.Namespace, a.Pod, a.Network, err)
 	}
 	if err := s.attachments.Panics.Try("step", a.Key()+" deliver", func() error {
+		endTurn() // the VLANs wait in other queues, in which an ADD may be waiting for this one
+		if err := s.addVLANs(ctx, c, a.Attachment, a.VLANs); err != nil {
+			s.recent.Begin(c.args, c.ifname, conf, err)
+			return err
+		}
 		result, err := cniresult.Marshal(conf, a.Attachment, a.Lease, a.Routes)
 		if err != nil {
 			return err
 		}
 		return deliver(result)
 	}); err != nil {
+		err = errors.Join(err, s.forEachVLAN(ctx, a.Key(), s.handleDel))
 		return s.rollBack(ctx, a.Attachment, s.steps(nil), err)
 	}
 	return nil

@@ -43,7 +43,7 @@ func (s *Server) expectsBinding(pod *corev1.Pod, a state.Attachment) bool {
 	if pod.Status.Phase != corev1.PodRunning || podnet.VMName(pod) == "" || s.pods.GuestAbsent(pod) {
 		return false
 	}
-	return a.IsVM() && !a.IsPassthrough()
+	return a.IsVM() && !a.IsPassthrough() && !a.IsTagged()
 }
 
 // warnIfGuestUnconnected reports an interface that KubeVirt hasn't connected to its guest. An ADD can't reject an

@@ -4,6 +4,7 @@
 package cniserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,9 +28,17 @@ import (
 // checkInterval is how often a CHECK repeats its comparison while the attachment is not as expected.
 const checkInterval = 100 * time.Millisecond
 
-// handleCheck handles a CNI CHECK. It compares an attachment with what its ADD has configured and with its current lease. A
-// change that is in progress, such as a renewal, has statusTimeout to finish.
+// handleCheck handles a CNI CHECK, which includes the tagged VLANs of a NIC.
 func (s *Server) handleCheck(ctx context.Context, c cniCall) error {
+	if err := s.checkAttachment(ctx, c); err != nil {
+		return err
+	}
+	return s.forEachVLAN(ctx, c.key(), s.checkAttachment)
+}
+
+// checkAttachment compares an attachment with what its ADD has configured and with its current lease. A
+// change that is in progress, such as a renewal, has statusTimeout to finish.
+func (s *Server) checkAttachment(ctx context.Context, c cniCall) error {
 	if _, err := s.liveAttachment(c); err != nil {
 		return err
 	}
@@ -50,7 +59,7 @@ func (s *Server) handleCheck(ctx context.Context, c cniCall) error {
 // checkForTrace runs a CHECK of an attachment, so that the trace command and the container runtime can't disagree. It also
 // checks the link to a guest.
 func (s *Server) checkForTrace(ctx context.Context, a state.Attachment) *trace.Check {
-	err := s.handleCheck(ctx, cniCall{containerID: a.ContainerID, ifname: a.IfName})
+	err := s.checkAttachment(ctx, cniCall{containerID: a.ContainerID, ifname: a.IfName})
 	if err == nil {
 		if err := s.inspectGuestLink(a); err != nil {
 			return &trace.Check{Part: trace.PartInterface, Error: err.Error()}
@@ -103,7 +112,7 @@ func (c *attachmentChecker) findMismatch(ctx context.Context, a state.Attachment
 	if !ok {
 		return cnierr.Expect("lease of interface "+a.IfName, "one")
 	}
-	if err := podif.CheckOnNode(a); err != nil {
+	if err := cmp.Or(podif.CheckOnNode(a), podif.CheckTrunk(a)); err != nil {
 		return mismatchError{err, trace.PartInterface}
 	}
 	if !a.IsVM() {

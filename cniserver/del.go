@@ -49,6 +49,9 @@ func (s *Server) detach(ctx context.Context, on wire.Attachment) error {
 // record, it works from what Open vSwitch knows of the sandbox.
 func (s *Server) detachWithLockHeld(ctx context.Context, on wire.Attachment) error {
 	key := state.Key(on.ContainerID, on.IfName)
+	if err := s.forEachVLAN(ctx, key, s.handleDel); err != nil {
+		return err
+	}
 	if a, ok := s.attachments.Get(key); ok {
 		a.NeverUsed = a.NeverUsed || s.guests.HasProvisionalLease(key)
 		if err := s.undo(ctx, a, s.steps(nil)); err != nil {

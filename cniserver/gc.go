@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 )
 
 // validAttachments is the field of a GC's configuration that lists the valid attachments.
@@ -37,6 +38,9 @@ func (s *Server) collectGarbage(ctx context.Context, c cniCall) error {
 		}
 	}
 	for on := range stale {
+		if trunk.IsVLAN(on.IfName) {
+			continue // the runtime doesn't know it, and it goes with its NIC
+		}
 		if a, ok := s.attachments.Get(state.Key(on.ContainerID, on.IfName)); valid[on] || ok && a.State == state.Adding {
 			continue // it is valid, or its ADD is still under way
 		}

@@ -58,6 +58,10 @@ func (p *addPreparer) prepare(ctx context.Context, c cniCall, config nadconfig.C
 	if err != nil {
 		return nil, nil, err
 	}
+	a.VLANs, err = p.readTrunk(ctx, in.pod, a.Attachment)
+	if err != nil {
+		return nil, nil, err
+	}
 	netns, err := p.checkNode(ctx, a, in)
 	if err != nil {
 		return nil, nil, err

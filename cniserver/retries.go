@@ -111,7 +111,7 @@ func (r *backgroundRetrier) finishRemoval(ctx context.Context, a state.Attachmen
 // disappeared without a DEL. The interface must be gone both from the pod and from the node, in any order. If it is
 // missing only from the pod, that may just mean that this process can't see the pod's network namespace.
 func (r *backgroundRetrier) needsUndo(a state.Attachment) bool {
-	if a.State != state.Live {
+	if a.State != state.Live || r.isOrphanedVLAN(a) {
 		return true
 	}
 	if !a.InterfaceMissing && !podif.HasLostNetns(a) {
@@ -119,6 +119,15 @@ func (r *backgroundRetrier) needsUndo(a state.Attachment) bool {
 	}
 	there, err := r.interfaces.Exists(a)
 	return !there && err == nil
+}
+
+// isOrphanedVLAN reports whether a tagged attachment has outlived its NIC. The NIC's record alone may just not be restored yet.
+func (r *backgroundRetrier) isOrphanedVLAN(a state.Attachment) bool {
+	if !a.IsTagged() {
+		return false
+	}
+	parent, _ := r.attachments.Get(a.ParentKey())
+	return !parent.IsLive() && podif.HasLostParent(a)
 }
 
 // retryUndo undoes an attachment if that is still necessary.

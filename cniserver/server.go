@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/diag"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
@@ -51,7 +52,7 @@ const (
 
 // Config is what a Server needs. All fields but AnnotationKey, ExternalDHCP, Probe, Learn, Representors,
 // MaxFrameRate, Allotted, Sysfs, Proc, AllowBorrowingManagedVFs, PluginDir, MaxPorts, OVNRunDir,
-// UpdateNetworkStatus, PublishNodeAddresses, FollowNodes, NodeEvent, NoSiteProbes and Metrics are required.
+// UpdateNetworkStatus, PublishNodeAddresses, FollowNodes, GetNAD, NodeEvent, NoSiteProbes and Metrics are required.
 type Config struct {
 	// Socket is the path of the Unix socket to listen on. Its directory is created if need be, for root only.
 	Socket string
@@ -112,6 +113,8 @@ type Config struct {
 	// FollowNodes calls changed for each Node, then synced, and then changed for each change until ctx ends. node is nil if it
 	// was deleted. Only audit mode needs it, and no port enters that mode if it is nil.
 	FollowNodes func(ctx context.Context, changed func(name string, node *corev1.Node), synced func()) error
+	// GetNAD reads a NetworkAttachmentDefinition, and returns the API server's errors. If it is nil, no VM can have a trunk.
+	GetNAD func(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error)
 	// NodeEvent creates an Event on a Node. If it is nil, the Event about a segment is put on one of the pods there.
 	NodeEvent func(ctx context.Context, node, eventType, reason, message string) error
 	// NoSiteProbes keeps the server from measuring whether the site answers its workloads, except for the trace command.

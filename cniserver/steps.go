@@ -78,6 +78,7 @@ func (s *attacher) steps(netns *podif.Netns) []addStep {
 		{trace.StepAwaitGrant, s.ovn.unlessPortRejected(s.static.AwaitGrant), nil},
 		{"plug", inPod(s.interfaces.Plug), s.interfaces.Unplug},
 		{"install guard", inPod(s.filters.Install), s.filters.Remove},
+		{"join trunk", func(_ context.Context, a *state.Add) error { return podif.JoinTrunk(a.Attachment) }, nil},
 		{"join OVS", s.vswitch.AddPort, s.vswitch.RemovePort},
 		{trace.StepAwaitOVN, s.ovn.unlessPortRejected(s.ovn.awaitPort), nil},
 		{trace.StepClaimStatic, s.static.Claim, nil},

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/go-logr/logr"
 	"k8s.io/klog/v2"
@@ -138,6 +139,8 @@ func (c *common) parse(args []string) (*slog.Logger, error) {
 type source struct {
 	pods   cniserver.Pods
 	follow func(zone string) controller.Source
+	// nad is cniserver.Config.GetNAD.
+	nad func(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error)
 	// publish is cniserver.Config.PublishNodeAddresses.
 	publish func(ctx context.Context, node, value string)
 	// nodes is cniserver.Config.FollowNodes.
@@ -170,6 +173,7 @@ func (c *common) source(component string, log *slog.Logger) (source, error) {
 		dir.SetPluginType(c.pluginType)
 		return source{
 			pods:    dir,
+			nad:     dir.GetNAD,
 			publish: dir.PublishNodeAddresses,
 			nodes:   dir.FollowNodes,
 			follow:  func(string) controller.Source { return dir },
@@ -182,6 +186,7 @@ func (c *common) source(component string, log *slog.Logger) (source, error) {
 	}
 	return source{
 		pods:    client,
+		nad:     client.GetNAD,
 		publish: client.PublishNodeAddresses,
 		nodes:   client.FollowNodes,
 		follow: func(zone string) controller.Source {

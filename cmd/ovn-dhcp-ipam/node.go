@@ -97,6 +97,7 @@ func addNodeFlags(flags *common) *cniserver.Config {
 func newServer(ctx context.Context, cfg *cniserver.Config, flags *common, from source, metrics *metricsServer, log *slog.Logger) (*cniserver.Server, error) {
 	cfg.Log, cfg.Pods, cfg.Metrics = log, from.pods, metrics.registry
 	cfg.PublishNodeAddresses = from.publish
+	cfg.GetNAD = from.nad
 	cfg.FollowNodes = from.nodes
 	if from.kube != nil {
 		cfg.NodeEvent = from.kube.NodeEvent

@@ -19,6 +19,10 @@ rules:
 - apiGroups: [""]
   resources: [events]
   verbs: [list, create]
+# The VLANs of trunks, which Multus doesn't know.
+- apiGroups: [k8s.cni.cncf.io]
+  resources: [network-attachment-definitions]
+  verbs: [get]
 # Whether a virtual machine really sends its guest to another namespace. Everything else works without it.
 - apiGroups: [kubevirt.io]
   resources: [virtualmachineinstances, virtualmachineinstancemigrations]

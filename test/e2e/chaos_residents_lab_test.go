@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/chaos"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
 // residents are attachments of the kinds that need a network of their own. They live through all faults of a run, and no
@@ -43,9 +44,7 @@ func (c *chaosRun) startResidents() {
 // startAnsweredGuest starts a VM whose lease the node keeps, and whose guest gets it from OVN.
 func (c *chaosRun) startAnsweredGuest() pingSource {
 	c.t.Helper()
-	network := c.putFurtherNAD("default", "answered", map[string]any{
-		"name": "answered", "netAttachDefName": "default/answered", "ipam": map[string]any{"type": "dhcp", "answer": podnet.AnswerOVN},
-	})
+	network := c.putAnsweredNetwork()
 	const node = 0
 	machine := kubevirt.New("default", "answered", "default/answered")
 	v := c.prepareSandbox(machine, c.putLauncher(machine, node), node)
@@ -74,4 +73,24 @@ func (c *chaosRun) startIPv6OnlyPod() pingSource {
 		pod: pod.Name, nadKey: "default/six", node: node, host: result.Interfaces[0].Name,
 		netns: netns, device: "net1", target: c.topology.router6.Addr(),
 	}
+}
+
+// startTrunkGuest starts a VM that pings on a tagged VLAN. Its NIC is on the network of startAnsweredGuest.
+func (c *chaosRun) startTrunkGuest() pingSource {
+	c.t.Helper()
+	const node = 1
+	on := c.addSiteVLAN(10)
+	own := *c.world
+	own.lan = c.putAnsweredNetwork()
+	v := own.startVM(own.machineWithTrunk("trunk", on.network.Name), node)
+	guest := c.bootGuestOnline(v)
+	c.leaseOnVLAN(guest, v, on)
+	host := c.vsctl(node, "--bare", "--columns=name", "find", "Interface", "external_ids:iface-id="+podnet.PortName(on.key(), "default", v.pod.Name))
+	return pingSource{pod: v.pod.Name, nadKey: on.key(), node: node, host: host, netns: guest.Netns, device: on.device(), target: on.gateway}
+}
+
+func (c *chaosRun) putAnsweredNetwork() site.Network {
+	return c.putFurtherNAD("default", "answered", map[string]any{
+		"name": "answered", "netAttachDefName": "default/answered", "ipam": map[string]any{"type": "dhcp", "answer": podnet.AnswerOVN},
+	})
 }

@@ -71,7 +71,7 @@ var chaosTopologies = map[string]chaosTopology{
 			localnetStations,
 		},
 		uplinkNode: func(node int) int { return node },
-		residents:  []func(*chaosRun) pingSource{(*chaosRun).startAnsweredGuest, (*chaosRun).startIPv6OnlyPod},
+		residents:  []func(*chaosRun) pingSource{(*chaosRun).startAnsweredGuest, (*chaosRun).startIPv6OnlyPod, (*chaosRun).startTrunkGuest},
 	},
 	// It has no IPv6. No machine has a static address, since OVN can't answer its guest.
 	podnet.TopologyLayer2: {

@@ -295,4 +295,9 @@ func (w *lifecycleWorld) pingGuests(when string) {
 		}
 	}
 	pings.Wait()
+	for _, g := range w.guests {
+		if g.tagged.IsValid() {
+			w.waitForPing(g.vlan.netns, g.tagged.String())
+		}
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -53,9 +54,9 @@ var outsideHost6 = netip.MustParsePrefix("2001:db8:1::1/64")
 type addressSource struct {
 	name string
 	// namespace is a key of lifecycleNetworks.
-	namespace       string
-	static, virtual []string
-	isAppliance     bool
+	namespace             string
+	static, virtual       []string
+	isAppliance, hasTrunk bool
 	// setUp gives the guest its addresses.
 	setUp func(g *quietGuest)
 }
@@ -91,6 +92,10 @@ var addressSources = []addressSource{
 		g.lease()
 		g.startStation(1)
 	}},
+	{name: "trunk", namespace: "default", hasTrunk: true, setUp: func(g *quietGuest) {
+		g.lease()
+		g.tagged = g.home.leaseOnVLAN(g.guest, g.vm, g.vlan)
+	}},
 	{name: "nested", namespace: "answered", isAppliance: true, setUp: func(g *quietGuest) {
 		g.lease()
 		g.startStation(2)
@@ -103,6 +108,9 @@ type quietGuest struct {
 	name string
 	// addrs are the addresses of the guest and of its station.
 	addrs []netip.Addr
+	// tagged is the address on vlan, if the guest has a trunk.
+	tagged netip.Addr
+	vlan   siteVLAN
 }
 
 // startQuietGuest starts the VM of a source on the first node. The guest has no address yet.
@@ -117,6 +125,10 @@ func (w *world) startQuietGuest(source addressSource, network site.Network) *qui
 		m.Annotations[selection.ApplianceAnnotation] = "true"
 	}
 	g := &quietGuest{name: source.name, importedVM: &importedVM{home: &own, senders: map[netip.Prefix]func(){}}}
+	if source.hasTrunk {
+		g.vlan = w.addSiteVLAN(10)
+		m.Annotations[trunk.Annotation] = trunkOf(g.vlan.network.Name)
+	}
 	g.attach(&own, m, own.putLauncher(m, 0), 0)
 	g.guest = own.addGuest(g.vm)
 	w.t.Cleanup(g.stopSending)

@@ -54,6 +54,7 @@ var listedCases = slices.Concat(
 		"TestPodsAnnounceAddresses",    // the same filter for announcements
 		"TestRulesAtNodeEnd",           // nftables before the datapath
 		"TestAuditGuards",              // the rules and filters of audit mode
+		"TestTrunk",                    // the tc actions for VLANs
 		"TestBondedGuest",              // the bonding driver in audit mode
 		"TestCNIDHCPOnKernelDevices",   // the dhcp command
 		"TestOffloadedTraffic",         // TCP, fragments and bandwidth

@@ -21,6 +21,9 @@ var interconnectTests = []string{
 	"TestRouter",
 	"TestSharedPool",
 	"TestStations",
+	"TestLargeTrunk",
+	"TestTrunk",
+	"TestTrunkGuide",
 	"TestVirtualMAC",
 	// Comparison with a bridge
 	"TestBridgeComparisonInAuditMode",

@@ -182,6 +182,8 @@ var longTests = map[string][]string{
 		"TestSitesRenewalForGuests",
 		"TestStaticGuestKeepsLeaseOnLayer2",
 		"TestStaticGuestRegainsLease",
+		// TestTrunk remains.
+		"TestLargeTrunk",
 		// TestConnectionsSurviveMigration remains.
 		"TestMigrationRevivesCutConnection",
 		// TestOpenPortRepliesOnlyFromItsAddresses remains.

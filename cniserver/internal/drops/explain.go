@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -101,8 +102,14 @@ func (s subject) orAuditMode() string {
 }
 
 func explainVLANTag(s subject) explanation {
-	e := explanation{cause: fmt.Sprintf("OVN drops the frames with the tag of VLAN %d", s.sample.VLAN), remedy: "no setting allows tags: send untagged frames"}
-	if s.sample.VLAN != 0 && s.sample.VLAN != s.VLAN {
+	e := explanation{cause: fmt.Sprintf("OVN drops the frames with the tag of VLAN %d", s.sample.VLAN), remedy: "send untagged frames"}
+	switch {
+	case s.IsTagged():
+		e.remedy = fmt.Sprintf("don't put a second tag inside that of VLAN %d", s.VLAN)
+	case s.sample.VLAN == 0 || s.sample.VLAN == s.VLAN:
+	case s.IsVM() && !s.HasVF() && !s.Segment().IsRouted():
+		e.remedy = fmt.Sprintf(`name a localnet network with "vlanID": %d for this NIC in the VM's annotation %s, and restart the VM (docs/guides/trunks.md)`, s.sample.VLAN, trunk.Annotation)
+	default:
 		e.remedy += fmt.Sprintf(`, through a further interface on a localnet network with "vlanID": %d`, s.sample.VLAN)
 	}
 	return e

@@ -126,6 +126,7 @@ func (f *Filters) write(p state.Port, netns *podif.Netns) error {
 		in.rewritten = time.Now()
 	}
 	l, err := findLinks(p, netns)
+	l.carriesTrunk = !p.IsTagged() && len(f.ports.Records.VLANsOf(p.Attachment)) > 0
 	wanted := rulesOf(p, l)
 	grown := map[drops.Reason]uint64{}
 	err = errors.Join(err, in.onNode.apply(nil, previous.onNode, wanted.onNode, grown))

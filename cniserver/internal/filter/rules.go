@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -67,6 +68,8 @@ type links struct {
 	podEnd string
 	// siblings and guests map the IfName of a sibling to the index of its interface, and of the tap device behind that.
 	siblings, guests map[string]int
+	// carriesTrunk says that the frames of tagged attachments pass the interface. Each has its own rules, and OVN drops other tags.
+	carriesTrunk bool
 	// corruptsForwards is the result of corruptsForwardedFrames.
 	corruptsForwards bool
 }
@@ -108,6 +111,9 @@ func (r *ruleset) addAtBothEnds(a state.Attachment, l links, name, suffix string
 // guest must not send unfiltered frames until the daemon notices the rename. After the rename only that chain is kept,
 // or each frame would pass the rules twice.
 func atPodEnd(a state.Attachment, l links, suffix string, c chain) []chain {
+	if l.carriesTrunk && len(c.rules) > 0 {
+		c.rules = slices.Concat([][]expr.Any{rule(expr.VerdictAccept, hasEtherType(unix.ETH_P_8021Q))}, c.rules)
+	}
 	first := c
 	first.name = a.IfName + suffix
 	first.device = l.podEnd

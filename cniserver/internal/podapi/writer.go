@@ -30,6 +30,7 @@ type Writer struct {
 	wallClock func(time.Time) time.Time
 	events    *prometheus.CounterVec // Events, by type and reason
 	log       *slog.Logger
+	trunks    batcher
 }
 
 // NewWriter returns a Writer. wallClock is dhcp.Keeper.WallClock. events counts Events by type and reason.
@@ -57,10 +58,20 @@ func (w *Writer) annotate(ctx context.Context, a state.Attachment, read *corev1.
 		}
 		return change(old)
 	}
-	if read != nil && podnet.UID(read) == a.UID {
+	if read != nil && podnet.UID(read) == a.UID && !a.IsTagged() {
 		return w.api.AnnotateReadPod(ctx, read, w.annotation.String(), whileOwner)
 	}
-	return w.api.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, w.annotation.String(), whileOwner)
+	return w.write(ctx, a, whileOwner)
+}
+
+func (w *Writer) write(ctx context.Context, a state.Attachment, apply change) error {
+	send := func(apply change) error {
+		return w.api.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, w.annotation.String(), apply)
+	}
+	if a.IsTagged() {
+		return w.trunks.write(ctx, a.UID, apply, send)
+	}
+	return send(apply)
 }
 
 // PublishMAC writes the attachment's MAC address into the pod's annotation, and the controller then creates the logical
@@ -168,7 +179,7 @@ func (w *Writer) WithWallClock(e podnet.Entry) podnet.Entry {
 
 // RemoveEntry removes the attachment's entry from the pod's annotation. The controller then removes the logical port.
 func (w *Writer) RemoveEntry(ctx context.Context, a state.Attachment) (podIsGone bool, err error) {
-	err = w.api.AnnotatePod(ctx, a.Namespace, a.Pod, a.UID, w.annotation.String(), func(old string) (string, error) {
+	err = w.write(ctx, a, func(old string) (string, error) {
 		if w.attachments.IsEntryInherited(a) {
 			return old, nil
 		}

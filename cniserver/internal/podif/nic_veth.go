@@ -28,7 +28,7 @@ func (v veth) plug(ctx context.Context, a *state.Add, netns *Netns) error {
 	if err := addVeth(netns, a.HostIfName, HostMAC(a.ContainerID, a.IfName), a.IfName, a.HWAddr, a.Conf.MTU); err != nil {
 		return err
 	}
-	if a.StandsBy() {
+	if a.StandsBy() || a.IsTagged() {
 		// The interface has the guest's MAC address, so one frame from the pod's kernel would divert the guest's traffic.
 		if err := netns.Do(func(ns.NetNS) error { return netdev.DisableIPStack(a.IfName) }); err != nil {
 			return err

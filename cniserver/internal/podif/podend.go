@@ -48,13 +48,15 @@ func (p *Netns) PodEnd(a state.Attachment) (netlink.Link, error) {
 	return link, nil
 }
 
-func findPodEnd(a state.Attachment) (netlink.Link, error) {
+func findPodEnd(a state.Attachment) (netlink.Link, error) { return findLink(a, (*Netns).PodEnd) }
+
+func findLink(a state.Attachment, find func(*Netns, state.Attachment) (netlink.Link, error)) (netlink.Link, error) {
 	netns, err := OpenNetns(a.Netns)
 	if err != nil {
 		return nil, err
 	}
 	defer netns.Close()
-	return netns.PodEnd(a)
+	return find(netns, a)
 }
 
 // OpenPodEnd opens the pod's end of an attachment's veth pair, to send frames on behalf of the guest.
@@ -100,7 +102,7 @@ func CheckGuestAttached(a state.Attachment) error {
 
 // GuestEnd returns the port of the pod's bridge that leads to the guest, or nil if the pod's interface is on no bridge.
 func (p *Netns) GuestEnd(a state.Attachment) (netlink.Link, error) {
-	own, err := p.PodEnd(a)
+	own, err := p.nicEnd(a)
 	if err != nil || own.Attrs().MasterIndex == 0 {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
@@ -22,6 +23,7 @@ const (
 	checkFilters   reconcile.Name = "sync filters"
 	checkRulesKept reconcile.Name = "look for lost rules"
 	checkPort      reconcile.Name = "sync port"
+	checkTrunk     reconcile.Name = "sync trunk"
 	// CheckEntry restores an entry that another client of the API has changed or removed.
 	CheckEntry reconcile.Name = "sync entry"
 )
@@ -64,6 +66,13 @@ func (s *Syncer) Checks() []reconcile.Check {
 			LogOnce: true,
 		},
 		{
+			Name: checkTrunk, Run: reconcile.Once(repairTrunk),
+			DueOnSurvey: state.Attachment.IsTagged,
+			FirstRetry:  time.Second, LongestRetry: state.SurveyInterval,
+			Failure: "can't connect a tagged VLAN to its guest's NIC; will retry",
+			LogOnce: true,
+		},
+		{
 			Name: CheckEntry, Run: reconcile.Once(s.RepairEntry),
 			DueOnUpdate: s.needsEntryRepair, UpdateDelay: restoreInterval,
 			Failure: "can't restore a pod's annotation; will retry",
@@ -87,6 +96,13 @@ func (s *Syncer) lookForLostRules(_ context.Context, a state.Attachment) error {
 		s.Reconciler.Schedule(checkFilters, a.Key(), 0)
 	}
 	return nil
+}
+
+func repairTrunk(_ context.Context, a state.Attachment) error {
+	if !a.IsLive() {
+		return nil
+	}
+	return podif.JoinTrunk(a)
 }
 
 // repairPort syncs an attachment's port. The session logs an outage of the database once for all attachments.

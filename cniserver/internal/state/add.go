@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -19,6 +20,8 @@ import (
 // Add holds the data of an ADD that is in progress. Only its Attachment is stored.
 type Add struct {
 	Attachment
+	// VLANs maps the interfaces of the NIC's tagged VLANs to their configurations.
+	VLANs map[string]nadconfig.Config
 	// Started is a time before the first step. Problems that the controller reports from then on belong to this ADD.
 	Started time.Time
 	// Installed is when the wait for OVN to install the port ended.

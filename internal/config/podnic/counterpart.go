@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -18,6 +19,9 @@ func (p Pod) Counterpart(former Pod, ifname string, request podnet.Request) (NIC
 	candidates := slices.DeleteFunc(slices.Clone(former.NICs), func(nic NIC) bool {
 		if nic.Entry.IPAMMode != podnet.IPAMTypeDHCP {
 			return true
+		}
+		if (trunk.IsVLAN(ifname) || trunk.IsVLAN(nic.Interface)) && nic.Key != request.NADKey {
+			return true // the VLANs of a trunk share a MAC address, and their names change with their order
 		}
 		return request.MAC != nil && !bytes.Equal(request.MAC, nic.Entry.MAC)
 	})

@@ -16,6 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/networkstatus"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -46,6 +47,7 @@ type networkStatus struct {
 func Of(pod *corev1.Pod, annotation podnet.AnnotationKey) Pod {
 	var p Pod
 	p.selections, _ = podnet.ParseSelections(pod.Annotations[podnet.SelectionAnnotation], pod.Namespace)
+	p.selections = append(p.selections, trunk.Selections(pod.Annotations, pod.Namespace)...)
 	_ = json.Unmarshal([]byte(pod.Annotations[networkstatus.Annotation]), &p.reported)
 	networks, _ := annotation.Networks(pod)
 	keys := networks.Keys()
@@ -177,5 +179,7 @@ func (p Pod) UsesMAC(mac net.HardwareAddr, exceptKey string) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(p.NICs, func(nic NIC) bool { return nic.Key != exceptKey && bytes.Equal(nic.Entry.MAC, mac) })
+	return slices.ContainsFunc(p.NICs, func(nic NIC) bool {
+		return nic.Key != exceptKey && !trunk.IsVLAN(nic.Interface) && bytes.Equal(nic.Entry.MAC, mac)
+	})
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/jsonobject"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -42,6 +43,9 @@ func Parse(annotations map[string]string, podNamespace string) Selections {
 	// If the default network's annotation is invalid, Multus reports that and calls no plugin.
 	s.defaults, _ = parseElements(annotations[DefaultNetworkAnnotation], "", true)
 	s.secondary, s.err = parseElements(annotations[podnet.SelectionAnnotation], podNamespace, false)
+	for _, vlan := range trunk.Selections(annotations, podNamespace) {
+		s.secondary = append(s.secondary, Element{Selection: vlan})
+	}
 	return s
 }
 

@@ -14,6 +14,7 @@ import (
 
 	kjson "sigs.k8s.io/json"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/parse/spelling"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -83,9 +84,9 @@ func (s Selections) allowedNADKeys(nadKey string) []string {
 }
 
 // checkAnnotationSpelling returns an error for an annotation that looks like a misspelled StaticAnnotation,
-// VirtualAnnotation or ApplianceAnnotation.
+// VirtualAnnotation, ApplianceAnnotation or trunk.Annotation.
 func checkAnnotationSpelling(annotations map[string]string) error {
-	keys := []string{StaticAnnotation, VirtualAnnotation, ApplianceAnnotation}
+	keys := []string{StaticAnnotation, VirtualAnnotation, ApplianceAnnotation, trunk.Annotation}
 	var known []string
 	for _, key := range keys {
 		known = append(known, strings.TrimPrefix(key, annotationPrefix))

@@ -1,0 +1,258 @@
+//go:build lab
+
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/containernetworking/cni/pkg/types"
+	"golang.org/x/net/bpf"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+)
+
+// trunkWorld has a guest that has leased on three tagged VLANs, and may route between the first two.
+type trunkWorld struct {
+	*world
+	vm    *vm
+	guest *lab.Guest
+	vlans []siteVLAN
+	addrs []netip.Addr
+}
+
+// TestTrunk follows a router with a trunk from its start to its DEL.
+func TestTrunk(t *testing.T) {
+	t.Parallel()
+	const grants = `
+- {network: vlan10, routedPrefixes: [10.2.20.0/24], subnet: 10.2.10.0/24, namespaces: [default]}
+- {network: vlan20, routedPrefixes: [10.2.10.0/24], subnet: 10.2.20.0/24, namespaces: [default]}`
+	w := &trunkWorld{world: newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}, ControllerArgs: []string{"--static-ranges", grants}})}
+	w.vlans = []siteVLAN{w.addSiteVLAN(10), w.addSiteVLAN(20), w.addSiteVLAN(30, "--enable-ra", "--dhcp-range=2001:db8:30::,ra-only")}
+	w.runIn("vlan30", "ip", "address", "add", "2001:db8:30::1/64", "dev", "eth0.30", "nodad")
+	w.putFurtherNAD("default", "vlan30", map[string]any{"name": "vlan30", "vlanID": 30, "ipam": podnet.IPAM{Type: podnet.IPAMTypeDHCP, IPv6: podnet.IPv6Auto}})
+	m := w.machineWithTrunk("router", "vlan10", "vlan20", "vlan30")
+	m.Annotations[selection.ApplianceAnnotation] = `{"vlan10": true, "vlan20": true}`
+	w.vm = w.startVM(m, 0)
+	w.guest = w.bootGuestOnline(w.vm)
+	w.runIn(w.guest.Netns, "sysctl", "net.ipv4.ip_forward=1", "net.ipv4.conf.all.arp_announce=2", "net.ipv4.conf.all.arp_ignore=1")
+	for _, on := range w.vlans {
+		w.addrs = append(w.addrs, w.leaseOnVLAN(w.guest, w.vm, on))
+	}
+	w.waitForPing(w.guest.Netns, "2001:db8:30::1")
+	w.waitForReport(0, []string{"status", w.sourceFlag, "-o", "wide"}, "default/vlan30", w.addrs[2].String(), status.Reachable)
+
+	w.testGuards()
+	w.testRoutingUnderPolicies()
+	w.testRepair()
+
+	w.vm = migrate(w.guest, w.vm, worldNode{w.world, 0}, worldNode{w.world, 1}, "target")
+	w.waitForAllVLANs()
+	w.waitForPing("vlan10", "10.2.20.1")
+	worldNode{w.world, 1}.deleteLauncher(w.vm, corev1.PodSucceeded)
+	w.waitForNoAttachment(0)
+	w.waitForNoAttachment(1)
+}
+
+func (w *trunkWorld) waitForAllVLANs() {
+	w.t.Helper()
+	for i, on := range w.vlans {
+		w.waitForPing(on.netns, "-Mdo", "-s1472", w.addrs[i].String())
+	}
+}
+
+// testGuards sends frames that must reach no VLAN. It watches the node's cable, where they would have a tag.
+func (w *trunkWorld) testGuards() {
+	mac := w.vm.mac
+	guest := w.openStation(w.guest.Netns, "eth0", mac, w.vm.addr.Addr())
+	packet := func(from netip.Addr, text string) []byte {
+		return udpFrame(broadcast, mac, from, broadcastIPv4, [2]uint16{9, 9}, text)
+	}
+	forOtherClient := slices.Concat(w.discoverFrame(stationMAC(9)), []byte("forbidden: DHCP for another client"))
+	copy(forOtherClient[6:], mac)
+	cable, err := rawlink.Open(w.Lab.PhysNetns(), "node1", rawlink.Options{Filter: []bpf.Instruction{bpf.RetConstant{Val: 2048}}})
+	w.must(err)
+	defer cable.Close()
+	w.waitForFlows(0)
+	for range 2 { // the second marker follows the first frames, even if these take longer
+		for _, frame := range [][]byte{
+			withVLANTag(packet(w.addrs[0], "forbidden: another VLAN's address"), 30),
+			withVLANTag(withVLANTag(packet(w.addrs[1], "forbidden: the inner tag's address"), 20), 10),
+			withVLANTag(withVLANTag(packet(w.addrs[0], "forbidden: the outer tag's address"), 20), 10),
+			withVLANTag(packet(guest.addr, "forbidden: another tag"), 40),
+			withVLANTag(forOtherClient, 30),
+			withVLANTag(packet(w.addrs[2], "marker"), 30),
+		} {
+			w.send(guest, broadcast, frame)
+		}
+		w.must(rawlink.Await(w.t.Context(), cable, markerTimeout, func(frame []byte) bool {
+			if _, what, found := strings.Cut(string(frame), "forbidden: "); found {
+				w.t.Errorf("a frame has left the node with %s", what)
+			}
+			return strings.Contains(string(frame), "marker")
+		}))
+	}
+	w.waitForRemedy(&member{guest, w.vm.pod}, withVLANTag(withVLANTag(packet(w.addrs[0], ""), 20), 10), "a second tag inside that of VLAN 10")
+}
+
+func (w *trunkWorld) testRoutingUnderPolicies() {
+	w.runIn("vlan10", "ip", "route", "add", "10.2.20.0/24", "via", w.addrs[0].String())
+	w.runIn("vlan20", "ip", "route", "add", "10.2.10.0/24", "via", w.addrs[1].String())
+	for i, on := range w.vlans[:2] {
+		stranger, other := on.gateway.Next().String(), w.vlans[1-i].gateway.String()
+		w.runIn(on.netns, "ip", "address", "add", stranger+"/24", "dev", on.device())
+		w.waitForPing(on.netns, "-I", stranger, other)
+		spec := fmt.Sprintf("{podSelector: {}, policyTypes: [Ingress], ingress: [{from: [{ipBlock: {cidr: %s/32}}]}]}", on.gateway)
+		w.apply(strings.Replace(policyYAML(on.netns, spec), "policy-for: lan", "policy-for: "+on.network.Name, 1))
+		w.waitForLostPings(on.netns, "-I", stranger, other)
+		w.waitForPing(on.netns, other)
+	}
+}
+
+// testRepair removes the filters and the state directory while the daemon is down. A GC of a VLAN's network must then remove nothing.
+func (w *trunkWorld) testRepair() {
+	w.must(w.StopNode(0, syscall.SIGKILL))
+	w.must(os.RemoveAll(w.StateDir(0)))
+	hash := strings.TrimPrefix(w.vm.call.IfName, "pod")
+	w.runIn(w.vm.netns, "tc", "qdisc", "delete", "dev", hash+"-nic", "clsact")
+	w.runIn(w.vm.netns, "ip", "link", "delete", hash+"-m00")
+	w.must(w.StartNode(w.t.Context(), 0))
+	w.waitForAllVLANs()
+	w.callCNI(0, site.Call{Command: "GC", Config: w.confWith(map[string]any{"cniVersion": "1.1.0", "name": "vlan10", "cni.dev/valid-attachments": []any{}})})
+	w.waitForAllVLANs()
+	check := w.vm.call
+	check.Command = "CHECK"
+	w.callCNI(0, check)
+}
+
+func (w *world) waitForNoAttachment(node int) {
+	w.t.Helper()
+	w.eventually(func() string {
+		records, err := filepath.Glob(filepath.Join(w.StateDir(node), "attachments", "*"))
+		w.must(err)
+		return strings.Join(records, " ") + w.vsctl(node, "--bare", "--columns=name", "find", "Interface", `external_ids:iface-id!=""`)
+	})
+}
+
+// TestTrunkGuide follows docs/guides/trunks.md.
+func TestTrunkGuide(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	page, err := os.ReadFile("../../docs/guides/trunks.md")
+	w.must(err)
+	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1)
+	w.apply(strings.Replace(blocks[0][1], `"ovn-dhcp"`, strconv.Quote(w.PluginType()), 1))
+	var template corev1.PodTemplateSpec
+	w.must(yaml.UnmarshalStrict([]byte(blocks[1][1]), &template))
+	dmz := w.addSiteVLAN(100)
+	dmz.network.Name = "dmz"
+	m := w.machineOnLAN("firewall")
+	m.NICs[0].Name = "lan"
+	m.Annotations = template.Annotations
+	v := w.startVM(m, 0)
+	g := w.bootGuestOnline(v)
+	w.leaseOnVLAN(g, v, dmz)
+	w.waitForReport(0, append(w.traceArgs(v.pod, 0), "--network", "dmz"), "all in order")
+	guest := w.openStation(g.Netns, "eth0", v.mac, v.addr.Addr())
+	w.waitForRemedy(&member{guest, v.pod}, withVLANTag(guest.arpRequest(dmz.gateway), 40), "the tag of VLAN 40", trunk.Annotation)
+}
+
+// TestTrunkIsAllOrNothing makes ADDs that must name their mistake, and leave nothing.
+func TestTrunkIsAllOrNothing(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	good := w.addSiteVLAN(10)
+	for name, c := range map[string]struct {
+		config map[string]any
+		want   string
+	}{
+		"repeated":  {map[string]any{"vlanID": 10}, "already has this VLAN from default/vlan10"},
+		"elsewhere": {map[string]any{"vlanID": 11, "physicalNetworkName": "other"}, `physicalNetworkName: Invalid value: "other"`},
+		"untagged":  {map[string]any{}, "vlanID: Required value"},
+		"function":  {map[string]any{"vlanID": 12, "deviceID": "0000:03:02.0"}, "virtual functions"},
+		"jumbo":     {map[string]any{"vlanID": 13, "mtu": 9000}, "must not exceed that of the NIC"},
+		"missing":   {nil, "default/missing: it doesn't exist"},
+	} {
+		if c.config != nil {
+			c.config["name"] = name
+			w.putFurtherNAD("default", name, c.config)
+		}
+		m := w.machineWithTrunk(name, "vlan10", name)
+		w.assertCallFails(0, w.prepareSandbox(m, w.putLauncher(m, 0), 0).call, types.ErrInvalidNetworkConfig, c.want)
+	}
+
+	// The controller rejects this address only when the other attachments are under way.
+	w.putFurtherNAD("default", "closed", map[string]any{"name": "closed", "vlanID": 14})
+	m := w.machineWithTrunk("rejected", "vlan10", "closed")
+	m.Annotations[selection.StaticAnnotation] = `{"closed": "10.2.14.9"}`
+	v := w.prepareSandbox(m, w.putLauncher(m, 0), 0)
+	if _, err := w.CNI(t.Context(), 0, v.call); err == nil || !strings.Contains(err.Error(), "VLAN 14 of the trunk") {
+		t.Errorf("got %v", err)
+	}
+	w.waitForNoAttachment(0)
+	if e, found := w.entry(v.pod, good.key()); found {
+		t.Errorf("the pod still has %+v", e)
+	}
+}
+
+// TestLargeTrunk has 64 VLANs without a DHCP server before one that has it.
+func TestLargeTrunk(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{ControllerArgs: []string{"--static-ranges", largeTrunkRanges()}})
+	var nads []string
+	addresses := map[string]string{}
+	for id := 1; id <= largeTrunk; id++ {
+		on := w.addSiteVLAN(byte(id))
+		w.must(on.server.Stop())
+		w.putFurtherNAD("default", on.netns, map[string]any{"name": on.netns, "vlanID": id, "ipam": podnet.IPAM{Type: podnet.IPAMTypeDHCP, IPv4: podnet.IPv4Static}})
+		nads = append(nads, on.netns)
+		addresses[on.netns] = fmt.Sprintf("10.2.%d.9", id)
+	}
+	last := w.addSiteVLAN(200)
+	m := w.machineWithTrunk("large", append(nads, last.network.Name)...)
+	text, err := json.Marshal(addresses)
+	w.must(err)
+	m.Annotations[selection.StaticAnnotation] = string(text)
+	began := time.Now()
+	v := w.startVM(m, 0)
+	t.Logf("the ADD took %v", time.Since(began).Round(time.Millisecond))
+	g := w.bootGuestOnline(v)
+	w.leaseOnVLAN(g, v, last)
+	for i, name := range nads {
+		_, err := g.LeaseOnVLAN(t.Context(), i+1) // OVN answers with the static address
+		w.must(err)
+		w.waitForPing(name, addresses[name])
+	}
+	worldNode{w, 0}.deleteLauncher(v, corev1.PodSucceeded)
+	w.waitForNoAttachment(0)
+}
+
+const largeTrunk = 64
+
+func largeTrunkRanges() (ranges string) {
+	for id := 1; id <= largeTrunk; id++ {
+		ranges += fmt.Sprintf("- {network: vlan%d, range: 10.2.%[1]d.9, subnet: 10.2.%[1]d.0/24, gateway: 10.2.%[1]d.1, namespaces: [default]}\n", id)
+	}
+	return ranges
+}
