@@ -38,12 +38,15 @@ const maxNewPorts = 1000
 
 // batches divides groups among transactions. New networks come first, since all other rows need them. The rest is
 // one transaction, unless there are too many new ports. Each of these is created together with its port groups.
+// A new transit switch has a transaction of its own, because it may have a port for every node.
 func batches(keys map[rowgroup.Key]bool, exists func(rowgroup.Key) bool) [][]rowgroup.Key {
-	var networks, ports, rest []rowgroup.Key
+	var networks, transits, ports, rest []rowgroup.Key
 	for _, k := range rowgroup.Sorted(keys) {
 		switch {
 		case k.Kind == rowgroup.KindNetwork && !exists(k):
 			networks = append(networks, k)
+		case k.Kind == rowgroup.KindTransit && !exists(k):
+			transits = append(transits, k)
 		case k.IsPort() && !exists(k):
 			ports = append(ports, k)
 		default:
@@ -51,7 +54,8 @@ func batches(keys map[rowgroup.Key]bool, exists func(rowgroup.Key) bool) [][]row
 		}
 	}
 	first := min(len(ports), maxNewPorts)
-	all := [][]rowgroup.Key{networks, append(rest, ports[:first]...)}
+	all := slices.AppendSeq([][]rowgroup.Key{networks}, slices.Chunk(transits, 1))
+	all = append(all, append(rest, ports[:first]...))
 	return slices.AppendSeq(all, slices.Chunk(ports[first:], maxNewPorts))
 }
 
