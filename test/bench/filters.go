@@ -121,20 +121,14 @@ func (p filteredPort) costliestFrame(bare vethPair, turns int) (row, error) {
 		{"TCP over IPv6", p.frame(unix.IPPROTO_TCP, podnet.LinkLocal(p.mac))},
 		{"UDP over IPv6", p.frame(unix.IPPROTO_UDP, podnet.LinkLocal(p.mac))},
 	} {
-		cost, err := p.costBeside(bare, kind.frame, turns)
+		cost, err := route{vethPair: p.vethPair, frame: kind.frame}.costBeside(route{vethPair: bare, frame: kind.frame}, turns)
 		if err != nil {
 			return row{}, fmt.Errorf("%s from %s: %w", kind.name, p.workload, err)
 		}
 		progress("%s from %s: %.2f × a bare veth pair", kind.name, p.workload, cost.ratio())
 		costs = append(costs, cost)
 	}
-	worst := slices.MaxFunc(costs, compareRatios)
-	return row{
-		figure:    "a frame from " + p.workload,
-		got:       fmt.Sprintf("%d ns", worst.got.Nanoseconds()),
-		yardstick: fmt.Sprintf("a bare veth pair %d ns", worst.yardstick.Nanoseconds()),
-		ratio:     worst.ratio(),
-	}, nil
+	return slices.MaxFunc(costs, compareRatios).row("a frame from "+p.workload, "a bare veth pair"), nil
 }
 
 // frame returns a small packet for a neighbor. Its transport header has only the ports, since no filter reads more of it.

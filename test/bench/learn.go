@@ -114,6 +114,8 @@ type benchGuest struct {
 	port   string // name of its logical port
 	device string // the node's end of its interface
 	podEnd vethEnd
+	call   site.Call
+	took   time.Duration // by the ADD
 }
 
 // has returns a condition: the port has the guest's MAC address and addr.
@@ -122,8 +124,12 @@ func (g benchGuest) has(addr netip.Addr) func(logicalPort) bool {
 }
 
 // guest adds a virtual machine whose guest has no DHCP client.
-func (l *learning) guest(ctx context.Context, name string) (g benchGuest, err error) {
-	machine := kubevirt.New("default", name, l.network.Name)
+func (l *learning) guest(ctx context.Context, name string) (benchGuest, error) {
+	return l.guestOf(ctx, kubevirt.New("default", name, l.network.Name))
+}
+
+func (l *learning) guestOf(ctx context.Context, machine *kubevirt.Machine) (g benchGuest, err error) {
+	name := machine.Name
 	pod := machine.Start(l.Lab.Nodes[0].Name)
 	if err := l.PutPod(pod); err != nil {
 		return g, err
@@ -132,7 +138,10 @@ func (l *learning) guest(ctx context.Context, name string) (g benchGuest, err er
 	if _, err := l.Lab.AddNetns(netns); err != nil {
 		return g, err
 	}
-	r, err := l.CNI(ctx, 0, l.Attach("ADD", pod, l.network, netns))
+	g.call = l.Attach("ADD", pod, l.network, netns)
+	began := time.Now()
+	r, err := l.CNI(ctx, 0, g.call)
+	g.took = time.Since(began)
 	if err != nil {
 		return g, err
 	}

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -50,27 +51,52 @@ type frameCost struct{ got, yardstick time.Duration }
 
 func (c frameCost) ratio() float64 { return times.Ratio(c.got, c.yardstick) }
 
+func (c frameCost) row(figure, yardstick string) row {
+	return row{
+		figure:    figure,
+		got:       fmt.Sprintf("%d ns", c.got.Nanoseconds()),
+		yardstick: fmt.Sprintf("%s %d ns", yardstick, c.yardstick.Nanoseconds()),
+		ratio:     c.ratio(),
+	}
+}
+
 func compareRatios(a, b frameCost) int { return cmp.Compare(a.ratio(), b.ratio()) }
 
-// costBeside sends a frame over two pairs by turns, and returns the cost with the median ratio. The sending thread also
+// route is a frame, and the pair over which it is sent.
+type route struct {
+	vethPair
+	frame []byte
+	// vlan is the tag that the frame has at the pod's end, or 0.
+	vlan uint16
+}
+
+func (r route) sentFrame() []byte {
+	if r.vlan == 0 {
+		return r.frame
+	}
+	tag := binary.BigEndian.AppendUint32(nil, unix.ETH_P_8021Q<<16|uint32(r.vlan))
+	return slices.Concat(r.frame[:12], tag, r.frame[12:])
+}
+
+// costBeside sends on two routes by turns, and returns the cost with the median ratio. The sending thread also
 // does the kernel's work at the node's end.
-func (p vethPair) costBeside(yardstick vethPair, frame []byte, turns int) (median frameCost, err error) {
+func (r route) costBeside(yardstick route, turns int) (median frameCost, err error) {
 	var senders [2]*packet.Conn
-	for i, pair := range []vethPair{p, yardstick} {
-		if senders[i], err = pair.podEnd.listen(0); err != nil {
+	for i, each := range []route{r, yardstick} {
+		if senders[i], err = each.podEnd.listen(0); err != nil {
 			return median, err
 		}
 		defer senders[i].Close()
-		if err := pair.checkArrival(senders[i], frame); err != nil {
+		if err := each.checkArrival(senders[i]); err != nil {
 			return median, err
 		}
 	}
 	costs := make([]frameCost, turns)
 	for i := range costs {
-		if costs[i].got, err = sendTurn(senders[0], frame); err != nil {
+		if costs[i].got, err = sendTurn(senders[0], r.sentFrame()); err != nil {
 			return median, err
 		}
-		if costs[i].yardstick, err = sendTurn(senders[1], frame); err != nil {
+		if costs[i].yardstick, err = sendTurn(senders[1], yardstick.sentFrame()); err != nil {
 			return median, err
 		}
 	}
@@ -80,8 +106,9 @@ func (p vethPair) costBeside(yardstick vethPair, frame []byte, turns int) (media
 
 // checkArrival returns an error unless a turn's frames pass the node's end. A socket for one protocol gets them only after
 // the rules there. It isn't open in the measured turns, since it would add to the yardstick.
-func (p vethPair) checkArrival(sender *packet.Conn, frame []byte) error {
-	receiver, err := p.nodeEnd.listen(ether.Type(frame))
+func (r route) checkArrival(sender *packet.Conn) error {
+	frame := r.frame
+	receiver, err := r.nodeEnd.listen(ether.Type(frame))
 	if err != nil {
 		return err
 	}
@@ -90,12 +117,12 @@ func (p vethPair) checkArrival(sender *packet.Conn, frame []byte) error {
 		return err
 	}
 	for sent := range framesPerTurn {
-		if _, err := sender.WriteTo(frame, &packet.Addr{HardwareAddr: frame[:6]}); err != nil {
-			return fmt.Errorf("send on %s: %w", p.podEnd.ifname, err)
+		if _, err := sender.WriteTo(r.sentFrame(), &packet.Addr{HardwareAddr: frame[:6]}); err != nil {
+			return fmt.Errorf("send on %s: %w", r.podEnd.ifname, err)
 		}
 		for received := make([]byte, len(frame)); !bytes.Equal(received, frame); {
 			if _, _, err := receiver.ReadFrom(received); err != nil {
-				return fmt.Errorf("only %d frames have arrived at %s: %w", sent, p.nodeEnd.ifname, err)
+				return fmt.Errorf("only %d frames have arrived at %s: %w", sent, r.nodeEnd.ifname, err)
 			}
 		}
 	}

@@ -77,7 +77,7 @@ func importGuest(t *testing.T) {
 	err := errors.Join(
 		initrd.Programs(busybox),
 		initrd.Programs("ethtool"),
-		initrd.Modules(filepath.Join(qemu, "modules"), "virtio_net"),
+		initrd.Modules(filepath.Join(qemu, "modules"), "virtio_net", "8021q"),
 		os.MkdirAll(filepath.Join(work, "root/boot"), 0o755),
 		initrd.Write(filepath.Join(work, "root/boot/initrd")))
 	if err != nil {

@@ -26,6 +26,7 @@ func TestKubeVirtOnOVNKubernetes(t *testing.T) {
 	runScenarios(t, o.logs, install, []scenario{
 		{"Guides", o.guides},
 		{"AnswerOVN", zones.answerOVN},
+		{"Trunk", zones.trunk},
 		{"ChangeNetwork", o.changeNetwork},
 	})
 	o.logVersions(t)

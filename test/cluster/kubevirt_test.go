@@ -48,6 +48,7 @@ func TestKubeVirt(t *testing.T) {
 		{"Migration", central.with(setting.migration)},
 		{"MigrationToNamespace", central.with(setting.migrationToNamespace)},
 		{"ZonesMigration", zones.with(setting.migration)},
+		{"ZonesTrunk", zones.with(setting.trunk)},
 		{"ZonesMigrationToNamespace", zones.with(setting.migrationToNamespace)},
 	})
 }

@@ -20,13 +20,11 @@ import (
 	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
-	"golang.org/x/net/bpf"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -91,9 +89,7 @@ func (w *trunkWorld) testGuards() {
 	}
 	forOtherClient := slices.Concat(w.discoverFrame(stationMAC(9)), []byte("forbidden: DHCP for another client"))
 	copy(forOtherClient[6:], mac)
-	cable, err := rawlink.Open(w.Lab.PhysNetns(), "node1", rawlink.Options{Filter: []bpf.Instruction{bpf.RetConstant{Val: 2048}}})
-	w.must(err)
-	defer cable.Close()
+	cable := w.openStationIn(w.Lab.PhysNetns(), "node1", nil, netip.Addr{})
 	w.waitForFlows(0)
 	for range 2 { // the second marker follows the first frames, even if these take longer
 		for _, frame := range [][]byte{
@@ -106,12 +102,16 @@ func (w *trunkWorld) testGuards() {
 		} {
 			w.send(guest, broadcast, frame)
 		}
-		w.must(rawlink.Await(w.t.Context(), cable, markerTimeout, func(frame []byte) bool {
-			if _, what, found := strings.Cut(string(frame), "forbidden: "); found {
+		w.must(cable.conn.SetReadDeadline(time.Now().Add(markerTimeout)))
+		for text := ""; !strings.Contains(text, "marker"); {
+			frame := make([]byte, 2048)
+			n, _, err := cable.conn.ReadFrom(frame)
+			w.must(err)
+			text = string(frame[:n])
+			if _, what, found := strings.Cut(text, "forbidden: "); found {
 				w.t.Errorf("a frame has left the node with %s", what)
 			}
-			return strings.Contains(string(frame), "marker")
-		}))
+		}
 	}
 	w.waitForRemedy(&member{guest, w.vm.pod}, withVLANTag(withVLANTag(packet(w.addrs[0], ""), 20), 10), "a second tag inside that of VLAN 10")
 }
