@@ -58,6 +58,10 @@ func (p *addPreparer) prepare(ctx context.Context, c cniCall, config nadconfig.C
 	if err != nil {
 		return nil, nil, err
 	}
+	if a.IsTagged() {
+		parent, _ := p.attachments.Get(a.ParentKey())
+		a.ParentNADKey = parent.NADKey
+	}
 	a.VLANs, err = p.readTrunk(ctx, in.pod, a.Attachment)
 	if err != nil {
 		return nil, nil, err

@@ -6,8 +6,10 @@ package cniserver
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -30,7 +32,9 @@ func (s *Server) addVLANs(ctx context.Context, c cniCall, nic state.Attachment, 
 	for ifname, config := range vlans {
 		call := cniCall{command: c.command, containerID: c.containerID, netns: c.netns, ifname: ifname, args: args}
 		adds.Go(func() error {
-			return s.onVLAN(call, config.Conf.VLANID, func() error { return s.add(ctx, call, config, func(json.RawMessage) error { return nil }) })
+			return s.onVLAN(ctx, call, config.Conf.VLANID, func(ctx context.Context, call cniCall) error {
+				return s.add(ctx, call, config, func(json.RawMessage) error { return nil })
+			})
 		})
 	}
 	if err := adds.Wait(); err != nil {
@@ -62,15 +66,22 @@ func (s *Server) forEachVLAN(ctx context.Context, key string, handle func(contex
 	var calls errgroup.Group
 	for _, a := range s.attachments.VLANsOf(nic) {
 		call := cniCall{containerID: a.ContainerID, ifname: a.IfName, args: map[string]string{"K8S_POD_NAMESPACE": a.Namespace, "K8S_POD_NAME": a.Pod}}
-		calls.Go(func() error { return s.onVLAN(call, a.VLAN, func() error { return handle(ctx, call) }) })
+		calls.Go(func() error { return s.onVLAN(ctx, call, a.VLAN, handle) })
 	}
 	return calls.Wait()
 }
 
-// onVLAN runs the work of a call, and names the VLAN in its error.
-func (s *Server) onVLAN(c cniCall, id int, work func() error) error {
-	if err := s.attachments.Panics.Try("step", c.key()+" trunk", work); err != nil {
-		return fmt.Errorf("VLAN %d of the trunk: %w", id, err)
+// onVLAN handles a call, and names the VLAN in its error.
+func (s *Server) onVLAN(ctx context.Context, c cniCall, id int, handle func(context.Context, cniCall) error) error {
+	var steps []string
+	ctx = context.WithValue(ctx, stepTimesKey{}, &steps)
+	err := s.attachments.Panics.Try("step", c.key()+" trunk", func() error { return handle(ctx, c) })
+	s.log.Debug("call for a VLAN of a trunk", "key", c.key(), "vlan", id, "steps", strings.Join(steps, ", "), "err", err)
+	if err == nil {
+		return nil
 	}
-	return nil
+	if conflict, ok := errors.AsType[*conflictError](err); ok {
+		conflict.declined = false // the VLAN has used up its attempts, so the NIC's ADD must not begin again
+	}
+	return fmt.Errorf("VLAN %d of the trunk: %w", id, err)
 }

@@ -74,12 +74,14 @@ func requestedVLANs(pod *corev1.Pod, nic state.Attachment) (own []trunk.VLAN, er
 		return nil, err
 	}
 	selected, _ := podnet.ParseSelections(pod.Annotations[podnet.SelectionAnnotation], pod.Namespace) // the ADD has checked it
+	guestRuns := pod.Status.Phase == corev1.PodRunning || podnet.LauncherOf(pod, podnet.Networks{}).Target
 	for _, v := range vlans {
 		isOwn := trunk.ParentOf(v.Interface) == nic.IfName
 		switch {
 		case !nic.IsVM():
 			err = errors.New("only a VM can have a trunk; give a pod an interface on each network")
-		case !v.HasNICIn(selected) && nic.SourceVM == "": // a VM whose NIC was unplugged must still migrate
+		case !v.HasNICIn(selected) && guestRuns: // the NIC has been unplugged
+		case !v.HasNICIn(selected):
 			err = errors.New("the VM has no secondary network with this name in spec.networks")
 		case v.IsNADIn(selected):
 			err = fmt.Errorf("the VM already has an interface on %s", v.NADKey)

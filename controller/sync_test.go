@@ -53,6 +53,14 @@ func TestBatchesLimitNewPorts(t *testing.T) {
 	}
 }
 
+func TestNewTransitSwitchesAreWrittenSingly(t *testing.T) {
+	a, b := rowgroup.Transit("a"), rowgroup.Transit("b")
+	got := batches(map[rowgroup.Key]bool{a: true, b: true}, func(rowgroup.Key) bool { return false })
+	if want := [][]rowgroup.Key{nil, {a}, {b}, nil}; !slices.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 // TestLaterBatchesKeepMemberships checks that a port is guarded and isolated from the start, even if an earlier
 // transaction of the same round has only just freed its MAC address.
 func TestLaterBatchesKeepMemberships(t *testing.T) {

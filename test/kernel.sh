@@ -26,7 +26,7 @@ modules='virtio_pci 9p 9pnet_virtio overlay crc32c_generic openvswitch vport-gen
 	nf_conntrack_netlink nfnetlink_cttimeout
 	veth tun bridge 8021q bonding dummy ipvlan macvlan vrf
 	nf_tables nft_* ifb sch_fq_codel sch_htb sch_ingress sch_netem sch_tbf
-	cls_basic cls_bpf cls_matchall cls_u32 act_mirred act_police'
+	cls_basic cls_bpf cls_flower cls_matchall cls_u32 act_mirred act_police act_vlan'
 
 # add_module PATTERN moves modules into the folder $to, with those that they depend on.
 add_module() {

@@ -8,6 +8,7 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -63,6 +64,7 @@ func TestTrunk(t *testing.T) {
 
 	w.testGuards()
 	w.testRoutingUnderPolicies()
+	w.testMACOnTwoVLANs()
 	w.testRepair()
 
 	w.vm = migrate(w.guest, w.vm, worldNode{w.world, 0}, worldNode{w.world, 1}, "target")
@@ -128,6 +130,20 @@ func (w *trunkWorld) testRoutingUnderPolicies() {
 		w.waitForLostPings(on.netns, "-I", stranger, other)
 		w.waitForPing(on.netns, other)
 	}
+}
+
+// testMACOnTwoVLANs lets the guest use the MAC address of one VLAN's gateway on another VLAN, as VRRP does for equal IDs.
+func (w *trunkWorld) testMACOnTwoVLANs() {
+	mac, err := net.ParseMAC(strings.Fields(w.runIn("vlan10", "ip", "-brief", "link", "show", "eth0"))[2])
+	w.must(err)
+	guest := w.openStation(w.guest.Netns, "eth0", mac, w.addrs[1])
+	w.eventually(func() string {
+		w.send(guest, broadcast, withVLANTag(guest.arpRequest(w.vlans[1].gateway), 20))
+		if out, err := w.Lab.InNetns(w.t.Context(), "vlan10", "ping", "-c1", "-W1", w.addrs[0].String()).CombinedOutput(); err != nil {
+			return string(out)
+		}
+		return ""
+	})
 }
 
 // testRepair removes the filters and the state directory while the daemon is down. A GC of a VLAN's network must then remove nothing.

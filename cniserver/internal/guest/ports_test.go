@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -431,6 +432,26 @@ func TestPortThatPanicsWaitsForItsRestart(t *testing.T) {
 		}
 		if restarts != 1 {
 			t.Errorf("the port has asked for %d restarts, want 1", restarts)
+		}
+	})
+}
+
+// TestArrivalReachesOtherPorts checks that one announcement is enough for all ports of a guest, without an update of its pod.
+func TestArrivalReachesOtherPorts(t *testing.T) {
+	migrating := func(p *guestPort) {
+		p.awaited = true
+		p.record.SourceVM = "default/vm"
+	}
+	runPorts(t, migrating, func(f *followed) {
+		vlan := state.Attachment{IfName: "0123456789a-t00"}
+		port := newGuestPort(time.Now(), vlan, state.GuestPort{Awaited: true})
+		if err := errors.Join(f.attachments.Put(vlan.Key(), vlan), f.add(port, nil)); err != nil {
+			t.Fatal(err)
+		}
+		f.handleSighting(watcher.RARP{})
+		time.Sleep(time.Second)
+		if got := strings.Join(f.tasks(), ", "); strings.Count(got, "arrived") != 2 {
+			t.Errorf("the tasks are %s", got)
 		}
 	})
 }

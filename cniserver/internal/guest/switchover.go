@@ -24,6 +24,7 @@ func (g *guestPorts) advanceSwitchover(p *guestPort, now time.Time) time.Time {
 	if !p.hasArrived || p.cancelSwitchover != nil || p.record.SourceVM == "" {
 		return time.Time{}
 	}
+	g.markOtherPortsArrived(p)
 	known, entry := p.snapshot(), p.lastEntry
 	p.cancelSwitchover = g.start(p, func(ctx context.Context, a state.Attachment) { g.runner.announceArrival(ctx, a, known, entry) })
 	g.start(p, g.runner.endStandby)
@@ -31,6 +32,16 @@ func (g *guestPorts) advanceSwitchover(p *guestPort, now time.Time) time.Time {
 		p.retry = now.Add(headStart)
 	}
 	return time.Time{}
+}
+
+// markOtherPortsArrived tells the other ports of a guest about its arrival. A guest need not announce itself on its tagged VLANs.
+func (g *guestPorts) markOtherPortsArrived(p *guestPort) {
+	for _, a := range g.attachments.OtherInterfaces(p.record) {
+		if other := g.ports[a.Key()]; other != nil && !other.hasArrived {
+			other.markGuestArrived()
+			g.queue.Add(other.key)
+		}
+	}
 }
 
 // announceArrival announces a guest with the addresses that the node knows already, until takeOverGuest has the final ones.

@@ -14,6 +14,9 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
@@ -52,6 +55,7 @@ type infrastructureHost struct {
 // MACChecker finds out which MAC addresses pods must not have, because they belong to a gateway or server on a physical
 // network.
 type MACChecker struct {
+	listing singleflight.Group
 	pods    *podapi.Reader
 	vswitch *vswitch.Switch
 	leases  *Manager
@@ -235,7 +239,7 @@ func findIPv6Hosts(ctx context.Context, link *dhcp.Link) (hosts []infrastructure
 // are, but that does no harm: the gateways and servers of other networks don't answer ARP on this one. Waiting for it takes time, so a search on a network without a
 // DHCP server considers only the entries of such networks.
 func (s *MACChecker) clusterLeases(ctx context.Context, staticOnly bool) (leases []dhcp.Lease, err error) {
-	pods, err := s.pods.ListAll(ctx)
+	pods, err := s.listPods(ctx)
 	for _, pod := range pods {
 		networks, _ := s.pods.Annotation().Networks(pod) // the controller reports what is unreadable
 		for _, key := range networks.Keys() {
@@ -245,6 +249,15 @@ func (s *MACChecker) clusterLeases(ctx context.Context, staticOnly bool) (leases
 		}
 	}
 	return leases, err
+}
+
+// listPods returns all pods. Concurrent callers, such as the VLANs of a trunk, share one request.
+func (s *MACChecker) listPods(ctx context.Context) ([]*corev1.Pod, error) {
+	pods, err, shared := s.listing.Do("", func() (any, error) { return s.pods.ListAll(ctx) })
+	if err != nil && shared { // the first caller's context may have ended
+		return s.pods.ListAll(ctx)
+	}
+	return pods.([]*corev1.Pod), err
 }
 
 // requestOffer returns what the DHCP server offers to a client, or the zero Lease if it offers nothing.

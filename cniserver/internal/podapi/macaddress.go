@@ -4,6 +4,7 @@
 package podapi
 
 import (
+	"cmp"
 	"net"
 
 	corev1 "k8s.io/api/core/v1"
@@ -41,7 +42,7 @@ func (r *Reader) deriveUnusedMAC(pod *corev1.Pod, nadKey string, own, source pod
 // of its virtual machine.
 func (r *Reader) HasDerivedMAC(a state.Attachment) bool {
 	if a.IsVM() {
-		return a.MAC == podnet.DeriveVMMAC(r.clusterID, a.Namespace, a.VM, a.NADKey).String()
+		return a.MAC == podnet.DeriveVMMAC(r.clusterID, a.Namespace, a.VM, cmp.Or(a.ParentNADKey, a.NADKey)).String()
 	}
 	return a.MAC == podnet.DeriveMAC(r.clusterID, a.Namespace, a.Pod, a.NADKey).String()
 }

@@ -75,6 +75,28 @@ func JoinTrunk(a state.Attachment) error {
 	return err
 }
 
+// StopBridgeLearning makes the pod's bridge, once KubeVirt has added it, forward all frames between its two ports. It has one table
+// for all VLANs. So it would drop the guest's frames to a MAC address, such as one of VRRP, that the guest uses on another VLAN.
+func StopBridgeLearning(a state.Attachment) error {
+	p, err := OpenNetns(a.Netns)
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	nic, err := p.nicEnd(a)
+	if err != nil || nic.Attrs().MasterIndex == 0 {
+		return err
+	}
+	master, err := p.LinkByIndex(nic.Attrs().MasterIndex)
+	bridge, ok := master.(*netlink.Bridge)
+	if !ok || bridge.AgeingTime != nil && *bridge.AgeingTime == 0 {
+		return err
+	}
+	attrs := netlink.NewLinkAttrs()
+	attrs.Name = bridge.Name
+	return p.LinkModify(&netlink.Bridge{LinkAttrs: attrs, AgeingTime: new(uint32)})
+}
+
 // CheckTrunk returns an error if a tagged attachment isn't connected to its NIC.
 func CheckTrunk(a state.Attachment) error {
 	if !a.IsTagged() {

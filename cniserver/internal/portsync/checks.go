@@ -4,6 +4,7 @@
 package portsync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,7 +103,7 @@ func repairTrunk(_ context.Context, a state.Attachment) error {
 	if !a.IsLive() {
 		return nil
 	}
-	return podif.JoinTrunk(a)
+	return cmp.Or(podif.JoinTrunk(a), podif.StopBridgeLearning(a))
 }
 
 // repairPort syncs an attachment's port. The session logs an outage of the database once for all attachments.

@@ -66,6 +66,8 @@ type OnNetwork struct {
 	Network string `json:"network"`
 	NADKey  string `json:"nad_key"`
 	MAC     string `json:"mac"`
+	// ParentNADKey is the NADKey of the NIC that carries a tagged VLAN. The MAC address may derive from it.
+	ParentNADKey string `json:"parent_nad_key,omitempty"`
 	// MACUnchecked says that the pod chose its own MAC address, and that the ADD couldn't compare it with the
 	// gateway's.
 	MACUnchecked bool `json:"mac_unchecked,omitempty"`

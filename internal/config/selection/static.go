@@ -72,6 +72,10 @@ func (s Selections) StaticRequest(nadKey string) (*podnet.Static, error) {
 // allowedNADKeys returns the sorted NAD keys that the annotations may name: nadKey, and those that the pod selects.
 func (s Selections) allowedNADKeys(nadKey string) []string {
 	keys := []string{nadKey}
+	vlans, _ := trunk.Parse(s.annotations, s.podNamespace) // also those of a NIC that has been unplugged
+	for _, vlan := range vlans {
+		keys = append(keys, vlan.NADKey)
+	}
 	for _, e := range slices.Concat(s.defaultNetworkElements(s.podNamespace), s.secondary) {
 		keys = append(keys, e.NADKey)
 		// Multus takes the missing namespace of a default network from its own configuration, so any may be named.
