@@ -68,12 +68,13 @@ func (m *attachmentMonitor) onPodUpdate(pod *corev1.Pod) {
 	uid := podnet.UID(pod)
 	annotation := m.pods.Annotation().Value(pod)
 	reports := entryproblem.Node.Read(annotation)
+	verdicts := health.ReportsIn(annotation)
 	attachments := m.attachments.OfPod(pod)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.recorded, func(e podEntry, _ findings) bool { return e.uid == uid })
 	for _, a := range attachments {
-		m.recorded[podEntry{uid, a.NADKey}] = findings{reports[a.NADKey].Problems, health.ReportIn(annotation, a.NADKey)}
+		m.recorded[podEntry{uid, a.NADKey}] = findings{reports[a.NADKey].Problems, verdicts.Of(a.NADKey)}
 	}
 }
 

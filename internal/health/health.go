@@ -35,8 +35,17 @@ type Report struct {
 const field = entry.Extra[Report](entry.Reachability)
 
 // ReportIn returns the report in an entry of a pod's annotation.
-func ReportIn(annotation, nadKey string) Report {
-	r := field.Read(annotation)[nadKey]
+func ReportIn(annotation, nadKey string) Report { return ReportsIn(annotation).Of(nadKey) }
+
+// Reports holds the reports in a pod's annotation.
+type Reports struct{ byNADKey map[string]*Report }
+
+// ReportsIn reads the reports of all of a pod's attachments at once.
+func ReportsIn(annotation string) Reports { return Reports{field.Read(annotation)} }
+
+// Of returns an attachment's report. Without one, the verdict is Unknown.
+func (all Reports) Of(nadKey string) Report {
+	r := all.byNADKey[nadKey]
 	if r == nil || r.Verdict != Reachable && r.Verdict != Unreachable {
 		return Report{Verdict: Unknown}
 	}
