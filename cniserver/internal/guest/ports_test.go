@@ -91,6 +91,10 @@ func (f *followed) announce(context.Context, state.Attachment, announcementRound
 	return nil, nil
 }
 
+func (*followed) announceArrival(context.Context, state.Attachment, snapshot, *podnet.Entry) {}
+
+func (*followed) endStandby(context.Context, state.Attachment) {}
+
 func (f *followed) onAddressLearned(key string, lease dhcp.Lease) {
 	f.update(key, func(p *guestPort, now time.Time) { p.onAddressLearned(now, lease) })
 }
