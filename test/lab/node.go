@@ -132,7 +132,22 @@ func (n *Node) startOVS(ctx context.Context) error {
 	if err := n.ovs.start(ctx, bridges, config...); err != nil {
 		return err
 	}
-	return n.ns.addAddr(n.wiring.cables[0].bridge, n.encap)
+	if err := n.ns.addAddr(n.wiring.cables[0].bridge, n.encap); err != nil || n.lab.Overlay == nil {
+		return err
+	}
+	return n.pinTunnelRoute(ctx)
+}
+
+// pinTunnelRoute gives ovs-vswitchd a route of its own to the other nodes. It empties its copy of the kernel's routes whenever an
+// interface changes, and the userspace datapath drops tunneled frames meanwhile (drop_action_tunnel_routing_failed).
+// Only versions with routing rules accept all that a tunnel's lookup needs.
+func (n *Node) pinTunnelRoute(ctx context.Context) error {
+	// A route is rejected until ovs-vswitchd has seen the bridge's address. 255 is the table of local addresses.
+	const script = `ovs-appctl list-commands | grep -q ovs/route/rule/add || exit 0
+		for try in $(seq 100); do ovs-appctl ovs/route/add "$1" "$0" && break; sleep 0.1; done
+		ovs-appctl ovs/route/add "$2/32" "$0" table=255
+		ovs-appctl ovs/route/rule/add from=all prio=100 table=main`
+	return run(n.Command(ctx, "sh", "-ec", script, n.wiring.cables[0].bridge, n.encap.Masked().String(), n.encap.Addr().String()))
 }
 
 // LoseDatabase ends Open vSwitch and ovn-controller, and starts them with a new database that has only the node's bridges and
