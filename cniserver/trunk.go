@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -28,16 +29,24 @@ func (s *Server) addVLANs(ctx context.Context, c cniCall, nic state.Attachment, 
 	args := maps.Clone(c.args)
 	delete(args, "IP") // that is the request for the untagged network
 	args["MAC"] = nic.MAC
+	var results sync.Map // errors, by interface
 	adds, ctx := errgroup.WithContext(ctx)
 	for ifname, config := range vlans {
 		call := cniCall{command: c.command, containerID: c.containerID, netns: c.netns, ifname: ifname, args: args}
 		adds.Go(func() error {
-			return s.onVLAN(ctx, call, config.Conf.VLANID, func(ctx context.Context, call cniCall) error {
+			err := s.onVLAN(ctx, call, config.Conf.VLANID, func(ctx context.Context, call cniCall) error {
 				return s.add(ctx, call, config, func(json.RawMessage) error { return nil })
 			})
+			results.Store(ifname, err)
+			return err
 		})
 	}
 	if err := adds.Wait(); err != nil {
+		for ifname, config := range vlans {
+			if own, _ := results.Load(ifname); own != err {
+				s.recent.Begin(args, ifname, config.Conf, err) // trace must not blame this VLAN for another one's error
+			}
+		}
 		return err
 	}
 	s.syncer.SyncFilters(nic) // its rules must now leave the tagged frames alone

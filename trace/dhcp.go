@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -97,8 +98,11 @@ func (a *attachment) servers() Finding {
 				found = append(found, fmt.Sprintf("%s on %s", s.Address, segment(a.conf.PhysicalNetworkName, vlan)))
 			}
 		}
-		return failed("add the VLAN to the node's switch port, or "+a.changeNetwork("vlanID"),
-			"wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", where, strings.Join(found, "; "))
+		remedy := "add the VLAN to the node's switch port, or " + a.changeNetwork("vlanID")
+		if trunk.IsVLAN(a.Interface) {
+			remedy = "check the VLAN's DHCP server, or set ipam.ipv4 to static if it has none; otherwise " + remedy
+		}
+		return failed(remedy, "wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", where, strings.Join(found, "; "))
 	}
 	return a.silentServer(where)
 }

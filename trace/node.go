@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -39,7 +40,11 @@ func lookAtNetwork(a *attachment) Finding {
 		return unknown("%v", a.NADError)
 	}
 	if a.NADError != nil {
-		return failed("create the NetworkAttachmentDefinition, include its namespace in a ClusterUserDefinedNetwork's namespaceSelector, or correct the pod's annotation "+podnet.SelectionAnnotation, "%v", a.NADError)
+		annotation := podnet.SelectionAnnotation
+		if trunk.IsVLAN(a.Interface) {
+			annotation = trunk.Annotation
+		}
+		return failed("create the NetworkAttachmentDefinition, include its namespace in a ClusterUserDefinedNetwork's namespaceSelector, or correct the pod's annotation "+annotation, "%v", a.NADError)
 	}
 	config := nadconfig.Read(nad, a.NADConfig, a.PluginType)
 	if !config.Ours {

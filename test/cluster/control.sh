@@ -81,7 +81,7 @@ router() {
 	ip route add "${gateway%.*}.0/24" via "${control%.*}.2"
 }
 
-# vlan gives the physical network the interface vlan100. Open vSwitch tags its frames, since a kernel may lack VLAN devices.
+# vlan gives the physical network the interfaces vlan100 and vlan200. Open vSwitch tags their frames, since a kernel may lack VLAN devices.
 vlan() {
 	local -x OVS_RUNDIR=$CLUSTER/run
 	ip -n phys link add trunk master br0 up type veth peer name trunk-ovs
@@ -90,9 +90,15 @@ vlan() {
 	service vlan ovsdb-server --remote="punix:$CLUSTER/run/db.sock" -vconsole:warn -vsyslog:off "$CLUSTER/run/vlan.db"
 	service vlan nsenter --net=/run/netns/phys ovs-vswitchd -vconsole:warn -vsyslog:off
 	ovs-vsctl --retry --timeout=120 add-br vlan100 -- set Bridge vlan100 datapath_type=netdev -- set Port vlan100 tag=100 \
-		-- add-port vlan100 trunk-ovs trunks=100
-	ip -n phys address add 10.1.100.1/24 dev vlan100
-	ip -n phys link set vlan100 up
+		-- add-port vlan100 trunk-ovs trunks=100,200 -- add-port vlan100 vlan200 tag=200 -- set Interface vlan200 type=internal
+	for id in 100 200; do
+		ip -n phys address add "10.1.$id.1/24" dev "vlan$id"
+		ip -n phys link set "vlan$id" up
+	done
+	# VLAN 200 is for trunks. It has its own server, because dnsmasq keeps only one lease for a MAC address.
+	service vlan nsenter --net=/run/netns/phys dnsmasq --keep-in-foreground --conf-file=/dev/null --port=0 --interface=vlan200 \
+		--bind-interfaces --no-ping --dhcp-authoritative --dhcp-range="10.1.200.100,10.1.200.200,$LEASE_TIME" \
+		--leasefile-ro --log-facility=- --user=root --pid-file=
 }
 
 # webhook forwards OVN-Kubernetes' webhook from n1. Its chart expects the API server to run on that node.

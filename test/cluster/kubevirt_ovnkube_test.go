@@ -187,3 +187,40 @@ func (p *outsidePing) summary(t *testing.T) string {
 	}
 	return summary
 }
+
+// trunk follows the guide to trunks, and migrates the guest with a TCP connection on its tagged VLAN.
+func (s setting) trunk(t *testing.T) {
+	const guide = "docs/guides/trunks.md"
+	apply(t, codeBlock(t, guide, "yaml", "kind: NetworkAttachmentDefinition"))
+	machine := vm{"default", s.name(t), s.network(t, "", "default")}
+	manifest := fmt.Sprintf(vmManifest, machine.namespace, machine.name, machine.network, "Always")
+	template := strings.ReplaceAll("\n"+codeBlock(t, guide, "yaml", "ovn-dhcp-ipam/trunks"), "\n", "\n    ")
+	create(t, machine.withGuest(t, strings.ReplaceAll(manifest, "nic1", "lan")+template))
+	machine.deleteAtEnd(t)
+	machine.running(t)
+	first := machine.nic(t, "lan")
+	answers(t, first.address)
+
+	// The guest runs a DHCP client on each interface whose name begins with eth.
+	guest := connect(t, first.address)
+	guest.ask(t, "ip link add link eth0 name eth1 type vlan id 200")
+	var address string
+	eventually(t, func() string {
+		out := guest.ask(t, "ip -4 address show dev eth1 2>&1")
+		if address = regexp.MustCompile(`10\.1\.200\.[0-9]+`).FindString(out); address == "" {
+			return "the guest has no lease on VLAN 200: " + out
+		}
+		return ""
+	})
+	answers(t, address)
+	tagged := connect(t, address)
+	boot := tagged.bootID(t)
+	migrate(t, machine, machine, first, func() {
+		create(t, fmt.Sprintf(migrationManifest, machine.namespace, machine.name, ""))
+	})
+	if now := tagged.bootID(t); now != boot {
+		t.Errorf("on VLAN 200, the guest's boot ID was %q, and is %q", boot, now)
+	}
+	succeeds(t, "phys ping -c 1 -M do -s 1472 "+address)
+	t.Log(succeeds(t, "kubectl ovn-dhcp trace vm/"+machine.name))
+}

@@ -48,7 +48,6 @@ func TestKubeVirt(t *testing.T) {
 		{"Migration", central.with(setting.migration)},
 		{"MigrationToNamespace", central.with(setting.migrationToNamespace)},
 		{"ZonesMigration", zones.with(setting.migration)},
-		{"ZonesTrunk", zones.with(setting.trunk)},
 		{"ZonesMigrationToNamespace", zones.with(setting.migrationToNamespace)},
 	})
 }

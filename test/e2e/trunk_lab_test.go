@@ -181,7 +181,7 @@ func TestTrunkGuide(t *testing.T) {
 	w.apply(strings.Replace(blocks[0][1], `"ovn-dhcp"`, strconv.Quote(w.PluginType()), 1))
 	var template corev1.PodTemplateSpec
 	w.must(yaml.UnmarshalStrict([]byte(blocks[1][1]), &template))
-	dmz := w.addSiteVLAN(100)
+	dmz := w.addSiteVLAN(200)
 	dmz.network.Name = "dmz"
 	m := w.machineOnLAN("firewall")
 	m.NICs[0].Name = "lan"
@@ -226,6 +226,7 @@ func TestTrunkIsAllOrNothing(t *testing.T) {
 	if _, err := w.CNI(t.Context(), 0, v.call); err == nil || !strings.Contains(err.Error(), "VLAN 14 of the trunk") {
 		t.Errorf("got %v", err)
 	}
+	w.waitForReport(0, append(w.traceArgs(v.pod, 0), "--network", "vlan10"), "VLAN 14 of the trunk")
 	w.waitForNoAttachment(0)
 	if e, found := w.entry(v.pod, good.key()); found {
 		t.Errorf("the pod still has %+v", e)

@@ -63,7 +63,7 @@ func Parse(annotations map[string]string, namespace string) ([]VLAN, error) {
 	var byNIC map[string][]string
 	duplicates, err := kjson.UnmarshalStrict([]byte(value), &byNIC, kjson.DisallowDuplicateFields)
 	if err != nil || len(duplicates) > 0 {
-		return nil, fmt.Errorf(`annotation %s: invalid value %.200q: must be a JSON object that names each NIC once, such as {"lan": ["dmz", "db"]}`, Annotation, value)
+		return nil, fmt.Errorf(`annotation %s: invalid value %.200q: must be a JSON object with one list of NetworkAttachmentDefinitions' names for each NIC, such as {"lan": ["dmz", "db"]}`, Annotation, value)
 	}
 	var vlans []VLAN
 	for _, nic := range slices.Sorted(maps.Keys(byNIC)) {

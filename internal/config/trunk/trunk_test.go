@@ -17,7 +17,7 @@ func TestParseRejects(t *testing.T) {
 	for value, want := range map[string]string{
 		`lan: dmz`:                                   "must be a JSON object",
 		`{"lan": "dmz"}`:                             "must be a JSON object",
-		`{"lan": [], "lan": ["dmz"]}`:                "each NIC once",
+		`{"lan": [], "lan": ["dmz"]}`:                "one list",
 		`{"lan": ["other/dmz"]}`:                     "own namespace",
 		`{"lan": ["dmz"], "wan": ["ns/dmz"]}`:        "listed twice",
 		`{"lan": [` + strings.Join(many, ",") + `]}`: "at most 100",
