@@ -86,13 +86,13 @@ func (s *Site) StopController(i int, sig syscall.Signal) error {
 
 // SignalController sends a signal to a controller.
 func (s *Site) SignalController(i int, sig syscall.Signal) error {
-	return s.inEachZone(i, func(d *daemon) error { return d.Cmd.Process.Signal(sig) })
+	return s.inEachZone(i, func(d *daemon) error { return s.signal(d, sig) })
 }
 
 // SignalControllerOf is SignalController for the zone of one node.
 func (s *Site) SignalControllerOf(i, node int, sig syscall.Signal) error {
 	zone := slices.Index(s.Lab.Zones, s.Lab.Nodes[node].Zone)
-	return s.controllers[i][zone].Cmd.Process.Signal(sig)
+	return s.signal(s.controllers[i][zone], sig)
 }
 
 // ControllerPID returns the process ID of a running controller of the first zone.

@@ -277,7 +277,7 @@ func (s *Site) wallClock(i int) string { return filepath.Join(s.Lab.Nodes[i].Dir
 
 // SignalNode sends a signal to the daemon of the i-th node.
 func (s *Site) SignalNode(i int, sig syscall.Signal) error {
-	return s.nodes[i].Cmd.Process.Signal(sig)
+	return s.signal(s.nodes[i], sig)
 }
 
 // NodeEnded is ControllerEnded for the daemon of the i-th node.
