@@ -78,7 +78,7 @@ func (s *Server) inspectGuestLink(a state.Attachment) error {
 	if s.isUnconnected(a) {
 		unconnected = fmt.Errorf("no bridge connects interface %s to the guest: use the binding bridge or managedTap", a.IfName)
 	}
-	return cmp.Or(podif.CheckCarrier(a), podif.CheckTrunk(a), unconnected)
+	return cmp.Or(podif.CheckCarrier(a), podif.CheckTrunk(a), podif.CheckParentCarrier(a), unconnected)
 }
 
 // isSound reports whether an attachment's pod still exists, and neither daemon knows why its port would drop its frames.

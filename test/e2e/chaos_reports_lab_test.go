@@ -28,6 +28,8 @@ type pingSource struct {
 	node        int
 	// host is the name of the interface's end on the node.
 	host string
+	// parentHost is that name for the NIC that carries a tagged VLAN.
+	parentHost string
 	// The ping goes from device in netns to target. For a VM, netns is the guest's.
 	netns, device string
 	target        netip.Addr
@@ -193,7 +195,8 @@ func (c *chaosRun) causeDefect(ctx context.Context, defect chaos.Defect, victim 
 		set := func(state string) error {
 			return runCommand(node.Command(ctx, "ip", "link", "set", victim.host, state))
 		}
-		return []pingSource{victim}, func() error { return set("up") }, set("down")
+		behindPair := slices.DeleteFunc(c.attachments(), func(a pingSource) bool { return a != victim && a.parentHost != victim.host })
+		return behindPair, func() error { return set("up") }, set("down")
 	case chaos.NoBridgeMapping:
 		// After a restart, ovn-controller before 25.09 keeps patch ports that have no mapping until it has seen 20 changes.
 		if c.ovnVersion() < "25.09" {

@@ -7,6 +7,7 @@ package e2e
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -27,7 +28,7 @@ type residents struct {
 func (c *chaosRun) startResidents() {
 	c.t.Helper()
 	for _, start := range c.topology.residents {
-		c.residents.attachments = append(c.residents.attachments, start(c))
+		c.residents.attachments = append(c.residents.attachments, start(c)...)
 	}
 	if len(c.residents.attachments) == 0 {
 		return
@@ -42,7 +43,7 @@ func (c *chaosRun) startResidents() {
 }
 
 // startAnsweredGuest starts a VM whose lease the node keeps, and whose guest gets it from OVN.
-func (c *chaosRun) startAnsweredGuest() pingSource {
+func (c *chaosRun) startAnsweredGuest() []pingSource {
 	c.t.Helper()
 	network := c.putAnsweredNetwork()
 	const node = 0
@@ -53,14 +54,14 @@ func (c *chaosRun) startAnsweredGuest() pingSource {
 	v.mac, v.addr = resultAddresses(c.t, result)
 	guest := c.startGuest(v)
 	c.waitForDHCPEvent(guest, v.addr, "bound", 1)
-	return pingSource{
+	return []pingSource{{
 		pod: v.pod.Name, nadKey: "default/answered", node: node, host: result.Interfaces[0].Name,
 		netns: guest.Netns, device: "eth0", target: c.Lab.Phys.Gateway,
-	}
+	}}
 }
 
 // startIPv6OnlyPod starts a pod on a network without IPv4.
-func (c *chaosRun) startIPv6OnlyPod() pingSource {
+func (c *chaosRun) startIPv6OnlyPod() []pingSource {
 	c.t.Helper()
 	const node = 1
 	network := c.putFurtherNAD("default", "six", map[string]any{"name": "six", "netAttachDefName": "default/six", "ipam": ipv6OnlyIPAM(podnet.IPv6DHCP)})
@@ -69,14 +70,14 @@ func (c *chaosRun) startIPv6OnlyPod() pingSource {
 	c.must(c.PutPod(pod))
 	netns := c.addNetns("six")
 	result := c.callCNI(node, c.Attach("ADD", pod, network, netns))
-	return pingSource{
+	return []pingSource{{
 		pod: pod.Name, nadKey: "default/six", node: node, host: result.Interfaces[0].Name,
 		netns: netns, device: "net1", target: c.topology.router6.Addr(),
-	}
+	}}
 }
 
-// startTrunkGuest starts a VM that pings on a tagged VLAN. Its NIC is on the network of startAnsweredGuest.
-func (c *chaosRun) startTrunkGuest() pingSource {
+// startTrunkGuest starts a VM that pings untagged and on a VLAN. Its NIC is on the network of startAnsweredGuest.
+func (c *chaosRun) startTrunkGuest() []pingSource {
 	c.t.Helper()
 	const node = 1
 	on := c.addSiteVLAN(10)
@@ -85,8 +86,14 @@ func (c *chaosRun) startTrunkGuest() pingSource {
 	v := own.startVM(own.machineWithTrunk("trunk", on.network.Name), node)
 	guest := c.bootGuestOnline(v)
 	c.leaseOnVLAN(guest, v, on)
-	host := c.vsctl(node, "--bare", "--columns=name", "find", "Interface", "external_ids:iface-id="+podnet.PortName(on.key(), "default", v.pod.Name))
-	return pingSource{pod: v.pod.Name, nadKey: on.key(), node: node, host: host, netns: guest.Netns, device: on.device(), target: on.gateway}
+	source := func(nadKey, device string, target netip.Addr) pingSource {
+		host := c.vsctl(node, "--bare", "--columns=name", "find", "Interface", "external_ids:iface-id="+podnet.PortName(nadKey, "default", v.pod.Name))
+		return pingSource{pod: v.pod.Name, nadKey: nadKey, node: node, host: host, netns: guest.Netns, device: device, target: target}
+	}
+	untagged := source("default/answered", "eth0", c.Lab.Phys.Gateway)
+	tagged := source(on.key(), on.device(), on.gateway)
+	tagged.parentHost = untagged.host
+	return []pingSource{untagged, tagged}
 }
 
 func (c *chaosRun) putAnsweredNetwork() site.Network {

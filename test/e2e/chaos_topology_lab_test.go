@@ -44,7 +44,7 @@ type chaosTopology struct {
 	// uplinkNode returns the node through which the pods of a node reach the physical network.
 	uplinkNode func(node int) int
 	// residents start the attachments that need a network of their own.
-	residents []func(*chaosRun) pingSource
+	residents []func(*chaosRun) []pingSource
 	// ownFacts adds to want what the network has without any pod, and to got its rows that are not ports.
 	ownFacts func(c *chaosRun, ctx context.Context, want, got chaos.Facts) error
 }
@@ -71,7 +71,7 @@ var chaosTopologies = map[string]chaosTopology{
 			localnetStations,
 		},
 		uplinkNode: func(node int) int { return node },
-		residents:  []func(*chaosRun) pingSource{(*chaosRun).startAnsweredGuest, (*chaosRun).startIPv6OnlyPod, (*chaosRun).startTrunkGuest},
+		residents:  []func(*chaosRun) []pingSource{(*chaosRun).startAnsweredGuest, (*chaosRun).startIPv6OnlyPod, (*chaosRun).startTrunkGuest},
 	},
 	// It has no IPv6. No machine has a static address, since OVN can't answer its guest.
 	podnet.TopologyLayer2: {

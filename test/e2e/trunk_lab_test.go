@@ -65,6 +65,7 @@ func TestTrunk(t *testing.T) {
 	w.testGuards()
 	w.testRoutingUnderPolicies()
 	w.testMACOnTwoVLANs()
+	w.testNICWithoutCarrier()
 	w.testRepair()
 
 	w.vm = migrate(w.guest, w.vm, worldNode{w.world, 0}, worldNode{w.world, 1}, "target")
@@ -272,4 +273,19 @@ func largeTrunkRanges() (ranges string) {
 		ranges += fmt.Sprintf("- {network: vlan%d, range: 10.2.%[1]d.9, subnet: 10.2.%[1]d.0/24, gateway: 10.2.%[1]d.1, namespaces: [default]}\n", id)
 	}
 	return ranges
+}
+
+// testNICWithoutCarrier breaks the NIC's own veth pair, and leaves those of the VLANs intact.
+func (w *trunkWorld) testNICWithoutCarrier() {
+	host := w.vsctl(0, "--bare", "--columns=name", "find", "Interface", "external_ids:iface-id="+podnet.PortName("default/lan", "default", w.vm.pod.Name))
+	w.must(runCommand(w.Lab.Nodes[0].Command(w.t.Context(), "ip", "link", "set", host, "down")))
+	w.eventually(func() string {
+		if _, err := w.runPing(w.vlans[0].netns, "-w1", []string{w.addrs[0].String()}); err == nil {
+			return "the guest still answers on its first VLAN"
+		}
+		return ""
+	})
+	w.waitForReport(0, []string{"status", w.sourceFlag, "--problems"}, "default/lan", "default/vlan10", "default/vlan20", "default/vlan30")
+	w.must(runCommand(w.Lab.Nodes[0].Command(w.t.Context(), "ip", "link", "set", host, "up")))
+	w.waitForAllVLANs()
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/containernetworking/plugins/pkg/ns"
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
@@ -53,6 +54,19 @@ func (p *Netns) nicEnd(a state.Attachment) (netlink.Link, error) {
 func HasLostParent(a state.Attachment) bool {
 	_, err := findLink(a, (*Netns).nicEnd)
 	return errors.Is(err, errNoParent)
+}
+
+// CheckParentCarrier returns an error if either end of the veth pair of a tagged attachment's NIC is down. The pod's bridge then
+// forwards no frame of any VLAN.
+func CheckParentCarrier(a state.Attachment) error {
+	if !a.IsTagged() {
+		return nil
+	}
+	nic, err := findLink(a, (*Netns).nicEnd)
+	if err != nil || nic.Attrs().RawFlags&unix.IFF_LOWER_UP != 0 {
+		return err
+	}
+	return fmt.Errorf("interface %s, which carries VLAN %d, is down in the pod or on the node", trunk.ParentOf(a.IfName), a.VLAN)
 }
 
 // JoinTrunk connects a tagged attachment to its NIC, unless it is connected already.
