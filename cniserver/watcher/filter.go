@@ -54,15 +54,19 @@ const (
 	frameHead  = 64
 )
 
-// portFilter returns the BPF program that accepts the enabled kinds of frames on a port. It
-// drops frames with a VLAN tag, even one that only sets a priority: the kernel has removed the tag from the data, and
-// OVN drops such frames. A server's broadcast to another client wakes no goroutine, however many ports it goes to.
+// portFilter returns the BPF program that accepts the enabled kinds of frames on a port.
+// A server's broadcast to another client wakes no goroutine, however many ports it goes to.
 func portFilter(p Port, enabled frameClass) []bpf.Instruction {
-	fromGuest := slices.Concat(dropFrom(p.FurtherMACs), filterStations(p), filterFromGuest(p, enabled))
+	fromGuest := slices.Concat(dropFrom(p.FurtherMACs), dropFrom(p.stations), filterFromGuest(p, enabled))
 	if p.HearsClients {
 		keepWholeFrames(fromGuest)
 	}
-	toGuest := filterToGuest(p.MAC, enabled)
+	return filterByDirection(fromGuest, filterToGuest(p.MAC, enabled))
+}
+
+// filterByDirection joins the programs for both directions. It drops frames with a VLAN tag, even one that only sets a priority:
+// the kernel has removed the tag from the data, and OVN drops such frames.
+func filterByDirection(fromGuest, toGuest []bpf.Instruction) []bpf.Instruction {
 	return slices.Concat(
 		[]bpf.Instruction{bpf.LoadExtension{Num: bpf.ExtVLANTagPresent}},
 		dropUnless(bpf.JumpEqual, 0),
@@ -137,21 +141,27 @@ func filterToGuest(mac net.HardwareAddr, enabled frameClass) []bpf.Instruction {
 	if enabled&replies == 0 {
 		return append(out, bpf.RetConstant{Val: 0})
 	}
-	return slices.Concat(out, dropUnlessUDP(moreFragments|fragmentOffset),
+	return slices.Concat(out, dropUnlessReply(), dropUnlessClient(mac), []bpf.Instruction{bpf.RetConstant{Val: wholeFrame}})
+}
+
+// dropUnlessReply returns BPF instructions that drop everything but a DHCP server's unfragmented messages to a client.
+func dropUnlessReply() []bpf.Instruction {
+	return slices.Concat(
+		dropUnlessUDP(moreFragments|fragmentOffset),
 		[]bpf.Instruction{bpf.LoadIndirect{Off: ether.HeaderLen, Size: 4}},
 		dropUnless(bpf.JumpEqual, dhcpv4.ServerPort<<16|dhcpv4.ClientPort),
-		dropUnlessClient(mac),
-		[]bpf.Instruction{bpf.RetConstant{Val: wholeFrame}},
 	)
 }
 
+// chaddrOffset is the place of chaddr in a frame, without the length of the IPv4 header.
+const chaddrOffset = ether.HeaderLen + 8 + 28
+
 // dropUnlessClient returns BPF instructions that drop a DHCP message with another chaddr. They follow dropUnlessUDP.
 func dropUnlessClient(mac net.HardwareAddr) []bpf.Instruction {
-	const chaddr = ether.HeaderLen + 8 + 28 // after the UDP header; X adds the IPv4 header
 	return slices.Concat(
-		[]bpf.Instruction{bpf.LoadIndirect{Off: chaddr, Size: 4}},
+		[]bpf.Instruction{bpf.LoadIndirect{Off: chaddrOffset, Size: 4}},
 		dropUnless(bpf.JumpEqual, binary.BigEndian.Uint32(mac)),
-		[]bpf.Instruction{bpf.LoadIndirect{Off: chaddr + 4, Size: 2}},
+		[]bpf.Instruction{bpf.LoadIndirect{Off: chaddrOffset + 4, Size: 2}},
 		dropUnless(bpf.JumpEqual, uint32(binary.BigEndian.Uint16(mac[4:]))),
 	)
 }

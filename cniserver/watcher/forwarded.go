@@ -19,14 +19,14 @@ type Forwarded struct{ Source netip.Addr }
 func (Forwarded) sighting() {}
 
 // sampleForwarded reports the packets from outside a port's Sources until ctx ends.
-func (w *Watcher) sampleForwarded(ctx context.Context, t *portSocket, report func(Sighting)) {
+func (w *Watcher) sampleForwarded(ctx context.Context, t *watchedPort) {
 	allowed := func() sampler.Allowed {
 		expected := t.forwarding.Expected(w.cfg.Now(), t.Sources())
 		return sampler.Allowed{MACs: []net.HardwareAddr{t.MAC}, Sources: podnet.MergePrefixes(expected)}
 	}
 	err := sampler.Run(ctx, sampler.Port{Interface: t.Interface, Allowed: allowed}, func(s sampler.Sample, _ bool) {
 		if s.SourceMAC == t.MAC.String() && t.forwarding.Take(w.cfg.Now(), t.Sources(), s) {
-			report(Forwarded{s.Source})
+			t.report(Forwarded{s.Source})
 		}
 	})
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 	"encoding/binary"
 	"net"
 	"slices"
-	"time"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
@@ -43,31 +43,26 @@ func (w *Watcher) SetStations(key string, macs []net.HardwareAddr) {
 		return
 	}
 	macs = slices.DeleteFunc(slices.Clone(macs), func(mac net.HardwareAddr) bool { return len(mac) != 6 })
-	t.nextStations.Store(&macs)
-	_ = t.file.SetReadDeadline(time.Unix(1, 0)) // wakes readPort
+	if err := t.socket.changeFilter(func() { t.stations = macs }); err != nil {
+		w.cfg.Log.Warn("can't make a guest's port ignore its stations", "port", key, "interface", t.Interface, "err", err)
+	}
 }
 
-// applyStations changes the socket's filter if SetStations was called.
-func (t *portSocket) applyStations() error {
-	macs := t.nextStations.Swap(nil)
-	if macs == nil {
-		return nil
+// isStationOf reports whether a frame that stationsFilter has accepted concerns this station.
+func (t *watchedPort) isStationOf(frame []byte, toGuest bool) bool {
+	if toGuest {
+		return hasChaddr(frame, t.MAC)
 	}
-	t.stations = *macs
-	return ether.AttachFilter(t.fd, portFilter(t.Port, t.enabled))
+	if t.IgnoresOtherClients && ether.Type(frame) == unix.ETH_P_IP && !hasChaddr(frame, t.MAC) {
+		return false
+	}
+	return bytes.Equal(frame[6:12], t.MAC)
 }
 
-// filterStations returns BPF instructions that drop the guest's frames that another Port on the interface is responsible for.
-func filterStations(p Port) []bpf.Instruction {
-	if !p.IsStation {
-		return dropFrom(p.stations)
-	}
-	return slices.Concat(
-		[]bpf.Instruction{bpf.LoadAbsolute{Off: 6, Size: 4}},
-		dropUnless(bpf.JumpEqual, binary.BigEndian.Uint32(p.MAC)),
-		[]bpf.Instruction{bpf.LoadAbsolute{Off: 10, Size: 2}},
-		dropUnless(bpf.JumpEqual, uint32(binary.BigEndian.Uint16(p.MAC[4:]))),
-	)
+// hasChaddr reports whether a frame with UDP over IPv4 has a MAC address in the place of a DHCP message's chaddr.
+func hasChaddr(frame []byte, mac net.HardwareAddr) bool {
+	offset := chaddrOffset + 4*int(frame[ether.HeaderLen]&0xf)
+	return len(frame) > offset && bytes.HasPrefix(frame[offset:], mac)
 }
 
 // keepWholeFrames changes a filter that keeps only the head of some frames, such as those from other MAC addresses.

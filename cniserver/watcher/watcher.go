@@ -29,12 +29,12 @@ type Config struct {
 type Watcher struct {
 	cfg       Config
 	reporting sync.Mutex     // held while Report is called
-	readers   sync.WaitGroup // one for each port that is being watched
+	readers   sync.WaitGroup // one for each socket
 
 	mu           sync.Mutex
-	taps         map[string]*portSocket // by key
-	begun, ended bool                   // set by Run
-	panics       *panics.Catcher        // set by Run
+	taps         map[string]*watchedPort // by key
+	begun, ended bool                    // set by Run
+	panics       *panics.Catcher         // set by Run
 }
 
 // New returns a Watcher without ports.
@@ -42,7 +42,7 @@ func New(cfg Config) *Watcher {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Watcher{cfg: cfg, taps: map[string]*portSocket{}}
+	return &Watcher{cfg: cfg, taps: map[string]*watchedPort{}}
 }
 
 // Watch starts watching a port, and replaces one that has the same key. It reports what
@@ -51,21 +51,52 @@ func (w *Watcher) Watch(p Port) error {
 	if err := p.check(); err != nil {
 		return fmt.Errorf("watch port: %w", err)
 	}
-	t, err := openPortSocket(p)
-	if err != nil {
-		return fmt.Errorf("watch interface %s of port %s: %w", p.Interface, p.Key, err)
-	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.ended {
-		return errors.Join(fmt.Errorf("watch port %s: the watcher has stopped", p.Key), t.file.Close())
+		return fmt.Errorf("watch port %s: the watcher has stopped", p.Key)
+	}
+	t := newWatchedPort(p)
+	t.report = func(s Sighting) { w.report(t, s) }
+	if err := w.addToSocket(t); err != nil {
+		return fmt.Errorf("watch interface %s of port %s: %w", p.Interface, p.Key, err)
 	}
 	w.forget(p.Key)
 	w.taps[p.Key] = t
 	if w.begun {
-		w.readers.Go(func() { w.readPort(t) })
+		w.start(t)
 	}
 	return nil
+}
+
+// addToSocket gives a port an existing socket if it can share one, and else a new one. w.mu is held.
+func (w *Watcher) addToSocket(t *watchedPort) error {
+	for _, other := range w.taps {
+		if other.socket.canAlsoWatch(t.Port) {
+			return other.socket.add(t)
+		}
+	}
+	s, err := openPortSocket(t.Port)
+	if err != nil {
+		return err
+	}
+	if err := s.add(t); err != nil {
+		return errors.Join(err, s.file.Close())
+	}
+	return nil
+}
+
+// start starts the goroutines that a port needs. w.mu is held.
+func (w *Watcher) start(t *watchedPort) {
+	t.socket.reading.Do(func() {
+		w.readers.Go(func() { w.readSocket(t.socket) })
+	})
+	if t.Sources == nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	t.stopSampling = cancel
+	w.readers.Go(func() { w.sampleForwarded(ctx, t) })
 }
 
 // Forget stops watching a port, if it is watched. It does not wait for a Report that is
@@ -79,13 +110,20 @@ func (w *Watcher) Forget(key string) {
 // forget is Forget with w.mu held.
 func (w *Watcher) forget(key string) {
 	t := w.taps[key]
+	if t == nil {
+		return
+	}
 	delete(w.taps, key)
+	if t.stopSampling != nil {
+		t.stopSampling()
+	}
+	t.socket.remove(t)
 	switch {
-	case t == nil:
+	case len(t.socket.currentPorts()) > 0:
 	case w.begun:
-		_ = t.file.SetReadDeadline(time.Unix(1, 0)) // ends readPort, which closes the file
+		_ = t.socket.file.SetReadDeadline(time.Unix(1, 0)) // ends readSocket, which closes the file
 	default:
-		_ = t.file.Close()
+		_ = t.socket.file.Close()
 	}
 }
 
@@ -100,7 +138,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 	w.begun = true
 	w.panics = panics.FromContext(ctx)
 	for _, t := range w.taps {
-		w.readers.Go(func() { w.readPort(t) })
+		w.start(t)
 	}
 	w.mu.Unlock()
 	<-ctx.Done()
@@ -114,58 +152,60 @@ func (w *Watcher) Run(ctx context.Context) error {
 	return nil
 }
 
-func (w *Watcher) watches(t *portSocket) bool {
+func (w *Watcher) watches(t *watchedPort) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.taps[t.Key] == t
 }
 
-// readPort reports what is seen on a port until the port is forgotten or gone. It logs errors of the port's socket and
+func (w *Watcher) report(t *watchedPort, s Sighting) {
+	w.reporting.Lock()
+	defer w.reporting.Unlock()
+	if w.watches(t) {
+		w.cfg.Report(Observation{Key: t.Key, At: w.cfg.Now(), Seen: s})
+	}
+}
+
+// readSocket reports what is seen on a socket's ports until they are forgotten or gone. It logs errors of the socket and
 // continues, since they may be temporary.
-func (w *Watcher) readPort(t *portSocket) {
-	defer t.file.Close()
-	report := func(s Sighting) {
-		w.reporting.Lock()
-		defer w.reporting.Unlock()
-		if w.watches(t) {
-			w.cfg.Report(Observation{Key: t.Key, At: w.cfg.Now(), Seen: s})
-		}
-	}
-	if t.Sources != nil {
-		ctx, cancel := context.WithCancel(context.Background())
-		defer cancel()
-		w.readers.Go(func() { w.sampleForwarded(ctx, t, report) })
-	}
+func (w *Watcher) readSocket(s *portSocket) {
+	defer s.file.Close()
 	buf := make([]byte, frameSize)
-	for w.watches(t) {
-		if w.panics.Do("frame", t.Key, func() { w.readOnce(t, buf, report) }) != nil {
+	for ports := s.currentPorts(); len(ports) > 0; ports = s.currentPorts() {
+		if w.panics.Do("frame", ports[0].Key, func() { w.readOnce(s, buf) }) != nil {
 			time.Sleep(time.Second / quotaRate) // the panic may have come before the frame was read, or counted for its quota
 		}
 	}
 }
 
-// readOnce waits for a port's next frame or timer, and reports what that means.
-func (w *Watcher) readOnce(t *portSocket, buf []byte, report func(Sighting)) {
-	err := t.setReadDeadline(w.cfg.Now())
-	if !w.watches(t) {
+// readOnce waits for a socket's next frame or timer, and reports what that means.
+func (w *Watcher) readOnce(s *portSocket, buf []byte) {
+	err := s.setReadDeadline(w.cfg.Now())
+	ports := s.currentPorts() // after the deadline is set, so that a later Forget ends the read
+	if len(ports) == 0 {
 		return
 	}
 	if err == nil {
-		err = t.applyStations() // after the deadline is set, so that a later SetStations ends the read
+		err = s.readFrame(w.cfg.Now, buf)
 	}
-	if err == nil {
-		err = t.readFrame(w.cfg.Now, buf, report)
-	}
-	there, timersErr := t.runTimers(w.cfg.Now(), report)
+	there, timersErr := s.runTimers(w.cfg.Now())
 	err = errors.Join(err, timersErr)
 	if err != nil {
-		w.cfg.Log.Warn("error while watching a guest's port", "port", t.Key, "interface", t.Interface, "err", err)
+		w.cfg.Log.Warn("error while watching a guest's port", "port", ports[0].Key, "interface", s.ifname, "err", err)
 	}
-	if !there {
-		w.mu.Lock()
-		if w.taps[t.Key] == t {
-			delete(w.taps, t.Key)
-		}
-		w.mu.Unlock()
+	if there {
+		return
+	}
+	for _, t := range s.currentPorts() {
+		t.report(Gone{})
+		w.forgetUnlessReplaced(t)
+	}
+}
+
+func (w *Watcher) forgetUnlessReplaced(t *watchedPort) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.taps[t.Key] == t {
+		w.forget(t.Key)
 	}
 }

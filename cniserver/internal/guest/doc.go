@@ -37,7 +37,7 @@
 // # Stations
 //
 // If a NIC may have further stations, what its port hears from other MAC addresses goes to a [stations.NIC]
-// (stations.go). Each station has a socket of its own on the same interface.
+// (stations.go). Each station is a further port of the watcher on the same interface.
 //
 // # Failover
 //

@@ -1,0 +1,194 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package watcher
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/net/bpf"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+)
+
+// portSocket is the packet socket of a guest's port, or of all stations behind it. The stations share one, because the kernel
+// offers each frame of an interface to each of its sockets. One goroutine reads it.
+type portSocket struct {
+	ifname      string
+	forStations bool
+	file        *os.File // wraps fd, so that the runtime can wait for it
+	fd          int
+	reading     sync.Once
+	// checkGone is when to check whether the interface is gone, or zero unless it is down.
+	checkGone time.Time
+
+	// mu guards what the filter is made from. A socket that has lost its last port is closed.
+	mu    sync.Mutex
+	ports []*watchedPort
+}
+
+// openPortSocket opens a socket without ports for the interface of p.
+func openPortSocket(p Port) (*portSocket, error) {
+	size := receiveBuffer
+	if p.IsStation {
+		size *= stationsPerSocket // the kernel reduces this to net.core.rmem_max
+	}
+	fd, err := ether.OpenPacketSocket(p.Interface, size, []bpf.Instruction{bpf.RetConstant{Val: 0}})
+	if err != nil {
+		return nil, err
+	}
+	return &portSocket{ifname: p.Interface, forStations: p.IsStation, file: os.NewFile(uintptr(fd), p.Interface), fd: fd}, nil
+}
+
+// canAlsoWatch reports whether a further port can use the socket.
+func (s *portSocket) canAlsoWatch(p Port) bool {
+	return p.IsStation && s.forStations && s.ifname == p.Interface && len(s.currentPorts()) < stationsPerSocket && !interfaceGone(s.fd)
+}
+
+func (s *portSocket) currentPorts() []*watchedPort {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.ports)
+}
+
+func (s *portSocket) add(t *watchedPort) error {
+	t.socket = s
+	err := s.changeFilter(func() { s.ports = append(s.ports, t) })
+	if err != nil {
+		s.remove(t)
+	}
+	return err
+}
+
+// remove removes a port. If the old filter stays, readFrame ignores that port's frames.
+func (s *portSocket) remove(t *watchedPort) {
+	_ = s.changeFilter(func() { s.ports = slices.DeleteFunc(s.ports, func(other *watchedPort) bool { return other == t }) })
+}
+
+// changeFilter calls change, and gives the socket the filter that its ports need then.
+func (s *portSocket) changeFilter(change func()) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+	switch {
+	case len(s.ports) == 0:
+		return nil
+	case s.forStations:
+		return ether.AttachFilter(s.fd, stationsFilter(s.ports))
+	}
+	return ether.AttachFilter(s.fd, portFilter(s.ports[0].Port, s.ports[0].enabled))
+}
+
+// setReadDeadline makes the next read return when runTimers has something to do.
+func (s *portSocket) setReadDeadline(now time.Time) error {
+	at := s.checkGone
+	for _, t := range s.currentPorts() {
+		for _, until := range t.muted {
+			at = earlier(at, until)
+		}
+	}
+	if !at.IsZero() {
+		at = time.Now().Add(at.Sub(now)) // deadlines go by the runtime's clock
+	}
+	return s.file.SetReadDeadline(at)
+}
+
+// readFrame waits for a frame, and passes it to its port.
+func (s *portSocket) readFrame(clock func() time.Time, buf []byte) error {
+	n, toGuest, err := receive(s.file, buf)
+	now := clock()
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, unix.EINTR):
+		return nil
+	case errors.Is(err, unix.ENETDOWN):
+		s.checkGone = now // it may be about to be removed, or come up again
+		return nil
+	case err != nil:
+		return err
+	}
+	frame := buf[:n]
+	for _, t := range s.currentPorts() {
+		if t.IsStation && !t.isStationOf(frame, toGuest) {
+			continue
+		}
+		c := t.listener.classify(frame, toGuest)
+		s.noteLostFrames(now, c, t)
+		err = errors.Join(err, t.takeFrame(now, c, frame, toGuest))
+	}
+	return err
+}
+
+// noteLostFrames reports whether the receive buffer has overflowed while a port's frames of class c were queued. Any port of the
+// socket may then have missed a frame.
+func (s *portSocket) noteLostFrames(now time.Time, c frameClass, queued *watchedPort) bool {
+	lost := lostFrames(s.fd)
+	if lost == 0 {
+		return false
+	}
+	queued.discarded += lost
+	for _, t := range s.currentPorts() {
+		t.noteBufferOverflow(now, c)
+	}
+	return true
+}
+
+// runTimers runs the timers of the socket and its ports. It returns false if the interface is gone.
+func (s *portSocket) runTimers(now time.Time) (there bool, err error) {
+	if !s.checkGone.IsZero() && !now.Before(s.checkGone) {
+		if interfaceGone(s.fd) {
+			return false, nil
+		}
+		s.checkGone = now.Add(goneInterval)
+	}
+	for _, t := range s.currentPorts() {
+		err = errors.Join(err, t.unmute(now))
+	}
+	return true, err
+}
+
+// receiveBuffer is the size in bytes of a port's receive buffer. The kernel doubles it,
+// which is enough for about a hundred frames.
+const receiveBuffer = 64 << 10
+
+// receive waits for a frame, and reports whether the frame was on its way to the guest.
+func receive(socket *os.File, buf []byte) (n int, toGuest bool, err error) {
+	conn, err := socket.SyscallConn()
+	if err != nil {
+		return 0, false, err
+	}
+	var from unix.Sockaddr
+	var failed error
+	err = conn.Read(func(fd uintptr) bool {
+		n, from, failed = unix.Recvfrom(int(fd), buf, 0)
+		return !errors.Is(failed, unix.EAGAIN)
+	})
+	err = cmp.Or(err, failed)
+	if err != nil {
+		return 0, false, err
+	}
+	link, ok := from.(*unix.SockaddrLinklayer)
+	return n, ok && link.Pkttype == unix.PACKET_OUTGOING, nil
+}
+
+// interfaceGone reports whether the socket's interface was removed, or moved to another
+// network namespace. The kernel then unbinds the socket for good.
+func interfaceGone(fd int) bool {
+	name, err := unix.Getsockname(fd)
+	link, ok := name.(*unix.SockaddrLinklayer)
+	return err == nil && ok && link.Ifindex <= 0
+}
+
+// lostFrames returns how many frames were lost to a full buffer since the last call.
+func lostFrames(fd int) uint64 {
+	stats, err := unix.GetsockoptTpacketStats(fd, unix.SOL_PACKET, unix.PACKET_STATISTICS)
+	if err != nil {
+		return 0
+	}
+	return uint64(stats.Drops)
+}
