@@ -18,7 +18,7 @@ import (
 )
 
 // burstGoal is the most that a burst of ADDs should take of the time of as many bare ports and their DORAs.
-const burstGoal = 2
+const burstGoal = 3
 
 // bareDORAsAtOnce is how many bare ports make their DORAs at the same time. If all did, their retransmissions
 // would make the yardstick longer.

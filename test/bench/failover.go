@@ -80,7 +80,7 @@ func (b *bench) failover(ctx context.Context) (err error) {
 	if err := b.measureVirtualMAC(ctx, s, &t, ours, failovers); err != nil {
 		return err
 	}
-	if err := b.measureStationThroughput(ctx, s, &t); err != nil {
+	if err := b.measureThroughput(ctx, s, &t); err != nil {
 		return err
 	}
 	return t.print()

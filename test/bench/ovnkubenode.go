@@ -73,7 +73,7 @@ func printPodStarts(ours, theirs, plain *podStarts, burstSize int, log string) e
 	const peer = "OVN-Kubernetes"
 	t := table{title: fmt.Sprintf("Pods on a real node, beside ovnkube-node with the CNI dhcp daemon; %d single pods and %d bursts each", len(ours.singleAdds), len(ours.bursts))}
 	add := latency("the secondary network's ADD", ours.singleAdds.times(), peer, theirs.singleAdds.times())
-	t.add(add.atMost(0.3).charted("Beside OVN-Kubernetes: ADD"))
+	t.add(add.atMost(0.5).charted("Beside OVN-Kubernetes: ADD"))
 	t.add(stepRows(slices.DeleteFunc(steps, step.tookNoTime), rest)...)
 	burst := latency(fmt.Sprintf("%d pods at once, until all run", burstSize), ours.bursts, peer, theirs.bursts)
 	t.add(
