@@ -31,6 +31,7 @@ type loop struct {
 	packedPod  func(namespace, name string) *packed.Pod // see packedPodsOf
 	published  func(node string) string                 // see publishedAddressesIn
 	revisions  revisionRecorder                         // nil if the source is none
+	idleness   idleRecorder                             // nil if the source is none
 	features   databaseFeatures                         // of the present session
 	annotation podnet.AnnotationKey
 	log        *slog.Logger
@@ -80,11 +81,13 @@ func newLoop(cfg Config, p *pending) *loop {
 	problems := problem.NewReporter(source, cfg.Log, m.reported, m.problems)
 	problems.Recorded = cfg.AnnotatePod != nil
 	revisions, _ := cfg.Source.(revisionRecorder)
+	idleness, _ := cfg.Source.(idleRecorder)
 	return &loop{
 		source:     source,
 		packedPod:  packedPodsOf(cfg.Source),
 		published:  publishedAddressesIn(cfg.Source),
 		revisions:  revisions,
+		idleness:   idleness,
 		annotation: cfg.AnnotationKey,
 		log:        cfg.Log,
 		panics:     catcher,
@@ -332,6 +335,9 @@ func (l *loop) reportPolicyObjects() {
 		l.problems.Set(o.String(), status.Problems)
 		changed := l.source.SetServed(o.Kind, o.Namespace, o.Name, status.Ours)
 		if changed {
+			l.changed[o] = true
+		}
+		if l.idleness != nil && l.idleness.SetIdle(o.Kind, o.Namespace, o.Name, status.Ours && status.Idle) {
 			l.changed[o] = true
 		}
 		if !status.Ours {

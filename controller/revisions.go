@@ -15,6 +15,12 @@ type revisionRecorder interface {
 	SetCompiled(kind, namespace, name string, from *unstructured.Unstructured)
 }
 
+// idleRecorder is a Source that can omit the condition of a policy or QoS that selects no pod in the zone. If SetIdle returns
+// true, the controller reports on the object again.
+type idleRecorder interface {
+	SetIdle(kind, namespace, name string, isIdle bool) (changed bool)
+}
+
 // storePolicyObject reads a policy or QoS from the source, and stores it in the state.
 func (l *loop) storePolicyObject(o object.Ref) {
 	from := l.source.Object(o.Kind, o.Namespace, o.Name)

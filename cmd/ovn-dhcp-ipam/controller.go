@@ -29,9 +29,10 @@ func runController(ctx context.Context, args []string) error {
 	flags.addSource(true)
 	cfg := addControllerFlags(flags)
 	metrics := flags.addMetrics()
-	var elect, withNetworks bool
+	var elect, withNetworks, sparseConditions bool
 	election := kube.Election{Name: installation.Election}
 	flags.set.StringVar(&cfg.Zone, "zone", "", "serve only the nodes of this `zone`; set it if each zone has its own northbound database")
+	flags.set.BoolVar(&sparseConditions, "sparse-conditions", false, "with --zone, write no condition into a policy or NetworkQoS that selects no pod in the zone and has no problem")
 	flags.set.BoolVar(&withNetworks, "networks", true, "create NetworkAttachmentDefinitions from ClusterUserDefinedNetworks in the Kubernetes API; set it to false if OVN-Kubernetes' cluster manager creates them")
 	flags.set.BoolVar(&elect, "leader-elect", true, "elect a leader among the controllers; has no effect with --objects")
 	flags.set.StringVar(&election.Namespace, "leader-elect-resource-namespace", defaultNamespace, "`namespace` of the leader election's Lease, and of the Leases that record adopted addresses or carry the conditions of zones")
@@ -52,6 +53,9 @@ func runController(ctx context.Context, args []string) error {
 	flags.completeController(cfg, from, metrics, log)
 	if source, ok := cfg.Source.(*kube.Source); ok {
 		source.WithAdoptionsIn(election.Namespace).WithRelayIn(election.Namespace).WithStoredLeasesIn(election.Namespace).WithGrants()
+		if sparseConditions {
+			source.WithSparseConditions()
+		}
 		if withNetworks {
 			source.WithClusterNetworks()
 		}

@@ -36,7 +36,7 @@ func (b *bench) conditions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t := table{title: "One changed policy, with a zone for each node: the Kubernetes API, all controllers in one process, northbound databases in memory"}
+	t := table{title: "One changed policy, with a zone for each node and --sparse-conditions: the Kubernetes API, all controllers in one process, northbound databases in memory"}
 	linear := flatRatio * float64(large) / float64(small)
 	for i, affected := range []string{fmt.Sprint(few), "all"} {
 		mostWrites := []float64{flatRatio, linear}[i]
@@ -93,7 +93,7 @@ func costOfConditions(ctx context.Context, count, few int) (loads [2]apiLoad, er
 		return loads, err
 	}
 	for i, pods := range []map[string]any{{"matchLabels": map[string]any{"few": "true"}}, {}} {
-		loads[i], err = z.changePolicy(ctx, fmt.Sprint("policy", i), pods)
+		loads[i], err = z.changePolicy(ctx, fmt.Sprint("policy", i), pods, []int{few, count}[i])
 		if err != nil {
 			return loads, err
 		}
@@ -101,8 +101,8 @@ func costOfConditions(ctx context.Context, count, few int) (loads [2]apiLoad, er
 	return loads, nil
 }
 
-// changePolicy creates a policy and changes its port. It returns the load from that change until each zone has seen its condition.
-func (z *zones) changePolicy(ctx context.Context, name string, pods map[string]any) (apiLoad, error) {
+// changePolicy creates a policy and changes its port. It returns the load from that change until each selected zone has seen its condition.
+func (z *zones) changePolicy(ctx context.Context, name string, pods map[string]any, selected int) (apiLoad, error) {
 	progress("conditions: creating and changing a policy")
 	var changed []byte
 	apply := func(port int) error {
@@ -118,7 +118,7 @@ func (z *zones) changePolicy(ctx context.Context, name string, pods map[string]a
 		if err != nil {
 			return err
 		}
-		return z.awaitConditions(ctx, policy)
+		return z.awaitConditions(ctx, policy, selected)
 	}
 	if err := apply(80); err != nil {
 		return apiLoad{}, err

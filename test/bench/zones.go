@@ -76,7 +76,7 @@ func (z *zones) start(ctx context.Context, i int, config *rest.Config) error {
 	if err != nil {
 		return err
 	}
-	z.sources[i] = client.NewSource(zone).ForAnnotation(annotation).WithRelayIn(namespace)
+	z.sources[i] = client.NewSource(zone).ForAnnotation(annotation).WithRelayIn(namespace).WithSparseConditions()
 	db := &nbdb.Fake{}
 	c, err := controller.New(controller.Config{Source: z.sources[i], Database: db, Zone: zone, AnnotationKey: annotation, Log: log})
 	if err != nil {
@@ -114,14 +114,14 @@ func (z *zones) stop() error {
 	return z.running.Wait()
 }
 
-// awaitConditions returns when each zone has seen a true condition of its own for this generation of a policy, and all
+// awaitConditions returns when each of the last selected zones has seen a true condition of its own for this generation of a policy, and all
 // have seen the same write.
-func (z *zones) awaitConditions(ctx context.Context, policy *unstructured.Unstructured) error {
+func (z *zones) awaitConditions(ctx context.Context, policy *unstructured.Unstructured, selected int) error {
 	return poll.Wait(ctx, func() error {
 		var versions []string
 		for i, source := range z.sources {
 			seen := source.Object(policy.GetKind(), policy.GetNamespace(), policy.GetName())
-			if seen == nil || !isReadyIn(z.node(i), seen, policy.GetGeneration()) {
+			if seen == nil || i >= z.nodes-selected && !isReadyIn(z.node(i), seen, policy.GetGeneration()) {
 				return fmt.Errorf("zone %s hasn't seen its condition in %s", z.node(i), policy.GetName())
 			}
 			versions = append(versions, seen.GetResourceVersion())

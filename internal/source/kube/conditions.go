@@ -120,17 +120,18 @@ func (s *Source) writeCondition(ctx context.Context, name objectName) bool {
 	problems := s.reported[name].messages
 	judged := s.judged[name]
 	unserved := s.unserved[name]
+	isIdle := s.idle.Has(name)
 	s.mu.Unlock()
 	if !unserved && judged != revisionOf(object) {
 		return true // the controller reports again
 	}
 	v := verdictOn(object, s.author, problems)
-	v.Withdrawn = unserved
+	v.Withdrawn = unserved || isIdle && !v.isNeededWhileIdle(s.author, object)
 	if s.relays(name.kind) && s.relay.deliver(object, v) {
 		return true
 	}
 	var err error
-	if unserved {
+	if v.Withdrawn {
 		err = s.withdrawCondition(ctx, object)
 	} else {
 		err = s.updateStatus(ctx, object, problems)

@@ -19,7 +19,7 @@ import (
 // into a Lease of its own (relay_lease.go), which only one zone watches. That zone is the collector (collector.go), and
 // it writes the conditions of all zones at once.
 //
-// Every zone sends a verdict, even if the object selects none of its pods. A true condition promises that a pod which
+// By default every zone sends a verdict, even if the object selects none of its pods. A true condition promises that a pod which
 // starts or gets a label afterwards is protected, and only the zone knows that it has the object.
 //
 // Each zone remains responsible for its condition. It sees the status, and takes the next of these steps whenever the

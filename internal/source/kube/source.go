@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes/scheme"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
@@ -60,6 +61,7 @@ type Source struct {
 	compiled map[objectName]revision // of the policies and QoS that the controller has read; nil until SetCompiled
 	judged   map[objectName]revision // of the policies and QoS that were reported on
 	unserved map[objectName]bool     // policies and QoS that apply to no network of ours
+	idle     sets.Set[objectName]    // those that select no pod in the zone; nil without WithSparseConditions
 }
 
 // report holds the problems of an object. Both maps are keyed by reason.

@@ -23,7 +23,7 @@ type verdict struct {
 	Generation int64     `json:"generation"`
 	// Failure is the message of a condition that is false.
 	Failure string `json:"failure,omitempty"`
-	// Withdrawn means that the object applies to no network of ours, and so has no condition.
+	// Withdrawn means that the object gets no condition of this zone, for example because it applies to no network of ours.
 	Withdrawn bool `json:"withdrawn,omitempty"`
 }
 

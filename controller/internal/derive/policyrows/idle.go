@@ -6,6 +6,8 @@ package policyrows
 import (
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 )
 
@@ -27,6 +29,15 @@ func (ps *Policies) selectsNoLocalPort(c compiledPolicy) bool {
 	for _, set := range c.compiled.Sources {
 		name := set.Row.Name
 		if slices.ContainsFunc([]string{name, unknownAddressesListName(name), auditedPortsListName(name)}, ps.members.HasMembers) {
+			return false
+		}
+	}
+	return true
+}
+
+func (ps *Policies) isIdleOnAllNetworks(o object.Ref) bool {
+	for network := range ps.networksByObject[o] {
+		if !ps.compiled.Peek(rowgroup.Policy(o, network)).idle {
 			return false
 		}
 	}

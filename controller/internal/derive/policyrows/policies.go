@@ -140,7 +140,9 @@ type Policies struct {
 type Status struct {
 	// Ours means that the policy or QoS applies to one of our networks, or may be meant for one. Other controllers
 	// report on the rest.
-	Ours     bool
+	Ours bool
+	// Idle means that it selects no port of this zone on any network.
+	Idle     bool
 	Problems []problem.Problem
 }
 
@@ -292,7 +294,7 @@ func (ps *Policies) Compile(o object.Ref) {
 	if len(networks) == 0 {
 		delete(ps.networksByObject, o)
 	}
-	status := Status{Ours: ps.isOursToReport(o, obj)}
+	status := Status{Ours: ps.isOursToReport(o, obj), Idle: ps.isIdleOnAllNetworks(o)}
 	if status.Ours {
 		status.Problems = ps.problems(o, obj)
 	}
