@@ -81,12 +81,12 @@ func (r route) sentFrame() []byte {
 // costBeside sends on two routes by turns, and returns the cost with the median ratio. The sending thread also
 // does the kernel's work at the node's end.
 func (r route) costBeside(yardstick route, turns int) (median frameCost, err error) {
-	var senders [2]*packet.Conn
+	var senders [2]int
 	for i, each := range []route{r, yardstick} {
-		if senders[i], err = each.podEnd.listen(0); err != nil {
+		if senders[i], err = each.podEnd.openSender(); err != nil {
 			return median, err
 		}
-		defer senders[i].Close()
+		defer unix.Close(senders[i])
 		if err := each.checkArrival(senders[i]); err != nil {
 			return median, err
 		}
@@ -106,7 +106,7 @@ func (r route) costBeside(yardstick route, turns int) (median frameCost, err err
 
 // checkArrival returns an error unless a turn's frames pass the node's end. A socket for one protocol gets them only after
 // the rules there. It isn't open in the measured turns, since it would add to the yardstick.
-func (r route) checkArrival(sender *packet.Conn) error {
+func (r route) checkArrival(sender int) error {
 	frame := r.frame
 	receiver, err := r.nodeEnd.listen(ether.Type(frame))
 	if err != nil {
@@ -117,7 +117,7 @@ func (r route) checkArrival(sender *packet.Conn) error {
 		return err
 	}
 	for sent := range framesPerTurn {
-		if _, err := sender.WriteTo(r.sentFrame(), &packet.Addr{HardwareAddr: frame[:6]}); err != nil {
+		if _, err := unix.Write(sender, r.sentFrame()); err != nil {
 			return fmt.Errorf("send on %s: %w", r.podEnd.ifname, err)
 		}
 		for received := make([]byte, len(frame)); !bytes.Equal(received, frame); {
@@ -129,7 +129,7 @@ func (r route) checkArrival(sender *packet.Conn) error {
 	return nil
 }
 
-// listen opens a packet socket. With the EtherType 0 it receives nothing.
+// listen opens a packet socket.
 func (e vethEnd) listen(etherType uint16) (conn *packet.Conn, err error) {
 	err = ns.WithNetNSPath(e.netns, func(ns.NetNS) error {
 		device, err := net.InterfaceByName(e.ifname)
@@ -142,17 +142,27 @@ func (e vethEnd) listen(etherType uint16) (conn *packet.Conn, err error) {
 	return conn, err
 }
 
-// sendTurn sends a frame framesPerTurn times by plain system calls, and returns the mean processor time of one.
-func sendTurn(sender *packet.Conn, frame []byte) (took time.Duration, err error) {
-	raw, err := sender.SyscallConn()
+// openSender opens a packet socket that Go's runtime doesn't poll. Otherwise each frame could wake another thread, which
+// costs more than the frame.
+func (e vethEnd) openSender() (fd int, err error) {
+	conn, err := e.listen(0)
 	if err != nil {
 		return 0, err
 	}
-	closed := raw.Control(func(fd uintptr) {
-		took, err = threadTime(framesPerTurn, func() error {
-			_, err := unix.Write(int(fd), frame)
-			return err
-		})
+	defer conn.Close()
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	closed := raw.Control(func(polled uintptr) { fd, err = unix.FcntlInt(polled, unix.F_DUPFD_CLOEXEC, 0) })
+	return fd, errors.Join(closed, err)
+}
+
+// sendTurn sends a frame framesPerTurn times, and returns the mean processor time of one.
+func sendTurn(sender int, frame []byte) (time.Duration, error) {
+	took, err := threadTime(framesPerTurn, func() error {
+		_, err := unix.Write(sender, frame)
+		return err
 	})
-	return took / framesPerTurn, errors.Join(closed, err)
+	return took / framesPerTurn, err
 }
