@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -35,6 +36,10 @@ func (s *installation) filters(ctx context.Context, turns int) error {
 	}
 	bare, err := addBarePair(ctx, s.Lab)
 	if err != nil {
+		return err
+	}
+	const firstProbes = 5 * time.Second // the node's sockets for probing new guests are closed by then
+	if err := sleep(ctx, firstProbes); err != nil {
 		return err
 	}
 	if _, err := s.Lab.Kill(s.Lab.Nodes[0].Name + "/ovs-vswitchd"); err != nil {

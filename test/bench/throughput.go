@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,30 +35,36 @@ func (b *bench) measureThroughput(ctx context.Context, s *site.Site, t *table) e
 	if err := errors.Join(plainErr, nestedErr, bareErr); err != nil {
 		return err
 	}
-	var rates [3][]float64
-	for range b.sized(41, 1) {
-		for i, guest := range []*lab.Guest{bare, plain, nested} {
-			rate, err := throughputToGateway(ctx, s.Lab, guest.Netns, 300*time.Millisecond)
-			if err != nil {
+	var turns [2][]throughputTurn
+	for range b.sized(61, 1) {
+		for i, guest := range []*lab.Guest{plain, nested} {
+			got, err := throughputToGateway(ctx, s.Lab, guest.Netns, 150*time.Millisecond)
+			yardstick, bareErr := throughputToGateway(ctx, s.Lab, bare.Netns, 150*time.Millisecond)
+			if err := errors.Join(err, bareErr); err != nil {
 				return err
 			}
-			rates[i] = append(rates[i], rate)
+			turns[i] = append(turns[i], throughputTurn{got, yardstick})
 		}
 	}
-	t.add(throughputRow("a guest", rates[1], rates[0], 0.95))
-	t.add(throughputRow(fmt.Sprintf("a guest with %d stations", stations), rates[2], rates[0], 0.9))
+	t.add(throughputRow("a guest", turns[0], 0.95))
+	t.add(throughputRow(fmt.Sprintf("a guest with %d stations", stations), turns[1], 0.9))
 	return nil
 }
 
-func throughputRow(sender string, rates, bareRates []float64, goal float64) row {
-	got := slices.Sorted(slices.Values(rates))[len(rates)/2]
-	bare := slices.Sorted(slices.Values(bareRates))[len(bareRates)/2]
+// throughputTurn has the Mbit/s of a guest, and those of the bare port just after it.
+type throughputTurn struct{ got, bare float64 }
+
+func (t throughputTurn) ratio() float64 { return t.got / max(t.bare, 1) }
+
+func throughputRow(sender string, turns []throughputTurn, goal float64) row {
+	slices.SortFunc(turns, func(a, b throughputTurn) int { return cmp.Compare(a.ratio(), b.ratio()) })
+	median := turns[len(turns)/2]
 	return row{
 		figure:    "TCP to the outside from " + sender,
-		got:       fmt.Sprintf("%.0f Mbit/s", got),
-		yardstick: fmt.Sprintf("on a bare port %.0f Mbit/s", bare),
-		ratio:     got / max(bare, 1),
-		goal:      judged(fmt.Sprintf("≥ %v ×", goal), got >= goal*bare),
+		got:       fmt.Sprintf("%.0f Mbit/s", median.got),
+		yardstick: fmt.Sprintf("on a bare port %.0f Mbit/s", median.bare),
+		ratio:     median.ratio(),
+		goal:      judged(fmt.Sprintf("≥ %v ×", goal), median.ratio() >= goal),
 	}
 }
 
@@ -154,6 +161,9 @@ func throughputToGateway(ctx context.Context, l *lab.Lab, netns string, duration
 		return 0, err
 	}
 	defer from.Close()
+	if err := from.(*net.TCPConn).SetLinger(0); err != nil { // unsent data must not delay the next turn
+		return 0, err
+	}
 	to, err := listener.Accept()
 	if err != nil {
 		return 0, err
