@@ -27,7 +27,7 @@ var listedCases = slices.Concat(
 	// Netns IDs, the device below an interface, and a changed lease's addresses and routes.
 	casesOf("./dhcp/cnirpc", "TestWayOut", "TestAnotherInterface", "TestFollow"),
 	// The filter on a guest's port, and its replacement during a flood.
-	casesOf("./cniserver/watcher", "TestWatchLab", "TestForgeryLab", "TestFloodLab", "TestGoneLab"),
+	casesOf("./cniserver/watcher", "TestWatchLab", "TestForgeryLab", "TestFloodLab", "TestGoneLab", "TestStationsShareSocketLab"),
 	// The sampler's filter for more addresses than the kernel has room for.
 	casesOf("./internal/net/sampler", "TestLongListsLab"),
 	// Address notifications from other namespaces.
