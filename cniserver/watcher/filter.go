@@ -82,16 +82,34 @@ func filterByDirection(fromGuest, toGuest []bpf.Instruction) []bpf.Instruction {
 
 // dropFrom returns BPF instructions that drop the frames from these MAC addresses. Other frames fall through.
 func dropFrom(macs []net.HardwareAddr) []bpf.Instruction {
-	var out []bpf.Instruction
+	if len(macs) == 0 {
+		return nil
+	}
+	out := storeSourceMAC()
 	for _, mac := range macs {
-		out = append(out,
-			bpf.LoadAbsolute{Off: 6, Size: 4},
-			bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: binary.BigEndian.Uint32(mac), SkipTrue: 3},
-			bpf.LoadAbsolute{Off: 10, Size: 2},
-		)
-		out = append(out, dropUnless(bpf.JumpNotEqual, uint32(binary.BigEndian.Uint16(mac[4:])))...)
+		out = append(out, ifStoredMAC(mac, bpf.RetConstant{Val: 0})...)
 	}
 	return out
+}
+
+// storeMAC returns BPF instructions that put the first four and the last two bytes of a MAC address into scratch memory. The kernel
+// translates each load from a frame into many instructions, so a long list with loads of its own could exceed net.core.optmem_max.
+func storeMAC(loadFirst, loadLast bpf.Instruction) []bpf.Instruction {
+	return []bpf.Instruction{loadFirst, bpf.StoreScratch{N: 0}, loadLast, bpf.StoreScratch{N: 1}}
+}
+
+func storeSourceMAC() []bpf.Instruction {
+	return storeMAC(bpf.LoadAbsolute{Off: 6, Size: 4}, bpf.LoadAbsolute{Off: 10, Size: 2})
+}
+
+// ifStoredMAC returns BPF instructions that run body only if storeMAC has stored this address.
+func ifStoredMAC(mac net.HardwareAddr, body ...bpf.Instruction) []bpf.Instruction {
+	return append([]bpf.Instruction{
+		bpf.LoadScratch{N: 0},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: binary.BigEndian.Uint32(mac), SkipFalse: uint8(2 + len(body))},
+		bpf.LoadScratch{N: 1},
+		bpf.JumpIf{Cond: bpf.JumpEqual, Val: uint32(binary.BigEndian.Uint16(mac[4:])), SkipFalse: uint8(len(body))},
+	}, body...)
 }
 
 func filterFromGuest(p Port, enabled frameClass) []bpf.Instruction {

@@ -35,13 +35,13 @@ type portSocket struct {
 
 // openPortSocket opens a socket without ports for the interface of p.
 func openPortSocket(p Port) (*portSocket, error) {
-	size := receiveBuffer
-	if p.IsStation {
-		size *= stationsPerSocket // the kernel reduces this to net.core.rmem_max
-	}
-	fd, err := ether.OpenPacketSocket(p.Interface, size, []bpf.Instruction{bpf.RetConstant{Val: 0}})
+	fd, err := ether.OpenPacketSocket(p.Interface, receiveBuffer, []bpf.Instruction{bpf.RetConstant{Val: 0}})
 	if err != nil {
 		return nil, err
+	}
+	if p.IsStation {
+		// One station's burst shouldn't crowd out the frames of the others. Without CAP_NET_ADMIN, the smaller buffer stays.
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, stationsPerSocket*receiveBuffer)
 	}
 	return &portSocket{ifname: p.Interface, forStations: p.IsStation, file: os.NewFile(uintptr(fd), p.Interface), fd: fd}, nil
 }

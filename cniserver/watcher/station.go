@@ -11,7 +11,6 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	"golang.org/x/net/bpf"
-	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
@@ -52,9 +51,6 @@ func (w *Watcher) SetStations(key string, macs []net.HardwareAddr) {
 func (t *watchedPort) isStationOf(frame []byte, toGuest bool) bool {
 	if toGuest {
 		return hasChaddr(frame, t.MAC)
-	}
-	if t.IgnoresOtherClients && ether.Type(frame) == unix.ETH_P_IP && !hasChaddr(frame, t.MAC) {
-		return false
 	}
 	return bytes.Equal(frame[6:12], t.MAC)
 }

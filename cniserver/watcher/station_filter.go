@@ -4,7 +4,6 @@
 package watcher
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
@@ -21,7 +20,7 @@ const stationsPerSocket = podnet.MaxStations
 // stationsFilter returns the BPF program that accepts the enabled kinds of frames of each station. It compares MAC addresses
 // only for ARP and DHCP, so the cost of other frames doesn't grow with the stations.
 func stationsFilter(stations []*watchedPort) []bpf.Instruction {
-	source := storeMAC(bpf.LoadAbsolute{Off: 6, Size: 4}, bpf.LoadAbsolute{Off: 10, Size: 2})
+	source := storeSourceMAC()
 	chaddr := storeMAC(bpf.LoadIndirect{Off: chaddrOffset, Size: 4}, bpf.LoadIndirect{Off: chaddrOffset + 4, Size: 2})
 	arp := slices.Concat(source, acceptStations(stations, arpAndForeign, frameHead))
 	fromGuest := slices.Concat(
@@ -44,11 +43,6 @@ func stationsFilter(stations []*watchedPort) []bpf.Instruction {
 	return filterByDirection(fromGuest, slices.Concat(dropUnlessReply(), chaddr, acceptStations(stations, replies, wholeFrame)))
 }
 
-// storeMAC returns BPF instructions that put the first four and the last two bytes of a MAC address into scratch memory.
-func storeMAC(loadFirst, loadLast bpf.Instruction) []bpf.Instruction {
-	return []bpf.Instruction{loadFirst, bpf.StoreScratch{N: 0}, loadLast, bpf.StoreScratch{N: 1}}
-}
-
 // acceptStations returns BPF instructions that keep some bytes of the frame if storeMAC has stored the address of a station for
 // which a class is enabled, and else drop the frame.
 func acceptStations(stations []*watchedPort, c frameClass, bytes uint32) (out []bpf.Instruction) {
@@ -56,12 +50,11 @@ func acceptStations(stations []*watchedPort, c frameClass, bytes uint32) (out []
 		if s.enabled&c == 0 {
 			continue
 		}
-		out = append(out,
-			bpf.LoadScratch{N: 0},
-			bpf.JumpIf{Cond: bpf.JumpEqual, Val: binary.BigEndian.Uint32(s.MAC), SkipFalse: 3},
-			bpf.LoadScratch{N: 1},
-		)
-		out = append(out, acceptIf(bpf.JumpEqual, uint32(binary.BigEndian.Uint16(s.MAC[4:])), bytes)...)
+		accept := []bpf.Instruction{bpf.RetConstant{Val: bytes}}
+		if c == messages && s.IgnoresOtherClients {
+			accept = append(dropUnlessClient(s.MAC), accept...)
+		}
+		out = append(out, ifStoredMAC(s.MAC, accept...)...)
 	}
 	return append(out, bpf.RetConstant{Val: 0})
 }

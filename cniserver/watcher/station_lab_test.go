@@ -21,7 +21,7 @@ func TestStationsShareSocketLab(t *testing.T) {
 	for i := range byte(stationsPerSocket + 1) {
 		mac := net.HardwareAddr{0xfe, 0x57, 0, i % 2, 0, i / 2}
 		macs = append(macs, mac)
-		if err := n.watcher.Watch(Port{Key: mac.String(), Interface: near(guest), MAC: mac, IsStation: true}); err != nil {
+		if err := n.watcher.Watch(Port{Key: mac.String(), Interface: near(guest), MAC: mac, IsStation: true, IgnoresOtherClients: i == 2}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -31,6 +31,10 @@ func TestStationsShareSocketLab(t *testing.T) {
 	}
 	if len(sockets) != 2 {
 		t.Errorf("%d stations have %d sockets, want 2", len(macs), len(sockets))
+	}
+	n.watcher.SetStations(guest, macs)
+	if err := n.watcher.taps[guest].socket.changeFilter(func() {}); err != nil {
+		t.Errorf("the guest's own filter can't be replaced: %v", err)
 	}
 	discover := func(mac net.HardwareAddr) {
 		send(t, wire, fromNobody(udp(mac, 68, 67, message(dhcpv4.OpcodeBootRequest, dhcpv4.MessageTypeDiscover, 9, client(mac)))))
