@@ -112,7 +112,8 @@ func (s *Source) restoreCondition(name objectName) {
 		delete(s.judged, name)
 		return
 	}
-	if conditionIndex(object, s.author) < 0 {
+	isOmitted := s.idle.Has(name) && len(s.reported[name].messages) == 0
+	if !isOmitted && conditionIndex(object, s.author) < 0 {
 		s.conditions.AddAfter(name, restoreAfter)
 	}
 }
