@@ -6,6 +6,7 @@
 package main
 
 import (
+	"os"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -15,7 +16,7 @@ import (
 // TestThroughput prints the guests' throughput in the machine of "make test-kernel", where the whole benchmark would be too slow.
 // It fails if a guest can't connect, and doesn't judge the figures.
 func TestThroughput(t *testing.T) {
-	s := site.New(t, site.Options{ControllerArgs: []string{"--static-ranges", stationGrants}})
+	s := site.New(t, site.Options{Bin: os.Getenv(site.BinEnv), ControllerArgs: []string{"--static-ranges", stationGrants}})
 	if err := s.PutNetwork(s.LAN()); err != nil {
 		t.Fatal(err)
 	}
