@@ -37,7 +37,7 @@ const topology = "internal/config/topology"
 const plaintext = "internal/plaintext"
 
 // vocabulary lists the packages of shared names, which every package may import.
-var vocabulary = []string{"internal/health", "internal/config/granttext", "internal/podevent", "internal/plugintype", "internal/annotation/audit", "internal/annotation/entryproblem", "internal/annotation/nodeaddr", "internal/annotation/portaddr"}
+var vocabulary = []string{"internal/config/trunk", "internal/health", "internal/config/granttext", "internal/podevent", "internal/plugintype", "internal/annotation/audit", "internal/annotation/entryproblem", "internal/annotation/nodeaddr", "internal/annotation/portaddr"}
 
 // utilities lists the small helpers without imports from this module, which every package may import.
 var utilities = []string{"internal/panics", "internal/net/segment", "internal/net/addrspan", "internal/backoff", "internal/namedport", "internal/net/eui64", "internal/net/nldump"}
@@ -61,13 +61,13 @@ var allowed = map[string][]string{
 	cni + "netdev":       {"dhcp", "internal/net/ipstack", "internal/net/rawlink"},
 	cni + "cnierr":       {},
 	cni + "fault":        {},
-	cni + "state":        {cni + "cnierr", cni + "netdev", "cniserver/watcher", "dhcp", "internal/keylock", "internal/store", "podnet", "internal/net/framebudget", "internal/net/ifconfig"},
+	cni + "state":        {cni + "cnierr", cni + "netdev", "cniserver/watcher", "dhcp", "internal/keylock", "internal/store", "podnet", "internal/net/framebudget", "internal/net/ifconfig", "internal/config/nadconfig"},
 	cni + "reconcile":    {cni + "state"},
 	cni + "cniresult":    {cni + "cnierr", cni + "netdev", cni + "state", "dhcp", "podnet"},
 	cni + "sriov":        {cni + "state", "podnet"},
-	cni + "podapi":       {cni + "cnierr", cni + "state", "cniserver/watcher", "dhcp", "podnet", "internal/config/podnic", "internal/config/selection", "internal/annotation/networkstatus"},
+	cni + "podapi":       {cni + "cnierr", cni + "state", "cniserver/watcher", "dhcp", "podnet", "internal/config/podnic", "internal/config/selection", "internal/annotation/networkstatus", "internal/keylock"},
 	cni + "vswitch":      {cni + "cnierr", cni + "netdev", cni + "state", "cniserver/wire", "dhcp", "internal/keylock", "internal/ovsdb", "models/ovs", "podnet"},
-	cni + "podif":        {"internal/net/rawlink", cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio", "internal/net/ifconfig", "internal/keylock", "internal/net/ether"},
+	cni + "podif":        {"internal/net/rawlink", cni + "cnierr", cni + "netdev", cni + "podapi", cni + "state", cni + "vswitch", "cniserver/wire", "dhcp", "podnet", "vfio", "internal/net/ifconfig", "internal/keylock", "internal/net/ether", "internal/net/vlantag"},
 	cni + "filter":       {cni + "drops", cni + "netdev", cni + "podif", cni + "state", cni + "vswitch", "podnet", "internal/keylock"},
 	cni + "portsync":     {cni + "filter", cni + "podapi", cni + "podif", cni + "reconcile", cni + "state", cni + "vswitch", "dhcp", "podnet"},
 	cni + "leases":       {cni + "portsync", cni + "cnierr", cni + "cniresult", cni + "fault", cni + "netdev", cni + "podapi", cni + "podif", cni + "state", cni + "vswitch", "cniserver/watcher", "dhcp", "internal/net/dhcpidentity", "internal/keylock", "podnet", "vfio", "internal/config/podnic", "internal/config/selection", "internal/net/framebudget", "internal/net/neigh", "internal/net/rawlink"},
@@ -143,7 +143,7 @@ var allowed = map[string][]string{
 	"cmd/internal/cli":                 {"internal/podend", "api/v1", "api/v1alpha1", "internal/config/granttext", "internal/config/staticrange", "cniserver/wire", "internal/config/cudn", "cmd/internal/netcheck", "internal/installation", "internal/source/kube", "internal/config/nadconfig", "internal/source/directory", "internal/ovsdb", "internal/config/podnic", "cmd/internal/preflight", "podnet", "status", "trace", "internal/records/adopted"},
 	"internal/config/selection":        {"internal/config/granttext", "podnet", "internal/config/privileges", "internal/parse/jsonobject", "internal/config/nadconfig", "internal/parse/spelling"},
 	"internal/store":                   {"internal/keylock"},
-	"test":                             {"test/image", "test/lab", "test/poll", "test/testenv", "test/site", "test/kube", "test/kubevirt", "test/kubelet", "test/shipped"},
+	"test":                             {"test/image", "test/lab", "test/poll", "test/testenv", "test/site", "test/kube", "test/kubevirt", "test/kubelet", "test/shipped", "internal/net/vlantag"},
 	"test/site":                        {"test/lab", "test/poll", "test/testenv", "test/kube", "test/kubevirt", "test/shipped", "podnet"},
 	"test/bench":                       {"internal/net/ether", "api/v1alpha1", "test/poll", "test/bench/figures", "test/bench/session", "test/bench/times", "test/lab", "test/site", "test/shipped", "test/kube", "test/kubevirt", "test/ovnkube", "controller", "nbdb", "internal/source/kube", "internal/records/storedlease", "dhcp", "podnet", "internal/net/ether"}, // it acts as a guest
 	"test/vfio":                        {"test/vfio/card", "test/shipped"},
