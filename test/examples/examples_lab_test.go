@@ -45,6 +45,7 @@ func testMistakes(t *testing.T, c *checker) {
 		{"docs/guides/ipv6.md", "ipam/ipv6", "ipam/ip6", "ip6"},
 		{"docs/installation/image.md", "repository:", "repo:", "repo"},
 		{"docs/guides/fixed-address.md", "hostname:", "hostName:", "hostName"},
+		{"docs/guides/trunks.md", `["dmz"]`, `["d_mz"]`, "d_mz"},
 		{"docs/guides/virtual-ips.md", "10.1.192.30", "10.1.192.300", "10.1.192.300"},
 		{"docs/guides/import-vms.md", "10.1.192.0/24", "10.1.193.0/24", "10.1.193.0/24"},
 		{"deploy/examples/static-address.yaml", "subnet:", "subnets:", "subnets"},

@@ -24,6 +24,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -117,14 +118,17 @@ func readPod(data []byte) error {
 	delete(network.Annotations, selection.StaticAnnotation)
 	delete(network.Annotations, selection.VirtualAnnotation)
 	delete(network.Annotations, selection.ApplianceAnnotation)
+	delete(network.Annotations, trunk.Annotation)
 	if pod.Kind == "" {
 		delete(pod.Annotations, staticrange.Annotation)
 	}
 	_, staticErr := selection.Parse(pod.Annotations, cmp.Or(pod.Namespace, "default")).StaticRequest("")
+	_, trunkErr := trunk.Parse(pod.Annotations, cmp.Or(pod.Namespace, "default"))
 	_, err := podnet.ParseBandwidth(pod.Annotations)
 	return errors.Join(
 		err,
 		staticErr,
+		trunkErr,
 		readSelection(pod.Annotations[podnet.SelectionAnnotation]),
 		readSelection(pod.Annotations[selection.DefaultNetworkAnnotation]),
 		readNetwork(&network),

@@ -283,6 +283,13 @@ func usesOf() map[string]map[string]use {
 				_, err := c.ResourceSlices(ctx, "node1", "driver.example.com")
 				return err
 			}},
+			"get network-attachment-definitions": {"read the NAD of a trunk's VLAN", func(ctx context.Context, _ *rightsWorld, c *Client) error {
+				_, err := c.GetNAD(ctx, "default", "missing")
+				if apierrors.IsNotFound(err) {
+					return nil
+				}
+				return err
+			}},
 			"get namespaces": {"identify the cluster", func(ctx context.Context, _ *rightsWorld, c *Client) error {
 				_, err := c.ClusterID(ctx)
 				return err
