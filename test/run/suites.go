@@ -139,6 +139,7 @@ var (
 		"TestServerLosesManyLeases":              kube,
 		"TestServices":                           kube,
 		"TestSourceContract":                     kube,
+		"TestSparseConditions":                   kube,
 		"TestStaticAddresses":                    kube,
 		"TestStatusFollowsTheNetwork":            kube,
 		"TestStatus":                             kube,
