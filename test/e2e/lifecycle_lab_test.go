@@ -215,12 +215,25 @@ func (w *lifecycleWorld) emptyNorthbound() {
 	})
 }
 
+// waitForDaemons waits until an ADD succeeds, which shows that the node daemon has started and that the controller has made its
+// first pass. On a busy machine, that pass can take longer than one ADD waits.
+func (w *lifecycleWorld) waitForDaemons() {
+	w.t.Helper()
+	w.checks++
+	name := fmt.Sprint("witness", w.checks)
+	pod := w.Pod("default", name, w.node, "uid-"+name)
+	w.must(w.PutPod(pod))
+	add := w.Attach("ADD", pod, w.lan, w.addNetns(name))
+	poll.Eventually(w.t, func() error {
+		_, err := w.CNI(w.t.Context(), w.node, add)
+		return err
+	})
+}
+
 // checkGuests waits until the daemons have settled, and pings each address of each guest.
 func (w *lifecycleWorld) checkGuests(when string) {
 	w.t.Helper()
-	// An ADD succeeds only when the node daemon has started, and the controller has made its first pass.
-	w.checks++
-	w.attachMember("default", fmt.Sprint("witness", w.checks), w.node, nil)
+	w.waitForDaemons()
 	// What the daemons know is checked before the pings, since they could learn from the replies.
 	w.eventually(func() string {
 		var missing []string
