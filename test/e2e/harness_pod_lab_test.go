@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	types100 "github.com/containernetworking/cni/pkg/types/100"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 
@@ -100,9 +101,15 @@ func (w *world) attachAsMember(pod *corev1.Pod) *member {
 	namespace, name, node := pod.Namespace, pod.Name, w.nodeOf(pod)
 	w.must(w.PutPod(pod))
 	netns := w.addNetns("sandbox-" + namespace + "-" + name)
-	mac, addr := resultAddresses(w.t, w.callCNI(node, w.Attach("ADD", pod, w.lan, netns)))
+	return w.waitForMember(pod, netns, w.callCNI(node, w.Attach("ADD", pod, w.lan, netns)))
+}
+
+// waitForMember waits until a pod's logical port has the addresses that its ADD has returned.
+func (w *world) waitForMember(pod *corev1.Pod, netns string, result *types100.Result) *member {
+	w.t.Helper()
+	mac, addr := resultAddresses(w.t, result)
 	w.eventually(func() string {
-		port := "default.lan_" + namespace + "_" + name
+		port := "default.lan_" + pod.Namespace + "_" + pod.Name
 		got := w.nbctl("lsp-get-addresses", port)
 		if !strings.HasPrefix(got+" ", fmt.Sprintf("%s %s ", mac, addr.Addr())) { // IPv6 addresses may follow at any time
 			return fmt.Sprintf("addresses of %s: %q", port, got)

@@ -20,6 +20,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	types100 "github.com/containernetworking/cni/pkg/types/100"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -223,11 +225,13 @@ func (w *lifecycleWorld) waitForDaemons() {
 	name := fmt.Sprint("witness", w.checks)
 	pod := w.Pod("default", name, w.node, "uid-"+name)
 	w.must(w.PutPod(pod))
-	add := w.Attach("ADD", pod, w.lan, w.addNetns(name))
-	poll.Eventually(w.t, func() error {
-		_, err := w.CNI(w.t.Context(), w.node, add)
+	netns := w.addNetns(name)
+	var result *types100.Result
+	poll.Eventually(w.t, func() (err error) {
+		result, err = w.CNI(w.t.Context(), w.node, w.Attach("ADD", pod, w.lan, netns))
 		return err
 	})
+	w.waitForMember(pod, netns, result)
 }
 
 // checkGuests waits until the daemons have settled, and pings each address of each guest.
