@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
 // ErrRefused reports that a server has rejected the request for an address, or has given the client another one.
@@ -16,10 +18,22 @@ var ErrRefused = errors.New("the DHCP server refuses the address")
 // regainTimeout bounds the exchange for an expired lease. A server may ping the address for three seconds.
 const regainTimeout = 8 * time.Second
 
+// Regain says how RenewForGuest asks for an expired lease, which servers may have forgotten.
+type Regain int
+
+const (
+	// NoRegain is for a lease that has not expired.
+	NoRegain Regain = iota
+	// RegainByDiscover lets any server offer the address. Servers ping it first, so the guest must not be able to answer.
+	RegainByDiscover
+	// RegainByRequest asks the lease's own server as if it had just offered the address. That causes no ping.
+	RegainByRequest
+)
+
 // RenewForGuest tries once to extend a lease that a guest owns, on the link that KeeperConfig.Speak provides for key.
-// The Keeper stores nothing. With mayDiscover, any server may grant the address again. The result always has
-// the lease's address. replies is the link on which the answers arrive, or nil if that is the same one.
-func (k *Keeper) RenewForGuest(ctx context.Context, key string, cfg Config, lease Lease, replies *Link, mayDiscover bool) (Lease, error) {
+// The Keeper stores nothing. The result always has the lease's address. replies is the link on which the answers arrive, or nil
+// if that is the same one.
+func (k *Keeper) RenewForGuest(ctx context.Context, key string, cfg Config, lease Lease, replies *Link, how Regain) (Lease, error) {
 	cfg.RequiredAddr = lease.Addr.Addr()
 	if err := cfg.Check(); err != nil {
 		return Lease{}, fmt.Errorf("check the guest's DHCP client: %w", err)
@@ -30,8 +44,12 @@ func (k *Keeper) RenewForGuest(ctx context.Context, key string, cfg Config, leas
 			c = splitConn{conn: c, replies: replies.raw()}
 		}
 		renewed, err = renewByBroadcast(ctx, c, cfg, k.exchangeOptions(), lease, false)
-		if err != nil && mayDiscover {
-			renewed, err = regain(ctx, c, cfg, k.exchangeOptions(), err)
+		switch {
+		case err == nil:
+		case how == RegainByDiscover:
+			renewed, err = regainByDiscover(ctx, c, cfg, k.exchangeOptions(), err)
+		case how == RegainByRequest && lease.Server.IsValid():
+			renewed, err = regainByRequest(ctx, k.exchangeOptions().newExchange(c, cfg), lease, err)
 		}
 		return err
 	})
@@ -66,8 +84,17 @@ func isRefusalOf(lease Lease, err error) bool {
 	return !areKnown || rejection.server == lease.Server
 }
 
-// regain asks with a DISCOVER for an expired lease, which servers may have forgotten. If none answers, it returns err.
-func regain(ctx context.Context, c conn, cfg Config, opts keeperOptions, err error) (Lease, error) {
+// regainByRequest returns err if the server doesn't answer.
+func regainByRequest(ctx context.Context, x *exchange, lease Lease, err error) (Lease, error) {
+	renewed, failure := x.broadcast(ctx, query4{isRequest: true, addr: lease.Addr.Addr(), requireAddr: true, server: lease.Server}, rebootTries)
+	if errors.Is(failure, rawlink.ErrNoAnswer) {
+		return Lease{}, err
+	}
+	return renewed, failure
+}
+
+// regainByDiscover returns err if no server answers.
+func regainByDiscover(ctx context.Context, c conn, cfg Config, opts keeperOptions, err error) (Lease, error) {
 	ctx, cancel := context.WithTimeout(ctx, regainTimeout)
 	defer cancel()
 	opts.stopOnNAK = true

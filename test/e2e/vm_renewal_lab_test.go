@@ -119,6 +119,31 @@ func TestStaticGuestRegainsLease(t *testing.T) {
 	w.waitForGuestReachable(g, v.addr)
 }
 
+// TestAuditedGuestRegainsLease is TestStaticGuestRegainsLease for a guest that goes on answering pings for its address.
+func TestAuditedGuestRegainsLease(t *testing.T) {
+	t.Parallel()
+	for server, seconds := range map[string]int{lab.ServerDnsmasq: 120, lab.ServerKea: 40, lab.ServerDhcpd: 40} {
+		t.Run(server, func(t *testing.T) {
+			t.Parallel()
+			w := &siteWorld{world: newWorld(t, site.Options{})}
+			w.startServer(lab.SiteConfig{Kind: server, LeaseSeconds: seconds, Cautious: true})
+			w.setPortSecurity("lan", "default", "Audit")
+			v := w.newVM("vm1", 0)
+			w.waitForAuditedPorts(v.pod, 1)
+			g := w.bootStaticGuest(v)
+			w.waitForGuestReachable(g, v.addr)
+			w.must(w.server.Stop(t.Context()))
+			w.waitForPodEvent(v.pod, podevent.DHCPLeaseLost, v.addr.Addr().String())
+			w.startServer(w.config)
+			poll.Eventually(t, poll.True("the lease to be back", func() bool {
+				e, _ := w.entry(v.pod, "default/lan")
+				return e.DHCP.State == podnet.StateBound && e.Leased() == v.addr
+			}))
+			w.waitForRenewer(v, "node")
+		})
+	}
+}
+
 func TestPausedGuestKeepsLease(t *testing.T) {
 	t.Parallel()
 	w, kea := newBriefLeaseWorld(t)

@@ -28,11 +28,11 @@ var dnsmasqProgram = siteProgram{
 	ready:   "DHCP, ",
 	config: `no-resolv
 no-hosts
-no-ping
+{{if not .Cautious}}no-ping{{end}}
 interface={{.Bridge}}
 domain={{.Domain}}
 local=/{{.Domain}}/
-dhcp-authoritative
+{{if not .Cautious}}dhcp-authoritative{{end}}
 dhcp-rapid-commit
 dhcp-leasefile=/var/lib/leases
 dhcp-range={{.Host 100}},{{if .NoPool}}static{{else}}{{.Host 200}}{{end}},{{or .LeaseSeconds "1h"}}

@@ -36,6 +36,8 @@ type SiteConfig struct {
 	ByMAC bool
 	// LeaseSeconds is the lease time, or 0 for an hour or more. dnsmasq grants at least two minutes.
 	LeaseSeconds int
+	// Cautious gives dnsmasq its defaults: it pings an address before it offers it, and ignores requests for unknown leases.
+	Cautious bool
 }
 
 // A Reservation is an address for a MAC address, or with ByClientID for the client identifier 01 and the MAC address.

@@ -177,6 +177,7 @@ var longTests = map[string][]string{
 		"TestGuestWithStrictReversePathFilter",
 		"TestImportedGuestWithTwoNICs",
 		// TestStaticGuestKeepsLease, TestUnusedLeaseIsReleased and the unit tests of cniserver/internal/guest remain.
+		"TestAuditedGuestRegainsLease",
 		"TestManyStaticGuestsKeepLeases",
 		"TestMissedRenewal",
 		"TestPausedGuestKeepsLease",

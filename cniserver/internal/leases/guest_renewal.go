@@ -23,7 +23,7 @@ const (
 
 // RenewForGuest tries once to renew a guest's own lease, as dhcp.Keeper.RenewForGuest does. The request comes from the
 // node's own port, so it can't divert the frames of a guest that is just migrating.
-func (m *Manager) RenewForGuest(ctx context.Context, a state.Attachment, lease dhcp.Lease, mayDiscover bool) (dhcp.Lease, error) {
+func (m *Manager) RenewForGuest(ctx context.Context, a state.Attachment, lease dhcp.Lease, hasLapsed bool) (dhcp.Lease, error) {
 	done := m.renewals.Wait(ctx, a.Segment())
 	defer done()
 	identity := cmp.Or(lease.GuestIdentity, identityOf(lease, nil)) // The records of v0.5.0 and earlier have none.
@@ -37,9 +37,20 @@ func (m *Manager) RenewForGuest(ctx context.Context, a state.Attachment, lease d
 		defer link.Close()
 		replies = link
 	}
-	renewed, err := m.keeper.RenewForGuest(ctx, a.Key(), client, lease, replies, mayDiscover)
+	renewed, err := m.keeper.RenewForGuest(ctx, a.Key(), client, lease, replies, regainFor(a, hasLapsed))
 	renewed.GuestIdentity = identity
 	return renewed, err
+}
+
+// regainFor chooses how to ask for a lease that has lapsed. Only port security keeps the guest from answering a server's ping.
+func regainFor(a state.Attachment, hasLapsed bool) dhcp.Regain {
+	switch {
+	case !hasLapsed:
+		return dhcp.NoRegain
+	case a.MayLackPortSecurity():
+		return dhcp.RegainByRequest
+	}
+	return dhcp.RegainByDiscover
 }
 
 // identityOf returns the identity of a lease's client, which has sent further options.
