@@ -6,6 +6,8 @@
 package e2e
 
 import (
+	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -65,6 +67,8 @@ func TestTrunk(t *testing.T) {
 	w.testGuards()
 	w.testRoutingUnderPolicies()
 	w.testMACOnTwoVLANs()
+	w.testQuerierOnOneVLAN()
+	w.testFloodedFragments()
 	w.testNICWithoutCarrier()
 	w.testRepair()
 
@@ -145,6 +149,46 @@ func (w *trunkWorld) testMACOnTwoVLANs() {
 		}
 		return ""
 	})
+}
+
+// testFloodedFragments sends a broadcast that doesn't fit into one frame.
+func (w *trunkWorld) testFloodedFragments() {
+	w.runIn(w.guest.Netns, "sysctl", "net.ipv4.icmp_echo_ignore_broadcasts=0")
+	w.waitForPing("vlan30", "-b", "-Mdont", "-s4000", "10.2.30.255")
+}
+
+// testQuerierOnOneVLAN sends to a group on a VLAN on which nobody asks the guest to repeat its memberships.
+func (w *trunkWorld) testQuerierOnOneVLAN() {
+	w.runIP(w.Lab.PhysNetns(), "link set %s type bridge mcast_snooping 0", w.Lab.Phys.Bridge) // It too has one table for all VLANs.
+	querier := w.openStation("vlan10", w.vlans[0].device(), stationMAC(10), w.vlans[0].gateway)
+	sender := w.openStation("vlan30", w.vlans[2].device(), stationMAC(30), w.vlans[2].gateway)
+	guest := w.openStation(w.guest.Netns, "eth0", w.vm.mac, w.vm.addr.Addr())
+	query := igmpQueryFrame(querier.mac, querier.addr)
+	arrives := func(from *station, frame []byte) bool {
+		send := func() { w.send(from, frame[:6], frame) }
+		send()
+		return w.waitForMarker(guest, send, func(got []byte) bool { return bytes.HasSuffix(got, frame[14:]) }, func([]byte) {})
+	}
+	if !arrives(querier, query) {
+		w.t.Fatal("the guest doesn't get the IGMP query")
+	}
+	time.Sleep(2 * igmpResponseTime) // A bridge relies on a querier only when the members have had time to answer.
+	groupMAC := net.HardwareAddr{0x01, 0x00, 0x5e, 1, 1, 1}
+	if !arrives(sender, udpFrame(groupMAC, sender.mac, sender.addr, netip.MustParseAddr("239.1.1.1"), [2]uint16{9, 9}, "stream")) {
+		w.t.Error("a querier on VLAN 10 cuts off the multicast of VLAN 30")
+	}
+}
+
+// igmpResponseTime is the time that igmpQueryFrame gives members to answer.
+const igmpResponseTime = 100 * time.Millisecond
+
+// igmpQueryFrame returns a general query of IGMPv2 (RFC 2236).
+func igmpQueryFrame(from net.HardwareAddr, source netip.Addr) []byte {
+	header := slices.Concat([]byte{0x45, 0, 0, 28, 0, 0, 0, 0, 1, syscall.IPPROTO_IGMP, 0, 0}, source.AsSlice(), []byte{224, 0, 0, 1})
+	binary.BigEndian.PutUint16(header[10:], checksum(header))
+	query := []byte{0x11, byte(10 * igmpResponseTime / time.Second), 0, 0, 0, 0, 0, 0}
+	binary.BigEndian.PutUint16(query[2:], checksum(query))
+	return slices.Concat([]byte{0x01, 0x00, 0x5e, 0, 0, 1}, from, []byte{0x08, 0}, header, query)
 }
 
 // testRepair removes the filters and the state directory while the daemon is down. A GC of a VLAN's network must then remove nothing.

@@ -28,7 +28,8 @@ import (
 //	                     └─ tc ── macvlan ── the VLAN's interface ── Open vSwitch
 //
 // The kernel skips an interface's nftables hooks for the frames that tc redirects there, or takes from there. The macvlan device
-// keeps tc away from the VLAN's interface, so that its rules apply as on any attachment.
+// keeps tc away from the VLAN's interface, so that its rules apply as on any attachment. Only IPv4 fragments to a multicast or
+// broadcast address bypass it, because it would reassemble them to a packet that is too large for the bridge.
 
 // errNoParent says that a pod lacks the NIC of a tagged attachment.
 var errNoParent = errors.New("the pod has no interface for the NIC that carries the VLAN")
@@ -89,8 +90,9 @@ func JoinTrunk(a state.Attachment) error {
 	return err
 }
 
-// StopBridgeLearning makes the pod's bridge, once KubeVirt has added it, forward all frames between its two ports. It has one table
-// for all VLANs. So it would drop the guest's frames to a MAC address, such as one of VRRP, that the guest uses on another VLAN.
+// StopBridgeLearning makes the pod's bridge, once KubeVirt has added it, forward all frames between its two ports. Its tables are
+// for all VLANs together. So it would drop the guest's frames to a MAC address, such as one of VRRP, that the guest uses on another
+// VLAN, and a multicast querier on one VLAN would make it drop the groups of a VLAN that has none.
 func StopBridgeLearning(a state.Attachment) error {
 	p, err := OpenNetns(a.Netns)
 	if err != nil {
@@ -103,12 +105,16 @@ func StopBridgeLearning(a state.Attachment) error {
 	}
 	master, err := p.LinkByIndex(nic.Attrs().MasterIndex)
 	bridge, ok := master.(*netlink.Bridge)
-	if !ok || bridge.AgeingTime != nil && *bridge.AgeingTime == 0 {
+	if !ok || !isLearning(bridge) {
 		return err
 	}
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name = bridge.Name
-	return p.LinkModify(&netlink.Bridge{LinkAttrs: attrs, AgeingTime: new(uint32)})
+	return p.LinkModify(&netlink.Bridge{LinkAttrs: attrs, AgeingTime: new(uint32), MulticastSnooping: new(false)})
+}
+
+func isLearning(b *netlink.Bridge) bool {
+	return b.AgeingTime == nil || *b.AgeingTime != 0 || b.MulticastSnooping != nil && *b.MulticastSnooping
 }
 
 // CheckTrunk returns an error if a tagged attachment isn't connected to its NIC.
@@ -139,9 +145,14 @@ func (p *Netns) redirectsOf(a state.Attachment) ([]vlantag.Redirect, error) {
 	if err != nil {
 		return nil, err
 	}
+	own, err := p.PodEnd(a)
+	if err != nil {
+		return nil, err
+	}
 	return []vlantag.Redirect{
-		{From: vlantag.Egress(nic), To: vlantag.Egress(macvlan), VLAN: a.VLAN},
-		{From: vlantag.Ingress(macvlan), To: vlantag.Ingress(nic), VLAN: a.VLAN, AddsTag: true},
+		{From: vlantag.Egress(nic), To: vlantag.Egress(macvlan), VLAN: a.VLAN, Takes: vlantag.Tagged},
+		{From: vlantag.Ingress(macvlan), To: vlantag.Ingress(nic), VLAN: a.VLAN, Takes: vlantag.All},
+		{From: vlantag.Ingress(own), To: vlantag.Ingress(nic), VLAN: a.VLAN, Takes: vlantag.FloodedFragments},
 	}, nil
 }
 

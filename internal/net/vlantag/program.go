@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The two programs have a dozen instructions, which doesn't justify the megabyte that a library would add to the daemon.
+// The programs have about twenty instructions, which doesn't justify the megabyte that a library would add to the daemon.
 
 // instruction is struct bpf_insn.
 type instruction struct {
@@ -41,6 +41,9 @@ const (
 	r3
 )
 
+// r6 has to point to the frame for readFrame, and keeps its value when that overwrites the arguments.
+const r6 = 6
+
 func op(code, destination, source uint8, offset int16, immediate int) instruction {
 	registers := source<<4 | destination
 	if cpu.IsBigEndian {
@@ -58,12 +61,25 @@ func and(register uint8, mask int) instruction {
 func read(register uint8, field int16) instruction {
 	return op(unix.BPF_LDX|unix.BPF_MEM|unix.BPF_W, register, r1, field, 0)
 }
+func assign(destination, source uint8) instruction {
+	return op(unix.BPF_ALU64|unix.BPF_MOV|unix.BPF_X, destination, source, 0, 0)
+}
+
+// readFrame reads two bytes of the frame into r0.
+func readFrame(offset int) instruction {
+	return op(unix.BPF_LD|unix.BPF_ABS|unix.BPF_H, 0, 0, 0, offset)
+}
 func call(helper int) instruction { return op(unix.BPF_JMP|unix.BPF_CALL, 0, 0, 0, helper) }
 func exit() instruction           { return op(unix.BPF_JMP|unix.BPF_EXIT, 0, 0, 0, 0) }
 
 // exitUnless ends the program with a verdict unless a register has a value.
 func exitUnless(register uint8, value int, verdict netlink.TcAct) []instruction {
 	return []instruction{op(unix.BPF_JMP|unix.BPF_JEQ, register, 0, 2, value), set(r0, int(verdict)), exit()}
+}
+
+// exitIfZero leaves the frame to the next filter if a register is zero.
+func exitIfZero(register uint8) []instruction {
+	return []instruction{op(unix.BPF_JMP|unix.BPF_JNE, register, 0, 2, 0), set(r0, int(netlink.TC_ACT_UNSPEC)), exit()}
 }
 
 func (r Redirect) program() []instruction {
@@ -79,16 +95,38 @@ func (r Redirect) program() []instruction {
 }
 
 func (r Redirect) changeTag() []instruction {
-	const idMask = 0xfff
-	if r.AddsTag {
-		protocol := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_8021Q))
-		return []instruction{set(r2, int(protocol)), set(r3, r.VLAN), call(helperVLANPush)}
+	switch r.Takes {
+	case Tagged:
+		return removeTag(r.VLAN)
+	case FloodedFragments:
+		return slices.Concat(exitUnlessFloodedFragment(), addTag(r.VLAN))
 	}
+	return addTag(r.VLAN)
+}
+
+func addTag(vlan int) []instruction {
+	protocol := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_8021Q))
+	return []instruction{set(r2, int(protocol)), set(r3, vlan), call(helperVLANPush)}
+}
+
+func removeTag(vlan int) []instruction {
+	const idMask = 0xfff
 	return slices.Concat(
 		[]instruction{read(r2, fieldVLANPresent), read(r3, fieldVLANTCI), and(r3, idMask)},
 		exitUnless(r2, 1, netlink.TC_ACT_UNSPEC),
-		exitUnless(r3, r.VLAN, netlink.TC_ACT_UNSPEC),
+		exitUnless(r3, vlan, netlink.TC_ACT_UNSPEC),
 		[]instruction{call(helperVLANPop)},
+	)
+}
+
+func exitUnlessFloodedFragment() []instruction {
+	const groupBit = 1 << 8
+	return slices.Concat(
+		[]instruction{assign(r6, r1), readFrame(0), and(r0, groupBit)},
+		exitIfZero(r0),
+		[]instruction{readFrame(ethernetHeaderLen + fragmentOffset), and(r0, fragmentBits)},
+		exitIfZero(r0),
+		[]instruction{assign(r1, r6)},
 	)
 }
 

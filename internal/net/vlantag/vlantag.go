@@ -3,8 +3,8 @@
 
 // Package vlantag moves the frames of one VLAN between two interfaces by tc filters, which add or remove the tag.
 //
-// It uses the kernel's classifier flower and its actions vlan and mirred. On a kernel that lacks one of these, a small eBPF
-// program does the same.
+// It uses the kernel's classifiers flower and u32, and its actions vlan and mirred. On a kernel that lacks one of these, a small
+// eBPF program does the same.
 package vlantag
 
 import (
@@ -18,9 +18,39 @@ import (
 
 // All filters of one priority must have the same classifier and protocol.
 const (
-	priorityActions = 1
-	priorityProgram = 2
+	priorityWholePackets = 1
+	priorityActions      = 2
+	priorityProgram      = 3
 )
+
+// handleBits are the bits of a filter's handle that we choose. The classifier u32 puts the number of its table above them.
+const handleBits = 0xfff
+
+const ethernetHeaderLen = 14
+
+// fragmentBits are the flag "more fragments" and the fragment offset of an IPv4 header, at fragmentOffset.
+const fragmentBits, fragmentOffset = 0x3fff, 6
+
+// Frames says which frames a Redirect takes. It removes the tag from tagged ones, and adds it to the others.
+type Frames int
+
+const (
+	// Tagged frames have the VLAN's tag.
+	Tagged Frames = iota
+	All
+	// FloodedFragments are IPv4 fragments to a multicast or broadcast MAC address.
+	FloodedFragments
+)
+
+func (f Frames) protocol() uint16 {
+	switch f {
+	case Tagged:
+		return unix.ETH_P_8021Q
+	case FloodedFragments:
+		return unix.ETH_P_IP
+	}
+	return unix.ETH_P_ALL
+}
 
 // Hook is one direction of an interface.
 type Hook struct {
@@ -45,14 +75,13 @@ func (h Hook) parent() uint32 {
 type Redirect struct {
 	From, To Hook
 	VLAN     int
-	// AddsTag takes all frames, and tags them. Otherwise it takes those with the VLAN's tag, and removes that.
-	AddsTag bool
+	Takes    Frames
 }
 
 // Exists reports whether the first hook has a filter for the VLAN.
 func (r Redirect) Exists(h *netlink.Handle) (bool, error) {
 	filters, err := h.FilterList(r.From.Link, r.From.parent())
-	return slices.ContainsFunc(filters, func(f netlink.Filter) bool { return f.Attrs().Handle == uint32(r.VLAN) }), err
+	return slices.ContainsFunc(filters, func(f netlink.Filter) bool { return f.Attrs().Handle&handleBits == uint32(r.VLAN) }), err
 }
 
 // Install adds the filter, or replaces an earlier one for the VLAN.
@@ -61,34 +90,63 @@ func (r Redirect) Install(h *netlink.Handle) error {
 	if err := h.QdiscAdd(qdisc); err != nil && !errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("add qdisc clsact to interface %s: %w", r.From.Link.Attrs().Name, err)
 	}
-	actionsErr := h.FilterReplace(r.withActions())
+	actionsErr := r.installActions(h)
 	if actionsErr == nil {
 		return nil
 	}
 	if err := r.installProgram(h); err != nil {
-		return fmt.Errorf("add a tc filter to interface %s: with the modules cls_flower, act_vlan and act_mirred: %w; with eBPF: %w", r.From.Link.Attrs().Name, actionsErr, err)
+		return fmt.Errorf("add a tc filter to interface %s: with the modules cls_flower, cls_u32, act_vlan and act_mirred: %w; with eBPF: %w", r.From.Link.Attrs().Name, actionsErr, err)
 	}
 	return nil
 }
 
-func (r Redirect) attrs(priority, protocol uint16) netlink.FilterAttrs {
-	return netlink.FilterAttrs{LinkIndex: r.From.Link.Attrs().Index, Parent: r.From.parent(), Handle: uint32(r.VLAN), Priority: priority, Protocol: protocol}
+func (r Redirect) attrs(priority uint16) netlink.FilterAttrs {
+	return netlink.FilterAttrs{LinkIndex: r.From.Link.Attrs().Index, Parent: r.From.parent(), Handle: uint32(r.VLAN), Priority: priority, Protocol: r.Takes.protocol()}
 }
 
-func (r Redirect) withActions() netlink.Filter {
+func (r Redirect) installActions(h *netlink.Handle) error {
 	tag := netlink.NewVlanAction()
 	mirred := netlink.NewMirredAction(r.To.Link.Attrs().Index)
 	if r.To.IsIngress {
 		mirred.MirredAction = netlink.TCA_INGRESS_REDIR
 	}
 	actions := []netlink.Action{tag, mirred}
-	if r.AddsTag {
-		tag.Action = netlink.TCA_VLAN_ACT_PUSH
-		tag.VlanID = uint16(r.VLAN)
-		return &netlink.Flower{FilterAttrs: r.attrs(priorityActions, unix.ETH_P_ALL), Actions: actions}
+	if r.Takes == Tagged {
+		tag.Action = netlink.TCA_VLAN_ACT_POP
+		return h.FilterReplace(&netlink.Flower{FilterAttrs: r.attrs(priorityActions), EthType: unix.ETH_P_8021Q, VlanId: uint16(r.VLAN), Actions: actions})
 	}
-	tag.Action = netlink.TCA_VLAN_ACT_POP
-	return &netlink.Flower{FilterAttrs: r.attrs(priorityActions, unix.ETH_P_8021Q), EthType: unix.ETH_P_8021Q, VlanId: uint16(r.VLAN), Actions: actions}
+	tag.Action = netlink.TCA_VLAN_ACT_PUSH
+	tag.VlanID = uint16(r.VLAN)
+	if r.Takes == All {
+		return h.FilterReplace(&netlink.Flower{FilterAttrs: r.attrs(priorityActions), Actions: actions})
+	}
+	return r.installForFragments(h, actions)
+}
+
+// installForFragments needs two filters, because u32 can't test that bits are not all zero. The first lets whole packets pass.
+// The netlink library lacks flower's key for fragments.
+func (r Redirect) installForFragments(h *netlink.Handle, actions []netlink.Action) error {
+	const groupBit = 1 << 24 // u32 counts from the IP header, and compares four bytes
+	whole := u32Filter(r.attrs(priorityWholePackets), netlink.TcU32Key{Off: fragmentOffset - 2, Mask: fragmentBits})
+	whole.Handle = handleBits // no VLAN has this ID
+	if err := addU32(h, whole); err != nil {
+		return err
+	}
+	flooded := u32Filter(r.attrs(priorityActions), netlink.TcU32Key{Off: -ethernetHeaderLen, Mask: groupBit, Val: groupBit})
+	flooded.Actions = actions
+	return addU32(h, flooded)
+}
+
+// addU32 adds a filter unless its handle is in use, which u32 reports as a lack of space.
+func addU32(h *netlink.Handle, filter *netlink.U32) error {
+	if err := h.FilterAdd(filter); !errors.Is(err, unix.ENOSPC) {
+		return err
+	}
+	return nil
+}
+
+func u32Filter(attrs netlink.FilterAttrs, key netlink.TcU32Key) *netlink.U32 {
+	return &netlink.U32{FilterAttrs: attrs, Sel: &netlink.TcU32Sel{Flags: netlink.TC_U32_TERMINAL, Keys: []netlink.TcU32Key{key}}}
 }
 
 func (r Redirect) installProgram(h *netlink.Handle) error {
@@ -97,9 +155,5 @@ func (r Redirect) installProgram(h *netlink.Handle) error {
 		return err
 	}
 	defer unix.Close(fd) // the filter keeps the program
-	protocol := uint16(unix.ETH_P_8021Q)
-	if r.AddsTag {
-		protocol = unix.ETH_P_ALL
-	}
-	return h.FilterReplace(&netlink.BpfFilter{FilterAttrs: r.attrs(priorityProgram, protocol), Fd: fd, Name: "vlan", DirectAction: true})
+	return h.FilterReplace(&netlink.BpfFilter{FilterAttrs: r.attrs(priorityProgram), Fd: fd, Name: "vlan", DirectAction: true})
 }
