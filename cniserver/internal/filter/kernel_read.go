@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/mdlayher/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"github.com/vishvananda/netns"
 	"golang.org/x/sys/unix"
@@ -152,18 +151,17 @@ func numberAt(data []byte, path ...uint16) uint64 {
 	return binary.BigEndian.Uint64(values[0])
 }
 
-// attributesAt returns the values of the netlink attributes at a path of nested types.
+// attributesAt returns the values of the netlink attributes at a path of nested types. They share their memory with data, since a
+// node reads every rule of every port again and again.
 func attributesAt(data []byte, path ...uint16) (values [][]byte) {
-	if len(path) == 0 {
-		return [][]byte{data}
-	}
-	decoder, err := netlink.NewAttributeDecoder(data)
-	if err != nil {
-		return nil
-	}
-	for decoder.Next() {
-		if decoder.Type() == path[0] {
-			values = append(values, attributesAt(decoder.Bytes(), path[1:]...)...)
+	attributes, _ := nl.ParseRouteAttr(data) // it returns none if they are malformed
+	for _, a := range attributes {
+		switch {
+		case a.Attr.Type&nl.NLA_TYPE_MASK != path[0]:
+		case len(path) == 1:
+			values = append(values, a.Value)
+		default:
+			values = append(values, attributesAt(a.Value, path[1:]...)...)
 		}
 	}
 	return values
