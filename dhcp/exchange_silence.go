@@ -42,7 +42,8 @@ func (e *SilenceError) Error() string {
 	var b strings.Builder
 	// Remedy: The error shows how many requests were sent and what was received. If nothing was received, check the
 	// cabling, VLAN and bridge, and that the server or relay honors the broadcast flag. If there was other traffic but no
-	// reply, there is no server or no free address. If the replies were unusable, the error explains why.
+	// reply, the node's uplink is broken, or there is no server or no free address; `trace` tells which. If the replies were
+	// unusable, the error explains why.
 	fmt.Fprintf(&b, "no lease on %s in %s: sent %d DISCOVER and %d REQUEST", e.Interface, e.Elapsed.Round(time.Millisecond), e.Discovers, e.Requests)
 	switch {
 	case e.NAKs > 0:

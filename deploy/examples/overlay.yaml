@@ -15,7 +15,7 @@ spec:
 apiVersion: v1
 kind: Pod
 metadata:
-  name: web
+  name: blue-web
   namespace: default
   annotations:
     k8s.v1.cni.cncf.io/networks: blue
