@@ -12,6 +12,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/cpu"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
 // The programs have about twenty instructions, which doesn't justify the megabyte that a library would add to the daemon.
@@ -124,7 +126,7 @@ func exitUnlessFloodedFragment() []instruction {
 	return slices.Concat(
 		[]instruction{assign(r6, r1), readFrame(0), and(r0, groupBit)},
 		exitIfZero(r0),
-		[]instruction{readFrame(ethernetHeaderLen + fragmentOffset), and(r0, fragmentBits)},
+		[]instruction{readFrame(ether.HeaderLen + fragmentOffset), and(r0, fragmentBits)},
 		exitIfZero(r0),
 		[]instruction{assign(r1, r6)},
 	)

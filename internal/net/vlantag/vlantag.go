@@ -14,6 +14,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
 // All filters of one priority must have the same classifier and protocol.
@@ -25,8 +27,6 @@ const (
 
 // handleBits are the bits of a filter's handle that we choose. The classifier u32 puts the number of its table above them.
 const handleBits = 0xfff
-
-const ethernetHeaderLen = 14
 
 // fragmentBits are the flag "more fragments" and the fragment offset of an IPv4 header, at fragmentOffset.
 const fragmentBits, fragmentOffset = 0x3fff, 6
@@ -132,7 +132,7 @@ func (r Redirect) installForFragments(h *netlink.Handle, actions []netlink.Actio
 	if err := addU32(h, whole); err != nil {
 		return err
 	}
-	flooded := u32Filter(r.attrs(priorityActions), netlink.TcU32Key{Off: -ethernetHeaderLen, Mask: groupBit, Val: groupBit})
+	flooded := u32Filter(r.attrs(priorityActions), netlink.TcU32Key{Off: -ether.HeaderLen, Mask: groupBit, Val: groupBit})
 	flooded.Actions = actions
 	return addU32(h, flooded)
 }
