@@ -113,6 +113,7 @@ var allowed = map[string][]string{
 	"internal/net":                     {},
 	"internal/net/rawlink":             {"internal/net/ether", "internal/net/framebudget"},
 	"internal/net/sampler":             {"internal/net/ether"},
+	"internal/net/vlantag":             {"internal/net/ether"},
 	"internal/net/framebudget":         {"internal/metrics"},
 	"internal/net/neigh":               {"internal/net/ether", "internal/net/framebudget", "internal/net/rawlink"},
 	"internal/podevent":                {},
