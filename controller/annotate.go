@@ -6,6 +6,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
@@ -19,8 +20,8 @@ import (
 )
 
 // This file is the controller's only writer of pods' annotations. The loop says which edit of each kind a port needs
-// now, and the writer makes all of a port's edits in one request. It never repeats an edit. After a failure it has the
-// port derived again, which gives the edits that are still needed.
+// now, and the writer makes the edits of all of a pod's ports in one request. It never repeats an edit. After a failure it
+// has the port derived again, which gives the edits that are still needed.
 
 // AnnotatePod changes one annotation of the pod that has this podnet.UID. change returns the new
 // value for the present one; "" means that the annotation is not set. What others write at the same
@@ -64,7 +65,7 @@ const (
 	background priority = iota
 	// rejection edits share another worker. An ADD may wait for one, but many ports can have one at the same time.
 	rejection
-	// immediate edits wait only for those of their own port.
+	// immediate edits wait only for those of their own pod.
 	immediate
 	priorities
 )
@@ -107,79 +108,91 @@ func (l *loop) setEdit(k rowgroup.Key, kind editKind, e *edit) {
 	l.scheduleWrite(l.edits.put(k, l.state.PodUID(k), kind, e))
 }
 
-// scheduleWrite adds a task for a port's waiting edits, if they need one. It may run beside the loop.
-func (l *loop) scheduleWrite(p *portEdits) {
-	at, needed := l.edits.schedule(p)
+// scheduleWrite adds a task for a pod's waiting edits, if they need one. It may run beside the loop.
+func (l *loop) scheduleWrite(pod *podEdits) {
+	at, needed := l.edits.schedule(pod)
 	if !needed {
 		return
 	}
-	about := [priorities]string{background: "problems", rejection: "rejections", immediate: p.key.String()}[at]
+	about := [priorities]string{background: "problems", rejection: "rejections", immediate: "pod " + pod.name}[at]
 	l.learning.tasks.add(about, func(ctx context.Context) {
-		edits, ok := l.edits.beginWrite(p, at)
-		if !ok {
+		writes := l.edits.beginWrite(pod, at)
+		if len(writes) == 0 {
 			return
 		}
-		result := l.write(ctx, p, edits)
-		l.edits.endWrite(p)
+		err := l.write(ctx, pod.uid, writes)
+		l.edits.endWrite(pod)
 		if ctx.Err() != nil {
 			return
 		}
-		l.pending.call(func(Database) { l.handleWrite(p, edits, result) })
-		l.scheduleWrite(p)
+		l.pending.call(func(Database) {
+			for _, w := range writes {
+				l.handleWrite(pod, w, err)
+			}
+		})
+		l.scheduleWrite(pod)
 	})
 }
 
-// writeResult says what has become of the edits of one write.
-type writeResult struct {
+// portWrite is one port's part of a write.
+type portWrite struct {
+	key   rowgroup.Key
+	edits editSet
+
+	// errs and changed say what has become of the edits when they were last applied.
 	errs    [editKinds]error
 	changed bool
 }
 
-// write makes edits in one request. It runs beside the loop. An edit that fails doesn't stop the others: an invalid
-// entry, for example, still gets the report which says so.
-func (l *loop) write(ctx context.Context, p *portEdits, edits editSet) (result writeResult) {
+// write makes the edits of one pod's ports in one request. It runs beside the loop.
+func (l *loop) write(ctx context.Context, uid types.UID, writes []*portWrite) error {
 	timeout := writeTimeout
-	if edits[previousAddressEdit] != nil {
+	if slices.ContainsFunc(writes, func(w *portWrite) bool { return w.edits[previousAddressEdit] != nil }) {
 		timeout = formerTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err := l.learning.annotate(ctx, p.key.Namespace(), p.key.Pod(), p.uid, l.annotation.String(), func(old string) (string, error) {
-		value := old
-		for kind, e := range edits {
-			if e == nil {
-				continue
-			}
-			var edited string
-			err := l.panics.Try("annotate", p.key.String(), func() (err error) {
-				edited, err = e.apply(value)
-				return err
-			})
-			result.errs[kind] = err
-			if err == nil {
-				value = edited
-			}
+	k := writes[0].key
+	return l.learning.annotate(ctx, k.Namespace(), k.Pod(), uid, l.annotation.String(), func(value string) (string, error) {
+		for _, w := range writes {
+			value = l.applyEdits(w, value)
 		}
-		result.changed = value != old
 		return value, nil
 	})
-	for kind := range edits {
-		result.errs[kind] = cmp.Or(err, result.errs[kind])
-	}
-	return result
 }
 
-// handleWrite passes the result of a write to its edits, and decides when to derive the port again.
-func (l *loop) handleWrite(p *portEdits, edits editSet, result writeResult) {
-	k := p.key
-	repeated := l.edits.forget(p, edits)
-	for kind, e := range edits {
+// applyEdits returns the annotation after a port's edits. An edit that fails doesn't stop the others: an invalid entry,
+// for example, still gets the report which says so.
+func (l *loop) applyEdits(w *portWrite, old string) string {
+	value := old
+	for kind, e := range w.edits {
 		if e == nil {
 			continue
 		}
-		err := result.errs[kind]
+		var edited string
+		w.errs[kind] = l.panics.Try("annotate", w.key.String(), func() (err error) {
+			edited, err = e.apply(value)
+			return err
+		})
+		if w.errs[kind] == nil {
+			value = edited
+		}
+	}
+	w.changed = value != old
+	return value
+}
+
+// handleWrite passes the result of a write to a port's edits, and decides when to derive the port again.
+func (l *loop) handleWrite(pod *podEdits, w *portWrite, requestErr error) {
+	k := w.key
+	repeated := l.edits.forget(pod, w)
+	for kind, e := range w.edits {
+		if e == nil {
+			continue
+		}
+		err := cmp.Or(requestErr, w.errs[kind])
 		switch {
-		case err == nil && (result.changed || repeated):
+		case err == nil && (w.changed || repeated):
 			// A new sandbox may replace the entry before the loop has read the edit. The pod then seems unchanged.
 			l.state.DueAt(k, time.Now().Add(minRetry))
 		case err == nil:

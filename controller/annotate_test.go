@@ -6,6 +6,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -72,7 +73,11 @@ func (s *slowAPI) set(uid string, kind editKind, at priority, text string) {
 }
 
 func (s *slowAPI) put(uid string, kind editKind, e *edit) {
-	k := rowgroup.Port("ns/net", "ns", strings.Trim(uid, "'"))
+	s.putOn("ns/net", uid, kind, e)
+}
+
+func (s *slowAPI) putOn(nad, uid string, kind editKind, e *edit) {
+	k := rowgroup.Port(nad, "ns", strings.Trim(uid, "'"))
 	s.loop.scheduleWrite(s.loop.edits.put(k, types.UID(uid), kind, e))
 	synctest.Wait()
 }
@@ -94,7 +99,7 @@ func (s *slowAPI) finish() {
 	for _, call := range s.loop.pending.take().calls {
 		call(nil)
 	}
-	if left := s.loop.edits.ports; len(left) > 0 {
+	if left := s.loop.edits.pods; len(left) > 0 {
 		s.t.Errorf("the queue still has %v", left)
 	}
 }
@@ -109,6 +114,33 @@ func TestWaitingEditsOfPortAreOneWrite(t *testing.T) {
 		s.loop.setEdit(rowgroup.Port("ns/net", "ns", "p1"), recordEdit, nil)
 		s.finish()
 		s.wantWrites("p1:first", "p1:grant report")
+	})
+}
+
+// The ports of a trunk are granted at the same time. Separate writes would conflict with each other, and occupy all workers.
+func TestWaitingEditsOfPodAreOneWrite(t *testing.T) {
+	withSlowAPI(t, func(s *slowAPI) {
+		const ports = 64
+		invalid := errors.New("invalid entry")
+		got := make([]error, ports)
+		for i := range ports {
+			apply := func(old string) (string, error) {
+				if i == 2 {
+					return "garbage", invalid
+				}
+				return old + "x", nil
+			}
+			s.putOn(fmt.Sprint("ns/vlan", i), "trunk", afterRowsEdit, &edit{priority: immediate, apply: apply, done: func(err error) { got[i] = err }})
+		}
+		s.set("p1", afterRowsEdit, immediate, "grant")
+		s.wantWrites("trunk:x", "p1:grant")
+		s.finish()
+		s.wantWrites("trunk:x", "p1:grant", "trunk:"+strings.Repeat("x", ports-2))
+		want := make([]error, ports)
+		want[2] = invalid
+		if !slices.Equal(got, want) {
+			t.Errorf("the edits' results are %v, want an error only for the third", got)
+		}
 	})
 }
 

@@ -4,6 +4,7 @@
 package controller
 
 import (
+	"maps"
 	"reflect"
 	"sync"
 
@@ -12,128 +13,160 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 )
 
-// editQueue holds the edits of ports' entries until they are written. A port has at most one waiting edit of each kind,
-// and one write at a time. Writing to all pods of a large network takes minutes. A fault that comes and goes meanwhile
-// must not lengthen the queue, or be written when it is over. The zero value is ready for use.
+// editQueue holds the edits of ports' entries until they are written. A port has at most one waiting edit of each kind.
+// Writing to all pods of a large network takes minutes. A fault that comes and goes meanwhile must not lengthen the queue,
+// or be written when it is over. A pod has one write at a time, because its ports share an annotation and their writes
+// would conflict. The zero value is ready for use.
 type editQueue struct {
-	mu    sync.Mutex
-	ports map[rowgroup.Key]*portEdits
+	mu   sync.Mutex
+	pods map[string]*podEdits // by rowgroup.Key.PodName
 }
 
-// portEdits are the edits of one port in one pod. The key and the UID never change.
-type portEdits struct {
-	key rowgroup.Key
-	uid types.UID
+// podEdits are the edits of one pod's ports. The name and the UID never change.
+type podEdits struct {
+	name string
+	uid  types.UID
 
+	ports   map[rowgroup.Key]portEdits
+	writing bool
+	// scheduled says at which priorities a task will look at the pod.
+	scheduled [priorities]bool
+}
+
+// portEdits are the edits of one port.
+type portEdits struct {
 	waiting editSet
 	// taken are the edits that were handed to a write whose result the loop has not seen yet.
 	taken editSet
 	// repeated means that an edit was dropped because it was equal to a taken one.
 	repeated bool
-	writing  bool
-	// scheduled says at which priorities a task will look at the port.
-	scheduled [priorities]bool
 }
 
 // editSet has an edit, or nil, for each kind.
 type editSet [editKinds]*edit
 
 // put replaces a port's waiting edit of the same kind.
-func (q *editQueue) put(k rowgroup.Key, uid types.UID, kind editKind, e *edit) *portEdits {
+func (q *editQueue) put(k rowgroup.Key, uid types.UID, kind editKind, e *edit) *podEdits {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	p := q.ports[k]
-	if p != nil && p.uid != uid {
-		p.waiting = editSet{} // these were for a pod that is gone
-		p = nil
+	pod := q.pods[k.PodName()]
+	if pod != nil && pod.uid != uid {
+		clear(pod.ports) // these were for a pod that is gone
+		pod = nil
 	}
-	if p == nil {
-		p = &portEdits{key: k, uid: uid}
-		if q.ports == nil {
-			q.ports = map[rowgroup.Key]*portEdits{}
+	if pod == nil {
+		pod = &podEdits{name: k.PodName(), uid: uid, ports: map[rowgroup.Key]portEdits{}}
+		if q.pods == nil {
+			q.pods = map[string]*podEdits{}
 		}
-		q.ports[k] = p
+		q.pods[pod.name] = pod
 	}
-	if taken := p.taken[kind]; taken != nil && e.value != nil && reflect.DeepEqual(taken.value, e.value) {
-		p.waiting[kind] = nil
-		p.repeated = true
-		return p
+	port := pod.ports[k]
+	port.waiting[kind] = e
+	if taken := port.taken[kind]; taken != nil && e.value != nil && reflect.DeepEqual(taken.value, e.value) {
+		port.waiting[kind] = nil
+		port.repeated = true
 	}
-	p.waiting[kind] = e
-	return p
+	pod.ports[k] = port
+	return pod
 }
 
 // withdraw drops a port's waiting edit of a kind, if there is one.
 func (q *editQueue) withdraw(k rowgroup.Key, kind editKind) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p := q.ports[k]; p != nil {
-		p.waiting[kind] = nil
+	pod := q.pods[k.PodName()]
+	if pod == nil {
+		return
+	}
+	if port, ok := pod.ports[k]; ok {
+		port.waiting[kind] = nil
+		pod.ports[k] = port
 	}
 }
 
-// schedule reports whether the caller has to add a task for a port's waiting edits, and at which priority.
-func (q *editQueue) schedule(p *portEdits) (highest priority, needed bool) {
+// schedule reports whether the caller has to add a task for a pod's waiting edits, and at which priority.
+func (q *editQueue) schedule(pod *podEdits) (highest priority, needed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if p.writing || p.waiting == (editSet{}) {
+	highest, waiting := pod.highestWaiting()
+	if pod.writing || !waiting {
 		return 0, false
 	}
-	for _, e := range p.waiting {
-		if e != nil {
-			highest = max(highest, e.priority)
-		}
-	}
-	needed = !p.scheduled[highest]
-	p.scheduled[highest] = true
+	needed = !pod.scheduled[highest]
+	pod.scheduled[highest] = true
 	return highest, needed
 }
 
-// beginWrite hands all waiting edits of a port to the task that was scheduled at a priority. It returns false if there
+// highestWaiting returns the highest priority of the waiting edits, or false if there are none.
+func (pod *podEdits) highestWaiting() (highest priority, found bool) {
+	for _, port := range pod.ports {
+		for _, e := range port.waiting {
+			if e != nil {
+				highest = max(highest, e.priority)
+				found = true
+			}
+		}
+	}
+	return highest, found
+}
+
+// beginWrite hands all waiting edits of a pod to the task that was scheduled at a priority. It returns nil if there
 // are none, or if another task is writing.
-func (q *editQueue) beginWrite(p *portEdits, at priority) (editSet, bool) {
+func (q *editQueue) beginWrite(pod *podEdits, at priority) (writes []*portWrite) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	p.scheduled[at] = false
-	edits := p.waiting
-	if p.writing || edits == (editSet{}) {
-		q.dropIfIdle(p)
-		return editSet{}, false
+	defer q.dropIdle(pod)
+	pod.scheduled[at] = false
+	if pod.writing {
+		return nil
 	}
-	for kind, e := range edits {
-		if e != nil {
-			p.taken[kind] = e
+	for k, port := range pod.ports {
+		if port.waiting == (editSet{}) {
+			continue
 		}
+		writes = append(writes, &portWrite{key: k, edits: port.waiting})
+		for kind, e := range port.waiting {
+			if e != nil {
+				port.taken[kind] = e
+			}
+		}
+		port.waiting = editSet{}
+		pod.ports[k] = port
 	}
-	p.waiting = editSet{}
-	p.writing = true
-	return edits, true
+	pod.writing = len(writes) > 0
+	return writes
 }
 
-// endWrite allows the port's next write.
-func (q *editQueue) endWrite(p *portEdits) {
+// endWrite allows the pod's next write.
+func (q *editQueue) endWrite(pod *podEdits) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	p.writing = false
+	pod.writing = false
 }
 
-// forget notes that the loop has seen the result of a write. It reports whether an equal edit was dropped meanwhile.
-func (q *editQueue) forget(p *portEdits, written editSet) (repeated bool) {
+// forget notes that the loop has seen the result of a port's write. It reports whether an equal edit was dropped meanwhile.
+func (q *editQueue) forget(pod *podEdits, written *portWrite) (repeated bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for kind, e := range written {
-		if p.taken[kind] == e {
-			p.taken[kind] = nil
+	port := pod.ports[written.key]
+	for kind, e := range written.edits {
+		if port.taken[kind] == e {
+			port.taken[kind] = nil
 		}
 	}
-	repeated = p.repeated
-	p.repeated = repeated && p.taken != editSet{}
-	q.dropIfIdle(p)
+	repeated = port.repeated
+	port.repeated = repeated && port.taken != editSet{}
+	pod.ports[written.key] = port
+	q.dropIdle(pod)
 	return repeated
 }
 
-func (q *editQueue) dropIfIdle(p *portEdits) {
-	if q.ports[p.key] == p && *p == (portEdits{key: p.key, uid: p.uid}) {
-		delete(q.ports, p.key)
+// dropIdle drops a pod's ports that have no edits, and then the pod if no task needs it.
+func (q *editQueue) dropIdle(pod *podEdits) {
+	maps.DeleteFunc(pod.ports, func(_ rowgroup.Key, port portEdits) bool { return port == portEdits{} })
+	hasTask := pod.writing || pod.scheduled != [priorities]bool{}
+	if q.pods[pod.name] == pod && len(pod.ports) == 0 && !hasTask {
+		delete(q.pods, pod.name)
 	}
 }
