@@ -82,7 +82,7 @@ func requestedVLANs(pod *corev1.Pod, nic state.Attachment) (own []trunk.VLAN, er
 			err = errors.New("only a VM can have a trunk; give a pod an interface on each network")
 		case !v.HasNICIn(selected) && guestRuns: // the NIC has been unplugged
 		case !v.HasNICIn(selected):
-			err = errors.New("the VM has no secondary network with this name in spec.networks")
+			err = errors.New("the VM has no secondary network with this name in spec.networks; use the network's name there, not its NetworkAttachmentDefinition's")
 		case v.IsNADIn(selected):
 			err = fmt.Errorf("the VM already has an interface on %s", v.NADKey)
 		case isOwn && nic.HasVF():

@@ -261,6 +261,9 @@ type Add struct {
 	// InvalidSelection says whether the pod's network selection has to be corrected. It is nil if the ADD has not
 	// ended, or if the daemon is of a version that doesn't say.
 	InvalidSelection *bool `json:"invalidSelection,omitempty"`
+	// InvalidConfig says that the ADD was refused before its first step, because of a mistake in the pod's annotations or in
+	// a network that they name.
+	InvalidConfig bool `json:"invalidConfig,omitempty"`
 	// NodeFull says that the ADD was refused because of the node's port limit.
 	NodeFull bool `json:"nodeFull,omitempty"`
 	// VF is as in Node.

@@ -81,6 +81,9 @@ func (a *attachment) afterFailedAdd() string {
 	if a.add.blamesSelection() {
 		return "correct the network selection in the pod's manifest (annotation " + podnet.SelectionAnnotation + "), then " + a.recreate()
 	}
+	if a.add.InvalidConfig {
+		return "correct the annotation or the network that the error names; after you have changed an annotation, " + a.recreate()
+	}
 	return "the container runtime tries again; if the error persists, see docs/operations/troubleshooting.md"
 }
 

@@ -19,6 +19,10 @@ func TestRemediesForTypos(t *testing.T) {
 		"correct the network selection": func(e *Evidence) {
 			failing(e, "", `pod default/web: network selection of default/lan: unknown field "ip": did you mean "ips"?`)
 		},
+		"correct the annotation or the network": func(e *Evidence) {
+			failing(e, "", `pod default/web: annotation ovn-dhcp-ipam/trunks: NIC "lan": only a VM can have a trunk`)
+			e.Node.Add.InvalidConfig = true
+		},
 	} {
 		e := healthy()
 		change(e)

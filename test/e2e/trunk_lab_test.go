@@ -260,7 +260,9 @@ func TestTrunkIsAllOrNothing(t *testing.T) {
 			w.putFurtherNAD("default", name, c.config)
 		}
 		m := w.machineWithTrunk(name, "vlan10", name)
-		w.assertCallFails(0, w.prepareSandbox(m, w.putLauncher(m, 0), 0).call, types.ErrInvalidNetworkConfig, c.want)
+		v := w.prepareSandbox(m, w.putLauncher(m, 0), 0)
+		w.assertCallFails(0, v.call, types.ErrInvalidNetworkConfig, c.want)
+		w.waitForReport(0, append(w.traceArgs(v.pod, 0), "--network", "lan"), "correct the annotation or the network that the error names")
 	}
 
 	// The controller rejects this address only when the other attachments are under way.

@@ -84,7 +84,7 @@ var allowed = map[string][]string{
 	cni + "hostaddr":     {cni + "vswitch"},
 	cni + "portlimit":    {cni + "state", cni + "vswitch", "podnet", "trace"},
 	cni + "reachability": {cni + "probe", "internal/keylock", cni + "cnierr", cni + "podapi", cni + "podif", cni + "reconcile", cni + "state", cni + "vswitch", "dhcp", "podnet", "internal/net/ether", "internal/net/framebudget", "internal/net/neigh", "internal/net/rawlink"},
-	cni + "diag":         {cni + "reachability", cni + "filter", cni + "drops", cni + "portlimit", cni + "leases", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace", "internal/net/framebudget", "internal/config/selection", "internal/net/ether", "internal/net/neigh", "internal/net/rawlink"},
+	cni + "diag":         {cni + "cnierr", cni + "reachability", cni + "filter", cni + "drops", cni + "portlimit", cni + "leases", cni + "podif", cni + "state", cni + "vswitch", "dhcp", "internal/keylock", "podnet", "trace", "internal/net/framebudget", "internal/config/selection", "internal/net/ether", "internal/net/neigh", "internal/net/rawlink"},
 	cni + "cnitest":      {"internal/annotation/entry", "internal/annotation/entry/entrytest", cni + "state", "dhcp", "podnet", "vfio"},
 	"cniserver": {
 		cni + "announce", cni + "auditing", cni + "cnierr", cni + "cniresult", cni + "diag", cni + "portlimit", cni + "fault", cni + "drops", cni + "guest", cni + "hostaddr", cni + "ipv6", cni + "filter", cni + "portsync",

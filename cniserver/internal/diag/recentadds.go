@@ -9,8 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/containernetworking/cni/pkg/types"
 	ktypes "k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -67,6 +69,7 @@ func (r *RecentAdds) Begin(args map[string]string, ifname string, conf *podnet.N
 		add.Ended, add.Error = now, err.Error()
 		add.NodeFull = errors.Is(err, portlimit.ErrFull)
 		add.InvalidSelection = new(selection.IsBlamed(err))
+		add.InvalidConfig = cnierr.Convert(err).Code == types.ErrInvalidNetworkConfig
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
