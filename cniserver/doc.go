@@ -20,12 +20,16 @@
 //   - filter: nftables rules
 //   - portsync: makes the rules, the port and the entry match the record and the lease
 //   - leases: acquiring, updating and releasing leases
+//   - probe: asks guests and other hosts who has an address
 //   - announce: announcements of the new addresses
 //   - static: the grant of static addresses and virtual IPs, and the probe for duplicates
 //   - ipv6: the IPv6 addresses of pods and guests
+//   - takeover: how far the move of an address or a station from another NIC has come
 //   - stations: which further DHCP clients a guest's NIC has
 //   - adoption: which addresses the node claims for a guest
 //   - guest: what virtual machines do after the ADD
+//   - auditing: what a port in audit mode sends
+//   - reachability: whether the site answers the node's workloads
 //   - portlimit: the limit on the node's ports
 //   - hostaddr: the node's own addresses
 //   - diag: the node's answers to "ovn-dhcp-ipam trace"
