@@ -68,7 +68,6 @@ func (b *bench) parts() []session.Part {
 		{Name: "policies", Measure: b.policies},
 		{Name: "grants", Measure: b.grants},
 		{Name: "ovn", Measure: b.ovn},
-		{Name: "status", Measure: b.status},
 		{Name: "restart", Measure: b.largeRestart},
 		{Name: "zone", Measure: b.zone},
 		{Name: "largezone", Measure: b.largeZone},
