@@ -25,9 +25,6 @@ const (
 	// out is the label that takes a pod out of the set of all pods. setOfAll is the end of that set's ID.
 	out      = "out"
 	setOfAll = ":PodSelector:" + namespace + "_LS{ME:{LSR{Key:" + out + ",Operator:DoesNotExist,Values:[],}},}:v4"
-	// team is a label of the namespace. setOfTeam is the end of the ID of its pods' set.
-	team      = "team"
-	setOfTeam = ":PodSelector:LS{ML:{" + team + ": red,},}_LS{}:v4"
 	// group is the label that puts a pod into one of several groups.
 	group  = "group"
 	groups = 20
@@ -51,7 +48,7 @@ func (b *bench) policies(ctx context.Context) error {
 	return b.growing(ctx, []size{
 		{b.sized(100, 4), measures{(*system).relabel}},
 		{b.sized(500, 6), measures{many(b.sized(20, 2))}},
-		{b.sized(1000, 8), measures{(*system).relabel, (*system).relabelNamespace}},
+		{b.sized(1000, 8), measures{(*system).relabel}},
 		{b.sized(3000, 10), measures{(*system).relabel}},
 		{b.sized(5000, 12), measures{many(b.sized(200, 4)), (*system).restart}},
 	})
@@ -162,48 +159,6 @@ func (s *system) leave(ctx context.Context, pod string, n int, to *times.Times) 
 		}
 		*to = append(*to, set.at.Sub(seen.at))
 	}
-	return nil
-}
-
-// relabelNamespace measures how long a set takes to get all pods after their namespace has got a label.
-func (s *system) relabelNamespace(ctx context.Context) error {
-	progress("policies: the namespace's label at %d pods", len(s.pods))
-	var took time.Duration
-	var cpu time.Duration
-	err := s.guarded(ctx, func(ctx context.Context) error {
-		red := map[string]any{"namespaceSelector": map[string]any{"matchLabels": map[string]any{team: "red"}}}
-		if err := s.addPolicy(ctx, "red", map[string]any{}, red); err != nil {
-			return err
-		}
-		if _, err := s.nb.sets.await(ctx, setOfTeam, ofSize(0)); err != nil {
-			return err
-		}
-		before, err := s.running.cpu()
-		if err != nil {
-			return err
-		}
-		began := time.Now()
-		patch := []byte(`{"metadata":{"labels":{"` + team + `":"red"}}}`)
-		if _, err := s.client.CoreV1().Namespaces().Patch(ctx, namespace, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
-			return err
-		}
-		set, err := s.nb.sets.await(ctx, setOfTeam, ofSize(len(s.pods)))
-		if err != nil {
-			return err
-		}
-		took = set.at.Sub(began)
-		after, err := s.running.cpu()
-		if err != nil {
-			return err
-		}
-		cpu = after - before
-		return s.removePolicy(ctx, "red", setOfTeam)
-	})
-	if err != nil {
-		return err
-	}
-	s.table.add(row{figure: fmt.Sprintf("namespace's label changed → address set with %d pods", len(s.pods)),
-		got: fmt.Sprintf("%.0f ms, CPU %.0f ms", times.Milliseconds(took), times.Milliseconds(cpu))})
 	return nil
 }
 
