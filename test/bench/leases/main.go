@@ -7,13 +7,12 @@
 // and DHCP server.
 //
 // The plugin calls a daemon by net/rpc over a new connection. That alone takes longer than DHCP's
-// messages. So the daemons are compared with the bare socket behind the same call. For IPv6, the product's
-// engine, the dhcp.Keeper of its daemon, is compared with the bare socket in one process.
+// messages. So the daemons are compared with the bare socket behind the same call.
 //
 //	leases [FLAG...] BIN [PART...]
 //
 // BIN is the folder with the product's commands. test/tools/build.sh builds the other daemon.
-// The parts are burst, single, held, renewal and ipv6; all if none is named. "leases -h" lists the flags.
+// The parts are burst, single, held and renewal; all if none is named. "leases -h" lists the flags.
 package main
 
 import (
@@ -104,7 +103,6 @@ func (b *bench) parts() []session.Part {
 		part("single", b.sized(100, 2), b.single),
 		part("held", b.sized(500, 5), b.held),
 		part("renewal", 1, b.renewals),
-		part("ipv6", b.sized(200, 2), b.ipv6),
 	}
 }
 

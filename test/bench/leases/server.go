@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 )
@@ -20,8 +19,6 @@ const startTime = time.Minute
 // server is the network's dnsmasq. Its files are in memory, so that the disk doesn't slow it down.
 type server struct {
 	running *process // nil if there is none
-	// more are further arguments for each start.
-	more []string
 }
 
 // restart starts the server without any leases.
@@ -41,7 +38,7 @@ func (s *server) restart(ctx context.Context, args ...string) error {
 		"--no-ping", // otherwise an offer takes three seconds
 		"--dhcp-leasefile=" + filepath.Join(dir, "leases"), "--log-facility=" + filepath.Join(dir, "log"),
 		"--pid-file=" + pidFile,
-	}, slices.Concat(s.more, args)...)...)
+	}, args...)...)
 	if s.running, err = start(cmd, filepath.Join(dir, "output")); err != nil {
 		return err
 	}

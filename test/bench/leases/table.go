@@ -67,7 +67,7 @@ func (r row) saved(title string) figures.Figure {
 
 // print records the figures, and prints them.
 func (t *table) print() error {
-	title := "Leases, by the calls of the CNI plugin dhcp, or of the engine in the process that measures; " + t.note
+	title := "Leases, by the calls of the CNI plugin dhcp; " + t.note
 	for _, r := range t.rows {
 		if err := session.Record(r.saved(title)); err != nil {
 			return err
