@@ -74,16 +74,9 @@ func (b *bench) start(ctx context.Context, p program) (*daemon, error) {
 // recently, and that would slow the next daemon down.
 func (d *daemon) close() error { return d.kill() }
 
+// acquire makes the plugin's call for an ADD.
 func (d *daemon) acquire(ctx context.Context, p *pod) error {
-	_, err := d.allocate(ctx, p)
-	return err
-}
-
-// allocate makes the plugin's call for an ADD.
-func (d *daemon) allocate(ctx context.Context, p *pod) (*net.IPNet, error) {
-	fail := func(err error) (*net.IPNet, error) {
-		return nil, fmt.Errorf("DHCP.Allocate for pod %s: %w", p.name, err)
-	}
+	fail := func(err error) error { return fmt.Errorf("DHCP.Allocate for pod %s: %w", p.name, err) }
 	c, err := rpc.DialHTTP("unix", d.socket)
 	if err != nil {
 		return fail(err)
@@ -106,5 +99,5 @@ func (d *daemon) allocate(ctx context.Context, p *pod) (*net.IPNet, error) {
 	case len(result.IPs) != 1:
 		return fail(fmt.Errorf("%d addresses", len(result.IPs)))
 	}
-	return &result.IPs[0].Address, nil
+	return nil
 }

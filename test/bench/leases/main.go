@@ -12,7 +12,7 @@
 //	leases [FLAG...] BIN [PART...]
 //
 // BIN is the folder with the product's commands. test/tools/build.sh builds the other daemon.
-// The parts are burst, single, held and renewal; all if none is named. "leases -h" lists the flags.
+// The parts are burst, single and held; all if none is named. "leases -h" lists the flags.
 package main
 
 import (
@@ -102,7 +102,6 @@ func (b *bench) parts() []session.Part {
 		part("burst", b.sized(200, 4), b.bursts),
 		part("single", b.sized(100, 2), b.single),
 		part("held", b.sized(500, 5), b.held),
-		part("renewal", 1, b.renewals),
 	}
 }
 

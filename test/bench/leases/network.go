@@ -132,13 +132,10 @@ func withoutIPv6() error {
 	return nil
 }
 
-// setLinks sets the interfaces of the first pods up, and all others down. It removes all their
-// addresses, and flushes this namespace's neighbour entries: the kernel has room for only 1024.
+// setLinks sets the interfaces of the first pods up, and all others down. It flushes
+// this namespace's neighbour entries: the kernel has room for only 1024.
 func (n *network) setLinks(ctx context.Context, up int) error {
 	for i, p := range n.pods {
-		if err := p.flush(); err != nil {
-			return err
-		}
 		set := p.links.LinkSetDown
 		if i < up {
 			set = p.links.LinkSetUp
@@ -154,19 +151,6 @@ func (n *network) setLinks(ctx context.Context, up int) error {
 	}
 	if out, err := exec.CommandContext(ctx, "ip", "neigh", "flush", "dev", bridgeName).CombinedOutput(); err != nil {
 		return fmt.Errorf("forgetting neighbours: %w: %s", err, out)
-	}
-	return nil
-}
-
-func (p *pod) flush() error {
-	addrs, err := p.links.AddrList(p.link, unix.AF_INET)
-	if err != nil {
-		return err
-	}
-	for _, a := range addrs {
-		if err := p.links.AddrDel(p.link, &a); err != nil {
-			return err
-		}
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ type server struct {
 }
 
 // restart starts the server without any leases.
-func (s *server) restart(ctx context.Context, args ...string) error {
+func (s *server) restart(ctx context.Context) error {
 	if err := s.stop(); err != nil {
 		return err
 	}
@@ -31,14 +31,14 @@ func (s *server) restart(ctx context.Context, args ...string) error {
 		return err
 	}
 	pidFile := filepath.Join(dir, "pid")
-	cmd := exec.Command("dnsmasq", append([]string{
+	cmd := exec.Command("dnsmasq",
 		"--keep-in-foreground", "--conf-file=/dev/null", "--user=root", "--port=0",
-		"--interface=" + bridgeName, "--bind-dynamic",
+		"--interface="+bridgeName, "--bind-dynamic",
 		"--dhcp-range=10.66.1.0,10.66.254.254,255.255.0.0,3600", "--dhcp-lease-max=20000", "--dhcp-authoritative",
 		"--no-ping", // otherwise an offer takes three seconds
-		"--dhcp-leasefile=" + filepath.Join(dir, "leases"), "--log-facility=" + filepath.Join(dir, "log"),
-		"--pid-file=" + pidFile,
-	}, args...)...)
+		"--dhcp-leasefile="+filepath.Join(dir, "leases"), "--log-facility="+filepath.Join(dir, "log"),
+		"--pid-file="+pidFile,
+	)
 	if s.running, err = start(cmd, filepath.Join(dir, "output")); err != nil {
 		return err
 	}
