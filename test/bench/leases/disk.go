@@ -9,10 +9,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"time"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/times"
 )
 
 // diskDir is on a disk, like the real directory of the records. The temporary directory of a
@@ -46,49 +42,4 @@ func newDisk(ctx context.Context) (dir string, err error) {
 		}
 	}
 	return dir, nil
-}
-
-// diskSamples is the number of records that are written. recordSize is their size in bytes.
-const (
-	diskSamples = 50
-	recordSize  = 1200
-)
-
-// disk measures how long it takes to write a record to this disk so that it survives a power
-// failure. The daemon leaves that for later.
-func (b *bench) disk() error {
-	dir := filepath.Join(b.dir, "disk")
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		return err
-	}
-	var t times.Times
-	for i := range diskSamples {
-		began := time.Now()
-		if err := putRecord(dir, i); err != nil {
-			return err
-		}
-		t = append(t, time.Since(began))
-	}
-	b.table.note = fmt.Sprintf("on a new ext4; until a record is on this disk it takes %s", percentiles(t))
-	return nil
-}
-
-func putRecord(dir string, i int) error {
-	temporary := filepath.Join(dir, "new")
-	f, err := os.Create(temporary)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(make([]byte, recordSize))
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(temporary, filepath.Join(dir, fmt.Sprint(i))); err != nil {
-		return err
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

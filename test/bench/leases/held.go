@@ -10,9 +10,13 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 const (
+	// atOnce is the number of leases that are acquired at a time.
+	atOnce = 16
 	// threadsConstant is the growth per lease that still counts as constant. A runtime keeps as
 	// many idle threads as there once were concurrent system calls.
 	threadsConstant = 0.05
@@ -96,6 +100,16 @@ func (b *bench) hold(ctx context.Context, d *daemon) (few, many usage, err error
 	}
 	many, err = d.settled(ctx)
 	return few, many, err
+}
+
+// acquireAll gets a lease for each pod, some at a time.
+func acquireAll(ctx context.Context, c client, pods []*pod) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(atOnce)
+	for _, p := range pods {
+		g.Go(func() error { return c.acquire(ctx, p) })
+	}
+	return g.Wait()
 }
 
 // settled returns a process's usage when it no longer changes, or after settleTime: a runtime

@@ -12,7 +12,7 @@
 //	leases [FLAG...] BIN [PART...]
 //
 // BIN is the folder with the product's commands. test/tools/build.sh builds the other daemon.
-// The parts are burst, single and held; all if none is named. "leases -h" lists the flags.
+// The parts are single and held; all if none is named. "leases -h" lists the flags.
 package main
 
 import (
@@ -99,7 +99,6 @@ func (b *bench) parts() []session.Part {
 		return session.Part{Name: name, Measure: func(ctx context.Context) error { return b.measure(ctx, pods, measure) }}
 	}
 	return []session.Part{
-		part("burst", b.sized(200, 4), b.bursts),
 		part("single", b.sized(100, 2), b.single),
 		part("held", b.sized(500, 5), b.held),
 	}
@@ -111,9 +110,6 @@ func (b *bench) measure(ctx context.Context, pods int, part func(context.Context
 		return err
 	}
 	if err := b.find(ctx); err != nil {
-		return err
-	}
-	if err := b.disk(); err != nil {
 		return err
 	}
 	progress("making %d pods on a bridge", pods)

@@ -46,7 +46,6 @@ func (r *row) fill(took *turns, text func(times.Times) string) {
 
 type table struct {
 	rows []row
-	note string
 }
 
 func (t *table) add(r row) { t.rows = append(t.rows, r) }
@@ -67,7 +66,7 @@ func (r row) saved(title string) figures.Figure {
 
 // print records the figures, and prints them.
 func (t *table) print() error {
-	title := "Leases, by the calls of the CNI plugin dhcp; " + t.note
+	const title = "Leases, by the calls of the CNI plugin dhcp, with the records on a new ext4"
 	for _, r := range t.rows {
 		if err := session.Record(r.saved(title)); err != nil {
 			return err
