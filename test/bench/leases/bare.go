@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/containernetworking/plugins/pkg/ns"
@@ -26,30 +25,10 @@ const (
 	resendTime = time.Second
 )
 
-// bare is a DHCP client that only sends two messages and receives two. It keeps no record,
-// doesn't check what it receives, and is slow to retransmit.
-type bare struct {
-	closing sync.WaitGroup
-}
-
-// acquire gets a lease when the link has carrier. As the daemons do, it sets a link up that was
-// down when last checked. It closes the socket in the background, since the kernel takes longer
-// for that than for the messages.
-func (b *bare) acquire(ctx context.Context, p *pod) error {
-	_, err := b.lease(ctx, p)
-	return err
-}
-
-// lease is acquire, but returns the address.
-func (b *bare) lease(ctx context.Context, p *pod) (net.IP, error) {
-	if !p.hasCarrier() {
-		if err := p.links.LinkSetUp(p.link); err != nil {
-			return nil, fmt.Errorf("setting up the link of pod %s: %w", p.name, err)
-		}
-		if err := p.awaitCarrier(ctx, true); err != nil {
-			return nil, err
-		}
-	}
+// bareLease is a DHCP client that only sends two messages and receives two. It keeps no record,
+// doesn't check what it receives, and is slow to retransmit. It closes the socket in the background,
+// since the kernel takes longer for that than for the messages.
+func bareLease(ctx context.Context, p *pod) (net.IP, error) {
 	var conn *packet.Conn
 	err := ns.WithNetNSPath(p.netns, func(ns.NetNS) error {
 		filter, err := bpf.Assemble(toClientPort())
@@ -62,7 +41,7 @@ func (b *bare) lease(ctx context.Context, p *pod) (net.IP, error) {
 	if err != nil {
 		return nil, fmt.Errorf("socket of pod %s: %w", p.name, err)
 	}
-	defer b.closing.Go(func() { conn.Close() })
+	defer func() { go conn.Close() }()
 	id := dhcpv4.WithOption(dhcpv4.OptClientIdentifier([]byte("\x00" + p.name)))
 	discover, err := dhcpv4.NewDiscovery(p.hw, id)
 	if err != nil {
@@ -81,11 +60,6 @@ func (b *bare) lease(ctx context.Context, p *pod) (net.IP, error) {
 		return nil, fmt.Errorf("acknowledgement for pod %s: %w", p.name, err)
 	}
 	return ack.YourIPAddr, nil
-}
-
-func (b *bare) close() error {
-	b.closing.Wait()
-	return nil
 }
 
 // exchange sends a message repeatedly until the answer arrives.

@@ -50,7 +50,6 @@ func serveBare(socket string) error {
 
 // bareService has the method that net/rpc calls.
 type bareService struct {
-	bare
 	pods map[string]*pod // by netns
 }
 
@@ -60,7 +59,7 @@ func (s *bareService) Allocate(args *skel.CmdArgs, result *types100.Result) erro
 	if !ok {
 		return fmt.Errorf("there is no pod in netns %q", args.Netns)
 	}
-	addr, err := s.lease(context.Background(), p)
+	addr, err := bareLease(context.Background(), p)
 	if err != nil {
 		return err
 	}

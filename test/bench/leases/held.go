@@ -73,7 +73,7 @@ func (b *bench) fewLeases() int { return len(b.network.pods) / 5 }
 
 // holdAnew has a new daemon hold leases.
 func (b *bench) holdAnew(ctx context.Context, p program) (few, many usage, err error) {
-	if err := b.network.setLinks(ctx, len(b.network.pods)); err != nil {
+	if err := b.network.prepare(ctx); err != nil {
 		return few, many, err
 	}
 	if err := b.server.restart(ctx); err != nil {
@@ -103,11 +103,11 @@ func (b *bench) hold(ctx context.Context, d *daemon) (few, many usage, err error
 }
 
 // acquireAll gets a lease for each pod, some at a time.
-func acquireAll(ctx context.Context, c client, pods []*pod) error {
+func acquireAll(ctx context.Context, d *daemon, pods []*pod) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(atOnce)
 	for _, p := range pods {
-		g.Go(func() error { return c.acquire(ctx, p) })
+		g.Go(func() error { return d.acquire(ctx, p) })
 	}
 	return g.Wait()
 }

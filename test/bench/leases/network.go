@@ -24,7 +24,7 @@ const (
 	bridgeAddr = "10.66.0.1"
 	podDevice  = "eth0"
 	netnsDir   = "/run/netns"
-	// changeTime is how long links may take to go up or down.
+	// changeTime is how long links may take to come up.
 	changeTime = time.Minute
 )
 
@@ -132,20 +132,15 @@ func withoutIPv6() error {
 	return nil
 }
 
-// setLinks sets the interfaces of the first pods up, and all others down. It flushes
-// this namespace's neighbour entries: the kernel has room for only 1024.
-func (n *network) setLinks(ctx context.Context, up int) error {
-	for i, p := range n.pods {
-		set := p.links.LinkSetDown
-		if i < up {
-			set = p.links.LinkSetUp
-		}
-		if err := set(p.link); err != nil {
+// prepare sets the pods' interfaces up, and flushes this namespace's neighbour entries: the kernel has room for only 1024.
+func (n *network) prepare(ctx context.Context) error {
+	for _, p := range n.pods {
+		if err := p.links.LinkSetUp(p.link); err != nil {
 			return fmt.Errorf("%s of pod %s: %w", podDevice, p.name, err)
 		}
 	}
-	for i, p := range n.pods {
-		if err := p.awaitCarrier(ctx, i < up); err != nil {
+	for _, p := range n.pods {
+		if err := p.awaitCarrier(ctx); err != nil {
 			return err
 		}
 	}
@@ -155,11 +150,8 @@ func (n *network) setLinks(ctx context.Context, up int) error {
 	return nil
 }
 
-// hasCarrier reports whether the interface was operational when last checked.
-func (p *pod) hasCarrier() bool { return p.link.Attrs().OperState == netlink.OperUp }
-
-// awaitCarrier waits until the interface is operational, or is not.
-func (p *pod) awaitCarrier(ctx context.Context, carrier bool) error {
+// awaitCarrier waits until the interface is operational.
+func (p *pod) awaitCarrier(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, changeTime, fmt.Errorf("not within %v", changeTime))
 	defer cancel()
 	return await(ctx, "the link of pod "+p.name, time.Millisecond, func() (bool, error) {
@@ -167,8 +159,7 @@ func (p *pod) awaitCarrier(ctx context.Context, carrier bool) error {
 		if err != nil {
 			return false, err
 		}
-		p.link = link
-		return p.hasCarrier() == carrier, nil
+		return link.Attrs().OperState == netlink.OperUp, nil
 	})
 }
 

@@ -15,10 +15,10 @@ func (b *bench) single(ctx context.Context) error {
 	pods := b.network.pods
 	r := row{figure: "one lease, p50 / p95", goal: "≤ 1.5 × bare"}
 	progress("%s, of %d leases", r.figure, len(pods))
-	took, err := b.contest(ctx, b.byCall(), len(pods), func(c client, t *times.Times) error {
+	took, err := b.contest(ctx, func(d *daemon, t *times.Times) error {
 		for _, p := range pods {
 			began := time.Now()
-			if err := c.acquire(ctx, p); err != nil {
+			if err := d.acquire(ctx, p); err != nil {
 				return err
 			}
 			*t = append(*t, time.Since(began))
@@ -28,7 +28,7 @@ func (b *bench) single(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.fill(&took, percentiles)
+	r.fill(&took)
 	r.met = r.ratio <= 1.5
 	b.table.add(r)
 	return nil

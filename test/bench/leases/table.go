@@ -34,12 +34,10 @@ type row struct {
 	met    bool
 }
 
-// fill sets the figures of those that took part in a contest.
-func (r *row) fill(took *turns, text func(times.Times) string) {
+// fill sets the figures of a contest.
+func (r *row) fill(took *turns) {
 	for i := range took {
-		if t := took.all(i); len(t) > 0 {
-			r.got[i] = text(t)
-		}
+		r.got[i] = percentiles(took.all(i))
 	}
 	r.ratio = took.ratio()
 }
