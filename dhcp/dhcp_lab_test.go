@@ -154,7 +154,6 @@ func TestLostDiscoverLab(t *testing.T) {
 }
 
 // TestLinkJustUpLab checks that an Acquire that begins while the interface comes up gets a lease each time.
-// "make bench-leases" measures how long that takes.
 func TestLinkJustUpLab(t *testing.T) {
 	n := newNetwork(t)
 	n.serve()

@@ -99,6 +99,9 @@ func TestPausedGuestLosesNothing(t *testing.T) {
 		return func(ctx context.Context, g *Tracker) bool { return g.ports.hasMoved(ctx, nic, sibling, addr) }
 	}
 	keptLease := func(ctx context.Context, g *Tracker) bool { return g.ports.lacksKeptLease(ctx, nic, old, other) }
+	renewal := func(ctx context.Context, g *Tracker) bool {
+		return g.ports.guestHas(ctx, nic, old, []netip.Addr{other}) == probe.No
+	}
 	standby := func(ctx context.Context, g *Tracker) bool {
 		return g.checkAddress(ctx, nic, adoption.Check{Addr: old, Standby: true}).Removed
 	}
@@ -112,6 +115,7 @@ func TestPausedGuestLosesNothing(t *testing.T) {
 		"adopted IPv4 address":      {takes: review(old, other)},
 		"adopted IPv6 address":      {takes: review(old6, other6), duration: 800 * ms},
 		"lease that the node keeps": {takes: keptLease},
+		"renewal by the node":       {takes: renewal, duration: 800 * ms},
 		"old second lease":          {takes: claim(oldLease)},
 		"sibling's IPv4 address":    {takes: move(old), duration: 800 * ms},
 		"sibling's IPv6 address":    {takes: move(old6), duration: 800 * ms},
