@@ -141,10 +141,21 @@ func (w *world) startQuietGuest(source addressSource, network site.Network) *qui
 // lease starts the guest's DHCP client, and waits until it has the address of the ADD.
 func (g *quietGuest) lease() {
 	g.home.t.Helper()
-	g.addr = g.result[0]
+	g.addr = g.offeredAddress()
 	g.home.must(g.guest.Start(g.home.t.Context()))
 	g.home.waitForDHCPEvent(g.guest, g.addr, "bound", 1)
 	g.waitForEntry("the state bound", func(e podnet.Entry) bool { return e.DHCP.State == podnet.StateBound })
+}
+
+// offeredAddress returns the address of the ADD. The ADD of a guest that may adopt an address waits only briefly for the
+// DHCP server. On a busy machine it therefore may have none, and the node gets the lease afterwards.
+func (g *quietGuest) offeredAddress() netip.Prefix {
+	g.home.t.Helper()
+	if len(g.result) > 0 {
+		return g.result[0]
+	}
+	g.waitForEntry("a leased address", func(e podnet.Entry) bool { return e.Leased().IsValid() })
+	return g.entry().Leased()
 }
 
 // choose makes the guest use an address, and waits until that is learned from its ARP.
