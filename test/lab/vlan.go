@@ -38,8 +38,8 @@ func (l *Lab) AddVLAN(ctx context.Context, netns, device string, id int) (string
 			return err
 		}
 		return errors.Join(
-			vlantag.Redirect{From: vlantag.Ingress(parent), To: vlantag.Egress(peer), VLAN: id, Takes: vlantag.Tagged}.Install(h),
-			vlantag.Redirect{From: vlantag.Ingress(peer), To: vlantag.Egress(parent), VLAN: id, Takes: vlantag.All}.Install(h),
+			vlantag.Redirect{From: vlantag.Ingress(parent), To: vlantag.Egress(peer), VLAN: id, Takes: vlantag.Tagged}.Install(),
+			vlantag.Redirect{From: vlantag.Ingress(peer), To: vlantag.Egress(parent), VLAN: id, Takes: vlantag.All}.Install(),
 			h.LinkSetUp(peer),
 			h.LinkSetUp(pair),
 		)

@@ -84,10 +84,15 @@ func JoinTrunk(a state.Attachment) error {
 		return fmt.Errorf("add macvlan device %s: %w", macvlanName(a), err)
 	}
 	redirects, err := p.redirectsOf(a)
-	for _, r := range redirects {
-		err = cmp.Or(err, r.Install(p.Handle))
+	if err != nil {
+		return err
 	}
-	return err
+	return p.Do(func(ns.NetNS) (err error) {
+		for _, r := range redirects {
+			err = cmp.Or(err, r.Install())
+		}
+		return err
+	})
 }
 
 // StopBridgeLearning makes the pod's bridge, once KubeVirt has added it, forward all frames between its two ports. Its tables are

@@ -14,8 +14,6 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
-
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
 // All filters of one priority must have the same classifier and protocol.
@@ -84,17 +82,17 @@ func (r Redirect) Exists(h *netlink.Handle) (bool, error) {
 	return slices.ContainsFunc(filters, func(f netlink.Filter) bool { return f.Attrs().Handle&handleBits == uint32(r.VLAN) }), err
 }
 
-// Install adds the filter, or replaces an earlier one for the VLAN.
-func (r Redirect) Install(h *netlink.Handle) error {
+// Install adds the filter, or replaces an earlier one for the VLAN. The calling thread must be in the interfaces' network namespace.
+func (r Redirect) Install() error {
 	qdisc := &netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{LinkIndex: r.From.Link.Attrs().Index, Handle: netlink.MakeHandle(0xffff, 0), Parent: netlink.HANDLE_CLSACT}}
-	if err := h.QdiscAdd(qdisc); err != nil && !errors.Is(err, unix.EEXIST) {
+	if err := netlink.QdiscAdd(qdisc); err != nil && !errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("add qdisc clsact to interface %s: %w", r.From.Link.Attrs().Name, err)
 	}
-	actionsErr := r.installActions(h)
+	actionsErr := r.installActions()
 	if actionsErr == nil {
 		return nil
 	}
-	if err := r.installProgram(h); err != nil {
+	if err := r.installProgram(); err != nil {
 		return fmt.Errorf("add a tc filter to interface %s: with the modules cls_flower, cls_u32, act_vlan and act_mirred: %w; with eBPF: %w", r.From.Link.Attrs().Name, actionsErr, err)
 	}
 	return nil
@@ -104,56 +102,11 @@ func (r Redirect) attrs(priority uint16) netlink.FilterAttrs {
 	return netlink.FilterAttrs{LinkIndex: r.From.Link.Attrs().Index, Parent: r.From.parent(), Handle: uint32(r.VLAN), Priority: priority, Protocol: r.Takes.protocol()}
 }
 
-func (r Redirect) installActions(h *netlink.Handle) error {
-	tag := netlink.NewVlanAction()
-	mirred := netlink.NewMirredAction(r.To.Link.Attrs().Index)
-	if r.To.IsIngress {
-		mirred.MirredAction = netlink.TCA_INGRESS_REDIR
-	}
-	actions := []netlink.Action{tag, mirred}
-	if r.Takes == Tagged {
-		tag.Action = netlink.TCA_VLAN_ACT_POP
-		return h.FilterReplace(&netlink.Flower{FilterAttrs: r.attrs(priorityActions), EthType: unix.ETH_P_8021Q, VlanId: uint16(r.VLAN), Actions: actions})
-	}
-	tag.Action = netlink.TCA_VLAN_ACT_PUSH
-	tag.VlanID = uint16(r.VLAN)
-	if r.Takes == All {
-		return h.FilterReplace(&netlink.Flower{FilterAttrs: r.attrs(priorityActions), Actions: actions})
-	}
-	return r.installForFragments(h, actions)
-}
-
-// installForFragments needs two filters, because u32 can't test that bits are not all zero. The first lets whole packets pass.
-// The netlink library lacks flower's key for fragments.
-func (r Redirect) installForFragments(h *netlink.Handle, actions []netlink.Action) error {
-	const groupBit = 1 << 24 // u32 counts from the IP header, and compares four bytes
-	whole := u32Filter(r.attrs(priorityWholePackets), netlink.TcU32Key{Off: fragmentOffset - 2, Mask: fragmentBits})
-	whole.Handle = handleBits // no VLAN has this ID
-	if err := addU32(h, whole); err != nil {
-		return err
-	}
-	flooded := u32Filter(r.attrs(priorityActions), netlink.TcU32Key{Off: -ether.HeaderLen, Mask: groupBit, Val: groupBit})
-	flooded.Actions = actions
-	return addU32(h, flooded)
-}
-
-// addU32 adds a filter unless its handle is in use, which u32 reports as a lack of space.
-func addU32(h *netlink.Handle, filter *netlink.U32) error {
-	if err := h.FilterAdd(filter); !errors.Is(err, unix.ENOSPC) {
-		return err
-	}
-	return nil
-}
-
-func u32Filter(attrs netlink.FilterAttrs, key netlink.TcU32Key) *netlink.U32 {
-	return &netlink.U32{FilterAttrs: attrs, Sel: &netlink.TcU32Sel{Flags: netlink.TC_U32_TERMINAL, Keys: []netlink.TcU32Key{key}}}
-}
-
-func (r Redirect) installProgram(h *netlink.Handle) error {
+func (r Redirect) installProgram() error {
 	fd, err := load(r.program())
 	if err != nil {
 		return err
 	}
 	defer unix.Close(fd) // the filter keeps the program
-	return h.FilterReplace(&netlink.BpfFilter{FilterAttrs: r.attrs(priorityProgram), Fd: fd, Name: "vlan", DirectAction: true})
+	return netlink.FilterReplace(&netlink.BpfFilter{FilterAttrs: r.attrs(priorityProgram), Fd: fd, Name: "vlan", DirectAction: true})
 }
