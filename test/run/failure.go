@@ -104,10 +104,19 @@ func isPanic(line string) bool {
 	return strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ")
 }
 
+// raceInLogLine returns the index of the line that begins the report of a data race in a daemon's log, which a test has quoted
+// and so indented, or -1.
+func raceInLogLine(lines []string) int {
+	return slices.IndexFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "WARNING: DATA RACE" })
+}
+
 // excerpt returns the lines of a test's output that most likely have its assertion, indented.
 func excerpt(output []string) string {
 	lines := slices.DeleteFunc(slices.Clone(output), func(line string) bool { return strings.Contains(line, testenv.KeptLogs) })
 	crash := crashLine(lines)
+	if crash < 0 {
+		crash = raceInLogLine(lines)
+	}
 	if crash >= 0 {
 		lines = lines[crash:min(len(lines), crash+headLines+tailLines)]
 	} else {

@@ -297,3 +297,12 @@ func TestFailuresThatGoTestDoesNotReport(t *testing.T) {
 		}
 	}
 }
+
+func TestExcerptHasTheDataRaceOfADaemon(t *testing.T) {
+	log := slices.Repeat([]string{"        level=DEBUG\n"}, 100)
+	race := []string{"        WARNING: DATA RACE\n", "        Read at 0x10 by goroutine 7:\n"}
+	got := excerpt(slices.Concat([]string{"    a_test.go:8: the daemon ended\n"}, log, race, log))
+	if !strings.Contains(got, "Read at 0x10") {
+		t.Errorf("the excerpt lacks the data race:\n%s", got)
+	}
+}
