@@ -63,6 +63,27 @@ func (m *clusterMember) waitForBackup() { m.waitForAdopted(m.own...) }
 
 func (m *clusterMember) waitForMaster() { m.waitForAdopted(slices.Concat(m.own, m.shared)...) }
 
+// describeAfterFailure logs how far a failover has come, if the test has failed.
+func (w *world) describeAfterFailure(members ...*clusterMember) {
+	if !w.t.Failed() {
+		return
+	}
+	neighbors, _ := w.Lab.InPhys(w.t.Context(), "ip", "-brief", "neighbor", "show", members[0].shared[0].Addr().String()).CombinedOutput()
+	lines := []string{fmt.Sprintf("the physical network has the neighbor %q", strings.Fields(string(neighbors)))}
+	for _, m := range members {
+		e := m.entry()
+		lines = append(lines, fmt.Sprintf("%s has %v, and claims %+v", m.mac, e.Adoption.Addrs(), e.Claims))
+		if e.Adoption != nil {
+			lines = append(lines, fmt.Sprintf("  rejected: %+v", e.Adoption.Rejected))
+		}
+		events := w.podEvents(m.pod)
+		for _, event := range events[max(0, len(events)-4):] {
+			lines = append(lines, "  "+event.Message)
+		}
+	}
+	w.t.Log(strings.Join(lines, "\n"))
+}
+
 func TestAdoptedAddressFollowsFailover(t *testing.T) {
 	cases := failoverCases(testAdoptedFailover)
 	cases["given up at once"] = testNoAnnouncementForFormerHolder
@@ -74,6 +95,7 @@ func testAdoptedFailover(a, b worldNode, run byte) {
 	shared := append(a.bothFamilies(host), a.hostPrefix(host+1), a.hostPrefix(host+2))
 	master := a.startClusterMember("default", a.bothFamilies(host+3), shared)
 	backup := b.startClusterMember("default", a.bothFamilies(host+4), shared)
+	defer a.describeAfterFailure(master, backup)
 	a.timeFailover("there is no holder", shared, master.take)
 	failOver := func(what string, begin func()) {
 		a.timeFailover(what, shared, begin)

@@ -64,6 +64,7 @@ func TestTrunk(t *testing.T) {
 	w.waitForPing(w.guest.Netns, "2001:db8:30::1")
 	w.waitForReport(0, []string{"status", w.sourceFlag, "-o", "wide"}, "default/vlan30", w.addrs[2].String(), status.Reachable)
 
+	w.testUsesTCActions()
 	w.testGuards()
 	w.testRoutingUnderPolicies()
 	w.testMACOnTwoVLANs()
@@ -84,6 +85,20 @@ func (w *trunkWorld) waitForAllVLANs() {
 	w.t.Helper()
 	for i, on := range w.vlans {
 		w.waitForPing(on.netns, "-Mdo", "-s1472", w.addrs[i].String())
+	}
+}
+
+// testUsesTCActions checks that the eBPF program doesn't hide a fault of the filters, on a kernel that has their modules.
+func (w *trunkWorld) testUsesTCActions() {
+	if !w.Lab.UsesKernelDatapath() {
+		return
+	}
+	hash := strings.TrimPrefix(w.vm.call.IfName, "pod")
+	for device, hook := range map[string]string{hash + "-nic": "egress", hash + "-m00": "ingress", hash + "-t00": "ingress"} {
+		filters := w.runIn(w.vm.netns, "tc", "filter", "show", "dev", device, hook)
+		if !strings.Contains(filters, "mirred") || strings.Contains(filters, "bpf") {
+			w.t.Errorf("the %s filters of %s don't use tc actions:\n%s", hook, device, filters)
+		}
 	}
 }
 
