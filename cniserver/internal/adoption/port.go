@@ -422,9 +422,15 @@ func (p *Port) adopt(now time.Time, c *candidate) {
 	p.outcomes = append(p.outcomes, Outcome{Addr: c.addr, Adopted: true, Message: message, Peer: cmp.Or(c.peer, r.Gateway)})
 }
 
-// reject withdraws the claim of an address. It reports the cause unless that is the same as the last time.
+// reject withdraws the claim of an address. It reports the cause unless that is the same as the last time. The failed claim of
+// a shared address leads to standby, because the guest may not use that address again until its neighbors know of the move.
 func (p *Port) reject(now time.Time, c *candidate, cause string) {
+	isFailover := c.stage == claimed && c.hasPartner
 	c.stage = rejected
+	if isFailover {
+		c.stage = waiting
+		c.standby = true
+	}
 	c.replaces = nil
 	c.due = now.Add(backoff.Delay(firstRetry, longestRetry, c.failures))
 	c.failures++

@@ -125,3 +125,27 @@ func TestUseAtEndOfStandbyIsChecked(t *testing.T) {
 	f.now = ended
 	f.check(0, checkOfShared, Result{})
 }
+
+// TestQuietGuestGetsAnotherTry has a guest that announces a shared address only once, while the controller is down, or has yet to
+// withdraw the previous holder's grant.
+func TestQuietGuestGetsAnotherTry(t *testing.T) {
+	for name, fail := range map[string]func(*fixture){
+		"no answer": func(f *fixture) { f.pass(answerTimeout) },
+		"rejection": func(f *fixture) {
+			offer := offerWith(2, 20)
+			offer.Rejected = []podnet.RejectedClaim{{Addr: host(30), Message: "another VM has it"}}
+			f.SetOffer(f.now, offer)
+			f.SetOffer(f.now, offerWith(2, 20))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t, offerWith(2, 20, 30))
+			f.SetOffer(f.now, offerWith(2, 20))
+			f.check(takeover.StandbyInterval, checkOfShared, Result{})
+			fail(f)
+			f.assertClaims("[] []")
+			f.check(firstRetry, checkOfShared, Result{})
+			f.assertClaims("[192.0.2.30] []")
+		})
+	}
+}
