@@ -58,7 +58,7 @@ var allowed = map[string][]string{
 
 	// The layers of the node daemon, lowest first. A new package there needs a rule of its own.
 	"cniserver/internal": {},
-	cni + "netdev":       {"dhcp", "internal/net/ipstack", "internal/net/rawlink"},
+	cni + "netdev":       {"dhcp", "internal/net/ipstack", "internal/net/rawlink", "internal/net/tcfilter"},
 	cni + "cnierr":       {},
 	cni + "fault":        {},
 	cni + "state":        {cni + "cnierr", cni + "netdev", "cniserver/watcher", "dhcp", "internal/keylock", "internal/store", "podnet", "internal/net/framebudget", "internal/net/ifconfig", "internal/config/nadconfig"},
@@ -113,7 +113,8 @@ var allowed = map[string][]string{
 	"internal/net":                     {},
 	"internal/net/rawlink":             {"internal/net/ether", "internal/net/framebudget"},
 	"internal/net/sampler":             {"internal/net/ether"},
-	"internal/net/vlantag":             {"internal/net/ether"},
+	"internal/net/tcfilter":            {},
+	"internal/net/vlantag":             {"internal/net/ether", "internal/net/tcfilter"},
 	"internal/net/framebudget":         {"internal/metrics"},
 	"internal/net/neigh":               {"internal/net/ether", "internal/net/framebudget", "internal/net/rawlink"},
 	"internal/podevent":                {},

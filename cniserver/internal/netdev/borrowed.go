@@ -12,6 +12,8 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/tcfilter"
 )
 
 // IsolateBorrowed is like Isolate, but for the interface of a borrowed virtual function. It uses tc's filters, which stay
@@ -61,10 +63,6 @@ func setTCFilter(index int, parent uint32, program ...bpf.Instruction) error {
 	options.AddRtAttr(nl.TCA_BPF_OPS_LEN, nl.Uint16Attr(uint16(len(assembled))))
 	options.AddRtAttr(nl.TCA_BPF_OPS, code)
 	options.AddRtAttr(nl.TCA_BPF_FLAGS, nl.Uint32Attr(nl.TCA_BPF_FLAG_ACT_DIRECT))
-	request := nl.NewNetlinkRequest(unix.RTM_NEWTFILTER, unix.NLM_F_CREATE|unix.NLM_F_ACK)
-	request.AddData(&nl.TcMsg{Ifindex: int32(index), Handle: handle, Parent: parent, Info: netlink.MakeHandle(priority, nl.Swap16(unix.ETH_P_ALL))})
-	request.AddData(nl.NewRtAttr(nl.TCA_KIND, nl.ZeroTerminated("bpf")))
-	request.AddData(options)
-	_, err = request.Execute(unix.NETLINK_ROUTE, 0)
-	return err
+	attrs := netlink.FilterAttrs{LinkIndex: index, Handle: handle, Parent: parent, Priority: priority, Protocol: unix.ETH_P_ALL}
+	return tcfilter.Create(attrs, "bpf", options, 0)
 }

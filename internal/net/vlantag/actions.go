@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/tcfilter"
 )
 
 // This file encodes the filters that have tc actions. The netlink library (v1.3.1) takes the parameters of each action to be two
@@ -27,7 +28,7 @@ func (r Redirect) installActions() error {
 		options.AddRtAttr(nl.TCA_FLOWER_KEY_VLAN_ID, nl.Uint16Attr(uint16(r.VLAN)))
 	}
 	options.AddChild(r.actions(nl.TCA_FLOWER_ACT))
-	return createFilter(r.attrs(priorityActions), "flower", options, 0)
+	return tcfilter.Create(r.attrs(priorityActions), "flower", options, 0)
 }
 
 // installForFragments needs two filters, because u32 can't test that bits are not all zero. The first lets whole packets pass.
@@ -84,19 +85,8 @@ func u32Options(offset int32, mask, value uint32) *nl.RtAttr {
 
 // addU32 adds a filter unless its handle is in use, which u32 reports as a lack of space.
 func addU32(attrs netlink.FilterAttrs, options *nl.RtAttr) error {
-	if err := createFilter(attrs, "u32", options, unix.NLM_F_EXCL); !errors.Is(err, unix.ENOSPC) {
+	if err := tcfilter.Create(attrs, "u32", options, unix.NLM_F_EXCL); !errors.Is(err, unix.ENOSPC) {
 		return err
 	}
 	return nil
-}
-
-func createFilter(attrs netlink.FilterAttrs, classifier string, options *nl.RtAttr, flags int) error {
-	request := nl.NewNetlinkRequest(unix.RTM_NEWTFILTER, flags|unix.NLM_F_CREATE|unix.NLM_F_ACK)
-	request.AddData(&nl.TcMsg{
-		Ifindex: int32(attrs.LinkIndex), Handle: attrs.Handle, Parent: attrs.Parent, Info: netlink.MakeHandle(attrs.Priority, nl.Swap16(attrs.Protocol)),
-	})
-	request.AddData(nl.NewRtAttr(nl.TCA_KIND, nl.ZeroTerminated(classifier)))
-	request.AddData(options)
-	_, err := request.Execute(unix.NETLINK_ROUTE, 0)
-	return err
 }
