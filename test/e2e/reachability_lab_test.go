@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
 
@@ -110,6 +111,21 @@ func TestHypervisorFiltersMACs(t *testing.T) {
 	stuck, netns := w.newPod("stuck", 1)
 	w.assertCallFails(1, w.Attach("ADD", stuck, w.lan, netns), types.ErrTryAgainLater)
 	w.waitForReport(1, w.traceArgsOn(1, "stuck", 0, "--network", "lan"), "FAILED", health.MACFilter.Text)
+}
+
+// TestARPIsDroppedWhilePingsPass has a switch that drops the workloads' ARP. The gateway still has them in its cache, so it
+// answers the node's pings, but a new client can't reach them.
+func TestARPIsDroppedWhilePingsPass(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{})
+	o := newOracle(worldNode{w, 0})
+	for _, target := range o.workloads {
+		w.runInPhys(fmt.Sprintf("ip neighbor replace %s lladdr %s dev br0 nud permanent", target.addr, target.mac))
+		w.waitForVerdict(status.Reachable, target.pod.Name)
+	}
+
+	o.filterAtSwitch("prerouting", "arp saddr ip 10.1.192.0/24")
+	o.awaitAgreement("the loss of ARP", func(cutOff int, _ time.Duration) bool { return cutOff == len(o.workloads) })
 }
 
 // TestJumboFramesAreLost has one node whose NIC is too small for the network's MTU, and one whose switch port is.

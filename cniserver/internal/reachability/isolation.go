@@ -52,7 +52,7 @@ func (m *Monitor) findIsolation(ctx context.Context, s *segment, suspect member)
 		return ""
 	}
 	if e.Neighbor != health.Passed {
-		m.locked(func() { s.measureSoon(time.Now()) })
+		m.locked(func() { s.examineSoon(time.Now()) })
 		return ""
 	}
 	return findingOf(e)

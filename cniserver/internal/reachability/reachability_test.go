@@ -64,6 +64,21 @@ func TestFaultIsConfirmedAndAnnouncedOnce(t *testing.T) {
 	}
 }
 
+func TestContradictionCausesOneExamination(t *testing.T) {
+	s := segmentWith(1)
+	now := time.Now()
+	healthy := examination{Observation: health.Observation{Peer: gateway, Reply: health.Passed}, byPing: true}
+	s.record(now, healthy)
+	s.examineSoon(now)
+	if s.steadyState() != nil || s.due.Sub(now) > settleTime {
+		t.Errorf("one ping would settle the contradiction, or the examination is late: it is due in %v", s.due.Sub(now))
+	}
+	s.record(now, healthy)
+	if s.steadyState() == nil {
+		t.Error("the segment doesn't return to one probe after a good examination")
+	}
+}
+
 func TestForgedARPCausesFewProbes(t *testing.T) {
 	s := segmentWith(1)
 	m := s.members[s.senders()[0].Key()]

@@ -47,7 +47,7 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o health.Observation,
 	s.learnFrom(e)
 	if sender := s.members[e.sender]; sender != nil && health.Judge(e.Observation).Verdict != sender.published.Verdict {
 		sender.isolation.raise(time.Now())
-		s.measureSoon(time.Now())
+		s.examineSoon(time.Now())
 	}
 	return e.Observation, e.sender != "" && e.sender == r.Key, nil
 }

@@ -36,6 +36,8 @@ type segment struct {
 	// last is the newest examination, and accepted the one that the verdicts follow. They are nil at first.
 	last, accepted *examination
 	hasAnswered    bool
+	// isInDoubt says that a test outside the measurements has contradicted the last examination.
+	isInDoubt bool
 	// steadyRounds counts the measurements since the last examination.
 	steadyRounds int
 	// wasCutOff says that an entry was unreachable when the daemon started.
@@ -87,6 +89,13 @@ func (s *segment) measureSoon(now time.Time) {
 	s.wakeUp()
 }
 
+// examineSoon moves the next measurement forward, and makes it a whole examination. The one probe of the steady state can miss
+// a fault that another test has seen: a ping still passes while ARP is dropped, until the gateway's cache entry expires.
+func (s *segment) examineSoon(now time.Time) {
+	s.isInDoubt = true
+	s.measureSoon(now)
+}
+
 // nextDue returns the time of the segment's next test.
 func (s *segment) nextDue() time.Time {
 	times := []time.Time{s.due}
@@ -107,7 +116,7 @@ func (s *segment) isCutOff() bool {
 // steadyState returns the examination that one probe can confirm, or nil if the segment has to be examined.
 func (s *segment) steadyState() *examination {
 	e := s.accepted
-	if e == nil || e != s.last {
+	if e == nil || e != s.last || s.isInDoubt {
 		return nil
 	}
 	verdict := health.Judge(e.Observation).Verdict
@@ -135,6 +144,7 @@ func (s *segment) record(now time.Time, e examination) {
 	isGood := j.Verdict == health.Reachable && j.Reason == ""
 	isRepeated := s.last != nil && health.Judge(s.last.Observation).Reason == j.Reason && s.last.Reply == e.Reply
 	s.last = &e
+	s.isInDoubt = false
 	s.steadyRounds = 0
 	s.learnFrom(e)
 	if isGood || isRepeated {
