@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -71,7 +70,7 @@ func (b *bench) compareBuilds(ctx context.Context, s *session.Session, base, par
 		which := (turn + turn/2) % 2 // the build that was first is second next time
 		progress("%s: measuring %s", part, builds[which])
 		args := []string{"-speed", fmt.Sprintf("-tiny=%t", s.Tiny), "-limit", s.Limit.String(), builds[which], b.hello}
-		result := s.Measure(ctx, part, args, io.Discard)
+		result := s.Measure(ctx, part, args, os.Stderr) // the single runs show whether a difference repeats
 		if result.Failure != "" {
 			return fmt.Errorf("with the commands in %s, %s", builds[which], session.Explain(result))
 		}
