@@ -185,7 +185,20 @@ func TestMissedRenewal(t *testing.T) {
 	}
 }
 
-// TestManyStaticGuestsKeepLeases has all leases of a full node come due at once, because its daemon was down.
+// loseFirstRequests makes the switch drop the next DHCP message from each MAC address.
+func (w *world) loseFirstRequests() {
+	w.t.Helper()
+	w.runInPhys(`nft 'table bridge lossy {
+		set seen { type ether_addr; flags dynamic; }
+		chain c {
+			type filter hook prerouting priority 0
+			udp dport 67 ether saddr != @seen add @seen { ether saddr } drop
+		}
+	}'`)
+}
+
+// TestManyStaticGuestsKeepLeases has all leases of a full node come due at once, because its daemon was down. Each renewal
+// then needs a retransmission, so they compete for the frame budget.
 func TestManyStaticGuestsKeepLeases(t *testing.T) {
 	t.Parallel()
 	const guests, leaseTime = 40, 40 * time.Second
@@ -201,6 +214,7 @@ func TestManyStaticGuestsKeepLeases(t *testing.T) {
 	w.outliveLeases(vms...)
 	w.must(w.StopNode(0, syscall.SIGKILL))
 	time.Sleep(leaseTime)
+	w.loseFirstRequests()
 	w.must(w.StartNode(t.Context(), 0))
 	began := time.Now()
 	for _, v := range vms {

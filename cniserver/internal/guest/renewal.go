@@ -139,8 +139,12 @@ func (g *Tracker) renewLease(ctx context.Context, a state.Attachment, r renewalP
 		return dhcp.Lease{}, errGuestGone
 	}
 	ctx = framebudget.Urgent(a.WithFrameBudget(ctx))
-	if r.attempts > 0 {
+	switch {
+	case r.attempts > 0:
 		ctx = framebudget.Repeated(ctx)
+	case r.step == renewAtServer:
+		// The lease may expire as soon as this attempt has failed, so a skipped retransmission must not count as the server's silence.
+		ctx = framebudget.Persistent(ctx)
 	}
 	return g.leases.RenewForGuest(ctx, a, r.lease, r.step == regainAtServer)
 }
