@@ -24,6 +24,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -126,6 +127,29 @@ func TestARPIsDroppedWhilePingsPass(t *testing.T) {
 
 	o.filterAtSwitch("prerouting", "arp saddr ip 10.1.192.0/24")
 	o.awaitAgreement("the loss of ARP", func(cutOff int, _ time.Duration) bool { return cutOff == len(o.workloads) })
+}
+
+// TestFirstGuestStartsWhileARPIsDropped has the node send its probe for migrations during such a fault. If it concluded that the
+// site ignores this probe, no later migration would be checked.
+func TestFirstGuestStartsWhileARPIsDropped(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{NodeArgs: metricsArgs})
+	older := w.attachMember("default", "older", 0, nil)
+	e, _ := w.entry(older.pod, "default/lan")
+	w.runInPhys(fmt.Sprintf("ip neighbor replace %s lladdr %s dev br0 nud permanent", older.addr, e.MAC))
+	w.waitForNonzeroMetrics(`ovn_dhcp_ipam_node_reachability{physical_network="physnet",verdict="reachable"}`)
+
+	repair := worldNode{w, 0}.filterAtSwitch("prerouting", "ether type arp")
+	v := w.newVM("db", 0)
+	w.must(w.addGuest(v).Start(t.Context()))
+	report := func() health.Report {
+		pod, err := w.GetPod(v.pod.Namespace, v.pod.Name)
+		w.must(err)
+		return health.ReportIn(pod.Annotations[w.Annotation()], "default/lan")
+	}
+	poll.Eventually(t, poll.True("the node to notice the silence", func() bool { return report().IgnoresProbes }))
+	repair()
+	poll.Eventually(t, poll.True("migrations to be checked again", func() bool { return report() == health.Report{Verdict: health.Reachable} }))
 }
 
 // TestJumboFramesAreLost has one node whose NIC is too small for the network's MTU, and one whose switch port is.

@@ -184,6 +184,8 @@ var longTests = map[string][]string{
 		"TestSitesRenewalForGuests",
 		"TestStaticGuestKeepsLeaseOnLayer2",
 		"TestStaticGuestRegainsLease",
+		// TestARPIsDroppedWhilePingsPass remains.
+		"TestFirstGuestStartsWhileARPIsDropped",
 		// TestTrunk remains.
 		"TestLargeTrunk",
 		// TestConnectionsSurviveMigration remains.

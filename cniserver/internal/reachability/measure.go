@@ -185,9 +185,21 @@ func (m *Monitor) testStrangers(ctx context.Context, s *segment) {
 		return
 	}
 	result := m.answersStrangers(ctx, s.on, thorough, neighbor{addr: peer}, 0)
-	if result == health.Failed && !m.isUnchanged(ctx, s) { // the site has just stopped answering anybody
-		m.locked(func() { s.measureSoon(time.Now()) })
+	if result == health.Failed && !m.answersLastSender(ctx, s) { // The site has just stopped answering anybody.
+		m.locked(func() { s.examineSoon(time.Now()) })
 		return
 	}
 	m.locked(func() { s.answersStrangers = result })
+}
+
+// answersLastSender reports whether the site still answers the ARP of the workload that was last examined. A ping wouldn't
+// show that, because the gateway replies to it from its cache.
+func (m *Monitor) answersLastSender(ctx context.Context, s *segment) bool {
+	var last member
+	m.locked(func() {
+		if found := s.members[s.last.sender]; found != nil {
+			last = *found
+		}
+	})
+	return last.canSend() && isAnswered(ctx, last.workload, once) == health.Passed
 }
