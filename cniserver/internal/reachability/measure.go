@@ -189,6 +189,9 @@ func (m *Monitor) testStrangers(ctx context.Context, s *segment) {
 		m.locked(func() { s.examineSoon(time.Now()) })
 		return
 	}
+	if result == health.Failed { // A short outage may have ended just before the workload asked.
+		result = m.answersStrangers(ctx, s.on, once, neighbor{addr: peer}, 0)
+	}
 	m.locked(func() { s.answersStrangers = result })
 }
 
