@@ -38,6 +38,9 @@ func (m *macAnnouncement) begin(ctx context.Context, a *state.Add) error {
 // await returns the result of the write.
 func (m *macAnnouncement) await(context.Context, *state.Add) error {
 	m.waited.Do(m.writing.Wait)
+	// Error: … is forbidden: ValidatingAdmissionPolicy … denied request: …
+	// Remedy: The policy has rejected the node daemon's write of the pod's annotation. If it is one of your own, exempt the
+	// service accounts `ovn-dhcp-ipam-node` and `ovn-dhcp-ipam-controller`.
 	return m.err
 }
 
