@@ -266,6 +266,11 @@ func (w *world) probeTOS(from, to *station, tos byte) string {
 	}
 	w.exchangeMarker(from, to, count)
 	w.exchangeMarker(from, to, count)
+	// On the kernel's datapath, both markers can use a cached flow, and overtake a packet that waits for ovs-vswitchd.
+	deadline := time.Now().Add(time.Second)
+	for got < 0 && time.Now().Before(deadline) {
+		count(w.receive(to, deadline))
+	}
 	if got != int(tos) {
 		return fmt.Sprintf("TOS of a packet from %s is %#x, not %#x (-1: it does not arrive)", from.addr, got, tos)
 	}
