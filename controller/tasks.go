@@ -37,8 +37,7 @@ func (t *tasks) add(about string, task func(context.Context)) {
 
 // run runs tasks until ctx ends. It returns when the last running task has ended.
 func (t *tasks) run(ctx context.Context) error {
-	stop := context.AfterFunc(ctx, t.ready.ShutDown)
-	defer stop()
+	context.AfterFunc(ctx, t.ready.ShutDown)
 	var g errgroup.Group
 	for range tasksAtATime {
 		g.Go(func() error { return t.work(ctx) })

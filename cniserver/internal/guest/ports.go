@@ -195,7 +195,7 @@ func (g *guestPorts) handleNICObservation(p *guestPort, o watcher.Observation) {
 
 // run advances the queued ports until ctx ends. It returns when all jobs have ended.
 func (g *guestPorts) run(ctx context.Context) error {
-	defer context.AfterFunc(ctx, g.queue.ShutDown)()
+	context.AfterFunc(ctx, g.queue.ShutDown)
 	defer g.jobs.Wait()
 	for {
 		key, _ := g.queue.Get()

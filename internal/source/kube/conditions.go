@@ -95,7 +95,7 @@ func (s *Source) writeConditions(ctx context.Context) error {
 
 // workOff calls work for the objects in a queue, one at a time, until ctx ends.
 func workOff(ctx context.Context, queue workqueue.TypedDelayingInterface[objectName], work func(objectName)) error {
-	defer context.AfterFunc(ctx, queue.ShutDown)()
+	context.AfterFunc(ctx, queue.ShutDown)
 	for {
 		name, ended := queue.Get()
 		if ended || ctx.Err() != nil {
