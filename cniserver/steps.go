@@ -69,19 +69,17 @@ func (s *attacher) steps(netns *podif.Netns) []addStep {
 	inPod := func(do func(context.Context, *state.Add, *podif.Netns) error) func(context.Context, *state.Add) error {
 		return func(ctx context.Context, a *state.Add) error { return do(ctx, a, netns) }
 	}
-	mac := &macAnnouncement{publish: s.pods.PublishMAC, withdraw: s.withdrawMAC}
 	return []addStep{
 		// The ADD may take over a lease from an older sandbox. That has to be released even if the
 		// ADD fails before it acquires a lease.
 		{"open record", s.createRecord, s.leases.ReleaseUnlessRetrying},
 		{trace.StepCheckSite, s.site.CheckMigration, nil},
-		{"announce MAC", mac.begin, mac.undo},
+		{"announce MAC", s.pods.PublishMAC, s.withdrawMAC},
 		{trace.StepAwaitGrant, s.ovn.unlessPortRejected(s.static.AwaitGrant), nil},
 		{"plug", inPod(s.interfaces.Plug), s.interfaces.Unplug},
 		{"install guard", inPod(s.filters.Install), s.filters.Remove},
 		{"join trunk", func(_ context.Context, a *state.Add) error { return podif.JoinTrunk(a.Attachment) }, nil},
 		{"join OVS", s.vswitch.AddPort, s.vswitch.RemovePort},
-		{"confirm annotation", mac.await, nil},
 		{trace.StepAwaitOVN, s.ovn.unlessPortRejected(s.ovn.awaitPort), nil},
 		{trace.StepClaimStatic, s.static.Claim, nil},
 		{trace.StepAcquireLease, s.leases.Acquire, s.leases.Release},

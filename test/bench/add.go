@@ -133,7 +133,7 @@ func (c *containers) yardsticks(ctx context.Context, pods []pod, plugin string) 
 func (y yardsticks) row(s step) row {
 	figure := "  " + s.name
 	switch s.name {
-	case "publish address":
+	case "announce MAC", "publish address":
 		return latency(figure, s.times, "one patch of a pod", y.patch)
 	case "await OVN":
 		return latency(figure, s.times, "port by OVN's tools", y.tools.port)

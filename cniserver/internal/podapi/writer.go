@@ -116,6 +116,9 @@ func (w *Writer) writeEntryForAdd(ctx context.Context, a *state.Add, e podnet.En
 	pod := a.ReadPod
 	a.ReadPod = nil
 	set := w.entrySetter(a.Attachment, e, a.Reachability)
+	// Error: … is forbidden: ValidatingAdmissionPolicy … denied request: …
+	// Remedy: The policy has rejected the node daemon's write of the pod's annotation. If it is one of your own, exempt the
+	// service accounts `ovn-dhcp-ipam-node` and `ovn-dhcp-ipam-controller`.
 	return w.annotate(ctx, a.Attachment, pod, func(old string) (string, error) {
 		if !e.Static.Granted() {
 			return set(old)
