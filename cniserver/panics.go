@@ -30,7 +30,7 @@ const (
 type panicReporter struct {
 	attachments *state.Store
 	pods        *podapi.Writer
-	waiting     chan attachmentPanic
+	waiting     chan *attachmentPanic
 
 	mu       sync.Mutex
 	reported map[string]time.Time // by the attachment's key
@@ -42,7 +42,7 @@ type attachmentPanic struct {
 }
 
 func newPanicReporter(attachments *state.Store, pods *podapi.Writer) *panicReporter {
-	return &panicReporter{attachments: attachments, pods: pods, waiting: make(chan attachmentPanic, maxWaitingPanics), reported: map[string]time.Time{}}
+	return &panicReporter{attachments: attachments, pods: pods, waiting: make(chan *attachmentPanic, maxWaitingPanics), reported: map[string]time.Time{}}
 }
 
 // onPanic reports a panic if the first word of its subject is the key of an attachment's record.
@@ -71,7 +71,7 @@ func (r *panicReporter) report(a state.Attachment, bug error) {
 		return
 	}
 	select {
-	case r.waiting <- attachmentPanic{a, bug}:
+	case r.waiting <- &attachmentPanic{a, bug}:
 		r.reported[a.Key()] = time.Now()
 	default:
 	}
@@ -89,7 +89,7 @@ func (r *panicReporter) run(ctx context.Context) error {
 	}
 }
 
-func (r *panicReporter) recordEvent(ctx context.Context, p attachmentPanic) {
+func (r *panicReporter) recordEvent(ctx context.Context, p *attachmentPanic) {
 	ctx, cancel := context.WithTimeout(ctx, state.WorkTimeout)
 	defer cancel()
 	message := fmt.Sprintf("the node daemon's work on interface %s has failed: %v", p.attachment.IfName, p.bug)
