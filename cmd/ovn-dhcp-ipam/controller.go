@@ -41,7 +41,7 @@ func runController(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	limitGarbage()
+	limitGarbage(controllerGCPercent)
 	from, err := flags.source(podevent.ControllerComponent, log)
 	if err != nil {
 		return err

@@ -7,16 +7,10 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"runtime/debug"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp/cnirpc"
 )
-
-// burstPercent is the runtime's GOGC, if nobody has set it. The heap is small. With the default,
-// the garbage collector would run every few dozen calls, in the middle of a burst. The server gives
-// the memory back after the burst.
-const burstPercent = 200
 
 // probeUsage is the help of the flag --probe.
 const probeUsage = "probe each new address with ARP and decline it if another host uses it; adds half a second"
@@ -41,9 +35,7 @@ func runDHCP(ctx context.Context, args []string) error {
 	if cfg.Timeout <= 0 {
 		return fmt.Errorf("flag --timeout: %v: must be more than 0", cfg.Timeout)
 	}
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(burstPercent)
-	}
+	limitGarbage(dhcpGCPercent)
 	server, err := cnirpc.New(cfg)
 	if err != nil {
 		return err

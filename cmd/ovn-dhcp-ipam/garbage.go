@@ -8,13 +8,20 @@ import (
 	"runtime/debug"
 )
 
-// controllerGCPercent is how much garbage the controller's heap may have beside what is in use. With Go's 100, its
-// memory would be twice what it needs, while a change makes little garbage.
-const controllerGCPercent = 30
+// These are the daemons' values of GOGC: how much garbage a heap may have, in percent of what is in use. Go's default is 100.
+const (
+	// The controller's heap is large, and a change makes little garbage.
+	controllerGCPercent = 30
+	// The node daemon runs on every node, and its heap is so small that a collection is cheap.
+	nodeGCPercent = 70
+	// With the default, the dhcp daemon would collect every few dozen calls, in the middle of a burst. Its server gives the
+	// memory back after the burst.
+	dhcpGCPercent = 200
+)
 
-// limitGarbage sets controllerGCPercent, unless the environment has a value of its own.
-func limitGarbage() {
+// limitGarbage sets GOGC, unless the environment has a value of its own.
+func limitGarbage(percent int) {
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(controllerGCPercent)
+		debug.SetGCPercent(percent)
 	}
 }
