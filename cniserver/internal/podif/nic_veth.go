@@ -10,7 +10,6 @@ import (
 	"net"
 
 	"github.com/containernetworking/plugins/pkg/ns"
-	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
@@ -41,7 +40,7 @@ func (v veth) plug(ctx context.Context, a *state.Add, netns *Netns) error {
 	if err != nil || !userspace {
 		return err
 	}
-	return disableChecksumOffload(netns, a.IfName)
+	return netns.Do(func(ns.NetNS) error { return netdev.DisableChecksumOffload(a.IfName) })
 }
 
 func (veth) unplug(a state.Attachment) error {
@@ -82,20 +81,4 @@ func DeleteVeth(name string, mac net.HardwareAddr) error {
 		return fmt.Errorf("delete interface %s: %w", name, err)
 	}
 	return nil
-}
-
-// disableChecksumOffload makes the pod's kernel fill in the checksums of what the pod sends. Open vSwitch's userspace
-// datapath forwards frames as they are, and the receiver would drop those whose checksums were left to a NIC.
-func disableChecksumOffload(pod *Netns, ifname string) error {
-	return pod.Do(func(ns.NetNS) error {
-		e, err := ethtool.NewEthtool()
-		if err != nil {
-			return fmt.Errorf("ethtool: %w", err)
-		}
-		defer e.Close()
-		if err := e.Change(ifname, map[string]bool{"tx-checksum-ip-generic": false}); err != nil {
-			return fmt.Errorf("turn off tx checksum offload of %s: %w", ifname, err)
-		}
-		return nil
-	})
 }
