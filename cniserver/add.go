@@ -70,6 +70,9 @@ func (s *Server) attemptAdd(ctx context.Context, c cniCall, config nadconfig.Con
 	if err := s.removeLeftovers(ctx, c); err != nil {
 		return err
 	}
+	if err := s.removals.await(ctx); err != nil { // If ovn-controller stays silent, the wait for the port reports that.
+		s.log.Debug("can't confirm that ovn-controller has noticed the removed ports; continuing", "err", err)
+	}
 	conf := config.Conf
 	defer s.ports.Release(state.Attachment{ContainerID: c.containerID, IfName: c.ifname}) // even if prepare panics
 	a, netns, err := s.preparer.prepare(ctx, c, config)

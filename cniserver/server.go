@@ -158,6 +158,7 @@ type Server struct {
 	postponed wire.Postponed
 	preparer  *addPreparer
 	ports     *portlimit.Gate
+	removals  *removalBarrier
 	comparer  *attachmentChecker
 	retries   *backgroundRetrier
 	drops     *drops.Monitor

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/auditing"
@@ -95,6 +96,10 @@ func (s *Server) createComponents() (err error) {
 	s.ports = portlimit.New(portlimit.Config{
 		MaxPorts: cfg.MaxPorts, OVNRunDir: cfg.OVNRunDir, OVSDB: cfg.OVSDB, Switch: s.vswitch, Attachments: s.attachments, Log: cfg.Log,
 	})
+	s.removals = &removalBarrier{
+		ovnVersion: s.ports.OVNVersion, removals: s.vswitch.Removals, ping: s.ports.PingOVNController,
+		timeout: cfg.InstallTimeout / 4, turn: semaphore.NewWeighted(1),
+	}
 	s.drops = drops.NewMonitor(drops.Config{
 		Attachments: s.attachments, Lease: s.leases.Get, OVNVersion: s.ports.OVNVersion, Guests: s.guests, Event: s.pods.EventAboutMAC, Log: cfg.Log,
 		Reconciler: s.reconciler, Sample: sampler.Run, TakeFiltered: s.filters.TakeDrops, CountInbound: s.vswitch.DroppedForOtherAddresses,

@@ -23,6 +23,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	"github.com/containernetworking/cni/pkg/types/100"
 	"github.com/containernetworking/cni/pkg/version"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 
@@ -40,6 +41,20 @@ func (w *world) callCNI(node int, c site.Call) *types100.Result {
 		w.t.Fatalf("%s: %v", c.Command, err)
 	}
 	return r
+}
+
+// callAtOnce makes concurrent CNI calls on the first node.
+func (w *world) callAtOnce(command string, calls []site.Call) {
+	w.t.Helper()
+	var group errgroup.Group
+	for _, call := range calls {
+		call.Command = command
+		group.Go(func() error {
+			_, err := w.CNI(w.t.Context(), 0, call)
+			return err
+		})
+	}
+	w.must(group.Wait())
 }
 
 // assertCallFails makes a call that has to fail, and checks the error's code and text.

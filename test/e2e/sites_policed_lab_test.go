@@ -12,25 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
-
-// callAtOnce makes concurrent CNI calls on the first node.
-func (w *world) callAtOnce(command string, calls []site.Call) {
-	w.t.Helper()
-	var group errgroup.Group
-	for _, call := range calls {
-		call.Command = command
-		group.Go(func() error {
-			_, err := w.CNI(w.t.Context(), 0, call)
-			return err
-		})
-	}
-	w.must(group.Wait())
-}
 
 // TestSitePolicedStart starts four pods against dhcpd, which pings each address for a second before it offers it.
 func TestSitePolicedStart(t *testing.T) {

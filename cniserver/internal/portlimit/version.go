@@ -48,6 +48,12 @@ func (g *Gate) OVNVersion() string {
 	return version
 }
 
+// PingOVNController returns when ovn-controller has answered on its control socket.
+func (g *Gate) PingOVNController(ctx context.Context) error {
+	_, err := findOVNControllerVersion(ctx, ovnRunDirs(g.cfg.OVNRunDir, g.cfg.OVSDB))
+	return err
+}
+
 func (g *Gate) updateLimitFromOVNVersion(ctx context.Context) error {
 	version, err := findOVNControllerVersion(ctx, ovnRunDirs(g.cfg.OVNRunDir, g.cfg.OVSDB))
 	if err != nil {

@@ -193,6 +193,7 @@ func (v *Switch) RemovePort(ctx context.Context, a state.Attachment) error {
 
 // RemoveSandboxPorts removes the ports of one interface of a sandbox, and returns their names.
 func (v *Switch) RemoveSandboxPorts(ctx context.Context, sandbox, ifname string) ([]string, error) {
+	defer v.removals.Add(1)
 	s, err := v.session(ctx)
 	if err != nil {
 		return nil, err
@@ -202,6 +203,9 @@ func (v *Switch) RemoveSandboxPorts(ctx context.Context, sandbox, ifname string)
 		return ok && on == wire.Attachment{ContainerID: sandbox, IfName: ifname}
 	})
 }
+
+// Removals returns a number that grows whenever the port of a sandbox may have been removed.
+func (v *Switch) Removals() uint64 { return v.removals.Load() }
 
 // removePorts removes the ports whose interface matches, by its name and external_ids, and their
 // QoS. It returns the names of the ports. It is no error if there are none.

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/vishvananda/netlink"
@@ -39,6 +40,8 @@ type Switch struct {
 	unbound, unanswered failureCache
 	// noNftables logs once that internal ports can't be isolated by nftables.
 	noNftables sync.Once
+	// removals counts the calls of RemoveSandboxPorts.
+	removals atomic.Uint64
 	// current holds the current session, if there is one. A goroutine that receives it sends it back at once.
 	current chan *ovsdb.Session
 }

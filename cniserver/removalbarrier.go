@@ -1,0 +1,56 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// firstOVNWithPortRecreation is the first version with OVN's commit 185849bcc. Versions begin with two digits for the year.
+const firstOVNWithPortRecreation = "25.03"
+
+// removalBarrier holds ADDs back until an older ovn-controller has noticed the ports that the node has removed. If that
+// sees the deletion of a logical port and the creation of one with the same name at once, as when a sandbox is replaced, it
+// keeps the old port's security flows. They then apply to the next port that gets the same tunnel key.
+type removalBarrier struct {
+	ovnVersion func() string
+	// removals counts the removals of ports from Open vSwitch.
+	removals func() uint64
+	// ping returns when ovn-controller has answered on its control socket.
+	ping    func(context.Context) error
+	timeout time.Duration
+
+	turn *semaphore.Weighted // guards noticed
+	// noticed is the count of removals that ovn-controller has seen. It is nil at first, since an earlier daemon may have removed ports.
+	noticed *uint64
+}
+
+// await returns nil when it is safe to ask for a new logical port.
+func (b *removalBarrier) await(ctx context.Context) error {
+	if b.ovnVersion() >= firstOVNWithPortRecreation {
+		return nil
+	}
+	needed := b.removals()
+	ctx, cancel := context.WithTimeout(ctx, b.timeout)
+	defer cancel()
+	if err := b.turn.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer b.turn.Release(1)
+	if b.noticed != nil && *b.noticed >= needed {
+		return nil
+	}
+	count := b.removals()
+	// ovn-controller answers at the end of its main loop. The first answer may be from a pass that began before the removal.
+	for range 2 {
+		if err := b.ping(ctx); err != nil {
+			return err
+		}
+	}
+	b.noticed = &count
+	return nil
+}
