@@ -70,8 +70,9 @@ func (s *Server) attemptAdd(ctx context.Context, c cniCall, config nadconfig.Con
 	if err := s.removeLeftovers(ctx, c); err != nil {
 		return err
 	}
-	if err := s.removals.await(ctx); err != nil { // If ovn-controller stays silent, the wait for the port reports that.
-		s.log.Debug("can't confirm that ovn-controller has noticed the removed ports; continuing", "err", err)
+	// Only a timeout matters here: an ovn-controller that isn't running computes all flows anew when it starts.
+	if err := s.removals.await(ctx); errors.Is(err, context.DeadlineExceeded) {
+		s.log.Warn("ovn-controller is busy, and may keep the port security of removed ports; continuing; make it recompute, or upgrade to OVN 25.03")
 	}
 	conf := config.Conf
 	defer s.ports.Release(state.Attachment{ContainerID: c.containerID, IfName: c.ifname}) // even if prepare panics

@@ -4,6 +4,7 @@
 package cniserver
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -20,13 +21,21 @@ type removalBarrier struct {
 	ovnVersion func() string
 	// removals counts the removals of ports from Open vSwitch.
 	removals func() uint64
-	// ping returns when ovn-controller has answered on its control socket.
+	// ping returns when ovn-controller has answered a new connection to its control socket. It does that at the end of a pass
+	// of its main loop.
 	ping    func(context.Context) error
 	timeout time.Duration
 
 	turn *semaphore.Weighted // guards noticed
 	// noticed is the count of removals that ovn-controller has seen. It is nil at first, since an earlier daemon may have removed ports.
 	noticed *uint64
+}
+
+// passesFor returns how many passes of its main loop ovn-controller may need to notice some removals. The first may have begun
+// before them. A pass reads at most 50 updates from Open vSwitch's database, and a removal causes several.
+func passesFor(removals uint64) uint64 {
+	const removalsPerPass, mostPasses = 8, 8
+	return min(2+removals/removalsPerPass, mostPasses)
 }
 
 // await returns nil when it is safe to ask for a new logical port.
@@ -45,10 +54,13 @@ func (b *removalBarrier) await(ctx context.Context) error {
 		return nil
 	}
 	count := b.removals()
-	// ovn-controller answers at the end of its main loop. The first answer may be from a pass that began before the removal.
-	for range 2 {
+	pending := count
+	if b.noticed != nil {
+		pending -= *b.noticed
+	}
+	for range passesFor(pending) {
 		if err := b.ping(ctx); err != nil {
-			return err
+			return cmp.Or(ctx.Err(), err)
 		}
 	}
 	b.noticed = &count

@@ -26,14 +26,14 @@ func TestRemovalBarrier(t *testing.T) {
 			wantErr       error
 		}{
 			{"fixed OVN", "25.03.0", nil, time.Second, 0, nil},
-			{"new daemon", "", nil, time.Second, 2 * time.Second, nil},
-			{"new removal", "24.09.3", new(uint64(6)), time.Second, 2 * time.Second, nil},
-			{"no new removal", "24.09.3", new(uint64(7)), time.Second, 0, nil},
+			{"many removals", "", nil, time.Millisecond, 7 * time.Millisecond, nil},
+			{"new removal", "24.09.3", new(uint64(39)), time.Second, 2 * time.Second, nil},
+			{"no new removal", "24.09.3", new(uint64(40)), time.Second, 0, nil},
 			{"ovn-controller hangs", "23.03.1", nil, time.Hour, 5 * time.Second, context.DeadlineExceeded},
 		} {
 			b := &removalBarrier{
 				ovnVersion: func() string { return test.version },
-				removals:   func() uint64 { return 7 },
+				removals:   func() uint64 { return 40 },
 				ping:       func(ctx context.Context) error { return backoff.Sleep(ctx, test.answerAfter) },
 				timeout:    5 * time.Second,
 				turn:       semaphore.NewWeighted(1),

@@ -20,7 +20,7 @@ func TestSandboxesReplacedWhileOVNIsBusy(t *testing.T) {
 	const busyFor = 3 * time.Second
 	w := newWorld(t, site.Options{NodeArgs: []string{"--add-timeout", "3m", "--install-timeout", "2m"}})
 	var calls []site.Call
-	for i := range 8 {
+	for i := range 40 {
 		pod, netns := w.newPod(fmt.Sprint("replaced", i), 0)
 		calls = append(calls, w.Attach("ADD", pod, w.lan, netns))
 	}
