@@ -342,6 +342,7 @@ ovn25:
 	@test/ovn25.sh >/dev/null
 ovn26:
 	@test/ovn26.sh >/dev/null
+	@$(if $(filter newest,$(OVN) $(LAB_OVN)),test/ovn26.sh newest >/dev/null)
 qemu:
 	@test/qemu.sh >/dev/null
 tools:

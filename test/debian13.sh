@@ -5,6 +5,8 @@
 # user's cache. Nothing on the system changes, and no root is needed. It is
 # sourced by a script in this folder, which sets -eu.
 
+system_config=${APT_CONFIG-}
+
 say() { echo "${0##*/}: $*" >&2; }
 
 fail() {
@@ -25,13 +27,14 @@ mirror() {
 # configure [SUITE] writes an apt.conf to apt/ by which apt knows nothing but that
 # suite (default: Debian 13), has no package installed, and keeps everything in
 # apt/. Of the system's configuration it keeps how to fetch (a proxy, say), and
-# not what to run after it.
+# not what to run after it. It sets site to the address that has the suite: the
+# mirror, or DEBIAN_ARCHIVE for a release that Debian has taken off its mirrors.
 configure() {
 	suite=${1:-trixie}
+	export APT_CONFIG="$system_config"
 	mkdir -p apt/state/lists/partial apt/cache/archives/partial
 	site=$(mirror | head -n 1)
 	[ -n "$site" ] || fail "apt on this machine has no Debian mirror"
-	echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $site $suite main" >apt/sources.list
 	: >apt/status
 	{
 		apt-config dump | grep '^Acquire::' | grep -v '^Acquire::\(IndexTargets\|Languages\)'
@@ -53,7 +56,11 @@ configure() {
 	} >apt/apt.conf
 	export APT_CONFIG="$PWD/apt/apt.conf"
 	say "reading the package lists of Debian $suite"
-	apt-get -q update >&2
+	for site in "$site" ${DEBIAN_ARCHIVE:+"$DEBIAN_ARCHIVE"}; do
+		echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $site $suite main" >apt/sources.list
+		apt-get -q update >&2 && return
+	done
+	fail "apt can't read Debian $suite; if that has left the mirrors, set DEBIAN_ARCHIVE to an archive of old releases"
 }
 
 # unpack PACKAGE FOLDER unpacks the file of a package, without what programs

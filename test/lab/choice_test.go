@@ -16,7 +16,8 @@ func TestChooseOVN(t *testing.T) {
 		{env: "/built", want: "/built"},
 		{env: "system"},
 		{env: "25.03", wantErr: "run test/ovn25.sh"},
-		{env: "newest", wantErr: "run test/ovn26.sh"},
+		{env: "26.03", wantErr: "run test/ovn26.sh:"},
+		{env: "newest", wantErr: "run test/ovn26.sh newest:"},
 		{env: "24.09", wantErr: `LAB_OVN: "24.09"`},
 	} {
 		t.Setenv(OVNEnv, c.env)

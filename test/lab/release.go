@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 )
 
 // A release is a version of OVN with a matching Open vSwitch. A lab takes all programs and
@@ -102,8 +103,10 @@ const ovn25Script = "test/ovn25.sh"
 // that has the working directory. The error says so if it has not been run.
 func OVN25() (string, error) { return cached(ovn25Script, "ovn25.03") }
 
-// cached returns the folder of the user's cache that a script of the checkout fills.
-func cached(script, name string) (string, error) {
+// cached returns the folder of the user's cache that a script of the checkout fills. command is the script's
+// path with its arguments.
+func cached(command, name string) (string, error) {
+	script, _, _ := strings.Cut(command, " ")
 	text, err := readAbove(script)
 	if err != nil {
 		return "", err
@@ -116,7 +119,7 @@ func cached(script, name string) (string, error) {
 	sum := sha256.Sum256(text)
 	folder := filepath.Join(cache, "ovn-dhcp-ipam", fmt.Sprintf("%s-%x", name, sum[:6]))
 	if _, err := os.Stat(folder); err != nil {
-		return "", fmt.Errorf("%s has not been fetched, run %s: %w", name, script, err)
+		return "", fmt.Errorf("%s has not been fetched, run %s: %w", name, command, err)
 	}
 	return folder, nil
 }
