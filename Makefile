@@ -244,14 +244,17 @@ docs: packages-docs ## build the manual as a site into bin/site/
 		/usr/bin/mkdocs build --strict --site-dir $(abspath $(BIN))/site
 	@echo "To read it: python3 -m http.server --bind 127.0.0.1 --directory $(BIN)/site"
 
-# The shim is started for every CNI call. Pages of the other program count as memory of each of its
-# processes. It grows by half when anything in it calls methods by their names, as templates and net/rpc do.
+# The shim is started for every CNI call, so its size has a limit. The daemons' program grows by half when anything in it looks
+# methods up by reflection, as templates and net/rpc do, because the linker then keeps every exported method. With -dumpdep, the
+# linker prints why it keeps each symbol, and marks such functions.
 .PHONY: size
 size: build
-	@for limit in ovn-k8s-cni-overlay:12 ovn-dhcp-ipam:50; do \
-		size=$$(stat -c %s "$(BIN)/$${limit%:*}"); echo "$${limit%:*} has $$size bytes; the limit is $${limit#*:} MB"; \
-		test $$size -lt $${limit#*:}000000 || exit; \
-	done
+	@size=$$(stat -c %s "$(BIN)/ovn-k8s-cni-overlay"); echo "ovn-k8s-cni-overlay has $$size bytes; the limit is 12 MB"; test $$size -lt 12000000
+	@set -o pipefail; $(GO_BUILD) -ldflags '-s -w -dumpdep' -o /dev/null ./cmd/ovn-dhcp-ipam 2>&1 | awk ' \
+		/ -> main\.main/ { isListed = 1 } \
+		/ -> .*<ReflectMethod>/ { print "the linker keeps the unused methods of ovn-dhcp-ipam because of: " $$0; keepsAll = 1 } \
+		END { if (!isListed) print "the linker has not listed the symbols of ovn-dhcp-ipam"; exit keepsAll || !isListed }'
+	@echo "the linker drops the unused methods of ovn-dhcp-ipam"
 
 ##@ Measure
 
