@@ -16,6 +16,7 @@ require (
 require (
 	github.com/cenkalti/hub v1.0.2 // indirect
 	github.com/cenkalti/rpc2 v1.0.5 // indirect
+	github.com/cilium/ebpf v0.22.0 // indirect
 	github.com/gabriel-vasile/mimetype v1.4.10 // indirect
 	github.com/go-json-experiment/json v1.27.2 // indirect
 	github.com/go-openapi/swag/cmdutils v0.25.4 // indirect

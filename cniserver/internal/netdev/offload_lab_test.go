@@ -27,7 +27,7 @@ func TestDisableChecksumOffload(t *testing.T) {
 	for ifname, want := range map[string]bool{"port": false, "far": true} {
 		features, err := tool.Features(ifname)
 		must(t, err)
-		for _, name := range []string{"tx-checksum-ip-generic", "tx-tcp-segmentation"} {
+		for _, name := range []string{"tx-checksum-ip-generic", "tx-checksum-sctp", "tx-tcp-segmentation"} {
 			if features[name] != want {
 				t.Errorf("%s of %s is %v, want %v", name, ifname, features[name], want)
 			}

@@ -101,12 +101,3 @@ func (r Redirect) Install() error {
 func (r Redirect) attrs(priority uint16) netlink.FilterAttrs {
 	return netlink.FilterAttrs{LinkIndex: r.From.Link.Attrs().Index, Parent: r.From.parent(), Handle: uint32(r.VLAN), Priority: priority, Protocol: r.Takes.protocol()}
 }
-
-func (r Redirect) installProgram() error {
-	fd, err := load(r.program())
-	if err != nil {
-		return err
-	}
-	defer unix.Close(fd) // the filter keeps the program
-	return netlink.FilterReplace(&netlink.BpfFilter{FilterAttrs: r.attrs(priorityProgram), Fd: fd, Name: "vlan", DirectAction: true})
-}
