@@ -12,8 +12,6 @@ import (
 const (
 	// The controller's heap is large, and a change makes little garbage.
 	controllerGCPercent = 30
-	// The node daemon runs on every node, and its heap is so small that a collection is cheap.
-	nodeGCPercent = 70
 	// With the default, the dhcp daemon would collect every few dozen calls, in the middle of a burst. Its server gives the
 	// memory back after the burst.
 	dhcpGCPercent = 200

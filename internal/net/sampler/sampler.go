@@ -26,7 +26,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
 const (
@@ -141,7 +140,7 @@ func (s *socket) take(ctx context.Context, frame []byte, vlan int, report func(S
 		}
 	}
 	if !s.allowed.Allows(sample) { // the filter may lack some of the port's addresses
-		onOwnStack(func() { report(sample, isFirst) })
+		report(sample, isFirst)
 	}
 	if s.sampled[from] == framesPerSender {
 		s.muted = append(s.muted, from)
@@ -184,7 +183,7 @@ func receiveFrame(file *os.File, frame, control []byte) (n int, from unix.Sockad
 func (s *socket) updateFilter() error {
 	filter := program{ignore}
 	if len(s.sampled) < maxSenders {
-		onOwnStack(func() { s.allowed = s.Allowed() })
+		s.allowed = s.Allowed()
 		build := Allowed.filter
 		if s.Inbound {
 			build = Allowed.inboundFilter
@@ -213,14 +212,6 @@ func (s *socket) updateFilter() error {
 	}
 	s.halvings++
 	return s.updateFilter()
-}
-
-// onOwnStack runs a callback in a new goroutine, and waits for it. The callbacks need a large stack, which the sampler of
-// every port would otherwise keep while it waits for frames.
-func onOwnStack(callback func()) {
-	var group panics.Group
-	group.Go(callback)
-	group.Wait()
 }
 
 func covers(prefixes []netip.Prefix, addr netip.Addr) bool {

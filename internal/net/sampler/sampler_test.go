@@ -56,17 +56,6 @@ func TestFilterThatNeverFitsIsAnError(t *testing.T) {
 	}
 }
 
-// The node daemon contains only the panics that reach the sampler's own goroutine.
-func TestPanicOfCallbackReachesCaller(t *testing.T) {
-	s := &socket{Port: Port{Allowed: func() Allowed { panic("a bug") }}}
-	defer func() {
-		if recover() == nil {
-			t.Error("the panic was lost")
-		}
-	}()
-	_ = s.updateFilter()
-}
-
 func TestFloodCostsFewReads(t *testing.T) {
 	for sources, want := range map[int]int{1: framesPerSender, 3: 3 * framesPerSender, 250: maxSenders} {
 		synctest.Test(t, func(t *testing.T) {
