@@ -11,58 +11,90 @@ import (
 )
 
 // A layer is a set of folders. A package is in the layer of the longest folder that contains it.
-type layer struct {
-	name    string
-	folders []string
-}
+type layer []string
 
-// layers lists the layers of the module, lowest first. A package may import only from its own layer and lower ones.
+const (
+	node       = "cniserver/internal/"
+	controller = "controller/internal/"
+	derive     = "controller/internal/derive/"
+)
+
+// layers lists the product's layers, lowest first. A package may import only from its own layer and lower ones.
 var layers = []layer{
-	{"base", []string{"internal", "internal/net", "internal/parse", "api", "models", "deploy", "cniserver/wire"}},
-	{"contract", []string{"podnet"}},
-	{"readers", []string{"internal/config", "internal/annotation", "internal/health", "internal/installation", "internal/records/storedlease"}},
-	{"libraries", []string{"dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks"}},
-	{"daemons", []string{"cniserver", "controller"}},
-	{"sources", []string{"internal/source", "informersource"}},
-	{"commands", []string{"cmd"}},
-	{"tests", []string{"test"}},
+	// The base, the contract between the daemons, its readers, and the libraries.
+	{"internal", "api", "models", "deploy", "cniserver/wire"},
+	{"podnet"},
+	{"internal/config", "internal/annotation", "internal/health", "internal/installation", "internal/records"},
+	{"dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
+
+	// The node daemon.
+	{node + "cnierr", node + "fault", node + "netdev", node + "takeover", node + "adoption"},
+	{node + "state"},
+	{node + "cniresult", node + "reconcile", node + "sriov", node + "stations"},
+	{node + "drops", node + "podapi", node + "vswitch"},
+	{node + "hostaddr", node + "podif", node + "portlimit"},
+	{node + "filter", node + "probe"},
+	{node + "portsync"},
+	{node + "leases"},
+	{node + "announce", node + "auditing", node + "ipv6", node + "reachability", node + "static"},
+	{node + "diag", node + "guest"},
+	{"cniserver"},
+
+	// The controller.
+	{controller + "collections", controller + "facts", controller + "object"},
+	{controller + "acllog", controller + "problem", controller + "rowgroup"},
+	{derive + "derivation"},
+	{derive + "nbrows"},
+	{derive + "outcome"},
+	{derive + "input"},
+	{derive + "netdef"},
+	{derive + "grants"},
+	{derive + "arbiter"},
+	{derive + "policyrows"},
+	{derive + "learning"},
+	{derive + "guests"},
+	{derive + "portrows"},
+	{derive + "switchrows"},
+	{controller + "derive"},
+	{controller + "ownership", "controller/services"},
+	{"controller"},
+
+	// The sources of Kubernetes objects, and the commands.
+	{"internal/source", "informersource"},
+	{"cmd"},
 }
 
-// TestNoImportRunsUpward checks every package against layers. Unlike the rules in allowed, layers has no exceptions.
-func TestNoImportRunsUpward(t *testing.T) {
-	for _, fault := range upwardImports(list(t)) {
-		t.Error(fault)
+func TestLayerFaultsAreFound(t *testing.T) {
+	got := layerFaults([]pkg{
+		{ImportPath: module + "low/a", Imports: []string{"fmt", module + "low/b", module + "high"}},
+		{ImportPath: module + "high", Imports: []string{module + "low/a"}},
+		{ImportPath: module + "high/wire", Imports: []string{module + "high/c"}},
+		{ImportPath: module + "lower"},
+	}, []layer{{"low", "high/wire"}, {"high", "gone"}})
+	want := []string{
+		"a rule names the folder gone, which has no package of the product",
+		"low/a imports high, which is in a higher layer",
+		"high/wire imports high/c, which is in a higher layer",
+		"lower is part of the product, but in no layer",
 	}
-}
-
-// TestUpwardImportsAreFound checks that an import from a higher layer and a package without a layer are reported.
-func TestUpwardImportsAreFound(t *testing.T) {
-	got := upwardImports([]pkg{
-		{ImportPath: module + "internal/net/a", Imports: []string{"fmt", module + "internal/b", module + "dhcp"}},
-		{ImportPath: module + "internal/config/c", Imports: []string{module + "podnet", module + "cniserver/wire"}},
-		{ImportPath: module + "new"},
-	})
-	want := []string{"internal/net/a (base) imports dhcp (libraries)", "new is in no layer"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-// upwardImports describes each import from a higher layer, and each package that is in no layer.
-func upwardImports(packages []pkg) []string {
-	var faults []string
+// layerFaults describes each folder without packages, each import from a higher layer, and each package that is in no layer.
+func layerFaults(packages []pkg, layers []layer) []string {
+	faults := emptyFolders(packages, slices.Concat(layers...))
 	for _, p := range packages {
-		name := strings.TrimPrefix(p.ImportPath, module)
-		own := layerOf(name)
+		own := layerOf(p.name(), layers)
 		if own < 0 {
-			faults = append(faults, name+" is in no layer")
+			faults = append(faults, p.name()+" is part of the product, but in no layer")
 			continue
 		}
 		for _, path := range p.Imports {
 			imported, ours := strings.CutPrefix(path, module)
-			other := layerOf(imported)
-			if ours && other > own {
-				faults = append(faults, fmt.Sprintf("%s (%s) imports %s (%s)", name, layers[own].name, imported, layers[other].name))
+			if ours && layerOf(imported, layers) > own {
+				faults = append(faults, fmt.Sprintf("%s imports %s, which is in a higher layer", p.name(), imported))
 			}
 		}
 	}
@@ -70,11 +102,11 @@ func upwardImports(packages []pkg) []string {
 }
 
 // layerOf returns the index of a package's layer, or -1 if it is in none.
-func layerOf(name string) int {
+func layerOf(name string, layers []layer) int {
 	index := -1
 	longest := ""
-	for i, l := range layers {
-		for _, folder := range l.folders {
+	for i, folders := range layers {
+		for _, folder := range folders {
 			if isWithin(name, folder) && len(folder) > len(longest) {
 				index = i
 				longest = folder
