@@ -43,6 +43,11 @@ func value(f figures.Figure) (measured, even float64, err error) {
 type comparison struct {
 	order          []string
 	measured, even map[string][2][]float64
+	units          map[string]string
+}
+
+func newComparison() *comparison {
+	return &comparison{measured: map[string][2][]float64{}, even: map[string][2][]float64{}, units: map[string]string{}}
 }
 
 // against measures parts with the older build in the folder base, and with b's. It prints the
@@ -65,7 +70,7 @@ func (b *bench) against(s *session.Session, base string, parts []string) error {
 
 func (b *bench) compareBuilds(ctx context.Context, s *session.Session, base, part string) error {
 	builds := []string{base, b.bin}
-	c := comparison{measured: map[string][2][]float64{}, even: map[string][2][]float64{}}
+	c := newComparison()
 	for turn := range 2 * rounds {
 		which := (turn + turn/2) % 2 // the build that was first is second next time
 		progress("%s: measuring %s", part, builds[which])
@@ -91,6 +96,7 @@ func (c *comparison) add(which int, all []figures.Figure) error {
 		if !slices.Contains(c.order, f.Name) {
 			c.order = append(c.order, f.Name)
 		}
+		c.units[f.Name] = unitOf(f.Got)
 		put(c.measured, f.Name, which, measured)
 		put(c.even, f.Name, which, even)
 	}
@@ -104,17 +110,25 @@ func put(to map[string][2][]float64, name string, which int, value float64) {
 }
 
 func (c *comparison) print(part string) error {
-	fmt.Printf("\n%s: medians of %d runs of each; the ratio takes into account how fast the machine was meanwhile\n\n", part, rounds)
+	fmt.Printf("\n%s: medians of %d runs of each; the ratio and the difference take into account how fast the machine was meanwhile\n\n", part, rounds)
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "figure\tbefore\tnow\tnow / before")
+	fmt.Fprintln(w, "figure\tbefore\tnow\tnow / before\tdifference")
 	for _, figure := range c.order {
-		ratio := "-"
-		if before := median(c.even[figure][0]); before > 0 {
-			ratio = fmt.Sprintf("%.2f", median(c.even[figure][1])/before)
-		}
-		fmt.Fprintf(w, "%s\t%.2f\t%.2f\t%s\n", figure, median(c.measured[figure][0]), median(c.measured[figure][1]), ratio)
+		ratio, difference := c.change(figure)
+		fmt.Fprintf(w, "%s\t%.2f\t%.2f\t%s\t%s\n", figure, median(c.measured[figure][0]), median(c.measured[figure][1]), ratio, difference)
 	}
 	return w.Flush()
+}
+
+// change compares a figure's medians, as if the machine had kept the speed that it had for the older build.
+func (c *comparison) change(figure string) (ratio, difference string) {
+	before := median(c.measured[figure][0])
+	evenBefore := median(c.even[figure][0])
+	if evenBefore <= 0 {
+		return "-", describeDifference(median(c.measured[figure][1])-before, c.units[figure])
+	}
+	evenNow := median(c.even[figure][1])
+	return fmt.Sprintf("%.2f", evenNow/evenBefore), describeDifference((evenNow-evenBefore)*before/evenBefore, c.units[figure])
 }
 
 func median(values []float64) float64 {
