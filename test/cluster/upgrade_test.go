@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// lastRelease is the commit of v0.5.0.
-const lastRelease = "1ce64497"
+// lastRelease is the commit of v0.6.0.
+const lastRelease = "025d0162"
 
 const (
 	helmUpgrade  = "helm upgrade --namespace ovn-dhcp-ipam ovn-dhcp-ipam "

@@ -68,7 +68,8 @@ func TestChartValues(t *testing.T) {
 	t.Setenv("PATH", kube.ToolPath(t, "helm"))
 	for _, line := range lines(readFile(t, "testdata/chart-values.txt")) {
 		values, wanted, _ := strings.Cut(line, " => ")
-		manifest := output(t, exec.Command("helm", "template", "ovn-dhcp-ipam", checkout+"/deploy/chart", "--namespace", "ovn-dhcp-ipam", "--set", values))
+		manifest := output(t, exec.Command("helm", "template", "ovn-dhcp-ipam", checkout+"/deploy/chart", "--namespace", "ovn-dhcp-ipam", "--set", values,
+			"--api-versions", "admissionregistration.k8s.io/v1/MutatingAdmissionPolicy"))
 		for want := range strings.SplitSeq(wanted, " && ") {
 			if !bytes.Contains(manifest, []byte(want)) {
 				t.Errorf("with %s, the manifest lacks %q", values, want)

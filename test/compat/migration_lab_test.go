@@ -96,7 +96,12 @@ func (s testSite) restoreGuest(m migration, sandboxes []sandbox) *lab.Guest {
 		must(s.t, kubevirt.Bridge(box.Call.Netns, box.Call.IfName))
 		box = sandboxOf(sandboxes, m.Target)
 	}
-	guest := s.addGuest(box, m.VM)
+	return s.addRunningGuest(box, m.VM)
+}
+
+// addRunningGuest adds a guest that has the leased address and runs no DHCP client, and waits until the site reaches it.
+func (s testSite) addRunningGuest(box sandbox, hostName string) *lab.Guest {
+	guest := s.addGuest(box, hostName)
 	must(s.t, guest.LinkUp(s.t.Context()))
 	s.inPod(guest.Netns, "ip", "addr", "add", box.Leased+"/24", "dev", "eth0")
 	s.awaitGuest(box)

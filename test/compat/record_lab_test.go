@@ -54,6 +54,10 @@ func sandboxOf(sandboxes []sandbox, pod string) sandbox {
 	return sandboxes[slices.IndexFunc(sandboxes, func(box sandbox) bool { return box.Pod == pod })]
 }
 
+func sandboxesOn(sandboxes []sandbox, node int) []sandbox {
+	return slices.DeleteFunc(slices.Clone(sandboxes), func(box sandbox) bool { return box.Node != node })
+}
+
 func thisMachine(t *testing.T) machine {
 	t.Helper()
 	var uptime unix.Timespec
@@ -118,7 +122,7 @@ func (s testSite) stopDaemons(signal syscall.Signal) {
 
 // fileName returns the name that a file or folder of the node has in a recording.
 func (s testSite) fileName(name string) string {
-	if !s.setup.Zones {
+	if len(s.Lab.Nodes) == 1 {
 		return name
 	}
 	return s.Lab.Nodes[s.node].Name + "/" + name

@@ -116,13 +116,14 @@ func elements(value any) []any {
 	return []any{value}
 }
 
-// rowFacts returns a line for each element of each column.
+// rowFacts returns a line for each element of each column. All times are alike, since renewals move them.
 func rowFacts(rows []row) []string {
 	var facts []string
 	for _, r := range rows {
 		for name, value := range r.Columns {
 			for _, element := range elements(value) {
-				facts = append(facts, fmt.Sprintf("%s %s %s: %v", r.Table, r.UUID, name, element))
+				fact := fmt.Sprintf("%s %s %s: %v", r.Table, r.UUID, name, element)
+				facts = append(facts, timestamp.ReplaceAllString(fact, "a time"))
 			}
 		}
 	}

@@ -32,6 +32,8 @@ type setup struct {
 	RouterAdvertisements bool `json:",omitempty"`
 	// Zones installs the form interconnect on two nodes, with the objects in the Kubernetes API.
 	Zones bool `json:",omitempty"`
+	// DirectoryZones gives the site two nodes with a zone each too, but leaves the objects in a directory.
+	DirectoryZones bool `json:",omitempty"`
 }
 
 // start starts a site with the commands of a source tree. Its DHCP server leases addresses for 12 hours.
@@ -52,10 +54,12 @@ func (c setup) start(t *testing.T, source string) testSite {
 		options.Lab.DNSMasqArgs = append(options.Lab.DNSMasqArgs, "--enable-ra", "--dhcp-range="+ipv6Prefix+",ra-only,64,12h", "--ra-param=br0,4,1800")
 	}
 	if c.Zones {
-		options.AnyVersion = false // the form's flags are all known since v0.5.0
 		options.Kube = kube.New(t, kube.Options{})
 		options.Form = "interconnect"
 		options.Overlays = filepath.Join(source, "deploy/overlays")
+	}
+	if c.Zones || c.DirectoryZones {
+		options.AnyVersion = false // the flags for zones are all known since v0.5.0
 		options.Lab.Nodes = 2
 		options.Lab.ZonePerNode = true
 	}

@@ -93,12 +93,24 @@ func TestStoredDataOnLayer2(t *testing.T) {
 	forEachRelease(t, "stored-layer2.txtar", record, checkUpgrade)
 }
 
+// TestStoredDataOnLayer2InZones is TestStoredData for a layer2 network that a transit switch carries between two zones.
+func TestStoredDataOnLayer2InZones(t *testing.T) {
+	t.Parallel()
+	record := func(t *testing.T, source string) []byte {
+		return recordStoredData(t, source, layer2ZonesSetup, layer2ZonesWorkloads)
+	}
+	forEachRelease(t, "stored-layer2-zones.txtar", record, checkUpgrade)
+}
+
 func checkUpgrade(t *testing.T, name string, archive []byte) {
 	s, sandboxes := replay(t, archive)
 	stored := s.facts(sandboxes)
 	storedSets := s.rows(s.northbound(), "Address_Set")
-	s.upgrade(sandboxes)
-	s.checkRenewal(sandboxes)
+	must(t, s.StartController())
+	for i := range s.Lab.Nodes {
+		s.on(i).upgradeNode(sandboxes)
+		s.on(i).checkRenewal(sandboxesOn(sandboxes, i))
+	}
 	replaced := slices.Clone(migrated[name])
 	if s.Lab.Overlay != nil {
 		replaced = append(replaced, migratedOnLayer2)
@@ -110,7 +122,9 @@ func checkUpgrade(t *testing.T, name string, archive []byte) {
 		s.checkGuard(sandboxes)
 	}
 	s.checkQoS(sandboxes)
-	s.checkRelease(sandboxes)
+	for i := range s.Lab.Nodes {
+		s.on(i).checkRelease(sandboxesOn(sandboxes, i))
+	}
 	s.checkDerivedMACs(sandboxes)
 	s.checkRowsRemoved()
 }
@@ -118,7 +132,10 @@ func checkUpgrade(t *testing.T, name string, archive []byte) {
 // TestStoredDataWithoutStateDirectory has the current build go by the records in Open vSwitch alone.
 func TestStoredDataWithoutStateDirectory(t *testing.T) {
 	t.Parallel()
-	for _, file := range []string{"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2", "85ba8c5a/stored", "85ba8c5a/stored-layer2", "1ce64497/stored", "1ce64497/stored-layer2"} {
+	for _, file := range []string{
+		"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2", "85ba8c5a/stored", "85ba8c5a/stored-layer2",
+		"1ce64497/stored", "1ce64497/stored-layer2", "025d0162/stored", "025d0162/stored-layer2",
+	} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
 			s, sandboxes := replay(t, readFile(t, "testdata/"+file+".txtar"))
@@ -224,11 +241,16 @@ func jsonFacts(path string, value any) []string {
 // may replace it.
 var recomputeMark = regexp.MustCompile(`^Logical_Switch \S+ external_ids: \[ovn-dhcp-ipam/recompute `)
 
+// endsWithRestart matches two marks that any restart of the node daemon may remove: that of a lease which no guest has used
+// as long as the daemon has watched, and that of a record which may be ahead of the pod's annotation.
+var endsWithRestart = regexp.MustCompile(`\.(dhcp\.provisional|untold): true$`)
+
 // checkKept checks that each stored fact still holds, unless a pattern of replaced matches it. Additions are allowed.
 func (s testSite) checkKept(stored, now []string, replaced ...*regexp.Regexp) {
 	s.t.Helper()
+	replaced = append([]*regexp.Regexp{recordCopy, recomputeMark, endsWithRestart}, replaced...)
 	for _, fact := range stored {
-		isReplaced := recordCopy.MatchString(fact) || recomputeMark.MatchString(fact) || slices.ContainsFunc(replaced, func(r *regexp.Regexp) bool { return r.MatchString(fact) })
+		isReplaced := slices.ContainsFunc(replaced, func(r *regexp.Regexp) bool { return r.MatchString(fact) })
 		if !isReplaced && !slices.Contains(now, fact) {
 			s.t.Errorf("lost or changed: %s", fact)
 		}
@@ -306,13 +328,19 @@ func (s testSite) serverLeases(sandboxes []sandbox) []lab.DHCPLease {
 
 // checkRenewal moves the node's clock beyond T1. The daemon must renew each lease, and not start over.
 func (s testSite) checkRenewal(sandboxes []sandbox) {
-	must(s.t, s.StopNode(0, syscall.SIGTERM))
-	before := readTree(s.t, "state", s.StateDir(0))
-	must(s.t, s.SetBootClock(0, 7*time.Hour))
-	must(s.t, s.StartNode(s.t.Context(), 0))
+	before := s.restartNodeLater(7 * time.Hour)
 	s.awaitRenewed(sandboxes)
-	s.awaitLeasesRewritten(sandboxes, s.StateDir(0), before)
+	s.awaitLeasesRewritten(sandboxes, s.StateDir(s.node), before)
 	s.checkNoRestart(sandboxes)
+}
+
+// restartNodeLater restarts the node's daemon with a clock that is ahead. It returns the state directory's files from in between.
+func (s testSite) restartNodeLater(ahead time.Duration) []txtar.File {
+	must(s.t, s.StopNode(s.node, syscall.SIGTERM))
+	files := readTree(s.t, "state", s.StateDir(s.node))
+	must(s.t, s.SetBootClock(s.node, ahead))
+	must(s.t, s.StartNode(s.t.Context(), s.node))
+	return files
 }
 
 // awaitLeasesRewritten waits until the daemon has rewritten the record of each lease that it renews. Only then does a
@@ -362,9 +390,9 @@ func (s testSite) awaitRenewed(sandboxes []sandbox) {
 // checkRelease deletes the sandboxes. The server must get the leases back, and the node must keep nothing.
 func (s testSite) checkRelease(sandboxes []sandbox) {
 	// A DEL appends the attachment, as the daemon has read it, to its record. Hard links keep that.
-	kept := filepath.Join(s.Lab.Dir, "deleted")
+	kept := filepath.Join(s.Lab.Nodes[s.node].Dir, "deleted")
 	must(s.t, os.Mkdir(kept, 0o700))
-	for _, path := range s.glob(s.StateDir(0), "attachments/*.json") {
+	for _, path := range s.glob(s.StateDir(s.node), "attachments/*.json") {
 		must(s.t, os.Link(path, filepath.Join(kept, filepath.Base(path))))
 	}
 	stored := recordFacts(s.t, kept)
@@ -375,13 +403,18 @@ func (s testSite) checkRelease(sandboxes []sandbox) {
 		must(s.t, s.call("DEL", box))
 	}
 	s.checkKept(stored, recordFacts(s.t, kept))
+	s.awaitNothingLeft(sandboxes)
+}
+
+// awaitNothingLeft waits until neither the node nor the DHCP server keeps anything of deleted sandboxes, except guests' leases.
+func (s testSite) awaitNothingLeft(sandboxes []sandbox) {
 	s.awaitVirtualFunctionReturned(sandboxes)
 	pods := slices.DeleteFunc(slices.Clone(sandboxes), func(box sandbox) bool { return box.HasGuest })
 	poll.Eventually(s.t, func() error {
 		return errors.Join(
 			noneLeft("leases at the server", s.serverLeases(pods)),
 			noneLeft("rows of Open vSwitch", s.vswitchRows()),
-			noneLeft("records", s.glob(s.StateDir(0), "*/*.json*")),
+			noneLeft("records", s.glob(s.StateDir(s.node), "*/*.json*")),
 		)
 	})
 }
@@ -415,12 +448,17 @@ func (s testSite) attachAgain(box sandbox) error {
 	return s.call("DEL", box)
 }
 
-// checkRowsRemoved deletes all objects. A row that stays is one that the controller didn't know as its own.
+// checkRowsRemoved deletes all objects but the Nodes, without which a zone's controller changes nothing. A row that
+// stays is one that the controller didn't know as its own.
 func (s testSite) checkRowsRemoved() {
 	for _, path := range s.glob(s.Objects, "[a-z]*.*") {
-		must(s.t, os.Remove(path))
+		if !bytes.Contains(readFile(s.t, path), []byte("\nkind: Node\n")) {
+			must(s.t, os.Remove(path))
+		}
 	}
-	poll.Eventually(s.t, func() error { return noneLeft("northbound rows", s.northboundRows()) })
+	for i := range s.Lab.Nodes {
+		poll.Eventually(s.t, func() error { return noneLeft("northbound rows", s.on(i).northboundRows()) })
+	}
 }
 
 func (s testSite) glob(dir, pattern string) []string {

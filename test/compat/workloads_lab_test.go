@@ -21,6 +21,7 @@ import (
 // A workload is a pod with one attachment.
 type workload struct {
 	name, network string
+	node          int
 	annotations   map[string]string
 	// static and virtual are the static address and the virtual IP that the pod requests.
 	static, virtual string
@@ -84,6 +85,17 @@ var layer2Workloads = []workload{
 	{name: "virtual", network: "lan", virtual: "10.50.0.30"},
 }
 
+var layer2ZonesSetup = setup{Layer2: true, DirectoryZones: true, StaticRanges: layer2Setup.StaticRanges}
+
+// layer2ZonesWorkloads are on both nodes, of which only the first has the router and its uplink.
+var layer2ZonesWorkloads = []workload{
+	{name: "web", network: "lan"},
+	{name: "other", network: "lan"},
+	{name: "db", network: "lan", node: 1},
+	{name: "vm", network: "lan", node: 1, vm: true},
+	{name: "fixed", network: "lan", node: 1, static: "10.50.0.20", annotations: layer2DefaultRoute},
+}
+
 // ipamFields holds the fields that each network adds to its "ipam".
 var ipamFields = map[string]map[string]any{
 	"answered": {"answer": "ovn"},
@@ -96,9 +108,12 @@ var ipamFields = map[string]map[string]any{
 // attachWorkloads creates the objects in testdata and the workloads' networks, and attaches the workloads.
 func (s testSite) attachWorkloads(workloads []workload) []sandbox {
 	must(s.t, os.CopyFS(s.Objects, os.DirFS("testdata/objects")))
+	if s.setup.DirectoryZones {
+		must(s.t, os.CopyFS(s.Objects, os.DirFS("testdata/nodes")))
+	}
 	var sandboxes []sandbox
 	for _, w := range workloads {
-		sandboxes = append(sandboxes, s.attachWorkload(w))
+		sandboxes = append(sandboxes, s.on(w.node).attachWorkload(w))
 	}
 	return sandboxes
 }

@@ -38,6 +38,15 @@ items:
     ranges:
     - {addresses: 10.1.192.60, subnet: 10.1.192.0/24}
     privileges: {virtualMACs: ["00:00:5e:00:01:33"]}
+# This grant selects no pod. TestStoredDataOfGuests has a guest in audit mode.
+- apiVersion: ovn-dhcp-ipam.io/v1alpha1
+  kind: NetworkGrant
+  metadata: {name: audit}
+  spec:
+    network: {networkAttachmentDefinition: default/lan}
+    namespaces: [default]
+    portSecurity: Audit
+    podSelector: {matchLabels: {app: legacy}}
 # This grant's network doesn't exist, so its condition is false.
 - apiVersion: ovn-dhcp-ipam.io/v1alpha1
   kind: NetworkGrant
