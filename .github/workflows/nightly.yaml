@@ -20,7 +20,6 @@ jobs:
       fail-fast: false
       matrix:
         include:
-        - {target: sites}
         - {target: cluster-test}
         - {target: test-kernel, variables: KERNEL=5.10}
         - {target: test-kernel, variables: KERNEL=6.12}
@@ -29,6 +28,7 @@ jobs:
         - {target: chaos}
         - {target: chaos, variables: KUBE=1}
         - {target: chaos, variables: TOPOLOGY=layer2}
+        - {target: chaos-site}
         - {target: e2e, variables: OVN=25.03}
         - {target: e2e, variables: OVN=newest}
         - {target: e2e, variables: FORM=interconnect}

@@ -1,4 +1,4 @@
-# The targets of "make test-all", the demo, shellcheck and govulncheck, side by side.
+# The targets of .ci/run, the fuzz targets, shellcheck and govulncheck, side by side.
 # The release and the nightly run call this workflow too, and only they ask for "make test-long".
 name: test
 on:
@@ -25,7 +25,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [test, lint, docs, test-lab, test-kube, test-system, test-fuzz, demo, shellcheck, govulncheck]
+        target: [test, check, test-system, test-fuzz, demo, shellcheck, govulncheck]
     steps:
     - uses: actions/checkout@v4
       with: {fetch-depth: 0}
@@ -38,7 +38,7 @@ jobs:
     name: make test-long
     if: inputs.long
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 240
     steps:
     - uses: actions/checkout@v4
       with: {fetch-depth: 0}

@@ -20,6 +20,12 @@ runs:
       path: ${{ runner.temp }}/cache
       key: make-${{ inputs.target }}-${{ hashFiles('**/go.sum', 'test/*.sh', 'test/tools/**') }}
       restore-keys: make-${{ inputs.target }}-
+  # A container can't set these. All labs share the limits, whose defaults fit only a few dozen namespaces. The last
+  # setting keeps new namespaces from copying the forwarding and rp_filter that Docker and Ubuntu turn on.
+  - shell: bash
+    run: |
+      sudo sysctl -w fs.inotify.max_user_instances=1024 net.core.netdev_max_backlog=16384 net.core.{r,w}mem_max=4194304 \
+        net.ipv{4,6}.neigh.default.gc_thresh{2=131072,3=262144} net.core.devconf_inherit_init_net=2
   # The hosted runners are Ubuntu, but the tests fetch Debian's packages. So make runs in a Debian container. It is
   # privileged because the labs create namespaces and mounts, and the cluster's nodes create cgroups.
   - shell: bash
@@ -32,7 +38,7 @@ runs:
       docker run --rm --init --privileged --cgroupns=host \
         --volume "$PWD:/src" --workdir /src --volume "$RUNNER_TEMP/cache:/root/.cache" --volume /tmp \
         --volume "$(go env GOROOT):/usr/local/go:ro" --volume /lib/modules:/lib/modules:ro \
-        --env GOMODCACHE=/root/.cache/go-mod --env TARGET --env VARIABLES \
+        --env GOMODCACHE=/root/.cache/go-mod --env TARGET --env VARIABLES --env DEBIAN_ARCHIVE --env DEBIAN_SNAPSHOTS \
         debian:12 bash -ec '
           apt-get -qq update
           apt-get -qq install --no-install-recommends ca-certificates git make >/dev/null
