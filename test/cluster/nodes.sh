@@ -34,9 +34,20 @@ group() { # NODE
 	echo "ovn-dhcp-ipam-$(cksum <<<"$CLUSTER" | cut -d ' ' -f 1)-$1"
 }
 
+# delegate_controllers passes kubelet's controllers on to the nodes' groups, with version 2 of cgroups. kubelet doesn't
+# start unless its group has each of them that the root has, and systemd leaves out hugetlb.
+delegate_controllers() {
+	local controller
+	for controller in cpu cpuset hugetlb memory pids; do
+		grep -qsw "$controller" /sys/fs/cgroup/cgroup.controllers || continue
+		echo "+$controller" >/sys/fs/cgroup/cgroup.subtree_control
+	done
+}
+
 make_cgroups() { # NODE
 	local hierarchy file group
 	group=$(group "$1")
+	delegate_controllers
 	for hierarchy in $(hierarchies); do
 		mkdir -p "$hierarchy/$group"
 		for file in cpuset.cpus cpuset.mems; do # version 1 doesn't pass them on
