@@ -81,6 +81,9 @@ func (n *namespace) take(binds [][2]string) (err error) {
 	if err != nil {
 		return fmt.Errorf("set lo up: %w", err)
 	}
+	if err := resetInheritedSysctls(); err != nil {
+		return err
+	}
 	if binds == nil {
 		return nil
 	}
@@ -99,6 +102,19 @@ func (n *namespace) take(binds [][2]string) (err error) {
 	}
 	n.mnt, err = os.Open("/proc/thread-self/ns/mnt")
 	return err
+}
+
+// resetInheritedSysctls gives the calling thread's network namespace the kernel's defaults for the IPv4 settings that
+// Docker and distributions change. A new namespace copies them from the host.
+func resetInheritedSysctls() error {
+	for _, device := range []string{"all", "default"} {
+		for _, name := range []string{"forwarding", "promote_secondaries", "rp_filter"} {
+			if err := os.WriteFile(filepath.Join("/proc/sys/net/ipv4/conf", device, name), []byte("0"), 0); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (n *namespace) close() error {

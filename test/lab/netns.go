@@ -24,7 +24,13 @@ func (l *Lab) AddNetns(name string) (path string, err error) {
 	if _, err := output(exec.Command("ip", "-n", full, "link", "set", "lo", "up")); err != nil {
 		return "", err
 	}
-	return l.NetnsPath(name), nil
+	path = l.NetnsPath(name)
+	return path, inNewNamespaces(0, func() error {
+		if err := enterNetns(path); err != nil {
+			return err
+		}
+		return resetInheritedSysctls()
+	})
 }
 
 // NetnsPath returns the path of the network namespace of this name.
