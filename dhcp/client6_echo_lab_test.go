@@ -120,7 +120,8 @@ func (n *network) serveKea6() {
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		n.t.Fatal(err)
 	}
-	cmd := exec.Command("ip", "netns", "exec", n.server, "kea-dhcp6", "-c", file)
+	// ld.so starts Kea without the AppArmor profile of its path, which doesn't allow the test's files.
+	cmd := exec.Command("ip", "netns", "exec", n.server, "ld.so", "/usr/sbin/kea-dhcp6", "-c", file)
 	cmd.Env = append(os.Environ(), "KEA_PIDFILE_DIR="+dir, "KEA_LOCKFILE_DIR=none", "KEA_DHCP_DATA_DIR="+dir)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {

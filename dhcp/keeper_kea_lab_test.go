@@ -58,7 +58,8 @@ func (k *kea) start(reserved string, t1, t2, end int) {
 		k.n.t.Fatal(err)
 	}
 	before := k.started()
-	k.cmd = exec.Command("ip", "netns", "exec", k.n.server, "kea-dhcp4", "-c", file)
+	// ld.so starts Kea without the AppArmor profile of its path, which doesn't allow the test's files.
+	k.cmd = exec.Command("ip", "netns", "exec", k.n.server, "ld.so", "/usr/sbin/kea-dhcp4", "-c", file)
 	k.cmd.Env = append(os.Environ(), "KEA_PIDFILE_DIR="+k.dir, "KEA_LOCKFILE_DIR=none", "KEA_DHCP_DATA_DIR="+k.dir)
 	k.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := k.cmd.Start(); err != nil {

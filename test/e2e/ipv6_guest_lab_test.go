@@ -29,7 +29,7 @@ func (w *world) acquireGuestLease6(g *dualGuest, router netip.Addr) {
 	dir := w.t.TempDir()
 	script := filepath.Join(dir, "script")
 	w.must(os.WriteFile(script, []byte("#!/bin/sh\n[ $reason != BOUND6 ] || ip addr add $new_ip6_address/64 dev $interface\n"), 0o755))
-	client := w.Lab.InNetns(w.t.Context(), g.Netns, "dhclient", "-6", "-d", "-cf", "/dev/null", "-lf", filepath.Join(dir, "leases"), "-pf", filepath.Join(dir, "pid"), "-sf", script, "eth0")
+	client := w.Lab.InNetns(w.t.Context(), g.Netns, "ld.so", "/usr/sbin/dhclient", "-6", "-d", "-cf", "/dev/null", "-lf", filepath.Join(dir, "leases"), "-pf", filepath.Join(dir, "pid"), "-sf", script, "eth0")
 	w.must(client.Start())
 	w.waitForGuestIPv6(g, 2)
 	w.must(client.Process.Kill())

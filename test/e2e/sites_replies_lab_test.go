@@ -114,7 +114,7 @@ func TestSiteDHCPv6SourcePort(t *testing.T) {
 	guest := w.startDualGuest("vm1", 0)
 	w.waitForGuestIPv6(guest, 0)
 	dir := t.TempDir()
-	client := w.Lab.InNetns(t.Context(), guest.Netns, "dhclient", "-6", "-d", "-cf", "/dev/null", "-lf", dir+"/leases", "--no-pid", "-sf", "/bin/true", "eth0")
+	client := w.Lab.InNetns(t.Context(), guest.Netns, "ld.so", "/usr/sbin/dhclient", "-6", "-d", "-cf", "/dev/null", "-lf", dir+"/leases", "--no-pid", "-sf", "/bin/true", "eth0")
 	w.must(client.Start())
 	w.eventually(func() string {
 		if err := w.Lab.InPhys(t.Context(), "grep", "-q", "iaaddr 2001:db8:1::a", dir+"/leases").Run(); err != nil {

@@ -126,7 +126,7 @@ func (w *answeringWorld) startCapture(mac net.HardwareAddr) (check func()) {
 	w.t.Helper()
 	server, err := net.ParseMAC(podnet.AnsweringMAC)
 	w.must(err)
-	out := filepath.Join(w.dir, "frames")
+	out := filepath.Join(w.dir, "frames.pcap") // AppArmor lets tcpdump write only files with such names.
 	capture := w.Lab.InPhys(w.t.Context(), "tcpdump", "-U", "-i", w.Lab.Phys.Bridge, "-w", out,
 		fmt.Sprintf("(ether src %s or ether src %s) and (port 67 or port 68)", mac, server))
 	w.must(capture.Start())
@@ -323,7 +323,7 @@ cat >/run/bound <<'END'
 [ $reason != BOUND ] || echo "dhclient: $new_ip_address by $new_dhcp_server_identifier" >/run/got
 END
 chmod 755 /run/bound
-dhclient -1 -d -i -cf /dev/null -lf /run/leases -pf /run/pid -sf /run/bound eth0 2>/dev/null &
+ld.so /usr/sbin/dhclient -1 -d -i -cf /dev/null -lf /run/leases -pf /run/pid -sf /run/bound eth0 2>/dev/null &
 until [ -s /run/got ]; do sleep 0.1; done
 kill $!; wait || :
 cat /run/got

@@ -42,7 +42,7 @@ exec dhcpcd -4 --nobackground --nodelay --noipv4ll --noarp --script /bin/true --
 printf '#!/bin/sh\ncase $reason in BOUND|REBOOT) ip addr add $new_ip_address/$new_subnet_mask dev eth0; esac\n' >script
 chmod 755 script
 touch leases
-exec dhclient -d -cf /var/lib/conf -lf /var/lib/leases -sf /var/lib/script eth0`,
+exec ld.so /usr/sbin/dhclient -d -cf /var/lib/conf -lf /var/lib/leases -sf /var/lib/script eth0`,
 
 	Udhcpc: `printf '#!/bin/sh\ncase $1 in bound) ip addr add $ip/$mask dev eth0; esac\n' >script
 chmod 755 script

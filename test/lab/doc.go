@@ -13,4 +13,10 @@
 // Each node has its own network and mount namespace. It shares the file system with the others,
 // except for three directories: /run/ovn-kubernetes and /run/cni, so that every node's daemon
 // can use the default socket paths, and /run/openvswitch, for the node's own Open vSwitch.
+//
+// # AppArmor
+//
+// Debian's profiles for dhclient, dhcpd, Kea and named allow only the system's own configuration and lease files. That
+// for tcpdump lets it write only files such as *.pcap. A profile belongs to a program's path, also in
+// a container. So labs and tests start the first four as "ld.so PATH", and leave the host's profiles as they are.
 package lab

@@ -155,7 +155,7 @@ func (k *Kea) restartWith(ctx context.Context, pattern, replacement string) erro
 func (k *Kea) Start(ctx context.Context) (err error) {
 	started := strings.ToUpper(strings.TrimPrefix(k.program, "kea-")) + "_STARTED"
 	before := strings.Count(k.Log(), started)
-	cmd := k.machine(context.WithoutCancel(ctx), k.program, "-c", k.configFile())
+	cmd := k.machine(context.WithoutCancel(ctx), "ld.so", "/usr/sbin/"+k.program, "-c", k.configFile())
 	cmd.Env = append(os.Environ(), "KEA_PIDFILE_DIR="+k.dir, "KEA_LOCKFILE_DIR=none", "KEA_DHCP_DATA_DIR="+k.dir)
 	if k.daemon, err = k.lab.spawn(k.dir, "console", cmd); err != nil {
 		return err

@@ -44,7 +44,7 @@ var configuredPrograms = map[string]siteProgram{
 	},
 	ServerKea: {
 		name:    keaProgram.name,
-		command: "mkdir kea /run/kea\nln -s kea/kea-leases4.csv leases\nexport KEA_LOCKFILE_DIR=none\nexec kea-dhcp4 -c kea.conf",
+		command: "mkdir kea /run/kea\nln -s kea/kea-leases4.csv leases\nexport KEA_LOCKFILE_DIR=none\nexec ld.so /usr/sbin/kea-dhcp4 -c kea.conf",
 		ready:   keaProgram.ready,
 	},
 }

@@ -44,7 +44,7 @@ dhcp-range={{.Host 100}},{{if .NoPool}}static{{else}}{{.Host 200}}{{end}},{{or .
 var bindProgram = siteProgram{
 	name: "named",
 	command: `printf '$TTL 60\n@ SOA ns root 1 60 60 60 60\n@ NS ns\nns A 127.0.0.1\n' >zone
-exec named -4 -g -n 1 -c /var/lib/named.conf`,
+exec ld.so /usr/sbin/named -4 -g -n 1 -c /var/lib/named.conf`,
 	ready: " running\n",
 	config: `options { directory "/var/lib"; recursion no; dnssec-validation no; notify no; };
 controls { };
@@ -56,7 +56,7 @@ const keaEnvironment = "export KEA_PIDFILE_DIR=/run KEA_LOCKFILE_DIR=none KEA_DH
 
 var keaDDNSProgram = siteProgram{
 	name:    "kea-ddns",
-	command: keaEnvironment + "exec kea-dhcp-ddns -c kea-ddns.conf",
+	command: keaEnvironment + "exec ld.so /usr/sbin/kea-dhcp-ddns -c kea-ddns.conf",
 	ready:   "DHCP_DDNS_STARTED",
 	config: `{"DhcpDdns": {
 "forward-ddns": {"ddns-domains": [{"name": "{{.Domain}}.", "dns-servers": [{"ip-address": "{{.Gateway}}"}]}]},
@@ -66,7 +66,7 @@ var keaDDNSProgram = siteProgram{
 
 var keaProgram = siteProgram{
 	name:    "kea",
-	command: keaEnvironment + "exec kea-dhcp4 -c kea.conf",
+	command: keaEnvironment + "exec ld.so /usr/sbin/kea-dhcp4 -c kea.conf",
 	ready:   "DHCP4_STARTED",
 	config: `{"Dhcp4": {
 "interfaces-config": {"interfaces": ["{{.Bridge}}"], "service-sockets-max-retries": 200, "service-sockets-retry-wait-time": 20},
@@ -89,7 +89,7 @@ var keaProgram = siteProgram{
 
 var dhcpdProgram = siteProgram{
 	name:    "dhcpd",
-	command: "touch leases\nexec dhcpd -4 -d --no-pid -cf dhcpd.conf -lf /var/lib/leases",
+	command: "touch leases\nexec ld.so /usr/sbin/dhcpd -4 -d --no-pid -cf dhcpd.conf -lf /var/lib/leases",
 	ready:   "Server starting service",
 	config: `authoritative;
 always-reply-rfc1048 true;
