@@ -8,6 +8,8 @@
 // The machine has neither a disk nor a NIC. Its root is the host's, read-only, so it runs the host's OVN, dnsmasq and
 // tools. The tests and the product's commands are compiled on the host.
 //
+// TestKernelDatapath runs a few cases on Linux 6.12 and the pinned OVN, as part of "make test-system".
+//
 // "make test-kernel" runs the cases in cases_lab_test.go on both kernels, and fails if a test is skipped or missing. It
 // can also run some cases on one kernel, or any tests of one package. Of test/tools, the machine has only the CNI
 // plugins.

@@ -79,6 +79,9 @@ func runCases(t *testing.T, version string, p programs, cases []testCase) {
 	for _, c := range cases {
 		var broken error
 		t.Run(c.name, func(t *testing.T) {
+			if c.stack != "" {
+				t.Attr("stack", c.stack)
+			}
 			script, err := p.script(c, m.share)
 			if err != nil {
 				t.Fatal(err)

@@ -5,9 +5,29 @@
 
 package kernel
 
-import "testing"
+import (
+	"path/filepath"
+	"regexp"
+	"testing"
 
-// TestTaggedVLANOnOldestKernel runs the one case that is short enough for every change: a pod on a tagged VLAN, on the oldest kernel.
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+)
+
+// TestKernelDatapath is the boot that every change gets, with the newest kernel and the pinned OVN. It covers a lease on
+// a tagged VLAN, a guest, a policy, and the node's filters.
+func TestKernelDatapath(t *testing.T) {
+	ovn := output(t, "test/ovn26.sh")
+	t.Setenv(lab.OVNEnv, ovn)
+	version := regexp.MustCompile(`\d+\.\d+`).FindString(output(t, filepath.Join(ovn, "bin/ovn-northd"), "--version"))
+	cases := casesOf("./test/e2e", "TestTaggedVLAN", "TestVM", "TestPolicyFollowsAddress", "TestRulesAtNodeEnd")
+	for i := range cases {
+		// The machine has no API server, and a lab fails unless its bridges have the chosen datapath.
+		cases[i].stack = "OVN " + version + ", directory, kernel"
+	}
+	runCases(t, versions[len(versions)-1], compile(t, cases), cases)
+}
+
+// TestTaggedVLANOnOldestKernel runs one short case: a pod on a tagged VLAN, on the oldest kernel.
 func TestTaggedVLANOnOldestKernel(t *testing.T) {
 	cases := casesOf("./test/e2e", "TestTaggedVLAN")
 	runCases(t, versions[0], compile(t, cases), cases)
