@@ -252,7 +252,7 @@ size: build
 	@size=$$(stat -c %s "$(BIN)/ovn-k8s-cni-overlay"); echo "ovn-k8s-cni-overlay has $$size bytes; the limit is 12 MB"; test $$size -lt 12000000
 	@set -o pipefail; $(GO_BUILD) -ldflags '-s -w -dumpdep' -o /dev/null ./cmd/ovn-dhcp-ipam 2>&1 | awk ' \
 		/ -> main\.main/ { isListed = 1 } \
-		/ -> .*<ReflectMethod>/ { print "the linker keeps the unused methods of ovn-dhcp-ipam because of: " $$0; keepsAll = 1 } \
+		/ -> .*<ReflectMethod>/ && !keepsAll { print "the linker keeps the unused methods of ovn-dhcp-ipam because of: " $$0; keepsAll = 1 } \
 		END { if (!isListed) print "the linker has not listed the symbols of ovn-dhcp-ipam"; exit keepsAll || !isListed }'
 	@echo "the linker drops the unused methods of ovn-dhcp-ipam"
 
