@@ -8,6 +8,7 @@ package imports
 import (
 	"bytes"
 	"encoding/json"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -18,8 +19,8 @@ const module = "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/"
 
 // pkg is a package as "go list" describes it. Deps includes the indirect imports.
 type pkg struct {
-	ImportPath    string
-	Imports, Deps []string
+	ImportPath, Dir string
+	Imports, Deps   []string
 }
 
 // name returns the package's path within the module.
@@ -67,7 +68,7 @@ func product(packages []pkg) []pkg {
 
 func list(t *testing.T) []pkg {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Imports,Deps", module+"...").Output()
+	out, err := exec.Command("go", "list", "-json=ImportPath,Dir,Imports,Deps", module+"...").Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
@@ -75,6 +76,10 @@ func list(t *testing.T) []pkg {
 	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		var p pkg
 		if err := d.Decode(&p); err != nil {
+			t.Fatal(err)
+		}
+		// Go caches a test's result until something changes that the test has read itself, so what "go list" reads doesn't count.
+		if _, err := os.ReadDir(p.Dir); err != nil {
 			t.Fatal(err)
 		}
 		packages = append(packages, p)
