@@ -12,16 +12,20 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 )
 
 // recoverTimeout is how long recoverRecords waits for Open vSwitch.
 const recoverTimeout = 2 * time.Second
 
+// recordCopies is the part of vswitch.Switch that has copies of the records.
+type recordCopies interface {
+	RecoverRecords(ctx context.Context, records *state.Store, restore func(state.Attachment) error) error
+}
+
 // recordRecoverer restores lost records of attachments from Open vSwitch.
 type recordRecoverer struct {
 	attachments *state.Store
-	vswitch     *vswitch.Switch
+	vswitch     recordCopies
 	interfaces  *podif.Interfaces
 	guests      *guest.Tracker
 	reconciler  *reconcile.Reconciler

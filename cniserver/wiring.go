@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
@@ -57,7 +58,8 @@ func (s *Server) createComponents() (err error) {
 	if missing := pods.MissingOptionalInterfaces(); len(missing) > 0 {
 		cfg.Log.Info("the source of pods lacks optional interfaces; using fallbacks", "missing", missing)
 	}
-	releaser := leases.NewReleaser(s.attachments, pods, s.vswitch)
+	opener := links.Kernel(s.vswitch)
+	releaser := leases.NewReleaser(s.attachments, pods, opener)
 	if err := s.openLeaseKeepers(releaser); err != nil {
 		return err
 	}
@@ -85,12 +87,12 @@ func (s *Server) createComponents() (err error) {
 		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Probe: cfg.Probe, Log: cfg.Log,
 	})
 	s.static = &static.Steps{Attachments: s.attachments, Pods: pods, Interfaces: s.interfaces, Timeout: cfg.InstallTimeout}
-	s.macChecker = leases.NewMACChecker(pods, s.vswitch, s.leases, cfg.NodeName)
+	s.macChecker = leases.NewMACChecker(pods, opener, s.leases, cfg.NodeName)
 	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.syncer.Sync, s.reconciler, cfg.Log)
 	s.guests = guest.NewTracker(guest.Config{
 		ResumeLease: func(key string) { s.reconciler.Start(checkMigratedLease, key) },
 		RestartPort: func(key string) { s.reconciler.Schedule(checkGuestPort, key, guestRestartDelay) },
-		Attachments: s.attachments, Pods: s.pods, Switch: s.vswitch, Keeper: s.keeper,
+		Attachments: s.attachments, Pods: s.pods, Links: opener, Switch: s.vswitch, Keeper: s.keeper,
 		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Sync: s.syncer.Sync, MACChecker: s.macChecker, Log: cfg.Log,
 	})
 	s.ports = portlimit.New(portlimit.Config{
@@ -106,10 +108,10 @@ func (s *Server) createComponents() (err error) {
 	})
 	s.auditor = auditing.New(auditing.Config{
 		Attachments: s.attachments, Pods: s.pods, Filters: s.filters, Drops: s.drops, Nodes: nodes, FollowNodes: cfg.FollowNodes, Reconciler: s.reconciler, Log: cfg.Log,
-		FlushBridge: s.vswitch.FlushLearnedMACs,
+		Links: opener, FlushBridge: s.vswitch.FlushLearnedMACs,
 	})
 	s.site = reachability.New(reachability.Config{
-		Node: cfg.NodeName, ClusterID: cfg.ClusterID, OnlyOnRequest: cfg.NoSiteProbes, Ports: ports, Switch: s.vswitch, Pods: s.pods,
+		Node: cfg.NodeName, ClusterID: cfg.ClusterID, OnlyOnRequest: cfg.NoSiteProbes, Ports: ports, Links: opener, Pods: s.pods,
 		IsSound: s.isSound, NodeEvent: cfg.NodeEvent, Log: cfg.Log,
 		AskRelay: func(ctx context.Context, on state.Segment) health.Result { return s.evidence.AskRelay(ctx, on) },
 		Changed:  func(key string) { s.reconciler.Schedule(checkProblems, key, 0) },
@@ -120,7 +122,7 @@ func (s *Server) createComponents() (err error) {
 		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace, Site: s.site,
 	})
 
-	s.announcer = announce.New(s.attachments, s.syncer.ExpectedEntry)
+	s.announcer = announce.New(s.attachments, opener, s.syncer.ExpectedEntry)
 	s.ovn = &ovnWaiter{
 		vswitch: s.vswitch, pods: pods, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: cfg.Log,
 		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.isBusy, announcer: s.announcer,

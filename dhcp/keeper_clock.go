@@ -35,7 +35,7 @@ func (k *Keeper) initClock() error {
 	if k.boot.Boot == boot && !k.boot.Time.IsZero() {
 		return nil
 	}
-	since, wall := k.opener.clocks()
+	since, wall := k.clocks()
 	now := wall
 	for _, r := range k.records.All() {
 		if r.Lease != nil && r.Lease.Acquired.After(now) {
@@ -48,6 +48,14 @@ func (k *Keeper) initClock() error {
 	k.boot = bootTime{Boot: boot, Time: now.Add(-since).Round(0).UTC()}
 	k.saveClock()
 	return nil
+}
+
+// clocks returns the time since the node's boot, and the time of the wall clock.
+func (k *Keeper) clocks() (uptime time.Duration, wall time.Time) {
+	if k.cfg.Uptime != nil {
+		return k.cfg.Uptime(), wallClock()
+	}
+	return k.opener.clocks()
 }
 
 // saveClock writes the boot time to disk, so that the next Keeper uses the same clock.
@@ -65,14 +73,14 @@ func (k *Keeper) saveClock() {
 // Now returns the time of the Keeper's clock, to which the times of its leases refer. That is the wall clock's time at
 // the node's boot, plus the time since then. So a lease does not end early or late when the wall clock is set.
 func (k *Keeper) Now() time.Time {
-	since, _ := k.opener.clocks()
+	since, _ := k.clocks()
 	return k.boot.Time.Add(since)
 }
 
 // wallClockOffset returns how far the wall clock is ahead of the Keeper's. It rounds to milliseconds, because the two
 // clocks are not read at the same moment.
 func (k *Keeper) wallClockOffset() time.Duration {
-	since, wall := k.opener.clocks()
+	since, wall := k.clocks()
 	return wall.Sub(k.boot.Time.Add(since)).Round(time.Millisecond)
 }
 

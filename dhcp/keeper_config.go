@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -57,6 +58,9 @@ type KeeperConfig struct {
 	// KeyContext derives the context of the exchanges and callbacks for a key. It must not
 	// block, and may call no method of the Keeper but Data. Optional.
 	KeyContext func(ctx context.Context, key string) context.Context
+	// Uptime returns the time since the node's boot, by which leases end. nil stands for CLOCK_BOOTTIME, which doesn't follow
+	// the virtual time of testing/synctest.
+	Uptime func() time.Duration
 	// Metrics is where the Keeper's metrics are registered; nil for nowhere.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger

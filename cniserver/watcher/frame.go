@@ -89,7 +89,7 @@ func (l *frameInterpreter) interpretFrame(now time.Time, frame []byte, toGuest b
 	}
 	switch ether.Type(frame) {
 	case unix.ETH_P_ARP:
-		return l.interpretARP(frame[ether.HeaderLen:])
+		return l.interpretARP(frame)
 	case unix.ETH_P_RARP:
 		return RARP{}
 	case unix.ETH_P_IPV6:
@@ -122,15 +122,15 @@ func fromLinkLocal(frame []byte) bool {
 }
 
 // interpretARP decodes an ARP packet (RFC 826) from the guest.
-func (l *frameInterpreter) interpretARP(b []byte) Sighting {
-	if len(b) < ether.ARPLen || !bytes.Equal(b[:6], []byte{0, 1, 8, 0, 6, 4}) {
+func (l *frameInterpreter) interpretARP(frame []byte) Sighting {
+	arp, ok := ether.ParseARP(frame)
+	if !ok {
 		return nil
 	}
-	if hw := b[8:14]; !bytes.Equal(hw, l.mac) {
-		return l.interpretOtherSender(hw)
+	if !bytes.Equal(arp.SenderMAC, l.mac) {
+		return l.interpretOtherSender(arp.SenderMAC)
 	}
-	sender, target := netip.AddrFrom4([4]byte(b[14:18])), netip.AddrFrom4([4]byte(b[24:28]))
-	return ARP{Sender: sender, Target: target, Gratuitous: sender == target}
+	return ARP{Sender: arp.Sender, Target: arp.Target, Gratuitous: arp.Sender == arp.Target}
 }
 
 // ipv4Source returns the source address of a frame that has a whole IPv4 header.

@@ -4,7 +4,6 @@
 package watcher
 
 import (
-	"cmp"
 	"errors"
 	"os"
 	"slices"
@@ -14,16 +13,27 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
+
+// Socket is a packet socket on the host's end of a port. It receives nothing until it has a filter.
+type Socket interface {
+	// ReadFrame waits for a frame. After the deadline, its error is os.ErrDeadlineExceeded.
+	ReadFrame(buf []byte) (n int, toGuest bool, err error)
+	SetReadDeadline(time.Time) error
+	SetFilter([]bpf.Instruction) error
+	// LostFrames returns how many frames were lost to a full buffer since the last call.
+	LostFrames() uint64
+	IsInterfaceGone() bool
+	Close() error
+}
 
 // portSocket is the packet socket of a guest's port, or of all stations behind it. The stations share one, because the kernel
 // offers each frame of an interface to each of its sockets. One goroutine reads it.
 type portSocket struct {
 	ifname      string
 	forStations bool
-	file        *os.File // wraps fd, so that the runtime can wait for it
-	fd          int
+	conn        Socket
 	reading     sync.Once
 	// checkGone is when to check whether the interface is gone, or zero unless it is down.
 	checkGone time.Time
@@ -33,22 +43,22 @@ type portSocket struct {
 	ports []*watchedPort
 }
 
-// openPortSocket opens a socket without ports for the interface of p.
-func openPortSocket(p Port) (*portSocket, error) {
-	fd, err := ether.OpenPacketSocket(p.Interface, receiveBuffer, []bpf.Instruction{bpf.RetConstant{Val: 0}})
+// openKernelSocket is the default of Config.OpenSocket.
+func openKernelSocket(p Port) (Socket, error) {
+	socket, err := rawlink.Listen(p.Interface, receiveBuffer, []bpf.Instruction{bpf.RetConstant{Val: 0}})
 	if err != nil {
 		return nil, err
 	}
 	if p.IsStation {
 		// One station's burst shouldn't crowd out the frames of the others. Without CAP_NET_ADMIN, the smaller buffer stays.
-		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, stationsPerSocket*receiveBuffer)
+		_ = socket.SetOption(unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, stationsPerSocket*receiveBuffer)
 	}
-	return &portSocket{ifname: p.Interface, forStations: p.IsStation, file: os.NewFile(uintptr(fd), p.Interface), fd: fd}, nil
+	return socket, nil
 }
 
 // canAlsoWatch reports whether a further port can use the socket.
 func (s *portSocket) canAlsoWatch(p Port) bool {
-	return p.IsStation && s.forStations && s.ifname == p.Interface && len(s.currentPorts()) < stationsPerSocket && !interfaceGone(s.fd)
+	return p.IsStation && s.forStations && s.ifname == p.Interface && len(s.currentPorts()) < stationsPerSocket && !s.conn.IsInterfaceGone()
 }
 
 func (s *portSocket) currentPorts() []*watchedPort {
@@ -80,9 +90,9 @@ func (s *portSocket) changeFilter(change func()) error {
 	case len(s.ports) == 0:
 		return nil
 	case s.forStations:
-		return ether.AttachFilter(s.fd, stationsFilter(s.ports))
+		return s.conn.SetFilter(stationsFilter(s.ports))
 	}
-	return ether.AttachFilter(s.fd, portFilter(s.ports[0].Port, s.ports[0].enabled))
+	return s.conn.SetFilter(portFilter(s.ports[0].Port, s.ports[0].enabled))
 }
 
 // setReadDeadline makes the next read return when runTimers has something to do.
@@ -96,12 +106,12 @@ func (s *portSocket) setReadDeadline(now time.Time) error {
 	if !at.IsZero() {
 		at = time.Now().Add(at.Sub(now)) // deadlines go by the runtime's clock
 	}
-	return s.file.SetReadDeadline(at)
+	return s.conn.SetReadDeadline(at)
 }
 
 // readFrame waits for a frame, and passes it to its port.
 func (s *portSocket) readFrame(clock func() time.Time, buf []byte) error {
-	n, toGuest, err := receive(s.file, buf)
+	n, toGuest, err := s.conn.ReadFrame(buf)
 	now := clock()
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, unix.EINTR):
@@ -127,7 +137,7 @@ func (s *portSocket) readFrame(clock func() time.Time, buf []byte) error {
 // noteLostFrames reports whether the receive buffer has overflowed while a port's frames of class c were queued. Any port of the
 // socket may then have missed a frame.
 func (s *portSocket) noteLostFrames(now time.Time, c frameClass, queued *watchedPort) bool {
-	lost := lostFrames(s.fd)
+	lost := s.conn.LostFrames()
 	if lost == 0 {
 		return false
 	}
@@ -141,7 +151,7 @@ func (s *portSocket) noteLostFrames(now time.Time, c frameClass, queued *watched
 // runTimers runs the timers of the socket and its ports. It returns false if the interface is gone.
 func (s *portSocket) runTimers(now time.Time) (there bool, err error) {
 	if !s.checkGone.IsZero() && !now.Before(s.checkGone) {
-		if interfaceGone(s.fd) {
+		if s.conn.IsInterfaceGone() {
 			return false, nil
 		}
 		s.checkGone = now.Add(goneInterval)
@@ -155,40 +165,3 @@ func (s *portSocket) runTimers(now time.Time) (there bool, err error) {
 // receiveBuffer is the size in bytes of a port's receive buffer. The kernel doubles it,
 // which is enough for about a hundred frames.
 const receiveBuffer = 64 << 10
-
-// receive waits for a frame, and reports whether the frame was on its way to the guest.
-func receive(socket *os.File, buf []byte) (n int, toGuest bool, err error) {
-	conn, err := socket.SyscallConn()
-	if err != nil {
-		return 0, false, err
-	}
-	var from unix.Sockaddr
-	var failed error
-	err = conn.Read(func(fd uintptr) bool {
-		n, from, failed = unix.Recvfrom(int(fd), buf, 0)
-		return !errors.Is(failed, unix.EAGAIN)
-	})
-	err = cmp.Or(err, failed)
-	if err != nil {
-		return 0, false, err
-	}
-	link, ok := from.(*unix.SockaddrLinklayer)
-	return n, ok && link.Pkttype == unix.PACKET_OUTGOING, nil
-}
-
-// interfaceGone reports whether the socket's interface was removed, or moved to another
-// network namespace. The kernel then unbinds the socket for good.
-func interfaceGone(fd int) bool {
-	name, err := unix.Getsockname(fd)
-	link, ok := name.(*unix.SockaddrLinklayer)
-	return err == nil && ok && link.Ifindex <= 0
-}
-
-// lostFrames returns how many frames were lost to a full buffer since the last call.
-func lostFrames(fd int) uint64 {
-	stats, err := unix.GetsockoptTpacketStats(fd, unix.SOL_PACKET, unix.PACKET_STATISTICS)
-	if err != nil {
-		return 0
-	}
-	return uint64(stats.Drops)
-}

@@ -22,6 +22,8 @@ type Config struct {
 	// Now is the clock by which guests' leases end; nil stands for time.Now.
 	Now func() time.Time
 	Log *slog.Logger
+	// OpenSocket opens a socket on a port's interface; nil stands for a packet socket of the kernel.
+	OpenSocket func(Port) (Socket, error)
 }
 
 // Watcher watches many ports. It interprets a limited number of each port's frames, so that a flood on one port doesn't
@@ -41,6 +43,9 @@ type Watcher struct {
 func New(cfg Config) *Watcher {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.OpenSocket == nil {
+		cfg.OpenSocket = openKernelSocket
 	}
 	return &Watcher{cfg: cfg, taps: map[string]*watchedPort{}}
 }
@@ -76,12 +81,13 @@ func (w *Watcher) addToSocket(t *watchedPort) error {
 			return other.socket.add(t)
 		}
 	}
-	s, err := openPortSocket(t.Port)
+	conn, err := w.cfg.OpenSocket(t.Port)
 	if err != nil {
 		return err
 	}
+	s := &portSocket{ifname: t.Interface, forStations: t.IsStation, conn: conn}
 	if err := s.add(t); err != nil {
-		return errors.Join(err, s.file.Close())
+		return errors.Join(err, s.conn.Close())
 	}
 	return nil
 }
@@ -121,9 +127,9 @@ func (w *Watcher) forget(key string) {
 	switch {
 	case len(t.socket.currentPorts()) > 0:
 	case w.begun:
-		_ = t.socket.file.SetReadDeadline(time.Unix(1, 0)) // ends readSocket, which closes the file
+		_ = t.socket.conn.SetReadDeadline(time.Unix(1, 0)) // ends readSocket, which closes the socket
 	default:
-		_ = t.socket.file.Close()
+		_ = t.socket.conn.Close()
 	}
 }
 
@@ -169,7 +175,7 @@ func (w *Watcher) report(t *watchedPort, s Sighting) {
 // readSocket reports what is seen on a socket's ports until they are forgotten or gone. It logs errors of the socket and
 // continues, since they may be temporary.
 func (w *Watcher) readSocket(s *portSocket) {
-	defer s.file.Close()
+	defer s.conn.Close()
 	buf := make([]byte, frameSize)
 	for ports := s.currentPorts(); len(ports) > 0; ports = s.currentPorts() {
 		if w.panics.Do("frame", ports[0].Key, func() { w.readOnce(s, buf) }) != nil {

@@ -18,7 +18,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -44,6 +44,7 @@ const (
 type Announcer struct {
 	attachments *state.Store
 	entryOf     func(state.Attachment) podnet.Entry
+	links       links.Opener
 	prober      *probe.Prober
 
 	mu sync.Mutex
@@ -54,8 +55,8 @@ type Announcer struct {
 // New returns an Announcer. entryOf returns an entry with an attachment's present lease and IPv6 addresses. The addresses
 // that are confirmed now count as announced, so that a restart of the daemon sends nothing. The caller registers the
 // Announcer's Check.
-func New(attachments *state.Store, entryOf func(state.Attachment) podnet.Entry) *Announcer {
-	n := &Announcer{attachments: attachments, entryOf: entryOf, prober: probe.New(nil), schedules: map[string]schedule{}}
+func New(attachments *state.Store, opener links.Opener, entryOf func(state.Attachment) podnet.Entry) *Announcer {
+	n := &Announcer{attachments: attachments, entryOf: entryOf, links: opener, prober: probe.New(opener), schedules: map[string]schedule{}}
 	attachments.Survey(func(a state.Attachment) {
 		for _, announcement := range n.pendingAfterAdd(a) {
 			n.record(a.Key(), announcement.finished())
@@ -82,7 +83,7 @@ func (n *Announcer) AnnounceUntilSeen(ctx context.Context, a *state.Add, link *d
 		if len(pending) == 0 {
 			return nil
 		}
-		if err := n.try(ctx, a.Key(), link, pending); err != nil {
+		if err := n.try(ctx, a.Key(), (*rawlink.Link)(link), pending); err != nil {
 			return err
 		}
 	}
@@ -138,11 +139,11 @@ func (n *Announcer) announceNew(ctx context.Context, a state.Attachment) (next t
 
 func (n *Announcer) openAndTry(ctx context.Context, a state.Attachment, due []announcement) error {
 	if a.IsVM() { // the port of a guest that has migrated away is enabled until a controller learns of that
-		if err := podif.CheckGuestAttached(a); err != nil {
+		if err := n.links.CheckGuestAttached(a); err != nil {
 			return err
 		}
 	}
-	link, err := podif.OpenPodEnd(a)
+	link, _, err := n.links.AsWorkload(a, rawlink.Options{})
 	if err != nil {
 		return err
 	}
@@ -151,13 +152,13 @@ func (n *Announcer) openAndTry(ctx context.Context, a state.Attachment, due []an
 }
 
 // try sends the next frame of each announcement.
-func (n *Announcer) try(ctx context.Context, key string, link *dhcp.Link, due []announcement) error {
+func (n *Announcer) try(ctx context.Context, key string, link *rawlink.Link, due []announcement) error {
 	for _, announcement := range due {
 		send := n.sendFirst
 		if announcement.isRepetition() {
 			send = n.repeat
 		}
-		if err := send(ctx, key, (*rawlink.Link)(link), announcement); err != nil {
+		if err := send(ctx, key, link, announcement); err != nil {
 			return err
 		}
 	}

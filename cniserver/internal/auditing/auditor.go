@@ -17,6 +17,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/filter"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -34,6 +35,7 @@ const (
 type Config struct {
 	Attachments *state.Store
 	Pods        *podapi.Writer
+	Links       links.Opener
 	Filters     *filter.Filters
 	Drops       *drops.Monitor
 	// Nodes must be those that the Filters use. If FollowNodes is nil, no port enters audit mode.

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
@@ -72,7 +72,7 @@ func (u *Auditor) runRounds(ctx context.Context, a state.Attachment, l *learner,
 		if len(c.silent)+len(c.unannounced) == 0 || u.cfg.Attachments.IsReplaced(a) {
 			return nil
 		}
-		if err := c.runRound(ctx, a, round); err != nil {
+		if err := c.runRound(ctx, u.cfg.Links, a, round); err != nil {
 			return err
 		}
 		if err := backoff.Sleep(ctx, firstWait<<round); err != nil {
@@ -82,37 +82,37 @@ func (u *Auditor) runRounds(ctx context.Context, a state.Attachment, l *learner,
 	return nil
 }
 
-func (c *rollCall) runRound(ctx context.Context, a state.Attachment, round int) error {
+func (c *rollCall) runRound(ctx context.Context, opener links.Opener, a state.Attachment, round int) error {
 	for _, ipv6 := range []bool{false, true} {
-		if err := c.askWorkload(ctx, a, ipv6, min(firstWait<<round, longestWait)); err != nil {
+		if err := c.askWorkload(ctx, opener, a, ipv6, min(firstWait<<round, longestWait)); err != nil {
 			return err
 		}
 	}
-	if err := podif.CheckGuestAttached(a); err != nil { // The guest may have migrated on.
+	if err := opener.CheckGuestAttached(a); err != nil { // The guest may have migrated on.
 		return err
 	}
-	link, err := podif.OpenPodEnd(a)
+	link, _, err := opener.AsWorkload(a, rawlink.Options{})
 	if err != nil {
 		return err
 	}
 	defer link.Close()
-	if err := c.announce(ctx, (*rawlink.Link)(link)); err != nil {
+	if err := c.announce(ctx, link); err != nil {
 		return err
 	}
 	if (round+1)%roundsPerSearch != 0 {
 		return nil
 	}
-	return c.askNetwork(ctx, (*rawlink.Link)(link), a.HardwareAddr())
+	return c.askNetwork(ctx, link, a.HardwareAddr())
 }
 
 // askWorkload asks the silent hosts of one IP family. It goes by MAC addresses, since another host may have the IP address now.
-func (c *rollCall) askWorkload(ctx context.Context, a state.Attachment, ipv6 bool, wait time.Duration) error {
+func (c *rollCall) askWorkload(ctx context.Context, opener links.Opener, a state.Attachment, ipv6 bool, wait time.Duration) error {
 	asked := maps.Clone(c.silent)
 	maps.DeleteFunc(asked, func(_ string, addr netip.Addr) bool { return addr.Is6() != ipv6 })
 	if len(asked) == 0 {
 		return nil
 	}
-	link, err := rawlink.Open("", a.HostIfName, rawlink.Options{IPv6: ipv6})
+	link, err := opener.ToGuest(a.HostIfName, rawlink.Options{IPv6: ipv6})
 	if err != nil {
 		return err
 	}

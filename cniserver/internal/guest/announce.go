@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -178,7 +177,7 @@ func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announ
 	errs := make([]error, len(pending))
 	var sending panics.Group
 	for i, n := range pending {
-		sending.Go(func() { errs[i] = n.send(ctx, a) })
+		sending.Go(func() { errs[i] = g.sendAnnouncement(ctx, a, n) })
 	}
 	// This node doesn't know the lease of a guest from another cluster, nor that of one from another plugin if no server has
 	// answered the ADD.
@@ -203,20 +202,20 @@ func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announ
 	return confirmed, err
 }
 
-// send repeats an announcement through the attachment's port until it is confirmed, or ctx ends.
-func (n announcement) send(ctx context.Context, a state.Attachment) error {
-	if err := podif.CheckGuestAttached(a); err != nil { // the guest may have migrated on
+// sendAnnouncement repeats an announcement through the attachment's port until it is confirmed, or ctx ends.
+func (g *Tracker) sendAnnouncement(ctx context.Context, a state.Attachment, n announcement) error {
+	if err := g.links.CheckGuestAttached(a); err != nil { // the guest may have migrated on
 		return err
 	}
-	link, err := podif.OpenPodEnd(a)
+	link, _, err := g.links.AsWorkload(a, rawlink.Options{})
 	if err != nil {
 		return err
 	}
 	defer link.Close()
 	if n.unanswered {
-		return neigh.AnnounceUnanswered(ctx, (*rawlink.Link)(link), n.mac, n.from, n.peer)
+		return neigh.AnnounceUnanswered(ctx, link, n.mac, n.from, n.peer)
 	}
-	return neigh.Announce(ctx, (*rawlink.Link)(link), n.mac, n.from, n.peer)
+	return neigh.Announce(ctx, link, n.mac, n.from, n.peer)
 }
 
 // peerTimeout is how long the node asks for a guest's peer. After that, the guest asks again by itself.
@@ -230,10 +229,10 @@ func (g *Tracker) askForPeer(ctx context.Context, a state.Attachment, mac net.Ha
 	}
 	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), peerTimeout)
 	defer cancel()
-	link, err := podif.OpenPodEnd(a)
+	link, _, err := g.links.AsWorkload(a, rawlink.Options{})
 	if err == nil {
 		defer link.Close()
-		_, err = neigh.AwaitNextHopReply(ctx, (*rawlink.Link)(link), mac, addr, peer)
+		_, err = neigh.AwaitNextHopReply(ctx, link, mac, addr, peer)
 	}
 	if err != nil {
 		g.log.Debug("no answer to ARP from a guest's new address", "key", a.Key(), "address", addr, "peer", peer, "err", err)

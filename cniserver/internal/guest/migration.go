@@ -16,12 +16,12 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -144,7 +144,7 @@ func (g *Tracker) findMigratedGuestLease(ctx context.Context, a state.Attachment
 	if err != nil {
 		return err
 	}
-	link, err := podif.OpenPodEnd(a)
+	link, _, err := g.links.AsWorkload(a, rawlink.Options{})
 	if err != nil {
 		return err
 	}
@@ -159,9 +159,9 @@ func (g *Tracker) findMigratedGuestLease(ctx context.Context, a state.Attachment
 	}
 	byMAC := client
 	byMAC.ClientID = []byte{}
-	_, err = dhcp.Acquire(ctx, link, byMAC)
+	_, err = dhcp.Acquire(ctx, (*dhcp.Link)(link), byMAC)
 	if errors.Is(err, errNotGuestAddress) {
-		_, err = dhcp.Acquire(ctx, link, client)
+		_, err = dhcp.Acquire(ctx, (*dhcp.Link)(link), client)
 	}
 	return err
 }

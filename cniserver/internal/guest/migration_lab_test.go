@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -58,7 +59,7 @@ func TestArrivalDoesNotUndoDel(t *testing.T) {
 	pods := podapi.NewWriter(podapi.NewReader(api, podnet.Annotation, ""), records, keeper.WallClock, nil, log)
 	manager := leases.NewManager(leases.Config{Keeper: keeper, Attachments: records, Pods: pods, Log: log})
 	guests := ipv6.NewTracker(records, pods, nil, manager, nil, nil, reconcile.New(records, log), log).Guests()
-	tracker := NewTracker(Config{Attachments: records, Pods: pods, Keeper: keeper, Leases: manager, IPv6: guests, Log: log})
+	tracker := NewTracker(Config{Links: links.Kernel(nil), Attachments: records, Pods: pods, Keeper: keeper, Leases: manager, IPv6: guests, Log: log})
 
 	_, err = tracker.runTask(t.Context(), a, portTask{arrived: true})
 	must(err)

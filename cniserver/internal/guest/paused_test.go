@@ -15,20 +15,23 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/adoption"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
 // pausedGuest replies for the addresses that it has on each interface, once it has resumed.
 type pausedGuest struct {
+	links.Opener
 	addrs   map[string][]netip.Addr
 	resumed time.Time
 }
 
-func (g pausedGuest) open(ifname string) (probe.Socket, error) {
+func (g pausedGuest) ToGuest(ifname string, _ rawlink.Options) (links.Conn, error) {
 	return &guestSocket{guest: g, ifname: ifname, replies: make(chan []byte, 16)}, nil
 }
 
@@ -129,7 +132,7 @@ func TestPausedGuestLosesNothing(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			run := func(pause time.Duration, has ...netip.Addr) bool {
 				guest := pausedGuest{addrs: map[string][]netip.Addr{"nic": has, "sibling": {old, old6}}, resumed: time.Now().Add(pause)}
-				prober := &probe.Prober{OpenGuest: guest.open}
+				prober := probe.New(guest)
 				return c.takes(t.Context(), &Tracker{prober: prober, ports: &guestPorts{askGuest: prober.AskGuest}})
 			}
 			began := time.Now()

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/adoption"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
@@ -73,12 +74,12 @@ type guestPorts struct {
 	ports map[string]*guestPort // by the attachment's key
 }
 
-func newGuestPorts(runner jobRunner, attachments *state.Store, now func() time.Time, neighbor func(watcher.Observation), log *slog.Logger) *guestPorts {
+func newGuestPorts(runner jobRunner, opener links.Opener, attachments *state.Store, now func() time.Time, neighbor func(watcher.Observation), log *slog.Logger) *guestPorts {
 	g := &guestPorts{
 		runner: runner, attachments: attachments, now: now, neighbor: neighbor, log: log,
 		queue: workqueue.NewTypedDelayingQueue[string](), ports: map[string]*guestPort{},
 	}
-	g.watcher = watcher.New(watcher.Config{Report: g.handleObservation, Now: now, Log: log})
+	g.watcher = opener.NewWatcher(watcher.Config{Report: g.handleObservation, Now: now, Log: log})
 	return g
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -58,7 +59,7 @@ func runPorts(t *testing.T, change func(*guestPort), test func(*followed)) {
 		if err := records.Put("vm", state.Attachment{}); err != nil {
 			t.Fatal(err)
 		}
-		f.guestPorts = newGuestPorts(f, records, time.Now, func(o watcher.Observation) { f.heard = append(f.heard, o.Seen) }, slog.New(slog.DiscardHandler))
+		f.guestPorts = newGuestPorts(f, links.Kernel(nil), records, time.Now, func(o watcher.Observation) { f.heard = append(f.heard, o.Seen) }, slog.New(slog.DiscardHandler))
 		f.askGuest = f.answer
 		state, _ := watcher.NewState(time.Now()).Next(time.Now(), watcher.Probed{Lease: cnitest.Lease("192.0.2.10")})
 		port := &guestPort{key: "vm", state: state}

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -135,7 +134,7 @@ func (p *guestPort) finishRenewalStep(now time.Time, plan renewalPlan, result wa
 
 // renewLease asks the server in the name of a guest that runs in the attachment's pod.
 func (g *Tracker) renewLease(ctx context.Context, a state.Attachment, r renewalProgress) (dhcp.Lease, error) {
-	if a.State == state.Leaving || g.attachments.IsReplaced(a) || !a.HasVF() && podif.CheckGuestAttached(a) != nil {
+	if a.State == state.Leaving || g.attachments.IsReplaced(a) || !a.HasVF() && g.links.CheckGuestAttached(a) != nil {
 		return dhcp.Lease{}, errGuestGone
 	}
 	ctx = framebudget.Urgent(a.WithFrameBudget(ctx))

@@ -104,10 +104,10 @@ const resendWait = 250 * time.Millisecond
 
 // resendRequest sends a station's request through the guest's port, and reports whether it has left the node.
 func (g *Tracker) resendRequest(ctx context.Context, a state.Attachment, r stations.Request) (hasLeft bool) {
-	link, err := podif.OpenPodEnd(a)
+	link, _, err := g.links.AsWorkload(a, rawlink.Options{})
 	if err == nil {
 		defer link.Close()
-		hasLeft, err = rawlink.SendAndWatch(a.WithFrameBudget(ctx), (*rawlink.Link)(link), r.Frame, resendWait)
+		hasLeft, err = rawlink.SendAndWatch(a.WithFrameBudget(ctx), link, r.Frame, resendWait)
 	}
 	if err != nil {
 		g.log.Debug("can't send a station's request again; its client will repeat it", "key", a.Key(), "mac", r.MAC, "err", err)
@@ -130,7 +130,7 @@ func (g *Tracker) releaseStationLease(ctx context.Context, a state.Attachment, l
 	if g.askHolder(ctx, a, lease.Addr.Addr()).Answer == probe.Yes {
 		return // the station has moved, and this node's controller has not said so
 	}
-	err := g.vswitch.NodeAccessTo(a.Segment()).Release(a.WithFrameBudget(ctx), podif.HostMAC(a.ContainerID, a.IfName), lease, successors)
+	err := g.links.NodeAccessTo(a.Segment()).Release(a.WithFrameBudget(ctx), podif.HostMAC(a.ContainerID, a.IfName), lease, successors)
 	if err != nil {
 		g.log.Warn("can't release the lease of a removed station; it will expire", "key", a.Key(), "mac", lease.HardwareAddr, "address", lease.Addr, "err", err)
 	}

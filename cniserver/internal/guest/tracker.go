@@ -14,11 +14,11 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -31,7 +31,8 @@ type Tracker struct {
 	prober      *probe.Prober
 	attachments *state.Store
 	pods        *podapi.Writer
-	vswitch     *vswitch.Switch
+	links       links.Opener
+	vswitch     Switch
 	releaser    *leases.Releaser
 	keeper      *dhcp.Keeper
 	ipv6        *ipv6.Guests
@@ -42,11 +43,18 @@ type Tracker struct {
 	log         *slog.Logger
 }
 
+// Switch is the part of vswitch.Switch that a Tracker uses.
+type Switch interface {
+	FlushLearnedMACs(state.Segment)
+	FlushConnections(context.Context, state.Attachment) error
+}
+
 // Config is what a Tracker needs.
 type Config struct {
 	Attachments *state.Store
 	Pods        *podapi.Writer
-	Switch      *vswitch.Switch
+	Links       links.Opener
+	Switch      Switch
 	// Keeper holds the DHCPv4 leases.
 	Keeper     *dhcp.Keeper
 	Leases     *leases.Manager
@@ -64,7 +72,8 @@ type Config struct {
 // NewTracker returns a Tracker that watches no port yet.
 func NewTracker(cfg Config) *Tracker {
 	g := &Tracker{
-		prober:      probe.New(cfg.Switch),
+		prober:      probe.New(cfg.Links),
+		links:       cfg.Links,
 		attachments: cfg.Attachments,
 		pods:        cfg.Pods,
 		vswitch:     cfg.Switch,
@@ -77,7 +86,7 @@ func NewTracker(cfg Config) *Tracker {
 		resumeLease: cfg.ResumeLease,
 		log:         cfg.Log,
 	}
-	g.ports = newGuestPorts(g, cfg.Attachments, cfg.Keeper.Now, cfg.IPv6.Observe, cfg.Log)
+	g.ports = newGuestPorts(g, cfg.Links, cfg.Attachments, cfg.Keeper.Now, cfg.IPv6.Observe, cfg.Log)
 	g.ports.leaseOf = cfg.Leases.Get
 	g.ports.askGuest = g.prober.AskGuest
 	g.ports.restart = cfg.RestartPort

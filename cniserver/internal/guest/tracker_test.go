@@ -17,6 +17,7 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -83,7 +84,7 @@ func TestAnswerDuringSyncIsKept(t *testing.T) {
 	a.MAC = "02:00:00:00:00:01"
 	log := slog.New(slog.DiscardHandler)
 	tracker := &Tracker{attachments: cnitest.NewStore(t), log: log}
-	tracker.ports = newGuestPorts(tracker, tracker.attachments, time.Now, nil, log)
+	tracker.ports = newGuestPorts(tracker, links.Kernel(nil), tracker.attachments, time.Now, nil, log)
 	defer tracker.ports.queue.ShutDown()
 	p := newGuestPort(time.Now(), a, state.GuestPort{})
 	p.stations = stations.New(time.Now(), 1, []state.Station{{MAC: station, Port: watcher.NewState(time.Now())}})

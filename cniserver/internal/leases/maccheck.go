@@ -14,15 +14,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/containernetworking/cni/pkg/types"
 	"golang.org/x/sync/singleflight"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/containernetworking/cni/pkg/types"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
@@ -57,7 +56,7 @@ type infrastructureHost struct {
 type MACChecker struct {
 	listing singleflight.Group
 	pods    *podapi.Reader
-	vswitch *vswitch.Switch
+	links   links.Opener
 	leases  *Manager
 	node    string
 	locks   keylock.Locks // by network
@@ -66,8 +65,8 @@ type MACChecker struct {
 }
 
 // NewMACChecker returns a MACChecker that asks from the bridges of the named node.
-func NewMACChecker(pods *podapi.Reader, vswitch *vswitch.Switch, leases *Manager, node string) *MACChecker {
-	return &MACChecker{pods: pods, vswitch: vswitch, leases: leases, node: node}
+func NewMACChecker(pods *podapi.Reader, opener links.Opener, leases *Manager, node string) *MACChecker {
+	return &MACChecker{pods: pods, links: opener, leases: leases, node: node}
 }
 
 // hostSearch specifies on which segment and with which IP family to look for gateways and servers.
@@ -172,7 +171,7 @@ func (s *MACChecker) findHosts(ctx context.Context, where hostSearch, lease dhcp
 	// A tenant that exhausts the node's limit on its frame rate must not make the gateway look silent.
 	ctx = framebudget.Persistent(framebudget.For(ctx, on.PhysicalNetwork, ""))
 	own := podnet.DeriveMAC(s.pods.ClusterID(), s.node, on.PhysicalNetwork, fmt.Sprint(on.VLAN))
-	err = s.vswitch.NodeAccessTo(on).WithLink(ctx, own, func(link *dhcp.Link) (err error) {
+	err = s.links.NodeAccessTo(on).WithLink(ctx, own, func(link *dhcp.Link) (err error) {
 		if where.ipv6 {
 			c.hosts, err = findIPv6Hosts(ctx, link)
 		} else {

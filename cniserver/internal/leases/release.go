@@ -12,10 +12,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -26,12 +26,12 @@ import (
 type Releaser struct {
 	attachments *state.Store
 	pods        *podapi.Reader
-	vswitch     *vswitch.Switch
+	links       links.Opener
 }
 
 // NewReleaser returns a Releaser, whose methods are callbacks for a dhcp.Keeper.
-func NewReleaser(attachments *state.Store, pods *podapi.Reader, vswitch *vswitch.Switch) *Releaser {
-	return &Releaser{attachments: attachments, pods: pods, vswitch: vswitch}
+func NewReleaser(attachments *state.Store, pods *podapi.Reader, opener links.Opener) *Releaser {
+	return &Releaser{attachments: attachments, pods: pods, links: opener}
 }
 
 // Successors reports to the keeper which other pods or guests may use a lease, before the keeper releases it.
@@ -158,7 +158,7 @@ func (r *Releaser) ReleaseFromBridge(ctx context.Context, key string, a state.At
 	if _, ok := r.attachments.Get(key); !ok {
 		return unknownNetworkError(key)
 	}
-	return r.vswitch.NodeAccessTo(a.Segment()).Release(a.WithFrameBudget(ctx), podif.HostMAC(a.ContainerID, a.IfName), lease, func() (dhcp.Successors, error) {
+	return r.links.NodeAccessTo(a.Segment()).Release(a.WithFrameBudget(ctx), podif.HostMAC(a.ContainerID, a.IfName), lease, func() (dhcp.Successors, error) {
 		return r.SuccessorsOf(ctx, a, lease)
 	})
 }
@@ -173,5 +173,5 @@ func (r *Releaser) WithBridgeLink(ctx context.Context, key string, do func(*dhcp
 	if !ok {
 		return unknownNetworkError(key)
 	}
-	return r.vswitch.NodeAccessTo(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), do)
+	return r.links.NodeAccessTo(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), do)
 }

@@ -14,9 +14,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
@@ -29,13 +27,31 @@ const portTimeout = time.Second
 // Syncer applies the state of a node's attachments.
 type Syncer struct {
 	Ports      state.Ports
-	Filters    *filter.Filters
-	Switch     *vswitch.Switch
-	Interfaces *podif.Interfaces
+	Filters    Filters
+	Switch     Switch
+	Interfaces Interfaces
 	Pods       *podapi.Writer
 	// Reconciler must have the Syncer's Checks.
 	Reconciler *reconcile.Reconciler
 	Log        *slog.Logger
+}
+
+// Filters is the part of filter.Filters that a Syncer uses.
+type Filters interface {
+	Apply(key string) error
+	NeedsRepair(state.Attachment) bool
+	Failure(key string) error
+	TakeFailure(key string) error
+}
+
+// Switch is the part of vswitch.Switch that a Syncer uses.
+type Switch interface {
+	SyncPort(ctx context.Context, a state.Attachment, want func() (vswitch.WantedPort, bool)) error
+}
+
+// Interfaces is the part of podif.Interfaces that a Syncer uses.
+type Interfaces interface {
+	IsPlugged(state.Attachment) bool
 }
 
 // News says whether the caller of Sync has news about the IPv4 lease. Otherwise the entry may know more than the node: the

@@ -10,7 +10,9 @@
 // answer is [Unknown] if they are silent too. The timings are the policies of package neigh.
 package probe
 
-import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
+)
 
 // Answer is the answer to a question about one address.
 type Answer int
@@ -25,11 +27,7 @@ const (
 )
 
 // Prober asks the questions. It is safe for concurrent use.
-type Prober struct {
-	// OpenGuest opens a socket to the guest behind an interface of the node. Tests replace it.
-	OpenGuest func(ifname string) (Socket, error)
-	vswitch   *vswitch.Switch
-}
+type Prober struct{ links links.Opener }
 
-// New returns a Prober. Only AskNetwork needs the switch.
-func New(sw *vswitch.Switch) *Prober { return &Prober{OpenGuest: openGuest, vswitch: sw} }
+// New returns a Prober.
+func New(opener links.Opener) *Prober { return &Prober{links: opener} }

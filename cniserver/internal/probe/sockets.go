@@ -13,19 +13,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
-// Socket is a packet socket on an interface of the node.
-type Socket interface {
-	rawlink.Conn
-	HardwareAddr() net.HardwareAddr
-	Close() error
-}
-
-func openGuest(ifname string) (Socket, error) { return rawlink.Open("", ifname, rawlink.Options{}) }
-
 // withGuest calls ask with a link to a guest, and the MAC address to send from. Each call has sockets of its own, so that it
 // reads no replies to earlier requests.
 func (p *Prober) withGuest(path Path, ask func(rawlink.Conn, net.HardwareAddr) error) error {
-	socket, err := p.OpenGuest(path.Interface)
+	socket, err := p.links.ToGuest(path.Interface, rawlink.Options{})
 	if err != nil {
 		return err
 	}
@@ -37,7 +28,7 @@ func (p *Prober) withGuest(path Path, ask func(rawlink.Conn, net.HardwareAddr) e
 	if path.ReplyInterface == "" {
 		return ask(socket, sender)
 	}
-	replies, err := p.OpenGuest(path.ReplyInterface)
+	replies, err := p.links.ToGuest(path.ReplyInterface, rawlink.Options{})
 	if err != nil {
 		return err
 	}
@@ -57,14 +48,14 @@ func (c splitConn) Send(frame []byte) error { return c.sender.Send(frame) }
 // port if the node can send there. A switch doesn't send a frame back to its port, so the guest doesn't see the probes.
 func (p *Prober) withNetwork(ctx context.Context, a state.Attachment, ask func(rawlink.Conn, net.HardwareAddr) error) error {
 	if a.HasVF() {
-		return p.vswitch.NodeAccessTo(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), func(link *dhcp.Link) error {
+		return p.links.NodeAccessTo(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), func(link *dhcp.Link) error {
 			return ask((*rawlink.Link)(link), link.HardwareAddr())
 		})
 	}
-	link, err := podif.OpenPodEnd(a)
+	link, _, err := p.links.AsWorkload(a, rawlink.Options{})
 	if err != nil {
 		return err
 	}
 	defer func() { go link.Close() }() // closing takes the kernel long, and the guest is waiting
-	return ask((*rawlink.Link)(link), a.HardwareAddr())
+	return ask(link, a.HardwareAddr())
 }

@@ -42,7 +42,7 @@ type capture struct {
 
 // withCapture calls test while it records the packets from some addresses. After an error, a missing packet means nothing.
 func (m *Monitor) withCapture(ctx context.Context, on state.Segment, about []netip.Addr, test func(*capture)) error {
-	uplinks, err := m.cfg.Switch.UplinkInterfaces(ctx, on.PhysicalNetwork)
+	uplinks, err := m.cfg.Links.UplinkInterfaces(ctx, on.PhysicalNetwork)
 	if err != nil || len(uplinks) == 0 {
 		return cmp.Or(err, errNoTap)
 	}
@@ -52,7 +52,7 @@ func (m *Monitor) withCapture(ctx context.Context, on state.Segment, about []net
 	defer stop()
 	c := &capture{on: on, seed: m.cfg.ClusterID + "/" + m.cfg.Node}
 	for _, uplink := range uplinks {
-		t, err := openTap(uplink, true)
+		t, err := m.openTap(uplink, true)
 		if err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (c *capture) send(as identity, target neighbor, size int) {
 		frame := padded(ether.ARPRequest(replyTo, netip.IPv4Unspecified(), target.addr), target.mac, size)
 		copy(frame[len(source):], source)
 		// A virtual link reports that its other end has dropped the frame, which is an ordinary loss.
-		if _, err := t.file.Write(withTag(frame, c.on.VLAN)); err != nil && !errors.Is(err, syscall.ENOBUFS) {
+		if _, err := t.socket.Write(ether.WithVLANTag(frame, c.on.VLAN)); err != nil && !errors.Is(err, syscall.ENOBUFS) {
 			c.err = err
 		}
 	}

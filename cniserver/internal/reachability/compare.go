@@ -27,12 +27,12 @@ func (m *Monitor) compareAtUplink(ctx context.Context, w workload, witnesses []n
 		var tests panics.Group
 		for i, addr := range witnesses {
 			tests.Go(func() {
-				_ = withSender(w, func(s *sender) { _, answering[i] = s.resolve(ctx, comparing, addr) }) // after an error, it is no witness
+				_ = m.withSender(w, func(s *sender) { _, answering[i] = s.resolve(ctx, comparing, addr) }) // after an error, it is no witness
 			})
 		}
 		if o.Peer.IsValid() {
 			tests.Go(func() { probes = c.compareIdentities(ctx, o.Peer) })
-			err = withSender(w, func(s *sender) { _, isAnswered = s.reachesSite(ctx, comparing) })
+			err = m.withSender(w, func(s *sender) { _, isAnswered = s.reachesSite(ctx, comparing) })
 		}
 		tests.Wait()
 		_ = backoff.Sleep(ctx, quick.wait) // the capture may be behind the senders

@@ -64,7 +64,7 @@ func (m *Monitor) findOtherHolder(ctx context.Context, w workload) (other string
 	err = m.withCapture(ctx, w.Segment(), []netip.Addr{addr, control}, func(c *capture) {
 		// With several uplinks the probe may come back, and a guest that is still checking its address would give that up.
 		if len(c.taps) > 1 && w.IsVM() {
-			silence = checkPresence(ctx, w)
+			silence = m.checkPresence(ctx, w)
 		}
 		if silence != nil {
 			return

@@ -50,7 +50,7 @@ func (m *Monitor) examine(ctx context.Context, w workload, b background) (e exam
 	}
 	m.readUplink(ctx, w.Segment(), &e.Observation)
 	if e.Peer.IsValid() && w.nextHop.IsValid() {
-		err = withSender(w, func(s *sender) { e.askSite(ctx, s, b) })
+		err = m.withSender(w, func(s *sender) { e.askSite(ctx, s, b) })
 	}
 	if err != nil || e.Reply == health.Passed || e.Reply == health.Untested && len(b.witnesses) == 0 {
 		return e, err
@@ -136,9 +136,9 @@ func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool
 }
 
 // isAnswered reports whether the site answers a small probe from a workload.
-func isAnswered(ctx context.Context, w workload, p patience) health.Result {
+func (m *Monitor) isAnswered(ctx context.Context, w workload, p patience) health.Result {
 	var ok bool
-	if err := withSender(w, func(s *sender) { _, ok = s.reachesSite(ctx, p) }); err != nil {
+	if err := m.withSender(w, func(s *sender) { _, ok = s.reachesSite(ctx, p) }); err != nil {
 		return health.Untested
 	}
 	return health.ResultOf(ok)
@@ -151,7 +151,7 @@ func (m *Monitor) askAsNeighbors(ctx context.Context, b background) health.Resul
 	for i, w := range b.neighbors {
 		tests.Go(func() {
 			if m.maySendFor(ctx, w, b) {
-				results[i] = isAnswered(ctx, w, comparing)
+				results[i] = m.isAnswered(ctx, w, comparing)
 			}
 		})
 	}
@@ -164,7 +164,7 @@ func (m *Monitor) askAsNeighbors(ctx context.Context, b background) health.Resul
 
 // readUplink adds what Open vSwitch knows about a segment's way out of the node.
 func (m *Monitor) readUplink(ctx context.Context, on state.Segment, o *health.Observation) {
-	device, overhead, err := m.cfg.Switch.WayOut(ctx, on)
+	device, overhead, err := m.cfg.Links.WayOut(ctx, on)
 	if err != nil {
 		return
 	}

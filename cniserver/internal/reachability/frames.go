@@ -4,12 +4,10 @@
 package reachability
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math"
 	"net"
 	"net/netip"
-	"slices"
 
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
@@ -95,35 +93,19 @@ type arp struct {
 	sender, target netip.Addr
 }
 
-const (
-	vlanTagLen = 4
-	vlanIDMask = 0x0fff
-)
-
-// parseARP decodes a frame. vlan is the tag that the kernel has taken out of it, if any.
-func parseARP(frame []byte, vlan int) (a arp, ok bool) {
-	if len(frame) >= ether.HeaderLen+vlanTagLen && ether.Type(frame) == unix.ETH_P_8021Q && vlan == 0 {
-		vlan = int(binary.BigEndian.Uint16(frame[ether.HeaderLen:]) & vlanIDMask)
-		frame = slices.Concat(frame[:12], frame[12+vlanTagLen:])
-	}
-	if len(frame) < ether.HeaderLen+ether.ARPLen || ether.Type(frame) != ether.TypeARP {
+// parseARP decodes a frame, which may have a VLAN tag.
+func parseARP(tagged []byte) (arp, bool) {
+	frame, vlan := ether.CutVLANTag(tagged)
+	packet, ok := ether.ParseARP(frame)
+	if !ok {
 		return arp{}, false
 	}
-	body := frame[ether.HeaderLen:]
 	return arp{
 		vlan:      vlan,
-		isReply:   body[7] == ether.ARPOpReply,
+		isReply:   packet.IsReply,
 		to:        net.HardwareAddr(frame[:6]).String(),
-		senderMAC: net.HardwareAddr(body[8:14]).String(),
-		sender:    netip.AddrFrom4([4]byte(body[14:])),
-		target:    netip.AddrFrom4([4]byte(body[24:])),
-	}, bytes.HasPrefix(body, []byte{0, 1, 8, 0, 6, 4}) // Ethernet and IPv4
-}
-
-// withTag returns a frame with the tag of a VLAN, unless that is 0.
-func withTag(frame []byte, vlan int) []byte {
-	if vlan == 0 {
-		return frame
-	}
-	return slices.Concat(frame[:12], binary.BigEndian.AppendUint32(nil, unix.ETH_P_8021Q<<16|uint32(vlan)), frame[12:])
+		senderMAC: packet.SenderMAC.String(),
+		sender:    packet.Sender,
+		target:    packet.Target,
+	}, true
 }

@@ -40,7 +40,7 @@ func (m *Monitor) findIsolation(ctx context.Context, s *segment, suspect member)
 	if b.wasCutOff && !m.maySendFor(ctx, suspect.workload, b) {
 		return suspect.isolation.finding
 	}
-	result := isAnswered(ctx, suspect.workload, once)
+	result := m.isAnswered(ctx, suspect.workload, once)
 	if result == health.Passed {
 		return ""
 	}

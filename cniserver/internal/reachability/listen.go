@@ -55,7 +55,7 @@ func (m *Monitor) listen(ctx context.Context, physicalNetwork string) {
 }
 
 func (m *Monitor) listenOnUplinks(ctx context.Context, physicalNetwork string) error {
-	uplinks, err := m.cfg.Switch.UplinkInterfaces(ctx, physicalNetwork)
+	uplinks, err := m.cfg.Links.UplinkInterfaces(ctx, physicalNetwork)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (m *Monitor) listenOnUplinks(ctx context.Context, physicalNetwork string) e
 	var listeners sync.WaitGroup
 	defer listeners.Wait()
 	for _, uplink := range uplinks {
-		t, err := openTap(uplink, false)
+		t, err := m.openTap(uplink, false)
 		if err != nil {
 			return err
 		}

@@ -128,7 +128,7 @@ func (m *Monitor) isUnchanged(ctx context.Context, s *segment) bool {
 		return false
 	}
 	holds := false
-	err := withSender(senders[0], func(from *sender) { holds = e.stillHolds(ctx, from, retriesPing) })
+	err := m.withSender(senders[0], func(from *sender) { holds = e.stillHolds(ctx, from, retriesPing) })
 	return err == nil && holds
 }
 
@@ -145,7 +145,7 @@ func (m *Monitor) confirmDoubles(ctx context.Context, s *segment) {
 
 // isPaused reports whether a workload is a guest that doesn't reply. The next round then asks another.
 func (m *Monitor) isPaused(ctx context.Context, s *segment, w workload) bool {
-	if !w.IsVM() || checkPresence(ctx, w) == nil {
+	if !w.IsVM() || m.checkPresence(ctx, w) == nil {
 		return false
 	}
 	m.withMember(s, w, func(silent *member) { silent.passedOver = time.Now() })
@@ -204,5 +204,5 @@ func (m *Monitor) answersLastSender(ctx context.Context, s *segment) bool {
 			last = *found
 		}
 	})
-	return last.canSend() && isAnswered(ctx, last.workload, once) == health.Passed
+	return last.canSend() && m.isAnswered(ctx, last.workload, once) == health.Passed
 }

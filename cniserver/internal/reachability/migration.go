@@ -94,7 +94,7 @@ func hostsToAsk(e podnet.Entry) (hosts []netip.Addr, subnet netip.Prefix) {
 // askFromBridge reports whether any of the hosts answers a port of the node on the physical bridge.
 func (m *Monitor) askFromBridge(ctx context.Context, a *state.Add, hosts []netip.Addr) (isAnswered bool, err error) {
 	own := podnet.DeriveMAC(m.cfg.ClusterID, m.cfg.Node, a.Segment().Key(), "migrations") // the retries of an ADD must not fill a switch's table
-	err = m.cfg.Switch.NodeAccessTo(a.Segment()).WithLink(ctx, own, func(link *dhcp.Link) error {
+	err = m.cfg.Links.NodeAccessTo(a.Segment()).WithLink(ctx, own, func(link *dhcp.Link) error {
 		for try, began := 0, time.Now(); try < len(hosts) || time.Since(began) < migrationPatience; try++ {
 			_, err := neigh.Resolve(ctx, (*rawlink.Link)(link), own, hosts[try%len(hosts)])
 			if !errors.Is(err, neigh.ErrSilent) {

@@ -8,9 +8,9 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 )
@@ -21,7 +21,7 @@ type Config struct {
 	// OnlyOnRequest turns off all probes but those for the trace command.
 	OnlyOnRequest bool
 	Ports         state.Ports
-	Switch        *vswitch.Switch
+	Links         links.Opener
 	Pods          *podapi.Writer
 	// IsSound reports whether an attachment's pod exists, and its port has no known fault. It is untested if the API fails.
 	IsSound func(context.Context, state.Attachment) health.Result

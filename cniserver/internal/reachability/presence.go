@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
@@ -21,13 +22,13 @@ var errGuestSilent = errors.New("the guest doesn't reply on this node")
 //
 // It sends no ARP probes, because a guest that is still checking its address would take one for a conflict (RFC 5227, 2.1.1).
 type presence struct {
-	link *rawlink.Link
+	link links.Conn
 	addr netip.Addr
 	// askers are the sender addresses to try. A guest may ignore either.
 	askers []netip.Addr
 }
 
-func openPresence(w workload) (*presence, error) {
+func (m *Monitor) openPresence(w workload) (*presence, error) {
 	p := &presence{addr: w.source, askers: []netip.Addr{{}}} // IPv6 asks from a link-local address
 	if w.source.Is4() {
 		p.askers = []netip.Addr{probe.OffLinkSender()}
@@ -36,7 +37,7 @@ func openPresence(w workload) (*presence, error) {
 		p.askers = slices.Insert(p.askers, 0, onLink)
 	}
 	var err error
-	p.link, err = rawlink.Open("", w.HostIfName, rawlink.Options{})
+	p.link, err = m.cfg.Links.ToGuest(w.HostIfName, rawlink.Options{})
 	return p, err
 }
 
@@ -55,11 +56,11 @@ func (p *presence) check(ctx context.Context) error {
 }
 
 // checkPresence asks a guest once.
-func checkPresence(ctx context.Context, w workload) error {
+func (m *Monitor) checkPresence(ctx context.Context, w workload) error {
 	if !w.source.IsValid() {
 		return errGuestSilent
 	}
-	p, err := openPresence(w)
+	p, err := m.openPresence(w)
 	if err != nil {
 		return err
 	}

@@ -122,11 +122,11 @@ func TestLostGatewayIsAProblem(t *testing.T) {
 }
 
 func FuzzFrames(f *testing.F) {
-	f.Add(withTag(ether.ARPRequest(ownMAC, gateway.Next(), gateway), 7))
+	f.Add(ether.WithVLANTag(ether.ARPRequest(ownMAC, gateway.Next(), gateway), 7))
 	f.Add(echoRequest(ownMAC, ownMAC, gateway.Next(), gateway, 1, smallPacket))
 	f.Fuzz(func(t *testing.T, frame []byte) {
-		packet, isARP := parseARP(frame, 0)
-		if isARP && (packet.vlan > vlanIDMask || !packet.sender.Is4() || isEchoReply(frame, 1)) {
+		packet, isARP := parseARP(frame)
+		if isARP && (packet.vlan > ether.VLANIDMask || !packet.sender.Is4() || isEchoReply(frame, 1)) {
 			t.Errorf("got %+v", packet)
 		}
 		if isEchoReply(frame, 1) && isEchoReply(frame, 2) {

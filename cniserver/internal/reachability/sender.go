@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
@@ -53,8 +52,8 @@ type neighbor struct {
 }
 
 // withSender calls probe with a sender. If it returns an error, the probes' results say nothing about the site.
-func withSender(w workload, probe func(*sender)) error {
-	link, mtu, err := podif.OpenPodEndWith(w.Attachment, rawlink.Options{Filter: replyFilter()})
+func (m *Monitor) withSender(w workload, probe func(*sender)) error {
+	link, mtu, err := m.cfg.Links.AsWorkload(w.Attachment, rawlink.Options{Filter: replyFilter()})
 	if err != nil {
 		return err
 	}
@@ -62,7 +61,7 @@ func withSender(w workload, probe func(*sender)) error {
 	s := &sender{workload: w, link: link}
 	s.mtu = min(s.mtu, mtu)
 	if w.IsVM() {
-		s.guest, err = openPresence(w)
+		s.guest, err = m.openPresence(w)
 		if err != nil {
 			return err
 		}

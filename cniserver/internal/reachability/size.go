@@ -3,6 +3,10 @@
 
 package reachability
 
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+)
+
 const (
 	// leastMTU is the smallest MTU that a link is believed to have. Some firewalls drop ICMP above 1,024 bytes, and that is no
 	// fault of the network.
@@ -29,7 +33,7 @@ func largestPassing(mtu, likely int, passes func(p patience, size int) bool) int
 			lost = size
 		}
 	}
-	for _, size := range []int{likely, likely + 1, ethernetMTU, ethernetMTU + vlanTagLen + 1} {
+	for _, size := range []int{likely, likely + 1, ethernetMTU, ethernetMTU + ether.VLANTagLen + 1} {
 		try(size)
 	}
 	for lost-passing > 1 {
@@ -42,7 +46,7 @@ func largestPassing(mtu, likely int, passes func(p patience, size int) bool) int
 	if !passes(once, passing) {
 		return 0
 	}
-	if passing > ethernetMTU && passing <= ethernetMTU+vlanTagLen { // ports leave room for a VLAN tag
+	if passing > ethernetMTU && passing <= ethernetMTU+ether.VLANTagLen { // ports leave room for a VLAN tag
 		return ethernetMTU
 	}
 	return passing

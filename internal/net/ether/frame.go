@@ -162,18 +162,37 @@ func ARPFrame(op uint16, dst, senderHW net.HardwareAddr, sender netip.Addr, targ
 	return append(append(b, targetHW...), target.AsSlice()...)
 }
 
+// ARP is an ARP packet for Ethernet and IPv4 (RFC 826).
+type ARP struct {
+	IsReply bool
+	// SenderMAC refers to the frame's memory.
+	SenderMAC      net.HardwareAddr
+	Sender, Target netip.Addr
+}
+
+// ParseARP takes the ARP packet out of an untagged frame.
+func ParseARP(frame []byte) (ARP, bool) {
+	if len(frame) < HeaderLen+ARPLen || Type(frame) != TypeARP {
+		return ARP{}, false
+	}
+	body := frame[HeaderLen:]
+	if !bytes.HasPrefix(body, []byte{0, 1, 8, 0, 6, 4}) {
+		return ARP{}, false
+	}
+	return ARP{
+		IsReply:   binary.BigEndian.Uint16(body[6:]) == ARPOpReply,
+		SenderMAC: body[8:14:14],
+		Sender:    netip.AddrFrom4([4]byte(body[14:])),
+		Target:    netip.AddrFrom4([4]byte(body[24:])),
+	}, true
+}
+
 // ParseARPReply returns the hardware address that an ARP reply to own gives for target.
 func ParseARPReply(frame []byte, own, target netip.Addr) (net.HardwareAddr, bool) {
-	if len(frame) < HeaderLen+ARPLen || Type(frame) != TypeARP {
+	arp, ok := ParseARP(frame)
+	if !ok || !arp.IsReply || arp.Sender != target || arp.Target != own {
 		return nil, false
 	}
-	arp := frame[HeaderLen : HeaderLen+ARPLen]
-	if !bytes.Equal(arp[:8], []byte{0, 1, 8, 0, 6, 4, 0, ARPOpReply}) {
-		return nil, false
-	}
-	if !bytes.Equal(arp[14:18], target.AsSlice()) || !bytes.Equal(arp[24:28], own.AsSlice()) {
-		return nil, false
-	}
-	hw := net.HardwareAddr(bytes.Clone(arp[8:14]))
+	hw := net.HardwareAddr(bytes.Clone(arp.SenderMAC))
 	return hw, hw[0]&1 == 0 // a group address can't be a station's
 }

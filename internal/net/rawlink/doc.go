@@ -7,5 +7,5 @@
 // A [Link] is the socket. It is opened in the interface's network namespace and then used from outside, so no thread
 // stays in the namespace. Protocol code uses the interface [Conn], which tests implement with a scripted peer. A
 // [Retransmitter] sends a frame and its retransmissions within the node's frame budget (package framebudget), and an
-// [EgressWatch] detects that a frame has left the node.
+// [EgressWatch] detects that a frame has left the node. A simulated network supplies its own [Socket] and [Device].
 package rawlink

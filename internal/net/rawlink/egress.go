@@ -35,23 +35,32 @@ func WatchEgress(ctx context.Context, c Conn, frame []byte) *EgressWatch {
 	if !ok {
 		return nil
 	}
-	filter, err := bpf.Assemble(egressFilter(frame, link.indexInOwnNetns()))
-	if err != nil {
+	ctx, end := context.WithCancelCause(ctx)
+	if err := link.device.NotifyEgress(ctx, egressFilter(frame, link.indexInOwnNetns()), func() { end(ErrFrameLeft) }); err != nil {
+		end(err)
 		return nil
+	}
+	return &EgressWatch{ctx: ctx, stop: func() { end(nil) }}
+}
+
+// NotifyEgress calls left in the background if any device of the node has a frame that passes a filter, before ctx ends.
+func (kernelDevice) NotifyEgress(ctx context.Context, filter []bpf.Instruction, left func()) error {
+	program, err := bpf.Assemble(filter)
+	if err != nil {
+		return err
 	}
 	allDevices := &net.Interface{}
-	socket, err := packet.Listen(allDevices, packet.Raw, unix.ETH_P_ALL, &packet.Config{Filter: filter})
+	socket, err := packet.Listen(allDevices, packet.Raw, unix.ETH_P_ALL, &packet.Config{Filter: program})
 	if err != nil {
-		return nil
+		return err
 	}
-	ctx, end := context.WithCancelCause(ctx)
 	context.AfterFunc(ctx, func() { _ = socket.Close() }) // in the background: see Link.Close
 	go func() {
 		if _, _, err := socket.ReadFrom(make([]byte, 1)); err == nil {
-			end(ErrFrameLeft)
+			left()
 		}
 	}()
-	return &EgressWatch{ctx: ctx, stop: func() { end(nil) }}
+	return nil
 }
 
 // Context returns a context that ends with its parent, with Stop, or with the cause ErrFrameLeft.
@@ -89,7 +98,6 @@ func (l *Link) indexInOwnNetns() int {
 // MAC address and two 32-bit words of the payload. In ARP these are the sender and target addresses. In DHCP they
 // include the UDP checksum, and in IPv6 they are parts of the source and destination addresses.
 func egressFilter(frame []byte, skip int) []bpf.Instruction {
-	const vlanTagLen = 4
 	var filter []bpf.Instruction
 	require := func(load bpf.Instruction, cond bpf.JumpTest, value uint32) {
 		filter = append(filter, load, bpf.JumpIf{Cond: cond, Val: value, SkipTrue: 1}, bpf.RetConstant{})
@@ -102,7 +110,7 @@ func egressFilter(frame []byte, skip int) []bpf.Instruction {
 		bpf.LoadConstant{Dst: bpf.RegX, Val: 0},
 		bpf.LoadAbsolute{Off: 12, Size: 2},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.ETH_P_8021Q, SkipTrue: 1},
-		bpf.LoadConstant{Dst: bpf.RegX, Val: vlanTagLen},
+		bpf.LoadConstant{Dst: bpf.RegX, Val: ether.VLANTagLen},
 	)
 	for _, offset := range []uint32{ether.HeaderLen + 14, ether.HeaderLen + 24} {
 		require(bpf.LoadIndirect{Off: offset, Size: 4}, bpf.JumpEqual, binary.BigEndian.Uint32(frame[offset:]))

@@ -7,26 +7,43 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netns"
+	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 )
 
+// Device is what a Link needs of its interface apart from frames. The methods of kernelDevice have the details.
+type Device interface {
+	AwaitCarrier(context.Context) error
+	SetUp() error
+	ID() (string, error)
+	ReceivedFrames() uint64
+	NotifyEgress(ctx context.Context, filter []bpf.Instruction, left func()) error
+}
+
+// kernelDevice is an interface of Linux. raw is a socket in its network namespace.
+type kernelDevice struct {
+	name string
+	raw  syscall.RawConn
+}
+
 // AwaitCarrier waits until the interface is up and has carrier, so that the first
 // frame is not lost. A packet socket gets no event for that, so AwaitCarrier polls.
-func (l *Link) AwaitCarrier(ctx context.Context) error {
+func (d kernelDevice) AwaitCarrier(ctx context.Context) error {
 	const wanted = unix.IFF_UP | unix.IFF_RUNNING // up and operational (RFC 2863)
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		flags, err := l.flags()
+		flags, err := d.flags()
 		if err != nil {
 			return fmt.Errorf("check for carrier: %w", err)
 		}
 		if flags&wanted == wanted {
-			return l.clearSocketError()
+			return d.clearSocketError()
 		}
 		select {
 		case <-tick.C:
@@ -42,8 +59,8 @@ func (l *Link) AwaitCarrier(ctx context.Context) error {
 // clearSocketError discards the ENETDOWN that is pending on the socket if the interface was down. Otherwise the
 // kernel would return it instead of sending the next frame. Any other pending error means that a frame was lost,
 // which a retransmission repairs.
-func (l *Link) clearSocketError() (err error) {
-	closed := l.raw.Control(func(fd uintptr) {
+func (d kernelDevice) clearSocketError() (err error) {
+	closed := d.raw.Control(func(fd uintptr) {
 		_, err = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_ERROR)
 	})
 	if err := errors.Join(closed, err); err != nil {
@@ -53,46 +70,37 @@ func (l *Link) clearSocketError() (err error) {
 }
 
 // SetUp sets the interface up, if it is down.
-func (l *Link) SetUp() error {
-	flags, err := l.flags()
+func (d kernelDevice) SetUp() error {
+	flags, err := d.flags()
 	if err == nil && flags&unix.IFF_UP == 0 {
-		_, err = l.ioctlFlags(unix.SIOCSIFFLAGS, flags|unix.IFF_UP)
+		_, err = d.ioctlFlags(unix.SIOCSIFFLAGS, flags|unix.IFF_UP)
 	}
 	if err != nil {
-		return fmt.Errorf("set interface %s up: %w", l.name, err)
+		return fmt.Errorf("set interface %s up: %w", d.name, err)
 	}
 	return nil
 }
 
 // flags returns the interface's flags. It does not use rtnetlink, because that would wait for the kernel's lock
 // whenever any process on the node changes an interface.
-func (l *Link) flags() (uint16, error) { return l.ioctlFlags(unix.SIOCGIFFLAGS, 0) }
+func (d kernelDevice) flags() (uint16, error) { return d.ioctlFlags(unix.SIOCGIFFLAGS, 0) }
 
 // ioctlFlags gets or sets the interface's flags: see netdevice(7).
-func (l *Link) ioctlFlags(request uint, flags uint16) (uint16, error) {
-	ifreq, err := unix.NewIfreq(l.name)
+func (d kernelDevice) ioctlFlags(request uint, flags uint16) (uint16, error) {
+	ifreq, err := unix.NewIfreq(d.name)
 	if err != nil {
 		return 0, err
 	}
 	ifreq.SetUint16(flags)
-	closed := l.raw.Control(func(fd uintptr) {
+	closed := d.raw.Control(func(fd uintptr) {
 		err = unix.IoctlIfreq(int(fd), request, ifreq)
 	})
 	return ifreq.Uint16(), errors.Join(closed, err)
 }
 
-// ReceivedSinceTimeout returns how many frames of any kind the interface has received since a Receive first timed
-// out. It returns 0 if the interface is gone.
-func (l *Link) ReceivedSinceTimeout() uint64 {
-	if !l.timedOut {
-		return 0
-	}
-	return max(l.rxPackets(), l.rxAtTimeout) - l.rxAtTimeout
-}
-
-// rxPackets returns the interface's counter of received frames, or 0 if the interface is gone.
-func (l *Link) rxPackets() (n uint64) {
-	_ = l.raw.Control(func(fd uintptr) {
+// ReceivedFrames returns the interface's counter of received frames, or 0 if the interface is gone.
+func (d kernelDevice) ReceivedFrames() (n uint64) {
+	_ = d.raw.Control(func(fd uintptr) {
 		space, err := unix.IoctlRetInt(int(fd), unix.SIOCGSKNS)
 		if err != nil {
 			return
@@ -103,7 +111,7 @@ func (l *Link) rxPackets() (n uint64) {
 			return
 		}
 		defer rtnl.Close()
-		device, err := rtnl.LinkByName(l.name)
+		device, err := rtnl.LinkByName(d.name)
 		if err == nil && device.Attrs().Statistics != nil {
 			n = device.Attrs().Statistics.RxPackets
 		}
@@ -111,9 +119,9 @@ func (l *Link) rxPackets() (n uint64) {
 	return n
 }
 
-// ID returns the InterfaceID of the Link's interface.
-func (l *Link) ID() (id string, err error) {
-	closed := l.raw.Control(func(fd uintptr) { id, err = InterfaceID(int(fd), l.name) })
+// ID returns the InterfaceID of the interface.
+func (d kernelDevice) ID() (id string, err error) {
+	closed := d.raw.Control(func(fd uintptr) { id, err = InterfaceID(int(fd), d.name) })
 	return id, errors.Join(closed, err)
 }
 

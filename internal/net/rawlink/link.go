@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"syscall"
 	"time"
 
 	"golang.org/x/net/bpf"
@@ -29,9 +28,9 @@ type Link struct {
 	// inode identifies the namespace in which the Link was opened. It is empty for the caller's own namespace.
 	inode NetnsInode
 	// socket is bound to the interface. It keeps the namespace in which it was opened, so no goroutine or thread
-	// has to stay there. The ioctls for the interface use it too.
-	socket *os.File
-	raw    syscall.RawConn
+	// has to stay there.
+	socket Socket
+	device Device
 	buf    []byte
 	// ipv6 is true while the socket has the filter for IPv6 instead of the one for IPv4.
 	ipv6 bool
@@ -62,7 +61,7 @@ type Options struct {
 // Open opens the interface ifname in the network namespace at netnsPath, or in the current one if netnsPath is
 // empty. It changes nothing on the interface, which need not be up yet.
 func Open(netnsPath, ifname string, opts Options) (*Link, error) {
-	l := &Link{name: ifname, buf: make([]byte, 2048), ipv6: opts.IPv6, clientPort: -1}
+	l := newLink(ifname, opts)
 	open := func() error { return l.openSockets(opts) }
 	var err error
 	if netnsPath == "" {
@@ -76,22 +75,48 @@ func Open(netnsPath, ifname string, opts Options) (*Link, error) {
 	return l, nil
 }
 
+// OpenOn returns a Link on a socket and a device that are not the kernel's. Of the options, only IPv6 and Filter apply.
+func OpenOn(socket Socket, device Device, ifname string, hw net.HardwareAddr, opts Options) (*Link, error) {
+	if err := socket.SetFilter(opts.wholeFilter()); err != nil {
+		return nil, errors.Join(err, socket.Close())
+	}
+	l := newLink(ifname, opts)
+	l.socket = socket
+	l.device = device
+	l.hw = hw
+	return l, nil
+}
+
+func newLink(ifname string, opts Options) *Link {
+	return &Link{name: ifname, buf: make([]byte, 2048), ipv6: opts.IPv6, clientPort: -1}
+}
+
+// wholeFilter returns the filter with which a Link begins.
+func (o Options) wholeFilter() []bpf.Instruction {
+	if o.Filter != nil {
+		return append(incomingFilter(), o.Filter...)
+	}
+	return socketFilter(o.IPv6)
+}
+
 // openSockets opens the Link's sockets in the calling thread's network namespace.
 func (l *Link) openSockets(opts Options) error {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0) // protocol 0 receives nothing until it is bound
 	if err != nil {
 		return fmt.Errorf("open packet socket: %w", err)
 	}
-	l.socket = os.NewFile(uintptr(fd), "packet socket on "+l.name)
-	err = l.bind(fd, opts.Filter)
+	socket, err := newKernelSocket(fd, l.name)
+	if err != nil {
+		return err
+	}
+	l.socket = socket
+	l.device = kernelDevice{name: l.name, raw: socket.raw}
+	err = l.bind(fd, opts.wholeFilter())
 	if err == nil && opts.Mark != 0 {
 		err = os.NewSyscallError("set SO_MARK", unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, opts.Mark))
 	}
 	if err == nil && opts.LeasedAddr.IsValid() {
 		err = l.bindClientPort(opts.LeasedAddr)
-	}
-	if err == nil {
-		l.raw, err = l.socket.SyscallConn()
 	}
 	if err != nil {
 		return errors.Join(err, l.Close())
@@ -100,11 +125,7 @@ func (l *Link) openSockets(opts Options) error {
 }
 
 // bind binds a new packet socket to the interface.
-func (l *Link) bind(fd int, custom []bpf.Instruction) error {
-	filter := socketFilter(l.ipv6)
-	if custom != nil {
-		filter = append(incomingFilter(), custom...)
-	}
+func (l *Link) bind(fd int, filter []bpf.Instruction) error {
 	if err := ether.BindPacketSocket(fd, l.name, filter); err != nil {
 		return err
 	}
@@ -147,12 +168,11 @@ func (l *Link) bindClientPort(leased netip.Addr) error {
 
 // SelectFamily makes the Link receive the frames that pass IPv6Filter if addr is an IPv6 address, and otherwise
 // those that pass IPv4Filter. The choice lasts until the next call.
-func (l *Link) SelectFamily(addr netip.Addr) (err error) {
+func (l *Link) SelectFamily(addr netip.Addr) error {
 	if addr.Is6() == l.ipv6 {
 		return nil
 	}
-	closed := l.raw.Control(func(fd uintptr) { err = ether.AttachFilter(int(fd), socketFilter(addr.Is6())) })
-	if err := errors.Join(closed, err); err != nil {
+	if err := l.socket.SetFilter(socketFilter(addr.Is6())); err != nil {
 		return err
 	}
 	l.ipv6 = addr.Is6()
@@ -167,6 +187,24 @@ func (l *Link) HardwareAddr() net.HardwareAddr { return bytes.Clone(l.hw) }
 
 // NetnsInode identifies the Link's network namespace. It is empty if the Link was opened without a path.
 func (l *Link) NetnsInode() NetnsInode { return l.inode }
+
+// AwaitCarrier waits until the interface is up and has carrier, so that the first frame is not lost.
+func (l *Link) AwaitCarrier(ctx context.Context) error { return l.device.AwaitCarrier(ctx) }
+
+// SetUp sets the interface up, if it is down.
+func (l *Link) SetUp() error { return l.device.SetUp() }
+
+// ID returns the InterfaceID of the Link's interface.
+func (l *Link) ID() (string, error) { return l.device.ID() }
+
+// ReceivedSinceTimeout returns how many frames of any kind the interface has received since a Receive first timed
+// out. It returns 0 if the interface is gone.
+func (l *Link) ReceivedSinceTimeout() uint64 {
+	if !l.timedOut {
+		return 0
+	}
+	return max(l.device.ReceivedFrames(), l.rxAtTimeout) - l.rxAtTimeout
+}
 
 // Close closes the Link. The kernel takes 4 to 20 ms for that, so callers in a hurry do it in the background.
 func (l *Link) Close() error {
@@ -204,7 +242,7 @@ func (l *Link) Receive(ctx context.Context) ([]byte, error) {
 			return l.buf[:n], nil
 		case ctx.Err() != nil:
 			if !l.timedOut {
-				l.timedOut, l.rxAtTimeout = true, l.rxPackets()
+				l.timedOut, l.rxAtTimeout = true, l.device.ReceivedFrames()
 			}
 			return nil, ctx.Err()
 		case errors.Is(err, unix.ENETDOWN):
