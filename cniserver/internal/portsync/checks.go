@@ -76,7 +76,8 @@ func (s *Syncer) Checks() []reconcile.Check {
 		{
 			Name: CheckEntry, Run: reconcile.Once(s.RepairEntry),
 			DueOnUpdate: s.needsEntryRepair, UpdateDelay: restoreInterval,
-			Failure: "can't restore a pod's annotation; will retry",
+			FirstRetry: restoreInterval,
+			Failure:    "can't restore a pod's annotation; will retry",
 		},
 	}
 }
