@@ -1,0 +1,125 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package simnet
+
+import (
+	"bytes"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+)
+
+// dhcpRetry is how long a client waits for its lease before it starts over.
+const dhcpRetry = 3 * time.Second
+
+// DHCPServer is an authoritative server that reserves one address for each MAC address. It knows DISCOVER and REQUEST, and
+// broadcasts its replies.
+type DHCPServer struct {
+	*Host
+	gateway   netip.Addr
+	leaseTime time.Duration
+	reserved  map[string]netip.Addr
+	acks      map[string][]time.Time
+}
+
+func newDHCPServer(h *Host, gateway netip.Addr) *DHCPServer {
+	s := &DHCPServer{Host: h, gateway: gateway, leaseTime: time.Hour, reserved: map[string]netip.Addr{}, acks: map[string][]time.Time{}}
+	h.listenForDHCP(dhcpv4.ServerPort, s.answer)
+	return s
+}
+
+// SetLeaseTime sets the time of later leases, which is an hour at first. T1 and T2 are the defaults of RFC 2131.
+func (s *DHCPServer) SetLeaseTime(d time.Duration) { s.segment.locked(func() { s.leaseTime = d }) }
+
+// Acks returns the times at which the server has granted or extended a client's lease.
+func (s *DHCPServer) Acks(client net.HardwareAddr) []time.Time {
+	s.segment.mu.Lock()
+	defer s.segment.mu.Unlock()
+	return slices.Clone(s.acks[client.String()])
+}
+
+func (s *DHCPServer) answer(request *dhcpv4.DHCPv4) {
+	client := request.ClientHWAddr.String()
+	if !s.reserved[client].IsValid() {
+		s.reserved[client] = s.segment.newAddr()
+	}
+	addr := net.IP(s.reserved[client].AsSlice())
+	lease := []dhcpv4.Modifier{
+		dhcpv4.WithYourIP(addr),
+		dhcpv4.WithNetmask(net.CIDRMask(Subnet.Bits(), 32)),
+		dhcpv4.WithRouter(s.gateway.AsSlice()),
+		dhcpv4.WithLeaseTime(uint32(s.leaseTime.Seconds())),
+	}
+	switch {
+	case request.MessageType() == dhcpv4.MessageTypeDiscover:
+		s.reply(request, dhcpv4.MessageTypeOffer, lease)
+	case request.MessageType() != dhcpv4.MessageTypeRequest:
+	case addr.Equal(request.RequestedIPAddress()), addr.Equal(request.ClientIPAddr):
+		s.acks[client] = append(s.acks[client], time.Now())
+		s.reply(request, dhcpv4.MessageTypeAck, lease)
+	default:
+		s.reply(request, dhcpv4.MessageTypeNak, nil)
+	}
+}
+
+func (s *DHCPServer) reply(request *dhcpv4.DHCPv4, kind dhcpv4.MessageType, fields []dhcpv4.Modifier) {
+	fields = append(fields, dhcpv4.WithMessageType(kind), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(s.addrs[0].AsSlice())))
+	s.broadcastDHCP(dhcpv4.NewReplyFromRequest(request, fields...))
+}
+
+// StartDHCP makes a host without an address ask until it has a lease. It then keeps the address for good, and never renews.
+func (h *Host) StartDHCP() {
+	h.segment.mu.Lock()
+	defer h.segment.mu.Unlock()
+	h.listenForDHCP(dhcpv4.ClientPort, func(reply *dhcpv4.DHCPv4) {
+		switch {
+		case !bytes.Equal(reply.ClientHWAddr, h.MAC):
+		case reply.MessageType() == dhcpv4.MessageTypeOffer:
+			h.broadcastDHCP(dhcpv4.NewRequestFromOffer(reply))
+		case reply.MessageType() == dhcpv4.MessageTypeAck:
+			h.onDHCP = nil
+			h.addAddr(netip.AddrFrom4([4]byte(reply.YourIPAddr.To4())))
+		}
+	})
+	h.discover()
+}
+
+func (h *Host) discover() {
+	if len(h.addrs) > 0 {
+		return
+	}
+	h.broadcastDHCP(dhcpv4.NewDiscovery(h.MAC, dhcpv4.WithBroadcast(true)))
+	h.segment.after(dhcpRetry, h.discover)
+}
+
+func (h *Host) listenForDHCP(port uint16, handle func(*dhcpv4.DHCPv4)) {
+	h.onDHCP = func(d ether.Datagram) {
+		if d.To != port {
+			return
+		}
+		if m, err := dhcpv4.FromBytes(d.Payload); err == nil {
+			handle(m)
+		}
+	}
+}
+
+// broadcastDHCP sends the result of a constructor of package dhcpv4, which fails only without random numbers.
+func (h *Host) broadcastDHCP(m *dhcpv4.DHCPv4, err error) {
+	if err != nil {
+		panic(err)
+	}
+	all := netip.AddrFrom4([4]byte{255, 255, 255, 255})
+	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
+	to := netip.AddrPortFrom(all, dhcpv4.ServerPort)
+	if m.OpCode == dhcpv4.OpcodeBootReply {
+		from = netip.AddrPortFrom(h.addrs[0], dhcpv4.ServerPort)
+		to = netip.AddrPortFrom(all, dhcpv4.ClientPort)
+	}
+	h.send(ether.UDPFrame(h.MAC, ether.Broadcast(), from, to, m.ToBytes()))
+}

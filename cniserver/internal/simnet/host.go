@@ -1,0 +1,128 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package simnet
+
+import (
+	"bytes"
+	"encoding/binary"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"golang.org/x/net/ipv4"
+	"golang.org/x/sys/unix"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+)
+
+// Host is an IPv4 host that answers ARP and pings as Linux does with its default settings.
+type Host struct {
+	MAC net.HardwareAddr
+
+	segment       *Segment
+	nic           *netInterface
+	addrs         []netip.Addr
+	isPaused      bool
+	neighbors     map[netip.Addr]*neighbor
+	reachableTime time.Duration
+	// pingReplies says for each echo request of the host whether it was answered.
+	pingReplies []bool
+	// onDHCP is the host's DHCP client or server, or nil.
+	onDHCP func(ether.Datagram)
+}
+
+func newHost(nic *netInterface, mac net.HardwareAddr, addrs []netip.Addr) *Host {
+	h := &Host{MAC: mac, segment: nic.segment, nic: nic, addrs: addrs, neighbors: map[netip.Addr]*neighbor{}}
+	h.reachableTime = baseReachableTime/2 + choose(h.segment.seed, "reachable time of "+mac.String(), 0, baseReachableTime)
+	nic.receivers = append(nic.receivers, h.receive)
+	return h
+}
+
+// Addr returns the host's first address, or the zero Addr.
+func (h *Host) Addr() netip.Addr {
+	h.segment.mu.Lock()
+	defer h.segment.mu.Unlock()
+	if len(h.addrs) == 0 {
+		return netip.Addr{}
+	}
+	return h.addrs[0]
+}
+
+// AddAddr gives the host a further address, which it announces once.
+func (h *Host) AddAddr(addr netip.Addr) { h.segment.locked(func() { h.addAddr(addr) }) }
+
+func (h *Host) addAddr(addr netip.Addr) {
+	h.addrs = append(h.addrs, addr)
+	h.send(ether.ARPRequest(h.MAC, addr, addr))
+}
+
+// SetPaused says whether the host neither sends nor receives.
+func (h *Host) SetPaused(isPaused bool) { h.segment.locked(func() { h.isPaused = isPaused }) }
+
+// SetReachableTime sets how long the host trusts an ARP reply. Linux does that for 15 to 45 seconds.
+func (h *Host) SetReachableTime(d time.Duration) { h.segment.locked(func() { h.reachableTime = d }) }
+
+// Ping sends an echo request from the host's first address, and reports after a second whether it was answered.
+func (h *Host) Ping(addr netip.Addr) (isAnswered bool) {
+	var number int
+	h.segment.locked(func() {
+		number = len(h.pingReplies)
+		h.pingReplies = append(h.pingReplies, false)
+		h.sendEcho(ipv4.ICMPTypeEcho, h.addrs[0], addr, binary.BigEndian.AppendUint32(nil, uint32(number)))
+	})
+	time.Sleep(time.Second)
+	h.segment.locked(func() { isAnswered = h.pingReplies[number] })
+	return isAnswered
+}
+
+func (h *Host) send(frame []byte) {
+	if !h.isPaused {
+		h.nic.send(frame, nil)
+	}
+}
+
+func (h *Host) receive(frame []byte) {
+	isUnicast := frame[0]&1 == 0
+	if h.isPaused || isUnicast && !bytes.HasPrefix(frame, h.MAC) {
+		return
+	}
+	if packet, ok := ether.ParseARP(frame); ok {
+		h.receiveARP(packet, isUnicast)
+	}
+	if d, ok := ether.ParseDatagram(frame); ok && h.onDHCP != nil {
+		h.onDHCP(d)
+	}
+	if message, from, ok := ether.IPPayload(frame, unix.IPPROTO_ICMP); ok {
+		h.receiveICMP(from, netip.AddrFrom4([4]byte(frame[ether.HeaderLen+16:])), message)
+	}
+}
+
+func (h *Host) receiveICMP(from, to netip.Addr, message []byte) {
+	const headerLen = 8
+	if len(message) < headerLen || !slices.Contains(h.addrs, to) {
+		return
+	}
+	switch ipv4.ICMPType(message[0]) {
+	case ipv4.ICMPTypeEcho:
+		h.sendEcho(ipv4.ICMPTypeEchoReply, to, from, message[4:])
+	case ipv4.ICMPTypeEchoReply:
+		// Unlike the node's probes, the host's own requests have no data.
+		if number := binary.BigEndian.Uint32(message[4:]); len(message) == headerLen && number < uint32(len(h.pingReplies)) {
+			h.pingReplies[number] = true
+		}
+	}
+}
+
+func (h *Host) sendEcho(kind ipv4.ICMPType, from, to netip.Addr, body []byte) {
+	h.withNeighbor(to, func(mac net.HardwareAddr) { h.send(echoFrame(kind, h.MAC, mac, from, to, body)) })
+}
+
+// echoFrame builds an echo request or reply. body begins with the identifier.
+func echoFrame(kind ipv4.ICMPType, fromMAC, toMAC net.HardwareAddr, from, to netip.Addr, body []byte) []byte {
+	const hopLimit = 64
+	message := append([]byte{byte(kind), 0, 0, 0}, body...)
+	binary.BigEndian.PutUint16(message[2:], ether.PlainChecksum(message))
+	return ether.Encapsulate(fromMAC, toMAC, from, to, unix.IPPROTO_ICMP, hopLimit, message)
+}

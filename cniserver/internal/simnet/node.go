@@ -1,0 +1,93 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package simnet
+
+import (
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
+)
+
+// Frame is a frame on a node's uplink.
+type Frame struct {
+	Bytes []byte
+	At    time.Time
+	// IsOutgoing says that the frame goes from the node to the switch.
+	IsOutgoing bool
+}
+
+// Node is a bridge with one uplink to the switch.
+type Node struct {
+	segment   *Segment
+	name      string
+	uplink    *netInterface
+	uplinkMAC net.HardwareAddr
+	// ownPorts makes the users of one MAC address of the node wait for each other.
+	ownPorts keylock.Locks
+
+	bridge bridge
+	ports  map[string]*Port
+	drops  func(Frame) bool
+	frames []Frame
+}
+
+// AddNode connects a node to the switch.
+func (s *Segment) AddNode(name string) *Node {
+	own, atSwitch := s.newCable()
+	n := &Node{segment: s, name: name, uplink: own, uplinkMAC: s.NewMAC(), ports: map[string]*Port{}}
+	own.fate = func(frame []byte) (time.Duration, bool) { return n.carry(frame, true) }
+	atSwitch.fate = func(frame []byte) (time.Duration, bool) { return n.carry(frame, false) }
+	n.bridge.add(own)
+	s.locked(func() { s.site.add(atSwitch) })
+	return n
+}
+
+// carry records a frame on the uplink, and decides its fate.
+func (n *Node) carry(frame []byte, isOutgoing bool) (delay time.Duration, isLost bool) {
+	f := Frame{Bytes: frame, At: time.Now(), IsOutgoing: isOutgoing}
+	n.frames = append(n.frames, f)
+	if n.drops != nil && n.drops(f) {
+		return 0, true
+	}
+	return n.segment.noise.fateOfFrame(n.segment.seed, n.name, time.Since(n.segment.began))
+}
+
+// Drop makes the node's switch port drop the frames that match, until the next call. nil repairs the port. matches runs with the
+// Segment's lock.
+func (n *Node) Drop(matches func(Frame) bool) { n.segment.locked(func() { n.drops = matches }) }
+
+// TakeFrames returns the frames on the uplink since the last call, including the lost ones.
+func (n *Node) TakeFrames() []Frame {
+	n.segment.mu.Lock()
+	defer n.segment.mu.Unlock()
+	frames := n.frames
+	n.frames = nil
+	return frames
+}
+
+// Port is a veth pair between a node's bridge and a workload.
+type Port struct {
+	nodeEnd, podEnd *netInterface
+	nodeEndMAC      net.HardwareAddr
+}
+
+// AddPort adds a port. ifname is the name of the node's end.
+func (n *Node) AddPort(ifname string) *Port {
+	p := &Port{nodeEndMAC: n.segment.NewMAC()}
+	p.nodeEnd, p.podEnd = n.segment.newCable()
+	n.segment.mu.Lock()
+	defer n.segment.mu.Unlock()
+	n.bridge.add(p.nodeEnd)
+	n.ports[ifname] = p
+	return p
+}
+
+// AddHost starts a pod, a guest or a station behind the port. The hosts of one port don't hear each other.
+func (p *Port) AddHost(mac net.HardwareAddr, addrs ...netip.Addr) *Host {
+	p.podEnd.segment.mu.Lock()
+	defer p.podEnd.segment.mu.Unlock()
+	return newHost(p.podEnd, mac, addrs)
+}

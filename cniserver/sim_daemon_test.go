@@ -1,0 +1,119 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"context"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/announce"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// startDaemon is Server.Run for the components that need neither the kernel nor Open vSwitch. It goes on from the state directory.
+func (s *simulation) startDaemon() {
+	d := s.newDaemon()
+	d.reconciler.Register(d.syncer.Checks()...)
+	d.reconciler.Register(d.site.Check(), d.announcer.Check(), checkOf(s.t, d, checkProblems))
+	d.reconciler.WatchRecords()
+	d.guests.ResumeAll()
+	followPods := func(ctx context.Context) error { return s.api.FollowPods(ctx, simNodeName, d.onPodUpdate) }
+	ctx := framebudget.NewContext(s.t.Context(), d.frames)
+	s.daemon = d
+	s.stopDaemon = s.inBackground(ctx, d.keeper.Run, d.guests.Run, d.retries.run, d.reconciler.Run, d.site.Run, followPods)
+}
+
+// newDaemon connects these components as Server.createComponents does. It takes every interface to be sound.
+func (s *simulation) newDaemon() *Server {
+	records, err := state.Open(filepath.Join(s.stateDir, "attachments"), s.log)
+	s.must(err)
+	d := &Server{attacher: &attacher{attachments: records, ovn: &ovnWaiter{}, log: s.log}, reconciler: reconcile.New(records, s.log)}
+	d.frames, err = framebudget.New(0, nil)
+	s.must(err)
+	opener := s.node.Links()
+	pods := podapi.NewReader(s.api, podnet.Annotation, "cluster")
+	releaser := leases.NewReleaser(records, pods, opener)
+	d.keeper, err = dhcp.NewKeeper(dhcp.KeeperConfig{
+		Dir: filepath.Join(s.stateDir, "leases"), Speak: releaser.WithBridgeLink, Log: s.log,
+		Uptime: func() time.Duration { return time.Since(s.booted) },
+	})
+	s.must(err)
+	d.pods = podapi.NewWriter(pods, records, d.keeper.WallClock, newServerMetrics().events, s.log)
+	d.leases = leases.NewManager(leases.Config{Keeper: d.keeper, Attachments: records, Pods: d.pods, Log: s.log})
+	ports := state.Ports{Records: records, LeaseOf: d.leases.Get, HasKeeper: d.keeper.Holds}
+	d.syncer = &portsync.Syncer{Ports: ports, Filters: s.datapath, Switch: s.datapath, Interfaces: s.datapath, Pods: d.pods, Reconciler: d.reconciler, Log: s.log}
+	d.guests = guest.NewTracker(guest.Config{
+		Attachments: records, Pods: d.pods, Links: opener, Switch: s.datapath, Keeper: d.keeper, Leases: d.leases, Releaser: releaser,
+		Sync: d.syncer.Sync, MACChecker: leases.NewMACChecker(pods, opener, d.leases, simNodeName), Log: s.log,
+	})
+	d.site = reachability.New(reachability.Config{
+		Node: simNodeName, Ports: ports, Links: opener, Pods: d.pods, Log: s.log,
+		IsSound: func(context.Context, state.Attachment) health.Result { return health.Passed },
+		Changed: func(key string) { d.reconciler.Schedule(checkProblems, key, 0) },
+	})
+	d.announcer = announce.New(records, opener, d.syncer.ExpectedEntry)
+	d.monitor = &attachmentMonitor{
+		attachments: records, pods: d.pods, measured: d.site.ResultOf, recorded: map[podEntry]findings{},
+		inspect: func(context.Context, state.Attachment) []entryproblem.Problem { return nil },
+	}
+	d.retries = &backgroundRetrier{
+		postponed: wire.PostponedAt(filepath.Join(s.stateDir, "socket")), reconciler: d.reconciler, log: s.log,
+		recordRecoverer: &recordRecoverer{attachments: records, vswitch: s.datapath},
+	}
+	return d
+}
+
+// simDatapath takes the place of nftables and Open vSwitch. It only knows whose rules and ports are lost, by the attachment's key.
+type simDatapath struct{ lostRules, lostPorts sync.Map }
+
+func (d *simDatapath) NeedsRepair(a state.Attachment) bool {
+	_, isLost := d.lostRules.Load(a.Key())
+	return isLost
+}
+
+func (d *simDatapath) Apply(key string) error {
+	d.lostRules.Delete(key)
+	return nil
+}
+
+func (d *simDatapath) hasPort(a state.Attachment) bool {
+	_, isLost := d.lostPorts.Load(a.Key())
+	return !isLost
+}
+
+func (d *simDatapath) SyncPort(_ context.Context, a state.Attachment, want func() (vswitch.WantedPort, bool)) error {
+	if d.hasPort(a) {
+		return nil
+	}
+	if wanted, _ := want(); !wanted.MayRestore {
+		return vswitch.ErrPortLost
+	}
+	d.lostPorts.Delete(a.Key())
+	return nil
+}
+
+func (*simDatapath) Failure(string) error                                     { return nil }
+func (*simDatapath) TakeFailure(string) error                                 { return nil }
+func (*simDatapath) IsPlugged(state.Attachment) bool                          { return true }
+func (*simDatapath) FlushLearnedMACs(state.Segment)                           {}
+func (*simDatapath) FlushConnections(context.Context, state.Attachment) error { return nil }
+
+func (*simDatapath) RecoverRecords(context.Context, *state.Store, func(state.Attachment) error) error {
+	return nil
+}

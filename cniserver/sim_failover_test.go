@@ -1,0 +1,164 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"bytes"
+	"context"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// These times are from docs/concepts/address-ownership.md: "An adopted address or a station moves to another guest of the namespace
+// that uses it, one to three seconds after its holder has stopped answering."
+const (
+	promisedFailover = 3 * time.Second
+	// "If both guests have had an adopted address for more than four seconds, its first move can take 20 seconds."
+	shortOverlap, promisedLateFailover = 4 * time.Second, 20 * time.Second
+)
+
+// failoverNoise loses no writes, because the promise requires that the daemon reaches the API server.
+var failoverNoise = simnet.Noise{FrameGap: usualNoise.FrameGap, FrameDelay: usualNoise.FrameDelay, APIDelay: usualNoise.APIDelay}
+
+// failoverPair is a guest on the node, and the holder of something that it will take over. The holder is on another node.
+type failoverPair struct {
+	holder *simnet.Host
+	// becomeMaster makes the guest use the address or start the station.
+	becomeMaster func()
+	// hasMoved reports whether the controller has given that to the guest.
+	hasMoved func() bool
+}
+
+var failoverPairs = map[string]func(*simulation) failoverPair{"adopted address": newAddressPair, "station": newStationPair}
+
+// TestPromisedFailover stops the holder just before the other guest takes over, or after a short overlap.
+func TestPromisedFailover(t *testing.T) {
+	for name, newPair := range failoverPairs {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 16, failoverNoise, func(s *simulation) {
+				pair := newPair(s)
+				s.waitUpTo(30 * time.Second)
+				pair.becomeMaster()
+				if s.random.IntN(2) == 0 {
+					s.waitUpTo(shortOverlap)
+				}
+				s.failOver(pair, promisedFailover)
+			})
+		})
+	}
+}
+
+func TestPromisedFailoverAfterLongOverlap(t *testing.T) {
+	for name, limit := range map[string]time.Duration{"adopted address": promisedLateFailover, "station": promisedFailover} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 3, failoverNoise, func(s *simulation) {
+				pair := failoverPairs[name](s)
+				pair.becomeMaster()
+				s.waitUpTo(45 * time.Second)
+				s.failOver(pair, limit)
+			})
+		})
+	}
+}
+
+// TestNoFailoverToNodeWithoutUplink has a backup that becomes master only because it no longer hears the holder.
+func TestNoFailoverToNodeWithoutUplink(t *testing.T) {
+	for name, newPair := range failoverPairs {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 2, failoverNoise, func(s *simulation) {
+				pair := newPair(s)
+				s.node.Drop(func(simnet.Frame) bool { return true })
+				pair.becomeMaster()
+				time.Sleep(30 * time.Second)
+				if pair.hasMoved() {
+					s.t.Error("a guest that is cut off has taken over from a working holder")
+				}
+			})
+		})
+	}
+}
+
+func (s *simulation) failOver(pair failoverPair, limit time.Duration) {
+	s.t.Helper()
+	if pair.hasMoved() {
+		s.t.Fatal("the guest has taken over from a holder that still answers")
+	}
+	s.log.Info("the holder stops")
+	pair.holder.SetPaused(true)
+	s.within(limit, "the failover", pair.hasMoved)
+}
+
+func newAddressPair(s *simulation) failoverPair {
+	shared := s.NewAddr()
+	offer := podnet.Takeover{Addr: shared, Term: 1}
+	w := s.addGuest(func(a *state.Attachment) {
+		a.Adoption = &podnet.Adoption{Open: true, Ranges: []podnet.AdoptionRange{{First: shared, Last: shared, Gateway: s.Gateway.Addr(), PerNIC: 1}}}
+	})
+	s.answerAsController(func(e *podnet.Entry) {
+		e.Adoption.Rejected = nil
+		switch {
+		case slices.Contains(e.Claims.Takeovers, offer):
+			e.Adoption.Granted = []podnet.AdoptedAddress{{Addr: netip.PrefixFrom(shared, simnet.Subnet.Bits()), Gateway: s.Gateway.Addr()}}
+		case slices.Contains(e.Adoption.Unanswered(e.Claims), shared):
+			e.Adoption.Rejected = []podnet.RejectedClaim{{Addr: shared, Message: "another VM has it", Takeover: offer}}
+		}
+	})
+	return failoverPair{
+		holder:       s.AddHost(s.NewMAC(), shared),
+		becomeMaster: func() { w.AddAddr(shared) },
+		hasMoved:     func() bool { return s.entryOf(w).Adoption.Grants(shared) },
+	}
+}
+
+func newStationPair(s *simulation) failoverPair {
+	holder := s.AddHost(s.NewMAC())
+	holder.StartDHCP()
+	w := s.addGuest(func(a *state.Attachment) {
+		one := podnet.Privileges{Stations: 1}
+		a.Static = &podnet.Static{Appliance: &podnet.Appliance{Privileges: one}, Grant: &podnet.Grant{Appliance: &podnet.ApplianceGrant{Privileges: one}}}
+	})
+	// Port security would drop the station's frames until it is admitted.
+	s.node.Drop(func(f simnet.Frame) bool { return f.IsOutgoing && bytes.Equal(f.Bytes[6:12], holder.MAC) })
+	mac := holder.MAC.String()
+	offer := podnet.Takeover{Addr: holder.Addr(), Term: 1}
+	s.answerAsController(func(e *podnet.Entry) {
+		switch {
+		case len(e.Stations) == 0:
+		case e.Stations[0].Term == offer.Term:
+			e.Admission = &podnet.Admission{Admitted: []string{mac}}
+		default:
+			e.Admission = &podnet.Admission{Rejected: []podnet.RejectedStation{{MAC: mac, Message: "another VM has it", Takeover: offer}}}
+		}
+	})
+	return failoverPair{
+		holder:       holder,
+		becomeMaster: func() { w.port.AddHost(holder.MAC).StartDHCP() },
+		hasMoved:     func() bool { return s.entryOf(w).Admission.Admits(mac) },
+	}
+}
+
+// answerAsController applies a change to each new version of an entry.
+func (s *simulation) answerAsController(answer func(*podnet.Entry)) {
+	change := func(old string) (string, error) { return entry.Edit(podnet.Annotation, old, simNADKey, answer) }
+	s.inBackground(s.t.Context(), func(ctx context.Context) error {
+		return s.api.FollowPods(ctx, simNodeName, func(pod *corev1.Pod) {
+			seen := pod.Annotations[podnet.Annotation]
+			if answered, err := change(seen); err == nil && answered == seen {
+				return
+			}
+			if err := s.api.AnnotatePod(ctx, pod.Namespace, pod.Name, pod.UID, podnet.Annotation, change); err != nil && ctx.Err() == nil {
+				s.t.Errorf("can't write the controller's answer: %v", err)
+			}
+		})
+	})
+}
