@@ -33,6 +33,7 @@ var layers = []layer{
 	{node + "cniresult", node + "reconcile", node + "sriov", node + "stations"},
 	{node + "drops", node + "podapi", node + "vswitch"},
 	{node + "hostaddr", node + "podif", node + "portlimit"},
+	{node + "links"},
 	{node + "filter", node + "probe"},
 	{node + "portsync"},
 	{node + "leases"},
