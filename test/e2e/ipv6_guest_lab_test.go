@@ -115,8 +115,8 @@ func (w *world) testGuestStealsIPv6(mallory, victim *dualGuest, web *dualPod) {
 	guests := w.guestAddrs6(victim)[0]
 	speak(guests)
 	rejection := "AddressInUse"
-	if w.hasZonePerNode() {
-		// From another zone, the victim answers the node's probe like any host, so the controller isn't asked.
+	if w.hasZonePerNode() || w.ovnVersion() >= "25.03" {
+		// From another zone, or with a newer OVN, the victim answers the node's probe like any host, so the controller isn't asked.
 		rejection = "IPv6AddressDuplicate"
 	}
 	w.waitForPodEvent(mallory.vm.pod, rejection, guests.Addr().String())
