@@ -1,5 +1,6 @@
 # Copyright The ovn-dhcp-ipam Authors
 # SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=sh disable=SC2016,SC2164 # apt expands its formats itself, and the scripts set -e
 #
 # Functions for scripts that put packages of Debian 13 into a folder of the
 # user's cache. Nothing on the system changes, and no root is needed. It is
