@@ -6,6 +6,7 @@ package simnet
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -56,7 +57,7 @@ func (a *API) Put(pod *corev1.Pod) {
 func (a *API) put(pod *corev1.Pod) {
 	others := slices.DeleteFunc(a.pods, func(other *corev1.Pod) bool { return other.Name == pod.Name })
 	a.pods = append(others, pod)
-	a.history = append(a.history, podVersion{pod, time.Now().Add(a.nextDelay("update of " + pod.Name))})
+	a.history = append(a.history, podVersion{pod, time.Now().Add(a.nextDelay(updateMessage, pod.Name))})
 	a.changed.Broadcast()
 }
 
@@ -72,15 +73,31 @@ func (a *API) Versions(name string) (versions []*corev1.Pod) {
 	return versions
 }
 
-func (a *API) nextDelay(subject string) time.Duration {
+// message is a kind of message between the API and a client.
+type message int
+
+const (
+	requestMessage message = iota
+	responseMessage
+	updateMessage
+	anyMessage
+)
+
+// nextDelay returns how long a message about a pod takes. Most seeds make only one kind slow, so that the others overtake it.
+func (a *API) nextDelay(kind message, name string) time.Duration {
+	limit := a.noise.APIDelay
+	if slow := choose(a.seed, "slow messages", 0, anyMessage+1); slow != anyMessage && slow != kind {
+		limit /= 10
+	}
+	subject := fmt.Sprint("message ", kind, " about ", name)
 	a.choices[subject]++
-	return choose(a.seed, subject, a.choices[subject], a.noise.APIDelay)
+	return choose(a.seed, subject, a.choices[subject], limit)
 }
 
 // travel waits as long as a request or a response takes.
-func (a *API) travel(ctx context.Context, name string) error {
+func (a *API) travel(ctx context.Context, kind message, name string) error {
 	a.mu.Lock()
-	delay := a.nextDelay("message about " + name)
+	delay := a.nextDelay(kind, name)
 	a.mu.Unlock()
 	return backoff.Sleep(ctx, delay)
 }
@@ -102,7 +119,7 @@ func (a *API) fateOfWrite(name string) (losesRequest, losesResponse bool) {
 
 // GetPod returns a pod after a delay.
 func (a *API) GetPod(ctx context.Context, namespace, name string) (*corev1.Pod, error) {
-	if err := a.travel(ctx, name); err != nil {
+	if err := a.travel(ctx, requestMessage, name); err != nil {
 		return nil, err
 	}
 	a.mu.Lock()
@@ -138,7 +155,7 @@ func (a *API) AnnotatePod(ctx context.Context, namespace, name string, _ ktypes.
 	if losesResponse {
 		return errWriteLost
 	}
-	return a.travel(ctx, name)
+	return a.travel(ctx, responseMessage, name)
 }
 
 // replace stores a pod, unless another writer has replaced its old version.
