@@ -14,6 +14,8 @@ import (
 type prohibition struct {
 	// folders contain the packages that it applies to. Without any, it applies to the whole product.
 	folders []string
+	// except contain packages that it doesn't apply to.
+	except []string
 	// banned are full import paths. Each includes the packages below it.
 	banned []string
 	// allowsIndirect lets the packages use a library that imports a banned package.
@@ -28,9 +30,14 @@ const (
 
 var prohibitions = []prohibition{
 	{
+		except:         []string{"cniserver/internal/netdev"}, // DisableChecksumOffload has the reason.
 		banned:         []string{"unsafe"},
 		allowsIndirect: true,
 		reason:         "the daemons are privileged, so the layout of the kernel's structures is left to well-tested libraries",
+	},
+	{
+		banned: []string{"github.com/safchain/ethtool"},
+		reason: "up to v0.7.0, it lets the kernel write to a stack that may have moved",
 	},
 	{
 		folders: []string{"cniserver"},
@@ -93,6 +100,7 @@ func TestProhibitionFaultsAreFound(t *testing.T) {
 		"import below both folders":  {prohibition{folders: []string{"a"}, banned: []string{"net"}}, 1},
 		"direct and indirect import": {prohibition{banned: []string{"unsafe"}}, 2},
 		"indirect import is allowed": {prohibition{banned: []string{"unsafe"}, allowsIndirect: true}, 1},
+		"exception":                  {prohibition{except: []string{"c"}, banned: []string{"unsafe"}}, 1},
 		"package that nobody uses":   {prohibition{banned: []string{"testing"}}, 0},
 		"folder without packages":    {prohibition{folders: []string{"gone"}, banned: []string{"net"}}, 1},
 		"path without the module":    {prohibition{banned: []string{"a/b"}}, 1},
@@ -125,6 +133,9 @@ func prohibitionFaults(packages []pkg, rules []prohibition) []string {
 // bannedDependency returns the first of a package's dependencies that the rule forbids, or "".
 func (rule prohibition) bannedDependency(p pkg) string {
 	if len(rule.folders) > 0 && !isWithin(p.name(), rule.folders...) {
+		return ""
+	}
+	if isWithin(p.name(), rule.except...) {
 		return ""
 	}
 	if rule.allowsIndirect {

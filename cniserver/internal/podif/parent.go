@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/containernetworking/plugins/pkg/ns"
-	"github.com/safchain/ethtool"
 	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
 )
 
 // A virtual function's interface is found by its parent device, since it has an unknown name when the kernel has moved
@@ -46,6 +46,14 @@ func fillParentDevices(links []netlink.Link, busAddress func(ifname string) stri
 // busAddress returns the address of an interface's device in the calling thread's network namespace, or "" if it has
 // none.
 func busAddress(ifname string) string {
-	address, _ := ethtool.BusInfo(ifname) // It fails for an interface without a driver, such as the loopback.
-	return address
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return ""
+	}
+	defer unix.Close(fd)
+	driver, err := unix.IoctlGetEthtoolDrvinfo(fd, ifname)
+	if err != nil {
+		return "" // The interface has no driver, like the loopback.
+	}
+	return unix.ByteSliceToString(driver.Bus_info[:])
 }
