@@ -104,10 +104,12 @@ func addVeth(device string, n *lab.Node) error {
 	return netlink.LinkAdd(pair)
 }
 
-// disconnect removes the devices of Connect. A device disappears with its node.
-func disconnect(devices []string) error {
+// disconnectNodes removes the devices of Connect. A device disappears with its node.
+func (c *ControlPlane) disconnectNodes() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	var errs []error
-	for _, name := range devices {
+	for _, name := range c.devices {
 		link, err := netlink.LinkByName(name)
 		if err == nil {
 			err = netlink.LinkDel(link)
@@ -117,6 +119,7 @@ func disconnect(devices []string) error {
 			errs = append(errs, fmt.Errorf("delete %s: %w", name, err))
 		}
 	}
+	c.devices = nil
 	return errors.Join(errs...)
 }
 

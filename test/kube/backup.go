@@ -41,7 +41,7 @@ func (c *ControlPlane) RestoreEtcd(ctx context.Context) error {
 // AdvanceRevision makes n writes to etcd that change no object.
 func (c *ControlPlane) AdvanceRevision(ctx context.Context, n int) error {
 	for range n {
-		if err := c.transact(ctx, []etcdOperation{{etcdPut{Key: []byte("/filler")}}}); err != nil {
+		if err := c.transact(ctx, []etcdOperation{{Put: &etcdPair{Key: []byte("/filler")}}}); err != nil {
 			return err
 		}
 	}

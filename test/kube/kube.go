@@ -87,17 +87,20 @@ func New(t testing.TB, o Options) *ControlPlane {
 	testenv.TakeSlot(t)
 	c, err := begin(t.Context(), o)
 	if c != nil {
-		t.Cleanup(func() {
-			testenv.KeepLogs(t, c.Dir)
-			if err := c.Stop(); err != nil {
-				t.Errorf("stop control plane: %v", err)
-			}
-		})
+		t.Cleanup(func() { c.stopAfter(t) })
 	}
 	if err != nil {
 		t.Fatalf("start control plane: %v", err)
 	}
 	return c
+}
+
+// stopAfter stops the control plane of a test that has ended. If the test has failed, it keeps the logs.
+func (c *ControlPlane) stopAfter(t testing.TB) {
+	testenv.KeepLogs(t, c.Dir)
+	if err := c.Stop(); err != nil {
+		t.Errorf("stop control plane: %v", err)
+	}
 }
 
 // begin starts a control plane. The caller must stop a control plane that it returns, even if
@@ -206,9 +209,7 @@ func (c *ControlPlane) stopAll() error {
 	if c.etcd != nil {
 		errs = append(errs, c.etcd.stop(syscall.SIGKILL))
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	errs = append(errs, disconnect(c.devices))
+	errs = append(errs, c.disconnectNodes())
 	if c.address.IsValid() {
 		errs = append(errs, giveAddress(c.address))
 	}

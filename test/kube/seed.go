@@ -4,12 +4,8 @@
 package kube
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,25 +16,12 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
-// maxPuts is etcd's limit for the operations of a transaction.
-const maxPuts = 128
-
-// etcdOperation is a RequestOp of etcd's JSON gateway.
-type etcdOperation struct {
-	Put etcdPut `json:"requestPut"`
-}
-
-type etcdPut struct {
-	Key   []byte `json:"key"`
-	Value []byte `json:"value"`
-}
-
 // SeedPods stores pods in etcd as kube-apiserver would, which is many times faster than creating them. Nothing is
 // validated or filled in, so a pod needs a UID and a creation time. It returns when the API server's cache has them:
 // many pods share a resource version, so an earlier list could have the version without all of its pods.
 func (c *ControlPlane) SeedPods(ctx context.Context, pods []*corev1.Pod) error {
 	encoder := scheme.Codecs.EncoderForVersion(protobuf.NewSerializer(scheme.Scheme, scheme.Scheme), corev1.SchemeGroupVersion)
-	for some := range slices.Chunk(pods, maxPuts) {
+	for some := range slices.Chunk(pods, maxOperations) {
 		var operations []etcdOperation
 		for _, pod := range some {
 			value, err := runtime.Encode(encoder, pod)
@@ -46,7 +29,7 @@ func (c *ControlPlane) SeedPods(ctx context.Context, pods []*corev1.Pod) error {
 				return fmt.Errorf("encode pod %s/%s: %w", pod.Namespace, pod.Name, err)
 			}
 			key := fmt.Appendf(nil, "/registry/pods/%s/%s", pod.Namespace, pod.Name)
-			operations = append(operations, etcdOperation{etcdPut{key, value}})
+			operations = append(operations, etcdOperation{Put: &etcdPair{key, value}})
 		}
 		if err := c.transact(ctx, operations); err != nil {
 			return fmt.Errorf("store pods in etcd: %w", err)
@@ -74,26 +57,5 @@ func (c *ControlPlane) SeedCustomObject(ctx context.Context, u *unstructured.Uns
 	}
 	r := ResourceOf(u.GroupVersionKind())
 	key := fmt.Appendf(nil, "/registry/%s/%s/%s/%s", r.Group, r.Resource, u.GetNamespace(), u.GetName())
-	return c.transact(ctx, []etcdOperation{{etcdPut{key, value}}})
-}
-
-func (c *ControlPlane) transact(ctx context.Context, operations []etcdOperation) error {
-	body, err := json.Marshal(map[string]any{"success": operations})
-	if err != nil {
-		return err
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.etcdURL(etcdPort)+"/v3/kv/txn", bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
-	if err == nil && response.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", response.Status, answer)
-	}
-	return err
+	return c.transact(ctx, []etcdOperation{{Put: &etcdPair{key, value}}})
 }
