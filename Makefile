@@ -9,23 +9,28 @@ LAB := .lab
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 ACTIONLINT := github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 GOVULNCHECK := golang.org/x/vuln/cmd/govulncheck@v1.11.0
-# Compiling the dependencies takes minutes, so there are only two configurations, each shared by all targets that use it.
-# With -trimpath, checkouts in different folders share them too.
-TRIMPATH := GOFLAGS="$$(go env GOFLAGS) -trimpath"
-STATIC := CGO_ENABLED=0 $(TRIMPATH)
-RACE := CGO_ENABLED=1 $(TRIMPATH)
-# The tests are short of processor time, not of memory. With this, the compiler, the linters, the tests and the Go programs
-# that they start, such as kube-apiserver, collect garbage less often.
-LESS_GC := GOGC=300
-# grpcnotrace leaves out templates, for which the linker would keep all exported methods. deploy/image does the same.
-GO_BUILD := $(STATIC) go build -tags grpcnotrace -ldflags '-s -w'
+# Builds and tests are short of processor time, not of memory. With this, the compiler, the linters, the tests and the Go
+# programs that they start, such as kube-apiserver, collect garbage less often.
+LESS_GC := GOGC=400
+# Compiling the dependencies takes minutes, so there are only three configurations, each shared by all targets that use it.
+# With -trimpath, checkouts in different folders share them too. No target keeps the information for a debugger.
+# SHIPPED is what users run and the benchmarks measure, and deploy/image has the same flags. grpcnotrace leaves out
+# templates, for which the linker would keep all exported methods.
+SHIPPED := CGO_ENABLED=0 $(LESS_GC) GOFLAGS="$$(go env GOFLAGS) -trimpath -tags=grpcnotrace -gcflags=all=-dwarf=false"
+GO_BUILD := $(SHIPPED) go build -ldflags '-s -w'
+# STATIC and RACE are for the demo, the tests and the linters. Outside the standard library they don't inline functions,
+# which would cost the compiler more time than it saves the tests. TEST_TAGS is testenv.Tags.
+TEST_TAGS := grpcnotrace,faultinjection
+TEST_FLAGS := GOFLAGS="$$(go env GOFLAGS) -trimpath -tags=$(TEST_TAGS) '-gcflags=all=-dwarf=false -l' -gcflags=std=-dwarf=false"
+STATIC := CGO_ENABLED=0 $(TEST_FLAGS)
+RACE := CGO_ENABLED=1 $(TEST_FLAGS)
 BUILD_IMAGE = GOFLAGS= go run -C deploy/image . $(if $(IMAGE),--name '$(IMAGE)') $(if $(ARCHES),--arch '$(ARCHES)') $(IMAGE_ARGS)
 
 # took, at the end of a line, prints how long the line has taken: each has a shell of its own.
-took = && echo "== $(1) took $$SECONDS seconds"
+took = && awk -v seconds=$$SECONDS '{ printf "== $(1) took %d seconds, and %d of processor time\n", seconds, ($$16 + $$17) / 100 }' /proc/$$$$/stat
 
 # The help shows these targets first. Each other one is under the last "##@" heading before it.
-FIRST_TARGETS := build demo test-unit test lint
+FIRST_TARGETS := build demo test-unit test check
 
 .PHONY: help
 help:
@@ -49,13 +54,14 @@ plugin: ## build the kubectl plugin, "kubectl ovn-dhcp", and its completion into
 	exe=$$(go env GOEXE) && ln -f "$(BIN)/kubectl-ovn_dhcp$$exe" "$(BIN)/kubectl_complete-ovn_dhcp$$exe"
 
 .PHONY: demo
-demo: root packages-demo qemu build ## start a two-node lab with pods and a virtual machine that stays up
-	$(GO_BUILD) -o $(BIN)/ ./test/demo
-	@$(BIN)/demo up "$(CURDIR)/$(LAB)" "$(CURDIR)/$(BIN)"
+demo: root packages-demo qemu ## start a two-node lab with pods and a virtual machine that stays up
+	@echo "building the commands, which takes minutes the first time ..."
+	@$(STATIC) $(LESS_GC) go build -ldflags '-s -w' -o $(BIN)/lab/ ./cmd/ovn-... ./test/demo
+	@$(BIN)/lab/demo up "$(CURDIR)/$(LAB)" "$(CURDIR)/$(BIN)/lab"
 
 .PHONY: demo-down
 demo-down: ## end what "make demo" started
-	@test ! -x $(BIN)/demo || $(BIN)/demo down "$(CURDIR)/$(LAB)" "$(CURDIR)/$(BIN)"
+	@test ! -x $(BIN)/lab/demo || $(BIN)/lab/demo down "$(CURDIR)/$(LAB)" "$(CURDIR)/$(BIN)/lab"
 
 CLUSTER := $(CURDIR)/.cluster
 .PHONY: cluster
@@ -142,46 +148,40 @@ manifests: ## generate deploy/install.yaml, and the Helm chart's rights, admissi
 
 # PKG and RUN narrow a target to one package and to the tests that match a pattern.
 narrowed = $(PKG)$(value RUN)
-RUN_TESTS = $(STATIC) go build -o $(BIN)/run-tests ./test/run && $(1) $(LESS_GC) $(BIN)/run-tests -logs $(BIN)/test-logs \
+RUN_TESTS = $(STATIC) $(LESS_GC) go build -o $(BIN)/run-tests ./test/run && $(STATIC) $(LESS_GC) $(BIN)/run-tests -logs $(BIN)/test-logs \
 	$(if $(PKG),-pkg '$(PKG)') $(if $(value RUN),-run '$(value RUN)') $(if $(LABS),-labs '$(LABS)')
 unexport RUN
 
-.PHONY: test
-test: root packages-test ## run gofmt, go vet, all unit tests, and the main job on real OVN and dnsmasq; needs root (PKG=./FOLDER, RUN=PATTERN)
-	@$(call RUN_TESTS,$(STATIC)) quick $(call took,testing)
-	@$(if $(narrowed),,$(MAKE) --no-print-directory vet $(call took,vetting))
-
-# test/run/suites.go puts each test into exactly one of the suites lab, kube, system and long.
-.PHONY: test-lab test-kube test-system test-long needs-lab needs-kube needs-system
-needs-lab: root packages-lab ovn25 ovn26
-needs-kube: needs-lab kube-tools
+# test/run/suites.go says which tests each of these targets runs.
+.PHONY: test check test-system test-long needs-kube needs-system
+needs-kube: root packages-lab ovn25 ovn26 kube-tools
 needs-system: needs-kube packages qemu tools
-test-lab: needs-lab ## run the tests with the race detector, on two versions of OVN and all DHCP servers (PKG, RUN)
-test-kube: needs-kube ## run the tests that need the Kubernetes API, Helm, Multus or CNI plugins (PKG, RUN)
-test-system: needs-system ## run the tests that need a cluster or an emulator (PKG, RUN)
-test-long: needs-system ## run the tests that cost too much for every change: fault matrices, repetitions, each benchmark at a tiny size (PKG, RUN)
-test-lab test-kube test-system test-long:
-	@$(call RUN_TESTS,$(RACE)) $(@:test-%=%) $(call took,testing)
+test: root packages-test ## run all unit tests, and the main job on the distribution's OVN and dnsmasq; needs root (PKG=./FOLDER, RUN=PATTERN)
+test-system: needs-system $(if $(narrowed),,size) ## run CI's second stage: the race detector, older versions of OVN, upgrades, a cluster and emulators (PKG, RUN)
+test test-system:
+	@$(RUN_TESTS) $@ $(call took,testing)
 
-# The fuzz targets aren't compiled for coverage here, so that they share the compiled packages of test-lab.
+check: needs-kube ## run CI's first stage, before you submit a change: lint, docs, unit tests, and the scenarios on the current OVN (PKG, RUN)
+	@$(if $(narrowed),,$(MAKE) --no-print-directory lint docs $(call took,checking the code and the manual))
+	@$(RUN_TESTS) $@ $(call took,testing)
+
+test-long: needs-system ## run all the scenarios and cases that CI leaves out, and then test-kernel on Linux 6.12 (PKG, RUN)
+	@$(RUN_TESTS) $@ $(call took,testing)
+	@$(if $(narrowed),,$(MAKE) --no-print-directory test-kernel KERNEL=6.12)
+
+.PHONY: test-summary
+test-summary: ## count the scenarios in the latest runs of test, check and test-system, and name those that they leave out
+	@$(RUN_TESTS) summary
+
+# The fuzz targets aren't compiled for coverage here, so that they share the compiled packages of test-system.
 .PHONY: test-fuzz
 test-fuzz: packages-race ## run all fuzz targets for ten seconds, with the race detector
 	@$(RACE) $(MAKE) --no-print-directory fuzz FUZZTIME=10s FUZZFLAGS="-race -vet off" $(call took,fuzzing)
 
-.PHONY: test-all test-slow
-test-all: ## run test, test-slow, test-long and test-fuzz
-	@$(if $(narrowed),$(error PKG and RUN narrow test, test-lab, test-kube, test-system and test-long, but not test-all))
-	@$(MAKE) --no-print-directory test
-	@$(MAKE) --no-print-directory test-slow
-	@$(MAKE) --no-print-directory test-long
-	@$(MAKE) --no-print-directory test-fuzz
-
-# The three suites run as one, since the waits of each leave processor time to the others.
-test-slow: ## run lint, docs, test-lab, test-kube and test-system
-	@$(MAKE) --no-print-directory lint $(call took,linting)
-	@$(MAKE) --no-print-directory docs $(call took,building the manual)
-	@$(MAKE) --no-print-directory needs-system $(call took,preparing)
-	@$(call RUN_TESTS,$(RACE)) lab kube system $(call took,testing)
+.PHONY: test-all
+test-all: ## run test, check, test-system, test-long and test-fuzz
+	@$(if $(narrowed),$(error PKG and RUN narrow test, check, test-system and test-long, but not test-all))
+	@for target in test check test-system test-long test-fuzz; do $(MAKE) --no-print-directory $$target || exit; done
 
 .PHONY: test-busy
 test-busy: root ## run test without Go's result cache, beside two loops that only take processor time (TARGET=test-all for another)
@@ -189,10 +189,10 @@ test-busy: root ## run test without Go's result cache, beside two loops that onl
 	trap 'kill $$loops' EXIT; GOFLAGS="$$(go env GOFLAGS) -count=1" $(MAKE) --no-print-directory $(or $(TARGET),test)
 
 .PHONY: e2e
-e2e: OVN ?= 25.03
-e2e: form needs-system $(if $(filter newest,$(OVN)),ovn26) ## run test/e2e on one version of OVN (OVN=25.03, newest or a folder; FORM=interconnect; RUN=PATTERN)
-	@case "$(OVN)" in 25.03|newest) ;; *) test -x "$(OVN)/bin/ovn-northd" -a -n "$(OVN)" || { echo 'OVN="$(OVN)" is not 25.03, newest or a folder with bin/ovn-northd' >&2; exit 1; } ;; esac
-	TEST_INTERCONNECT=$(if $(FORM),all) LAB_OVN="$(or $(filter 25.03 newest,$(OVN)),$(abspath $(OVN)))" $(STATIC) go test -vet off -tags lab -count 1 -timeout 2h -parallel 6 -run '$(value RUN)' ./test/e2e
+e2e: OVN ?= 26.03
+e2e: form needs-system ## run all of test/e2e on one version of OVN (OVN=26.03, 25.03 or a folder; FORM=interconnect; RUN=PATTERN)
+	@case "$(OVN)" in 26.03|25.03|newest) ;; *) test -x "$(OVN)/bin/ovn-northd" -a -n "$(OVN)" || { echo 'OVN="$(OVN)" is not 26.03, 25.03 or a folder with bin/ovn-northd' >&2; exit 1; } ;; esac
+	TEST_CASES=all TEST_INTERCONNECT=$(if $(FORM),all) LAB_OVN="$(or $(filter 26.03 25.03 newest,$(OVN)),$(abspath $(OVN)))" $(STATIC) go test -vet off -tags lab,$(TEST_TAGS) -count 1 -timeout 4h -parallel 6 -run '$(value RUN)' ./test/e2e
 
 .PHONY: form
 form:
@@ -200,12 +200,12 @@ form:
 
 .PHONY: test-unit
 test-unit: ## run the tests that need no root and no OVN (PKG, RUN)
-	$(STATIC) go test -vet off $(if $(value RUN),-run '$(value RUN)') $(if $(PKG),./$(PKG:./%=%),./...)
+	$(STATIC) $(LESS_GC) go test -vet off $(if $(value RUN),-run '$(value RUN)') $(if $(PKG),./$(PKG:./%=%),./...)
 
 ##@ Check the code and the manual
 
 # With all of these build tags, one pass covers every test.
-TAGS := lab,guest,cluster,interop,sites,kernel,kubevirt,ovnkubernetes
+TAGS := $(TEST_TAGS),lab,guest,cluster,interop,kernel,kubevirt,ovnkubernetes
 
 .PHONY: vet
 vet: ## check the format, and run go vet
@@ -217,10 +217,10 @@ GENERATED := models api deploy/crds deploy/monitoring/prometheusrule.yaml nbdb/h
 	$(patsubst %,docs/reference/%.md,cli metrics chart-values events errors)
 
 .PHONY: lint
-lint: vet size ## run vet, staticcheck and actionlint, and check the other modules, generated code and the programs' size
-	$(STATIC) go vet -tags faultinjection ./dhcp ./cniserver/internal/fault ./internal/panics
+lint: vet ## run vet, staticcheck and actionlint, and check the other modules and generated code
+	$(STATIC) go vet -tags grpcnotrace ./dhcp ./cniserver/internal/fault ./internal/panics
 	$(STATIC) go vet -C deploy/image .
-	$(STATIC) go vet -C test/embed -tags lab ./...
+	$(STATIC) go vet -C test/embed -tags lab,$(TEST_TAGS) ./...
 	$(STATIC) $(LESS_GC) go run $(STATICCHECK) -tags $(TAGS) ./...
 	$(STATIC) go run $(ACTIONLINT)
 	@echo "checking that the generated files are up to date ..."
@@ -236,7 +236,7 @@ shellcheck: packages-shellcheck ## run shellcheck on new and changed scripts
 
 .PHONY: govulncheck
 govulncheck: ## look for known vulnerabilities in the code that the commands call; needs the Internet
-	GOTOOLCHAIN=go$$(cat .go-version) $(STATIC) go run $(GOVULNCHECK) ./cmd/...
+	GOTOOLCHAIN=go$$(cat .go-version) $(SHIPPED) go run $(GOVULNCHECK) ./cmd/...
 
 .PHONY: docs
 docs: packages-docs ## build the manual as a site into bin/site/
@@ -283,34 +283,30 @@ bench-leases: root packages-lab cni-tools bench-programs ## measure the DHCP eng
 
 .PHONY: vfio
 vfio: root packages-lab qemu ## hand a virtual function of an emulated machine over, and print how long it takes
-	$(STATIC) go test -vet off -tags lab -count 1 -v -run TestEmulatedMachine ./test/vfio
+	$(STATIC) go test -vet off -tags lab,$(TEST_TAGS) -count 1 -v -run TestEmulatedMachine ./test/vfio
 
 ##@ Test at length
 
 .PHONY: test-kernel
-test-kernel: root packages ovn25 ## run tests on the kernel's datapath, in an emulated machine with Linux 5.10 and 6.12 (KERNEL, RUN, PKG)
-	@$(STATIC) go test -C test/kernel -vet off -tags lab,kernel -count 1 -timeout 4h -v -run '^TestKernels$$' \
+test-kernel: root packages ovn25 ovn26 ## run tests on the kernel's datapath, in an emulated machine with Linux 5.10 and 6.12 (KERNEL, RUN, PKG)
+	@$(STATIC) go test -C test/kernel -vet off -tags lab,kernel,$(TEST_TAGS) -count 1 -timeout 4h -v -run '^TestKernels$$' \
 		-kernel='$(KERNEL)' -cases='$(value RUN)' -pkg='$(PKG)' $(call took,testing)
 
-.PHONY: sites
-sites: needs-kube ovn26 ## run the slow cases of real sites: each DHCP client and server, relays, failover pairs, policed ports, full nodes
-	SITE_CASES=all $(RACE) go test -race -vet off -tags lab,sites -timeout 40m -parallel 8 -count 1 -v -run '^TestSite' ./test/e2e
-
 .PHONY: soak
-soak: root packages-lab ## end the node daemon by kill -9 a hundred times and more (KILLS)
-	SEED=$(or $(SEED),random) KILLS=$(or $(KILLS),200) $(RACE) go test -race -vet off -tags lab -timeout 60m -count 1 -v -run TestKilledAtAnyMoment ./test/e2e
+soak: root packages-lab ovn26 ## end the node daemon by kill -9 a hundred times and more (KILLS)
+	SEED=$(or $(SEED),random) KILLS=$(or $(KILLS),200) $(RACE) go test -race -vet off -tags lab,$(TEST_TAGS) -timeout 60m -count 1 -v -run TestKilledAtAnyMoment ./test/e2e
 
 .PHONY: cycles
-cycles: root packages-lab ## attach and detach pods a thousand times (CYCLES), and check that the node daemon leaks no goroutines, descriptors or namespaces
-	CYCLES=$(or $(CYCLES),1000) $(STATIC) go test -vet off -tags lab -timeout 60m -count 1 -v -run 'TestCycles$$' ./test/e2e
+cycles: root packages-lab ovn26 ## attach and detach pods a thousand times (CYCLES), and check that the node daemon leaks no goroutines, descriptors or namespaces
+	CYCLES=$(or $(CYCLES),1000) $(STATIC) go test -vet off -tags lab,$(TEST_TAGS) -timeout 60m -count 1 -v -run 'TestCycles$$' ./test/e2e
 
 .PHONY: chaos
-chaos: root packages-lab $(if $(KUBE),kube-tools) ovn25 $(if $(filter newest,$(LAB_OVN)),ovn26) ## have pods come and go while daemons, servers and networks fail (SEED, N operations, SITES side by side, KUBE=1 with the Kubernetes API, RELAY=1 behind a DHCP relay, SB southbound servers, TOPOLOGY=layer2)
-	SEED=$(or $(SEED),random) N=$(or $(N),1000) SITES=$(SITES) KUBE=$(KUBE) RELAY=$(RELAY) SB=$(SB) TOPOLOGY=$(TOPOLOGY) $(STATIC) go test -vet off -tags lab -timeout 0 -parallel $(or $(SITES),1) -count 1 -v -run 'TestChaos$$' ./test/e2e
+chaos: root packages-lab $(if $(KUBE),kube-tools) ovn25 ovn26 ## have pods come and go while daemons, servers and networks fail (SEED, N operations, SITES side by side, KUBE=1 with the Kubernetes API, RELAY=1 behind a DHCP relay, SB southbound servers, TOPOLOGY=layer2)
+	SEED=$(or $(SEED),random) N=$(or $(N),1000) SITES=$(SITES) KUBE=$(KUBE) RELAY=$(RELAY) SB=$(SB) TOPOLOGY=$(TOPOLOGY) $(STATIC) go test -vet off -tags lab,$(TEST_TAGS) -timeout 0 -parallel $(or $(SITES),1) -count 1 -v -run 'TestChaos$$' ./test/e2e
 
 .PHONY: chaos-site
-chaos-site: root packages-lab ovn25 ## break switch ports and bridges at random, and compare status and trace with an outside host's pings (SEED, SEEDS)
-	SEED=$(or $(SEED),random) SEEDS=$(or $(SEEDS),100) $(STATIC) go test -vet off -tags lab -timeout 0 -count 1 -v -run 'TestChaosAtTheSite$$' ./test/e2e
+chaos-site: root packages-lab ovn26 ## break switch ports and bridges at random, and compare status and trace with an outside host's pings (SEED, SEEDS)
+	SEED=$(or $(SEED),random) SEEDS=$(or $(SEEDS),100) $(STATIC) go test -vet off -tags lab,$(TEST_TAGS) -timeout 0 -count 1 -v -run 'TestChaosAtTheSite$$' ./test/e2e
 
 # Coverage guides the fuzz targets if go test compiles them for that, which takes minutes the first time. A
 # target also fails if the time ends at the wrong moment. It then says "context deadline exceeded" and nothing else,

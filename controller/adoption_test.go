@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // openRange returns the ranges of a controller, of which the hosts 10 to 19 are open to adoption.
@@ -590,6 +591,7 @@ func TestAdoptedAddressMigrates(t *testing.T) {
 }
 
 func TestAdoptedAddressMigratesAfterItsRangeHasChanged(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	network := func(ranges string) string {
 		return fmt.Sprintf("kind: ClusterUserDefinedNetwork\nmetadata: {name: c, annotations: {ovn-dhcp-ipam/static-ranges: %q}}", ranges)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/sbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 var sequences = flag.Int("sequences", 100, "how many random sequences of events TestIncrementalMatchesFullSync goes through")
@@ -37,6 +38,7 @@ var sequences = flag.Int("sequences", 100, "how many random sequences of events 
 //
 // After each check the database is erased, and the same rows must return.
 func TestIncrementalMatchesFullSync(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	removable := sets.New[string]()
 	var checks, erasures int
 	withPrivilege := map[string]int{}

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // networkGrant returns the n-th grant, which is younger than those before it, after replacements in its text.
@@ -136,6 +137,7 @@ func TestOlderGrantWins(t *testing.T) {
 }
 
 func TestRangesMoveIntoGrantsWithoutChangeOfPorts(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	grant := func(n int, replacements ...string) string {
 		return edited(networkGrant(n, "networkAttachmentDefinition: ns/net", "clusterUserDefinedNetwork: c", ", gateway: 192.0.2.19", ""), replacements...)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // guard makes the rows of fixture.NAD's network.
@@ -161,6 +162,7 @@ func TestReplySlotsOutlastStart(t *testing.T) {
 
 // TestSlots checks that each of many open ports has a slot with its own address alone, and that the stock shrinks again.
 func TestSlots(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	startBench(t, func(b *bench) {
 		few, want := b.rules(), map[string]string{}
 		set := func(n int, state string) {
@@ -267,6 +269,7 @@ func TestDeniedAddressIsGuarded(t *testing.T) {
 // TestKeptPortIsGuarded checks the guards of a port that stays as it is because its annotation, entry or NAD can't be
 // read. An open port must stay guarded, and the address of any other port must stay closed to guests that choose theirs.
 func TestKeptPortIsGuarded(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	second := strings.NewReplacer("name: net", "name: second", "ns/net", "ns/second").Replace
 	nads := map[string]string{podnet.StateOpen: fixture.NAD, podnet.StateBound: fixture.LearningNAD}
 	onSecond := func(pod string) string { return strings.ReplaceAll(pod, "ns/net", "ns/second") }

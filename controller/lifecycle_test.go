@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 const lifecycleRanges = `
@@ -24,6 +25,7 @@ const lifecycleRanges = `
 // TestPortOutlivesEvents takes a guest with each source of addresses through a change of the ranges, and then through
 // migrations between zones and networks, during which the controllers restart and lose their databases.
 func TestPortOutlivesEvents(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	granted := []netip.Addr{hostAddr(10), netip.MustParseAddr("2001:db8::10")}
 	leased := []netip.Prefix{netip.MustParsePrefix("192.0.2.100/24"), netip.MustParsePrefix("2001:db8::100/64")}
 	sources := map[string]struct {

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // policyRows returns the names and members of the rows of policies and QoS, and the problems. The other columns are
@@ -52,6 +53,7 @@ func (b *bench) policyRows() string {
 // TestPolicyObjects replays the golden files. Their sections have objects to set, or to remove
 // ("- Kind namespace/name"), and the rows that must follow. The rows of a section must be written in one transaction.
 func TestPolicyObjects(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	fixture.Golden(t, "testdata/policyobjects/*.txt", func(t *testing.T, file string) string {
 		got := replay(t, file, false)
 		if d := cmp.Diff(got, replay(t, file, true)); d != "" {
@@ -112,6 +114,7 @@ func (b *bench) change(changes string) {
 // TestPolicyObjectsFollowEveryChange checks that the rows are always those that a new controller would make, whatever
 // has changed and in whatever order.
 func TestPolicyObjectsFollowEveryChange(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	for seed := range uint64(seed.Count(20)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))

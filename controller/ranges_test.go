@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // annotatedNetwork returns the ClusterUserDefinedNetwork of clusterNAD, with these static ranges.
@@ -34,6 +35,7 @@ var itemMistakes = map[string][]string{
 }
 
 func TestMistakeInAnotherItemHarmsNoVM(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	for name, mistake := range itemMistakes {
 		t.Run(name, func(t *testing.T) {
 			withRanges(t, "", func(b *bench) {

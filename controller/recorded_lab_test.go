@@ -50,7 +50,7 @@ func newRecordedDatabase(t *testing.T, file string) recordedSite {
 
 // onEachRelease runs a test on an OVN without ACL tiers, and on one with them.
 func onEachRelease(t *testing.T, file string, test func(*testing.T, recordedSite)) {
-	for name, ovn := range map[string]string{"system": "", "25.03": ovn25(t)} {
+	for name, ovn := range map[string]string{"default": "", "25.03": ovn25(t)} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, newRecordedSite(t, ovnlab.Options{OVN: ovn}, file))

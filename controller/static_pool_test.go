@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 const asksPool = `"ip_addresses":[],"static":{"virtual_ranges":["192.0.2.64-192.0.2.127"]}`
@@ -16,6 +17,7 @@ const asksPool = `"ip_addresses":[],"static":{"virtual_ranges":["192.0.2.64-192.
 func poolGrant() string { return networkGrant(1, "10-192.0.2.19", "0/24", "[ns]", "[ns, peer]") }
 
 func TestRangeOfVirtualIPsIsShared(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	withGrants(t, "", func(b *grantBench) {
 		for n := range 32 {
 			b.change(entryPod("ns", n, asksPool))

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -62,7 +63,7 @@ type timed struct {
 func onStage(t *testing.T, test func(s *stage)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		s := &stage{t: t, dir: t.TempDir(), currentNetns: "boot/1", boot: "boot", started: time.Now(), server: func(s sent) [][]byte { return honest(s) }}
+		s := &stage{t: t, dir: memoryDir(t), currentNetns: "boot/1", boot: "boot", started: time.Now(), server: func(s sent) [][]byte { return honest(s) }}
 		s.cfg = KeeperConfig{
 			OnChange: func(_ context.Context, key string, old, now Lease) error {
 				return s.note(fmt.Sprintf("%s: %v to %v until %v", key, old.Addr.Addr(), now.Addr.Addr(), now.Expires.Format(time.RFC3339)))
@@ -293,4 +294,18 @@ func replace(s sent) [][]byte {
 		return nak(s)
 	}
 	return honest(s, yiaddr("192.0.2.78"))
+}
+
+// memoryDir is like t.TempDir, but prefers a file system in memory. A virtual day has thousands of syncs, which would take
+// most of a test's time on a disk.
+func memoryDir(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "keeper")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() {
+		os.RemoveAll(dir)
+		os.RemoveAll(dir + ".away") // see breakDisk
+	})
+	return dir
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/nb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // randomRows returns rows that a group may want. The server refuses some of them.
@@ -87,7 +88,10 @@ func randomRows(r *rand.Rand) Rows {
 // TestFakeMatchesOVSDBServer checks that a Fake and a real database have the same rows after the same random changes. They differ
 // if a transaction removes a port and changes an ACL of its port group, but not the group's ports: ovsdb-server 3.1
 // then leaves the port in the group. That doesn't happen with these seeds.
-func TestFakeMatchesOVSDBServer(t *testing.T) { onEachConnection(t, testFakeMatchesOVSDBServer) }
+func TestFakeMatchesOVSDBServer(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
+	onEachConnection(t, testFakeMatchesOVSDBServer)
+}
 
 func testFakeMatchesOVSDBServer(t *testing.T, via connectionKind) {
 	s, f := session(t, startServer(t, via)), &Fake{}

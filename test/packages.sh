@@ -5,7 +5,7 @@
 #   packages.sh [demo|test|lab|system|race|docs|shellcheck|ovn-kubernetes]
 #
 # Installs the distribution's packages that "make demo", "make test", "make
-# test-lab" or "make test-system" needs, on Debian and its kin. Each of these needs
+# check" or "make test-system" needs, on Debian and its kin. Each of these needs
 # those of the ones before it too; the default is system. race is only the C
 # compiler that Go's race detector needs, and docs and shellcheck are only what the
 # targets of those names need. ovn-kubernetes is system, and what OVN-Kubernetes'

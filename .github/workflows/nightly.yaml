@@ -22,13 +22,13 @@ jobs:
         include:
         - {target: cluster-test}
         - {target: test-kernel, variables: KERNEL=5.10}
-        - {target: test-kernel, variables: KERNEL=6.12}
         - {target: soak}
         - {target: cycles}
         - {target: chaos}
         - {target: chaos, variables: KUBE=1}
         - {target: chaos, variables: TOPOLOGY=layer2}
         - {target: chaos-site}
+        - {target: test-system, variables: PKG=./test/e2e RUN=Test} # all scenarios with the race detector
         - {target: e2e, variables: OVN=25.03}
         - {target: e2e, variables: OVN=newest}
         - {target: e2e, variables: FORM=interconnect}

@@ -28,7 +28,7 @@ func onEachRelease(t *testing.T, test func(*testing.T, site)) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, ovn := range map[string]string{"system": "", "25.03": ovn25} {
+	for name, ovn := range map[string]string{"default": "", "25.03": ovn25} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := site{t, lab.New(t, lab.Options{OVN: ovn})}

@@ -168,7 +168,7 @@ func compile(arch, folder string) error {
 		return err
 	}
 	toolchain := "go" + strings.TrimSpace(string(version))
-	args := []string{"build", "-trimpath", "-buildvcs=true", "-tags=grpcnotrace", "-ldflags=-s -w", "-o", folder + "/"}
+	args := []string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=true", "-tags=grpcnotrace", "-ldflags=-s -w", "-o", folder + "/"}
 	for _, program := range programs {
 		args = append(args, "./cmd/"+program)
 	}

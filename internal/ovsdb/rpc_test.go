@@ -16,6 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // thing has a column of each type.
@@ -140,6 +142,7 @@ func TestRows(t *testing.T) {
 // TestLargeMessages checks that no message is lost after a large one. The reader then starts over with a small
 // buffer, but may already have read a part of the next messages.
 func TestLargeMessages(t *testing.T) {
+	testenv.Declare(t, testenv.SlowWithRace)
 	const updates = 20_000
 	r, told := things(), 0
 	r.Follow(func(string, any, any) { told++ })

@@ -14,10 +14,12 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/figures"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/bench/session"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestEveryPart runs each part at its tiny size, and doesn't judge its times.
 func TestEveryPart(t *testing.T) {
+	testenv.Declare(t, testenv.System, testenv.Long)
 	t.Chdir("../..")
 	bin := t.TempDir()
 	// The Makefile builds them with the flags of "make build", so both share their compiled packages.

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // pushedImage is in the registry that control.sh starts.
@@ -22,6 +24,7 @@ const pushedImage = "172.31.77.1:5000/ovn-dhcp-ipam:v0.7.0-dev"
 // TestInstall runs the commands of quickstart.md and first-day.md in docs/getting-started in a clone of this checkout. The nodes have
 // thick Multus, another folder of CNI plugins than the default, and have to pull the image.
 func TestInstall(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	useCNI(t, "thick", "/var/lib/cni/bin")
 	t.Cleanup(func() { shell(t, "kubectl delete pod web stuck --ignore-not-found --now") })
 	logs(t)
@@ -97,6 +100,7 @@ func enableVFIO(t *testing.T) {
 // TestOfflineInstall applies install.yaml on nodes with thin Multus that have loaded the image's archive. The
 // pods of a Deployment and a StatefulSet have to reach each other on the network, and leave nothing behind.
 func TestOfflineInstall(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	installed(t)
 	all := workloads(t)
 	if !slices.ContainsFunc(all, func(p attached) bool { return p.node != all[0].node }) {

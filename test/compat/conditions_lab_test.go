@@ -27,6 +27,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 const policyKind, qosKind = "MultiNetworkPolicy", "NetworkQoS"
@@ -34,6 +35,7 @@ const policyKind, qosKind = "MultiNetworkPolicy", "NetworkQoS"
 // TestStoredConditions upgrades the zone that collects the conditions of two zones. Of the other zone there is only the
 // Lease that the release has written.
 func TestStoredConditions(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	t.Parallel()
 	forEachRelease(t, "stored-conditions.txtar", recordConditions, func(t *testing.T, _ string, archive []byte) {
 		files := parseRecording(archive)

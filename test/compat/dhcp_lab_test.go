@@ -28,10 +28,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestStoredDataOfDHCPCommand starts the current build's dhcp command on the state directory of each release.
 func TestStoredDataOfDHCPCommand(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	t.Parallel()
 	forEachRelease(t, "stored-dhcp.txtar", recordDHCPCommand, func(t *testing.T, name string, archive []byte) {
 		h := newDHCPHost(t, checkout)

@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // These are the names of the recorded VMs, and of their pods.
@@ -53,6 +54,7 @@ spec:
 // TestStoredDataOfGuests upgrades a node with running guests: one whose lease the node renews, one in audit mode, and one
 // with a trunk.
 func TestStoredDataOfGuests(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	t.Parallel()
 	forEachRelease(t, "stored-guests.txtar", recordGuests, func(t *testing.T, name string, archive []byte) {
 		s, sandboxes := replay(t, archive)

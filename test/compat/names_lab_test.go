@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestCommandsOfRowsPage runs the commands with which the manual's page on OVN's rows begins.
@@ -57,6 +58,7 @@ func (s testSite) checkOutput(command string, patterns []string) error {
 
 // TestRenamingLosesNoPacket sends pings from an open port while an upgrade replaces the address sets that let them pass.
 func TestRenamingLosesNoPacket(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	s, sandboxes := replay(t, readFile(t, "testdata/85ba8c5a/stored.txtar"))
 	vm := sandboxOf(sandboxes, "vm")

@@ -25,6 +25,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // migrated matches, for each release, the stored facts that the current build replaces on purpose.
@@ -77,6 +78,7 @@ var recordCopy = regexp.MustCompile(`^Interface \S+ external_ids: \[ovn-dhcp-ipa
 
 // TestStoredData upgrades a site with running pods on localnet networks from each release to the current build.
 func TestStoredData(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	t.Parallel()
 	record := func(t *testing.T, source string) []byte {
 		return recordStoredData(t, source, localnetSetup, localnetWorkloads)
@@ -86,6 +88,7 @@ func TestStoredData(t *testing.T) {
 
 // TestStoredDataOnLayer2 is TestStoredData for a layer2 network.
 func TestStoredDataOnLayer2(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	t.Parallel()
 	record := func(t *testing.T, source string) []byte {
 		return recordStoredData(t, source, layer2Setup, layer2Workloads)
@@ -95,6 +98,7 @@ func TestStoredDataOnLayer2(t *testing.T) {
 
 // TestStoredDataOnLayer2InZones is TestStoredData for a layer2 network that a transit switch carries between two zones.
 func TestStoredDataOnLayer2InZones(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	t.Parallel()
 	record := func(t *testing.T, source string) []byte {
 		return recordStoredData(t, source, layer2ZonesSetup, layer2ZonesWorkloads)
@@ -131,6 +135,7 @@ func checkUpgrade(t *testing.T, name string, archive []byte) {
 
 // TestStoredDataWithoutStateDirectory has the current build go by the records in Open vSwitch alone.
 func TestStoredDataWithoutStateDirectory(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	t.Parallel()
 	for _, file := range []string{
 		"b0298c7/stored", "82dac3d/stored", "82dac3d/stored-layer2", "85ba8c5a/stored", "85ba8c5a/stored-layer2",

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // grantedWorkloads names those of localnetWorkloads that need the NetworkGrants in testdata/zone-objects.yaml.
@@ -49,6 +50,7 @@ var transient = []*regexp.Regexp{
 
 // TestStoredDataInZones upgrades two nodes in the form interconnect, in the middle of two migrations.
 func TestStoredDataInZones(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	t.Parallel()
 	forEachRelease(t, "stored-zones.txtar", recordZones, func(t *testing.T, name string, archive []byte) {
 		s, sandboxes := replay(t, archive)

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/yaml"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/adopted"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
@@ -30,6 +31,7 @@ type importExample struct{ network, grant, machine, policy string }
 // TestImportExample runs the example of docs/guides/import-vms.md with a real API server.
 func TestImportExample(t *testing.T) {
 	t.Parallel()
+	useForm(t, installation.InPlace, needsOurNADs)
 	w := newKubeWorld(t, site.Options{})
 	example := w.applyImportExample()
 	dbAddr, webAddr := w.hostPrefix(20), w.hostPrefix(21)

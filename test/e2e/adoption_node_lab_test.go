@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // rangeForTwo adds ranges in which a NIC may have two addresses.
@@ -354,6 +355,7 @@ func showsConflict(frame []byte, s *station) bool {
 // TestAdoptionOnMixedNetwork checks that DHCP guests work as before, and that a static guest neither keeps a lease nor
 // needs the server.
 func TestAdoptionOnMixedNetwork(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	options := adoptionOptions(1)

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build lab && sites
+//go:build lab
 
 package e2e
 
@@ -17,11 +17,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSiteImportedGuests starts 100 imported VMs on two nodes, whose guests begin to use their static addresses at about
 // the same time. Each must be pinned, and a policy by label must hold for each, as sender and as receiver.
 func TestSiteImportedGuests(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	const (
 		guests = 100

@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // behindFirewall is a host to which only the firewall has a link.
@@ -36,6 +37,7 @@ type firewallSite struct {
 
 // TestFirewallAsGateway follows the guide for each way in which a firewall can get the gateway's address.
 func TestFirewallAsGateway(t *testing.T) {
+	testenv.Declare(t, testenv.Long, testenv.Interconnect)
 	t.Parallel()
 	w := newKubeWorld(t, site.Options{Form: string(installation.InPlace), Lab: lab.Options{Nodes: 2, DNSMasqArgs: []string{"--dhcp-option=option:router,10.1.192.254"}}})
 	s := firewallSite{kubeWorld: w, gateway: w.hostPrefix(254), clients: []string{physicalNetwork}}

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 const rolesGrant = `
@@ -50,6 +51,7 @@ func newRolesWorld(t *testing.T) *world {
 
 // TestDHCPServerInPod has dnsmasq in a pod as the only DHCP server and IPv6 router of a VLAN.
 func TestDHCPServerInPod(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect, testenv.Long)
 	t.Parallel()
 	w := newRolesWorld(t)
 	w.must(w.Lab.DHCP.Stop())
@@ -85,6 +87,7 @@ func TestDHCPServerInPod(t *testing.T) {
 
 // TestDHCPRelayInPod has dnsmasq in a pod relay to a server in another subnet.
 func TestDHCPRelayInPod(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect, testenv.Long)
 	t.Parallel()
 	w := newRolesWorld(t)
 	routed, err := w.Lab.StartRelay(t.Context())
@@ -104,6 +107,7 @@ func TestDHCPRelayInPod(t *testing.T) {
 
 // TestDHCPServerMigrates has dnsmasq in a guest serve both nodes, before and after a migration without the grant.
 func TestDHCPServerMigrates(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect, testenv.Long)
 	t.Parallel()
 	w := newRolesWorld(t)
 	w.must(w.Lab.DHCP.Stop())

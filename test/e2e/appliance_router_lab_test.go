@@ -32,6 +32,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // routerExample is deploy/examples/router.yaml.
@@ -80,10 +81,11 @@ type routerGuest struct {
 
 // TestRouter runs the example: a guest that routes between two VLANs, first without its privileges and then with them.
 func TestRouter(t *testing.T) {
+	testenv.Declare(t, testenv.StartsFirst)
 	t.Parallel()
 	example := readRouterExample(t)
 	w := newWorld(t, site.Options{
-		Lab:            lab.Options{Nodes: 2, OVN: newerOVN(t), DNSMasqArgs: routerAdvertisementArgs},
+		Lab:            lab.Options{Nodes: 2, DNSMasqArgs: routerAdvertisementArgs},
 		ControllerArgs: []string{"--static-ranges", example.grants},
 	})
 	w.enableIPv6(nil)

@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -18,10 +18,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSiteRouter checks routed prefixes, and the Events without them, for each kind of attachment.
 func TestSiteRouter(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, site.Options{
 		Lab:            lab.Options{Nodes: 2},
@@ -48,9 +50,10 @@ func TestSiteRouter(t *testing.T) {
 
 // TestSiteRouterOnLayer2 checks that a router can't send from the subnet of the uplink, although no grant names it.
 func TestSiteRouterOnLayer2(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	o := site.Options{Lab: lab.Options{Nodes: 2, OverlayGateways: 1}}
-	applyOverlayOptions(t, &o)
+	applyOverlayOptions(&o)
 	addStaticRanges(&o, "\n- {network: lan, routedPrefixes: [0.0.0.0/0], subnet: 10.50.0.0/24, namespaces: [default]}")
 	w := newWorld(t, o)
 	pod := w.podWithStaticAddresses("default", "observer", 1, "10.50.0.11", "")

@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 func virtualMACOptions(nodes int, ranges string) site.Options {
@@ -28,6 +29,7 @@ func virtualMACOptions(nodes int, ranges string) site.Options {
 
 // TestSiteVirtualMAC runs variants of TestVirtualMAC's example, each on a site of its own.
 func TestSiteVirtualMAC(t *testing.T) {
+	testenv.Declare(t, testenv.Long, testenv.OVN25)
 	t.Parallel()
 	for name, run := range map[string]func(*testing.T){
 		"zones":      testVirtualMACInZones,
@@ -39,7 +41,7 @@ func TestSiteVirtualMAC(t *testing.T) {
 		"IPv6":                 testVirtualMACOverIPv6,
 		"layer2":               testVirtualMACOnLayer2,
 		"a gateway that moves": testVirtualMACOfGateway,
-		"newest OVN":           testVirtualMACOnNewestOVN,
+		"guards":               testVirtualMACGuards,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -147,7 +149,7 @@ func answerRouterSolicitations(s *station) {
 func testVirtualMACOnLayer2(t *testing.T) {
 	objects, ranges := virtualMACExample(t, "10.1.192.30", "10.50.0.30", "10.1.192.0/24", "10.50.0.0/24")
 	o := virtualMACOptions(2, ranges)
-	o.Lab.OVN, o.Lab.OverlayGateways = newerOVN(t), 1
+	o.Lab.OverlayGateways = 1
 	w := newWorld(t, o)
 	g := bootVirtualMACGroup(objects, netip.MustParseAddr("10.50.0.30"), worldNode{w, 0}, worldNode{w, 1})
 	g.clients = g.clients[1:] // the physical network is behind OVN's router
@@ -190,22 +192,19 @@ func testVirtualMACOfGateway(t *testing.T) {
 	waitForRouting()
 }
 
-func testVirtualMACOnNewestOVN(t *testing.T) {
+func testVirtualMACGuards(t *testing.T) {
 	objects, ranges := virtualMACExample(t)
 	o := virtualMACOptions(2, ranges)
-	var err error
-	o.Lab.OVN, err = lab.OVN26()
-	if err != nil {
-		t.Fatal(err)
-	}
 	w := newWorld(t, o)
 	g := bootVirtualMACGroup(objects, exampleVirtualIP, worldNode{w, 0}, worldNode{w, 1})
 	g.testFailovers(3)
 	g.removePolicy()
 	g.testBackupGetsOnlyItsOwn()
 	g.testVirtualMACInsideARP()
-	// The Event about another router ID would be suppressed if the ARP before had caused one.
-	g.testMemberStaysWithinGrant(g.stationOf(g.backup))
+	// Before OVN 26.03 that ARP causes an Event, which suppresses the one about another router ID.
+	if g.ovnVersion() >= "26.03" {
+		g.testMemberStaysWithinGrant(g.stationOf(g.backup))
+	}
 }
 
 // testVirtualMACInsideARP sends ARP from a member's own MAC address that names the virtual one, as CARP does.

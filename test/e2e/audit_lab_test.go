@@ -26,7 +26,7 @@ import (
 // TestAuditModeLosesNoPing turns audit mode on and off for 40 running workloads, of which a policy isolates one.
 func TestAuditModeLosesNoPing(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newerOVN(t), DNSMasqArgs: []string{"--no-ping"}}})
+	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: []string{"--no-ping"}}})
 	w.apply(policyYAML("one", "{podSelector: {matchLabels: {n: '0'}}, policyTypes: [Ingress], ingress: [{}]}"))
 	v := w.newVM("vm1", 0)
 	w.bootGuestOnline(v)

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -22,7 +21,7 @@ import (
 // TestBondedGuest has a guest bond two NICs as active-backup. Enforce cuts it off at the failover, and audit mode doesn't.
 func TestBondedGuest(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newerOVN(t)}})
+	w := newWorld(t, site.Options{})
 	w.attachMember("tenant", "client", 0, nil)
 	launcher, guest := worldNode{w, 0}.startMultihomedGuest("bonded", w.lan)
 	addr := launcher.nics["nic1"].addr.Addr()
@@ -83,7 +82,7 @@ func (w *world) bondNICs(guest *linuxHost, mac net.HardwareAddr) (activate func(
 func TestRepliesThroughOtherNIC(t *testing.T) {
 	t.Parallel()
 	const client, secondGateway = "203.0.113.7", "10.2.0.1"
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newerOVN(t)}})
+	w := newWorld(t, site.Options{})
 	w.attachMember("default", "other", 0, map[string]string{"app": "other"})
 	w.apply(policyYAML("other", "{podSelector: {matchLabels: {app: other}}, policyTypes: [Ingress]}"))
 	w.waitForSwitchACL("allow-related")
@@ -123,7 +122,7 @@ func TestRepliesThroughOtherNIC(t *testing.T) {
 // its own MAC address.
 func TestAddressMovesBetweenAuditedNICs(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newerOVN(t)}})
+	w := newWorld(t, site.Options{})
 	w.setPortSecurity("lan", "default", "Audit")
 	launcher, guest := worldNode{w, 0}.startMultihomedGuest("bonded", w.lan)
 	addr := launcher.nics["nic1"].addr
@@ -144,7 +143,7 @@ func TestAddressMovesBetweenAuditedNICs(t *testing.T) {
 // the second NIC's address. A neighbor that believed it would send to another port than the replies leave from.
 func TestOnlyOwnerAnswersForAuditedNIC(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newerOVN(t)}})
+	w := newWorld(t, site.Options{})
 	w.setPortSecurity("lan", "default", "Audit")
 	w.apply(policyYAML("all", "{podSelector: {}, policyTypes: [Ingress], ingress: [{}]}"))
 	launcher, guest := worldNode{w, 0}.startMultihomedGuest("multihomed", w.lan)

@@ -26,6 +26,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // Size and times of the chaos.
@@ -131,13 +132,17 @@ func chaosFaults(setup chaosSetup) chaos.Faults {
 // static or adopted address. There the userspace datapath may lose a RELEASE in a tunnel, which maxTunnelLosses allows
 // for.
 func TestChaos(t *testing.T) {
+	testenv.Declare(t, testenv.Race, testenv.StartsFirst, testenv.MoreCases)
 	t.Parallel()
 	first := seed.FromEnv(t)
 	if os.Getenv("N")+os.Getenv("SITES")+os.Getenv("RELAY")+os.Getenv("SB")+os.Getenv("TOPOLOGY") == "" {
-		t.Run("directory", func(t *testing.T) {
-			t.Parallel()
-			newChaos(t, chaosSetup{}).run(first, 150)
-		})
+		if testenv.AllCases(t) {
+			t.Run("directory", func(t *testing.T) {
+				t.Parallel()
+				keepSetup(t, "it tests the directory")
+				newChaos(t, chaosSetup{}).run(first, 150)
+			})
+		}
 		t.Run("Kubernetes", func(t *testing.T) {
 			t.Parallel()
 			newChaos(t, chaosSetup{api: true}).run(first+1, 50)

@@ -58,7 +58,7 @@ func TestChaosAtTheSite(t *testing.T) {
 	t.Parallel()
 	first, count := seed.FromEnv(t), seedCount(t)
 	nodes := int(min(count, faultyNodes))
-	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: nodes, OVN: newerOVN(t)}})
+	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: nodes}})
 	w.prioritizeOVS()
 	// The policy lets the outside host in, and drops the node's ICMP probes.
 	w.apply(policyYAML("servers", "{podSelector: {matchLabels: {role: server}}, policyTypes: [Ingress, Egress], ingress: [{}]}"))

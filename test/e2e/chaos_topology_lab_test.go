@@ -77,7 +77,7 @@ var chaosTopologies = map[string]chaosTopology{
 	podnet.TopologyLayer2: {
 		prepare: func(t *testing.T, o *site.Options) {
 			o.Lab.OverlayGateways = 1
-			applyOverlayOptions(t, o)
+			applyOverlayOptions(o)
 		},
 		links:     []string{"node1", lab.UnderlayPort("node1"), lab.UnderlayPort("node2")},
 		server:    chaos.RelayedServer,

@@ -23,10 +23,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestManyDelsAtOnce makes the same DEL 50 times at once. The lease must be released exactly once.
 func TestManyDelsAtOnce(t *testing.T) {
+	testenv.Declare(t, testenv.Race)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	before := w.snapshot(0)
@@ -276,6 +278,7 @@ func TestBandwidth(t *testing.T) {
 // TestStandalone runs both daemons in one process.
 func TestStandalone(t *testing.T) {
 	t.Parallel()
+	keepSetup(t, "the command standalone is for a host without Kubernetes")
 	w := newWorld(t, site.Options{Standalone: true})
 	before := w.snapshot(0)
 	pod, netns := w.newPod("web", 0)

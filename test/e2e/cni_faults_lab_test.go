@@ -14,12 +14,14 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestFaults makes an ADD and a DEL fail before and after each of their side effects, by an
 // error and by a crash of the daemon. The failed call must undo everything, or else the next
 // DEL or the daemon's next start must.
 func TestFaults(t *testing.T) {
+	testenv.Declare(t, testenv.StartsFirst)
 	t.Parallel()
 	newWorld(t, site.Options{}).testFaults()
 }
@@ -27,6 +29,7 @@ func TestFaults(t *testing.T) {
 // TestFaultsOfVM does the same with pods of virtual machines. A failed ADD must release the lease that it got.
 // A DEL must not: the guest has the lease.
 func TestFaultsOfVM(t *testing.T) {
+	testenv.Declare(t, testenv.Long, testenv.StartsFirst)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	w.vms = true
@@ -63,6 +66,7 @@ func (w *world) testFaults() {
 // TestFaultsOfNewerSandbox makes the ADD of a pod's second sandbox fail. At some moments it has already taken
 // over the lease of the first. When both sandboxes are deleted, the lease must be released.
 func TestFaultsOfNewerSandbox(t *testing.T) {
+	testenv.Declare(t, testenv.Long, testenv.StartsFirst)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	before := w.snapshot(0)

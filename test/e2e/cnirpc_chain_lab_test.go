@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // pluginChain is a network configuration that the CNI dhcp daemon serves.
@@ -57,6 +58,7 @@ var pluginChains = []pluginChain{
 // TestSiteDropIn gives the same configurations to the CNI dhcp daemon and to ours. The pods must look the
 // same. With ours, they must still do so after they have lost their leases and got other addresses.
 func TestSiteDropIn(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	want := map[string]string{}
 	t.Run("stock", func(t *testing.T) {
@@ -100,6 +102,7 @@ func TestSiteDropIn(t *testing.T) {
 
 // TestSiteDropInNewInterface repeats an ADD with a new interface, without a DEL in between.
 func TestSiteDropInNewInterface(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	h := newCNIHost(t)
 	h.start()
@@ -114,6 +117,7 @@ func TestSiteDropInNewInterface(t *testing.T) {
 
 // TestSiteChainOnNode has tuning and sbr follow our own plugin. The address is flushed, and then replaced.
 func TestSiteChainOnNode(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	reserved := filepath.Join(t.TempDir(), "reserved")
 	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: append([]string{"--dhcp-hostsfile=" + reserved}, quickRebindingArgs...)}})

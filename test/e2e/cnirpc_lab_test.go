@@ -18,6 +18,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // captureReleases starts tcpdump with these arguments, and returns when it is ready. The returned function
@@ -176,6 +178,7 @@ func (h *cniHost) testLeaseLifecycle(conf map[string]any, netns string) {
 
 // TestCNIDHCPManyDels makes the same DEL 50 times at once. The lease must be released exactly once.
 func TestCNIDHCPManyDels(t *testing.T) {
+	testenv.Declare(t, testenv.Race)
 	t.Parallel()
 	h := newCNIHost(t)
 	h.start()

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // plansPerLab is how many plans are played at once in one lab. Its subnet has addresses for no more.
@@ -51,6 +52,7 @@ func seedCount(t *testing.T) uint64 {
 
 // TestBridgeComparisonOfManySeeds has enough seeds for every action with and without a policy.
 func TestBridgeComparisonOfManySeeds(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	compareSeeds(t, 2*plansPerLab, behavior.New)
 }
@@ -87,7 +89,7 @@ type nodeStep struct {
 func newComparison(t *testing.T, plans []placedPlan) *comparison {
 	w := newWorld(t, site.Options{
 		// The userspace datapath of Open vSwitch 3.1.0 can abort when a tracked connection expires.
-		Lab:            lab.Options{Nodes: 2, OVN: newerOVN(t)},
+		Lab:            lab.Options{Nodes: 2},
 		ControllerArgs: []string{"--static-ranges", grantsOfPlans(plans)},
 		// All plans add ports at the same time, which a busy machine is slow to install.
 		NodeArgs: []string{"--install-timeout", "80s", "--add-timeout", "2m"},

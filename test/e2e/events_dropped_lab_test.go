@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestWithoutEvents checks that ADDs attach and reject correctly while the API server accepts no Event.
@@ -51,6 +52,7 @@ func TestWithoutEvents(t *testing.T) {
 // TestTakenAddressWithoutAnswers has a server lease a running pod's address, while neither that pod nor a gateway answers
 // ARP, and there are no Events. Only the entry can tell the ADD of the conflict.
 func TestTakenAddressWithoutAnswers(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
 	w.dropEvents()

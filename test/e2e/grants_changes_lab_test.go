@@ -15,9 +15,11 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // networkWithRanges is the format of a network without DHCP, given the value of its annotation with static ranges.
@@ -51,7 +53,9 @@ spec:
 // TestGrantChangesLoseNoPing pings 100 imported VMs from outside, while their ranges move from the annotation into
 // NetworkGrants, and other tenants' grants are added, broken and deleted.
 func TestGrantChangesLoseNoPing(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
+	useForm(t, installation.InPlace, needsOurNADs)
 	w := newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2}, ControllerArgs: []string{"--leader-elect=false"}})
 	w.must(w.Delete("nad", "default", "lan"))
 	w.apply(fmt.Sprintf(networkWithRanges, rangesOfHundredVMs))

@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 var proposedGrant = regexp.MustCompile(`\{apiVersion: .*\}`)
@@ -29,6 +30,7 @@ func (w kubeWorld) applyProposal(pod *corev1.Pod, reason, text string) {
 
 // TestProposedGrants has workloads try what they are not granted, and applies the grants that their Events propose.
 func TestProposedGrants(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	const virtualIP = "[{network: lan, range: 10.1.192.30, subnet: 10.1.192.0/24, namespaces: [default]}]"
 	w := newKubeWorld(t, site.Options{ControllerArgs: []string{"--static-ranges", virtualIP}})

@@ -62,6 +62,7 @@ func newCNIHost(t *testing.T, dnsmasqArgs ...string) *cniHost {
 	}
 	dnsmasqArgs = append(dnsmasqArgs, "--dhcp-hostsfile="+h.reserved, "--dhcp-option=option:dns-server,10.1.192.2", "--dhcp-option=option:domain-name,example.org")
 	l := lab.New(t, lab.Options{DNSMasqArgs: dnsmasqArgs})
+	l.ReportStack(t, "CNI dhcp daemon")
 	h.world = world{Site: &site.Site{Lab: l}, t: t}
 	log, err := os.Create(filepath.Join(dir, "log"))
 	h.must(err)

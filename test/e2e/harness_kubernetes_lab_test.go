@@ -29,10 +29,29 @@ type kubeWorld struct {
 
 func newKubeWorld(t *testing.T, o site.Options) kubeWorld {
 	t.Helper()
-	o.Kube = kube.New(t, kube.Options{Audit: dropsEvents()})
+	addAPI(t, &o)
 	// A controller ends when it loses its Lease, which it can't renew while the API is away or slow.
 	o.ControllerArgs = append([]string{"--leader-elect-lease-duration", "5m"}, o.ControllerArgs...)
-	return kubeWorld{newWorld(t, o), o.Kube}
+	w := newWorld(t, o)
+	return kubeWorld{w, w.controlPlane}
+}
+
+// controlPlanes lends the tests their API servers.
+var controlPlanes kube.Pool
+
+// addAPI makes a site borrow a control plane, unless it has its own.
+func addAPI(t *testing.T, o *site.Options) {
+	t.Helper()
+	o.Pool = &controlPlanes
+	if o.Kube == nil && dropsEvents() {
+		o.Kube = ownControlPlane(t)
+	}
+}
+
+// ownControlPlane starts a control plane that no other test has used.
+func ownControlPlane(t *testing.T) *kube.ControlPlane {
+	t.Helper()
+	return kube.New(t, kube.Options{Audit: dropsEvents()})
 }
 
 // installMultus installs Multus on the first node, with the plugin beside it.

@@ -39,14 +39,12 @@ const openOverlayRanges = overlayRanges + `
 // newOverlay starts a site whose network is a layer2 network. o must have gateway nodes.
 func newOverlay(t *testing.T, o site.Options) *world {
 	t.Helper()
-	applyOverlayOptions(t, &o)
+	applyOverlayOptions(&o)
 	return newWorld(t, o)
 }
 
-// applyOverlayOptions adds an OVN that relays DHCP, and the overlay's static ranges unless o has others.
-func applyOverlayOptions(t *testing.T, o *site.Options) {
-	t.Helper()
-	o.Lab.OVN = newerOVN(t)
+// applyOverlayOptions adds the overlay's static ranges unless o has others.
+func applyOverlayOptions(o *site.Options) {
 	if !slices.Contains(o.ControllerArgs, "--static-ranges") {
 		o.ControllerArgs = append(o.ControllerArgs, "--static-ranges", overlayRanges)
 	}

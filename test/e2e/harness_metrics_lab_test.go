@@ -33,6 +33,5 @@ func (w *world) waitForNonzeroMetrics(names ...string) {
 	})
 }
 
-// metricsAddress is where the daemons under test serve their metrics. Every test binary
-// has a network namespace of its own.
+// metricsAddress is where the node daemons serve their metrics. Every node has a network namespace of its own.
 const metricsAddress = "127.0.0.1:9402"

@@ -43,9 +43,9 @@ func newWorld(t *testing.T, o site.Options) *world {
 	o.Bin, o.RBAC = bin, "../../deploy/base/rbac.yaml"
 	applyForm(t, &o)
 	s := site.New(t, o)
-	w := &world{Site: s, t: t, controlPlane: o.Kube}
+	w := &world{Site: s, t: t, controlPlane: s.ControlPlane()}
 	w.sourceFlag = w.findSourceFlag()
-	if o.Kube != nil && dropsEvents() {
+	if w.controlPlane != nil && dropsEvents() {
 		w.dropEvents()
 	}
 	if s.Lab.Overlay != nil {
@@ -98,7 +98,6 @@ func (w *world) binary(name string) string {
 }
 
 // plainProduct returns the path of ovn-dhcp-ipam without the race detector, for commands that a test repeats often.
-// TestTrace and TestStatus run the same commands with it.
 func (w *world) plainProduct() string {
 	w.t.Helper()
 	bin, err := plainBinaries()

@@ -69,7 +69,8 @@ func startTwoZonesWith(t *testing.T, o site.Options) (worldNode, worldNode) {
 
 // startZone starts a zone with one node. In the form interconnect, the zone has the node's name instead of the given one.
 func startZone(t *testing.T, name string, o site.Options) *world {
-	if formOf(t) == installation.Interconnect {
+	if formOf(t, true) == installation.Interconnect {
+		o.Lab.ZonePerNode = true
 		return newWorld(t, o)
 	}
 	o.ControllerArgs = append([]string{"--zone", name}, o.ControllerArgs...)

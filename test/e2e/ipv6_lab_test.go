@@ -25,16 +25,18 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestIPv6 has pods make IPv6 addresses of the prefixes that the site's router announces. OVN must follow.
 func TestIPv6(t *testing.T) {
+	testenv.Declare(t, testenv.OlderOVN)
 	t.Parallel()
-	t.Run("default OVN", func(t *testing.T) {
+	t.Run("untagged", func(t *testing.T) {
 		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, DNSMasqArgs: routerAdvertisementArgs}}).testSLAAC()
 	})
-	t.Run("newer OVN with VLAN", func(t *testing.T) {
-		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, OVN: newerOVN(t), VLAN: 100, DNSMasqArgs: routerAdvertisementArgs}}).testSLAAC()
+	t.Run("VLAN", func(t *testing.T) {
+		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, VLAN: 100, DNSMasqArgs: routerAdvertisementArgs}}).testSLAAC()
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -23,7 +24,8 @@ import (
 // requested MAC address is released while the pods that could have taken it over are few, and left to expire otherwise.
 func TestNodeReadsFewPods(t *testing.T) {
 	t.Parallel()
-	w := newKubeWorld(t, site.Options{})
+	useForm(t, installation.InPlace, "it counts the search for OVN-Kubernetes in a cluster that doesn't have it")
+	w := newKubeWorld(t, site.Options{Kube: ownControlPlane(t)})
 	const released, kept = "02:00:00:00:00:01", "02:00:00:00:00:02"
 	w.addPods("few", 3)
 	w.callCNI(0, w.attachWithMAC("small", released))

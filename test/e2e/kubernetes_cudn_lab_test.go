@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -27,6 +28,7 @@ import (
 // that the product's manifest gives them.
 func TestClusterUserDefinedNetwork(t *testing.T) {
 	t.Parallel()
+	useForm(t, installation.InPlace, needsOurNADs)
 	w := newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
 	w.declareNetwork("office")
 	w.testAnnotationMatchesGuest()

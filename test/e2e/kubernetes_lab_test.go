@@ -125,6 +125,7 @@ func TestPodReplacedDuringAdd(t *testing.T) {
 // change of either writer may be lost.
 func TestConcurrentAnnotationWriters(t *testing.T) {
 	t.Parallel()
+	keepSetup(t, "it shares OVN-Kubernetes' annotation, and a new installation beside it has its own")
 	w := newKubeWorld(t, site.Options{})
 	pod := w.Pod("default", "web", 0, "")
 	const attachments = 5

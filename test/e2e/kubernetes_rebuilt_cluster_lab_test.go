@@ -19,7 +19,7 @@ func TestRebuiltClusterKeepsMACs(t *testing.T) {
 	t.Parallel()
 	build := func(name, clusterID string) (uid string, macs [2]string) {
 		t.Run(name, func(t *testing.T) {
-			w := newKubeWorld(t, site.Options{NodeArgs: []string{"--cluster-id=" + clusterID}})
+			w := newKubeWorld(t, site.Options{Kube: ownControlPlane(t), NodeArgs: []string{"--cluster-id=" + clusterID}})
 			system, err := w.api.Client.CoreV1().Namespaces().Get(t.Context(), "kube-system", metav1.GetOptions{})
 			w.must(err)
 			uid = string(system.UID)

@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -20,6 +20,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // overlayPageBlock returns the code block of docs/guides/layer2.md in a language.
@@ -77,6 +78,7 @@ func (w *world) applyOverlayExample() *corev1.Pod {
 
 // TestSiteOverlayPage applies the example, and runs each server from its configuration in docs/guides/layer2.md.
 func TestSiteOverlayPage(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 2, OverlayGateways: 2}})
 	example := w.applyOverlayExample()

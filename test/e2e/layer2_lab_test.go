@@ -10,9 +10,10 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// quickOverlayCases run in "make test-lab".
+// quickOverlayCases run in "make check".
 var quickOverlayCases = []overlayCase{
 	{"lease, renewal and RELEASE", overlayWorld.testLeaseAndRelease},
 	{"rebinding", overlayWorld.testRebinding},
@@ -29,6 +30,7 @@ var quickOverlayCases = []overlayCase{
 
 // TestOverlay has a layer2 network on two nodes, of which one has the uplink. dnsmasq is one routed hop from that.
 func TestOverlay(t *testing.T) {
+	testenv.Declare(t, testenv.OVN25)
 	t.Parallel()
 	w := newOverlayWorld(t, lab.ServerDnsmasq, 2, 1)
 	w.testTraceNetworkWithoutPods()

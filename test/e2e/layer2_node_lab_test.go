@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -18,10 +18,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSiteOverlayNode has what the node daemon does differently on a layer2 network, on the node without uplink.
 func TestSiteOverlayNode(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 2, OverlayGateways: 1, LeaseTime: time.Hour, DNSMasqArgs: []string{"--dhcp-option=option:mtu,1500"}}})
 	overlayWorld{w, overlayDnsmasq{DHCPServer: w.Lab.DHCP}}.runCases([]overlayCase{

@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // slowOverlayCases wait for the daemons' retries, or repeat with a guest what the quick ones show.
@@ -30,12 +31,14 @@ var slowOverlayCases = []overlayCase{
 
 // TestSiteOverlayDnsmasq continues TestOverlay.
 func TestSiteOverlayDnsmasq(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	newOverlayWorld(t, lab.ServerDnsmasq, 2, 1).runCases(slowOverlayCases)
 }
 
 // TestSiteOverlayKea has all cases with Kea.
 func TestSiteOverlayKea(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	newOverlayWorld(t, lab.ServerKea, 2, 1).runCases(slices.Concat(quickOverlayCases, slowOverlayCases))
 }
@@ -99,6 +102,7 @@ func (w overlayWorld) removeWhileServerUnreachable(p overlayPod) {
 // TestSiteOverlayGatewayFails has two gateway nodes, of which the active one dies. The pods on the other
 // nodes must keep their leases and reach the site, and a new pod must get a lease.
 func TestSiteOverlayGatewayFails(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newOverlayWorld(t, lab.ServerDnsmasq, 3, 2)
 	active, standby := w.Lab.Overlay.Gateways[0], w.Lab.Overlay.Gateways[1]
@@ -128,6 +132,7 @@ func TestSiteOverlayGatewayFails(t *testing.T) {
 // TestSiteOverlayLastGateway has only two nodes, both gateway nodes. When one dies, OVN takes the other for
 // cut off too. It gets the uplink once Kubernetes reports the failure.
 func TestSiteOverlayLastGateway(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newOverlayWorld(t, lab.ServerDnsmasq, 2, 2)
 	active, standby := w.Lab.Overlay.Gateways[0], w.Lab.Overlay.Gateways[1]
@@ -144,6 +149,7 @@ func TestSiteOverlayLastGateway(t *testing.T) {
 // TestSiteOverlayMigration migrates a guest in a circle of three nodes, of which one has the uplink. Its
 // connection to the site must stay open, and it must keep its lease.
 func TestSiteOverlayMigration(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	const nodes = 3
 	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: nodes, OverlayGateways: 1}})

@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -27,6 +28,7 @@ const noGateway = 2
 
 // TestSiteOverlayTrace takes away one thing after the other that a layer2 network needs. "trace" must name each.
 func TestSiteOverlayTrace(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 3, OverlayGateways: 2}})
 	_, addr := resultAddresses(t, w.callCNI(noGateway, w.prepareAdd(w.podWithStaticAddresses("default", "web", noGateway, "", ""), w.lan)))

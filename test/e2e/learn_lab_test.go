@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // waitForAddressGone waits until neither OVN nor the DHCP server has an address that a machine had.
@@ -46,47 +47,46 @@ func (w *world) waitForAddressGone(addr netip.Prefix) {
 // used, so that it gets another address. OVN must follow, even after a crash of the node
 // daemon, and the ADD's lease must be released.
 func TestGuestHasAnotherAddress(t *testing.T) {
+	testenv.Declare(t, testenv.OlderOVN)
 	t.Parallel()
-	runOnOVNVersions(t, func(t *testing.T, ovn string) {
-		w := newWorld(t, site.Options{Lab: lab.Options{OVN: ovn}})
-		w.setIPAM(podnet.IPAM{GuestClientID: podnet.GuestClientIDMAC})
-		v := w.newVM("vm1", 0)
-		w.waitForVMAddress(v, podnet.StateOpen, v.addr)
-		g := w.addGuest(v)
-		first := w.restartDHCPClient(g, 1, duidArgs(1)...)
-		if first == v.addr {
-			t.Fatalf("the guest was given %s, as its ADD", first)
-		}
-		w.waitForVMAddress(v, podnet.StateBound, first)
-		w.waitForGuestReachable(g, first)
-		w.waitForAddressGone(v.addr)
-		w.waitForPodEvent(v.pod, "DHCPAddressChanged", first.Addr().String())
-		if _, addr := resultAddresses(t, w.callCNI(0, v.call)); addr != first {
-			t.Errorf("a repeated ADD gives %s, the guest has %s", addr, first)
-		}
+	w := newWorld(t, site.Options{})
+	w.setIPAM(podnet.IPAM{GuestClientID: podnet.GuestClientIDMAC})
+	v := w.newVM("vm1", 0)
+	w.waitForVMAddress(v, podnet.StateOpen, v.addr)
+	g := w.addGuest(v)
+	first := w.restartDHCPClient(g, 1, duidArgs(1)...)
+	if first == v.addr {
+		t.Fatalf("the guest was given %s, as its ADD", first)
+	}
+	w.waitForVMAddress(v, podnet.StateBound, first)
+	w.waitForGuestReachable(g, first)
+	w.waitForAddressGone(v.addr)
+	w.waitForPodEvent(v.pod, "DHCPAddressChanged", first.Addr().String())
+	if _, addr := resultAddresses(t, w.callCNI(0, v.call)); addr != first {
+		t.Errorf("a repeated ADD gives %s, the guest has %s", addr, first)
+	}
 
-		w.must(w.StopNode(0, syscall.SIGKILL))
-		w.must(w.StartNode(t.Context(), 0))
-		w.must(g.Renew())
-		w.waitForDHCPEvent(g, first, "renew", 1)
-		w.waitForVMAddress(v, podnet.StateBound, first)
-		second := w.restartDHCPClient(g, 2, duidArgs(2)...)
-		if second == first {
-			t.Fatalf("with another identifier the guest was given %s again", second)
+	w.must(w.StopNode(0, syscall.SIGKILL))
+	w.must(w.StartNode(t.Context(), 0))
+	w.must(g.Renew())
+	w.waitForDHCPEvent(g, first, "renew", 1)
+	w.waitForVMAddress(v, podnet.StateBound, first)
+	second := w.restartDHCPClient(g, 2, duidArgs(2)...)
+	if second == first {
+		t.Fatalf("with another identifier the guest was given %s again", second)
+	}
+	w.waitForVMAddress(v, podnet.StateBound, second)
+	w.waitForGuestReachable(g, second)
+	for line := range strings.Lines(w.Lab.DHCP.Log()) {
+		if strings.Contains(line, "DHCPRELEASE") && !strings.Contains(line, v.addr.Addr().String()) {
+			t.Errorf("the guest's own lease was given back: %s", line)
 		}
-		w.waitForVMAddress(v, podnet.StateBound, second)
-		w.waitForGuestReachable(g, second)
-		for line := range strings.Lines(w.Lab.DHCP.Log()) {
-			if strings.Contains(line, "DHCPRELEASE") && !strings.Contains(line, v.addr.Addr().String()) {
-				t.Errorf("the guest's own lease was given back: %s", line)
-			}
-		}
-		v.call.Command = "DEL"
-		w.callCNI(0, v.call)
-		if l := w.lease(v.mac.String()); l == nil || l.Addr != second.Addr() {
-			t.Errorf("after DEL the guest's lease is %+v, want %s", l, second)
-		}
-	})
+	}
+	v.call.Command = "DEL"
+	w.callCNI(0, v.call)
+	if l := w.lease(v.mac.String()); l == nil || l.Addr != second.Addr() {
+		t.Errorf("after DEL the guest's lease is %+v, want %s", l, second)
+	}
 }
 
 // TestServerMovesGuest has the server answer a guest's renewal with a NAK. OVN must follow to the next address.
@@ -122,45 +122,44 @@ func TestServerMovesGuest(t *testing.T) {
 // TestStaticGuest has guests use another address than the leased one. If the network doesn't allow that, OVN
 // must drop their packets, and an Event must say so. If it does, OVN must learn each address.
 func TestStaticGuest(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob, testenv.Interconnect)
 	t.Parallel()
-	runOnOVNVersions(t, func(t *testing.T, ovn string) {
-		w := newWorld(t, site.Options{Lab: lab.Options{OVN: ovn}})
-		v := w.newVM("vm1", 0)
-		g := w.addGuest(v)
-		w.restartDHCPClient(g, 1)
-		w.waitForVMAddress(v, podnet.StateBound, v.addr)
-		claimed := w.hostPrefix(77)
-		silence := w.startStaticAddress(g, claimed)
-		w.waitForPodEvent(v.pod, watcher.ReasonClaimDropped, claimed.Addr().String())
-		w.waitForFlows(0)
-		if err := w.checkNoPingReply(g.Netns, w.Lab.Phys.Gateway.String()); err != nil {
-			t.Errorf("port security must drop the guest's packets: %v", err)
-		}
-		w.waitForVMAddress(v, podnet.StateBound, v.addr)
-		silence()
+	w := newWorld(t, site.Options{})
+	v := w.newVM("vm1", 0)
+	g := w.addGuest(v)
+	w.restartDHCPClient(g, 1)
+	w.waitForVMAddress(v, podnet.StateBound, v.addr)
+	claimed := w.hostPrefix(77)
+	silence := w.startStaticAddress(g, claimed)
+	w.waitForPodEvent(v.pod, watcher.ReasonClaimDropped, claimed.Addr().String())
+	w.waitForFlows(0)
+	if err := w.checkNoPingReply(g.Netns, w.Lab.Phys.Gateway.String()); err != nil {
+		t.Errorf("port security must drop the guest's packets: %v", err)
+	}
+	w.waitForVMAddress(v, podnet.StateBound, v.addr)
+	silence()
 
-		w.lan = w.lanWith(map[string]any{"learn": podnet.LearnAll})
-		w.must(w.PutNetwork(w.lan))
-		v = w.newVM("vm2", 0)
-		g = w.addGuest(v)
-		w.restartDHCPClient(g, 1)
-		w.waitForVMAddress(v, podnet.StateBound, v.addr)
-		for i, n := range []byte{81, 82, 81} {
-			if i == 2 {
-				w.must(w.StopNode(0, syscall.SIGKILL))
-				w.must(w.StartNode(t.Context(), 0))
-			}
-			silence := w.startStaticAddress(g, w.hostPrefix(n))
-			w.waitForVMAddress(v, podnet.StateBound, w.hostPrefix(n))
-			silence()
-			w.waitForGuestReachable(g, w.hostPrefix(n))
-			w.waitForPodEvent(v.pod, "DHCPAddressChanged", w.hostPrefix(n).Addr().String())
+	w.lan = w.lanWith(map[string]any{"learn": podnet.LearnAll})
+	w.must(w.PutNetwork(w.lan))
+	v = w.newVM("vm2", 0)
+	g = w.addGuest(v)
+	w.restartDHCPClient(g, 1)
+	w.waitForVMAddress(v, podnet.StateBound, v.addr)
+	for i, n := range []byte{81, 82, 81} {
+		if i == 2 {
+			w.must(w.StopNode(0, syscall.SIGKILL))
+			w.must(w.StartNode(t.Context(), 0))
 		}
-		// A lease has precedence over a learned address.
-		again := w.restartDHCPClient(g, 2)
-		w.waitForVMAddress(v, podnet.StateBound, again)
-		w.waitForGuestReachable(g, again)
-	})
+		silence := w.startStaticAddress(g, w.hostPrefix(n))
+		w.waitForVMAddress(v, podnet.StateBound, w.hostPrefix(n))
+		silence()
+		w.waitForGuestReachable(g, w.hostPrefix(n))
+		w.waitForPodEvent(v.pod, "DHCPAddressChanged", w.hostPrefix(n).Addr().String())
+	}
+	// A lease has precedence over a learned address.
+	again := w.restartDHCPClient(g, 2)
+	w.waitForVMAddress(v, podnet.StateBound, again)
+	w.waitForGuestReachable(g, again)
 }
 
 // waitForAnnouncements waits until a restarted ovn-controller has announced a VM's address. If this OVN

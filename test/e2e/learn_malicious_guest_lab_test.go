@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -29,6 +30,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // learningWorld is a site with a network on which OVN learns guests' addresses from ARP.
@@ -41,11 +43,18 @@ type learningWorld struct {
 	// learner is the MAC address of the router port that makes OVN learn.
 	learner net.HardwareAddr
 	marked  int // number of marker frames sent so far
+	// metricsAddress is where the controller of the first zone serves its metrics.
+	metricsAddress string
 }
+
+// learningWorlds counts the calls of newLearningWorld.
+var learningWorlds atomic.Int32
 
 func newLearningWorld(t *testing.T, o lab.Options) *learningWorld {
 	t.Helper()
-	c := &learningWorld{world: newWorld(t, site.Options{Lab: o, ControllerArgs: []string{"--metrics-bind-address", metricsAddress}})}
+	// The controllers of all tests share a network namespace, so each needs its own port.
+	metrics := fmt.Sprint("127.0.0.1:", 9500+learningWorlds.Add(1))
+	c := &learningWorld{world: newWorld(t, site.Options{Lab: o, ControllerArgs: []string{"--metrics-bind-address", metrics}}), metricsAddress: metrics}
 	c.lan = c.lanWith(map[string]any{"learn": podnet.LearnAll})
 	c.must(c.PutNetwork(c.lan))
 	port := podnet.LearnerPortName("lan")
@@ -161,21 +170,21 @@ func (c *learningWorld) assertNotLearned(what string, m *clientlessVM, claims ..
 }
 
 // controllerMetric returns the value of one of the controller's metrics.
-func (w *world) controllerMetric(name string) float64 {
-	w.t.Helper()
-	r, err := http.Get("http://" + metricsAddress + "/metrics")
-	w.must(err)
+func (c *learningWorld) controllerMetric(name string) float64 {
+	c.t.Helper()
+	r, err := http.Get("http://" + c.metricsAddress + "/metrics")
+	c.must(err)
 	defer r.Body.Close()
 	text, err := io.ReadAll(r.Body)
-	w.must(err)
+	c.must(err)
 	for line := range strings.Lines(string(text)) {
 		if value, ok := strings.CutPrefix(line, name+" "); ok {
 			v, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-			w.must(err)
+			c.must(err)
 			return v
 		}
 	}
-	w.t.Fatalf("no metric %s in\n%s", name, text)
+	c.t.Fatalf("no metric %s in\n%s", name, text)
 	return 0
 }
 
@@ -215,15 +224,13 @@ func (c *learningWorld) assertArrivals(when string, from *station, frames map[st
 // TestMaliciousGuest has a malicious guest on a network where OVN learns addresses from ARP. The guest must not get
 // an address of somebody else, forge frames, or act as a DHCP server.
 func TestMaliciousGuest(t *testing.T) {
-	for name, ovn := range ovnVersions(t) {
-		t.Run(name, func(t *testing.T) {
-			// Gateway and DHCP server have different addresses, so that the test covers the protection of each.
-			c := newLearningWorld(t, lab.Options{OVN: ovn, Nodes: 2, DNSMasqArgs: []string{"--dhcp-option=option:router,10.1.192.2"}})
-			mallory, alice := c.testForgeries()
-			c.testAddressChangesBack(alice, c.hostAddr(2))
-			c.testTooManyChanges(mallory, alice)
-		})
-	}
+	testenv.Declare(t, testenv.OlderOVN)
+	t.Parallel()
+	// Gateway and DHCP server have different addresses, so that the test covers the protection of each.
+	c := newLearningWorld(t, lab.Options{Nodes: 2, DNSMasqArgs: []string{"--dhcp-option=option:router,10.1.192.2"}})
+	mallory, alice := c.testForgeries()
+	c.testAddressChangesBack(alice, c.hostAddr(2))
+	c.testTooManyChanges(mallory, alice)
 }
 
 func (c *learningWorld) testForgeries() (mallory, alice *clientlessVM) {
@@ -469,6 +476,7 @@ func (c *learningWorld) waitForFewerBindings(few int) (most int) {
 // and must still learn another guest's address. Then a machine on the physical network advertises ten thousand IPv6
 // neighbors, which must not disturb the learning either.
 func TestLearningSurvivesARPFlood(t *testing.T) {
+	t.Parallel()
 	const senders = 10000
 	c := newLearningWorld(t, lab.Options{})
 	mallory, alice := c.startClientlessVM("mallory", 0), c.startClientlessVM("alice", 0)
@@ -569,6 +577,8 @@ func (c *learningWorld) northboundLogSize() int64 {
 // must not pin the guest's port. The controller must also report a port that isn't bound, or is bound on the wrong
 // chassis.
 func TestPortBindingsAndAnnouncements(t *testing.T) {
+	testenv.Declare(t, testenv.OlderOVN)
+	t.Parallel()
 	c := newLearningWorld(t, lab.Options{Nodes: 2})
 	alice, others := c.startClientlessVM("alice", 0), []*clientlessVM{c.startClientlessVM("bob", 0), c.startClientlessVM("carol", 0)}
 	away, here := c.Lab.Nodes[1], c.Lab.Nodes[0]

@@ -25,11 +25,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestRenewals checks that leases are renewed, even after a stop and a crash of the daemon. A layer2
 // network that the site's OVN is too old for must not disturb that.
 func TestRenewals(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: quickRenewalArgs}})
 	if !w.hasDHCPRelay() {
@@ -61,6 +63,7 @@ func TestRenewals(t *testing.T) {
 // TestServerChangesAddress has the server refuse a renewal and lease another address. Pod, Open
 // vSwitch, annotation and OVN must follow.
 func TestServerChangesAddress(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	w := newWorld(t, site.Options{NodeArgs: metricsArgs, Lab: lab.Options{DNSMasqArgs: append([]string{"--dhcp-hostsfile=" + hosts}, quickRenewalArgs...)}})

@@ -26,6 +26,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // lifecycleEvents are what happens around a running guest. None may cost it an address.
@@ -53,8 +54,14 @@ func closeRanges(ranges string) string { return strings.ReplaceAll(ranges, ", ad
 // after a migration, and in the middle of another. The guests stay quiet, and a host outside must reach all their
 // addresses after each step.
 func TestLifecycle(t *testing.T) {
+	testenv.Declare(t, testenv.MoreCases)
 	t.Parallel()
 	for name, event := range lifecycleEvents {
+		// These four cases also restart each daemon, migrate the guests, and change their ranges.
+		isInCI := slices.Contains([]string{"node restart", "lost state directory", "lost database", "changed grants"}, name)
+		if !isInCI && !testenv.AllCases(t) {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newLifecycleWorld(t)
@@ -88,15 +95,15 @@ type lifecycleWorld struct {
 }
 
 func newLifecycleWorld(t *testing.T) *lifecycleWorld {
-	w := newLifecycleSite(t, "")
+	w := newLifecycleSite(t)
 	w.startGuests()
 	return w
 }
 
-// newLifecycleSite returns a lifecycleWorld whose guests have not started. ovn is lab.Options.OVN.
-func newLifecycleSite(t *testing.T, ovn string) *lifecycleWorld {
+// newLifecycleSite returns a lifecycleWorld whose guests have not started.
+func newLifecycleSite(t *testing.T) *lifecycleWorld {
 	w := &lifecycleWorld{world: newWorld(t, site.Options{
-		Lab:            lab.Options{OVN: ovn, Nodes: 2, DNSMasqArgs: dualStack},
+		Lab:            lab.Options{Nodes: 2, DNSMasqArgs: dualStack},
 		ControllerArgs: []string{"--static-ranges", lifecycleRanges},
 	})}
 	w.changePhysAddr("add", outsideHost6)

@@ -15,7 +15,9 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"sync"
@@ -30,7 +32,22 @@ func TestMain(m *testing.M) {
 	if err := os.Setenv("GORACE", "halt_on_error=1 atexit_sleep_ms=0"); err != nil {
 		panic(err)
 	}
-	lab.Main(m, site.Fetch)
+	if err := os.Setenv(lab.OVNEnv, cmp.Or(os.Getenv(lab.OVNEnv), "26.03")); err != nil {
+		panic(err)
+	}
+	lab.Main(closingPool{m}, site.Fetch)
+}
+
+// closingPool runs the tests, and then stops the control planes that they have shared.
+type closingPool struct{ *testing.M }
+
+func (m closingPool) Run() int {
+	status := m.M.Run()
+	if err := controlPlanes.Close(); err != nil {
+		fmt.Fprintln(os.Stderr, "stop the control planes:", err)
+		return 1
+	}
+	return status
 }
 
 // plainBinaries builds the commands once for all tests, without the race detector. They can inject the fault that their
@@ -70,5 +87,5 @@ func buildCommands(args ...string) (string, error) {
 	if err := os.Symlink("ovn-k8s-cni-overlay", filepath.Join(bin, "ovn-dhcp")); err != nil {
 		return "", err
 	}
-	return bin, site.Build(context.Background(), bin, append(args, "-tags", "faultinjection")...)
+	return bin, site.Build(context.Background(), bin, args...)
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // policyTraffic are datagrams that a policy and a NetworkQoS apply to. They are sent all the time: from the guest to
@@ -101,16 +102,13 @@ func (w *world) assertRulesHeld(r *policyTraffic) {
 // TestMigration migrates a running guest between two nodes, under policies and beside the pod of a failed
 // migration. Connections must stay open, and the guest must keep its lease.
 func TestMigration(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
-	runOnOVNVersions(t, testMigration)
-}
-
-func testMigration(t *testing.T, ovn string) {
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	if err := os.WriteFile(hosts, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: ovn, Nodes: 2, DNSMasqArgs: []string{"--dhcp-hostsfile=" + hosts}}})
+	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, DNSMasqArgs: []string{"--dhcp-hostsfile=" + hosts}}})
 	w.apply(policyYAML("gateway", fmt.Sprintf("{podSelector: {}, policyTypes: [Ingress, Egress], ingress: [{from: [{ipBlock: {cidr: %[1]s/32}}]}], egress: [{to: [{ipBlock: {cidr: %[1]s/32}}]}]}", w.Lab.Phys.Gateway)))
 	v := w.newVM("vm1", 0)
 	g := w.startGuest(v)
@@ -129,7 +127,7 @@ func testMigration(t *testing.T, ovn string) {
 	failed := nodes[1].attachTarget(v, "failed") // remains, as if it still ran
 	at := v
 	times := 10
-	if ovn == "" { // the older release
+	if w.ovnVersion() < "26.03" { // these versions only repeat the test
 		times = 3
 	}
 	for i := range times {
@@ -155,6 +153,7 @@ func testMigration(t *testing.T, ovn string) {
 // nothing but the physical network. A guest must keep its connections, although the cluster doesn't know the client
 // identifier of its lease. Where guests choose their addresses, one without a lease must keep its address.
 func TestMigrationToAnotherCluster(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	a := newWorld(t, site.Options{})
 	b := newWorld(t, site.Options{Lab: lab.Options{Beside: a.Lab}})
@@ -252,6 +251,7 @@ func TestMigrationBetweenZones(t *testing.T) {
 
 // TestMigrationByQEMU has QEMU migrate an emulated machine, which announces itself on the target.
 func TestMigrationByQEMU(t *testing.T) {
+	testenv.Declare(t, testenv.System, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
 	v := w.newVM("vm1", 0)

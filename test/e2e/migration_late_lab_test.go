@@ -18,11 +18,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestMigrationWithLateController migrates a quiet guest with a station while no controller runs, so that OVN drops the
 // first announcements. The physical network must learn the new location once the port is enabled.
 func TestMigrationWithLateController(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	for name, whileNodeIsDown := range map[string]func(worldNode){
 		"node restart":         func(worldNode) {},
@@ -60,6 +62,7 @@ func TestMigrationWithLateController(t *testing.T) {
 
 // TestLateMigrationWithoutGateway has no host that answers a quiet guest's announcements, and OVN drops their first round.
 func TestLateMigrationWithoutGateway(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	const ranges = "--static-ranges=[{network: lan, range: 10.1.192.20, subnet: 10.1.192.0/24, namespaces: [default]}]"
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}, ControllerArgs: []string{ranges}})
@@ -121,6 +124,7 @@ func (h worldNode) waitForTakeOver() {
 
 // TestMigrationWithLateRecord restores the lost record of a migration's target only after the daemon has read its pods.
 func TestMigrationWithLateRecord(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	example := readNestedGuestsExample(t)
 	w := newWorld(t, example.options(2))
@@ -155,6 +159,7 @@ func TestMigrationWithLateRecord(t *testing.T) {
 
 // TestMigrationWithLateAddress has a guest form an address after the target's ADD, while no controller runs to copy it.
 func TestMigrationWithLateAddress(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, DNSMasqArgs: dualStack}})
 	w.changePhysAddr("add", outsideHost6)

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestMigrationWithChangedNICs migrates machines whose target has other NICs or NADs than the source.
@@ -34,6 +35,7 @@ func TestMigrationWithChangedNICs(t *testing.T) {
 
 // TestMigrationWithChangedNICsBetweenZones repeats the cases in which two controllers must agree on a NIC's ports.
 func TestMigrationWithChangedNICsBetweenZones(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	runCases(t, startTwoZones, map[string]func(a, b worldNode){
 		"misspelt key":          testMisspelledKey,
 		"unplugged with a DEL":  testUnplugWithDEL,

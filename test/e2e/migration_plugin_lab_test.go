@@ -26,7 +26,7 @@ import (
 // OVN 23.03 won't do for the way back: it repeats its announcements of a new address for half a minute, whatever becomes
 // of the port, and sends the frames of local pods to a port whose DHCP requests it answers.
 func TestMigrationBetweenPlugins(t *testing.T) {
-	runCases(t, startTwoNodesOnNewerOVN, map[string]func(a, b worldNode){
+	runCases(t, startTwoNodesWithHourLeases, map[string]func(a, b worldNode){
 		"the server answers": func(a, b worldNode) {
 			testPluginChange(a, b, a.putFurtherNAD("default", "plain", nil), "02:00:00:00:56:01")
 		},
@@ -40,8 +40,8 @@ func TestMigrationBetweenPlugins(t *testing.T) {
 	})
 }
 
-func startTwoNodesOnNewerOVN(t *testing.T) (worldNode, worldNode) {
-	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, OVN: newerOVN(t), LeaseTime: time.Hour}})
+func startTwoNodesWithHourLeases(t *testing.T) (worldNode, worldNode) {
+	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, LeaseTime: time.Hour}})
 	return worldNode{w, 0}, worldNode{w, 1}
 }
 

@@ -20,39 +20,39 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestConnectionsSurviveMigration migrates a guest with silent TCP connections under each kind of policy. Its peers are a
 // host outside the cluster, and a pod that is isolated itself.
 func TestConnectionsSurviveMigration(t *testing.T) {
+	testenv.Declare(t, testenv.OlderOVN)
 	t.Parallel()
-	runOnOVNVersions(t, func(t *testing.T, ovn string) {
-		t.Parallel()
-		w := newConnectedGuest(t, ovn)
-		silent := w.connectAll()
-		w.migrateUnder("Ingress, Egress")
-		w.assertUDPResumesAndCloseArrives()
-		w.assertAllCarryData("after two migrations in silence", silent)
-		w.migrateUnder("Egress")
-		w.assertAllCarryData("after a third migration", silent)
-		resumed := w.migrateUnder("Ingress")
+	w := newConnectedGuest(t)
+	silent := w.connectAll()
+	w.migrateUnder("Ingress, Egress")
+	w.assertUDPResumesAndCloseArrives()
+	w.assertAllCarryData("after two migrations in silence", silent)
+	w.migrateUnder("Egress")
+	w.assertAllCarryData("after a third migration", silent)
+	resumed := w.migrateUnder("Ingress")
 
-		later := w.outside.connect(w.guest, guestPort)
-		w.apply(policyYAML("vm", "{"+selectVMs+", policyTypes: [Ingress]}"))
-		w.waitForStall("a connection from after the migration, without its rule", later)
-		w.apply(policyYAML("vm", "{"+selectVMs+", policyTypes: [Ingress, Egress]}"))
-		for name, c := range resumed {
-			w.waitForStall(name+", under a policy that denies all", c)
-		}
-		w.assertMatchesParsed()
-	})
+	later := w.outside.connect(w.guest, guestPort)
+	w.apply(policyYAML("vm", "{"+selectVMs+", policyTypes: [Ingress]}"))
+	w.waitForStall("a connection from after the migration, without its rule", later)
+	w.apply(policyYAML("vm", "{"+selectVMs+", policyTypes: [Ingress, Egress]}"))
+	for name, c := range resumed {
+		w.waitForStall(name+", under a policy that denies all", c)
+	}
+	w.assertMatchesParsed()
 }
 
 // TestMigrationRevivesCutConnection pins a risk that docs/operations/security.md names, and its remedy: a connection that
 // the removal of an ingress rule has cut carries data again after a migration, unless egress is denied too.
 func TestMigrationRevivesCutConnection(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
-	w := newConnectedGuest(t, "")
+	w := newConnectedGuest(t)
 	w.applyGuestPolicy("Ingress")
 	w.guest.waitForIsolation(w.outside, false)
 	c := w.outside.connect(w.guest, guestPort)
@@ -91,8 +91,8 @@ type connectedGuest struct {
 	guest6, outside6, peer6 socketHost
 }
 
-func newConnectedGuest(t *testing.T, ovn string) *connectedGuest {
-	w := &connectedGuest{world: newWorld(t, site.Options{Lab: lab.Options{OVN: ovn, Nodes: 2, DNSMasqArgs: routerAdvertisementArgs}})}
+func newConnectedGuest(t *testing.T) *connectedGuest {
+	w := &connectedGuest{world: newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, DNSMasqArgs: routerAdvertisementArgs}})}
 	w.setIPAM(podnet.IPAM{IPv6: podnet.IPv6Auto})
 	router := netip.MustParsePrefix("2001:db8:1::1/64")
 	w.outside = w.outsideSockets()

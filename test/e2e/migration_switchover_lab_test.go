@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // switchoverWorld has a quiet guest under a policy. Its observers are a host outside and a pod on each of three nodes.
@@ -34,18 +35,17 @@ type switchoverWorld struct {
 
 // TestSwitchover moves a guest while the controllers are stopped, and back while the API hangs.
 func TestSwitchover(t *testing.T) {
+	testenv.Declare(t, testenv.OlderOVN)
 	t.Parallel()
-	runOnOVNVersions(t, func(t *testing.T, ovn string) {
-		w := newSwitchoverWorld(t, ovn)
-		w.runStep("cancelled", w.cancelMigration)
-		w.runStep("no controller", func() { w.migrateDuring("no-controller", w.stopControllers) })
-		w.runStep("no API", func() { w.migrateDuring("no-api", w.freezeObjects) })
-		w.assertMatchesParsed()
-	})
+	w := newSwitchoverWorld(t)
+	w.runStep("cancelled", w.cancelMigration)
+	w.runStep("no controller", func() { w.migrateDuring("no-controller", w.stopControllers) })
+	w.runStep("no API", func() { w.migrateDuring("no-api", w.freezeObjects) })
+	w.assertMatchesParsed()
 }
 
-func newSwitchoverWorld(t *testing.T, ovn string) *switchoverWorld {
-	w := &switchoverWorld{world: newWorld(t, site.Options{Lab: lab.Options{OVN: ovn, Nodes: 3}})}
+func newSwitchoverWorld(t *testing.T) *switchoverWorld {
+	w := &switchoverWorld{world: newWorld(t, site.Options{Lab: lab.Options{Nodes: 3}})}
 	peers := fmt.Sprintf("[{ipBlock: {cidr: %s/32}}, {podSelector: {matchLabels: {app: observer}}}]", w.Lab.Phys.Gateway)
 	w.apply(policyYAML("vm", fmt.Sprintf("{podSelector: {matchLabels: {kubevirt.io: virt-launcher}}, ingress: [{from: %s}], egress: [{to: %[1]s}]}", peers)))
 	startPod := func(app string, node int) socketHost {
@@ -164,35 +164,34 @@ func (w *switchoverWorld) migrateDuring(name string, beginOutage func() (end fun
 
 // TestSwitchoverOfEachSource moves a guest of each of the addressSources while neither a controller nor the API works.
 func TestSwitchoverOfEachSource(t *testing.T) {
+	testenv.Declare(t, testenv.Long, testenv.OlderOVN)
 	t.Parallel()
-	runOnOVNVersions(t, func(t *testing.T, ovn string) {
-		w := newLifecycleSite(t, ovn)
-		w.startGuests()
-		w.checkGuests("at first")
-		if w.ovnVersion() < "24.09" && !w.hasZonePerNode() { // see docs/guides/live-migration.md
-			w.guests = slices.DeleteFunc(w.guests, func(g *quietGuest) bool { return g.entry().DHCP.Answer != nil })
+	w := newLifecycleSite(t)
+	w.startGuests()
+	w.checkGuests("at first")
+	if w.ovnVersion() < "24.09" && !w.hasZonePerNode() { // see docs/guides/live-migration.md
+		w.guests = slices.DeleteFunc(w.guests, func(g *quietGuest) bool { return g.entry().DHCP.Answer != nil })
+	}
+	var checks []func()
+	for _, g := range w.guests {
+		checks = append(checks, worldNode{w.world, 1}.watchMACStaysAway(g.guest.MAC))
+	}
+	sources := w.attachTargets()
+	w.withoutController(func() {
+		w.must(runCommand(w.Lab.InPhys(t.Context(), "ip", "neigh", "flush", "all")))
+		w.pingGuests("during the copy")
+		for _, assertNotDiverted := range checks {
+			assertNotDiverted()
 		}
-		var checks []func()
-		for _, g := range w.guests {
-			checks = append(checks, worldNode{w.world, 1}.watchMACStaysAway(g.guest.MAC))
-		}
-		sources := w.attachTargets()
-		w.withoutController(func() {
-			w.must(runCommand(w.Lab.InPhys(t.Context(), "ip", "neigh", "flush", "all")))
-			w.pingGuests("during the copy")
-			for _, assertNotDiverted := range checks {
-				assertNotDiverted()
-			}
-			defer w.freezeObjects()()
-			w.moveGuests()
-			w.pingGuests("after the switchover")
-		})
-		w.completeMigrations(sources)
-		w.checkGuests("after the migration")
-		if strings.Contains(w.Logs(), "a lease has no record") {
-			t.Error("a node has warned of a lost record, although it only took over the lease of a migrated guest")
-		}
+		defer w.freezeObjects()()
+		w.moveGuests()
+		w.pingGuests("after the switchover")
 	})
+	w.completeMigrations(sources)
+	w.checkGuests("after the migration")
+	if strings.Contains(w.Logs(), "a lease has no record") {
+		t.Error("a node has warned of a lost record, although it only took over the lease of a migrated guest")
+	}
 }
 
 // TestSwitchoverAfterNewLease moves a guest before its old node has announced its new lease. That node must then leave the

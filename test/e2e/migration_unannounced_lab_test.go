@@ -16,7 +16,7 @@ import (
 // daemon is down. The physical network must learn the new location before anybody asks for the guest.
 func TestMigrationWithoutNodeDaemon(t *testing.T) {
 	t.Parallel()
-	a, b := startTwoNodesOnNewerOVN(t)
+	a, b := startTwoNodesWithHourLeases(t)
 	m := kubevirt.New("default", "idle", "lan")
 	source := a.launch(m, m.Start(a.name()))
 	g := source.boot("nic1")

@@ -17,6 +17,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -25,6 +26,7 @@ import (
 // first one wakes up and finds something to repair, but must not write any more.
 func TestFrozenLeader(t *testing.T) {
 	t.Parallel()
+	useForm(t, installation.Beside, "the controllers of zones elect no leader")
 	w := newKubeWorld(t, site.Options{ControllerArgs: []string{"--leader-elect-lease-duration", "20s"}})
 	pod, netns := w.newPod("web", 0)
 	w.callCNI(0, w.Attach("ADD", pod, w.lan, netns))

@@ -22,6 +22,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	ktypes "k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
@@ -81,6 +82,7 @@ func (w *panicWorld) assertOtherTenantServed(situation string) {
 // TestPanicsInController has the controller panic at one object of each kind, before and after a restart.
 func TestPanicsInController(t *testing.T) {
 	t.Parallel()
+	useForm(t, installation.InPlace, needsOurNADs)
 	w := newPanicWorld(t, func(env []string) *world { return newKubeWorld(t, site.Options{Env: env}).world })
 	web := w.attachMember("default", "web", 0, map[string]string{"app": "web"})
 	stations := map[string]*station{"web": web.station, "client": w.attachMember("other", "client", 0, nil).station}

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // cachingHost is a host on the physical network that trusts its neighbor cache for hours. It is not the gateway, which
@@ -125,7 +126,7 @@ func TestNeighborMissesAnnouncement(t *testing.T) {
 // migrates them. No guest announces anything itself.
 func TestGuestsAnnounceAddresses(t *testing.T) {
 	t.Parallel()
-	w := newLifecycleSite(t, "")
+	w := newLifecycleSite(t)
 	host := w.startCachingHost()
 	host.ignoreOrdinaryARP()
 	addrs := []string{"2001:db8:1::10", "2001:db8:1::50"}
@@ -181,6 +182,7 @@ func TestCNIDHCPAnnouncesAddresses(t *testing.T) {
 // TestJobsReuseSmallPool has 48 short-lived pods share four addresses. A neighbor's first ping after each ADD must be
 // answered.
 func TestJobsReuseSmallPool(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	host := w.startCachingHost()

@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -19,7 +18,7 @@ import (
 // leaves the port out of the flood group. The DHCP server's answers are broadcasts.
 func TestNewPortGetsBroadcasts(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newerOVN(t)}})
+	w := newWorld(t, site.Options{})
 	w.nbctl("--wait=sb", "ls-add", "other")
 	switchIDs := func() string { return w.nbctl("get", "Logical_Switch", podnet.SwitchName("lan"), "external_ids") }
 	for i := range 2 { // the first port of a switch is also the reason to watch its group

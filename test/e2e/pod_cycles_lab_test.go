@@ -15,12 +15,14 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestCycles attaches and detaches pods, 16 at a time and 100 in all, or as many as the environment variable CYCLES
 // says. Afterwards, the node daemon must not hold more goroutines, descriptors or network namespaces than before.
 // Memory and threads vary with the machine's load, so "make bench PARTS=cycles" measures those.
 func TestCycles(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	cycles := 100
 	if n := os.Getenv("CYCLES"); n != "" {

@@ -15,12 +15,14 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestAddWaitsForOVN freezes ovn-controller before a pod gets its lease, so that OVN keeps dropping packets from the
 // leased address. The ADD must not return until ovn-controller runs again, and then the pod's first packet must pass.
 // Without the freeze, OVN is usually ready before a test can send that packet, whether the ADD has waited or not.
 func TestAddWaitsForOVN(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
 	w := newWorld(t, site.Options{NodeArgs: []string{"--add-timeout", "3m", "--install-timeout", "1m"}})
 	w.must(w.Lab.DHCP.Stop())

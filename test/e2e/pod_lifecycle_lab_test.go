@@ -17,25 +17,32 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestPath follows two pods on two nodes from ADD to DEL, and checks everything that the product sets up
-// for them. It covers both releases of OVN, a network with and without a VLAN, and objects in a
-// directory and in the Kubernetes API.
+// for them. It covers a network with and without a VLAN.
 func TestPath(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
 	t.Run("directory", func(t *testing.T) {
+		keepSetup(t, "it tests the directory")
 		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}}).testPath()
 	})
-	t.Run("newer OVN with VLAN", func(t *testing.T) {
-		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, OVN: newerOVN(t), VLAN: 100}}).testPath()
+	t.Run("VLAN", func(t *testing.T) {
+		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, VLAN: 100}}).testPath()
 	})
-	t.Run("Kubernetes", func(t *testing.T) {
-		newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2}}).testPath()
-	})
+}
+
+// TestPathInOneZone is TestPath with the objects in the Kubernetes API, on plain OVN.
+func TestPathInOneZone(t *testing.T) {
+	t.Parallel()
+	useForm(t, installation.InPlace, "TestPath covers that")
+	newKubeWorld(t, site.Options{Lab: lab.Options{Nodes: 2}}).testPath()
 }
 
 // checkFirstPacket checks that the first packet of a pod reaches the gateway. The ADD must have resolved the gateway's MAC
@@ -286,6 +293,7 @@ func TestNewerSandbox(t *testing.T) {
 
 // TestKilledDuringAdd kills the daemon while an ADD waits for OVN. At its next start, it must undo the ADD.
 func TestKilledDuringAdd(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	w.must(w.StopController(0, syscall.SIGTERM))

@@ -140,6 +140,7 @@ func TestDeadNode(t *testing.T) {
 
 // TestDiskFull fills the disk with the daemon's records. The pod must keep its lease, with normal renewals.
 func TestDiskFull(t *testing.T) {
+	t.Parallel()
 	w := newWorld(t, site.Options{NodeArgs: metricsArgs})
 	w.lan = w.lanWith(map[string]any{"ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6SLAAC}})
 	w.must(w.PutNetwork(w.lan))

@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSandboxesReplacedWhileOVNIsBusy deletes and adds pods' ports while ovn-controller is stopped. No flow of the old ports may stay.
 func TestSandboxesReplacedWhileOVNIsBusy(t *testing.T) {
+	testenv.Declare(t, testenv.OlderOVN)
 	t.Parallel()
 	const busyFor = 3 * time.Second
 	w := newWorld(t, site.Options{NodeArgs: []string{"--add-timeout", "3m", "--install-timeout", "2m"}})

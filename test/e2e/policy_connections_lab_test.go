@@ -9,14 +9,15 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestFirstPolicyAndOpenConnections checks what the policy guide says about connections that are older than a policy.
 func TestFirstPolicyAndOpenConnections(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newerOVN(t)}})
+	w := newWorld(t, site.Options{})
 	pod, outside := w.socketsOf(w.attachMember("default", "db", 0, nil)), w.outsideSockets()
 	change := func(spec string, deniesIngress bool) {
 		w.apply(policyYAML("p", spec))
@@ -48,8 +49,9 @@ func TestFirstPolicyAndOpenConnections(t *testing.T) {
 // TestFlowsOfReusedAddress checks what the policy guide says about the UDP flows that a protected server had with the
 // former holder of an address.
 func TestFlowsOfReusedAddress(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newerOVN(t)}})
+	w := newWorld(t, site.Options{})
 	const selectServer, selectFormer = "podSelector: {matchLabels: {app: server}}", "podSelector: {matchLabels: {app: former}}"
 	w.apply(policyYAML("server", fmt.Sprintf("{%s, ingress: [{from: [{%s}]}]}", selectServer, selectFormer)))
 	w.apply(policyYAML("isolated", "{podSelector: {matchLabels: {app: isolated}}, policyTypes: [Ingress]}"))

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // editPod changes a pod.
@@ -35,12 +36,13 @@ func (w *world) relabel(m *member, labels map[string]string) {
 // TestPolicies covers those tests of Kubernetes' NetworkPolicy that apply to a secondary network. The pods are
 // on two nodes, and one of them is a virtual machine's.
 func TestPolicies(t *testing.T) {
+	testenv.Declare(t, testenv.OlderOVN)
 	t.Parallel()
-	t.Run("default OVN", func(t *testing.T) {
+	t.Run("untagged", func(t *testing.T) {
 		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}}).testPolicies()
 	})
-	t.Run("newer OVN with VLAN", func(t *testing.T) {
-		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, OVN: newerOVN(t), VLAN: 100}}).testPolicies()
+	t.Run("VLAN", func(t *testing.T) {
+		newWorld(t, site.Options{Lab: lab.Options{Nodes: 2, VLAN: 100}}).testPolicies()
 	})
 }
 
@@ -145,6 +147,7 @@ func (w *world) testPolicies() {
 // TestPolicyFollowsAddress checks that a policy matches its peer's current address,
 // and nothing while the peer has none.
 func TestPolicyFollowsAddress(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
 	web := w.attachMember("default", "web", 0, map[string]string{"app": "web"})
@@ -164,6 +167,7 @@ func TestPolicyFollowsAddress(t *testing.T) {
 // TestLeaseUnderDeny has a pod that is denied everything from its creation. It must still
 // get its lease, renew it and rebind it.
 func TestLeaseUnderDeny(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	// After T2, the lease time decides when a client asks again.
 	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: quickRebindingArgs, LeaseTime: 2 * time.Minute}})
@@ -186,6 +190,7 @@ func TestLeaseUnderDeny(t *testing.T) {
 // TestQoS checks that a NetworkQoS marks a pod's packets and limits its rate as soon as the pod's address is
 // known, follows when the address changes, and ends with the pod.
 func TestQoS(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
 	qos := func(rule string) { w.applyQoS("app: web", rule) }

@@ -7,7 +7,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -25,7 +24,7 @@ import (
 // if one switch is deleted and another is created.
 func TestReversals(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newestOVN(t), FixedConntrack: true}})
+	w := newWorld(t, site.Options{Lab: lab.Options{FixedConntrack: true}})
 	t.Logf("OVN has the version %s", w.ovnVersion())
 	pod := w.Pod("default", "web", 0, "uid-web")
 	pod.Labels = map[string]string{"app": "web"}
@@ -148,19 +147,6 @@ func TestReversals(t *testing.T) {
 	deletePolicy(w)
 	w.waitForRow("Port_Group", "external_ids", "Netpol", false)
 	w.waitForRow("Port_Group", "external_ids", "retired", false)
-}
-
-// newestOVN returns lab.Options.OVN for the newest OVN that Debian has, or for the version that LAB_OVN chooses.
-func newestOVN(t *testing.T) string {
-	t.Helper()
-	if os.Getenv(lab.OVNEnv) != "" {
-		return ""
-	}
-	folder, err := lab.OVN26()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return folder
 }
 
 // waitForRow waits until a northbound table has a row with a text in a column, or until it has none.

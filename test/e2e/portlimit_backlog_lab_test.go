@@ -1,4 +1,4 @@
-//go:build lab && sites && kernel
+//go:build lab && kernel
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0

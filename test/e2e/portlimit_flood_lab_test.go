@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -19,7 +19,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -45,10 +44,10 @@ type floodLab struct {
 	ports            int
 }
 
-func newFloodLab(t *testing.T, ovn string, setup floodSetup) *floodLab {
+func newFloodLab(t *testing.T, setup floodSetup) *floodLab {
 	// On a busy machine, ovn-controller takes long for each change on a node with hundreds of ports.
 	args := append([]string{"--install-timeout", "60s", "--add-timeout", "150s"}, metricsArgs...)
-	f := &floodLab{world: newWorld(t, site.Options{Lab: lab.Options{OVN: ovn}, NodeArgs: args}), setup: setup, ports: 2}
+	f := &floodLab{world: newWorld(t, site.Options{NodeArgs: args}), setup: setup, ports: 2}
 	if setup.guests {
 		f.lan = f.lanWith(map[string]any{"learn": podnet.LearnAll, "ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6SLAAC}})
 		f.lan.Config["allowDHCPServer"] = setup.routers

@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -12,33 +12,33 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSitePortLimitBesideGateway checks that the daemon counts at least what OVN-Kubernetes' gateway routers add to a
 // broadcast. The routers and flows follow its pkg/ovn/gateway.go and pkg/node/bridgeconfig/bridgeflows.go.
 func TestSitePortLimitBesideGateway(t *testing.T) {
+	testenv.Declare(t, testenv.Long, testenv.OlderOVN)
 	t.Parallel()
-	runOnOVNVersions(t, func(t *testing.T, ovn string) {
-		f := newFloodLab(t, ovn, floodSetup{guests: true})
-		_, perPort := f.extrapolate()
-		const count = `segment_ports{physical_network="physnet"}`
-		for n, network := range []string{"", podnet.Prefix("blue")} {
-			resubmits, ports := f.resubmits(), f.gauge(count)
-			patch := f.addGatewayRouter(network)
-			if network == "" {
-				f.runOnNode(0, "ovs-ofctl", "add-flow", "br-ex", fmt.Sprintf("priority=12,arp,arp_op=1,arp_tpa=%s,actions=output:%s,NORMAL", f.Lab.Phys.Host(8), patch))
-			}
-			added := f.resubmits()
-			for i := range added {
-				added[i] -= resubmits[i]
-			}
-			cost, counted := slices.Max(added), f.gauge(count)-ports
-			t.Logf("router %d takes up to %d resubmits, and counts as %d ports", n+1, cost, counted)
-			if cost == 0 || counted*perPort < cost {
-				t.Errorf("router %d counts as %d resubmits, but the frames take %v more", n+1, counted*perPort, added)
-			}
+	f := newFloodLab(t, floodSetup{guests: true})
+	_, perPort := f.extrapolate()
+	const count = `segment_ports{physical_network="physnet"}`
+	for n, network := range []string{"", podnet.Prefix("blue")} {
+		resubmits, ports := f.resubmits(), f.gauge(count)
+		patch := f.addGatewayRouter(network)
+		if network == "" {
+			f.runOnNode(0, "ovs-ofctl", "add-flow", "br-ex", fmt.Sprintf("priority=12,arp,arp_op=1,arp_tpa=%s,actions=output:%s,NORMAL", f.Lab.Phys.Host(8), patch))
 		}
-	})
+		added := f.resubmits()
+		for i := range added {
+			added[i] -= resubmits[i]
+		}
+		cost, counted := slices.Max(added), f.gauge(count)-ports
+		t.Logf("router %d takes up to %d resubmits, and counts as %d ports", n+1, cost, counted)
+		if cost == 0 || counted*perPort < cost {
+			t.Errorf("router %d counts as %d resubmits, but the frames take %v more", n+1, counted*perPort, added)
+		}
+	}
 }
 
 // addGatewayRouter adds a router with the address that the ARP requests of frames ask for, and returns the number of its

@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -14,11 +14,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSitePortLimitOnOverlay counts the resubmits on the gateway node of a layer2 network with guests, a policy and QoS.
 // The ports that the daemon admits, and its node port, must be within the budget.
 func TestSitePortLimitOnOverlay(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 2, OverlayGateways: 1}, NodeArgs: metricsArgs})
 	w.lan = w.lanWith(map[string]any{"learn": podnet.LearnAll, "allowDHCPServer": true})

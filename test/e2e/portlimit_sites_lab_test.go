@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -14,33 +14,34 @@ import (
 	"testing"
 
 	"github.com/containernetworking/cni/pkg/types"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSitePortLimit measures how many ports a broadcast reaches on one node, and checks that the daemon stops there.
 // Its log has the figures of docs/reference/limits.md.
 func TestSitePortLimit(t *testing.T) {
+	testenv.Declare(t, testenv.Long, testenv.OlderOVN)
 	t.Parallel()
-	runOnOVNVersions(t, func(t *testing.T, ovn string) {
-		setups := []floodSetup{
-			{name: "pods"},
-			{name: "guests", guests: true},
-			{name: "deny", guests: true, policy: "{podSelector: {}, policyTypes: [Ingress]}"},
-			{name: "allow and QoS", guests: true, qos: true, routers: true, policy: "{podSelector: {}, policyTypes: [Ingress, Egress], ingress: [{}], egress: [{}]}"},
-		}
-		worst := setups[len(setups)-1]
-		limit := maxResubmits
-		for _, setup := range setups {
-			t.Run(setup.name, func(t *testing.T) {
-				f := newFloodLab(t, ovn, setup)
-				ports, perPort := f.extrapolate()
-				if ports <= limit {
-					limit, worst = ports, setup
-				}
-				f.testNetworkCosts(perPort)
-			})
-		}
-		t.Run("full", func(t *testing.T) { newFloodLab(t, ovn, worst).testFramesAtLimit() })
-	})
+	setups := []floodSetup{
+		{name: "pods"},
+		{name: "guests", guests: true},
+		{name: "deny", guests: true, policy: "{podSelector: {}, policyTypes: [Ingress]}"},
+		{name: "allow and QoS", guests: true, qos: true, routers: true, policy: "{podSelector: {}, policyTypes: [Ingress, Egress], ingress: [{}], egress: [{}]}"},
+	}
+	worst := setups[len(setups)-1]
+	limit := maxResubmits
+	for _, setup := range setups {
+		t.Run(setup.name, func(t *testing.T) {
+			f := newFloodLab(t, setup)
+			ports, perPort := f.extrapolate()
+			if ports <= limit {
+				limit, worst = ports, setup
+			}
+			f.testNetworkCosts(perPort)
+		})
+	}
+	t.Run("full", func(t *testing.T) { newFloodLab(t, worst).testFramesAtLimit() })
 }
 
 // extrapolate returns the most ports with which every frame stays within the budget, and the resubmits per port.

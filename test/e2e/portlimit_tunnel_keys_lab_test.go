@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -13,10 +13,12 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSiteTunnelKeys fills a switch while another chassis offers VXLAN. The next ADD must say why it fails.
 func TestSiteTunnelKeys(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	const keys = 2047
 	f := &floodLab{world: newWorld(t, site.Options{NodeArgs: []string{"--install-timeout", "40s", "--add-timeout", "100s"}})}

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build lab && sites
+//go:build lab
 
 package e2e
 
@@ -21,11 +21,13 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSiteFloodsOnOverlay continues the case "floods" of TestOverlay with a guest, and with all other packets that
 // a port might make OVN send to ovn-controller.
 func TestSiteFloodsOnOverlay(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newOverlayWorld(t, lab.ServerDnsmasq, 1, 1)
 	w.lan = w.lanWith(map[string]any{"learn": podnet.LearnAll})
@@ -79,6 +81,7 @@ func TestSiteFloodsOnOverlay(t *testing.T) {
 // TestSiteFloodsOnLocalnet has ports flood a localnet network on which OVN answers guests, and one on which it learns
 // addresses. Both have IPv6.
 func TestSiteFloodsOnLocalnet(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	for name, config := range map[string]map[string]any{
 		"answer": {"ipam": map[string]any{"type": "dhcp", "ipv6": podnet.IPv6SLAAC, "answer": "ovn"}},
@@ -86,7 +89,7 @@ func TestSiteFloodsOnLocalnet(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, site.Options{Lab: lab.Options{OVN: newerOVN(t), LeaseTime: 10 * time.Minute, DNSMasqArgs: routerAdvertisementArgs}})
+			w := newWorld(t, site.Options{Lab: lab.Options{LeaseTime: 10 * time.Minute, DNSMasqArgs: routerAdvertisementArgs}})
 			w.lan = w.lanWith(config)
 			w.must(w.PutNetwork(w.lan))
 			pod, witness := w.startDualPod("flooder", 0, "lan"), w.startDualPod("witness", 0, "lan")

@@ -22,16 +22,16 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestBrokenSegmentIsOneProblem takes the VLAN from a node with 40 pods, and restarts its daemon during the outage.
 func TestBrokenSegmentIsOneProblem(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}, Kube: kube.New(t, kube.Options{}), NodeArgs: metricsArgs})
+	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}, Pool: &controlPlanes, NodeArgs: metricsArgs})
 	var names []string
 	for i := range 40 {
 		pod, netns := w.newPod(fmt.Sprint("p", i), 0)
@@ -132,6 +132,7 @@ func TestARPIsDroppedWhilePingsPass(t *testing.T) {
 // TestFirstGuestStartsWhileARPIsDropped has the node send its probe for migrations during such a fault. If it concluded that the
 // site ignores this probe, no later migration would be checked.
 func TestFirstGuestStartsWhileARPIsDropped(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, site.Options{NodeArgs: metricsArgs})
 	older := w.attachMember("default", "older", 0, nil)

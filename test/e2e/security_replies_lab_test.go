@@ -17,7 +17,6 @@ import (
 	"github.com/containernetworking/plugins/pkg/ns"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -69,7 +68,7 @@ func TestOpenPortRepliesOnlyFromItsAddresses(t *testing.T) {
 // acknowledgment, dropping it would block the server's segments for good.
 func TestConnectionSurvivesExpiredLease(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, site.Options{Lab: lab.Options{OVN: newerOVN(t)}})
+	w := newWorld(t, site.Options{})
 	kea, err := w.Lab.StartKea(t.Context(), time.Hour)
 	w.must(err)
 	w.apply(policyYAML("p", "{podSelector: {}, policyTypes: [Ingress]}"))

@@ -12,10 +12,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestGuestWithStrictReversePathFilter has a guest with two NICs on one NAD, which accepts packets only on that with the best route.
 func TestGuestWithStrictReversePathFilter(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	for name, ipam := range map[string]map[string]any{"own DHCP": {}, "answered by OVN": {"answer": "ovn"}} {
 		t.Run(name, func(t *testing.T) {

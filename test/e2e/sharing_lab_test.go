@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // sharingWorld has an outside host, and a pod on each of two nodes, from which to reach a workload with several MAC addresses.
@@ -133,6 +134,7 @@ func download(clientPath string, client netip.Addr, serverPath string, server ne
 
 // TestPodWithSeveralNICs has a pod that selects one NAD three times, and then another NAD of the same network.
 func TestPodWithSeveralNICs(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newSharingWorld(t, site.Options{}, map[string]any{})
 	otherNAD := w.putFurtherNAD("default", "other", nil)
@@ -186,6 +188,7 @@ func TestPodWithSeveralNICs(t *testing.T) {
 // TestGuestWithSeveralMACs migrates a Linux guest that has two NICs on one NAD, and leases on a macvlan device in its own
 // network namespace, as kube-vip does.
 func TestGuestWithSeveralMACs(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	const stations = "\n- {network: lan, stations: 8, namespaces: [default]}"
 	for name, c := range map[string]struct {
@@ -237,6 +240,7 @@ func testGuestWithSeveralMACs(w *sharingWorld) {
 
 // TestImportedGuestWithTwoNICs has a Linux guest with a static address on each NIC, which sends from both through the first.
 func TestImportedGuestWithTwoNICs(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newSharingWorld(t, adoptionOptions(2), map[string]any{})
 	node := worldNode{w.world, 0}
@@ -264,6 +268,7 @@ func TestImportedGuestWithTwoNICs(t *testing.T) {
 
 // TestAddressMovesToSibling has a guest move an adopted address from a NIC that goes down to its other NIC.
 func TestAddressMovesToSibling(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, adoptionOptions(1, "addressesPerNIC: 2"))
 	node := worldNode{w, 0}

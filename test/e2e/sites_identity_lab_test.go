@@ -6,19 +6,19 @@
 package e2e
 
 import (
-	"os"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// runOnSiteServers runs a test with one server, or with each if SITE_CASES is all.
+// runOnSiteServers runs a test with one server, or with each if the run has all cases.
 func runOnSiteServers(t *testing.T, always string, test func(w *siteWorld, server string)) {
 	t.Parallel()
 	servers := []string{always}
-	if os.Getenv("SITE_CASES") == "all" {
+	if testenv.AllCases(t) {
 		servers = siteServers
 	}
 	for _, server := range servers {
@@ -40,6 +40,7 @@ func (w *siteWorld) assertAddFoundAddress(h *siteHost) {
 // TestSitesUpgrade starts machines with the identity that older versions send, and again with the default.
 // They must keep their addresses, and an ADD that found the address before must still find it.
 func TestSitesUpgrade(t *testing.T) {
+	testenv.Declare(t, testenv.MoreCases)
 	runOnSiteServers(t, lab.ServerDhcpd, func(w *siteWorld, server string) {
 		w.startServer(lab.SiteConfig{Kind: server})
 		w.setIPAM(podnet.IPAM{GuestClientID: podnet.GuestClientIDMAC})
@@ -69,6 +70,7 @@ func TestSitesUpgrade(t *testing.T) {
 
 // TestSitesMatchByMAC checks the server settings that the Event names: with them, two identifiers share a lease.
 func TestSitesMatchByMAC(t *testing.T) {
+	testenv.Declare(t, testenv.MoreCases)
 	runOnSiteServers(t, lab.ServerDhcpd, func(w *siteWorld, server string) {
 		w.startServer(lab.SiteConfig{Kind: server, ByMAC: true})
 		hosts := w.newHosts(lab.Networkd)
@@ -83,6 +85,7 @@ func TestSitesMatchByMAC(t *testing.T) {
 
 // TestSitesReservationByClientID has a server that answers only the ADD's fallback identity.
 func TestSitesReservationByClientID(t *testing.T) {
+	testenv.Declare(t, testenv.MoreCases)
 	runOnSiteServers(t, lab.ServerKea, func(w *siteWorld, server string) {
 		hosts := w.newHosts(lab.Udhcpc)
 		reservations := w.reserve(hosts)

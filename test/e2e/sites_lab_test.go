@@ -13,13 +13,14 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // siteCase is what a server has for a machine before it starts.
 type siteCase struct {
 	name                     string
 	reserved, noPool, leased bool
-	// always is the server with which the case runs even without SITE_CASES=all.
+	// always is the server with which the case runs in CI.
 	always string
 }
 
@@ -34,6 +35,7 @@ var siteCases = []siteCase{
 // TestSites runs each client on a plain port of the physical network, and then as a guest, each time with a new
 // server. Both must end alike. What the ADD has found must be as the table in the docs says.
 func TestSites(t *testing.T) {
+	testenv.Declare(t, testenv.MoreCases)
 	t.Parallel()
 	docs, err := os.ReadFile("../../docs/reference/dhcp-servers.md")
 	if err != nil {
@@ -41,7 +43,7 @@ func TestSites(t *testing.T) {
 	}
 	for _, server := range siteServers {
 		for _, c := range siteCases {
-			if c.always != server && os.Getenv("SITE_CASES") != "all" {
+			if c.always != server && !testenv.AllCases(t) {
 				continue
 			}
 			t.Run(server+"/"+c.name, func(t *testing.T) {

@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -17,20 +17,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-// newOpenVM starts a site with "learn: all" on the newest OVN, or on the one that LAB_OVN chooses. It
-// has one VM, whose port is open.
+// newOpenVM starts a site with "learn: all". It has one VM, whose port is open.
 func newOpenVM(t *testing.T) (*world, *vm) {
-	var o site.Options
-	if os.Getenv(lab.OVNEnv) == "" {
-		folder, err := lab.OVN26()
-		if err != nil {
-			t.Fatal(err)
-		}
-		o.Lab.OVN = folder
-	}
-	w := newWorld(t, o)
+	w := newWorld(t, site.Options{})
 	w.lan = w.lanWith(map[string]any{"learn": podnet.LearnAll})
 	w.must(w.PutNetwork(w.lan))
 	v := w.newVM("vm1", 0)
@@ -61,6 +53,7 @@ func (w *world) claimOwnAddress(v *vm) {
 // TestSiteLearnerSendsNothing lets a MAC binding age while the controller is down. OVN then probes the
 // address from the learner's port, and the physical network must not see that.
 func TestSiteLearnerSendsNothing(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w, v := newOpenVM(t)
 	w.must(w.StopController(0, syscall.SIGTERM))
@@ -109,6 +102,7 @@ func TestSiteLearnerSendsNothing(t *testing.T) {
 // TestSiteClaimKeepsItsTime follows a MAC binding for the five minutes of its life. Timestamps decide which
 // claim is the latest, so OVN must not refresh it.
 func TestSiteClaimKeepsItsTime(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w, v := newOpenVM(t)
 	w.claimOwnAddress(v)
@@ -125,6 +119,7 @@ func TestSiteClaimKeepsItsTime(t *testing.T) {
 // TestSiteUnconfirmedAddress checks that only the guest answers ARP for the address of an open port. The
 // server may have given that address to another host.
 func TestSiteUnconfirmedAddress(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w, v := newOpenVM(t)
 	pod, netns := w.newPod("neighbor", 0)
@@ -150,6 +145,7 @@ func TestSiteUnconfirmedAddress(t *testing.T) {
 // TestSiteDHCPIsUntracked renews leases just after conntrack's 30 seconds for UDP, on a network with a policy.
 // The userspace datapath of Open vSwitch 3.1.0 aborts if a packet finds an expired connection.
 func TestSiteDHCPIsUntracked(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: []string{"--dhcp-option=option:T1,33"}}})
 	w.apply(policyYAML("p", "{podSelector: {}, policyTypes: [Ingress]}"))

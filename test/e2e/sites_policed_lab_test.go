@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build lab && sites
+//go:build lab
 
 package e2e
 
@@ -14,10 +14,12 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSitePolicedStart starts four pods against dhcpd, which pings each address for a second before it offers it.
 func TestSitePolicedStart(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newSiteWorld(t)
 	w.startPolicedPort(0)
@@ -27,6 +29,7 @@ func TestSitePolicedStart(t *testing.T) {
 
 // TestSitePolicedMigration migrates a guest to a port without a binding for it, so that no announcement is answered.
 func TestSitePolicedMigration(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
 	port := w.startPolicedPort(1)
@@ -54,6 +57,7 @@ func TestSitePolicedMigration(t *testing.T) {
 
 // TestSitePolicedCap starts and deletes so many pods that first transmissions alone would exceed the cap.
 func TestSitePolicedCap(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, site.Options{NodeArgs: append([]string{"--max-frame-rate=10"}, metricsArgs...)})
 	port := w.startPolicedPort(0)

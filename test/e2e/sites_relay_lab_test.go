@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0

@@ -7,7 +7,6 @@ package e2e
 
 import (
 	"maps"
-	"os"
 	"slices"
 	"syscall"
 	"testing"
@@ -15,14 +14,16 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSitesRenewalForGuests has guests that never renew, through a migration and a restart of the daemon. They must keep
 // their addresses and their names in DNS, and their own clients must get the same leases afterwards.
 func TestSitesRenewalForGuests(t *testing.T) {
+	testenv.Declare(t, testenv.StartsFirst, testenv.MoreCases)
 	t.Parallel()
 	leaseSeconds := map[string]int{lab.ServerKea: 40, lab.ServerDhcpd: 40}
-	if os.Getenv("SITE_CASES") == "all" {
+	if testenv.AllCases(t) {
 		leaseSeconds[lab.ServerDnsmasq] = 120
 	}
 	for server, seconds := range leaseSeconds {

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build lab && sites
+//go:build lab
 
 package e2e
 
@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // serveRoutes starts dhcpd with n routes in option 121, and further statements.
@@ -33,6 +34,7 @@ func (w *siteWorld) serveRoutes(n int, statements string) {
 
 // TestSiteOverloadedReplyToGuest has more routes than fit the options field of a reply to dhclient.
 func TestSiteOverloadedReplyToGuest(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newSiteWorld(t)
 	w.serveRoutes(36, "option dhcp-parameter-request-list 1, 121;")
@@ -43,6 +45,7 @@ func TestSiteOverloadedReplyToGuest(t *testing.T) {
 
 // TestSiteOverloadedReplyToPod adds a search list with nested compression, and an MTU that no interface can have.
 func TestSiteOverloadedReplyToPod(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newSiteWorld(t)
 	w.serveRoutes(145, `option domain-search "example.com", "corp.example.com", "lab.corp.example.com"; option interface-mtu 20;`)
@@ -72,6 +75,7 @@ func newWIDEWorld(t *testing.T) (*world, *lab.WIDE) {
 
 // TestSiteDHCPv6SourcePort has a server answer from an ephemeral port while a policy denies everything.
 func TestSiteDHCPv6SourcePort(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w, _ := newWIDEWorld(t)
 	w.apply(policyYAML("deny", `{podSelector: {matchExpressions: [{key: app, operator: NotIn, values: [free]}]}, policyTypes: [Ingress, Egress],
@@ -128,6 +132,7 @@ func TestSiteDHCPv6SourcePort(t *testing.T) {
 
 // TestSiteDHCPv6NoBinding restarts a server without its leases. The pod must keep its address throughout.
 func TestSiteDHCPv6NoBinding(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w, server := newWIDEWorld(t)
 	pod := w.startDualPod("web", 0, "lan")
@@ -150,6 +155,7 @@ func TestSiteDHCPv6NoBinding(t *testing.T) {
 
 // TestSiteWithoutIPv4 has a VLAN with a DHCPv6 server alone. The ADD must say what is missing.
 func TestSiteWithoutIPv4(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w, _ := newWIDEWorld(t)
 	w.must(w.Lab.DHCP.Stop())

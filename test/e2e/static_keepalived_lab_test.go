@@ -26,6 +26,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // vrrpExample is deploy/examples/virtual-ip.yaml, which a test may change before it starts the machines.
@@ -261,6 +262,7 @@ func (g *vrrpGroup) testFailovers(times int) {
 
 // TestKeepalived runs the example: keepalived in two guests on two nodes, under a policy.
 func TestKeepalived(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newWorld(t, vrrpOptions(2))
 	w.enableIPv6(nil)

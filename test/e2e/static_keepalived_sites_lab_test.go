@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build lab && sites
+//go:build lab
 
 package e2e
 
@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // leasedExample returns the example with two guests that lease their addresses.
@@ -26,6 +27,7 @@ func (w *world) leasedExample() vrrpExample {
 
 // TestSiteKeepalived runs variants of TestKeepalived's example, each on a site of its own.
 func TestSiteKeepalived(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	for name, run := range map[string]func(a, b worldNode){
 		"open ports":       testVRRPOnOpenPorts,

@@ -14,10 +14,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestSharedPool moves the addresses of a /26, and some of IPv6, between two guests, as a load balancer in them does.
 func TestSharedPool(t *testing.T) {
+	testenv.Declare(t, testenv.Long, testenv.Interconnect)
 	t.Parallel()
 	w := newKubeWorld(t, site.Options{Form: string(installation.InPlace), Lab: lab.Options{
 		Nodes: 2, DNSMasqArgs: routerAdvertisementArgs,

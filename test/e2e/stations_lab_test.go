@@ -27,6 +27,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // nestedGuestsExample is deploy/examples/nested-guests.yaml.
@@ -189,6 +190,7 @@ func (w *world) assertGatewayHasNoEntry(addr netip.Addr, mac net.HardwareAddr) {
 
 // TestStations runs the example for nested guests with macvlan containers.
 func TestStations(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	example := readNestedGuestsExample(t)
 	w := newWorld(t, example.options(2))

@@ -1,4 +1,4 @@
-//go:build lab && sites
+//go:build lab
 
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
@@ -13,9 +13,11 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 func TestSiteStationsAcrossZones(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	example := readNestedGuestsExample(t)
 	a, b := startTwoZonesWith(t, example.options(1))
@@ -24,6 +26,7 @@ func TestSiteStationsAcrossZones(t *testing.T) {
 
 // TestSiteStationsOfAnsweredGuest has a guest that OVN answers, while its stations ask the site's server.
 func TestSiteStationsOfAnsweredGuest(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	example := readNestedGuestsExample(t)
 	w := newWorld(t, example.options(2))
@@ -48,6 +51,7 @@ func TestSiteStationsOfAnsweredGuest(t *testing.T) {
 // TestSiteGuestWithAnothersClientID has a guest without privileges send a pod's client identifier. The node doesn't change
 // its messages, so only dnsmasq's dhcp-ignore-clid keeps the pod from losing its gateway.
 func TestSiteGuestWithAnothersClientID(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newSiteWorld(t)
 	w.startServer(lab.SiteConfig{Kind: lab.ServerDnsmasq, ByMAC: true})
@@ -66,6 +70,7 @@ func TestSiteGuestWithAnothersClientID(t *testing.T) {
 
 // TestSiteStationsCycle has a guest whose containers vanish without a RELEASE. They must not use up the server's pool.
 func TestSiteStationsCycle(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	const granted, started = 3, 8
 	example := readNestedGuestsExample(t)

@@ -30,6 +30,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // noDrops is what trace says about an attachment that has lost no frame.
@@ -50,6 +51,7 @@ func (w *world) keepSending(from *station, frame []byte) (stop func()) {
 
 // TestLastingDrops has a guest tag its frames while a user watches, and then stop.
 func TestLastingDrops(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, site.Options{NodeArgs: metricsArgs})
 	v := w.newVM("tagger", 0)
@@ -147,6 +149,7 @@ func (w *world) waitForFrame(from, to *station, frame []byte) {
 
 // TestRemediesForDrops does what trace says about dropped frames, which must then pass.
 func TestRemediesForDrops(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, site.Options{
 		Lab:            lab.Options{VLAN: 20, DNSMasqArgs: []string{"--no-ping"}},

@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // waitForRemedy sends a frame until trace prints all parts of a remedy.
@@ -122,6 +123,7 @@ func (w *world) testRemedyForARPFromOtherInterface() {
 
 // TestRemediesInNetworkSettings changes a network as trace says about dropped frames, which must then pass.
 func TestRemediesInNetworkSettings(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	learnOff := []string{"--learn", podnet.LearnOff}
 	w := newWorld(t, site.Options{
@@ -192,8 +194,9 @@ func (w *world) testRemedyForMissingIPv4() {
 
 // TestRemedyForEndedLease has the server move a guest that OVN answers to another address.
 func TestRemedyForEndedLease(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
-	w := newAnsweringWorld(t, "")
+	w := newAnsweringWorld(t)
 	w.vm = w.newVM("vm1", 0)
 	w.bootGuest()
 	m := &member{w.openStation(w.guest.Netns, "eth0", w.vm.mac, w.vm.addr.Addr()), w.vm.pod}

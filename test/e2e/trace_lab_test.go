@@ -25,6 +25,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -53,6 +54,7 @@ func newTraceWorld(t *testing.T, controllerArgs ...string) (*traceWorld, net.Har
 // TestTracePackets runs "trace" for a healthy pod, and follows its packets while a policy, port security or a wrong
 // VLAN stops them.
 func TestTracePackets(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
 	w, mac := newTraceWorld(t)
 	w.testPackets(mac.String())

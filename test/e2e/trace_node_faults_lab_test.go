@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestApplianceInUserNamespace starts an appliance where newer kernels reject the rules that change frames.
@@ -74,6 +75,7 @@ func (w *world) addNetnsOfOtherUser(name string) string {
 
 // TestTraceNamesMTU gives a layer2 network an MTU that doesn't fit into the tunnels, and then the one that trace names.
 func TestTraceNamesMTU(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	w := newOverlay(t, site.Options{Lab: lab.Options{Nodes: 2, OverlayGateways: 1}})
 	start := func(name string, node, mtu int) *member {

@@ -32,6 +32,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // trunkWorld has a guest that has leased on three tagged VLANs, and may route between the first two.
@@ -45,6 +46,7 @@ type trunkWorld struct {
 
 // TestTrunk follows a router with a trunk from its start to its DEL.
 func TestTrunk(t *testing.T) {
+	testenv.Declare(t, testenv.Race)
 	t.Parallel()
 	const grants = `
 - {network: vlan10, routedPrefixes: [10.2.20.0/24], subnet: 10.2.10.0/24, namespaces: [default]}
@@ -233,6 +235,7 @@ func (w *world) waitForNoAttachment(node int) {
 
 // TestTrunkGuide follows docs/guides/trunks.md.
 func TestTrunkGuide(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	page, err := os.ReadFile("../../docs/guides/trunks.md")
@@ -297,6 +300,7 @@ func TestTrunkIsAllOrNothing(t *testing.T) {
 
 // TestLargeTrunk has 64 VLANs without a DHCP server before one that has it.
 func TestLargeTrunk(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect, testenv.Long)
 	t.Parallel()
 	w := newWorld(t, site.Options{ControllerArgs: []string{"--static-ranges", largeTrunkRanges()}})
 	var nads []string

@@ -19,10 +19,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestVMHostname has two machines with one spec.hostname, and so with the same label vm.kubevirt.io/name.
 func TestVMHostname(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	w.setIPAM(podnet.IPAM{GuestClientID: podnet.GuestClientIDMAC})
@@ -46,6 +48,7 @@ func TestVMHostname(t *testing.T) {
 
 // TestMTUTooLarge has the server raise its MTU above the network's, for a running guest and for later ADDs.
 func TestMTUTooLarge(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	options := filepath.Join(t.TempDir(), "options")
 	if err := os.WriteFile(options, []byte("option:mtu,1500\n"), 0o644); err != nil {
@@ -121,6 +124,7 @@ func TestVMDefaultNetwork(t *testing.T) {
 // TestVMWaitsForDisk starts a machine after the pod for its waiting disk. That pod is deleted without grace, so its
 // DEL can come when the guest runs already.
 func TestVMWaitsForDisk(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	for name, ipam := range map[string]map[string]any{"server": {"type": "dhcp"}, "ovn": {"type": "dhcp", "answer": podnet.AnswerOVN}} {
 		t.Run(name, func(t *testing.T) {
@@ -149,6 +153,7 @@ func TestVMWaitsForDisk(t *testing.T) {
 // TestVMNotConnected has running pods whose binding leaves the interface alone, as masquerade, passt, macvtap and
 // sriov do. The Event must come even where nobody listens at the port.
 func TestVMNotConnected(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	w.lan = w.lanWith(map[string]any{"learn": podnet.LearnOff})

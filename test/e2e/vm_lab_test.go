@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // assertVMReported checks what annotation, OVN and Open vSwitch have for a virtual machine after its ADD.
@@ -45,6 +46,7 @@ func (w *world) assertVMReported(v *vm, node int) {
 // TestVM follows a virtual machine from its pod's ADD to its next start. The guest's own DHCP client must get
 // the address that the ADD found, and must keep the lease after the DEL.
 func TestVM(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}})
 	before := w.snapshot(0)
@@ -125,6 +127,7 @@ func (w *world) startKea() *lab.Kea {
 // TestVMKea has a guest renew a lease of a few seconds from another DHCP server by itself. The node daemon,
 // which is restarted meanwhile, must not renew it.
 func TestVMKea(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	kea := w.startKea()
@@ -152,6 +155,7 @@ func TestVMKea(t *testing.T) {
 // TestVMGetsRequestedSettings checks that a virtual machine gets the MAC address of its network selection, and uses the
 // host name and client identifier of the network's configuration.
 func TestVMGetsRequestedSettings(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	m := w.machineOnLAN("vm1")
@@ -212,6 +216,7 @@ func TestVMMigrationTarget(t *testing.T) {
 // TestVMFailedAdd makes an ADD fail after the server has granted the lease, which must be
 // released. The next ADD must succeed.
 func TestVMFailedAdd(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	before := w.snapshot(0)
@@ -233,6 +238,7 @@ func TestVMFailedAdd(t *testing.T) {
 // TestVMSandboxGone deletes the network namespace of a virtual machine's pod without a DEL. The daemon must
 // undo the ADD, but not release the lease, which is the guest's. Another machine's port must stay.
 func TestVMSandboxGone(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	stays := w.newVM("vm1", 0)
@@ -260,6 +266,7 @@ func TestVMSandboxGone(t *testing.T) {
 // TestVMWithInvalidHostName has virtual machines whose names are no valid host names. The DHCP server must be told the
 // valid first part of a name.
 func TestVMWithInvalidHostName(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	w.setIPAM(podnet.IPAM{GuestClientID: podnet.GuestClientIDMAC})
@@ -275,6 +282,7 @@ func TestVMWithInvalidHostName(t *testing.T) {
 // TestVMInQEMU has an emulated machine as the guest, with a kernel of its own, on a tap behind a
 // bridge in the pod's network namespace.
 func TestVMInQEMU(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect, testenv.System)
 	t.Parallel()
 	w := newWorld(t, site.Options{})
 	kea := w.startKea()
@@ -305,6 +313,7 @@ func TestVMInQEMU(t *testing.T) {
 // TestVMWithExternalDHCP leaves the leases of pods to the CNI dhcp plugin's daemon, which doesn't run.
 // A virtual machine must not need it.
 func TestVMWithExternalDHCP(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newWorld(t, site.Options{NodeArgs: []string{"--dhcp", kube.Tool(t, "dhcp")}})
 	v := w.newVM("vm1", 0)

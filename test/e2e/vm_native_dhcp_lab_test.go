@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // answeringWorld is a world with a network on which OVN answers the guests' DHCP messages. The test can change
@@ -33,11 +34,11 @@ type answeringWorld struct {
 	seen    map[string]int // number of the guest's DHCP events so far, by kind
 }
 
-func newAnsweringWorld(t *testing.T, ovn string) *answeringWorld {
+func newAnsweringWorld(t *testing.T) *answeringWorld {
 	t.Helper()
 	dir := t.TempDir()
 	w := &answeringWorld{dir: dir, seen: map[string]int{}, world: newWorld(t, site.Options{Lab: lab.Options{
-		OVN: ovn, Nodes: 2, LeaseTime: 10 * time.Minute,
+		Nodes: 2, LeaseTime: 10 * time.Minute,
 		DNSMasqArgs: append([]string{fmt.Sprintf("--dhcp-range=%v,static,255.255.255.0,600", newSubnet.Masked().Addr()), "--dhcp-optsfile=" + filepath.Join(dir, "options"), "--dhcp-hostsfile=" + filepath.Join(dir, "hosts")}, quickRenewalArgs...),
 	}})}
 	w.gateway = w.Lab.Phys.Gateway
@@ -50,30 +51,25 @@ func newAnsweringWorld(t *testing.T, ovn string) *answeringWorld {
 // TestNativeDHCP has OVN answer guests. They must get what the site's server has leased to their nodes, even
 // while that server is down. None of their DHCP messages may reach the physical network.
 func TestNativeDHCP(t *testing.T) {
+	testenv.Declare(t, testenv.MainJob)
 	t.Parallel()
-	for name, ovn := range ovnVersions(t) {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newAnsweringWorld(t, ovn)
-			w.testLifecycle()
-			w.testShortLease()
-		})
-	}
+	w := newAnsweringWorld(t)
+	w.testLifecycle()
+	w.testShortLease()
 }
 
 // TestNativeDHCPWithOtherClients has OVN answer ISC dhclient and systemd-networkd, which TestNativeDHCP doesn't need.
 // Both must get the node's lease, and none of their messages may reach the physical network.
 func TestNativeDHCPWithOtherClients(t *testing.T) {
+	testenv.Declare(t, testenv.OlderOVN)
 	t.Parallel()
-	runOnOVNVersions(t, func(t *testing.T, ovn string) {
-		w := newAnsweringWorld(t, ovn)
-		w.vm = w.newVM("vm1", 0)
-		checkFrames := w.startCapture(w.vm.mac)
-		w.waitForDHCPOptions("192.0.2.53")
-		w.bootGuest()
-		w.restartClient(w.testOtherClients)
-		checkFrames()
-	})
+	w := newAnsweringWorld(t)
+	w.vm = w.newVM("vm1", 0)
+	checkFrames := w.startCapture(w.vm.mac)
+	w.waitForDHCPOptions("192.0.2.53")
+	w.bootGuest()
+	w.restartClient(w.testOtherClients)
+	checkFrames()
 }
 
 // configureServer changes the DNS server and the reserved addresses that the DHCP server gives out. OVN can't tell a

@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // newOutageWorld has two nodes, and a network with these settings in ipam.
@@ -44,6 +45,7 @@ func (w *world) addWithoutAddress(v *vm) {
 // TestAnsweredVMStartsWhileServerIsDown starts a machine on its stored lease, on another node. Once a station has
 // the address, the machine starts without one, and gets a lease when the server is back.
 func TestAnsweredVMStartsWhileServerIsDown(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newOutageWorld(t, map[string]any{"answer": "ovn", "release": "never", "startWithoutLease": true})
 	first := w.newVM("vm1", 0)
@@ -75,6 +77,7 @@ func TestAnsweredVMStartsWhileServerIsDown(t *testing.T) {
 
 // TestVMStartsWhileServerIsDown has a guest that remembers its lease.
 func TestVMStartsWhileServerIsDown(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newOutageWorld(t, map[string]any{})
 	first := w.newVM("vm1", 0)
@@ -95,6 +98,7 @@ func TestVMStartsWhileServerIsDown(t *testing.T) {
 
 // TestVMStartsWithoutLease also gives the pod a forged stored lease, as a tenant could without the admission policy.
 func TestVMStartsWithoutLease(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newOutageWorld(t, map[string]any{"startWithoutLease": true})
 	w.must(w.Lab.DHCP.Stop())
@@ -123,6 +127,7 @@ func TestVMStartsWithoutLease(t *testing.T) {
 // TestGatewayMACTakenInOutage starts a machine with the gateway's MAC address while no lease names the gateway.
 // It must lose its port when the server is back.
 func TestGatewayMACTakenInOutage(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	w := newOutageWorld(t, map[string]any{"startWithoutLease": true})
 	before := w.snapshot(0)
@@ -142,6 +147,7 @@ func TestGatewayMACTakenInOutage(t *testing.T) {
 
 // TestRestartedVMAsksForFormerAddress has a server that has forgotten the machine, and would choose another address.
 func TestRestartedVMAsksForFormerAddress(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: []string{"--dhcp-sequential-ip", "--dhcp-hostsfile=" + hosts}}})

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // enableIPv6WithPolicy gives the network IPv6, and a policy, with which OVN lets router advertisements pass.
@@ -47,6 +48,7 @@ func (w *world) assertAdvertisementDropped(g *lab.Guest, v *vm) {
 // TestRenamedInterface has KubeVirt rename a veth, and the interface of a virtual function. The filters must hold
 // from the start and over a restart of the daemon, and no call may take the dummy for the interface.
 func TestRenamedInterface(t *testing.T) {
+	testenv.Declare(t, testenv.Interconnect)
 	t.Parallel()
 	n := newNIC(t, representor)
 	w := n.w

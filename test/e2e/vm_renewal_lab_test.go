@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // briefLease is the lease time in tests of guests that don't renew.
@@ -200,6 +201,7 @@ func (w *world) loseFirstRequests() {
 // TestManyStaticGuestsKeepLeases has all leases of a full node come due at once, because its daemon was down. Each renewal
 // then needs a retransmission, so they compete for the frame budget.
 func TestManyStaticGuestsKeepLeases(t *testing.T) {
+	testenv.Declare(t, testenv.StartsFirst)
 	t.Parallel()
 	const guests, leaseTime = 40, 40 * time.Second
 	w := newWorld(t, site.Options{})

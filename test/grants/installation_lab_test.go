@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/informersource"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestUpgradeAndRemoval begins with rights that lack all that concerns grants.
@@ -49,6 +50,7 @@ func TestUpgradeAndRemoval(t *testing.T) {
 }
 
 func TestStatusHasOneWriter(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	c := newCluster(t)
 	c.install(installation.Interconnect)
@@ -81,6 +83,7 @@ func TestStatusHasOneWriter(t *testing.T) {
 }
 
 func TestEmbeddedController(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	t.Parallel()
 	c := newCluster(t)
 	c.install(installation.Beside)

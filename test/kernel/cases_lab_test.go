@@ -42,39 +42,39 @@ var listedCases = slices.Concat(
 	onNewKernels(casesOf("./cniserver/internal/filter", "TestApplyWritesWhatDiffers", "TestGuard/pod's_end", "TestFragmentRules/pod's_end", "TestRateRules/pod's_end", "TestRulesFollowRename", "TestOrdinaryTrafficRules", "TestRouterRules", "TestStationRules", "TestBroadcastReplyRules", "TestBackupFilter")),
 	onNewKernels(casesOf("./test/e2e", "TestVirtualMAC")), // failovers with a virtual MAC address, and its rules
 	// The filter of a port on standby, and the flush of its conntrack zone.
-	onNewKernels(casesOf("./test/e2e", "TestSwitchover/23.03")),
+	onNewKernels(casesOf("./test/e2e", "TestSwitchover")),
 	// Conntrack picks up the connections of a migrated guest.
-	casesOf("./test/e2e", "TestConnectionsSurviveMigration/23.03"),
+	casesOf("./test/e2e", "TestConnectionsSurviveMigration"),
 	// The rules that steer packets to a sibling.
 	onNewKernels(casesOf("./test/e2e", "TestPodWithSeveralNICs")),
 	casesOf("./test/e2e",
-		"TestTaggedVLAN",               // lease, renewal and RELEASE
-		"TestUplinkDevices",            // a bond and a VLAN device, and a RELEASE through the bridge
-		"TestPolicedRelease",           // the filter that sees a RELEASE leave the node
-		"TestPodsAnnounceAddresses",    // the same filter for announcements
-		"TestRulesAtNodeEnd",           // nftables before the datapath
-		"TestAuditGuards",              // the rules and filters of audit mode
-		"TestTrunk",                    // the tc actions for VLANs
-		"TestBondedGuest",              // the bonding driver in audit mode
-		"TestCNIDHCPOnKernelDevices",   // the dhcp command
-		"TestOffloadedTraffic",         // TCP, fragments and bandwidth
-		"TestPortLimit",                // the port limit
-		"TestBacklog",                  // bursts of broadcasts, and the warning about netdev_max_backlog
-		"TestNodeIsSilent",             // the node's port and the node's end of a veth pair
-		"TestPath/directory",           // attach and delete, with all that they set up
-		"TestPolicies/default_OVN",     // policies
-		"TestQoS",                      // DSCP and meters
-		"TestVM",                       // a guest
-		"TestStaticGuest/23.03",        // learning
-		"TestSecondAddressKeepsLease",  // the filter for a guest's ARP replies
-		"TestNativeDHCP/23.03",         // answer: ovn, and the nftables rules for IPv4
-		"TestMigration/23.03",          // migration
-		"TestIPv6/newer_OVN_with_VLAN", // SLAAC
-		"TestDHCPv6",                   // the filter for DHCPv6
-		"TestRouter",                   // the rules for routed prefixes, the filter for forwarded packets, and the counters of flows
-		"TestStaticAcrossZones",        // static and virtual IPs
-		"TestStations",                 // the filters and the nftables set for further stations
-		"TestOverlay",                  // layer2
+		"TestTaggedVLAN",              // lease, renewal and RELEASE
+		"TestUplinkDevices",           // a bond and a VLAN device, and a RELEASE through the bridge
+		"TestPolicedRelease",          // the filter that sees a RELEASE leave the node
+		"TestPodsAnnounceAddresses",   // the same filter for announcements
+		"TestRulesAtNodeEnd",          // nftables before the datapath
+		"TestAuditGuards",             // the rules and filters of audit mode
+		"TestTrunk",                   // the tc actions for VLANs
+		"TestBondedGuest",             // the bonding driver in audit mode
+		"TestCNIDHCPOnKernelDevices",  // the dhcp command
+		"TestOffloadedTraffic",        // TCP, fragments and bandwidth
+		"TestPortLimit",               // the port limit
+		"TestBacklog",                 // bursts of broadcasts, and the warning about netdev_max_backlog
+		"TestNodeIsSilent",            // the node's port and the node's end of a veth pair
+		"TestPath/directory",          // attach and delete, with all that they set up
+		"TestPolicies/untagged",       // policies
+		"TestQoS",                     // DSCP and meters
+		"TestVM",                      // a guest
+		"TestStaticGuest",             // learning
+		"TestSecondAddressKeepsLease", // the filter for a guest's ARP replies
+		"TestNativeDHCP",              // answer: ovn, and the nftables rules for IPv4
+		"TestMigration",               // migration
+		"TestIPv6/VLAN",               // SLAAC
+		"TestDHCPv6",                  // the filter for DHCPv6
+		"TestRouter",                  // the rules for routed prefixes, the filter for forwarded packets, and the counters of flows
+		"TestStaticAcrossZones",       // static and virtual IPs
+		"TestStations",                // the filters and the nftables set for further stations
+		"TestOverlay",                 // layer2
 	),
 )
 

@@ -46,12 +46,12 @@ func compile(t *testing.T, cases []testCase) programs {
 			continue
 		}
 		p.tests[c.pkg] = filepath.Join(t.TempDir(), filepath.Base(c.pkg)+".test")
-		output(t, "go", "test", "-c", "-vet=off", "-ldflags=-w", "-tags=lab,sites,kernel", "-o", p.tests[c.pkg], c.pkg)
+		output(t, "go", "test", "-c", "-vet=off", "-ldflags=-w", "-tags=lab,kernel,"+testenv.Tags, "-o", p.tests[c.pkg], c.pkg)
 		if _, err := os.Stat(p.tests[c.pkg]); err != nil {
 			t.Fatalf("the package %s has no tests: %v", c.pkg, err)
 		}
 	}
-	if err := site.Build(t.Context(), p.commands, "-tags", "faultinjection"); err != nil {
+	if err := site.Build(t.Context(), p.commands); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -80,7 +80,7 @@ func runCases(t *testing.T, version string, p programs, cases []testCase) {
 		var broken error
 		t.Run(c.name, func(t *testing.T) {
 			if c.stack != "" {
-				t.Attr("stack", c.stack)
+				t.Attr(testenv.StackAttr, c.stack)
 			}
 			script, err := p.script(c, m.share)
 			if err != nil {

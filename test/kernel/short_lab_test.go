@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestKernelDatapath is the boot that every change gets, with the newest kernel and the pinned OVN. It covers a lease on
 // a tagged VLAN, a guest, a policy, and the node's filters.
 func TestKernelDatapath(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	ovn := output(t, "test/ovn26.sh")
 	t.Setenv(lab.OVNEnv, ovn)
 	version := regexp.MustCompile(`\d+\.\d+`).FindString(output(t, filepath.Join(ovn, "bin/ovn-northd"), "--version"))
@@ -29,6 +31,7 @@ func TestKernelDatapath(t *testing.T) {
 
 // TestTaggedVLANOnOldestKernel runs one short case: a pod on a tagged VLAN, on the oldest kernel.
 func TestTaggedVLANOnOldestKernel(t *testing.T) {
+	testenv.Declare(t, testenv.System, testenv.Long)
 	cases := casesOf("./test/e2e", "TestTaggedVLAN")
 	runCases(t, versions[0], compile(t, cases), cases)
 }

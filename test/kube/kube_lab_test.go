@@ -32,6 +32,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 func TestMain(m *testing.M) { lab.Main(m) }
@@ -124,6 +125,7 @@ func annotate(ctx context.Context, c kubernetes.Interface, p *corev1.Pod, uid ty
 }
 
 func TestControlPlane(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	ctx := t.Context()
 	c := New(t, Options{})
 	ok(t, c.InstallCRDs(ctx))
@@ -261,6 +263,7 @@ func surroundings(t *testing.T) map[string]string {
 }
 
 func TestStopLeavesNothing(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	before := surroundings(t)
 	one, err := Start(t.Context(), Options{})
 	ok(t, err)
@@ -291,6 +294,7 @@ func TestStopLeavesNothing(t *testing.T) {
 }
 
 func TestServerEndsByItself(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	c, err := Start(t.Context(), Options{})
 	ok(t, err)
 	c.etcd.Cmd.Process.Kill()
@@ -316,6 +320,7 @@ func TestMissingPrograms(t *testing.T) {
 }
 
 func TestMultus(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	ctx := t.Context()
 	l := lab.New(t, lab.Options{})
 	node := l.Nodes[0]

@@ -12,7 +12,6 @@ import (
 	"os/signal"
 	"runtime"
 	"syscall"
-	"testing"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -38,8 +37,9 @@ const lifelineFD = 3
 
 // Main is the body of a TestMain whose package has tests with a lab. It runs the tests isolated
 // and exits. If namespaces can't be made, it says why and still runs the tests: then only those
-// that need a lab fail. before runs first, while the machine's network is there.
-func Main(m *testing.M, before ...func() error) {
+// that need a lab fail. before runs first, while the machine's network is there. m is the *testing.M,
+// or wraps it.
+func Main(m interface{ Run() int }, before ...func() error) {
 	if os.Getenv(stageEnv) == "" {
 		for _, do := range before {
 			if err := do(); err != nil {

@@ -36,6 +36,8 @@ import (
 const childEnv = "LAB_TEST_CHILD"
 
 func TestMain(m *testing.M) {
+	// These tests choose their releases themselves.
+	os.Unsetenv(OVNEnv)
 	if mode := os.Getenv(childEnv); mode != "" {
 		child(mode)
 	}

@@ -13,11 +13,14 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestCluster changes the leader of a northbound cluster three times while a client writes, and once that of the
 // southbound cluster. No write may be lost.
 func TestCluster(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	for _, r := range testReleases(t) {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()

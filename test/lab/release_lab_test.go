@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // A testRelease is a release to run a test on.
@@ -39,6 +41,7 @@ func testReleases(t *testing.T) []testRelease {
 
 // TestRelease checks that a lab's daemons, tools and schemas are of the release that it was given.
 func TestRelease(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	for _, r := range testReleases(t) {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()

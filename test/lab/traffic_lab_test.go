@@ -20,11 +20,14 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestTraffic puts a pod on each of two nodes, on one localnet switch. The pods have to get
 // their addresses from the DHCP server and reach each other through OVN.
 func TestTraffic(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	for _, r := range testReleases(t) {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
@@ -159,6 +162,7 @@ func acquire(t *testing.T, l *Lab, pod string) netip.Addr {
 // TestVLAN has a pod on the VLAN, one on another VLAN and one on none. Only the first may get
 // an address, and the frames of each must have its tag.
 func TestVLAN(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
 	for _, r := range testReleases(t) {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()

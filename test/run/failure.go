@@ -173,12 +173,8 @@ func (f failure) folder(logs string) string {
 }
 
 // repeat returns the command that runs the failed test again.
-func (f failure) repeat(isQuick bool) string {
-	s := suiteOf(f.pkg, f.test)
-	if isQuick {
-		s = quick
-	}
-	command := fmt.Sprintf("make %s PKG=%s", s.target(), f.pkg)
+func (f failure) repeat(target string) string {
+	command := fmt.Sprintf("make %s PKG=%s", target, f.pkg)
 	if f.test == "" {
 		return command
 	}
@@ -186,9 +182,9 @@ func (f failure) repeat(isQuick bool) string {
 }
 
 // describe returns the assertion, the command that repeats it, and the path of the logs.
-func (f failure) describe(logs string, isQuick bool) string {
+func (f failure) describe(logs, target string) string {
 	title := strings.TrimSpace("FAIL " + f.pkg + " " + f.test)
-	return fmt.Sprintf("%s\n%s  repeat: %s\n  logs:   %s\n", title, excerpt(f.output), f.repeat(isQuick), f.folder(logs))
+	return fmt.Sprintf("%s\n%s  repeat: %s\n  logs:   %s\n", title, excerpt(f.output), f.repeat(target), f.folder(logs))
 }
 
 // save writes the failure's whole output into its folder.

@@ -18,10 +18,12 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // testTimeout limits the tests of one package.
-const testTimeout = 60 * time.Minute
+const testTimeout = 2 * time.Hour
 
 // goCommand returns a command of the go tool in a module's folder. When ctx ends, the command and the test programs
 // that it has started are interrupted, as by Ctrl-C in a terminal.
@@ -33,12 +35,16 @@ func goCommand(ctx context.Context, module string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// listPackages returns the packages of a module that have tests, given the arguments of go list that select them. It
-// maps each import path to the package's folder in the repository.
-func listPackages(ctx context.Context, module string, selection []string) (map[string]string, error) {
-	const format = "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{.Dir}}{{end}}"
-	cmd := goCommand(ctx, module, append([]string{"list", "-e", "-f", format}, selection...)...)
-	out, err := cmd.Output()
+// A listedPackage is the part of go list's output that the runner uses.
+type listedPackage struct {
+	ImportPath, Dir                          string
+	GoFiles, TestGoFiles, XTestGoFiles, Deps []string
+}
+
+// listPackages returns the packages of a module that have tests. The working directory must be the repository's root.
+func listPackages(ctx context.Context, module string) ([]*testPackage, error) {
+	const fields = "-json=ImportPath,Dir,GoFiles,TestGoFiles,XTestGoFiles,Deps"
+	out, err := goCommand(ctx, module, "list", "-e", fields, "-tags=lab,"+testenv.Tags, "./...").Output()
 	if err != nil {
 		return nil, commandError("list the packages of "+module, err)
 	}
@@ -46,35 +52,71 @@ func listPackages(ctx context.Context, module string, selection []string) (map[s
 	if err != nil {
 		return nil, err
 	}
-	folders := map[string]string{}
-	for line := range strings.Lines(string(out)) {
-		importPath, dir, _ := strings.Cut(strings.TrimSpace(line), " ")
-		folder, err := filepath.Rel(root, dir)
+	var packages []*testPackage
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var listed listedPackage
+		if err := decoder.Decode(&listed); err != nil {
+			return nil, fmt.Errorf("list the packages of %s: %w", module, err)
+		}
+		testFiles := slices.Concat(listed.TestGoFiles, listed.XTestGoFiles)
+		if len(testFiles) == 0 {
+			continue
+		}
+		folder, err := filepath.Rel(root, listed.Dir)
 		if err != nil {
 			return nil, err
 		}
-		folders[importPath] = localPath(folder)
+		pkg := &testPackage{importPath: listed.ImportPath, module: module, folder: localPath(folder), dependencies: len(listed.Deps)}
+		if err := pkg.read(os.DirFS(root), slices.Concat(listed.GoFiles, testFiles)); err != nil {
+			return nil, err
+		}
+		packages = append(packages, pkg)
 	}
-	return folders, nil
+	return packages, nil
 }
 
-// compile compiles a job's packages and their tests. Jobs run side by side afterwards, and would otherwise each compile
-// the packages that they share.
-func compile(ctx context.Context, j job) error {
-	cmd := goCommand(ctx, j.module, slices.Concat([]string{"list", "-export", "-test"}, j.build, j.patterns())...)
-	if _, err := cmd.Output(); err != nil {
-		return commandError("compile the tests", err)
+// command returns a command of the go tool for the job's packages, in the configuration of its pass.
+func (j job) command(ctx context.Context, args ...string) *exec.Cmd {
+	tags := testenv.Tags
+	if !j.pass.unit {
+		tags += ",lab"
 	}
-	return nil
-}
-
-// patterns returns the job's packages relative to its module.
-func (j job) patterns() []string {
-	var patterns []string
+	args = append(args, "-tags="+tags)
+	cgo := "CGO_ENABLED=0"
+	if j.pass.race {
+		args = append(args, "-race")
+		cgo = "CGO_ENABLED=1"
+	}
 	for _, pkg := range j.packages {
-		patterns = append(patterns, "."+strings.TrimPrefix(pkg, j.module))
+		args = append(args, pkg.importPath)
 	}
-	return patterns
+	cmd := goCommand(ctx, j.packages[0].module, args...)
+	cmd.Env = slices.Concat(cmd.Environ(), []string{cgo}, j.pass.env)
+	return cmd
+}
+
+// folderOf returns the folder of one of the job's packages.
+func (j job) folderOf(importPath string) string {
+	for _, pkg := range j.packages {
+		if pkg.importPath == importPath {
+			return pkg.folder
+		}
+	}
+	return importPath
+}
+
+// compile compiles a job's packages and their tests, and returns the processor time that this took.
+func compile(ctx context.Context, j job) (time.Duration, error) {
+	cmd := j.command(ctx, "list", "-export", "-test")
+	if _, err := cmd.Output(); err != nil {
+		return 0, commandError("compile the tests", err)
+	}
+	return processorTime(cmd), nil
+}
+
+// processorTime returns the processor time of a command that has ended, and of all processes that it has waited for.
+func processorTime(cmd *exec.Cmd) time.Duration {
+	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 }
 
 // commandError adds what a command has written to standard error to the error of its Output.
@@ -98,30 +140,30 @@ type event struct {
 	Key, Value    string // of the action attr
 }
 
-// runTests runs a job and sends its events. Failed tests are no error here, since the events tell of them.
-func runTests(ctx context.Context, j job, env []string, events chan<- event) error {
-	args := slices.Concat([]string{"test", "-json", "-vet=off", "-timeout=" + testTimeout.String()}, j.build, j.flags, j.patterns())
-	cmd := goCommand(ctx, j.module, args...)
-	cmd.Env = slices.Concat(cmd.Environ(), env, j.env)
+// runTests runs a job, records its events, and returns its processor time. Failed tests are no error here, since the events
+// report them.
+func runTests(ctx context.Context, j job, env []string, record func(event)) (time.Duration, error) {
+	cmd := j.command(ctx, append([]string{"test", "-json", "-vet=off", "-timeout=" + testTimeout.String()}, j.flags...)...)
+	cmd.Env = append(cmd.Env, env...)
 	var complaints bytes.Buffer
 	cmd.Stderr = &complaints
 	out, err := cmd.StdoutPipe()
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if err := cmd.Start(); err != nil {
-		return err
+		return 0, err
 	}
-	failed := forwardEvents(out, events)
+	failed := forwardEvents(out, record)
 	if err := cmd.Wait(); err != nil && !failed {
-		return fmt.Errorf("go test in %s: %w\n%s", j.module, err, &complaints)
+		return 0, fmt.Errorf("go test in %s: %w\n%s", cmd.Dir, err, &complaints)
 	}
-	return nil
+	return processorTime(cmd), nil
 }
 
-// forwardEvents sends the events in go test's output, and reports whether one of them is a failure. Lines that belong
+// forwardEvents records the events in go test's output, and reports whether one of them is a failure. Lines that belong
 // to no package, such as the linker's errors, are printed.
-func forwardEvents(out io.Reader, events chan<- event) (failed bool) {
+func forwardEvents(out io.Reader, record func(event)) (failed bool) {
 	lines := bufio.NewReader(out)
 	for {
 		line, err := lines.ReadBytes('\n')
@@ -137,6 +179,6 @@ func forwardEvents(out io.Reader, events chan<- event) (failed bool) {
 			continue
 		}
 		failed = failed || e.Action == "fail"
-		events <- e
+		record(e)
 	}
 }

@@ -3,10 +3,12 @@
 
 // Command run runs suites of tests for the Makefile, from the root of the repository.
 //
-//	run [-pkg FOLDER] [-run PATTERN] [-labs N] [-logs FOLDER] SUITE...
+//	run [-pkg FOLDER] [-run PATTERN] [-labs N] [-logs FOLDER] TARGET
+//	run [-logs FOLDER] summary
 //
 // It limits the number of labs across all packages, prints progress, and reports each failure in a few lines. The
-// Makefile installs what a suite needs. suites.go says which tests are in which suite.
+// Makefile installs what a suite needs. A test declares its traits with testenv.Declare, and suites.go says which traits
+// each suite selects. "summary" describes the latest runs of CI's suites together.
 package main
 
 import (
@@ -14,12 +16,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"syscall"
 )
@@ -27,7 +27,7 @@ import (
 // The default numbers of labs for each processor. A lab mostly waits for timers.
 const (
 	labsPerProcessor      = 3
-	spareLabsPerProcessor = 2
+	spareLabsPerProcessor = 6
 )
 
 // A labLimit says how many tests may have a lab at the same time.
@@ -50,7 +50,7 @@ func main() {
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	err := run(ctx, r, flag.Args(), labs, *logs)
+	err := run(ctx, r, flag.Arg(0), labs, *logs)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -58,45 +58,58 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, r request, suites []string, labs labLimit, logs string) error {
-	if len(suites) == 0 {
-		return fmt.Errorf("name at least one of the suites %v", suiteNames)
+func run(ctx context.Context, r request, target string, labs labLimit, logs string) (err error) {
+	if target == "summary" {
+		return printSummaryOfCI(ctx, logs)
 	}
 	if labs.always < 1 {
 		return fmt.Errorf("LABS=%d is less than 1", labs.always)
 	}
-	for _, name := range suites {
-		s, err := parseSuite(name)
-		if err != nil {
-			return err
-		}
-		r.suites = append(r.suites, s)
+	r.suite, err = findSuite(target)
+	if err != nil {
+		return err
 	}
 	if r.pkg != "" {
 		r.pkg = localPath(r.pkg)
 	}
-
-	rn := &runner{request: r, folders: map[string]string{}, results: results{quick: r.isQuick()}}
-	packages := map[string][]string{}
-	for _, l := range r.listings() {
-		folders, err := listPackages(ctx, l.module, l.selection)
-		if err != nil {
-			return err
-		}
-		maps.Copy(rn.folders, folders)
-		packages[l.module] = append(packages[l.module], slices.Sorted(maps.Values(folders))...)
+	packages, err := listModules(ctx, r.suite.modules)
+	if err != nil {
+		return err
 	}
 	jobs, err := plan(r, packages)
 	if err != nil {
 		return err
 	}
 
-	rn.logs, err = filepath.Abs(filepath.Join(logs, slices.Max(r.suites).target()))
+	logs, err = filepath.Abs(filepath.Join(logs, target))
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(os.RemoveAll(rn.logs), os.MkdirAll(rn.logs, 0o755)); err != nil {
+	if err := errors.Join(os.RemoveAll(logs), os.MkdirAll(logs, 0o755)); err != nil {
 		return err
 	}
-	return rn.run(ctx, jobs, labs)
+	return newRunner(r, logs).run(ctx, jobs, labs)
+}
+
+func printSummaryOfCI(ctx context.Context, logs string) error {
+	packages, err := listModules(ctx, modules)
+	if err != nil {
+		return err
+	}
+	summary, err := summarizeCI(logs, packages)
+	fmt.Print(summary)
+	return err
+}
+
+// listModules returns the packages with tests in several modules.
+func listModules(ctx context.Context, modules []string) ([]*testPackage, error) {
+	var all []*testPackage
+	for _, module := range modules {
+		packages, err := listPackages(ctx, module)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, packages...)
+	}
+	return all, nil
 }

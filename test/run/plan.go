@@ -4,12 +4,10 @@
 package main
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"maps"
 	"path"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -18,260 +16,145 @@ import (
 
 // A request says which tests to run.
 type request struct {
-	suites []suite
-	// pkg and run narrow the request to one package, and to the tests that match a pattern. Such a request finds its
-	// tests in the lesser suites too, and in the suite long, as far as their needs are installed.
+	suite suite
+	// pkg and run narrow the request to one package, and to the tests that match a pattern.
 	pkg, run string
 }
 
 // A job is one run of go test.
 type job struct {
-	module   string   // the folder in which go runs
-	packages []string // relative to the repository, such as "./dhcp"
-	build    []string // flags that affect compilation
-	flags    []string // other flags of go test
-	env      []string // further environment variables
-	required []string // tests of the only package that must exist
+	pass     pass
+	lane     lane
+	packages []*testPackage // all of one module
+	flags    []string       // the flags of go test that don't affect compilation
 }
+
+// A lane is a kind of job. The runner limits how many jobs of each lane run at a time.
+type lane int
+
+const (
+	unitLane     lane = iota // such a job uses all processors
+	scenarioLane             // such a job takes longest, so it starts at once, and only the slots limit its tests
+	packageLane              // such a job mostly waits, for a slot or for its labs
+)
+
+// unitPackagesPerJob is small enough for the first results to appear while most packages have yet to be compiled.
+const unitPackagesPerJob = 24
 
 // e2eParallel is so large that only the slots limit the end-to-end tests. With a lower -parallel, tests that wait for a
 // slot could use up the limit while the subtests of the slots' holders wait for their turn.
-const e2eParallel = "1000"
+const e2eParallel = "-parallel=1000"
 
-// packagesPerProcessor is how many packages of a job of the slow suites run at a time for each processor. A package mostly
-// waits, for a slot or for its labs. With go test's default of one, the last packages would run alone on an idle machine.
-const packagesPerProcessor = 2
+// packageParallel lets more tests run at a time than there are processors, since most of them wait for something.
+const packageParallel = "-parallel=6"
 
-func (r request) narrowed() bool { return r.pkg != "" || r.run != "" }
-
-func (r request) isQuick() bool { return slices.Contains(r.suites, quick) }
-
-// onlyLong reports whether the request asks for the tests of the suite long and no others.
-func (r request) onlyLong() bool { return slices.Contains(r.suites, long) && !r.narrowed() }
-
-// omitsLong reports whether the request leaves tests to the suite long.
-func (r request) omitsLong() bool {
-	return !r.isQuick() && !r.narrowed() && !slices.Contains(r.suites, long)
-}
-
-// includes reports whether the request asks for the tests of a suite.
-func (r request) includes(s suite) bool {
-	if r.narrowed() {
-		return s <= slices.Max(r.suites)
-	}
-	return slices.Contains(r.suites, s)
-}
-
-// includesPackage reports whether the request asks for any test of a package.
-func (r request) includesPackage(pkg string) bool {
-	switch {
-	case r.pkg != "" && r.pkg != pkg:
-		return false
-	case r.onlyLong():
-		return longTests[pkg] != nil || slices.Contains(sequentialPackages, pkg)
-	case r.omitsLong() && slices.Contains(sequentialPackages, pkg):
-		return false
-	}
-	return pkg == e2e || r.isQuick() || r.includes(suiteOf(pkg, ""))
-}
-
-// A listing selects packages of a module, by arguments of go list.
-type listing struct {
-	module    string
-	selection []string
-}
-
-// listings returns where the request's packages are found. The suite quick leaves out the other modules, whose own
-// dependencies take minutes to compile.
-func (r request) listings() []listing {
-	if r.isQuick() {
-		return []listing{{".", []string{"./..."}}, {".", []string{"-tags=lab", e2e}}}
-	}
-	var listings []listing
-	for _, module := range modules {
-		listings = append(listings, listing{module, []string{"-tags=lab", "./..."}})
-	}
-	return listings
-}
-
-// check returns an error if the request can't be met, whichever packages there are.
-func (r request) check() error {
-	if r.isQuick() && len(r.suites) > 1 {
-		return errors.New("the suite quick is built without the race detector, so it runs alone")
-	}
-	if slices.Contains(r.suites, long) && len(r.suites) > 1 {
-		return errors.New("the suite long runs alone")
-	}
+// plan returns the jobs of a request, in the order in which they are compiled.
+func plan(r request, packages []*testPackage) ([]job, error) {
 	if _, err := regexp.Compile(r.run); err != nil {
-		return fmt.Errorf("RUN=%q: %w", r.run, err)
-	}
-	test := strings.Trim(r.run, "^$")
-	needed, ok := e2eSuites[test]
-	if !ok || r.pkg != e2e || r.includes(needed) || r.isQuick() && slices.Contains(mainJob, test) {
-		return nil
-	}
-	return fmt.Errorf("RUN=%q needs more than this target installs; use make %s", r.run, needed.target())
-}
-
-// plan returns the jobs of a request, given the packages with tests in each module.
-func plan(r request, packages map[string][]string) ([]job, error) {
-	if err := r.check(); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("RUN=%q: %w", r.run, err)
 	}
 	var jobs []job
-	for _, module := range modules {
-		for _, group := range groupPackages(r, packages[module]) {
-			j := job{module: module, packages: group}
-			j.configure(r)
-			jobs = append(jobs, j)
-		}
-	}
-	if len(jobs) > 0 {
-		return jobs, nil
-	}
-	if s, ok := packageSuites[r.pkg]; ok {
-		return nil, fmt.Errorf("PKG=%q needs more than this target installs; use make %s", r.pkg, s.target())
-	}
-	return nil, fmt.Errorf("PKG=%q is not a package with tests in this target; name one folder, such as ./dhcp, or leave PKG out", r.pkg)
-}
-
-// groupPackages selects the request's packages, and puts those that share their flags into one group.
-func groupPackages(r request, packages []string) [][]string {
-	groups := map[string][]string{}
-	for _, pkg := range packages {
-		if !r.includesPackage(pkg) {
+	for _, p := range r.suite.passes {
+		selected := slices.DeleteFunc(slices.Clone(packages), func(pkg *testPackage) bool {
+			return !slices.ContainsFunc(pkg.tests, func(t test) bool { return r.selects(p, t) })
+		})
+		if p.unit {
+			jobs = append(jobs, r.unitJobs(p, selected)...)
 			continue
 		}
-		kind := kindOf(r, pkg)
-		groups[kind] = append(groups[kind], pkg)
-	}
-	var ordered [][]string
-	for _, kind := range slices.Sorted(maps.Keys(groups)) {
-		ordered = append(ordered, groups[kind])
-	}
-	return ordered
-}
-
-// Each kind of package gets a job of its own. A package in longTests is a kind of its own, since go test applies -run and
-// -skip to all packages of a job.
-const (
-	kindE2E      = "end-to-end"
-	kindCached   = "cached"
-	kindSystem   = "system"
-	kindUncached = "uncached"
-)
-
-func kindOf(r request, pkg string) string {
-	switch {
-	case pkg == e2e:
-		return kindE2E
-	case r.isQuick() && !strings.HasPrefix(pkg, "./test/"):
-		return kindCached
-	case !r.isQuick() && longTests[pkg] != nil:
-		return pkg
-	case !r.isQuick() && suiteOf(pkg, "") == system:
-		// These take longest, so they don't wait for their turn among the others.
-		return kindSystem
-	}
-	// These tests run or build programs, whose changes go test's cache of results wouldn't notice.
-	return kindUncached
-}
-
-// configure sets the flags of a job whose packages are of one kind.
-func (j *job) configure(r request) {
-	kind := kindOf(r, j.packages[0])
-	if !r.isQuick() {
-		j.build = append(j.build, "-race")
-		j.flags = append(j.flags, "-short") // see seed.Count
-		j.flags = append(j.flags, fmt.Sprint("-p=", packagesPerProcessor*runtime.GOMAXPROCS(0)))
-	}
-	if !r.isQuick() || kind == kindE2E {
-		j.build = append(j.build, "-tags=lab")
-	}
-	if kind != kindCached {
-		j.flags = append(j.flags, "-count=1")
-	}
-	if kind == kindE2E {
-		j.flags = append(j.flags, "-parallel="+e2eParallel)
-		j.env = append(j.env, testenv.FirstEnv+"="+strings.Join(longest, " "))
-	} else {
-		// Most tests wait for something, so more of them run at a time than there are processors.
-		j.flags = append(j.flags, "-parallel=6")
-	}
-	if r.isQuick() && kind == kindE2E {
-		j.env = append(j.env, "LAB_OVN=system")
-		j.flags = append(j.flags, "-skip="+mainJobSkips)
-	}
-	if kind == kindE2E && slices.Max(r.suites) >= kube {
-		j.env = append(j.env, testenv.InterconnectEnv+"="+strings.Join(interconnectTests, " "))
-	}
-	j.selectTests(r)
-}
-
-// selectTests limits a job to the request's tests.
-func (j *job) selectTests(r request) {
-	pkg := j.packages[0]
-	var omitted []string
-	if r.omitsLong() {
-		omitted = longTests[pkg]
-	}
-	switch {
-	case r.run != "":
-		j.flags = append(j.flags, "-run="+r.run)
-	case r.onlyLong():
-		j.runOnly(longTests[pkg])
-	case pkg == e2e && r.isQuick():
-		j.runOnly(mainJob)
-	case pkg == e2e:
-		j.selectE2E(r, omitted)
-	default:
-		j.skip(omitted)
-	}
-}
-
-// runOnly limits a job to the given tests, which must exist. Without any, the job runs all tests.
-func (j *job) runOnly(tests []string) {
-	if len(tests) > 0 {
-		j.required = tests
-		j.flags = append(j.flags, "-run="+exactly(tests))
-	}
-}
-
-// skip leaves the given tests out of a job.
-func (j *job) skip(tests []string) {
-	if len(tests) > 0 {
-		j.flags = append(j.flags, "-skip="+exactly(tests))
-	}
-}
-
-// selectE2E limits a job to the end-to-end tests of the request's suites, except for the omitted ones.
-func (j *job) selectE2E(r request, omitted []string) {
-	var included, others []string
-	for _, test := range slices.Concat(slices.Sorted(maps.Keys(e2eSuites)), interconnectTests, longest) {
-		switch {
-		case slices.Contains(omitted, test):
-		case r.includes(suiteOf(e2e, test)):
-			included = append(included, test)
-		default:
-			others = append(others, test)
+		for _, pkg := range selected {
+			jobs = append(jobs, r.labJob(p, pkg))
 		}
 	}
-	if !r.includes(lab) {
-		j.runOnly(included)
-		j.skip(omitted)
-		return
+	if len(jobs) == 0 {
+		return nil, r.explainEmptyPlan(packages)
 	}
-	j.required = included
-	j.skip(slices.Concat(others, omitted))
+	slices.SortStableFunc(jobs, func(a, b job) int { return cmp.Compare(a.lane, b.lane) })
+	return jobs, nil
 }
 
-// exactly returns the pattern that matches the given tests and subtests, and no others.
-func exactly(tests []string) string {
-	var patterns []string
-	for _, test := range tests {
-		patterns = append(patterns, "^"+strings.ReplaceAll(regexp.QuoteMeta(test), "/", "$/^")+"$")
+// selects reports whether a pass runs a test for this request.
+func (r request) selects(p pass, t test) bool {
+	if !r.matches(t) {
+		return false
 	}
-	return strings.Join(patterns, "|")
+	return p.includes(t) || r.run != "" && p.onRequest != nil && p.onRequest(t)
+}
+
+// subtestPattern matches the part of an alternative of go test's -run that is for subtests.
+var subtestPattern = regexp.MustCompile(`/(\([^()]*\)|[^|])*`)
+
+// matches reports whether PKG and RUN allow a test.
+func (r request) matches(t test) bool {
+	if r.pkg != "" && r.pkg != t.pkg.folder {
+		return false
+	}
+	matches, err := regexp.MatchString(subtestPattern.ReplaceAllString(r.run, ""), t.name)
+	// If the pattern can't be split this simply, go test decides.
+	return matches || err != nil
+}
+
+// explainEmptyPlan returns the error for a request that selects no test.
+func (r request) explainEmptyPlan(packages []*testPackage) error {
+	for _, pkg := range packages {
+		for _, s := range suites {
+			i := slices.IndexFunc(pkg.tests, func(t test) bool { return r.matches(t) && s.includes(t) })
+			if i >= 0 {
+				return fmt.Errorf("%s %s is not part of this target; use make %s", pkg.folder, pkg.tests[i].name, s.target)
+			}
+		}
+	}
+	if r.pkg != "" && !slices.ContainsFunc(packages, func(pkg *testPackage) bool { return pkg.folder == r.pkg }) {
+		return fmt.Errorf("PKG=%q is not a package with tests in this target; name one folder, such as ./dhcp, or leave PKG out", r.pkg)
+	}
+	return fmt.Errorf("no test matches PKG=%q and RUN=%q", r.pkg, r.run)
+}
+
+// unitJobs divides packages among jobs. Those with the fewest dependencies come first.
+func (r request) unitJobs(p pass, packages []*testPackage) []job {
+	var cached, uncached []*testPackage
+	for _, pkg := range packages {
+		// These tests run or build programs, whose changes go test's cache of results wouldn't notice.
+		if strings.HasPrefix(pkg.folder, "./test/") {
+			uncached = append(uncached, pkg)
+		} else {
+			cached = append(cached, pkg)
+		}
+	}
+	slices.SortStableFunc(cached, func(a, b *testPackage) int { return cmp.Compare(a.dependencies, b.dependencies) })
+	var jobs []job
+	for some := range slices.Chunk(cached, unitPackagesPerJob) {
+		jobs = append(jobs, job{pass: p, lane: unitLane, packages: some, flags: []string{"-run=" + r.run, packageParallel}})
+	}
+	if len(uncached) > 0 {
+		jobs = append(jobs, job{pass: p, lane: unitLane, packages: uncached, flags: []string{"-run=" + r.run, packageParallel, "-count=1"}})
+	}
+	return jobs
+}
+
+// labJob returns a job for one package, since go test would apply -skip to the tests of the same names in other packages.
+func (r request) labJob(p pass, pkg *testPackage) job {
+	j := job{pass: p, lane: packageLane, packages: []*testPackage{pkg}, flags: []string{"-run=" + r.run, "-count=1"}}
+	if pkg.folder == e2e {
+		j.flags = append(j.flags, e2eParallel)
+	} else {
+		j.flags = append(j.flags, packageParallel)
+	}
+	if p.race {
+		j.flags = append(j.flags, "-short") // see seed.Count
+	}
+	var skipped []string
+	for _, t := range pkg.tests {
+		if !r.selects(p, t) {
+			skipped = append(skipped, t.name)
+		} else if pkg.folder == e2e || t.has(testenv.System) {
+			j.lane = scenarioLane
+		}
+	}
+	if len(skipped) > 0 {
+		j.flags = append(j.flags, "-skip=^("+strings.Join(skipped, "|")+")$")
+	}
+	return j
 }
 
 // localPath returns a folder of the repository in the form "./dhcp".

@@ -29,6 +29,7 @@ type result struct {
 	began     time.Time
 	took      time.Duration
 	output    []string
+	stacks    []string // the values of testenv.StackAttr
 }
 
 // topLevel returns the name of the test that a subtest belongs to.
@@ -40,11 +41,11 @@ func (r *result) topLevel() string {
 // isTopLevelTest reports whether r is a test, and neither a subtest nor a package.
 func (r *result) isTopLevelTest() bool { return r.name != "" && r.name == r.topLevel() }
 
-// results collects the events of a run.
+// results collects the events of a pass.
 type results struct {
-	quick  bool
-	all    []*result // in the order of their starts
-	byName map[[2]string]*result
+	hasTools bool      // the tests may run the programs of test/tools
+	all      []*result // in the order of their starts
+	byName   map[[2]string]*result
 }
 
 // framing matches the lines that go test prints around a test's own output.
@@ -102,10 +103,11 @@ func (rs *results) addAttribute(r *result, e event) {
 		r.waiting = e.Value == testenv.SlotWaiting
 		r.began = e.Time
 	case testenv.ToolsAttr:
-		if !rs.quick && suiteOf(r.pkg, r.topLevel()) >= kube {
-			return
+		if !rs.hasTools {
+			rs.fail(r.pkg, r.topLevel(), `The test runs programs of test/tools, which "make test" doesn't install. It needs the build tag lab, and "make check".`)
 		}
-		rs.fail(r.pkg, r.topLevel(), "The test runs programs of test/tools, which its suite doesn't install. Put it into the suite kube in test/run/suites.go.")
+	case testenv.StackAttr:
+		r.stacks = append(r.stacks, e.Value)
 	}
 }
 
@@ -116,20 +118,6 @@ func (rs *results) fail(pkg, test, reason string) {
 		r.output = append(r.output, reason+"\n")
 	}
 	r.outcome = failed
-}
-
-// require fails each of a package's given tests that has not run.
-func (rs *results) require(pkg string, tests []string) {
-	// After a crash, tests are missing for another reason.
-	if rs.get(pkg, "").outcome != passed {
-		return
-	}
-	for _, test := range tests {
-		if rs.get(pkg, test).outcome == "" {
-			topLevel, _, _ := strings.Cut(test, "/")
-			rs.fail(pkg, topLevel, test+": test/run/suites.go names this test, but it doesn't exist.")
-		}
-	}
 }
 
 // count returns the number of top-level tests with an outcome.
@@ -143,7 +131,7 @@ func (rs *results) count(outcome string) int {
 	return n
 }
 
-// running returns the tests that are at work, the oldest first. It leaves out those that only wait for their subtests.
+// running returns the tests that are at work. It leaves out those that only wait for their subtests.
 func (rs *results) running() []*result {
 	var unfinished []*result
 	parents := map[[2]string]bool{}
@@ -156,16 +144,14 @@ func (rs *results) running() []*result {
 			parents[[2]string{r.pkg, r.name[:end]}] = true
 		}
 	}
-	running := slices.DeleteFunc(unfinished, func(r *result) bool { return r.waiting || parents[[2]string{r.pkg, r.name}] })
-	slices.SortStableFunc(running, func(a, b *result) int { return a.began.Compare(b.began) })
-	return running
+	return slices.DeleteFunc(unfinished, func(r *result) bool { return r.waiting || parents[[2]string{r.pkg, r.name}] })
 }
 
-// table returns a line for each test, subtest and package, with its outcome and its duration in seconds.
-func (rs *results) table() string {
+// table returns a line for each test, subtest and package, with its outcome, its duration in seconds and the pass.
+func (rs *results) table(pass string) string {
 	var lines []string
 	for _, r := range rs.all {
-		lines = append(lines, fmt.Sprintf("%s\t%s\t%s\t%.1f\n", r.pkg, r.name, cmp.Or(r.outcome, "unfinished"), r.took.Seconds()))
+		lines = append(lines, fmt.Sprintf("%s\t%s\t%s\t%.1f\t%s\n", r.pkg, r.name, cmp.Or(r.outcome, "unfinished"), r.took.Seconds(), pass))
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "")

@@ -7,8 +7,7 @@ import "testing"
 
 // Count returns how many of its cases a property test runs: all of them, or a fifth with go test -short.
 // "make test" runs all cases. The race detector makes each case several times slower, and all cases start the same
-// goroutines, so the targets with the race detector pass -short. Tests with the build tag lab run only in those targets,
-// and must not use Count.
+// goroutines, so the runs with the race detector pass -short.
 func Count(all int) int {
 	if testing.Short() {
 		return (all + 4) / 5

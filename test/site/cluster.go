@@ -36,6 +36,10 @@ type cluster struct {
 	lastLaunches sync.Map
 }
 
+func newCluster(plane *kube.ControlPlane, o Options) *cluster {
+	return &cluster{ControlPlane: plane, shipped: o.Overlays != ""}
+}
+
 // An identity is a service account on a node.
 type identity struct{ account, node string }
 

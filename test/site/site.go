@@ -26,6 +26,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // Options describe a site.
@@ -46,6 +47,8 @@ type Options struct {
 	Standalone bool
 	// Kube is the control plane whose API has the objects. If it is nil, they are in a directory.
 	Kube *kube.ControlPlane
+	// Pool lends New a control plane that already has the manifests, if Kube is nil.
+	Pool *kube.Pool
 	// Beside puts the site's nodes into the cluster of another site, which has to outlive this
 	// one: see lab.Options. Both sites use that one's objects.
 	Beside *Site
@@ -58,6 +61,8 @@ type Options struct {
 	Overlays string
 	// Components names the folders of deploy/components that are added to the overlay.
 	Components []string
+
+	installed bool // Kube has the manifests
 }
 
 // Site is a running site.
@@ -94,13 +99,13 @@ func Fetch() error {
 	return nil
 }
 
-// Build builds the product's commands into a folder. args are further arguments of "go build". Without debugging
-// information for a debugger, the commands link faster; a panic still prints its stack.
+// Build builds the product's commands into a folder, with the tests' build tags. args are further arguments of "go build".
+// Without information for a debugger, the commands link faster; a panic still prints its stack.
 func Build(ctx context.Context, folder string, args ...string) error {
-	args = slices.Concat([]string{"build", "-ldflags=-w"}, args, []string{"-o", folder + "/", commands})
+	args = slices.Concat([]string{"build", "-ldflags=-s -w", "-tags=" + testenv.Tags}, args, []string{"-o", folder + "/", commands})
 	cmd := exec.CommandContext(ctx, "go", args...)
 	if HasRaceDetector() && !slices.Contains(args, "-race") {
-		// Only the race detector needs cgo. Without it, the commands share the compiled packages of "make build".
+		// Only the race detector needs cgo. Without it, the commands share the compiled packages of the other tests.
 		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
 	}
 	out, err := cmd.CombinedOutput()
@@ -138,9 +143,11 @@ func Start(ctx context.Context, o Options) (s *Site, err error) {
 		s.objects = directory(s.Objects)
 		err = os.Mkdir(s.Objects, 0o755)
 	default:
-		c := &cluster{ControlPlane: o.Kube, shipped: o.Overlays != ""}
+		c := newCluster(o.Kube, o)
 		s.objects = c
-		err = c.install(ctx, o)
+		if !o.installed {
+			err = c.install(ctx, o)
+		}
 	}
 	if c, ok := s.objects.(*cluster); ok && err == nil {
 		err = c.join(ctx, l, o.Lab.ZonePerNode)
@@ -184,6 +191,9 @@ func (s *Site) stopDaemons() error {
 	}
 	return errors.Join(errs...)
 }
+
+// ControlPlane returns the control plane whose API has the objects, or nil if they are in a directory.
+func (s *Site) ControlPlane() *kube.ControlPlane { return s.options.Kube }
 
 // NodePID returns the process ID of the i-th node's running daemon.
 func (s *Site) NodePID(i int) int { return s.nodes[i].Cmd.Process.Pid }

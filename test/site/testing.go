@@ -4,8 +4,10 @@
 package site
 
 import (
+	"fmt"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
@@ -14,6 +16,10 @@ import (
 func New(t testing.TB, o Options) *Site {
 	t.Helper()
 	testenv.TakeSlot(t)
+	if o.Kube == nil && o.Pool != nil {
+		o.Kube = borrowControlPlane(t, o)
+		o.installed = true
+	}
 	s, err := Start(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -28,5 +34,27 @@ func New(t testing.TB, o Options) *Site {
 			t.Error(err)
 		}
 	})
+	s.Lab.ReportStack(t, o.describeForm())
 	return s
+}
+
+// borrowControlPlane returns a control plane of o.Pool with the manifests that o asks for.
+func borrowControlPlane(t testing.TB, o Options) *kube.ControlPlane {
+	t.Helper()
+	setup := o.RBAC
+	if o.Overlays != "" {
+		setup = fmt.Sprintln(o.Overlays, o.Form, o.Components)
+	}
+	return o.Pool.Borrow(t, setup, func(plane *kube.ControlPlane) error { return newCluster(plane, o).install(t.Context(), o) })
+}
+
+// describeForm names the site's form for the runner's summary.
+func (o Options) describeForm() string {
+	switch {
+	case o.Kube == nil:
+		return "directory"
+	case o.Lab.ZonePerNode:
+		return "interconnect"
+	}
+	return "other Kubernetes forms"
 }

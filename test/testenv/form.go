@@ -5,17 +5,26 @@ package testenv
 
 import (
 	"os"
-	"slices"
-	"strings"
+	"testing"
 )
 
-// InterconnectEnv is the environment variable with the end-to-end tests that run in the form interconnect: the names of
-// top-level tests, separated by spaces, or "all".
+// InterconnectEnv is the environment variable that says which end-to-end tests run in the form interconnect: "all", or
+// with "auto" those to which the form matters. Without it, none does.
 const InterconnectEnv = "TEST_INTERCONNECT"
 
-// WantsInterconnect reports whether InterconnectEnv selects a test or subtest.
-func WantsInterconnect(test string) bool {
-	selected := strings.Fields(os.Getenv(InterconnectEnv))
-	topLevel, _, _ := strings.Cut(test, "/")
-	return slices.Contains(selected, "all") || slices.Contains(selected, topLevel)
+// WantsInterconnect reports whether InterconnectEnv selects a test's site. matters says whether the site has several
+// nodes or an API server, and names no form of its own.
+func WantsInterconnect(t testing.TB, matters bool) bool {
+	t.Helper()
+	switch value := os.Getenv(InterconnectEnv); value {
+	case "":
+		return false
+	case "auto":
+		return matters || Has(t, Interconnect)
+	case "all":
+		return true
+	default:
+		t.Fatalf("%s=%q is neither empty, auto nor all", InterconnectEnv, value)
+		return false
+	}
 }

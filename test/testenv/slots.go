@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,10 +19,6 @@ import (
 // SlotsEnv is the environment variable with the folder that MakeSlots has filled. Each file in it is a slot, which a
 // test locks while it has a lab. All packages of a run share the folder. Without it, only go test's -parallel limits labs.
 const SlotsEnv = "TEST_SLOTS"
-
-// FirstEnv is the environment variable with the names of top-level tests, separated by spaces, that don't wait for a slot
-// behind the other tests of their package. A long test that started last would end long after all others.
-const FirstEnv = "TEST_FIRST"
 
 // SlotAttr is the attribute that a test reports with the value SlotWaiting, and then with SlotTaken. The runner leaves
 // the time in between out of the test's duration.
@@ -59,7 +54,7 @@ var (
 	// queue lets one test of this process compete for a slot at a time, so that a package with many waiting tests
 	// doesn't starve the other packages.
 	queue sync.Mutex
-	// firstQueue is the queue of the tests in FirstEnv.
+	// firstQueue is the queue of the tests with the trait StartsFirst.
 	firstQueue sync.Mutex
 	// holders has the names of this process's tests that hold a slot.
 	holders sync.Map
@@ -74,7 +69,7 @@ func TakeSlot(t testing.TB) {
 		return
 	}
 	t.Attr(SlotAttr, SlotWaiting)
-	turn := queueOf(t.Name())
+	turn := queueOf(t)
 	turn.Lock()
 	slot, err := lockAnySlot(folder, newIdleMeter().wasIdle)
 	turn.Unlock()
@@ -90,9 +85,8 @@ func TakeSlot(t testing.TB) {
 }
 
 // queueOf returns the queue in which a test or subtest waits.
-func queueOf(test string) *sync.Mutex {
-	topLevel, _, _ := strings.Cut(test, "/")
-	if slices.Contains(strings.Fields(os.Getenv(FirstEnv)), topLevel) {
+func queueOf(t testing.TB) *sync.Mutex {
+	if Has(t, StartsFirst) {
 		return &firstQueue
 	}
 	return &queue

@@ -77,12 +77,14 @@ func TestIdleTime(t *testing.T) {
 }
 
 func TestFirstTestsHaveTheirOwnQueue(t *testing.T) {
-	t.Setenv(FirstEnv, "TestLong TestLonger")
-	for test, want := range map[string]bool{"TestLong": true, "TestLonger/case": true, "TestLongest": false} {
-		if got := queueOf(test) != queueOf("TestShort"); got != want {
-			t.Errorf("%s has another queue than TestShort: got %v, want %v", test, got, want)
+	usual := queueOf(t)
+	Declare(t, StartsFirst)
+	t.Cleanup(func() { Declare(t) })
+	t.Run("subtest", func(t *testing.T) {
+		if queueOf(t) == usual {
+			t.Error("the subtest of a test that starts first waits behind the other tests")
 		}
-	}
+	})
 }
 
 // failedTest is a test that claims to have failed.

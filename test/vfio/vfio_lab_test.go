@@ -20,16 +20,21 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/image"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/shipped"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // testMessage matches the first line of a message from a test, which the daemons' logs would bury.
 var testMessage = regexp.MustCompile(`(?m)^ +\w+_test\.go:\d+: .*$`)
 
 // TestEmulatedMachine runs all tests of the packages handoff and attach.
-func TestEmulatedMachine(t *testing.T) { runInMachine(t, ".", "TestHandoff", "TestAttach") }
+func TestEmulatedMachine(t *testing.T) {
+	testenv.Declare(t, testenv.System, testenv.Long)
+	runInMachine(t, ".", "TestHandoff", "TestAttach")
+}
 
 // TestPlainHandoffs runs the cases that are short enough for every change: a hand-off alone, and one in an ADD.
 func TestPlainHandoffs(t *testing.T) {
+	testenv.Declare(t, testenv.System)
 	runInMachine(t, "^TestHandoff$|^TestAttach$/^virtual_machine$", "TestHandoff", "TestAttach/virtual_machine")
 }
 
@@ -120,7 +125,7 @@ func writeImage(t *testing.T, file, modules string) {
 // "build" for a program, and "test" for its tests.
 func build(t *testing.T, what, output, pkg string) {
 	t.Helper()
-	args := []string{what, "-trimpath", "-tags", "guest faultinjection", "-ldflags", "-s -w", "-o", output}
+	args := []string{what, "-trimpath", "-tags", "guest," + testenv.Tags, "-ldflags", "-s -w", "-o", output}
 	if what == "test" {
 		args = append(args, "-c")
 	}

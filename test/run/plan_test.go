@@ -1,0 +1,189 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
+)
+
+const labFile = "//go:build lab\n\npackage p\n"
+
+var someSource = fstest.MapFS{
+	"dhcp/a.go": {Data: []byte("package p\nfunc f() { go f() }")},
+	"dhcp/a_test.go": {Data: []byte(`package p
+		func FuzzReply(f *testing.F) {}
+		func TestProperty(t *testing.T) { testenv.Declare(t, testenv.SlowWithRace) }`)},
+	"dhcp/a_lab_test.go": {Data: []byte(labFile + "func TestKea(t *testing.T) {}")},
+	"trace/a_test.go":    {Data: []byte("package p\nfunc TestDiagnose(t *testing.T) {}")},
+	"test/e2e/a_test.go": {Data: []byte(labFile + `
+		func TestMain(m *testing.M) {}
+		func TestPlain(t *testing.T) { go f() }
+		func TestPath(t *testing.T) { testenv.Declare(t, testenv.MainJob) }
+		func TestPathOnOldOVN(t *testing.T) { testenv.Declare(t, testenv.OlderOVN) }
+		func TestChaos(t *testing.T) { testenv.Declare(t, testenv.Race, testenv.MoreCases) }
+		func TestQEMU(t *testing.T) { testenv.Declare(t, testenv.System) }
+		func TestLimit(t *testing.T) { testenv.Declare(t, testenv.Long, testenv.OlderOVN) }`)},
+}
+
+func somePackages(t *testing.T) []*testPackage {
+	t.Helper()
+	var packages []*testPackage
+	for folder, files := range map[string][]string{"./dhcp": {"a.go", "a_test.go", "a_lab_test.go"}, "./trace": {"a_test.go"}, e2e: {"a_test.go"}} {
+		pkg := &testPackage{module: ".", folder: folder}
+		if err := pkg.read(someSource, files); err != nil {
+			t.Fatal(err)
+		}
+		packages = append(packages, pkg)
+	}
+	return packages
+}
+
+// testsOf returns the tests that go test runs in a job, apart from the effect of -run.
+func testsOf(j job) []string {
+	skip := regexp.MustCompile("^$")
+	for _, flag := range j.flags {
+		if pattern, ok := strings.CutPrefix(flag, "-skip="); ok {
+			skip = regexp.MustCompile(pattern)
+		}
+	}
+	var names []string
+	for _, pkg := range j.packages {
+		for _, t := range pkg.tests {
+			isCompiled := !t.lab || !j.pass.unit
+			if isCompiled && !skip.MatchString(t.name) {
+				names = append(names, t.name)
+			}
+		}
+	}
+	return names
+}
+
+func TestTraitsDecideWhereTestsRun(t *testing.T) {
+	got := map[string][]string{}
+	for _, s := range suites {
+		jobs, err := plan(request{suite: s}, somePackages(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, j := range jobs {
+			for _, name := range testsOf(j) {
+				got[name] = append(got[name], s.target+"/"+j.pass.name)
+			}
+		}
+	}
+	for name, want := range map[string][]string{
+		"TestDiagnose":     {"test/unit", "check/unit"},
+		"FuzzReply":        {"test/unit", "check/unit", "test-system/race-packages"},
+		"TestProperty":     {"test/unit", "check/unit", "test-long/race-packages"},
+		"TestKea":          {"check/lab", "test-system/race-packages"},
+		"TestMain":         nil,
+		"TestPlain":        {"check/lab"},
+		"TestPath":         {"test/main-job", "check/lab", "test-system/race-ovn-25.03"},
+		"TestPathOnOldOVN": {"check/lab", "test-system/distribution-ovn", "test-system/race-ovn-25.03"},
+		"TestChaos":        {"test-system/race-scenarios", "test-long/long"},
+		"TestQEMU":         {"test-system/system"},
+		"TestLimit":        {"test-long/long", "test-long/ovn-25.03", "test-long/distribution-ovn"},
+	} {
+		if !slices.Equal(got[name], want) {
+			t.Errorf("%s runs in %v, want %v", name, got[name], want)
+		}
+	}
+}
+
+func TestOnlyTheTraitLongTakesATestOutOfCI(t *testing.T) {
+	all := []testenv.Trait{testenv.MainJob, testenv.OlderOVN, testenv.System, testenv.Race, testenv.SlowWithRace, testenv.Long, testenv.MoreCases}
+	for combination := range 1 << len(all) {
+		scenario := test{pkg: &testPackage{module: ".", folder: e2e}, lab: true}
+		for i, trait := range all {
+			if combination&(1<<i) != 0 {
+				scenario.traits = append(scenario.traits, trait)
+			}
+		}
+		wantCI := !scenario.has(testenv.Long)
+		if !slices.ContainsFunc(suites, func(s suite) bool { return s.inCI == wantCI && s.includes(scenario) }) {
+			t.Errorf("no fitting suite runs a test with the traits %v", scenario.traits)
+		}
+	}
+}
+
+func TestNarrowedRequests(t *testing.T) {
+	check, err := findSuite("check")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ pkg, run, want string }{
+		{e2e, "", "TestPlain TestPath TestPathOnOldOVN"},
+		{"", "^TestLimit$", "TestLimit"},
+		{e2e, "^TestPath$/(a|b)|Chaos/c", "TestPath TestChaos"},
+		{e2e, "QEMU", "./test/e2e TestQEMU is not part of this target; use make test-system"},
+		{e2e, "Nothing", `no test matches PKG="./test/e2e" and RUN="Nothing"`},
+		{"./dhpc", "", `PKG="./dhpc" is not a package with tests in this target; name one folder, such as ./dhcp, or leave PKG out`},
+		{"", "Test(", "RUN=\"Test(\": error parsing regexp: missing closing ): `Test(`"},
+	} {
+		jobs, err := plan(request{suite: check, pkg: c.pkg, run: c.run}, somePackages(t))
+		var got []string
+		for _, j := range jobs {
+			got = append(got, testsOf(j)...)
+		}
+		if err != nil {
+			got = append(got, err.Error())
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("PKG=%q RUN=%q: got %q, want %q", c.pkg, c.run, got, c.want)
+		}
+	}
+}
+
+func TestUnreadableDeclarationIsRejected(t *testing.T) {
+	for _, function := range []string{
+		"func TestA(t *testing.T) { t.Parallel(); testenv.Declare(t, testenv.Long) }",
+		"func TestA(t *testing.T) { testenv.Declare(t, traits...) }",
+		"func helper(t *testing.T) { testenv.Declare(t, testenv.Long) }",
+	} {
+		pkg := testPackage{folder: "./a"}
+		err := pkg.read(fstest.MapFS{"a/a_test.go": {Data: []byte("package a\n" + function)}}, []string{"a_test.go"})
+		if err == nil || !strings.HasPrefix(err.Error(), "a/a_test.go:2:") {
+			t.Errorf("%s: got %v, want an error with the position", function, err)
+		}
+	}
+}
+
+func TestSummaryOfCI(t *testing.T) {
+	var rs results
+	for _, c := range []struct{ test, stack, outcome string }{
+		{"TestA/one", "userspace", passed},
+		{"TestA/two", "userspace", passed},
+		{"TestB", "userspace", failed},
+		{"TestMachine/TestA/one", "kernel", passed},
+		{"TestMachine/TestB", "kernel", passed},
+	} {
+		rs.add(e2e, event{Action: "attr", Test: c.test, Key: testenv.StackAttr, Value: c.stack})
+		rs.add(e2e, event{Action: c.outcome, Test: c.test})
+	}
+	logs := t.TempDir()
+	for _, s := range suites {
+		if err := os.CopyFS(filepath.Join(logs, s.target), fstest.MapFS{scenariosFile: {Data: []byte(rs.scenarios())}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const want = `Left to "make test-long", beside the further cases of the kernel datapath:
+  ./test/e2e TestChaos (further cases)
+  ./test/e2e TestLimit
+
+Scenarios that passed, by version of OVN, form and datapath:
+     2  kernel
+     1  userspace
+`
+	if got, err := summarizeCI(logs, somePackages(t)); got != want {
+		t.Errorf("got (%v)\n%swant\n%s", err, got, want)
+	}
+}

@@ -1,0 +1,89 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// The files in a run's folder.
+const (
+	resultsFile   = "results.tsv"   // the outcome and duration of every test
+	costsFile     = "processor.tsv" // the processor time of each part
+	scenariosFile = "scenarios.tsv" // the stacks on which each scenario has passed
+)
+
+// printedCosts is the number of parts whose processor time the summary has.
+const printedCosts = 6
+
+// summarize prints the costs, the scenarios, the skipped tests, the failures and the totals. It returns an error unless the
+// run has passed.
+func (rn *runner) summarize() error {
+	errs := []error{rn.save()}
+	fmt.Println("\nMost processor time:")
+	for _, part := range rn.partsByCost()[:min(printedCosts, len(rn.costs))] {
+		fmt.Printf("%6.0f s  %s\n", rn.costs[part].Seconds(), part)
+	}
+	fmt.Print(countScenarios(rn.scenarios()))
+	failures := 0
+	for _, p := range rn.suite.passes {
+		rs := rn.results[p.name]
+		for _, r := range rs.all {
+			if r.outcome == skipped && r.name != "" {
+				fmt.Printf("SKIP %s %s: %s\n", r.pkg, r.name, strings.TrimSpace(excerpt(r.output)))
+			}
+		}
+		for _, f := range rs.failures() {
+			failures++
+			fmt.Printf("\n%s", f.describe(rn.logsOf(p), rn.suite.target))
+			errs = append(errs, f.save(rn.logsOf(p)))
+		}
+	}
+	fmt.Printf("\n%d passed, %d failed, %d skipped\n", rn.count(passed), failures, rn.count(skipped))
+	switch {
+	case failures > 0:
+		errs = append(errs, errors.New("tests have failed, see above"))
+	case rn.count(passed) == 0:
+		errs = append(errs, fmt.Errorf("no test has run with PKG=%q and RUN=%q", rn.pkg, rn.request.run))
+	}
+	return errors.Join(errs...)
+}
+
+// partsByCost returns the parts of the run, beginning with the one that has taken the most processor time.
+func (rn *runner) partsByCost() []string {
+	return slices.SortedFunc(maps.Keys(rn.costs), func(a, b string) int { return cmp.Compare(rn.costs[b], rn.costs[a]) })
+}
+
+// scenarios returns the contents of scenariosFile.
+func (rn *runner) scenarios() string {
+	var table strings.Builder
+	for _, p := range rn.suite.passes {
+		table.WriteString(rn.results[p.name].scenarios())
+	}
+	return table.String()
+}
+
+// save writes the run's files.
+func (rn *runner) save() error {
+	outcomes := []byte("package\ttest\toutcome\tseconds\tpass\n")
+	for _, p := range rn.suite.passes {
+		outcomes = append(outcomes, rn.results[p.name].table(p.name)...)
+	}
+	costs := []byte("part\tseconds\n")
+	for _, part := range rn.partsByCost() {
+		costs = fmt.Appendf(costs, "%s\t%.1f\n", part, rn.costs[part].Seconds())
+	}
+	return errors.Join(
+		os.WriteFile(filepath.Join(rn.logs, resultsFile), outcomes, 0o644),
+		os.WriteFile(filepath.Join(rn.logs, costsFile), costs, 0o644),
+		os.WriteFile(filepath.Join(rn.logs, scenariosFile), []byte(rn.scenarios()), 0o644),
+	)
+}
