@@ -156,7 +156,7 @@ unexport RUN
 .PHONY: test check test-system test-long needs-kube needs-system
 needs-kube: root packages-lab ovn25 ovn26 kube-tools
 needs-system: needs-kube packages qemu tools
-test: root packages-test ## run all unit tests, and the main job on the distribution's OVN and dnsmasq; needs root (PKG=./FOLDER, RUN=PATTERN)
+test: root packages-test ## run all unit tests, and the main scenarios on the distribution's OVN and dnsmasq; needs root (PKG=./FOLDER, RUN=PATTERN)
 test-system: needs-system $(if $(narrowed),,size) ## run CI's second stage: the race detector, older versions of OVN, upgrades, a cluster and emulators (PKG, RUN)
 test test-system:
 	@$(RUN_TESTS) $@ $(call took,testing)
@@ -200,7 +200,7 @@ form:
 
 .PHONY: test-unit
 test-unit: ## run the tests that need no root and no OVN (PKG, RUN)
-	$(STATIC) $(LESS_GC) go test -vet off $(if $(value RUN),-run '$(value RUN)') $(if $(PKG),./$(PKG:./%=%),./...)
+	@$(RUN_TESTS) $@
 
 ##@ Check the code and the manual
 

@@ -105,11 +105,13 @@ func (j job) folderOf(importPath string) string {
 	return importPath
 }
 
+var errCompile = errors.New("the tests don't compile")
+
 // compile compiles a job's packages and their tests, and returns the processor time that this took.
 func compile(ctx context.Context, j job) (time.Duration, error) {
 	cmd := j.command(ctx, "list", "-export", "-test")
 	if _, err := cmd.Output(); err != nil {
-		return 0, commandError("compile the tests", err)
+		return 0, fmt.Errorf("%w: %w", errCompile, commandError("go list", err))
 	}
 	return processorTime(cmd), nil
 }

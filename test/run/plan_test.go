@@ -81,9 +81,9 @@ func TestTraitsDecideWhereTestsRun(t *testing.T) {
 		}
 	}
 	for name, want := range map[string][]string{
-		"TestDiagnose":     {"test/unit", "check/unit"},
-		"FuzzReply":        {"test/unit", "check/unit", "test-system/race-packages"},
-		"TestProperty":     {"test/unit", "check/unit", "test-long/race-packages"},
+		"TestDiagnose":     {"test/unit", "check/unit", "test-unit/unit"},
+		"FuzzReply":        {"test/unit", "check/unit", "test-system/race-packages", "test-unit/unit"},
+		"TestProperty":     {"test/unit", "check/unit", "test-unit/unit", "test-long/race-packages"},
 		"TestKea":          {"check/lab", "test-system/race-packages"},
 		"TestMain":         nil,
 		"TestPlain":        {"check/lab"},
@@ -154,6 +154,15 @@ func TestUnreadableDeclarationIsRejected(t *testing.T) {
 		if err == nil || !strings.HasPrefix(err.Error(), "a/a_test.go:2:") {
 			t.Errorf("%s: got %v, want an error with the position", function, err)
 		}
+	}
+}
+
+func TestUnitTestCannotLeaveItsTarget(t *testing.T) {
+	pkg := testPackage{module: ".", folder: "./a"}
+	source := fstest.MapFS{"a/a_test.go": {Data: []byte("package a\nfunc TestA(t *testing.T) { testenv.Declare(t, testenv.Long) }")}}
+	const want = "./a TestA: the trait Long needs the build tag lab"
+	if err := pkg.read(source, []string{"a_test.go"}); err == nil || err.Error() != want {
+		t.Errorf("got %v, want %q", err, want)
 	}
 }
 

@@ -54,14 +54,17 @@ func (rn *runner) run(ctx context.Context, jobs []job, labs labLimit) error {
 		return err
 	}
 
-	fmt.Printf("running the tests, with %d labs at a time, and up to %d more while processors are idle ...\n", labs.always, labs.spare)
+	fmt.Println("compiling and running the tests ...")
 	done := make(chan error)
 	go func() { done <- rn.runJobs(ctx, jobs, slots) }()
 	err = rn.printProgressUntil(done)
 	if ctx.Err() != nil {
 		return errors.Join(fmt.Errorf("the run was interrupted; %s lists the unfinished tests", filepath.Join(rn.logs, resultsFile)), rn.save())
 	}
-	return errors.Join(err, rn.summarize())
+	if errors.Is(err, errCompile) {
+		return err
+	}
+	return rn.summarize(err)
 }
 
 // runJobs compiles one job after the other, so that no package is compiled twice. A job runs as soon as it is compiled and

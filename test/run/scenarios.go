@@ -62,7 +62,7 @@ func summarizeCI(logs string, packages []*testPackage) (string, error) {
 		}
 		table, err := os.ReadFile(filepath.Join(logs, s.target, scenariosFile))
 		if err != nil {
-			return "", fmt.Errorf("run \"make %s\" first: %w", s.target, err)
+			return "", fmt.Errorf("\"make %s\" must pass first, without PKG and RUN: %w", s.target, err)
 		}
 		tables = append(tables, table...)
 	}

@@ -61,6 +61,18 @@ func (p *testPackage) read(repository fs.FS, files []string) error {
 			return fmt.Errorf("%v: testenv.Declare must be the first statement of a top-level test, and name constants of testenv", positions.Position(stray.Pos()))
 		}
 	}
+	return p.checkUnitTests()
+}
+
+// checkUnitTests rejects the traits that would have no effect, because every unit test runs in "make test-unit".
+func (p *testPackage) checkUnitTests() error {
+	for _, t := range p.tests {
+		for _, trait := range t.traits {
+			if t.isUnitTest() && trait != testenv.SlowWithRace {
+				return fmt.Errorf("%s %s: the trait %s needs the build tag lab", p.folder, t.name, trait)
+			}
+		}
+	}
 	return nil
 }
 

@@ -100,6 +100,7 @@ var suites = []suite{
 			includes: func(t test) bool { return t.isOfConcurrentCode() && !t.has(testenv.SlowWithRace, testenv.Long) },
 		},
 	}},
+	{target: "test-unit", modules: modules[:1], passes: []pass{unitPass}},
 	{target: "test-long", modules: modules, hasTools: true, passes: []pass{
 		{
 			name:     "long",

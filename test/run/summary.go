@@ -18,16 +18,16 @@ import (
 const (
 	resultsFile   = "results.tsv"   // the outcome and duration of every test
 	costsFile     = "processor.tsv" // the processor time of each part
-	scenariosFile = "scenarios.tsv" // the stacks on which each scenario has passed
+	scenariosFile = "scenarios.tsv" // the stacks of each scenario, if the whole suite has passed
 )
 
 // printedCosts is the number of parts whose processor time the summary has.
 const printedCosts = 6
 
 // summarize prints the costs, the scenarios, the skipped tests, the failures and the totals. It returns an error unless the
-// run has passed.
-func (rn *runner) summarize() error {
-	errs := []error{rn.save()}
+// run has passed. jobsErr is the error of the jobs themselves.
+func (rn *runner) summarize(jobsErr error) error {
+	errs := []error{jobsErr, rn.save()}
 	fmt.Println("\nMost processor time:")
 	for _, part := range rn.partsByCost()[:min(printedCosts, len(rn.costs))] {
 		fmt.Printf("%6.0f s  %s\n", rn.costs[part].Seconds(), part)
@@ -54,7 +54,10 @@ func (rn *runner) summarize() error {
 	case rn.count(passed) == 0:
 		errs = append(errs, fmt.Errorf("no test has run with PKG=%q and RUN=%q", rn.pkg, rn.request.run))
 	}
-	return errors.Join(errs...)
+	if err := errors.Join(errs...); err != nil || rn.pkg != "" || rn.request.run != "" {
+		return err
+	}
+	return os.WriteFile(filepath.Join(rn.logs, scenariosFile), []byte(rn.scenarios()), 0o644)
 }
 
 // partsByCost returns the parts of the run, beginning with the one that has taken the most processor time.
@@ -71,9 +74,9 @@ func (rn *runner) scenarios() string {
 	return table.String()
 }
 
-// save writes the run's files.
+// save writes resultsFile and costsFile.
 func (rn *runner) save() error {
-	outcomes := []byte("package\ttest\toutcome\tseconds\tpass\n")
+	outcomes := []byte("package\ttest\toutcome\tseconds\tconfiguration\n")
 	for _, p := range rn.suite.passes {
 		outcomes = append(outcomes, rn.results[p.name].table(p.name)...)
 	}
@@ -84,6 +87,5 @@ func (rn *runner) save() error {
 	return errors.Join(
 		os.WriteFile(filepath.Join(rn.logs, resultsFile), outcomes, 0o644),
 		os.WriteFile(filepath.Join(rn.logs, costsFile), costs, 0o644),
-		os.WriteFile(filepath.Join(rn.logs, scenariosFile), []byte(rn.scenarios()), 0o644),
 	)
 }
