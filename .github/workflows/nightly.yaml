@@ -6,6 +6,10 @@ on:
   workflow_dispatch:
 permissions:
   contents: read
+# These name the archives with what the mirrors drop: Debian 11 with its Linux 5.10, and the packages that test/ovn26.sh pins.
+env:
+  DEBIAN_ARCHIVE: ${{ vars.DEBIAN_ARCHIVE }}
+  DEBIAN_SNAPSHOTS: ${{ vars.DEBIAN_SNAPSHOTS }}
 jobs:
   random-seeds:
     uses: ./.github/workflows/test.yaml
