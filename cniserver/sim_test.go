@@ -72,8 +72,8 @@ func simulate(t *testing.T, seeds int, noise simnet.Noise, scenario func(*simula
 			var log strings.Builder
 			s.log = slog.New(slog.NewTextHandler(&log, nil))
 			t.Cleanup(func() {
-				if t.Failed() {
-					t.Log("\n" + log.String())
+				if t.Failed() && log.Len() > 0 {
+					t.Log("The daemon's log, which also has the faults that the seed has injected:\n" + log.String())
 				}
 			})
 			s.node = s.AddNode(simNodeName)
@@ -121,7 +121,7 @@ func (s *simulation) within(limit time.Duration, what string, holds func() bool)
 	began := time.Now()
 	for synctest.Wait(); !holds(); synctest.Wait() {
 		if time.Since(began) >= limit {
-			s.t.Fatalf("waited in vain for %s, for %v from %s", what, limit, began.Format(time.TimeOnly))
+			s.t.Fatalf("%s took more than the allowed %v, from %s in virtual time", what, limit, began.Format(time.TimeOnly))
 		}
 		time.Sleep(limit / looks)
 	}
