@@ -159,6 +159,7 @@ type DHCPStatus struct {
 	// Release is ReleaseNever if the node keeps a guest's lease, and won't release it.
 	Release string `json:"release,omitempty"`
 	// Provisional says, with StateOpen, that only the ADD has held a guest's lease, so that a DEL would release it.
+	// Without a State, it says the same about the earlier lease of Former.
 	Provisional bool `json:"provisional,omitempty"`
 	// Renewal is set if a guest has a lease of its own.
 	Renewal GuestRenewal `json:"renewal,omitzero"`

@@ -51,7 +51,7 @@ var domainName = regexp.MustCompile(`^([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-
 // answerMargin is for OVN to learn that it is to stop answering, and for clocks that differ.
 const answerMargin = 30 * time.Second
 
-// End returns when OVN is to stop answering a guest, so that the guest's lease ends before the
+// End returns until when a lease that OVN gives the guest ends before the
 // node's, which ends at expires. A short lease has a smaller margin, which leaves the node time to renew.
 func (a *Answer) End(expires time.Time) time.Time {
 	lease := time.Duration(a.LeaseTime) * time.Second

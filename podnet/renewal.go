@@ -3,13 +3,22 @@
 
 package podnet
 
+import "net/netip"
+
 // GuestRenewal has what a node needs to renew a lease for a guest that doesn't. It follows the guest in a migration.
 type GuestRenewal struct {
 	// Identity has the options by which the DHCP server knows the guest, such as its client identifier and host name,
-	// in hexadecimal. With StateLost, it says that the node is trying to get the address in DHCPStatus.Source back.
+	// in hexadecimal. With StateLost, DHCPStatus.Source stands for Lapsed, which older daemons don't write.
 	Identity string `json:"identity,omitempty"`
 	// Margin is the number of seconds from the time for rebinding to the end of the lease.
 	Margin uint32 `json:"margin,omitempty"`
 	// ByNode says that the node has made the latest renewal, and will make the next unless the guest does.
 	ByNode bool `json:"by_node,omitempty"`
+	// Doubted says that a RELEASE or a NAK has ended the guest's own lease, so the node keeps one only while the guest answers ARP.
+	Doubted bool `json:"doubted,omitempty"`
+	// Released says that it was a RELEASE, so that a DEL releases the lease again.
+	Released bool `json:"released,omitempty"`
+	// Lapsed is an address that the port has lost. The node asks LapsedServer for it if the guest uses it again.
+	Lapsed       netip.Addr `json:"lapsed,omitzero"`
+	LapsedServer netip.Addr `json:"lapsed_server,omitzero"`
 }

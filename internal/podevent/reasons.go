@@ -105,13 +105,35 @@ const (
 	// Remedy: Remove or correct the field, or add the plugin that serves it to the NAD.
 	NetworkSelectionIgnored = "NetworkSelectionIgnored"
 
-	// The lease expired without a renewal, or the server rejected it.
+	// The lease expired without a renewal, or the server rejected it. For a guest, the message says
+	// [why the node no longer keeps the address](../concepts/virtual-machines.md#a-running-vm-keeps-its-address).
 	//
 	// Type: Warning
 	// Object: Pod
 	// Remedy: Check the DHCP server and the path to it. When a server replies, the pod gets an address again, the same
 	// one if possible.
 	DHCPLeaseLost = "DHCPLeaseLost"
+
+	// A guest's lease has ended, and no DHCP server answers the node. The guest keeps its address meanwhile.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Check the DHCP server and the path to it, and that no switch verifies MAC addresses in DHCP snooping.
+	DHCPLeaseOverdue = "DHCPLeaseOverdue"
+
+	// The server won't give a guest or a station its address any more, or another host has it. The message says which.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Reserve the address on the server before the lease ends, or let the guest's DHCP client get another.
+	DHCPRenewalEnded = "DHCPRenewalEnded"
+
+	// A guest or a station has stopped using its leased address, so the node keeps no lease for it.
+	//
+	// Type: Normal
+	// Object: Pod
+	// Remedy: Nothing.
+	DHCPLeaseGivenUp = "DHCPLeaseGivenUp"
 
 	// The lease could not be saved to disk. It stays in memory until the write succeeds.
 	//
