@@ -10,11 +10,14 @@ import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 type NIC struct {
 	// Interface is the name of the pod's interface.
 	Interface string `json:"interface,omitempty"`
-	// Network, Topology, PhysicalNetwork and VLAN are from the NAD, as it was at the ADD. Topology is empty for localnet.
+	// Network, Topology, PhysicalNetwork and VLAN are from the NAD, as it was at the ADD. The last two follow later edits.
+	// Topology is empty for localnet.
 	Network         string `json:"network,omitempty"`
 	Topology        string `json:"topology,omitempty"`
 	PhysicalNetwork string `json:"physical_network,omitempty"`
 	VLAN            int    `json:"vlan,omitempty"`
+	// Tag is the guest's tag for a VLAN of a trunk, if the network has got another VLAN since the guest started.
+	Tag int `json:"tag,omitempty"`
 	// Origin is the "namespace/name" of another machine of this cluster that sends its guest to the pod. The node
 	// daemon writes it only if that machine's own status confirms the migration.
 	Origin string `json:"origin,omitempty"`

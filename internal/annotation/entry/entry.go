@@ -36,6 +36,7 @@ func Edit(key podnet.AnnotationKey, annotation, nadKey string, change func(*podn
 const (
 	PortRecord   = "port_record"
 	PortProblems = "port_problems"
+	PortUplink   = "port_uplink"
 	NodeProblems = "node_problems"
 	AuditGrant   = "audit_grant"
 	AuditReport  = "audit_report"

@@ -77,6 +77,7 @@ var Fields = []Field{
 	{NodeProblems, Node, nil},
 	{PortProblems, Controller, nil},
 	{PortRecord, Controller, nil},
+	{PortUplink, Controller, nil},
 	{AuditGrant, Controller, nil},
 	{AuditReport, Node, nil},
 	{Reachability, Node, nil},

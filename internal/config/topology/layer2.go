@@ -110,6 +110,17 @@ func (r Router) GatewayMAC() net.HardwareAddr { return macOf(r.Gateway.Addr()) }
 // UplinkMAC returns the router's MAC address on the physical network.
 func (r Router) UplinkMAC() net.HardwareAddr { return macOf(r.Uplink.Addr()) }
 
+// UplinkMACOn takes the place of UplinkMAC with a zone on each node, where each gateway node creates a router of its own.
+func (r Router) UplinkMACOn(node string) net.HardwareAddr {
+	sum := sha256.Sum256([]byte(r.Uplink.Addr().String() + "/" + node))
+	return append(net.HardwareAddr{0x0a, 0x59}, sum[:4]...)
+}
+
+// MayBeRouterMAC reports whether a MAC address in lower case begins like those of routers.
+func MayBeRouterMAC(mac string) bool {
+	return strings.HasPrefix(mac, "0a:58:") || strings.HasPrefix(mac, "0a:59:")
+}
+
 // macOf makes a MAC address of an IPv4 address, as OVN-Kubernetes does. It is as unique in a site as that is.
 func macOf(a netip.Addr) net.HardwareAddr {
 	return append(net.HardwareAddr{0x0a, 0x58}, a.AsSlice()...)
