@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -93,7 +94,7 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 	// Older controllers report a conflict only in an Event, which is worth reading if another host answers.
 	inUse := func(ctx context.Context) bool { return o.leases.IsAddressInUse(ctx, a) }
 	rejection, err := o.unlessRejected(polling, a, podevent.Fact{Address: way.Addr.Addr()}, inUse, func(ctx context.Context) (err error) {
-		hop, hw, err = dhcp.Reach(ctx, link, way)
+		hop, hw, err = probe.AwaitNextHop(ctx, link, way)
 		return err
 	})
 	a.NextHopAnswered = err == nil

@@ -138,12 +138,7 @@ func (n *Announcer) announceNew(ctx context.Context, a state.Attachment) (next t
 }
 
 func (n *Announcer) openAndTry(ctx context.Context, a state.Attachment, due []announcement) error {
-	if a.IsVM() { // the port of a guest that has migrated away is enabled until a controller learns of that
-		if err := n.links.CheckGuestAttached(a); err != nil {
-			return err
-		}
-	}
-	link, _, err := n.links.AsWorkload(a, rawlink.Options{})
+	link, err := links.AsAttachedWorkload(n.links, a)
 	if err != nil {
 		return err
 	}

@@ -26,24 +26,37 @@ func (a announcement) mayHaveMoved(nic state.Attachment) bool {
 	return a.Source == portaddr.Adopted && a.isRepetition()
 }
 
-// withoutMoved returns the announcements that may be sent now, and records the others as unanswered.
+// withoutMoved returns the announcements that may be sent now, and records the outcome of the others.
 func (n *Announcer) withoutMoved(ctx context.Context, a state.Attachment, due []announcement) (kept []announcement) {
-	silent := make([]bool, len(due))
+	answers := make([]probe.Answer, len(due))
 	var asking panics.Group
 	for i, announcement := range due {
-		if announcement.mayHaveMoved(a) {
-			asking.Go(func() { silent[i] = !n.guestHas(ctx, a, announcement) })
-		}
+		asking.Go(func() { answers[i] = n.isStillTrue(ctx, a, announcement) })
 	}
 	asking.Wait()
 	for i, announcement := range due {
-		if silent[i] {
+		switch answers[i] {
+		case probe.Yes:
+			kept = append(kept, announcement)
+		case probe.No:
+			n.record(a.Key(), announcement.finished())
+		case probe.Unknown:
 			n.record(a.Key(), announcement.unanswered(time.Now()))
-			continue
 		}
-		kept = append(kept, announcement)
 	}
 	return kept
+}
+
+// isStillTrue says whether an announcement's addresses belong together. In audit mode, the workload may have put the IP address
+// on a device with another MAC address.
+func (n *Announcer) isStillTrue(ctx context.Context, a state.Attachment, next announcement) probe.Answer {
+	switch {
+	case a.IsAudited():
+		return n.prober.AskPairing(ctx, a, next.mac, next.Prefix)
+	case next.mayHaveMoved(a) && !n.guestHas(ctx, a, next):
+		return probe.Unknown
+	}
+	return probe.Yes
 }
 
 // silencesBeforeProbe is after how many unanswered questions a guest must have finished checking its address.

@@ -6,7 +6,6 @@ package auditing
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"net"
 	"net/netip"
@@ -14,10 +13,9 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
@@ -36,9 +34,6 @@ const (
 	// firstWait is how long an announcement gets to leave the node. The wait for answers grows from it to longestWait.
 	firstWait, longestWait = 50 * time.Millisecond, 400 * time.Millisecond
 )
-
-// unassignedAddr is the target of the ARP probes that announce a MAC address. No host may have it (RFC 3927, 2.1).
-var unassignedAddr = netip.MustParseAddr("169.254.0.0")
 
 // hosts maps MAC addresses to the IP addresses for which they answer.
 type hosts = map[string]netip.Addr
@@ -83,15 +78,15 @@ func (u *Auditor) runRounds(ctx context.Context, a state.Attachment, l *learner,
 }
 
 func (c *rollCall) runRound(ctx context.Context, opener links.Opener, a state.Attachment, round int) error {
-	for _, ipv6 := range []bool{false, true} {
-		if err := c.askWorkload(ctx, opener, a, ipv6, min(firstWait<<round, longestWait)); err != nil {
-			return err
-		}
-	}
-	if err := opener.CheckGuestAttached(a); err != nil { // The guest may have migrated on.
+	call := probe.RollCall{NIC: a, Hosts: c.silentHosts(), Round: round, Wait: min(firstWait<<round, longestWait), IsUrgent: len(c.unannounced) > 0}
+	present, err := probe.New(opener).CallRoll(ctx, call)
+	if err != nil {
 		return err
 	}
-	link, _, err := opener.AsWorkload(a, rawlink.Options{})
+	for _, mac := range present {
+		delete(c.silent, mac)
+	}
+	link, err := links.AsAttachedWorkload(opener, a)
 	if err != nil {
 		return err
 	}
@@ -102,73 +97,27 @@ func (c *rollCall) runRound(ctx context.Context, opener links.Opener, a state.At
 	if (round+1)%roundsPerSearch != 0 {
 		return nil
 	}
-	return c.askNetwork(ctx, link, a.HardwareAddr())
+	return probe.SearchNetwork(ctx, link, a.HardwareAddr(), c.silentHosts())
 }
 
-// askWorkload asks the silent hosts of one IP family. It goes by MAC addresses, since another host may have the IP address now.
-func (c *rollCall) askWorkload(ctx context.Context, opener links.Opener, a state.Attachment, ipv6 bool, wait time.Duration) error {
-	asked := maps.Clone(c.silent)
-	maps.DeleteFunc(asked, func(_ string, addr netip.Addr) bool { return addr.Is6() != ipv6 })
-	if len(asked) == 0 {
-		return nil
+func (c *rollCall) silentHosts() (silent []probe.Neighbor) {
+	for mac, addr := range c.silent {
+		silent = append(silent, probe.Neighbor{Addr: addr, MAC: hardwareAddr(mac)})
 	}
-	link, err := opener.ToGuest(a.HostIfName, rawlink.Options{IPv6: ipv6})
-	if err != nil {
-		return err
-	}
-	defer func() { go link.Close() }() // Closing takes the kernel long, and the announcements are waiting.
-	for mac, addr := range asked {
-		frame := question(link.HardwareAddr(), addr)
-		copy(frame, hardwareAddr(mac))
-		if err := link.Send(frame); err != nil {
-			return err
-		}
-	}
-	err = rawlink.Await(ctx, link, wait, func(frame []byte) bool {
-		source := net.HardwareAddr(frame[6:12]).String()
-		delete(c.silent, source)
-		delete(asked, source)
-		return len(asked) == 0
-	})
-	if errors.Is(err, rawlink.ErrNoAnswer) {
-		return nil
-	}
-	return err
+	return silent
 }
 
-// announce sends an ARP probe, which passes every policy, from each host that is present and has yet to be announced.
+// announce sends a frame from each host that is present and has yet to be announced.
 func (c *rollCall) announce(ctx context.Context, link rawlink.Conn) (err error) {
 	c.unannounced = slices.DeleteFunc(c.unannounced, func(mac string) bool {
 		if _, isSilent := c.silent[mac]; isSilent {
 			return false
 		}
-		hasLeft, failure := rawlink.SendAndWatch(ctx, link, question(hardwareAddr(mac), unassignedAddr), firstWait)
+		hasLeft, failure := probe.AnnounceMAC(ctx, link, hardwareAddr(mac), firstWait)
 		err = cmp.Or(err, failure)
 		return hasLeft
 	})
 	return err
-}
-
-// askNetwork asks for the silent hosts, unless that would make other frames wait.
-func (c *rollCall) askNetwork(ctx context.Context, link rawlink.Conn, own net.HardwareAddr) error {
-	for _, addr := range c.silent {
-		if !framebudget.From(ctx).TakeSpareTurn() {
-			return nil
-		}
-		if err := link.Send(question(own, addr)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// question returns an ARP probe or a neighbor solicitation for an address. The host's subnet is unknown, so its reverse path
-// filter might drop an ordinary request.
-func question(sender net.HardwareAddr, addr netip.Addr) []byte {
-	if addr.Is6() {
-		return ether.SolicitationFrame(sender, ether.LinkLocal(sender), addr)
-	}
-	return ether.ARPRequest(sender, netip.IPv4Unspecified(), addr)
 }
 
 // hardwareAddr parses a MAC address that audit.Read has checked.

@@ -15,8 +15,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
@@ -51,6 +53,7 @@ type Collector struct {
 	filters     *filter.Filters
 	drops       *drops.Monitor
 	site        *reachability.Monitor
+	prober      *probe.Prober
 	check       func(context.Context, state.Attachment) *trace.Check
 }
 
@@ -87,6 +90,7 @@ func NewCollector(cfg Config) *Collector {
 		filters:      cfg.Filters,
 		drops:        cfg.Drops,
 		site:         cfg.Site,
+		prober:       probe.New(links.Kernel(cfg.Switch)),
 		check:        cfg.Check,
 		surveyor:     &networkProber{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
 	}
@@ -150,7 +154,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 		packet := q.Packet && lease.Addr.IsValid()
 		if !a.IsVM() && q.Packet {
 			all.Go(func() {
-				n.Gateway = probeGateway(ctx, a, lease)
+				n.Gateway = c.probeGateway(ctx, a, lease)
 				if packet && n.Gateway != nil && n.Gateway.Error == "" {
 					n.Echo = pingNextHop(ctx, a, lease, n.Gateway.From[0])
 				}
@@ -245,8 +249,9 @@ func (c *Collector) pluginLookupError() string {
 	return errorText(err)
 }
 
-// probeGateway resolves the next hop from the pod's interface and address. It returns nil if no next hop is known.
-func probeGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trace.Reply {
+// probeGateway resolves the next hop from the pod's interface and address. It returns nil if no next hop is known, or
+// if a pod in audit mode doesn't have the address there.
+func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trace.Reply {
 	netns, err := podif.OpenNetns(a.Netns)
 	if err != nil {
 		return &trace.Reply{Error: err.Error()}
@@ -259,13 +264,16 @@ func probeGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *tr
 	if !lease.Gateway.IsValid() && !lease.Addr.Contains(lease.Server) || a.IsGranted(lease.NextHop()) {
 		return nil
 	}
+	if probe.NeedsConfirmation(a) && c.prober.ConfirmPairing(a.WithFrameBudget(ctx), a, lease.Addr) != nil {
+		return nil
+	}
 	link, err := dhcp.OpenLink(a.Netns, a.IfName)
 	if err != nil {
 		return &trace.Reply{Error: err.Error()}
 	}
 	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), gatewayTimeout)
 	defer cancel()
-	hop, mac, err := dhcp.Reach(ctx, link, lease)
+	hop, mac, err := probe.AwaitNextHop(ctx, link, lease)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("%s answers other hosts, but not the pod's address", hop)
 	}

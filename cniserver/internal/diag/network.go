@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -152,7 +153,7 @@ func findNeighbors(ctx context.Context, link *dhcp.Link, q trace.Question) (foun
 	}
 	// Try twice, because Resolve gives up within half a second, and a new port may lose its first frames.
 	for range 2 {
-		_, err := neigh.Resolve(ctx, (*rawlink.Link)(link), link.HardwareAddr(), q.Network.Neighbor)
+		_, err := probe.Resolve(ctx, (*rawlink.Link)(link), q.Network.Neighbor)
 		if err == nil {
 			return []netip.Addr{q.Network.Neighbor}, nil
 		}

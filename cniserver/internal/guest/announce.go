@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -21,8 +22,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -94,33 +93,24 @@ func (p *guestPort) finishRound(now time.Time, confirmed []string, err error) {
 	}
 }
 
-// announcement is a request from a MAC address, which all switches see. The peer's answer confirms it.
-type announcement struct {
-	mac        net.HardwareAddr
-	from, peer netip.Addr
-	// unanswered says that no peer is known. The request is then for the sender's own address, and is confirmed when it is
-	// seen to leave Open vSwitch.
-	unanswered bool
-}
-
 // announcementsOf returns an announcement for each MAC address of a NIC that has an IP address, whatever its source. own is
 // the state of the NIC's lease.
-func announcementsOf(a state.Attachment, own watcher.State) (all []announcement) {
+func announcementsOf(a state.Attachment, own watcher.State) (all []probe.Announcement) {
 	addrs := a.PortAddresses(a.WithIPv6(podapi.GuestEntry(a, own.Publication())))
 	add := func(mac net.HardwareAddr, lease dhcp.Lease) {
-		var choices []announcement
+		var choices []probe.Announcement
 		for _, addr := range addrs.OfMAC(mac.String()).Own() {
 			if addr.Addr().IsGlobalUnicast() {
 				choice := announcementFrom(mac, addr, lease, a.Adoption)
-				if a.IsGranted(choice.peer) { // the guest may itself be the gateway
-					choice.peer = addr.Addr()
-					choice.unanswered = true
+				if a.IsGranted(choice.Peer) { // the guest may itself be the gateway
+					choice.Peer = addr.Addr()
+					choice.Unanswered = true
 				}
 				choices = append(choices, choice)
 			}
 		}
 		if len(choices) > 0 {
-			answered := slices.IndexFunc(choices, func(c announcement) bool { return !c.unanswered })
+			answered := slices.IndexFunc(choices, func(c probe.Announcement) bool { return !c.Unanswered })
 			all = append(all, choices[max(answered, 0)])
 		}
 	}
@@ -137,7 +127,7 @@ func announcementsOf(a state.Attachment, own watcher.State) (all []announcement)
 }
 
 // announcementFrom returns the announcement that one address allows. lease is that of the MAC address.
-func announcementFrom(mac net.HardwareAddr, addr portaddr.Address, lease dhcp.Lease, offer *podnet.Adoption) announcement {
+func announcementFrom(mac net.HardwareAddr, addr portaddr.Address, lease dhcp.Lease, offer *podnet.Adoption) probe.Announcement {
 	if addr.Addr().Is6() {
 		return announcementToRouters(mac)
 	}
@@ -150,11 +140,11 @@ func announcementFrom(mac net.HardwareAddr, addr portaddr.Address, lease dhcp.Le
 	if addr.Phase == portaddr.Confirmed {
 		from = addr.Addr()
 	}
-	return announcement{mac: mac, from: from, peer: cmp.Or(peer, addr.Addr()), unanswered: !peer.IsValid() || peer == addr.Addr()}
+	return probe.Announcement{MAC: mac, From: from, PrefixLength: addr.Prefix.Bits(), Peer: cmp.Or(peer, addr.Addr()), Unanswered: !peer.IsValid() || peer == addr.Addr()}
 }
 
-func announcementToRouters(mac net.HardwareAddr) announcement {
-	return announcement{mac: mac, from: ether.LinkLocal(mac), peer: netip.IPv6LinkLocalAllRouters()}
+func announcementToRouters(mac net.HardwareAddr) probe.Announcement {
+	return probe.Announcement{MAC: mac, From: ether.LinkLocal(mac), Peer: netip.IPv6LinkLocalAllRouters()}
 }
 
 // announce runs one round. It returns the MAC addresses that need no further one, and an error if others do.
@@ -173,11 +163,11 @@ func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announ
 		own = watcher.Migrated(g.keeper.Now(), podnet.StateBound, lease)
 	}
 	all := announcementsOf(a, own)
-	pending := slices.DeleteFunc(all, func(n announcement) bool { return slices.Contains(round.confirmed, n.mac.String()) })
+	pending := slices.DeleteFunc(all, func(n probe.Announcement) bool { return slices.Contains(round.confirmed, n.MAC.String()) })
 	errs := make([]error, len(pending))
 	var sending panics.Group
 	for i, n := range pending {
-		sending.Go(func() { errs[i] = g.sendAnnouncement(ctx, a, n) })
+		sending.Go(func() { errs[i] = g.prober.Announce(ctx, a, n) })
 	}
 	// This node doesn't know the lease of a guest from another cluster, nor that of one from another plugin if no server has
 	// answered the ADD.
@@ -194,28 +184,12 @@ func (g *Tracker) announce(ctx context.Context, a state.Attachment, round announ
 	sending.Wait()
 	for i, n := range pending {
 		if errs[i] == nil {
-			confirmed = append(confirmed, n.mac.String())
+			confirmed = append(confirmed, n.MAC.String())
 		} else {
-			err = errors.Join(err, fmt.Errorf("announce %s to %s: %w", n.mac, n.peer, errs[i]))
+			err = errors.Join(err, fmt.Errorf("announce %s to %s: %w", n.MAC, n.Peer, errs[i]))
 		}
 	}
 	return confirmed, err
-}
-
-// sendAnnouncement repeats an announcement through the attachment's port until it is confirmed, or ctx ends.
-func (g *Tracker) sendAnnouncement(ctx context.Context, a state.Attachment, n announcement) error {
-	if err := g.links.CheckGuestAttached(a); err != nil { // the guest may have migrated on
-		return err
-	}
-	link, _, err := g.links.AsWorkload(a, rawlink.Options{})
-	if err != nil {
-		return err
-	}
-	defer link.Close()
-	if n.unanswered {
-		return neigh.AnnounceUnanswered(ctx, link, n.mac, n.from, n.peer)
-	}
-	return neigh.Announce(ctx, link, n.mac, n.from, n.peer)
 }
 
 // peerTimeout is how long the node asks for a guest's peer. After that, the guest asks again by itself.
@@ -229,12 +203,7 @@ func (g *Tracker) askForPeer(ctx context.Context, a state.Attachment, mac net.Ha
 	}
 	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), peerTimeout)
 	defer cancel()
-	link, _, err := g.links.AsWorkload(a, rawlink.Options{})
-	if err == nil {
-		defer link.Close()
-		_, err = neigh.AwaitNextHopReply(ctx, link, mac, addr, peer)
-	}
-	if err != nil {
+	if err := g.prober.RepeatRequest(ctx, a, probe.Neighbor{Addr: addr, MAC: mac}, peer); err != nil {
 		g.log.Debug("no answer to ARP from a guest's new address", "key", a.Key(), "address", addr, "peer", peer, "err", err)
 	}
 }

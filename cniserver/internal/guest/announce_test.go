@@ -57,7 +57,7 @@ func TestEachSourceIsAnnounced(t *testing.T) {
 		a.VM, a.MAC, a.Stations = "vm", "02:00:00:00:00:07", c.stations
 		var got []string
 		for _, n := range announcementsOf(a, c.own) {
-			got = append(got, fmt.Sprint(n.mac[5], n.from, n.peer))
+			got = append(got, fmt.Sprint(n.MAC[5], n.From, n.Peer))
 		}
 		if strings.Join(got, ", ") != c.want {
 			t.Errorf("%s: announced %q, want %q", name, got, c.want)

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -125,7 +125,7 @@ func solicitRouters(ctx context.Context, a state.Attachment) error {
 		return err
 	}
 	defer link.Close()
-	return neigh.SolicitRouters(ctx, link, link.HardwareAddr())
+	return probe.SolicitRouters(ctx, link)
 }
 
 // tryDHCPv6Lease returns a new DHCPv6 lease, which the dhcp.Keeper renews from then on, or the zero Lease if the

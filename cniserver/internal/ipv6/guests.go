@@ -13,10 +13,9 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -145,10 +144,7 @@ func (g *Guests) sendDADProbes(ctx context.Context, a state.Attachment) error {
 	}
 	defer link.Close()
 	for _, addr := range addrs {
-		if err := framebudget.Wait(a.WithFrameBudget(ctx)); err != nil {
-			return err
-		}
-		if err := neigh.SendDADProbe((*rawlink.Link)(link), a.HardwareAddr(), addr); err != nil {
+		if err := probe.RepeatDAD(ctx, (*rawlink.Link)(link), a, addr); err != nil {
 			return fmt.Errorf("ask whether %s is free: %w", addr, err)
 		}
 	}

@@ -6,6 +6,7 @@ package leases
 import (
 	"context"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
@@ -35,8 +36,8 @@ func (m *Manager) IsAddressInUse(ctx context.Context, a *state.Add) bool {
 	}
 	inUse := false
 	err := m.interfaces.WithLink(ctx, a, func(link *dhcp.Link) error {
-		probe := neigh.Probe{Addr: a.Lease.Addr.Addr(), Sender: link.HardwareAddr(), Owner: a.Lease.HardwareAddr, NextHop: a.Lease.NextHop()}
-		host, err := neigh.DetectConflict(ctx, (*rawlink.Link)(link), probe, neigh.QuickCheck)
+		about := neigh.Probe{Addr: a.Lease.Addr.Addr(), Owner: a.Lease.HardwareAddr, NextHop: a.Lease.NextHop()}
+		host, err := probe.DetectConflict(ctx, (*rawlink.Link)(link), about, neigh.QuickCheck)
 		inUse = host != nil
 		return err
 	})

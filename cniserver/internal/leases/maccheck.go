@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
@@ -208,7 +209,7 @@ func (s *MACChecker) findIPv4Hosts(ctx context.Context, link *dhcp.Link, where h
 		hosts = hostsNamedIn(leases)
 	}
 	for _, x := range hosts {
-		x.mac, err = neigh.Resolve(ctx, (*rawlink.Link)(link), own, x.addr)
+		x.mac, err = probe.Resolve(ctx, (*rawlink.Link)(link), x.addr)
 		switch {
 		case err == nil:
 			c.hosts = append(c.hosts, x)

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
@@ -104,8 +105,8 @@ func (m *Manager) checkStoredLease(ctx context.Context, a *state.Add, lease dhcp
 		return fmt.Errorf("it ends within %v", minTimeLeft)
 	}
 	return m.interfaces.WithNodeLink(ctx, a, func(link *dhcp.Link) error {
-		probe := neigh.Probe{Addr: lease.Addr.Addr(), Sender: link.HardwareAddr(), Owner: a.HWAddr}
-		host, err := neigh.DetectConflict(ctx, (*rawlink.Link)(link), probe, neigh.StoredLease)
+		about := neigh.Probe{Addr: lease.Addr.Addr(), Owner: a.HWAddr}
+		host, err := probe.DetectConflict(ctx, (*rawlink.Link)(link), about, neigh.StoredLease)
 		if host != nil {
 			return fmt.Errorf("the address is in use by %s", host)
 		}

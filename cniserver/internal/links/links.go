@@ -44,3 +44,15 @@ type Conn interface {
 	HardwareAddr() net.HardwareAddr
 	Close() error
 }
+
+// AsAttachedWorkload is Opener.AsWorkload for frames that draw a workload's traffic to this node. It fails for a VM whose guest
+// isn't here, because the port of a guest that has migrated away is enabled until a controller learns of that.
+func AsAttachedWorkload(opener Opener, a state.Attachment) (*rawlink.Link, error) {
+	if a.IsVM() {
+		if err := opener.CheckGuestAttached(a); err != nil {
+			return nil, err
+		}
+	}
+	link, _, err := opener.AsWorkload(a, rawlink.Options{})
+	return link, err
+}

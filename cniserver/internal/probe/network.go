@@ -97,7 +97,7 @@ func (q NetworkQuestion) resolve(ctx context.Context, c rawlink.Conn, sender net
 
 // arpSenderOf returns a sender address with which ARP passes a guest's port. A port that is pinned to a lease may drop probes.
 func arpSenderOf(a state.Attachment) netip.Addr {
-	if a.Watched == nil || a.HasVF() {
+	if a.Watched == nil || a.HasVF() || a.IsAudited() { // In audit mode, another MAC address may have the leased address.
 		return netip.IPv4Unspecified()
 	}
 	if own := a.Watched.State.Published; own.State == podnet.StateBound && own.Addr.IsValid() && !a.Watched.State.Answered {

@@ -1,10 +1,16 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package probe asks by ARP and neighbor discovery who has an address. It has two questions:
+// Package probe sends all of the node daemon's questions by ARP, neighbor discovery and ICMP, except those within an exchange of
+// package dhcp. The main ones are:
 //
 //   - [Prober.AskGuest]: does this guest still have these addresses?
-//   - [Prober.AskNetwork]: does another host answer for this address?
+//   - [Prober.AskNetwork] and [DetectConflict]: does another host answer for this address?
+//   - [Sender] and [Capture]: does the site answer a workload, or the node?
+//   - [Prober.CallRoll]: which hosts are still behind this port?
+//
+// A question must change nothing. So none pairs an IP and a MAC address that the workload hasn't paired itself (pairing.go), and
+// measurements are paced for the whole node (framebudget.WaitToProbe).
 //
 // Silence alone proves nothing, since a guest may be paused and a node may be cut off. So a question can name witnesses, and its
 // answer is [Unknown] if they are silent too. The timings are the policies of package neigh.

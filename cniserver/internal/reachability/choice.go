@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 )
 
@@ -24,7 +25,7 @@ func (s *segment) senders() (senders []workload) {
 			cmp.Compare(b.mtu, a.mtu),
 			compareBools(a.losesPings, b.losesPings),
 			a.passedOver.Compare(b.passedOver),
-			compareBools(a.IsVM(), b.IsVM()),
+			compareBools(probe.NeedsConfirmation(a.Attachment), probe.NeedsConfirmation(b.Attachment)),
 			cmp.Compare(a.Sequence, b.Sequence),
 		)
 	})

@@ -10,33 +10,39 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
+// withCapture is Prober.WithCapture with this node's MAC addresses.
+func (m *Monitor) withCapture(ctx context.Context, on state.Segment, about []netip.Addr, test func(*probe.Capture)) error {
+	return m.prober.WithCapture(ctx, on, m.cfg.ClusterID+"/"+m.cfg.Node, about, test)
+}
+
 // compareAtUplink repeats a workload's request while it watches the uplinks, and asks the same peer and other hosts in other ways. It
 // adds nothing if the uplinks can't be watched.
 func (m *Monitor) compareAtUplink(ctx context.Context, w workload, witnesses []netip.Addr, o *health.Observation) (err error) {
-	var packets []arp
+	var packets []probe.ARP
 	var probes health.Comparison
 	var isAnswered bool
 	answering := make([]bool, len(witnesses))
-	unwatched := m.withCapture(ctx, w.Segment(), append([]netip.Addr{w.source, o.Peer}, witnesses...), func(c *capture) {
+	unwatched := m.withCapture(ctx, w.Segment(), append([]netip.Addr{w.source, o.Peer}, witnesses...), func(c *probe.Capture) {
 		var tests panics.Group
 		for i, addr := range witnesses {
 			tests.Go(func() {
-				_ = m.withSender(w, func(s *sender) { _, answering[i] = s.resolve(ctx, comparing, addr) }) // after an error, it is no witness
+				_ = m.withSender(w, func(s *sender) { _, answering[i] = s.Resolve(ctx, comparing, addr) }) // after an error, it is no witness
 			})
 		}
 		if o.Peer.IsValid() {
-			tests.Go(func() { probes = c.compareIdentities(ctx, o.Peer) })
+			tests.Go(func() { probes = compareIdentities(ctx, c, o.Peer) })
 			err = m.withSender(w, func(s *sender) { _, isAnswered = s.reachesSite(ctx, comparing) })
 		}
 		tests.Wait()
-		_ = backoff.Sleep(ctx, quick.wait) // the capture may be behind the senders
-		packets = c.recorded()
+		_ = backoff.Sleep(ctx, quick.Wait) // the capture may be behind the senders
+		packets = c.Recorded()
 	})
 	if unwatched != nil || err != nil {
 		return err
@@ -60,16 +66,16 @@ func (m *Monitor) compareAtUplink(ctx context.Context, w workload, witnesses []n
 
 var errRecovered = errors.New("the site has begun to answer during the test")
 
-func hasReplyArrived(packets []arp, w workload, from netip.Addr) bool {
-	return slices.ContainsFunc(packets, func(p arp) bool { return !p.isOutgoing && p.isReply && p.sender == from && p.to == w.MAC })
+func hasReplyArrived(packets []probe.ARP, w workload, from netip.Addr) bool {
+	return slices.ContainsFunc(packets, func(p probe.ARP) bool { return !p.IsOutgoing && p.IsReply && p.Sender == from && p.To == w.MAC })
 }
 
-func hasRequestLeft(packets []arp, w workload) (onVLAN health.Result, isRetagged bool) {
+func hasRequestLeft(packets []probe.ARP, w workload) (onVLAN health.Result, isRetagged bool) {
 	for _, p := range packets {
-		if !p.isOutgoing || p.isReply || p.senderMAC != w.MAC {
+		if !p.IsOutgoing || p.IsReply || p.SenderMAC != w.MAC {
 			continue
 		}
-		if p.vlan == w.VLAN {
+		if p.VLAN == w.VLAN {
 			return health.Passed, false
 		}
 		isRetagged = true
@@ -78,11 +84,14 @@ func hasRequestLeft(packets []arp, w workload) (onVLAN health.Result, isRetagged
 }
 
 // compareIdentities finds out from which MAC addresses a peer can be asked.
-func (c *capture) compareIdentities(ctx context.Context, peer netip.Addr) (found health.Comparison) {
+func compareIdentities(ctx context.Context, c *probe.Capture, peer netip.Addr) (found health.Comparison) {
+	isAnswered := func(as probe.Identity) health.Result {
+		return health.ResultOf(c.Probe(ctx, comparing, as, probe.Neighbor{Addr: peer}, 0) != nil)
+	}
 	var tests panics.Group
-	tests.Go(func() { found.OwnMAC = c.isAnswered(ctx, c.asUplink, peer) })
-	tests.Go(func() { found.OtherMAC = c.isAnswered(ctx, c.asStranger, peer) })
-	tests.Go(func() { found.Multicast = c.isAnswered(ctx, c.forMulticast, peer) })
+	tests.Go(func() { found.OwnMAC = isAnswered(c.AsUplink) })
+	tests.Go(func() { found.OtherMAC = isAnswered(c.AsStranger) })
+	tests.Go(func() { found.Multicast = isAnswered(c.ForMulticast) })
 	tests.Wait()
 	return found
 }
@@ -95,16 +104,16 @@ func (m *Monitor) examineFromNode(ctx context.Context, on state.Segment, peer ne
 		return examination{Observation: untested}, ctx.Err()
 	}
 	e := examination{Observation: untested}
-	err := m.withCapture(ctx, on, []netip.Addr{peer}, func(c *capture) {
-		e.hop = neighbor{peer, c.probe(ctx, quick, c.asStranger, neighbor{addr: peer}, 0)}
-		if e.hop.mac == nil {
-			e.Comparison = c.compareIdentities(ctx, peer)
+	err := m.withCapture(ctx, on, []netip.Addr{peer}, func(c *probe.Capture) {
+		e.hop = probe.Neighbor{Addr: peer, MAC: c.Probe(ctx, quick, c.AsStranger, probe.Neighbor{Addr: peer}, 0)}
+		if e.hop.MAC == nil {
+			e.Comparison = compareIdentities(ctx, c, peer)
 			e.Reply = e.OtherMAC
 			return
 		}
 		e.Reply = health.Passed
 		if mtu > 0 && mtu <= e.DeviceMTU {
-			e.Passes = largestPassing(mtu, b.likelySize, func(p patience, size int) bool { return c.probe(ctx, p, c.asStranger, e.hop, size) != nil })
+			e.Passes = largestPassing(mtu, b.likelySize, func(p probe.Patience, size int) bool { return c.Probe(ctx, p, c.AsStranger, e.hop, size) != nil })
 		}
 	})
 	if err != nil {
@@ -114,9 +123,9 @@ func (m *Monitor) examineFromNode(ctx context.Context, on state.Segment, peer ne
 }
 
 // answersStrangers reports whether a peer answers an ARP probe from a new MAC address.
-func (m *Monitor) answersStrangers(ctx context.Context, on state.Segment, p patience, peer neighbor, size int) health.Result {
+func (m *Monitor) answersStrangers(ctx context.Context, on state.Segment, p probe.Patience, peer probe.Neighbor, size int) health.Result {
 	var mac net.HardwareAddr
-	if err := m.withCapture(ctx, on, []netip.Addr{peer.addr}, func(c *capture) { mac = c.probe(ctx, p, c.asStranger, peer, size) }); err != nil {
+	if err := m.withCapture(ctx, on, []netip.Addr{peer.Addr}, func(c *probe.Capture) { mac = c.Probe(ctx, p, c.AsStranger, peer, size) }); err != nil {
 		return health.Untested
 	}
 	return health.ResultOf(mac != nil)

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
@@ -23,9 +24,9 @@ import (
 const conflictWait = 500 * time.Millisecond
 
 // spendSpareFrame makes the address that was tested longest ago due, which finds a host that never speaks first. There is no
-// spare frame if the segment's sender is a guest, whose reply to the node goes to the site too.
+// spare frame if the segment's sender has to confirm its addresses, because that reply goes to the site too.
 func (s *segment) spendSpareFrame(now time.Time) {
-	if sender := s.members[s.last.sender]; sender != nil && (sender.IsVM() || s.retriesPing()) {
+	if sender := s.members[s.last.sender]; sender != nil && (probe.NeedsConfirmation(sender.Attachment) || s.retriesPing()) {
 		return
 	}
 	members := slices.DeleteFunc(slices.Collect(maps.Values(s.members)), func(m *member) bool { return !m.exclusive.IsValid() })
@@ -36,11 +37,17 @@ func (s *segment) spendSpareFrame(now time.Time) {
 
 // testConflicts asks whether other hosts have the addresses that are due. It leaves the frame budget to ADDs and renewals first.
 func (m *Monitor) testConflicts(ctx context.Context, s *segment) {
-	var tests panics.Group
-	for _, suspect := range m.dueMembers(s, func(each *member) *suspicion { return &each.conflict }) {
-		if !framebudget.From(ctx).TakeSpareTurn() {
-			break
+	if framebudget.From(ctx).HasQueue() {
+		return
+	}
+	suspects := m.dueMembers(s, func(each *member) *suspicion { return &each.conflict })
+	m.locked(func() {
+		if isStartingPods := time.Since(s.lastAdd) < settleTime; isStartingPods {
+			suspects = suspects[:min(len(suspects), 1)]
 		}
+	})
+	var tests panics.Group
+	for _, suspect := range suspects {
 		tests.Go(func() {
 			finding := ""
 			if other, _ := m.findOtherHolder(ctx, suspect.workload); other != "" { // a test that can't run finds nothing
@@ -52,8 +59,7 @@ func (m *Monitor) testConflicts(ctx context.Context, s *segment) {
 	tests.Wait()
 }
 
-// findOtherHolder returns the MAC address of a host outside of the node that answers for a workload's address, or "". The caller
-// has charged one frame to the budget.
+// findOtherHolder returns the MAC address of a host outside of the node that answers for a workload's address, or "".
 func (m *Monitor) findOtherHolder(ctx context.Context, w workload) (other string, err error) {
 	if !w.exclusive.IsValid() || !w.Segment().HasOutsideHosts() {
 		return "", errors.New("the node tests only leased and static IPv4 addresses on localnet networks")
@@ -61,24 +67,24 @@ func (m *Monitor) findOtherHolder(ctx context.Context, w workload) (other string
 	addr := w.exclusive.Addr()
 	control := controlAddress(w.exclusive)
 	var silence error
-	err = m.withCapture(ctx, w.Segment(), []netip.Addr{addr, control}, func(c *capture) {
+	err = m.withCapture(ctx, w.Segment(), []netip.Addr{addr, control}, func(c *probe.Capture) {
 		// With several uplinks the probe may come back, and a guest that is still checking its address would give that up.
-		if len(c.taps) > 1 && w.IsVM() {
-			silence = m.checkPresence(ctx, w)
+		if c.MayReturn() && probe.NeedsConfirmation(w.Attachment) {
+			silence = m.prober.ConfirmPairing(ctx, w.Attachment, w.sourcePrefix())
 		}
 		if silence != nil {
 			return
 		}
-		c.send(c.asUplink, neighbor{addr: addr}, 0)
+		c.Send(ctx, c.AsUplink, probe.Neighbor{Addr: addr}, 0)
 		if backoff.Sleep(ctx, conflictWait) != nil {
 			return
 		}
-		for _, packet := range c.recorded() {
-			if !packet.isOutgoing && packet.vlan == w.VLAN && packet.sender == addr && !m.isOwnMAC(w, packet.senderMAC) {
-				other = packet.senderMAC
+		for _, packet := range c.Recorded() {
+			if !packet.IsOutgoing && packet.VLAN == w.VLAN && packet.Sender == addr && !m.isOwnMAC(w, packet.SenderMAC) {
+				other = packet.SenderMAC
 			}
 		}
-		if other != "" && control != w.nextHop && c.probe(ctx, quick, c.asUplink, neighbor{addr: control}, 0).String() == other {
+		if other != "" && control != w.nextHop && c.Probe(ctx, quick, c.AsUplink, probe.Neighbor{Addr: control}, 0).String() == other {
 			other = "" // it is a proxy, which answers for every address
 		}
 	})

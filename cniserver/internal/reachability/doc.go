@@ -12,5 +12,5 @@
 // and because a frame that arrives says nothing about the way out.
 //
 // A frame from a workload's MAC address draws that workload's traffic to this node. So the node sends one for a guest only when
-// the guest has just replied here, and after an outage only if the pod still exists.
+// the guest has just replied here (see package probe), and after an outage only if the pod still exists.
 package reachability

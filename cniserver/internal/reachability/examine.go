@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
@@ -22,8 +23,6 @@ type background struct {
 	hasAnswered bool
 	// wasCutOff says that the pods may have been replaced on other nodes meanwhile.
 	wasCutOff bool
-	// isRequested says that a user is waiting for the result.
-	isRequested bool
 	// likelySize is the largest packet that has passed last time.
 	likelySize int
 	// neighbors are a few other workloads on the segment, and witnesses are outside hosts that have talked to any.
@@ -36,7 +35,7 @@ type examination struct {
 	health.Observation
 	// sender is the key of the workload, or "" if the node has asked by itself.
 	sender string
-	hop    neighbor
+	hop    probe.Neighbor
 	// byPing says that the size was measured in both directions.
 	byPing bool
 }
@@ -57,13 +56,6 @@ func (m *Monitor) examine(ctx context.Context, w workload, b background) (e exam
 	}
 	if e.Reply == health.Failed && !b.wasCutOff && !m.maySendFor(ctx, w, b) {
 		return e, errUnsound
-	}
-	if !b.isRequested { // together, the comparisons of several VLANs could exceed a switch's limit on ARP
-		unlock, err := m.comparisons.Lock(ctx, w.Segment().Label(), nil)
-		if err != nil {
-			return e, err
-		}
-		defer unlock()
 	}
 	var tests panics.Group
 	if e.Reply == health.Failed {
@@ -93,7 +85,7 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 		return
 	}
 	if !e.IsRouted {
-		e.Peer = hop.addr
+		e.Peer = hop.Addr
 	}
 	e.hop = hop
 	e.MTU = s.mtu
@@ -103,7 +95,7 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 		return
 	}
 	for _, addr := range b.witnesses {
-		if other, ok := s.resolve(ctx, quick, addr); ok && s.ping(ctx, quick, other, e.MTU) {
+		if other, ok := s.Resolve(ctx, quick, addr); ok && s.ping(ctx, quick, other, e.MTU) {
 			e.Witness = addr
 			return
 		}
@@ -113,7 +105,7 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 // stillHolds repeats the decisive probes of an examination that has found no outage, and reports whether their results are the same.
 func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool) bool {
 	if e.Witness.IsValid() {
-		other, ok := s.resolve(ctx, once, e.Witness)
+		other, ok := s.Resolve(ctx, once, e.Witness)
 		if !ok || e.Passes > 0 && !s.ping(ctx, once, other, e.MTU) {
 			return false
 		}
@@ -128,15 +120,15 @@ func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool
 	case retriesPing && s.ping(ctx, once, e.hop, min(leastMTU, e.MTU)):
 		return false
 	case e.Passes > 0:
-		return s.sendLongARP(ctx, once, e.hop, e.MTU) == (e.Passes == e.MTU)
+		return s.SendLongARP(ctx, once, e.hop, e.MTU) == (e.Passes == e.MTU)
 	}
-	s.nextHop = cmp.Or(e.hop.addr, s.nextHop)
+	s.nextHop = cmp.Or(e.hop.Addr, s.nextHop)
 	_, isAnswered := s.reachesSite(ctx, once)
 	return health.ResultOf(isAnswered) == e.Reply
 }
 
 // isAnswered reports whether the site answers a small probe from a workload.
-func (m *Monitor) isAnswered(ctx context.Context, w workload, p patience) health.Result {
+func (m *Monitor) isAnswered(ctx context.Context, w workload, p probe.Patience) health.Result {
 	var ok bool
 	if err := m.withSender(w, func(s *sender) { _, ok = s.reachesSite(ctx, p) }); err != nil {
 		return health.Untested

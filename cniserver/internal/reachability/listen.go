@@ -5,11 +5,13 @@ package reachability
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
@@ -59,59 +61,58 @@ func (m *Monitor) listenOnUplinks(ctx context.Context, physicalNetwork string) e
 	if err != nil {
 		return err
 	}
-	hear := func(packet arp) {
+	hear := func(packet probe.ARP) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if s := m.segments[state.Segment{PhysicalNetwork: physicalNetwork, VLAN: packet.vlan}]; s != nil && !packet.isOutgoing {
+		if s := m.segments[state.Segment{PhysicalNetwork: physicalNetwork, VLAN: packet.VLAN}]; s != nil && !packet.IsOutgoing {
 			s.hear(time.Now(), packet, len(uplinks) > 1)
 		}
 	}
 	var listeners sync.WaitGroup
-	defer listeners.Wait()
-	for _, uplink := range uplinks {
-		t, err := m.openTap(uplink, false)
-		if err != nil {
-			return err
-		}
+	errs := make([]error, len(uplinks))
+	for i, uplink := range uplinks {
 		listeners.Go(func() {
-			_ = m.cfg.Ports.Records.Panics.Do("measure", uplink.Name, func() { // it logs a panic
-				t.listen(ctx, func(packet arp) {
+			errs[i] = m.cfg.Ports.Records.Panics.Try("measure", uplink.Name, func() error {
+				return m.prober.Listen(ctx, uplink, func(packet probe.ARP) {
 					hear(packet)
 					time.Sleep(listenPause)
 				})
 			})
 		})
 	}
-	return nil
+	listeners.Wait()
+	return errors.Join(errs...)
 }
 
 // hear takes the hints from an ARP packet that has arrived. mayBeOwn says that it may have left through another uplink.
-func (s *segment) hear(now time.Time, packet arp, mayBeOwn bool) {
+//
+// An ARP probe is no hint. Switches that track devices keep sending them, and a host that then takes the address announces it.
+func (s *segment) hear(now time.Time, packet probe.ARP, mayBeOwn bool) {
 	for _, m := range s.members {
 		switch {
-		case packet.senderMAC == m.MAC && (mayBeOwn || !m.source.IsValid()):
-		case packet.senderMAC == m.MAC:
+		case packet.SenderMAC == m.MAC && (mayBeOwn || !m.source.IsValid()):
+		case packet.SenderMAC == m.MAC:
 			m.double.raise(now)
 			s.wakeUp()
-		case packet.sender == m.exclusive.Addr(), packet.sender.IsUnspecified() && packet.target == m.exclusive.Addr():
+		case packet.Sender == m.exclusive.Addr():
 			m.conflict.raise(now)
 			s.wakeUp()
-		case packet.target == m.source && packet.sender.IsGlobalUnicast():
+		case packet.Target == m.source && packet.Sender.IsGlobalUnicast():
 			s.hearPeerOf(now, m, packet)
 		}
 	}
 }
 
 // hearPeerOf handles a packet from a host that talks to a member.
-func (s *segment) hearPeerOf(now time.Time, m *member, packet arp) {
-	if !packet.isReply && m.asked.add(now, packet.sender) {
+func (s *segment) hearPeerOf(now time.Time, m *member, packet probe.ARP) {
+	if !packet.IsReply && m.asked.add(now, packet.Sender) {
 		m.isolation.raise(now)
 		s.wakeUp()
 	}
-	if packet.sender == m.nextHop {
-		s.hasAnswered = s.hasAnswered || packet.isReply
+	if packet.Sender == m.nextHop {
+		s.hasAnswered = s.hasAnswered || packet.IsReply
 		return
 	}
-	others := slices.DeleteFunc(s.witnesses, func(addr netip.Addr) bool { return addr == packet.sender })
-	s.witnesses = append([]netip.Addr{packet.sender}, others[:min(len(others), maxWitnesses-1)]...)
+	others := slices.DeleteFunc(s.witnesses, func(addr netip.Addr) bool { return addr == packet.Sender })
+	s.witnesses = append([]netip.Addr{packet.Sender}, others[:min(len(others), maxWitnesses-1)]...)
 }

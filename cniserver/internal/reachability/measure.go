@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
@@ -20,6 +21,8 @@ import (
 const (
 	// roundTimeout limits one round of a segment's tests.
 	roundTimeout = 2 * time.Minute
+	// roundsAtOnce is how many segments share the node's turns to probe. With more, their rounds could all time out.
+	roundsAtOnce = 8
 	// shortestPause is the least time between two rounds.
 	shortestPause = 500 * time.Millisecond
 	// testsPerRound is how many workloads a round tries as the sender, and how many it tests for each suspicion.
@@ -28,7 +31,7 @@ const (
 
 // watch runs a segment's tests until it has no members or ctx ends.
 func (m *Monitor) watch(ctx context.Context, s *segment) {
-	ctx = framebudget.For(ctx, s.on.Label(), "")
+	ctx = framebudget.Background(framebudget.For(ctx, s.on.Label(), ""))
 	for backoff.Sleep(ctx, shortestPause) == nil && m.awaitRound(ctx, s) {
 		bug := m.cfg.Ports.Records.Panics.Do("measure", s.on.String(), func() { m.runRound(ctx, s) })
 		if bug != nil && backoff.Sleep(ctx, interval) != nil {
@@ -53,6 +56,10 @@ func (m *Monitor) awaitRound(ctx context.Context, s *segment) bool {
 }
 
 func (m *Monitor) runRound(ctx context.Context, s *segment) {
+	if m.rounds.Acquire(ctx, 1) != nil {
+		return
+	}
+	defer m.rounds.Release(1)
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	var isDue bool
@@ -79,7 +86,7 @@ func (m *Monitor) runRound(ctx context.Context, s *segment) {
 func (m *Monitor) measure(ctx context.Context, s *segment) {
 	if m.isUnchanged(ctx, s) {
 		m.locked(func() {
-			s.due = time.Now().Add(interval)
+			s.due = time.Now().Add(withJitter(interval))
 			s.spendSpareFrame(time.Now())
 			s.steadyRounds++
 		})
@@ -123,7 +130,7 @@ func (m *Monitor) isUnchanged(ctx context.Context, s *segment) bool {
 		return false
 	case e.FromNode:
 		hasSender := slices.ContainsFunc(senders[:min(len(senders), testsPerRound)], func(w workload) bool { return !m.isPaused(ctx, s, w) })
-		return !hasSender && e.Reply != health.Untested && m.answersStrangers(ctx, s.on, once, neighbor{e.Peer, e.hop.mac}, e.Passes) == e.Reply
+		return !hasSender && e.Reply != health.Untested && m.answersStrangers(ctx, s.on, once, probe.Neighbor{Addr: e.Peer, MAC: e.hop.MAC}, e.Passes) == e.Reply
 	case len(senders) == 0 || senders[0].Key() != e.sender:
 		return false
 	}
@@ -143,9 +150,9 @@ func (m *Monitor) confirmDoubles(ctx context.Context, s *segment) {
 	}
 }
 
-// isPaused reports whether a workload is a guest that doesn't reply. The next round then asks another.
+// isPaused reports whether a workload doesn't confirm its addresses, like a paused guest. The next round then asks another.
 func (m *Monitor) isPaused(ctx context.Context, s *segment, w workload) bool {
-	if !w.IsVM() || m.checkPresence(ctx, w) == nil {
+	if !probe.NeedsConfirmation(w.Attachment) || m.prober.ConfirmPairing(ctx, w.Attachment, w.sourcePrefix()) == nil {
 		return false
 	}
 	m.withMember(s, w, func(silent *member) { silent.passedOver = time.Now() })
@@ -158,7 +165,6 @@ func (m *Monitor) examineSegment(ctx context.Context, s *segment, senders []work
 	var b background
 	for _, w := range senders[:min(len(senders), testsPerRound)] {
 		m.locked(func() { b = s.backgroundOf(w) })
-		b.isRequested = r != Request{}
 		e, err := m.examine(ctx, w, b)
 		if err == nil || ctx.Err() != nil || errors.Is(err, errRecovered) {
 			return e, err
@@ -184,13 +190,13 @@ func (m *Monitor) testStrangers(ctx context.Context, s *segment) {
 	if s.on.IsRouted() || !peer.Is4() {
 		return
 	}
-	result := m.answersStrangers(ctx, s.on, thorough, neighbor{addr: peer}, 0)
+	result := m.answersStrangers(ctx, s.on, thorough, probe.Neighbor{Addr: peer}, 0)
 	if result == health.Failed && !m.answersLastSender(ctx, s) { // The site has just stopped answering anybody.
 		m.locked(func() { s.examineSoon(time.Now()) })
 		return
 	}
 	if result == health.Failed { // A short outage may have ended just before the workload asked.
-		result = m.answersStrangers(ctx, s.on, once, neighbor{addr: peer}, 0)
+		result = m.answersStrangers(ctx, s.on, once, probe.Neighbor{Addr: peer}, 0)
 	}
 	m.locked(func() { s.answersStrangers = result })
 }

@@ -105,6 +105,7 @@ func (m *Monitor) Added(a *state.Add) {
 	m.follow(a.Key())
 	m.update(a.Attachment, func(s *segment, added *member) {
 		now := time.Now()
+		s.lastAdd = now
 		added.isInherited = false
 		added.conflict.raise(now)
 		switch {

@@ -8,11 +8,13 @@ import (
 	"log/slog"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
 )
 
 // Config is what a Monitor needs.
@@ -36,12 +38,14 @@ type Config struct {
 
 // Monitor measures the segments of a node.
 type Monitor struct {
-	cfg Config
+	cfg    Config
+	prober *probe.Prober
 	// added tells Run that there is a new segment.
 	added chan struct{}
 	// lastInherited is the sequence number of the newest attachment that is older than the daemon.
 	lastInherited uint64
-	comparisons   keylock.Locks // by physical network
+	// rounds admits roundsAtOnce segments.
+	rounds *semaphore.Weighted
 
 	mu       sync.Mutex
 	segments map[state.Segment]*segment
@@ -52,7 +56,10 @@ type Monitor struct {
 
 // New returns a Monitor that has measured nothing yet.
 func New(cfg Config) *Monitor {
-	m := &Monitor{cfg: cfg, added: make(chan struct{}, 1), segments: map[state.Segment]*segment{}, listening: map[string]bool{}}
+	m := &Monitor{
+		cfg: cfg, prober: probe.New(cfg.Links), rounds: semaphore.NewWeighted(roundsAtOnce),
+		added: make(chan struct{}, 1), segments: map[state.Segment]*segment{}, listening: map[string]bool{},
+	}
 	for _, a := range cfg.Ports.Records.All() {
 		m.lastInherited = max(m.lastInherited, a.Sequence)
 	}

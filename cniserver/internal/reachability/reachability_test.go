@@ -5,25 +5,21 @@ package reachability
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"testing"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
-var (
-	gateway = netip.MustParseAddr("192.0.2.1")
-	ownMAC  = net.HardwareAddr{2, 0, 0, 0, 0, 1}
-)
+var gateway = netip.MustParseAddr("192.0.2.1")
 
 func TestLargestPassing(t *testing.T) {
 	for _, c := range [][3]int{{1500, 1500, 1500}, {9000, 1500, 1500}, {9000, 1504, 1500}, {9000, 8950, 8950}, {1500, 1499, 1499}, {1500, 1024, 0}} {
 		mtu, limit, want := c[0], c[1], c[2]
-		if got := largestPassing(mtu, 0, func(_ patience, size int) bool { return size <= limit }); got != want {
+		if got := largestPassing(mtu, 0, func(_ probe.Patience, size int) bool { return size <= limit }); got != want {
 			t.Errorf("MTU %d with a limit of %d: got %d, want %d", mtu, limit, got, want)
 		}
 	}
@@ -31,7 +27,7 @@ func TestLargestPassing(t *testing.T) {
 
 func TestLostProbeIsNoMTU(t *testing.T) {
 	probes := 0
-	got := largestPassing(9000, 0, func(patience, int) bool {
+	got := largestPassing(9000, 0, func(probe.Patience, int) bool {
 		probes++
 		return probes > 1
 	})
@@ -85,7 +81,7 @@ func TestForgedARPCausesFewProbes(t *testing.T) {
 	probes := 0
 	for began, second := time.Now(), 0; second < 60; second++ {
 		now := began.Add(time.Duration(second) * time.Second)
-		s.hear(now, arp{senderMAC: "02:00:00:00:00:02", sender: m.source, target: gateway}, false)
+		s.hear(now, probe.ARP{SenderMAC: "02:00:00:00:00:02", Sender: m.source, Target: gateway}, false)
 		if m.conflict.isDue(now) {
 			probes++
 			m.conflict.record(now, "")
@@ -119,18 +115,4 @@ func TestLostGatewayIsAProblem(t *testing.T) {
 			t.Errorf("the gateway has answered before: %t; got %+v", hasAnswered, r)
 		}
 	}
-}
-
-func FuzzFrames(f *testing.F) {
-	f.Add(ether.WithVLANTag(ether.ARPRequest(ownMAC, gateway.Next(), gateway), 7))
-	f.Add(echoRequest(ownMAC, ownMAC, gateway.Next(), gateway, 1, smallPacket))
-	f.Fuzz(func(t *testing.T, frame []byte) {
-		packet, isARP := parseARP(frame)
-		if isARP && (packet.vlan > ether.VLANIDMask || !packet.sender.Is4() || isEchoReply(frame, 1)) {
-			t.Errorf("got %+v", packet)
-		}
-		if isEchoReply(frame, 1) && isEchoReply(frame, 2) {
-			t.Error("a frame answers two requests")
-		}
-	})
 }

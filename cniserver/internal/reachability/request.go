@@ -55,9 +55,6 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o health.Observation,
 // FindOtherHolder returns the MAC address of another host that answers for an attachment's address now, or "".
 func (m *Monitor) FindOtherHolder(ctx context.Context, a state.Attachment) (string, error) {
 	ctx = a.WithFrameBudget(ctx)
-	if err := framebudget.Wait(ctx); err != nil {
-		return "", err
-	}
 	other, err := m.findOtherHolder(ctx, workloadOf(m.cfg.Ports.Of(a)))
 	if other != "" {
 		m.update(a, func(s *segment, found *member) {

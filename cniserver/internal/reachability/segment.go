@@ -4,6 +4,7 @@
 package reachability
 
 import (
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"time"
@@ -24,6 +25,9 @@ const (
 	maxWitnesses = 3
 )
 
+// withJitter lengthens an interval by up to a second, so that segments and nodes don't stay in step after a common event.
+func withJitter(d time.Duration) time.Duration { return d + rand.N(time.Second) }
+
 // segment is what the node knows about one broadcast domain. Monitor.mu guards it.
 type segment struct {
 	on      state.Segment
@@ -33,6 +37,8 @@ type segment struct {
 
 	// due is the time of the next measurement.
 	due time.Time
+	// lastAdd is when a workload was last added.
+	lastAdd time.Time
 	// last is the newest examination, and accepted the one that the verdicts follow. They are nil at first.
 	last, accepted *examination
 	hasAnswered    bool
@@ -138,7 +144,7 @@ func (s *segment) record(now time.Time, e examination) {
 	j := health.Judge(e.Observation)
 	sparesNodeProbes := s.accepted != nil && s.isCutOff() && s.accepted.OtherMAC == health.Passed
 	if e.FromNode && sparesNodeProbes && len(s.senders()) > 0 {
-		s.due = now.Add(faultInterval) // only a workload can show that this outage is over
+		s.due = now.Add(withJitter(faultInterval)) // only a workload can show that this outage is over
 		return
 	}
 	isGood := j.Verdict == health.Reachable && j.Reason == ""
@@ -155,9 +161,9 @@ func (s *segment) record(now time.Time, e examination) {
 	case s.accepted != s.last || needsOtherSender:
 		s.due = now.Add(settleTime)
 	case j.Verdict == health.Unreachable:
-		s.due = now.Add(faultInterval)
+		s.due = now.Add(withJitter(faultInterval))
 	default:
-		s.due = now.Add(interval)
+		s.due = now.Add(withJitter(interval))
 	}
 }
 

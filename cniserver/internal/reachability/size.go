@@ -4,6 +4,7 @@
 package reachability
 
 import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
@@ -16,7 +17,7 @@ const (
 )
 
 // largestPassing returns the largest size up to mtu that passes, or 0 if even leastMTU doesn't. likely is the last result, or 0.
-func largestPassing(mtu, likely int, passes func(p patience, size int) bool) int {
+func largestPassing(mtu, likely int, passes func(p probe.Patience, size int) bool) int {
 	if passes(quick, mtu) {
 		return mtu
 	}

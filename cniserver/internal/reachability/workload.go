@@ -74,3 +74,5 @@ func (w workload) peer() netip.Addr {
 	}
 	return w.nextHop
 }
+
+func (w workload) sourcePrefix() netip.Prefix { return netip.PrefixFrom(w.source, w.prefixLength) }

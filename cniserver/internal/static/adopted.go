@@ -10,6 +10,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
@@ -44,7 +45,7 @@ func probeAdopted(ctx context.Context, link *rawlink.Link, a *state.Add) error {
 	}
 	for _, prefix := range a.Adoption.Addrs() {
 		addr := prefix.Addr()
-		host, err := neigh.DetectConflict(ctx, link, neigh.Probe{Addr: addr, Sender: link.HardwareAddr(), Owner: a.HardwareAddr()}, neigh.StaticAddress)
+		host, err := probe.DetectConflict(ctx, link, neigh.Probe{Addr: addr, Owner: a.HardwareAddr()}, neigh.StaticAddress)
 		if err != nil {
 			return err
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
@@ -153,7 +154,7 @@ func probeForConflict(ctx context.Context, link *rawlink.Link, a *state.Add) err
 		return err
 	}
 	for _, addr := range a.Static.Addrs {
-		host, err := neigh.DetectConflict(ctx, link, neigh.Probe{Addr: addr, Sender: link.HardwareAddr(), Owner: a.HardwareAddr()}, neigh.StaticAddress)
+		host, err := probe.DetectConflict(ctx, link, neigh.Probe{Addr: addr, Owner: a.HardwareAddr()}, neigh.StaticAddress)
 		if err != nil {
 			return err
 		}
@@ -171,7 +172,7 @@ func awaitForwarding(ctx context.Context, link *rawlink.Link, gateway netip.Addr
 	if !gateway.IsValid() {
 		return nil
 	}
-	_, err := neigh.Resolve(ctx, link, link.HardwareAddr(), gateway)
+	_, err := probe.Resolve(ctx, link, gateway)
 	if errors.Is(err, neigh.ErrSilent) {
 		return nil
 	}

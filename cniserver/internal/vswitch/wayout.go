@@ -6,8 +6,10 @@ package vswitch
 import (
 	"context"
 	"net"
+	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/models/ovs"
 )
 
 // WayOut returns the device through which a segment's packets leave the node, and how many bytes a tunnel adds to them. Of
@@ -35,6 +37,8 @@ type UplinkInterface struct {
 	MAC  net.HardwareAddr
 	// IsBonded says that it is a member of a bond of Open vSwitch.
 	IsBonded bool
+	// IsInactive says that another member is the bond's active one. Without LACP, a bond accepts broadcasts only there.
+	IsInactive bool
 }
 
 // UplinkInterfaces returns the devices with a link by which the node reaches a physical network. It returns none if some of the
@@ -50,14 +54,40 @@ func (v *Switch) UplinkInterfaces(ctx context.Context, physicalNetwork string) (
 	}
 	for _, uplink := range w.uplinks(bridge, map[string]bool{integrationBridge: true}) {
 		members := w[w.bridgeOf(uplink.Name)][uplink.Name]
+		active, err := v.activeMember(ctx, uplink.Name, members)
+		if err != nil {
+			return nil, err
+		}
 		for _, i := range members {
 			if i.kind != "" && i.kind != "system" {
 				return nil, nil
 			}
 			if !i.down && len(i.mac) == 6 {
-				found = append(found, UplinkInterface{Name: i.name, MAC: i.mac, IsBonded: len(members) > 1})
+				found = append(found, UplinkInterface{Name: i.name, MAC: i.mac, IsBonded: len(members) > 1, IsInactive: active != "" && active != i.mac.String()})
 			}
 		}
 	}
 	return found, nil
+}
+
+// activeMember returns the MAC address of a bond's active member. It returns "" if that has no link, or the port is no bond.
+func (v *Switch) activeMember(ctx context.Context, port string, members []portInterface) (string, error) {
+	if len(members) < 2 {
+		return "", nil
+	}
+	s, err := v.session(ctx)
+	if err != nil {
+		return "", err
+	}
+	rows, err := s.Select(ctx, ovs.PortTable, []string{"name", "bond_active_slave"})
+	if err != nil {
+		return "", err
+	}
+	for _, row := range rows {
+		mac, _ := row["bond_active_slave"].(string)
+		if row["name"] == port && slices.ContainsFunc(members, func(i portInterface) bool { return !i.down && i.mac.String() == mac }) {
+			return mac, nil
+		}
+	}
+	return "", nil
 }

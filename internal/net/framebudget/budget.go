@@ -4,7 +4,8 @@
 // Package framebudget limits the rate at which a daemon sends frames to each physical network. Switches with
 // DHCP snooping or ARP inspection shut a port down when it sends too many.
 //
-// Retransmissions share a fixed rate. First transmissions wait only if there is a cap on all frames.
+// Retransmissions share a fixed rate. First transmissions wait only if there is a cap on all frames. Measurements are paced
+// for the whole node: see [WaitToProbe].
 //
 // Like a deadline, the budget of an operation travels in its context. A daemon puts its [Budget] into its root
 // context, and [For] says whom to charge. Other contexts send without limit.
@@ -27,6 +28,7 @@ const leastCap = 5
 type Budget struct {
 	limit                       int
 	immediate, delayed, skipped prometheus.Counter
+	probes                      *probePacer
 
 	mu       sync.Mutex
 	networks map[string]*network
@@ -59,6 +61,7 @@ func New(limit int, registry prometheus.Registerer) (*Budget, error) {
 		immediate: frames.WithLabelValues("immediate"),
 		delayed:   frames.WithLabelValues("delayed"),
 		skipped:   frames.WithLabelValues("skipped"),
+		probes:    newProbePacer(),
 		networks:  map[string]*network{},
 	}
 	return b, metrics.Register(registry, frames)
@@ -82,6 +85,12 @@ func (b *Budget) takeSpareTurn(name string, f flow) bool {
 	}
 	b.immediate.Inc()
 	return true
+}
+
+func (b *Budget) hasQueue(name string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.network(name).waiting) > 0
 }
 
 func (b *Budget) enqueue(name string, r *request) (withdraw func()) {

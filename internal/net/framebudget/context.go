@@ -17,6 +17,7 @@ type Account struct {
 	charged    bool
 	persistent bool
 	busy       bool
+	background bool
 	// repeats is true until the first frame of a repeated operation has asked for its turn.
 	repeats *atomic.Bool
 }
@@ -89,6 +90,9 @@ func (a Account) IsCharged() bool { return a.charged }
 
 // IsCapped reports whether first transmissions may have to wait, too.
 func (a Account) IsCapped() bool { return a.charged && a.budget.limit > 0 }
+
+// HasQueue reports whether frames are waiting for their turns on the Account's network.
+func (a Account) HasQueue() bool { return a.charged && a.budget.hasQueue(a.network) }
 
 // Request calls grant when a frame may be sent, possibly before it returns. grant must not block. previous is
 // when the frame was last sent; the zero Time for a first transmission. withdraw ends the wait.

@@ -65,7 +65,7 @@ func (r *probeRound) run(ctx context.Context) error {
 	if r.policy.WaitAfterNextHop > 0 {
 		return r.runWithNextHop(ctx)
 	}
-	var probes rawlink.Retransmitter
+	probes := rawlink.Retransmitter{Insists: true}
 	wait := r.policy.ARPWait
 	for range r.policy.Tries {
 		if r.probe.Addr.Is6() {
@@ -83,7 +83,7 @@ func (r *probeRound) run(ctx context.Context) error {
 func (r *probeRound) runWithNextHop(ctx context.Context) error {
 	hop := Query{Conn: r.conn, SenderMAC: r.probe.Sender, SenderIP: netip.IPv4Unspecified(), Target: r.probe.NextHop}
 	isReply := func(frame []byte) bool { return r.handleFrame(frame) || hop.HandleFrame(frame) }
-	var probes rawlink.Retransmitter
+	probes := rawlink.Retransmitter{Insists: true}
 	err := rawlink.ErrNoAnswer
 	for try := 0; try < r.policy.Tries && errors.Is(err, rawlink.ErrNoAnswer); try++ {
 		err = probes.Transmit(ctx, r.conn, r.sendProbe, 0, isReply)

@@ -4,6 +4,7 @@
 package rawlink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,9 @@ const replyAfterEgress = 100 * time.Millisecond
 // longestQueueing is how long a busy virtual switch may hold a frame before it forwards or drops it.
 const longestQueueing = 250 * time.Millisecond
 
+// longestInsistence is enough for four senders to get a turn each. With more, waiting for one could delay a pod by minutes.
+const longestInsistence = time.Second
+
 // errMaySend ends the wait of a frame that the node's limit on sent frames now allows.
 var errMaySend = errors.New("turn to send")
 
@@ -26,7 +30,9 @@ var errMaySend = errors.New("turn to send")
 // zero value is ready for the first transmission.
 type Retransmitter struct {
 	// Egress, if not nil, exempts retransmissions from the limit on sent frames until one of them has left the node.
-	Egress   *EgressWatch
+	Egress *EgressWatch
+	// Insists skips no retransmission. One that gets no turn within longestInsistence counts as a first transmission.
+	Insists  bool
 	lastSent time.Time
 	sent     int
 }
@@ -38,7 +44,11 @@ func (r *Retransmitter) Sent() int { return r.sent }
 // retransmission within wait, it is skipped, so that timeouts don't grow on a busy node. Replies to earlier frames
 // are accepted in the meantime.
 func (r *Retransmitter) Transmit(ctx context.Context, c Conn, send func() error, wait time.Duration, accept func(frame []byte) bool) error {
-	if err := r.awaitFrameBudget(ctx, c, wait, accept); !errors.Is(err, errMaySend) {
+	err := r.awaitFrameBudget(ctx, c, wait, accept)
+	if r.Insists && errors.Is(err, ErrNoAnswer) {
+		err = cmp.Or(framebudget.Wait(ctx), errMaySend)
+	}
+	if !errors.Is(err, errMaySend) {
 		return err
 	}
 	r.lastSent = time.Now()
@@ -71,6 +81,9 @@ func (r *Retransmitter) awaitFrameBudget(ctx context.Context, c Conn, wait time.
 		if err := Await(ctx, c, replyAfterEgress-time.Since(r.lastSent), accept); !errors.Is(err, ErrNoAnswer) {
 			return err
 		}
+	}
+	if r.Insists {
+		wait = longestInsistence
 	}
 	if account.IsPersistent() {
 		wait = math.MaxInt64

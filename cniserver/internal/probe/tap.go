@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package reachability
+package probe
 
 import (
 	"context"
@@ -24,8 +24,8 @@ type tap struct {
 	socket rawlink.Socket
 }
 
-func (m *Monitor) openTap(uplink vswitch.UplinkInterface, withOutgoing bool) (*tap, error) {
-	socket, err := m.cfg.Links.TapUplink(uplink.Name, []bpf.Instruction{
+func (p *Prober) openTap(uplink vswitch.UplinkInterface, withOutgoing bool) (*tap, error) {
+	socket, err := p.links.TapUplink(uplink.Name, []bpf.Instruction{
 		bpf.LoadAbsolute{Off: 12, Size: 2},
 		bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.ETH_P_8021Q, SkipTrue: 1},
 		bpf.LoadAbsolute{Off: 12 + ether.VLANTagLen, Size: 2},
@@ -39,8 +39,18 @@ func (m *Monitor) openTap(uplink vswitch.UplinkInterface, withOutgoing bool) (*t
 	return &tap{UplinkInterface: uplink, socket: socket}, nil
 }
 
+// Listen calls see with each ARP packet that arrives on an uplink, until ctx ends or the uplink goes down.
+func (p *Prober) Listen(ctx context.Context, uplink vswitch.UplinkInterface, see func(ARP)) error {
+	t, err := p.openTap(uplink, false)
+	if err != nil {
+		return err
+	}
+	t.listen(ctx, see)
+	return nil
+}
+
 // listen calls see with each packet, until ctx ends or the uplink goes down. Then it closes the tap.
-func (t *tap) listen(ctx context.Context, see func(arp)) {
+func (t *tap) listen(ctx context.Context, see func(ARP)) {
 	defer t.socket.Close()
 	defer context.AfterFunc(ctx, func() { _ = t.socket.Close() })()
 	frame := make([]byte, arpSnapLen)
@@ -50,7 +60,7 @@ func (t *tap) listen(ctx context.Context, see func(arp)) {
 			return
 		}
 		if packet, ok := parseARP(frame[:length]); ok {
-			packet.isOutgoing = isOutgoing
+			packet.IsOutgoing = isOutgoing
 			see(packet)
 		}
 	}

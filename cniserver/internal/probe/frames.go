@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package reachability
+package probe
 
 import (
 	"encoding/binary"
@@ -18,8 +18,8 @@ import (
 const (
 	ipv4HeaderLen = 20
 	echoHeaderLen = 8
-	// smallPacket is the size of a probe that any link carries.
-	smallPacket = 84
+	// SmallPacket is the size of a probe that any link carries.
+	SmallPacket = 84
 	hopLimit    = 64
 
 	echoReply4, echoRequest4 = 0, 8
@@ -29,7 +29,7 @@ const (
 // echoRequest builds an ICMP echo request whose IP packet has the given size. token is its identifier and sequence number.
 func echoRequest(from, to net.HardwareAddr, source, destination netip.Addr, token uint32, size int) []byte {
 	message := func(kind byte, ipHeaderLen int) []byte {
-		m := make([]byte, max(size, smallPacket)-ipHeaderLen)
+		m := make([]byte, max(size, SmallPacket)-ipHeaderLen)
 		m[0] = kind
 		binary.BigEndian.PutUint32(m[4:], token)
 		copy(m[echoHeaderLen:], "ovn-dhcp-ipam probe")
@@ -84,28 +84,28 @@ func replyFilter() []bpf.Instruction {
 	return append(filter, bpf.RetConstant{})
 }
 
-// arp is an ARP packet that has passed an uplink.
-type arp struct {
-	vlan                int
-	isOutgoing, isReply bool
-	// to is the frame's destination.
-	to, senderMAC  string
-	sender, target netip.Addr
+// ARP is an ARP packet that has passed an uplink.
+type ARP struct {
+	VLAN                int
+	IsOutgoing, IsReply bool
+	// To is the frame's destination.
+	To, SenderMAC  string
+	Sender, Target netip.Addr
 }
 
 // parseARP decodes a frame, which may have a VLAN tag.
-func parseARP(tagged []byte) (arp, bool) {
+func parseARP(tagged []byte) (ARP, bool) {
 	frame, vlan := ether.CutVLANTag(tagged)
 	packet, ok := ether.ParseARP(frame)
 	if !ok {
-		return arp{}, false
+		return ARP{}, false
 	}
-	return arp{
-		vlan:      vlan,
-		isReply:   packet.IsReply,
-		to:        net.HardwareAddr(frame[:6]).String(),
-		senderMAC: packet.SenderMAC.String(),
-		sender:    packet.Sender,
-		target:    packet.Target,
+	return ARP{
+		VLAN:      vlan,
+		IsReply:   packet.IsReply,
+		To:        net.HardwareAddr(frame[:6]).String(),
+		SenderMAC: packet.SenderMAC.String(),
+		Sender:    packet.Sender,
+		Target:    packet.Target,
 	}, true
 }
