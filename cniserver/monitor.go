@@ -45,6 +45,7 @@ type attachmentMonitor struct {
 	measured func(state.Attachment) (reachability.Result, bool)
 	// suspects has the keys of the attachments whose last inspection has found a problem.
 	suspects sync.Map
+	verdicts verdictQueue
 
 	mu       sync.Mutex
 	recorded map[podEntry]findings // what the annotations say
@@ -90,8 +91,7 @@ func (m *attachmentMonitor) recordedFor(a state.Attachment) (f findings, ok bool
 func (m *attachmentMonitor) withMeasurement(a state.Attachment, problems []entryproblem.Problem, recorded findings) findings {
 	result, ok := m.measured(a)
 	if !ok {
-		kept := slices.DeleteFunc(slices.Clone(recorded.problems), func(p entryproblem.Problem) bool { return !isMeasured(p) })
-		return findings{entryproblem.Trim(slices.Concat(problems, kept)), recorded.site}
+		return findings{entryproblem.Trim(slices.Concat(problems, recorded.measuredProblems())), recorded.site}
 	}
 	if result.Problem.Reason != "" {
 		problems = append(slices.Clip(problems), result.Problem)
@@ -130,6 +130,11 @@ func (m *attachmentMonitor) check(ctx context.Context, a state.Attachment) (next
 	isCurrent := slices.Equal(found.problems, recorded.problems) && (found.site == recorded.site || !isSeen)
 	if isCurrent || len(problems) > 0 && !isSuspect {
 		return next, nil
+	}
+	if !found.hasSameMeasurement(recorded) {
+		if delay := m.verdicts.delayFor(time.Now(), a.Key()); delay > 0 {
+			return delay, nil
+		}
 	}
 	if err := m.pods.UpdateProblems(ctx, a, found.problems, found.site); !errors.Is(err, state.ErrSuperseded) {
 		return next, err
