@@ -20,6 +20,7 @@ const module = "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/"
 // pkg is a package as "go list" describes it. Deps includes the indirect imports.
 type pkg struct {
 	ImportPath, Dir string
+	GoFiles         []string
 	Imports, Deps   []string
 }
 
@@ -68,7 +69,7 @@ func product(packages []pkg) []pkg {
 
 func list(t *testing.T) []pkg {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Dir,Imports,Deps", module+"...").Output()
+	out, err := exec.Command("go", "list", "-json=ImportPath,Dir,GoFiles,Imports,Deps", module+"...").Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}

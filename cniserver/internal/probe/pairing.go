@@ -23,8 +23,10 @@ import (
 // is here. The node's records can't vouch for either: a guest may have just migrated, and a workload in audit mode may have
 // put its IP address on a device with another MAC address. So the workload has to say both itself, right before.
 
-// ErrNotPaired reports that a workload hasn't confirmed its addresses.
-var ErrNotPaired = errors.New("the workload doesn't answer for its address on this node, with its interface's MAC address")
+// ErrOtherMAC reports that a workload has put its IP address on another device.
+var ErrOtherMAC = errors.New("the workload answers for its address with another MAC address than its interface's")
+
+var errWorkloadSilent = errors.New("the workload doesn't reply on this node")
 
 // NeedsConfirmation reports whether a measurement asks a workload before each frame in its name. Port security ties
 // the addresses of any other pod together.
@@ -89,10 +91,13 @@ func (q *pairing) ask(ctx context.Context, policy neigh.Policy) (Answer, error) 
 
 func (q *pairing) confirm(ctx context.Context) error {
 	answer, err := q.ask(ctx, neigh.GuestPresence)
-	if answer != Yes {
-		return cmp.Or(err, ErrNotPaired)
+	switch answer {
+	case Yes:
+		return nil
+	case No:
+		return ErrOtherMAC
 	}
-	return nil
+	return cmp.Or(err, errWorkloadSilent)
 }
 
 // AskPairing asks a workload whether an IP address belongs to a MAC address, before the node announces that. The answer is No
@@ -111,7 +116,7 @@ func (p *Prober) AskPairing(ctx context.Context, a state.Attachment, mac net.Har
 // the site too, so it is paced as a measurement.
 func (p *Prober) ConfirmPairing(ctx context.Context, a state.Attachment, addr netip.Prefix) error {
 	if !addr.IsValid() {
-		return ErrNotPaired
+		return errWorkloadSilent
 	}
 	if err := framebudget.WaitToProbe(ctx, 1); err != nil {
 		return err

@@ -26,6 +26,10 @@ const conflictWait = 500 * time.Millisecond
 // spendSpareFrame makes the address that was tested longest ago due, which finds a host that never speaks first. There is no
 // spare frame if the segment's sender has to confirm its addresses, because that reply goes to the site too.
 func (s *segment) spendSpareFrame(now time.Time) {
+	if s.isSpareFrameSpent {
+		s.isSpareFrameSpent = false
+		return
+	}
 	if sender := s.members[s.last.sender]; sender != nil && (probe.NeedsConfirmation(sender.Attachment) || s.retriesPing()) {
 		return
 	}
@@ -79,8 +83,8 @@ func (m *Monitor) findOtherHolder(ctx context.Context, w workload) (other string
 		if backoff.Sleep(ctx, conflictWait) != nil {
 			return
 		}
-		for _, packet := range c.Recorded() {
-			if !packet.IsOutgoing && packet.VLAN == w.VLAN && packet.Sender == addr && !m.isOwnMAC(w, packet.SenderMAC) {
+		for _, packet := range fromOutside(c.Recorded()) {
+			if packet.VLAN == w.VLAN && packet.Sender == addr && !m.isOwnMAC(w, packet.SenderMAC) {
 				other = packet.SenderMAC
 			}
 		}
@@ -89,6 +93,17 @@ func (m *Monitor) findOtherHolder(ctx context.Context, w workload) (other string
 		}
 	})
 	return other, cmp.Or(err, silence)
+}
+
+// fromOutside leaves out the packets of senders on the node, including those that have come back through another uplink.
+func fromOutside(packets []probe.ARP) []probe.ARP {
+	isLocal := map[string]bool{}
+	for _, p := range packets {
+		if p.IsOutgoing {
+			isLocal[p.SenderMAC] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(packets), func(p probe.ARP) bool { return isLocal[p.SenderMAC] })
 }
 
 // controlAddress returns an address in the other half of a subnet.

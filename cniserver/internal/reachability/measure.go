@@ -129,7 +129,7 @@ func (m *Monitor) isUnchanged(ctx context.Context, s *segment) bool {
 	case e == nil:
 		return false
 	case e.FromNode:
-		hasSender := slices.ContainsFunc(senders[:min(len(senders), testsPerRound)], func(w workload) bool { return !m.isPaused(ctx, s, w) })
+		hasSender := m.canAnySend(ctx, s, senders)
 		return !hasSender && e.Reply != health.Untested && m.answersStrangers(ctx, s.on, once, probe.Neighbor{Addr: e.Peer, MAC: e.hop.MAC}, e.Passes) == e.Reply
 	case len(senders) == 0 || senders[0].Key() != e.sender:
 		return false
@@ -150,13 +150,23 @@ func (m *Monitor) confirmDoubles(ctx context.Context, s *segment) {
 	}
 }
 
-// isPaused reports whether a workload doesn't confirm its addresses, like a paused guest. The next round then asks another.
-func (m *Monitor) isPaused(ctx context.Context, s *segment, w workload) bool {
-	if !probe.NeedsConfirmation(w.Attachment) || m.prober.ConfirmPairing(ctx, w.Attachment, w.sourcePrefix()) == nil {
-		return false
+// canAnySend reports whether one of the first few workloads confirms its addresses. The next round asks others.
+func (m *Monitor) canAnySend(ctx context.Context, s *segment, senders []workload) bool {
+	for _, w := range senders[:min(len(senders), testsPerRound)] {
+		if !probe.NeedsConfirmation(w.Attachment) {
+			return true
+		}
+		err := m.prober.ConfirmPairing(ctx, w.Attachment, w.sourcePrefix())
+		if err == nil {
+			return true
+		}
+		m.withMember(s, w, func(failed *member) { failed.passedOver = time.Now() })
+		if errors.Is(err, probe.ErrOtherMAC) { // The reply has gone to the site.
+			m.locked(func() { s.isSpareFrameSpent = true })
+			break
+		}
 	}
-	m.withMember(s, w, func(silent *member) { silent.passedOver = time.Now() })
-	return true
+	return false
 }
 
 // examineSegment examines a segment through the first workload that can send, or else from the node. r is the zero value unless

@@ -15,6 +15,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
@@ -96,7 +97,7 @@ func (m *Monitor) askFromBridge(ctx context.Context, a *state.Add, hosts []netip
 	own := podnet.DeriveMAC(m.cfg.ClusterID, m.cfg.Node, a.Segment().Key(), "migrations") // the retries of an ADD must not fill a switch's table
 	err = m.cfg.Links.NodeAccessTo(a.Segment()).WithLink(ctx, own, func(link *dhcp.Link) error {
 		for try, began := 0, time.Now(); try < len(hosts) || time.Since(began) < migrationPatience; try++ {
-			_, err := neigh.Resolve(ctx, (*rawlink.Link)(link), own, hosts[try%len(hosts)])
+			_, err := probe.Resolve(ctx, (*rawlink.Link)(link), hosts[try%len(hosts)])
 			if !errors.Is(err, neigh.ErrSilent) {
 				isAnswered = err == nil
 				return err

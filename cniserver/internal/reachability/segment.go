@@ -46,6 +46,8 @@ type segment struct {
 	isInDoubt bool
 	// steadyRounds counts the measurements since the last examination.
 	steadyRounds int
+	// isSpareFrameSpent says that the present measurement has caused a second frame already.
+	isSpareFrameSpent bool
 	// wasCutOff says that an entry was unreachable when the daemon started.
 	wasCutOff bool
 	// answersStrangers says whether the site answers the probes of a node without workloads.
@@ -66,6 +68,8 @@ type member struct {
 
 	// isolation is a fault that only this member has. conflict is another host with its address.
 	isolation, conflict suspicion
+	// lastClaimant is the other MAC address that was last heard with the member's IP address.
+	lastClaimant string
 	// double is pending while the member's MAC address may belong to a successor on another node.
 	double suspicion
 	// losesPings says that only ARP is answered for the member, perhaps because of a policy.

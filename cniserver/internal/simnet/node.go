@@ -25,6 +25,8 @@ type Node struct {
 	name      string
 	uplink    *netInterface
 	uplinkMAC net.HardwareAddr
+	// standby is the second member of a bond, or nil.
+	standby *netInterface
 	// ownPorts makes the users of one MAC address of the node wait for each other.
 	ownPorts keylock.Locks
 

@@ -58,8 +58,8 @@ func (o opener) AsWorkload(a state.Attachment, opts rawlink.Options) (*rawlink.L
 	return link, MTU, err
 }
 
-func (o opener) TapUplink(_ string, filter []bpf.Instruction, withOutgoing bool) (rawlink.Socket, error) {
-	s := o.uplink.openSocket(withOutgoing)
+func (o opener) TapUplink(ifname string, filter []bpf.Instruction, withOutgoing bool) (rawlink.Socket, error) {
+	s := o.uplinkNamed(ifname).openSocket(withOutgoing)
 	return s, s.SetFilter(filter)
 }
 
@@ -81,10 +81,6 @@ func (o opener) CheckGuestAttached(a state.Attachment) error {
 		return errors.New("no guest is attached to the port")
 	}
 	return nil
-}
-
-func (o opener) UplinkInterfaces(context.Context, string) ([]vswitch.UplinkInterface, error) {
-	return []vswitch.UplinkInterface{{Name: uplinkName, MAC: o.uplinkMAC}}, nil
 }
 
 func (opener) WayOut(context.Context, state.Segment) (vswitch.Device, int, error) {
