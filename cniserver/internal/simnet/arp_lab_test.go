@@ -37,7 +37,7 @@ func TestHostIsLikeLinux(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer link.Close()
-			checkARPCache(t, link, mac, addr)
+			checkARPCache(t, link, mac, addr, func(netip.Addr) {})
 		})
 	})
 	t.Run("kernel", func(t *testing.T) {
@@ -53,13 +53,16 @@ func TestHostIsLikeLinux(t *testing.T) {
 		if err := link.AwaitCarrier(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		checkARPCache(t, link, mac, addr)
+		// The kernel deletes failed entries once all network namespaces together have 128 neighbors, but none with this flag.
+		checkARPCache(t, link, mac, addr, func(neighbor netip.Addr) {
+			cnitest.RunIP(t, "neighbor replace", neighbor, "dev net1 nud failed extern_learn")
+		})
 	})
 }
 
 // checkARPCache takes entries of a host's cache through their states, and checks the frames that the host sends. It checks only
-// how long they take at least, since the machine may be busy.
-func checkARPCache(t *testing.T, link rawlink.Conn, hostMAC net.HardwareAddr, host netip.Addr) {
+// how long they take at least, since the machine may be busy. keepFailed protects a failed entry from garbage collection.
+func checkARPCache(t *testing.T, link rawlink.Conn, hostMAC net.HardwareAddr, host netip.Addr, keepFailed func(netip.Addr)) {
 	a := net.HardwareAddr{2, 9, 0, 0, 0, 0xa}
 	b := net.HardwareAddr{2, 9, 0, 0, 0, 0xb}
 	peer := host.Next()
@@ -72,6 +75,8 @@ func checkARPCache(t *testing.T, link rawlink.Conn, hostMAC net.HardwareAddr, ho
 		send  [][]byte
 		want  []string
 		least time.Duration
+		// failed is a neighbor whose failed entry the step needs.
+		failed netip.Addr
 	}{
 		{rule: "a probe is answered", send: [][]byte{ether.ARPRequest(a, netip.IPv4Unspecified(), host)}, want: []string{"reply to 0a"}},
 		{
@@ -86,9 +91,12 @@ func checkARPCache(t *testing.T, link rawlink.Conn, hostMAC net.HardwareAddr, ho
 		},
 		{
 			rule: "a late reply revives a failed entry", send: [][]byte{ether.ARPFrame(ether.ARPOpReply, hostMAC, b, stranger, hostMAC, host), ping(stranger)},
-			want: []string{"echo to 0b"},
+			want: []string{"echo to 0b"}, failed: stranger,
 		},
 	} {
+		if step.failed.IsValid() {
+			keepFailed(step.failed)
+		}
 		began := time.Now()
 		for _, frame := range step.send {
 			if err := link.Send(frame); err != nil {
