@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
 )
 
 // This file is the controller's only writer of pods' annotations. The loop says which edit of each kind a port needs
@@ -40,6 +41,7 @@ const (
 	adoptionEdit
 	afterRowsEdit
 	auditEdit
+	surveyEdit
 	learnedAddressEdit
 	recordEdit
 	reportEdit
@@ -52,6 +54,7 @@ var editNames = [editKinds]string{
 	adoptionEdit:        "adopted addresses",
 	afterRowsEdit:       "migration state, grant or admission",
 	auditEdit:           "audit mode",
+	surveyEdit:          "request of a migration's target",
 	learnedAddressEdit:  "learned address",
 	recordEdit:          "port record",
 	reportEdit:          "problems",
@@ -97,6 +100,15 @@ func auditGrantEdit(k rowgroup.Key, change *outcome.AuditEdit) *edit {
 	}
 	apply := func(old string) (string, error) { return audit.GrantField.Write(old, k.NADKey(), change.Grant) }
 	return &edit{priority: immediate, apply: apply, value: change}
+}
+
+// surveyRelayEdit returns the edit that passes the request of a migration's target on to the source, or nil if id is nil.
+func surveyRelayEdit(k rowgroup.Key, id *sitesurvey.ID) *edit {
+	if id == nil {
+		return nil
+	}
+	apply := func(old string) (string, error) { return sitesurvey.RelayField.Write(old, k.NADKey(), *id) }
+	return &edit{priority: immediate, apply: apply, value: *id}
 }
 
 // setEdit says which edit of a kind a port needs now; nil for none. It replaces the one that is still waiting.

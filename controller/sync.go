@@ -203,6 +203,7 @@ func (l *loop) previousAddressEdit(k rowgroup.Key, previous *outcome.PreviousAdd
 func (l *loop) editAfterRows(s step) {
 	l.setEdit(s.key, afterRowsEdit, l.entryEdit(s.key, s.outcome.Edit))
 	l.setEdit(s.key, auditEdit, auditGrantEdit(s.key, s.outcome.Audit))
+	l.setEdit(s.key, surveyEdit, surveyRelayEdit(s.key, s.outcome.SurveyRelay))
 	l.setEdit(s.key, recordEdit, portRecordEdit(s.outcome.Record))
 }
 

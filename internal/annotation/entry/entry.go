@@ -34,13 +34,16 @@ func Edit(key podnet.AnnotationKey, annotation, nadKey string, change func(*podn
 
 // The names of the fields that podnet.Entry lacks. Package podnet preserves them like any field that it doesn't know.
 const (
-	PortRecord   = "port_record"
-	PortProblems = "port_problems"
-	PortUplink   = "port_uplink"
-	NodeProblems = "node_problems"
-	AuditGrant   = "audit_grant"
-	AuditReport  = "audit_report"
-	Reachability = "dhcp.reachability" // a healthy pod has only OVN-Kubernetes' fields and dhcp
+	PortRecord    = "port_record"
+	PortProblems  = "port_problems"
+	PortUplink    = "port_uplink"
+	NodeProblems  = "node_problems"
+	AuditGrant    = "audit_grant"
+	AuditReport   = "audit_report"
+	SurveyRequest = "survey_request"
+	SurveyRelay   = "survey_relay"
+	SurveyReply   = "survey_reply"
+	Reachability  = "dhcp.reachability" // a healthy pod has only OVN-Kubernetes' fields and dhcp
 )
 
 // Extra is the Field.Path of a field that podnet.Entry lacks, and whose value is a T.

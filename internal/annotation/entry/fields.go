@@ -80,5 +80,8 @@ var Fields = []Field{
 	{PortUplink, Controller, nil},
 	{AuditGrant, Controller, nil},
 	{AuditReport, Node, nil},
+	{SurveyRequest, Node, nil},
+	{SurveyRelay, Controller, nil},
+	{SurveyReply, Node, nil},
 	{Reachability, Node, nil},
 }

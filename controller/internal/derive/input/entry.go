@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -50,6 +51,8 @@ type Entry struct {
 	Report entryproblem.Report
 	// Audit is the zero value unless the port is in audit mode, or is entering or leaving it.
 	Audit audit.State
+	// SurveyRequest and SurveyRelay are the fields of package sitesurvey.
+	SurveyRequest, SurveyRelay sitesurvey.ID
 	// Err is why this part of the pod's annotation can't be used; the other fields, except Key, are unset then.
 	Err error
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
@@ -88,6 +89,8 @@ func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
 	records := nbrows.ParseRecords(out.Annotation)
 	reports := entryproblem.Controller.Read(out.Annotation)
 	audits := audit.Read(out.Annotation)
+	surveyRequests := sitesurvey.RequestField.Read(out.Annotation)
+	surveyRelays := sitesurvey.RelayField.Read(out.Annotation)
 	for _, nadKey := range networks.Keys() {
 		switch {
 		case nadKey == "default": // the cluster's own network
@@ -99,6 +102,8 @@ func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
 			e.Record = records[nadKey]
 			e.Report = reports[nadKey]
 			e.Audit = audits[nadKey]
+			e.SurveyRequest = surveyRequests[nadKey]
+			e.SurveyRelay = surveyRelays[nadKey]
 			out.Entries = append(out.Entries, e)
 			out.SourceVM = cmp.Or(out.SourceVM, e.NIC().Origin)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -33,6 +34,8 @@ type Outcome struct {
 	Edit EntryEdit
 	// Audit is to be made once the port's row is written, like Edit.
 	Audit *AuditEdit
+	// SurveyRelay is the new value of sitesurvey.RelayField, or nil if that stays.
+	SurveyRelay *sitesurvey.ID
 	// Record updates the backup copy of the port's row in the pod's annotation. Unlike Edit, it is also applied if the
 	// port has no row or its row is kept unchanged.
 	Record *nbrows.RecordEdit
