@@ -89,6 +89,7 @@ func (s *Server) checks() []reconcile.Check {
 		},
 		s.announcer.Check(),
 		s.site.Check(),
+		s.site.SurveyCheck(),
 		{
 			Name: checkGuestPort, Run: reconcile.Once(s.restartGuestPort), // due after a panic
 			Failure: "can't watch a guest's port again; will retry",

@@ -30,7 +30,7 @@ import (
 func (s *simulation) startDaemon() {
 	d := s.newDaemon()
 	d.reconciler.Register(d.syncer.Checks()...)
-	d.reconciler.Register(d.site.Check(), d.announcer.Check(), checkOf(s.t, d, checkProblems))
+	d.reconciler.Register(d.site.Check(), d.site.SurveyCheck(), d.announcer.Check(), checkOf(s.t, d, checkProblems))
 	d.reconciler.WatchRecords()
 	d.guests.ResumeAll()
 	followPods := func(ctx context.Context) error { return s.api.FollowPods(ctx, simNodeName, d.onPodUpdate) }

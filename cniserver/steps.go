@@ -73,7 +73,6 @@ func (s *attacher) steps(netns *podif.Netns) []addStep {
 		// The ADD may take over a lease from an older sandbox. That has to be released even if the
 		// ADD fails before it acquires a lease.
 		{"open record", s.createRecord, s.leases.ReleaseUnlessRetrying},
-		{trace.StepCheckSite, s.site.CheckMigration, nil},
 		{"announce MAC", s.pods.PublishMAC, s.withdrawMAC},
 		{trace.StepAwaitGrant, s.ovn.unlessPortRejected(s.static.AwaitGrant), nil},
 		{"plug", inPod(s.interfaces.Plug), s.interfaces.Unplug},
@@ -81,6 +80,7 @@ func (s *attacher) steps(netns *podif.Netns) []addStep {
 		{"join trunk", func(_ context.Context, a *state.Add) error { return podif.JoinTrunk(a.Attachment) }, nil},
 		{"join OVS", s.vswitch.AddPort, s.vswitch.RemovePort},
 		{trace.StepAwaitOVN, s.ovn.unlessPortRejected(s.ovn.awaitPort), nil},
+		{trace.StepCheckSite, s.site.CheckMigration, nil},
 		{trace.StepClaimStatic, s.static.Claim, nil},
 		{trace.StepAcquireLease, s.leases.Acquire, s.leases.Release},
 		{"check virtual IPs", s.static.CheckVirtualIPs, nil},

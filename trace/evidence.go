@@ -405,6 +405,7 @@ type Evidence struct {
 	NodeError       error
 	Controller      *Controller
 	ControllerError error
-	// WorkingNode is another node that the silent peer of Node.Reachability has just answered; "" if none is known.
+	// WorkingNode is another node on which the peer of Node.Reachability has just answered what it doesn't answer here: any
+	// request, or a larger packet. It is "" if none is known.
 	WorkingNode string
 }

@@ -148,7 +148,7 @@ func lookAtCall(a *attachment) Finding {
 	case a.add.Ended.IsZero():
 		return ok("under way for %v, at step %q%s", a.now.Sub(a.add.Began).Round(time.Second/10), a.add.Step, clause(a.add.VF))
 	case a.stuckAt(StepCheckSite):
-		return failed("repair this node's connection to the VLAN, or migrate the VM to another node", "%s", a.add.Error)
+		return failed("repair this node's connection to the network, or migrate the VM to another node", "%s", a.add.Error)
 	case a.add.Error == "":
 		return failed("see the pod's Events for why its sandbox was removed", "it succeeded, but a DEL has undone it")
 	}

@@ -52,6 +52,9 @@ func (a *attachment) measured() (j health.Judgement) {
 	if r.Silent && a.WorkingNode != "" {
 		return j.GivenWorkingNode(a.WorkingNode)
 	}
+	if a.WorkingNode != "" {
+		return j.GivenLargerPacketsOn(a.WorkingNode)
+	}
 	return j
 }
 
@@ -117,7 +120,7 @@ func lookAtMTU(a *attachment) Finding {
 	case a.Node.SiteUntested != "" && a.recorded(podevent.LargePacketsLost).Verdict == Failed:
 		return a.recorded(podevent.LargePacketsLost)
 	case j.Reason == podevent.LargePacketsLost && j.Verdict == health.Reachable:
-		return warning(health.Remedy(j.Causes), "%s", j.Evidence)
+		return warning(health.Remedy(j.Causes), "%s", j.Message())
 	case j.Reason == podevent.LargePacketsLost:
 		return failedBy(j)
 	case j.Verdict != health.Reachable: // the finding about the gateway says why

@@ -27,9 +27,11 @@ const (
 // Unreachable is among the entry's problems.
 type Report struct {
 	Verdict Verdict `json:"verdict"`
-	// IgnoresProbes says that the site answers a guest, but no ARP probe from a new MAC address. Its silence then tells the
-	// target of a migration nothing.
+	// IgnoresProbes says that the site answers a guest, but no ARP probe from a new MAC address. Node daemons of v0.6.0 need
+	// that as the target of a migration.
 	IgnoresProbes bool `json:"ignores_probes,omitempty"`
+	// PassedBefore is the size of packets that the site has stopped answering. A restarted daemon needs it to keep the verdict.
+	PassedBefore int `json:"passed_before,omitempty"`
 }
 
 const field = entry.Extra[Report](entry.Reachability)
@@ -92,6 +94,10 @@ type Observation struct {
 
 	// MTU is the size of packets that should pass. Passes is the largest size that does, or 0 if that is unknown.
 	MTU, Passes int
+	// PassedBefore is the largest size that Peer has answered earlier.
+	PassedBefore int
+	// IsLimitShared says that Passes is less than hosts take by default, and that another host has the same limit.
+	IsLimitShared bool
 	// LosesPings says that Peer has answered ARP, but no ping. Passes then holds only for the way out.
 	LosesPings bool
 	// Device is the node's way out, and DeviceMTU the largest packet that fits through it. They are zero if they are unknown.

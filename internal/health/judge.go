@@ -44,6 +44,15 @@ func (j Judgement) GivenWorkingNode(node string) Judgement {
 	return j
 }
 
+// GivenLargerPacketsOn returns the judgement on a peer that answers only small packets, once it is known that it answers larger
+// ones on another node.
+func (j Judgement) GivenLargerPacketsOn(node string) Judgement {
+	if !slices.ContainsFunc(j.Causes, func(c Cause) bool { return c.Name == SwitchMTU.Name }) {
+		return j
+	}
+	return Judgement{Unreachable, j.Reason, j.Evidence + "; it answers larger ones on node " + node, []Cause{SwitchMTU}}
+}
+
 // Judge says what an observation means.
 func Judge(o Observation) Judgement {
 	switch {
@@ -65,27 +74,27 @@ func Judge(o Observation) Judgement {
 	return judgeSilence(o)
 }
 
-// JudgeSilentTarget is Judge for the target of a migration, where nobody has answered a new MAC address on the physical bridge. It
-// assumes that the site answers such an address at the source.
-// subnet is the guest's.
-func JudgeSilentTarget(o Observation, subnet netip.Prefix) Judgement {
+// CausesAtSilentTarget returns why a host that answers the source of a migration may not answer a new MAC address on the
+// target's physical bridge. subnet is the guest's.
+func CausesAtSilentTarget(o Observation, subnet netip.Prefix) []Cause {
 	o.HasAnswered = true
 	j := Judge(o)
+	causes := slices.DeleteFunc(j.Causes, func(c Cause) bool { return c == GatewayDown })
 	switch {
-	case o.Reply == Passed && o.FromNode:
-		j = Judgement{Evidence: fmt.Sprint(o.Peer, " answers on the uplink, but not through the bridge"), Causes: []Cause{BridgeVLAN, BridgeFlow}}
+	case o.Reply == Passed && o.FromNode: // It answers on the uplink, but not through the bridge.
+		return []Cause{BridgeVLAN, BridgeFlow}
 	case o.Reply == Passed && o.Peer.Is4() && subnet.Addr().Is4() && !subnet.Contains(o.Peer):
-		j = Judgement{Evidence: fmt.Sprintf("%s answers the node's workloads, but no host of %s does", o.Peer, subnet.Masked()), Causes: []Cause{OtherSubnet}}
+		return []Cause{OtherSubnet}
 	case o.Reply == Passed:
-		j = Judgement{Evidence: fmt.Sprint(o.Peer, " answers the node's workloads, but no new MAC address"), Causes: []Cause{MACFilter}}
+		return []Cause{MACFilter}
+	case o.Witness.IsValid(): // The VLAN is there, and no known cause singles out one host.
+		return nil
 	case j.Verdict != Unreachable:
-		j = Judgement{Evidence: "neither the gateway nor the guest answers", Causes: []Cause{SwitchPort, MACFilter, BridgeFlow}}
+		return []Cause{SwitchPort, MACFilter, BridgeFlow}
+	case o.FromNode && slices.Contains(causes, SwitchPort) && len(causes) < 3: // Without a workload, the node doesn't know its rack's subnet.
+		return append(causes, OtherSubnet)
 	}
-	j.Causes = slices.DeleteFunc(j.Causes, func(c Cause) bool { return c == GatewayDown })
-	if o.FromNode && slices.Contains(j.Causes, SwitchPort) && len(j.Causes) < 3 { // without a workload, the node doesn't know its rack's subnet
-		j.Causes = append(j.Causes, OtherSubnet)
-	}
-	return Judgement{Unreachable, podevent.SiteUnreachable, j.Evidence, j.Causes}
+	return causes
 }
 
 func judgeSize(o Observation) Judgement {
@@ -104,11 +113,28 @@ func judgeSize(o Observation) Judgement {
 	case o.DeviceMTU > 0 && o.DeviceMTU < o.MTU:
 		j.Evidence = fmt.Sprintf("the MTU is %d, but only packets of up to %d bytes fit through %s", o.MTU, o.DeviceMTU, o.Device)
 		j.Causes = []Cause{UplinkMTU}
-	case o.Passes > 0:
-		j.Evidence = fmt.Sprintf("the MTU is %d, but %s answers only packets of up to %d bytes", o.MTU, o.Peer, o.Passes)
-		j.Causes = []Cause{SwitchMTU, GatewayMTU}
-	default:
+	case o.Passes == 0:
 		return Judgement{Verdict: Reachable, Evidence: fmt.Sprint(o.Peer, " answers; the MTU is not checked, since it ignores large probes")}
+	default:
+		return judgeSmallPeer(o)
+	}
+	return j
+}
+
+// judgeSmallPeer handles a peer that answers only smaller packets than the MTU. That is a fact about one host, unless something
+// else shows that the workloads lose packets.
+func judgeSmallPeer(o Observation) Judgement {
+	evidence := fmt.Sprintf("the MTU is %d, but %s answers only packets of up to %d bytes", o.MTU, o.Peer, o.Passes)
+	j := Judgement{Unreachable, podevent.LargePacketsLost, evidence, []Cause{SwitchMTU, GatewayMTU}}
+	switch {
+	case o.IsRouted: // All traffic with the site goes through the peer.
+	case o.PassedBefore > o.Passes:
+		j.Evidence += ", although it has answered larger ones before"
+	case o.IsLimitShared:
+		j.Evidence += ", and so does another host"
+	default:
+		j.Verdict = Reachable
+		j.Causes = []Cause{GatewayMTU, SwitchMTU}
 	}
 	return j
 }

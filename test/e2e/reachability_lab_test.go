@@ -80,9 +80,9 @@ func TestMigrationNeedsTheSite(t *testing.T) {
 	to.waitForReport(to.node, to.traceArgs(target, 0), "FAILED   CNI call", "migrate the VM to another node")
 
 	from.removeVLAN()
+	to.callCNI(to.node, add)
 	from.waitForReport(from.node, from.traceArgs(v.pod, 0), "FAILED   gateway")
 	from.waitForVerdict(status.Unreachable, v.pod.Name)
-	to.callCNI(to.node, add)
 }
 
 // TestMigrationWithSilentGateway migrates a guest whose gateway has just failed, before any node has noticed that.
@@ -169,8 +169,10 @@ func TestJumboFramesAreLost(t *testing.T) {
 	atSwitch := w.attachMember("default", "switch", 1, nil)
 	healthy := w.attachMember("default", "healthy", 2, nil)
 	w.waitForPing(physicalNetwork, "-s8972", "-Mdo", healthy.addr.String())
-	w.waitForReport(0, w.problemsArgs(), "up to 1500 bytes fit through phys0", "answers only packets of up to 1500 bytes")
-	w.waitForReport(1, w.traceArgs(atSwitch.pod, 0), "FAILED   MTU", health.SwitchMTU.Text)
+	w.waitForReport(0, w.problemsArgs(), "up to 1500 bytes fit through phys0")
+	// Only the comparison with another node tells a small switch port from a small gateway.
+	w.waitForReport(0, []string{"status", "-o", "wide", w.sourceFlag}, "answers only packets of up to 1500 bytes")
+	w.waitForReport(1, w.traceArgsOn(1, atSwitch.pod.Name, 0, w.nodeSockets(1)), "FAILED   MTU", "larger ones on node node3", "cause: "+health.SwitchMTU.Text)
 	w.waitForReport(2, w.traceArgs(healthy.pod, 0), "answers packets of 9000 bytes", "all in order")
 }
 

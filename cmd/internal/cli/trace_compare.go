@@ -10,19 +10,25 @@ import (
 	"sync"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
-// nodesToCompare is how many other nodes are asked whether they reach a silent gateway.
-const nodesToCompare = 3
+const (
+	// nodesToCompare is how many other nodes are asked about a gateway that is silent, or answers only small packets.
+	nodesToCompare = 3
+	// sizeMargin is how much larger their packets are. Ports differ by the room that they leave for two VLAN tags.
+	sizeMargin = 12
+)
 
-// findWorkingNode returns another node that gets a reply from the host that doesn't answer the pod's node, or "".
+// findWorkingNode returns another node on which a host answers what it doesn't answer on the pod's node, or "".
 func findWorkingNode(ctx context.Context, d daemons, e trace.Evidence) string {
 	if e.Node == nil || e.Node.Reachability == nil || e.PhysicalNetwork == "" {
 		return ""
 	}
 	site := e.Node.Reachability
-	if !site.Silent || !site.Peer.Is4() {
+	isSmall := site.Reason == podevent.LargePacketsLost && site.Passes > 0
+	if !site.Silent && !isSmall || !site.Peer.Is4() {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
@@ -38,17 +44,28 @@ func findWorkingNode(ctx context.Context, d daemons, e trace.Evidence) string {
 	q.Pod = trace.NoPod
 	q.StaticOnly = true // so that the nodes send only an ARP probe
 	q.Network = &trace.NetworkQuestion{Neighbor: site.Peer}
+	if isSmall {
+		q.Network.MTU = site.Passes + sizeMargin
+	}
 	working := make([]string, len(nodes))
 	var all sync.WaitGroup
 	for i, node := range nodes {
 		all.Go(func() {
-			if answer, err := d.askNode(ctx, node, q); err == nil && answer.Network != nil && len(answer.Network.Neighbors) > 0 {
+			if answer, err := d.askNode(ctx, node, q); err == nil && isAnswered(*q.Network, answer) {
 				working[i] = node.Name
 			}
 		})
 	}
 	all.Wait()
 	return cmp.Or(working...)
+}
+
+// isAnswered reports whether the neighbor of a question has answered a node, at the question's MTU if it has one.
+func isAnswered(q trace.NetworkQuestion, node *trace.Node) bool {
+	if q.MTU == 0 {
+		return node.Network != nil && len(node.Network.Neighbors) > 0
+	}
+	return node.Reachability != nil && node.Reachability.Peer == q.Neighbor && node.Reachability.Passes >= q.MTU
 }
 
 // reviewGrants replaces the grants that the node proposes, if the controller would reject what they are for.

@@ -89,8 +89,8 @@ type diagnosis struct {
 	*Network
 	// served is the number of nodes that a DHCP server has answered, and connected the number that a neighbor has.
 	served, connected int
-	// reaching has, for each host that nodes have asked, one node that it has answered.
-	reaching map[netip.Addr]string
+	// reaching has, for each host that nodes have asked, the node on which it has answered the largest packets.
+	reaching map[netip.Addr]Node
 	// hasLeases says that a pod or VM has a lease on the network.
 	hasLeases bool
 	// usual is the answer of the servers that most nodes have got an offer from.
@@ -99,12 +99,12 @@ type diagnosis struct {
 
 // Diagnose draws the conclusions from the nodes' answers.
 func Diagnose(network *Network, nodes []Node) Report {
-	d := &diagnosis{Network: network, usual: usualServers(nodes), reaching: map[netip.Addr]string{}}
+	d := &diagnosis{Network: network, usual: usualServers(nodes), reaching: map[netip.Addr]Node{}}
 	for _, node := range nodes {
 		d.served += min(len(node.servers()), 1)
 		d.connected += min(len(node.neighbors()), 1)
-		if site := node.site(); site.Peer.Is4() && site.Passes > 0 {
-			d.reaching[site.Peer] = node.Name
+		if site := node.site(); site.Peer.Is4() && site.Passes > d.reaching[site.Peer].site().Passes {
+			d.reaching[site.Peer] = node
 		}
 		d.hasLeases = d.hasLeases || node.found().HasLeases
 	}
@@ -193,7 +193,9 @@ func (d *diagnosis) checkController() Finding {
 func (d *diagnosis) firstFault(node Node, places ...string) Finding {
 	e := d.Evidence
 	e.Node = node.Answer
-	e.WorkingNode = d.reaching[node.site().Peer]
+	if best := d.reaching[node.site().Peer]; best.site().Passes > node.site().Passes {
+		e.WorkingNode = best.Name
+	}
 	for _, place := range places {
 		if f := e.At(place, node.Name); f.Verdict != trace.OK {
 			return Finding{Finding: f}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -46,7 +47,9 @@ func (r *Reader) FindGuest(ctx context.Context, pod *corev1.Pod, ifname string, 
 		sourceNICs = podnic.Of(source, r.annotation)
 		g.SourceVM = source.Namespace + "/" + podnet.VMName(source)
 		if nic, ok := own.Counterpart(sourceNICs, ifname, request); ok {
-			return inheritNIC(g, source.Name, nic, conf), nil
+			g = inheritNIC(g, source.Name, nic, conf)
+			g.SourceReachesSite = health.ReportIn(r.annotation.Value(source), g.SourceNADKey).Verdict == health.Reachable
+			return g, nil
 		}
 		g.MAC = sourceNICs.ReportedMAC(ifname) // the previous NAD may be another plugin's
 		if sourceNICs.Reports(ifname, request.MAC) {

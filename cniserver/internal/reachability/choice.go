@@ -66,7 +66,7 @@ func compareBools(a, b bool) int {
 
 // backgroundOf returns the background for the examination of a workload.
 func (s *segment) backgroundOf(w workload) background {
-	b := background{hasAnswered: s.hasAnswered, wasCutOff: s.isCutOff()}
+	b := background{hasAnswered: s.hasAnswered, wasCutOff: s.isCutOff(), sizes: s.sizes}
 	if s.last != nil {
 		b.likelySize = s.last.Passes
 	}

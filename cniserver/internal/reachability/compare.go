@@ -119,6 +119,7 @@ func (m *Monitor) examineFromNode(ctx context.Context, on state.Segment, peer ne
 	if err != nil {
 		return examination{Observation: untested}, ctx.Err()
 	}
+	e.PassedBefore = b.sizes.before(e)
 	return e, nil
 }
 

@@ -25,6 +25,7 @@ type background struct {
 	wasCutOff bool
 	// likelySize is the largest packet that has passed last time.
 	likelySize int
+	sizes      sizeHistory
 	// neighbors are a few other workloads on the segment, and witnesses are outside hosts that have talked to any.
 	neighbors []workload
 	witnesses []netip.Addr
@@ -90,14 +91,22 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 	e.hop = hop
 	e.MTU = s.mtu
 	e.Passes, e.byPing = s.measureSize(ctx, hop, b.likelySize)
+	e.PassedBefore = b.sizes.before(*e)
 	e.LosesPings = !e.byPing && e.Passes > 0
 	if e.Passes == 0 || e.Passes == e.MTU || e.IsRouted {
 		return
 	}
 	for _, addr := range b.witnesses {
-		if other, ok := s.Resolve(ctx, quick, addr); ok && s.ping(ctx, quick, other, e.MTU) {
+		other, ok := s.Resolve(ctx, quick, addr)
+		if !ok {
+			continue
+		}
+		if s.ping(ctx, quick, other, e.MTU) {
 			e.Witness = addr
 			return
+		}
+		if !e.IsLimitShared && e.Passes < ethernetMTU && !slices.Equal(other.MAC, hop.MAC) {
+			e.IsLimitShared = !s.ping(ctx, quick, other, e.Passes+1) && s.ping(ctx, quick, other, e.Passes)
 		}
 	}
 }

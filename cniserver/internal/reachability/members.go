@@ -110,6 +110,7 @@ func (m *Monitor) Added(a *state.Add) {
 		added.conflict.raise(now)
 		switch {
 		case s.on.IsRouted():
+			s.hasAnswered = s.hasAnswered || a.Guest.SourceReachesSite
 		case !a.NextHopAnswered:
 			added.isolation.raise(now)
 		case s.isCutOff() || !s.hasAnswered:
@@ -139,6 +140,10 @@ func (m *Monitor) OnPodUpdate(pod *corev1.Pod) {
 func (s *segment) inherit(now time.Time, m *member, report health.Report, problems []entryproblem.Problem) {
 	m.isInherited = false
 	s.hasAnswered = s.hasAnswered || report.Verdict != health.Unknown
+	if report.PassedBefore > s.sizes.byAnyProbe {
+		s.sizes = sizeHistory{byPing: report.PassedBefore, byAnyProbe: report.PassedBefore}
+		s.examineSoon(now)
+	}
 	for _, p := range problems {
 		switch p.Reason {
 		case podevent.SiteUnreachable:

@@ -4,128 +4,170 @@
 package reachability
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// migrationPatience is how long the target of a migration asks a silent site.
-const migrationPatience = 5 * time.Second
+// Only a difference between the two nodes refuses a migration. The target asks the gateway, and usually that is all. If a
+// question goes unanswered, the source asks all hosts that it knows, and the target repeats what the source has passed. So both
+// results are seconds old, and a host that is down, small or deaf to probes fails for both.
 
-// CheckMigration fails the ADD of a migration's target if the guest reaches the site where it runs, and would not reach it here.
-// It sends nothing from the guest's MAC address.
+const (
+	// replyPollInterval is how often the target reads the source pod while it waits for the reply.
+	replyPollInterval = 500 * time.Millisecond
+	// silentSourceTTL is how long the target doesn't wait again for a source that hasn't replied. The runtime gives all NICs of a
+	// pod two minutes together.
+	silentSourceTTL = 2 * time.Minute
+)
+
+// decisive is for a probe whose loss refuses a migration.
+var decisive = probe.Patience{Tries: 8, Wait: 600 * time.Millisecond}
+
+var errSourceSilent = errors.New("the source node has not replied; its daemon or its controller may be down, or older than this daemon")
+
+// CheckMigration fails the ADD of a migration's target if the site answers a question on the source node, but not here. It sends
+// nothing from the guest's MAC address. The attachment must have its entry and its logical port.
 func (m *Monitor) CheckMigration(ctx context.Context, a *state.Add) error {
 	if m.cfg.OnlyOnRequest || !a.Guest.Target || a.Guest.SourcePod == "" {
 		return nil
 	}
-	hosts, subnet := hostsToAsk(a.Guest.Entry)
-	if len(hosts) == 0 {
-		return nil
-	}
-	if a.Segment().IsRouted() { // only a workload's address can ask across the router
-		return m.rejectIfSourceWorks(ctx, a, m.lastJudgement(a))
-	}
-	isAnswered, err := m.askFromBridge(ctx, a, hosts)
-	a.NextHopAnswered = isAnswered
-	if last := m.lastJudgement(a); isAnswered && last.Reason == podevent.LargePacketsLost {
-		return m.rejectIfSourceWorks(ctx, a, last)
-	}
-	if isAnswered {
-		return nil
-	}
-	var o health.Observation
-	if err == nil {
-		o, _, err = m.Examine(ctx, Request{On: a.Segment(), Peer: hosts[0]})
-	}
-	if err != nil {
-		m.cfg.Log.Warn("can't test whether a migrating guest will reach the site; continuing", "pod", a.Namespace+"/"+a.Pod, "err", err)
+	limited, cancel := withPartOfDeadline(ctx)
+	defer cancel()
+	here := m.surveyAsTarget(limited, a)
+	a.NextHopAnswered = here.ReachesSite() && !a.Segment().IsRouted()
+	if !here.HasFailure() {
 		return ctx.Err()
 	}
-	return m.rejectIfSourceWorks(ctx, a, health.JudgeSilentTarget(o, subnet))
+	log := m.cfg.Log.With("pod", a.Namespace+"/"+a.Pod, "network", a.Network)
+	isSkipped, unusable := m.cfg.Pods.SkipsMigrationCheck(limited, a.Attachment)
+	if isSkipped {
+		log.Warn("a test of the site has failed on this node, but the VM's annotation lets it migrate here", "annotation", sitesurvey.SkipAnnotation)
+		return nil
+	}
+	source, there, err := m.askSource(limited, a)
+	if err != nil {
+		log.Warn("can't compare this node with the source of a migration; continuing", "err", err)
+		return m.requestSurvey(ctx, a, 0)
+	}
+	lost, isWorse := m.repeat(limited, a.Segment(), sitesurvey.ToRepeat(there, here))
+	if !isWorse {
+		return m.requestSurvey(ctx, a, 0)
+	}
+	override := fmt.Sprintf("to migrate all the same, run: kubectl -n %s annotate --overwrite pod %s %s=true", a.Namespace, a.Pod, sitesurvey.SkipAnnotation)
+	if unusable != nil {
+		override = fmt.Sprint(unusable, "; ", override)
+	}
+	// Remedy: Repair the node's connection, migrate the VM to another node, or [skip the check](../guides/live-migration.md#if-the-target-node-is-refused).
+	// The VM keeps running where it is.
+	return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("the guest reaches the site from node %s better than it would from this node, on %s: %s; %s",
+		source, a.Segment(), m.explain(ctx, a, lost, here.ReachesSite()), override))
 }
 
-// lastJudgement returns what the node's other workloads have shown about an ADD's segment. It is zero if there are none.
-func (m *Monitor) lastJudgement(a *state.Add) health.Judgement {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	s := m.segments[a.Segment()]
-	if s == nil || s.accepted == nil || len(s.members) == 0 {
-		return health.Judgement{}
+// withPartOfDeadline leaves a third of the remaining time to the rest of the ADD.
+func withPartOfDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return context.WithCancel(ctx)
 	}
-	return s.judge(&member{workload: workload{mtu: a.MTU}})
+	return context.WithTimeout(ctx, time.Until(deadline)*2/3)
 }
 
-// hostsToAsk returns a guest's gateway and its own address. A reply from either shows that both nodes are on one VLAN.
-func hostsToAsk(e podnet.Entry) (hosts []netip.Addr, subnet netip.Prefix) {
-	own := portaddr.OfNIC(e, true).Own().Where(func(a portaddr.Address) bool { return a.Addr().IsGlobalUnicast() })
-	if len(own) == 0 {
-		return nil, subnet
+// surveyAsTarget asks one host. If the entry names none, the guest's own reply shows that both nodes are on one VLAN.
+func (m *Monitor) surveyAsTarget(ctx context.Context, a *state.Add) sitesurvey.Results {
+	own, hosts := hostsOf(a.Guest.Entry)
+	if len(hosts) == 0 && own.IsValid() {
+		hosts = []netip.Addr{own.Addr()}
 	}
-	subnet = own[0].Prefix
-	guest := own[0].Addr()
-	if guest.Is6() {
-		return []netip.Addr{guest, netip.IPv6LinkLocalAllRouters()}, subnet
-	}
-	adopted, _ := state.AdoptedIPv4(e.Adoption)
-	hosts = append(slices.Clone(e.Gateways), adopted.Gateway, guest)
-	if subnet.Contains(e.DHCP.Server) {
-		hosts = append(hosts, e.DHCP.Server)
-	}
-	return slices.Compact(slices.DeleteFunc(hosts, func(addr netip.Addr) bool { return !addr.Is4() })), subnet
-}
-
-// askFromBridge reports whether any of the hosts answers a port of the node on the physical bridge.
-func (m *Monitor) askFromBridge(ctx context.Context, a *state.Add, hosts []netip.Addr) (isAnswered bool, err error) {
-	own := podnet.DeriveMAC(m.cfg.ClusterID, m.cfg.Node, a.Segment().Key(), "migrations") // the retries of an ADD must not fill a switch's table
-	err = m.cfg.Links.NodeAccessTo(a.Segment()).WithLink(ctx, own, func(link *dhcp.Link) error {
-		for try, began := 0, time.Now(); try < len(hosts) || time.Since(began) < migrationPatience; try++ {
-			_, err := probe.Resolve(ctx, (*rawlink.Link)(link), hosts[try%len(hosts)])
-			if !errors.Is(err, neigh.ErrSilent) {
-				isAnswered = err == nil
-				return err
-			}
+	results := m.survey(ctx, a.Segment(), func(s *surveyor) {
+		for _, q := range questionsAbout(a.Segment(), hosts[:min(len(hosts), 1)], a.MTU) {
+			s.ask(ctx, thorough, q, nil)
 		}
-		return nil
 	})
-	return isAnswered, err
+	if pings, _ := m.lastPings(a.Segment()); pings.Passes < min(pings.MTU, a.MTU) { // Only a ping tests the way back.
+		results = append(results, sitesurvey.Result{Question: sitesurvey.Question{Kind: sitesurvey.Echo, Host: pings.Peer, Size: a.MTU}})
+	}
+	return results
 }
 
-func (m *Monitor) rejectIfSourceWorks(ctx context.Context, a *state.Add, here health.Judgement) error {
-	if here.Verdict != health.Unreachable {
-		return nil
+// askSource has the source node survey the site now, and returns its name and its results.
+func (m *Monitor) askSource(ctx context.Context, a *state.Add) (node string, results sitesurvey.Results, err error) {
+	if _, isSilent := m.silentSources.Load(a.UID); isSilent {
+		return "", nil, errSourceSilent
+	}
+	id := 1 + rand.N[sitesurvey.ID](math.MaxInt32)
+	if err := m.requestSurvey(ctx, a, id); err != nil {
+		return "", nil, err
 	}
 	namespace, _, _ := strings.Cut(a.Guest.SourceVM, "/")
-	source, err := m.cfg.Pods.GetPod(ctx, namespace, a.Guest.SourcePod)
-	if err != nil {
-		return fmt.Errorf("read the pod from which the guest migrates: %w", err)
+	var source *corev1.Pod
+	for backoff.Sleep(ctx, replyPollInterval) == nil {
+		source, err = m.cfg.Pods.GetPod(ctx, namespace, a.Guest.SourcePod)
+		if err != nil {
+			continue
+		}
+		if reply := sitesurvey.ReplyField.Read(m.cfg.Pods.Annotation().Value(source))[a.Guest.SourceNADKey]; reply != nil && reply.ID == id {
+			return source.Spec.NodeName, reply.Results, nil
+		}
 	}
-	annotation := m.cfg.Pods.Annotation().Value(source)
-	there := health.ReportIn(annotation, a.Guest.SourceNADKey)
-	passesSmallPackets := slices.ContainsFunc(entryproblem.Node.Read(annotation)[a.Guest.SourceNADKey].Problems, func(p entryproblem.Problem) bool {
-		return p.Reason == podevent.LargePacketsLost
+	target := a.UID
+	m.silentSources.Store(target, true)
+	time.AfterFunc(silentSourceTTL, func() { m.silentSources.Delete(target) })
+	return "", nil, cmp.Or(err, errSourceSilent)
+}
+
+// requestSurvey writes the target's request, or removes it if id is 0. A failed ADD removes its whole entry.
+func (m *Monitor) requestSurvey(ctx context.Context, a *state.Add, id sitesurvey.ID) error {
+	return m.writeTwice(ctx, a.Attachment, func(old string) (string, error) { return sitesurvey.RequestField.Write(old, a.NADKey, id) })
+}
+
+// repeat asks what the source has passed, and returns the first question that fails here.
+func (m *Monitor) repeat(ctx context.Context, on state.Segment, passed sitesurvey.Results) (lost sitesurvey.Question, isWorse bool) {
+	if len(passed) == 0 {
+		return lost, false
+	}
+	results := m.survey(ctx, on, func(s *surveyor) {
+		for _, r := range passed {
+			if s.ask(ctx, decisive, r.Question, r.HardwareAddr()) == health.Failed {
+				return
+			}
+		}
 	})
-	isBetterThere := there.Verdict == health.Reachable || passesSmallPackets && here.Reason == podevent.SiteUnreachable
-	if there.IgnoresProbes || !isBetterThere {
-		return nil
+	if !results.HasFailure() {
+		return lost, false
 	}
-	// Remedy: Repair the node's connection to the VLAN, or migrate the VM to another node. It keeps running where it is.
-	return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("the guest reaches the site from node %s, but this node doesn't on %s: %s", source.Spec.NodeName, a.Segment(), here.Message()))
+	return results[len(results)-1].Question, true
+}
+
+// explain describes a difference with its possible causes. It examines the segment if nobody has answered there.
+func (m *Monitor) explain(ctx context.Context, a *state.Add, lost sitesurvey.Question, reachesSite bool) string {
+	ctx, cancel := withPartOfDeadline(ctx)
+	defer cancel()
+	var o health.Observation
+	m.readUplink(ctx, a.Segment(), &o)
+	j := lost.JudgeLoss(o)
+	if lost.Kind != sitesurvey.Neighbor || lost.Size > 0 || reachesSite {
+		return j.Message()
+	}
+	if o, _, err := m.Examine(ctx, Request{On: a.Segment(), Peer: lost.Host}); err == nil {
+		own, _ := hostsOf(a.Guest.Entry)
+		j.Causes = health.CausesAtSilentTarget(o, own)
+	}
+	return j.Message()
 }

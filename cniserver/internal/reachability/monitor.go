@@ -46,6 +46,8 @@ type Monitor struct {
 	lastInherited uint64
 	// rounds admits roundsAtOnce segments.
 	rounds *semaphore.Weighted
+	// silentSources has the UIDs of the target pods whose source has recently failed to reply.
+	silentSources sync.Map
 
 	mu       sync.Mutex
 	segments map[state.Segment]*segment

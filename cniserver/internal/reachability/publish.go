@@ -40,6 +40,9 @@ func (s *segment) resultOf(m *member) Result {
 	j := s.judge(m)
 	r := Result{Report: health.Report{Verdict: j.Verdict}}
 	r.IgnoresProbes = j.Verdict != health.Unknown && m.IsVM() && (s.answersStrangers == health.Failed || s.accepted.Reply != health.Passed)
+	if j.Verdict == health.Unreachable && j.Reason == podevent.LargePacketsLost {
+		r.PassedBefore = s.accepted.PassedBefore
+	}
 	if j.Reason != "" {
 		hasLostGateway := j.Reason == podevent.GatewaySilent && s.hasAnswered
 		r.Problem = entryproblem.Problem{Reason: j.Reason, Message: j.Message(), Advisory: j.Verdict == health.Reachable && !hasLostGateway}

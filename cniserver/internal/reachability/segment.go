@@ -42,6 +42,7 @@ type segment struct {
 	// last is the newest examination, and accepted the one that the verdicts follow. They are nil at first.
 	last, accepted *examination
 	hasAnswered    bool
+	sizes          sizeHistory
 	// isInDoubt says that a test outside the measurements has contradicted the last examination.
 	isInDoubt bool
 	// steadyRounds counts the measurements since the last examination.
@@ -172,6 +173,7 @@ func (s *segment) record(now time.Time, e examination) {
 }
 
 func (s *segment) learnFrom(e examination) {
+	s.sizes.add(e)
 	switch {
 	case e.Reply == health.Passed && e.FromNode:
 		s.hasAnswered = true

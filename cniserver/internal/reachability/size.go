@@ -4,6 +4,8 @@
 package reachability
 
 import (
+	"net/netip"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
@@ -51,4 +53,37 @@ func largestPassing(mtu, likely int, passes func(p probe.Patience, size int) boo
 		return ethernetMTU
 	}
 	return passing
+}
+
+// sizeHistory holds the largest packets that a segment's peer has answered.
+type sizeHistory struct {
+	// peer is the zero Addr if the sizes come from before the daemon's start.
+	peer netip.Addr
+	// byPing is apart, because a router may take a long ARP request and drop an IP packet of that size.
+	byPing, byAnyProbe int
+}
+
+// before returns the largest size that has passed, among the results that can be compared with an examination.
+func (h sizeHistory) before(e examination) int {
+	switch {
+	case h.peer.IsValid() && h.peer != e.Peer:
+		return 0
+	case e.byPing:
+		return h.byPing
+	}
+	return h.byAnyProbe
+}
+
+// add notes an examination in which packets of full size have passed. Smaller results differ by a few bytes with the kind of probe.
+func (h *sizeHistory) add(e examination) {
+	if e.Passes == 0 || e.Passes < e.MTU {
+		return
+	}
+	if h.peer != e.Peer {
+		*h = sizeHistory{peer: e.Peer}
+	}
+	h.byAnyProbe = max(h.byAnyProbe, e.Passes)
+	if e.byPing {
+		h.byPing = max(h.byPing, e.Passes)
+	}
 }

@@ -113,6 +113,8 @@ type Guest struct {
 	SourcePod string
 	// SourceNADKey is the key of Entry.
 	SourceNADKey string
+	// SourceReachesSite says that Entry has the verdict reachable, so that silence on this node means something.
+	SourceReachesSite bool
 	// SourceVM is the "namespace/name" of the VM that the guest migrates from: see Endpoint.SourceVM.
 	SourceVM string
 	// Target says that KubeVirt has made the pod for a migration that is under way. The NIC may be a new one.

@@ -17,6 +17,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 )
 
+// SkipAnnotation lets a VM migrate whatever the comparison would show, if it is "true".
+const SkipAnnotation = "ovn-dhcp-ipam/skip-migration-check"
+
 // ID tells one request from the next. It is 0 if there is no request.
 type ID uint32
 

@@ -20,13 +20,13 @@ func TestToRepeat(t *testing.T) {
 	for name, c := range map[string]struct{ source, target, want Results }{
 		"no evidence":           {target: Results{failed(gateway, 0)}},
 		"silent to both":        {source: Results{failed(gateway, 0)}, target: Results{failed(gateway, 0)}},
-		"small for both":        {source: smallGateway, target: smallGateway},
+		"small for both":        {source: smallGateway, target: smallGateway, want: Results{passed(gateway, 0)}},
 		"the source is cut off": {source: Results{passed(filer, 0), failed(gateway, 0)}, target: smallGateway},
 		"invalid questions":     {source: Results{passed(gateway, -1), passed(netip.Addr{}, 0), {Question: Question{Kind: "new"}, Passed: true}}},
 		"another host takes large packets": {
 			source: Results{passed(gateway, 0), passed(filer, 9000), passed(filer, 0)},
 			target: smallGateway,
-			want:   Results{passed(filer, 0), passed(filer, 9000)},
+			want:   Results{passed(gateway, 0), passed(filer, 0), passed(filer, 9000)},
 		},
 	} {
 		if got := ToRepeat(c.source, c.target); !slices.Equal(got, c.want) {
