@@ -114,6 +114,10 @@ func TestSmallGatewayIsANote(t *testing.T) {
 		s.node.Drop(isLarge)
 		s.addPod()
 		await(health.Reachable)
+		s.node.Drop(func(simnet.Frame) bool { return true })
+		await(health.Unreachable)
+		s.node.Drop(isLarge)
+		await(health.Reachable)
 
 		s.node.Drop(nil)
 		s.awaitReachable()

@@ -34,6 +34,8 @@ func TestOnlyADifferenceRefusesMigration(t *testing.T) {
 	w.must(w.PutNetwork(w.lan))
 	v := w.newVM("db", from.node)
 	w.bootGuestOnline(v)
+	w.waitForReport(0, []string{"status", "-o", "wide", w.sourceFlag}, "answers only packets of up to 1500 bytes")
+	w.waitForVerdict(status.Reachable, v.pod.Name)
 	stopPings := w.startLosslessPings(filer, v.addr.Addr())
 	target := to.prepareTarget(v)
 

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
@@ -31,6 +32,8 @@ func (kernelOpener) ToGuest(ifname string, opts rawlink.Options) (Conn, error) {
 func (kernelOpener) AsWorkload(a state.Attachment, opts rawlink.Options) (*rawlink.Link, int, error) {
 	return podif.OpenPodEndWith(a, opts)
 }
+
+func (kernelOpener) RaiseMTU(ifname string, mtu int) error { return netdev.RaiseMTU(ifname, mtu) }
 
 func (kernelOpener) TapUplink(ifname string, filter []bpf.Instruction, withOutgoing bool) (rawlink.Socket, error) {
 	socket, err := rawlink.Listen(ifname, tapBuffer, filter)

@@ -25,6 +25,8 @@ type Opener interface {
 	AsWorkload(a state.Attachment, opts rawlink.Options) (link *rawlink.Link, mtu int, err error)
 	// NodeAccessTo returns the node's own connection to a segment.
 	NodeAccessTo(state.Segment) vswitch.NodeAccess
+	// RaiseMTU lets the link of a NodeAccess send packets of a size. Open vSwitch gives a new port at most 1500.
+	RaiseMTU(ifname string, mtu int) error
 	// TapUplink opens a socket that receives an uplink's frames before Open vSwitch does, and sends past it. They have their VLAN
 	// tags. Outgoing frames are only for short tests, because the kernel has to copy every frame that the node sends.
 	TapUplink(ifname string, filter []bpf.Instruction, withOutgoing bool) (rawlink.Socket, error)

@@ -34,5 +34,17 @@ func SetUp(h *netlink.Handle, name string) error {
 	return nil
 }
 
+// RaiseMTU sets the MTU of an interface of the node, unless it is larger already.
+func RaiseMTU(name string, mtu int) error {
+	link, err := netlink.LinkByName(name)
+	if err == nil && link.Attrs().MTU < mtu {
+		err = netlink.LinkSetMTU(link, mtu)
+	}
+	if err != nil {
+		return fmt.Errorf("set the MTU of interface %s to %d: %w", name, mtu, err)
+	}
+	return nil
+}
+
 // MaxNameLen is the maximum length of an interface name.
 const MaxNameLen = 15

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
@@ -19,40 +20,51 @@ import (
 const lateReplyWait = 100 * time.Millisecond
 
 // NodeSender sends probes through a port of the node on the physical bridge. They claim no IPv4 address.
-type NodeSender struct{ sender Sender }
+type NodeSender struct {
+	links  links.Opener
+	sender Sender
+}
 
 // WithNodeSender calls test with a NodeSender that has the MAC address own.
 func (p *Prober) WithNodeSender(ctx context.Context, on state.Segment, own net.HardwareAddr, test func(*NodeSender)) error {
 	return p.links.NodeAccessTo(on).WithLink(ctx, own, func(link *dhcp.Link) error {
-		test(&NodeSender{Sender{link: (*rawlink.Link)(link), mac: link.HardwareAddr()}})
+		test(&NodeSender{p.links, Sender{link: (*rawlink.Link)(link), mac: link.HardwareAddr()}})
 		return nil
 	})
 }
 
-// Find returns the MAC address of a host, or nil if it is silent. If the host has a known MAC address, every second request goes
-// there, because a fabric may swallow broadcast probes. The others allow for a gateway with another MAC address in each rack.
+// Find returns the MAC address of a host that answers by unicast, or else nil. A fabric may answer a broadcast in the host's place,
+// or swallow it. So the host's likely MAC address is tried too, but not alone: a gateway may have another in each rack.
 func (n *NodeSender) Find(ctx context.Context, p Patience, host Neighbor) (net.HardwareAddr, error) {
 	if err := n.selectFamily(host.Addr); err != nil {
 		return nil, err
 	}
 	single := Patience{Tries: 1, Wait: p.Wait}
 	for try := range p.Tries {
-		if host.MAC != nil && try%2 == 1 {
-			if n.sender.SendLongARP(ctx, single, host, 0) {
-				return host.MAC, nil
+		if host.MAC == nil || try%2 == 1 {
+			found, ok := n.sender.Resolve(ctx, single, host.Addr)
+			if !ok {
+				continue
 			}
-			continue
+			host = found
 		}
-		if found, ok := n.sender.Resolve(ctx, single, host.Addr); ok {
-			return found.MAC, nil
+		passes, err := n.Passes(ctx, single, host, 0)
+		if err != nil {
+			return nil, err
+		}
+		if passes {
+			return host.MAC, nil
 		}
 	}
 	return nil, n.sender.err
 }
 
-// Passes reports whether a host that Find has found replies to a request that is as long as a packet of the given size.
+// Passes reports whether a host replies to a unicast request that is as long as a packet of the given size.
 func (n *NodeSender) Passes(ctx context.Context, p Patience, host Neighbor, size int) (bool, error) {
 	if err := n.selectFamily(host.Addr); err != nil {
+		return false, err
+	}
+	if err := n.links.RaiseMTU(n.sender.link.Name(), size); err != nil {
 		return false, err
 	}
 	// A reply doesn't say which request it answers. An error here shows again in the next step.

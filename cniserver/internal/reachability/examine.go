@@ -125,15 +125,20 @@ func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool
 	case !s.nextHop.IsValid(), e.Reply == health.Passed && s.mtu != e.MTU:
 		return false
 	case e.byPing:
-		return s.ping(ctx, once, e.hop, e.MTU) == (e.Passes == e.MTU)
+		return e.hasSameLimit(func(p probe.Patience, size int) bool { return s.ping(ctx, p, e.hop, size) })
 	case retriesPing && s.ping(ctx, once, e.hop, min(leastMTU, e.MTU)):
 		return false
 	case e.Passes > 0:
-		return s.SendLongARP(ctx, once, e.hop, e.MTU) == (e.Passes == e.MTU)
+		return e.hasSameLimit(func(p probe.Patience, size int) bool { return s.SendLongARP(ctx, p, e.hop, size) })
 	}
 	s.nextHop = cmp.Or(e.hop.Addr, s.nextHop)
 	_, isAnswered := s.reachesSite(ctx, once)
 	return health.ResultOf(isAnswered) == e.Reply
+}
+
+// hasSameLimit reports whether the largest packet that has passed still does, and one of full size still doesn't.
+func (e examination) hasSameLimit(passes func(p probe.Patience, size int) bool) bool {
+	return passes(once, e.Passes) && (e.Passes == e.MTU || !passes(quick, e.MTU))
 }
 
 // isAnswered reports whether the site answers a small probe from a workload.

@@ -89,6 +89,8 @@ func (opener) WayOut(context.Context, state.Segment) (vswitch.Device, int, error
 
 func (o opener) NodeAccessTo(state.Segment) vswitch.NodeAccess { return o }
 
+func (opener) RaiseMTU(string, int) error { return nil }
+
 func (opener) Check(context.Context) error { return nil }
 
 func (o opener) WithLink(ctx context.Context, mac net.HardwareAddr, do func(*dhcp.Link) error) error {
