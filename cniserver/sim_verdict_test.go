@@ -50,6 +50,9 @@ func TestPromisedVerdict(t *testing.T) {
 				}
 				s.addSomeWorkloads()
 				s.awaitReachable()
+				if fault.reason == podevent.LargePacketsLost {
+					time.Sleep(10 * time.Second) // Their loss is only a note unless the node has seen them pass.
+				}
 				s.sufferFault(fault)
 				if s.random.IntN(4) == 0 {
 					s.sufferFault(switchFaults[s.random.IntN(len(switchFaults))])

@@ -138,7 +138,8 @@ func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool
 
 // hasSameLimit reports whether the largest packet that has passed still does, and one of full size still doesn't.
 func (e examination) hasSameLimit(passes func(p probe.Patience, size int) bool) bool {
-	return passes(once, e.Passes) && (e.Passes == e.MTU || !passes(quick, e.MTU))
+	hasLimit := e.Passes > 0 && e.Passes < e.MTU
+	return passes(once, e.Passes) && (!hasLimit || !passes(quick, e.MTU))
 }
 
 // isAnswered reports whether the site answers a small probe from a workload.

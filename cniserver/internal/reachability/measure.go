@@ -129,8 +129,12 @@ func (m *Monitor) isUnchanged(ctx context.Context, s *segment) bool {
 	case e == nil:
 		return false
 	case e.FromNode:
-		hasSender := m.canAnySend(ctx, s, senders)
-		return !hasSender && e.Reply != health.Untested && m.answersStrangers(ctx, s.on, once, probe.Neighbor{Addr: e.Peer, MAC: e.hop.MAC}, e.Passes) == e.Reply
+		if m.canAnySend(ctx, s, senders) || e.Reply == health.Untested {
+			return false
+		}
+		return e.hasSameLimit(func(p probe.Patience, size int) bool {
+			return m.answersStrangers(ctx, s.on, p, probe.Neighbor{Addr: e.Peer, MAC: e.hop.MAC}, size) == e.Reply
+		})
 	case len(senders) == 0 || senders[0].Key() != e.sender:
 		return false
 	}
