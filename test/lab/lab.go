@@ -58,6 +58,9 @@ type Options struct {
 	VLAN int
 	// Uplink is the kind of the port of each node's br-ex.
 	Uplink Uplink
+	// Fabric puts a leaf with ARP and ND suppression between each node and the physical network. "" means the kind that
+	// FabricEnv chooses, or else none.
+	Fabric Fabric
 	// OverlayGateways gives the lab an Overlay, of which that many nodes, the first ones, are the gateway nodes.
 	// 0 means no overlay. OVN relays DHCP from 24.09 on.
 	OverlayGateways int
@@ -140,7 +143,8 @@ type Lab struct {
 	release    release
 	datapath   datapath
 	phys       *namespace   // nil if there is none
-	sharesPhys bool         // phys and DHCP are those of Options.Beside
+	fabric     *fabric      // nil if there is none
+	sharesPhys bool         // phys, fabric and DHCP are those of Options.Beside
 	joined     atomic.Int32 // number of interfaces that JoinPhys has made
 	lock       *os.File     // while it is open, no other lab can use Dir
 	stop       func() error
@@ -283,6 +287,9 @@ func (l *Lab) upSite(ctx context.Context, o Options) error {
 	} else if err := l.newDHCPServer(o); err != nil {
 		return fmt.Errorf("dhcp server: %w", err)
 	}
+	if err := l.startFabric(o); err != nil {
+		return fmt.Errorf("fabric: %w", err)
+	}
 	if o.OverlayGateways > 0 {
 		if err := l.newOverlay(ctx, o); err != nil {
 			return fmt.Errorf("overlay: %w", err)
@@ -297,6 +304,9 @@ func (l *Lab) upSite(ctx context.Context, o Options) error {
 			n.Zone = l.addZone(o)
 		}
 		l.Nodes = append(l.Nodes, n)
+		if err := n.insertLeaf(ctx); err != nil {
+			return fmt.Errorf("leaf of %s: %w", n.Name, err)
+		}
 		if err := n.stackUplink(ctx, o.Uplink); err != nil {
 			return fmt.Errorf("%s: %w", n.Name, err)
 		}
@@ -350,6 +360,9 @@ func (l *Lab) stopAll() error {
 		errs = append(errs, d.wait())
 	}
 	errs = append(errs, l.endProcesses())
+	if l.fabric != nil && !l.sharesPhys {
+		errs = append(errs, l.fabric.close())
+	}
 	for name := range l.pods {
 		errs = append(errs, deleteNetns(name))
 	}

@@ -118,7 +118,18 @@ var suites = []suite{
 			includes: func(t test) bool { return t.has(testenv.Long) && t.has(testenv.OlderOVN) },
 		},
 		{name: "race-packages", race: true, includes: func(t test) bool { return t.has(testenv.SlowWithRace) }},
+		fabricPass("swallowing"),
+		fabricPass("answering"),
 	}},
+}
+
+// fabricPass repeats scenarios on a kind of lab.Fabric.
+func fabricPass(kind string) pass {
+	return pass{
+		name:     kind + "-fabric",
+		env:      []string{currentOVN, withZones, "LAB_FABRIC=" + kind},
+		includes: func(t test) bool { return t.has(testenv.Fabric) },
+	}
 }
 
 // isUnitTest reports whether a test needs nothing but Go. The tests of the other modules don't count, since their own

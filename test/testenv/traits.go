@@ -38,6 +38,8 @@ const (
 	Long Trait = "Long"
 	// MoreCases marks a test that has further cases if AllCases says so. "make test-long" repeats it with those.
 	MoreCases Trait = "MoreCases"
+	// Fabric marks a scenario that "make test-long" repeats on each kind of lab.Fabric.
+	Fabric Trait = "Fabric"
 	// StartsFirst marks a test that keeps its lab for minutes. It doesn't wait for a slot behind the other tests of its
 	// package, since it would then end long after them.
 	StartsFirst Trait = "StartsFirst"
