@@ -13,19 +13,17 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// These times are from docs/concepts/address-ownership.md: "An adopted address or a station moves to another guest of the namespace
+// This time is from docs/concepts/address-ownership.md: "An adopted address or a station moves to another guest of the namespace
 // that uses it, one to three seconds after its holder has stopped answering."
-const (
-	promisedFailover = 3 * time.Second
-	// "If both guests have had an adopted address for more than four seconds, its first move can take 20 seconds."
-	shortOverlap, promisedLateFailover = 4 * time.Second, 20 * time.Second
-)
+const promisedFailover = 3 * time.Second
 
 // failoverNoise loses no writes, because the promise requires that the daemon reaches the API server.
 var failoverNoise = simnet.Noise{FrameGap: usualNoise.FrameGap, FrameDelay: usualNoise.FrameDelay, APIDelay: usualNoise.APIDelay}
@@ -50,22 +48,22 @@ func TestPromisedFailover(t *testing.T) {
 				s.waitUpTo(30 * time.Second)
 				pair.becomeMaster()
 				if s.random.IntN(2) == 0 {
-					s.waitUpTo(shortOverlap)
+					s.waitUpTo(4 * time.Second)
 				}
-				s.failOver(pair, promisedFailover)
+				s.failOver(pair)
 			})
 		})
 	}
 }
 
 func TestPromisedFailoverAfterLongOverlap(t *testing.T) {
-	for name, limit := range map[string]time.Duration{"adopted address": promisedLateFailover, "station": promisedFailover} {
+	for name, newPair := range failoverPairs {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, 3, failoverNoise, func(s *simulation) {
-				pair := failoverPairs[name](s)
+				pair := newPair(s)
 				pair.becomeMaster()
 				s.waitUpTo(45 * time.Second)
-				s.failOver(pair, limit)
+				s.failOver(pair)
 			})
 		})
 	}
@@ -88,22 +86,21 @@ func TestNoFailoverToNodeWithoutUplink(t *testing.T) {
 	}
 }
 
-func (s *simulation) failOver(pair failoverPair, limit time.Duration) {
+func (s *simulation) failOver(pair failoverPair) {
 	s.t.Helper()
 	if pair.hasMoved() {
 		s.t.Fatal("the guest has taken over from a holder that still answers")
 	}
 	s.log.Info("the holder stops")
 	pair.holder.SetPaused(true)
-	s.within(limit, "the failover", pair.hasMoved)
+	s.within(promisedFailover, "the failover", pair.hasMoved)
 }
 
 func newAddressPair(s *simulation) failoverPair {
 	shared := s.NewAddr()
 	offer := podnet.Takeover{Addr: shared, Term: 1}
-	w := s.addGuest(func(a *state.Attachment) {
-		a.Adoption = &podnet.Adoption{Open: true, Ranges: []podnet.AdoptionRange{{First: shared, Last: shared, Gateway: s.Gateway.Addr(), PerNIC: 1}}}
-	})
+	w := s.addAdopter(shared)
+	s.rejectARPFrom(shared)
 	s.answerAsController(func(e *podnet.Entry) {
 		e.Adoption.Rejected = nil
 		switch {
@@ -114,10 +111,29 @@ func newAddressPair(s *simulation) failoverPair {
 		}
 	})
 	return failoverPair{
-		holder:       s.AddHost(s.NewMAC(), shared),
+		holder:       s.addPartner(shared),
 		becomeMaster: func() { w.AddAddr(shared) },
 		hasMoved:     func() bool { return s.entryOf(w).Adoption.Grants(shared) },
 	}
+}
+
+// rejectARPFrom imitates port security for an address that no workload of the node may use yet.
+func (s *simulation) rejectARPFrom(addr netip.Addr) {
+	s.node.Reject(func(frame []byte) bool {
+		packet, _ := ether.ParseARP(frame)
+		return packet.Sender == addr
+	})
+}
+
+// addPartner starts a VM of the namespace on another node, which has adopted an address.
+func (s *simulation) addPartner(addr netip.Addr) *simnet.Host {
+	partner := s.AddHost(s.NewMAC())
+	partner.AddAddr(addr)
+	adopted := &podnet.Adoption{Granted: []podnet.AdoptedAddress{{Addr: netip.PrefixFrom(addr, simnet.Subnet.Bits())}}}
+	annotation, err := podnet.WithEntry("", simNADKey, podnet.Entry{MAC: partner.MAC, IPAMMode: podnet.IPAMTypeDHCP, Adoption: adopted})
+	s.must(err)
+	s.api.Put(cnitest.Launcher("partner-"+addr.String(), 0, annotation))
+	return partner
 }
 
 func newStationPair(s *simulation) failoverPair {
@@ -128,7 +144,7 @@ func newStationPair(s *simulation) failoverPair {
 		a.Static = &podnet.Static{Appliance: &podnet.Appliance{Privileges: one}, Grant: &podnet.Grant{Appliance: &podnet.ApplianceGrant{Privileges: one}}}
 	})
 	// Port security would drop the station's frames until it is admitted.
-	s.node.Drop(func(f simnet.Frame) bool { return f.IsOutgoing && bytes.Equal(f.Bytes[6:12], holder.MAC) })
+	s.node.Reject(func(frame []byte) bool { return bytes.Equal(frame[6:12], holder.MAC) })
 	mac := holder.MAC.String()
 	offer := podnet.Takeover{Addr: holder.Addr(), Term: 1}
 	s.answerAsController(func(e *podnet.Entry) {

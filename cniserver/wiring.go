@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -84,9 +85,9 @@ func (s *Server) createComponents() (err error) {
 	s.updater = leases.NewUpdater(s.keeper, s.attachments, s.pods, s.syncer, cfg.NodeName)
 	s.leases = leases.NewManager(leases.Config{
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Sync: s.syncer.Sync,
-		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Probe: cfg.Probe, Log: cfg.Log,
+		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Prober: probe.New(opener), Probe: cfg.Probe, Log: cfg.Log,
 	})
-	s.static = &static.Steps{Attachments: s.attachments, Pods: pods, Interfaces: s.interfaces, Timeout: cfg.InstallTimeout}
+	s.static = &static.Steps{Attachments: s.attachments, Pods: pods, Interfaces: s.interfaces, Prober: probe.New(opener), Timeout: cfg.InstallTimeout}
 	s.macChecker = leases.NewMACChecker(pods, opener, s.leases, cfg.NodeName)
 	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.syncer.Sync, s.reconciler, cfg.Log)
 	s.guests = guest.NewTracker(guest.Config{

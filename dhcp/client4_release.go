@@ -92,7 +92,7 @@ func (r releaseSender) release(ctx context.Context, c conn, lease Lease) error {
 	if !IsHost(lease.Addr.Addr()) || !IsHost(lease.Server) || len(lease.HardwareAddr) != 6 {
 		return errors.New("lease without address, server or hardware address")
 	}
-	hop := neigh.Query{Conn: c, SenderMAC: r.senderMAC, SenderIP: r.senderIP, Target: lease.NextHop()}
+	hop := neigh.Query{Conn: c, SenderMAC: r.senderMAC, SenderIP: r.senderIP, Target: lease.NextHop(), LikelyMAC: lease.ServerHW}
 	err := hop.Resolve(ctx)
 	asked := "next hop " + hop.Target.String()
 	if err == nil && r.checkServer != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // clusterMember is an imported guest with an address of its own, which shares further ones with its partner.
@@ -85,6 +86,7 @@ func (w *world) describeAfterFailure(members ...*clusterMember) {
 }
 
 func TestAdoptedAddressFollowsFailover(t *testing.T) {
+	testenv.Declare(t, testenv.Fabric)
 	cases := failoverCases(testAdoptedFailover)
 	cases["given up at once"] = testNoAnnouncementForFormerHolder
 	runCases(t, startFailoverNodes, cases)
@@ -143,6 +145,7 @@ func (m *clusterMember) startKeepalived(priority int) *lab.Keepalived {
 
 // TestKeepalivedWithAdoptedAddress has an imported pair in two zones, each of which fails in turn.
 func TestKeepalivedWithAdoptedAddress(t *testing.T) {
+	testenv.Declare(t, testenv.Fabric)
 	t.Parallel()
 	a, b := startTwoZonesWith(t, failoverOptions(1))
 	a.enableIPv6(nil)

@@ -35,6 +35,7 @@ const rangeForTwo = `
 
 // TestGuestsAdoptAddresses has guests with static addresses on a network that also has a DHCP server.
 func TestGuestsAdoptAddresses(t *testing.T) {
+	testenv.Declare(t, testenv.Fabric)
 	nodes := func(t *testing.T) (worldNode, worldNode) {
 		w := newWorld(t, site.Options{
 			Lab:            lab.Options{Nodes: 2},

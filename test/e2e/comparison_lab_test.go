@@ -30,6 +30,7 @@ const plansPerLab = 20
 // reaches whom after each step. SEED is the first seed, and SEEDS their number. With -v it logs each step, and the
 // probes that were slow.
 func TestBridgeComparison(t *testing.T) {
+	testenv.Declare(t, testenv.Fabric)
 	t.Parallel()
 	compareSeeds(t, seedCount(t), behavior.New)
 }

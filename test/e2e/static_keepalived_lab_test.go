@@ -262,7 +262,7 @@ func (g *vrrpGroup) testFailovers(times int) {
 
 // TestKeepalived runs the example: keepalived in two guests on two nodes, under a policy.
 func TestKeepalived(t *testing.T) {
-	testenv.Declare(t, testenv.Interconnect)
+	testenv.Declare(t, testenv.Interconnect, testenv.Fabric)
 	t.Parallel()
 	w := newWorld(t, vrrpOptions(2))
 	w.enableIPv6(nil)

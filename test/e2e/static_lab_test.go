@@ -20,6 +20,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // assertNoDHCPv4From checks that the DHCP server has heard no DHCPv4 from a MAC address.
@@ -35,6 +36,7 @@ func (w *world) assertNoDHCPv4From(mac fmt.Stringer) {
 // TestStaticAddresses applies the example to a real API server, and has a tenant of another namespace try to take
 // its addresses.
 func TestStaticAddresses(t *testing.T) {
+	testenv.Declare(t, testenv.Fabric)
 	t.Parallel()
 	o := site.Options{ControllerArgs: []string{"--learn", "all"}, NodeArgs: []string{"--learn", "all"}}
 	w := newKubeWorld(t, o)

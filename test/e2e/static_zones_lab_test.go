@@ -20,10 +20,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
 // TestStaticAcrossZones has pods and machines with static addresses and virtual IPs in two zones.
 func TestStaticAcrossZones(t *testing.T) {
+	testenv.Declare(t, testenv.Fabric)
 	// A range that has the gateway's address, and doesn't name it as such.
 	const careless = "\n- {network: careless, range: 10.1.192.1, subnet: 10.1.192.0/24, namespaces: [default]}"
 	dualStackZones := func(t *testing.T) (worldNode, worldNode) {

@@ -190,7 +190,7 @@ func (w *world) assertGatewayHasNoEntry(addr netip.Addr, mac net.HardwareAddr) {
 
 // TestStations runs the example for nested guests with macvlan containers.
 func TestStations(t *testing.T) {
-	testenv.Declare(t, testenv.Interconnect)
+	testenv.Declare(t, testenv.Interconnect, testenv.Fabric)
 	t.Parallel()
 	example := readNestedGuestsExample(t)
 	w := newWorld(t, example.options(2))

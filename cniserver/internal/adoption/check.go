@@ -27,6 +27,10 @@ type Check struct {
 	Standby bool
 	// HasPartner says that another VM holds Addr. The probe then has to prove that this VM is silent.
 	HasPartner bool
+	// LastHost is the MAC address that has answered for an address on standby in the previous check, or nil. It is asked first.
+	LastHost net.HardwareAddr
+	// FindPartner says to set Result.HasPartner if a host answers.
+	FindPartner bool
 
 	began    time.Time
 	takeover podnet.Takeover
@@ -36,6 +40,8 @@ type Check struct {
 type Result struct {
 	// Host is the MAC address of another host that has the address, or nil.
 	Host net.HardwareAddr
+	// HasPartner says that another VM of the namespace has adopted the address, and IsPartnerUnknown that the API can't tell.
+	HasPartner, IsPartnerUnknown bool
 	// Abandoned are those of Check.Ask for which the guest was silent, while it answered for Check.Addr.
 	Abandoned []netip.Addr
 	// Removed says that the guest didn't answer for an address on standby.
@@ -64,7 +70,13 @@ func (p *Port) Advance(now time.Time) (check Check, ok bool) {
 		c.stage = checking
 		c.asked = p.askFirst(c)
 		p.running++
-		return Check{Addr: c.addr, Probe: true, Ask: c.asked, Standby: c.standby, HasPartner: c.standby && c.hasPartner, began: now}, true
+		check = Check{Addr: c.addr, Probe: true, Ask: c.asked, Standby: c.standby, FindPartner: c.needsPartnerSearch(), began: now}
+		if c.standby {
+			check.HasPartner = c.hasPartner
+			check.LastHost = c.lastHost
+		}
+		c.lastHost = nil
+		return check, true
 	}
 	for p.running == 0 && len(p.witnesses) > 0 && !now.Before(p.settled) {
 		check = Check{Addr: p.witnesses[0], Ask: p.othersThan(p.witnesses[0])}

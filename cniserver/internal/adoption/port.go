@@ -17,13 +17,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -85,7 +85,11 @@ type candidate struct {
 	standby bool
 	// hasPartner says that another VM of the namespace is known to have held the address.
 	hasPartner bool
-	takeover   takeover.Progress
+	// mayHavePartner says that the API couldn't tell that.
+	mayHavePartner bool
+	// lastHost is Result.Host of the last check.
+	lastHost net.HardwareAddr
+	takeover takeover.Progress
 	// noWitness is Result.NoWitness of the check that has found the holder silent.
 	noWitness bool
 	contest   contest
@@ -422,17 +426,25 @@ func (p *Port) adopt(now time.Time, c *candidate) {
 	p.outcomes = append(p.outcomes, Outcome{Addr: c.addr, Adopted: true, Message: message, Peer: cmp.Or(c.peer, r.Gateway)})
 }
 
-// reject withdraws the claim of an address. It reports the cause unless that is the same as the last time. The failed claim of
-// a shared address leads to standby, because the guest may not use that address again until its neighbors know of the move.
+// reject withdraws the claim of an address, for a cause other than the result of a check.
 func (p *Port) reject(now time.Time, c *candidate, cause string) {
-	isFailover := c.stage == claimed && c.hasPartner
+	failed := failedRule
+	if c.stage == claimed {
+		failed = failedClaim
+	}
+	p.withdraw(now, c, failed, cause)
+}
+
+// withdraw ends an attempt to adopt an address, and plans the next. It reports the cause unless that is the same as the last time.
+func (p *Port) withdraw(now time.Time, c *candidate, failed failure, cause string) {
+	wait, isStandby := c.nextAttempt(failed, p.HasAddress)
 	c.stage = rejected
-	if isFailover {
+	if isStandby {
 		c.stage = waiting
 		c.standby = true
 	}
 	c.replaces = nil
-	c.due = now.Add(backoff.Delay(firstRetry, longestRetry, c.failures))
+	c.due = now.Add(wait)
 	c.failures++
 	problem := describeDrop(c.addr, cause)
 	if problem != c.problem {

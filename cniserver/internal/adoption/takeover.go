@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -17,7 +18,7 @@ import (
 // such an address is on standby: it is checked regularly, until the guest no longer has it or the other host is silent.
 
 const (
-	// Unless the other host is known to be a partner, slowStandbyInterval applies after quickStandbyChecks. Many imported guests
+	// Unless the other host may be a partner, slowStandbyInterval applies after quickStandbyChecks. Many imported guests
 	// may wait for their originals at once, and switches limit the rate of ARP.
 	quickStandbyChecks  = 5
 	slowStandbyInterval = 15 * time.Second
@@ -36,25 +37,49 @@ func (p *Port) finishTakeover(now time.Time, check Check, result Result) {
 	}
 }
 
-// rejectAfterCheck rejects an address that another host has or may have. It goes on standby if it may be a shared address.
-// A guest's only address more likely means that the guest is a copy of that host.
+// failure says what has ended an attempt to adopt an address.
+type failure int
+
+const (
+	// failedRule means that the guest may not have the address.
+	failedRule failure = iota
+	// failedCheck means that another host has it, or may have it.
+	failedCheck
+	// failedClaim means that the controller has rejected the claim, or has not answered.
+	failedClaim
+)
+
+// nextAttempt decides how long an address waits after a failure, and whether it is on standby. Otherwise it also waits for its next
+// use. Standby is for an address that may be shared. If a stranger has a guest's only address, the guest is more likely its copy.
+func (c *candidate) nextAttempt(failed failure, guestHasAddress bool) (wait time.Duration, isStandby bool) {
+	mayBeShared := c.hasPartner && failed != failedRule || guestHasAddress && failed == failedCheck
+	switch {
+	case !mayBeShared, failed == failedClaim:
+		return backoff.Delay(firstRetry, longestRetry, c.failures), mayBeShared
+	case c.hasPartner, c.mayHavePartner && c.lastHost != nil, c.failures < quickStandbyChecks:
+		return takeover.StandbyInterval, true
+	}
+	return slowStandbyInterval, true
+}
+
+// needsPartnerSearch reports whether to ask the API who holds the address. The second time, before the checks slow down, is for
+// a partner whose own claim was still pending.
+func (c *candidate) needsPartnerSearch() bool {
+	return !c.hasPartner && (c.failures == 0 || c.failures == quickStandbyChecks)
+}
+
+// rejectAfterCheck rejects an address that another host has or may have.
 func (p *Port) rejectAfterCheck(now time.Time, c *candidate, result Result) {
 	if result.Err != nil {
-		p.reject(now, c, fmt.Sprintf("the node can't check whether another host has it, and will retry: %v", result.Err))
-	} else {
-		c.contest = contest{}
-		// The host may be anything on the network, such as a node.
-		p.reject(now, c, fmt.Sprintf("the host with MAC address %s has it: give the guest another address, or, if the guest is a copy of that host, stop the original", result.Host))
-	}
-	if !p.HasAddress && !c.hasPartner {
+		p.withdraw(now, c, failedCheck, fmt.Sprintf("the node can't check whether another host has it, and will retry: %v", result.Err))
 		return
 	}
-	c.stage = waiting
-	c.standby = true
-	c.due = now.Add(takeover.StandbyInterval)
-	if !c.hasPartner && c.failures > quickStandbyChecks {
-		c.due = now.Add(slowStandbyInterval)
-	}
+	c.contest = contest{}
+	c.lastHost = result.Host
+	c.hasPartner = c.hasPartner || result.HasPartner
+	c.mayHavePartner = c.mayHavePartner || result.IsPartnerUnknown
+	// The host may be anything on the network, such as a node.
+	p.withdraw(now, c, failedCheck, fmt.Sprintf("the host with MAC address %s has it: give the guest another address, or, if the guest is a copy of that host, stop the original", result.Host))
 }
 
 // endStandby leaves an address that the guest didn't answer for until its next use.

@@ -90,6 +90,18 @@ func TestStandbyForUnknownHostSlowsDown(t *testing.T) {
 	f.check(slowStandbyInterval, checkOfShared, partnerAnswers)
 }
 
+func TestStandbyForPossiblePartnerStaysQuick(t *testing.T) {
+	for _, first := range []Result{{Host: partnerAnswers.Host, HasPartner: true}, {Host: partnerAnswers.Host, IsPartnerUnknown: true}} {
+		f := newFixture(t, offerWith(2, 20))
+		f.HasAddress = true
+		f.use(30)
+		f.check(0, checkOfShared, first)
+		for range 10 * quickStandbyChecks {
+			f.check(takeover.StandbyInterval, checkOfShared, partnerAnswers)
+		}
+	}
+}
+
 func TestLostAddressIsOnStandbyUntilRemoved(t *testing.T) {
 	f := newFixture(t, offerWith(2, 20, 30))
 	f.SetOffer(f.now, offerWith(2, 20))

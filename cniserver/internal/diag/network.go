@@ -112,7 +112,7 @@ func (c *Collector) checkVLAN(ctx context.Context, q trace.Question, n *trace.No
 		return
 	}
 	err = c.surveyor.withNodeLink(ctx, vlan, func(ctx context.Context, link *dhcp.Link) (err error) {
-		n.Network.Neighbors, err = findNeighbors(ctx, link, q)
+		n.Network.Neighbors, err = c.findNeighbors(ctx, link, vlan, q)
 		return err
 	})
 	n.Network.NeighborError = errorText(err)
@@ -143,7 +143,7 @@ func findDHCPServers(ctx context.Context, link *dhcp.Link, q *trace.NetworkQuest
 
 // findNeighbors returns the host that the trace command asks about, if that host answers. On a network without IPv4 it
 // returns the IPv6 routers and the DHCPv6 server.
-func findNeighbors(ctx context.Context, link *dhcp.Link, q trace.Question) (found []netip.Addr, err error) {
+func (c *Collector) findNeighbors(ctx context.Context, link *dhcp.Link, on state.Segment, q trace.Question) (found []netip.Addr, err error) {
 	if q.IPv6Only {
 		hosts, err := dhcp.Survey6(ctx, link)
 		for _, host := range hosts {
@@ -151,9 +151,12 @@ func findNeighbors(ctx context.Context, link *dhcp.Link, q trace.Question) (foun
 		}
 		return found, err
 	}
-	// Try twice, because Resolve gives up within half a second, and a new port may lose its first frames.
+	// Try twice, because Locate gives up within half a second, and a new port may lose its first frames.
 	for range 2 {
-		_, err := probe.Resolve(ctx, (*rawlink.Link)(link), q.Network.Neighbor)
+		mac, err := c.prober.Locate(ctx, (*rawlink.Link)(link), on, q.Network.Neighbor)
+		if err == nil {
+			err = probe.Confirm(ctx, (*rawlink.Link)(link), probe.Neighbor{Addr: q.Network.Neighbor, MAC: mac})
+		}
 		if err == nil {
 			return []netip.Addr{q.Network.Neighbor}, nil
 		}

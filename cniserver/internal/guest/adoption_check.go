@@ -15,14 +15,20 @@ import (
 
 // checkAddress sends the frames of a check.
 func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check adoption.Check) (result adoption.Result) {
-	other := probe.Finding{Answer: probe.No}
+	other := g.askLastHost(ctx, a, check)
 	switch {
 	case check.Standby && !g.prober.GuestReplies(ctx, probe.To(a), check.Addr, neigh.GuestNIC):
 		return adoption.Result{Removed: true}
+	case other.Answer != probe.No:
+	case check.HasPartner && check.LastHost != nil: // The controller's offer will lead to the whole question.
 	case check.HasPartner:
 		other = g.askHolder(ctx, a, check.Addr)
 	case check.Probe && !a.Segment().IsRouted(): // on a routed segment the controller knows all hosts
 		other = g.prober.AskNetwork(ctx, probe.NetworkQuestion{NIC: a, Addr: check.Addr})
+	}
+	if other.Host != nil && check.FindPartner {
+		hasPartner, err := g.pods.IsAdoptedInNamespace(ctx, a.Namespace, check.Addr)
+		return adoption.Result{Host: other.Host, HasPartner: hasPartner, IsPartnerUnknown: err != nil}
 	}
 	if other.Answer != probe.No {
 		return adoption.Result{Host: other.Host, Err: other.Err}
@@ -38,6 +44,21 @@ func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check ad
 		}
 	}
 	return result
+}
+
+// askLastHost asks the host that has answered in the previous check. The answer is No if there is none.
+func (g *Tracker) askLastHost(ctx context.Context, a state.Attachment, check adoption.Check) probe.Finding {
+	if check.LastHost == nil {
+		return probe.Finding{Answer: probe.No}
+	}
+	isThere, err := g.prober.StillAnswers(ctx, a, probe.Neighbor{Addr: check.Addr, MAC: check.LastHost})
+	switch {
+	case isThere:
+		return probe.Finding{Answer: probe.Yes, Host: check.LastHost}
+	case err != nil:
+		return probe.Finding{Answer: probe.Unknown, Err: err}
+	}
+	return probe.Finding{Answer: probe.No}
 }
 
 // replacementQuestion asks whether a guest still has an address, now that it uses another one.

@@ -38,7 +38,7 @@ func (g *guestPorts) advanceStations(p *guestPort, now time.Time) time.Time {
 	}
 	for _, check := range work.HolderChecks {
 		g.start(p, func(ctx context.Context, a state.Attachment) {
-			holder := g.runner.askStationHolder(ctx, a, check.Offer.Addr)
+			holder := g.runner.askStationHolder(ctx, a, check)
 			g.finish(p, func(now time.Time) { nic.FinishHolderCheck(now, check, holder.Answer == probe.Yes, holder.Err) })
 		})
 	}
@@ -127,7 +127,8 @@ func (g *Tracker) releaseStationLease(ctx context.Context, a state.Attachment, l
 	if by, _ := successors(); !dhcp.Releasable(g.keeper.Now(), lease, by) {
 		return
 	}
-	if g.askHolder(ctx, a, lease.Addr.Addr()).Answer == probe.Yes {
+	// OVN may still lead unicasts for the station to this port, so any reply to a broadcast counts.
+	if g.prober.AskNetwork(ctx, probe.NetworkQuestion{NIC: a, Addr: lease.Addr.Addr(), HasHolder: true, AcceptsProxy: true}).Answer == probe.Yes {
 		return // the station has moved, and this node's controller has not said so
 	}
 	err := g.links.NodeAccessTo(a.Segment()).Release(a.WithFrameBudget(ctx), podif.HostMAC(a.ContainerID, a.IfName), lease, successors)

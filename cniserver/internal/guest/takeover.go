@@ -12,6 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 )
 
@@ -62,7 +63,13 @@ func (g *Tracker) isOnThisNode(on state.Segment, addr netip.Addr) bool {
 }
 
 // askStationHolder is askHolder for a station. Without a gateway the DHCP server must answer, which the station needs anyway.
-func (g *Tracker) askStationHolder(ctx context.Context, a state.Attachment, addr netip.Addr) probe.Finding {
+func (g *Tracker) askStationHolder(ctx context.Context, a state.Attachment, check stations.HolderCheck) probe.Finding {
+	addr := check.Offer.Addr
+	if mac, err := net.ParseMAC(check.MAC); err == nil && check.IsRepeated {
+		if isThere, _ := g.prober.StillAnswers(ctx, a, probe.Neighbor{Addr: addr, MAC: mac}); isThere { // askHolder reports errors
+			return probe.Finding{Answer: probe.Yes, Host: mac}
+		}
+	}
 	found := g.askHolder(ctx, a, addr)
 	if found.Answer != probe.No || g.witnessFor(a, addr).IsValid() {
 		return found

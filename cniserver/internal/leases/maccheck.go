@@ -58,6 +58,7 @@ type MACChecker struct {
 	listing singleflight.Group
 	pods    *podapi.Reader
 	links   links.Opener
+	prober  *probe.Prober
 	leases  *Manager
 	node    string
 	locks   keylock.Locks // by network
@@ -67,7 +68,7 @@ type MACChecker struct {
 
 // NewMACChecker returns a MACChecker that asks from the bridges of the named node.
 func NewMACChecker(pods *podapi.Reader, opener links.Opener, leases *Manager, node string) *MACChecker {
-	return &MACChecker{pods: pods, links: opener, leases: leases, node: node}
+	return &MACChecker{pods: pods, links: opener, prober: probe.New(opener), leases: leases, node: node}
 }
 
 // hostSearch specifies on which segment and with which IP family to look for gateways and servers.
@@ -149,7 +150,11 @@ func (s *MACChecker) checkHosts(ctx context.Context, a *state.Add, where hostSea
 	// search again if the list was incomplete and the pod now has a lease: a server that offers nothing to unknown
 	// clients names the gateway and the servers only in that lease.
 	if slices.ContainsFunc(there.hosts, hasMAC) || time.Since(there.at) >= hostsTTL || there.partial && lease.Addr.IsValid() {
-		there, err = s.findHosts(ctx, where, lease)
+		// A fabric may still answer for that instance. Once the pod has sent DHCP, unicasts to its MAC address reach no other host.
+		mayBeGone := func(x infrastructureHost) bool {
+			return hasMAC(x) && (!a.Lease.Addr.IsValid() || x.addr == a.Lease.Addr.Addr())
+		}
+		there, err = s.findHosts(ctx, where, lease, mayBeGone)
 		if err != nil {
 			return there, fmt.Errorf("find the MAC addresses of the gateway and the DHCP servers on %s: %w", on, err)
 		}
@@ -166,8 +171,8 @@ func (s *MACChecker) checkHosts(ctx context.Context, a *state.Add, where hostSea
 }
 
 // findHosts looks for gateways and servers from the bridge of their physical network. lease is the pod's new lease, if it
-// has one yet.
-func (s *MACChecker) findHosts(ctx context.Context, where hostSearch, lease dhcp.Lease) (c hostSnapshot, err error) {
+// has one yet. mayBeGone selects the IPv4 hosts that count only if they also answer by unicast, and may be nil.
+func (s *MACChecker) findHosts(ctx context.Context, where hostSearch, lease dhcp.Lease, mayBeGone func(infrastructureHost) bool) (c hostSnapshot, err error) {
 	on := where.on
 	// A tenant that exhausts the node's limit on its frame rate must not make the gateway look silent.
 	ctx = framebudget.Persistent(framebudget.For(ctx, on.PhysicalNetwork, ""))
@@ -176,7 +181,7 @@ func (s *MACChecker) findHosts(ctx context.Context, where hostSearch, lease dhcp
 		if where.ipv6 {
 			c.hosts, err = findIPv6Hosts(ctx, link)
 		} else {
-			c, err = s.findIPv4Hosts(ctx, link, where, lease)
+			c, err = s.findIPv4Hosts(ctx, link, where, lease, mayBeGone)
 		}
 		return err
 	})
@@ -188,7 +193,7 @@ func (s *MACChecker) findHosts(ctx context.Context, where hostSearch, lease dhcp
 // lease and the leases that the node has on that network. If there is no new lease yet, it asks the DHCP server for an
 // offer, and doesn't take it. If none of these names a host, it uses the leases of other nodes' pods. On a network without a server, static addresses
 // and their gateways take the place of leases.
-func (s *MACChecker) findIPv4Hosts(ctx context.Context, link *dhcp.Link, where hostSearch, lease dhcp.Lease) (c hostSnapshot, err error) {
+func (s *MACChecker) findIPv4Hosts(ctx context.Context, link *dhcp.Link, where hostSearch, lease dhcp.Lease, mayBeGone func(infrastructureHost) bool) (c hostSnapshot, err error) {
 	own := link.HardwareAddr()
 	leases := slices.Concat(s.leases.OnSegment(where.on), []dhcp.Lease{lease}, s.leases.adoptionGatewaysOn(where.on))
 	if !lease.Addr.IsValid() && !where.staticOnly {
@@ -209,7 +214,10 @@ func (s *MACChecker) findIPv4Hosts(ctx context.Context, link *dhcp.Link, where h
 		hosts = hostsNamedIn(leases)
 	}
 	for _, x := range hosts {
-		x.mac, err = probe.Resolve(ctx, (*rawlink.Link)(link), x.addr)
+		x.mac, err = s.prober.Locate(ctx, (*rawlink.Link)(link), where.on, x.addr)
+		if err == nil && mayBeGone != nil && mayBeGone(x) {
+			err = probe.Confirm(ctx, (*rawlink.Link)(link), probe.Neighbor{Addr: x.addr, MAC: x.mac})
+		}
 		switch {
 		case err == nil:
 			c.hosts = append(c.hosts, x)

@@ -28,7 +28,7 @@ type MACResult struct {
 func (s *MACChecker) Recheck(ctx context.Context, on state.Segment, unchecked []state.Attachment) (map[string]MACResult, error) {
 	ipv6 := !slices.ContainsFunc(unchecked, state.Attachment.HasIPv4)
 	staticOnly := !slices.ContainsFunc(unchecked, func(a state.Attachment) bool { return a.HasIPv4() && !a.StaticOnly })
-	there, err := s.findHosts(ctx, hostSearch{on: on, ipv6: ipv6, staticOnly: staticOnly, background: true}, dhcp.Lease{})
+	there, err := s.findHosts(ctx, hostSearch{on: on, ipv6: ipv6, staticOnly: staticOnly, background: true}, dhcp.Lease{}, nil)
 	if err != nil {
 		return nil, fmt.Errorf("find the MAC addresses of the gateway and the DHCP servers on %s: %w", on, err)
 	}

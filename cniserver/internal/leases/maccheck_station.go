@@ -28,7 +28,7 @@ func (s *MACChecker) CheckStation(ctx context.Context, a state.Attachment, mac s
 	// A cached host is not searched for again as in Check, since a guest could cause any number of searches.
 	if time.Since(there.at) >= hostsTTL {
 		lease, _ := s.leases.Get(a)
-		there, err = s.findHosts(ctx, where, lease)
+		there, err = s.findHosts(ctx, where, lease, nil)
 		if err != nil {
 			return MACResult{}, fmt.Errorf("find the MAC addresses of the gateway and the DHCP servers on %s: %w", where.on, err)
 		}

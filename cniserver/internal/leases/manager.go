@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -34,6 +35,7 @@ type Manager struct {
 	vswitch     *vswitch.Switch
 	interfaces  *podif.Interfaces
 	handoffs    *vfio.Handoffs
+	prober      *probe.Prober
 	// probe enables an ARP probe before a pod uses its address: see Config.Probe.
 	probe bool
 	log   *slog.Logger
@@ -53,6 +55,7 @@ type Config struct {
 	Switch          *vswitch.Switch
 	Interfaces      *podif.Interfaces
 	Handoffs        *vfio.Handoffs
+	Prober          *probe.Prober
 	// Probe makes the DHCP client check by ARP that an address is free before a pod uses it.
 	Probe bool
 	Log   *slog.Logger
@@ -69,6 +72,7 @@ func NewManager(cfg Config) *Manager {
 		vswitch:     cfg.Switch,
 		interfaces:  cfg.Interfaces,
 		handoffs:    cfg.Handoffs,
+		prober:      cfg.Prober,
 		probe:       cfg.Probe,
 		log:         cfg.Log,
 		exchanges:   state.Pacer{AtOnce: exchangesAtOnce, LongestTurn: longestExchangeTurn},

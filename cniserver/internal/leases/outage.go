@@ -105,7 +105,7 @@ func (m *Manager) checkStoredLease(ctx context.Context, a *state.Add, lease dhcp
 		return fmt.Errorf("it ends within %v", minTimeLeft)
 	}
 	return m.interfaces.WithNodeLink(ctx, a, func(link *dhcp.Link) error {
-		about := neigh.Probe{Addr: lease.Addr.Addr(), Owner: a.HWAddr}
+		about := neigh.Probe{Addr: lease.Addr.Addr(), Owner: a.HWAddr, LookUp: m.prober.LookupOn(a.Segment())}
 		host, err := probe.DetectConflict(ctx, (*rawlink.Link)(link), about, neigh.StoredLease)
 		if host != nil {
 			return fmt.Errorf("the address is in use by %s", host)

@@ -20,6 +20,7 @@ type Reader struct {
 	annotation  podnet.AnnotationKey
 	clusterID   string
 	tooManyPods sync.Map // namespace to the time when it had more than maxCandidates pods
+	adopted     sync.Map // namespace to its recent adoptedReader
 }
 
 // NewReader returns a Reader of the pods in api.

@@ -38,7 +38,7 @@ func (p *Prober) Announce(ctx context.Context, a state.Attachment, n Announcemen
 		// The switches still have to learn the MAC address. The peer may ignore a probe.
 		return neigh.AnnounceUnanswered(ctx, link, n.MAC, netip.IPv4Unspecified(), n.Peer)
 	}
-	if n.Unanswered {
+	if n.Unanswered || n.From.IsUnspecified() { // A leaf of a fabric learns the MAC address even from a probe that it drops.
 		return neigh.AnnounceUnanswered(ctx, link, n.MAC, n.From, n.Peer)
 	}
 	return neigh.Announce(ctx, link, n.MAC, n.From, n.Peer)

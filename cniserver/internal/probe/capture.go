@@ -43,7 +43,7 @@ type Capture struct {
 }
 
 // WithCapture calls test while it records the packets from some addresses. After an error, a missing packet means nothing. seed
-// identifies the node.
+// identifies the node, and is an uplink's MAC address by default.
 func (p *Prober) WithCapture(ctx context.Context, on state.Segment, seed string, about []netip.Addr, test func(*Capture)) error {
 	uplinks, err := p.links.UplinkInterfaces(ctx, on.PhysicalNetwork)
 	if err != nil || len(uplinks) == 0 {
@@ -53,7 +53,7 @@ func (p *Prober) WithCapture(ctx context.Context, on state.Segment, seed string,
 	defer listeners.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	c := &Capture{on: on, seed: seed}
+	c := &Capture{on: on, seed: cmp.Or(seed, uplinks[0].MAC.String())}
 	for _, uplink := range uplinks {
 		t, err := p.openTap(uplink, true)
 		if err != nil {
@@ -117,11 +117,15 @@ func (c *Capture) Send(ctx context.Context, as Identity, target Neighbor, size i
 	if err := framebudget.WaitToProbe(ctx, len(c.taps)); err != nil {
 		return // ctx has ended, which WithCapture reports.
 	}
+	c.write(as, netip.IPv4Unspecified(), target, size)
+}
+
+func (c *Capture) write(as Identity, sender netip.Addr, target Neighbor, size int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, t := range c.taps {
 		source, replyTo := as(t)
-		frame := padded(ether.ARPRequest(replyTo, netip.IPv4Unspecified(), target.Addr), target.MAC, size)
+		frame := padded(ether.ARPRequest(replyTo, sender, target.Addr), target.MAC, size)
 		copy(frame[len(source):], source)
 		// A virtual link reports that its other end has dropped the frame, which is an ordinary loss.
 		if _, err := t.socket.Write(ether.WithVLANTag(frame, c.on.VLAN)); err != nil && !errors.Is(err, syscall.ENOBUFS) {
@@ -146,12 +150,17 @@ func (c *Capture) repliers(as Identity, addr netip.Addr, skip int) (macs []strin
 
 // Probe returns the MAC address of a host if it replies, or else nil.
 func (c *Capture) Probe(ctx context.Context, p Patience, as Identity, target Neighbor, size int) net.HardwareAddr {
+	return c.ask(ctx, p, as, target.Addr, func() { c.Send(ctx, as, target, size) })
+}
+
+// ask calls send until there is a reply for an address, and returns its MAC address, or else nil.
+func (c *Capture) ask(ctx context.Context, p Patience, as Identity, addr netip.Addr, send func()) net.HardwareAddr {
 	const pollInterval = 10 * time.Millisecond
 	earlier := len(c.Recorded())
 	for try := 0; try < p.Tries && ctx.Err() == nil; try++ {
-		c.Send(ctx, as, target, size)
+		send()
 		for sent := time.Now(); time.Since(sent) < p.Wait && backoff.Sleep(ctx, pollInterval) == nil; {
-			if macs := c.repliers(as, target.Addr, earlier); len(macs) > 0 {
+			if macs := c.repliers(as, addr, earlier); len(macs) > 0 {
 				mac, _ := net.ParseMAC(macs[0]) // parseARP has formatted it
 				return mac
 			}

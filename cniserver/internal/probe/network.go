@@ -6,17 +6,19 @@ package probe
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
+
+// standbyRate is how many calls of StillAnswers begin in a second.
+const standbyRate = 4
 
 // NetworkQuestion asks on behalf of a guest whether another host answers for an address.
 type NetworkQuestion struct {
@@ -24,6 +26,8 @@ type NetworkQuestion struct {
 	Addr netip.Addr
 	// HasHolder says that a host is known to have had the address. Otherwise the question is a check for conflicts.
 	HasHolder bool
+	// AcceptsProxy says that a switch may answer in the holder's place.
+	AcceptsProxy bool
 	// Gateway is an optional witness. It must reply before and after a silence.
 	Gateway netip.Addr
 }
@@ -42,14 +46,9 @@ func (p *Prober) AskNetwork(ctx context.Context, q NetworkQuestion) Finding {
 	ctx = q.NIC.WithFrameBudget(ctx)
 	var host net.HardwareAddr
 	err := p.withNetwork(ctx, q.NIC, func(c rawlink.Conn, sender net.HardwareAddr) (err error) {
-		if err := q.checkGateway(ctx, c, sender); err != nil {
-			return err
-		}
-		host, err = q.findHost(ctx, c, sender)
-		if host != nil || err != nil {
-			return err
-		}
-		return cmp.Or(q.checkGateway(ctx, c, sender), ctx.Err())
+		asking := inquiry{NetworkQuestion: q, conn: c, sender: sender, lookUp: p.lookupOn(q.NIC.Segment(), framebudget.Wait), pollSender: arpSenderOf(q.NIC)}
+		host, err = asking.run(ctx)
+		return err
 	})
 	switch {
 	case host != nil:
@@ -60,39 +59,124 @@ func (p *Prober) AskNetwork(ctx context.Context, q NetworkQuestion) Finding {
 	return Finding{Answer: No}
 }
 
-func (q NetworkQuestion) findHost(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr) (net.HardwareAddr, error) {
-	if q.HasHolder {
-		return q.resolve(ctx, c, sender, q.Addr, neigh.Holder)
+// StillAnswers asks a host that has answered for an address before, which takes one frame if it does so again. Guests may wait for
+// any number of hosts, so these questions take turns, and count as retransmissions.
+func (p *Prober) StillAnswers(ctx context.Context, nic state.Attachment, host Neighbor) (isThere bool, err error) {
+	if err := p.standby.Wait(ctx); err != nil {
+		return false, err
 	}
-	return neigh.DetectConflict(ctx, c, neigh.Probe{Addr: q.Addr, Sender: sender, Owner: q.NIC.HardwareAddr()}, neigh.Adoption)
+	ctx = framebudget.Repeated(framebudget.Urgent(nic.WithFrameBudget(ctx)))
+	err = p.withNetwork(ctx, nic, func(c rawlink.Conn, sender net.HardwareAddr) (err error) {
+		asking := inquiry{conn: c, sender: sender, pollSender: bestPollSenderOf(nic)}
+		isThere, err = asking.poll(ctx, host, neigh.Standby)
+		return err
+	})
+	return isThere, err
 }
 
-// checkGateway returns an error if there is a gateway, and it doesn't reply.
-func (q NetworkQuestion) checkGateway(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr) error {
+// inquiry is a NetworkQuestion that is being asked.
+type inquiry struct {
+	NetworkQuestion
+	conn   rawlink.Conn
+	sender net.HardwareAddr
+	lookUp neigh.Lookup
+	// pollSender is the sender address of unicast ARP requests.
+	pollSender netip.Addr
+}
+
+// run returns the host that has the address, or nil.
+func (q *inquiry) run(ctx context.Context) (net.HardwareAddr, error) {
 	if !q.Gateway.IsValid() {
-		return nil
+		host, err := q.findHost(ctx)
+		return host, cmp.Or(err, ctx.Err())
 	}
-	mac, err := q.resolve(ctx, c, sender, q.Gateway, neigh.Neighbor)
-	if mac == nil && err == nil {
-		return fmt.Errorf("the gateway %s doesn't answer, so the node may be cut off from the network", q.Gateway)
-	}
-	return err
-}
-
-// resolve returns the MAC address that replies for target, or nil.
-func (q NetworkQuestion) resolve(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, target netip.Addr, policy neigh.Policy) (net.HardwareAddr, error) {
-	if err := c.SelectFamily(target); err != nil {
+	gateway, err := q.findGateway(ctx)
+	if err != nil {
 		return nil, err
 	}
-	query := neigh.Query{Conn: c, SenderMAC: sender, SenderIP: arpSenderOf(q.NIC), Target: target}
-	if target.Is6() {
-		query.SenderIP = ether.LinkLocal(sender)
+	host, err := q.findHost(ctx)
+	if host != nil || err != nil {
+		return host, err
 	}
-	err := query.ResolveWith(ctx, policy)
-	if errors.Is(err, rawlink.ErrNoAnswer) {
-		return nil, nil
+	return nil, cmp.Or(q.checkGateway(ctx, gateway), ctx.Err())
+}
+
+func (q *inquiry) findHost(ctx context.Context) (net.HardwareAddr, error) {
+	if !q.HasHolder {
+		return neigh.DetectConflict(ctx, q.conn, neigh.Probe{Addr: q.Addr, Sender: q.sender, Owner: q.NIC.HardwareAddr(), LookUp: q.lookUp}, neigh.Adoption)
 	}
-	return query.TargetMAC, err
+	holder, err := q.locate(ctx, q.Addr, neigh.Holder)
+	if holder.MAC == nil || q.AcceptsProxy {
+		return holder.MAC, err
+	}
+	if isThere, err := q.poll(ctx, holder, neigh.Holder); !isThere {
+		return nil, err
+	}
+	return holder.MAC, nil
+}
+
+// findGateway returns the gateway if it answers by itself, since a leaf that is cut off may still answer for it. If it answers a
+// unicast probe, the holder is asked in that way too. Otherwise the network may drop all probes, as ARP inspection does.
+func (q *inquiry) findGateway(ctx context.Context) (Neighbor, error) {
+	gateway, err := q.locate(ctx, q.Gateway, neigh.Neighbor)
+	if gateway.MAC == nil {
+		return gateway, cmp.Or(err, q.cutOffError())
+	}
+	if usual, best := q.pollSender, bestPollSenderOf(q.NIC); best != usual {
+		q.pollSender = best
+		if q.checkGateway(ctx, gateway) == nil {
+			return gateway, nil
+		}
+		q.pollSender = usual
+	}
+	return gateway, q.checkGateway(ctx, gateway)
+}
+
+func (q *inquiry) checkGateway(ctx context.Context, gateway Neighbor) error {
+	if isThere, err := q.poll(ctx, gateway, neigh.Witness); !isThere {
+		return cmp.Or(err, q.cutOffError())
+	}
+	return nil
+}
+
+func (q *inquiry) cutOffError() error {
+	return fmt.Errorf("the gateway %s doesn't answer, so the node may be cut off from the network", q.Gateway)
+}
+
+// locate asks by broadcast. The result has no MAC address if nobody replies.
+func (q *inquiry) locate(ctx context.Context, addr netip.Addr, policy neigh.Policy) (Neighbor, error) {
+	query, err := q.queryFor(addr, arpSenderOf(q.NIC))
+	if err != nil {
+		return Neighbor{}, err
+	}
+	mac, err := query.Locate(ctx, q.lookUp, policy)
+	return Neighbor{Addr: addr, MAC: mac}, err
+}
+
+// poll asks by unicast.
+func (q *inquiry) poll(ctx context.Context, host Neighbor, policy neigh.Policy) (bool, error) {
+	query, err := q.queryFor(host.Addr, q.pollSender)
+	if err != nil {
+		return false, err
+	}
+	return query.Poll(ctx, host.MAC, policy)
+}
+
+func (q *inquiry) queryFor(target, arpSender netip.Addr) (neigh.Query, error) {
+	query := neigh.NewProbeQuery(q.conn, q.sender, target)
+	if target.Is4() {
+		query.SenderIP = arpSender
+	}
+	return query, q.conn.SelectFamily(target)
+}
+
+// bestPollSenderOf prefers probes, which Linux leaves don't answer in a host's place. The port of a guest that may adopt addresses
+// lets them pass.
+func bestPollSenderOf(a state.Attachment) netip.Addr {
+	if len(a.OpenIPv4Ranges()) > 0 {
+		return netip.IPv4Unspecified()
+	}
+	return arpSenderOf(a)
 }
 
 // arpSenderOf returns a sender address with which ARP passes a guest's port. A port that is pinned to a lease may drop probes.

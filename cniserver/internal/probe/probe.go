@@ -17,6 +17,8 @@
 package probe
 
 import (
+	"golang.org/x/time/rate"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 )
 
@@ -33,7 +35,13 @@ const (
 )
 
 // Prober asks the questions. It is safe for concurrent use.
-type Prober struct{ links links.Opener }
+type Prober struct {
+	links links.Opener
+	// standby paces StillAnswers.
+	standby *rate.Limiter
+}
 
 // New returns a Prober.
-func New(opener links.Opener) *Prober { return &Prober{links: opener} }
+func New(opener links.Opener) *Prober {
+	return &Prober{links: opener, standby: rate.NewLimiter(standbyRate, 1)}
+}

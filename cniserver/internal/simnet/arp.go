@@ -59,7 +59,8 @@ func (h *Host) neighborFor(addr netip.Addr) *neighbor {
 }
 
 func (h *Host) receiveARP(p ether.ARP, isUnicast bool) {
-	if slices.Contains(h.addrs, p.Sender) {
+	isMartian := p.Sender == netip.AddrFrom4([4]byte{255, 255, 255, 255})
+	if isMartian || slices.Contains(h.addrs, p.Sender) {
 		return
 	}
 	if !p.IsReply && slices.Contains(h.addrs, p.Target) {

@@ -62,6 +62,8 @@ func (i *netInterface) receive(frame []byte) {
 type bridge struct {
 	ports   []*netInterface
 	learned map[[6]byte]*netInterface
+	// intercept, unless it is nil, sees each frame first, and reports whether the bridge is to ignore it.
+	intercept func(from *netInterface, frame []byte) bool
 }
 
 func (b *bridge) add(port *netInterface) {
@@ -78,6 +80,9 @@ func (b *bridge) remove(port *netInterface) {
 }
 
 func (b *bridge) forward(from *netInterface, frame []byte) {
+	if b.intercept != nil && b.intercept(from, frame) {
+		return
+	}
 	b.learned[[6]byte(frame[6:])] = from
 	known := b.learned[[6]byte(frame)]
 	for _, port := range b.ports {

@@ -61,6 +61,13 @@ func (n *Node) carry(frame []byte, isOutgoing bool) (delay time.Duration, isLost
 // Segment's lock.
 func (n *Node) Drop(matches func(Frame) bool) { n.segment.locked(func() { n.drops = matches }) }
 
+// Reject makes the node's bridge ignore the frames of its workloads that match, as port security does, until the next call.
+func (n *Node) Reject(matches func(frame []byte) bool) {
+	n.segment.locked(func() {
+		n.bridge.intercept = func(from *netInterface, frame []byte) bool { return from != n.uplink && matches(frame) }
+	})
+}
+
 // TakeFrames returns the frames on the uplink since the last call, including the lost ones.
 func (n *Node) TakeFrames() []Frame {
 	n.segment.mu.Lock()

@@ -10,10 +10,8 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
@@ -34,18 +32,18 @@ func (s *Steps) resumeAdoption(ctx context.Context, a *state.Add) error {
 	if len(a.Adoption.Addrs()) == 0 || a.IsMigrationTarget() || a.Segment().IsRouted() {
 		return nil
 	}
-	return s.Interfaces.WithLink(ctx, a, func(link *dhcp.Link) error { return probeAdopted(ctx, (*rawlink.Link)(link), a) })
+	return s.Interfaces.WithLink(ctx, a, func(link *dhcp.Link) error { return s.probeAdopted(ctx, (*rawlink.Link)(link), a) })
 }
 
 // probeAdopted returns an error if another host uses one of the VM's adopted addresses.
-func probeAdopted(ctx context.Context, link *rawlink.Link, a *state.Add) error {
+func (s *Steps) probeAdopted(ctx context.Context, link *rawlink.Link, a *state.Add) error {
 	first, _ := state.AdoptedIPv4(a.Adoption)
 	if err := awaitForwarding(ctx, link, first.Gateway); err != nil {
 		return err
 	}
 	for _, prefix := range a.Adoption.Addrs() {
 		addr := prefix.Addr()
-		host, err := probe.DetectConflict(ctx, link, neigh.Probe{Addr: addr, Owner: a.HardwareAddr()}, neigh.StaticAddress)
+		host, err := s.findOtherHost(ctx, link, a, addr)
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -43,6 +44,7 @@ type Steps struct {
 	Attachments *state.Store
 	Pods        *podapi.Reader
 	Interfaces  *podif.Interfaces
+	Prober      *probe.Prober
 	// Timeout is how long the controller has to answer.
 	Timeout time.Duration
 }
@@ -115,7 +117,7 @@ func (s *Steps) Claim(ctx context.Context, a *state.Add) error {
 		return nil
 	}
 	if len(a.Static.Addrs) > 0 && !a.Guest.Migrating {
-		if err := s.Interfaces.WithLink(ctx, a, func(link *dhcp.Link) error { return probeForConflict(ctx, (*rawlink.Link)(link), a) }); err != nil {
+		if err := s.Interfaces.WithLink(ctx, a, func(link *dhcp.Link) error { return s.probeForConflict(ctx, (*rawlink.Link)(link), a) }); err != nil {
 			return err
 		}
 	}
@@ -149,12 +151,12 @@ func (s *Steps) CheckVirtualIPs(_ context.Context, a *state.Add) error {
 }
 
 // probeForConflict returns an error if another host uses one of the attachment's own addresses.
-func probeForConflict(ctx context.Context, link *rawlink.Link, a *state.Add) error {
+func (s *Steps) probeForConflict(ctx context.Context, link *rawlink.Link, a *state.Add) error {
 	if err := awaitForwarding(ctx, link, a.Static.Grant.Gateway); err != nil {
 		return err
 	}
 	for _, addr := range a.Static.Addrs {
-		host, err := probe.DetectConflict(ctx, link, neigh.Probe{Addr: addr, Owner: a.HardwareAddr()}, neigh.StaticAddress)
+		host, err := s.findOtherHost(ctx, link, a, addr)
 		if err != nil {
 			return err
 		}
@@ -164,6 +166,12 @@ func probeForConflict(ctx context.Context, link *rawlink.Link, a *state.Add) err
 		}
 	}
 	return nil
+}
+
+// findOtherHost returns the MAC address of another host that uses an address, or nil.
+func (s *Steps) findOtherHost(ctx context.Context, link *rawlink.Link, a *state.Add, addr netip.Addr) (net.HardwareAddr, error) {
+	about := neigh.Probe{Addr: addr, Owner: a.HardwareAddr(), LookUp: s.Prober.LookupOn(a.Segment())}
+	return probe.DetectConflict(ctx, link, about, neigh.StaticAddress)
 }
 
 // awaitForwarding asks for the gateway, if there is one, because a new port may not forward at once. The gateway's answer

@@ -18,6 +18,8 @@ const holderLeaseWait = 5 * time.Second
 type HolderCheck struct {
 	MAC   string
 	Offer podnet.Takeover
+	// IsRepeated says that the holder has been asked before.
+	IsRepeated bool
 }
 
 // onTakeoverOffered handles the controller's answer that another NIC of the namespace holds a station. The station stays listed
@@ -43,7 +45,7 @@ func (n *NIC) beginHolderChecks(now time.Time) (checks []HolderCheck) {
 			continue
 		}
 		if s.takeover.Offer.Addr.IsValid() {
-			checks = append(checks, HolderCheck{MAC: s.MAC, Offer: s.takeover.Offer})
+			checks = append(checks, HolderCheck{MAC: s.MAC, Offer: s.takeover.Offer, IsRepeated: s.takeover.Questions > 1})
 		} else {
 			n.acceptTakeover(now, s)
 		}

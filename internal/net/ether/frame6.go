@@ -56,11 +56,20 @@ func SolicitedNode(addr netip.Addr) netip.Addr {
 // 5.4.2). But port security may drop that source, and such a frame makes other hosts that are probing target give it up.
 func SolicitationFrame(hw net.HardwareAddr, from, target netip.Addr) []byte {
 	group := SolicitedNode(target)
+	return solicitationFrame(hw, MulticastMAC(group), from, group, target)
+}
+
+// UnicastSolicitationFrame builds a frame that asks one host whether it has target (RFC 4861, 7.3.3).
+func UnicastSolicitationFrame(hw, to net.HardwareAddr, from, target netip.Addr) []byte {
+	return solicitationFrame(hw, to, from, target, target)
+}
+
+func solicitationFrame(hw, to net.HardwareAddr, from, destination, target netip.Addr) []byte {
 	message := append([]byte{NeighborSolicitation, 0, 0, 0, 0, 0, 0, 0}, target.AsSlice()...)
 	if !from.IsUnspecified() {
 		message = append(append(message, sourceLinkLayer, 1), hw...)
 	}
-	return IPFrame(hw, MulticastMAC(group), from, group, ProtocolICMPv6, 255, message, 2)
+	return IPFrame(hw, to, from, destination, ProtocolICMPv6, 255, message, 2)
 }
 
 // AdvertisementFrame builds the answer to a neighbor solicitation for own.

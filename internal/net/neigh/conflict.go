@@ -26,6 +26,8 @@ type Probe struct {
 	Owner net.HardwareAddr
 	// NextHop is a neighbor that is expected to reply. Only Policy.WaitAfterNextHop needs it.
 	NextHop netip.Addr
+	// LookUp finds a host behind a fabric that drops probes. Optional.
+	LookUp Lookup
 }
 
 // DetectConflict returns the MAC address of another host that uses an address, or nil if it finds none. Its probes
@@ -36,7 +38,7 @@ func DetectConflict(ctx context.Context, c rawlink.Conn, probe Probe, policy Pol
 	}
 	for n := 1; ; n++ {
 		r := probeRound{conn: c, probe: probe, policy: policy}
-		if err := r.run(ctx); err != nil && !errors.Is(err, rawlink.ErrNoAnswer) {
+		if err := r.findHost(ctx); err != nil && !errors.Is(err, rawlink.ErrNoAnswer) {
 			return nil, fmt.Errorf("probe %s: %w", probe.Addr, err)
 		}
 		// With RequireAll, one round without a conflict decides. Without it, one round with a conflict does.
@@ -57,6 +59,38 @@ type probeRound struct {
 	policy Policy
 	// otherHost is the result: the MAC address of the conflicting host, or nil.
 	otherHost net.HardwareAddr
+	// isTentative says that otherHost is still checking the address itself, and so answers no request for it.
+	isTentative bool
+}
+
+// findHost runs the round, and keeps its result only if that host confirms it.
+func (r *probeRound) findHost(ctx context.Context) error {
+	listed, err := r.probe.lookUpOthers().beside(ctx, r.probe.Addr, r.run)
+	if listed != nil {
+		r.otherHost = listed
+	}
+	if r.otherHost == nil || r.isTentative || r.policy.AcceptsProxy {
+		return err
+	}
+	isThere, err := NewProbeQuery(r.conn, r.probe.Sender, r.probe.Addr).Poll(ctx, r.otherHost, Holder)
+	if !isThere {
+		r.otherHost = nil
+	}
+	return err
+}
+
+// lookUpOthers returns LookUp without the results that are no conflict.
+func (p Probe) lookUpOthers() Lookup {
+	if p.LookUp == nil {
+		return nil
+	}
+	return func(ctx context.Context, addr netip.Addr) net.HardwareAddr {
+		host := p.LookUp(ctx, addr)
+		if bytes.Equal(host, p.Sender) || bytes.Equal(host, p.Owner) {
+			return nil
+		}
+		return host
+	}
 }
 
 // run sends one round of probes for the address, until a reply decides whether another host has it. The error is
@@ -98,8 +132,7 @@ func (r *probeRound) runWithNextHop(ctx context.Context) error {
 }
 
 func (r *probeRound) sendProbe() error {
-	p := r.probe
-	q := Query{Conn: r.conn, SenderMAC: p.Sender, SenderIP: probeSourceAddr(p.Sender, p.Addr), Target: p.Addr}
+	q := NewProbeQuery(r.conn, r.probe.Sender, r.probe.Addr)
 	if err := q.sendRequest(); r.policy.FailOnSendError || rawlink.IsLinkGone(err) {
 		return err
 	}
@@ -108,7 +141,7 @@ func (r *probeRound) sendProbe() error {
 
 // handleFrame records a conflict if a frame shows one, and reports whether the frame ends the round.
 func (r *probeRound) handleFrame(frame []byte) bool {
-	mac, ok := r.parseReply(frame)
+	mac, isTentative, ok := r.parseReply(frame)
 	switch {
 	case !ok || bytes.Equal(mac, r.probe.Sender):
 		return false
@@ -116,17 +149,19 @@ func (r *probeRound) handleFrame(frame []byte) bool {
 		return r.policy.OwnerEndsRound
 	}
 	r.otherHost = mac
+	r.isTentative = isTentative
 	return true
 }
 
 // parseReply returns the sender's MAC address if a frame shows that the sender uses the probed address.
-func (r *probeRound) parseReply(frame []byte) (net.HardwareAddr, bool) {
+func (r *probeRound) parseReply(frame []byte) (mac net.HardwareAddr, isTentative, ok bool) {
 	if !r.probe.Addr.Is6() {
-		return ether.ParseARPReply(frame, netip.IPv4Unspecified(), r.probe.Addr)
+		mac, ok = ether.ParseARPReply(frame, netip.IPv4Unspecified(), r.probe.Addr)
+		return mac, false, ok
 	}
 	kind, target, from, mac, ok := ether.ParseNeighbor(frame)
 	isDAD := kind == ether.NeighborSolicitation && from.IsUnspecified()
-	return mac, ok && target == r.probe.Addr && (kind == ether.NeighborAdvertisement || r.policy.CountDAD && isDAD)
+	return mac, isDAD, ok && target == r.probe.Addr && (kind == ether.NeighborAdvertisement || r.policy.CountDAD && isDAD)
 }
 
 // ProbeInOrder asks the single host behind c, such as a guest, which of several IPv4 addresses it has. Each try sends

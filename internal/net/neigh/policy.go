@@ -23,6 +23,8 @@ type Policy struct {
 
 	// OwnerEndsRound makes a reply from Probe.Owner end the round without a conflict. Otherwise that reply is ignored.
 	OwnerEndsRound bool
+	// AcceptsProxy counts a reply that may be from OVN or a switch. Otherwise the host must also answer by unicast.
+	AcceptsProxy bool
 	// CountDAD also counts a host that runs duplicate address detection for the same IPv6 address (RFC 4862, 5.4.3).
 	// Port security lets any port send such solicitations, for any address.
 	CountDAD bool
@@ -56,7 +58,7 @@ var (
 
 	// QuickCheck is for the new lease of a CNI ADD, which must not be delayed. It can miss a slow host. OVN's replies
 	// for its own ports come in time, because OVN sends them before the probe leaves the node.
-	QuickCheck = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, Rounds: 1, WaitAfterNextHop: 20 * time.Millisecond}
+	QuickCheck = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, Rounds: 1, WaitAfterNextHop: 20 * time.Millisecond, AcceptsProxy: true}
 
 	// SingleRound is for the public function dhcp.Probe. It repeats IPv6 probes too, because a new port may not
 	// forward at once.
@@ -84,7 +86,13 @@ var (
 	// Neighbor is for Query.Resolve.
 	Neighbor = Policy{Tries: ResolveTries, ARPWait: ReplyWait, NDWait: ReplyWait}
 
-	// Holder is for the VM from which an address or a station is to be taken over, so a failover takes at least this long.
+	// Witness is for a host whose reply shows that the node is not cut off.
+	Witness = Policy{Tries: ResolveTries, ARPWait: ReplyWait, NDWait: ReplyWait, SkipsNoTry: true}
+
+	// Standby is for a host that has answered a moment ago. Its silence only leads to further questions.
+	Standby = Policy{Tries: 3, ARPWait: 150 * time.Millisecond, NDWait: 150 * time.Millisecond, SkipsNoTry: true}
+
+	// Holder is for a host that loses an address or a station if it is silent, so a failover takes at least this long.
 	// Many addresses may move at once. On a switch port the guest would send as many announcements.
 	Holder = Policy{Tries: 3, ARPWait: 200 * time.Millisecond, NDWait: 200 * time.Millisecond, SkipsNoTry: true}
 )

@@ -67,11 +67,20 @@ type Query struct {
 	SenderIP  netip.Addr
 	// Target is the neighbor. If it is the IPv6 all-routers address, the requests are router solicitations.
 	Target netip.Addr
+	// To makes the requests unicasts. Optional.
+	To net.HardwareAddr
+	// LikelyMAC makes every second ARP probe a unicast, which passes a fabric that drops broadcast probes. Optional.
+	LikelyMAC net.HardwareAddr
 	// TargetMAC is the result. It is nil until Target has replied.
 	TargetMAC net.HardwareAddr
 
 	requests rawlink.Retransmitter
 	replies  int
+}
+
+// NewProbeQuery returns a Query whose requests claim no address.
+func NewProbeQuery(c rawlink.Conn, sender net.HardwareAddr, target netip.Addr) Query {
+	return Query{Conn: c, SenderMAC: sender, SenderIP: probeSourceAddr(sender, target), Target: target}
 }
 
 // Resolve sends up to ResolveTries requests, until there is a reply. The error is rawlink.ErrNoAnswer if there is none.
@@ -96,7 +105,7 @@ func (q *Query) ResolveWith(ctx context.Context, policy Policy) error {
 // A reply doesn't say which request it answers, but a host answers each request once. So if there are more replies
 // than there were unanswered requests before the call, one of them answers a new request.
 func (q *Query) Confirm(ctx context.Context, senderIP netip.Addr) error {
-	fresh := Query{Conn: q.Conn, SenderMAC: q.SenderMAC, SenderIP: senderIP, Target: q.Target, TargetMAC: q.TargetMAC}
+	fresh := Query{Conn: q.Conn, SenderMAC: q.SenderMAC, SenderIP: senderIP, Target: q.Target, LikelyMAC: q.LikelyMAC, TargetMAC: q.TargetMAC}
 	outstanding := 0
 	if q.SenderIP == senderIP {
 		outstanding = q.requests.Sent() - q.replies
@@ -147,13 +156,21 @@ func (q *Query) sendRequest() error {
 
 // RequestFrame returns the request, for a caller that sends it by itself.
 func (q *Query) RequestFrame() []byte {
+	to := q.To
+	if sent := q.requests.Sent(); to == nil && q.SenderIP.IsUnspecified() && sent > 0 && sent%2 == 0 {
+		to = q.LikelyMAC
+	}
 	switch {
 	case q.Target == netip.IPv6LinkLocalAllRouters():
 		return ether.RouterSolicitationFrame(q.SenderMAC, q.SenderIP)
+	case q.Target.Is6() && to != nil:
+		return ether.UnicastSolicitationFrame(q.SenderMAC, to, q.SenderIP, q.Target)
 	case q.Target.Is6():
 		return ether.SolicitationFrame(q.SenderMAC, q.SenderIP, q.Target)
 	}
-	return ether.ARPRequest(q.SenderMAC, q.SenderIP, q.Target)
+	frame := ether.ARPRequest(q.SenderMAC, q.SenderIP, q.Target)
+	copy(frame, to)
+	return frame
 }
 
 // parseReply returns the target's MAC address if a frame is a reply to the Query.

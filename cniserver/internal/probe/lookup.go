@@ -1,0 +1,85 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+)
+
+// Some leaves of EVPN fabrics drop broadcast ARP probes, but answer any other request from their tables. A lookup is such a request.
+// Its sender is 255.255.255.255, which no host can have. So like a probe, it pairs no addresses, and no cache learns from it. Linux
+// hosts ignore it. Port security would drop it, so it is sent on the uplinks.
+
+// lookupPatience takes no longer than the probes that a lookup accompanies.
+var lookupPatience = Patience{Tries: 2, Wait: 175 * time.Millisecond}
+
+func lookupSender() netip.Addr { return netip.AddrFrom4([4]byte{255, 255, 255, 255}) }
+
+// LookUp returns the MAC address that the node's switch gives for an address, or nil. That host may be gone.
+func (c *Capture) LookUp(ctx context.Context, p Patience, addr netip.Addr) net.HardwareAddr {
+	return c.lookUp(ctx, p, addr, func() error { return framebudget.WaitToProbe(ctx, len(c.taps)) })
+}
+
+func (c *Capture) lookUp(ctx context.Context, p Patience, addr netip.Addr, awaitTurn func() error) net.HardwareAddr {
+	return c.ask(ctx, p, c.AsUplink, addr, func() {
+		if awaitTurn() == nil {
+			c.write(c.AsUplink, lookupSender(), Neighbor{Addr: addr}, 0)
+		}
+	})
+}
+
+// LookupOn returns the neigh.Lookup of a segment, for a question that a workload waits for. It is nil if no switch can answer there.
+func (p *Prober) LookupOn(on state.Segment) neigh.Lookup { return p.lookupOn(on, awaitRetransmission) }
+
+// awaitRetransmission charges a lookup like the repeated probes beside it: see rawlink.Retransmitter.Insists.
+func awaitRetransmission(ctx context.Context) error {
+	patient, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if framebudget.Wait(framebudget.Repeated(patient)) == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return framebudget.Wait(ctx)
+}
+
+func (p *Prober) lookupOn(on state.Segment, awaitTurn func(context.Context) error) neigh.Lookup {
+	if !on.HasOutsideHosts() {
+		return nil
+	}
+	return func(ctx context.Context, addr netip.Addr) (host net.HardwareAddr) {
+		// Without an uplink to send on, the probes alone decide.
+		_ = p.WithCapture(ctx, on, "", []netip.Addr{addr}, func(c *Capture) {
+			host = c.lookUp(ctx, lookupPatience, addr, func() error { return awaitTurn(ctx) })
+		})
+		return host
+	}
+}
+
+// Locate is Resolve for a caller to whom silence means something. The result may come from a switch: see Confirm.
+func (p *Prober) Locate(ctx context.Context, link *rawlink.Link, on state.Segment, addr netip.Addr) (net.HardwareAddr, error) {
+	if err := link.SelectFamily(addr); err != nil {
+		return nil, err
+	}
+	host, err := neigh.NewProbeQuery(link, link.HardwareAddr(), addr).Locate(ctx, p.LookupOn(on), neigh.Neighbor)
+	if host == nil && err == nil {
+		return nil, neigh.ErrSilent
+	}
+	return host, err
+}
+
+// Confirm returns neigh.ErrSilent unless a host that Locate has just found answers by itself.
+func Confirm(ctx context.Context, link *rawlink.Link, host Neighbor) error {
+	isThere, err := neigh.NewProbeQuery(link, link.HardwareAddr(), host.Addr).Poll(ctx, host.MAC, neigh.Holder)
+	if !isThere && err == nil {
+		return neigh.ErrSilent
+	}
+	return err
+}
