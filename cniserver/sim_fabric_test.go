@@ -11,6 +11,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -111,4 +114,51 @@ func TestPromisedFrameRateOnStandby(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestDuplicateOnFabric has a host that takes a pod's address. The leaf hides that, or goes on answering after the host has gone.
+func TestDuplicateOnFabric(t *testing.T) {
+	t.Run("announced", func(t *testing.T) { onEachFabric(t, 1, func(s *simulation) { s.testDuplicate(2 * time.Minute) }) })
+	t.Run("unannounced", func(t *testing.T) {
+		onEachFabric(t, 1, func(s *simulation) {
+			s.node.Drop(func(f simnet.Frame) bool { return !f.IsOutgoing && f.Bytes[0]&1 != 0 })
+			s.testDuplicate(20 * time.Minute) // The noise may lose several of the single requests.
+		})
+	})
+}
+
+func (s *simulation) testDuplicate(limit time.Duration) {
+	s.addPod()
+	s.awaitReachable() // The node probes the site in this pod's name, so the next one sends no ARP that would correct the leaf.
+	w := s.addPod()
+	time.Sleep(time.Minute)
+	isListed := func() bool {
+		problems := entryproblem.Node.Read(s.podOf(w).Annotations[podnet.Annotation])[simNADKey].Problems
+		return slices.ContainsFunc(problems, func(p entryproblem.Problem) bool { return p.Reason == podevent.DuplicateAddress })
+	}
+	printer := s.AddHost(s.NewMAC())
+	printer.AddAddr(w.Addr())
+	time.Sleep(time.Second / 2)
+	printer.Ping(s.Gateway.Addr())
+	s.within(limit, "the report", isListed)
+	printer.SetPaused(true)
+	s.within(time.Minute, "the end of the report", func() bool { return !isListed() })
+}
+
+// TestPromisedVerdictOnFabric has a leaf that goes on answering for a gateway that is down.
+func TestPromisedVerdictOnFabric(t *testing.T) {
+	for name, leaf := range simnet.Leaves() {
+		if leaf.AnswersUnicast {
+			continue // The network team's page names this limit.
+		}
+		t.Run(name, func(t *testing.T) {
+			onFabric(t, leaf, 2, func(s *simulation) {
+				s.addSomeWorkloads()
+				for _, want := range []health.Verdict{health.Reachable, health.Unreachable, health.Reachable} {
+					s.Gateway.SetPaused(want == health.Unreachable)
+					s.awaitInAllEntries("the verdict "+string(want), func(r health.Report, _ []entryproblem.Problem) bool { return r.Verdict == want })
+				}
+			})
+		})
+	}
 }

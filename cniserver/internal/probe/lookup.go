@@ -24,17 +24,16 @@ var lookupPatience = Patience{Tries: 2, Wait: 175 * time.Millisecond}
 
 func lookupSender() netip.Addr { return netip.AddrFrom4([4]byte{255, 255, 255, 255}) }
 
-// LookUp returns the MAC address that the node's switch gives for an address, or nil. That host may be gone.
-func (c *Capture) LookUp(ctx context.Context, p Patience, addr netip.Addr) net.HardwareAddr {
-	return c.lookUp(ctx, p, addr, func() error { return framebudget.WaitToProbe(ctx, len(c.taps)) })
+// SendLookup is Send for a lookup.
+func (c *Capture) SendLookup(ctx context.Context, addr netip.Addr) {
+	if framebudget.WaitToProbe(ctx, len(c.taps)) == nil {
+		c.write(c.AsUplink, lookupSender(), Neighbor{Addr: addr}, 0)
+	}
 }
 
-func (c *Capture) lookUp(ctx context.Context, p Patience, addr netip.Addr, awaitTurn func() error) net.HardwareAddr {
-	return c.ask(ctx, p, c.AsUplink, addr, func() {
-		if awaitTurn() == nil {
-			c.write(c.AsUplink, lookupSender(), Neighbor{Addr: addr}, 0)
-		}
-	})
+// LookUp returns the MAC address that the node's switch gives for an address, or nil. That host may be gone.
+func (c *Capture) LookUp(ctx context.Context, p Patience, addr netip.Addr) net.HardwareAddr {
+	return c.ask(ctx, p, c.AsUplink, addr, func() { c.SendLookup(ctx, addr) })
 }
 
 // LookupOn returns the neigh.Lookup of a segment, for a question that a workload waits for. It is nil if no switch can answer there.
@@ -57,7 +56,11 @@ func (p *Prober) lookupOn(on state.Segment, awaitTurn func(context.Context) erro
 	return func(ctx context.Context, addr netip.Addr) (host net.HardwareAddr) {
 		// Without an uplink to send on, the probes alone decide.
 		_ = p.WithCapture(ctx, on, "", []netip.Addr{addr}, func(c *Capture) {
-			host = c.lookUp(ctx, lookupPatience, addr, func() error { return awaitTurn(ctx) })
+			host = c.ask(ctx, lookupPatience, c.AsUplink, addr, func() {
+				if awaitTurn(ctx) == nil {
+					c.write(c.AsUplink, lookupSender(), Neighbor{Addr: addr}, 0)
+				}
+			})
 		})
 		return host
 	}

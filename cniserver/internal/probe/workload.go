@@ -117,6 +117,12 @@ func (s *Sender) Resolve(ctx context.Context, p Patience, addr netip.Addr) (foun
 	return Neighbor{addr, query.TargetMAC}, ok
 }
 
+// Poll reports whether a host answers a unicast request, which the leaves of a fabric leave to the host.
+func (s *Sender) Poll(ctx context.Context, p Patience, host Neighbor) bool {
+	query := neigh.Query{SenderMAC: s.mac, SenderIP: s.source, Target: host.Addr, To: host.MAC}
+	return s.ask(ctx, p, query.RequestFrame(), query.HandleFrame)
+}
+
 // Ping reports whether a packet of a size gets to a destination through hop, and back.
 func (s *Sender) Ping(ctx context.Context, p Patience, hop Neighbor, destination netip.Addr, size int) bool {
 	token := rand.Uint32()

@@ -37,7 +37,7 @@ func (m *Monitor) compareAtUplink(ctx context.Context, w workload, witnesses []n
 			})
 		}
 		if o.Peer.IsValid() {
-			tests.Go(func() { probes = compareIdentities(ctx, c, o.Peer) })
+			tests.Go(func() { probes = compareIdentities(ctx, c, probe.Neighbor{Addr: o.Peer}) })
 			err = m.withSender(w, func(s *sender) { _, isAnswered = s.reachesSite(ctx, comparing) })
 		}
 		tests.Wait()
@@ -84,9 +84,9 @@ func hasRequestLeft(packets []probe.ARP, w workload) (onVLAN health.Result, isRe
 }
 
 // compareIdentities finds out from which MAC addresses a peer can be asked.
-func compareIdentities(ctx context.Context, c *probe.Capture, peer netip.Addr) (found health.Comparison) {
+func compareIdentities(ctx context.Context, c *probe.Capture, peer probe.Neighbor) (found health.Comparison) {
 	isAnswered := func(as probe.Identity) health.Result {
-		return health.ResultOf(c.Probe(ctx, comparing, as, probe.Neighbor{Addr: peer}, 0) != nil)
+		return health.ResultOf(c.Probe(ctx, comparing, as, peer, 0) != nil)
 	}
 	var tests panics.Group
 	tests.Go(func() { found.OwnMAC = isAnswered(c.AsUplink) })
@@ -107,7 +107,10 @@ func (m *Monitor) examineFromNode(ctx context.Context, on state.Segment, peer ne
 	err := m.withCapture(ctx, on, []netip.Addr{peer}, func(c *probe.Capture) {
 		e.hop = probe.Neighbor{Addr: peer, MAC: c.Probe(ctx, quick, c.AsStranger, probe.Neighbor{Addr: peer}, 0)}
 		if e.hop.MAC == nil {
-			e.Comparison = compareIdentities(ctx, c, peer)
+			e.hop.MAC = c.LookUp(ctx, quick, peer)
+		}
+		if e.hop.MAC == nil || c.Probe(ctx, quick, c.AsStranger, e.hop, 0) == nil { // A switch may have answered the broadcast.
+			e.Comparison = compareIdentities(ctx, c, e.hop)
 			e.Reply = e.OtherMAC
 			return
 		}

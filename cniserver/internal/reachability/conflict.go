@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -22,6 +23,22 @@ import (
 
 // conflictWait is how long another host has to answer a probe for a workload's address.
 const conflictWait = 500 * time.Millisecond
+
+// lookupPeriod says that every third test of an address is a lookup in place of a probe, which a fabric may drop.
+const lookupPeriod = 3
+
+// holderSearch says how to look for another host with a workload's address.
+type holderSearch struct {
+	probes, looksUp bool
+	// rival is a host to ask if no other answers, or "". A fabric knows only the one of two hosts that has spoken last.
+	rival string
+}
+
+// nextHolderSearch returns a search that takes one frame, unless there is a conflict.
+func (m *member) nextHolderSearch() holderSearch {
+	looksUp := m.rival == "" && (m.conflictTests+1)%lookupPeriod == 0
+	return holderSearch{probes: !looksUp, looksUp: looksUp, rival: m.rival}
+}
 
 // spendSpareFrame makes the address that was tested longest ago due, which finds a host that never speaks first. There is no
 // spare frame if the segment's sender has to confirm its addresses, because that reply goes to the site too.
@@ -54,17 +71,22 @@ func (m *Monitor) testConflicts(ctx context.Context, s *segment) {
 	for _, suspect := range suspects {
 		tests.Go(func() {
 			finding := ""
-			if other, _ := m.findOtherHolder(ctx, suspect.workload); other != "" { // a test that can't run finds nothing
+			other, _ := m.findOtherHolder(ctx, suspect.workload, suspect.nextHolderSearch()) // a test that can't run finds nothing
+			if other != "" {
 				finding = fmt.Sprintf("another host, %s, also answers ARP for %s", other, suspect.exclusive.Addr())
 			}
-			m.withMember(s, suspect.workload, func(tested *member) { tested.conflict.record(time.Now(), finding) })
+			m.withMember(s, suspect.workload, func(tested *member) {
+				tested.conflict.record(time.Now(), finding)
+				tested.rival = other
+				tested.conflictTests++
+			})
 		})
 	}
 	tests.Wait()
 }
 
 // findOtherHolder returns the MAC address of a host outside of the node that answers for a workload's address, or "".
-func (m *Monitor) findOtherHolder(ctx context.Context, w workload) (other string, err error) {
+func (m *Monitor) findOtherHolder(ctx context.Context, w workload, search holderSearch) (other string, err error) {
 	if !w.exclusive.IsValid() || !w.Segment().HasOutsideHosts() {
 		return "", errors.New("the node tests only leased and static IPv4 addresses on localnet networks")
 	}
@@ -79,20 +101,38 @@ func (m *Monitor) findOtherHolder(ctx context.Context, w workload) (other string
 		if silence != nil {
 			return
 		}
-		c.Send(ctx, c.AsUplink, probe.Neighbor{Addr: addr}, 0)
-		if backoff.Sleep(ctx, conflictWait) != nil {
-			return
-		}
-		for _, packet := range fromOutside(c.Recorded()) {
-			if packet.VLAN == w.VLAN && packet.Sender == addr && !m.isOwnMAC(w, packet.SenderMAC) {
-				other = packet.SenderMAC
-			}
-		}
+		other = m.searchHolder(ctx, c, w, search)
 		if other != "" && control != w.nextHop && c.Probe(ctx, quick, c.AsUplink, probe.Neighbor{Addr: control}, 0).String() == other {
 			other = "" // it is a proxy, which answers for every address
 		}
 	})
 	return other, cmp.Or(err, silence)
+}
+
+// searchHolder returns the MAC address of another host that answers a unicast for a workload's address, or "". The reply to a
+// broadcast may come from a switch that remembers an earlier holder.
+func (m *Monitor) searchHolder(ctx context.Context, c *probe.Capture, w workload, search holderSearch) string {
+	addr := w.exclusive.Addr()
+	if search.probes {
+		c.Send(ctx, c.AsUplink, probe.Neighbor{Addr: addr}, 0)
+	}
+	if search.looksUp {
+		c.SendLookup(ctx, addr)
+	}
+	if backoff.Sleep(ctx, conflictWait) != nil {
+		return ""
+	}
+	other := search.rival
+	for _, packet := range fromOutside(c.Recorded()) {
+		if packet.VLAN == w.VLAN && packet.Sender == addr && !m.isOwnMAC(w, packet.SenderMAC) {
+			other = packet.SenderMAC
+		}
+	}
+	mac, err := net.ParseMAC(other)
+	if err != nil || m.isOwnMAC(w, other) || c.Probe(ctx, comparing, c.AsUplink, probe.Neighbor{Addr: addr, MAC: mac}, 0) == nil {
+		return ""
+	}
+	return other
 }
 
 // fromOutside leaves out the packets of senders on the node, including those that have come back through another uplink.

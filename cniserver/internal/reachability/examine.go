@@ -58,6 +58,9 @@ func (m *Monitor) examine(ctx context.Context, w workload, b background) (e exam
 	if e.Reply == health.Failed && !b.wasCutOff && !m.maySendFor(ctx, w, b) {
 		return e, errUnsound
 	}
+	if e.hop.MAC != nil { // A switch answers in the peer's place, and would answer the comparisons too.
+		return e, ctx.Err()
+	}
 	var tests panics.Group
 	if e.Reply == health.Failed {
 		tests.Go(func() { e.Neighbor = m.askAsNeighbors(ctx, b) })
@@ -93,6 +96,12 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 	e.Passes, e.byPing = s.measureSize(ctx, hop, b.likelySize)
 	e.PassedBefore = b.sizes.before(*e)
 	e.LosesPings = !e.byPing && e.Passes > 0
+	if e.Passes == 0 && !e.IsRouted && !s.Poll(ctx, thorough, hop) {
+		e.Reply = health.Failed
+		if i := slices.IndexFunc(b.witnesses, func(addr netip.Addr) bool { return s.answersItself(ctx, quick, addr) }); i >= 0 {
+			e.Witness = b.witnesses[i]
+		}
+	}
 	if e.Passes == 0 || e.Passes == e.MTU || e.IsRouted {
 		return
 	}
@@ -130,6 +139,10 @@ func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool
 		return false
 	case e.Passes > 0:
 		return e.hasSameLimit(func(p probe.Patience, size int) bool { return s.SendLongARP(ctx, p, e.hop, size) })
+	case e.hop.MAC != nil && e.Reply == health.Failed:
+		return !s.answersItself(ctx, once, e.hop.Addr) && (!e.Witness.IsValid() || s.answersItself(ctx, once, e.Witness))
+	case e.hop.MAC != nil && !e.IsRouted:
+		return s.Poll(ctx, once, e.hop)
 	}
 	s.nextHop = cmp.Or(e.hop.Addr, s.nextHop)
 	_, isAnswered := s.reachesSite(ctx, once)

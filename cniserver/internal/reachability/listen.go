@@ -97,6 +97,9 @@ func (s *segment) hear(now time.Time, packet probe.ARP, mayBeOwn bool) {
 		case packet.SenderMAC == m.lastClaimant && mayBeOwn && m.IsAudited(): // It may be a device of the workload, so one test is enough.
 		case packet.Sender == m.exclusive.Addr():
 			m.lastClaimant = packet.SenderMAC
+			if !mayBeOwn || !m.IsAudited() {
+				m.rival = packet.SenderMAC
+			}
 			m.conflict.raise(now)
 			s.wakeUp()
 		case packet.Target == m.source && packet.Sender.IsGlobalUnicast():

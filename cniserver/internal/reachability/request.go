@@ -55,9 +55,12 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o health.Observation,
 // FindOtherHolder returns the MAC address of another host that answers for an attachment's address now, or "".
 func (m *Monitor) FindOtherHolder(ctx context.Context, a state.Attachment) (string, error) {
 	ctx = a.WithFrameBudget(ctx)
-	other, err := m.findOtherHolder(ctx, workloadOf(m.cfg.Ports.Of(a)))
+	search := holderSearch{probes: true, looksUp: true}
+	m.update(a, func(_ *segment, found *member) { search.rival = found.rival })
+	other, err := m.findOtherHolder(ctx, workloadOf(m.cfg.Ports.Of(a)), search)
 	if other != "" {
 		m.update(a, func(s *segment, found *member) {
+			found.rival = other
 			found.conflict.due = time.Now()
 			s.wakeUp()
 		})

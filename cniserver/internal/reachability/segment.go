@@ -71,6 +71,9 @@ type member struct {
 	isolation, conflict suspicion
 	// lastClaimant is the other MAC address that was last heard with the member's IP address.
 	lastClaimant string
+	// rival is the MAC address that the next test for a conflict asks by unicast, or "". conflictTests counts these tests.
+	rival         string
+	conflictTests int
 	// double is pending while the member's MAC address may belong to a successor on another node.
 	double suspicion
 	// losesPings says that only ARP is answered for the member, perhaps because of a policy.

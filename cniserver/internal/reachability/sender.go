@@ -5,6 +5,7 @@ package reachability
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
@@ -42,6 +43,12 @@ func (s *sender) reachesSite(ctx context.Context, p probe.Patience) (hop probe.N
 		ok = s.ping(ctx, p, hop, probe.SmallPacket)
 	}
 	return hop, ok
+}
+
+// answersItself reports whether a host answers, and not just a switch in its place.
+func (s *sender) answersItself(ctx context.Context, p probe.Patience, addr netip.Addr) bool {
+	host, ok := s.Resolve(ctx, p, addr)
+	return ok && s.Poll(ctx, p, host)
 }
 
 // ping reports whether a packet of a size gets to the site through hop, and back.
