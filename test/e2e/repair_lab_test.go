@@ -44,6 +44,7 @@ func TestRepair(t *testing.T) {
 		name string
 		take func()
 	}{
+		{"the policing", func() { w.forAllPorts("set Interface %s ingress_policing_rate=0 ingress_policing_burst=0") }},
 		{"the ports", func() { w.forAllPorts("del-port %s") }},
 		{"the ports' external_ids and QoS", func() { w.forAllPorts("clear Interface %[1]s external_ids -- clear Port %[1]s qos") }},
 		{"Open vSwitch's database", func() { w.must(w.Lab.Nodes[0].LoseDatabase(t.Context())) }},
@@ -125,7 +126,7 @@ func (w *repairWorld) describeNode() []string {
 	list := func(command string) string { return w.vsctl(0, strings.Fields("--bare "+command)...) }
 	facts := lastingIDs.FindAllString(list("--columns=external_ids list Interface"), -1)
 	facts = append(facts,
-		"limited egress: "+list("--columns=name,ingress_policing_rate find Interface ingress_policing_rate!=0"),
+		"limited egress: "+list("--columns=name,ingress_policing_rate,ingress_policing_burst find Interface ingress_policing_rate!=0"),
 		"limited ingress: "+list("--columns=name find Port qos!=[]")+" "+list("--columns=other_config find QoS external_ids:pod-if-name=net1"),
 		fmt.Sprint("rules on the node: ", strings.Count(w.runOnNode(0, "nft", "list", "ruleset"), "dhcp_rate")),
 	)

@@ -130,10 +130,7 @@ func insertAttachmentPort(a state.Attachment, externalIDs map[string]string) []l
 	limits := cmp.Or(a.Limits, &state.Limits{})
 	iface := libovsdb.Row{"name": a.HostIfName, "external_ids": ovsMap(externalIDs)}
 	if limits.Egress > 0 {
-		// The rate is in kbit/s, and the burst in kbit. For TCP, ovs-vswitchd.conf.db(5) asks for a burst of at least
-		// 80 % of the rate.
-		rate := max(limits.Egress/1000, 1)
-		iface["ingress_policing_rate"], iface["ingress_policing_burst"] = rate, max(rate*8/10, 1)
+		maps.Copy(iface, policingColumns(limits.Egress))
 	}
 	port := libovsdb.Row{}
 	rows := insertPort(port, iface)
@@ -142,6 +139,13 @@ func insertAttachmentPort(a state.Attachment, externalIDs map[string]string) []l
 		rows = append(rows, insertQoS(a, limits.Ingress))
 	}
 	return rows
+}
+
+// policingColumns returns the columns of an interface that limit what its pod sends. The rate is in kbit/s, and the burst in
+// kbit. For TCP, ovs-vswitchd.conf.db(5) asks for a burst of at least 80 % of the rate.
+func policingColumns(bitsPerSecond int64) libovsdb.Row {
+	rate := max(bitsPerSecond/1000, 1)
+	return libovsdb.Row{"ingress_policing_rate": rate, "ingress_policing_burst": max(rate*8/10, 1)}
 }
 
 func insertQoS(a state.Attachment, rate int64) libovsdb.Operation {

@@ -34,7 +34,7 @@ type WantedPort struct {
 var ErrPortLost = errors.New("the attachment has no port in Open vSwitch")
 
 // SyncPort writes whatever differs in an attachment's port: its external_ids with the addresses and the copy of the record, its
-// QoS, or all of it. It calls want once no ADD or DEL can interfere, and does nothing if that returns false. It leaves alone
+// bandwidth limits, or all of it. It calls want once no ADD or DEL can interfere, and does nothing if that returns false. It leaves alone
 // an interface or a logical port that another sandbox has.
 func (v *Switch) SyncPort(ctx context.Context, a state.Attachment, want func() (WantedPort, bool)) error {
 	isWithheld, err := v.writePort(ctx, a, want)
@@ -71,6 +71,7 @@ func (v *Switch) writePort(ctx context.Context, a state.Attachment, want func() 
 		return false, err
 	}
 	ops = append(ops, qosOperations(s, w.Attachment)...)
+	ops = append(ops, policingOperations(w.Attachment, iface)...)
 	if len(ops) > 0 {
 		if err := s.Commit(ctx, ops...); err != nil {
 			return false, fmt.Errorf("update OVS port %s: %w", w.HostIfName, err)
@@ -150,6 +151,15 @@ func listedIPv4(a state.Attachment, ids map[string]string) netip.Prefix {
 		}
 	}
 	return netip.Prefix{}
+}
+
+// policingOperations returns the operation that gives a port its egress limit again, or none. Policing that still exists keeps its rate.
+func policingOperations(a state.Attachment, iface *ovs.Interface) []libovsdb.Operation {
+	isPoliced := iface.IngressPolicingRate > 0 && iface.IngressPolicingBurst > 0
+	if isPoliced || a.Limits == nil || a.Limits.Egress == 0 {
+		return nil
+	}
+	return []libovsdb.Operation{{Op: libovsdb.OperationUpdate, Table: ovs.InterfaceTable, Where: whereName(a.HostIfName), Row: policingColumns(a.Limits.Egress)}}
 }
 
 // qosOperations returns the operations that give a port its ingress limit again. A QoS that still exists keeps its rate.

@@ -54,7 +54,10 @@ func New(endpoint, node, plugin string, with prometheus.Registerer, log *slog.Lo
 			ovsdb.Table{Name: ovs.OpenvSwitchTable, Row: &ovs.OpenvSwitch{}, Columns: []string{"external_ids"}},
 			ovsdb.Table{Name: ovs.BridgeTable, Row: &ovs.Bridge{}, Columns: []string{"name", "datapath_type", "external_ids", "ports"}},
 			ovsdb.Table{Name: ovs.PortTable, Row: &ovs.Port{}, Columns: []string{"name", "interfaces", "tag", "qos"}, Keys: portName},
-			ovsdb.Table{Name: ovs.InterfaceTable, Row: &ovs.Interface{}, Columns: []string{"name", "external_ids", "error", "ofport"}, Keys: interfaceName},
+			ovsdb.Table{
+				Name: ovs.InterfaceTable, Row: &ovs.Interface{}, Keys: interfaceName,
+				Columns: []string{"name", "external_ids", "error", "ofport", "ingress_policing_rate", "ingress_policing_burst"},
+			},
 			ovsdb.Table{Name: ovs.QoSTable, Row: &ovs.QoS{}, Columns: []string{"external_ids"}},
 		),
 	}.Checked()
