@@ -38,6 +38,9 @@ func (a *Attachment) setAudit(state audit.State) {
 		return
 	}
 	a.Problems = slices.DeleteFunc(a.Problems, func(p Problem) bool { return podevent.IsAboutEnforcement(p.Reason) })
+	if state.IsFull() {
+		a.Problems = append(a.Problems, Problem{Reason: podevent.TooManyAddresses, Message: audit.FullMessage(), Advisory: true})
+	}
 	switch {
 	case len(state.Report.WouldDrop) > 0:
 		a.Audit = &Audit{State: AuditNotReady, WouldDrop: state.Report.WouldDrop}

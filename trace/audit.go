@@ -40,6 +40,9 @@ func (a *attachment) auditFindings() (findings []Finding) {
 	default:
 		findings = append(findings, ok("the node has seen nothing that Enforce would drop"))
 	}
+	if state.IsFull() {
+		findings = append(findings, warning("if that many hosts run at once, spread them over more NICs", "%s", audit.FullMessage()))
+	}
 	for i := range findings {
 		findings[i].Place = PlaceAudit
 	}

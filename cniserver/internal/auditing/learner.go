@@ -62,14 +62,18 @@ func (p *port) stopLearning() {
 func (u *Auditor) keepLearning(ctx context.Context, a state.Attachment, l *learner) {
 	moves := make(chan struct{}, 1)
 	u.learners.Go(func() { u.flushAfterMoves(ctx, a, moves) })
-	changed := func(macs []string, addrs hosts) {
+	doubts := newDoubts()
+	u.learners.Go(func() { u.askDoubted(ctx, a, doubts) })
+	changed := func(table sampler.MACTable) {
+		doubts.follow(table)
+		macs := table.Learned
 		if hasMoved := len(macs) < len(l.macs); hasMoved && len(moves) == 0 {
 			moves <- struct{}{}
 		}
 		departed := slices.DeleteFunc(slices.Clone(l.macs), func(mac string) bool { return slices.Contains(macs, mac) })
 		u.update(a.Key(), func(*port) {
 			l.macs = macs
-			l.addrs = addrs
+			l.addrs = table.Addrs
 		})
 		u.cfg.Reconciler.Schedule(checkReport, a.Key(), 0)
 		u.forgetInPod(a, departed)

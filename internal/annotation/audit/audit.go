@@ -9,6 +9,7 @@
 package audit
 
 import (
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -30,6 +31,9 @@ const MaxMACs = 128
 type Grant struct {
 	// Source is the Report in the pod from which the guest migrates here.
 	Source Report `json:"source,omitzero"`
+	// Untracked says that the port has siblings, and that OVN doesn't track its connections, because no policy isolates it. A reply
+	// may then leave through any NIC.
+	Untracked bool `json:"untracked,omitempty"`
 }
 
 // Equal reports whether two grants, which may be nil, say the same.
@@ -37,12 +41,12 @@ func (g *Grant) Equal(other *Grant) bool {
 	if g == nil || other == nil {
 		return g == other
 	}
-	return g.Source.Equal(&other.Source)
+	return g.Untracked == other.Untracked && g.Source.Equal(&other.Source)
 }
 
 // Report says what the node has seen on a port in audit mode.
 type Report struct {
-	// MACs are the further MAC addresses behind the port, the oldest first.
+	// MACs are the further MAC addresses behind the port, in the order in which new ones displace them.
 	MACs []string `json:"macs,omitempty"`
 	// Addrs has an IP address for those MACs that have claimed one. It only serves to ask whether the host is still there.
 	Addrs map[string]netip.Addr `json:"addresses,omitempty"`
@@ -52,10 +56,10 @@ type Report struct {
 	Observed bool `json:"observed,omitempty"`
 }
 
-// Merge returns a report with the MAC addresses and the reasons of two.
+// Merge returns a report with the MAC addresses and the reasons of two. If they are too many, those of other stay.
 func (r Report) Merge(other Report) Report {
-	added := slices.DeleteFunc(slices.Clone(other.MACs), func(mac string) bool { return slices.Contains(r.MACs, mac) })
-	macs := slices.Concat(r.MACs, added)
+	older := slices.DeleteFunc(slices.Clone(r.MACs), func(mac string) bool { return slices.Contains(other.MACs, mac) })
+	macs := slices.Concat(older, other.MACs)
 	macs = macs[max(0, len(macs)-MaxMACs):]
 	return Report{
 		MACs:      macs,
@@ -78,7 +82,7 @@ func addrsOf(macs []string, reports ...Report) map[string]netip.Addr {
 	return addrs
 }
 
-// Equal reports whether two reports, which may be nil, say the same.
+// Equal reports whether two reports, which may be nil, say the same. Another order of MACs is not worth a write.
 func (r *Report) Equal(other *Report) bool {
 	return r.EqualButForAddrs(other) && (r == nil || maps.Equal(r.Addrs, other.Addrs))
 }
@@ -88,7 +92,8 @@ func (r *Report) EqualButForAddrs(other *Report) bool {
 	if r == nil || other == nil {
 		return r == other
 	}
-	return slices.Equal(r.MACs, other.MACs) && slices.Equal(r.WouldDrop, other.WouldDrop) && r.Observed == other.Observed
+	hasSameMACs := slices.Equal(slices.Sorted(slices.Values(r.MACs)), slices.Sorted(slices.Values(other.MACs)))
+	return hasSameMACs && slices.Equal(r.WouldDrop, other.WouldDrop) && r.Observed == other.Observed
 }
 
 // State holds the two fields of one entry. Each is nil if it is missing.
@@ -106,6 +111,15 @@ func (s State) MACs() []string {
 		return nil
 	}
 	return s.Report.MACs
+}
+
+// IsFull reports whether each new MAC address behind the port displaces another.
+func (s State) IsFull() bool { return len(s.MACs()) >= MaxMACs }
+
+// FullMessage tells a user what State.IsFull means.
+func FullMessage() string {
+	return fmt.Sprintf("the port receives for %d further MAC addresses, which is the limit: each new one displaces another, "+
+		"unused ones first, and a displaced host is unreachable until it sends", MaxMACs)
 }
 
 // Read returns the state of each entry that has one of the fields, by NAD key. It leaves out invalid MAC addresses.

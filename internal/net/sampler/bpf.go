@@ -4,6 +4,8 @@
 package sampler
 
 import (
+	"encoding/binary"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -44,6 +46,22 @@ func hasBits(offset uint32, data []byte, bits int) (c condition) {
 }
 
 func hasBytes(offset uint32, data ...byte) condition { return hasBits(offset, data, 8*len(data)) }
+
+// storeMAC returns a program that copies a frame's MAC address into scratch memory, for hasStoredMAC. The kernel expands each
+// load from a frame into many instructions, so a long list of hasBytes would exceed net.core.optmem_max.
+func storeMAC(offset uint32) program {
+	return program{
+		bpf.LoadAbsolute{Off: offset, Size: 2}, bpf.StoreScratch{Src: bpf.RegA, N: 0},
+		bpf.LoadAbsolute{Off: offset + 2, Size: 4}, bpf.StoreScratch{Src: bpf.RegA, N: 1},
+	}
+}
+
+func hasStoredMAC(mac net.HardwareAddr) condition {
+	return condition{
+		{program{bpf.LoadScratch{Dst: bpf.RegA, N: 1}}, binary.BigEndian.Uint32(mac[2:])},
+		{program{bpf.LoadScratch{Dst: bpf.RegA, N: 0}}, uint32(binary.BigEndian.Uint16(mac))},
+	}
+}
 
 func hasEtherType(kind uint16) condition { return hasBytes(etherType, byte(kind>>8), byte(kind)) }
 
