@@ -109,7 +109,7 @@ func (s *Server) createComponents() (err error) {
 	})
 	s.auditor = auditing.New(auditing.Config{
 		Attachments: s.attachments, Pods: s.pods, Filters: s.filters, Drops: s.drops, Nodes: nodes, FollowNodes: cfg.FollowNodes, Reconciler: s.reconciler, Log: cfg.Log,
-		Links: opener, FlushBridge: s.vswitch.FlushLearnedMACs,
+		Links: opener, FlushBridge: s.vswitch.FlushLearnedMACs, RepeatAnnouncements: func(key string) { s.announcer.Repeat(key) },
 	})
 	s.site = reachability.New(reachability.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, OnlyOnRequest: cfg.NoSiteProbes, Ports: ports, Links: opener, Pods: s.pods,

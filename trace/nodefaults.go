@@ -54,6 +54,6 @@ func lookAtBottleneck(a *attachment) Finding {
 }
 
 func lookAtFilterError(a *attachment) Finding {
-	return failed("recreate the pod without hostUsers: false, if it has that; otherwise give the node Linux 5.16 or later with the modules nf_tables, nft_limit and nft_fwd_netdev (docs/concepts/node-filters.md)",
+	return failed("recreate the pod without hostUsers: false, if it has that; otherwise give the node Linux 5.16 or later with the modules nf_tables, nft_limit, nft_dup_netdev and nft_fwd_netdev (docs/concepts/node-filters.md)",
 		"the interface lacks some of the node's filters: %s", a.Node.FilterError)
 }

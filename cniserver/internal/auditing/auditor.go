@@ -43,6 +43,8 @@ type Config struct {
 	FollowNodes FollowNodes
 	// FlushBridge makes a segment's physical bridge forget where it has seen MAC addresses.
 	FlushBridge func(state.Segment)
+	// RepeatAnnouncements has an attachment's addresses announced again at the next write of its record.
+	RepeatAnnouncements func(key string)
 	// Reconciler must have the Auditor's Checks.
 	Reconciler *reconcile.Reconciler
 	Log        *slog.Logger
@@ -62,6 +64,8 @@ type port struct {
 	// entry and isAwaited are from the last update of the pod. isAwaited says that the guest still runs in another pod.
 	entry     audit.State
 	isAwaited bool
+	// untrackedSince is when the entry began to say that OVN doesn't track the port, or the zero Time.
+	untrackedSince time.Time
 	// inherited is what the node of that pod has reported, until the guest arrives. It only grows, because that node forgets a MAC
 	// address as soon as the guest sends from it here.
 	inherited audit.Report
@@ -129,6 +133,7 @@ func (u *Auditor) onPodUpdate(pod *corev1.Pod, a state.Attachment) bool {
 		u.ports[a.Key()] = p
 	}
 	p.entry = entry
+	p.noteTracking(time.Now())
 	p.isAwaited = podnet.LauncherOf(pod, networks).Awaited()
 	if p.isAwaited && entry.Grant != nil {
 		p.inherited = p.inherited.Merge(entry.Grant.Source)
@@ -153,6 +158,10 @@ func (u *Auditor) followMode(_ context.Context, a state.Attachment) error {
 		return nil
 	}
 	defer u.cfg.Reconciler.Schedule(checkReport, a.Key(), 0)
+	a, err := u.followTracking(a)
+	if err != nil {
+		return err
+	}
 	isGranted := a.IsAudited() // a new daemon may not have seen the pod yet
 	u.update(a.Key(), func(p *port) { isGranted = p.entry.Grant != nil })
 	switch {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/containernetworking/plugins/pkg/ns"
+	"github.com/vishvananda/netlink"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
@@ -155,6 +156,9 @@ func findLinks(p state.Port, netns *podif.Netns) (links, error) {
 		return links{}, err
 	}
 	l := links{podEnd: own.Attrs().Name, siblings: map[string]int{}, guests: map[string]int{}, corruptsForwards: corruptsForwardedFrames()}
+	if p.IsAudited() {
+		l.nodeEnds = findNodeEnds(p.Siblings)
+	}
 	for _, sibling := range p.Siblings {
 		if link, err := netns.PodEnd(sibling.Attachment); err == nil {
 			l.siblings[sibling.IfName] = link.Attrs().Index
@@ -167,6 +171,17 @@ func findLinks(p state.Port, netns *podif.Netns) (links, error) {
 		}
 	}
 	return l, nil
+}
+
+// findNodeEnds returns the value of links.nodeEnds.
+func findNodeEnds(siblings []state.Port) map[string]int {
+	ends := map[string]int{}
+	for _, sibling := range siblings {
+		if link, err := netlink.LinkByName(sibling.HostIfName); err == nil && !sibling.HasVF() {
+			ends[sibling.IfName] = link.Attrs().Index
+		}
+	}
+	return ends
 }
 
 // NeedsRepair reports whether Apply is due although an attachment's state is unchanged. That takes one question to the kernel

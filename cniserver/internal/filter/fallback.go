@@ -50,7 +50,7 @@ func writeParts(pod *podif.Netns, parts []part) (map[string]outcome, error) {
 func writeSupported(pod *podif.Netns, p part, rejection error) (map[string]outcome, error) {
 	var o outcome
 	switch {
-	case pod != nil && errors.Is(rejection, unix.EOPNOTSUPP):
+	case (pod != nil || p.need == optional) && errors.Is(rejection, unix.EOPNOTSUPP):
 		if p.need != optional {
 			o.shortfall = fmt.Errorf("the kernel doesn't support the %s at the pod's end, for which Linux 5.16 is required", p.name)
 		}

@@ -30,6 +30,11 @@ func ofGuest(a *state.Attachment) { a.VM = "vm1" }
 
 func withIPv6(a *state.Attachment) { a.IPv6 = &state.IPv6{} }
 
+func untracked(a *state.Attachment) {
+	a.Audit = state.AuditActive
+	a.Untracked = true
+}
+
 func answeredByOVN(a *state.Attachment) {
 	a.Answered = true
 	a.AddEndedLease(netip.MustParseAddr("192.0.2.99"))
@@ -56,6 +61,7 @@ var kinds = map[string][]state.Attachment{
 	"guest-ovn":          {podNIC(1, ofGuest, answeredByOVN)},
 	"guest-ovn-adoption": {podNIC(1, ofGuest, answeredByOVN, func(a *state.Attachment) { a.Adoption = &podnet.Adoption{Open: true} })},
 	"guest-audited":      {podNIC(1, ofGuest, func(a *state.Attachment) { a.Audit = state.AuditActive }), podNIC(2, ofGuest)},
+	"guest-untracked":    {podNIC(1, ofGuest, untracked), podNIC(2, ofGuest, untracked)},
 	"guest-stations":     {podNIC(1, ofGuest, withPrivileges(podnet.Privileges{Stations: 2}))},
 	"guest-passthrough":  {podNIC(1, ofGuest, func(a *state.Attachment) { a.Device = &state.Device{Passed: true} })},
 	"guest-detour": {podNIC(1, ofGuest, func(a *state.Attachment) {

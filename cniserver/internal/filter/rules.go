@@ -68,6 +68,8 @@ type links struct {
 	podEnd string
 	// siblings and guests map the IfName of a sibling to the index of its interface, and of the tap device behind that.
 	siblings, guests map[string]int
+	// nodeEnds maps it to the index of the node's end of its veth pair. Only a port in audit mode needs them.
+	nodeEnds map[string]int
 	// carriesTrunk says that the frames of tagged attachments pass the interface. Each has its own rules, and OVN drops other tags.
 	carriesTrunk bool
 	// corruptsForwards is the result of corruptsForwardedFrames.
@@ -84,6 +86,9 @@ func rulesOf(p state.Port, l links) ruleset {
 	if p.MayLackPortSecurity() && !keepsAuditGuard(p) {
 		rules, sets := auditGuard(p)
 		r.addAtBothEnds(p.Attachment, l, "guard of audit mode", auditGuardSuffix, rules, sets...)
+	}
+	if p.MayLackPortSecurity() {
+		r.onNode = append(r.onNode, replyCopies(p, l))
 	}
 	if l.podEnd != "" {
 		r.inPod = append(r.inPod, backupFilter(p.Attachment, l), steering(p, l))

@@ -60,7 +60,7 @@ func TestGoldenRules(t *testing.T) {
 	for name, all := range kinds {
 		n := newTestNode(t)
 		n.put(all...)
-		l := links{podEnd: "net1", siblings: map[string]int{"net2": 12}, guests: map[string]int{"net2": 22}}
+		l := links{podEnd: "net1", siblings: map[string]int{"net2": 12}, guests: map[string]int{"net2": 22}, nodeEnds: map[string]int{"net2": 32}}
 		if all[0].IsPassthrough() {
 			l = links{}
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
@@ -22,7 +21,8 @@ import (
 // came in. So the pod's end of a NIC steers each unicast packet to the MAC address and the NIC that own its source address.
 // That also gives a DHCP client's renewal the sender that its chaddr names.
 //
-// Steering allows nothing, because the owner's filters and port security then apply to the packet.
+// Steering allows nothing, because the owner's filters and port security then apply to the packet. Audit mode has less
+// of it (steering_audit.go).
 
 // These are the suffixes of the chains that steer an interface's packets, and that send packets out of it. No interface's
 // name has a slash.
@@ -58,10 +58,6 @@ func steering(p state.Port, l links) part {
 
 // steeringRules returns the rules for the addresses of a port's stations and siblings, and the chains that lead to the siblings.
 func steeringRules(p state.Port, l links) (rules [][]expr.Any, forwards []forward) {
-	own := p.Addrs.OfMAC(p.MAC)
-	for _, span := range spansByOwner(p.Addrs.SharedWith(own)) {
-		rules = append(rules, slices.Concat(isFromMAC(p.HardwareAddr()), sendAsOwner(span)))
-	}
 	for _, sibling := range p.Siblings {
 		ifindex, ok := l.siblings[sibling.IfName]
 		if !ok {
@@ -72,11 +68,8 @@ func steeringRules(p state.Port, l links) (rules [][]expr.Any, forwards []forwar
 		if p.IsAudited() {
 			rules = append(bondRules(sibling, toSibling), rules...)
 		}
-		for _, span := range spansByOwner(sibling.Addrs.SharedWith(p.Addrs)) {
-			rules = append(rules, append(sendAsOwner(span), toSibling))
-			if span.First.Is4() {
-				rules = append(rules, askFromOwnAddress(span.Span, own))
-			}
+		if !p.Untracked || !sibling.Untracked {
+			rules = append(rules, siblingSteering(p, sibling, toSibling)...)
 		}
 		if sibling.HasDetourThrough(p.Attachment) {
 			rules = append(rules, answerAsOwner(sibling.Attachment, detouredAddresses(sibling))...)
@@ -85,19 +78,27 @@ func steeringRules(p state.Port, l links) (rules [][]expr.Any, forwards []forwar
 	if p.IsVM() {
 		rules = append(rules, keepAnswersOnNode(p.Attachment))
 	}
-	return rules, forwards
+	return append(ownSteering(p), rules...), forwards
 }
 
-// bondRules returns the rules that exempt a bond from steering in audit mode. A bond fails over by sending from the sibling's
-// MAC address, or by announcing the sibling's addresses. Only its DHCP goes through the sibling, where the node follows the lease.
-func bondRules(sibling state.Port, toSibling *expr.Verdict) [][]expr.Any {
-	fromSibling := isFromMAC(sibling.HardwareAddr())
-	rules := [][]expr.Any{
-		slices.Concat(fromSibling, hasEtherType(unix.ETH_P_IP), matchToDHCPServer(), []expr.Any{toSibling}),
-		rule(expr.VerdictAccept, fromSibling),
+// ownSteering returns the rules for what a port sends from its own addresses and those of its stations.
+func ownSteering(p state.Port) (rules [][]expr.Any) {
+	if p.IsAudited() {
+		return append(stationDHCPRules(p), keepOwnDHCP(p)...)
 	}
-	for _, span := range addrspan.Of(sibling.Addrs.Own().IPv4().Addrs()) {
-		rules = append(rules, rule(expr.VerdictAccept, isARP(arpRequest), arpSender.isInSpan(span), arpTarget.isInSpan(span), countAs(drops.SiblingAddress)))
+	for _, span := range spansByOwner(p.Addrs.SharedWith(p.Addrs.OfMAC(p.MAC))) {
+		rules = append(rules, slices.Concat(isFromMAC(p.HardwareAddr()), sendAsOwner(span)))
+	}
+	return rules
+}
+
+// siblingSteering returns the rules for what a port sends from the addresses of a sibling.
+func siblingSteering(p, sibling state.Port, toSibling *expr.Verdict) (rules [][]expr.Any) {
+	for _, span := range spansByOwner(sibling.Addrs.SharedWith(p.Addrs)) {
+		rules = append(rules, append(sendAsOwner(span), toSibling))
+		if span.First.Is4() {
+			rules = append(rules, askFromOwnAddress(span.Span, p.Addrs.OfMAC(p.MAC)))
+		}
 	}
 	return rules
 }

@@ -19,12 +19,12 @@ import (
 // The nftables library lacks the expression fwd, so this file writes the netlink messages for the one rule that has it.
 // Duplicating a frame and dropping the original is no substitute, because a pod's TCP would take that for a failure to send.
 
-// corruptsForwardedFrames reports whether the kernel accepts fwd at the egress hook, but adds a second Ethernet header there.
+// corruptsForwardedFrames reports whether the kernel accepts fwd or dup at the egress hook, but adds a second Ethernet header there.
 func corruptsForwardedFrames() bool {
 	var system unix.Utsname
 	_ = unix.Uname(&system) // it fails only for an invalid pointer
 	release := unix.ByteSliceToString(system.Release[:])
-	return strings.HasPrefix(release, "5.17.") || strings.HasPrefix(release, "5.18.")
+	return strings.HasPrefix(release, "5.16.") || strings.HasPrefix(release, "5.17.") || strings.HasPrefix(release, "5.18.")
 }
 
 // write writes the chain in a pod.

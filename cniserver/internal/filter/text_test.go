@@ -80,6 +80,8 @@ func textOfExpression(e expr.Any) string {
 		return fmt.Sprintf("  %s @%s", []string{"add to", "update in", "delete from"}[e.Operation], e.SetName)
 	case *expr.Immediate:
 		return fmt.Sprintf("  write %x", e.Data)
+	case *expr.Dup:
+		return " as the interface that gets a copy"
 	case *expr.Limit:
 		return fmt.Sprintf("  %s %d/s burst %d", map[bool]string{false: "up to", true: "over"}[e.Over], e.Rate, e.Burst)
 	case dropCounter:

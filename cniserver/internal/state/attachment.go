@@ -44,6 +44,8 @@ type Attachment struct {
 	Limits *Limits `json:"limits,omitempty"`
 	// Audit says whether the port is or was in audit mode.
 	Audit AuditPhase `json:"audit,omitempty"`
+	// Untracked says that the port is in audit mode, and that OVN lets replies leave through any of its siblings.
+	Untracked bool `json:"untracked,omitempty"`
 	// Replaced says that a newer attachment has taken this one's place: see Store.IsReplaced.
 	Replaced bool `json:"replaced,omitempty"`
 	// InterfaceMissing says that a lease keeper didn't find the interface in the pod. It is not stored on disk, since the next

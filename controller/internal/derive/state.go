@@ -97,7 +97,7 @@ func New(o Options) *State {
 	st.previous = guests.NewPreviousAddresses(st.in, st.networks, st.ranges, st.arbiter, st.leases, o.PreviousAddresses)
 	st.answers = guests.NewDHCPAnswers(st.in, st.networks, st.arbiter)
 	st.records = portrows.NewRecords(st.in, st.networks, st.arbiter, st.policies, st.migrations)
-	st.podPorts = portrows.New(st.in, st.networks, st.ranges, st.arbiter, st.learner, st.adoptions, st.migrations, st.previous, st.answers, derivedPorts)
+	st.podPorts = portrows.New(st.in, st.networks, st.ranges, st.arbiter, st.learner, st.adoptions, st.migrations, st.previous, st.answers, st.policies, derivedPorts)
 	st.guards = switchrows.NewGuards(st.in, st.networks, st.ranges, st.arbiter, st.policies, st.learner, st.podPorts)
 	st.selections = portrows.NewPolicyMatcher(st.in, st.networks, st.arbiter, st.policies, st.migrations, st.podPorts)
 	st.nodePorts = switchrows.NewNodePorts(st.in, st.networks)

@@ -45,7 +45,7 @@ const (
 	OptionNoAnnouncement = "disable_garp_rarp"
 	// OptionNoARPResponder stops OVN from answering ARP and neighbor discovery for a port. It is set on the port of a
 	// guest that is on localnet or in a zone, or whose address is not confirmed, on ports with adopted addresses, and on those of
-	// gateways and DHCP servers. OVN supports it since 24.09.
+	// gateways, DHCP servers and workloads in audit mode. OVN supports it since 24.09.
 	OptionNoARPResponder = "disable_arp_nd_rsp"
 	// OptionNoUnicastLookup has OVN treat the MAC address of a port that also has UnknownAddress like that of no port.
 	// OVN supports it since 24.09.

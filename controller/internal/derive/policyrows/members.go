@@ -4,6 +4,8 @@
 package policyrows
 
 import (
+	"slices"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -116,6 +118,12 @@ func (ps *Policies) portGroupMemberships(port Port, p *input.Pod, namespaceLabel
 		}
 	}
 	return out
+}
+
+// Isolates reports whether a policy isolates a pod's ports on a network, in any direction.
+func (ps *Policies) Isolates(network string, p *input.Pod) bool {
+	groups := ps.portGroupMemberships(Port{Network: network}, p, ps.objects.NamespaceLabels(p.Namespace))
+	return slices.ContainsFunc(groups, func(m nbrows.Membership) bool { return m.Group.Kind == rowgroup.KindDeny })
 }
 
 // AnySelects reports whether a policy or an address set of a network selects a pod. If none does, MembershipsFor returns

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -46,6 +47,7 @@ func (pp *Ports) applyAuditMode(out *outcome.Outcome, port admittedPort) {
 	})
 	nbrows.SuspendPortSecurity(row)
 	row.ExternalIDs[nbrows.OwnMACKey] = port.entry.MAC
+	row.Options[nbrows.OptionNoARPResponder] = "true" // The workload may have its address on another MAC address.
 	pp.adaptACLs(&out.Rows, port)
 
 	isShared := func(mac string) bool { return pp.hasOtherPort(port, mac) }
@@ -96,10 +98,13 @@ func (pp *Ports) auditGrantOf(port admittedPort) *audit.Grant {
 	if !pp.ranges.Audits(port.network, port.pod, present != nil || source.Audit.Grant != nil) {
 		return nil
 	}
+	grant := *cmp.Or(present, &audit.Grant{})
 	if isTarget && source.Audit.IsActive() {
-		return &audit.Grant{Source: *source.Audit.Report}
+		grant.Source = *source.Audit.Report
 	}
-	return cmp.Or(present, &audit.Grant{})
+	hasSiblings := slices.ContainsFunc(port.pod.Entries, func(e input.Entry) bool { return portaddr.AreSiblings(port.key.NADKey(), e.Key.NADKey()) })
+	grant.Untracked = hasSiblings && port.entry.Audit.IsActive() && !pp.policies.Isolates(port.network, port.pod)
+	return &grant
 }
 
 // mayReceiveFor reports whether a port gets the frames for a further MAC address that it has sent from. It gets those for

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/policyrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
@@ -35,6 +36,7 @@ type Ports struct {
 	migrations *guests.Migrations
 	previous   *guests.PreviousAddresses
 	answers    *guests.DHCPAnswers
+	policies   *policyrows.Policies
 
 	// derived caches the results of DesiredPort during one round of the controller's loop. A port is removed from it
 	// when something that its result depends on changes.
@@ -53,6 +55,7 @@ func New(
 	mig *guests.Migrations,
 	previous *guests.PreviousAddresses,
 	answers *guests.DHCPAnswers,
+	policies *policyrows.Policies,
 	derived map[rowgroup.Key]outcome.Outcome,
 ) *Ports {
 	return &Ports{
@@ -68,6 +71,7 @@ func New(
 		migrations: mig,
 		previous:   previous,
 		answers:    answers,
+		policies:   policies,
 		derived:    derived,
 	}
 }

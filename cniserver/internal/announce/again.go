@@ -1,0 +1,18 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package announce
+
+import "time"
+
+// Repeat plans one more frame for each address of an attachment that has been announced. The next run of the Check sends them.
+func (n *Announcer) Repeat(key string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	now := time.Now()
+	for i, old := range n.schedules[key] {
+		if old.tries >= maxTries {
+			n.schedules[key][i] = announcement{Address: old.Address, mac: old.mac, due: now, firstSent: now}
+		}
+	}
+}
