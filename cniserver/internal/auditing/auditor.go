@@ -7,6 +7,7 @@
 package auditing
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -169,13 +170,15 @@ func (u *Auditor) followMode(_ context.Context, a state.Attachment) error {
 		return u.cfg.Filters.Apply(a.Key()) // the addresses of nodes may have changed
 	case !isGranted:
 		return u.setPhase(a, state.AuditGuarded)
-	case u.cfg.Nodes.Of(a) == nil:
-		return u.setPhase(a, state.AuditGuarded) // Run repeats the check when it has read the nodes
 	}
 	if err := u.setPhase(a, state.AuditGuarded); err != nil {
 		return err
 	}
-	if err := u.cfg.Filters.Failure(a.Key()); err != nil {
+	if u.cfg.Nodes.Of(a) == nil {
+		return nil // Run repeats the check for the guarded ports when it has read the nodes.
+	}
+	// The nodes may have been read only after setPhase wrote the rules.
+	if err := cmp.Or(u.cfg.Filters.Apply(a.Key()), u.cfg.Filters.Failure(a.Key())); err != nil {
 		return err
 	}
 	return u.setPhase(a, state.AuditActive)
