@@ -156,6 +156,9 @@ func testSharedAddress(a, b worldNode) {
 	take := func(h worldNode, netns, ifname string) {
 		h.runIn(netns, "ip", "addr", "add", v4+"/32", "dev", ifname)
 		h.runIn(netns, "ip", "addr", "add", v6+"/64", "dev", ifname, "nodad")
+		if h.Lab.HasFabric() { // Its leaves answer for the previous holder until they hear of the new one.
+			h.runIn(netns, "busybox", "arping", "-U", "-c2", "-I", ifname, "-s", v4, v4)
+		}
 		h.waitForPing(netns, "-I", v4, client.addr.String())
 		h.waitForPing(netns, "-I", v6, routerPrefix6.Addr().String())
 	}

@@ -112,6 +112,9 @@ func (l *Lab) startFabric(o Options) (err error) {
 	return nil
 }
 
+// HasFabric reports whether the nodes are behind the leaves of a Fabric.
+func (l *Lab) HasFabric() bool { return l.fabric != nil }
+
 // insertLeaf puts a leaf into the node's cable to the physical network, if there are a fabric and such a cable. The port on
 // Phys.Bridge still has the node's name.
 func (n *Node) insertLeaf(ctx context.Context) error {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/stations"
@@ -131,8 +130,8 @@ func (g *Tracker) releaseStationLease(ctx context.Context, a state.Attachment, l
 	if g.prober.AskNetwork(ctx, probe.NetworkQuestion{NIC: a, Addr: lease.Addr.Addr(), HasHolder: true, AcceptsProxy: true}).Answer == probe.Yes {
 		return // the station has moved, and this node's controller has not said so
 	}
-	err := g.links.NodeAccessTo(a.Segment()).Release(a.WithFrameBudget(ctx), podif.HostMAC(a.ContainerID, a.IfName), lease, successors)
+	err := g.releaser.ReleaseUnlessTaken(ctx, a, lease, successors)
 	if err != nil {
-		g.log.Warn("can't release the lease of a removed station; it will expire", "key", a.Key(), "mac", lease.HardwareAddr, "address", lease.Addr, "err", err)
+		g.log.Warn("can't release the lease of a removed station; it will expire", "key", a.Key(), "mac", lease.HardwareAddr.String(), "address", lease.Addr, "err", err)
 	}
 }

@@ -15,9 +15,11 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -158,9 +160,25 @@ func (r *Releaser) ReleaseFromBridge(ctx context.Context, key string, a state.At
 	if _, ok := r.attachments.Get(key); !ok {
 		return unknownNetworkError(key)
 	}
-	return r.links.NodeAccessTo(a.Segment()).Release(a.WithFrameBudget(ctx), podif.HostMAC(a.ContainerID, a.IfName), lease, func() (dhcp.Successors, error) {
-		return r.SuccessorsOf(ctx, a, lease)
-	})
+	return r.ReleaseUnlessTaken(ctx, a, lease, func() (dhcp.Successors, error) { return r.SuccessorsOf(ctx, a, lease) })
+}
+
+// ReleaseUnlessTaken is dhcp.ReleaseUnlessTaken through the node's own access to an attachment's network.
+func (r *Releaser) ReleaseUnlessTaken(ctx context.Context, a state.Attachment, lease dhcp.Lease, successors func() (dhcp.Successors, error)) error {
+	ctx = a.WithFrameBudget(ctx)
+	access := r.links.NodeAccessTo(a.Segment())
+	own := podif.HostMAC(a.ContainerID, a.IfName)
+	err := access.Release(ctx, own, lease, successors)
+	lookUp := probe.New(r.links).LookupOn(a.Segment())
+	if !errors.Is(err, rawlink.ErrNoAnswer) || len(lease.ServerHW) > 0 || lookUp == nil || !lease.NextHop().Is4() {
+		return err
+	}
+	// A lease from another node lacks the next hop's MAC address, and a fabric may have dropped the probes for that.
+	lease.ServerHW = lookUp(ctx, lease.NextHop())
+	if lease.ServerHW == nil {
+		return err
+	}
+	return access.Release(ctx, own, lease, successors)
 }
 
 func unknownNetworkError(key string) error {

@@ -80,6 +80,10 @@ func checkARPCache(t *testing.T, link rawlink.Conn, hostMAC net.HardwareAddr, ho
 	}{
 		{rule: "a probe is answered", send: [][]byte{ether.ARPRequest(a, netip.IPv4Unspecified(), host)}, want: []string{"reply to 0a"}},
 		{
+			rule: "a request from the broadcast address is ignored", want: []string{"reply to 0a"},
+			send: [][]byte{ether.ARPRequest(b, netip.MustParseAddr("255.255.255.255"), host), ether.ARPRequest(a, netip.IPv4Unspecified(), host)},
+		},
+		{
 			rule: "an announcement creates no entry", send: [][]byte{ether.AnnouncementFrame(a, stranger), ping(stranger)},
 			want: slices.Repeat([]string{"request to ff"}, 3), least: 1900 * time.Millisecond,
 		},
