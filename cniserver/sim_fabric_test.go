@@ -67,10 +67,10 @@ func TestNoFailoverBehindIsolatedLeaf(t *testing.T) {
 	})
 }
 
-// addAdopter adds a guest that may adopt an address. Nobody answers its claim.
-func (s *simulation) addAdopter(addr netip.Addr) *simWorkload {
+// addAdopter adds a guest that may adopt some consecutive addresses. Nobody answers its claims.
+func (s *simulation) addAdopter(addrs ...netip.Addr) *simWorkload {
 	return s.addGuest(func(a *state.Attachment) {
-		a.Adoption = &podnet.Adoption{Open: true, Ranges: []podnet.AdoptionRange{{First: addr, Last: addr, Gateway: s.Gateway.Addr(), PerNIC: 1}}}
+		a.Adoption = &podnet.Adoption{Open: true, Ranges: []podnet.AdoptionRange{{First: addrs[0], Last: addrs[len(addrs)-1], Gateway: s.Gateway.Addr(), PerNIC: len(addrs)}}}
 	})
 }
 

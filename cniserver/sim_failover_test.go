@@ -98,18 +98,9 @@ func (s *simulation) failOver(pair failoverPair) {
 
 func newAddressPair(s *simulation) failoverPair {
 	shared := s.NewAddr()
-	offer := podnet.Takeover{Addr: shared, Term: 1}
 	w := s.addAdopter(shared)
 	s.rejectARPFrom(shared)
-	s.answerAsController(func(e *podnet.Entry) {
-		e.Adoption.Rejected = nil
-		switch {
-		case slices.Contains(e.Claims.Takeovers, offer):
-			e.Adoption.Granted = []podnet.AdoptedAddress{{Addr: netip.PrefixFrom(shared, simnet.Subnet.Bits()), Gateway: s.Gateway.Addr()}}
-		case slices.Contains(e.Adoption.Unanswered(e.Claims), shared):
-			e.Adoption.Rejected = []podnet.RejectedClaim{{Addr: shared, Message: "another VM has it", Takeover: offer}}
-		}
-	})
+	s.offerTakeovers()
 	return failoverPair{
 		holder:       s.addPartner(shared),
 		becomeMaster: func() { w.AddAddr(shared) },
@@ -176,5 +167,36 @@ func (s *simulation) answerAsController(answer func(*podnet.Entry)) {
 				s.t.Errorf("can't write the controller's answer: %v", err)
 			}
 		})
+	})
+}
+
+// TestPromisedFailoverOfManyAddresses moves so many addresses at once that their probes can't wait for turns as retransmissions.
+func TestPromisedFailoverOfManyAddresses(t *testing.T) {
+	simulate(t, 2, failoverNoise, func(s *simulation) {
+		shared := make([]netip.Addr, 8)
+		for i := range shared {
+			shared[i] = s.NewAddr()
+		}
+		w := s.addAdopter(shared...)
+		s.offerTakeovers()
+		for _, addr := range shared {
+			w.AddAddr(addr)
+		}
+		s.within(promisedFailover, "the failover", func() bool { return len(s.entryOf(w).Adoption.Addrs()) == len(shared) })
+	})
+}
+
+// offerTakeovers answers claims as the controller does for addresses that another VM of the namespace holds.
+func (s *simulation) offerTakeovers() {
+	s.answerAsController(func(e *podnet.Entry) {
+		e.Adoption.Rejected = nil
+		for _, addr := range e.Adoption.Unanswered(e.Claims) {
+			offer := podnet.Takeover{Addr: addr, Term: 1}
+			if !slices.Contains(e.Claims.Takeovers, offer) {
+				e.Adoption.Rejected = append(e.Adoption.Rejected, podnet.RejectedClaim{Addr: addr, Message: "another VM has it", Takeover: offer})
+				continue
+			}
+			e.Adoption.Granted = append(e.Adoption.Granted, podnet.AdoptedAddress{Addr: netip.PrefixFrom(addr, simnet.Subnet.Bits()), Gateway: s.Gateway.Addr()})
+		}
 	})
 }

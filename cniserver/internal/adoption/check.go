@@ -29,6 +29,10 @@ type Check struct {
 	HasPartner bool
 	// LastHost is the MAC address that has answered for an address on standby in the previous check, or nil. It is asked first.
 	LastHost net.HardwareAddr
+	// IsRetry says that an address is on standby although no host has answered, as on a node that is cut off.
+	IsRetry bool
+	// MayBeFailover says that a guest with a working address has just begun to use Addr too.
+	MayBeFailover bool
 	// FindPartner says to set Result.HasPartner if a host answers.
 	FindPartner bool
 
@@ -71,7 +75,9 @@ func (p *Port) Advance(now time.Time) (check Check, ok bool) {
 		c.asked = p.askFirst(c)
 		p.running++
 		check = Check{Addr: c.addr, Probe: true, Ask: c.asked, Standby: c.standby, FindPartner: c.needsPartnerSearch(), began: now}
+		check.MayBeFailover = p.HasAddress && !c.standby && c.failures == 0
 		if c.standby {
+			check.IsRetry = c.lastHost == nil && c.failures > 0
 			check.HasPartner = c.hasPartner
 			check.LastHost = c.lastHost
 		}

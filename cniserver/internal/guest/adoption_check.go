@@ -15,6 +15,11 @@ import (
 
 // checkAddress sends the frames of a check.
 func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check adoption.Check) (result adoption.Result) {
+	if check.IsRetry {
+		if err := g.prober.AwaitRetryTurn(ctx); err != nil {
+			return adoption.Result{Err: err}
+		}
+	}
 	other := g.askLastHost(ctx, a, check)
 	switch {
 	case check.Standby && !g.prober.GuestReplies(ctx, probe.To(a), check.Addr, neigh.GuestNIC):
@@ -24,7 +29,7 @@ func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check ad
 	case check.HasPartner:
 		other = g.askHolder(ctx, a, check.Addr)
 	case check.Probe && !a.Segment().IsRouted(): // on a routed segment the controller knows all hosts
-		other = g.prober.AskNetwork(ctx, probe.NetworkQuestion{NIC: a, Addr: check.Addr})
+		other = g.prober.AskNetwork(ctx, probe.NetworkQuestion{NIC: a, Addr: check.Addr, MayBeFailover: check.MayBeFailover})
 	}
 	if other.Host != nil && check.FindPartner {
 		hasPartner, err := g.pods.IsAdoptedInNamespace(ctx, a.Namespace, check.Addr)

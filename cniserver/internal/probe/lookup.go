@@ -71,7 +71,8 @@ func (p *Prober) Locate(ctx context.Context, link *rawlink.Link, on state.Segmen
 	if err := link.SelectFamily(addr); err != nil {
 		return nil, err
 	}
-	host, err := neigh.NewProbeQuery(link, link.HardwareAddr(), addr).Locate(ctx, p.LookupOn(on), neigh.Neighbor)
+	// The failover of a station waits for this, so the lookups don't queue behind the probes.
+	host, err := neigh.NewProbeQuery(link, link.HardwareAddr(), addr).Locate(ctx, p.lookupOn(on, framebudget.Wait), neigh.Neighbor)
 	if host == nil && err == nil {
 		return nil, neigh.ErrSilent
 	}

@@ -26,6 +26,8 @@ type NetworkQuestion struct {
 	Addr netip.Addr
 	// HasHolder says that a host is known to have had the address. Otherwise the question is a check for conflicts.
 	HasHolder bool
+	// MayBeFailover says that the frames of a check for conflicts must not wait for turns as retransmissions.
+	MayBeFailover bool
 	// AcceptsProxy says that a switch may answer in the holder's place.
 	AcceptsProxy bool
 	// Gateway is an optional witness. It must reply before and after a silence.
@@ -44,9 +46,13 @@ type Finding struct {
 // AskNetwork asks a question within the node's limit on sent frames.
 func (p *Prober) AskNetwork(ctx context.Context, q NetworkQuestion) Finding {
 	ctx = q.NIC.WithFrameBudget(ctx)
+	lookUp := p.LookupOn(q.NIC.Segment())
+	if q.HasHolder || q.MayBeFailover {
+		lookUp = p.lookupOn(q.NIC.Segment(), framebudget.Wait)
+	}
 	var host net.HardwareAddr
 	err := p.withNetwork(ctx, q.NIC, func(c rawlink.Conn, sender net.HardwareAddr) (err error) {
-		asking := inquiry{NetworkQuestion: q, conn: c, sender: sender, lookUp: p.lookupOn(q.NIC.Segment(), framebudget.Wait), pollSender: arpSenderOf(q.NIC)}
+		asking := inquiry{NetworkQuestion: q, conn: c, sender: sender, lookUp: lookUp, pollSender: arpSenderOf(q.NIC)}
 		host, err = asking.run(ctx)
 		return err
 	})
@@ -57,6 +63,15 @@ func (p *Prober) AskNetwork(ctx context.Context, q NetworkQuestion) Finding {
 		return Finding{Answer: Unknown, Err: err}
 	}
 	return Finding{Answer: No}
+}
+
+// AwaitRetryTurn paces a NetworkQuestion whose last answer was Unknown. It takes the turns of two calls of StillAnswers, since it
+// has more frames.
+func (p *Prober) AwaitRetryTurn(ctx context.Context) error {
+	if err := p.standby.Wait(ctx); err != nil {
+		return err
+	}
+	return p.standby.Wait(ctx)
 }
 
 // StillAnswers asks a host that has answered for an address before, which takes one frame if it does so again. Guests may wait for
@@ -103,7 +118,9 @@ func (q *inquiry) run(ctx context.Context) (net.HardwareAddr, error) {
 
 func (q *inquiry) findHost(ctx context.Context) (net.HardwareAddr, error) {
 	if !q.HasHolder {
-		return neigh.DetectConflict(ctx, q.conn, neigh.Probe{Addr: q.Addr, Sender: q.sender, Owner: q.NIC.HardwareAddr(), LookUp: q.lookUp}, neigh.Adoption)
+		policy := neigh.Adoption
+		policy.SkipsNoTry = q.MayBeFailover
+		return neigh.DetectConflict(ctx, q.conn, neigh.Probe{Addr: q.Addr, Sender: q.sender, Owner: q.NIC.HardwareAddr(), LookUp: q.lookUp}, policy)
 	}
 	holder, err := q.locate(ctx, q.Addr, neigh.Holder)
 	if holder.MAC == nil || q.AcceptsProxy {
@@ -118,7 +135,7 @@ func (q *inquiry) findHost(ctx context.Context) (net.HardwareAddr, error) {
 // findGateway returns the gateway if it answers by itself, since a leaf that is cut off may still answer for it. If it answers a
 // unicast probe, the holder is asked in that way too. Otherwise the network may drop all probes, as ARP inspection does.
 func (q *inquiry) findGateway(ctx context.Context) (Neighbor, error) {
-	gateway, err := q.locate(ctx, q.Gateway, neigh.Neighbor)
+	gateway, err := q.locate(ctx, q.Gateway, neigh.Witness)
 	if gateway.MAC == nil {
 		return gateway, cmp.Or(err, q.cutOffError())
 	}

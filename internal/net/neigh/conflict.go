@@ -100,11 +100,10 @@ func (r *probeRound) run(ctx context.Context) error {
 		return r.runWithNextHop(ctx)
 	}
 	probes := rawlink.Retransmitter{Insists: true}
-	wait := r.policy.ARPWait
+	wait := r.policy.waitFor(r.probe.Addr)
 	for range r.policy.Tries {
-		if r.probe.Addr.Is6() {
-			wait = r.policy.NDWait
-			probes = rawlink.Retransmitter{} // the node's limit on sent frames counts each IPv6 probe as a first transmission, and skips none
+		if r.probe.Addr.Is6() || r.policy.SkipsNoTry {
+			probes = rawlink.Retransmitter{} // the node's limit on sent frames counts each probe as a first transmission
 		}
 		if err := probes.Transmit(ctx, r.conn, r.sendProbe, wait, r.handleFrame); !errors.Is(err, rawlink.ErrNoAnswer) {
 			return err

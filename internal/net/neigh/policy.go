@@ -33,7 +33,7 @@ type Policy struct {
 	// WaitAfterNextHop, if not 0, shortens a round for an IPv4 address. Each probe is followed by one for
 	// Probe.NextHop. Once the next hop has replied, other hosts have only this long to reply.
 	WaitAfterNextHop time.Duration
-	// SkipsNoTry makes Query.ResolveWith count each request as a first transmission in the node's limit on sent frames.
+	// SkipsNoTry counts each request as a first transmission in the node's limit on sent frames.
 	SkipsNoTry bool
 	// InOrder says to use ProbeInOrder where that is possible, which needs no timeout if the host runs.
 	InOrder bool
