@@ -5,6 +5,7 @@ package cniserver
 
 import (
 	"context"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -127,5 +128,18 @@ func TestSmallGatewayIsANote(t *testing.T) {
 		s.startDaemon()
 		time.Sleep(2 * time.Minute)
 		await(health.Unreachable)
+	})
+}
+
+// TestOwnWorkloadKeepsNoGuestOnBrokenNode has a gateway that runs on the source node, which has lost the VLAN.
+func TestOwnWorkloadKeepsNoGuestOnBrokenNode(t *testing.T) {
+	simulate(t, 3, simnet.Noise{}, func(s *simulation) {
+		guest := s.addGuest()
+		s.Gateway.SetPaused(true)
+		s.attach(func(a *state.Attachment) {
+			a.Static = &podnet.Static{Addrs: []netip.Addr{s.Gateway.Addr()}, Grant: &podnet.Grant{Subnet: simnet.Subnet}}
+		})
+		s.node.Drop(func(simnet.Frame) bool { return true })
+		s.must(s.checkMigration(guest, s.AddNode("node2")))
 	})
 }

@@ -54,7 +54,7 @@ func (s *networkProber) dhcpServersOn(ctx context.Context, on state.Segment) tra
 	err = s.vswitch.NodeAccessTo(on).WithLink(ctx, s.probeSourceMAC(on), func(link *dhcp.Link) error {
 		ctx, cancel := context.WithTimeout(framebudget.For(ctx, on.Label(), ""), discoverTimeout)
 		defer cancel()
-		answers, err := dhcp.Survey(ctx, link, link.HardwareAddr())
+		answers, err := dhcp.ListServersForClient(ctx, link, surveyClient(on, link))
 		for _, a := range answers {
 			found.Servers = append(found.Servers, trace.Server{Address: a.Server, Offer: a.Offer, Gateway: a.Gateway})
 		}
@@ -66,6 +66,16 @@ func (s *networkProber) dhcpServersOn(ctx context.Context, on state.Segment) tra
 	s.known.Store(on, found)
 	time.AfterFunc(probeCacheTTL, func() { s.known.Delete(on) })
 	return found
+}
+
+// surveyClient returns the DHCP client that looks for servers. On layer2, all nodes share one identifier. Each migration asks there,
+// and a server that holds an offered address back for one node must not treat the other differently.
+func surveyClient(on state.Segment, link *dhcp.Link) dhcp.Config {
+	client := dhcp.Config{HardwareAddr: link.HardwareAddr()}
+	if on.IsRouted() {
+		client.ClientID = []byte("\x00ovn-dhcp-ipam-survey")
+	}
+	return client
 }
 
 // probeSourceMAC returns the MAC address from which the node looks for DHCP servers and gateways on a VLAN or overlay.

@@ -33,6 +33,10 @@ func (p *Prober) WithNodeSender(ctx context.Context, on state.Segment, own net.H
 	})
 }
 
+// CountAsAdd makes the probes count like the other frames of an ADD, until one is lost. At the pace of measurements, the healthy
+// VLANs of a large trunk would use up the ADD's time.
+func (n *NodeSender) CountAsAdd() { n.sender.isUnpaced = true }
+
 // Find returns the MAC address of a host that answers by unicast, or else nil. A fabric may answer a broadcast in the host's place,
 // or swallow it. So the host's likely MAC address is tried too, but not alone: a gateway may have another in each rack.
 func (n *NodeSender) Find(ctx context.Context, p Patience, host Neighbor) (net.HardwareAddr, error) {

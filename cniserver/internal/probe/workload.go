@@ -43,7 +43,9 @@ type Sender struct {
 	source netip.Addr
 	// pairing is nil if the workload needs no confirmation.
 	pairing *pairing
-	err     error
+	// isUnpaced says that only the frame budget limits the probes, until one is lost.
+	isUnpaced bool
+	err       error
 }
 
 // WithSender calls test with a Sender for an address of a workload. If it returns an error, the probes' results say nothing
@@ -78,6 +80,7 @@ func (s *Sender) ask(ctx context.Context, p Patience, request []byte, isReply fu
 			s.err = err
 			return err == nil
 		}
+		s.isUnpaced = false
 	}
 	return false
 }
@@ -91,6 +94,9 @@ func (s *Sender) send(ctx context.Context, frame []byte) error {
 
 // awaitTurn returns nil when a frame may be sent in the workload's name.
 func (s *Sender) awaitTurn(ctx context.Context) error {
+	if s.isUnpaced {
+		return framebudget.Wait(ctx)
+	}
 	if s.pairing == nil {
 		return framebudget.WaitToProbe(ctx, 1)
 	}

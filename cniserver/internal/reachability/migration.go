@@ -40,7 +40,7 @@ const (
 // decisive is for a probe whose loss refuses a migration.
 var decisive = probe.Patience{Tries: 8, Wait: 600 * time.Millisecond}
 
-var errSourceSilent = errors.New("the source node has not replied; its daemon or its controller may be down, or older than this daemon")
+var errSourceSilent = errors.New("the source node has not replied in time; its daemon or its controller may be busy, down, or older than this daemon")
 
 // CheckMigration fails the ADD of a migration's target if the site answers a question on the source node, but not here. It sends
 // nothing from the guest's MAC address. The attachment must have its entry and its logical port.
@@ -96,6 +96,9 @@ func (m *Monitor) surveyAsTarget(ctx context.Context, a *state.Add) sitesurvey.R
 		hosts = []netip.Addr{own.Addr()}
 	}
 	results := m.survey(ctx, a.Segment(), func(s *surveyor) {
+		if s.sender != nil {
+			s.sender.CountAsAdd()
+		}
 		for _, q := range questionsAbout(a.Segment(), hosts[:min(len(hosts), 1)], a.MTU) {
 			s.ask(ctx, thorough, q, nil)
 		}

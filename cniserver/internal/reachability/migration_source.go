@@ -79,7 +79,7 @@ func (m *Monitor) replyToTarget(ctx context.Context, a state.Attachment) error {
 	return err
 }
 
-// surveyAsSource asks the hosts that a guest may need. The guest itself is none of them, since no question to it leaves this node.
+// surveyAsSource asks the hosts that a guest may need.
 func (m *Monitor) surveyAsSource(ctx context.Context, a state.Attachment, e podnet.Entry) sitesurvey.Results {
 	if m.cfg.OnlyOnRequest {
 		return nil
@@ -88,13 +88,13 @@ func (m *Monitor) surveyAsSource(ctx context.Context, a state.Attachment, e podn
 	defer cancel()
 	own, hosts := hostsOf(e)
 	peer, witnesses := m.knownHosts(a.Segment())
-	hosts = slices.DeleteFunc(onLink(own, slices.Concat(hosts, []netip.Addr{peer.Addr}, witnesses)), a.IsGranted)
+	hosts = onLink(own, slices.Concat(hosts, []netip.Addr{peer.Addr}, witnesses))
 	mtu := workloadOf(m.cfg.Ports.Of(a)).mtu
 	questions := questionsAbout(a.Segment(), hosts, min(ethernetMTU, mtu), mtu)
 	if pings, _ := m.lastPings(a.Segment()); pings.Passes >= mtu {
 		questions = append(questions, sitesurvey.Question{Kind: sitesurvey.Echo, Host: pings.Peer, Size: mtu})
 	}
-	return m.survey(ctx, a.Segment(), func(s *surveyor) {
+	results := m.survey(ctx, a.Segment(), func(s *surveyor) {
 		for _, q := range questions {
 			var likelyMAC net.HardwareAddr
 			if q.Host == peer.Addr {
@@ -107,6 +107,22 @@ func (m *Monitor) surveyAsSource(ctx context.Context, a state.Attachment, e podn
 			s.ask(ctx, patience, q, likelyMAC)
 		}
 	})
+	return m.withoutOwnWorkloads(a.Segment(), results)
+}
+
+// withoutOwnWorkloads drops the results about hosts on this node. They answer even if the node is cut off, and would then keep
+// every VM from leaving it.
+func (m *Monitor) withoutOwnWorkloads(on state.Segment, results sitesurvey.Results) sitesurvey.Results {
+	for _, a := range m.cfg.Ports.Records.All() {
+		if a.Segment() != on {
+			continue
+		}
+		addrs := m.cfg.Ports.Of(a).Addrs.Addrs()
+		results = slices.DeleteFunc(results, func(r sitesurvey.Result) bool {
+			return r.MAC == a.MAC || slices.Contains(addrs, r.Host) || a.IsGranted(r.Host)
+		})
+	}
+	return results
 }
 
 // knownHosts returns the next hop that has last answered on a segment, and other hosts that have talked to its workloads.

@@ -4,6 +4,7 @@
 package reachability
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -29,6 +30,8 @@ type surveyor struct {
 	// found has the MAC addresses of the hosts that have replied.
 	found   map[netip.Addr]net.HardwareAddr
 	results sitesurvey.Results
+	// err is the first reason why a probe could not be sent.
+	err error
 }
 
 // survey calls ask with a surveyor, and returns the results.
@@ -46,6 +49,9 @@ func (m *Monitor) survey(ctx context.Context, on state.Segment, ask func(*survey
 	}
 	if s.sender == nil {
 		ask(s)
+	}
+	if err := cmp.Or(ctx.Err(), s.err); err != nil {
+		m.cfg.Log.Warn("can't finish the test of the site for a migration; what is untested refuses nothing", "on", on.String(), "err", err)
 	}
 	return s.results
 }
@@ -89,13 +95,13 @@ func (s *surveyor) askNeighbor(ctx context.Context, p probe.Patience, q sitesurv
 	if q.Size == 0 {
 		mac, err := s.sender.Find(ctx, p, probe.Neighbor{Addr: q.Host, MAC: likelyMAC})
 		s.found[q.Host] = mac
-		return resultUnlessError(mac != nil, err)
+		return s.resultUnlessError(mac != nil, err)
 	}
 	if s.found[q.Host] == nil {
 		return health.Untested
 	}
 	host := probe.Neighbor{Addr: q.Host, MAC: s.found[q.Host]}
-	return resultOfLarge(q.Size, func(size int) (bool, error) { return s.sender.Passes(ctx, p, host, size) })
+	return s.resultOfLarge(q.Size, func(size int) (bool, error) { return s.sender.Passes(ctx, p, host, size) })
 }
 
 // askByEcho pings through the workload that stands for the segment, if that has the same peer and may send such packets.
@@ -104,7 +110,7 @@ func (s *surveyor) askByEcho(ctx context.Context, p probe.Patience, q sitesurvey
 	if e.Peer != q.Host || e.MTU < q.Size {
 		return health.Untested
 	}
-	return resultOfLarge(q.Size, func(size int) (passes bool, err error) {
+	return s.resultOfLarge(q.Size, func(size int) (passes bool, err error) {
 		err = s.withSender(w, func(from *sender) { passes = from.ping(ctx, p, e.hop, size) })
 		return passes, err
 	})
@@ -127,18 +133,19 @@ func (s *surveyor) askRelay(ctx context.Context, p probe.Patience) health.Result
 }
 
 // resultOfLarge tests a size. Its loss counts only if a small packet passes right afterwards.
-func resultOfLarge(size int, passes func(size int) (bool, error)) health.Result {
-	if result := resultUnlessError(passes(size)); result != health.Failed {
+func (s *surveyor) resultOfLarge(size int, passes func(size int) (bool, error)) health.Result {
+	if result := s.resultUnlessError(passes(size)); result != health.Failed {
 		return result
 	}
-	if resultUnlessError(passes(probe.SmallPacket)) != health.Passed {
+	if s.resultUnlessError(passes(probe.SmallPacket)) != health.Passed {
 		return health.Untested
 	}
 	return health.Failed
 }
 
-func resultUnlessError(passed bool, err error) health.Result {
+func (s *surveyor) resultUnlessError(passed bool, err error) health.Result {
 	if err != nil {
+		s.err = cmp.Or(s.err, err)
 		return health.Untested
 	}
 	return health.ResultOf(passed)
