@@ -92,7 +92,10 @@ func (o *ovnWaiter) awaitAddressUsable(ctx context.Context, a *state.Add, netns 
 	var hop netip.Addr
 	var hw net.HardwareAddr
 	// Older controllers report a conflict only in an Event, which is worth reading if another host answers.
-	inUse := func(ctx context.Context) bool { return o.leases.IsAddressInUse(ctx, a) }
+	// Every ADD asks that while OVN is slow, so both frames of the question count as retransmissions.
+	inUse := func(ctx context.Context) bool {
+		return framebudget.From(ctx).TakeSpareTurn() && o.leases.IsAddressInUse(framebudget.Repeated(ctx), a)
+	}
 	rejection, err := o.unlessRejected(polling, a, podevent.Fact{Address: way.Addr.Addr()}, inUse, func(ctx context.Context) (err error) {
 		hop, hw, err = probe.AwaitNextHop(ctx, link, way)
 		return err
