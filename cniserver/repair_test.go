@@ -71,7 +71,7 @@ func (n *repairNode) beginAdd(sandbox string) (*state.Add, []addStep) {
 		State: state.Adding, ContainerID: sandbox, IfName: "net1", Namespace: n.pod.Namespace, Pod: n.pod.Name, UID: n.pod.UID,
 		OnNetwork: state.OnNetwork{NADKey: "ns/lan", Network: "lan", MAC: "02:00:00:00:00:07"},
 	}}
-	done := n.steps(nil)[:3]
+	done := n.steps(nil)[:2]
 	for _, step := range done {
 		n.must(step.do(n.t.Context(), a))
 	}
