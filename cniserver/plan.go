@@ -4,11 +4,11 @@
 package cniserver
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
 )
@@ -139,6 +139,7 @@ func newAdd(in planInput, kind state.AddressKind, static *podnet.Static) *state.
 	}
 	a.Limits = new(state.Limits(in.request.bandwidth))
 	a.SetAddressKind(kind)
+	a.SetGuestTag(cmp.Or(in.guest.Entry.NIC.Tag, in.guest.Entry.NIC.VLAN)) // a guest that migrates keeps its tag
 	a.Static = static
 	a.StaticOnly = in.addressSettings().staticOnly
 	a.Chooses = a.GuestSetsIPv4() && in.conf.Learn == podnet.LearnAll
@@ -181,7 +182,7 @@ func newAttachment(in planInput) state.Attachment {
 		SandboxKey:  vswitch.SandboxKeyFor(in.pod, in.request.bandwidth),
 		OnNetwork: state.OnNetwork{
 			Network: conf.Name, NADKey: in.request.NADKey, MAC: in.mac.String(), IPAM: leases.ResolveIPAM(conf.DHCP, in.call.args),
-			RelayNextHop: relayNextHop(conf),
+			RelayNextHop: uplink.Of(conf).NextHop,
 			Topology:     conf.Link().Topology, PhysicalNetwork: conf.PhysicalNetworkName, VLAN: conf.VLANID, MTU: conf.MTU,
 		},
 		Endpoint: state.Endpoint{VM: in.guest.VM, SourceVM: in.guest.SourceVM, NetAdmin: in.guest.VM == "" && hasNetAdmin(in.pod)},
@@ -237,10 +238,4 @@ func checkDevice(device *vfio.Device, guest bool) error {
 		return fmt.Errorf("its driver %s provides no network interface on the node", device.Driver)
 	}
 	return nil
-}
-
-// relayNextHop returns the zero Addr for a network without a router.
-func relayNextHop(conf *podnet.NetConf) netip.Addr {
-	router, _ := topology.RouterOf(conf)
-	return router.NextHop
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 )
 
 // This file is the controller's only writer of pods' annotations. The loop says which edit of each kind a port needs
@@ -44,6 +45,7 @@ const (
 	surveyEdit
 	learnedAddressEdit
 	recordEdit
+	uplinkEdit
 	reportEdit
 	editKinds
 )
@@ -57,6 +59,7 @@ var editNames = [editKinds]string{
 	surveyEdit:          "request of a migration's target",
 	learnedAddressEdit:  "learned address",
 	recordEdit:          "port record",
+	uplinkEdit:          "edited uplink",
 	reportEdit:          "problems",
 }
 
@@ -109,6 +112,15 @@ func surveyRelayEdit(k rowgroup.Key, id *sitesurvey.ID) *edit {
 	}
 	apply := func(old string) (string, error) { return sitesurvey.RelayField.Write(old, k.NADKey(), *id) }
 	return &edit{priority: immediate, apply: apply, value: *id}
+}
+
+// portUplinkEdit returns the edit that tells a port's node the uplink of its network, or nil if settings is nil.
+func portUplinkEdit(k rowgroup.Key, settings *uplink.Settings) *edit {
+	if settings == nil {
+		return nil
+	}
+	apply := func(old string) (string, error) { return uplink.Field.Write(old, k.NADKey(), settings) }
+	return &edit{priority: background, apply: apply, value: settings}
 }
 
 // setEdit says which edit of a kind a port needs now; nil for none. It replaces the one that is still waiting.

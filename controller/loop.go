@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/ownership"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
@@ -55,6 +56,7 @@ type loop struct {
 	flood        floodRepairs
 	checkedPorts []rowgroup.Key    // ports whose problems may have changed in this round
 	outages      map[string]string // why networks are cut off from the site
+	nextHops     silentNextHops
 	routerMoves  map[rowgroup.Key]routerMove
 	edits        editQueue
 	granting     granting
@@ -108,6 +110,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		flood:      newFloodRepairs(),
 		outages:    map[string]string{},
 
+		nextHops:    silentNextHops{byPort: map[rowgroup.Key]outcome.Neighbor{}},
 		routerMoves: map[rowgroup.Key]routerMove{},
 	}
 }

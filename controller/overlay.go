@@ -60,7 +60,7 @@ func (l *loop) followRouter(k rowgroup.Key, location *outcome.RouterLocation) {
 		return
 	}
 	now := time.Now()
-	if l.routerMoves[k].to != *location {
+	if l.routerMoves[k].to != *location || location.IsUnsettled {
 		l.routerMoves[k] = routerMove{*location, now}
 	}
 	elapsed := now.Sub(l.routerMoves[k].at)

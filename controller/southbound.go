@@ -45,6 +45,7 @@ type southbound interface {
 	SetLearners(routerPorts []string)
 	RemoveMACBindings(ctx context.Context, observed ...sbdb.MACBinding) error
 	ForgetMACElsewhere(ctx context.Context, mac string, switchKey, portKey int) error
+	ForgetStaleNeighbor(ctx context.Context, routerPort string, ip netip.Addr, before time.Time) error
 }
 
 // observedMAC is a MAC address that a learner has heard.

@@ -36,6 +36,8 @@ type southboundFake struct {
 	bindings map[string]sbdb.Binding
 	observed []observation
 	learners []string
+	// nextHopConfirmed is the time in the MAC binding of the next hop of overlayNAD, or zero if there is none.
+	nextHopConfirmed time.Time
 }
 
 // observation is a row that a learner has made.

@@ -162,6 +162,7 @@ func (l *loop) plan(db Database, k rowgroup.Key, desired outcome.Outcome) (s ste
 	if k.Kind == rowgroup.KindNetwork {
 		l.setOutage(k.Network(), s.outcome.Outage)
 	}
+	l.setSilentNextHop(k, s.outcome.SilentNextHop)
 	l.followRouter(k, s.outcome.Router)
 	l.checkFlooding(time.Now(), k, s.outcome.Rows)
 	if s.want, act = l.target(k, s.outcome); !act {
@@ -204,6 +205,7 @@ func (l *loop) editAfterRows(s step) {
 	l.setEdit(s.key, afterRowsEdit, l.entryEdit(s.key, s.outcome.Edit))
 	l.setEdit(s.key, auditEdit, auditGrantEdit(s.key, s.outcome.Audit))
 	l.setEdit(s.key, surveyEdit, surveyRelayEdit(s.key, s.outcome.SurveyRelay))
+	l.setEdit(s.key, uplinkEdit, portUplinkEdit(s.key, s.outcome.Uplink))
 	l.setEdit(s.key, recordEdit, portRecordEdit(s.outcome.Record))
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	libovsdb "github.com/ovn-org/libovsdb/ovsdb"
 
@@ -60,6 +61,20 @@ func (v *View) Neighbor(ctx context.Context, routerPort string, ip netip.Addr) (
 	row := r.row(sb.MACBindingTable, []string{"mac"}, equal("logical_port", routerPort), equal("ip", ip.String()))
 	mac, _ := row["mac"].(string)
 	return mac, r.err
+}
+
+// ForgetStaleNeighbor makes a router port forget the MAC address of an IP address, if OVN has last confirmed it before a time.
+func (v *View) ForgetStaleNeighbor(ctx context.Context, routerPort string, ip netip.Addr, before time.Time) error {
+	s := v.session.Load()
+	if s == nil {
+		return ovsdb.ErrEnded
+	}
+	isStale := libovsdb.NewCondition("timestamp", libovsdb.ConditionLessThan, before.UnixMilli())
+	return s.Commit(ctx, libovsdb.Operation{
+		Op:    libovsdb.OperationDelete,
+		Table: sb.MACBindingTable,
+		Where: []libovsdb.Condition{equal("logical_port", routerPort), equal("ip", ip.String()), isStale},
+	})
 }
 
 // reader asks the server for single rows. After an error it finds no more.

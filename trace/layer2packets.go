@@ -50,7 +50,7 @@ func (l layer2) packets(a *attachment) []Packet {
 	discover := fromPod(broadcastMAC, udp(netip.IPv4Unspecified(), netip.AddrFrom4([4]byte{255, 255, 255, 255}), 68))
 	packets = append(packets, Packet{Name: "DHCPDISCOVER", course: toSite, Command: discover})
 	if !a.isRouterElsewhere() {
-		offer := followCommand(names.Uplink(), names.LocalnetPort(), anyMAC, r.UplinkMAC().String(), udp(r.Server, router, 67))
+		offer := followCommand(names.Uplink(), names.LocalnetPort(), anyMAC, l.uplinkMAC(a), udp(r.Server, router, 67))
 		packets = append(packets, Packet{Name: "DHCPOFFER", course: toPod, Command: offer})
 	}
 	return append(packets, Packet{Name: "renewal", course: toSite, Command: fromPod(routerMAC, udp(own, r.Server, 68))})

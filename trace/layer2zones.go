@@ -12,6 +12,8 @@ import (
 type Zones struct {
 	// Own is the zone's node.
 	Own string `json:"own"`
+	// RouterMAC is the MAC address that the router has on the uplink while it is in this zone. Older controllers leave it out.
+	RouterMAC string `json:"routerMAC,omitempty"`
 	// Gateways are the gateway nodes, as their Node objects describe them.
 	Gateways []GatewayNode `json:"gateways,omitempty"`
 	// Faults say why some nodes can't be reached.
@@ -38,4 +40,12 @@ func (a *attachment) isRouterElsewhere() bool {
 	}
 	zones := a.Controller.Zones
 	return !slices.ContainsFunc(zones.Gateways, func(g GatewayNode) bool { return g.Active && g.Name == zones.Own })
+}
+
+// uplinkMAC returns the MAC address on the physical network of the router in the pod's zone.
+func (l layer2) uplinkMAC(a *attachment) string {
+	if c := a.Controller; c != nil && c.Zones != nil && c.Zones.RouterMAC != "" {
+		return c.Zones.RouterMAC
+	}
+	return l.router.UplinkMAC().String()
 }

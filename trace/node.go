@@ -59,7 +59,7 @@ func lookAtNetwork(a *attachment) Finding {
 	if c := a.Controller; c != nil && len(c.NADProblems) > 0 {
 		return failed("see kubectl describe net-attach-def; docs/operations/troubleshooting.md explains the reasons", "NetworkAttachmentDefinition %s is rejected: %s", nad, list(c.NADProblems))
 	}
-	if a.Node != nil {
+	if a.Node != nil && !a.siteAnswers() { // the site may have moved together with the network
 		if moved := a.layout.moved(conf, a.Node); moved != "" {
 			return failed("undo the change to the network, or "+a.recreate(), "%s", moved)
 		}

@@ -50,6 +50,9 @@ var unusedRangeGuard = regexp.MustCompile(`(^ACL|acls: \[uuid) b936ab48-`)
 // migratedOnLayer2 matches the pinned addresses, their ACLs and that of the static ranges, which a network without learn: all no longer has.
 var migratedOnLayer2 = regexp.MustCompile(`^Address_Set 512a112d-|(^ACL|acls: \[uuid) (68cca1dd|feb60a2b|45004c6b|33ff2c92)-|^ACL 5fef8442-\S+ match: `)
 
+// routerAgeThreshold matches the option that now also says when the router of a layer2 network probes its neighbors.
+var routerAgeThreshold = regexp.MustCompile(`^Logical_Router \S+ options: \[mac_binding_age_threshold 300\]`)
+
 var migratedBefore82dac3d = []*regexp.Regexp{
 	// Of 0bccf8b, and replaced since b0298c7: an open port's security without 0.0.0.0/0, the guard
 	// dhcpServerPhysical, and the priority of two other guards.
@@ -117,7 +120,7 @@ func checkUpgrade(t *testing.T, name string, archive []byte) {
 	}
 	replaced := slices.Clone(migrated[name])
 	if s.Lab.Overlay != nil {
-		replaced = append(replaced, migratedOnLayer2)
+		replaced = append(replaced, migratedOnLayer2, routerAgeThreshold)
 	}
 	s.checkKept(s.withRenamedSets(stored, storedSets), s.facts(sandboxes), replaced...)
 	must(t, s.checkACLsHaveNames())

@@ -107,7 +107,9 @@ func (u *Auditor) flushAfterMoves(ctx context.Context, a state.Attachment, moves
 		if backoff.Sleep(ctx, flushDelay) != nil {
 			return
 		}
-		u.cfg.FlushBridge(a.Segment())
+		if now, ok := u.cfg.Attachments.Get(a.Key()); ok { // its network may have been edited
+			u.cfg.FlushBridge(now.Segment())
+		}
 	}
 }
 

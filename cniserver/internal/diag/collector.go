@@ -110,7 +110,8 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	a, attached := c.findAttachment(q)
 	n.Attached = attached
 	n.VF = a.DHCPPath().String()
-	n.PhysicalNetwork, n.VLAN, n.Topology = a.PhysicalNetwork, a.VLAN, a.Topology
+	atAdd := a.UplinkAtAdd()
+	n.PhysicalNetwork, n.VLAN, n.Topology = atAdd.PhysicalNetwork, atAdd.VLAN, a.Topology
 	if attached {
 		n.Drops = c.drops.Trace(ctx, a)
 		n.DropsUnsettled = c.drops.IsUnsettled(a)

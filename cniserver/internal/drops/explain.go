@@ -105,7 +105,7 @@ func explainVLANTag(s subject) explanation {
 	e := explanation{cause: fmt.Sprintf("OVN drops the frames with the tag of VLAN %d", s.sample.VLAN), remedy: "send untagged frames"}
 	switch {
 	case s.IsTagged():
-		e.remedy = fmt.Sprintf("don't put a second tag inside that of VLAN %d", s.VLAN)
+		e.remedy = fmt.Sprintf("don't put a second tag inside that of VLAN %d", s.GuestTag())
 	case s.sample.VLAN == 0 || s.sample.VLAN == s.VLAN:
 	case s.IsVM() && !s.HasVF() && !s.Segment().IsRouted():
 		e.remedy = fmt.Sprintf(`name a localnet network with "vlanID": %d for this NIC in the VM's annotation %s, and restart the VM (docs/guides/trunks.md)`, s.sample.VLAN, trunk.Annotation)

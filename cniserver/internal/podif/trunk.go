@@ -67,7 +67,7 @@ func CheckParentCarrier(a state.Attachment) error {
 	if err != nil || nic.Attrs().RawFlags&unix.IFF_LOWER_UP != 0 {
 		return err
 	}
-	return fmt.Errorf("interface %s, which carries VLAN %d, is down in the pod or on the node", trunk.ParentOf(a.IfName), a.VLAN)
+	return fmt.Errorf("interface %s, which carries VLAN %d, is down in the pod or on the node", trunk.ParentOf(a.IfName), a.GuestTag())
 }
 
 // JoinTrunk connects a tagged attachment to its NIC, unless it is connected already.
@@ -135,7 +135,7 @@ func CheckTrunk(a state.Attachment) error {
 	redirects, err := p.redirectsOf(a)
 	for _, r := range redirects {
 		if exists, err := r.Exists(p.Handle); !exists {
-			return cmp.Or(err, cnierr.Expect(fmt.Sprintf("tc filter for VLAN %d on interface %s", a.VLAN, r.From.Link.Attrs().Name), "one"))
+			return cmp.Or(err, cnierr.Expect(fmt.Sprintf("tc filter for VLAN %d on interface %s", a.GuestTag(), r.From.Link.Attrs().Name), "one"))
 		}
 	}
 	return err
@@ -155,9 +155,9 @@ func (p *Netns) redirectsOf(a state.Attachment) ([]vlantag.Redirect, error) {
 		return nil, err
 	}
 	return []vlantag.Redirect{
-		{From: vlantag.Egress(nic), To: vlantag.Egress(macvlan), VLAN: a.VLAN, Takes: vlantag.Tagged},
-		{From: vlantag.Ingress(macvlan), To: vlantag.Ingress(nic), VLAN: a.VLAN, Takes: vlantag.All},
-		{From: vlantag.Ingress(own), To: vlantag.Ingress(nic), VLAN: a.VLAN, Takes: vlantag.FloodedFragments},
+		{From: vlantag.Egress(nic), To: vlantag.Egress(macvlan), VLAN: a.GuestTag(), Takes: vlantag.Tagged},
+		{From: vlantag.Ingress(macvlan), To: vlantag.Ingress(nic), VLAN: a.GuestTag(), Takes: vlantag.All},
+		{From: vlantag.Ingress(own), To: vlantag.Ingress(nic), VLAN: a.GuestTag(), Takes: vlantag.FloodedFragments},
 	}, nil
 }
 

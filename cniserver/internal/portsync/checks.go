@@ -25,6 +25,7 @@ const (
 	checkRulesKept reconcile.Name = "look for lost rules"
 	checkPort      reconcile.Name = "sync port"
 	checkTrunk     reconcile.Name = "sync trunk"
+	checkUplink    reconcile.Name = "follow uplink"
 	// CheckEntry restores an entry that another client of the API has changed or removed.
 	CheckEntry reconcile.Name = "sync entry"
 )
@@ -72,6 +73,13 @@ func (s *Syncer) Checks() []reconcile.Check {
 			FirstRetry:  time.Second, LongestRetry: state.SurveyInterval,
 			Failure: "can't connect a tagged VLAN to its guest's NIC; will retry",
 			LogOnce: true,
+		},
+		{
+			Name: checkUplink, Run: reconcile.Once(s.followUplink),
+			DueOnUpdate: func(pod *corev1.Pod, a state.Attachment) bool { return s.editedUplink(pod, a) != nil },
+			FirstRetry:  time.Second,
+			Failure:     "can't follow an edit of a pod's network; will retry",
+			LogOnce:     true,
 		},
 		{
 			Name: CheckEntry, Run: reconcile.Once(s.RepairEntry),

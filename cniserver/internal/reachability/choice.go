@@ -47,7 +47,7 @@ func (s *segment) sendersFor(r Request, own workload) (senders []workload) {
 	for i, w := range senders {
 		senders[i].mtu = cmp.Or(r.MTU, w.mtu)
 		if r.On.IsRouted() {
-			senders[i].RelayNextHop = cmp.Or(r.Peer, w.RelayNextHop) // the NAD may have changed since the ADD
+			senders[i].RelayNextHop = cmp.Or(r.Peer, w.RelayNextHop) // the records of older versions lack it
 		}
 	}
 	return senders

@@ -51,13 +51,21 @@ func (m *Monitor) follow(key string) {
 	isLive = isLive && !m.cfg.OnlyOnRequest && !m.cfg.Ports.Records.IsReplaced(p.Attachment)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	var hasAnswered bool
 	for _, s := range m.segments {
-		if old := s.members[key]; old != nil && (!isLive || old.Sequence != p.Sequence) {
+		switch old := s.members[key]; {
+		case old == nil:
+		case !isLive || old.Sequence != p.Sequence:
+			delete(s.members, key)
+		case s.on != p.Segment(): // the network has been edited, and a gateway that is silent after that is an outage
+			hasAnswered = s.hasAnswered
 			delete(s.members, key)
 		}
 	}
 	if isLive {
-		m.segmentFor(p.Segment()).put(time.Now(), workloadOf(p))
+		s := m.segmentFor(p.Segment())
+		s.hasAnswered = s.hasAnswered || hasAnswered
+		s.put(time.Now(), workloadOf(p))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ifconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -86,6 +87,10 @@ type OnNetwork struct {
 	MTU             int    `json:"mtu"`
 	// RelayNextHop is the site's router on an overlay's uplink. The records of v0.5.0 and earlier lack it.
 	RelayNextHop netip.Addr `json:"relay_next_hop,omitzero"`
+	// FirstUplink has PhysicalNetwork, VLAN and RelayNextHop as they were at the ADD, if they have followed an edit of the network since.
+	FirstUplink *uplink.Settings `json:"first_uplink,omitempty"`
+	// Tag is set if the guest's tag for a VLAN of a trunk differs from VLAN. Use GuestTag to read it.
+	Tag int `json:"tag,omitempty"`
 }
 
 // Endpoint says who uses an attachment's address, and through which device.

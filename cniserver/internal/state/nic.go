@@ -5,7 +5,7 @@ package state
 
 import "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 
-// Link returns the link of the attachment, as podnet.NetConf.Link did at its ADD.
+// Link returns the link of the attachment, as podnet.NetConf.Link does for its network.
 func (a Attachment) Link() podnet.NIC {
 	return podnet.NIC{Network: a.Network, Topology: a.Topology, PhysicalNetwork: a.PhysicalNetwork, VLAN: a.VLAN}
 }
@@ -17,6 +17,7 @@ func (a Attachment) NIC() podnet.NIC {
 	}
 	nic := a.Link()
 	nic.Interface = a.IfName
+	nic.Tag = a.Tag
 	if a.SourceVM != a.Namespace+"/"+a.VM {
 		nic.Origin = a.SourceVM
 	}

@@ -178,6 +178,10 @@ func (s *Store) Create(a *Add) (older *Attachment, err error) {
 			// Remedy: No action needed. The runtime retries.
 			return nil, cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("CNI_IFNAME %q: the pod is being attached to %s as %q at the same time", a.IfName, a.NADKey, other.IfName))
 		}
+		if a.sharesTagWith(other) {
+			// Remedy: Restart the VM. A running guest keeps its tags when a `vlanID` is edited.
+			return nil, cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("the guest would use the tag %d for both %s and %s", a.GuestTag(), a.NADKey, other.NADKey))
+		}
 		a.Sequence = max(a.Sequence, other.Sequence+1)
 	}
 	for key, other := range all {

@@ -243,7 +243,7 @@ func (st *State) readRows(k rowgroup.Key, store func()) {
 func (st *State) storeNetworkRows(k rowgroup.Key, rows nbdb.Rows) {
 	if k.Kind == rowgroup.KindNetwork {
 		st.in.Rows.StoreTopology(k.Network(), rows.Switches)
-		st.gateways.RememberWrittenChassis(k.Network(), rows.GatewayChassis)
+		st.gateways.Remember(k.Network(), rows)
 	}
 	if k.Kind == rowgroup.KindTransit {
 		st.networks.Transits.Remember(k.Network(), rows)

@@ -172,7 +172,7 @@ func (st *State) DescribeGateways(network string) (zones *trace.Zones, unmapped 
 	if conf == nil {
 		return nil, st.gateways.Unmapped(network)
 	}
-	zones = &trace.Zones{Own: st.in.Objects.OwnNode(), Faults: st.networks.Transits.Faults(conf)}
+	zones = &trace.Zones{Own: st.in.Objects.OwnNode(), RouterMAC: st.gateways.UplinkMAC(conf), Faults: st.networks.Transits.Faults(conf)}
 	for _, g := range st.gateways.StatusInZones(conf) {
 		switch {
 		case !g.IsUnmapped:

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -47,6 +48,8 @@ type Entry struct {
 	// Record is the backup copy of the port's database row in the pod's annotation, whichever controller wrote it. It
 	// is nil if there is none.
 	Record *nbrows.PortRecord
+	// Uplink is nil unless the network's uplink has been edited while the port existed.
+	Uplink *uplink.Settings
 	// Report holds the problems that any controller has written into the pod's annotation for this attachment.
 	Report entryproblem.Report
 	// Audit is the zero value unless the port is in audit mode, or is entering or leaving it.

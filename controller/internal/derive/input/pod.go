@@ -21,6 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/namedport"
@@ -88,6 +89,7 @@ func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
 	}
 	records := nbrows.ParseRecords(out.Annotation)
 	reports := entryproblem.Controller.Read(out.Annotation)
+	uplinks := uplink.Field.Read(out.Annotation)
 	audits := audit.Read(out.Annotation)
 	surveyRequests := sitesurvey.RequestField.Read(out.Annotation)
 	surveyRelays := sitesurvey.RelayField.Read(out.Annotation)
@@ -101,6 +103,7 @@ func ParsePod(p *corev1.Pod, annotation podnet.AnnotationKey) *Pod {
 			e.setPort(rowgroup.Port(nadKey, p.Namespace, p.Name), out.VM != "")
 			e.Record = records[nadKey]
 			e.Report = reports[nadKey]
+			e.Uplink = uplinks[nadKey]
 			e.Audit = audits[nadKey]
 			e.SurveyRequest = surveyRequests[nadKey]
 			e.SurveyRelay = surveyRelays[nadKey]

@@ -88,3 +88,6 @@ const LeaseKey = "ovn-dhcp-ipam/lease"
 // IsolatedKey is the key of external_ids that marks a port that is enabled only for OVN's DHCP answers. In all other
 // respects, such a port counts as disabled.
 const IsolatedKey = "ovn-dhcp-ipam/isolated"
+
+// UplinkEditedKey is the key of external_ids that marks a port whose entry has yet to be told of an edit of its network's uplink.
+const UplinkEditedKey = "ovn-dhcp-ipam/uplink-edited"

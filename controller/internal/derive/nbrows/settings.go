@@ -7,8 +7,10 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -152,3 +154,12 @@ func (s NetworkSettings) String() string {
 
 // VLAN returns the VLAN of the network, or of its uplink.
 func (s NetworkSettings) VLAN() VLAN { return VLAN{s.PhysicalNetworkName, s.VLANID} }
+
+// Uplink returns the settings that a node has to follow for running pods.
+func (s NetworkSettings) Uplink() uplink.Settings {
+	out := uplink.Settings{PhysicalNetwork: s.PhysicalNetworkName, VLAN: s.VLANID}
+	if s.NextHop != "" {
+		out.NextHop, _ = netip.ParseAddr(s.NextHop)
+	}
+	return out
+}

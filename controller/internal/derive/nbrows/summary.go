@@ -30,6 +30,8 @@ type Summary struct {
 	Open, Disabled bool
 	// Audited means that the port is in audit mode. The other fields describe it as it would be otherwise.
 	Audited bool
+	// UplinkEdited means that the port has UplinkEditedKey.
+	UplinkEdited bool
 	// GrantedSources is what the port_security of an open port lists after AnyAddress, such as virtual IPs and routed prefixes.
 	GrantedSources string
 	// standby is read through AsForwarded. A port on standby counts as disabled.
@@ -131,6 +133,7 @@ func Summarize(k rowgroup.Key, owned nbdb.Rows) Summary {
 		h.dhcpOptionsUUID = p.DHCPv4Options
 		h.Disabled = p.Enabled != nil && !*p.Enabled
 		guest = p.Options[OptionNoAnnouncement] != ""
+		h.UplinkEdited = p.ExternalIDs[UplinkEditedKey] != ""
 		h.Audited = IsAudited(p)
 		security := OwnElements(p, PortSecurityOf(p))
 		own := slices.Concat(OwnElements(p, AddressesOf(p)), security)

@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -53,6 +54,8 @@ type Gateways struct {
 type writtenGateways struct {
 	chassis  map[string][]string // by node
 	unmapped []string
+	// uplinkMAC is the router's MAC address on the physical network.
+	uplinkMAC string
 }
 
 // NewGateways returns Gateways that know no chassis yet. With noSouthbound, they wait for none.
@@ -95,10 +98,15 @@ func (g *Gateways) SetPhysicalNetworks(byChassis map[string][]string) {
 	g.bridgeMappings.SetAll(mapped)
 }
 
-// RememberWrittenChassis remembers which gateway chassis a network's northbound rows name.
-func (g *Gateways) RememberWrittenChassis(network string, rows []nbdb.GatewayChassis) {
+// Remember stores what a network's northbound rows say about its router's uplink.
+func (g *Gateways) Remember(network string, rows nbdb.Rows) {
 	written := writtenGateways{chassis: map[string][]string{}}
-	for _, row := range rows {
+	for _, port := range rows.RouterPorts {
+		if port.Name == topology.Layer2(network).RouterToUplink() {
+			written.uplinkMAC = port.MAC
+		}
+	}
+	for _, row := range rows.GatewayChassis {
 		node := row.ExternalIDs[gatewayNodeKey]
 		written.chassis[node] = append(written.chassis[node], row.Chassis)
 		slices.Sort(written.chassis[node])
@@ -106,7 +114,7 @@ func (g *Gateways) RememberWrittenChassis(network string, rows []nbdb.GatewayCha
 			written.unmapped = strings.Split(nodes, ",")
 		}
 	}
-	g.written.Set(network, written, len(rows) > 0)
+	g.written.Set(network, written, len(rows.GatewayChassis) > 0 || written.uplinkMAC != "")
 }
 
 // gatewayHealth ranks how likely it is that a gateway node can carry traffic. The lowest value is the best.

@@ -10,11 +10,16 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // With a zone on each node, OVN can't move a router. Each controller chooses the active gateway node instead, and only the zone of
 // that node has the router. All must make the same choice, so it depends on nothing but the NAD and the Nodes.
+//
+// A zone that has lost the API keeps its router, since it can't tell whether all others have lost it too. So two zones can have
+// the router for a long time. Both forward, each from its own MAC address on the physical network: a shared one would move between
+// two switch ports with every packet, until the site's switches freeze it.
 
 // startUpTime is how long OVN and our controller may need on a node that has become Ready.
 const startUpTime = 2 * time.Minute
@@ -27,10 +32,38 @@ func (g *Gateways) healthInAnyZone(conf *podnet.NetConf, node string) gatewayHea
 		return gatewayUnmapped
 	case n.Dead:
 		return gatewayNotReady
-	case n.Cordoned, !g.derivations.Passed(n.ReadySince.Add(startUpTime)):
+	case n.Cordoned, g.isStartingUp(n):
 		return gatewayRestarting
 	}
 	return gatewayHealthy
+}
+
+func (g *Gateways) isStartingUp(n *input.Node) bool {
+	return !g.derivations.Passed(n.ReadySince.Add(startUpTime))
+}
+
+// hasReturningNode reports whether a gateway node on standby has just become Ready. If it had lost the API, its zone now removes a
+// router to which the site and the other zones may still be sending.
+func (g *Gateways) hasReturningNode(conf *podnet.NetConf) bool {
+	if !g.objects.HasZones() {
+		return false
+	}
+	active := g.activeGateway(conf).node
+	return slices.ContainsFunc(conf.DHCP.Relay.Nodes, func(node string) bool {
+		n := g.objects.Nodes.Get(node)
+		return node != active && n != nil && g.isStartingUp(n)
+	})
+}
+
+// UplinkMAC returns the MAC address on the physical network for a router in this controller's database. The router of an earlier
+// release keeps the shared one until it moves, because OVN 25.03 doesn't announce a change.
+func (g *Gateways) UplinkMAC(conf *podnet.NetConf) string {
+	router, _ := topology.RouterOf(conf)
+	shared := router.UplinkMAC().String()
+	if !g.objects.HasZones() || g.written.Get(conf.Name).uplinkMAC == shared {
+		return shared
+	}
+	return router.UplinkMACOn(g.objects.OwnNode()).String()
 }
 
 // activeGateway returns the first of the healthiest gateway nodes.

@@ -16,12 +16,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// neighborAgeSeconds is how many seconds the router of a layer2 network remembers what it has learned by ARP.
-//
-// If ovn-controller is down for that long on the active gateway node, the router forgets its next hop, and traffic to the
-// site stops.
-const neighborAgeSeconds = "300"
-
 // layer2Layout holds what is specific to the layer2 topology. The network's router relays DHCP, and is the only
 // connection to the physical network.
 type layer2Layout struct {
@@ -95,7 +89,7 @@ func (l layer2Layout) SiteRows(pods nbdb.Switch) outcome.Outcome {
 			Name: names.Router(),
 			Options: map[string]string{
 				"always_learn_from_arp_request": "false", // otherwise the southbound database would list every host on the VLAN
-				"mac_binding_age_threshold":     neighborAgeSeconds,
+				"mac_binding_age_threshold":     neighborThresholds(l.nets.gateways.hasReturningNode(l.conf)),
 			},
 			ExternalIDs: ids(),
 		}},
@@ -110,7 +104,7 @@ func (l layer2Layout) SiteRows(pods nbdb.Switch) outcome.Outcome {
 		}, {
 			Name:        names.RouterToUplink(),
 			Router:      names.Router(),
-			MAC:         l.router.UplinkMAC().String(),
+			MAC:         l.nets.gateways.UplinkMAC(l.conf),
 			Networks:    []string{l.router.Uplink.String()},
 			ExternalIDs: ids(),
 		}},
@@ -122,6 +116,9 @@ func (l layer2Layout) SiteRows(pods nbdb.Switch) outcome.Outcome {
 		}},
 		DHCPRelays:     []nbdb.DHCPRelay{{Name: names.Router(), Server: l.router.Server.String()}},
 		GatewayChassis: chassis,
+	}
+	if !l.nets.objects.HasZones() {
+		rows.ACLs = []nbdb.ACL{l.standbyProbeGuard()}
 	}
 	protectControlPlane(&rows, &rows.Routers[0])
 	return outcome.Outcome{Rows: rows, Problems: problems, Outage: l.nets.gateways.outageReason(l.conf)}

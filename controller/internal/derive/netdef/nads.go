@@ -128,7 +128,7 @@ func (nets *Networks) UpdateNADStatus() {
 	nets.Served.SetAll(now.networks)
 	nets.Neighbors.SetAll(neighborsAmong(now.networks))
 	nets.Disputes.SetAll(now.disputes)
-	nets.routerMACs.SetAll(now.uplinks.routerMACs())
+	nets.routerMACs.SetAll(now.uplinks.routerMACs)
 	for network := range now.networks {
 		nets.derivations.Begin(rowgroup.Network(network))
 		nets.derivations.Begin(rowgroup.NodeAddresses(network))

@@ -38,6 +38,9 @@ const (
 
 const optionTunnelKey = "requested-tnl-key"
 
+// locationAgeSeconds is how many seconds a transit switch remembers behind which node a silent MAC address is.
+const locationAgeSeconds = "300"
+
 // Transits derives the transit switches.
 type Transits struct {
 	nets    *Networks
@@ -129,7 +132,7 @@ func (t *Transits) Desired(network string) outcome.Outcome {
 	key := names.TunnelKey(conf.DHCP.Relay.TunnelKey)
 	rows := nbdb.Rows{Switches: []nbdb.Switch{{
 		Name:        names.Transit(),
-		OtherConfig: map[string]string{"interconn-ts": names.Transit(), optionTunnelKey: strconv.Itoa(key), "fdb_age_threshold": neighborAgeSeconds},
+		OtherConfig: map[string]string{"interconn-ts": names.Transit(), optionTunnelKey: strconv.Itoa(key), "fdb_age_threshold": locationAgeSeconds},
 		ExternalIDs: map[string]string{nbrows.OwnNetworkKey: network, nbrows.PluginKey: t.nets.objects.Plugin, nadsKey: strings.Join(t.nadsOf(network), " ")},
 	}}}
 	nodes, used := t.nodesOf(conf)
@@ -140,7 +143,12 @@ func (t *Transits) Desired(network string) outcome.Outcome {
 	}
 	router, _ := topology.RouterOf(conf)
 	active := t.nets.gateways.activeGateway(conf).node
-	return outcome.Outcome{Rows: rows, Router: &outcome.RouterLocation{MAC: router.GatewayMAC().String(), SwitchKey: key, PortKey: t.nets.objects.IDOfNode(active)}}
+	return outcome.Outcome{Rows: rows, Router: &outcome.RouterLocation{
+		MAC:         router.GatewayMAC().String(),
+		SwitchKey:   key,
+		PortKey:     t.nets.objects.IDOfNode(active),
+		IsUnsettled: t.nets.gateways.hasReturningNode(conf),
+	}}
 }
 
 func (t *Transits) portOf(network, node string, isUsed bool) nbdb.Port {

@@ -18,9 +18,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 )
 
-// routerMACPrefix is the prefix of the MAC addresses of all routers of layer2 networks.
-const routerMACPrefix = "0a:58:"
-
 // uplinkAddresses holds the addresses that a layer2 network's router needs on a VLAN, and that no other router there may
 // use.
 type uplinkAddresses struct {
@@ -56,6 +53,8 @@ type uplinkReservations struct {
 	disputes           networkConflicts
 	// tunnelKeys maps the keys of transit switches to their networks.
 	tunnelKeys map[int]string
+	// routerMACs maps the uplink MAC addresses of each router that exists or is about to be created to the router's network.
+	routerMACs map[macGroup]map[string]string
 }
 
 // findConflict returns a message that names the network, node or pod which already uses an address that a NAD's router needs,
@@ -125,6 +124,7 @@ func (u uplinkReservations) portWithAddress(on nbrows.VLAN, a netip.Addr) (rowgr
 func (u uplinkReservations) reserve(n *input.NAD) {
 	s := n.Settings()
 	u.reserveTunnelKey(n.Conf.Name, s)
+	u.reserveMACs(n.Conf.Name, s)
 	if c, ok := uplinkAddressesOf(s, n.Conf.Name); ok && !slices.Contains(u.reserved[s.VLAN()], c) {
 		u.reserved[s.VLAN()] = append(u.reserved[s.VLAN()], c)
 	}
@@ -141,25 +141,33 @@ func macGroupOf(on nbrows.VLAN, mac string) macGroup {
 	return macGroup{on, mac[strings.LastIndexByte(mac, ':')+1:]}
 }
 
-// routerMACs maps the uplink MAC address of each router that exists or is about to be created to the router's network.
-func (u uplinkReservations) routerMACs() map[macGroup]map[string]string {
-	routers := map[macGroup]map[string]string{}
-	for _, claims := range []map[nbrows.VLAN][]uplinkAddresses{u.existing, u.reserved} {
-		for on, all := range claims {
-			for _, c := range all {
-				router := topology.Router{Uplink: netip.PrefixFrom(c.address, c.address.BitLen())}
-				mac := router.UplinkMAC().String()
-				collections.Put(routers, macGroupOf(on, mac), mac, c.network)
-			}
-		}
+// reserveMACs records the MAC addresses that a network's router may have on its uplink.
+func (u uplinkReservations) reserveMACs(network string, s nbrows.NetworkSettings) {
+	address, err := netip.ParsePrefix(s.Address)
+	if err != nil {
+		return // the network has no router
 	}
-	return routers
+	router := topology.Router{Uplink: address}
+	macs := []string{router.UplinkMAC().String()}
+	for node := range strings.SplitSeq(s.Nodes, ",") {
+		macs = append(macs, router.UplinkMACOn(node).String())
+	}
+	for _, mac := range macs {
+		collections.Put(u.routerMACs, macGroupOf(s.VLAN(), mac), mac, network)
+	}
 }
 
 // uplinksInUse returns the addresses of the layer2 routers in the database, and of those that existed before the
 // database was lost, according to the backup copies of ports in the pods' annotations.
 func (nets *Networks) uplinksInUse(disputes networkConflicts) uplinkReservations {
-	u := uplinkReservations{nets, map[nbrows.VLAN][]uplinkAddresses{}, map[nbrows.VLAN][]uplinkAddresses{}, disputes, map[int]string{}}
+	u := uplinkReservations{
+		nets:       nets,
+		existing:   map[nbrows.VLAN][]uplinkAddresses{},
+		reserved:   map[nbrows.VLAN][]uplinkAddresses{},
+		disputes:   disputes,
+		tunnelKeys: map[int]string{},
+		routerMACs: map[macGroup]map[string]string{},
+	}
 	known := slices.Collect(nets.rows.RecordedNetworks.Get(""))
 	for network := range nets.rows.Topologies.All() {
 		known = append(known, network)
@@ -168,6 +176,7 @@ func (nets *Networks) uplinksInUse(disputes networkConflicts) uplinkReservations
 	for _, network := range slices.Compact(known) {
 		s := nets.rows.LastKnownSettings(network)
 		u.reserveTunnelKey(network, s)
+		u.reserveMACs(network, s)
 		if c, ok := uplinkAddressesOf(s, network); ok {
 			u.existing[s.VLAN()] = append(u.existing[s.VLAN()], c)
 		}
@@ -178,7 +187,7 @@ func (nets *Networks) uplinksInUse(disputes networkConflicts) uplinkReservations
 // checkRouterMAC returns an error if the router of a layer2 network uses a MAC address on a VLAN. A pod loses the
 // address even if it had it first, because the MAC addresses of routers are easy to guess.
 func (nets *Networks) checkRouterMAC(on nbrows.VLAN, mac string) error {
-	if !strings.HasPrefix(mac, routerMACPrefix) {
+	if !topology.MayBeRouterMAC(mac) {
 		return nil // most ports return here, and so add no dependency that has to be tracked
 	}
 	if network := nets.routerMACs.Get(macGroupOf(on, mac))[mac]; network != "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/records/storedlease"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -36,6 +37,8 @@ type Outcome struct {
 	Audit *AuditEdit
 	// SurveyRelay is the new value of sitesurvey.RelayField, or nil if that stays.
 	SurveyRelay *sitesurvey.ID
+	// Uplink is to be written into the entry once the port's row is written; nil if there is nothing to write.
+	Uplink *uplink.Settings
 	// Record updates the backup copy of the port's row in the pod's annotation. Unlike Edit, it is also applied if the
 	// port has no row or its row is kept unchanged.
 	Record *nbrows.RecordEdit
@@ -45,6 +48,8 @@ type Outcome struct {
 	Outage string
 	// Router is set for a transit switch.
 	Router *RouterLocation
+	// SilentNextHop is the next hop of a port's router if the node reports the site as unreachable, and otherwise nil.
+	SilentNextHop *Neighbor
 	// Addrs are a port's own addresses, its virtual IPs and the addresses of its stations. Policies match the port by them.
 	Addrs []netip.Addr
 }
@@ -73,4 +78,12 @@ type AuditEdit struct{ Grant *audit.Grant }
 type RouterLocation struct {
 	MAC                string
 	SwitchKey, PortKey int
+	// IsUnsettled says that another zone may still have the router too, and remove it at any moment.
+	IsUnsettled bool
+}
+
+// Neighbor is a host whose MAC address a router learns by ARP.
+type Neighbor struct {
+	RouterPort string
+	Addr       netip.Addr
 }

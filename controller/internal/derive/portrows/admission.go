@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -30,6 +31,7 @@ type admittedPort struct {
 	nad     *input.NAD
 	network string
 	layout  netdef.Layout
+	uplink  uplink.Settings
 	// addrs are those of the attachment's own addresses that the port may use, IPv4 first, and virtual those of its virtual IPs.
 	addrs, virtual []netip.Addr
 }
@@ -148,7 +150,7 @@ func (pp *Ports) admitToNetwork(k rowgroup.Key, p *input.Pod, e input.Entry, sta
 		wait.Problems = problems
 		return admittedPort{}, *wait, false
 	}
-	port = admittedPort{key: k, pod: p, entry: e, network: network, layout: layout}
+	port = admittedPort{key: k, pod: p, entry: e, network: network, layout: layout, uplink: uplink.Of(status.Conf)}
 	port.addrs, port.virtual = allowed.Own().Addrs(), allowed.Where(portaddr.Address.IsShared).Addrs()
 	return port, outcome.Outcome{Problems: problems}, true
 }

@@ -54,6 +54,8 @@ func (pp *Ports) portOutcome(port admittedPort, problems []problem.Problem) outc
 	out.SurveyRelay = pp.migrations.SurveyToRelay(p, e)
 	pp.applyAuditMode(&out, port)
 	pp.stopARPAnswersForGuest(&out.Rows.Ports[0], port)
+	pp.passOnEditedUplink(&out, port)
+	out.SilentNextHop = pp.silentNextHop(port)
 	if port.nad != nil {
 		out.Problems = append(out.Problems, ignoredSelectionProblems(k, p, port.nad)...)
 	}

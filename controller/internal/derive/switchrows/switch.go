@@ -74,7 +74,8 @@ func (sw *Switches) networkRows(n *input.NAD) outcome.Outcome {
 	})
 	rows := &out.Rows
 	guards := sw.guards.antiSpoofingRows(n)
-	rows.PortGroups, rows.AddressSets, rows.ACLs = guards.PortGroups, guards.AddressSets, guards.ACLs
+	rows.PortGroups, rows.AddressSets = guards.PortGroups, guards.AddressSets
+	rows.ACLs = append(rows.ACLs, guards.ACLs...)
 	if sw.learner.HasLearningRouter(conf.Name) {
 		learner := sw.learner.LearningRouterRows(conf.Name)
 		rows.Routers = append(rows.Routers, learner.Routers...)

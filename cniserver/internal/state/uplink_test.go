@@ -1,0 +1,41 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package state
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
+)
+
+func taggedAttachment(index string, vlan int) Attachment {
+	return Attachment{ContainerID: "c", IfName: "0123456789a-t" + index, OnNetwork: OnNetwork{NADKey: "ns/vlan" + index, VLAN: vlan}}
+}
+
+func TestGuestKeepsTagThroughEdits(t *testing.T) {
+	a := taggedAttachment("00", 10)
+	for _, vlan := range []int{11, 0, 10, 12} {
+		a = a.WithUplink(uplink.Settings{PhysicalNetwork: "physnet", VLAN: vlan})
+		if a.GuestTag() != 10 || a.UplinkAtAdd().VLAN != 10 || a.Segment().VLAN != vlan {
+			t.Errorf("after the edit to VLAN %d, the record has %+v", vlan, a.OnNetwork)
+		}
+	}
+}
+
+func TestKeptTagIsExclusive(t *testing.T) {
+	s, err := Open(t.TempDir(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	edited := taggedAttachment("00", 10).WithUplink(uplink.Settings{VLAN: 11})
+	if err := s.Put(edited.Key(), edited); err != nil {
+		t.Fatal(err)
+	}
+	_, err = s.Create(&Add{Attachment: taggedAttachment("01", 10)})
+	if err == nil || !strings.Contains(err.Error(), "tag 10 for both ns/vlan01 and ns/vlan00") {
+		t.Errorf("got %v", err)
+	}
+}

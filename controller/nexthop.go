@@ -1,0 +1,70 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+)
+
+// OVN's own probes (see neighbors.go in package netdef) miss a new MAC address of a router's next hop in three cases. With central
+// databases, the gateway node probes only if its own pods send to the site. Releases before 24.09.3 don't probe. And OVN's commit
+// 59c7361e2, which follows 26.03.2, sends the probe to the old MAC address.
+//
+// So the controller makes the router forget its next hop, and ask again. That loses packets if the MAC address was right, and so it
+// takes two signs: a node reports the site as unreachable, and OVN no longer hears the next hop.
+const (
+	// nextHopStaleAfter is the age at which a MAC binding shows that silence. OVN refreshes one at least every 12 seconds, until 32
+	// seconds after the neighbor's last packet.
+	nextHopStaleAfter = 18 * time.Second
+	// nextHopCheckInterval brings the sum to 53 seconds.
+	nextHopCheckInterval = 3 * time.Second
+)
+
+// silentNextHops holds the next hops of the ports that don't reach the site.
+type silentNextHops struct {
+	byPort      map[rowgroup.Key]outcome.Neighbor
+	isScheduled bool
+}
+
+// setSilentNextHop notes which next hop a port doesn't reach; nil for none.
+func (l *loop) setSilentNextHop(k rowgroup.Key, hop *outcome.Neighbor) {
+	if hop == nil || l.learning.sb == nil {
+		delete(l.nextHops.byPort, k)
+		return
+	}
+	l.nextHops.byPort[k] = *hop
+	if !l.nextHops.isScheduled {
+		l.forgetStaleNextHops()
+	}
+}
+
+// forgetStaleNextHops removes the stale MAC bindings of the silent next hops, and repeats that as long as there are any.
+func (l *loop) forgetStaleNextHops() {
+	hops := sets.New(slices.Collect(maps.Values(l.nextHops.byPort))...)
+	l.nextHops.isScheduled = len(hops) > 0
+	if len(hops) == 0 {
+		return
+	}
+	staleBefore := time.Now().Add(-nextHopStaleAfter)
+	l.learning.tasks.add("next hops", func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+		defer cancel()
+		for hop := range hops {
+			if err := l.learning.sb.ForgetStaleNeighbor(ctx, hop.RouterPort, hop.Addr, staleBefore); err != nil {
+				l.log.Debug("can't make a router ask for its next hop again; will retry", "port", hop.RouterPort, "err", err)
+			}
+		}
+		time.AfterFunc(nextHopCheckInterval, func() {
+			l.pending.call(func(Database) { l.forgetStaleNextHops() })
+		})
+	})
+}
