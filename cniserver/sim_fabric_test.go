@@ -98,8 +98,9 @@ func TestPromisedFrameRateOnStandby(t *testing.T) {
 	simulate(t, 1, simnet.Noise{}, func(s *simulation) {
 		for range guests {
 			addr := s.NewAddr()
+			w := s.addAdopter(addr)
 			s.addPartner(addr)
-			s.addAdopter(addr).AddAddr(addr)
+			w.AddAddr(addr)
 		}
 		time.Sleep(time.Minute)
 		s.node.TakeFrames()

@@ -116,12 +116,12 @@ func (s *simulation) rejectARPFrom(addr netip.Addr) {
 	})
 }
 
-// addPartner starts a VM of the namespace on another node, which has adopted an address.
+// addPartner starts a VM of the namespace on another node, which has adopted an address on the first guest's link.
 func (s *simulation) addPartner(addr netip.Addr) *simnet.Host {
 	partner := s.AddHost(s.NewMAC())
 	partner.AddAddr(addr)
 	adopted := &podnet.Adoption{Granted: []podnet.AdoptedAddress{{Addr: netip.PrefixFrom(addr, simnet.Subnet.Bits())}}}
-	annotation, err := podnet.WithEntry("", simNADKey, podnet.Entry{MAC: partner.MAC, IPAMMode: podnet.IPAMTypeDHCP, Adoption: adopted})
+	annotation, err := podnet.WithEntry("", simNADKey, podnet.Entry{MAC: partner.MAC, IPAMMode: podnet.IPAMTypeDHCP, NIC: s.entryOf(s.workloads[0]).NIC, Adoption: adopted})
 	s.must(err)
 	s.api.Put(cnitest.Launcher("partner-"+addr.String(), 0, annotation))
 	return partner
@@ -197,6 +197,24 @@ func (s *simulation) offerTakeovers() {
 				continue
 			}
 			e.Adoption.Granted = append(e.Adoption.Granted, podnet.AdoptedAddress{Addr: netip.PrefixFrom(addr, simnet.Subnet.Bits()), Gateway: s.Gateway.Addr()})
+		}
+	})
+}
+
+// TestFailoverOfOutsidePairGivesNoAddress has an address that the API lists for a VM, while two other hosts really share it.
+func TestFailoverOfOutsidePairGivesNoAddress(t *testing.T) {
+	simulate(t, 2, failoverNoise, func(s *simulation) {
+		addr := s.NewAddr()
+		w := s.addAdopter(addr)
+		s.addPartner(addr).SetPaused(true)
+		master := s.AddHost(s.NewMAC(), addr)
+		w.AddAddr(addr)
+		time.Sleep(10 * time.Second)
+		master.SetPaused(true)
+		s.AddHost(s.NewMAC(), addr)
+		time.Sleep(30 * time.Second)
+		if claims := s.entryOf(w).Claims; len(claims.Addrs) > 0 {
+			s.t.Errorf("the node claims %v, which a running host has", claims.Addrs)
 		}
 	})
 }

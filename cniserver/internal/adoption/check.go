@@ -33,19 +33,33 @@ type Check struct {
 	IsRetry bool
 	// MayBeFailover says that a guest with a working address has just begun to use Addr too.
 	MayBeFailover bool
-	// FindPartner says to set Result.HasPartner if a host answers.
-	FindPartner bool
+	// LastHostIsPartner says that the silence of LastHost is enough for a claim, since the controller has its record of Addr.
+	LastHostIsPartner bool
+	// IdentifyAgain says to set Result.HostKind even if LastHost answers.
+	IdentifyAgain bool
 
 	began    time.Time
 	takeover podnet.Takeover
 }
 
+// HostKind is what the API says about a host that answers for an address.
+type HostKind int
+
+const (
+	// Partner is another VM of the namespace that has adopted the address on the same link.
+	Partner HostKind = iota + 1
+	// Stranger is any other host.
+	Stranger
+	// Unidentified means that the API can't tell.
+	Unidentified
+)
+
 // Result is what a Check has found.
 type Result struct {
 	// Host is the MAC address of another host that has the address, or nil.
 	Host net.HardwareAddr
-	// HasPartner says that another VM of the namespace has adopted the address, and IsPartnerUnknown that the API can't tell.
-	HasPartner, IsPartnerUnknown bool
+	// HostKind says who Host is. It is 0 if the API was not asked, because Host is Check.LastHost.
+	HostKind HostKind
 	// Abandoned are those of Check.Ask for which the guest was silent, while it answered for Check.Addr.
 	Abandoned []netip.Addr
 	// Removed says that the guest didn't answer for an address on standby.
@@ -74,11 +88,13 @@ func (p *Port) Advance(now time.Time) (check Check, ok bool) {
 		c.stage = checking
 		c.asked = p.askFirst(c)
 		p.running++
-		check = Check{Addr: c.addr, Probe: true, Ask: c.asked, Standby: c.standby, FindPartner: c.needsPartnerSearch(), began: now}
+		check = Check{Addr: c.addr, Probe: true, Ask: c.asked, Standby: c.standby, began: now}
 		check.MayBeFailover = p.HasAddress && !c.standby && c.failures == 0
 		if c.standby {
 			check.IsRetry = c.lastHost == nil && c.failures > 0
-			check.HasPartner = c.hasPartner
+			check.HasPartner = c.isShared()
+			check.LastHostIsPartner = c.lastHost != nil && c.hostKind == Partner
+			check.IdentifyAgain = c.hostKind != Partner && c.failures == quickStandbyChecks // its own claim may have been pending
 			check.LastHost = c.lastHost
 		}
 		c.lastHost = nil

@@ -85,8 +85,8 @@ type candidate struct {
 	standby bool
 	// hasPartner says that another VM of the namespace is known to have held the address.
 	hasPartner bool
-	// mayHavePartner says that the API couldn't tell that.
-	mayHavePartner bool
+	// hostKind is that of the last host that has answered.
+	hostKind HostKind
 	// lastHost is Result.Host of the last check.
 	lastHost net.HardwareAddr
 	takeover takeover.Progress

@@ -4,6 +4,7 @@
 package adoption
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -52,21 +53,18 @@ const (
 // nextAttempt decides how long an address waits after a failure, and whether it is on standby. Otherwise it also waits for its next
 // use. Standby is for an address that may be shared. If a stranger has a guest's only address, the guest is more likely its copy.
 func (c *candidate) nextAttempt(failed failure, guestHasAddress bool) (wait time.Duration, isStandby bool) {
-	mayBeShared := c.hasPartner && failed != failedRule || guestHasAddress && failed == failedCheck
+	mayBeShared := c.isShared() && failed != failedRule || guestHasAddress && failed == failedCheck
 	switch {
 	case !mayBeShared, failed == failedClaim:
 		return backoff.Delay(firstRetry, longestRetry, c.failures), mayBeShared
-	case c.hasPartner, c.mayHavePartner && c.lastHost != nil, c.failures < quickStandbyChecks:
+	case c.isShared(), c.hostKind == Unidentified && c.lastHost != nil, c.failures < quickStandbyChecks:
 		return takeover.StandbyInterval, true
 	}
 	return slowStandbyInterval, true
 }
 
-// needsPartnerSearch reports whether to ask the API who holds the address. The second time, before the checks slow down, is for
-// a partner whose own claim was still pending.
-func (c *candidate) needsPartnerSearch() bool {
-	return !c.hasPartner && (c.failures == 0 || c.failures == quickStandbyChecks)
-}
+// isShared reports whether the controller or the API says that another VM of the namespace holds the address.
+func (c *candidate) isShared() bool { return c.hasPartner || c.hostKind == Partner }
 
 // rejectAfterCheck rejects an address that another host has or may have.
 func (p *Port) rejectAfterCheck(now time.Time, c *candidate, result Result) {
@@ -76,8 +74,7 @@ func (p *Port) rejectAfterCheck(now time.Time, c *candidate, result Result) {
 	}
 	c.contest = contest{}
 	c.lastHost = result.Host
-	c.hasPartner = c.hasPartner || result.HasPartner
-	c.mayHavePartner = c.mayHavePartner || result.IsPartnerUnknown
+	c.hostKind = cmp.Or(result.HostKind, c.hostKind)
 	// The host may be anything on the network, such as a node.
 	p.withdraw(now, c, failedCheck, fmt.Sprintf("the host with MAC address %s has it: give the guest another address, or, if the guest is a copy of that host, stop the original", result.Host))
 }

@@ -91,7 +91,7 @@ func TestStandbyForUnknownHostSlowsDown(t *testing.T) {
 }
 
 func TestStandbyForPossiblePartnerStaysQuick(t *testing.T) {
-	for _, first := range []Result{{Host: partnerAnswers.Host, HasPartner: true}, {Host: partnerAnswers.Host, IsPartnerUnknown: true}} {
+	for _, first := range []Result{{Host: partnerAnswers.Host, HostKind: Partner}, {Host: partnerAnswers.Host, HostKind: Unidentified}} {
 		f := newFixture(t, offerWith(2, 20))
 		f.HasAddress = true
 		f.use(30)

@@ -5,7 +5,9 @@ package guest
 
 import (
 	"context"
+	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/adoption"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
@@ -25,15 +27,14 @@ func (g *Tracker) checkAddress(ctx context.Context, a state.Attachment, check ad
 	case check.Standby && !g.prober.GuestReplies(ctx, probe.To(a), check.Addr, neigh.GuestNIC):
 		return adoption.Result{Removed: true}
 	case other.Answer != probe.No:
-	case check.HasPartner && check.LastHost != nil: // The controller's offer will lead to the whole question.
+	case check.LastHostIsPartner: // The controller's offer will lead to the whole question.
 	case check.HasPartner:
 		other = g.askHolder(ctx, a, check.Addr)
 	case check.Probe && !a.Segment().IsRouted(): // on a routed segment the controller knows all hosts
 		other = g.prober.AskNetwork(ctx, probe.NetworkQuestion{NIC: a, Addr: check.Addr, MayBeFailover: check.MayBeFailover})
 	}
-	if other.Host != nil && check.FindPartner {
-		hasPartner, err := g.pods.IsAdoptedInNamespace(ctx, a.Namespace, check.Addr)
-		return adoption.Result{Host: other.Host, HasPartner: hasPartner, IsPartnerUnknown: err != nil}
+	if other.Host != nil && (check.IdentifyAgain || !slices.Equal(other.Host, check.LastHost)) {
+		return adoption.Result{Host: other.Host, HostKind: g.identifyHost(ctx, a, check.Addr, other.Host)}
 	}
 	if other.Answer != probe.No {
 		return adoption.Result{Host: other.Host, Err: other.Err}
@@ -64,6 +65,18 @@ func (g *Tracker) askLastHost(ctx context.Context, a state.Attachment, check ado
 		return probe.Finding{Answer: probe.Unknown, Err: err}
 	}
 	return probe.Finding{Answer: probe.No}
+}
+
+// identifyHost asks the API whose MAC address has answered for an address.
+func (g *Tracker) identifyHost(ctx context.Context, a state.Attachment, addr netip.Addr, host net.HardwareAddr) adoption.HostKind {
+	isPartner, err := g.pods.IsPartner(ctx, a, addr, host)
+	switch {
+	case isPartner:
+		return adoption.Partner
+	case err != nil:
+		return adoption.Unidentified
+	}
+	return adoption.Stranger
 }
 
 // replacementQuestion asks whether a guest still has an address, now that it uses another one.

@@ -5,9 +5,14 @@ package podapi
 
 import (
 	"context"
+	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 const (
@@ -16,33 +21,39 @@ const (
 	adoptedReadTimeout = 2 * time.Second
 )
 
-// adoptedReader returns the addresses that the running VMs of a namespace have adopted. It reads them only once.
-type adoptedReader = func() (map[netip.Addr]bool, error)
+// adoptedReader returns the entries of each pod in a namespace that has adopted addresses. It reads them only once.
+type adoptedReader = func() ([][]podnet.Entry, error)
 
-// IsAdoptedInNamespace reports whether a pod's entry in a namespace lists an address as adopted. The answer may be a few seconds old.
-func (r *Reader) IsAdoptedInNamespace(ctx context.Context, namespace string, addr netip.Addr) (bool, error) {
-	fresh := sync.OnceValues(func() (map[netip.Addr]bool, error) { return r.readAdopted(ctx, namespace) })
-	read, isRecent := r.adopted.LoadOrStore(namespace, fresh)
+// IsPartner reports whether a MAC address belongs to a VM in an attachment's namespace that has adopted an address on the same link.
+// The answer may be a few seconds old.
+func (r *Reader) IsPartner(ctx context.Context, a state.Attachment, addr netip.Addr, mac net.HardwareAddr) (bool, error) {
+	fresh := sync.OnceValues(func() ([][]podnet.Entry, error) { return r.readAdopted(ctx, a.Namespace) })
+	read, isRecent := r.adopted.LoadOrStore(a.Namespace, fresh)
 	if !isRecent {
-		time.AfterFunc(adoptedReadPause, func() { r.adopted.Delete(namespace) })
+		time.AfterFunc(adoptedReadPause, func() { r.adopted.Delete(a.Namespace) })
 	}
-	adopted, err := read.(adoptedReader)()
-	return adopted[addr], err
+	pods, err := read.(adoptedReader)()
+	hasAddr := func(e podnet.Entry) bool { return e.NIC.SameLink(a.Link()) && e.Adoption.Grants(addr) }
+	hasMAC := func(e podnet.Entry) bool { return e.NIC.SameLink(a.Link()) && slices.Equal(e.MAC, mac) }
+	return slices.ContainsFunc(pods, func(entries []podnet.Entry) bool {
+		return slices.ContainsFunc(entries, hasAddr) && slices.ContainsFunc(entries, hasMAC) // Linux answers on all its NICs
+	}), err
 }
 
-func (r *Reader) readAdopted(ctx context.Context, namespace string) (map[netip.Addr]bool, error) {
+func (r *Reader) readAdopted(ctx context.Context, namespace string) (adopting [][]podnet.Entry, err error) {
 	ctx, cancel := context.WithTimeout(ctx, adoptedReadTimeout)
 	defer cancel()
 	pods, err := r.macCandidatesIn(ctx, namespace)
-	adopted := map[netip.Addr]bool{}
 	for _, pod := range pods {
+		var entries []podnet.Entry
 		networks, _ := r.annotation.Networks(pod) // the controller reports what is unreadable
 		for _, key := range networks.Keys() {
 			e, _, _ := networks.Entry(key)
-			for _, prefix := range e.Adoption.Addrs() {
-				adopted[prefix.Addr()] = true
-			}
+			entries = append(entries, e)
+		}
+		if slices.ContainsFunc(entries, func(e podnet.Entry) bool { return len(e.Adoption.Addrs()) > 0 }) {
+			adopting = append(adopting, entries)
 		}
 	}
-	return adopted, err
+	return adopting, err
 }

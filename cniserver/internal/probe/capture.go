@@ -34,17 +34,14 @@ type Capture struct {
 	// taps are those to send on. They leave out the inactive members of a bond: the switch would flood a broadcast from one of
 	// these to the active member, where Open vSwitch passes it to the node's own workloads (bond_check_admissibility).
 	taps []*tap
-	// seed makes the MAC addresses of this node's probes differ from those of other nodes.
-	seed string
 
 	mu      sync.Mutex
 	packets []ARP
 	err     error
 }
 
-// WithCapture calls test while it records the packets from some addresses. After an error, a missing packet means nothing. seed
-// identifies the node, and is an uplink's MAC address by default.
-func (p *Prober) WithCapture(ctx context.Context, on state.Segment, seed string, about []netip.Addr, test func(*Capture)) error {
+// WithCapture calls test while it records the packets from some addresses. After an error, a missing packet means nothing.
+func (p *Prober) WithCapture(ctx context.Context, on state.Segment, about []netip.Addr, test func(*Capture)) error {
 	uplinks, err := p.links.UplinkInterfaces(ctx, on.PhysicalNetwork)
 	if err != nil || len(uplinks) == 0 {
 		return cmp.Or(err, errNoTap)
@@ -53,7 +50,7 @@ func (p *Prober) WithCapture(ctx context.Context, on state.Segment, seed string,
 	defer listeners.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	c := &Capture{on: on, seed: cmp.Or(seed, uplinks[0].MAC.String())}
+	c := &Capture{on: on}
 	for _, uplink := range uplinks {
 		t, err := p.openTap(uplink, true)
 		if err != nil {
@@ -88,7 +85,7 @@ type Identity func(*tap) (source, replyTo net.HardwareAddr)
 
 // AsStranger uses a MAC address that is like a new workload's.
 func (c *Capture) AsStranger(t *tap) (source, replyTo net.HardwareAddr) {
-	mac := podnet.DeriveMAC(c.seed, t.Name, c.on.PhysicalNetwork, "probes")
+	mac := podnet.DeriveMAC(t.MAC.String(), t.Name, c.on.PhysicalNetwork, "probes")
 	return mac, mac
 }
 

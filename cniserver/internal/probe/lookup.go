@@ -55,7 +55,7 @@ func (p *Prober) lookupOn(on state.Segment, awaitTurn func(context.Context) erro
 	}
 	return func(ctx context.Context, addr netip.Addr) (host net.HardwareAddr) {
 		// Without an uplink to send on, the probes alone decide.
-		_ = p.WithCapture(ctx, on, "", []netip.Addr{addr}, func(c *Capture) {
+		_ = p.WithCapture(ctx, on, []netip.Addr{addr}, func(c *Capture) {
 			host = c.ask(ctx, lookupPatience, c.AsUplink, addr, func() {
 				if awaitTurn(ctx) == nil {
 					c.write(c.AsUplink, lookupSender(), Neighbor{Addr: addr}, 0)

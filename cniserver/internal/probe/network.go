@@ -126,10 +126,15 @@ func (q *inquiry) findHost(ctx context.Context) (net.HardwareAddr, error) {
 	if holder.MAC == nil || q.AcceptsProxy {
 		return holder.MAC, err
 	}
-	if isThere, err := q.poll(ctx, holder, neigh.Holder); !isThere {
+	broadcast, err := q.queryFor(q.Addr, arpSenderOf(q.NIC))
+	if err != nil {
 		return nil, err
 	}
-	return holder.MAC, nil
+	pollSender := broadcast.SenderIP
+	if q.Addr.Is4() {
+		pollSender = q.pollSender
+	}
+	return broadcast.FindLiveHost(ctx, holder.MAC, pollSender, nil)
 }
 
 // findGateway returns the gateway if it answers by itself, since a leaf that is cut off may still answer for it. If it answers a

@@ -19,7 +19,7 @@ import (
 
 // withCapture is Prober.WithCapture with this node's MAC addresses.
 func (m *Monitor) withCapture(ctx context.Context, on state.Segment, about []netip.Addr, test func(*probe.Capture)) error {
-	return m.prober.WithCapture(ctx, on, m.cfg.ClusterID+"/"+m.cfg.Node, about, test)
+	return m.prober.WithCapture(ctx, on, about, test)
 }
 
 // compareAtUplink repeats a workload's request while it watches the uplinks, and asks the same peer and other hosts in other ways. It

@@ -27,10 +27,13 @@ const conflictWait = 500 * time.Millisecond
 // lookupPeriod says that every third test of an address is a lookup in place of a probe, which a fabric may drop.
 const lookupPeriod = 3
 
+// maxRivals is how many hosts one test asks by unicast.
+const maxRivals = 3
+
 // holderSearch says how to look for another host with a workload's address.
 type holderSearch struct {
 	probes, looksUp bool
-	// rival is a host to ask if no other answers, or "". A fabric knows only the one of two hosts that has spoken last.
+	// rival is a host to ask in any case, or "". A fabric knows only the one of two hosts that has spoken last.
 	rival string
 }
 
@@ -122,17 +125,20 @@ func (m *Monitor) searchHolder(ctx context.Context, c *probe.Capture, w workload
 	if backoff.Sleep(ctx, conflictWait) != nil {
 		return ""
 	}
-	other := search.rival
+	others := []string{search.rival}
 	for _, packet := range fromOutside(c.Recorded()) {
-		if packet.VLAN == w.VLAN && packet.Sender == addr && !m.isOwnMAC(w, packet.SenderMAC) {
-			other = packet.SenderMAC
+		if packet.VLAN == w.VLAN && packet.Sender == addr && !slices.Contains(others, packet.SenderMAC) {
+			others = append(others, packet.SenderMAC)
 		}
 	}
-	mac, err := net.ParseMAC(other)
-	if err != nil || m.isOwnMAC(w, other) || c.Probe(ctx, comparing, c.AsUplink, probe.Neighbor{Addr: addr, MAC: mac}, 0) == nil {
-		return ""
+	others = slices.DeleteFunc(others, func(mac string) bool { return mac == "" || m.isOwnMAC(w, mac) })
+	for _, other := range others[:min(len(others), maxRivals)] {
+		mac, _ := net.ParseMAC(other) // package probe has formatted it
+		if c.Probe(ctx, comparing, c.AsUplink, probe.Neighbor{Addr: addr, MAC: mac}, 0) != nil {
+			return other
+		}
 	}
-	return other
+	return ""
 }
 
 // fromOutside leaves out the packets of senders on the node, including those that have come back through another uplink.

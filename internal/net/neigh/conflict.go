@@ -63,7 +63,7 @@ type probeRound struct {
 	isTentative bool
 }
 
-// findHost runs the round, and keeps its result only if that host confirms it.
+// findHost runs the round, and counts only a host that answers by unicast too.
 func (r *probeRound) findHost(ctx context.Context) error {
 	listed, err := r.probe.lookUpOthers().beside(ctx, r.probe.Addr, r.run)
 	if listed != nil {
@@ -72,10 +72,8 @@ func (r *probeRound) findHost(ctx context.Context) error {
 	if r.otherHost == nil || r.isTentative || r.policy.AcceptsProxy {
 		return err
 	}
-	isThere, err := NewProbeQuery(r.conn, r.probe.Sender, r.probe.Addr).Poll(ctx, r.otherHost, Holder)
-	if !isThere {
-		r.otherHost = nil
-	}
+	q := NewProbeQuery(r.conn, r.probe.Sender, r.probe.Addr)
+	r.otherHost, err = q.FindLiveHost(ctx, r.otherHost, q.SenderIP, r.probe.Owner)
 	return err
 }
 

@@ -26,7 +26,7 @@ func TestBusyBudgetSkipsNoProbe(t *testing.T) {
 			var running sync.WaitGroup
 			for range checks {
 				running.Go(func() {
-					c := newConn(replies{NewLease4.Tries: arpReply(otherMAC, addr4)})
+					c := newConn(replies{NewLease4.Tries: arpReply(otherMAC, addr4), NewLease4.Tries + 1: arpReply(otherMAC, addr4)})
 					if got, err := DetectConflict(ctx, c, Probe{Addr: addr4, Sender: senderMAC}, NewLease4); !bytes.Equal(got, otherMAC) {
 						t.Errorf("one of %d checks has missed the conflict after %d probes (%v)", checks, c.sent, err)
 					}

@@ -5,7 +5,7 @@
 //
 //   - [Resolve] finds the MAC address of a neighbor. [Query] is the exchange behind it.
 //   - [DetectConflict] finds out whether another host uses an address. policy.go lists the policies of all callers.
-//   - [Query.Locate] and [Query.Poll] find a host where switches answer in its place: see fabric.go.
+//   - [Query.Locate], [Query.FindLiveHost] and [Query.Poll] find a host where switches answer in its place: see fabric.go.
 //   - [AwaitNextHopReply] waits until OVN lets a port send from an address.
 //   - [Announce] makes switches learn the new location of a MAC address.
 //   - [FindRouters] and [SolicitRouters] send router solicitations.

@@ -24,7 +24,7 @@ import (
 //	unicast request        forwarded    forwarded     answered and forwarded
 //	unicast ARP probe      forwarded    forwarded     forwarded
 //
-// Since commit fee1fc1d5a54, Linux follows the RFC. So the reply to a broadcast only names a host, which Query.Poll then asks by
+// Since commit fee1fc1d5a54, Linux follows the RFC. So the reply to a broadcast only names a host, which is then asked by
 // unicast. And silence after broadcast probes means something only if a Lookup finds no host either.
 
 const (
