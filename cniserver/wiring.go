@@ -159,6 +159,9 @@ func (s *Server) openLeaseKeepers(releaser *leases.Releaser) (err error) {
 		OnUnwritten: func(ctx context.Context, key string, lease dhcp.Lease, err error) {
 			s.updater.OnLeaseNotRecorded(ctx, key, lease, err)
 		},
+		CheckOverdue: func(ctx context.Context, key string, lease dhcp.Lease, renew func(context.Context) error) string {
+			return s.guests.CheckOverdue(ctx, key, lease, renew)
+		},
 		KeyContext: func(ctx context.Context, key string) context.Context {
 			a, _ := s.attachments.Get(key) // leases without a record share one limit on their frame rate
 			return a.WithFrameBudget(ctx)

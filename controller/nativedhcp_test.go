@@ -34,7 +34,7 @@ spec: {nodeName: n1}
 }
 
 // TestNativeDHCP checks that guests with the same answer share a row of DHCP_Options. A port may refer to the row
-// only while the guest's lease lasts longer than the one that OVN would give.
+// for as long as its node keeps the address.
 func TestNativeDHCP(t *testing.T) {
 	startBench(t, func(b *bench) {
 		const answer, other = `{"lease_time":900,"dns":["192.0.2.53"]}`, `{"lease_time":900,"dns":["192.0.2.54"]}`
@@ -66,23 +66,22 @@ func TestNativeDHCP(t *testing.T) {
 		b.m.set(t, answeredYAML(1, answer, expires)) // it was renewed
 		b.port("renewed", port1)
 		b.wantTransactions(before)
-		time.Sleep(44 * time.Minute)
-		answered("before little more than a quarter is left of one", 1, true, true)
-		time.Sleep(45 * time.Second)
-		answered("then", 1, true, false)
+		time.Sleep(2 * time.Hour)
+		answered("while the node keeps the addresses beyond their leases", 1, true, true)
 		b.m.set(t, answeredYAML(2, other, expires))
 		answered("with another answer", 2, true, true)
 		b.m.set(t, answeredYAML(1, `{"lease_time":900,"domain":"a\"}, x = {"}`, expires))
 		answered("with what OVN can't parse", 2, true, true)
 		b.wantProblem("with what OVN can't parse", "dhcp.answer.domain")
-		time.Sleep(2 * time.Hour)
+		b.m.set(t, answeredYAML(2, `{}`, expires))
 		b.m.set(t, answeredYAML(1, `{}`, expires))
 		answered("without leases", 0, false, false)
 		// The site's server goes when a lease of five hours is about to be renewed.
 		b.m.set(t, answeredYAML(1, `{"lease_time":4500}`, time.Now().Add(5*time.Hour/2)))
 		time.Sleep(time.Hour)
 		answered("after an hour without the server", 1, true, false)
-		time.Sleep(15 * time.Minute)
-		answered("later", 0, false, false)
+		b.m.set(t, "kind: Node\nmetadata: {name: n1}\nstatus: {conditions: [{type: Ready, status: Unknown, lastTransitionTime: \"2000-01-01T01:00:00Z\"}]}\n")
+		time.Sleep(2 * time.Hour)
+		answered("after the lease's end on a dead node", 0, false, false)
 	})
 }

@@ -53,9 +53,14 @@ const notDHCP = discardReason("not a DHCP message")
 type rejectionError struct {
 	server netip.Addr
 	text   string
+	// offered is the address that the server offers instead. If it is set, there was no NAK, and text is our own.
+	offered netip.Addr
 }
 
 func (r *rejectionError) Error() string {
+	if r.offered.IsValid() {
+		return r.text
+	}
 	if r.text == "" {
 		return fmt.Sprintf("NAK from %s", r.server)
 	}

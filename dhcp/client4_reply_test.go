@@ -137,17 +137,17 @@ func TestParseReplyTurn(t *testing.T) {
 		"ack, lease time zero":            {q: requesting(), kind: dhcpv4.MessageTypeAck, edits: []edit{option(dhcpv4.OptionIPAddressLeaseTime, 0, 0, 0, 0)}, want: discardReason("without lease time")},
 		"ack, lease time short":           {q: requesting(), kind: dhcpv4.MessageTypeAck, edits: []edit{option(dhcpv4.OptionIPAddressLeaseTime, 1, 0)}, want: discardReason("without lease time")},
 		"offer repeated":                  {q: requesting(), kind: dhcpv4.MessageTypeOffer, want: discardReason("of unexpected type OFFER")},
-		"nak":                             {q: requesting(), kind: dhcpv4.MessageTypeNak, edits: []edit{yiaddr("0.0.0.0"), option(dhcpv4.OptionMessage, []byte("no\n")...)}, want: &rejectionError{serverIP, "no\n"}},
+		"nak":                             {q: requesting(), kind: dhcpv4.MessageTypeNak, edits: []edit{yiaddr("0.0.0.0"), option(dhcpv4.OptionMessage, []byte("no\n")...)}, want: &rejectionError{server: serverIP, text: "no\n"}},
 		"renewing, ack":                   {q: renewing(), kind: dhcpv4.MessageTypeAck},
 		"renewing, ack without mask":      {q: renewing(), kind: dhcpv4.MessageTypeAck, edits: []edit{option(dhcpv4.OptionSubnetMask)}},
 		"renewing, another server":        {q: renewing(), kind: dhcpv4.MessageTypeAck, edits: []edit{other}, want: discardReason("from another server")},
 		"renewing, nak of another server": {q: renewing(), kind: dhcpv4.MessageTypeNak, edits: []edit{other}, want: discardReason("from another server")},
 		"renewing, another address":       {q: renewing(), kind: dhcpv4.MessageTypeAck, edits: []edit{yiaddr("192.0.2.78")}},
 		"rebinding, another server":       {q: rebinding(), kind: dhcpv4.MessageTypeAck, edits: []edit{other}},
-		"rebinding, nak":                  {q: rebinding(), kind: dhcpv4.MessageTypeNak, want: &rejectionError{serverIP, ""}},
+		"rebinding, nak":                  {q: rebinding(), kind: dhcpv4.MessageTypeNak, want: &rejectionError{server: serverIP, text: ""}},
 		"rebinding, offer":                {q: rebinding(), kind: dhcpv4.MessageTypeOffer, want: discardReason("of unexpected type OFFER")},
 		"rebooting, ack":                  {q: rebooting(), kind: dhcpv4.MessageTypeAck, edits: []edit{other}},
-		"rebooting, another address":      {q: rebooting(), kind: dhcpv4.MessageTypeAck, edits: []edit{yiaddr("192.0.2.78")}, want: &rejectionError{serverIP, "granted 192.0.2.78 instead"}},
+		"rebooting, another address":      {q: rebooting(), kind: dhcpv4.MessageTypeAck, edits: []edit{yiaddr("192.0.2.78")}, want: &rejectionError{server: serverIP, text: "granted 192.0.2.78 instead"}},
 		"nak, another server":             {q: requesting(), kind: dhcpv4.MessageTypeNak, edits: []edit{other}, want: discardReason("from another server")},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -160,7 +160,7 @@ func TestParseReplyTurn(t *testing.T) {
 			}
 		})
 	}
-	if got, want := (&rejectionError{serverIP, "no\n"}).Error(), `NAK from 192.0.2.1: "no\n"`; got != want {
+	if got, want := (&rejectionError{server: serverIP, text: "no\n"}).Error(), `NAK from 192.0.2.1: "no\n"`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

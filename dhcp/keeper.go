@@ -306,6 +306,9 @@ func (k *Keeper) currentLease(key string, c Client, netnsID string) (Lease, bool
 // Lease returns the lease of a key, if it may be used now.
 func (k *Keeper) Lease(key string) (Lease, bool) {
 	r, _ := k.records.Get(key)
+	if k.outlastsExpiry(r) {
+		return *r.Lease, true
+	}
 	return r.currentLease(k.Now())
 }
 

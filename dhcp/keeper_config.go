@@ -55,6 +55,10 @@ type KeeperConfig struct {
 	// Speak calls do with a Link that reaches the DHCP servers of a VM's guest (Client.Guest). That Link is not the
 	// client's own interface. Required for such clients.
 	Speak func(ctx context.Context, key string, do func(*Link) error) error
+	// CheckOverdue, if set, lets a client with Guest set keep its address after the lease has expired. It is called at growing
+	// intervals until its call of renew succeeds, or it returns why the address is lost. The error of renew wraps ErrRefused if
+	// the server won't give the client that address. The Keeper then also asks again for the address after a NAK.
+	CheckOverdue func(ctx context.Context, key string, lease Lease, renew func(context.Context) error) (lossCause string)
 	// KeyContext derives the context of the exchanges and callbacks for a key. It must not
 	// block, and may call no method of the Keeper but Data. Optional.
 	KeyContext func(ctx context.Context, key string) context.Context

@@ -44,6 +44,7 @@ func (k *Keeper) Decline(ctx context.Context, key string, addr netip.Addr) error
 	}
 	declined := *r.Lease
 	r.State, r.Lease = lost, nil
+	r.LossCause = "the guest has found that another host has the address"
 	lock.entry.recordFailure(k.Now().Add(declineWait))
 	k.saveRecord(lock.entry, r)
 	_, err = k.withConn(lock, r, netip.Addr{}, func(p conn) (Lease, error) {

@@ -28,6 +28,9 @@ const (
 	RegainByDiscover
 	// RegainByRequest asks the lease's own server as if it had just offered the address. That causes no ping.
 	RegainByRequest
+	// RegainInUse is for an address whose guest answers pings, whether the lease has ended or not. It is RegainByRequest, and
+	// then a DISCOVER.
+	RegainInUse
 )
 
 // RenewForGuest tries once to extend a lease that a guest owns, on the link that KeeperConfig.Speak provides for key.
@@ -46,6 +49,8 @@ func (k *Keeper) RenewForGuest(ctx context.Context, key string, cfg Config, leas
 		renewed, err = renewByBroadcast(ctx, c, cfg, k.exchangeOptions(), lease, false)
 		switch {
 		case err == nil:
+		case how == RegainInUse:
+			renewed, err = regainInUse(ctx, c, cfg, k.exchangeOptions(), lease, err)
 		case how == RegainByDiscover:
 			renewed, err = regainByDiscover(ctx, c, cfg, k.exchangeOptions(), err)
 		case how == RegainByRequest && lease.Server.IsValid():
@@ -103,7 +108,7 @@ func regainByDiscover(ctx context.Context, c conn, cfg Config, opts keeperOption
 		return Lease{}, err
 	}
 	if other, ok := errors.AsType[*OtherAddressError](failure); ok {
-		return Lease{}, &rejectionError{server: other.Server, text: other.Error()}
+		return Lease{}, &rejectionError{server: other.Server, text: other.Error(), offered: other.Offered}
 	}
 	return renewed, failure
 }

@@ -71,6 +71,9 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 		if !r.Lease.Server.IsValid() {
 			p = &lateAnswerConn{conn: p, exchange: lock.ctx}
 		}
+		if k.outlastsExpiry(r) {
+			return k.renewInUse(ctx, p, r, rebinding)
+		}
 		if r.Client.Guest {
 			return renewByBroadcast(ctx, p, r.Client.config(), k.exchangeOptions(), *r.Lease, rebinding)
 		}
@@ -92,6 +95,9 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 		k.markBound(lock, r, lease)
 	case lock.ctx.Err() != nil:
 	case result == renewalRefused:
+		if errors.Is(err, ErrRefused) {
+			r.LossCause = err.Error()
+		}
 		k.markRejected(lock, r, started)
 	default:
 		lock.entry.recordFailure(started)
@@ -137,6 +143,7 @@ func (k *Keeper) markBound(lock *keyLock, r leaseRecord, lease Lease) {
 	lock.entry.resetFailures()
 	k.logIgnoredOptions(lock.key, r.Notified, lease)
 	r.State, r.Lease = bound, &lease
+	r.LossCause = ""
 	k.saveRecord(lock.entry, r)
 }
 

@@ -40,7 +40,7 @@ func (k *Keeper) containNextJob(lock *keyLock) (err error) {
 // planNextJob returns a key's next job and its time. It doesn't panic, since it runs in NewKeeper and with k.mu held. It
 // plans a renewal instead, whose runNextJob hits the same bug under the Catcher.
 func (k *Keeper) planNextJob(e *keyState, r leaseRecord) (what jobKind, at time.Time) {
-	if panics.Occurs(func() { what, at = nextJob(k.Now(), r, e.retry) }) {
+	if panics.Occurs(func() { what, at = k.nextJob(k.Now(), r, e.retry) }) {
 		return renew, e.notBefore
 	}
 	if at.Before(e.notBefore) {

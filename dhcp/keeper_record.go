@@ -38,6 +38,8 @@ type leaseRecord struct {
 	// Attempted is a lease with another address than Notified's, for which OnChange was called but has not succeeded.
 	// The caller may be using this lease too.
 	Attempted *Lease `json:"attempted,omitempty"`
+	// LossCause is the result of Keeper.LossCause.
+	LossCause string `json:"loss_cause,omitempty"`
 }
 
 // UnmarshalJSON implements json.Unmarshaler. It returns an error for what can't be a record.

@@ -48,7 +48,11 @@ func (k *Keeper) Resume(ctx context.Context, key string, c Client, lease Lease) 
 		return nil
 	}
 	r := leaseRecord{State: bound, Client: newStoredClient(c, netnsID)}
+	expires := lease.Expires
 	lease = r.Client.resumedLease(lease, k.Now())
+	if k.outlastsExpiry(r) && expires.After(lease.Acquired) && expires.Before(lease.Rebind) {
+		lease.Expires = expires // An overdue lease needs no extension, which would hide that it has expired.
+	}
 	r.Lease, r.Notified = &lease, &lease
 	k.saveRecord(lock.entry, r)
 	return nil

@@ -137,7 +137,7 @@ func (k *Keeper) runNextJob(lock *keyLock) error {
 		return nil
 	}
 	now := k.Now()
-	what, at := nextJob(now, r, lock.entry.retry)
+	what, at := k.nextJob(now, r, lock.entry.retry)
 	if what == idle || at.After(now) {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (k *Keeper) runNextJob(lock *keyLock) error {
 }
 
 func (a jobKind) String() string {
-	return [...]string{"idle", "renew", "rebind", "expire", "rediscover", "release", "drop", "report a change", "confirm"}[a]
+	return [...]string{"idle", "renew", "rebind", "expire", "rediscover", "release", "drop", "report a change", "confirm", "check an expired lease"}[a]
 }
 
 func (k *Keeper) runJob(lock *keyLock, what jobKind, r leaseRecord) error {
@@ -161,6 +161,8 @@ func (k *Keeper) runJob(lock *keyLock, what jobKind, r leaseRecord) error {
 		return k.renew(lock, r, what == rebind)
 	case confirm:
 		return k.confirmOnLink(lock, r)
+	case checkOverdue:
+		k.checkOverdue(lock, r)
 	case expire:
 		k.markExpired(lock, r)
 	case rediscover:

@@ -22,6 +22,7 @@ const (
 	drop                        // forget a lease that has ended
 	notify                      // report a changed lease, or one that can't be written to disk
 	confirm                     // CONFIRM: ask whether the address is still valid on the link
+	checkOverdue                // decide whether a guest keeps the address of an expired lease
 )
 
 // retryState holds what the Keeper needs to schedule a key's next job. It is only in memory.

@@ -149,6 +149,8 @@ type DHCPStatus struct {
 	// Former is the client's previous address on the network, while it has no address.
 	// The node daemon requests it first.
 	Former netip.Addr `json:"former,omitzero"`
+	// FormerUnused says that no guest has used Former, so that its lease was released.
+	FormerUnused bool `json:"former_unused,omitempty"`
 	// Source is the address from which a guest's DHCP client sends while its port is open, if the entry doesn't have
 	// that address. The guest may, for example, be renewing a lease that the node has missed. 0.0.0.0 means that the node
 	// expects no such address. If the field is missing, the node can't tell, and DHCP passes from every free address.
@@ -159,7 +161,6 @@ type DHCPStatus struct {
 	// Release is ReleaseNever if the node keeps a guest's lease, and won't release it.
 	Release string `json:"release,omitempty"`
 	// Provisional says, with StateOpen, that only the ADD has held a guest's lease, so that a DEL would release it.
-	// Without a State, it says the same about the earlier lease of Former.
 	Provisional bool `json:"provisional,omitempty"`
 	// Renewal is set if a guest has a lease of its own.
 	Renewal GuestRenewal `json:"renewal,omitzero"`

@@ -198,14 +198,18 @@ func lookAtLease(a *attachment) Finding {
 		return skipped(guestElsewhere)
 	case a.awaitsFirstLease():
 		return failed(answers+"; the node daemon keeps asking, and OVN answers the guest once there is a lease", "the virtual machine has started without a lease, and has none yet")
+	case a.entry.DHCP.State == podnet.StateOpen && !a.hasAddress() && a.entry.DHCP.Renewal.Lapsed.IsValid():
+		return failed("see the pod's Events; the node daemon asks for the address again if the guest uses it", "the guest's lease of %s has ended, and it has no other", a.entry.DHCP.Renewal.Lapsed)
 	case a.entry.DHCP.State == podnet.StateOpen && !a.hasAddress() && podnet.VMName(a.Subject) != "":
 		return failed("check that the guest runs a DHCP client, and "+answers, "the guest has no lease yet")
 	case a.entry.DHCP.State == podnet.StateLost && a.entry.DHCP.Renewal.Identity != "":
-		return failed("check the DHCP server, and that no switch verifies MAC addresses in DHCP snooping; the node daemon keeps asking while the guest runs", "the lease is lost: neither the guest nor the node has had it renewed")
+		return failed("check the DHCP server, and that no switch verifies MAC addresses in DHCP snooping; the node daemon keeps asking while the guest uses the address", "the lease is lost: neither the guest nor the node has had it renewed")
 	case a.entry.DHCP.State == podnet.StateLost:
 		return failed("check the DHCP server and the way to it; the node daemon keeps asking for a pod, but the guest of a virtual machine has to ask itself", "the lease is lost: it ended before a server renewed it, or a server has refused it")
 	case !a.entry.Leased().IsValid():
 		return pending("there is no lease yet")
+	case a.isLeaseOverdue():
+		return warning(answers, "%s; the lease ended at %s, and no renewal is recorded; the guest keeps the address meanwhile", a.entry.Leased(), localTime(a.entry.DHCP.Expires))
 	case a.onStoredLease():
 		return warning("make sure that the DHCP server answers before the lease ends", "%s; the virtual machine has started on this stored lease, and no DHCP server was seen to confirm it", a.lease())
 	case a.Node != nil && a.Node.Add != nil && a.Node.Add.Leased >= forwardingDelay:
@@ -215,7 +219,7 @@ func lookAtLease(a *attachment) Finding {
 	switch d := a.entry.DHCP; {
 	case d.Answer != nil:
 		if !d.Expires.IsZero() && !a.now.Before(d.Answer.End(d.Expires)) {
-			return warning("check that the DHCP server is running", "%s; the lease was not renewed, and ends too soon for OVN to answer the guest", a.lease())
+			return warning("check that the DHCP server is running", "%s; the lease was not renewed in time", a.lease())
 		}
 		return ok("%s; OVN answers the guest", a.lease())
 	case ipv6 != "":
@@ -224,6 +228,14 @@ func lookAtLease(a *attachment) Finding {
 		return warning("check that a router on the network announces a prefix for such addresses, or that a DHCPv6 server answers (docs/guides/ipv6.md)", "%s; no IPv6 address", a.lease())
 	}
 	return ok("%s", a.lease())
+}
+
+// isLeaseOverdue reports whether a guest has its address beyond a lease whose renewals are all written to the entry.
+func (a *attachment) isLeaseOverdue() bool {
+	const writeDelay = 15 * time.Second
+	d := a.entry.DHCP
+	isFollowed := d.Answer != nil || d.Renewal.Identity != "" && d.State == podnet.StateBound
+	return isFollowed && !d.Expires.IsZero() && a.now.Sub(d.Expires) > writeDelay
 }
 
 func (a *attachment) lease() string {

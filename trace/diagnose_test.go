@@ -232,7 +232,7 @@ func TestText(t *testing.T) {
 	}
 	e = healthy()
 	e.Subject.Annotations[podnet.Annotation] = answered
-	for at, want := range map[time.Time]string{now: "ends too soon for OVN to answer the guest", now.Add(-time.Hour): "; OVN answers the guest"} {
+	for at, want := range map[time.Time]string{now: "was not renewed in time", now.Add(time.Hour): "keeps the address meanwhile", now.Add(-time.Hour): "; OVN answers the guest"} {
 		if text := Text(Diagnose(at, *e)); !strings.Contains(text, want) {
 			t.Errorf("of a guest that OVN answers, at %v:\n%s", at, text)
 		}

@@ -42,7 +42,7 @@ func (n *stateTransition) bindToAdopted() {
 		n.effects.Unused = &unused
 		n.Probe = dhcp.Lease{}
 	}
-	if !n.Confirmed {
+	if !n.Confirmed && (!n.Void || !n.Renewal.Pending) { // The caller finds out whether a released address is still in use.
 		n.dropLease()
 	}
 	n.Phase = podnet.StateBound

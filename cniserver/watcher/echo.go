@@ -91,7 +91,7 @@ func (n *stateTransition) noteWhetherServerOmitsTimers(granted dhcp.Lease) {
 // if the guest has not recently sent a message that could forge such an ACK.
 func (n *stateTransition) onUnprovenAck(ack UnprovenAck) {
 	addr := ack.Lease.Addr.Addr()
-	renews := n.hasAddress(addr) && !n.Void || addr == n.Lapsed || n.hasSecondLease(addr)
+	renews := n.hasAddress(addr) && !n.Void || addr == n.Lapsed && !n.Renewal.Doubted || n.hasSecondLease(addr)
 	if n.Untimed || renews && !ack.Suspect {
 		n.onAck(ack.Lease)
 		return

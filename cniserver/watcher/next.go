@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -85,6 +86,10 @@ func (n *stateTransition) applySighting(seen Sighting) {
 		if n.hasAddress(e.Addr) {
 			// A DECLINE means that another host has the address. The port must drop it at once, because OVN answers ARP
 			// for every address of a port.
+			if n.Renewal.Pending {
+				n.addRateLimitedWarning(podevent.DHCPRenewalEnded, fmt.Sprintf("the port gives up %s, because the guest has found that another host has the address", e.Addr))
+			}
+			n.Renewal = Renewal{}
 			n.dropLease()
 			n.switchToSecondLease()
 		}
@@ -93,6 +98,7 @@ func (n *stateTransition) applySighting(seen Sighting) {
 		if n.hasAddress(e.Addr) {
 			n.allowAnyAddressForNewExchange()
 			n.invalidateLease()
+			n.Renewal.Released = n.Renewal.Doubted
 			n.switchToSecondLease()
 		}
 	case Ack:
@@ -145,9 +151,13 @@ func (n *stateTransition) expireLeases() {
 	if n.hasExpired(n.Lease) && !n.Unseen {
 		n.switchToSecondLease()
 	}
-	if !n.hasExpired(n.Lease) || n.Renewal.Pending {
-		return
+	if n.hasExpired(n.Lease) && !n.Renewal.Pending {
+		n.endLease("has expired")
 	}
+}
+
+// endLease takes the address from the port. how continues the sentence "lease of 192.0.2.1".
+func (n *stateTransition) endLease(how string) {
 	if n.Unseen && !n.Void { // a renewal may have been missed, so the guest keeps the address, but other ports' leases take precedence
 		n.allowAnyAddress()
 		n.Confirmed, n.Void, n.Lease.Expires = false, true, time.Time{}
@@ -157,12 +167,12 @@ func (n *stateTransition) expireLeases() {
 	switch {
 	case n.Confirmed && n.HasAdopted:
 		n.noteLapse()
-		n.addEvent(true, ReasonLeaseLost, "lease of %s has expired: the port has only its adopted addresses", addr)
+		n.addEvent(true, ReasonLeaseLost, "lease of %s %s: the port has only its adopted addresses", addr, how)
 	case n.Confirmed:
 		n.noteLapse()
 		n.Phase = podnet.StateLost
 		n.Source = addr // if the node has missed a renewal, the next one comes from there
-		n.addEvent(true, ReasonLeaseLost, "lease of %s has expired: the port has no address", addr)
+		n.addEvent(true, ReasonLeaseLost, "lease of %s %s: the port has no address", addr, how)
 	case !n.Void && !n.Absent:
 		n.addEvent(true, ReasonProbeExpired, "guest did not take %s before the lease expired: the port has no address", addr)
 	}
@@ -180,11 +190,17 @@ func (n *stateTransition) dropLease() {
 	n.Lease, n.Confirmed, n.Void = dhcp.Lease{}, false, false
 }
 
-// invalidateLease records that the address no longer belongs to the guest. The port gives it up long before the lease
-// would have ended: OVN answers ARP for it, and another client may get it.
+// invalidateLease records that the server no longer keeps the address for the guest. Unless the caller finds it in use, the
+// port gives it up after voidLimit: OVN answers ARP for it, and another client may get it.
 func (n *stateTransition) invalidateLease() {
+	if !n.Void {
+		isLearned := n.Chooses && n.Lease.Expires.IsZero() && n.Lease.GuestIdentity == ""
+		n.Renewal.Doubted = !isLearned
+		n.Renewal.Ended = false
+	}
+	getsFullTime := n.Renewal.Pending && !n.Void
 	n.Confirmed, n.Void = false, true
-	if end := n.now.Add(voidLimit); n.Lease.Expires.IsZero() || end.Before(n.Lease.Expires) {
+	if end := n.now.Add(voidLimit); getsFullTime || n.Lease.Expires.IsZero() || end.Before(n.Lease.Expires) {
 		n.Lease.Expires = end
 	}
 }

@@ -17,7 +17,7 @@ type Observation struct {
 	Key string
 	At  time.Time
 	// Seen is a value of any of this package's Sighting types, except Probed, Learned, SecondAddress, Abandoned,
-	// Adopted, Present, Renewed, RenewalEnded and Tick.
+	// Adopted, Present, Renewed, Kept, RenewalEnded and Tick.
 	Seen Sighting
 }
 
@@ -36,7 +36,7 @@ func Announces(s Sighting) bool {
 }
 
 // Sighting is the input of State.Next: something that was seen on a port's wire, or Probed, Learned, SecondAddress,
-// Abandoned, Adopted, Present, Renewed, RenewalEnded or Tick, which the caller creates. Except for ForeignMAC and NewClient, the guest's frames were sent from its
+// Abandoned, Adopted, Present, Renewed, Kept, RenewalEnded or Tick, which the caller creates. Except for ForeignMAC and NewClient, the guest's frames were sent from its
 // own MAC address. Nothing else that they say is verified.
 type Sighting interface{ sighting() }
 

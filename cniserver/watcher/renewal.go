@@ -8,17 +8,24 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Renewal is the part of a State that lets the caller renew the lease in the guest's name.
 type Renewal struct {
-	// Pending keeps the lease from expiring, because the server has yet to be asked. The caller sets it.
+	// Pending keeps the lease from expiring, because the caller ends it with RenewalEnded. The caller sets it.
 	Pending bool `json:"-"`
 	// ByNode says that the lease's times come from Renewed.
 	ByNode bool `json:"by_node,omitempty"`
-	// Ended says that the caller must not renew until the guest itself has got a lease again.
+	// Ended says that the caller has stopped renewing the lease.
 	Ended bool `json:"ended,omitempty"`
+	// Why is the cause in the latest RenewalEnded.
+	Why Ending `json:"why,omitempty"`
+	// Doubted says that a RELEASE or a NAK has ended the lease, and that the guest has not been found to use the address since.
+	Doubted bool `json:"doubted,omitempty"`
+	// Released says that it was a RELEASE. It lasts until the caller's second renewal, since the guest may be shutting down.
+	Released bool `json:"released,omitempty"`
 	// LapsedIdentity is the GuestIdentity of the lease of State.Lapsed, for as long as the caller may ask for it again.
 	LapsedIdentity string `json:"lapsed_identity,omitempty"`
 	// LapsedServer is the server of that lease, if that is known.
@@ -29,12 +36,35 @@ type (
 	// Renewed says that the caller has renewed the guest's lease, or has got that of State.Lapsed back.
 	Renewed struct{ Lease dhcp.Lease }
 
-	// RenewalEnded says that the server has refused the caller's renewal, or that the guest has no use for it. The
-	// lease lasts for as long as it was granted.
-	RenewalEnded struct{}
+	// Kept says that the guest still uses its address, and that no server has answered the caller.
+	Kept struct{}
+
+	// RenewalEnded says that the caller no longer keeps a lease for the guest. One that is still in force lasts for as long
+	// as it was granted.
+	RenewalEnded struct {
+		// Why is optional. Without it, the lease just expires.
+		Why Ending
+		// Cause says the same for people.
+		Cause string
+	}
+)
+
+// Ending is why the caller no longer keeps a lease for a guest.
+type Ending string
+
+const (
+	// EndedByGuest means that the guest has stopped using the address.
+	EndedByGuest Ending = "guest"
+	// EndedByRefusal means that the server refuses the address. It is the only Ending after which the caller never asks again.
+	EndedByRefusal Ending = "refusal"
+	// EndedBySilence means that the server answers others, but not the requests for this guest.
+	EndedBySilence Ending = "silence"
+	// EndedByConflict means that another host has the address.
+	EndedByConflict Ending = "conflict"
 )
 
 func (Renewed) sighting()      {}
+func (Kept) sighting()         {}
 func (RenewalEnded) sighting() {}
 
 // followRenewal applies what a sighting means for the caller's renewals.
@@ -42,11 +72,81 @@ func (n *stateTransition) followRenewal(seen Sighting) {
 	switch e := seen.(type) {
 	case Renewed:
 		n.onRenewed(e.Lease)
+	case Kept:
+		n.onKept()
 	case RenewalEnded:
-		n.Renewal = Renewal{Ended: true}
-	case Discover, Nak, Release, Decline:
-		n.Renewal.LapsedIdentity = "" // The guest's own client knows that it has no address.
+		n.onRenewalEnded(e)
+	case Decline:
+		n.Renewal.LapsedIdentity = ""
 	}
+}
+
+// confirmUse records that the guest has the port's address. The port stays open while the guest may be waiting for an OFFER.
+func (n *stateTransition) confirmUse() {
+	if !n.Confirmed && n.now.Sub(n.StartedOver) >= exchangeTime {
+		n.restrictToAddress()
+	}
+	n.Confirmed = true
+	n.Void = false
+	n.Probe = dhcp.Lease{}
+}
+
+// onKept turns a lease that was released or rejected into an expired one, whose address the guest keeps.
+func (n *stateTransition) onKept() {
+	if !n.Lease.Addr.IsValid() || !n.Renewal.Pending {
+		return
+	}
+	if n.Void {
+		n.Lease.Expires = n.now
+	}
+	n.Renewal = Renewal{Pending: true, ByNode: n.Renewal.ByNode}
+	n.confirmUse()
+}
+
+// onRenewalEnded takes the address from the port if no lease covers it, and reports the cause.
+func (n *stateTransition) onRenewalEnded(e RenewalEnded) {
+	if e.Why == "" {
+		n.Renewal = Renewal{Ended: true}
+		return
+	}
+	isNews := e.Why != n.Renewal.Why
+	addr := n.Lease.Addr.Addr()
+	switch {
+	case !addr.IsValid():
+		if isNews {
+			n.reportEnding(e, "the port doesn't get %s back", n.Lapsed)
+		}
+	case e.Why == EndedByGuest && (n.Void || n.Renewal.Released):
+		if !n.Void {
+			unused := n.Lease
+			n.effects.Unused = &unused
+		}
+		n.reportEnding(e, "the port gives up %s after a RELEASE or NAK", addr)
+		if !n.HasAdopted {
+			n.allowAnyAddress()
+		}
+		n.noteLapse()
+		n.dropLease()
+	case n.Void || n.hasExpired(n.Lease):
+		n.Confirmed = n.Confirmed || e.Why != EndedByGuest // The other causes are found only for an address in use.
+		n.Renewal.Ended = false
+		n.endLease("has ended, and " + e.Cause)
+	default:
+		n.Renewal.Ended = true
+		n.reportEnding(e, "the port keeps %s only until its lease ends", addr)
+	}
+	n.Renewal.Why = e.Why
+	if e.Why == EndedByRefusal {
+		n.Renewal.LapsedIdentity = ""
+	}
+}
+
+func (n *stateTransition) reportEnding(e RenewalEnded, format string, addr netip.Addr) {
+	reason := podevent.DHCPRenewalEnded
+	if e.Why == EndedByGuest {
+		reason = podevent.DHCPLeaseGivenUp
+	}
+	n.addEvent(e.Why != EndedByGuest, reason, format+", because %s", addr, e.Cause)
 }
 
 // onRenewed extends the lease. Its settings stay, because the guest hasn't heard of any new ones.
@@ -55,9 +155,11 @@ func (n *stateTransition) onRenewed(lease dhcp.Lease) {
 	if addr == n.Lapsed && n.Renewal.LapsedIdentity != "" {
 		n.onAck(lease)
 	}
-	if !n.hasAddress(addr) || !n.Confirmed {
+	if !n.hasAddress(addr) || !n.Confirmed && !n.Renewal.Pending {
 		return
 	}
+	n.Renewal = Renewal{Pending: n.Renewal.Pending, ByNode: true, Released: n.Renewal.Released && n.Void}
+	n.confirmUse()
 	n.Lease.Server = lease.Server
 	n.Lease.ServerHW = lease.ServerHW
 	n.Lease.GuestIdentity = lease.GuestIdentity
@@ -65,14 +167,13 @@ func (n *stateTransition) onRenewed(lease dhcp.Lease) {
 	n.Lease.Renew = lease.Renew
 	n.Lease.Rebind = lease.Rebind
 	n.Lease.Expires = lease.Expires
-	n.Renewal.ByNode = true
 }
 
-// noteLapse records that a lease which the guest has used is expiring.
+// noteLapse records that a lease which the guest has used is ending.
 func (n *stateTransition) noteLapse() {
 	n.Lapsed = n.Lease.Addr.Addr()
 	if !n.Renewal.Ended {
-		n.Renewal = Renewal{LapsedIdentity: n.Lease.GuestIdentity, LapsedServer: n.Lease.Server}
+		n.Renewal = Renewal{LapsedIdentity: n.Lease.GuestIdentity, LapsedServer: n.Lease.Server, Doubted: n.Renewal.Doubted}
 	}
 }
 
@@ -86,14 +187,14 @@ func (s State) expiryTime() time.Time {
 
 // publishedRenewal returns what the node to which the guest migrates needs to go on renewing.
 func (s State) publishedRenewal() podnet.GuestRenewal {
-	if s.Phase == podnet.StateLost && s.Source == s.Lapsed {
-		return podnet.GuestRenewal{Identity: s.Renewal.LapsedIdentity}
+	if r := s.Renewal; r.LapsedIdentity != "" && !s.Lease.Addr.IsValid() {
+		return podnet.GuestRenewal{Identity: r.LapsedIdentity, Lapsed: s.Lapsed, LapsedServer: r.LapsedServer, Doubted: r.Doubted}
 	}
 	if s.Lease.GuestIdentity == "" || s.Lease.Expires.IsZero() {
 		return podnet.GuestRenewal{}
 	}
-	r := podnet.GuestRenewal{Identity: s.Lease.GuestIdentity, ByNode: s.Renewal.ByNode}
-	if !s.Lease.Rebind.IsZero() {
+	r := podnet.GuestRenewal{Identity: s.Lease.GuestIdentity, ByNode: s.Renewal.ByNode, Doubted: s.Renewal.Doubted, Released: s.Renewal.Released}
+	if !s.Lease.Rebind.IsZero() && s.Lease.Rebind.Before(s.Lease.Expires) {
 		r.Margin = uint32(s.Lease.Expires.Sub(s.Lease.Rebind) / time.Second)
 	}
 	return r

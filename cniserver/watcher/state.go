@@ -48,7 +48,7 @@ type State struct {
 	// Confirmed says that the guest was seen to have the lease.
 	Confirmed bool `json:"confirmed,omitempty"`
 	// Void says that the guest has released the lease, that a server has rejected it, or that it may have ended. The
-	// address may be given to another client, so only an ACK makes it the guest's again.
+	// address may be given to another client, so only an ACK, Renewed or Kept makes it the guest's again.
 	Void bool `json:"void,omitempty"`
 	// Probe is the lease that an ADD got on behalf of the guest. It stays until the guest has that lease or another
 	// one.
@@ -56,7 +56,7 @@ type State struct {
 	// Second is a lease that another DHCP client of the guest got while Lease was in force. The caller must find out
 	// whether the guest still has the port's address, and report Abandoned if it hasn't.
 	Second dhcp.Lease `json:"second,omitzero"`
-	// Lapsed is the address whose lease has expired, until the port has another lease. A renewal may have been missed.
+	// Lapsed is the address whose lease has ended, until the port has another lease. A renewal may have been missed.
 	Lapsed netip.Addr `json:"lapsed,omitzero"`
 	// Renewal is about renewals that the caller makes in the guest's name.
 	Renewal Renewal `json:"renewal,omitzero"`
@@ -160,7 +160,7 @@ func (p Publication) equalExceptExpiry(q Publication) bool {
 // Effects are the actions that the caller has to carry out after State.Next has processed an observation.
 type Effects struct {
 	Events []Event
-	// Unused is a lease to release, or nil. An ADD acquired it, but the guest uses another one.
+	// Unused is a lease to release, or nil. The node acquired it, but the guest doesn't use it.
 	Unused *dhcp.Lease
 	// Publish is the new state for the pod's annotation, which replaces the previous one. It is nil if nothing has
 	// changed.

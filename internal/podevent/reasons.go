@@ -114,27 +114,6 @@ const (
 	// one if possible.
 	DHCPLeaseLost = "DHCPLeaseLost"
 
-	// A guest's lease has ended, and no DHCP server answers the node. The guest keeps its address meanwhile.
-	//
-	// Type: Warning
-	// Object: Pod
-	// Remedy: Check the DHCP server and the path to it, and that no switch verifies MAC addresses in DHCP snooping.
-	DHCPLeaseOverdue = "DHCPLeaseOverdue"
-
-	// The server won't give a guest or a station its address any more, or another host has it. The message says which.
-	//
-	// Type: Warning
-	// Object: Pod
-	// Remedy: Reserve the address on the server before the lease ends, or let the guest's DHCP client get another.
-	DHCPRenewalEnded = "DHCPRenewalEnded"
-
-	// A guest or a station has stopped using its leased address, so the node keeps no lease for it.
-	//
-	// Type: Normal
-	// Object: Pod
-	// Remedy: Nothing.
-	DHCPLeaseGivenUp = "DHCPLeaseGivenUp"
-
 	// The lease could not be saved to disk. It stays in memory until the write succeeds.
 	//
 	// Type: Warning
@@ -264,6 +243,20 @@ const (
 	// Object: Pod
 	// Remedy: Check that the guest runs a DHCP client. See also [PortSecurityOpen](#portsecurityopen).
 	DHCPProbeExpired = "DHCPProbeExpired"
+
+	// The server won't give a guest or a station its address any more, or another host has it. The message says which.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Reserve the address on the server before the lease ends, or let the guest's DHCP client get another.
+	DHCPRenewalEnded = "DHCPRenewalEnded"
+
+	// A guest or a station has stopped using its leased address, so the node keeps no lease for it.
+	//
+	// Type: Normal
+	// Object: Pod
+	// Remedy: Nothing.
+	DHCPLeaseGivenUp = "DHCPLeaseGivenUp"
 
 	// The server treats the guest and the ADD as different clients. Or the ADD did not get the VM's previous address, and
 	// the port can't follow the guest.
@@ -642,6 +635,13 @@ const (
 	// Object: Pod
 	// Remedy: Fix the cause given in the message. "No buffer space available" usually means that a filter in the pod drops the request.
 	RenewalNotSent = "RenewalNotSent"
+
+	// A guest's lease has ended, and no DHCP server answers the node. The guest keeps its address meanwhile.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Check the DHCP server and the path to it, and that no switch verifies MAC addresses in DHCP snooping.
+	DHCPLeaseOverdue = "DHCPLeaseOverdue"
 
 	// The pod's node has no bridge for the network's physical network.
 	//

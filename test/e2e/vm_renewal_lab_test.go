@@ -102,6 +102,7 @@ func TestStaticGuestKeepsLeaseOnLayer2(t *testing.T) {
 	g := w.bootStaticGuest(v)
 	w.runIn(g.Netns, "ip", "route", "add", "default", "via", w.Lab.Overlay.Router.String())
 	w.outliveLeases(v)
+	w.must(kea.LoseLeases(t.Context()))
 	w.outliveLeases(v)
 	w.waitForGuestReachable(g, v.addr)
 }
@@ -114,13 +115,15 @@ func TestStaticGuestRegainsLease(t *testing.T) {
 	g := w.bootStaticGuest(v)
 	w.waitForGuestReachable(g, v.addr)
 	w.must(kea.Stop())
-	w.waitForPodEvent(v.pod, podevent.DHCPLeaseLost, v.addr.Addr().String())
+	w.waitForOverdueLease(v)
+	w.assertPing(physicalNetwork, v.addr.Addr().String())
 	w.must(kea.LoseLeases(t.Context()))
+	w.outliveLeases(v)
 	w.waitForVMAddress(v, podnet.StateBound, v.addr)
 	w.waitForGuestReachable(g, v.addr)
 }
 
-// TestAuditedGuestRegainsLease is TestStaticGuestRegainsLease for a guest that goes on answering pings for its address.
+// TestAuditedGuestRegainsLease is TestStaticGuestRegainsLease for a port without port security.
 func TestAuditedGuestRegainsLease(t *testing.T) {
 	t.Parallel()
 	for server, seconds := range map[string]int{lab.ServerDnsmasq: 120, lab.ServerKea: 40, lab.ServerDhcpd: 40} {
@@ -134,12 +137,10 @@ func TestAuditedGuestRegainsLease(t *testing.T) {
 			g := w.bootStaticGuest(v)
 			w.waitForGuestReachable(g, v.addr)
 			w.must(w.server.Stop(t.Context()))
-			w.waitForPodEvent(v.pod, podevent.DHCPLeaseLost, v.addr.Addr().String())
+			w.waitForOverdueLease(v)
 			w.startServer(w.config)
-			poll.Eventually(t, poll.True("the lease to be back", func() bool {
-				e, _ := w.entry(v.pod, "default/lan")
-				return e.DHCP.State == podnet.StateBound && e.Leased() == v.addr
-			}))
+			w.outliveLeases(v)
+			w.waitForVMAddress(v, podnet.StateBound, v.addr)
 			w.waitForRenewer(v, "node")
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 )
@@ -84,6 +85,24 @@ func (c *DHCPClient) Start(netns string) (err error) {
 func (c *DHCPClient) Stop(ctx context.Context) error {
 	c.daemon.signal(syscall.SIGKILL)
 	return errors.Join(c.daemon.wait(), run(c.lab.InNetns(ctx, c.netns, "ip", "link", "del", guestDevice)))
+}
+
+// Quit stops the client as a service manager does. systemd-networkd then sends a RELEASE.
+func (c *DHCPClient) Quit() error {
+	// unshare doesn't pass the signal on to its child.
+	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", c.daemon.process.Pid))
+	if err != nil {
+		return err
+	}
+	pid, err := strconv.Atoi(strings.TrimSpace(string(children)))
+	if err != nil {
+		return fmt.Errorf("find the process of %s: %w", c.Kind, err)
+	}
+	c.daemon.stopping.Store(true)
+	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
+		return err
+	}
+	return c.daemon.wait()
 }
 
 // Await waits until the client has configured an address, and returns it.

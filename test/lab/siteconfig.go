@@ -74,6 +74,7 @@ var keaProgram = siteProgram{
 "dhcp-ddns": {"enable-updates": true},
 "ddns-qualifying-suffix": "{{.Domain}}",
 {{with .LeaseSeconds}}"valid-lifetime": {{.}},{{end}}
+"authoritative": {{.Authoritative}},
 "match-client-id": {{not .ByMAC}},
 "subnet4": [{
 	"id": 1, "subnet": "{{.Subnet}}",

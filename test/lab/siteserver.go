@@ -38,6 +38,8 @@ type SiteConfig struct {
 	LeaseSeconds int
 	// Cautious gives dnsmasq its defaults: it pings an address before it offers it, and ignores requests for unknown leases.
 	Cautious bool
+	// Authoritative makes Kea reject requests for unknown leases, which it ignores by default.
+	Authoritative bool
 }
 
 // A Reservation is an address for a MAC address, or with ByClientID for the client identifier 01 and the MAC address.

@@ -133,7 +133,8 @@ func (p *guestPort) isLeased(addr netip.Addr) bool {
 	if p.state.Answered {
 		return addr == p.adoption.answeredAddr()
 	}
-	return slices.Contains([]netip.Addr{p.state.Lease.Addr.Addr(), p.state.Second.Addr.Addr(), p.state.Lapsed}, addr)
+	hasExpired := addr == p.state.Lapsed && !p.state.Renewal.Doubted
+	return hasExpired || addr == p.state.Lease.Addr.Addr() || addr == p.state.Second.Addr.Addr()
 }
 
 // setHasAdopted records whether the guest has an adopted IPv4 address, which binds its port.

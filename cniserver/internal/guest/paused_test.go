@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/adoption"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -103,7 +104,8 @@ func TestPausedGuestLosesNothing(t *testing.T) {
 	}
 	keptLease := func(ctx context.Context, g *Tracker) bool { return g.ports.lacksKeptLease(ctx, nic, old, other) }
 	renewal := func(ctx context.Context, g *Tracker) bool {
-		return g.ports.guestHas(ctx, nic, old, []netip.Addr{other}) == probe.No
+		c := &leaseCheck{lease: cnitest.Lease(old.String()), others: []netip.Addr{other}}
+		return g.ports.askGuestForLease(ctx, nic, c) == guestLacksIt
 	}
 	standby := func(ctx context.Context, g *Tracker) bool {
 		return g.checkAddress(ctx, nic, adoption.Check{Addr: old, Standby: true}).Removed
@@ -118,7 +120,7 @@ func TestPausedGuestLosesNothing(t *testing.T) {
 		"adopted IPv4 address":      {takes: review(old, other)},
 		"adopted IPv6 address":      {takes: review(old6, other6), duration: 800 * ms},
 		"lease that the node keeps": {takes: keptLease},
-		"renewal by the node":       {takes: renewal, duration: 800 * ms},
+		"renewal by the node":       {takes: renewal, duration: 1800 * ms},
 		"old second lease":          {takes: claim(oldLease)},
 		"sibling's IPv4 address":    {takes: move(old), duration: 800 * ms},
 		"sibling's IPv6 address":    {takes: move(old6), duration: 800 * ms},

@@ -34,7 +34,8 @@ type guestPort struct {
 	// borrowed has the addresses of the guest's other NICs that this one has used.
 	borrowed map[netip.Addr]borrowedAddress
 	detour   detourChecks
-	renewal  renewalProgress
+	// renewals has an item for each key of clients.
+	renewals map[string]*renewalProgress
 	// provisional is the address of a lease that only the ADD has held, or the zero Addr.
 	provisional netip.Addr
 
@@ -67,12 +68,12 @@ func (p *guestPort) follow(now time.Time, own watcher.State, others []state.Stat
 	p.state = own
 	p.state.Unseen = p.record.HasVF()
 	p.state.StaticOnly = p.record.StaticOnly
-	p.updateRenewal()
 	p.record.Stations = others
 	if limit := p.record.MaxStations(); limit > 0 && !p.awaited {
 		p.stations = stations.New(now, limit, others)
 		p.stations.AdviceIfFull = p.proposeStation()
 	}
+	p.updateRenewal()
 }
 
 // handleSighting updates the state of the guest's own lease after an observation, such as a frame of the guest.
@@ -161,6 +162,6 @@ func differInPersistentFields(old, now watcher.State) bool {
 	return old.Phase != now.Phase || old.Confirmed != now.Confirmed || old.Void != now.Void || old.Lease.MTU != now.Lease.MTU ||
 		old.Lease.Addr != now.Lease.Addr || !old.Lease.Expires.Equal(now.Lease.Expires) || old.Probe.Addr != now.Probe.Addr ||
 		old.Absent != now.Absent || old.Untimed != now.Untimed || old.HasAdopted != now.HasAdopted ||
-		old.Renewal.Ended != now.Renewal.Ended || old.Renewal.LapsedIdentity != now.Renewal.LapsedIdentity ||
+		old.Renewal.Ended != now.Renewal.Ended || old.Renewal.Why != now.Renewal.Why || old.Renewal.LapsedIdentity != now.Renewal.LapsedIdentity ||
 		old.Second.Addr != now.Second.Addr || !old.Second.Expires.Equal(now.Second.Expires)
 }

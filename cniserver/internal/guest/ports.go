@@ -34,11 +34,11 @@ const (
 
 // jobRunner does the work that waits for the disk, the API or the network. The Tracker implements it.
 type jobRunner interface {
+	leaseAsker
 	runTask(context.Context, state.Attachment, portTask) (left portTask, err error)
 	announce(context.Context, state.Attachment, announcementRound) (confirmed []string, err error)
 	announceArrival(context.Context, state.Attachment, snapshot, *podnet.Entry)
 	endStandby(context.Context, state.Attachment)
-	renewLease(context.Context, state.Attachment, renewalProgress) (dhcp.Lease, error)
 	checkAddress(context.Context, state.Attachment, adoption.Check) adoption.Result
 	askForPeer(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr, peer netip.Addr)
 	updateDetour(ctx context.Context, owner state.Attachment, addr netip.Prefix) (changed bool)
@@ -145,6 +145,7 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 		if mayShowUse(o.Seen, p.provisional) {
 			p.provisional = netip.Addr{}
 		}
+		p.noteARP(station, o)
 		if configuresAddress(o.Seen) {
 			g.restartDetourChecks(p)
 		}

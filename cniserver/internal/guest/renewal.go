@@ -4,146 +4,219 @@
 package guest
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"net"
 	"net/netip"
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// renewalInterval is the minimum time between two requests for one guest, however short its leases are.
-const renewalInterval = 4 * time.Second
+const (
+	// renewalInterval is the minimum time between two checks for one client, however short its leases are.
+	renewalInterval = 4 * time.Second
+	// repeatedReleaseTimeout bounds the RELEASE that a DEL repeats for a guest.
+	repeatedReleaseTimeout = 3 * time.Second
+	// ownClient stands for the guest itself, in place of a station's MAC address.
+	ownClient = ""
+)
 
-// errGuestGone reports that a guest has stopped, or has migrated to another pod.
-var errGuestGone = errors.New("the guest doesn't run in this pod")
-
-// renewalProgress is how far a port has got with a renewalPlan.
+// renewalProgress is how far the node has got with the renewalPlan of a guest or station.
 type renewalProgress struct {
 	renewalPlan
-	// attempts counts the jobs that have ended, and retry is when the next may begin.
+	// attempts counts the checks that have ended, and retry is when the next may begin.
 	attempts int
 	retry    time.Time
-	// cancel ends the job that is under way, and is nil if there is none.
+	// cancel ends the check that is under way, and is nil if there is none.
 	cancel context.CancelFunc
-	// requested is when the last request to a server began, under any plan.
-	requested time.Time
+	// began is when the last check began, under any plan.
+	began time.Time
+	// isUsed says that the client has sent ARP from the address since then.
+	isUsed bool
+	// settled is when the client has finished probing for the address. Until then it would take the node's probe for a conflict.
+	settled time.Time
 }
 
-// updateRenewal makes the port's plan match its state. A lease doesn't expire before the first attempt is over, because
-// the guest may have renewed it while the daemon was down.
-func (p *guestPort) updateRenewal() {
-	r := &p.renewal
-	if plan := planRenewal(p.state); !plan.isSameAs(r.renewalPlan) {
-		if r.cancel != nil {
-			r.cancel()
-		}
-		r.renewalPlan = plan
-		r.attempts = 0
-		r.retry = r.requested.Add(renewalInterval)
+// clients returns the states of the guest's own lease and of its stations' leases.
+func (p *guestPort) clients() map[string]*watcher.State {
+	if p.stations == nil {
+		return map[string]*watcher.State{ownClient: &p.state}
 	}
-	p.state.Renewal.Pending = r.step != leaveToGuest && r.attempts == 0
+	clients := p.stations.Leases()
+	clients[ownClient] = &p.state
+	return clients
 }
 
-// advanceRenewal starts the step of the port's plan if that is due.
-func (g *guestPorts) advanceRenewal(p *guestPort, now time.Time) time.Time {
-	r := &p.renewal
-	if p.awaited || r.step == leaveToGuest || r.cancel != nil {
+// updateRenewal makes the port's plans match its state. A lease with a plan ends only by decideLease.
+func (p *guestPort) updateRenewal() {
+	clients := p.clients()
+	if p.renewals == nil {
+		p.renewals = map[string]*renewalProgress{}
+	}
+	for client, r := range p.renewals {
+		if clients[client] == nil {
+			r.follow(renewalPlan{})
+			delete(p.renewals, client)
+		}
+	}
+	for client, s := range clients {
+		if p.renewals[client] == nil {
+			p.renewals[client] = &renewalProgress{}
+		}
+		plan := planRenewal(*s)
+		p.renewals[client].follow(plan)
+		s.Renewal.Pending = plan.lease.Addr.IsValid()
+	}
+}
+
+func (r *renewalProgress) follow(plan renewalPlan) {
+	isNew := !plan.isSameAs(r.renewalPlan)
+	if isNew && r.cancel != nil {
+		r.cancel()
+	}
+	if isNew || plan.isVoid != r.isVoid {
+		r.attempts = 0
+		r.retry = r.began.Add(renewalInterval)
+	}
+	r.renewalPlan = plan
+}
+
+// noteARP records what a client's frame says about its leased address.
+func (p *guestPort) noteARP(client string, o watcher.Observation) {
+	r := p.renewals[client]
+	arp, ok := o.Seen.(watcher.ARP)
+	switch {
+	case !ok || r == nil:
+	case arp.Sender == r.lease.Addr.Addr():
+		r.isUsed = true
+	case arp.Sender.IsUnspecified() && arp.Target == r.lease.Addr.Addr():
+		r.settled = o.At.Add(settleTime)
+	}
+}
+
+// nextCheckTime returns when the next check is to begin, or the zero Time. A client can't put it off for long.
+func (r *renewalProgress) nextCheckTime() time.Time {
+	if !r.lease.Addr.IsValid() || r.cancel != nil || r.hasLapsed && !r.isUsed && r.attempts > 0 {
 		return time.Time{}
 	}
-	if at := latest(r.due, r.retry); now.Before(at) {
-		return at
-	}
-	if r.step != askWhetherUsed {
-		r.requested = now
-	}
-	attempt := *r
-	others := p.otherAddresses(r.lease.Addr.Addr())
-	r.cancel = g.start(p, func(ctx context.Context, a state.Attachment) {
-		result := g.runRenewalStep(ctx, a, attempt, others)
-		g.finish(p, func(now time.Time) { p.finishRenewalStep(now, attempt.renewalPlan, result) })
-	})
-	return time.Time{}
+	at := latest(r.due, r.retry)
+	return sooner(latest(at, r.settled), at.Add(ownClientTime))
 }
 
-// otherAddresses returns the IPv4 addresses that the guest may have taken in place of the leased one.
+// advanceRenewal starts the checks of leases that are due.
+func (g *guestPorts) advanceRenewal(p *guestPort, now time.Time) (next time.Time) {
+	if p.awaited {
+		return next
+	}
+	for client, s := range p.clients() {
+		if at := p.renewals[client].nextCheckTime(); isDue(now, at) {
+			g.startLeaseCheck(p, now, client, *s)
+		} else {
+			next = sooner(next, at)
+		}
+	}
+	return next
+}
+
+func (g *guestPorts) startLeaseCheck(p *guestPort, now time.Time, client string, s watcher.State) {
+	r := p.renewals[client]
+	r.began = now
+	r.isUsed = false
+	plan := r.renewalPlan
+	isFirst := r.attempts == 0
+	c := &leaseCheck{leaseFacts: factsOf(now, s, r.attempts), lease: plan.lease, others: p.otherAddresses(plan.lease.Addr.Addr())}
+	c.mac, _ = net.ParseMAC(cmp.Or(client, p.record.MAC)) // Both were checked when they were recorded.
+	r.cancel = g.start(p, func(ctx context.Context, a state.Attachment) {
+		result := g.runLeaseCheck(ctx, a, c, isFirst)
+		g.finish(p, func(now time.Time) {
+			r.cancel = nil
+			p.updateRenewal()
+			if plan.isSameAs(r.renewalPlan) {
+				p.finishLeaseCheck(now, client, result)
+			}
+		})
+	})
+}
+
+// otherAddresses returns the IPv4 addresses that the guest may have besides a leased one, or in its place.
 func (p *guestPort) otherAddresses(leased netip.Addr) []netip.Addr {
 	others := []netip.Addr{p.state.Claim.Addr}
+	if p.state.Phase == podnet.StateBound {
+		others = append(others, p.state.Lease.Addr.Addr())
+	}
 	for _, adopted := range p.record.Adoption.Addrs() {
 		others = append(others, adopted.Addr())
 	}
 	return slices.DeleteFunc(others, func(addr netip.Addr) bool { return addr == leased || !dhcp.IsHost(addr) })
 }
 
-// runRenewalStep makes one attempt, and returns what that has shown, or nil.
-func (g *guestPorts) runRenewalStep(ctx context.Context, a state.Attachment, r renewalProgress, others []netip.Addr) watcher.Sighting {
-	addr := r.lease.Addr.Addr()
-	if r.step == askWhetherUsed {
-		if g.guestHas(ctx, a, addr, nil) != probe.Yes {
-			return nil
+// runLeaseCheck returns what a check means for the lease's state, or nil.
+func (g *guestPorts) runLeaseCheck(ctx context.Context, a state.Attachment, c *leaseCheck, isFirst bool) watcher.Sighting {
+	var renewed dhcp.Lease
+	c.renew = func(ctx context.Context) (err error) {
+		ctx = framebudget.Urgent(ctx)
+		if !isFirst {
+			ctx = framebudget.Repeated(ctx)
 		}
-		return watcher.ARP{Sender: addr}
+		renewed, err = g.runner.renewLease(ctx, a, c.mac, c.lease)
+		return err
 	}
-	if len(others) > 0 && g.guestHas(ctx, a, addr, others) == probe.No {
-		return watcher.RenewalEnded{}
+	step, ended := g.checkLease(a.WithFrameBudget(ctx), a, c)
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return nil
 	}
-	lease, err := g.runner.renewLease(ctx, a, r)
-	if err == nil {
-		return watcher.Renewed{Lease: lease}
+	if isFirst && c.err != nil {
+		g.log.Warn("can't renew a guest's lease", "pod", a.Namespace+"/"+a.Pod, "address", c.lease.Addr.Addr(), "err", c.err)
 	}
-	if errors.Is(err, dhcp.ErrRefused) {
-		g.log.Warn("the node no longer renews a guest's lease", "pod", a.Namespace+"/"+a.Pod, "address", addr, "err", err)
-		return watcher.RenewalEnded{}
-	}
-	if r.attempts == 0 && !errors.Is(err, errGuestGone) && !errors.Is(err, context.Canceled) {
-		g.log.Warn("can't renew a guest's lease; will retry", "pod", a.Namespace+"/"+a.Pod, "address", addr, "err", err)
+	switch step {
+	case takeLease:
+		return watcher.Renewed{Lease: renewed}
+	case keepAddress:
+		return watcher.Kept{}
+	case endUse:
+		return ended
 	}
 	return nil
 }
 
-// guestHas asks a guest for an address. It can be No only if the guest answers for a witness, which a paused one doesn't.
-func (g *guestPorts) guestHas(ctx context.Context, a state.Attachment, addr netip.Addr, witnesses []netip.Addr) probe.Answer {
-	q := probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, Witnesses: witnesses, Policy: neigh.GuestNIC}
-	answers, err := g.askGuest(ctx, q)
-	if err != nil {
-		g.log.Debug("can't ask a guest for its leased address", "key", a.Key(), "err", err)
+// finishLeaseCheck applies the result of a check, and sets the time of the next. One begins at the lease's end.
+func (p *guestPort) finishLeaseCheck(now time.Time, client string, result watcher.Sighting) {
+	r := p.renewals[client]
+	r.retry = now.Add(backoff.Delay(renewalInterval, longestRetry, r.attempts))
+	if r.began.Before(r.lease.Expires) && !r.hasLapsed {
+		r.retry = sooner(r.retry, r.lease.Expires)
 	}
-	return answers[addr]
+	r.attempts++
+	switch {
+	case result == nil:
+	case client == ownClient:
+		p.applySighting(now, result)
+	default:
+		p.stations.FinishRenewal(now, client, result)
+	}
 }
 
-// finishRenewalStep applies the result of an attempt, unless the lease has changed meanwhile.
-func (p *guestPort) finishRenewalStep(now time.Time, plan renewalPlan, result watcher.Sighting) {
-	r := &p.renewal
-	r.cancel = nil
-	if result != nil && plan.isSameAs(r.renewalPlan) {
-		p.applySighting(now, result)
-	}
-	if !plan.isSameAs(r.renewalPlan) {
+// repeatRelease releases a lease that the node has got back for a guest which was shutting down. If that fails, it just expires.
+func (g *Tracker) repeatRelease(ctx context.Context, a state.Attachment, s watcher.State) {
+	if !s.Renewal.Released || !s.Confirmed {
 		return
 	}
-	r.retry = now.Add(backoff.Delay(renewalInterval, longestRetry, r.attempts))
-	r.attempts++
-}
-
-// renewLease asks the server in the name of a guest that runs in the attachment's pod.
-func (g *Tracker) renewLease(ctx context.Context, a state.Attachment, r renewalProgress) (dhcp.Lease, error) {
-	if a.State == state.Leaving || g.attachments.IsReplaced(a) || !a.HasVF() && g.links.CheckGuestAttached(a) != nil {
-		return dhcp.Lease{}, errGuestGone
+	ctx, cancel := context.WithTimeout(ctx, repeatedReleaseTimeout)
+	defer cancel()
+	a.Watched = &state.GuestPort{Unused: &s.Lease}
+	by, err := g.releaser.SuccessorsOf(ctx, a, s.Lease)
+	if err == nil && dhcp.Releasable(g.keeper.Now(), s.Lease, by) {
+		err = g.releaser.ReleaseFromBridge(ctx, a.Key(), a, s.Lease)
 	}
-	ctx = framebudget.Urgent(a.WithFrameBudget(ctx))
-	switch {
-	case r.attempts > 0:
-		ctx = framebudget.Repeated(ctx)
-	case r.step == renewAtServer:
-		// The lease may expire as soon as this attempt has failed, so a skipped retransmission must not count as the server's silence.
-		ctx = framebudget.Persistent(ctx)
+	if err != nil {
+		g.log.Warn("can't repeat the RELEASE of a guest that has shut down; its lease will expire", "key", a.Key(), "address", s.Lease.Addr, "err", err)
 	}
-	return g.leases.RenewForGuest(ctx, a, r.lease, r.step == regainAtServer)
 }

@@ -4,75 +4,147 @@
 package guest
 
 import (
-	"cmp"
-	"net/netip"
+	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// renewalStep is what the node does about a lease that its guest doesn't renew.
-type renewalStep int
+// leaseFacts is what one check knows about a lease that its guest or station hasn't renewed.
+type leaseFacts struct {
+	standing leaseStanding
+	// needsReply says that silence doesn't count as a pause: the guest has never used the address, has released it, was
+	// refused it, or looks for another.
+	needsReply bool
+	// isLastCall says that the guest has had all its time to reply.
+	isLastCall bool
+	// wasRefused says that the server has refused the address in an earlier check.
+	wasRefused bool
+
+	// The other fields hold the answers so far, and are empty until their question is asked.
+	guest     guestAnswer
+	otherHost *probe.Finding
+	requests  []serverAnswer
+	witnesses []probe.Answer
+}
+
+// leaseStanding says how far a lease covers its address.
+type leaseStanding int
 
 const (
-	leaveToGuest renewalStep = iota
-	// askWhetherUsed is an ARP probe for the address. It finds a quiet guest that has the address in its configuration.
-	askWhetherUsed
-	renewAtServer
-	// regainAtServer may begin with a DISCOVER. That has to wait until the port has lost the address, because the guest would
-	// answer the server's ping for it.
-	regainAtServer
+	inForce leaseStanding = iota
+	expired               // The port still has the address.
+	voided                // A RELEASE or a NAK has ended the lease, and the port still has the address.
+	lapsed                // The port has lost the address.
 )
 
-// renewalPlan is the next step for a lease, and when it is due.
-type renewalPlan struct {
-	step  renewalStep
-	due   time.Time
-	lease dhcp.Lease
-}
+// guestAnswer says whether a guest has an address.
+type guestAnswer int
 
-// planRenewal is the rule by which a running VM keeps its address: if the guest has used a lease and hasn't renewed it
-// by the time for rebinding, the node does. It goes on after the lease has expired, until a server refuses, or the guest
-// gives the lease up or takes another.
-func planRenewal(s watcher.State) renewalPlan {
+const (
+	guestReplies guestAnswer = iota + 1
+	guestSilent
+	guestLacksIt // It answers only for other addresses.
+	guestGone    // It has stopped, or has migrated to another pod.
+)
+
+// serverAnswer is the result of a request for the address.
+type serverAnswer int
+
+const (
+	granted serverAnswer = iota
+	refused
+	unanswered
+	unfinished // The node could not ask, or has run out of time.
+)
+
+// leaseStep is a further question, or the result of a check.
+type leaseStep int
+
+const (
+	askGuest leaseStep = iota
+	askOtherHosts
+	askServer
+	askAsStranger // Does the server answer anybody?
+
+	checkLater
+	takeLease
+	keepAddress
+	endUse
+)
+
+// decideLease is the rule by which use outweighs a message. While a guest uses the address that was leased to it, the node asks
+// for a lease, and lets it keep the address while no server answers. That ends when the guest stops using it, the server won't
+// give it to this client, or another host has it. Only a server's grant returns an address that the port has lost.
+func decideLease(f leaseFacts) (leaseStep, watcher.Ending) {
 	switch {
-	case s.Answered, s.StaticOnly:
-		return renewalPlan{}
-	case s.Renewal.Ended, s.Void, s.Second.Addr.IsValid():
-		return renewalPlan{}
-	case s.Lapsed.IsValid() && s.Renewal.LapsedIdentity != "":
-		return renewalPlan{step: regainAtServer, due: s.Opened, lease: lapsedLease(s)}
-	case s.Lease.Expires.IsZero():
-		return renewalPlan{}
-	case s.Unseen && s.Lease.GuestIdentity == "":
-		return renewalPlan{} // The guest's DHCP bypasses the node, and a request under another identity could delete its name.
-	case !s.Confirmed:
-		return renewalPlan{step: askWhetherUsed, due: rebindingTime(s), lease: s.Lease}
+	case f.guest == 0:
+		return askGuest, ""
+	case f.isInUse():
+	case f.isLastCall, f.guest == guestLacksIt && !f.needsReply:
+		return endUse, watcher.EndedByGuest
+	default:
+		return checkLater, ""
 	}
-	return renewalPlan{step: renewAtServer, due: rebindingTime(s), lease: s.Lease}
+	switch {
+	case slices.Contains(f.requests, granted):
+		return takeLease, ""
+	case slices.Contains(f.requests, refused):
+		return endUse, watcher.EndedByRefusal
+	case len(f.requests) == 0 && (f.standing == inForce || f.standing == expired):
+		return askServer, "" // The server probably still has the lease.
+	case f.standing == inForce:
+		return checkLater, ""
+	case f.otherHost == nil:
+		return askOtherHosts, ""
+	case f.otherHost.Answer == probe.Yes:
+		return endUse, watcher.EndedByConflict
+	case len(f.requests) == 0:
+		return askServer, ""
+	case f.standing == lapsed:
+		return checkLater, ""
+	case f.wasRefused:
+		return endUse, watcher.EndedByRefusal
+	}
+	return f.decideSilence()
 }
 
-// rebindingTime returns T2 (RFC 2131, 4.4.5). It is never within the first two thirds of the lease, because clients such
-// as udhcpc ignore the server's timers, and renew when half of the time is over.
-func rebindingTime(s watcher.State) time.Time {
-	start := cmp.Or(s.Lease.Acquired, s.Opened) // After a migration, only the arrival is known.
-	period := s.Lease.Expires.Sub(start)
-	if s.Lease.Rebind.IsZero() {
-		return start.Add(period / 8 * 7)
-	}
-	if s.Lease.Acquired.IsZero() {
-		return s.Lease.Rebind
-	}
-	return latest(s.Lease.Rebind, start.Add(period/3*2))
+func (f leaseFacts) isInUse() bool {
+	return f.guest == guestReplies || f.guest == guestSilent && !f.needsReply
 }
 
-// lapsedLease returns what is still known of an expired lease, with an end in the past.
-func lapsedLease(s watcher.State) dhcp.Lease {
-	return dhcp.Lease{Addr: netip.PrefixFrom(s.Lapsed, s.Lapsed.BitLen()), Server: s.Renewal.LapsedServer, GuestIdentity: s.Renewal.LapsedIdentity, Expires: s.Opened}
+// decideSilence tells a server that is away from one that ignores this client. It may just have returned, or be about to stop,
+// so it must answer a stranger both before and after an unanswered request.
+func (f leaseFacts) decideSilence() (leaseStep, watcher.Ending) {
+	switch {
+	case slices.Contains(f.requests, unfinished), slices.ContainsFunc(f.witnesses, func(a probe.Answer) bool { return a != probe.Yes }):
+		return keepAddress, ""
+	case len(f.witnesses) < len(f.requests):
+		return askAsStranger, ""
+	case len(f.requests) == 1:
+		return askServer, ""
+	}
+	return endUse, watcher.EndedBySilence
 }
 
-// isSameAs reports whether two plans have the same step for the same term of a lease.
-func (r renewalPlan) isSameAs(other renewalPlan) bool {
-	return r.step == other.step && r.lease.Addr == other.lease.Addr && r.lease.Expires.Equal(other.lease.Expires)
+// factsOf returns what a port's state says about its lease. attempts counts the earlier checks of the lease's term.
+func factsOf(now time.Time, s watcher.State, attempts int) leaseFacts {
+	const callsAfterRelease = 3
+	isOver := isDue(now, s.Lease.Expires)
+	f := leaseFacts{
+		needsReply: !s.Confirmed || s.Renewal.Released || isOver && s.Phase != podnet.StateBound || s.Renewal.Why == watcher.EndedByGuest,
+		isLastCall: isOver || s.Renewal.Released && !s.Void && attempts+1 >= callsAfterRelease,
+		wasRefused: s.Renewal.Why == watcher.EndedByRefusal,
+	}
+	switch {
+	case !s.Lease.Addr.IsValid():
+		f.standing = lapsed
+	case s.Void:
+		f.standing = voided
+	case isOver:
+		f.standing = expired
+	}
+	return f
 }

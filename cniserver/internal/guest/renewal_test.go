@@ -5,6 +5,7 @@ package guest
 
 import (
 	"context"
+	"net"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -30,11 +32,17 @@ func guestLease(addr string) dhcp.Lease {
 	return lease
 }
 
-func (f *followed) renewLease(_ context.Context, _ state.Attachment, r renewalProgress) (dhcp.Lease, error) {
+func (f *followed) renewLease(_ context.Context, _ state.Attachment, _ net.HardwareAddr, lease dhcp.Lease) (dhcp.Lease, error) {
 	f.noting.Lock()
 	defer f.noting.Unlock()
 	f.renewals = append(f.renewals, time.Since(f.began))
-	return guestLease(r.lease.Addr.Addr().String()), f.renewalErr
+	return guestLease(lease.Addr.Addr().String()), f.renewalErr
+}
+
+func (*followed) isGuestGone(state.Attachment) bool { return false }
+
+func (*followed) findOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Finding {
+	return probe.Finding{Answer: probe.No}
 }
 
 func (f *followed) failRenewals(err error) {
@@ -70,7 +78,7 @@ func TestWhenTheNodeRenews(t *testing.T) {
 	}{
 		"silent guest":       {sees(watcher.Tick{}), hourly},
 		"guest renews once":  {renews, []time.Duration{100 * time.Minute}},
-		"server refuses":     {func(f *followed) { f.failRenewals(dhcp.ErrRefused) }, hourly[:1]},
+		"server refuses":     {func(f *followed) { f.failRenewals(dhcp.ErrRefused) }, []time.Duration{time.Hour, 80 * time.Minute}},
 		"NAK to the guest":   {sees(watcher.Nak{Addr: own}), nil},
 		"release":            {sees(watcher.Release{Addr: own}), nil},
 		"decline":            {sees(watcher.Decline{Addr: own}), nil},
@@ -107,16 +115,40 @@ func TestServerIsAskedBeforeLeaseExpires(t *testing.T) {
 	})
 }
 
-func TestRenewalFollowsMigration(t *testing.T) {
-	migrate := func(p *guestPort, now time.Time) {
-		e := podapi.GuestEntry(p.record, p.state.Published)
-		p.follow(now, podapi.MigratedState(now, e.MAC, e, time.Time.UTC), nil)
+func migrate(p *guestPort, now time.Time) {
+	e := podapi.GuestEntry(p.record, p.state.Published)
+	p.renewals = nil
+	p.follow(now, podapi.MigratedState(now, e.MAC, e, time.Time.UTC), nil)
+}
+
+// TestReleasedLeaseFollowsMigration migrates a guest before and after its port has given the address up.
+func TestReleasedLeaseFollowsMigration(t *testing.T) {
+	own := netip.MustParseAddr("192.0.2.10")
+	for _, delay := range []time.Duration{time.Second, time.Hour} {
+		runPorts(t, withGuestLease, func(f *followed) {
+			f.handleSighting(watcher.Release{Addr: own})
+			f.stateAfter(delay)
+			f.update("vm", migrate)
+			if s := f.stateAfter(time.Second); s.Confirmed {
+				t.Errorf("after %v, a silent guest has %+v", delay, s.Published)
+			}
+			f.noting.Lock()
+			f.keepsAddress = true
+			f.noting.Unlock()
+			f.handleSighting(watcher.ARP{Sender: own})
+			if s := f.stateAfter(ownClientTime); s.Phase != podnet.StateBound || s.Lease.Addr.Addr() != own || !s.Renewal.ByNode {
+				t.Errorf("after %v, a guest that uses the address has %+v", delay, s.Published)
+			}
+		})
 	}
+}
+
+func TestRenewalFollowsMigration(t *testing.T) {
 	runPorts(t, withGuestLease, func(f *followed) {
 		f.failRenewals(context.DeadlineExceeded)
 		time.Sleep(59 * time.Minute)
 		f.update("vm", migrate)
-		if s := f.stateAfter(time.Hour); s.Phase != podnet.StateLost || f.renewals[0] != time.Hour || len(f.renewals) > 70 {
+		if s := f.stateAfter(time.Hour); s.Phase != podnet.StateBound || f.renewals[0] != time.Hour || len(f.renewals) > 70 {
 			t.Errorf("without a server the port is %s, after renewals at %v", s.Phase, f.renewals)
 		}
 		f.update("vm", migrate)

@@ -172,8 +172,15 @@ func withoutAddressLearning(port watcher.State) watcher.State {
 }
 
 // Forget stops watching an attachment's port.
-func (g *Tracker) Forget(_ context.Context, a state.Attachment) error {
+func (g *Tracker) Forget(ctx context.Context, a state.Attachment) error {
+	var last watcher.State
+	g.ports.update(a.Key(), func(p *guestPort, _ time.Time) {
+		if !p.awaited {
+			last = p.state
+		}
+	})
 	g.ports.stopWatching(a.Key())
+	g.repeatRelease(ctx, a, last)
 	return nil
 }
 

@@ -40,7 +40,7 @@
 // # Guests that OVN answers
 //
 // With ipam.answer the Keeper keeps the guest's lease. It sends from an internal port on the bridge, since OVN answers
-// whatever is sent at the guest's port. OVN stops answering when the lease has less time left than the guest would be
-// granted, so every renewal has to reach the annotation. After a migration the target's node has no record of the
+// whatever is sent at the guest's port. OVN answers for as long as the entry has the address, and package guest decides
+// whether that outlasts the lease. After a migration the target's node has no record of the
 // lease, and resumes it like one whose record was lost.
 package leases

@@ -21,13 +21,13 @@ const (
 	longestRenewalTurn = time.Second
 )
 
-// RenewForGuest tries once to renew a guest's own lease, as dhcp.Keeper.RenewForGuest does. The request comes from the
+// RenewForGuest tries once to renew the lease of a guest or station, as dhcp.Keeper.RenewForGuest does. The request comes from the
 // node's own port, so it can't divert the frames of a guest that is just migrating.
-func (m *Manager) RenewForGuest(ctx context.Context, a state.Attachment, lease dhcp.Lease, hasLapsed bool) (dhcp.Lease, error) {
+func (m *Manager) RenewForGuest(ctx context.Context, a state.Attachment, mac net.HardwareAddr, lease dhcp.Lease) (dhcp.Lease, error) {
 	done := m.renewals.Wait(ctx, a.Segment())
 	defer done()
 	identity := cmp.Or(lease.GuestIdentity, identityOf(lease, nil)) // The records of v0.5.0 and earlier have none.
-	client := adaptToSegment(a, clientWithIdentity(a.HardwareAddr(), identity))
+	client := adaptToSegment(a, clientWithIdentity(mac, identity))
 	var replies *dhcp.Link
 	if client.OVNRelay { // OVN's relay sends every answer to the guest's MAC address.
 		link, err := podif.OpenPodEnd(a)
@@ -37,20 +37,9 @@ func (m *Manager) RenewForGuest(ctx context.Context, a state.Attachment, lease d
 		defer link.Close()
 		replies = link
 	}
-	renewed, err := m.keeper.RenewForGuest(ctx, a.Key(), client, lease, replies, regainFor(a, hasLapsed))
+	renewed, err := m.keeper.RenewForGuest(ctx, a.Key(), client, lease, replies, dhcp.RegainInUse)
 	renewed.GuestIdentity = identity
 	return renewed, err
-}
-
-// regainFor chooses how to ask for a lease that has lapsed. Only port security keeps the guest from answering a server's ping.
-func regainFor(a state.Attachment, hasLapsed bool) dhcp.Regain {
-	switch {
-	case !hasLapsed:
-		return dhcp.NoRegain
-	case a.MayLackPortSecurity():
-		return dhcp.RegainByRequest
-	}
-	return dhcp.RegainByDiscover
 }
 
 // identityOf returns the identity of a lease's client, which has sent further options.

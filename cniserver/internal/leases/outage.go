@@ -31,7 +31,10 @@ const serverWait = 10 * time.Second
 // the network allows that. Otherwise it keeps asking until the ADD times out.
 func (m *Manager) askServerOrStartWithoutIt(ctx context.Context, a *state.Add, source guestSource) error {
 	hints := m.readControllerHints(ctx, a)
-	a.Former = hints.Former
+	a.Preferred = hints.Former
+	if !hints.FormerUnused {
+		a.Former = hints.Former
+	}
 	if mayBeStatic(a) {
 		return m.startPossiblyStatic(ctx, a, source)
 	}

@@ -4,6 +4,7 @@
 package leases
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,8 +35,8 @@ func NewUpdater(keeper *dhcp.Keeper, attachments *state.Store, pods *podapi.Writ
 }
 
 // OnChange applies a lease that the server has changed. The new address is added before the old one is removed. If only
-// the expiry has changed, see applyRenewal. For a guest that OVN answers, every renewal is written: OVN answers only
-// for as long as the lease is known to last.
+// the expiry has changed, see applyRenewal. For a guest that OVN answers, every renewal is written, for the stored
+// lease and a migration's target.
 func (u *Updater) OnChange(ctx context.Context, key string, old, now dhcp.Lease) error {
 	a, ok, err := u.attachments.GetLive(key)
 	if !ok || err != nil {
@@ -113,6 +114,7 @@ func (u *Updater) OnLost(ctx context.Context, key string, lease dhcp.Lease) erro
 	if err := u.keeper.RenewalError(key); err != nil {
 		cause = fmt.Sprintf("the lease has expired, because node %s could not send the request to renew it: %v", u.node, err)
 	}
+	cause = cmp.Or(u.keeper.LossCause(key), cause)
 	u.pods.Event(ctx, a, corev1.EventTypeWarning, podevent.DHCPLeaseLost, fmt.Sprintf("the pod has lost address %s on network %s: %s", lease.Addr, a.Network, cause)+lostLeaseAdvice(a))
 	return nil
 }

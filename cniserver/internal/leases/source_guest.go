@@ -69,7 +69,7 @@ func (s guestDHCPSource) askServer(ctx context.Context, a *state.Add) error {
 		return err
 	}
 	cfg = adaptToSegment(a.Attachment, cfg)
-	cfg.RequestedAddr = a.Former
+	cfg.RequestedAddr = a.Preferred
 	cfg.RequiredAddr = a.RequiredAddr
 	var offered netip.Addr
 	cfg.Selected = func(offer dhcp.Lease) error {

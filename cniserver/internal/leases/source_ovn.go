@@ -84,7 +84,7 @@ func (s ovnAnsweredGuestSource) askServer(ctx context.Context, a *state.Add) err
 		return err
 	}
 	if !a.Lease.Addr.IsValid() {
-		cfg.RequestedAddr = a.Former
+		cfg.RequestedAddr = a.Preferred
 	}
 	cfg.Selected = func(offer dhcp.Lease) error {
 		if period := offer.Expires.Sub(offer.Acquired); !offer.Expires.IsZero() && period < shortestLease {

@@ -4,6 +4,7 @@
 package podapi
 
 import (
+	"cmp"
 	"encoding/hex"
 	"net"
 	"net/netip"
@@ -167,12 +168,14 @@ func withInheritedRenewal(port watcher.State, r podnet.GuestRenewal) watcher.Sta
 	switch {
 	case r.Identity == "":
 		return port
-	case port.Phase == podnet.StateLost:
-		port.Lapsed = port.Source
-		port.Renewal.LapsedIdentity = r.Identity
+	case port.Phase == podnet.StateLost, r.Lapsed.IsValid():
+		port.Lapsed = cmp.Or(r.Lapsed, port.Source)
+		port.Renewal = watcher.Renewal{LapsedIdentity: r.Identity, LapsedServer: r.LapsedServer, Doubted: r.Doubted}
 	case !port.Lease.Expires.IsZero():
 		port.Lease.GuestIdentity = r.Identity
-		port.Renewal.ByNode = r.ByNode
+		port.Renewal = watcher.Renewal{ByNode: r.ByNode, Doubted: r.Doubted, Released: r.Released}
+		port.Void = r.Doubted
+		port.Confirmed = port.Confirmed && !r.Doubted
 		if r.Margin > 0 {
 			port.Lease.Rebind = port.Lease.Expires.Add(-time.Duration(r.Margin) * time.Second)
 		}

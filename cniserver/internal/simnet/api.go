@@ -29,6 +29,7 @@ type API struct {
 	changed *sync.Cond
 	pods    cnitest.Pods
 	history []podVersion
+	events  []string
 	// choices counts the seed's choices for each subject.
 	choices  map[string]int64
 	lastLoss map[string]time.Time
@@ -211,7 +212,17 @@ func (*API) PodProblems(context.Context, string, string, time.Time) ([]string, e
 	return nil, nil
 }
 
-// Event discards an Event, which the daemon also logs.
-func (*API) Event(context.Context, string, string, ktypes.UID, string, string, string) error {
+// Event records an Event.
+func (a *API) Event(_ context.Context, _, _ string, _ ktypes.UID, _, reason, message string) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.events = append(a.events, reason+": "+message)
 	return nil
+}
+
+// Events returns the reason and the message of each Event so far.
+func (a *API) Events() []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clone(a.events)
 }

@@ -18,18 +18,21 @@ import (
 // dhcpRetry is how long a client waits for its lease before it starts over.
 const dhcpRetry = 3 * time.Second
 
-// DHCPServer is an authoritative server that reserves one address for each MAC address. It knows DISCOVER and REQUEST, and
-// broadcasts its replies.
+// DHCPServer is an authoritative server that reserves one address for each MAC address. It knows DISCOVER, REQUEST and
+// RELEASE, and broadcasts its replies. Like Kea, it rejects the renewal of a lease that it doesn't have.
 type DHCPServer struct {
 	*Host
 	gateway   netip.Addr
 	leaseTime time.Duration
 	reserved  map[string]netip.Addr
 	acks      map[string][]time.Time
+	expires   map[string]time.Time
+	ignored   string
 }
 
 func newDHCPServer(h *Host, gateway netip.Addr) *DHCPServer {
 	s := &DHCPServer{Host: h, gateway: gateway, leaseTime: time.Hour, reserved: map[string]netip.Addr{}, acks: map[string][]time.Time{}}
+	s.expires = map[string]time.Time{}
 	h.listenForDHCP(dhcpv4.ServerPort, s.answer)
 	return s
 }
@@ -44,8 +47,30 @@ func (s *DHCPServer) Acks(client net.HardwareAddr) []time.Time {
 	return slices.Clone(s.acks[client.String()])
 }
 
+// HasLease reports whether a client has a lease that has not ended.
+func (s *DHCPServer) HasLease(client net.HardwareAddr) (has bool) {
+	s.segment.locked(func() { has = time.Now().Before(s.expires[client.String()]) })
+	return has
+}
+
+// LoseLeases makes the server forget its leases, but not its reservations.
+func (s *DHCPServer) LoseLeases() { s.segment.locked(func() { clear(s.expires) }) }
+
+// Renumber reserves another address for a client.
+func (s *DHCPServer) Renumber(client net.HardwareAddr) {
+	s.segment.locked(func() { delete(s.reserved, client.String()) })
+}
+
+// Ignore sets the one client that gets no answers, or nil for none.
+func (s *DHCPServer) Ignore(client net.HardwareAddr) {
+	s.segment.locked(func() { s.ignored = client.String() })
+}
+
 func (s *DHCPServer) answer(request *dhcpv4.DHCPv4) {
 	client := request.ClientHWAddr.String()
+	if client == s.ignored {
+		return
+	}
 	if !s.reserved[client].IsValid() {
 		s.reserved[client] = s.segment.newAddr()
 	}
@@ -59,8 +84,13 @@ func (s *DHCPServer) answer(request *dhcpv4.DHCPv4) {
 	switch {
 	case request.MessageType() == dhcpv4.MessageTypeDiscover:
 		s.reply(request, dhcpv4.MessageTypeOffer, lease)
+	case request.MessageType() == dhcpv4.MessageTypeRelease:
+		delete(s.expires, client)
 	case request.MessageType() != dhcpv4.MessageTypeRequest:
+	case request.ServerIdentifier() == nil && s.expires[client].IsZero():
+		s.reply(request, dhcpv4.MessageTypeNak, nil)
 	case addr.Equal(request.RequestedIPAddress()), addr.Equal(request.ClientIPAddr):
+		s.expires[client] = time.Now().Add(s.leaseTime)
 		s.acks[client] = append(s.acks[client], time.Now())
 		s.reply(request, dhcpv4.MessageTypeAck, lease)
 	default:
@@ -88,6 +118,13 @@ func (h *Host) StartDHCP() {
 		}
 	})
 	h.discover()
+}
+
+// SendDHCP sends one RELEASE or REQUEST for an address. The host keeps its addresses, whatever the answer is.
+func (h *Host) SendDHCP(kind dhcpv4.MessageType, addr netip.Addr) {
+	h.segment.locked(func() {
+		h.broadcastDHCP(dhcpv4.New(dhcpv4.WithHwAddr(h.MAC), dhcpv4.WithMessageType(kind), dhcpv4.WithClientIP(addr.AsSlice())))
+	})
 }
 
 func (h *Host) discover() {

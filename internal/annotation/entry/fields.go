@@ -56,6 +56,7 @@ var Fields = []Field{
 	{"dhcp.state", Node, []Occasion{Learning, Migrating}},
 	{"dhcp.expires", Node, []Occasion{Learning, Migrating}},
 	{"dhcp.former", Controller, []Occasion{Consuming}},
+	{"dhcp.former_unused", Controller, []Occasion{Consuming}},
 	{"dhcp.stored_lease", Controller, []Occasion{Consuming}},
 
 	{"migration.arrived", Node, nil},

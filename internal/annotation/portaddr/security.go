@@ -53,6 +53,6 @@ func StationSecurity(state string, allowed []netip.Addr) Security {
 // status at all: its entry in the pod's annotation simply has no address from the start of each ADD, including the ADD
 // of a new sandbox, until the lease is acquired.
 func awaitsUnicastOffer(status podnet.DHCPStatus, listed []netip.Prefix) bool {
-	noStatus := status == podnet.DHCPStatus{Former: status.Former} // Former doesn't count, because the controller writes it
+	noStatus := status == podnet.DHCPStatus{Former: status.Former, FormerUnused: status.FormerUnused} // Former doesn't count, because the controller writes it
 	return status.State == podnet.StateOpen || noStatus && len(listed) == 0
 }

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/arbiter"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/input"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
@@ -29,23 +28,21 @@ import (
 
 // DHCPAnswers derives the DHCP_Options rows from which OVN answers the DHCP clients of guests.
 type DHCPAnswers struct {
-	derivations *derivation.Graph
-	objects     *input.Objects
-	rows        *nbrows.Existing
-	members     *nbrows.Memberships
-	networks    *netdef.Networks
-	arbiter     *arbiter.Arbiter
+	objects  *input.Objects
+	rows     *nbrows.Existing
+	members  *nbrows.Memberships
+	networks *netdef.Networks
+	arbiter  *arbiter.Arbiter
 }
 
 // NewDHCPAnswers returns the rules for OVN's DHCP answers.
 func NewDHCPAnswers(in input.Facts, nets *netdef.Networks, arb *arbiter.Arbiter) *DHCPAnswers {
 	return &DHCPAnswers{
-		derivations: in.Derivations,
-		objects:     in.Objects,
-		rows:        in.Rows,
-		members:     in.Members,
-		networks:    nets,
-		arbiter:     arb,
+		objects:  in.Objects,
+		rows:     in.Rows,
+		members:  in.Members,
+		networks: nets,
+		arbiter:  arb,
 	}
 }
 
@@ -53,13 +50,13 @@ func NewDHCPAnswers(in input.Facts, nets *netdef.Networks, arb *arbiter.Arbiter)
 // renews.
 const longestRenewal = 5 * time.Minute
 
-// shouldAnswer reports whether OVN should answer the DHCP requests of a VM's guest now. The lease that the node holds
-// from the site's server must last longer than the lease that OVN would give the guest.
+// shouldAnswer reports whether OVN should answer the DHCP requests of a VM's guest now. A live node decides whether the
+// guest keeps its address beyond the lease, and otherwise removes it from the entry.
 func (da *DHCPAnswers) shouldAnswer(p *input.Pod, e input.Entry, addrs []netip.Addr) bool {
 	if p.VM == "" || e.Answer == nil || e.Answer.LeaseTime == 0 || len(addrs) == 0 || len(e.Addrs) == 0 {
 		return false
 	}
-	return e.Expires.IsZero() || !da.derivations.Passed(e.Answer.End(e.Expires))
+	return !da.arbiter.LeaseExpiredOnDeadNode(p, e)
 }
 
 func ovnAddressList(addrs []netip.Addr) string {

@@ -40,7 +40,7 @@ type PreviousAddresses struct {
 
 	enabled bool // the caller can write annotations
 
-	byClient *derivation.Map[outcome.DHCPClient, netip.Addr]
+	byClient *derivation.Map[outcome.DHCPClient, outcome.PreviousAddress]
 	// order maps a namespace to its clients, in the order in which they were remembered.
 	order map[string]*lru.Cache
 	// written marks the ports of VMs for which the write of the previous address has succeeded or been given up since
@@ -65,18 +65,18 @@ func NewPreviousAddresses(
 		arbiter:  arb,
 		leases:   leases,
 		enabled:  enabled,
-		byClient: facts.NewMap[outcome.DHCPClient, netip.Addr](in.Derivations, nil),
+		byClient: facts.NewMap[outcome.DHCPClient, outcome.PreviousAddress](in.Derivations, nil),
 		written:  facts.NewMap[rowgroup.Key, bool](in.Derivations, nil),
 		order:    map[string]*lru.Cache{},
 	}
 }
 
-func (pa *PreviousAddresses) remember(c outcome.DHCPClient, a netip.Addr) {
+func (pa *PreviousAddresses) remember(c outcome.DHCPClient, a netip.Addr, neverUsed bool) {
 	if pa.order[c.Namespace] == nil {
-		pa.order[c.Namespace] = lru.NewWithEvictionFunc(maxPreviousAddresses, func(old lru.Key, _ any) { pa.byClient.Set(old.(outcome.DHCPClient), netip.Addr{}, false) })
+		pa.order[c.Namespace] = lru.NewWithEvictionFunc(maxPreviousAddresses, func(old lru.Key, _ any) { pa.byClient.Set(old.(outcome.DHCPClient), outcome.PreviousAddress{}, false) })
 	}
 	pa.order[c.Namespace].Add(c, nil)
-	pa.byClient.Set(c, a, true)
+	pa.byClient.Set(c, outcome.PreviousAddress{Client: c, Addr: a, NeverUsed: neverUsed}, true)
 }
 
 func (pa *PreviousAddresses) forget(c outcome.DHCPClient) {
@@ -105,13 +105,12 @@ func (pa *PreviousAddresses) RememberRemovedAddresses(old, now *input.Pod) {
 			}
 		}
 		c := outcome.DHCPClient{Network: pa.networks.NetworkOfPort(e.Key), Namespace: e.Key.Namespace(), MAC: e.MAC}
-		neverUsed := e.Provisional && e.State == podnet.StateOpen // the next ADD would take a previous address for one that the guest has used
-		if c.Network == "" || !e.LastLeasedAddr().IsValid() || neverUsed {
+		if c.Network == "" || !e.LastLeasedAddr().IsValid() {
 			continue
 		}
 		rejected := pa.arbiter.IsListedByOtherNIC(c.MAC, c.Network, e.LastLeasedAddr()) && !pa.rows.Get(e.Key).HasAddr(e.LastLeasedAddr())
 		if !rejected {
-			pa.remember(c, e.LastLeasedAddr())
+			pa.remember(c, e.LastLeasedAddr(), e.FormerUnused || e.Provisional && e.State == podnet.StateOpen)
 		}
 	}
 }
@@ -124,7 +123,7 @@ func (pa *PreviousAddresses) RememberAddressOfRow(k rowgroup.Key, row nbrows.Sum
 	}
 	for _, a := range row.OwnIPv4() {
 		if !a.IsUnspecified() {
-			pa.remember(outcome.DHCPClient{Network: row.Network, Namespace: k.Namespace(), MAC: row.MAC}, a)
+			pa.remember(outcome.DHCPClient{Network: row.Network, Namespace: k.Namespace(), MAC: row.MAC}, a, false)
 			return
 		}
 	}
@@ -149,8 +148,9 @@ func (pa *PreviousAddresses) WaitForAddress(k rowgroup.Key, p *input.Pod, e inpu
 		}
 	}
 	// An address from an old row may be an adopted one, which no DHCP server has leased.
-	if a := pa.byClient.Get(c); a.IsValid() && isUsable(a) && !pa.arbiter.IsListedByOtherNIC(c.MAC, c.Network, a) && !pa.ranges.IsOpen(network, a) {
-		return &outcome.Outcome{Keep: true, Previous: &outcome.PreviousAddress{Client: c, Addr: a}}
+	previous := pa.byClient.Get(c)
+	if a := previous.Addr; a.IsValid() && isUsable(a) && !pa.arbiter.IsListedByOtherNIC(c.MAC, c.Network, a) && !pa.ranges.IsOpen(network, a) {
+		return &outcome.Outcome{Keep: true, Previous: &previous}
 	}
 	return nil
 }

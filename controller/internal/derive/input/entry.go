@@ -196,7 +196,7 @@ func (e Entry) LeaseOutlastsPod(chooses bool) bool {
 	if !e.LeasesIPv4() {
 		return false // a static address has to be granted again at each start
 	}
-	if e.Provisional && e.State == podnet.StateOpen {
+	if e.Provisional && e.State == podnet.StateOpen || e.Renewal.Released {
 		return false
 	}
 	if e.Answer != nil {

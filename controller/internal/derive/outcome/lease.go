@@ -24,6 +24,8 @@ type DHCPClient struct{ Network, Namespace, MAC string }
 type PreviousAddress struct {
 	Client DHCPClient
 	Addr   netip.Addr
+	// NeverUsed says that no guest has used the address, so that its lease was released.
+	NeverUsed bool
 	// Lease is the stored lease of a virtual machine; nil for none.
 	Lease *podnet.StoredLease
 }
@@ -32,6 +34,7 @@ type PreviousAddress struct {
 func (f PreviousAddress) Edit(e *podnet.Entry) {
 	if len(e.Addrs) == 0 && e.DHCP.State == "" { // otherwise it is too late, because the pod already has or had a lease
 		e.DHCP.Former = f.Addr
+		e.DHCP.FormerUnused = f.NeverUsed
 		e.DHCP.Stored = f.Lease
 	}
 }

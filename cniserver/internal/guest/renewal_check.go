@@ -1,0 +1,152 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+)
+
+// leaseCheck asks the questions of decideLease about one lease.
+type leaseCheck struct {
+	leaseFacts
+	lease dhcp.Lease
+	// mac is that of the guest or station.
+	mac net.HardwareAddr
+	// others are further addresses of the guest, whose replies show that it runs.
+	others []netip.Addr
+	// renew asks the server, and err is its latest result.
+	renew func(context.Context) error
+	err   error
+}
+
+// leaseAsker is the part of a jobRunner that checks leases.
+type leaseAsker interface {
+	isGuestGone(state.Attachment) bool
+	renewLease(context.Context, state.Attachment, net.HardwareAddr, dhcp.Lease) (dhcp.Lease, error)
+	findOtherHost(context.Context, state.Attachment, net.HardwareAddr, netip.Addr) probe.Finding
+	askServerAsStranger(context.Context, state.Attachment, netip.Addr) probe.Answer
+}
+
+// checkLease asks until decideLease has a result. The second value is set with endUse.
+func (g *guestPorts) checkLease(ctx context.Context, a state.Attachment, c *leaseCheck) (leaseStep, watcher.RenewalEnded) {
+	if g.runner.isGuestGone(a) {
+		c.guest = guestGone
+	}
+	for {
+		switch step, why := decideLease(c.leaseFacts); step {
+		case askGuest:
+			c.guest = g.askGuestForLease(ctx, a, c)
+			if !c.isInUse() && g.repliesOnSibling(ctx, a, c) {
+				c.guest = guestReplies
+			}
+		case askOtherHosts:
+			found := g.runner.findOtherHost(ctx, a, c.mac, c.lease.Addr.Addr())
+			c.otherHost = &found
+		case askServer:
+			c.requests = append(c.requests, c.request(ctx))
+		case askAsStranger:
+			c.witnesses = append(c.witnesses, g.runner.askServerAsStranger(ctx, a, c.lease.Server))
+		default:
+			return step, watcher.RenewalEnded{Why: why, Cause: c.describe(why)}
+		}
+	}
+}
+
+func (g *guestPorts) askGuestForLease(ctx context.Context, a state.Attachment, c *leaseCheck) guestAnswer {
+	if !c.needsReply && len(c.others) == 0 {
+		return guestSilent // No answer would make a difference.
+	}
+	addr := c.lease.Addr.Addr()
+	answers, err := g.askGuest(ctx, probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, Witnesses: c.others, Policy: neigh.GuestStations})
+	if err != nil {
+		g.log.Debug("can't ask a guest for its leased address", "key", a.Key(), "err", err)
+	}
+	switch answers[addr] {
+	case probe.Yes:
+		return guestReplies
+	case probe.No:
+		return guestLacksIt
+	}
+	return guestSilent
+}
+
+// repliesOnSibling reports whether the guest uses the address through another NIC on the same NAD, as a bond does.
+func (g *guestPorts) repliesOnSibling(ctx context.Context, a state.Attachment, c *leaseCheck) bool {
+	return slices.ContainsFunc(g.attachments.Siblings(a), func(nic state.Attachment) bool { return g.askGuestForLease(ctx, nic, c) == guestReplies })
+}
+
+func (c *leaseCheck) request(ctx context.Context) serverAnswer {
+	if len(c.witnesses) > 0 {
+		ctx = framebudget.Persistent(ctx) // A skipped retransmission must not count as the server's silence.
+	}
+	c.err = c.renew(ctx)
+	switch {
+	case c.err == nil:
+		return granted
+	case errors.Is(c.err, dhcp.ErrRefused):
+		return refused
+	case errors.Is(c.err, rawlink.ErrNoAnswer):
+		return unanswered
+	}
+	return unfinished
+}
+
+// describe returns the cause of an ending for an Event.
+func (c *leaseCheck) describe(why watcher.Ending) string {
+	switch why {
+	case watcher.EndedByGuest:
+		return "the guest has stopped using the address here"
+	case watcher.EndedByConflict:
+		return fmt.Sprintf("another host has the address (MAC address %s)", c.otherHost.Host)
+	case watcher.EndedBySilence:
+		return fmt.Sprintf("DHCP server %s answers others, but not the node's requests for this client", c.lease.Server)
+	case watcher.EndedByRefusal:
+		if errors.Is(c.err, dhcp.ErrRefused) {
+			return c.err.Error()
+		}
+		return dhcp.ErrRefused.Error()
+	}
+	return ""
+}
+
+// isGuestGone reports whether a guest has stopped, or has migrated to another pod.
+func (g *Tracker) isGuestGone(a state.Attachment) bool {
+	return a.State == state.Leaving || g.attachments.IsReplaced(a) || !a.HasVF() && g.links.CheckGuestAttached(a) != nil
+}
+
+func (g *Tracker) renewLease(ctx context.Context, a state.Attachment, mac net.HardwareAddr, lease dhcp.Lease) (dhcp.Lease, error) {
+	return g.leases.RenewForGuest(ctx, a, mac, lease)
+}
+
+func (g *Tracker) askServerAsStranger(ctx context.Context, a state.Attachment, server netip.Addr) probe.Answer {
+	return g.prober.AskServer(ctx, a, server)
+}
+
+// findOtherHost looks for a host outside the VM that has the address of its client with a MAC address.
+func (g *Tracker) findOtherHost(ctx context.Context, a state.Attachment, mac net.HardwareAddr, addr netip.Addr) probe.Finding {
+	found := g.prober.AskForRival(ctx, a, mac, addr)
+	isHost := func(mac net.HardwareAddr) bool { return bytes.Equal(mac, found.Host) }
+	isStation := func(s state.Station) bool { return s.Admitted && s.MAC == found.Host.String() }
+	// Linux answers for its addresses on all of its interfaces.
+	for _, nic := range append(g.attachments.Siblings(a), a) {
+		if isHost(nic.HardwareAddr()) || slices.ContainsFunc(nic.VirtualMACs(), isHost) || slices.ContainsFunc(nic.Stations, isStation) {
+			return probe.Finding{Answer: probe.No}
+		}
+	}
+	return found
+}

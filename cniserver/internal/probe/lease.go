@@ -1,0 +1,110 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package probe
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/insomniacslk/dhcp/dhcpv4"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+)
+
+// These questions are about a guest whose lease has ended. They come from the node's own port.
+
+const (
+	serverTries = 2
+	serverWait  = time.Second
+)
+
+// AskForRival asks whether another host answers for the address of a guest or station with the MAC address owner. A port that is
+// pinned to the address may drop probes. Without port security the guest may answer from any MAC address, so the probes then go
+// through its port, where it doesn't hear them.
+func (p *Prober) AskForRival(ctx context.Context, a state.Attachment, owner net.HardwareAddr, addr netip.Addr) Finding {
+	if a.MayLackPortSecurity() {
+		return p.AskNetwork(ctx, NetworkQuestion{NIC: a, Addr: addr})
+	}
+	ctx = a.WithFrameBudget(ctx)
+	var host net.HardwareAddr
+	err := p.withNodePort(ctx, a, func(link *rawlink.Link) (err error) {
+		host, err = DetectConflict(ctx, link, neigh.Probe{Addr: addr, Owner: owner, LookUp: p.LookupOn(a.Segment())}, neigh.Adoption)
+		return err
+	})
+	switch {
+	case host != nil:
+		return Finding{Answer: Yes, Host: host}
+	case err != nil:
+		return Finding{Err: err}
+	}
+	return Finding{Answer: No}
+}
+
+// AskServer asks whether a DHCP server answers anybody. It requests an address that no host can have, and awaits the NAK. A
+// DISCOVER would make the server ping a free address, and abandon it if a guest still uses it.
+func (p *Prober) AskServer(ctx context.Context, a state.Attachment, server netip.Addr) Answer {
+	if !server.Is4() {
+		return Unknown
+	}
+	ctx = a.WithFrameBudget(ctx)
+	err := p.withNodePort(ctx, a, func(link *rawlink.Link) error { return provokeNAK(ctx, link, server) })
+	switch {
+	case err == nil:
+		return Yes
+	case errors.Is(err, rawlink.ErrNoAnswer):
+		return No
+	}
+	return Unknown
+}
+
+func provokeNAK(ctx context.Context, link *rawlink.Link, server netip.Addr) error {
+	request, err := dhcpv4.New(
+		dhcpv4.WithHwAddr(link.HardwareAddr()),
+		dhcpv4.WithBroadcast(true),
+		dhcpv4.WithMessageType(dhcpv4.MessageTypeRequest),
+		dhcpv4.WithOption(dhcpv4.OptServerIdentifier(server.AsSlice())),
+		dhcpv4.WithOption(dhcpv4.OptRequestedIPAddress(OffLinkSender().AsSlice())),
+	)
+	if err != nil {
+		return err
+	}
+	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
+	to := netip.AddrPortFrom(netip.AddrFrom4([4]byte{255, 255, 255, 255}), dhcpv4.ServerPort)
+	send := rawlink.BestEffortSender(link, ether.UDPFrame(link.HardwareAddr(), ether.Broadcast(), from, to, request.ToBytes()))
+	var requests rawlink.Retransmitter
+	for range serverTries {
+		err = requests.Transmit(ctx, link, send, serverWait, func(frame []byte) bool { return isReplyFrom(server, request, frame) })
+		if !errors.Is(err, rawlink.ErrNoAnswer) {
+			break
+		}
+	}
+	return err
+}
+
+func isReplyFrom(server netip.Addr, request *dhcpv4.DHCPv4, frame []byte) bool {
+	d, ok := ether.ParseDatagram(frame)
+	if !ok || d.From != dhcpv4.ServerPort || d.To != dhcpv4.ClientPort {
+		return false
+	}
+	reply, err := dhcp.Decode(d.Payload)
+	if err != nil {
+		return false
+	}
+	sender, _ := dhcp.ServerID(reply)
+	return reply.TransactionID == request.TransactionID && sender == server
+}
+
+func (p *Prober) withNodePort(ctx context.Context, a state.Attachment, ask func(*rawlink.Link) error) error {
+	return p.links.NodeAccessTo(a.Segment()).WithLink(ctx, podif.HostMAC(a.ContainerID, a.IfName), func(link *dhcp.Link) error {
+		return ask((*rawlink.Link)(link))
+	})
+}

@@ -1,0 +1,86 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dhcp
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/netip"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+)
+
+// A server that has forgotten a lease rejects or ignores its renewal. After a DISCOVER, dnsmasq and ISC dhcpd ping the address,
+// and take the client's own reply for a conflict. But they and Kea grant a free address without a ping if a REQUEST names the
+// server, as if it had made an offer. So every DISCOVER for an address in use directly follows such a REQUEST.
+
+// unofferedTries is how many times that REQUEST is sent to a silent server, within about a third of a second.
+const unofferedTries = 3
+
+// regainInUse asks for the address of a lease whose renewal has failed with err.
+func regainInUse(ctx context.Context, c conn, cfg Config, opts keeperOptions, lease Lease, err error) (Lease, error) {
+	cfg.RequiredAddr = lease.Addr.Addr()
+	x := opts.newExchange(c, cfg)
+	tries := unofferedTries
+	if rejection, ok := errors.AsType[*rejectionError](err); ok {
+		lease.Server = cmp.Or(lease.Server, rejection.server)
+		tries = rebootTries
+		ctx = framebudget.Persistent(ctx)
+	} else if !errors.Is(err, rawlink.ErrNoAnswer) {
+		return Lease{}, err
+	}
+	if !lease.Server.IsValid() {
+		return x.discoverOnce(ctx, lease.Server)
+	}
+	renewed, err := x.requestRequiredAddr(ctx, lease.Server, tries)
+	if errors.Is(err, rawlink.ErrNoAnswer) {
+		return x.discoverOnce(ctx, lease.Server)
+	}
+	if !isRefusalOf(lease, err) {
+		return renewed, err
+	}
+	renewed, failure := regainByDiscover(framebudget.Persistent(ctx), c, cfg, opts, err)
+	switch {
+	case failure == nil, isRefusalOf(lease, failure) && ctx.Err() == nil:
+		return renewed, failure
+	case ctx.Err() != nil:
+		return Lease{}, ctx.Err() // The server may not have had the time to make an offer.
+	}
+	return Lease{}, err
+}
+
+// requestRequiredAddr sends the REQUEST of a client that has selected a server's offer of Config.RequiredAddr.
+func (x *exchange) requestRequiredAddr(ctx context.Context, server netip.Addr, tries int) (Lease, error) {
+	return x.broadcast(ctx, query4{isRequest: true, addr: x.cfg.RequiredAddr, requireAddr: true, server: server}, tries)
+}
+
+// discoverOnce looks for any server that grants Config.RequiredAddr, while the lease's own is silent. It doesn't retransmit the
+// DISCOVER, which could then be the first message that a restarted server gets.
+func (x *exchange) discoverOnce(ctx context.Context, own netip.Addr) (Lease, error) {
+	best, err := x.broadcast(ctx, query4{addr: x.cfg.RequiredAddr}, 1)
+	if err != nil && !errors.Is(err, rawlink.ErrNoAnswer) {
+		return Lease{}, err
+	}
+	if !x.cfg.acceptsAddr(best.Addr) {
+		q := query4{client: x.cfg, xid: x.xid, sent: x.keeper.now()}
+		err = rawlink.Await(ctx, x.conn, otherServersWait, func(frame []byte) bool {
+			offer, err := q.parseReply(frame)
+			if err == nil && (!best.Addr.IsValid() || offer.Server == own || x.cfg.acceptsAddr(offer.Addr)) {
+				best = offer
+			}
+			return x.cfg.acceptsAddr(best.Addr)
+		})
+	}
+	if !best.Addr.IsValid() {
+		return Lease{}, x.explainSilence(err)
+	}
+	// The server may offer another address only because the client has answered its ping.
+	lease, err := x.requestRequiredAddr(framebudget.Persistent(ctx), best.Server, rebootTries)
+	if err == nil || ctx.Err() != nil || x.cfg.acceptsAddr(best.Addr) {
+		return lease, err
+	}
+	return Lease{}, &rejectionError{server: best.Server, text: x.otherAddressError(best).Error(), offered: best.Addr.Addr()}
+}

@@ -1,0 +1,87 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dhcp
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
+)
+
+// With KeeperConfig.CheckOverdue, neither one NAK nor the expiry takes the address from a client with Guest set.
+
+// longestOverdueRetry is the longest time between two checks of an expired lease.
+const longestOverdueRetry = time.Minute
+
+// outlastsExpiry reports whether a record's lease stays in use until KeeperConfig.CheckOverdue ends it.
+func (k *Keeper) outlastsExpiry(r leaseRecord) bool {
+	return k.cfg.CheckOverdue != nil && r.State == bound && r.Client.Guest
+}
+
+// nextJob is the function nextJob, with checks in place of the expiry of a lease that outlasts it.
+func (k *Keeper) nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, time.Time) {
+	what, at := nextJob(now, r, p)
+	switch {
+	case what != expire || !k.outlastsExpiry(r):
+		return what, at
+	case p.lastExchange.Before(r.Lease.Expires):
+		return checkOverdue, at
+	}
+	return checkOverdue, retryTime(p.lastExchange, p.failures, shortestGuestRetry, longestOverdueRetry, p.jitter)
+}
+
+// renewInUse renews a guest's lease, or gets it back from a server that has forgotten it. Another server's refusal counts as
+// silence, unless the lease has expired and its offer shows that the network has a new subnet.
+func (k *Keeper) renewInUse(ctx context.Context, c conn, r leaseRecord, rebinding bool) (Lease, error) {
+	lease, err := renewByBroadcast(ctx, c, r.Client.config(), k.exchangeOptions(), *r.Lease, rebinding)
+	if err != nil {
+		lease, err = regainInUse(ctx, c, r.Client.config(), k.exchangeOptions(), *r.Lease, err)
+	}
+	rejection, ok := errors.AsType[*rejectionError](err)
+	if !ok {
+		return lease, err
+	}
+	isRenumbered := rejection.offered.IsValid() && !r.Lease.Addr.Contains(rejection.offered)
+	if isRefusalOf(*r.Lease, err) || isRenumbered && r.Lease.expired(k.Now()) {
+		return Lease{}, fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	return Lease{}, rawlink.ErrNoAnswer
+}
+
+// checkOverdue lets KeeperConfig.CheckOverdue decide about an expired lease, and records the result.
+func (k *Keeper) checkOverdue(lock *keyLock, r leaseRecord) {
+	if lock.entry.retry.lastExchange.Before(r.Lease.Expires) {
+		lock.entry.resetFailures()
+	}
+	ctx, cancel := context.WithTimeout(framebudget.Urgent(lock.exchangeContext()), callbackTimeout)
+	defer cancel()
+	var renewed Lease
+	cause := k.cfg.CheckOverdue(ctx, lock.key, *r.Lease, func(ctx context.Context) (err error) {
+		renewed, err = k.exchangeForGuest(lock, func(c conn) (Lease, error) { return k.renewInUse(ctx, c, r, true) })
+		if ctx.Err() == nil {
+			k.metrics.countRenewal(resultOfRenewal(err))
+		}
+		return err
+	})
+	switch {
+	case renewed.Addr.IsValid():
+		k.markBound(lock, r, renewed)
+	case lock.ctx.Err() != nil:
+	case cause != "":
+		r.LossCause = cause
+		k.markExpired(lock, r)
+	default:
+		lock.entry.recordFailure(k.Now())
+	}
+}
+
+// LossCause tells people why a client with Guest set has lost its lease. It is "" if that is not known.
+func (k *Keeper) LossCause(key string) string {
+	r, _ := k.records.Get(key)
+	return r.LossCause
+}

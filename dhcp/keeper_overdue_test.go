@@ -1,0 +1,71 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dhcp
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// acquireOutlasting gets a guest's lease from a Keeper that ends an expired one only if the server refuses it.
+func (s *stage) acquireOutlasting() Lease {
+	s.settle()
+	s.k.withGuestConn = func(_ context.Context, _ string, do func(conn) error) error { return do(newWire(s.t, s.exchange)) }
+	s.k.cfg.CheckOverdue = func(ctx context.Context, _ string, _ Lease, renew func(context.Context) error) string {
+		if err := renew(ctx); errors.Is(err, ErrRefused) {
+			return err.Error()
+		}
+		return ""
+	}
+	c := client()
+	c.Guest = true
+	s.serve(func(f sent) [][]byte { return honest(f, leaseTime(10*time.Minute)) })
+	lease, err := s.k.Acquire(s.t.Context(), "a", c)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.took()
+	return lease
+}
+
+func TestKeeperAsksAgainAfterNAK(t *testing.T) {
+	for naks, want := range map[int][]string{1: {"reboot", "select"}, 2: {"reboot", "select", "discover 192.0.2.77", "select"}} {
+		onStage(t, func(s *stage) {
+			lease := s.acquireOutlasting()
+			s.serve(func(f sent) [][]byte {
+				if naks--; naks >= 0 {
+					return nak(f)
+				}
+				return honest(f)
+			})
+			s.until(lease.Renew.Add(time.Minute))
+			if got, told := s.took(), strings.Join(s.heard(), "; "); !slices.Equal(got, want) || strings.Contains(told, "lost") {
+				s.t.Errorf("sent %q, want %q; told %s", got, want, told)
+			}
+		})
+	}
+}
+
+func TestKeeperKeepsOverdueLeaseUntilRefused(t *testing.T) {
+	onStage(t, func(s *stage) {
+		lease := s.acquireOutlasting()
+		s.serve(silent)
+		s.until(lease.Expires.Add(time.Hour))
+		if kept, ok := s.k.Lease("a"); !ok || !kept.Expires.Equal(lease.Expires) {
+			s.t.Errorf("without a server, the lease is %+v", kept)
+		}
+		if sent := strings.Join(s.took(), " "); strings.Count(sent, "discover") != strings.Count(sent, "select discover") {
+			s.t.Errorf("a DISCOVER has followed no REQUEST: %s", sent)
+		}
+		s.serve(nak)
+		s.until(lease.Expires.Add(time.Hour + 2*time.Minute))
+		if _, ok := s.k.Lease("a"); ok || !strings.Contains(s.k.LossCause("a"), "refuses") {
+			s.t.Errorf("after a refusal, the lease is in use: %v, with the cause %q", ok, s.k.LossCause("a"))
+		}
+	})
+}
