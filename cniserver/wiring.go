@@ -166,11 +166,12 @@ func (s *Server) openLeaseKeepers(releaser *leases.Releaser) (err error) {
 			a, _ := s.attachments.Get(key) // leases without a record share one limit on their frame rate
 			return a.WithFrameBudget(ctx)
 		},
-		Successors:  releaser.Successors,
-		SendRelease: releaser.SendRelease,
-		Speak:       releaser.WithBridgeLink,
-		Metrics:     prometheus.WrapRegistererWith(prometheus.Labels{"family": "IPv4"}, s.cfg.Metrics),
-		Log:         s.cfg.Log,
+		Successors:       releaser.Successors,
+		SendRelease:      releaser.SendRelease,
+		NeedsSendRelease: releaser.NeedsBridge,
+		Speak:            releaser.WithBridgeLink,
+		Metrics:          prometheus.WrapRegistererWith(prometheus.Labels{"family": "IPv4"}, s.cfg.Metrics),
+		Log:              s.cfg.Log,
 	}
 	s.keeper, err = dhcp.NewKeeper(cfg)
 	if err != nil {

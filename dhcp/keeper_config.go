@@ -52,6 +52,9 @@ type KeeperConfig struct {
 	// confirmation that it has left the node. The error is ErrNoOtherWay if there is no other way to send it. A nil
 	// SendRelease means that there is none.
 	SendRelease func(ctx context.Context, key string, lease Lease) error
+	// NeedsSendRelease reports whether a RELEASE from the client's interface could be dropped unnoticed, so that
+	// SendRelease is tried first. Optional.
+	NeedsSendRelease func(key string) bool
 	// Speak calls do with a Link that reaches the DHCP servers of a VM's guest (Client.Guest). That Link is not the
 	// client's own interface. Required for such clients.
 	Speak func(ctx context.Context, key string, do func(*Link) error) error

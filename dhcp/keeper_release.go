@@ -59,7 +59,8 @@ func (k *Keeper) sendRelease(ctx context.Context, lock *keyLock, r leaseRecord) 
 		viaNextHop := *r.Lease
 		viaNextHop.ServerHW = nil // without it, no RELEASE is sent unless the next hop answers
 		err := errors.New("the interface belongs to a guest")
-		if !r.Client.Guest {
+		mayBeDropped := k.cfg.NeedsSendRelease != nil && k.cfg.NeedsSendRelease(lock.key)
+		if !r.Client.Guest && !mayBeDropped {
 			err = send(viaNextHop)
 		}
 		if err == nil {

@@ -146,6 +146,13 @@ func mayShareLink(key string, e podnet.Entry, a state.Attachment, lease dhcp.Lea
 	return e.IPAMMode == podnet.IPAMTypeDHCP && !hasOther
 }
 
+// NeedsBridge reports whether a lease is one that no guest has used. The port is open then, and loses the address with its pod.
+// Its guard may drop the RELEASE, but pass the ARP probe that is to confirm it.
+func (r *Releaser) NeedsBridge(key string) bool {
+	a, _ := r.attachments.Get(key)
+	return a.NeverUsed
+}
+
 // SendRelease is the keepers' callback for a RELEASE that can't use the pod's interface. It calls ReleaseFromBridge.
 func (r *Releaser) SendRelease(ctx context.Context, key string, lease dhcp.Lease) error {
 	a, _ := r.attachments.Get(key) // if there is none, ReleaseFromBridge says so
