@@ -11,6 +11,7 @@ import (
 
 	"github.com/insomniacslk/dhcp/dhcpv4"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
@@ -251,5 +252,24 @@ func TestUseThroughSiblingKeepsLease(t *testing.T) {
 		u.host.SetPaused(true)
 		time.Sleep(simLeaseTime)
 		u.checkNeverCutOff()
+	})
+}
+
+func TestStationThatShutsDownFreesItsLease(t *testing.T) {
+	simulateLeaseUser(t, true, func(u leaseUser) {
+		u.release()
+		u.within(time.Minute, "a new lease", u.hasLease)
+		u.host.SetPaused(true)
+		u.within(3*time.Minute, "the end of the lease", func() bool { return !u.hasAddress() && !u.hasLease() })
+	})
+}
+
+func TestMigratedStationKeepsIdentity(t *testing.T) {
+	simulateLeaseUser(t, true, func(u leaseUser) {
+		a, _ := u.daemon.attachments.Get(u.vm.record.Key())
+		got := podapi.MigratedStations(time.Now(), u.entryOf(u.vm), 1, time.Time.UTC)[0].Port.Lease.GuestIdentity
+		if want := a.Stations[0].Port.Lease.GuestIdentity; got == "" || got != want {
+			u.t.Errorf("got the identity %q, want %q", got, want)
+		}
 	})
 }

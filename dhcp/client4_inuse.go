@@ -25,7 +25,8 @@ func regainInUse(ctx context.Context, c conn, cfg Config, opts keeperOptions, le
 	cfg.RequiredAddr = lease.Addr.Addr()
 	x := opts.newExchange(c, cfg)
 	tries := unofferedTries
-	if rejection, ok := errors.AsType[*rejectionError](err); ok {
+	rejection, wasRejected := errors.AsType[*rejectionError](err)
+	if wasRejected {
 		lease.Server = cmp.Or(lease.Server, rejection.server)
 		tries = rebootTries
 		ctx = framebudget.Persistent(ctx)
@@ -38,6 +39,12 @@ func regainInUse(ctx context.Context, c conn, cfg Config, opts keeperOptions, le
 	renewed, err := x.requestRequiredAddr(ctx, lease.Server, tries)
 	if errors.Is(err, rawlink.ErrNoAnswer) {
 		return x.discoverOnce(ctx, lease.Server)
+	}
+	if err == nil && wasRejected {
+		// A server that had only forgotten the lease renews it now. dnsmasq rejects it again if it has reserved another address.
+		if _, again := renewByBroadcast(ctx, c, cfg, opts, renewed, false); isRefusalOf(renewed, again) {
+			err = again
+		}
 	}
 	if !isRefusalOf(lease, err) {
 		return renewed, err

@@ -46,11 +46,13 @@ func (k *Keeper) RenewForGuest(ctx context.Context, key string, cfg Config, leas
 		if replies != nil {
 			c = splitConn{conn: c, replies: replies.raw()}
 		}
+		if how == RegainInUse {
+			renewed, err = k.renewInUse(ctx, c, cfg, lease, false)
+			return err
+		}
 		renewed, err = renewByBroadcast(ctx, c, cfg, k.exchangeOptions(), lease, false)
 		switch {
 		case err == nil:
-		case how == RegainInUse:
-			renewed, err = regainInUse(ctx, c, cfg, k.exchangeOptions(), lease, err)
 		case how == RegainByDiscover:
 			renewed, err = regainByDiscover(ctx, c, cfg, k.exchangeOptions(), err)
 		case how == RegainByRequest && lease.Server.IsValid():
@@ -65,7 +67,7 @@ func (k *Keeper) RenewForGuest(ctx context.Context, key string, cfg Config, leas
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return Lease{}, ctx.Err()
 	}
-	if isRefusalOf(lease, err) {
+	if how != RegainInUse && isRefusalOf(lease, err) {
 		return Lease{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	return renewed, err

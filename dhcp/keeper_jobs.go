@@ -72,7 +72,7 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 			p = &lateAnswerConn{conn: p, exchange: lock.ctx}
 		}
 		if k.outlastsExpiry(r) {
-			return k.renewInUse(ctx, p, r, rebinding)
+			return k.renewInUse(ctx, p, r.Client.config(), *r.Lease, rebinding)
 		}
 		if r.Client.Guest {
 			return renewByBroadcast(ctx, p, r.Client.config(), k.exchangeOptions(), *r.Lease, rebinding)

@@ -37,20 +37,20 @@ func (k *Keeper) nextJob(now time.Time, r leaseRecord, p retryState) (jobKind, t
 
 // renewInUse renews a guest's lease, or gets it back from a server that has forgotten it. Another server's refusal counts as
 // silence, unless the lease has expired and its offer shows that the network has a new subnet.
-func (k *Keeper) renewInUse(ctx context.Context, c conn, r leaseRecord, rebinding bool) (Lease, error) {
-	lease, err := renewByBroadcast(ctx, c, r.Client.config(), k.exchangeOptions(), *r.Lease, rebinding)
+func (k *Keeper) renewInUse(ctx context.Context, c conn, cfg Config, old Lease, rebinding bool) (Lease, error) {
+	lease, err := renewByBroadcast(ctx, c, cfg, k.exchangeOptions(), old, rebinding)
 	if err != nil {
-		lease, err = regainInUse(ctx, c, r.Client.config(), k.exchangeOptions(), *r.Lease, err)
+		lease, err = regainInUse(ctx, c, cfg, k.exchangeOptions(), old, err)
 	}
 	rejection, ok := errors.AsType[*rejectionError](err)
 	if !ok {
 		return lease, err
 	}
-	isRenumbered := rejection.offered.IsValid() && !r.Lease.Addr.Contains(rejection.offered)
-	if isRefusalOf(*r.Lease, err) || isRenumbered && r.Lease.expired(k.Now()) {
+	isRenumbered := rejection.offered.IsValid() && !old.Addr.IsSingleIP() && !old.Addr.Contains(rejection.offered)
+	if isRefusalOf(old, err) || isRenumbered && old.expired(k.Now()) {
 		return Lease{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
-	return Lease{}, rawlink.ErrNoAnswer
+	return Lease{}, fmt.Errorf("%w from the lease's server %s (%v)", rawlink.ErrNoAnswer, old.Server, err)
 }
 
 // checkOverdue lets KeeperConfig.CheckOverdue decide about an expired lease, and records the result.
@@ -62,7 +62,7 @@ func (k *Keeper) checkOverdue(lock *keyLock, r leaseRecord) {
 	defer cancel()
 	var renewed Lease
 	cause := k.cfg.CheckOverdue(ctx, lock.key, *r.Lease, func(ctx context.Context) (err error) {
-		renewed, err = k.exchangeForGuest(lock, func(c conn) (Lease, error) { return k.renewInUse(ctx, c, r, true) })
+		renewed, err = k.exchangeForGuest(lock, func(c conn) (Lease, error) { return k.renewInUse(ctx, c, r.Client.config(), *r.Lease, true) })
 		if ctx.Err() == nil {
 			k.metrics.countRenewal(resultOfRenewal(err))
 		}

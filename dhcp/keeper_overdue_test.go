@@ -34,7 +34,7 @@ func (s *stage) acquireOutlasting() Lease {
 }
 
 func TestKeeperAsksAgainAfterNAK(t *testing.T) {
-	for naks, want := range map[int][]string{1: {"reboot", "select"}, 2: {"reboot", "select", "discover 192.0.2.77", "select"}} {
+	for naks, want := range map[int][]string{1: {"reboot", "select", "reboot"}, 2: {"reboot", "select", "discover 192.0.2.77", "select"}} {
 		onStage(t, func(s *stage) {
 			lease := s.acquireOutlasting()
 			s.serve(func(f sent) [][]byte {
@@ -68,4 +68,19 @@ func TestKeeperKeepsOverdueLeaseUntilRefused(t *testing.T) {
 			s.t.Errorf("after a refusal, the lease is in use: %v, with the cause %q", ok, s.k.LossCause("a"))
 		}
 	})
+}
+
+func TestOnlyNewSubnetEndsOverdueLease(t *testing.T) {
+	for offered, want := range map[string]bool{"192.0.2.99": false, "198.51.100.9": true} {
+		onStage(t, func(s *stage) {
+			lease := s.acquireOutlasting()
+			lease.Server = lease.Server.Next()
+			lease.Expires = s.k.Now()
+			s.serve(func(f sent) [][]byte { return honest(f, yiaddr(offered)) })
+			_, err := s.k.RenewForGuest(s.t.Context(), "b", testConfig(), lease, nil, RegainInUse)
+			if err == nil || errors.Is(err, ErrRefused) != want {
+				s.t.Errorf("another server offers %s: got %v, want a refusal: %v", offered, err, want)
+			}
+		})
+	}
 }

@@ -27,6 +27,8 @@ type Station struct {
 	Server   netip.Addr   `json:"server,omitzero"`
 	ClientID string       `json:"client_id,omitempty"`
 	Expires  time.Time    `json:"expires,omitzero"`
+	// Identity is as in GuestRenewal.
+	Identity string `json:"identity,omitempty"`
 	// Term is that of the Takeover which the node daemon has accepted for the station, or 0.
 	Term int `json:"term,omitempty"`
 }

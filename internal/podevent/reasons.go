@@ -636,7 +636,7 @@ const (
 	// Remedy: Fix the cause given in the message. "No buffer space available" usually means that a filter in the pod drops the request.
 	RenewalNotSent = "RenewalNotSent"
 
-	// A guest's lease has ended, and no DHCP server answers the node. The guest keeps its address meanwhile.
+	// A guest's lease has ended, and its DHCP server doesn't answer the node. The guest keeps its address meanwhile.
 	//
 	// Type: Warning
 	// Object: Pod

@@ -98,7 +98,7 @@ func (w *leaseUseWorld) withoutLostPings(do func()) {
 }
 
 func (w *leaseUseWorld) outliveReleasesAndServer() {
-	for _, v := range w.vms {
+	for _, v := range w.vms[:2] { // These have released their leases.
 		w.waitForVMAddress(v, podnet.StateBound, v.addr)
 	}
 	w.waitForLeasesAtServer()

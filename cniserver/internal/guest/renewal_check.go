@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -75,6 +76,7 @@ func (g *guestPorts) askGuestForLease(ctx context.Context, a state.Attachment, c
 	answers, err := g.askGuest(ctx, probe.GuestQuestion{Path: probe.To(a), Addrs: []netip.Addr{addr}, Witnesses: c.others, Policy: neigh.GuestStations})
 	if err != nil {
 		g.log.Debug("can't ask a guest for its leased address", "key", a.Key(), "err", err)
+		return guestUnasked
 	}
 	switch answers[addr] {
 	case probe.Yes:
@@ -126,7 +128,7 @@ func (c *leaseCheck) describe(why watcher.Ending) string {
 
 // isGuestGone reports whether a guest has stopped, or has migrated to another pod.
 func (g *Tracker) isGuestGone(a state.Attachment) bool {
-	return a.State == state.Leaving || g.attachments.IsReplaced(a) || !a.HasVF() && g.links.CheckGuestAttached(a) != nil
+	return a.State == state.Leaving || g.attachments.IsReplaced(a) || !a.HasVF() && errors.Is(g.links.CheckGuestAttached(a), podif.ErrNoGuest)
 }
 
 func (g *Tracker) renewLease(ctx context.Context, a state.Attachment, mac net.HardwareAddr, lease dhcp.Lease) (dhcp.Lease, error) {

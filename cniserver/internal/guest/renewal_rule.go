@@ -48,6 +48,7 @@ const (
 	guestSilent
 	guestLacksIt // It answers only for other addresses.
 	guestGone    // It has stopped, or has migrated to another pod.
+	guestUnasked // The node could not ask.
 )
 
 // serverAnswer is the result of a request for the address.
@@ -112,7 +113,13 @@ func decideLease(f leaseFacts) (leaseStep, watcher.Ending) {
 }
 
 func (f leaseFacts) isInUse() bool {
-	return f.guest == guestReplies || f.guest == guestSilent && !f.needsReply
+	switch f.guest {
+	case guestSilent:
+		return !f.needsReply
+	case guestUnasked: // The node's own failure takes no address away, and doesn't put off the server's answer for good.
+		return !f.needsReply || f.isLastCall
+	}
+	return f.guest == guestReplies
 }
 
 // decideSilence tells a server that is away from one that ignores this client. It may just have returned, or be about to stop,

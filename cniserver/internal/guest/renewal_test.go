@@ -166,3 +166,9 @@ func TestUnusedLeaseKeepsIdentityInMigration(t *testing.T) {
 		t.Errorf("got the identity %q, want %q", got, lease.GuestIdentity)
 	}
 }
+
+func TestFailedQuestionEndsNoUse(t *testing.T) {
+	if step, why := decideLease(leaseFacts{standing: expired, needsReply: true, isLastCall: true, guest: guestUnasked}); step != askServer {
+		t.Errorf("got step %d with the ending %q, want a request to the server", step, why)
+	}
+}

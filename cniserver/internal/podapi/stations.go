@@ -30,7 +30,7 @@ func (w *Writer) StationsOf(a state.Attachment) (stations []podnet.Station) {
 // copied them. If there are more than limit, the oldest stay.
 func MigratedStations(now time.Time, e podnet.Entry, limit int, toLeaseClock func(time.Time) time.Time) (stations []state.Station) {
 	for _, s := range e.Stations[:min(len(e.Stations), limit)] {
-		lease := dhcp.Lease{Addr: s.Addr, Gateway: s.Gateway, Server: s.Server}
+		lease := dhcp.Lease{Addr: s.Addr, Gateway: s.Gateway, Server: s.Server, GuestIdentity: s.Identity}
 		lease.HardwareAddr, _ = net.ParseMAC(s.MAC) // both were checked when the entry was read
 		lease.ClientID, _ = hex.DecodeString(s.ClientID)
 		if !s.Expires.IsZero() {

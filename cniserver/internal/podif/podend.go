@@ -88,7 +88,10 @@ func WasBridged(a state.Attachment) (bool, error) {
 	return link.Attrs().MasterIndex != 0 || link.Attrs().Name != a.IfName, nil
 }
 
-// CheckGuestAttached returns an error if the pod's interface is on a bridge that has no other port with a carrier. The guest's
+// ErrNoGuest reports that no guest runs in a pod.
+var ErrNoGuest = errors.New("no guest is attached to the pod's bridge")
+
+// CheckGuestAttached returns ErrNoGuest if the pod's interface is on a bridge that has no other port with a carrier. The guest's
 // tap device has one only while QEMU runs.
 func CheckGuestAttached(a state.Attachment) error {
 	netns, err := OpenNetns(a.Netns)
@@ -116,5 +119,5 @@ func (p *Netns) GuestEnd(a state.Attachment) (netlink.Link, error) {
 			return link, nil
 		}
 	}
-	return nil, errors.New("no guest is attached to the pod's bridge")
+	return nil, ErrNoGuest
 }

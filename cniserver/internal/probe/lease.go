@@ -24,7 +24,7 @@ import (
 
 const (
 	serverTries = 2
-	serverWait  = time.Second
+	serverWait  = 750 * time.Millisecond
 )
 
 // AskForRival asks whether another host answers for the address of a guest or station with the MAC address owner. A port that is
@@ -49,14 +49,15 @@ func (p *Prober) AskForRival(ctx context.Context, a state.Attachment, owner net.
 	return Finding{Answer: No}
 }
 
-// AskServer asks whether a DHCP server answers anybody. It requests an address that no host can have, and awaits the NAK. A
-// DISCOVER would make the server ping a free address, and abandon it if a guest still uses it.
+// AskServer asks whether a DHCP server answers anybody. It requests an address that no host can have, and awaits the NAK. Kea sends
+// none for an address outside its pools, but answers an INFORM from its own link.
+// A DISCOVER would make the server ping a free address, and abandon it if a guest still uses it.
 func (p *Prober) AskServer(ctx context.Context, a state.Attachment, server netip.Addr) Answer {
 	if !server.Is4() {
 		return Unknown
 	}
 	ctx = a.WithFrameBudget(ctx)
-	err := p.withNodePort(ctx, a, func(link *rawlink.Link) error { return provokeNAK(ctx, link, server) })
+	err := p.withNodePort(ctx, a, func(link *rawlink.Link) error { return provokeReply(ctx, link, server) })
 	switch {
 	case err == nil:
 		return Yes
@@ -66,28 +67,33 @@ func (p *Prober) AskServer(ctx context.Context, a state.Attachment, server netip
 	return Unknown
 }
 
-func provokeNAK(ctx context.Context, link *rawlink.Link, server netip.Addr) error {
-	request, err := dhcpv4.New(
-		dhcpv4.WithHwAddr(link.HardwareAddr()),
-		dhcpv4.WithBroadcast(true),
-		dhcpv4.WithMessageType(dhcpv4.MessageTypeRequest),
-		dhcpv4.WithOption(dhcpv4.OptServerIdentifier(server.AsSlice())),
-		dhcpv4.WithOption(dhcpv4.OptRequestedIPAddress(OffLinkSender().AsSlice())),
-	)
-	if err != nil {
-		return err
-	}
+func provokeReply(ctx context.Context, link *rawlink.Link, server netip.Addr) error {
+	dummy := OffLinkSender().AsSlice()
 	from := netip.AddrPortFrom(netip.IPv4Unspecified(), dhcpv4.ClientPort)
 	to := netip.AddrPortFrom(netip.AddrFrom4([4]byte{255, 255, 255, 255}), dhcpv4.ServerPort)
-	send := rawlink.BestEffortSender(link, ether.UDPFrame(link.HardwareAddr(), ether.Broadcast(), from, to, request.ToBytes()))
-	var requests rawlink.Retransmitter
-	for range serverTries {
-		err = requests.Transmit(ctx, link, send, serverWait, func(frame []byte) bool { return isReplyFrom(server, request, frame) })
-		if !errors.Is(err, rawlink.ErrNoAnswer) {
-			break
+	for _, fields := range [][]dhcpv4.Modifier{
+		{
+			dhcpv4.WithMessageType(dhcpv4.MessageTypeRequest),
+			dhcpv4.WithOption(dhcpv4.OptServerIdentifier(server.AsSlice())),
+			dhcpv4.WithOption(dhcpv4.OptRequestedIPAddress(dummy)),
+			dhcpv4.WithBroadcast(true),
+		},
+		{dhcpv4.WithMessageType(dhcpv4.MessageTypeInform), dhcpv4.WithClientIP(dummy)},
+	} {
+		m, err := dhcpv4.New(append(fields, dhcpv4.WithHwAddr(link.HardwareAddr()))...)
+		if err != nil {
+			return err
+		}
+		send := rawlink.BestEffortSender(link, ether.UDPFrame(link.HardwareAddr(), ether.Broadcast(), from, to, m.ToBytes()))
+		var tries rawlink.Retransmitter
+		for range serverTries {
+			err := tries.Transmit(ctx, link, send, serverWait, func(frame []byte) bool { return isReplyFrom(server, m, frame) })
+			if !errors.Is(err, rawlink.ErrNoAnswer) {
+				return err
+			}
 		}
 	}
-	return err
+	return rawlink.ErrNoAnswer
 }
 
 func isReplyFrom(server netip.Addr, request *dhcpv4.DHCPv4, frame []byte) bool {

@@ -5,7 +5,6 @@ package simnet
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
@@ -78,7 +78,7 @@ func (o opener) CheckGuestAttached(a state.Attachment) error {
 	o.segment.mu.Lock()
 	defer o.segment.mu.Unlock()
 	if p := o.ports[a.HostIfName]; p == nil || len(p.podEnd.receivers) == 0 {
-		return errors.New("no guest is attached to the port")
+		return podif.ErrNoGuest
 	}
 	return nil
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
+// longestStationIdentity keeps the stations of a guest from filling its pod's annotation. It counts hexadecimal digits.
+const longestStationIdentity = 512
+
 // Station is the recorded state of a further DHCP client behind a guest's NIC.
 type Station struct {
 	MAC string `json:"mac"`
@@ -33,6 +36,9 @@ func (s Station) Entry() podnet.Station {
 		e.State = podnet.StateBound
 	}
 	e.Addr, e.Gateway, e.Server, e.ClientID, e.Expires = p.Addr, p.Gateway, p.Server, p.ClientID, p.Expires
+	if len(p.Renewal.Identity) <= longestStationIdentity {
+		e.Identity = p.Renewal.Identity
+	}
 	return e
 }
 

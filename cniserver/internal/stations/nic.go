@@ -236,6 +236,7 @@ func (n *NIC) OnEntry(now time.Time, e podnet.Entry) {
 // sameExceptExpiry compares two stations whose times may be by different clocks.
 func sameExceptExpiry(a, b podnet.Station) bool {
 	a.Expires, b.Expires = time.Time{}, time.Time{}
+	a.Identity = b.Identity // An older controller drops it whenever it writes.
 	return a == b
 }
 

@@ -31,10 +31,14 @@ func (n *NIC) FinishRenewal(now time.Time, mac string, result watcher.Sighting) 
 	if s == nil {
 		return
 	}
+	ended, ok := result.(watcher.RenewalEnded)
+	if ended.Why == watcher.EndedByGuest && s.Port.Renewal.Released && s.hasLease() {
+		n.retire(s, "it has released its lease, and has stopped using the address")
+		return
+	}
 	addr := s.Port.Lease.Addr
 	before := s.Port.Renewal.Why
 	n.apply(now, s, result)
-	ended, ok := result.(watcher.RenewalEnded)
 	if !ok || ended.Why == before || !addr.IsValid() {
 		return
 	}
