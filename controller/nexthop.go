@@ -13,6 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 )
 
 // OVN's own probes (see neighbors.go in package netdef) miss a new MAC address of a router's next hop in three cases. With central
@@ -20,13 +21,14 @@ import (
 // 59c7361e2, which follows 26.03.2, sends the probe to the old MAC address.
 //
 // So the controller makes the router forget its next hop, and ask again. That loses packets if the MAC address was right, and so it
-// takes two signs: a node reports the site as unreachable, and OVN no longer hears the next hop.
+// takes three signs: a port has the problem SiteUnreachable, no port of the network is reachable, and OVN has stopped refreshing the
+// MAC binding. The last alone proves nothing, since ovn-controller may be down, or its clock wrong.
 const (
-	// nextHopStaleAfter is the age at which a MAC binding shows that silence. OVN refreshes one at least every 12 seconds, until 32
-	// seconds after the neighbor's last packet.
-	nextHopStaleAfter = 18 * time.Second
-	// nextHopCheckInterval brings the sum to 53 seconds.
-	nextHopCheckInterval = 3 * time.Second
+	// nextHopStaleAfter is the age at which a MAC binding is no longer being refreshed. OVN does that at least every 12 seconds, or 24
+	// in 24.09.0, until 32 seconds after the neighbor's last packet.
+	nextHopStaleAfter = 25 * time.Second
+	// nextHopCheckInterval brings the sum to 59 seconds.
+	nextHopCheckInterval = 2 * time.Second
 )
 
 // silentNextHops holds the next hops of the ports that don't reach the site.
@@ -54,13 +56,15 @@ func (l *loop) forgetStaleNextHops() {
 	if len(hops) == 0 {
 		return
 	}
+	maps.DeleteFunc(hops, func(hop outcome.Neighbor, _ sets.Empty) bool { return l.state.ReachesSite(hop.Network) })
 	staleBefore := time.Now().Add(-nextHopStaleAfter)
 	l.learning.tasks.add("next hops", func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 		defer cancel()
 		for hop := range hops {
-			if err := l.learning.sb.ForgetStaleNeighbor(ctx, hop.RouterPort, hop.Addr, staleBefore); err != nil {
-				l.log.Debug("can't make a router ask for its next hop again; will retry", "port", hop.RouterPort, "err", err)
+			port := topology.Layer2(hop.Network).RouterToUplink()
+			if err := l.learning.sb.ForgetStaleNeighbor(ctx, port, hop.Addr, staleBefore); err != nil {
+				l.log.Debug("can't make a router ask for its next hop again; will retry", "network", hop.Network, "err", err)
 			}
 		}
 		time.AfterFunc(nextHopCheckInterval, func() {

@@ -5,6 +5,7 @@ package controller
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 func (s *southboundFake) ForgetStaleNeighbor(_ context.Context, routerPort string, ip netip.Addr, before time.Time) error {
@@ -23,13 +25,19 @@ func (s *southboundFake) ForgetStaleNeighbor(_ context.Context, routerPort strin
 	return nil
 }
 
-func podWithVerdict(verdict string) string {
-	return strings.Replace(fixture.Pod("p1", mac1, "192.0.2.7/24"), `"ipam_mode"`, `"dhcp":{"reachability":{"verdict":"`+verdict+`"}},"ipam_mode"`, 1)
+// probedPod returns the n-th pod, which is unreachable for a reason unless that is empty.
+func probedPod(n int, reason string) string {
+	fields := `"dhcp":{"reachability":{"verdict":"reachable"}},`
+	if reason != "" {
+		fields = `"dhcp":{"reachability":{"verdict":"unreachable"}},"node_problems":{"problems":[{"reason":"` + reason + `"}]},`
+	}
+	pod := fixture.Pod(fmt.Sprint("p", n), fmt.Sprint("0a:00:00:00:00:0", n), fmt.Sprintf("192.0.2.1%d/24", n))
+	return strings.Replace(pod, `"ipam_mode"`, fields+`"ipam_mode"`, 1)
 }
 
 func TestRouterForgetsOnlySilentNextHop(t *testing.T) {
 	// OVN derives these times from the router's lowest threshold.
-	const confirmsFor, confirmsEvery = 32 * time.Second, 12 * time.Second
+	const confirmsFor, confirmsEvery = 32 * time.Second, 24 * time.Second
 	startWithSouthbound(t, func(b *bench, s *southboundFake) {
 		isKeptFor := func(d time.Duration) (isKept bool) {
 			s.do(func() { s.nextHopConfirmed = time.Now() })
@@ -38,18 +46,21 @@ func TestRouterForgetsOnlySilentNextHop(t *testing.T) {
 			return isKept
 		}
 		b.wantRouterWith("at first", "/32:32;")
-		b.change(podWithVerdict("unreachable"))
-		for range 10 {
-			if !isKeptFor(confirmsEvery) {
-				b.t.Fatal("the router has forgotten a next hop that answers other nodes")
+		for _, reasons := range [][2]string{{"", ""}, {podevent.LargePacketsLost, podevent.LargePacketsLost}, {"", podevent.SiteUnreachable}} {
+			b.change(probedPod(1, reasons[0]))
+			b.change(probedPod(2, reasons[1]))
+			if !isKeptFor(5 * time.Minute) {
+				b.t.Errorf("with the problems %q, the router has forgotten a next hop that works", reasons)
 			}
 		}
-		if isKeptFor(55*time.Second - confirmsFor) {
-			b.t.Error("the router still has the MAC address 55 seconds after the next hop's last packet")
+		b.change(probedPod(1, podevent.SiteUnreachable))
+		for range 10 {
+			if !isKeptFor(confirmsEvery) {
+				b.t.Fatal("the router has forgotten a next hop that answers other zones")
+			}
 		}
-		b.change(podWithVerdict("reachable"))
-		if !isKeptFor(time.Hour) {
-			b.t.Error("the router has forgotten a next hop that works, as it does while ovn-controller is down")
+		if isKeptFor(time.Minute - confirmsFor) {
+			b.t.Error("the router still has the MAC address a minute after the next hop's last packet")
 		}
-	}, overlayNAD, podWithVerdict("reachable"))
+	}, overlayNAD)
 }

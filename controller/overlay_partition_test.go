@@ -14,7 +14,7 @@ import (
 )
 
 // These are the MAC addresses of the router of overlayNAD. All zones and releases must agree on them.
-const routerOnN1, routerOnN2 = "0a:59:fe:0b:3e:90", "0a:59:77:ca:c6:32"
+const sharedRouterMAC, routerOnN1, routerOnN2 = "0a:58:0a:01:00:32", "0a:59:fe:0b:3e:90", "0a:59:77:ca:c6:32"
 
 func (b *bench) wantRouterWith(when, text string) {
 	b.t.Helper()
@@ -28,11 +28,31 @@ func (b *bench) wantRouterWith(when, text string) {
 func TestRoutersOfTwoZonesShareNoMAC(t *testing.T) {
 	startBenchInZone(t, "n2", func(b *bench) {
 		time.Sleep(time.Hour)
-		b.wantRouterWith("without news", routerOnN2)
+		b.wantRouterWith("without news", sharedRouterMAC)
 	}, overlayNAD, nodeWithID(1, "True"), nodeWithID(2, "True"))
 	startBenchInZone(t, "n1", func(b *bench) {
 		b.wantRouterWith("after the failover", routerOnN1)
+		b.change(cordonedNodeWithID(2))
+		b.wantRouterWith("until it moves again", routerOnN1)
 	}, overlayNAD, nodeWithID(1, "True"), nodeWithID(2, "Unknown"))
+	startBenchInZone(t, "n2", func(b *bench) {
+		b.wantRouterWith("after a failover to the cordoned first node", routerOnN2)
+	}, overlayNAD, nodeWithID(1, "Unknown"), cordonedNodeWithID(2))
+}
+
+func cordonedNodeWithID(id int) string {
+	return nodeWithID(id, "True") + "\nspec: {unschedulable: true}"
+}
+
+func TestRouterKeepsSharedMACInMaintenance(t *testing.T) {
+	startBenchInZone(t, "n1", func(b *bench) {
+		b.wantRouterWith("after a cordon", sharedRouterMAC)
+		b.change(nodeWithID(2, "Unknown"))
+		b.wantRouterWith("while the first node restarts", sharedRouterMAC)
+	}, overlayNAD, nodeWithID(1, "True"), cordonedNodeWithID(2))
+	startBenchInZone(t, "n2", func(b *bench) {
+		b.wantRouterWith("without a standby", sharedRouterMAC)
+	}, overlayNAD, nodeWithID(1, "Unknown"), nodeWithID(2, "True"))
 }
 
 func TestRouterProbesQuicklyWhileNodeReturns(t *testing.T) {

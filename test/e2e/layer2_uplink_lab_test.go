@@ -30,6 +30,7 @@ func TestLayer2NextHopChangesMAC(t *testing.T) {
 	w := overlayWorld{own, overlayDnsmasq{DHCPServer: own.Lab.DHCP}}
 	p := w.attachRoutedPod("web", withoutUplink)
 	w.waitForVerdict(status.Reachable, "web")
+	time.Sleep(35 * time.Second) // For 32 seconds, OVN takes a new MAC binding to be in use on every node, and may probe.
 	w.changeMACOfNextHop(p)
 }
 

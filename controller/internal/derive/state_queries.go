@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
@@ -160,6 +161,17 @@ func (st *State) NetworkOf(k rowgroup.Key) string { return st.networks.NetworkOf
 // PortsOn returns the existing ports of pods on a network.
 func (st *State) PortsOn(network string) []rowgroup.Key {
 	return slices.Collect(st.in.Rows.ByNetwork.Get(network))
+}
+
+// ReachesSite reports whether a working node says that any port of a network reaches the site.
+func (st *State) ReachesSite(network string) bool {
+	for k := range st.in.Rows.ByNetwork.Get(network) {
+		p, _, ok := st.in.Objects.EntryOf(k)
+		if ok && !st.in.Objects.OnDeadNode(p) && health.ReportIn(p.Annotation, k.NADKey()).Verdict == health.Reachable {
+			return true
+		}
+	}
+	return false
 }
 
 // Serves reports whether the ports of a NAD, "namespace/name", get rows.

@@ -110,7 +110,7 @@ func (r Router) GatewayMAC() net.HardwareAddr { return macOf(r.Gateway.Addr()) }
 // UplinkMAC returns the router's MAC address on the physical network.
 func (r Router) UplinkMAC() net.HardwareAddr { return macOf(r.Uplink.Addr()) }
 
-// UplinkMACOn takes the place of UplinkMAC with a zone on each node, where each gateway node creates a router of its own.
+// UplinkMACOn takes the place of UplinkMAC for a router in a node's zone, if another zone may still have the router too.
 func (r Router) UplinkMACOn(node string) net.HardwareAddr {
 	sum := sha256.Sum256([]byte(r.Uplink.Addr().String() + "/" + node))
 	return append(net.HardwareAddr{0x0a, 0x59}, sum[:4]...)

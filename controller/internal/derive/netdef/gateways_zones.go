@@ -18,7 +18,7 @@ import (
 // that node has the router. All must make the same choice, so it depends on nothing but the NAD and the Nodes.
 //
 // A zone that has lost the API keeps its router, since it can't tell whether all others have lost it too. So two zones can have
-// the router for a long time. Both forward, each from its own MAC address on the physical network: a shared one would move between
+// the router for a long time. Both forward, the newer one from another MAC address: a shared one would move between
 // two switch ports with every packet, until the site's switches freeze it.
 
 // startUpTime is how long OVN and our controller may need on a node that has become Ready.
@@ -55,15 +55,37 @@ func (g *Gateways) hasReturningNode(conf *podnet.NetConf) bool {
 	})
 }
 
-// UplinkMAC returns the MAC address on the physical network for a router in this controller's database. The router of an earlier
-// release keeps the shared one until it moves, because OVN 25.03 doesn't announce a change.
+// UplinkMAC returns the MAC address on the physical network for a router in this controller's database. Sites may have static entries
+// for the shared one, so a router gets that unless another zone may be using it. It keeps its address until it moves, because
+// OVN 25.03 doesn't announce a change.
 func (g *Gateways) UplinkMAC(conf *podnet.NetConf) string {
 	router, _ := topology.RouterOf(conf)
 	shared := router.UplinkMAC().String()
-	if !g.objects.HasZones() || g.written.Get(conf.Name).uplinkMAC == shared {
+	if !g.objects.HasZones() {
 		return shared
 	}
-	return router.UplinkMACOn(g.objects.OwnNode()).String()
+	own := router.UplinkMACOn(g.objects.OwnNode()).String()
+	switch written := g.written.Get(conf.Name).uplinkMAC; {
+	case written == shared, written == own:
+		return written
+	case g.replacesUnreadyNode(conf):
+		return own
+	}
+	return shared
+}
+
+// replacesUnreadyNode reports whether a gateway node that is not Ready may believe that it is preferred to this zone's node.
+func (g *Gateways) replacesUnreadyNode(conf *podnet.NetConf) bool {
+	own := g.objects.OwnNode()
+	for _, node := range conf.DHCP.Relay.Nodes {
+		switch health := g.healthInAnyZone(conf, node); {
+		case node == own && health == gatewayHealthy:
+			return false
+		case node != own && health == gatewayNotReady:
+			return true
+		}
+	}
+	return false
 }
 
 // activeGateway returns the first of the healthiest gateway nodes.

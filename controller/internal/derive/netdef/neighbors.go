@@ -17,7 +17,8 @@ import (
 // These probes don't always find a new MAC address. controller/nexthop.go has the remedy for the other cases.
 const (
 	// neighborAgeSeconds is how many seconds the router remembers a silent neighbor. If ovn-controller is down for that long on the
-	// active gateway node, the router forgets its next hop, and traffic to the site stops.
+	// active gateway node, the router forgets its next hop, and traffic to the site stops. A next hop that only forwards counts as silent,
+	// and each expiry can lose packets. A single threshold of 300 lasts about as long, since OVN also refreshes for that time.
 	neighborAgeSeconds = 600
 	// probeAfterSeconds is the silence after which the router probes. OVN may take 3/8 longer, which makes 44 seconds.
 	probeAfterSeconds = 32

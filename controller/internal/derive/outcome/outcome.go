@@ -82,8 +82,8 @@ type RouterLocation struct {
 	IsUnsettled bool
 }
 
-// Neighbor is a host whose MAC address a router learns by ARP.
+// Neighbor is a host on the uplink of a layer2 network's router.
 type Neighbor struct {
-	RouterPort string
-	Addr       netip.Addr
+	Network string
+	Addr    netip.Addr
 }

@@ -4,12 +4,13 @@
 package portrows
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/outcome"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // passOnEditedUplink has the network's uplink written into a port's entry, if its node may know another one.
@@ -43,11 +44,13 @@ func (pp *Ports) hasEditedUplink(port admittedPort) bool {
 // silentNextHop returns the next hop of a port's router if a working node says that the port doesn't reach the site.
 func (pp *Ports) silentNextHop(port admittedPort) *outcome.Neighbor {
 	annotation := port.pod.Annotation
-	if !port.uplink.NextHop.IsValid() || !strings.Contains(annotation, string(health.Unreachable)) {
+	if !port.uplink.NextHop.IsValid() || !strings.Contains(annotation, podevent.SiteUnreachable) {
 		return nil // most ports return here, without parsing the annotation
 	}
-	if health.ReportIn(annotation, port.key.NADKey()).Verdict != health.Unreachable || pp.objects.OnDeadNode(port.pod) {
+	problems := entryproblem.Node.Read(annotation)[port.key.NADKey()].Problems
+	isSilence := func(p entryproblem.Problem) bool { return p.Reason == podevent.SiteUnreachable }
+	if !slices.ContainsFunc(problems, isSilence) || pp.objects.OnDeadNode(port.pod) {
 		return nil
 	}
-	return &outcome.Neighbor{RouterPort: topology.Layer2(port.network).RouterToUplink(), Addr: port.uplink.NextHop}
+	return &outcome.Neighbor{Network: port.network, Addr: port.uplink.NextHop}
 }
