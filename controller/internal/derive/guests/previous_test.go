@@ -19,14 +19,14 @@ func TestFormerAddressesAreBounded(t *testing.T) {
 	f := NewPreviousAddresses(input.New(facts.NewGraph(func(rowgroup.Key) {}), input.Options{}), nil, nil, nil, nil, true)
 	a := netip.MustParseAddr("10.1.0.5")
 	other := outcome.DHCPClient{Network: "net", Namespace: "other", MAC: "0a:00:00:00:00:01"}
-	f.remember(other, a)
+	f.remember(other, a, false)
 	last := outcome.DHCPClient{}
 	for i := range 3 * maxPreviousAddresses {
 		last = outcome.DHCPClient{Network: "net", Namespace: "ns", MAC: fmt.Sprint(i)}
-		f.remember(last, a)
+		f.remember(last, a, false)
 	}
-	f.remember(last, a) // again
-	if n := f.byClient.Len(); n != maxPreviousAddresses+1 || !f.byClient.Get(other).IsValid() || !f.byClient.Get(last).IsValid() || f.order["ns"].Len() != maxPreviousAddresses {
+	f.remember(last, a, false) // again
+	if n := f.byClient.Len(); n != maxPreviousAddresses+1 || !f.byClient.Get(other).Addr.IsValid() || !f.byClient.Get(last).Addr.IsValid() || f.order["ns"].Len() != maxPreviousAddresses {
 		t.Errorf("%d are remembered", n)
 	}
 	f.forget(other)
