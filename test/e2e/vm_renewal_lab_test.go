@@ -140,7 +140,10 @@ func TestAuditedGuestRegainsLease(t *testing.T) {
 			w.waitForOverdueLease(v)
 			w.startServer(w.config)
 			w.outliveLeases(v)
-			w.waitForVMAddress(v, podnet.StateBound, v.addr)
+			poll.Eventually(t, poll.True("the lease to be back", func() bool {
+				e, _ := w.entry(v.pod, "default/lan")
+				return e.DHCP.State == podnet.StateBound && e.Leased() == v.addr
+			}))
 			w.waitForRenewer(v, "node")
 		})
 	}
