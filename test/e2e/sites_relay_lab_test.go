@@ -48,7 +48,7 @@ func (w relayWorld) leaseStatus(v *vm) podnet.DHCPStatus {
 	return e.DHCP
 }
 
-// waitForRenewal waits until the node has renewed a machine's lease. OVN must answer the guest all the time.
+// waitForRenewal waits until the node has renewed a machine's lease. It must outlast what OVN gives the guest all the time.
 func (w relayWorld) waitForRenewal(v *vm) podnet.DHCPStatus {
 	w.t.Helper()
 	first := w.leaseStatus(v)
@@ -60,7 +60,7 @@ func (w relayWorld) waitForRenewal(v *vm) podnet.DHCPStatus {
 		return now.Expires.After(first.Expires)
 	}))
 	if err != nil {
-		w.t.Errorf("OVN has stopped answering before the lease was renewed: %+v", first)
+		w.t.Errorf("the lease was not renewed while it outlasted what OVN gives the guest: %+v", first)
 	}
 	return now
 }
@@ -110,7 +110,7 @@ func TestSiteRelayRoute(t *testing.T) {
 	awaitMore("DHCPRELEASE", addr, func() { w.callCNI(0, w.Attach("DEL", pod, w.lan, netns)) })
 }
 
-// TestSiteKeaStandby: the primary dies. A guest gets its address when the primary's lease is too old to answer from.
+// TestSiteKeaStandby: the primary dies. A guest gets its address when the primary's lease would be nearly over.
 func TestSiteKeaStandby(t *testing.T) {
 	t.Parallel()
 	w := newRelayWorld(t)
