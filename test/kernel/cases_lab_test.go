@@ -76,6 +76,7 @@ var listedCases = slices.Concat(
 		"TestStations",                // the filters and the nftables set for further stations
 		"TestOverlay",                 // layer2
 	),
+	onNewKernels(casesOf("./test/e2e", "TestBondBootsOnSecondNIC")), // the copies of DHCP replies
 )
 
 // TestKernels runs the cases on each kernel, in one machine after the other.

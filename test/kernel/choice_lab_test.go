@@ -32,8 +32,8 @@ type testCase struct {
 	verbose bool
 	// needsNewKernel says that the case is about something that the oldest kernel lacks.
 	needsNewKernel bool
-	// stack names the OVN version, form and datapath under which the summary of test/run counts the case, or is "".
-	stack string
+	// ovn is the version of OVN under which the summary of test/run counts the case, or is "".
+	ovn string
 }
 
 // casesOf returns a case for each of a package's tests or subtests.

@@ -79,8 +79,8 @@ func runCases(t *testing.T, version string, p programs, cases []testCase) {
 	for _, c := range cases {
 		var broken error
 		t.Run(c.name, func(t *testing.T) {
-			if c.stack != "" {
-				t.Attr(testenv.StackAttr, c.stack)
+			if c.ovn != "" {
+				testenv.ReportStack(t, c.ovn, "directory", "kernel")
 			}
 			script, err := p.script(c, m.share)
 			if err != nil {

@@ -24,7 +24,7 @@ func TestKernelDatapath(t *testing.T) {
 	cases := casesOf("./test/e2e", "TestTaggedVLAN", "TestVM", "TestPolicyFollowsAddress", "TestRulesAtNodeEnd")
 	for i := range cases {
 		// The machine has no API server, and a lab fails unless its bridges have the chosen datapath.
-		cases[i].stack = "OVN " + version + ", directory, kernel"
+		cases[i].ovn = version
 	}
 	runCases(t, versions[len(versions)-1], compile(t, cases), cases)
 }
