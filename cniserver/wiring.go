@@ -164,7 +164,7 @@ func (s *Server) openLeaseKeepers(releaser *leases.Releaser) (err error) {
 		},
 		KeyContext: func(ctx context.Context, key string) context.Context {
 			a, _ := s.attachments.Get(key) // leases without a record share one limit on their frame rate
-			return a.WithFrameBudget(ctx)
+			return probe.ForDHCPClient(ctx, a)
 		},
 		Successors:       releaser.Successors,
 		SendRelease:      releaser.SendRelease,

@@ -46,7 +46,7 @@ func renewLease(ctx context.Context, c conn, cfg Config, opts keeperOptions, lea
 	}
 	if !rebinding {
 		q.server, to = lease.Server, netip.AddrPortFrom(lease.Server, dhcpv4.ServerPort)
-		hop := neigh.Query{Conn: c, SenderMAC: lease.HardwareAddr, SenderIP: lease.Addr.Addr(), Target: lease.NextHop()}
+		hop := neigh.Query{Conn: c, SenderMAC: lease.HardwareAddr, SenderIP: neigh.SenderFor(ctx, lease.Addr.Addr()), Target: lease.NextHop()}
 		err := hop.Resolve(ctx)
 		hopHW = hop.TargetMAC
 		if errors.Is(err, rawlink.ErrNoAnswer) && len(lease.ServerHW) == 6 {

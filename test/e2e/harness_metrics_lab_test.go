@@ -33,5 +33,22 @@ func (w *world) waitForNonzeroMetrics(names ...string) {
 	})
 }
 
+// waitForRenewals waits until the first node has renewed further IPv4 leases.
+func (w *world) waitForRenewals(further int) {
+	w.t.Helper()
+	count := func() (renewals int) {
+		_, value, _ := strings.Cut(w.getFromNodeDaemon("/metrics"), `ovn_dhcp_ipam_dhcp_renewals_total{family="IPv4",result="prolonged"}`)
+		_, _ = fmt.Sscan(value, &renewals) // The metric may be missing before the first renewal.
+		return renewals
+	}
+	want := count() + further
+	w.eventually(func() string {
+		if got := count(); got < want {
+			return fmt.Sprintf("the node has renewed %d times, want %d", got, want)
+		}
+		return ""
+	})
+}
+
 // metricsAddress is where the node daemons serve their metrics. Every node has a network namespace of its own.
 const metricsAddress = "127.0.0.1:9402"

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
 
@@ -62,6 +63,27 @@ func TestProbesLeaveAddressOnOtherMAC(t *testing.T) {
 		}
 	}
 	w.waitForPing(physicalNetwork, vm.addr.Addr().String())
+}
+
+// TestRenewalLeavesAddressOnOtherMAC has a pod in audit mode that has handed its address to a nested host.
+func TestRenewalLeavesAddressOnOtherMAC(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, site.Options{Lab: lab.Options{DNSMasqArgs: quickRenewalArgs}, NodeArgs: metricsArgs})
+	w.setPortSecurity("lan", "default", "Audit")
+	pod, netns := w.newPod("web", 0)
+	_, addr := resultAddresses(t, w.callCNI(0, w.Attach("ADD", pod, w.lan, netns)))
+	w.waitForAuditedPorts(pod, 1)
+	w.waitForRenewals(2)
+
+	nested := w.addNetns("nested")
+	w.runIP(w.Lab.NetnsPath(netns), "link add eth0 link net1 address %s netns %s type macvlan", stationMAC(1), w.Lab.NetnsPath(nested))
+	w.runIP(w.Lab.NetnsPath(nested), "address add %s dev eth0", addr)
+	w.runIP(w.Lab.NetnsPath(nested), "link set eth0 up")
+	w.runIP(w.Lab.NetnsPath(netns), "link set net1 arp off")
+	w.waitForPing(nested, w.Lab.Phys.Gateway.String())
+	stopPings := w.startLosslessPings(nested, w.Lab.Phys.Gateway)
+	w.waitForRenewals(2)
+	stopPings()
 }
 
 // bondUplink gives a node a second cable, and joins both in an active-backup bond of Open vSwitch.

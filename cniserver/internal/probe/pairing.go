@@ -32,6 +32,14 @@ var errWorkloadSilent = errors.New("the workload doesn't reply on this node")
 // the addresses of any other pod together.
 func NeedsConfirmation(a state.Attachment) bool { return a.IsVM() || a.IsAudited() }
 
+// ForDHCPClient returns the context in which the node renews an attachment's lease.
+func ForDHCPClient(ctx context.Context, a state.Attachment) context.Context {
+	if a.IsAudited() {
+		ctx = neigh.Unpaired(ctx)
+	}
+	return a.WithFrameBudget(ctx)
+}
+
 // pairing asks a workload for one of its addresses. It sends no ARP probes, because a guest that is still checking its address
 // would take one for a conflict (RFC 5227, 2.1.1), and Linux answers them on interfaces that drop the address's packets.
 type pairing struct {
