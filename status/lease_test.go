@@ -48,3 +48,10 @@ func TestStartWithoutLeaseIsNoLoss(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeLeftOfOverdueLease(t *testing.T) {
+	a := Attachment{Expiry: "exact", Expires: now, Problems: []Problem{{Reason: podevent.DHCPLeaseOverdue}}}
+	if got := timeLeft(a, now); got != "overdue" {
+		t.Errorf("got %q, want overdue", got)
+	}
+}

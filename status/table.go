@@ -19,6 +19,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -153,6 +154,9 @@ func (t *table) Print(attachments []Attachment) error {
 // timeLeft returns the cell of the column EXPIRES.
 func timeLeft(a Attachment, now time.Time) string {
 	a = a.At(now)
+	if a.Expiry == leaseend.Unknown && a.has(podevent.DHCPLeaseOverdue) {
+		return "overdue"
+	}
 	if a.Expires.IsZero() {
 		return a.Expiry
 	}

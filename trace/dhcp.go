@@ -23,6 +23,8 @@ import (
 // that has come up. Otherwise a lease takes milliseconds, or a few seconds with a slow server.
 const forwardingDelay = 10 * time.Second
 
+const leaseLost = "the lease is lost: it ended before a server renewed it, or a server has refused it"
+
 // lookAtServers looks at which DHCP servers answer on the network, no matter who asks.
 func lookAtServers(a *attachment) Finding {
 	if a.isStatic() {
@@ -85,7 +87,7 @@ func (a *attachment) servers() Finding {
 	case a.hasAddress() && isCutOff:
 		return unknown("not checked: the node doesn't reach the site")
 	case a.hasAddress():
-		return warning("nothing if it ignores unknown clients; otherwise check that the DHCP server is running; the pod loses its address when its lease ends", "no DHCP server answers on %s now", where)
+		return warning("nothing if it ignores unknown clients; otherwise check that the DHCP server is running; "+a.outcomeOfExpiry(), "no DHCP server answers on %s now", where)
 	case len(others) > 0:
 		return failed("enlarge its address range, or shorten its leases; if it serves only known clients, add "+a.macText()+" to them",
 			"DHCP server %s answers on %s, but offers no address: its pool is full, or it serves only known clients", strings.Join(others, ", "), where)
@@ -105,6 +107,17 @@ func (a *attachment) servers() Finding {
 		return failed(remedy, "wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", where, strings.Join(found, "; "))
 	}
 	return a.silentServer(where)
+}
+
+// outcomeOfExpiry says what happens to the address if no server renews its lease.
+func (a *attachment) outcomeOfExpiry() string {
+	switch d := a.entry.DHCP; {
+	case d.Answer != nil:
+		return "the guest keeps its address while no server answers"
+	case d.Renewal.Identity != "":
+		return "a guest that uses its address keeps it while no server answers, but its own DHCP client may remove it when the lease ends"
+	}
+	return "the pod loses its address when its lease ends"
 }
 
 // siteAnswers reports whether the node has just had a reply from a host on the attachment's VLAN.
@@ -203,11 +216,15 @@ func lookAtLease(a *attachment) Finding {
 	case a.entry.DHCP.State == podnet.StateOpen && !a.hasAddress() && podnet.VMName(a.Subject) != "":
 		return failed("check that the guest runs a DHCP client, and "+answers, "the guest has no lease yet")
 	case a.entry.DHCP.State == podnet.StateLost && a.entry.DHCP.Renewal.Identity != "":
-		return failed("check the DHCP server, and that no switch verifies MAC addresses in DHCP snooping; the node daemon keeps asking while the guest uses the address", "the lease is lost: neither the guest nor the node has had it renewed")
+		return failed("see the pod's Events; check the DHCP server and its reservation for the guest, and that no switch verifies MAC addresses in DHCP snooping; the node daemon keeps asking while the guest uses the address", "the lease is lost: neither the guest nor the node has had it renewed")
+	case a.entry.DHCP.State == podnet.StateLost && podnet.VMName(a.Subject) != "":
+		return failed("check the DHCP server and the way to it; with ipam.answer ovn the node daemon keeps asking, otherwise restart the guest's DHCP client", leaseLost)
 	case a.entry.DHCP.State == podnet.StateLost:
-		return failed("check the DHCP server and the way to it; the node daemon keeps asking for a pod, but the guest of a virtual machine has to ask itself", "the lease is lost: it ended before a server renewed it, or a server has refused it")
+		return failed("check the DHCP server and the way to it; the node daemon keeps asking", leaseLost)
 	case !a.entry.Leased().IsValid():
 		return pending("there is no lease yet")
+	case a.entry.DHCP.Renewal.Doubted:
+		return warning("nothing; the node daemon asks for a new lease if the guest goes on using the address", "a RELEASE or NAK has ended the lease of %s", a.entry.Leased())
 	case a.isLeaseOverdue():
 		return warning(answers, "%s; the lease ended at %s, and no renewal is recorded; the guest keeps the address meanwhile", a.entry.Leased(), localTime(a.entry.DHCP.Expires))
 	case a.onStoredLease():
@@ -291,6 +308,8 @@ func lookAtAddress(a *attachment) Finding {
 		return warning("nothing, unless this lasts: then check whether a DHCP client in the guest gets no answer", "%s is adopted, but the port is open for another address", a.address())
 	case a.entry.DHCP.State == podnet.StateOpen && a.entry.DHCP.StaticOnly:
 		return warning("see the pod's Events; its port stays open until an address is accepted", "the guest had %s, but may be changing its address", a.entry.Leased().Addr())
+	case a.entry.DHCP.State == podnet.StateOpen && a.entry.DHCP.Renewal.Doubted:
+		return warning("nothing; the port gives the address up after about a minute unless the guest uses it", "the port keeps %s while the node checks whether the guest still uses it", a.address())
 	case a.entry.DHCP.State == podnet.StateOpen && len(a.openRanges()) > 0:
 		return a.unusedLease()
 	case a.entry.DHCP.State == podnet.StateOpen:

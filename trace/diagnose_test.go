@@ -162,6 +162,11 @@ func TestDiagnose(t *testing.T) {
 			e.Controller.Policies = []Policy{{"default/deny", []string{"Egress"}, nil}, {"default/dns", []string{"Egress"}, []string{"Egress"}}}
 		}, "", ""},
 		"gateway silent": {func(e *Evidence) { e.Node.Gateway.Error = "no answer" }, "gateway", "no answer"},
+		"gateway silent after an edit of the VLAN": {func(e *Evidence) {
+			e.Node.PhysicalNetwork = "physnet"
+			e.Node.FollowsEdit = true
+			e.Node.Gateway.Error = "no answer"
+		}, "gateway", "no answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := healthy()

@@ -123,6 +123,8 @@ type Node struct {
 	// PhysicalNetwork and VLAN are those that the NAD had at that ADD.
 	PhysicalNetwork string `json:"physicalNetwork,omitempty"`
 	VLAN            int    `json:"vlan,omitempty"`
+	// FollowsEdit says that the daemon has since moved the attachment to the physical network and VLAN in the Question.
+	FollowsEdit bool `json:"followsEdit,omitempty"`
 	// Topology is that of the NAD at that ADD; "" for localnet.
 	Topology string `json:"topology,omitempty"`
 	// VF says whether that ADD has borrowed a virtual function from vfio-pci to ask the DHCP server, and why. It is

@@ -60,7 +60,11 @@ func lookAtNetwork(a *attachment) Finding {
 		return failed("see kubectl describe net-attach-def; docs/operations/troubleshooting.md explains the reasons", "NetworkAttachmentDefinition %s is rejected: %s", nad, list(c.NADProblems))
 	}
 	if a.Node != nil && !a.siteAnswers() { // the site may have moved together with the network
-		if moved := a.layout.moved(conf, a.Node); moved != "" {
+		moved := a.layout.moved(conf, a.Node)
+		if moved != "" && a.Node.FollowsEdit {
+			return warning("check that the nodes' switch ports have the new VLAN; if its subnet differs, "+a.recreate(), "%s, and the node has followed", moved)
+		}
+		if moved != "" {
 			return failed("undo the change to the network, or "+a.recreate(), "%s", moved)
 		}
 	}

@@ -112,6 +112,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 	n.VF = a.DHCPPath().String()
 	atAdd := a.UplinkAtAdd()
 	n.PhysicalNetwork, n.VLAN, n.Topology = atAdd.PhysicalNetwork, atAdd.VLAN, a.Topology
+	n.FollowsEdit = atAdd != a.Uplink() && a.Segment() == segmentOf(q, a)
 	if attached {
 		n.Drops = c.drops.Trace(ctx, a)
 		n.DropsUnsettled = c.drops.IsUnsettled(a)
