@@ -168,6 +168,31 @@ func TestPromisedEndsOfUse(t *testing.T) {
 	}
 }
 
+func TestCorrectedReservationEndsRefusal(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.DHCP.Renumber(u.host.MAC)
+		time.Sleep(2 * simLeaseTime)
+		reported := len(u.api.Events())
+		u.restartDaemon()
+		time.Sleep(30 * time.Minute)
+		if further := u.api.Events()[reported:]; u.hasAddress() || len(further) > 0 {
+			u.t.Errorf("the refused guest has %v, and the further Events %q", u.entryOf(u.vm).Addrs, further)
+		}
+		u.DHCP.Reserve(u.host.MAC, u.host.Addr())
+		u.within(7*time.Minute, "the address, within two checks", func() bool { return u.hasAddress() && u.hasLease() })
+		u.checkEvent("guest now has " + u.host.Addr().String())
+	})
+}
+
+func TestOpenPortIsExplainedByRelease(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.release()
+		u.host.SetPaused(true)
+		time.Sleep(time.Minute)
+		u.checkEvent("has ended the guest's lease, and it was not seen getting another")
+	})
+}
+
 func TestGuestThatShutsDownFreesItsLease(t *testing.T) {
 	for _, lingers := range []time.Duration{0, 5 * time.Second, 90 * time.Second} {
 		simulateLeaseUser(t, false, func(u leaseUser) {

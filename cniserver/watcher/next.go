@@ -265,6 +265,8 @@ func (n *stateTransition) changeAddress(lease dhcp.Lease) {
 	if old.IsValid() {
 		n.addEvent(false, ReasonAddressChanged,
 			"guest now has %s from DHCP server %s; it had %s before", addr, lease.Server, old)
+	} else if n.Lapsed.IsValid() {
+		n.addEvent(false, ReasonAddressChanged, "guest now has %s from DHCP server %s, after its lease of %s had ended", addr, lease.Server, n.Lapsed)
 	}
 	n.reportClientIDMismatch(lease)
 	n.adoptLease(lease)
@@ -350,6 +352,8 @@ func (n *stateTransition) onARP(sender netip.Addr) {
 	case n.Phase == podnet.StateBound && !n.hasAddress(sender) && n.Chooses && len(withinLastMinute(n.now, n.Moves)) < movesPerMinute:
 		n.allowAnyAddressForNewExchange() // so that OVN receives the guest's next ARP
 		n.recordARPClaim(sender, "")
+	case sender == n.Lapsed && sender == n.Claim.Reported && n.Renewal.Why == EndedByRefusal && !n.hasAddress(sender):
+		n.recordARPClaim(sender, "") // One Event is enough: each check of a refused address makes the guest reply.
 	case n.Phase == podnet.StateLost:
 		n.recordARPClaim(sender, fmt.Sprintf("guest claims %s by ARP, but has no lease", sender))
 	case n.Phase == podnet.StateBound && !n.Lease.Addr.IsValid():
@@ -429,6 +433,9 @@ func (n *stateTransition) reportUnconfirmedAddress() {
 	}
 	n.Overdue = true
 	message := "the guest was not seen getting a lease"
+	if n.Renewal.Doubted {
+		message = "a RELEASE or NAK has ended the guest's lease, and it was not seen getting another"
+	}
 	advice := n.clientIDAdvice()
 	if n.StaticOnly {
 		message = "ipam.ipv4 is static, but the guest has no accepted static address"

@@ -55,7 +55,7 @@ type Ending string
 const (
 	// EndedByGuest means that the guest has stopped using the address.
 	EndedByGuest Ending = "guest"
-	// EndedByRefusal means that the server refuses the address. It is the only Ending after which the caller never asks again.
+	// EndedByRefusal means that the server refuses the address. Once the port has lost it, the caller asks only rarely.
 	EndedByRefusal Ending = "refusal"
 	// EndedBySilence means that the server answers others, but not the requests for this guest.
 	EndedBySilence Ending = "silence"
@@ -112,6 +112,8 @@ func (n *stateTransition) onRenewalEnded(e RenewalEnded) {
 	isNews := e.Why != n.Renewal.Why
 	addr := n.Lease.Addr.Addr()
 	switch {
+	case !addr.IsValid() && n.Renewal.Why == EndedByRefusal:
+		return // The refusal has been reported, and stands until a server grants the address.
 	case !addr.IsValid():
 		if isNews {
 			n.reportEnding(e, "the port doesn't get %s back", n.Lapsed)
@@ -136,9 +138,6 @@ func (n *stateTransition) onRenewalEnded(e RenewalEnded) {
 		n.reportEnding(e, "the port keeps %s only until its lease ends", addr)
 	}
 	n.Renewal.Why = e.Why
-	if e.Why == EndedByRefusal {
-		n.Renewal.LapsedIdentity = ""
-	}
 }
 
 func (n *stateTransition) reportEnding(e RenewalEnded, format string, addr netip.Addr) {

@@ -23,6 +23,8 @@ import (
 const (
 	// renewalInterval is the minimum time between two checks for one client, however short its leases are.
 	renewalInterval = 4 * time.Second
+	// refusedInterval is the time between two checks of a refused address, whose reservation somebody may have corrected.
+	refusedInterval = 3 * time.Minute
 	// repeatedReleaseTimeout bounds the RELEASE that a DEL repeats for a guest.
 	repeatedReleaseTimeout = 3 * time.Second
 	// ownClient stands for the guest itself, in place of a station's MAC address.
@@ -104,10 +106,14 @@ func (p *guestPort) noteARP(client string, o watcher.Observation) {
 
 // nextCheckTime returns when the next check is to begin, or the zero Time. A client can't put it off for long.
 func (r *renewalProgress) nextCheckTime() time.Time {
-	if !r.lease.Addr.IsValid() || r.cancel != nil || r.hasLapsed && !r.isUsed && r.attempts > 0 {
+	awaitsUse := r.hasLapsed && !r.wasRefused && !r.isUsed && r.attempts > 0
+	if !r.lease.Addr.IsValid() || r.cancel != nil || awaitsUse {
 		return time.Time{}
 	}
 	at := latest(r.due, r.retry)
+	if r.wasRefused {
+		at = latest(at, r.began.Add(refusedInterval))
+	}
 	return sooner(latest(at, r.settled), at.Add(ownClientTime))
 }
 

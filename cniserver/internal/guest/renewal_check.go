@@ -112,7 +112,10 @@ func (c *leaseCheck) request(ctx context.Context) serverAnswer {
 func (c *leaseCheck) describe(why watcher.Ending) string {
 	switch why {
 	case watcher.EndedByGuest:
-		return "the guest has stopped using the address here"
+		if c.guest == guestGone {
+			return "the guest has stopped using the address in this pod: it has shut down or migrated"
+		}
+		return "the guest has stopped using the address"
 	case watcher.EndedByConflict:
 		return fmt.Sprintf("another host has the address (MAC address %s)", c.otherHost.Host)
 	case watcher.EndedBySilence:

@@ -25,7 +25,9 @@ type renewalPlan struct {
 	lease dhcp.Lease
 	// hasLapsed says that the port has lost the address. The check then waits until the guest uses it.
 	hasLapsed bool
-	isVoid    bool
+	// wasRefused says that it was lost by a refusal. The checks then come every refusedInterval, also for a quiet guest.
+	wasRefused bool
+	isVoid     bool
 }
 
 // planRenewal returns when to apply decideLease to the lease of a guest or station.
@@ -34,7 +36,7 @@ func planRenewal(s watcher.State) renewalPlan {
 	case s.Answered, s.StaticOnly, s.Second.Addr.IsValid():
 		return renewalPlan{}
 	case s.Lapsed.Is4() && s.Renewal.LapsedIdentity != "":
-		return renewalPlan{due: s.Opened, lease: lapsedLease(s), hasLapsed: true}
+		return renewalPlan{due: s.Opened, lease: lapsedLease(s), hasLapsed: true, wasRefused: s.Renewal.Why == watcher.EndedByRefusal}
 	case s.Lease.Expires.IsZero(), s.Void && !s.Renewal.Doubted:
 		return renewalPlan{}
 	case s.Unseen && s.Lease.GuestIdentity == "":

@@ -172,3 +172,27 @@ func TestFailedQuestionEndsNoUse(t *testing.T) {
 		t.Errorf("got step %d with the ending %q, want a request to the server", step, why)
 	}
 }
+
+func TestRefusedAddressIsRequestedRarelyUntilDecline(t *testing.T) {
+	own := netip.MustParseAddr("192.0.2.10")
+	runPorts(t, withGuestLease, func(f *followed) {
+		f.noting.Lock()
+		f.keepsAddress = true
+		f.noting.Unlock()
+		f.failRenewals(dhcp.ErrRefused)
+		for range 87 {
+			f.stateAfter(time.Minute)
+			f.handleSighting(watcher.ARP{Sender: own})
+		}
+		f.handleSighting(watcher.Decline{Addr: own})
+		f.handleSighting(watcher.ARP{Sender: own})
+		f.stateAfter(time.Hour)
+		var minutes []int
+		for _, at := range f.renewals {
+			minutes = append(minutes, int(at.Minutes()))
+		}
+		if diff := cmp.Diff([]int{60, 80, 83, 86}, minutes); diff != "" {
+			t.Errorf("minutes of the requests (-want +got):\n%s", diff)
+		}
+	})
+}

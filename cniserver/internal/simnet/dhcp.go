@@ -61,6 +61,11 @@ func (s *DHCPServer) Renumber(client net.HardwareAddr) {
 	s.segment.locked(func() { delete(s.reserved, client.String()) })
 }
 
+// Reserve sets a client's address.
+func (s *DHCPServer) Reserve(client net.HardwareAddr, addr netip.Addr) {
+	s.segment.locked(func() { s.reserved[client.String()] = addr })
+}
+
 // Ignore sets the one client that gets no answers, or nil for none.
 func (s *DHCPServer) Ignore(client net.HardwareAddr) {
 	s.segment.locked(func() { s.ignored = client.String() })
