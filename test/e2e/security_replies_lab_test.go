@@ -16,6 +16,7 @@ import (
 
 	"github.com/containernetworking/plugins/pkg/ns"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kubevirt"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 )
@@ -86,6 +87,10 @@ func TestConnectionSurvivesExpiredLease(t *testing.T) {
 
 	leaseFor(5 * time.Second)
 	w.must(kea.Stop()) // Otherwise the node would renew the lease.
+	// The guest keeps its address beyond the lease until another host has it.
+	rival := w.addSiteHost("rival", "02:72:00:00:00:01", v.addr)
+	w.waitForPodEvent(v.pod, podevent.DHCPLeaseLost, "another host has the address")
+	w.runIn(rival, "ip", "link", "set", "eth0", "down")
 	guest.waitForIsolation(outside, true)
 	w.waitForFlows(0)
 	_, err = fromServer.first.Write([]byte("hello"))
