@@ -6,6 +6,7 @@ package cniserver
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -120,6 +121,30 @@ func (s *simulation) awaitInAllEntries(what string, holds func(health.Report, []
 			return !holds(health.ReportIn(annotation, simNADKey), entryproblem.Node.Read(annotation)[simNADKey].Problems)
 		})
 	})
+}
+
+// TestEndOfOutageIsNoCause ends an outage at each frame of an examination. The node must not conclude that the site answers its
+// own probes, but no workload.
+func TestEndOfOutageIsNoCause(t *testing.T) {
+	for lost := range 24 {
+		simulate(t, 1, simnet.Noise{}, func(s *simulation) {
+			w := s.addPod()
+			s.node.Drop(func(simnet.Frame) bool { return true })
+			time.Sleep(promisedVerdict)
+			sent := 0
+			s.node.Drop(func(simnet.Frame) bool {
+				sent++
+				return sent <= lost
+			})
+			time.Sleep(promisedVerdict)
+			s.awaitReachable()
+			for _, pod := range s.api.Versions(w.record.Pod) {
+				if annotation := pod.Annotations[podnet.Annotation]; strings.Contains(annotation, "although") {
+					s.t.Errorf("after %d lost frames, the pod had the annotation %s", lost, annotation)
+				}
+			}
+		})
+	}
 }
 
 func TestLostFramesChangeNoVerdict(t *testing.T) {

@@ -41,6 +41,10 @@ func (m *Monitor) compareAtUplink(ctx context.Context, w workload, witnesses []n
 			err = m.withSender(w, func(s *sender) { _, isAnswered = s.reachesSite(ctx, comparing) })
 		}
 		tests.Wait()
+		if err == nil && !isAnswered && slices.Contains([]health.Result{probes.OwnMAC, probes.OtherMAC, probes.Multicast}, health.Passed) {
+			// The outage may have ended between the workload's last request and the node's probe.
+			err = m.withSender(w, func(s *sender) { _, isAnswered = s.reachesSite(ctx, comparing) })
+		}
 		_ = backoff.Sleep(ctx, quick.Wait) // the capture may be behind the senders
 		packets = c.Recorded()
 	})
