@@ -67,7 +67,7 @@ func TestMigrationNeedsTheTunnel(t *testing.T) {
 	to.assertCallFails(to.node, target.call, types.ErrTryAgainLater, "from node node2", health.Tunnel.Text, "ovn-dhcp-ipam/skip-migration-check=true")
 	w.waitForReachable(v.addr.Addr().String())
 
-	w.must(w.ChangePod(target.pod.Namespace, target.pod.Name, func(pod *corev1.Pod) { pod.Annotations["ovn-dhcp-ipam/skip-migration-check"] = "true" }))
+	w.skipMigrationCheck(target)
 	to.callCNI(to.node, target.call)
 	migration, err := g.PrepareMigration(t.Context(), w.Lab, target.netns, target.call.IfName)
 	w.must(err)
@@ -84,6 +84,12 @@ func (h worldNode) prepareTarget(v *vm) *vm {
 	pod := v.machine.Target(v.pod.Spec.NodeName, h.name())
 	h.must(h.PutPod(pod))
 	return h.prepareSandbox(v.machine, pod, h.node)
+}
+
+// skipMigrationCheck annotates a target pod as the message of a refusal says.
+func (w *world) skipMigrationCheck(target *vm) {
+	w.t.Helper()
+	w.must(w.ChangePod(target.pod.Namespace, target.pod.Name, func(pod *corev1.Pod) { pod.Annotations["ovn-dhcp-ipam/skip-migration-check"] = "true" }))
 }
 
 // waitForNoSurvey waits until the pods' entries have lost the fields of package sitesurvey.

@@ -36,7 +36,9 @@ func TestSitePolicedMigration(t *testing.T) {
 	v := w.newVM("vm1", 0)
 	g := w.startGuest(v)
 	w.waitForDHCPEvent(g, v.addr, "bound", 1)
-	target := worldNode{w, 1}.attachTarget(v, "target")
+	target := worldNode{w, 1}.prepareTarget(v)
+	w.skipMigrationCheck(target) // Only the target's switch port inspects ARP, so it would be refused.
+	w.callCNI(target.node, target.call)
 	m, err := g.PrepareMigration(t.Context(), w.Lab, target.netns, target.call.IfName)
 	w.must(err)
 	announced, err := m.Move()
