@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -118,7 +119,7 @@ func derivesFromOtherMAC(addr netip.Addr, mac net.HardwareAddr) bool {
 func (a *Addresses) Own(now time.Time) (all []netip.Addr, next time.Time) {
 	for addr, at := range a.asked {
 		if due := at.Add(claimTime); now.Before(due) {
-			next = earlier(next, due)
+			next = duetime.Earliest(next, due)
 			continue
 		}
 		delete(a.asked, addr)

@@ -188,11 +188,3 @@ func (t *watchedPort) unmute(now time.Time) error {
 	}
 	return nil
 }
-
-// earlier returns the earlier of two times, where the zero Time stands for never.
-func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
-		return b
-	}
-	return a
-}

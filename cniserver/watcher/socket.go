@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
@@ -100,7 +101,7 @@ func (s *portSocket) setReadDeadline(now time.Time) error {
 	at := s.checkGone
 	for _, t := range s.currentPorts() {
 		for _, until := range t.muted {
-			at = earlier(at, until)
+			at = duetime.Earliest(at, until)
 		}
 	}
 	if !at.IsZero() {

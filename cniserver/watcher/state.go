@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -219,11 +220,11 @@ func (s State) Deadline() time.Time {
 	if s.Answered {
 		return time.Time{}
 	}
-	at := earlier(earlier(s.expiryTime(), s.Second.Expires), s.adoptedBindTime())
+	at := duetime.Earliest(s.expiryTime(), s.Second.Expires, s.adoptedBindTime())
 	if s.needsUnconfirmedAddressWarning() {
-		at = earlier(at, s.Opened.Add(openLimit))
+		at = duetime.Earliest(at, s.Opened.Add(openLimit))
 	}
-	return earlier(earlier(at, s.Claim.nextReportTime()), s.nextPublishTime())
+	return duetime.Earliest(at, s.Claim.nextReportTime(), s.nextPublishTime())
 }
 
 // needsUnconfirmedAddressWarning reports whether an Event will be due once the guest's address has been unconfirmed for

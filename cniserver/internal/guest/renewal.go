@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -114,7 +115,7 @@ func (r *renewalProgress) nextCheckTime() time.Time {
 	if r.wasRefused {
 		at = latest(at, r.began.Add(refusedInterval))
 	}
-	return sooner(latest(at, r.settled), at.Add(ownClientTime))
+	return duetime.Earliest(latest(at, r.settled), at.Add(ownClientTime))
 }
 
 // advanceRenewal starts the checks of leases that are due.
@@ -126,7 +127,7 @@ func (g *guestPorts) advanceRenewal(p *guestPort, now time.Time) (next time.Time
 		if at := p.renewals[client].nextCheckTime(); isDue(now, at) {
 			g.startLeaseCheck(p, now, client, *s)
 		} else {
-			next = sooner(next, at)
+			next = duetime.Earliest(next, at)
 		}
 	}
 	return next
@@ -198,7 +199,7 @@ func (p *guestPort) finishLeaseCheck(now time.Time, client string, result watche
 	r := p.renewals[client]
 	r.retry = now.Add(backoff.Delay(renewalInterval, longestRetry, r.attempts))
 	if r.began.Before(r.lease.Expires) && !r.hasLapsed {
-		r.retry = sooner(r.retry, r.lease.Expires)
+		r.retry = duetime.Earliest(r.retry, r.lease.Expires)
 	}
 	r.attempts++
 	switch {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 )
 
 const (
@@ -49,17 +50,9 @@ func planRenewal(s watcher.State) renewalPlan {
 	case s.Renewal.Ended:
 		due = s.Lease.Expires
 	case s.Renewal.Released:
-		due = sooner(due, cmp.Or(s.Lease.Acquired, s.Opened).Add(shutdownTime))
+		due = duetime.Earliest(due, cmp.Or(s.Lease.Acquired, s.Opened).Add(shutdownTime))
 	}
-	return renewalPlan{due: sooner(due, s.Lease.Expires), lease: s.Lease, isVoid: s.Void}
-}
-
-// sooner returns the earlier of two times, where the zero Time stands for never.
-func sooner(a, b time.Time) time.Time {
-	if a.IsZero() || isDue(a, b) {
-		return b
-	}
-	return a
+	return renewalPlan{due: duetime.Earliest(due, s.Lease.Expires), lease: s.Lease, isVoid: s.Void}
 }
 
 // rebindingTime returns T2 (RFC 2131, 4.4.5). It is never within the first two thirds of the lease, because clients such

@@ -12,7 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
@@ -78,9 +78,6 @@ func (n *NodeSender) Passes(ctx context.Context, p Patience, host Neighbor, size
 }
 
 func (n *NodeSender) selectFamily(addr netip.Addr) error {
-	n.sender.source = netip.IPv4Unspecified()
-	if addr.Is6() {
-		n.sender.source = ether.LinkLocal(n.sender.mac)
-	}
+	n.sender.source = neigh.ProbeSourceAddr(n.sender.mac, addr)
 	return n.sender.link.SelectFamily(addr)
 }

@@ -70,17 +70,13 @@ func askersFor(own net.HardwareAddr, addr netip.Prefix) []netip.Addr {
 
 // ask returns Yes if the MAC address answers for the IP address, and No if only another one does.
 func (q *pairing) ask(ctx context.Context, policy neigh.Policy) (Answer, error) {
-	wait := policy.ARPWait
-	if q.addr.Is6() {
-		wait = policy.NDWait
-	}
 	for ; len(q.askers) > 0; q.askers = q.askers[1:] {
 		hasReplied := false
 		query := neigh.Query{SenderMAC: q.link.HardwareAddr(), SenderIP: q.askers[0], Target: q.addr}
 		if err := q.link.Send(query.RequestFrame()); err != nil {
 			return Unknown, err
 		}
-		err := rawlink.Await(ctx, q.link, wait, func(frame []byte) bool {
+		err := rawlink.Await(ctx, q.link, policy.WaitFor(q.addr), func(frame []byte) bool {
 			query.TargetMAC = nil // A Query keeps only the first MAC address that replies.
 			hasReplied = query.HandleFrame(frame) || hasReplied
 			return bytes.Equal(query.TargetMAC, q.mac)

@@ -17,11 +17,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
-// withCapture is Prober.WithCapture with this node's MAC addresses.
-func (m *Monitor) withCapture(ctx context.Context, on state.Segment, about []netip.Addr, test func(*probe.Capture)) error {
-	return m.prober.WithCapture(ctx, on, about, test)
-}
-
 // compareAtUplink repeats a workload's request while it watches the uplinks, and asks the same peer and other hosts in other ways. It
 // adds nothing if the uplinks can't be watched.
 func (m *Monitor) compareAtUplink(ctx context.Context, w workload, witnesses []netip.Addr, o *health.Observation) (err error) {
@@ -29,7 +24,7 @@ func (m *Monitor) compareAtUplink(ctx context.Context, w workload, witnesses []n
 	var probes health.Comparison
 	var isAnswered bool
 	answering := make([]bool, len(witnesses))
-	unwatched := m.withCapture(ctx, w.Segment(), append([]netip.Addr{w.source, o.Peer}, witnesses...), func(c *probe.Capture) {
+	unwatched := m.prober.WithCapture(ctx, w.Segment(), append([]netip.Addr{w.source, o.Peer}, witnesses...), func(c *probe.Capture) {
 		var tests panics.Group
 		for i, addr := range witnesses {
 			tests.Go(func() {
@@ -108,7 +103,7 @@ func (m *Monitor) examineFromNode(ctx context.Context, on state.Segment, peer ne
 		return examination{Observation: untested}, ctx.Err()
 	}
 	e := examination{Observation: untested}
-	err := m.withCapture(ctx, on, []netip.Addr{peer}, func(c *probe.Capture) {
+	err := m.prober.WithCapture(ctx, on, []netip.Addr{peer}, func(c *probe.Capture) {
 		e.hop = probe.Neighbor{Addr: peer, MAC: c.Probe(ctx, quick, c.AsStranger, probe.Neighbor{Addr: peer}, 0)}
 		if e.hop.MAC == nil {
 			e.hop.MAC = c.LookUp(ctx, quick, peer)
@@ -133,7 +128,7 @@ func (m *Monitor) examineFromNode(ctx context.Context, on state.Segment, peer ne
 // answersStrangers reports whether a peer answers an ARP probe from a new MAC address.
 func (m *Monitor) answersStrangers(ctx context.Context, on state.Segment, p probe.Patience, peer probe.Neighbor, size int) health.Result {
 	var mac net.HardwareAddr
-	if err := m.withCapture(ctx, on, []netip.Addr{peer.Addr}, func(c *probe.Capture) { mac = c.Probe(ctx, p, c.AsStranger, peer, size) }); err != nil {
+	if err := m.prober.WithCapture(ctx, on, []netip.Addr{peer.Addr}, func(c *probe.Capture) { mac = c.Probe(ctx, p, c.AsStranger, peer, size) }); err != nil {
 		return health.Untested
 	}
 	return health.ResultOf(mac != nil)

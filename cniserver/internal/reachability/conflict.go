@@ -96,7 +96,7 @@ func (m *Monitor) findOtherHolder(ctx context.Context, w workload, search holder
 	addr := w.exclusive.Addr()
 	control := controlAddress(w.exclusive)
 	var silence error
-	err = m.withCapture(ctx, w.Segment(), []netip.Addr{addr, control}, func(c *probe.Capture) {
+	err = m.prober.WithCapture(ctx, w.Segment(), []netip.Addr{addr, control}, func(c *probe.Capture) {
 		// With several uplinks the probe may come back, and a guest that is still checking its address would give that up.
 		if c.MayReturn() && probe.NeedsConfirmation(w.Attachment) {
 			silence = m.prober.ConfirmPairing(ctx, w.Attachment, w.sourcePrefix())

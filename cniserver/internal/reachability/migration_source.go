@@ -55,11 +55,8 @@ func dueSurvey(annotation string, a state.Attachment) (id sitesurvey.ID, isDue b
 }
 
 func (m *Monitor) replyToTarget(ctx context.Context, a state.Attachment) error {
-	pod, err := m.cfg.Pods.GetPod(ctx, a.Namespace, a.Pod)
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	if err != nil {
+	pod, err := m.cfg.Pods.PodOf(ctx, a)
+	if err != nil || pod == nil {
 		return err
 	}
 	annotation := m.cfg.Pods.Annotation().Value(pod)

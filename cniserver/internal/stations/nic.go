@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/duetime"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -289,12 +290,12 @@ func (n *NIC) nextWrite(now time.Time) time.Time {
 func (n *NIC) Deadline(now time.Time) time.Time {
 	at := n.nextWrite(now)
 	for _, s := range n.stations {
-		at = earliest(at, s.Port.Deadline(), s.leaselessUntil(), s.takeover.Due)
+		at = duetime.Earliest(at, s.Port.Deadline(), s.leaselessUntil(), s.takeover.Due)
 		if !n.probing {
-			at = earliest(at, s.probeTime())
+			at = duetime.Earliest(at, s.probeTime())
 		}
 		if !n.checking {
-			at = earliest(at, s.recheckAt)
+			at = duetime.Earliest(at, s.recheckAt)
 		}
 	}
 	return at

@@ -36,13 +36,3 @@ func (p *perMinute) take(now time.Time) bool {
 func isDue(now, at time.Time) bool { return !at.IsZero() && !now.Before(at) }
 
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
-
-// earliest returns the earliest of some times, where the zero Time stands for never.
-func earliest(times ...time.Time) (first time.Time) {
-	for _, at := range times {
-		if first.IsZero() || !at.IsZero() && at.Before(first) {
-			first = at
-		}
-	}
-	return first
-}

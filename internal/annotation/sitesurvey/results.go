@@ -70,15 +70,15 @@ func (all Results) ReachesSite() bool {
 	return slices.ContainsFunc(all, func(r Result) bool { return r.Passed && r.Kind != Uplink })
 }
 
-func (all Results) has(q Question, passed bool) bool {
-	return slices.ContainsFunc(all, func(r Result) bool { return r.Question == q && r.Passed == passed })
+func (all Results) hasPassed(q Question) bool {
+	return slices.ContainsFunc(all, func(r Result) bool { return r.Question == q && r.Passed })
 }
 
 // ToRepeat returns the questions that the source has passed, those with small packets first.
 // There are none if the target reaches a host that the source doesn't, since the migration may then be the way out of an outage.
 func ToRepeat(source, target Results) (open Results) {
 	for _, r := range source[:min(len(source), maxQuestions)] {
-		if !r.Passed && r.Size == 0 && target.has(r.Question, true) {
+		if !r.Passed && r.Size == 0 && target.hasPassed(r.Question) {
 			return nil
 		}
 		if r.Passed && r.isValid() {

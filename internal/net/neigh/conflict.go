@@ -98,7 +98,7 @@ func (r *probeRound) run(ctx context.Context) error {
 		return r.runWithNextHop(ctx)
 	}
 	probes := rawlink.Retransmitter{Insists: true}
-	wait := r.policy.waitFor(r.probe.Addr)
+	wait := r.policy.WaitFor(r.probe.Addr)
 	for range r.policy.Tries {
 		if r.probe.Addr.Is6() || r.policy.SkipsNoTry {
 			probes = rawlink.Retransmitter{} // the node's limit on sent frames counts each probe as a first transmission

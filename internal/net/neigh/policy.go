@@ -39,8 +39,8 @@ type Policy struct {
 	InOrder bool
 }
 
-// waitFor returns how long to wait for the reply to one request for an address.
-func (p Policy) waitFor(addr netip.Addr) time.Duration {
+// WaitFor returns how long to wait for the reply to one request for an address.
+func (p Policy) WaitFor(addr netip.Addr) time.Duration {
 	if addr.Is6() {
 		return p.NDWait
 	}

@@ -36,7 +36,7 @@ func Resolve(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, targe
 	if err := c.SelectFamily(target); err != nil {
 		return nil, err
 	}
-	return resolveFrom(ctx, c, sender, probeSourceAddr(sender, target), target)
+	return resolveFrom(ctx, c, sender, ProbeSourceAddr(sender, target), target)
 }
 
 // resolveFrom is Resolve with requests from senderIP. It doesn't call SelectFamily.
@@ -49,9 +49,9 @@ func resolveFrom(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, s
 	return q.TargetMAC, err
 }
 
-// probeSourceAddr returns the sender IP address of a request that must not claim any address. For IPv6 that is the
+// ProbeSourceAddr returns the sender IP address of a request that must not claim any address. For IPv6 that is the
 // link-local address, because a solicitation from :: would announce that the sender is about to use target.
-func probeSourceAddr(sender net.HardwareAddr, target netip.Addr) netip.Addr {
+func ProbeSourceAddr(sender net.HardwareAddr, target netip.Addr) netip.Addr {
 	if target.Is6() {
 		return ether.LinkLocal(sender)
 	}
@@ -80,7 +80,7 @@ type Query struct {
 
 // NewProbeQuery returns a Query whose requests claim no address.
 func NewProbeQuery(c rawlink.Conn, sender net.HardwareAddr, target netip.Addr) Query {
-	return Query{Conn: c, SenderMAC: sender, SenderIP: probeSourceAddr(sender, target), Target: target}
+	return Query{Conn: c, SenderMAC: sender, SenderIP: ProbeSourceAddr(sender, target), Target: target}
 }
 
 // Resolve sends up to ResolveTries requests, until there is a reply. The error is rawlink.ErrNoAnswer if there is none.
@@ -92,7 +92,7 @@ func (q *Query) ResolveWith(ctx context.Context, policy Policy) error {
 		if policy.SkipsNoTry {
 			q.requests = rawlink.Retransmitter{}
 		}
-		if err := q.ask(ctx, policy.waitFor(q.Target)); !errors.Is(err, rawlink.ErrNoAnswer) {
+		if err := q.ask(ctx, policy.WaitFor(q.Target)); !errors.Is(err, rawlink.ErrNoAnswer) {
 			return err
 		}
 	}

@@ -77,7 +77,7 @@ func (s *replierSearch) pollNext(ctx context.Context, sender netip.Addr) (host n
 	}
 	err = rawlink.Await(ctx, poll.Conn, duplicateWait, s.collect)
 	for try := 0; try < Holder.Tries && errors.Is(err, rawlink.ErrNoAnswer); try++ {
-		err = sendAndAwait(ctx, poll, Holder.waitFor(poll.Target), isAnswer)
+		err = sendAndAwait(ctx, poll, Holder.WaitFor(poll.Target), isAnswer)
 	}
 	s.pending = s.pending[1:]
 	s.dismissed = append(s.dismissed, poll.To)

@@ -21,7 +21,7 @@ func FindSilent(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, se
 	if err := c.SelectFamily(addrs[0]); err != nil {
 		return nil, err
 	}
-	senderIP = cmp.Or(senderIP, probeSourceAddr(sender, addrs[0]))
+	senderIP = cmp.Or(senderIP, ProbeSourceAddr(sender, addrs[0]))
 	queryFor := func(addr netip.Addr) *Query {
 		return &Query{Conn: c, SenderMAC: sender, SenderIP: senderIP, Target: addr}
 	}
@@ -36,7 +36,7 @@ func FindSilent(ctx context.Context, c rawlink.Conn, sender net.HardwareAddr, se
 				return nil, err
 			}
 		}
-		if err := rawlink.Await(ctx, c, policy.waitFor(addrs[0]), allHaveReplied); err != nil && !errors.Is(err, rawlink.ErrNoAnswer) {
+		if err := rawlink.Await(ctx, c, policy.WaitFor(addrs[0]), allHaveReplied); err != nil && !errors.Is(err, rawlink.ErrNoAnswer) {
 			return nil, err
 		}
 	}
