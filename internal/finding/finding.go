@@ -1,0 +1,92 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package finding has the form in which we tell an operator that something is wrong, and prints it. Only package assess
+// creates findings. Their JSON is part of the output of status and trace, so its fields and values are public.
+package finding
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Finding is one thing that is wrong with one subject.
+type Finding struct {
+	Subject Subject `json:"subject"`
+	// Reason is for programs. Events and metrics use the same reasons.
+	Reason string `json:"reason"`
+	Impact Impact `json:"impact"`
+	// Observations are what was seen, the decisive one first. They contain no guess.
+	Observations []Observation `json:"observations"`
+	// Causes are the faults that fit all observations, the likeliest first. There are none if the observation is itself the cause.
+	Causes []Cause `json:"causes,omitempty"`
+	// Remedies are alternatives. Among those for one cause, the least disruptive comes first.
+	Remedies []Remedy `json:"remedies,omitempty"`
+}
+
+// Kind is the kind of a subject.
+type Kind string
+
+// These are the kinds of subjects.
+const (
+	Workload Kind = "workload" // one attachment of a pod or VM
+	Segment  Kind = "segment"  // a VLAN or layer2 network, as one node sees it
+	Node     Kind = "node"
+	Network  Kind = "network"
+	Policy   Kind = "policy"
+	Grant    Kind = "grant"
+)
+
+// Subject is what a finding is about. Fields that don't apply to its kind, or are unknown, are empty.
+type Subject struct {
+	Kind Kind `json:"kind"`
+	// Namespace and Name are those of the pod, NAD, policy or grant.
+	Namespace string `json:"namespace,omitempty"`
+	Name      string `json:"name,omitempty"`
+	Node      string `json:"node,omitempty"`
+	// Network is the NAD key.
+	Network string `json:"network,omitempty"`
+	// Segment names the physical network and VLAN, or the layer2 network.
+	Segment string `json:"segment,omitempty"`
+}
+
+// Impact says what a finding means for workloads.
+type Impact string
+
+// These are the impacts.
+const (
+	// Outage means that traffic was seen to be lost, or that a workload can't start.
+	Outage Impact = "outage"
+	// AtRisk means that traffic passes, but will stop or is unprotected unless somebody acts.
+	AtRisk Impact = "at-risk"
+	// Advice means that no harm is known.
+	Advice Impact = "advice"
+)
+
+var worstFirst = []Impact{Outage, AtRisk, Advice}
+
+// SortByImpact puts the worst findings first, and otherwise keeps their order.
+func SortByImpact(findings []Finding) {
+	slices.SortStableFunc(findings, func(a, b Finding) int {
+		return cmp.Compare(slices.Index(worstFirst, a.Impact), slices.Index(worstFirst, b.Impact))
+	})
+}
+
+// Observation is something that was seen.
+type Observation struct {
+	Text string `json:"text"`
+	// Time is when it was last seen, and Since when it was first seen. Each is zero if it is unknown.
+	Time  time.Time `json:"time,omitzero"`
+	Since time.Time `json:"since,omitzero"`
+}
+
+// Cause is a fault that would explain the observations.
+type Cause struct {
+	// Name is for programs, and doesn't change.
+	Name string `json:"name"`
+	Text string `json:"text"`
+}
+
+// UnknownCause is the only cause of a finding if no known one fits. The remedy then says what to look at next.
+var UnknownCause = Cause{Name: "unknown", Text: "cause unknown"}

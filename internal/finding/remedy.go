@@ -1,0 +1,32 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package finding
+
+// Remedy is one way to end a finding: changes to apply to the cluster, or else a step for a person.
+type Remedy struct {
+	// Name is for programs. Every remedy with Changes has one, and a test that applies it.
+	Name string `json:"name,omitempty"`
+	// Text says what to do, or what the changes do and what to check before applying them.
+	Text string `json:"text"`
+	// Cause is the name of the cause that the remedy is for, if the finding has several.
+	Cause   string   `json:"cause,omitempty"`
+	Changes []Change `json:"changes,omitempty"`
+	// NeedsRestart says that the changes take effect only when the VM is restarted, or the pod is recreated.
+	NeedsRestart bool `json:"needsRestart,omitempty"`
+}
+
+// Change has either an object for "kubectl apply", or a patch.
+type Change struct {
+	Object map[string]any `json:"object,omitempty"`
+	Patch  *Patch         `json:"patch,omitempty"`
+}
+
+// Patch is a JSON merge patch for an object, as "kubectl patch --type merge" takes it.
+type Patch struct {
+	APIVersion string         `json:"apiVersion"`
+	Kind       string         `json:"kind"`
+	Namespace  string         `json:"namespace,omitempty"`
+	Name       string         `json:"name"`
+	Merge      map[string]any `json:"merge"`
+}
