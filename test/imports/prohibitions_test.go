@@ -56,7 +56,7 @@ var prohibitions = []prohibition{
 		reason:         "the controller reaches OVN only through nbdb and sbdb, which tests replace by fakes",
 	},
 	{
-		folders: []string{"trace", "status"},
+		folders: []string{"internal/assess", "trace", "status"},
 		banned:  []string{module + "dhcp", module + "vfio", libovsdb},
 		reason:  "a diagnosis judges only what the daemons and the API report, so that it can run anywhere",
 	},

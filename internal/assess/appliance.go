@@ -1,0 +1,105 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Forwarded says that port security drops packets that an attachment forwards, or that it is expected to forward.
+type Forwarded struct {
+	// Source is the address that the attachment has sent a packet from. It is the zero Addr if the dropped packets were on
+	// their way to the attachment, and then their address isn't known.
+	Source netip.Addr `json:"source,omitzero"`
+	// Time is when that was last noticed.
+	Time time.Time `json:"time"`
+}
+
+// droppedForwarding is the finding about packets that an attachment may not forward.
+func (a *attachment) droppedForwarding(dropped *Forwarded, port *Port) Result {
+	remedy := selection.RoutingAdvice(a.networkName(), a.Namespace, dropped.Source, a.entry.AllAddrs()) + " (docs/guides/appliances.md)"
+	if dropped.Source.IsValid() {
+		return warning(remedy, "it sent packets from %s at %s, which port security drops; %s", dropped.Source, localTime(dropped.Time), a.allowedSources(port))
+	}
+	return warning(remedy, "packets for other addresses than its own are sent to it, which port security drops; %s", a.allowedSources(port))
+}
+
+// isApplianceWithoutPrivileges reports whether the attachment has asked for privileges, and the pod has got none on any
+// network. It is normal for an appliance to have them only on some.
+func (a *attachment) isApplianceWithoutPrivileges() bool {
+	if !a.entry.Static.Granted() || a.entry.Static.Appliance == nil {
+		return false
+	}
+	networks, _ := podnet.AnnotationKeyOf(a.Subject).Networks(a.Subject) // a.entry was read from them
+	for _, key := range networks.Keys() {
+		e, _, _ := networks.Entry(key) // an entry that can't be read has no privileges
+		if !e.Static.Privileges().IsEmpty() {
+			return false
+		}
+	}
+	return true
+}
+
+// grantAdvice is the remedy for an attachment that isApplianceWithoutPrivileges.
+func (a *attachment) grantAdvice() string {
+	network := "the network"
+	if a.conf != nil {
+		network = "network " + a.conf.Name
+	}
+	return fmt.Sprintf("have a cluster administrator grant them to namespace %s in a NetworkGrant for %s, then %s; "+
+		"only a virtual machine can use stations, and only a member of a virtual IP virtualMACs (docs/guides/appliances.md)", a.Namespace, network, a.recreate())
+}
+
+// allowedSources describes a port's port security, and the privileges of an appliance.
+func (a *attachment) allowedSources(port *Port) string {
+	return fmt.Sprintf("the port may send from %s%s", a.describeSecurity(port), clause(a.privileges()))
+}
+
+// withoutRoutedPrefixes returns port security without the parts of the routed prefixes, of which there can be hundreds.
+func (a *attachment) withoutRoutedPrefixes(security []string) []string {
+	if len(a.entry.Static.Privileges().RoutedPrefixes) == 0 {
+		return security
+	}
+	var short []string
+	for _, element := range security {
+		words := slices.DeleteFunc(strings.Fields(element), func(word string) bool {
+			p, err := netip.ParsePrefix(word)
+			return err == nil && p.Bits() > 0
+		})
+		short = append(short, strings.Join(words, " "))
+	}
+	return short
+}
+
+// privileges describes what an appliance is granted. It returns "" for an attachment that has asked for nothing.
+func (a *attachment) privileges() string {
+	if !a.entry.Static.Granted() || a.entry.Static.Appliance == nil {
+		return ""
+	}
+	grant := a.entry.Static.Privileges()
+	var parts []string
+	if len(grant.RoutedPrefixes) > 0 {
+		parts = append(parts, fmt.Sprintf("routedPrefixes %v except %v", grant.RoutedPrefixes, grant.OnLink))
+	}
+	if len(grant.VirtualMACs) > 0 {
+		parts = append(parts, fmt.Sprintf("virtualMACs %v", grant.VirtualMACs))
+	}
+	if grant.Stations > 0 {
+		parts = append(parts, fmt.Sprintf("%d stations", grant.Stations))
+	}
+	if len(grant.Roles) > 0 {
+		parts = append(parts, fmt.Sprintf("roles %v", grant.Roles))
+	}
+	if len(parts) == 0 {
+		return "it has asked for an appliance's privileges, but none that it can use were granted when it started"
+	}
+	return "it is granted " + strings.Join(parts, ", ")
+}

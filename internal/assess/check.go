@@ -1,0 +1,56 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+// check returns the result of the node's CNI CHECK. If there is none, it returns nil and a finding that says why.
+func (a *attachment) check() (*Check, Result) {
+	switch {
+	case a.Node == nil:
+		return nil, unknown(notAsked)
+	case !a.Node.Attached:
+		return nil, pending("the pod is not attached yet")
+	case a.Node.VSwitchError != "":
+		return nil, unknown("not checked: Open vSwitch does not answer")
+	case a.Node.Check == nil:
+		return nil, unknown("not checked: the node daemon is older than this command")
+	}
+	return a.Node.Check, Result{}
+}
+
+// lookAtInterface reports what CHECK has found on the node. It comes before OVN, which can't bind a missing port.
+func lookAtInterface(a *attachment) Result {
+	check, why := a.check()
+	if check == nil {
+		return why
+	}
+	switch check.Part {
+	case PartAddress:
+		if lease := a.Node.Lease; lease != nil && !lease.Renews.IsZero() {
+			return failed("wait for the lease's renewal, due at "+localTime(lease.Renews)+", which restores the address; or "+a.recreate(), "%s", check.Error)
+		}
+		return failed(a.recreate(), "%s", check.Error)
+	case PartInterface:
+		return failed("undo the change to the interface, or "+a.recreate(), "%s", check.Error)
+	case PartPort:
+		return failed("the node daemon restores it within 10 seconds, unless another port has its iface-id; otherwise "+a.recreate(), "the Open vSwitch port was deleted or changed: %s", check.Error)
+	}
+	if check.Error != "" && check.Part != PartBinding {
+		return pending("CNI CHECK fails for another reason")
+	}
+	return ok("the interface and its Open vSwitch port are intact")
+}
+
+// lookAtCheck fails whenever CHECK does. It comes last, since other places know more about the causes.
+func lookAtCheck(a *attachment) Result {
+	check, why := a.check()
+	switch {
+	case check == nil:
+		return why
+	case check.Error != "":
+		return failed("see the node daemon's log; if the error persists, "+a.recreate(), "%s", check.Error)
+	case a.Node.PluginError != "":
+		return warning(installPlugin, "the attachment is intact, but the plugin is not in the daemon's --cni-bin-dir: %s", a.Node.PluginError)
+	}
+	return ok("passes")
+}

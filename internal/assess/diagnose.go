@@ -1,0 +1,133 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// place is one of the places that an attachment passes.
+type place struct {
+	name string
+	look func(*attachment) Result
+}
+
+// places returns all places in order. Each needs those before it.
+func places(l layout) []place {
+	before := []place{
+		{"pod", lookAtPod},
+		{"network", lookAtNetwork},
+		{PlaceDaemon, lookAtDaemon},
+		{PlaceVSwitch, lookAtVSwitch},
+	}
+	toSwitch := []place{
+		{"port limit", lookAtPortLimit},
+		{placeCall, lookAtCall},
+		{"interface", lookAtInterface},
+		{PlaceController, lookAtController},
+		{PlaceNorthbound, lookAtNorthbound},
+		{"southbound database", lookAtSouthbound},
+		{"logical port", lookAtPort},
+		{"binding", lookAtBinding},
+	}
+	back := []place{
+		{placeLease, lookAtLease},
+		{"address", lookAtAddress},
+		{placeSecurity, lookAtPortSecurity},
+		{"policies", lookAtPolicies},
+		{PlaceGateway, lookAtGateway},
+		{PlaceMTU, lookAtMTU},
+		{"CNI CHECK", lookAtCheck},
+	}
+	return slices.Concat(before, l.onNode(), toSwitch, l.toServer(), back)
+}
+
+const (
+	placeCall     = "CNI call"
+	placeServer   = "DHCP server"
+	placeLease    = "lease"
+	placeSecurity = "port security"
+)
+
+// These are the places that Evidence.At can check for a whole network.
+const (
+	PlaceDaemon     = "node daemon"
+	PlaceVSwitch    = "Open vSwitch"
+	PlaceController = "controller"
+	PlaceNorthbound = "northbound database"
+	PlaceGateway    = "gateway"
+	PlaceMTU        = "MTU"
+)
+
+var placesWithoutPod = []string{PlaceDaemon, PlaceVSwitch, PlaceController, PlaceNorthbound, PlaceGateway, PlaceMTU}
+
+// attachment is the evidence, with what is read from it more than once.
+type attachment struct {
+	*Evidence
+	now    time.Time
+	layout layout
+	// node is the name of the node whose daemon should have answered.
+	node string
+	conf *podnet.NetConf // nil if it can't be read
+	// entry is the attachment's entry in the pod's annotation, if there is one.
+	entry    podnet.Entry
+	hasEntry bool
+	entryErr error
+	// add is the last ADD of this pod, unless the pod is attached.
+	add *Add
+}
+
+// diagnose follows an attachment from the pod to the DHCP server and back. It looks at
+// every place. The attachment stops at the first place that Failed, and later findings
+// can be consequences of that.
+func diagnose(now time.Time, e Evidence) []Result {
+	a := &attachment{Evidence: &e, now: now, layout: layoutOf(&e)}
+	if e.Subject != nil {
+		a.node = e.Subject.Spec.NodeName
+		a.entry, a.hasEntry, a.entryErr = podnet.AnnotationKeyOf(e.Subject).Entry(e.Subject, e.NADKey)
+	}
+	if n := e.Node; n != nil && n.Add != nil && e.Subject != nil && !n.Attached && (n.Add.UID == "" || n.Add.UID == podnet.UID(e.Subject)) {
+		a.add = n.Add
+	}
+	var findings []Result
+	for _, p := range slices.Concat(places(a.layout), a.stationPlaces(), a.nodeFaultPlaces()) {
+		f := p.look(a)
+		f.Place = p.name
+		findings = append(findings, a.inAuditMode(f))
+		if e.Subject == nil {
+			return findings
+		}
+	}
+	if f, broken := a.unexplainedFailure(); broken && !slices.ContainsFunc(findings, Result.hasFailed) {
+		f.Place = placeCall
+		findings[slices.IndexFunc(findings, func(f Result) bool { return f.Place == placeCall })] = f
+	}
+	return slices.Concat(findings, a.dropFindings(), a.auditFindings())
+}
+
+// longAdd is how long an ADD may take before the attachment counts as broken, whatever the ADD is waiting for.
+const longAdd = 10 * time.Second
+
+// unexplainedFailure returns the finding about an attachment that doesn't work, for when no place knows the cause.
+func (a *attachment) unexplainedFailure() (f Result, broken bool) {
+	switch {
+	case a.add != nil && a.add.Error != "":
+		return failed(a.afterFailedAdd(), "%s", a.add.Error), true
+	case a.add != nil && a.add.Ended.IsZero() && a.now.Sub(a.add.Began) > longAdd:
+		return failed("see the node daemon's log", "under way for %v, at step %q", a.now.Sub(a.add.Began).Round(time.Second), a.add.Step), true
+	case a.Node == nil && !a.address().IsValid() && !a.awaitsHotplug() && !a.guestIsElsewhere():
+		return failed("see the pod's Events, or have a user who may ask the daemons run this command", "no ADD has given the attachment an address"), true
+	}
+	return Result{}, false
+}
+
+// Trace checks an attachment at every place.
+func Trace(now time.Time, e Evidence) Results { return diagnose(now, e) }
+
+// Diagnose returns a Trace in its released form.
+func Diagnose(now time.Time, e Evidence) []tracerow.Finding { return Trace(now, e).Rows() }

@@ -1,0 +1,43 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
+)
+
+func TestDroppedFrames(t *testing.T) {
+	tagged := Drop{Frames: 3, Cause: "tags are dropped", Remedy: "remove the tag", Samples: []Frame{{Protocol: "ARP", Tagged: true, VLAN: 20}}}
+	for name, test := range map[string]struct {
+		drops        []Drop
+		vswitchError string
+		want         string
+	}{
+		"an older node":     {nil, "", "an Event says"},
+		"the Event is over": {[]Drop{}, "", "all in order"},
+		"ended":             {[]Drop{{Ended: true}}, "", "all in order"},
+		"present":           {[]Drop{tagged}, "", "remove the tag\nnothing has failed"},
+		"beside a failure":  {[]Drop{tagged}, "it is down", "on VLAN 20"},
+	} {
+		e := healthy()
+		e.Events = []string{"ForeignMACDropped: network lan: grant stations"}
+		e.Node.Drops = test.drops
+		e.Node.VSwitchError = test.vswitchError
+		if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, test.want) {
+			t.Errorf("%s: want %q:\n%s", name, test.want, text)
+		}
+	}
+}
+
+func TestDropsAreUnknownWithoutSampler(t *testing.T) {
+	e := healthy()
+	e.Node.Drops = []Drop{}
+	e.Node.SamplingError = "too many open files"
+	if text := tracerow.Text(Diagnose(now, *e)); !strings.Contains(text, "unknown: too many open files") || strings.Contains(text, "none by port security") {
+		t.Errorf("want the drops to be unknown:\n%s", text)
+	}
+}

@@ -1,0 +1,291 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// layer2 is the layout of an overlay, whose router relays DHCP through a gateway node.
+type layer2 struct {
+	conf   *podnet.NetConf
+	names  topology.Layer2
+	router topology.Router
+}
+
+func (l layer2) uplink() string { return segment(l.conf.PhysicalNetworkName, l.conf.VLANID) }
+
+func (l layer2) describe(*podnet.NetConf) string {
+	return fmt.Sprintf("layer2 overlay %s, with its uplink on %s", l.router.Subnet(), l.uplink())
+}
+
+// moved ignores the uplink, since a change of that leaves the pods where they are.
+func (l layer2) moved(conf *podnet.NetConf, n *Node) string {
+	if n.Topology != "" || n.PhysicalNetwork == "" {
+		return ""
+	}
+	return n.movedTo(l.describe(conf))
+}
+
+func (layer2) onNode() []place { return nil }
+
+func (l layer2) toServer() []place {
+	return []place{
+		{"gateway node", l.lookAtGatewayNode},
+		{"bridge mapping", l.lookAtMapping},
+		{"next hop", l.lookAtNextHop},
+		{placeServer, l.lookAtServer},
+		{"scope", l.lookAtScope},
+	}
+}
+
+func (l layer2) hints() hints {
+	return hints{
+		slowLease:     "ovn-controller, which relays DHCP on the pod's node and on the gateway node, may be overloaded or restarting",
+		silentGateway: fmt.Sprintf("OVN answers for the router, %s: check that the lease names no other, and see the logs of the controller and of ovn-controller", l.router.Gateway.Addr()),
+		silentSite: fmt.Sprintf("check the active gateway node's uplink and switch port, the tunnels to that node, and the site's route to %s through %s; if %s never answers ICMP, only the DHCP server may be at fault",
+			l.router.Subnet(), l.router.Uplink.Addr(), l.router.NextHop),
+	}
+}
+
+func (l layer2) needs() []string {
+	r := l.router
+	return []string{
+		fmt.Sprintf("a scope for %s on DHCP server %s, whose pool leaves out %s; requests come with that relay address (giaddr)", r.Subnet(), r.Server, r.Gateway.Addr()),
+		fmt.Sprintf("the router option %s in that scope", r.Gateway.Addr()),
+		fmt.Sprintf("a route to %s through %s, from the server and from all that pods talk to", r.Subnet(), r.Uplink.Addr()),
+		fmt.Sprintf("replies with %s as source address and as server identifier", r.Server),
+		fmt.Sprintf("%s on %s, with %s free and %s as its gateway", l.uplink(), strings.Join(l.conf.DHCP.Relay.Nodes, ", "), r.Uplink, r.NextHop),
+	}
+}
+
+// uplinkOf returns what the controller knows about the uplink. If nothing, it returns nil and a finding that says why.
+func uplinkOf(a *attachment) (*Uplink, Result) {
+	switch {
+	case a.Controller == nil:
+		return nil, unknown(controllerNotAsked)
+	case a.Controller.Uplink == nil:
+		return nil, unknown("not checked: the controller has no --sb, or is older than this command")
+	case a.Controller.Uplink.Error != "":
+		return nil, unknown("can't read the southbound database: %s", a.Controller.Uplink.Error)
+	}
+	return a.Controller.Uplink, Result{}
+}
+
+// active returns the gateway node that has the uplink's port; nil for none.
+func (u *Uplink) active() *GatewayNode {
+	i := slices.IndexFunc(u.Gateways, func(g GatewayNode) bool { return g.Active })
+	if i < 0 {
+		return nil
+	}
+	return &u.Gateways[i]
+}
+
+// gatewayNodes returns the names of the gateway nodes that meet a condition.
+func (u *Uplink) gatewayNodes(meets func(GatewayNode) bool) (names []string) {
+	for _, g := range u.Gateways {
+		if meets(g) {
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
+func (l layer2) lookAtGatewayNode(a *attachment) Result {
+	uplink, why := uplinkOf(a)
+	if uplink == nil {
+		return why
+	}
+	return withZoneFaults(l.gatewayNode(a, uplink), a.Controller.Zones)
+}
+
+func (l layer2) gatewayNode(a *attachment, uplink *Uplink) Result {
+	nodes := l.conf.DHCP.Relay.Nodes
+	unknownChassis := fmt.Sprintf("check that ovn-controller is running on %s. If a name is wrong, %s", strings.Join(nodes, ", "), a.changeNetwork("ipam.relay.nodes"))
+	standby := uplink.gatewayNodes(func(g GatewayNode) bool { return !g.Active })
+	active := uplink.active()
+	switch {
+	case len(uplink.Gateways) == 0:
+		return failed(unknownChassis, "no gateway node has the uplink's port: OVN has no chassis for it")
+	case active == nil:
+		return failed("check ovn-controller there, its log, and the tunnels between the nodes", "no gateway node has the uplink's port: it is not claimed by %s", strings.Join(standby, " or "))
+	}
+	text := active.Name + " is active"
+	if len(standby) > 0 {
+		text += "; standby: " + strings.Join(standby, ", ")
+	}
+	if len(uplink.Gateways)+len(a.Controller.UnmappedGateways) < len(nodes) {
+		return warning(unknownChassis, "%s; OVN has a chassis for only %d of the %d gateway nodes", text, len(uplink.Gateways), len(nodes))
+	}
+	if uplink.RouterNode != "" && !a.siteAnswers() {
+		return unknown("not checked: %s should be active, but the controller of its zone hasn't confirmed that", active.Name)
+	}
+	return ok("%s", text)
+}
+
+// lookAtMapping looks at the gateway nodes alone. OVN lets one become active even if it lacks the mapping.
+func (l layer2) lookAtMapping(a *attachment) Result {
+	uplink, why := uplinkOf(a)
+	if uplink == nil {
+		return why
+	}
+	name := l.conf.PhysicalNetworkName
+	lacks := func(g GatewayNode) bool { return !slices.Contains(g.PhysicalNetworks, name) }
+	lacking := strings.Join(uplink.gatewayNodes(lacks), ", ")
+	switch active := uplink.active(); {
+	case len(uplink.Gateways) == 0:
+		return pending("there is no gateway node")
+	case active != nil && lacks(*active):
+		return failed(a.mapBridge(lacking, name), "the active gateway node, %s, has no bridge mapping for physical network %s", active.Name, name)
+	case lacking != "":
+		return warning(a.mapBridge(lacking, name), "a failover to %s would cut the network off: no bridge mapping for physical network %s", lacking, name)
+	case len(a.Controller.UnmappedGateways) > 0:
+		unmapped := strings.Join(a.Controller.UnmappedGateways, ", ")
+		return warning(a.mapBridge(unmapped, name), "the controller passes over %s: no bridge mapping for physical network %s", unmapped, name)
+	}
+	return ok("each gateway node has one for physical network %s", name)
+}
+
+// lookAtNextHop goes by the router's ARP cache. An entry may be old, and a missing one counts only after a request.
+func (l layer2) lookAtNextHop(a *attachment) Result {
+	uplink, why := uplinkOf(a)
+	hop := l.router.FirstHop()
+	switch {
+	case a.Node != nil && len(a.Node.Servers.Servers) > 0:
+		return ok("the DHCP server is reached at or through %s", hop)
+	case uplink == nil:
+		return why
+	case uplink.RouterNode != "":
+		return unknown("not checked: the controller on %s, which has the router, doesn't answer", uplink.RouterNode)
+	case uplink.HopMAC != "":
+		return ok("the router has learned that %s is at %s; that may have been earlier", hop, uplink.HopMAC)
+	case !a.surveyed() && !a.stuckAt(StepAcquireLease):
+		return unknown("the router has no MAC address for %s, but may not have asked for it", hop)
+	}
+	remedy := fmt.Sprintf("check that the active gateway node's bridge exists and reaches %s, that its switch port has the VLAN, and that its ovn-controller is running. If a setting is wrong, %s",
+		hop, a.changeNetwork("ipam.relay or vlanID"))
+	return failed(remedy, "the router has got no answer to ARP from %s on %s", hop, l.uplink())
+}
+
+// surveyed reports whether the node has sent requests to find the DHCP servers.
+func (a *attachment) surveyed() bool {
+	return a.Node != nil && a.Node.VSwitchError == "" && a.Node.Servers.Error == ""
+}
+
+func (l layer2) lookAtServer(a *attachment) Result {
+	if a.isStatic() {
+		return ok("none is asked")
+	}
+	if a.isAdopted() {
+		return ok(adoptedNeedsNone)
+	}
+	return a.unlessGuestIsStatic(a.afterLoss(l.server(a)))
+}
+
+func (l layer2) server(a *attachment) Result {
+	switch {
+	case a.Node == nil:
+		return unknown(notAsked)
+	case a.Node.VSwitchError != "":
+		return pending("the network can't be reached")
+	case a.Node.Servers.Error != "":
+		return unknown("can't look for the DHCP server: %s", a.Node.Servers.Error)
+	}
+	r := l.router
+	s, answers := l.answer(a)
+	switch {
+	case s.Offer.IsValid():
+		return ok("%s offers an address in %s through the relay", r.Server, s.Offer.Masked())
+	case answers:
+		return l.withoutOffer(a)
+	}
+	remedy := fmt.Sprintf("look for requests from relay %s in the server's log. If there are none, check that it is running, its address (ipam.relay.server), and the way to UDP port 67. "+
+		"If there are, check its scope for %s, its route there through %s, and that it replies from %s, with that server identifier",
+		r.Gateway.Addr(), r.Subnet(), r.Uplink.Addr(), r.Server)
+	if a.hasAddress() {
+		return warning(remedy, "no offer comes from %s through the relay now; the pod loses its address unless the lease is renewed", r.Server)
+	}
+	return failed(remedy, "no offer comes from %s through the relay", r.Server)
+}
+
+// withoutOffer is the finding about a server of which only a NAK has come. It may have made an offer that OVN has dropped.
+func (l layer2) withoutOffer(a *attachment) Result {
+	const evidence = "DHCP server %s answers through the relay, but no offer arrives"
+	r := l.router
+	check := fmt.Sprintf("check that it has a scope for %s with free addresses, and with %s as server identifier", r.Subnet(), r.Server)
+	if a.hasAddress() {
+		return warning("nothing if it serves only known clients; otherwise "+check, evidence, r.Server)
+	}
+	return failed(check+"; if it serves only known clients, add "+a.macText()+" to them", evidence, r.Server)
+}
+
+// answer returns how the relay's server has answered the node's survey. OVN relays no other server's replies.
+func (l layer2) answer(a *attachment) (s Server, answers bool) {
+	if a.Node == nil {
+		return Server{}, false
+	}
+	servers := a.Node.Servers.Servers
+	i := slices.IndexFunc(servers, func(s Server) bool { return s.Address == l.router.Server })
+	if i < 0 {
+		return Server{}, false
+	}
+	return servers[i], true
+}
+
+// lookAtScope compares the pod's lease and the offer to the node with the network's subnet and router.
+func (l layer2) lookAtScope(a *attachment) Result {
+	if a.isStatic() || a.isAdopted() {
+		return ok("none is needed")
+	}
+	subnet, router := l.router.Subnet(), l.router.Gateway.Addr()
+	remedy := fmt.Sprintf("give the server's scope the subnet %s and the router %s; if it sends classless static routes (option 121), these must have the default route too", subnet, router)
+	s, _ := l.answer(a)
+	offer := l.mismatch(s.Offer, s.Gateway)
+	var leased netip.Prefix
+	if a.entry.DHCP.Server.IsValid() { // an address that was learned from ARP comes without mask and router
+		leased = a.entry.Leased()
+	}
+	lease := l.mismatch(leased, a.leasedGateway())
+	switch {
+	case lease != "" && s.Offer.IsValid() && offer == "":
+		return failed("the server's offers to new clients are right: check for a reservation with options of its own; then wait for the renewal, or "+a.recreate(), "the pod's lease %s", lease)
+	case lease != "":
+		return failed(remedy, "the pod's lease %s", lease)
+	case offer != "" && a.hasAddress():
+		return warning(remedy, "the pod has an address, but the server's offer to a new client %s", offer)
+	case offer != "":
+		return failed(remedy, "the server's offer %s", offer)
+	case !s.Offer.IsValid() && !leased.IsValid() && a.hasAddress():
+		return skipped("the address has come without a lease, and there is no offer to check")
+	case !s.Offer.IsValid() && !leased.IsValid():
+		return pending("there is no offer or lease to check")
+	}
+	return ok("has subnet %s and router %s", subnet, router)
+}
+
+// mismatch says what is wrong with an address and its gateway; "" for nothing, or if there is no address.
+func (l layer2) mismatch(address netip.Prefix, gateway netip.Addr) string {
+	subnet, router := l.router.Subnet(), l.router.Gateway.Addr()
+	switch {
+	case !address.IsValid():
+		return ""
+	case !subnet.Contains(address.Addr()):
+		return fmt.Sprintf("has %s, which is outside %s", address, subnet)
+	case address.Bits() != subnet.Bits():
+		return fmt.Sprintf("has the wrong subnet mask: %s, but the subnet is %s", address, subnet)
+	case address.Addr() == router:
+		return fmt.Sprintf("has the router's own address, %s", router)
+	case !gateway.IsValid():
+		return fmt.Sprintf("names no usable router; it must be %s", router)
+	case gateway != router:
+		return fmt.Sprintf("has the wrong router option: %s instead of %s", gateway, router)
+	}
+	return ""
+}

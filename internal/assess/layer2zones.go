@@ -1,0 +1,51 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"slices"
+	"strings"
+)
+
+// Zones says how one zone sees the others on a layer2 network.
+type Zones struct {
+	// Own is the zone's node.
+	Own string `json:"own"`
+	// RouterMAC is the MAC address that the router has on the uplink while it is in this zone. Older controllers leave it out.
+	RouterMAC string `json:"routerMAC,omitempty"`
+	// Gateways are the gateway nodes, as their Node objects describe them.
+	Gateways []GatewayNode `json:"gateways,omitempty"`
+	// Faults say why some nodes can't be reached.
+	Faults []string `json:"faults,omitempty"`
+}
+
+// withZoneFaults adds the faults of the tunnels between zones to the finding about the gateway node.
+func withZoneFaults(f Result, zones *Zones) Result {
+	if zones == nil || len(zones.Faults) == 0 {
+		return f
+	}
+	const remedy = "give each node its own ID, and each zone a chassis for every other node (docs/concepts/layer2.md#zones); beside OVN-Kubernetes, see the log of ovnkube-controller"
+	faults := strings.Join(zones.Faults, "; ")
+	if f.Verdict == Failed {
+		return failed(remedy, "%s", faults)
+	}
+	return warning(remedy, "%s; but %s", f.Observations[0].Text, faults)
+}
+
+// isRouterElsewhere reports whether the network's router is in another zone than the pod.
+func (a *attachment) isRouterElsewhere() bool {
+	if a.Controller == nil || a.Controller.Zones == nil {
+		return false
+	}
+	zones := a.Controller.Zones
+	return !slices.ContainsFunc(zones.Gateways, func(g GatewayNode) bool { return g.Active && g.Name == zones.Own })
+}
+
+// uplinkMAC returns the MAC address on the physical network of the router in the pod's zone.
+func (l layer2) uplinkMAC(a *attachment) string {
+	if c := a.Controller; c != nil && c.Zones != nil && c.Zones.RouterMAC != "" {
+		return c.Zones.RouterMAC
+	}
+	return l.router.UplinkMAC().String()
+}

@@ -1,0 +1,146 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// forwardingDelay is the least time for a lease if a switch holds back the first frames of a port
+// that has come up. Otherwise a lease takes milliseconds, or a few seconds with a slow server.
+const forwardingDelay = 10 * time.Second
+
+const leaseLost = "the lease is lost: it ended before a server renewed it, or a server has refused it"
+
+// hasAddress reports whether the attachment has an address, and so works without a DHCP server for now.
+func (a *attachment) hasAddress() bool {
+	return slices.ContainsFunc(a.addresses().Own().IPv4(), func(own portaddr.Address) bool { return own.Phase != portaddr.Lost })
+}
+
+// awaitsFirstLease reports whether a guest that OVN answers has had no lease since it started. Older daemons say
+// that only in an Event.
+func (a *attachment) awaitsFirstLease() bool {
+	d := a.entry.DHCP
+	return d.State == podnet.StateLost && (d.NeverLeased || a.hasEvent(podevent.StartedWithoutLease) && !a.hasEvent(podevent.DHCPLeaseLost))
+}
+
+func (a *attachment) hasEvent(reason string) bool {
+	return slices.ContainsFunc(a.Events, func(e string) bool { return podevent.ParseProblem(e).Reason == reason })
+}
+
+func (a *attachment) onStoredLease() bool {
+	return a.Node != nil && a.Node.Lease != nil && a.Node.Lease.Stored
+}
+
+// lookAtLease looks at the result of the pod's own requests.
+func lookAtLease(a *attachment) Result {
+	if a.Node != nil && a.Node.RenewalError != "" {
+		return failed("fix that on the node or in the pod; the DHCP server is not the cause", "%s", a.Node.RenewalError)
+	}
+	if a.hasLostIPv4() {
+		return a.ipv6Lease()
+	}
+	if a.isStatic() {
+		return a.staticLease()
+	}
+	if f, applies := a.adoptionLease(); applies {
+		return f
+	}
+	if a.isIPv6Only() {
+		return a.ipv6Lease()
+	}
+	if a.isStaticOnly() {
+		return a.chosenLease()
+	}
+	answers := "look for " + a.macText() + " in the DHCP server's log"
+	switch {
+	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Mismatch != "":
+		return failed("make ips in the pod's network selection agree with the DHCP server's reservation and subnet: see docs/guides/fixed-address.md", "%s", a.add.DHCP.Mismatch)
+	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Refusals > 0:
+		return failed(answers+"; another server or client may have the address", "the DHCP server refuses the pod: %d NAK, the last: %s", a.add.DHCP.Refusals, a.add.DHCP.Refusal)
+	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Conflict != "":
+		return failed("find out which host uses the address without a lease", "the pod has declined the address from the DHCP server: %s", a.add.DHCP.Conflict)
+	case a.stuckAt(StepAcquireLease) && a.add.Error != "":
+		return failed(answers+". If the next try succeeds, "+a.layout.hints().slowLease, "%s", a.add.Error)
+	case a.stuckAt(StepAcquireLease):
+		return failed(answers, "the pod has been asking for an address for %v", a.now.Sub(a.add.Began).Round(time.Second))
+	case a.guestIsElsewhere() && !a.hasAddress():
+		return skipped(guestElsewhere)
+	case a.awaitsFirstLease():
+		return failed(answers+"; the node daemon keeps asking, and OVN answers the guest once there is a lease", "the virtual machine has started without a lease, and has none yet")
+	case a.entry.DHCP.State == podnet.StateOpen && !a.hasAddress() && a.entry.DHCP.Renewal.Lapsed.IsValid():
+		return failed("see the pod's Events; the node daemon asks for the address again if the guest uses it", "the guest's lease of %s has ended, and it has no other", a.entry.DHCP.Renewal.Lapsed)
+	case a.entry.DHCP.State == podnet.StateOpen && !a.hasAddress() && podnet.VMName(a.Subject) != "":
+		return failed("check that the guest runs a DHCP client, and "+answers, "the guest has no lease yet")
+	case a.entry.DHCP.State == podnet.StateLost && a.entry.DHCP.Renewal.Identity != "":
+		return failed("see the pod's Events; check the DHCP server and its reservation for the guest, and that no switch verifies MAC addresses in DHCP snooping; the node daemon keeps asking while the guest uses the address", "the lease is lost: neither the guest nor the node has had it renewed")
+	case a.entry.DHCP.State == podnet.StateLost && podnet.VMName(a.Subject) != "":
+		return failed("check the DHCP server and the way to it; with ipam.answer ovn the node daemon keeps asking, otherwise restart the guest's DHCP client", leaseLost)
+	case a.entry.DHCP.State == podnet.StateLost:
+		return failed("check the DHCP server and the way to it; the node daemon keeps asking", leaseLost)
+	case !a.entry.Leased().IsValid():
+		return pending("there is no lease yet")
+	case a.entry.DHCP.Renewal.Doubted:
+		return warning("nothing; the node daemon asks for a new lease if the guest goes on using the address", "a RELEASE or NAK has ended the lease of %s", a.entry.Leased())
+	case a.isLeaseOverdue():
+		return warning(answers, "%s; the lease ended at %s, and no renewal is recorded; the guest keeps the address meanwhile", a.entry.Leased(), localTime(a.entry.DHCP.Expires))
+	case a.onStoredLease():
+		return warning("make sure that the DHCP server answers before the lease ends", "%s; the virtual machine has started on this stored lease, and no DHCP server was seen to confirm it", a.lease())
+	case a.Node != nil && a.Node.Add != nil && a.Node.Add.Leased >= forwardingDelay:
+		return warning(a.layout.hints().slowLease, "%s, but the first lease took %v", a.lease(), a.Node.Add.Leased.Round(time.Second))
+	}
+	ipv6 := strings.Join(podnet.Texts(a.ipv6()), ", ")
+	switch d := a.entry.DHCP; {
+	case d.Answer != nil:
+		if !d.Expires.IsZero() && !a.now.Before(d.Answer.End(d.Expires)) {
+			return warning("check that the DHCP server is running", "%s; the lease was not renewed in time", a.lease())
+		}
+		return ok("%s; OVN answers the guest", a.lease())
+	case ipv6 != "":
+		return ok("%s; IPv6: %s", a.lease(), ipv6)
+	case d.IPv6:
+		return warning("check that a router on the network announces a prefix for such addresses, or that a DHCPv6 server answers (docs/guides/ipv6.md)", "%s; no IPv6 address", a.lease())
+	}
+	return ok("%s", a.lease())
+}
+
+// isLeaseOverdue reports whether a guest has its address beyond a lease whose renewals are all written to the entry.
+func (a *attachment) isLeaseOverdue() bool {
+	const writeDelay = 15 * time.Second
+	d := a.entry.DHCP
+	isFollowed := d.Answer != nil || d.Renewal.Identity != "" && d.State == podnet.StateBound
+	return isFollowed && !d.Expires.IsZero() && a.now.Sub(d.Expires) > writeDelay
+}
+
+func (a *attachment) lease() string {
+	text := a.entry.Leased().String()
+	if server := a.entry.DHCP.Server; server.IsValid() {
+		text += " from " + server.String()
+	}
+	if a.entry.DHCP.Renewal.ByNode {
+		text += " (the node renews the lease for the guest)"
+	}
+	if n := a.Node; n != nil && n.Lease != nil && !n.Lease.Expires.IsZero() && n.Address == a.entry.Leased() {
+		return text + ", until " + localTime(n.Lease.Expires)
+	}
+	end := leaseend.Of(a.entry, podnet.VMName(a.Subject) != "").At(a.now)
+	switch end.Kind {
+	case leaseend.Exact:
+		return text + ", until " + localTime(end.Time)
+	case leaseend.AtLeast:
+		return text + ", at least until " + localTime(end.Time)
+	case leaseend.Unknown:
+		return text + ", end unknown"
+	}
+	return text
+}
+
+func localTime(t time.Time) string { return t.Local().Format(time.DateTime) }

@@ -1,0 +1,184 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func lookAtPod(a *attachment) Result {
+	switch pod := a.Subject; {
+	case pod == nil:
+		return failed("check the name, and the namespace (-n)", "pod %s/%s does not exist", a.Namespace, a.Pod)
+	case podend.Begun(pod) && !podend.Completed(pod) && a.hasEntry:
+		return ok("it is terminating on node %s, and keeps its address until the container runtime detaches it", pod.Spec.NodeName)
+	case podend.Begun(pod):
+		return failed("if the pod is still needed, create it again: it gets an address again", "it has completed or is being deleted, so its address is released")
+	case pod.Spec.NodeName == "":
+		return failed("see what the scheduler is waiting for: kubectl describe pod", "it is not scheduled to a node yet")
+	case podnet.VMName(pod) != "":
+		return ok("runs virtual machine %s on node %s", podnet.VMName(pod), pod.Spec.NodeName)
+	}
+	return ok("on node %s", a.Subject.Spec.NodeName)
+}
+
+func lookAtNetwork(a *attachment) Result {
+	nad := podnet.NADName(a.NADKey)
+	if apierrors.IsForbidden(a.NADError) {
+		return unknown("%v", a.NADError)
+	}
+	if a.NADError != nil {
+		annotation := podnet.SelectionAnnotation
+		if trunk.IsVLAN(a.Interface) {
+			annotation = trunk.Annotation
+		}
+		return failed("create the NetworkAttachmentDefinition, include its namespace in a ClusterUserDefinedNetwork's namespaceSelector, or correct the pod's annotation "+annotation, "%v", a.NADError)
+	}
+	config := nadconfig.Read(nad, a.NADConfig, a.PluginType)
+	if !config.Ours {
+		return failed(a.changeNetwork("type")+"; --plugin-type of both daemons and of this command must match it", "NetworkAttachmentDefinition %s has no plugin of type %s with ipam.type dhcp", nad, a.PluginType)
+	}
+	conf := config.Conf
+	a.conf = conf
+	refusal := config.Refusal()
+	if refusal != nil && (conf == nil || !a.address().IsValid()) {
+		return failed(a.changeNetwork(""), "NetworkAttachmentDefinition %s is rejected for new attachments: %v", nad, refusal)
+	}
+	if c := a.Controller; c != nil && len(c.NADProblems) > 0 {
+		return failed("see kubectl describe net-attach-def; docs/operations/troubleshooting.md explains the reasons", "NetworkAttachmentDefinition %s is rejected: %s", nad, list(c.NADProblems))
+	}
+	if a.Node != nil && !a.siteAnswers() { // the site may have moved together with the network
+		moved := a.layout.moved(conf, a.Node)
+		if moved != "" && a.Node.FollowsEdit {
+			return warning("check that the nodes' switch ports have the new VLAN; if its subnet differs, "+a.recreate(), "%s, and the node has followed", moved)
+		}
+		if moved != "" {
+			return failed("undo the change to the network, or "+a.recreate(), "%s", moved)
+		}
+	}
+	if refusal != nil {
+		return warning(a.changeNetwork(""), "NetworkAttachmentDefinition %s still serves this pod, but is rejected for new attachments: %v", nad, refusal)
+	}
+	if unused := config.Warning(); unused != "" {
+		return warning(a.changeNetwork(""), "NetworkAttachmentDefinition %s: %s", nad, unused)
+	}
+	return ok("%s on %s", conf.Name, a.layout.describe(conf))
+}
+
+// segment names a network outside the nodes.
+func segment(physicalNetwork string, vlan int) string {
+	if vlan == 0 {
+		return fmt.Sprintf("physical network %s, untagged", physicalNetwork)
+	}
+	return fmt.Sprintf("physical network %s, VLAN %d", physicalNetwork, vlan)
+}
+
+func lookAtDaemon(a *attachment) Result {
+	switch node := a.node; {
+	case apierrors.IsForbidden(a.NodeError):
+		return unknown("not asked: %v", a.NodeError)
+	case a.Node == nil:
+		return failed(a.reachDaemon(), "the daemon of node %s does not answer: %v", node, a.NodeError)
+	case a.Node.Name != node:
+		return failed("correct the daemon's --node-name, or run this command on the pod's node", "the daemon that answers is that of node %s, and not that of %s", a.Node.Name, node)
+	case a.Node.Unprivileged != "":
+		return failed("give the daemon's container these capabilities", "%s", a.Node.Unprivileged)
+	}
+	return ok("answers")
+}
+
+const notAsked = "no answer from the node's daemon"
+
+func lookAtVSwitch(a *attachment) Result {
+	switch {
+	case a.Node == nil:
+		return unknown(notAsked)
+	case a.Node.VSwitchError != "":
+		return failed("check that ovsdb-server and ovs-vswitchd are running on the node; their logs are in /var/log/openvswitch", "%s", a.Node.VSwitchError)
+	}
+	return ok("runs")
+}
+
+func lookAtMapping(a *attachment) Result {
+	switch {
+	case a.Node == nil:
+		return unknown(notAsked)
+	case a.conf == nil:
+		return pending("the network's configuration is not known")
+	case a.Node.MappingError != "":
+		return failed(a.mapBridge(a.Node.Name, a.conf.PhysicalNetworkName), "%s", a.Node.MappingError)
+	}
+	return ok("physical network %s is on bridge %s", a.conf.PhysicalNetworkName, a.Node.Bridge)
+}
+
+const installPlugin = "restart the node daemon's pod, which installs the plugin; check that the chart's paths.cniBin is where the container runtime looks for plugins. Without Kubernetes, run ovn-dhcp-ipam install, with the daemon's --cni-bin-dir"
+
+func lookAtCall(a *attachment) Result {
+	missing := slices.IndexFunc(a.Events, func(e string) bool { return podevent.ParseProblem(e).SaysPluginIsMissing(a.PluginType) })
+	switch {
+	case a.entryErr != nil:
+		return failed("find out who has written the annotation; a pod that is created again gets a new one", "%v", a.entryErr)
+	case a.hasEntry && a.entry.IPAMMode != podnet.IPAMTypeDHCP:
+		return failed("give ovn-dhcp-ipam a plugin type of its own (docs/installation/ovn-kubernetes.md), or upgrade OVN-Kubernetes to a version with DHCP networks of its own; then "+a.recreate(),
+			"another program has attached the pod without DHCP: probably a version of OVN-Kubernetes that doesn't know ipam.type dhcp")
+	case a.Node != nil && a.Node.Attached:
+		return ok("has succeeded%s", clause(a.Node.VF))
+	case a.add == nil && a.Node != nil && a.Node.PluginError != "":
+		return failed(installPlugin, "%s", a.Node.PluginError)
+	case a.add == nil && !a.hasEntry && missing >= 0:
+		return failed(installPlugin, "%s", a.Events[missing])
+	case a.awaitsHotplug():
+		return warning("wait for the migration that KubeVirt starts (kubectl get vmim), or start one with virtctl migrate",
+			"interface %s was added to the running virtual machine, and waits for the migration that attaches it", a.Interface)
+	case a.Node == nil && a.hasEntry:
+		return ok("has come: the pod's annotation has an entry")
+	case a.Node == nil:
+		return unknown(notAsked)
+	case a.add == nil:
+		return failed("see the pod's Events; check that Multus is installed, and that the pod names the network in annotation "+podnet.SelectionAnnotation+"; if the pod is already running, "+a.recreate(),
+			"the container runtime has not called the plugin for this pod and network since the daemon started")
+	case a.add.Ended.IsZero():
+		return ok("under way for %v, at step %q%s", a.now.Sub(a.add.Began).Round(time.Second/10), a.add.Step, clause(a.add.VF))
+	case a.stuckAt(StepCheckSite):
+		return failed("repair this node's connection to the network, or migrate the VM to another node", "%s", a.add.Error)
+	case a.add.Error == "":
+		return failed("see the pod's Events for why its sandbox was removed", "it succeeded, but a DEL has undone it")
+	}
+	return ok("the last one failed at step %q, and was undone%s", a.add.Step, clause(a.add.VF))
+}
+
+// clause returns a text as an addition to a sentence, or "" for an empty text.
+func clause(text string) string {
+	if text == "" {
+		return ""
+	}
+	return "; " + text
+}
+
+// awaitsHotplug reports whether the attachment is a NIC that KubeVirt has written into the selection of a running pod.
+// Unless Multus' dynamic networks controller makes an ADD for it, only the pod of the next migration gets it.
+func (a *attachment) awaitsHotplug() bool {
+	if podnet.VMName(a.Subject) == "" || a.Subject.Status.Phase != corev1.PodRunning || a.Interface == "" || a.hasEntry {
+		return false
+	}
+	// An ADD that has succeeded is from before the NIC was unplugged.
+	return a.add == nil || !a.add.Ended.IsZero() && a.add.Error == ""
+}
+
+// stuckAt reports whether the last ADD has failed at a step, or has been at that step for a while.
+func (a *attachment) stuckAt(step string) bool {
+	const while = 2 * time.Second
+	return a.add != nil && a.add.Step == step && (a.add.Error != "" || a.add.Ended.IsZero() && a.now.Sub(a.add.Began) > while)
+}

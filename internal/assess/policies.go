@@ -1,0 +1,83 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"slices"
+	"strings"
+)
+
+// policyEffect names the policies that isolate a pod in one direction, and those that have rules for it.
+type policyEffect struct{ isolating, allowing []string }
+
+func policyEffectIn(direction string, policies []Policy) (effect policyEffect) {
+	for _, p := range policies {
+		if slices.Contains(p.Isolates, direction) {
+			effect.isolating = append(effect.isolating, p.Name)
+		}
+		if slices.Contains(p.Allows, direction) {
+			effect.allowing = append(effect.allowing, p.Name)
+		}
+	}
+	return effect
+}
+
+func (e policyEffect) deniesAll() bool { return len(e.isolating) > 0 && len(e.allowing) == 0 }
+
+func policyNames(lists ...[]string) string {
+	names := slices.Concat(lists...)
+	slices.Sort(names)
+	return "MultiNetworkPolicy " + strings.Join(slices.Compact(names), ", ")
+}
+
+// describeUndeclaredPorts lists the named ports that no destination pod declares, each with its policy.
+func (c *Controller) describeUndeclaredPorts() string {
+	var undeclared []string
+	for _, p := range c.Policies {
+		for _, port := range c.UndeclaredPorts[p.Name] {
+			undeclared = append(undeclared, port+" in MultiNetworkPolicy "+p.Name)
+		}
+	}
+	slices.Sort(undeclared)
+	return strings.Join(undeclared, ", ")
+}
+
+func lookAtPolicies(a *attachment) Result {
+	if a.Controller == nil || a.Controller.Busy {
+		return unknown("no information from the controller")
+	}
+	f := a.policyIsolation()
+	if len(a.Controller.Policies) > 0 {
+		f = a.withOVNFault(f, lostPortGroup)
+		f = a.withOVNFault(f, conntrackAbort)
+	}
+	undeclared := a.Controller.describeUndeclaredPorts()
+	if undeclared == "" || f.Verdict == Failed || !a.address().IsValid() { // a pod's ports count once it has an address
+		return f
+	}
+	const remedy = "correct the port's name or protocol, or declare it in the ports of a container, unless it is meant for other pods"
+	return warning(remedy+clause(f.Advice()), "a named port allows nothing here, because no destination pod declares it: %s; %s", undeclared, f.Observations[0].Text)
+}
+
+// policyIsolation is the finding about the directions that policies close.
+func (a *attachment) policyIsolation() Result {
+	const addRule = "add a rule to one of them, or take the pod out of their podSelector; if one has an InvalidPolicy Event, correct that first"
+	ingress := policyEffectIn("Ingress", a.Controller.Policies)
+	egress := policyEffectIn("Egress", a.Controller.Policies)
+	switch {
+	case egress.deniesAll() && ingress.deniesAll():
+		return failed(addRule, "Egress and Ingress: only DHCP and ARP are allowed, by %s", policyNames(egress.isolating, ingress.isolating))
+	case egress.deniesAll() && len(ingress.allowing) == 0:
+		return failed(addRule, "Egress: only DHCP and ARP are allowed, by %s; Ingress: all connections pass, with their replies", policyNames(egress.isolating))
+	case egress.deniesAll():
+		return warning("nothing if the pod is only a server; otherwise add an egress rule, or correct the policy if it has an InvalidPolicy Event",
+			"Egress: only DHCP, ARP and replies are allowed, by %s; Ingress: what %s allows can pass", policyNames(egress.isolating), policyNames(ingress.allowing))
+	case ingress.deniesAll():
+		return warning("nothing if the pod is only a client; otherwise add an ingress rule, or correct the policy if it has an InvalidPolicy Event",
+			"Ingress: only DHCP, ARP and replies are allowed, by %s", policyNames(ingress.isolating))
+	case len(a.Controller.Policies) > 0:
+		return ok("only what %s allows can pass", policyNames(ingress.isolating, egress.isolating))
+	}
+	return ok("none selects the pod")
+}

@@ -1,0 +1,96 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/cudn"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// cudnAnnotations are the annotations of a ClusterUserDefinedNetwork, by the setting of its NADs that each becomes.
+var cudnAnnotations = map[string]string{
+	"learn":                  cudn.AnnotationLearn,
+	"ipam.answer":            cudn.AnnotationAnswer,
+	"ipam.borrowVF":          cudn.AnnotationBorrowVF,
+	"ipam.guestClientID":     cudn.AnnotationGuestClientID,
+	"ipam.ipv4":              cudn.AnnotationIPv4,
+	"ipam.ipv6":              cudn.AnnotationIPv6,
+	"ipam.release":           cudn.AnnotationRelease,
+	"ipam.startWithoutLease": cudn.AnnotationStartWithoutLease,
+}
+
+// cudnFields is the same for the fields of its spec, which is immutable.
+var cudnFields = map[string]string{
+	"vlanID":              "spec.network.localnet.vlan",
+	"mtu":                 "spec.network.localnet.mtu",
+	"physicalNetworkName": "spec.network.localnet.physicalNetworkName",
+}
+
+// changeNetwork returns the remedy for a wrong setting of the network. setting is a key of the NAD's
+// configuration, such as "vlanID" or "ipam.answer"; "" if it isn't known which.
+func (a *attachment) changeNetwork(setting string) string {
+	if a.NADOwner == "" {
+		return fmt.Sprintf("correct %s in NetworkAttachmentDefinition %s, and in any other that has the same network name", cmp.Or(setting, "spec.config"), podnet.NADName(a.NADKey))
+	}
+	owner := "ClusterUserDefinedNetwork " + a.NADOwner
+	const reverted = " (edits to its NetworkAttachmentDefinition are reverted)"
+	if setting == "type" {
+		return "set the controller's --plugin-type, which determines the type for " + owner + reverted
+	}
+	if key, ok := cudnAnnotations[setting]; ok {
+		return "correct annotation " + key + " of " + owner + reverted
+	}
+	if field, ok := cudnFields[setting]; ok {
+		return "delete " + owner + " and the pods that use it, then create it again with the correct " + field + ": its spec.network is immutable" + reverted
+	}
+	return "correct the ovn-dhcp-ipam/ annotations of " + owner + "; to change its immutable spec.network, delete it and the pods that use it, then create it again" + reverted
+}
+
+// mapBridge returns the remedy for a node without a bridge mapping.
+func (a *attachment) mapBridge(node, physicalNetwork string) string {
+	return fmt.Sprintf("on node %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (if NMState manages the mappings, add it there). If the name is wrong, %s",
+		node, physicalNetwork, a.changeNetwork("physicalNetworkName"))
+}
+
+// recreate returns the remedy that has the container runtime attach the pod again. Restarting a container doesn't.
+func (a *attachment) recreate() string {
+	if podnet.VMName(a.Subject) != "" {
+		return "restart the virtual machine (virtctl restart), which gives it a new pod"
+	}
+	return "delete the pod and create it again"
+}
+
+// reachDaemon returns the remedy for a node daemon that doesn't answer. The path of its socket
+// follows from the plugin type, so a misspelt type looks like a stopped daemon.
+func (a *attachment) reachDaemon() string {
+	const running = `check that "ovn-dhcp-ipam node" is running there: see its log, and the nodeSelector and tolerations of its DaemonSet`
+	if nadconfig.StandardType(a.PluginType) {
+		return fmt.Sprintf("%s. If it is running, compare its --plugin-type with the network's type, %q", running, a.PluginType)
+	}
+	return fmt.Sprintf("if %q is not the daemon's --plugin-type, %s. Otherwise, %s", a.PluginType, a.changeNetwork("type"), running)
+}
+
+// afterFailedAdd returns the remedy for a failed ADD that no other check explains.
+func (a *attachment) afterFailedAdd() string {
+	if a.add.blamesSelection() {
+		return "correct the network selection in the pod's manifest (annotation " + podnet.SelectionAnnotation + "), then " + a.recreate()
+	}
+	if a.add.InvalidConfig {
+		return "correct the annotation or the network that the error names; after you have changed an annotation, " + a.recreate()
+	}
+	return "the container runtime tries again; if the error persists, see docs/operations/troubleshooting.md"
+}
+
+// blamesSelection reports whether the ADD has failed because of the pod's network selection.
+func (a *Add) blamesSelection() bool {
+	if a.InvalidSelection != nil {
+		return *a.InvalidSelection
+	}
+	return podevent.ErrorBlamesSelection(a.Error)
+}

@@ -1,0 +1,120 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
+)
+
+// Verdict is the state of an attachment at one place.
+type Verdict = tracerow.Verdict
+
+// These are the verdicts.
+const (
+	OK      = tracerow.OK
+	Failed  = tracerow.Failed
+	Warning = tracerow.Warning
+	Unknown = tracerow.Unknown
+	Pending = tracerow.Pending
+	Skipped = tracerow.Skipped
+)
+
+// Result is the result of one check of a trace. It always has an observation, but is a complete finding only if its verdict
+// is Failed or Warning. A check that fails need not be an outage: running workloads go on without their node's daemon.
+type Result struct {
+	Place   string
+	Verdict Verdict
+	finding.Finding
+}
+
+// Results are the checks of a trace, in order.
+type Results []Result
+
+// Row returns the result in its released form.
+func (r Result) Row() tracerow.Finding {
+	return tracerow.Finding{Place: r.Place, Verdict: r.Verdict, Evidence: r.Message(), Remedy: r.Advice()}
+}
+
+// Rows returns the results in their released form.
+func (all Results) Rows() (rows []tracerow.Finding) {
+	for _, r := range all {
+		rows = append(rows, r.Row())
+	}
+	return rows
+}
+
+func (r Result) hasFailed() bool { return r.Verdict == Failed }
+
+// as returns the result with another reason than the usual one of its place.
+func (r Result) as(reason string) Result {
+	r.Reason = reason
+	return r
+}
+
+// withImpact returns the result with another impact than its reason and verdict would give it.
+func (r Result) withImpact(impact finding.Impact) Result {
+	r.Impact = impact
+	return r
+}
+
+// withRemedies returns the result with further remedies.
+func (r Result) withRemedies(remedies ...finding.Remedy) Result {
+	r.Remedies = slices.Concat(r.Remedies, remedies)
+	return r
+}
+
+// causedBy returns the result with further causes, and their remedies.
+func (r Result) causedBy(causes ...Cause) Result {
+	r.Finding = withCauses(r.Finding, causes...)
+	return r
+}
+
+func withCauses(f finding.Finding, causes ...Cause) finding.Finding {
+	for _, c := range causes {
+		f.Causes = append(slices.Clip(f.Causes), finding.Cause{Name: c.Name, Text: c.Text})
+		f.Remedies = append(slices.Clip(f.Remedies), finding.Remedy{Cause: c.Name, Text: c.Remedy})
+	}
+	return f
+}
+
+// unknownCause stands for the causes if no known one fits. next says what to look at.
+func unknownCause(next string) Cause {
+	return Cause{Name: finding.UnknownCause.Name, Text: finding.UnknownCause.Text, Remedy: next}
+}
+
+// newResult returns a result with one observation. remedy is a step for a person, or "" for none.
+func newResult(verdict Verdict, remedy, observation string) Result {
+	r := Result{Verdict: verdict}
+	r.Observations = []finding.Observation{{Text: observation}}
+	if remedy == "" {
+		return r
+	}
+	return r.withRemedies(finding.Remedy{Text: remedy})
+}
+
+func ok(format string, args ...any) Result { return newResult(OK, "", fmt.Sprintf(format, args...)) }
+
+func failed(remedy, format string, args ...any) Result {
+	return newResult(Failed, remedy, fmt.Sprintf(format, args...))
+}
+
+func warning(remedy, format string, args ...any) Result {
+	return newResult(Warning, remedy, fmt.Sprintf(format, args...))
+}
+
+func unknown(format string, args ...any) Result {
+	return newResult(Unknown, "", fmt.Sprintf(format, args...))
+}
+
+func pending(format string, args ...any) Result {
+	return newResult(Pending, "", fmt.Sprintf(format, args...))
+}
+
+func skipped(format string, args ...any) Result {
+	return newResult(Skipped, "", fmt.Sprintf(format, args...))
+}

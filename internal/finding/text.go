@@ -1,0 +1,120 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package finding
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+)
+
+var headings = map[Impact]string{Outage: "OUTAGE", AtRisk: "AT RISK", Advice: "advice"}
+
+// Text returns findings for a terminal of some width, each after an empty line. Changes are YAML at the left margin, so that
+// they can be copied.
+func Text(findings []Finding, now time.Time, width int) string {
+	var b strings.Builder
+	for _, f := range findings {
+		b.WriteString("\n" + f.text(now, width))
+	}
+	return b.String()
+}
+
+func (f Finding) text(now time.Time, width int) string {
+	item := func(i int, label, text string) string {
+		if i > 0 {
+			label = ""
+		}
+		return plaintext.Wrap(fmt.Sprintf("  %-12s", label), text, width)
+	}
+	text := plaintext.Wrap(headings[f.Impact]+": ", fmt.Sprintf("%s (%s)", f.Reason, f.Subject), width)
+	for i, o := range f.Observations {
+		text += item(i, "observed:", o.Text+o.age(now))
+	}
+	for i, c := range f.Causes {
+		text += item(i, "why:", f.numberOf(c.Name)+c.Text)
+	}
+	for i, r := range f.Remedies {
+		text += item(i, "what to do:", f.describeRemedy(i))
+		for _, change := range r.Changes {
+			text += change.YAML()
+		}
+	}
+	return text
+}
+
+func (s Subject) String() string {
+	name := s.Name
+	if s.Namespace != "" {
+		name = s.Namespace + "/" + name
+	}
+	switch {
+	case s.Kind == Node:
+		return "node " + s.Node
+	case s.Kind == Segment && s.Node != "":
+		return fmt.Sprintf("%s, on node %s", s.Segment, s.Node)
+	case s.Kind == Segment:
+		return s.Segment
+	case s.Kind == Workload:
+		return "pod " + name
+	}
+	return fmt.Sprintf("%s %s", s.Kind, name)
+}
+
+// present is the age up to which an observation counts as made just now.
+const present = 30 * time.Second
+
+// age returns a last clause with the times of an observation, or "" if they say nothing.
+func (o Observation) age(now time.Time) string {
+	var times []string
+	if !o.Since.IsZero() && now.Sub(o.Since) > present {
+		times = append(times, fmt.Sprintf("first seen %v ago", now.Sub(o.Since).Round(time.Second)))
+	}
+	if !o.Time.IsZero() && now.Sub(o.Time) > present {
+		times = append(times, fmt.Sprintf("last seen %v ago", now.Sub(o.Time).Round(time.Second)))
+	}
+	if len(times) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(times, ", ") + ")"
+}
+
+// YAML returns the change as a document, with a comment that has the command for it.
+func (c Change) YAML() string {
+	command, content := "kubectl apply -f FILE", c.Object
+	if c.Patch != nil {
+		command, content = c.Patch.command(), c.Patch.Merge
+	}
+	return fmt.Sprintf("---\n# %s\n%s", plaintext.Line(command), printableYAML(content))
+}
+
+func (p Patch) command() string {
+	resource := strings.ToLower(p.Kind)
+	if group, _, hasGroup := strings.Cut(p.APIVersion, "/"); hasGroup {
+		resource = p.Kind + "." + group
+	}
+	words := []string{"kubectl", "patch", resource, p.Name}
+	if p.Namespace != "" {
+		words = append(words, "-n", p.Namespace)
+	}
+	return plaintext.ShellLine(append(words, "--type", "merge", "--patch-file", "FILE"))
+}
+
+// printableYAML uses flow style if some text has to be escaped, because the YAML library prints bidirectional overrides as they are.
+func printableYAML(content map[string]any) string {
+	data, err := json.Marshal(content)
+	if err != nil {
+		return "# " + plaintext.Line(err.Error()) + "\n"
+	}
+	block, err := yaml.JSONToYAML(data)
+	if err != nil || plaintext.Escape(string(data)) != string(data) {
+		return string(plaintext.FlowYAML(data)) + "\n"
+	}
+	return string(block)
+}

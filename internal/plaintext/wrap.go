@@ -1,0 +1,33 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package plaintext
+
+import (
+	"strings"
+	"unicode/utf8"
+)
+
+// Wrap returns a prefix and a text as lines of at most width characters. Further lines are indented by the length of the
+// prefix. The text is treated as by Line. A word that is too long stays whole.
+func Wrap(prefix, text string, width int) string {
+	indent := utf8.RuneCountInString(prefix)
+	var b strings.Builder
+	b.WriteString(prefix)
+	column := indent
+	for word := range strings.FieldsSeq(Line(text)) {
+		length := utf8.RuneCountInString(word)
+		switch {
+		case column == indent:
+		case column+1+length > width:
+			b.WriteString("\n" + strings.Repeat(" ", indent))
+			column = indent
+		default:
+			b.WriteByte(' ')
+			column++
+		}
+		b.WriteString(word)
+		column += length
+	}
+	return b.String() + "\n"
+}
