@@ -16,6 +16,8 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // +kubebuilder:printcolumn:name=Used,type=integer,JSONPath=`.status.used`
 // +kubebuilder:printcolumn:name=Free,type=integer,JSONPath=`.status.free`
 // +kubebuilder:printcolumn:name=Ready,type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].status`
+// +kubebuilder:printcolumn:name=Mode,type=string,JSONPath=`.status.portSecurity`
+// +kubebuilder:printcolumn:name=Workloads,type=integer,JSONPath=`.status.workloads`
 // +kubebuilder:printcolumn:name=Age,type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name=Message,type=string,priority=1,JSONPath=`.status.conditions[?(@.type=="Ready")].message`
 type NetworkGrant struct {
@@ -243,6 +245,14 @@ type NetworkGrantStatus struct {
 	// Reserved lists the addresses of the ranges that workloads can't get because of other grants, such as their gateways.
 	// +listType=atomic
 	Reserved []string `json:"reserved,omitempty"`
+
+	// PortSecurity repeats that of the spec while the grant is ready. After an invalid edit it keeps its value, as running
+	// workloads keep their mode.
+	PortSecurity PortSecurityMode `json:"portSecurity,omitempty"`
+
+	// Workloads is how many pods and virtual machines on the network the grant selects for audit mode. It is set only while
+	// a grant with that mode is ready.
+	Workloads *int64 `json:"workloads,omitempty"`
 
 	// Conditions has the condition Ready, which says whether the grant is in effect, or why not.
 	// +listType=map

@@ -30,6 +30,12 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
       type: string
+    - jsonPath: .status.portSecurity
+      name: Mode
+      type: string
+    - jsonPath: .status.workloads
+      name: Workloads
+      type: integer
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -506,6 +512,14 @@ spec:
                   NetworkAttachmentDefinition repeats that of the spec once it has been found to define the network. The grant then stays
                   on the network, whatever becomes of it.
                 type: string
+              portSecurity:
+                description: |-
+                  PortSecurity repeats that of the spec while the grant is ready. After an invalid edit it keeps its value, as running
+                  workloads keep their mode.
+                enum:
+                - Enforce
+                - Audit
+                type: string
               ranges:
                 description: Ranges lists the first few ranges.
                 type: string
@@ -520,6 +534,12 @@ spec:
                 description: |-
                   Used is how many addresses of the ranges are static addresses, virtual IPs or adopted addresses on the network, in any
                   namespace. Those that stopped virtual machines keep count too.
+                format: int64
+                type: integer
+              workloads:
+                description: |-
+                  Workloads is how many pods and virtual machines on the network the grant selects for audit mode. It is set only while
+                  a grant with that mode is ready.
                 format: int64
                 type: integer
             type: object

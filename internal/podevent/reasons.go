@@ -543,9 +543,17 @@ const (
 	// A grant names a namespace that doesn't exist, and another one has a similar name. The grant still works for its other namespaces.
 	//
 	// Type: Warning
-	// Object: NetworkGrant
+	// Object: NetworkGrant, ClusterUserDefinedNetwork
 	// Remedy: Correct the name, or create the namespace.
 	UnknownNamespace = "UnknownNamespace"
+
+	// The NAD of a DHCP network has another `type` than this installation serves, and no other controller has set the network
+	// up in OVN. The Event comes after 10 seconds, or after a minute for OVN-Kubernetes' type.
+	//
+	// Type: Warning
+	// Object: NetworkAttachmentDefinition
+	// Remedy: Change `type` to the one in the message. If the NAD is meant for another controller, check that one.
+	WrongPluginType = "WrongPluginType"
 
 	// A node in `ipam.relay.nodes` does not exist. The network works if another gateway node does.
 	//
@@ -748,7 +756,8 @@ const (
 
 // The Ready condition of a NetworkGrant.
 const (
-	// The grant is in effect. The message names its namespaces, and those of them that don't exist.
+	// The grant is in effect. The message names its namespaces, and those of them that don't exist. It also says if
+	// audit mode selects no workload.
 	//
 	// Status: True
 	// Object: NetworkGrant

@@ -145,6 +145,6 @@ func TestMistakes(t *testing.T) {
 	}
 	c.awaitCondition("prefix", "True Granted")
 	c.awaitCondition("typo", "there is no namespace defualt")
-	c.await("kubectl get networkgrant first", "NAME NETWORK RANGES USED FREE READY AGE first lan "+addresses+" 0 40 True")
+	c.await("kubectl get networkgrant first", "NAME NETWORK RANGES USED FREE READY MODE WORKLOADS AGE first lan "+addresses+" 0 40 True")
 	c.await("kubectl explain networkgrant.spec.adoption", "The default is 30d")
 }
