@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portsync"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -48,7 +49,8 @@ func (s *simulation) newDaemon() *Server {
 	s.must(err)
 	opener := s.node.Links()
 	pods := podapi.NewReader(s.api, podnet.Annotation, "cluster")
-	releaser := leases.NewReleaser(records, pods, opener)
+	prober := probe.New(opener)
+	releaser := leases.NewReleaser(records, pods, opener, prober)
 	d.keeper, err = dhcp.NewKeeper(dhcp.KeeperConfig{
 		Dir: filepath.Join(s.stateDir, "leases"), Speak: releaser.WithBridgeLink, Log: s.log,
 		Uptime: func() time.Duration { return time.Since(s.booted) },
@@ -59,15 +61,15 @@ func (s *simulation) newDaemon() *Server {
 	ports := state.Ports{Records: records, LeaseOf: d.leases.Get, HasKeeper: d.keeper.Holds}
 	d.syncer = &portsync.Syncer{Ports: ports, Filters: s.datapath, Switch: s.datapath, Interfaces: s.datapath, Pods: d.pods, Reconciler: d.reconciler, Log: s.log}
 	d.guests = guest.NewTracker(guest.Config{
-		Attachments: records, Pods: d.pods, Links: opener, Switch: s.datapath, Keeper: d.keeper, Leases: d.leases, Releaser: releaser,
-		Sync: d.syncer.Sync, MACChecker: leases.NewMACChecker(pods, opener, d.leases, simNodeName), Log: s.log,
+		Attachments: records, Pods: d.pods, Links: opener, Prober: prober, Switch: s.datapath, Keeper: d.keeper, Leases: d.leases, Releaser: releaser,
+		Sync: d.syncer.Sync, MACChecker: leases.NewMACChecker(pods, opener, prober, d.leases, simNodeName), Log: s.log,
 	})
 	d.site = reachability.New(reachability.Config{
-		Node: simNodeName, Ports: ports, Links: opener, Pods: d.pods, Log: s.log,
+		Node: simNodeName, Ports: ports, Links: opener, Prober: prober, Pods: d.pods, Log: s.log,
 		IsSound: func(context.Context, state.Attachment) health.Result { return health.Passed },
 		Changed: func(key string) { d.reconciler.Schedule(checkProblems, key, 0) },
 	})
-	d.announcer = announce.New(records, opener, d.syncer.ExpectedEntry)
+	d.announcer = announce.New(records, opener, prober, d.syncer.ExpectedEntry)
 	d.monitor = &attachmentMonitor{
 		attachments: records, pods: d.pods, measured: d.site.ResultOf, recorded: map[podEntry]findings{},
 		inspect: func(context.Context, state.Attachment) []entryproblem.Problem { return nil },

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
@@ -84,7 +85,7 @@ func (s *simulation) checkMigration(guest *simWorkload, to *simnet.Node) error {
 	s.must(err)
 	s.must(records.Put(add.Key(), add.Attachment))
 	pods := podapi.NewWriter(podapi.NewReader(s.api, podnet.Annotation, "cluster"), records, nil, newServerMetrics().events, s.log)
-	monitor := reachability.New(reachability.Config{Node: "node2", Ports: state.Ports{Records: records}, Links: to.Links(), Pods: pods, Log: s.log})
+	monitor := reachability.New(reachability.Config{Node: "node2", Ports: state.Ports{Records: records}, Links: to.Links(), Prober: probe.New(to.Links()), Pods: pods, Log: s.log})
 
 	stop := s.inBackground(s.t.Context(), func(ctx context.Context) error {
 		return s.api.FollowPods(ctx, "node2", func(target *corev1.Pod) {

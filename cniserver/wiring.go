@@ -60,7 +60,8 @@ func (s *Server) createComponents() (err error) {
 		cfg.Log.Info("the source of pods lacks optional interfaces; using fallbacks", "missing", missing)
 	}
 	opener := links.Kernel(s.vswitch)
-	releaser := leases.NewReleaser(s.attachments, pods, opener)
+	prober := probe.New(opener)
+	releaser := leases.NewReleaser(s.attachments, pods, opener, prober)
 	if err := s.openLeaseKeepers(releaser); err != nil {
 		return err
 	}
@@ -85,15 +86,15 @@ func (s *Server) createComponents() (err error) {
 	s.updater = leases.NewUpdater(s.keeper, s.attachments, s.pods, s.syncer, cfg.NodeName)
 	s.leases = leases.NewManager(leases.Config{
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Sync: s.syncer.Sync,
-		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Prober: probe.New(opener), Probe: cfg.Probe, Log: cfg.Log,
+		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Prober: prober, Probe: cfg.Probe, Log: cfg.Log,
 	})
-	s.static = &static.Steps{Attachments: s.attachments, Pods: pods, Interfaces: s.interfaces, Prober: probe.New(opener), Timeout: cfg.InstallTimeout}
-	s.macChecker = leases.NewMACChecker(pods, opener, s.leases, cfg.NodeName)
+	s.static = &static.Steps{Attachments: s.attachments, Pods: pods, Interfaces: s.interfaces, Prober: prober, Timeout: cfg.InstallTimeout}
+	s.macChecker = leases.NewMACChecker(pods, opener, prober, s.leases, cfg.NodeName)
 	s.ipv6 = ipv6.NewTracker(s.attachments, s.pods, s.vswitch, s.leases, s.keeper6, s.syncer.Sync, s.reconciler, cfg.Log)
 	s.guests = guest.NewTracker(guest.Config{
 		ResumeLease: func(key string) { s.reconciler.Start(checkMigratedLease, key) },
 		RestartPort: func(key string) { s.reconciler.Schedule(checkGuestPort, key, guestRestartDelay) },
-		Attachments: s.attachments, Pods: s.pods, Links: opener, Switch: s.vswitch, Keeper: s.keeper,
+		Attachments: s.attachments, Pods: s.pods, Links: opener, Prober: prober, Switch: s.vswitch, Keeper: s.keeper,
 		Leases: s.leases, Releaser: releaser, IPv6: s.ipv6.Guests(), Sync: s.syncer.Sync, MACChecker: s.macChecker, Log: cfg.Log,
 	})
 	s.ports = portlimit.New(portlimit.Config{
@@ -109,10 +110,10 @@ func (s *Server) createComponents() (err error) {
 	})
 	s.auditor = auditing.New(auditing.Config{
 		Attachments: s.attachments, Pods: s.pods, Filters: s.filters, Drops: s.drops, Nodes: nodes, FollowNodes: cfg.FollowNodes, Reconciler: s.reconciler, Log: cfg.Log,
-		Links: opener, FlushBridge: s.vswitch.FlushLearnedMACs, RepeatAnnouncements: func(key string) { s.announcer.Repeat(key) },
+		Links: opener, Prober: prober, FlushBridge: s.vswitch.FlushLearnedMACs, RepeatAnnouncements: func(key string) { s.announcer.Repeat(key) },
 	})
 	s.site = reachability.New(reachability.Config{
-		Node: cfg.NodeName, ClusterID: cfg.ClusterID, OnlyOnRequest: cfg.NoSiteProbes, Ports: ports, Links: opener, Pods: s.pods,
+		Node: cfg.NodeName, ClusterID: cfg.ClusterID, OnlyOnRequest: cfg.NoSiteProbes, Ports: ports, Links: opener, Prober: prober, Pods: s.pods,
 		IsSound: s.isSound, NodeEvent: cfg.NodeEvent, Log: cfg.Log,
 		AskRelay: func(ctx context.Context, on state.Segment) health.Result { return s.evidence.AskRelay(ctx, on) },
 		Changed:  func(key string) { s.reconciler.Schedule(checkProblems, key, 0) },
@@ -120,10 +121,10 @@ func (s *Server) createComponents() (err error) {
 	s.evidence = diag.NewCollector(diag.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, Unprivileged: checkPrivilege(s.missing),
 		PluginDir: cfg.PluginDir, PluginType: cfg.PluginType, Ports: s.ports, Filters: s.filters, Drops: s.drops,
-		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace, Site: s.site,
+		Recent: s.recent, Attachments: s.attachments, Switch: s.vswitch, Leases: s.leases, Check: s.checkForTrace, Site: s.site, Prober: prober,
 	})
 
-	s.announcer = announce.New(s.attachments, opener, s.syncer.ExpectedEntry)
+	s.announcer = announce.New(s.attachments, opener, prober, s.syncer.ExpectedEntry)
 	s.ovn = &ovnWaiter{
 		vswitch: s.vswitch, pods: pods, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: cfg.Log,
 		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.isBusy, announcer: s.announcer,

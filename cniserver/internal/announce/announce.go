@@ -55,8 +55,8 @@ type Announcer struct {
 // New returns an Announcer. entryOf returns an entry with an attachment's present lease and IPv6 addresses. The addresses
 // that are confirmed now count as announced, so that a restart of the daemon sends nothing. The caller registers the
 // Announcer's Check.
-func New(attachments *state.Store, opener links.Opener, entryOf func(state.Attachment) podnet.Entry) *Announcer {
-	n := &Announcer{attachments: attachments, entryOf: entryOf, links: opener, prober: probe.New(opener), schedules: map[string]schedule{}}
+func New(attachments *state.Store, opener links.Opener, prober *probe.Prober, entryOf func(state.Attachment) podnet.Entry) *Announcer {
+	n := &Announcer{attachments: attachments, entryOf: entryOf, links: opener, prober: prober, schedules: map[string]schedule{}}
 	attachments.Survey(func(a state.Attachment) {
 		for _, announcement := range n.pendingAfterAdd(a) {
 			n.record(a.Key(), announcement.finished())

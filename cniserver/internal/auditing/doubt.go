@@ -63,7 +63,7 @@ func (u *Auditor) askDoubted(ctx context.Context, a state.Attachment, d *doubts)
 
 func (u *Auditor) askHosts(ctx context.Context, a state.Attachment, silent []probe.Neighbor) error {
 	for round := range doubtRounds {
-		present, err := probe.New(u.cfg.Links).CallRoll(ctx, probe.RollCall{NIC: a, Hosts: silent, Round: round, Wait: firstWait})
+		present, err := u.cfg.Prober.CallRoll(ctx, probe.RollCall{NIC: a, Hosts: silent, Round: round, Wait: firstWait})
 		if err != nil {
 			return err
 		}

@@ -67,7 +67,7 @@ func (u *Auditor) runRounds(ctx context.Context, a state.Attachment, l *learner,
 		if len(c.silent)+len(c.unannounced) == 0 || u.cfg.Attachments.IsReplaced(a) {
 			return nil
 		}
-		if err := c.runRound(ctx, u.cfg.Links, a, round); err != nil {
+		if err := c.runRound(ctx, u.cfg.Links, u.cfg.Prober, a, round); err != nil {
 			return err
 		}
 		if err := backoff.Sleep(ctx, firstWait<<round); err != nil {
@@ -77,9 +77,9 @@ func (u *Auditor) runRounds(ctx context.Context, a state.Attachment, l *learner,
 	return nil
 }
 
-func (c *rollCall) runRound(ctx context.Context, opener links.Opener, a state.Attachment, round int) error {
+func (c *rollCall) runRound(ctx context.Context, opener links.Opener, prober *probe.Prober, a state.Attachment, round int) error {
 	call := probe.RollCall{NIC: a, Hosts: c.silentHosts(), Round: round, Wait: min(firstWait<<round, longestWait), IsUrgent: len(c.unannounced) > 0}
-	present, err := probe.New(opener).CallRoll(ctx, call)
+	present, err := prober.CallRoll(ctx, call)
 	if err != nil {
 		return err
 	}

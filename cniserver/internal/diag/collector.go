@@ -15,7 +15,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/filter"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
@@ -73,6 +72,7 @@ type Config struct {
 	Filters               *filter.Filters
 	Drops                 *drops.Monitor
 	Site                  *reachability.Monitor
+	Prober                *probe.Prober
 	// Check runs a CNI CHECK.
 	Check func(context.Context, state.Attachment) *trace.Check
 }
@@ -90,7 +90,7 @@ func NewCollector(cfg Config) *Collector {
 		filters:      cfg.Filters,
 		drops:        cfg.Drops,
 		site:         cfg.Site,
-		prober:       probe.New(links.Kernel(cfg.Switch)),
+		prober:       cfg.Prober,
 		check:        cfg.Check,
 		surveyor:     &networkProber{clusterID: cfg.ClusterID, vswitch: cfg.Switch, node: cfg.Node},
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -59,7 +60,8 @@ func TestArrivalDoesNotUndoDel(t *testing.T) {
 	pods := podapi.NewWriter(podapi.NewReader(api, podnet.Annotation, ""), records, keeper.WallClock, nil, log)
 	manager := leases.NewManager(leases.Config{Keeper: keeper, Attachments: records, Pods: pods, Log: log})
 	guests := ipv6.NewTracker(records, pods, nil, manager, nil, nil, reconcile.New(records, log), log).Guests()
-	tracker := NewTracker(Config{Links: links.Kernel(nil), Attachments: records, Pods: pods, Keeper: keeper, Leases: manager, IPv6: guests, Log: log})
+	opener := links.Kernel(nil)
+	tracker := NewTracker(Config{Links: opener, Prober: probe.New(opener), Attachments: records, Pods: pods, Keeper: keeper, Leases: manager, IPv6: guests, Log: log})
 
 	_, err = tracker.runTask(t.Context(), a, portTask{arrived: true})
 	must(err)

@@ -54,6 +54,7 @@ type Config struct {
 	Attachments *state.Store
 	Pods        *podapi.Writer
 	Links       links.Opener
+	Prober      *probe.Prober
 	Switch      Switch
 	// Keeper holds the DHCPv4 leases.
 	Keeper     *dhcp.Keeper
@@ -72,7 +73,7 @@ type Config struct {
 // NewTracker returns a Tracker that watches no port yet.
 func NewTracker(cfg Config) *Tracker {
 	g := &Tracker{
-		prober:      probe.New(cfg.Links),
+		prober:      cfg.Prober,
 		links:       cfg.Links,
 		attachments: cfg.Attachments,
 		pods:        cfg.Pods,

@@ -67,8 +67,8 @@ type MACChecker struct {
 }
 
 // NewMACChecker returns a MACChecker that asks from the bridges of the named node.
-func NewMACChecker(pods *podapi.Reader, opener links.Opener, leases *Manager, node string) *MACChecker {
-	return &MACChecker{pods: pods, links: opener, prober: probe.New(opener), leases: leases, node: node}
+func NewMACChecker(pods *podapi.Reader, opener links.Opener, prober *probe.Prober, leases *Manager, node string) *MACChecker {
+	return &MACChecker{pods: pods, links: opener, prober: prober, leases: leases, node: node}
 }
 
 // hostSearch specifies on which segment and with which IP family to look for gateways and servers.

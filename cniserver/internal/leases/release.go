@@ -29,11 +29,12 @@ type Releaser struct {
 	attachments *state.Store
 	pods        *podapi.Reader
 	links       links.Opener
+	prober      *probe.Prober
 }
 
 // NewReleaser returns a Releaser, whose methods are callbacks for a dhcp.Keeper.
-func NewReleaser(attachments *state.Store, pods *podapi.Reader, opener links.Opener) *Releaser {
-	return &Releaser{attachments: attachments, pods: pods, links: opener}
+func NewReleaser(attachments *state.Store, pods *podapi.Reader, opener links.Opener, prober *probe.Prober) *Releaser {
+	return &Releaser{attachments: attachments, pods: pods, links: opener, prober: prober}
 }
 
 // Successors reports to the keeper which other pods or guests may use a lease, before the keeper releases it.
@@ -176,7 +177,7 @@ func (r *Releaser) ReleaseUnlessTaken(ctx context.Context, a state.Attachment, l
 	access := r.links.NodeAccessTo(a.Segment())
 	own := podif.HostMAC(a.ContainerID, a.IfName)
 	err := access.Release(ctx, own, lease, successors)
-	lookUp := probe.New(r.links).LookupOn(a.Segment())
+	lookUp := r.prober.LookupOn(a.Segment())
 	if !errors.Is(err, rawlink.ErrNoAnswer) || len(lease.ServerHW) > 0 || lookUp == nil || !lease.NextHop().Is4() {
 		return err
 	}

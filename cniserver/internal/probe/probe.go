@@ -34,7 +34,7 @@ const (
 	No
 )
 
-// Prober asks the questions. It is safe for concurrent use.
+// Prober asks the questions. A node has only one, because it paces some of them. It is safe for concurrent use.
 type Prober struct {
 	links links.Opener
 	// standby paces StillAnswers.

@@ -24,6 +24,7 @@ type Config struct {
 	OnlyOnRequest bool
 	Ports         state.Ports
 	Links         links.Opener
+	Prober        *probe.Prober
 	Pods          *podapi.Writer
 	// IsSound reports whether an attachment's pod exists, and its port has no known fault. It is untested if the API fails.
 	IsSound func(context.Context, state.Attachment) health.Result
@@ -59,7 +60,7 @@ type Monitor struct {
 // New returns a Monitor that has measured nothing yet.
 func New(cfg Config) *Monitor {
 	m := &Monitor{
-		cfg: cfg, prober: probe.New(cfg.Links), rounds: semaphore.NewWeighted(roundsAtOnce),
+		cfg: cfg, prober: cfg.Prober, rounds: semaphore.NewWeighted(roundsAtOnce),
 		added: make(chan struct{}, 1), segments: map[state.Segment]*segment{}, listening: map[string]bool{},
 	}
 	for _, a := range cfg.Ports.Records.All() {

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -95,7 +96,7 @@ func (s *simSite) restart() {
 	pods := podapi.NewReader(simnet.NewAPI(0, simnet.Noise{}), podnet.Annotation, "cluster")
 	events := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "events"}, []string{"type", "reason"})
 	m := New(Config{
-		Node: "node1", Links: s.node.Links(), Log: log, Changed: func(string) {},
+		Node: "node1", Links: s.node.Links(), Prober: probe.New(s.node.Links()), Log: log, Changed: func(string) {},
 		Ports:   state.Ports{Records: s.records, LeaseOf: leaseOf, HasKeeper: func(string) bool { return false }},
 		Pods:    podapi.NewWriter(pods, s.records, nil, events, log),
 		IsSound: func(context.Context, state.Attachment) health.Result { return health.Passed },
