@@ -386,6 +386,8 @@ type Evidence struct {
 	NADError  error
 	// NADOwner is the name of the ClusterUserDefinedNetwork that controls the NAD, "" for none.
 	NADOwner string
+	// SiblingNADs has the spec.config of the other NADs of the network, by namespace/name. A remedy must change them alike.
+	SiblingNADs map[string]string
 	// Events are warnings on the pod, the newest last, each as "reason: message".
 	Events []string
 	// EventFacts has the annotation ovn-dhcp-ipam/facts of each of Events, or "" for one without it. It may be nil.
