@@ -187,7 +187,7 @@ const (
 // Events of the node daemon about VMs.
 const (
 	// The guest's address is still unconfirmed after a minute, so port security does not yet limit its port to that
-	// address.
+	// address. The type is Normal if the guest has not tried to use the NIC, or [works without a lease](diagnostics.md#leases).
 	//
 	// Type: Warning
 	// Object: Pod
@@ -237,7 +237,7 @@ const (
 	// Remedy: Check the DHCP server and the path to it.
 	StartedWithoutLease = "StartedWithoutLease"
 
-	// The lease obtained during the ADD expired before the guest used it.
+	// The lease obtained during the ADD expired before the guest used it. The type is Normal if the guest doesn't need it.
 	//
 	// Type: Warning
 	// Object: Pod
@@ -258,7 +258,7 @@ const (
 	// Remedy: Nothing.
 	DHCPLeaseGivenUp = "DHCPLeaseGivenUp"
 
-	// The server treats the guest and the ADD as different clients. Or the ADD did not get the VM's previous address, and
+	// The server gave the guest another address than the ADD, and may treat them as different clients. Or the ADD did not get the VM's previous address, and
 	// the port can't follow the guest.
 	//
 	// Type: Warning
@@ -643,6 +643,22 @@ const (
 	// Object: Pod
 	// Remedy: Fix the cause given in the message. "No buffer space available" usually means that a filter in the pod drops the request.
 	RenewalNotSent = "RenewalNotSent"
+
+	// [Requests to renew a lease get no answer](diagnostics.md#leases). The workload still has its address. This is only a note while
+	// rebinding may still succeed.
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Before the lease ends, check the DHCP server and the path to it.
+	DHCPRenewalUnanswered = "DHCPRenewalUnanswered"
+
+	// A guest or station keeps asking for a lease, and gets none. This is only a note if the NIC
+	// [works without](diagnostics.md#leases).
+	//
+	// Type: Warning
+	// Object: Pod
+	// Remedy: Run `trace`, and look for the MAC address in the DHCP server's log.
+	DHCPNoLease = "DHCPNoLease"
 
 	// A guest's lease has ended, and its DHCP server doesn't answer the node. The guest keeps its address meanwhile.
 	//

@@ -49,6 +49,8 @@ type Problem struct {
 	Reserved string `json:"reserved,omitempty"`
 	// Fact has what a program needs to know about the problem. Older controllers don't write it.
 	Fact podevent.Fact `json:"facts,omitzero"`
+	// DHCP is set for the node's problems about a DHCP client.
+	DHCP DHCPHistory `json:"dhcp,omitzero"`
 }
 
 // Limits that keep the annotation small.

@@ -1,0 +1,32 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package entryproblem
+
+import (
+	"net/netip"
+	"time"
+)
+
+// DHCPHistory is what the node knows about the past of a DHCP client that has a problem. Fields that it doesn't know are zero.
+// The times are whole seconds in UTC, so that problems can be compared with ==.
+type DHCPHistory struct {
+	// Since is when the problem was first seen.
+	Since time.Time `json:"since,omitzero"`
+	// Address, Server, Granted and Expires describe the client's latest lease, which may have ended.
+	Address netip.Addr `json:"address,omitzero"`
+	Server  netip.Addr `json:"server,omitzero"`
+	Granted time.Time  `json:"granted,omitzero"`
+	Expires time.Time  `json:"expires,omitzero"`
+	// ServerTest is the result of the node's own request to Server.
+	ServerTest ServerTest `json:"server_test,omitempty"`
+}
+
+// ServerTest says whether a DHCP server answers a broadcast from the node's own port. It is empty if that is not known.
+type ServerTest string
+
+// These are the results of a test.
+const (
+	ServerAnswers ServerTest = "answers"
+	ServerSilent  ServerTest = "silent"
+)
