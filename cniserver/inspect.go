@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
@@ -85,17 +85,17 @@ func (s *Server) inspectGuestLink(a state.Attachment) error {
 }
 
 // isSound reports whether an attachment's pod still exists, and neither daemon knows why its port would drop its frames.
-func (s *Server) isSound(ctx context.Context, a state.Attachment) health.Result {
+func (s *Server) isSound(ctx context.Context, a state.Attachment) outcome.Result {
 	ctx, cancel := context.WithTimeout(ctx, 2*inspectTimeout)
 	defer cancel()
 	lease, _ := s.leases.Get(a)
 	if s.inspectInterface(ctx, a, lease) != nil || s.vswitch.NodeAccessTo(a.Segment()).Check(ctx) != nil {
-		return health.Failed
+		return outcome.Failed
 	}
 	pod, err := s.pods.PodOf(ctx, a)
 	if err != nil {
-		return health.Untested
+		return outcome.Untested
 	}
 	isRejected := slices.ContainsFunc(s.pods.ProblemsIn(pod, a.NADKey), func(p entryproblem.Problem) bool { return !p.Advisory })
-	return health.ResultOf(pod != nil && !podend.Begun(pod) && !isRejected)
+	return outcome.Of(pod != nil && !podend.Begun(pod) && !isRejected)
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -54,7 +55,7 @@ type attachmentMonitor struct {
 // findings are the fields of an entry that the monitor writes.
 type findings struct {
 	problems []entryproblem.Problem
-	site     health.Report
+	site     sitereport.Report
 }
 
 // podEntry names an entry in a pod's annotation.
@@ -69,7 +70,7 @@ func (m *attachmentMonitor) onPodUpdate(pod *corev1.Pod) {
 	uid := podnet.UID(pod)
 	annotation := m.pods.Annotation().Value(pod)
 	reports := entryproblem.Node.Read(annotation)
-	verdicts := health.ReportsIn(annotation)
+	verdicts := sitereport.ReportsIn(annotation)
 	attachments := m.attachments.OfPod(pod)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -99,7 +100,7 @@ func (m *attachmentMonitor) withMeasurement(a state.Attachment, problems []entry
 	return findings{entryproblem.Trim(problems), result.Report}
 }
 
-func isMeasured(p entryproblem.Problem) bool { return health.IsMeasured(p.Reason) }
+func isMeasured(p entryproblem.Problem) bool { return assess.IsMeasured(p.Reason) }
 
 func (m *attachmentMonitor) hasProblems(_ *corev1.Pod, a state.Attachment) bool {
 	recorded, _ := m.recordedFor(a)

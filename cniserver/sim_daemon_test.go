@@ -22,8 +22,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -66,7 +66,7 @@ func (s *simulation) newDaemon() *Server {
 	})
 	d.site = reachability.New(reachability.Config{
 		Node: simNodeName, Ports: ports, Links: opener, Prober: prober, Pods: d.pods, Log: s.log,
-		IsSound: func(context.Context, state.Attachment) health.Result { return health.Passed },
+		IsSound: func(context.Context, state.Attachment) outcome.Result { return outcome.Passed },
 		Changed: func(key string) { d.reconciler.Schedule(checkProblems, key, 0) },
 	})
 	d.announcer = announce.New(records, opener, prober, d.syncer.ExpectedEntry)

@@ -12,7 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -155,9 +155,9 @@ func TestPromisedVerdictOnFabric(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onFabric(t, leaf, 2, func(s *simulation) {
 				s.addSomeWorkloads()
-				for _, want := range []health.Verdict{health.Reachable, health.Unreachable, health.Reachable} {
-					s.Gateway.SetPaused(want == health.Unreachable)
-					s.awaitInAllEntries("the verdict "+string(want), func(r health.Report, _ []entryproblem.Problem) bool { return r.Verdict == want })
+				for _, want := range []sitereport.Verdict{sitereport.Reachable, sitereport.Unreachable, sitereport.Reachable} {
+					s.Gateway.SetPaused(want == sitereport.Unreachable)
+					s.awaitInAllEntries("the verdict "+string(want), func(r sitereport.Report, _ []entryproblem.Problem) bool { return r.Verdict == want })
 				}
 			})
 		})

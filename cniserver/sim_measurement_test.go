@@ -16,7 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -36,8 +36,8 @@ func TestPromisedWriteRate(t *testing.T) {
 		})
 		synctest.Wait()
 		writes.Store(0)
-		for _, want := range []health.Verdict{health.Unreachable, health.Reachable} {
-			s.Gateway.SetPaused(want == health.Unreachable)
+		for _, want := range []sitereport.Verdict{sitereport.Unreachable, sitereport.Reachable} {
+			s.Gateway.SetPaused(want == sitereport.Unreachable)
 			for began, total := time.Now(), int64(0); total < pods && time.Since(began) < promisedVerdict; {
 				time.Sleep(time.Second)
 				synctest.Wait()
@@ -48,7 +48,7 @@ func TestPromisedWriteRate(t *testing.T) {
 				total += n
 			}
 			for _, w := range s.workloads {
-				if got := health.ReportIn(s.podOf(w).Annotations[podnet.Annotation], simNADKey).Verdict; got != want {
+				if got := sitereport.ReportIn(s.podOf(w).Annotations[podnet.Annotation], simNADKey).Verdict; got != want {
 					s.t.Fatalf("%s is %s, want %s", w.record.Pod, got, want)
 				}
 			}

@@ -18,8 +18,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -47,9 +48,9 @@ func TestOnlyADifferenceRefusesMigration(t *testing.T) {
 		"a leaf swallows broadcast probes":   {targetDrops: isBroadcastProbe},
 		"the source is worse":                {sourceDrops: anyFrame, targetDrops: isLarge},
 		"the source's daemon is down":        {targetDrops: anyFrame, isSourceDown: true},
-		"the target is cut off":              {targetDrops: anyFrame, refusal: health.SwitchPort.Text},
-		"the target is worse":                {sourceDrops: isLarge, targetDrops: anyFrame, refusal: health.SwitchPort.Text},
-		"an empty target loses large frames": {targetDrops: isLarge, refusal: health.SwitchMTU.Text},
+		"the target is cut off":              {targetDrops: anyFrame, refusal: assess.SwitchPort.Text},
+		"the target is worse":                {sourceDrops: isLarge, targetDrops: anyFrame, refusal: assess.SwitchPort.Text},
+		"an empty target loses large frames": {targetDrops: isLarge, refusal: assess.SwitchMTU.Text},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, 3, usualNoise, func(s *simulation) {
@@ -108,27 +109,27 @@ func (s *simulation) checkMigration(guest *simWorkload, to *simnet.Node) error {
 // TestSmallGatewayIsANote also has the opposite case: packets that have passed are lost, and the daemon restarts meanwhile.
 func TestSmallGatewayIsANote(t *testing.T) {
 	simulate(t, 3, usualNoise, func(s *simulation) {
-		await := func(verdict health.Verdict) {
-			s.awaitInAllEntries("the verdict "+string(verdict), func(report health.Report, problems []entryproblem.Problem) bool {
-				return report.Verdict == verdict && len(problems) == 1 && problems[0].Advisory == (verdict == health.Reachable)
+		await := func(verdict sitereport.Verdict) {
+			s.awaitInAllEntries("the verdict "+string(verdict), func(report sitereport.Report, problems []entryproblem.Problem) bool {
+				return report.Verdict == verdict && len(problems) == 1 && problems[0].Advisory == (verdict == sitereport.Reachable)
 			})
 		}
 		s.node.Drop(isLarge)
 		s.addPod()
-		await(health.Reachable)
+		await(sitereport.Reachable)
 		s.node.Drop(func(simnet.Frame) bool { return true })
-		await(health.Unreachable)
+		await(sitereport.Unreachable)
 		s.node.Drop(isLarge)
-		await(health.Reachable)
+		await(sitereport.Reachable)
 
 		s.node.Drop(nil)
 		s.awaitReachable()
 		s.node.Drop(isLarge)
-		await(health.Unreachable)
+		await(sitereport.Unreachable)
 		s.stopDaemon()
 		s.startDaemon()
 		time.Sleep(2 * time.Minute)
-		await(health.Unreachable)
+		await(sitereport.Unreachable)
 	})
 }
 

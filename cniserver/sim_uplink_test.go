@@ -10,8 +10,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/uplink"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -50,7 +50,7 @@ func TestNodeFollowsEditedUplink(t *testing.T) {
 		s.node.Drop(func(simnet.Frame) bool { return true })
 		s.editUplink(wrong)
 		s.awaitUplink(wrong)
-		s.awaitInAllEntries("the outage", func(r health.Report, _ []entryproblem.Problem) bool { return r.Verdict == health.Unreachable })
+		s.awaitInAllEntries("the outage", func(r sitereport.Report, _ []entryproblem.Problem) bool { return r.Verdict == sitereport.Unreachable })
 
 		s.node.Drop(nil)
 		s.editUplink(right)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -85,8 +85,8 @@ func (s *simulation) sufferFault(fault switchFault) {
 		stop := s.startClient(s.workloads[s.random.IntN(len(s.workloads))])
 		defer stop()
 	}
-	s.awaitInAllEntries("the problem "+fault.reason, func(report health.Report, problems []entryproblem.Problem) bool {
-		return report.Verdict == health.Unreachable && len(problems) == 1 && problems[0].Reason == fault.reason
+	s.awaitInAllEntries("the problem "+fault.reason, func(report sitereport.Report, problems []entryproblem.Problem) bool {
+		return report.Verdict == sitereport.Unreachable && len(problems) == 1 && problems[0].Reason == fault.reason
 	})
 	s.waitUpTo(30 * time.Second)
 	s.log.Info("the switch is repaired")
@@ -108,17 +108,17 @@ func (s *simulation) startClient(w *simWorkload) (stop func()) {
 // awaitReachable also requires that no entry says that the site ignores probes, since migrations would then go unchecked.
 func (s *simulation) awaitReachable() {
 	s.t.Helper()
-	s.awaitInAllEntries("the verdict reachable, with migrations checked", func(report health.Report, problems []entryproblem.Problem) bool {
-		return report == health.Report{Verdict: health.Reachable} && len(problems) == 0
+	s.awaitInAllEntries("the verdict reachable, with migrations checked", func(report sitereport.Report, problems []entryproblem.Problem) bool {
+		return report == sitereport.Report{Verdict: sitereport.Reachable} && len(problems) == 0
 	})
 }
 
-func (s *simulation) awaitInAllEntries(what string, holds func(health.Report, []entryproblem.Problem) bool) {
+func (s *simulation) awaitInAllEntries(what string, holds func(sitereport.Report, []entryproblem.Problem) bool) {
 	s.t.Helper()
 	s.within(promisedVerdict, what, func() bool {
 		return !slices.ContainsFunc(s.workloads, func(w *simWorkload) bool {
 			annotation := s.podOf(w).Annotations[podnet.Annotation]
-			return !holds(health.ReportIn(annotation, simNADKey), entryproblem.Node.Read(annotation)[simNADKey].Problems)
+			return !holds(sitereport.ReportIn(annotation, simNADKey), entryproblem.Node.Read(annotation)[simNADKey].Problems)
 		})
 	})
 }

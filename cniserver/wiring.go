@@ -29,9 +29,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/static"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/vfio"
 )
@@ -115,7 +115,7 @@ func (s *Server) createComponents() (err error) {
 	s.site = reachability.New(reachability.Config{
 		Node: cfg.NodeName, ClusterID: cfg.ClusterID, OnlyOnRequest: cfg.NoSiteProbes, Ports: ports, Links: opener, Prober: prober, Pods: s.pods,
 		IsSound: s.isSound, NodeEvent: cfg.NodeEvent, Log: cfg.Log,
-		AskRelay: func(ctx context.Context, on state.Segment) health.Result { return s.evidence.AskRelay(ctx, on) },
+		AskRelay: func(ctx context.Context, on state.Segment) outcome.Result { return s.evidence.AskRelay(ctx, on) },
 		Changed:  func(key string) { s.reconciler.Schedule(checkProblems, key, 0) },
 	})
 	s.evidence = diag.NewCollector(diag.Config{

@@ -210,7 +210,7 @@ func TestRelayAddressOfPod(t *testing.T) {
 	startBench(t, func(b *bench) {
 		synctest.Wait()
 		b.m.set(t, blue)
-		b.wantProblem("while a pod has the address", `10.1.0.50 is in use on physical network "net", VLAN 0, by pod ns/p1`)
+		b.wantProblem("while a pod has the address", `10.1.0.50 is in use on physical network "net", untagged, by pod ns/p1`)
 		b.change("- Pod ns/p1")
 		b.wantProblem("when it is free", "")
 		b.m.set(t, pod)

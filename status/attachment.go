@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -172,7 +172,7 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 		}
 	}
 	for i, a := range out {
-		out[i].Reachability = a.reachability(health.ReportIn(podnet.AnnotationKeyOf(pod).Value(pod), a.Network))
+		out[i].Reachability = a.reachability(sitereport.ReportIn(podnet.AnnotationKeyOf(pod).Value(pod), a.Network))
 	}
 	return out
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -58,7 +58,7 @@ func (a Attachment) present(problems []Problem, hasEntry bool) []Problem {
 		case p.origin == annotationEntry:
 		case p.origin == node && p.facts != "" && !p.isAbout(a.Network):
 			continue
-		case p.origin == node && (isRecorded(problems, p.Reason) || health.IsMeasured(p.Reason)):
+		case p.origin == node && (isRecorded(problems, p.Reason) || assess.IsMeasured(p.Reason)):
 			continue
 		case p.origin == recordingController && hasEntry:
 			continue // without an entry, it may say why the last ADD has failed

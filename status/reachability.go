@@ -6,17 +6,17 @@ package status
 import (
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // Values of Attachment.Reachability.
 const (
-	Reachable   = string(health.Reachable)
-	Unreachable = string(health.Unreachable)
+	Reachable   = string(sitereport.Reachable)
+	Unreachable = string(sitereport.Unreachable)
 	// ReachabilityUnknown means that nothing has been observed that shows either.
-	ReachabilityUnknown = string(health.Unknown)
+	ReachabilityUnknown = string(sitereport.Unknown)
 )
 
 // cutsOff reports whether a problem shows that frames don't pass. The state of a lease never does, since a guest may keep its address.
@@ -26,7 +26,7 @@ func (p Problem) cutsOff() bool {
 }
 
 // reachability combines the node's measurement of the attachment's segment with what is known about the attachment itself.
-func (a Attachment) reachability(measured health.Report) string {
+func (a Attachment) reachability(measured sitereport.Report) string {
 	switch {
 	case a.PortSecurity == SecurityDisabled:
 		return ReachabilityUnknown
@@ -34,7 +34,7 @@ func (a Attachment) reachability(measured health.Report) string {
 		return Unreachable
 	case a.VM == "" && a.Lease == podnet.StateLost && len(a.IPv6) == 0: // the node has taken the address from the interface
 		return Unreachable
-	case measured.Verdict != health.Reachable, a.PortSecurity != SecurityAddress, !a.hasAddress(), a.has(podevent.PortNotBound):
+	case measured.Verdict != sitereport.Reachable, a.PortSecurity != SecurityAddress, !a.hasAddress(), a.has(podevent.PortNotBound):
 		return ReachabilityUnknown
 	}
 	return Reachable

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -40,15 +40,12 @@ type Cause struct {
 }
 
 // measured returns the node's judgement, narrowed down by that of another node. It is the zero value if there is none.
-func (a *attachment) measured() (j health.Judgement) {
+func (a *attachment) measured() (j SiteJudgement) {
 	if a.Node == nil || a.Node.Reachability == nil {
 		return j
 	}
 	r := a.Node.Reachability
-	j = health.Judgement{Verdict: health.Verdict(r.Verdict), Reason: r.Reason, Evidence: r.Evidence}
-	for _, cause := range r.Causes {
-		j.Causes = append(j.Causes, health.Cause(cause))
-	}
+	j = SiteJudgement{Verdict: sitereport.Verdict(r.Verdict), Reason: r.Reason, Evidence: r.Evidence, Causes: r.Causes}
 	if r.Silent && a.WorkingNode != "" {
 		return j.GivenWorkingNode(a.WorkingNode)
 	}
@@ -72,7 +69,7 @@ func (a *attachment) recorded(reason string) Result {
 	return unknown(notAsked)
 }
 
-func failedBy(j health.Judgement) Result { return failed(health.Remedy(j.Causes), "%s", j.Message()) }
+func failedBy(j SiteJudgement) Result { return j.result(Failed) }
 
 // lookAtGateway checks that the attachment's traffic gets to the site.
 func lookAtGateway(a *attachment) Result {
@@ -93,10 +90,10 @@ func lookAtGateway(a *attachment) Result {
 	case j.Reason == podevent.SiteUnreachable:
 		return failedBy(j)
 	case j.Reason == podevent.GatewaySilent:
-		return warning(health.Remedy(j.Causes), "%s", j.Evidence)
+		return j.result(Warning)
 	case !a.Node.Reachability.Peer.IsValid():
 		return skipped("the node knows no gateway to ask, unless the workload itself is one")
-	case j.Verdict == health.Unknown:
+	case j.Verdict == sitereport.Unknown:
 		return unknown("%s", j.Evidence)
 	case a.Node.Reachability.LosesPings && a.entry.DHCP.Server.IsValid() && a.surveyed() && len(a.Node.Servers.Servers) == 0:
 		return warning("look for a filter that drops IP at the node's switch port; if the gateway or a policy always drops ICMP, only the DHCP server is at fault",
@@ -119,11 +116,11 @@ func lookAtMTU(a *attachment) Result {
 		return lookAtBottleneck(a)
 	case a.Node.SiteUntested != "" && a.recorded(podevent.LargePacketsLost).Verdict == Failed:
 		return a.recorded(podevent.LargePacketsLost)
-	case j.Reason == podevent.LargePacketsLost && j.Verdict == health.Reachable:
-		return warning(health.Remedy(j.Causes), "%s", j.Message())
+	case j.Reason == podevent.LargePacketsLost && j.Verdict == sitereport.Reachable:
+		return j.result(Warning)
 	case j.Reason == podevent.LargePacketsLost:
 		return failedBy(j)
-	case j.Verdict != health.Reachable: // the finding about the gateway says why
+	case j.Verdict != sitereport.Reachable: // the finding about the gateway says why
 		return skipped("not checked: no host has answered a probe")
 	case a.Node.Reachability.Passes == 0:
 		return unknown("not checked: no host has answered a large probe")

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -113,28 +113,28 @@ func (a *attachment) outcomeOfExpiry() string {
 
 // siteAnswers reports whether the node has just had a reply from a host on the attachment's VLAN.
 func (a *attachment) siteAnswers() bool {
-	return a.measured().Verdict == health.Reachable || a.measured().Reason == podevent.LargePacketsLost
+	return a.measured().Verdict == sitereport.Reachable || a.measured().Reason == podevent.LargePacketsLost
 }
 
 // silentServer narrows down why no DHCP server answers a new client, by what other workloads on the node can do.
 func (a *attachment) silentServer(where string) Result {
-	j := health.Judgement{Evidence: "no DHCP server answers on " + where}
-	unknownClient := health.UnknownClient
+	j := SiteJudgement{Evidence: "no DHCP server answers on " + where}
+	unknownClient := UnknownClient
 	unknownClient.Remedy = "register " + a.macText() + " with the server"
 	switch holder := a.Node.LeaseHolder; {
 	case holder != nil && len(holder.From) > 0:
 		j.Evidence = fmt.Sprintf("DHCP server %s answers another pod on the node, but ignores %s", holder.From[0], a.macText())
-		j.Causes = []health.Cause{unknownClient, health.MACFilter}
+		j.Causes = []Cause{unknownClient, MACFilter}
 	case a.siteAnswers():
 		j.Evidence += " to a new client, although the site answers other workloads on the node"
-		j.Causes = []health.Cause{unknownClient, health.ServerDown, health.MACFilter}
+		j.Causes = []Cause{unknownClient, ServerDown, MACFilter}
 	default:
-		server := health.ServerDown
+		server := ServerDown
 		server.Text += ", or serves only known MAC addresses"
 		server.Remedy += ", or " + unknownClient.Remedy
-		j.Causes = []health.Cause{server, health.SwitchPort, health.MACFilter}
+		j.Causes = []Cause{server, SwitchPort, MACFilter}
 	}
-	return failedBy(j)
+	return failed("", "%s", j.Evidence).causedBy(j.Causes...)
 }
 
 // macText names the attachment's MAC address, which a failed ADD has taken out of the annotation again.

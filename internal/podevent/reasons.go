@@ -17,11 +17,11 @@ const (
 	DHCPAddressChanged = "DHCPAddressChanged"
 
 	// The site doesn't answer [the node's probes](diagnostics.md#reachability). The Event is on the Node if that concerns all
-	// its workloads on a VLAN.
+	// its workloads in a subnet.
 	//
 	// Type: Warning
 	// Object: Node, Pod
-	// Remedy: Check the causes in the message. `trace` narrows them down.
+	// Remedy: The message has the cause, or what to rule out. `trace` also asks other nodes.
 	SiteUnreachable = "SiteUnreachable"
 
 	// The site answers small packets, but not those of the network's MTU. The message has the size that passes.
@@ -37,6 +37,13 @@ const (
 	// Object: Node
 	// Remedy: Check the gateway, and its address in the DHCP scope.
 	GatewaySilent = "GatewaySilent"
+
+	// The workloads have no gateway, and the host that the node probes instead has stopped answering. That host may just be off.
+	//
+	// Type: Warning
+	// Object: Node
+	// Remedy: If the host is running, check the node's switch port.
+	HostSilent = "HostSilent"
 
 	// The site answers again.
 	//

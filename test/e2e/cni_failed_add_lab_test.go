@@ -97,7 +97,7 @@ func TestSilentServer(t *testing.T) {
 	pod, netns := w.newPod("web", 0)
 	before := w.snapshot(0)
 	started := time.Now()
-	w.assertCallFails(0, w.Attach("ADD", pod, w.lan, netns), 11, "acquire lease", "net1", "VLAN 0", w.Lab.Phys.Network, "DISCOVER")
+	w.assertCallFails(0, w.Attach("ADD", pod, w.lan, netns), 11, "acquire lease", "net1", "untagged", w.Lab.Phys.Network, "DISCOVER")
 	if took := time.Since(started); took > 2*budget {
 		t.Errorf("the ADD took %v of %v", took, budget)
 	}

@@ -15,7 +15,8 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
@@ -54,8 +55,8 @@ func TestBrokenSegmentIsOneProblem(t *testing.T) {
 	w.must(w.StopNode(0, syscall.SIGKILL))
 	w.must(w.StartNode(t.Context(), 0))
 	w.waitForNonzeroMetrics(`ovn_dhcp_ipam_node_reachability{physical_network="physnet",verdict="unreachable"}`)
-	out := w.waitForReport(0, w.traceArgsOn(0, "p7", 0, w.nodeSockets(0)), "FAILED   gateway", health.SwitchPort.Text, "it answers on node node2")
-	if strings.Contains(out, health.GatewayDown.Text) || strings.Contains(out, "DHCP server is running") {
+	out := w.waitForReport(0, w.traceArgsOn(0, "p7", 0, w.nodeSockets(0)), "FAILED   gateway", assess.SwitchPort.Text, "it answers on node node2")
+	if strings.Contains(out, assess.GatewayDown.Text) || strings.Contains(out, "DHCP server is running") {
 		t.Errorf("trace blames a host that works:\n%s", out)
 	}
 	repair()
@@ -74,7 +75,7 @@ func TestMigrationNeedsTheSite(t *testing.T) {
 	target := v.machine.Target(from.name(), to.name())
 	to.must(to.PutPod(target))
 	add := to.Attach("ADD", target, to.lan, to.addNetns("target"))
-	to.assertCallFails(to.node, add, types.ErrTryAgainLater, "reaches the site from node "+from.name(), health.SwitchPort.Text)
+	to.assertCallFails(to.node, add, types.ErrTryAgainLater, "reaches the site from node "+from.name(), assess.SwitchPort.Text)
 	checkMAC()
 	from.waitForGuestReachable(g, v.addr)
 	to.waitForReport(to.node, to.traceArgs(target, 0), "FAILED   CNI call", "migrate the VM to another node")
@@ -102,16 +103,16 @@ func TestHypervisorFiltersMACs(t *testing.T) {
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}, NodeArgs: []string{"--add-timeout", "20s", "--install-timeout", "15s"}})
 	worldNode{w, 0}.filterUnicast()
 	worldNode{w, 1}.filterSources()
-	w.waitForReport(0, w.traceLANArgs(), "FAILED: unicast on node1, node2", "cause: "+health.MACFilter.Text, "2 failed")
+	w.waitForReport(0, w.traceLANArgs(), "FAILED: unicast on node1, node2", "cause: "+assess.MACFilter.Text, "2 failed")
 
 	started := w.attachMember("default", "started", 0, nil)
 	w.must(w.checkNoPingReply(physicalNetwork, started.addr.String()))
-	w.waitForReport(0, w.problemsArgs(), "started", "cause: "+health.MACFilter.Text)
+	w.waitForReport(0, w.problemsArgs(), "started", "cause: "+assess.MACFilter.Text)
 	w.waitForReport(0, w.traceArgs(started.pod, 0), "FAILED   gateway", "a multicast reply comes back")
 
 	stuck, netns := w.newPod("stuck", 1)
 	w.assertCallFails(1, w.Attach("ADD", stuck, w.lan, netns), types.ErrTryAgainLater)
-	w.waitForReport(1, w.traceArgsOn(1, "stuck", 0, "--network", "lan"), "FAILED", health.MACFilter.Text)
+	w.waitForReport(1, w.traceArgsOn(1, "stuck", 0, "--network", "lan"), "FAILED", assess.MACFilter.Text)
 }
 
 // TestARPIsDroppedWhilePingsPass has a switch that drops the workloads' ARP. The gateway still has them in its cache, so it
@@ -143,14 +144,14 @@ func TestFirstGuestStartsWhileARPIsDropped(t *testing.T) {
 	repair := worldNode{w, 0}.filterAtSwitch("prerouting", "ether type arp")
 	v := w.newVM("db", 0)
 	w.must(w.addGuest(v).Start(t.Context()))
-	report := func() health.Report {
+	report := func() sitereport.Report {
 		pod, err := w.GetPod(v.pod.Namespace, v.pod.Name)
 		w.must(err)
-		return health.ReportIn(pod.Annotations[w.Annotation()], "default/lan")
+		return sitereport.ReportIn(pod.Annotations[w.Annotation()], "default/lan")
 	}
 	poll.Eventually(t, poll.True("the node to notice the silence", func() bool { return report().IgnoresProbes }))
 	repair()
-	poll.Eventually(t, poll.True("migrations to be checked again", func() bool { return report() == health.Report{Verdict: health.Reachable} }))
+	poll.Eventually(t, poll.True("migrations to be checked again", func() bool { return report() == sitereport.Report{Verdict: sitereport.Reachable} }))
 }
 
 // TestJumboFramesAreLost has one node whose NIC is too small for the network's MTU, and one whose switch port is.
@@ -172,7 +173,7 @@ func TestJumboFramesAreLost(t *testing.T) {
 	w.waitForReport(0, w.problemsArgs(), "up to 1500 bytes fit through phys0")
 	// Only the comparison with another node tells a small switch port from a small gateway.
 	w.waitForReport(0, []string{"status", "-o", "wide", w.sourceFlag}, "answers only packets of up to 1500 bytes")
-	w.waitForReport(1, w.traceArgsOn(1, atSwitch.pod.Name, 0, w.nodeSockets(1)), "FAILED   MTU", "larger ones on node node3", "cause: "+health.SwitchMTU.Text)
+	w.waitForReport(1, w.traceArgsOn(1, atSwitch.pod.Name, 0, w.nodeSockets(1)), "FAILED   MTU", "larger ones on node node3", "cause: "+assess.SwitchMTU.Text)
 	w.waitForReport(2, w.traceArgs(healthy.pod, 0), "answers packets of 9000 bytes", "all in order")
 }
 
@@ -211,7 +212,7 @@ func TestServerKnowsOnlySomeMACs(t *testing.T) {
 	}
 	w.callCNI(0, add("known", known))
 	w.assertCallFails(0, add("unknown", unknown), types.ErrTryAgainLater)
-	w.waitForReport(0, w.traceArgsOn(0, "unknown", 0), "answers another pod on the node", health.UnknownClient.Text, unknown)
+	w.waitForReport(0, w.traceArgsOn(0, "unknown", 0), "answers another pod on the node", assess.UnknownClient.Text, unknown)
 }
 
 // TestSiteThatNeverAnswers has a gateway that ignores ARP from the start.

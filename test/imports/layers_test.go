@@ -24,7 +24,7 @@ var layers = []layer{
 	// The base, the contract between the daemons, its readers, and the libraries.
 	{"internal", "api", "models", "deploy", "cniserver/wire"},
 	{"podnet"},
-	{"internal/config", "internal/annotation", "internal/health", "internal/installation", "internal/records", "internal/tracerow"},
+	{"internal/config", "internal/annotation", "internal/installation", "internal/records", "internal/tracerow"},
 	{"internal/assess"},
 	{"dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
 

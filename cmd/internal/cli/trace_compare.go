@@ -10,16 +10,13 @@ import (
 	"sync"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cmd/internal/netcheck"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
-const (
-	// nodesToCompare is how many other nodes are asked about a gateway that is silent, or answers only small packets.
-	nodesToCompare = 3
-	// sizeMargin is how much larger their packets are. Ports differ by the room that they leave for two VLAN tags.
-	sizeMargin = 12
-)
+// nodesToCompare is how many other nodes are asked about a gateway that is silent, or answers only small packets.
+const nodesToCompare = 3
 
 // findWorkingNode returns another node on which a host answers what it doesn't answer on the pod's node, or "".
 func findWorkingNode(ctx context.Context, d daemons, e trace.Evidence) string {
@@ -45,7 +42,7 @@ func findWorkingNode(ctx context.Context, d daemons, e trace.Evidence) string {
 	q.StaticOnly = true // so that the nodes send only an ARP probe
 	q.Network = &trace.NetworkQuestion{Neighbor: site.Peer}
 	if isSmall {
-		q.Network.MTU = site.Passes + sizeMargin
+		q.Network.MTU = site.Passes + assess.SizeMargin
 	}
 	working := make([]string, len(nodes))
 	var all sync.WaitGroup

@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
@@ -63,7 +63,7 @@ func (d *diagnosis) checkServers(node Node) Finding {
 func (d *diagnosis) checkSilence(node Node) Finding {
 	connected := len(node.neighbors()) > 0
 	causes := node.site().Causes
-	mayLackVLAN := len(causes) == 0 || slices.ContainsFunc(causes, func(c trace.Cause) bool { return c.Name == health.SwitchPort.Name })
+	mayLackVLAN := len(causes) == 0 || slices.ContainsFunc(causes, func(c trace.Cause) bool { return c.Name == assess.SwitchPort.Name })
 	switch {
 	case node.site().Reason == podevent.SiteUnreachable && !mayLackVLAN:
 		return result(trace.Skipped, "none", "", "not checked: the node doesn't reach the site")
@@ -98,7 +98,7 @@ func (d *diagnosis) checkSilence(node Node) Finding {
 
 // checkVLAN is the remedy for a VLAN on which no node gets a reply.
 func (d *diagnosis) checkVLAN() string {
-	return "check that the nodes' switch ports have the VLAN, and that there is no " + health.MACFilter.Text + ". If its ID is wrong, " + d.ChangeNetwork("vlanID")
+	return "check that the nodes' switch ports have the VLAN, and that there is no " + assess.MACFilter.Text + ". If its ID is wrong, " + d.ChangeNetwork("vlanID")
 }
 
 // checkGateway checks a network that has IPv4, but no DHCP server.

@@ -9,7 +9,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -20,17 +22,15 @@ func (c *Collector) examineSite(ctx context.Context, r reachability.Request, n *
 		n.SiteUntested = err.Error()
 		return
 	}
-	j := health.Judge(o)
-	n.Reachability = &trace.Reachability{Verdict: string(j.Verdict), Reason: j.Reason, Evidence: j.Evidence, Peer: o.Peer, Passes: o.Passes, IsOwn: isOwn, Silent: o.Reply == health.Failed}
+	j := assess.JudgeSite(o)
+	n.Reachability = &trace.Reachability{Verdict: string(j.Verdict), Reason: j.Reason, Evidence: j.Evidence, Peer: o.Peer, Passes: o.Passes, IsOwn: isOwn, Silent: o.Reply == outcome.Failed}
 	n.Reachability.LosesPings = o.LosesPings
-	for _, cause := range j.Causes {
-		n.Reachability.Causes = append(n.Reachability.Causes, trace.Cause(cause))
-	}
+	n.Reachability.Causes = j.Causes
 	// Commands up to v0.5.0 read only Site.
 	switch {
-	case o.Reply == health.Passed:
+	case o.Reply == outcome.Passed:
 		n.Site = &trace.Reply{From: []netip.Addr{o.Peer}}
-	case j.Verdict == health.Unreachable:
+	case j.Verdict == sitereport.Unreachable:
 		n.Site = &trace.Reply{Error: j.Message()}
 	}
 }
@@ -42,12 +42,12 @@ func (c *Collector) findOtherHolder(ctx context.Context, a state.Attachment) *tr
 }
 
 // AskRelay reports whether the DHCP server of a layer2 network answers the node.
-func (c *Collector) AskRelay(ctx context.Context, on state.Segment) health.Result {
+func (c *Collector) AskRelay(ctx context.Context, on state.Segment) outcome.Result {
 	found := c.surveyor.dhcpServersOn(ctx, on)
 	if found.Error != "" {
-		return health.Untested
+		return outcome.Untested
 	}
-	return health.ResultOf(len(found.Servers) > 0)
+	return outcome.Of(len(found.Servers) > 0)
 }
 
 // askAsLeaseHolder sends a DHCPINFORM from another pod that has a lease on a segment. It returns nil if no workload there has a lease.

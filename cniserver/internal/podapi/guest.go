@@ -13,8 +13,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -48,7 +48,7 @@ func (r *Reader) FindGuest(ctx context.Context, pod *corev1.Pod, ifname string, 
 		g.SourceVM = source.Namespace + "/" + podnet.VMName(source)
 		if nic, ok := own.Counterpart(sourceNICs, ifname, request); ok {
 			g = inheritNIC(g, source.Name, nic, conf)
-			g.SourceReachesSite = health.ReportIn(r.annotation.Value(source), g.SourceNADKey).Verdict == health.Reachable
+			g.SourceReachesSite = sitereport.ReportIn(r.annotation.Value(source), g.SourceNADKey).Verdict == sitereport.Reachable
 			return g, nil
 		}
 		g.MAC = sourceNICs.ReportedMAC(ifname) // the previous NAD may be another plugin's

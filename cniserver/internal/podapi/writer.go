@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 
 	"github.com/prometheus/client_golang/prometheus"
 	corev1 "k8s.io/api/core/v1"
@@ -132,7 +132,7 @@ func (w *Writer) writeEntryForAdd(ctx context.Context, a *state.Add, e podnet.En
 }
 
 // entrySetter returns the change of the annotation that writes an ADD's whole entry.
-func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry, report health.Report) func(old string) (string, error) {
+func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry, report sitereport.Report) func(old string) (string, error) {
 	return func(old string) (string, error) {
 		now, ok := w.attachments.Get(a.Key())
 		if ok {
@@ -151,7 +151,7 @@ func (w *Writer) entrySetter(a state.Attachment, e podnet.Entry, report health.R
 }
 
 // UpdateProblems sets the problems and the reachability that the node daemon has found for an attachment in its entry, if there is one.
-func (w *Writer) UpdateProblems(ctx context.Context, a state.Attachment, problems []entryproblem.Problem, report health.Report) error {
+func (w *Writer) UpdateProblems(ctx context.Context, a state.Attachment, problems []entryproblem.Problem, report sitereport.Report) error {
 	return ignoreNotFound(w.Annotate(ctx, a, func(old string) (string, error) {
 		annotation, err := report.Write(old, a.NADKey)
 		if err != nil {

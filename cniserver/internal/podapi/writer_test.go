@@ -16,7 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry/entrytest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -60,7 +60,7 @@ var writes = map[string]struct {
 	}, map[entry.Occasion]bool{entry.Requesting: true, entry.Consuming: true}},
 	"result": {(*Writer).PublishAddress, map[entry.Occasion]bool{entry.Consuming: true}},
 	"problems": {write: func(w *Writer, ctx context.Context, a *state.Add) error {
-		return w.UpdateProblems(ctx, a.Attachment, []entryproblem.Problem{{Reason: "AttachmentBroken"}}, health.Report{})
+		return w.UpdateProblems(ctx, a.Attachment, []entryproblem.Problem{{Reason: "AttachmentBroken"}}, sitereport.Report{})
 	}},
 }
 

@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
 // senders returns the workloads that can stand for the segment, the best first.
@@ -92,7 +93,7 @@ func (s *segment) backgroundOf(w workload) background {
 // forNode returns what the node needs in order to ask the site by itself.
 func (s *segment) forNode() (peer netip.Addr, mtu int, b background) {
 	b = s.backgroundOf(workload{})
-	b.hasAnswered = s.answersStrangers == health.Passed || s.isCutOff()
+	b.hasAnswered = s.answersStrangers == outcome.Passed || s.isCutOff()
 	if s.last != nil {
 		peer = s.last.Peer
 	}
@@ -104,20 +105,20 @@ func (s *segment) forNode() (peer netip.Addr, mtu int, b background) {
 }
 
 // rateSender notes how well a member has served as the sender, and reports whether another should be tried at once.
-func (s *segment) rateSender(now time.Time, e examination, verdict health.Verdict) bool {
+func (s *segment) rateSender(now time.Time, e examination, verdict sitereport.Verdict) bool {
 	const mostTried = 2 // after that, it is probably the site that drops ICMP
 	sender := s.members[e.sender]
 	if sender == nil {
 		return false
 	}
-	if verdict == health.Unreachable {
+	if verdict == sitereport.Unreachable {
 		sender.passedOver = now // another workload has to confirm it
 	}
 	if e.byPing {
 		sender.losesPings = false
 	}
 	tried := slices.DeleteFunc(slices.Collect(maps.Values(s.members)), func(m *member) bool { return !m.losesPings })
-	if e.byPing || e.Reply != health.Passed || sender.losesPings || len(tried) >= mostTried {
+	if e.byPing || e.Reply != outcome.Passed || sender.losesPings || len(tried) >= mostTried {
 		return false
 	}
 	sender.losesPings = true

@@ -1,7 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package reachability measures whether the site answers the node's workloads. Package health interprets the results.
+// Package reachability measures whether the site answers the node's workloads. Package assess interprets the results.
 //
 // Each segment has one goroutine. About twice a minute it sends one full-size probe through the port of one workload, so the probe
 // takes the same way as real traffic. Only if that is lost does it examine the segment, by comparing other senders, hosts and

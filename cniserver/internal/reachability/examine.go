@@ -12,7 +12,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
@@ -33,7 +34,7 @@ type background struct {
 
 // examination is an observation, with what it takes to confirm it later with one frame.
 type examination struct {
-	health.Observation
+	assess.SiteObservation
 	// sender is the key of the workload, or "" if the node has asked by itself.
 	sender string
 	hop    probe.Neighbor
@@ -44,32 +45,32 @@ type examination struct {
 // examine asks the site in a workload's name, and compares other senders and hosts if it is silent.
 func (m *Monitor) examine(ctx context.Context, w workload, b background) (e examination, err error) {
 	e.sender = w.Key()
-	e.Observation = health.Observation{Peer: w.peer(), IsRouted: w.Segment().IsRouted(), HasAnswered: b.hasAnswered}
+	e.SiteObservation = assess.SiteObservation{Peer: w.peer(), IsRouted: w.Segment().IsRouted(), HasAnswered: b.hasAnswered}
 	if b.wasCutOff && !m.maySendFor(ctx, w, b) {
 		return e, errUnsound
 	}
-	m.readUplink(ctx, w.Segment(), &e.Observation)
+	m.readUplink(ctx, w.Segment(), &e.SiteObservation)
 	if e.Peer.IsValid() && w.nextHop.IsValid() {
 		err = m.withSender(w, func(s *sender) { e.askSite(ctx, s, b) })
 	}
-	if err != nil || e.Reply == health.Passed || e.Reply == health.Untested && len(b.witnesses) == 0 {
+	if err != nil || e.Reply == outcome.Passed || e.Reply == outcome.Untested && len(b.witnesses) == 0 {
 		return e, err
 	}
-	if e.Reply == health.Failed && !b.wasCutOff && !m.maySendFor(ctx, w, b) {
+	if e.Reply == outcome.Failed && !b.wasCutOff && !m.maySendFor(ctx, w, b) {
 		return e, errUnsound
 	}
 	if e.hop.MAC != nil { // A switch answers in the peer's place, and would answer the comparisons too.
 		return e, ctx.Err()
 	}
 	var tests panics.Group
-	if e.Reply == health.Failed {
+	if e.Reply == outcome.Failed {
 		tests.Go(func() { e.Neighbor = m.askAsNeighbors(ctx, b) })
 	}
 	switch {
 	case e.IsRouted && b.hasAnswered:
 		e.Relay = m.cfg.AskRelay(ctx, w.Segment())
 	case !e.IsRouted && w.source.Is4():
-		err = m.compareAtUplink(ctx, w, b.witnesses, &e.Observation)
+		err = m.compareAtUplink(ctx, w, b.witnesses, &e.SiteObservation)
 	}
 	tests.Wait()
 	return e, cmp.Or(err, ctx.Err())
@@ -79,12 +80,12 @@ func (m *Monitor) examine(ctx context.Context, w workload, b background) (e exam
 // with it, so the pod has to be confirmed only once the outage is known.
 func (m *Monitor) maySendFor(ctx context.Context, w workload, b background) bool {
 	result := m.cfg.IsSound(ctx, w.Attachment)
-	return result == health.Passed || result == health.Untested && !b.wasCutOff
+	return result == outcome.Passed || result == outcome.Untested && !b.wasCutOff
 }
 
 func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 	hop, isAnswered := s.reachesSite(ctx, thorough)
-	e.Reply = health.ResultOf(isAnswered)
+	e.Reply = outcome.Of(isAnswered)
 	if !isAnswered {
 		return
 	}
@@ -97,7 +98,7 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 	e.PassedBefore = b.sizes.before(*e)
 	e.LosesPings = !e.byPing && e.Passes > 0
 	if e.Passes == 0 && !e.IsRouted && !s.Poll(ctx, thorough, hop) {
-		e.Reply = health.Failed
+		e.Reply = outcome.Failed
 		if i := slices.IndexFunc(b.witnesses, func(addr netip.Addr) bool { return s.answersItself(ctx, quick, addr) }); i >= 0 {
 			e.Witness = b.witnesses[i]
 		}
@@ -129,9 +130,9 @@ func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool
 		}
 	}
 	switch {
-	case e.Reply == health.Untested:
+	case e.Reply == outcome.Untested:
 		return e.Witness.IsValid() && !s.nextHop.IsValid()
-	case !s.nextHop.IsValid(), e.Reply == health.Passed && s.mtu != e.MTU:
+	case !s.nextHop.IsValid(), e.Reply == outcome.Passed && s.mtu != e.MTU:
 		return false
 	case e.byPing:
 		return e.hasSameLimit(func(p probe.Patience, size int) bool { return s.ping(ctx, p, e.hop, size) })
@@ -139,14 +140,14 @@ func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool
 		return false
 	case e.Passes > 0:
 		return e.hasSameLimit(func(p probe.Patience, size int) bool { return s.SendLongARP(ctx, p, e.hop, size) })
-	case e.hop.MAC != nil && e.Reply == health.Failed:
+	case e.hop.MAC != nil && e.Reply == outcome.Failed:
 		return !s.answersItself(ctx, once, e.hop.Addr) && (!e.Witness.IsValid() || s.answersItself(ctx, once, e.Witness))
 	case e.hop.MAC != nil && !e.IsRouted:
 		return s.Poll(ctx, once, e.hop)
 	}
 	s.nextHop = cmp.Or(e.hop.Addr, s.nextHop)
 	_, isAnswered := s.reachesSite(ctx, once)
-	return health.ResultOf(isAnswered) == e.Reply
+	return outcome.Of(isAnswered) == e.Reply
 }
 
 // hasSameLimit reports whether the largest packet that has passed still does, and one of full size still doesn't.
@@ -156,17 +157,17 @@ func (e examination) hasSameLimit(passes func(p probe.Patience, size int) bool) 
 }
 
 // isAnswered reports whether the site answers a small probe from a workload.
-func (m *Monitor) isAnswered(ctx context.Context, w workload, p probe.Patience) health.Result {
+func (m *Monitor) isAnswered(ctx context.Context, w workload, p probe.Patience) outcome.Result {
 	var ok bool
 	if err := m.withSender(w, func(s *sender) { _, ok = s.reachesSite(ctx, p) }); err != nil {
-		return health.Untested
+		return outcome.Untested
 	}
-	return health.ResultOf(ok)
+	return outcome.Of(ok)
 }
 
 // askAsNeighbors reports whether the site answers any of some workloads.
-func (m *Monitor) askAsNeighbors(ctx context.Context, b background) health.Result {
-	results := make([]health.Result, len(b.neighbors))
+func (m *Monitor) askAsNeighbors(ctx context.Context, b background) outcome.Result {
+	results := make([]outcome.Result, len(b.neighbors))
 	var tests panics.Group
 	for i, w := range b.neighbors {
 		tests.Go(func() {
@@ -176,14 +177,14 @@ func (m *Monitor) askAsNeighbors(ctx context.Context, b background) health.Resul
 		})
 	}
 	tests.Wait()
-	if slices.Contains(results, health.Passed) {
-		return health.Passed
+	if slices.Contains(results, outcome.Passed) {
+		return outcome.Passed
 	}
 	return cmp.Or(results...)
 }
 
 // readUplink adds what Open vSwitch knows about a segment's way out of the node.
-func (m *Monitor) readUplink(ctx context.Context, on state.Segment, o *health.Observation) {
+func (m *Monitor) readUplink(ctx context.Context, on state.Segment, o *assess.SiteObservation) {
 	device, overhead, err := m.cfg.Links.WayOut(ctx, on)
 	if err != nil {
 		return
@@ -193,8 +194,8 @@ func (m *Monitor) readUplink(ctx context.Context, on state.Segment, o *health.Ob
 	if on.IsRouted() {
 		return
 	}
-	o.HasUplink = health.ResultOf(device.Name != "")
+	o.HasUplink = outcome.Of(device.Name != "")
 	if device.Name != "" {
-		o.Link = health.ResultOf(!device.Down)
+		o.Link = outcome.Of(!device.Down)
 	}
 }

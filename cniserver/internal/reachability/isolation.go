@@ -9,7 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
@@ -31,7 +33,7 @@ func (m *Monitor) findIsolation(ctx context.Context, s *segment, suspect member)
 	var isSegmentSilent bool
 	m.locked(func() {
 		b = s.backgroundOf(suspect.workload)
-		isSegmentSilent = s.last != nil && s.last.Reply != health.Passed
+		isSegmentSilent = s.last != nil && s.last.Reply != outcome.Passed
 	})
 	isPointless := isSegmentSilent && !suspect.isolation.hasFailed
 	if isPointless || s.on.IsRouted() || !suspect.canSend() || !suspect.nextHop.IsValid() {
@@ -41,17 +43,17 @@ func (m *Monitor) findIsolation(ctx context.Context, s *segment, suspect member)
 		return suspect.isolation.finding
 	}
 	result := m.isAnswered(ctx, suspect.workload, once)
-	if result == health.Passed {
+	if result == outcome.Passed {
 		return ""
 	}
-	if result == health.Untested || suspect.isolation.finding != "" {
+	if result == outcome.Untested || suspect.isolation.finding != "" {
 		return suspect.isolation.finding
 	}
 	e, err := m.examine(ctx, suspect.workload, b)
-	if err != nil || e.Reply == health.Passed {
+	if err != nil || e.Reply == outcome.Passed {
 		return ""
 	}
-	if e.Neighbor != health.Passed {
+	if e.Neighbor != outcome.Passed {
 		m.locked(func() { s.examineSoon(time.Now()) })
 		return ""
 	}
@@ -60,7 +62,7 @@ func (m *Monitor) findIsolation(ctx context.Context, s *segment, suspect member)
 
 // findingOf returns the message about a workload that is unreachable, or else "".
 func findingOf(e examination) string {
-	if j := health.Judge(e.Observation); j.Verdict == health.Unreachable {
+	if j := assess.JudgeSite(e.SiteObservation); j.Verdict == sitereport.Unreachable {
 		return j.Message()
 	}
 	return ""

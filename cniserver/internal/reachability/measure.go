@@ -14,8 +14,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
 const (
@@ -102,7 +102,7 @@ func (m *Monitor) measure(ctx context.Context, s *segment) {
 	switch {
 	case err != nil:
 		s.due = now.Add(settleTime)
-	case e.Neighbor == health.Passed && sender != nil: // another sender has to stand for the segment
+	case e.Neighbor == outcome.Passed && sender != nil: // another sender has to stand for the segment
 		sender.passedOver = now
 		s.due = now.Add(settleTime)
 		if e.IsRouted {
@@ -129,7 +129,7 @@ func (m *Monitor) isUnchanged(ctx context.Context, s *segment) bool {
 	case e == nil:
 		return false
 	case e.FromNode:
-		if m.canAnySend(ctx, s, senders) || e.Reply == health.Untested {
+		if m.canAnySend(ctx, s, senders) || e.Reply == outcome.Untested {
 			return false
 		}
 		return e.hasSameLimit(func(p probe.Patience, size int) bool {
@@ -147,7 +147,7 @@ func (m *Monitor) isUnchanged(ctx context.Context, s *segment) bool {
 func (m *Monitor) confirmDoubles(ctx context.Context, s *segment) {
 	for _, suspect := range m.dueMembers(s, func(each *member) *suspicion { return &each.double }) {
 		finding := ""
-		if m.cfg.IsSound(ctx, suspect.Attachment) != health.Passed {
+		if m.cfg.IsSound(ctx, suspect.Attachment) != outcome.Passed {
 			finding = "the pod may have been replaced"
 		}
 		m.withMember(s, suspect.workload, func(tested *member) { tested.double.record(time.Now(), finding) })
@@ -197,7 +197,7 @@ func (m *Monitor) testStrangers(ctx context.Context, s *segment) {
 	var peer netip.Addr
 	m.locked(func() {
 		hasGuest := slices.ContainsFunc(s.senders(), workload.IsVM)
-		if hasGuest && s.answersStrangers == health.Untested && s.last != nil && s.last.Reply == health.Passed {
+		if hasGuest && s.answersStrangers == outcome.Untested && s.last != nil && s.last.Reply == outcome.Passed {
 			peer = s.last.Peer
 		}
 	})
@@ -205,11 +205,11 @@ func (m *Monitor) testStrangers(ctx context.Context, s *segment) {
 		return
 	}
 	result := m.answersStrangers(ctx, s.on, thorough, probe.Neighbor{Addr: peer}, 0)
-	if result == health.Failed && !m.answersLastSender(ctx, s) { // The site has just stopped answering anybody.
+	if result == outcome.Failed && !m.answersLastSender(ctx, s) { // The site has just stopped answering anybody.
 		m.locked(func() { s.examineSoon(time.Now()) })
 		return
 	}
-	if result == health.Failed { // A short outage may have ended just before the workload asked.
+	if result == outcome.Failed { // A short outage may have ended just before the workload asked.
 		result = m.answersStrangers(ctx, s.on, once, probe.Neighbor{Addr: peer}, 0)
 	}
 	m.locked(func() { s.answersStrangers = result })
@@ -224,5 +224,5 @@ func (m *Monitor) answersLastSender(ctx context.Context, s *segment) bool {
 			last = *found
 		}
 	})
-	return last.canSend() && m.isAnswered(ctx, last.workload, once) == health.Passed
+	return last.canSend() && m.isAnswered(ctx, last.workload, once) == outcome.Passed
 }

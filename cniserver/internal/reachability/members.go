@@ -12,7 +12,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -102,7 +103,7 @@ func (s *segment) put(now time.Time, w workload) {
 }
 
 func (s *segment) offerSender(now time.Time, w workload) {
-	if w.source.IsValid() && (s.last == nil || s.last.FromNode || s.last.Reply == health.Passed && w.mtu > s.last.MTU) {
+	if w.source.IsValid() && (s.last == nil || s.last.FromNode || s.last.Reply == outcome.Passed && w.mtu > s.last.MTU) {
 		s.measureSoon(now)
 	}
 	s.wakeUp()
@@ -139,15 +140,15 @@ func (m *Monitor) OnPodUpdate(pod *corev1.Pod) {
 		m.update(a, func(s *segment, old *member) {
 			if old.isInherited {
 				annotation := m.cfg.Pods.Annotation().Value(pod)
-				s.inherit(time.Now(), old, health.ReportIn(annotation, a.NADKey), entryproblem.Node.Read(annotation)[a.NADKey].Problems)
+				s.inherit(time.Now(), old, sitereport.ReportIn(annotation, a.NADKey), entryproblem.Node.Read(annotation)[a.NADKey].Problems)
 			}
 		})
 	}
 }
 
-func (s *segment) inherit(now time.Time, m *member, report health.Report, problems []entryproblem.Problem) {
+func (s *segment) inherit(now time.Time, m *member, report sitereport.Report, problems []entryproblem.Problem) {
 	m.isInherited = false
-	s.hasAnswered = s.hasAnswered || report.Verdict != health.Unknown
+	s.hasAnswered = s.hasAnswered || report.Verdict != sitereport.Unknown
 	if report.PassedBefore > s.sizes.byAnyProbe {
 		s.sizes = sizeHistory{byPing: report.PassedBefore, byAnyProbe: report.PassedBefore}
 		s.examineSoon(now)

@@ -21,8 +21,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
 // Only a difference between the two nodes refuses a migration. The target asks the gateway, and usually that is all. If a
@@ -147,7 +148,7 @@ func (m *Monitor) repeat(ctx context.Context, on state.Segment, passed sitesurve
 	}
 	results := m.survey(ctx, on, func(s *surveyor) {
 		for _, r := range passed {
-			if s.ask(ctx, decisive, r.Question, r.HardwareAddr()) == health.Failed {
+			if s.ask(ctx, decisive, r.Question, r.HardwareAddr()) == outcome.Failed {
 				return
 			}
 		}
@@ -162,15 +163,15 @@ func (m *Monitor) repeat(ctx context.Context, on state.Segment, passed sitesurve
 func (m *Monitor) explain(ctx context.Context, a *state.Add, lost sitesurvey.Question, reachesSite bool) string {
 	ctx, cancel := withPartOfDeadline(ctx)
 	defer cancel()
-	var o health.Observation
+	var o assess.SiteObservation
 	m.readUplink(ctx, a.Segment(), &o)
-	j := lost.JudgeLoss(o)
+	j := assess.JudgeLoss(lost, o)
 	if lost.Kind != sitesurvey.Neighbor || lost.Size > 0 || reachesSite {
 		return j.Message()
 	}
 	if o, _, err := m.Examine(ctx, Request{On: a.Segment(), Peer: lost.Host}); err == nil {
 		own, _ := hostsOf(a.Guest.Entry)
-		j.Causes = health.CausesAtSilentTarget(o, own)
+		j.Causes = assess.CausesAtSilentTarget(o, own)
 	}
 	return j.Message()
 }

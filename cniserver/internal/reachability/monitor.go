@@ -14,7 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
 // Config is what a Monitor needs.
@@ -27,9 +27,9 @@ type Config struct {
 	Prober        *probe.Prober
 	Pods          *podapi.Writer
 	// IsSound reports whether an attachment's pod exists, and its port has no known fault. It is untested if the API fails.
-	IsSound func(context.Context, state.Attachment) health.Result
+	IsSound func(context.Context, state.Attachment) outcome.Result
 	// AskRelay reports whether the DHCP server of a layer2 network answers the node.
-	AskRelay func(context.Context, state.Segment) health.Result
+	AskRelay func(context.Context, state.Segment) outcome.Result
 	// Changed is called when Monitor.ResultOf has a new result for an attachment.
 	Changed func(key string)
 	// NodeEvent is cniserver.Config.NodeEvent.

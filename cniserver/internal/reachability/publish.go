@@ -11,21 +11,23 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // Result is what an attachment's entry should say.
 type Result struct {
-	health.Report
+	sitereport.Report
 	// Problem has no reason if there is none.
 	Problem entryproblem.Problem
 }
 
 // ResultOf returns the result for an attachment. Until its segment has been measured, ok is false and the verdict is unknown.
 func (m *Monitor) ResultOf(a state.Attachment) (r Result, ok bool) {
-	r.Verdict = health.Unknown
+	r.Verdict = sitereport.Unknown
 	ok = m.cfg.OnlyOnRequest
 	m.update(a, func(s *segment, found *member) {
 		if s.accepted != nil {
@@ -38,34 +40,35 @@ func (m *Monitor) ResultOf(a state.Attachment) (r Result, ok bool) {
 
 func (s *segment) resultOf(m *member) Result {
 	j := s.judge(m)
-	r := Result{Report: health.Report{Verdict: j.Verdict}}
-	r.IgnoresProbes = j.Verdict != health.Unknown && m.IsVM() && (s.answersStrangers == health.Failed || s.accepted.Reply != health.Passed)
-	if j.Verdict == health.Unreachable && j.Reason == podevent.LargePacketsLost {
+	r := Result{Report: sitereport.Report{Verdict: j.Verdict}}
+	r.IgnoresProbes = j.Verdict != sitereport.Unknown && m.IsVM() && (s.answersStrangers == outcome.Failed || s.accepted.Reply != outcome.Passed)
+	if j.Verdict == sitereport.Unreachable && j.Reason == podevent.LargePacketsLost {
 		r.PassedBefore = s.accepted.PassedBefore
 	}
 	if j.Reason != "" {
 		hasLostGateway := j.Reason == podevent.GatewaySilent && s.hasAnswered
-		r.Problem = entryproblem.Problem{Reason: j.Reason, Message: j.Message(), Advisory: j.Verdict == health.Reachable && !hasLostGateway}
+		r.Problem = j.Problem()
+		r.Problem.Advisory = j.Verdict == sitereport.Reachable && !hasLostGateway
 	}
 	return r
 }
 
 // ReportFor returns the report with which an ADD writes its entry, so that a healthy pod costs no further write. Until the first
 // measurement, a second later, the site's reply to the ADD stands in for it.
-func (m *Monitor) ReportFor(a *state.Add) health.Report {
+func (m *Monitor) ReportFor(a *state.Add) sitereport.Report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.segments[a.Segment()]
 	switch {
 	case m.cfg.OnlyOnRequest:
 	case s != nil && s.accepted != nil:
-		if r := s.resultOf(&member{workload: workloadOf(state.Port{Attachment: a.Attachment, Lease: a.Lease})}); r.Verdict == health.Reachable {
+		if r := s.resultOf(&member{workload: workloadOf(state.Port{Attachment: a.Attachment, Lease: a.Lease})}); r.Verdict == sitereport.Reachable {
 			return r.Report
 		}
 	case a.NextHopAnswered, a.Lease.Server.IsValid() && a.LeasesIPv4() && !a.Offline && !a.Guest.Migrating:
-		return health.Report{Verdict: health.Reachable}
+		return sitereport.Report{Verdict: sitereport.Reachable}
 	}
-	return health.Report{Verdict: health.Unknown}
+	return sitereport.Report{Verdict: sitereport.Unknown}
 }
 
 // event is an Event that is due. One about a segment has any of its attachments.
@@ -113,8 +116,8 @@ func (s *segment) takeChanges() (changed []string, events []event) {
 		m.published = r
 		changed = append(changed, key)
 	}
-	j := health.Judge(s.accepted.Observation)
-	if j.Reason == s.announced || j.Verdict == health.Unknown {
+	j := assess.JudgeSite(s.accepted.SiteObservation)
+	if j.Reason == s.announced || j.Verdict == sitereport.Unknown {
 		return changed, events
 	}
 	s.announced = j.Reason

@@ -11,7 +11,9 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
 var gateway = netip.MustParseAddr("192.0.2.1")
@@ -50,10 +52,10 @@ func segmentWith(n int) *segment {
 func TestFaultIsConfirmedAndAnnouncedOnce(t *testing.T) {
 	s := segmentWith(100)
 	for i, step := range []struct {
-		reply           health.Result
+		reply           outcome.Result
 		changed, events int
-	}{{health.Passed, 100, 0}, {health.Failed, 0, 0}, {health.Passed, 0, 0}, {health.Failed, 0, 0}, {health.Failed, 100, 1}, {health.Failed, 0, 0}, {health.Passed, 100, 1}} {
-		s.record(time.Now(), examination{Observation: health.Observation{Peer: gateway, Reply: step.reply, HasAnswered: s.hasAnswered}})
+	}{{outcome.Passed, 100, 0}, {outcome.Failed, 0, 0}, {outcome.Passed, 0, 0}, {outcome.Failed, 0, 0}, {outcome.Failed, 100, 1}, {outcome.Failed, 0, 0}, {outcome.Passed, 100, 1}} {
+		s.record(time.Now(), examination{SiteObservation: assess.SiteObservation{Peer: gateway, Reply: step.reply, HasAnswered: s.hasAnswered}})
 		if changed, events := s.takeChanges(); len(changed) != step.changed || len(events) != step.events {
 			t.Errorf("step %d: %d entries change, with %d Events", i, len(changed), len(events))
 		}
@@ -63,7 +65,7 @@ func TestFaultIsConfirmedAndAnnouncedOnce(t *testing.T) {
 func TestContradictionCausesOneExamination(t *testing.T) {
 	s := segmentWith(1)
 	now := time.Now()
-	healthy := examination{Observation: health.Observation{Peer: gateway, Reply: health.Passed}, byPing: true}
+	healthy := examination{SiteObservation: assess.SiteObservation{Peer: gateway, Reply: outcome.Passed}, byPing: true}
 	s.record(now, healthy)
 	s.examineSoon(now)
 	if s.steadyState() != nil || s.due.Sub(now) > settleTime {
@@ -109,9 +111,9 @@ func TestLostGatewayIsAProblem(t *testing.T) {
 	for _, hasAnswered := range []bool{false, true} {
 		s := segmentWith(1)
 		s.hasAnswered = hasAnswered
-		s.accepted = &examination{Observation: health.Observation{Peer: gateway, Reply: health.Failed}}
+		s.accepted = &examination{SiteObservation: assess.SiteObservation{Peer: gateway, Reply: outcome.Failed}}
 		s.accepted.Witness = gateway.Prev()
-		if r := s.resultOf(&member{}); r.Verdict != health.Reachable || r.Problem.Advisory == hasAnswered {
+		if r := s.resultOf(&member{}); r.Verdict != sitereport.Reachable || r.Problem.Advisory == hasAnswered {
 			t.Errorf("the gateway has answered before: %t; got %+v", hasAnswered, r)
 		}
 	}

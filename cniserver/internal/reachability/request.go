@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 )
 
@@ -26,7 +26,7 @@ type Request struct {
 
 // Examine runs the tests of a measurement now. isOwn says that the probes came from the requested attachment. If the result
 // contradicts the published one, that is measured again.
-func (m *Monitor) Examine(ctx context.Context, r Request) (o health.Observation, isOwn bool, err error) {
+func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservation, isOwn bool, err error) {
 	ctx = framebudget.For(ctx, r.On.Label(), "")
 	s := &segment{on: r.On}
 	var own workload
@@ -45,11 +45,11 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o health.Observation,
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s.learnFrom(e)
-	if sender := s.members[e.sender]; sender != nil && health.Judge(e.Observation).Verdict != sender.published.Verdict {
+	if sender := s.members[e.sender]; sender != nil && assess.JudgeSite(e.SiteObservation).Verdict != sender.published.Verdict {
 		sender.isolation.raise(time.Now())
 		s.examineSoon(time.Now())
 	}
-	return e.Observation, e.sender != "" && e.sender == r.Key, nil
+	return e.SiteObservation, e.sender != "" && e.sender == r.Key, nil
 }
 
 // FindOtherHolder returns the MAC address of another host that answers for an attachment's address now, or "".

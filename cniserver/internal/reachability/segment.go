@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -52,7 +54,7 @@ type segment struct {
 	// wasCutOff says that an entry was unreachable when the daemon started.
 	wasCutOff bool
 	// answersStrangers says whether the site answers the probes of a node without workloads.
-	answersStrangers health.Result
+	answersStrangers outcome.Result
 	// witnesses are outside hosts that have exchanged ARP with a member, the latest first.
 	witnesses []netip.Addr
 	// announced is the reason of the last warning on the Node, or "" if its fault has ended.
@@ -124,7 +126,7 @@ func (s *segment) isCutOff() bool {
 	if s.accepted == nil {
 		return s.wasCutOff
 	}
-	return health.Judge(s.accepted.Observation).Reason == podevent.SiteUnreachable
+	return assess.JudgeSite(s.accepted.SiteObservation).Reason == podevent.SiteUnreachable
 }
 
 // steadyState returns the examination that one probe can confirm, or nil if the segment has to be examined.
@@ -133,9 +135,9 @@ func (s *segment) steadyState() *examination {
 	if e == nil || e != s.last || s.isInDoubt {
 		return nil
 	}
-	verdict := health.Judge(e.Observation).Verdict
-	hasLearned := verdict == health.Unknown && !e.FromNode && s.hasAnswered != e.HasAnswered
-	if verdict == health.Unreachable || hasLearned {
+	verdict := assess.JudgeSite(e.SiteObservation).Verdict
+	hasLearned := verdict == sitereport.Unknown && !e.FromNode && s.hasAnswered != e.HasAnswered
+	if verdict == sitereport.Unreachable || hasLearned {
 		return nil
 	}
 	return e
@@ -144,19 +146,19 @@ func (s *segment) steadyState() *examination {
 // retriesPing reports whether this measurement tries again if ICMP passes. That is rare after a while, since a policy may log it.
 func (s *segment) retriesPing() bool {
 	const atFirst, thenEvery = 4, 20
-	return s.last != nil && s.last.Reply == health.Passed && !s.last.byPing && (s.steadyRounds < atFirst || s.steadyRounds%thenEvery == 0)
+	return s.last != nil && s.last.Reply == outcome.Passed && !s.last.byPing && (s.steadyRounds < atFirst || s.steadyRounds%thenEvery == 0)
 }
 
 // record notes an examination, and plans the next one. Anything but a good result has to come twice before it is accepted.
 func (s *segment) record(now time.Time, e examination) {
-	j := health.Judge(e.Observation)
-	sparesNodeProbes := s.accepted != nil && s.isCutOff() && s.accepted.OtherMAC == health.Passed
+	j := assess.JudgeSite(e.SiteObservation)
+	sparesNodeProbes := s.accepted != nil && s.isCutOff() && s.accepted.OtherMAC == outcome.Passed
 	if e.FromNode && sparesNodeProbes && len(s.senders()) > 0 {
 		s.due = now.Add(withJitter(faultInterval)) // only a workload can show that this outage is over
 		return
 	}
-	isGood := j.Verdict == health.Reachable && j.Reason == ""
-	isRepeated := s.last != nil && health.Judge(s.last.Observation).Reason == j.Reason && s.last.Reply == e.Reply
+	isGood := j.Verdict == sitereport.Reachable && j.Reason == ""
+	isRepeated := s.last != nil && assess.JudgeSite(s.last.SiteObservation).Reason == j.Reason && s.last.Reply == e.Reply
 	s.last = &e
 	s.isInDoubt = false
 	s.steadyRounds = 0
@@ -168,7 +170,7 @@ func (s *segment) record(now time.Time, e examination) {
 	switch {
 	case s.accepted != s.last || needsOtherSender:
 		s.due = now.Add(settleTime)
-	case j.Verdict == health.Unreachable:
+	case j.Verdict == sitereport.Unreachable:
 		s.due = now.Add(withJitter(faultInterval))
 	default:
 		s.due = now.Add(withJitter(interval))
@@ -178,25 +180,25 @@ func (s *segment) record(now time.Time, e examination) {
 func (s *segment) learnFrom(e examination) {
 	s.sizes.add(e)
 	switch {
-	case e.Reply == health.Passed && e.FromNode:
+	case e.Reply == outcome.Passed && e.FromNode:
 		s.hasAnswered = true
-		s.answersStrangers = health.Passed
-	case e.Reply == health.Passed:
+		s.answersStrangers = outcome.Passed
+	case e.Reply == outcome.Passed:
 		s.hasAnswered = true
-	case e.Relay == health.Passed: // a policy drops the probes, so a later outage of the DHCP server must not count as one of the site
+	case e.Relay == outcome.Passed: // a policy drops the probes, so a later outage of the DHCP server must not count as one of the site
 		s.hasAnswered = false
 	}
 }
 
 // judge returns the judgement on a member. The segment must have an accepted examination.
-func (s *segment) judge(m *member) health.Judgement {
-	o := s.accepted.Observation
+func (s *segment) judge(m *member) assess.SiteJudgement {
+	o := s.accepted.SiteObservation
 	o.MTU = min(o.MTU, m.mtu)
 	switch {
 	case m.isolation.finding != "" && !s.isCutOff():
-		return health.Judgement{Verdict: health.Unreachable, Reason: podevent.SiteUnreachable, Evidence: m.isolation.finding}
+		return assess.SiteJudgement{Verdict: sitereport.Unreachable, Reason: podevent.SiteUnreachable, Evidence: m.isolation.finding}
 	case m.conflict.finding != "" && !s.isCutOff():
-		return health.Judgement{Verdict: health.Unknown, Reason: podevent.DuplicateAddress, Evidence: m.conflict.finding}
+		return assess.SiteJudgement{Verdict: sitereport.Unknown, Reason: podevent.DuplicateAddress, Evidence: m.conflict.finding}
 	}
-	return health.Judge(o)
+	return assess.JudgeSite(o)
 }

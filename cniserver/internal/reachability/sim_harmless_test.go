@@ -14,7 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
 )
 
@@ -70,7 +70,7 @@ func (s *story) play() {
 	if s.hasProbes {
 		s.checkRate(eventful, probesPerSecond, time.Second)
 		s.checkRate(s.takeProbes(), probesPerHealthyMinute, time.Minute)
-		s.checkVerdicts(health.Reachable, s.workloads...)
+		s.checkVerdicts(sitereport.Reachable, s.workloads...)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 )
 
 // These rates are from docs/reference/network-traffic.md.
@@ -32,11 +32,11 @@ func TestRestartWithManySegments(t *testing.T) {
 		}
 		s.restart()
 		time.Sleep(time.Minute)
-		s.checkVerdicts(health.Reachable, workloads...)
+		s.checkVerdicts(sitereport.Reachable, workloads...)
 
 		s.node.Drop(func(f simnet.Frame) bool { return bytes.HasPrefix(f.Bytes, workloads[0].MAC) })
 		time.Sleep(time.Minute)
-		s.checkVerdicts(health.Unreachable, workloads[0])
+		s.checkVerdicts(sitereport.Unreachable, workloads[0])
 
 		s.node.Drop(func(simnet.Frame) bool { return true })
 		time.Sleep(time.Minute)
@@ -45,11 +45,11 @@ func TestRestartWithManySegments(t *testing.T) {
 		_, _, err := s.monitor.Examine(ctx, Request{On: workloads[0].record.Segment()})
 		s.must(err)
 		time.Sleep(4 * time.Minute)
-		s.checkVerdicts(health.Unreachable, workloads...)
+		s.checkVerdicts(sitereport.Unreachable, workloads...)
 
 		s.node.Drop(nil)
 		time.Sleep(time.Minute)
-		s.checkVerdicts(health.Reachable, workloads...)
+		s.checkVerdicts(sitereport.Reachable, workloads...)
 		s.checkRate(s.takeProbes(), probesPerSecond, time.Second)
 	})
 }

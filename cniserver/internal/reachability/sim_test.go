@@ -22,9 +22,10 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -99,7 +100,7 @@ func (s *simSite) restart() {
 		Node: "node1", Links: s.node.Links(), Prober: probe.New(s.node.Links()), Log: log, Changed: func(string) {},
 		Ports:   state.Ports{Records: s.records, LeaseOf: leaseOf, HasKeeper: func(string) bool { return false }},
 		Pods:    podapi.NewWriter(pods, s.records, nil, events, log),
-		IsSound: func(context.Context, state.Attachment) health.Result { return health.Passed },
+		IsSound: func(context.Context, state.Attachment) outcome.Result { return outcome.Passed },
 	})
 	budget, err := framebudget.New(0, nil)
 	s.must(err)
@@ -145,7 +146,7 @@ func (s *simSite) checkRate(frames []simnet.Frame, limit int, period time.Durati
 	}
 }
 
-func (s *simSite) checkVerdicts(want health.Verdict, workloads ...*simWorkload) {
+func (s *simSite) checkVerdicts(want sitereport.Verdict, workloads ...*simWorkload) {
 	s.t.Helper()
 	for _, w := range workloads {
 		if got, _ := s.monitor.ResultOf(w.record); got.Verdict != want {

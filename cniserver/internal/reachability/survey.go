@@ -15,8 +15,9 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitesurvey"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -57,8 +58,8 @@ func (m *Monitor) survey(ctx context.Context, on state.Segment, ask func(*survey
 }
 
 // ask asks one question, and records the result unless it is untested. likelyMAC may be nil.
-func (s *surveyor) ask(ctx context.Context, p probe.Patience, q sitesurvey.Question, likelyMAC net.HardwareAddr) health.Result {
-	var result health.Result
+func (s *surveyor) ask(ctx context.Context, p probe.Patience, q sitesurvey.Question, likelyMAC net.HardwareAddr) outcome.Result {
+	var result outcome.Result
 	switch q.Kind {
 	case sitesurvey.Uplink:
 		result = s.askUplink(ctx, q.Size)
@@ -69,28 +70,28 @@ func (s *surveyor) ask(ctx context.Context, p probe.Patience, q sitesurvey.Quest
 	case sitesurvey.DHCP:
 		result = s.askRelay(ctx, p)
 	}
-	if result == health.Untested || ctx.Err() != nil {
-		return health.Untested
+	if result == outcome.Untested || ctx.Err() != nil {
+		return outcome.Untested
 	}
-	s.results = append(s.results, sitesurvey.Result{Question: q, Passed: result == health.Passed, MAC: s.found[q.Host].String()})
+	s.results = append(s.results, sitesurvey.Result{Question: q, Passed: result == outcome.Passed, MAC: s.found[q.Host].String()})
 	return result
 }
 
-func (s *surveyor) askUplink(ctx context.Context, size int) health.Result {
-	var o health.Observation
+func (s *surveyor) askUplink(ctx context.Context, size int) outcome.Result {
+	var o assess.SiteObservation
 	s.readUplink(ctx, s.on, &o)
 	switch {
 	case size == 0:
 		return o.Link
 	case o.DeviceMTU == 0:
-		return health.Untested
+		return outcome.Untested
 	}
-	return health.ResultOf(o.DeviceMTU >= size)
+	return outcome.Of(o.DeviceMTU >= size)
 }
 
-func (s *surveyor) askNeighbor(ctx context.Context, p probe.Patience, q sitesurvey.Question, likelyMAC net.HardwareAddr) health.Result {
+func (s *surveyor) askNeighbor(ctx context.Context, p probe.Patience, q sitesurvey.Question, likelyMAC net.HardwareAddr) outcome.Result {
 	if s.sender == nil {
-		return health.Untested
+		return outcome.Untested
 	}
 	if q.Size == 0 {
 		mac, err := s.sender.Find(ctx, p, probe.Neighbor{Addr: q.Host, MAC: likelyMAC})
@@ -98,17 +99,17 @@ func (s *surveyor) askNeighbor(ctx context.Context, p probe.Patience, q sitesurv
 		return s.resultUnlessError(mac != nil, err)
 	}
 	if s.found[q.Host] == nil {
-		return health.Untested
+		return outcome.Untested
 	}
 	host := probe.Neighbor{Addr: q.Host, MAC: s.found[q.Host]}
 	return s.resultOfLarge(q.Size, func(size int) (bool, error) { return s.sender.Passes(ctx, p, host, size) })
 }
 
 // askByEcho pings through the workload that stands for the segment, if that has the same peer and may send such packets.
-func (s *surveyor) askByEcho(ctx context.Context, p probe.Patience, q sitesurvey.Question) health.Result {
+func (s *surveyor) askByEcho(ctx context.Context, p probe.Patience, q sitesurvey.Question) outcome.Result {
 	e, w := s.lastPings(s.on)
 	if e.Peer != q.Host || e.MTU < q.Size {
-		return health.Untested
+		return outcome.Untested
 	}
 	return s.resultOfLarge(q.Size, func(size int) (passes bool, err error) {
 		err = s.withSender(w, func(from *sender) { passes = from.ping(ctx, p, e.hop, size) })
@@ -117,15 +118,15 @@ func (s *surveyor) askByEcho(ctx context.Context, p probe.Patience, q sitesurvey
 }
 
 // askRelay searches for the DHCP server for at least as long as other questions are repeated.
-func (s *surveyor) askRelay(ctx context.Context, p probe.Patience) health.Result {
+func (s *surveyor) askRelay(ctx context.Context, p probe.Patience) outcome.Result {
 	if !s.on.IsRouted() {
-		return health.Untested
+		return outcome.Untested
 	}
 	end := time.Now().Add(time.Duration(p.Tries) * p.Wait)
 	result := s.cfg.AskRelay(ctx, s.on)
-	for result == health.Failed && time.Now().Before(end) {
+	for result == outcome.Failed && time.Now().Before(end) {
 		if backoff.Sleep(ctx, p.Wait) != nil {
-			return health.Untested
+			return outcome.Untested
 		}
 		result = s.cfg.AskRelay(ctx, s.on)
 	}
@@ -133,22 +134,22 @@ func (s *surveyor) askRelay(ctx context.Context, p probe.Patience) health.Result
 }
 
 // resultOfLarge tests a size. Its loss counts only if a small packet passes right afterwards.
-func (s *surveyor) resultOfLarge(size int, passes func(size int) (bool, error)) health.Result {
-	if result := s.resultUnlessError(passes(size)); result != health.Failed {
+func (s *surveyor) resultOfLarge(size int, passes func(size int) (bool, error)) outcome.Result {
+	if result := s.resultUnlessError(passes(size)); result != outcome.Failed {
 		return result
 	}
-	if s.resultUnlessError(passes(probe.SmallPacket)) != health.Passed {
-		return health.Untested
+	if s.resultUnlessError(passes(probe.SmallPacket)) != outcome.Passed {
+		return outcome.Untested
 	}
-	return health.Failed
+	return outcome.Failed
 }
 
-func (s *surveyor) resultUnlessError(passed bool, err error) health.Result {
+func (s *surveyor) resultUnlessError(passed bool, err error) outcome.Result {
 	if err != nil {
 		s.err = cmp.Or(s.err, err)
-		return health.Untested
+		return outcome.Untested
 	}
-	return health.ResultOf(passed)
+	return outcome.Of(passed)
 }
 
 // lastPings returns the accepted examination of a segment with its sender, if that was by ping. Otherwise both are zero.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -63,7 +63,7 @@ type Add struct {
 	// NextHopAnswered says that the ADD has got a reply to ARP or neighbor discovery.
 	NextHopAnswered bool
 	// Reachability is what the ADD writes into its entry about the site.
-	Reachability health.Report
+	Reachability sitereport.Report
 	// Routes are the lease's routes that are in the pod.
 	Routes []dhcp.Route
 }

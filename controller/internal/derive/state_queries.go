@@ -15,7 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/health"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
@@ -167,7 +167,7 @@ func (st *State) PortsOn(network string) []rowgroup.Key {
 func (st *State) ReachesSite(network string) bool {
 	for k := range st.in.Rows.ByNetwork.Get(network) {
 		p, _, ok := st.in.Objects.EntryOf(k)
-		if ok && !st.in.Objects.OnDeadNode(p) && health.ReportIn(p.Annotation, k.NADKey()).Verdict == health.Reachable {
+		if ok && !st.in.Objects.OnDeadNode(p) && sitereport.ReportIn(p.Annotation, k.NADKey()).Verdict == sitereport.Reachable {
 			return true
 		}
 	}

@@ -42,6 +42,9 @@ type Report struct {
 type Problem struct {
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
+	// Causes has the names of the faults that fit, separated by commas. Several mean that the cause is unknown. Only the node's
+	// probes to the site set it.
+	Causes string `json:"causes,omitempty"`
 	// Advisory says that the attachment works in spite of the problem.
 	Advisory bool `json:"advisory,omitempty"`
 	// Reserved is the attachment's MAC or IP address if no pod can have that address, for example because it is a node's.

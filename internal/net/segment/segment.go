@@ -48,6 +48,9 @@ func (s Segment) String() string {
 	if s.Overlay != "" {
 		return fmt.Sprintf("layer2 network %q", s.Overlay)
 	}
+	if s.VLAN == 0 {
+		return fmt.Sprintf("physical network %q, untagged", s.PhysicalNetwork)
+	}
 	return fmt.Sprintf("physical network %q, VLAN %d", s.PhysicalNetwork, s.VLAN)
 }
 

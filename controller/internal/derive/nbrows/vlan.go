@@ -4,8 +4,7 @@
 package nbrows
 
 import (
-	"fmt"
-
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/segment"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -19,5 +18,5 @@ type VLAN struct {
 func VLANOf(conf *podnet.NetConf) VLAN { return VLAN{conf.PhysicalNetworkName, conf.VLANID} }
 
 func (v VLAN) String() string {
-	return fmt.Sprintf("physical network %q, VLAN %d", v.PhysicalNetwork, v.ID)
+	return segment.Segment{PhysicalNetwork: v.PhysicalNetwork, VLAN: v.ID}.String()
 }

@@ -1,41 +1,25 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package health
+package assess
 
 import (
 	"fmt"
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// Judgement is the conclusion from an Observation.
-type Judgement struct {
-	Verdict Verdict
-	// Reason is that of the problem and its Event, or "" if there is nothing to report.
-	Reason   string
-	Evidence string
-	// Causes are the faults that fit the evidence. There are at most three.
-	Causes []Cause
-}
-
-// Message returns the evidence with its causes.
-func (j Judgement) Message() string {
-	if len(j.Causes) == 0 {
-		return j.Evidence
-	}
-	return j.Evidence + "; " + Describe(j.Causes)
-}
-
 // GivenWorkingNode returns the judgement on a silent peer, once it is known that the peer answers another node.
-func (j Judgement) GivenWorkingNode(node string) Judgement {
+func (j SiteJudgement) GivenWorkingNode(node string) SiteJudgement {
 	isGateway := func(c Cause) bool { return c.Name == GatewayDown.Name }
 	switch {
-	case j.Verdict == Unknown:
-		j = Judgement{Unreachable, podevent.SiteUnreachable, j.Evidence, []Cause{SwitchPort, MACFilter}}
-	case j.Verdict == Unreachable && slices.ContainsFunc(j.Causes, isGateway):
+	case j.Verdict == sitereport.Unknown:
+		j = SiteJudgement{sitereport.Unreachable, podevent.SiteUnreachable, j.Evidence, []Cause{SwitchPort, MACFilter}}
+	case j.Verdict == sitereport.Unreachable && slices.ContainsFunc(j.Causes, isGateway):
 		j.Causes = slices.DeleteFunc(slices.Clone(j.Causes), isGateway)
 	default:
 		return j
@@ -46,28 +30,28 @@ func (j Judgement) GivenWorkingNode(node string) Judgement {
 
 // GivenLargerPacketsOn returns the judgement on a peer that answers only small packets, once it is known that it answers larger
 // ones on another node.
-func (j Judgement) GivenLargerPacketsOn(node string) Judgement {
+func (j SiteJudgement) GivenLargerPacketsOn(node string) SiteJudgement {
 	if !slices.ContainsFunc(j.Causes, func(c Cause) bool { return c.Name == SwitchMTU.Name }) {
 		return j
 	}
-	return Judgement{Unreachable, j.Reason, j.Evidence + "; it answers larger ones on node " + node, []Cause{SwitchMTU}}
+	return SiteJudgement{sitereport.Unreachable, j.Reason, j.Evidence + "; it answers larger ones on node " + node, []Cause{SwitchMTU}}
 }
 
-// Judge says what an observation means.
-func Judge(o Observation) Judgement {
+// JudgeSite says what an observation means.
+func JudgeSite(o SiteObservation) SiteJudgement {
 	switch {
-	case o.Reply == Passed:
+	case o.Reply == outcome.Passed:
 		return judgeSize(o)
 	case o.Witness.IsValid() && !o.Peer.IsValid():
-		return Judgement{Verdict: Reachable, Evidence: fmt.Sprint(o.Witness, " answers")}
+		return SiteJudgement{Verdict: sitereport.Reachable, Evidence: fmt.Sprint(o.Witness, " answers")}
 	case o.Witness.IsValid():
-		return Judgement{Reachable, podevent.GatewaySilent, o.silence() + ", but another host on the VLAN answers", []Cause{GatewayDown}}
-	case o.Link == Failed:
-		return Judgement{Unreachable, podevent.SiteUnreachable, fmt.Sprintf("uplink %s has no link", o.Device), []Cause{UplinkDown}}
-	case o.Reply == Untested && !o.Peer.IsValid():
-		return Judgement{Verdict: Unknown, Evidence: "not checked: the node knows no gateway or other host to ask"}
-	case o.Reply == Untested:
-		return Judgement{Verdict: Unknown, Evidence: "not checked: the node has no running workload in whose name it could ask"}
+		return SiteJudgement{sitereport.Reachable, podevent.GatewaySilent, o.silence() + ", but another host on the VLAN answers", []Cause{GatewayDown}}
+	case o.Link == outcome.Failed:
+		return SiteJudgement{sitereport.Unreachable, podevent.SiteUnreachable, fmt.Sprintf("uplink %s has no link", o.Device), []Cause{UplinkDown}}
+	case o.Reply == outcome.Untested && !o.Peer.IsValid():
+		return SiteJudgement{Verdict: sitereport.Unknown, Evidence: "not checked: the node knows no gateway or other host to ask"}
+	case o.Reply == outcome.Untested:
+		return SiteJudgement{Verdict: sitereport.Unknown, Evidence: "not checked: the node has no running workload in whose name it could ask"}
 	case o.IsRouted:
 		return judgeRoutedSilence(o)
 	}
@@ -76,20 +60,20 @@ func Judge(o Observation) Judgement {
 
 // CausesAtSilentTarget returns why a host that answers the source of a migration may not answer a new MAC address on the
 // target's physical bridge. subnet is the guest's.
-func CausesAtSilentTarget(o Observation, subnet netip.Prefix) []Cause {
+func CausesAtSilentTarget(o SiteObservation, subnet netip.Prefix) []Cause {
 	o.HasAnswered = true
-	j := Judge(o)
+	j := JudgeSite(o)
 	causes := slices.DeleteFunc(j.Causes, func(c Cause) bool { return c == GatewayDown })
 	switch {
-	case o.Reply == Passed && o.FromNode: // It answers on the uplink, but not through the bridge.
+	case o.Reply == outcome.Passed && o.FromNode: // It answers on the uplink, but not through the bridge.
 		return []Cause{BridgeVLAN, BridgeFlow}
-	case o.Reply == Passed && o.Peer.Is4() && subnet.Addr().Is4() && !subnet.Contains(o.Peer):
+	case o.Reply == outcome.Passed && o.Peer.Is4() && subnet.Addr().Is4() && !subnet.Contains(o.Peer):
 		return []Cause{OtherSubnet}
-	case o.Reply == Passed:
+	case o.Reply == outcome.Passed:
 		return []Cause{MACFilter}
 	case o.Witness.IsValid(): // The VLAN is there, and no known cause singles out one host.
 		return nil
-	case j.Verdict != Unreachable:
+	case j.Verdict != sitereport.Unreachable:
 		return []Cause{SwitchPort, MACFilter, BridgeFlow}
 	case o.FromNode && slices.Contains(causes, SwitchPort) && len(causes) < 3: // Without a workload, the node doesn't know its rack's subnet.
 		return append(causes, OtherSubnet)
@@ -97,24 +81,24 @@ func CausesAtSilentTarget(o Observation, subnet netip.Prefix) []Cause {
 	return causes
 }
 
-func judgeSize(o Observation) Judgement {
+func judgeSize(o SiteObservation) SiteJudgement {
 	if o.Passes >= o.MTU && o.Passes > 0 && o.LosesPings {
-		return Judgement{Verdict: Reachable, Evidence: fmt.Sprintf("%s answers ARP requests of %d bytes, but no ping, so the way back is not checked", o.Peer, o.MTU)}
+		return SiteJudgement{Verdict: sitereport.Reachable, Evidence: fmt.Sprintf("%s answers ARP requests of %d bytes, but no ping, so the way back is not checked", o.Peer, o.MTU)}
 	}
 	if o.Passes >= o.MTU && o.Passes > 0 {
-		return Judgement{Verdict: Reachable, Evidence: fmt.Sprintf("%s answers packets of %d bytes", o.Peer, o.MTU)}
+		return SiteJudgement{Verdict: sitereport.Reachable, Evidence: fmt.Sprintf("%s answers packets of %d bytes", o.Peer, o.MTU)}
 	}
-	j := Judgement{Verdict: Unreachable, Reason: podevent.LargePacketsLost}
+	j := SiteJudgement{Verdict: sitereport.Unreachable, Reason: podevent.LargePacketsLost}
 	switch {
 	case o.Witness.IsValid():
-		j.Verdict = Reachable
+		j.Verdict = sitereport.Reachable
 		j.Evidence = fmt.Sprintf("%s answers only packets of up to %d bytes, but another host on the VLAN answers those of %d", o.Peer, o.Passes, o.MTU)
 		j.Causes = []Cause{GatewayMTU}
 	case o.DeviceMTU > 0 && o.DeviceMTU < o.MTU:
 		j.Evidence = fmt.Sprintf("the MTU is %d, but only packets of up to %d bytes fit through %s", o.MTU, o.DeviceMTU, o.Device)
 		j.Causes = []Cause{UplinkMTU}
 	case o.Passes == 0:
-		return Judgement{Verdict: Reachable, Evidence: fmt.Sprint(o.Peer, " answers; the MTU is not checked, since it ignores large probes")}
+		return SiteJudgement{Verdict: sitereport.Reachable, Evidence: fmt.Sprint(o.Peer, " answers; the MTU is not checked, since it ignores large probes")}
 	default:
 		return judgeSmallPeer(o)
 	}
@@ -123,9 +107,9 @@ func judgeSize(o Observation) Judgement {
 
 // judgeSmallPeer handles a peer that answers only smaller packets than the MTU. That is a fact about one host, unless something
 // else shows that the workloads lose packets.
-func judgeSmallPeer(o Observation) Judgement {
+func judgeSmallPeer(o SiteObservation) SiteJudgement {
 	evidence := fmt.Sprintf("the MTU is %d, but %s answers only packets of up to %d bytes", o.MTU, o.Peer, o.Passes)
-	j := Judgement{Unreachable, podevent.LargePacketsLost, evidence, []Cause{SwitchMTU, GatewayMTU}}
+	j := SiteJudgement{sitereport.Unreachable, podevent.LargePacketsLost, evidence, []Cause{SwitchMTU, GatewayMTU}}
 	switch {
 	case o.IsRouted: // All traffic with the site goes through the peer.
 	case o.PassedBefore > o.Passes:
@@ -133,51 +117,51 @@ func judgeSmallPeer(o Observation) Judgement {
 	case o.IsLimitShared:
 		j.Evidence += ", and so does another host"
 	default:
-		j.Verdict = Reachable
+		j.Verdict = sitereport.Reachable
 		j.Causes = []Cause{GatewayMTU, SwitchMTU}
 	}
 	return j
 }
 
 // judgeRoutedSilence allows for policies, which may drop the ICMP that is the only way to ask across a router.
-func judgeRoutedSilence(o Observation) Judgement {
-	if !o.HasAnswered || o.Neighbor == Passed || o.Relay != Failed {
-		return Judgement{Verdict: Unknown, Evidence: o.silence() + ", but a policy or firewall may be dropping them"}
+func judgeRoutedSilence(o SiteObservation) SiteJudgement {
+	if !o.HasAnswered || o.Neighbor == outcome.Passed || o.Relay != outcome.Failed {
+		return SiteJudgement{Verdict: sitereport.Unknown, Evidence: o.silence() + ", but a policy or firewall may be dropping them"}
 	}
-	return Judgement{Unreachable, podevent.SiteUnreachable, o.silence() + ", and no DHCP server answers either", []Cause{Tunnel, GatewayUplink, ReturnRoute}}
+	return SiteJudgement{sitereport.Unreachable, podevent.SiteUnreachable, o.silence() + ", and no DHCP server answers either", []Cause{Tunnel, GatewayUplink, ReturnRoute}}
 }
 
 // judgeSilence follows a request from the workload to the site and back, and stops where it was last seen.
-func judgeSilence(o Observation) Judgement {
-	lost := func(comparison string, causes ...Cause) Judgement {
-		return Judgement{Unreachable, podevent.SiteUnreachable, o.silence() + comparison, causes}
+func judgeSilence(o SiteObservation) SiteJudgement {
+	lost := func(comparison string, causes ...Cause) SiteJudgement {
+		return SiteJudgement{sitereport.Unreachable, podevent.SiteUnreachable, o.silence() + comparison, causes}
 	}
 	switch {
-	case o.HasUplink == Failed && o.HasAnswered:
+	case o.HasUplink == outcome.Failed && o.HasAnswered:
 		return lost("", NoUplink, GatewayDown) // the gateway may be on the node
-	case o.Sent == Failed && !o.Retagged:
+	case o.Sent == outcome.Failed && !o.Retagged:
 		return lost(", and they don't leave the node", BridgeFlow, BridgeVLAN, Stalled)
-	case o.Retagged && o.OtherMAC == Passed:
+	case o.Retagged && o.OtherMAC == outcome.Passed:
 		return lost(", and they leave the node on another VLAN", BridgeVLAN, BridgeFlow)
-	case o.Received == Passed:
-		return Judgement{Unreachable, podevent.SiteUnreachable, fmt.Sprintf("the replies of %s arrive at the node, but not at the workload", o.Peer), []Cause{BridgeFlow, BridgeVLAN, Stalled}}
-	case o.Neighbor == Passed:
+	case o.Received == outcome.Passed:
+		return SiteJudgement{sitereport.Unreachable, podevent.SiteUnreachable, fmt.Sprintf("the replies of %s arrive at the node, but not at the workload", o.Peer), []Cause{BridgeFlow, BridgeVLAN, Stalled}}
+	case o.Neighbor == outcome.Passed:
 		return lost(", although it answers another workload on the node", MACFilter, MACInUse, Inspection)
-	case o.OtherMAC == Passed:
+	case o.OtherMAC == outcome.Passed:
 		return lost(", although it answers the node's probes", Inspection, MACFilter, MACInUse)
-	case o.Multicast == Passed:
+	case o.Multicast == outcome.Passed:
 		return lost(", although a multicast reply comes back", MACFilter)
-	case o.OwnMAC == Passed:
+	case o.OwnMAC == outcome.Passed:
 		return lost(", although it answers the uplink's own MAC address", MACFilter)
 	case !o.HasAnswered:
-		return Judgement{Verdict: Unknown, Evidence: o.silence() + ", and has never done so"}
-	case o.Sent == Untested && !o.FromNode:
+		return SiteJudgement{Verdict: sitereport.Unknown, Evidence: o.silence() + ", and has never done so"}
+	case o.Sent == outcome.Untested && !o.FromNode:
 		return lost("", SwitchPort, GatewayDown, BridgeFlow)
 	}
 	return lost("", SwitchPort, GatewayDown, MACFilter) // the gateway may ignore the probes that would reveal a filter
 }
 
-func (o Observation) silence() string {
+func (o SiteObservation) silence() string {
 	switch {
 	case o.IsRouted:
 		return fmt.Sprintf("the router's next hop, %s, doesn't answer ICMP echo requests", o.Peer)

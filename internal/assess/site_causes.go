@@ -1,20 +1,7 @@
 // Copyright The ovn-dhcp-ipam Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package health
-
-import (
-	"fmt"
-	"strings"
-)
-
-// Cause is a fault that would explain an observation.
-type Cause struct {
-	// Name is for programs, and doesn't change.
-	Name   string
-	Text   string
-	Remedy string
-}
+package assess
 
 // These causes are on the node.
 var (
@@ -51,26 +38,9 @@ var (
 	ReturnRoute   = Cause{"return-route", "the site has no route back", "check the site's route to the network's subnet"}
 )
 
-// Describe returns causes as a clause of a message. It picks none of several.
-func Describe(causes []Cause) string {
-	if len(causes) == 1 {
-		return "cause: " + causes[0].Text
-	}
-	return "possible causes: " + numbered(causes, func(c Cause) string { return c.Text })
-}
-
-// Remedy returns what to do about causes, with the numbers that Describe gives them.
-func Remedy(causes []Cause) string {
-	if len(causes) == 1 {
-		return causes[0].Remedy
-	}
-	return numbered(causes, func(c Cause) string { return c.Remedy })
-}
-
-func numbered(causes []Cause, text func(Cause) string) string {
-	var items []string
-	for i, c := range causes {
-		items = append(items, fmt.Sprintf("(%d) %s", i+1, text(c)))
-	}
-	return strings.Join(items, "; ")
+// measuredCauses are those whose names an entry can have.
+var measuredCauses = []Cause{
+	NoUplink, UplinkDown, UplinkMTU, BridgeVLAN, BridgeFlow, Stalled,
+	SwitchPort, GatewayDown, MACFilter, MACInUse, Inspection, SwitchMTU, GatewayMTU,
+	Tunnel, GatewayUplink, ReturnRoute,
 }
