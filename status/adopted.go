@@ -9,7 +9,6 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -29,18 +28,6 @@ func (a *Attachment) setAdopted(e podnet.Entry, addresses portaddr.List) {
 	}
 	if a.Lease == podnet.StateLost {
 		a.Lease = podnet.StateBound
-	}
-}
-
-// addRejections adds the controller's rejections of claims, unless the node daemon has recorded such problems already.
-func (a *Attachment) addRejections(adoption *podnet.Adoption) {
-	if adoption == nil || isRecorded(a.Problems, podevent.AddressNotAdopted) {
-		return
-	}
-	// An open lease may be only the ADD's, of which a guest with a static address knows nothing.
-	works := a.reliesOnAdoption() || a.hasAddress() && a.Lease != podnet.StateOpen
-	for _, r := range adoption.Rejected {
-		a.Problems = append(a.Problems, Problem{Reason: podevent.AddressNotAdopted, Message: r.Message, Advisory: works, origin: annotationEntry})
 	}
 }
 

@@ -10,14 +10,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -87,6 +86,8 @@ type Attachment struct {
 	// Stations are the further DHCP clients behind the NIC of a virtual machine.
 	Stations []Station `json:"stations,omitempty"`
 	Problems []Problem `json:"problems,omitempty"`
+	// Findings say more about each of the Problems.
+	Findings []Finding `json:"findings,omitempty"`
 }
 
 // At returns the attachment with what is known at a time about the end of its lease. Of returns what was known when
@@ -133,22 +134,21 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 	if podend.Completed(pod) {
 		return nil
 	}
-	problems := reported.byPod[podnet.UID(pod)]
-	var out []Attachment
-	networks, err := podnet.AnnotationKeyOf(pod).Networks(pod)
-	if err != nil {
-		problems = append(slices.Clip(problems), Problem{Reason: podevent.InvalidAnnotation, Message: err.Error()})
+	describe := func(key string, e podnet.Entry, err error) Attachment {
+		record := assess.RecordOf(pod, key, e)
+		record.EntryError = err
+		record.Events = reported.byPod[podnet.UID(pod)]
+		return newAttachment(record)
 	}
-	recorded := recordedProblems(podnet.AnnotationKeyOf(pod).Value(pod))
+	var out []Attachment
+	networks, unreadable := podnet.AnnotationKeyOf(pod).Networks(pod)
 	for _, key := range networks.Keys() {
 		e, _, err := networks.Entry(key)
 		switch {
 		case err != nil && served(podnet.NADName(key)):
-			a := newAttachment(pod, key, podnet.Entry{}, problems)
-			a.Problems = append(a.Problems, Problem{Reason: podevent.InvalidAnnotation, Message: err.Error()})
-			out = append(out, a)
+			out = append(out, describe(key, podnet.Entry{}, err))
 		case err == nil && e.IPAMMode == podnet.IPAMTypeDHCP:
-			a := newAttachment(pod, key, e, slices.Concat(recorded[key], problems))
+			a := describe(key, e, nil)
 			if a.VM != "" && podnet.LauncherOf(pod, networks).Awaited() {
 				a.disablePort()
 				a.Standby = e.Migration != nil && e.Migration.Standby
@@ -168,7 +168,7 @@ func Of(pod *corev1.Pod, served func(nad string) bool, reported Problems) []Atta
 		e := entryOfOVNKubernetes(pod, s.NADKey)
 		isOver := e.MAC == nil && podend.Begun(pod)
 		if !isOver && served(s.Namespace+"/"+s.Name) {
-			out = append(out, newAttachment(pod, s.NADKey, e, problems))
+			out = append(out, describe(s.NADKey, e, unreadable))
 		}
 	}
 	for i, a := range out {
@@ -187,7 +187,8 @@ func entryOfOVNKubernetes(pod *corev1.Pod, key string) podnet.Entry {
 	return e
 }
 
-func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Problem) Attachment {
+func newAttachment(record assess.Record) Attachment {
+	pod, key, e := record.Pod, record.NADKey, record.Entry
 	a := Attachment{
 		Namespace: pod.Namespace, Pod: pod.Name, Node: pod.Spec.NodeName, VM: podnet.VMName(pod),
 		Network: key, Port: podnet.PortName(key, pod.Namespace, pod.Name), MAC: e.MAC.String(),
@@ -203,8 +204,7 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 		a.Lease = cmp.Or(e.DHCP.State, LeaseExternal)
 	}
 	a.setAdopted(e, addresses)
-	reported := entryproblem.Controller.Read(podnet.AnnotationKeyOf(pod).Value(pod))[key]
-	allowed := portaddr.Allowed(e, a.VM != "", reported.Problems)
+	allowed := portaddr.Allowed(e, a.VM != "", record.PortProblems)
 	a.PortSecurity = nicSecurity(e, a.VM != "", allowed)
 	a.Stations = stationsOf(e, allowed)
 	if i := slices.IndexFunc(e.Gateways, netip.Addr.Is4); i >= 0 {
@@ -233,22 +233,11 @@ func newAttachment(pod *corev1.Pod, key string, e podnet.Entry, problems []Probl
 	if e.DHCP.Answer != nil {
 		a.AnsweredBy = podnet.AnswerOVN
 	}
-	a.Problems = a.present(problems, e.MAC != nil)
-	a.addRejections(e.Adoption)
-	a.setAudit(audit.Read(podnet.AnnotationKeyOf(pod).Value(pod))[key])
+	a.AddFindings(assess.Recorded(record))
+	a.setAudit(record.Audit)
 	// Older daemons report a start without a lease only in an Event.
 	if a.Lease == podnet.StateLost && (e.DHCP.NeverLeased || a.has(podevent.StartedWithoutLease) && !a.has(podevent.DHCPLeaseLost)) {
 		a.Lease = LeasePending
-		if !a.has(podevent.StartedWithoutLease) {
-			a.Problems = append(a.Problems, Problem{Reason: podevent.StartedWithoutLease, Message: "the virtual machine has started without a lease, and no DHCP server has granted one yet"})
-		}
-	}
-	if a.Lease == podnet.StateLost && !a.has(podevent.DHCPLeaseLost) {
-		message := "the lease was lost, and no DHCP server has granted a new one"
-		if a.IPv6Only {
-			message = "the pod has lost its IPv6 addresses, and no router or DHCPv6 server has provided a new one"
-		}
-		a.Problems = append(a.Problems, Problem{Reason: podevent.DHCPLeaseLost, Message: message})
 	}
 	return a
 }
@@ -288,9 +277,9 @@ func (a Attachment) has(reason string) bool {
 
 // binding returns what the annotation and the problems of an attachment say about the binding of its port.
 func (a Attachment) binding() string {
-	i := slices.IndexFunc(a.Problems, func(p Problem) bool { return p.Reason == podevent.PortNotBound })
+	i := slices.IndexFunc(a.Findings, func(f Finding) bool { return f.Reason == podevent.PortNotBound })
 	switch {
-	case i >= 0 && (a.Problems[i].origin == annotationEntry || a.Problems[i].isAbout(a.Network)):
+	case i >= 0 && a.Findings[i].Subject.Network == a.Network:
 		return BindingFailed
 	case i >= 0, a.Lease == LeasePending, a.Lease == LeaseExternal, a.PortSecurity == SecurityDisabled: // the problem may be another attachment's
 		return ""

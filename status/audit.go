@@ -4,10 +4,7 @@
 package status
 
 import (
-	"slices"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // Audit describes an attachment that a NetworkGrant puts into audit mode.
@@ -28,7 +25,7 @@ const (
 	AuditNotReady = "not-ready"
 )
 
-// setAudit describes an attachment's audit mode, and removes the problems that don't apply in it.
+// setAudit describes an attachment's audit mode.
 func (a *Attachment) setAudit(state audit.State) {
 	if state.Grant == nil {
 		return
@@ -37,14 +34,9 @@ func (a *Attachment) setAudit(state audit.State) {
 		a.Audit = &Audit{State: AuditPending}
 		return
 	}
-	a.Problems = slices.DeleteFunc(a.Problems, func(p Problem) bool { return podevent.IsAboutEnforcement(p.Reason) })
-	if state.IsFull() {
-		a.Problems = append(a.Problems, Problem{Reason: podevent.TooManyAddresses, Message: audit.FullMessage(), Advisory: true})
-	}
 	switch {
 	case len(state.Report.WouldDrop) > 0:
 		a.Audit = &Audit{State: AuditNotReady, WouldDrop: state.Report.WouldDrop}
-		a.Problems = slices.DeleteFunc(a.Problems, func(p Problem) bool { return p.Reason == podevent.DHCPProbeExpired })
 	case state.Report.Observed && a.PortSecurity == SecurityAddress:
 		a.Audit = &Audit{State: AuditReady}
 	default:

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -29,7 +30,7 @@ func TestIPv6Only(t *testing.T) {
 			p.Labels = map[string]string{"vm.kubevirt.io/name": test.vm}
 		}
 		e := podnet.Entry{MAC: []byte{2, 0, 0, 0, 0, 1}, Addrs: test.addrs, DHCP: podnet.DHCPStatus{State: test.state, IPv6: true, IPv6Only: true}}
-		if a := newAttachment(p, "default/lan", e, nil); !a.IPv6Only || a.Lease != test.lease || a.PortSecurity != test.security || len(a.Problems) != test.problems {
+		if a := newAttachment(assess.RecordOf(p, "default/lan", e)); !a.IPv6Only || a.Lease != test.lease || a.PortSecurity != test.security || len(a.Problems) != test.problems {
 			t.Errorf("%s: %+v", name, a)
 		}
 	}

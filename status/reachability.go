@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -19,18 +20,12 @@ const (
 	ReachabilityUnknown = string(sitereport.Unknown)
 )
 
-// cutsOff reports whether a problem shows that frames don't pass. The state of a lease never does, since a guest may keep its address.
-func (p Problem) cutsOff() bool {
-	reasons := []string{podevent.SiteUnreachable, podevent.LargePacketsLost, podevent.InterfaceBroken, podevent.NoBridgeMapping}
-	return p.origin == annotationEntry && !p.Advisory && slices.Contains(reasons, p.Reason)
-}
-
 // reachability combines the node's measurement of the attachment's segment with what is known about the attachment itself.
 func (a Attachment) reachability(measured sitereport.Report) string {
 	switch {
 	case a.PortSecurity == SecurityDisabled:
 		return ReachabilityUnknown
-	case slices.ContainsFunc(a.Problems, Problem.cutsOff):
+	case slices.ContainsFunc(a.Findings, assess.CutsOff):
 		return Unreachable
 	case a.VM == "" && a.Lease == podnet.StateLost && len(a.IPv6) == 0: // the node has taken the address from the interface
 		return Unreachable

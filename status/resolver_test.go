@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -17,7 +18,7 @@ func TestResolver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := newAttachment(pod("web", "default/lan", annotation), "default/lan", e, nil)
+	a := newAttachment(assess.RecordOf(pod("web", "default/lan", annotation), "default/lan", e))
 	if !slices.Equal(a.IPv6DNS, []string{"2001:db8::53"}) || !slices.Equal(a.IPv6Search, []string{"example.org"}) {
 		t.Errorf("attachment %+v", a)
 	}

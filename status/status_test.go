@@ -212,7 +212,7 @@ func TestSchema(t *testing.T) {
 			if err := check(b.String()); err != nil {
 				t.Errorf("%s: %v:\n%s", format, err, b.String())
 			}
-			if broken := strings.Replace(b.String(), "bound", "tied", 1); broken != b.String() && check(broken) == nil {
+			if broken := strings.ReplaceAll(b.String(), "bound", "tied"); broken != b.String() && check(broken) == nil {
 				t.Errorf("%s: the schema takes a state that there isn't", format)
 			}
 		}
@@ -263,7 +263,7 @@ func TestMemory(t *testing.T) {
 	if !reported.Dropped || reported.kept != MaxProblems {
 		t.Errorf("%d problems are kept, want %d", reported.kept, MaxProblems)
 	}
-	if out < more*(maxMessage+100) {
+	if out < more*400 {
 		t.Errorf("%d bytes were written", out)
 	}
 }
@@ -305,7 +305,9 @@ func TestBindingIgnoresWording(t *testing.T) {
 		"no chassis has bound default/lan.":                BindingFailed,
 		"no chassis has bound default/lan/1.":              "",
 	} {
-		a := Attachment{Network: "default/lan", Problems: []Problem{{Reason: podevent.PortNotBound, Message: message}}}
+		var reported Problems
+		reported.Add(warning("web", podevent.PortNotBound, message, now))
+		a := Of(pod("web", "", entry("10.1.192.142/24", "bound")), served, reported)[0]
 		if got := a.binding(); got != want {
 			t.Errorf("%q: binding() = %q, want %q", message, got, want)
 		}

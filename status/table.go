@@ -215,6 +215,9 @@ func (t *table) row(a Attachment) []string {
 		if p.Advisory {
 			text = "note:" + text
 		}
+		if !p.Advisory && a.isOnlyAtRiskOf(p.Reason) {
+			text = "risk:" + text
+		}
 		if t.wide {
 			text += ": " + p.Message
 		}

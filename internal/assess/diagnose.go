@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -20,38 +19,52 @@ type place struct {
 // places returns all places in order. Each needs those before it.
 func places(l layout) []place {
 	before := []place{
-		{"pod", lookAtPod},
-		{"network", lookAtNetwork},
+		{placePod, lookAtPod},
+		{placeNetwork, lookAtNetwork},
 		{PlaceDaemon, lookAtDaemon},
 		{PlaceVSwitch, lookAtVSwitch},
 	}
 	toSwitch := []place{
-		{"port limit", lookAtPortLimit},
+		{placePortLimit, lookAtPortLimit},
 		{placeCall, lookAtCall},
-		{"interface", lookAtInterface},
+		{placeInterface, lookAtInterface},
 		{PlaceController, lookAtController},
 		{PlaceNorthbound, lookAtNorthbound},
-		{"southbound database", lookAtSouthbound},
-		{"logical port", lookAtPort},
-		{"binding", lookAtBinding},
+		{placeSouthbound, lookAtSouthbound},
+		{placePort, lookAtPort},
+		{placeBinding, lookAtBinding},
 	}
 	back := []place{
 		{placeLease, lookAtLease},
-		{"address", lookAtAddress},
+		{placeAddress, lookAtAddress},
 		{placeSecurity, lookAtPortSecurity},
 		{"policies", lookAtPolicies},
 		{PlaceGateway, lookAtGateway},
 		{PlaceMTU, lookAtMTU},
-		{"CNI CHECK", lookAtCheck},
+		{placeCheck, lookAtCheck},
 	}
 	return slices.Concat(before, l.onNode(), toSwitch, l.toServer(), back)
 }
 
 const (
-	placeCall     = "CNI call"
-	placeServer   = "DHCP server"
-	placeLease    = "lease"
-	placeSecurity = "port security"
+	placePod         = "pod"
+	placeNetwork     = "network"
+	placeMapping     = "bridge mapping"
+	placePortLimit   = "port limit"
+	placeInterface   = "interface"
+	placeSouthbound  = "southbound database"
+	placePort        = "logical port"
+	placeBinding     = "binding"
+	placeGatewayNode = "gateway node"
+	placeAddress     = "address"
+	placeCheck       = "CNI CHECK"
+	placeFilters     = "node filters"
+	placeBandwidth   = "bandwidth"
+	placeNodePorts   = "node ports"
+	placeCall        = "CNI call"
+	placeServer      = "DHCP server"
+	placeLease       = "lease"
+	placeSecurity    = "port security"
 )
 
 // These are the places that Evidence.At can check for a whole network.
@@ -78,34 +91,36 @@ type attachment struct {
 	entry    podnet.Entry
 	hasEntry bool
 	entryErr error
+	record   Record
 	// add is the last ADD of this pod, unless the pod is attached.
 	add *Add
 }
 
-// diagnose follows an attachment from the pod to the DHCP server and back. It looks at
-// every place. The attachment stops at the first place that Failed, and later findings
-// can be consequences of that.
-func diagnose(now time.Time, e Evidence) []Result {
+func attachmentOf(now time.Time, e Evidence) *attachment {
 	a := &attachment{Evidence: &e, now: now, layout: layoutOf(&e)}
 	if e.Subject != nil {
 		a.node = e.Subject.Spec.NodeName
 		a.entry, a.hasEntry, a.entryErr = podnet.AnnotationKeyOf(e.Subject).Entry(e.Subject, e.NADKey)
+		a.record = RecordOf(e.Subject, e.NADKey, a.entry)
+		a.record.Events = e.sandboxEvents()
 	}
 	if n := e.Node; n != nil && n.Add != nil && e.Subject != nil && !n.Attached && (n.Add.UID == "" || n.Add.UID == podnet.UID(e.Subject)) {
 		a.add = n.Add
 	}
+	return a
+}
+
+// checkPlaces follows the attachment from the pod to the DHCP server and back. It looks at every place. The attachment stops
+// at the first place that has failed, and later results can be consequences of that.
+func (a *attachment) checkPlaces() Results {
 	var findings []Result
 	for _, p := range slices.Concat(places(a.layout), a.stationPlaces(), a.nodeFaultPlaces()) {
 		f := p.look(a)
 		f.Place = p.name
 		findings = append(findings, a.inAuditMode(f))
-		if e.Subject == nil {
+		if a.Subject == nil {
 			return findings
 		}
-	}
-	if f, broken := a.unexplainedFailure(); broken && !slices.ContainsFunc(findings, Result.hasFailed) {
-		f.Place = placeCall
-		findings[slices.IndexFunc(findings, func(f Result) bool { return f.Place == placeCall })] = f
 	}
 	return slices.Concat(findings, a.dropFindings(), a.auditFindings())
 }
@@ -125,9 +140,3 @@ func (a *attachment) unexplainedFailure() (f Result, broken bool) {
 	}
 	return Result{}, false
 }
-
-// Trace checks an attachment at every place.
-func Trace(now time.Time, e Evidence) Results { return diagnose(now, e) }
-
-// Diagnose returns a Trace in its released form.
-func Diagnose(now time.Time, e Evidence) []tracerow.Finding { return Trace(now, e).Rows() }

@@ -38,8 +38,8 @@ func (layer2) onNode() []place { return nil }
 
 func (l layer2) toServer() []place {
 	return []place{
-		{"gateway node", l.lookAtGatewayNode},
-		{"bridge mapping", l.lookAtMapping},
+		{placeGatewayNode, l.lookAtGatewayNode},
+		{placeMapping, l.lookAtMapping},
 		{"next hop", l.lookAtNextHop},
 		{placeServer, l.lookAtServer},
 		{"scope", l.lookAtScope},

@@ -64,7 +64,7 @@ func (l localnet) moved(conf *podnet.NetConf, n *Node) string {
 	return n.movedTo(l.describe(conf))
 }
 
-func (localnet) onNode() []place { return []place{{"bridge mapping", lookAtMapping}} }
+func (localnet) onNode() []place { return []place{{placeMapping, lookAtMapping}} }
 
 func (localnet) toServer() []place { return []place{{placeServer, lookAtServers}} }
 

@@ -24,10 +24,10 @@ func (a *attachment) nodeFaultPlaces() (faults []place) {
 		return nil
 	}
 	if a.Node.FilterError != "" {
-		faults = append(faults, place{"node filters", lookAtFilterError})
+		faults = append(faults, place{placeFilters, lookAtFilterError})
 	}
 	if a.Node.Unpoliced && a.hasEgressLimit() {
-		faults = append(faults, place{"bandwidth", lookAtUnenforcedLimit})
+		faults = append(faults, place{placeBandwidth, lookAtUnenforcedLimit})
 	}
 	return faults
 }

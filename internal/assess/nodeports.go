@@ -33,7 +33,7 @@ func CheckInbound(e Evidence) Results {
 		return nil
 	}
 	f := e.Node.NodePorts.finding(e.Node.Bridge, podnet.VMName(e.Subject) != "")
-	f.Place = "node ports"
+	f.Place = placeNodePorts
 	return []Result{f}
 }
 

@@ -4,6 +4,7 @@
 package finding
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -54,13 +55,14 @@ func (s Subject) String() string {
 	if s.Namespace != "" {
 		name = s.Namespace + "/" + name
 	}
+	segment := cmp.Or(s.Segment, "network "+s.Network)
 	switch {
 	case s.Kind == Node:
 		return "node " + s.Node
 	case s.Kind == Segment && s.Node != "":
-		return fmt.Sprintf("%s, on node %s", s.Segment, s.Node)
+		return fmt.Sprintf("%s, on node %s", segment, s.Node)
 	case s.Kind == Segment:
-		return s.Segment
+		return segment
 	case s.Kind == Workload:
 		return "pod " + name
 	}

@@ -246,6 +246,7 @@ func (l *lister) watch(namespace, node string, wanted func(status.Attachment) bo
 func comparable(all []status.Attachment) []status.Attachment {
 	all = slices.Clone(all)
 	for i := range all {
+		all[i].Findings = nil // The problems say the same.
 		all[i].Problems = slices.Clone(all[i].Problems)
 		for j := range all[i].Problems {
 			all[i].Problems[j].Time = time.Time{}

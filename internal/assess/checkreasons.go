@@ -1,0 +1,72 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// These reasons come only from the checks of a trace, and have no Event.
+const (
+	reasonPodNotRunning     = "PodNotRunning"
+	reasonNoVSwitch         = "OpenVSwitchUnavailable"
+	reasonNoNorthbound      = "NorthboundUnavailable"
+	reasonNoSouthbound      = "SouthboundUnavailable"
+	reasonPortLimit         = "PortLimitReached"
+	reasonPortOutOfDate     = "PortOutOfDate"
+	reasonNoPlugin          = "PluginNotInstalled"
+	reasonCheckFailed       = "CheckFailed"
+	reasonCheckWarned       = "CheckWarned"
+	reasonAwaitsMigration   = "AwaitsMigration"
+	reasonBandwidthIgnored  = "BandwidthNotEnforced"
+	reasonNodePortsDiverted = "NodePortsDiverted"
+	reasonCNICheckFails     = "CNICheckFails"
+)
+
+// checkMeanings is like meanings. The flows of a running workload outlast the daemons and databases that have made them.
+var checkMeanings = map[string]meaning{
+	reasonPodNotRunning: {kind: finding.Workload, impact: finding.Advice},
+	reasonNoVSwitch:     {kind: finding.Node, impact: finding.AtRisk},
+	reasonNoNorthbound:  {kind: finding.Node, impact: finding.AtRisk},
+	reasonNoSouthbound:  {kind: finding.Node, impact: finding.AtRisk},
+	reasonNoPlugin:      {kind: finding.Node, impact: finding.AtRisk},
+	reasonPortLimit:     {kind: finding.Segment, impact: finding.AtRisk},
+	reasonCNICheckFails: {kind: finding.Workload, impact: finding.AtRisk},
+}
+
+// failureReasons has the reason of a failure at each place, for the checks that name none.
+var failureReasons = map[string]string{
+	placePod:         reasonPodNotRunning,
+	placeNetwork:     podevent.InvalidNetworkConfig,
+	PlaceDaemon:      podevent.NodeDaemonNotReady,
+	PlaceVSwitch:     reasonNoVSwitch,
+	placeMapping:     podevent.NoBridgeMapping,
+	placePortLimit:   reasonPortLimit,
+	placeCall:        podevent.NotAttached,
+	placeInterface:   podevent.InterfaceBroken,
+	PlaceController:  podevent.ControllerNotReady,
+	PlaceNorthbound:  reasonNoNorthbound,
+	placeSouthbound:  reasonNoSouthbound,
+	placePort:        reasonPortOutOfDate,
+	placeBinding:     podevent.PortNotBound,
+	placeGatewayNode: podevent.NoGatewayNode,
+	placeSecurity:    reasonPortOutOfDate,
+	PlaceGateway:     podevent.SiteUnreachable,
+	PlaceMTU:         podevent.LargePacketsLost,
+	placeFilters:     podevent.FiltersNotInstalled,
+	placeCheck:       reasonCNICheckFails,
+}
+
+// warningReasons is like failureReasons.
+var warningReasons = map[string]string{
+	placeNetwork:   podevent.UnknownNetworkConfigKey,
+	placePortLimit: reasonPortLimit,
+	placeCall:      reasonAwaitsMigration,
+	placePort:      reasonAwaitsMigration,
+	PlaceMTU:       podevent.LargePacketsLost,
+	placeCheck:     reasonNoPlugin,
+	placeBandwidth: reasonBandwidthIgnored,
+	placeNodePorts: reasonNodePortsDiverted,
+}

@@ -1,0 +1,147 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Event is what is kept of a warning on a pod.
+type Event struct {
+	Reason, Message string
+	Time            time.Time
+
+	origin  origin
+	network string // the one that the node daemon has named
+	facts   string // the Event's podevent.FactsAnnotation
+}
+
+// origin says who has created an Event, and so how far it tells the present state.
+type origin int
+
+const (
+	// fromOlderController is withdrawn, unless the controller restarts. Nothing else shows that controller's problems.
+	fromOlderController origin = iota
+	// fromController stands for a controller that has its present problems in the pod's annotation.
+	fromController
+	// fromNode stands for the node daemon and the kubelet, which never withdraw an Event.
+	fromNode
+)
+
+// These limit how many bytes are kept of an Event. The error of an ADD has room for its causes and remedies.
+const (
+	maxEventMessage = 500
+	maxSandboxError = 1000
+	maxEventFacts   = 1000
+)
+
+// EventOf returns what an Event of type Warning says.
+func EventOf(e *corev1.Event) Event {
+	message := shortCopy(e.Message, maxEventMessage)
+	if e.Reason == podevent.FailedCreatePodSandBox {
+		message = shortCopy(sandboxError(e.Message), maxSandboxError)
+	}
+	kept := Event{Reason: e.Reason, Message: message, Time: e.LastTimestamp.UTC(), origin: originOf(e), network: networkOfEvent(e, message)}
+	if facts := e.Annotations[podevent.FactsAnnotation]; len(facts) <= maxEventFacts {
+		kept.facts = facts
+	}
+	return kept
+}
+
+// shortCopy copies a text, so that the memory of the rest of the Event is released.
+func shortCopy(text string, limit int) string {
+	return strings.Clone(plaintext.Shorten(text, limit))
+}
+
+func originOf(e *corev1.Event) origin {
+	switch {
+	case e.Source.Component == podevent.NodeComponent, e.Reason == podevent.FailedCreatePodSandBox:
+		return fromNode
+	case entryproblem.IsAdvisory(e.Reason) && e.Annotations[podevent.AdviceRecordedAnnotation] == "":
+		return fromOlderController
+	case e.Annotations[podevent.RecordedAnnotation] != "":
+		return fromController
+	}
+	return fromOlderController
+}
+
+// networkOfEvent returns the network that an Event is about; "" if it names none. The node daemon reports on one
+// network at a time, and the controller on all. message is the part of the Event's message that is kept.
+func networkOfEvent(e *corev1.Event, message string) string {
+	if e.Source.Component != podevent.NodeComponent {
+		return ""
+	}
+	if network, ok := e.Annotations[podevent.NetworkAnnotation]; ok {
+		return shortCopy(network, maxEventMessage)
+	}
+	return podevent.NetworkInMessage(message)
+}
+
+// Replaces reports whether two Events are about the same problem. The node daemon reports on one attachment at a time.
+func (e Event) Replaces(other Event) bool {
+	if other.Reason != e.Reason || other.network != e.network {
+		return false
+	}
+	if e.origin != fromNode || e.facts == "" || other.facts == "" {
+		return true
+	}
+	return podevent.Problem{Facts: e.facts}.Attachment() == podevent.Problem{Facts: other.facts}.Attachment()
+}
+
+func (e Event) isAbout(nadKey string) bool {
+	return podevent.Problem{Reason: e.Reason, Message: e.Message, Facts: e.facts}.IsAboutAttachment(nadKey)
+}
+
+// eventFindings returns the findings for those of a pod's Events that still apply to the attachment.
+func (a *attachment) eventFindings() (findings []finding.Finding) {
+	for _, e := range a.record.Events {
+		if !a.stillApplies(e) {
+			continue
+		}
+		f := a.newFinding(e.Reason, e.Message)
+		f.Observations[0].Time = e.Time
+		if entryproblem.IsAdvisory(e.Reason) || e.origin == fromNode && !explainsMissingAddress(e.Reason) {
+			f.Impact = finding.Advice
+		}
+		if !e.isAbout(a.NADKey) { // It may be about another attachment of the pod.
+			f.Subject.Network = ""
+		}
+		findings = append(findings, f)
+	}
+	return findings
+}
+
+func (a *attachment) stillApplies(e Event) bool {
+	switch {
+	case e.origin == fromOlderController:
+		return true
+	case e.origin == fromController:
+		return !a.hasEntry // It may say why the last ADD has failed.
+	case e.facts != "" && !e.isAbout(a.NADKey), a.isRecorded(e.Reason), IsMeasured(e.Reason):
+		return false
+	case e.Reason == podevent.FailedCreatePodSandBox:
+		return a.isStarting()
+	case e.Reason == podevent.PortSecurityOpen:
+		return !a.hasAddress() || a.entry.DHCP.State == podnet.StateOpen
+	}
+	return !a.hasUsableAddress() || !explainsMissingAddress(e.Reason)
+}
+
+// explainsMissingAddress reports whether the node's Events with this reason say why there is no address.
+func explainsMissingAddress(reason string) bool {
+	return slices.Contains([]string{
+		podevent.DHCPLeaseLost, podevent.DHCPProbeExpired, podevent.StartedWithoutLease, podevent.MACAddressInUse, podevent.FailedCreatePodSandBox,
+		podevent.AddressNotAdopted,
+	}, reason)
+}
