@@ -97,6 +97,13 @@ func newResult(verdict Verdict, remedy, observation string) Result {
 	return r.withRemedies(finding.Remedy{Text: remedy})
 }
 
+// NotChecked returns the result of a check whose tool has failed.
+func NotChecked(place string, err error, remedy string) Result {
+	r := newResult(Unknown, remedy, err.Error())
+	r.Place = place
+	return r
+}
+
 func ok(format string, args ...any) Result { return newResult(OK, "", fmt.Sprintf(format, args...)) }
 
 func failed(remedy, format string, args ...any) Result {

@@ -11,15 +11,17 @@ import (
 )
 
 // Text returns a diagnosis for people, with a line for each of its Relevant findings.
-func Text(findings []Finding) string {
-	text := Lines(Relevant(findings))
+func Text(findings []Finding) string { return Lines(Relevant(findings)) + Summary(findings) }
+
+// Summary returns the line that ends a diagnosis, or "" if it stops somewhere.
+func Summary(findings []Finding) string {
 	switch {
 	case Stop(findings) != nil:
-		return text
+		return ""
 	case slices.ContainsFunc(findings, func(f Finding) bool { return f.Verdict != OK && f.Verdict != Skipped }):
-		return text + "nothing has failed\n"
+		return "nothing has failed\n"
 	}
-	return text + "all in order\n"
+	return "all in order\n"
 }
 
 // Relevant returns the findings up to the place where the attachment stops, and those about frames that are or would be dropped.
@@ -42,12 +44,17 @@ func Lines(findings []Finding) (text string) {
 	return text
 }
 
-func line(f Finding) string {
+// Columns returns the verdict and the place, which begin the line of a finding.
+func Columns(f Finding) string {
 	mark := string(f.Verdict)
 	if f.Verdict == Failed {
 		mark = "FAILED"
 	}
-	text := fmt.Sprintf("  %-8s %-20s %s\n", mark, f.Place, podnet.Printable(f.Evidence))
+	return fmt.Sprintf("  %-8s %-20s ", mark, f.Place)
+}
+
+func line(f Finding) string {
+	text := Columns(f) + podnet.Printable(f.Evidence) + "\n"
 	if f.Remedy != "" {
 		text += fmt.Sprintf("  %-8s %-20s %s\n", "", "what to do:", podnet.Printable(f.Remedy))
 	}

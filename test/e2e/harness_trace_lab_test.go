@@ -7,6 +7,7 @@ package e2e
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,8 +18,13 @@ import (
 // output.
 func (w *world) runReport(node int, args ...string) string {
 	out, _ := w.Lab.Nodes[node].Command(w.t.Context(), w.plainProduct(), args...).CombinedOutput()
-	return string(out)
+	return unwrapped(string(out))
 }
+
+var wrappedLine = regexp.MustCompile(`\n( {14}| {32})(\S)`)
+
+// unwrapped joins the lines that trace has wrapped, so that a test can look for a phrase.
+func unwrapped(report string) string { return wrappedLine.ReplaceAllString(report, " $2") }
 
 // waitForReport waits until the output of status or trace has all texts, and returns it.
 func (w *world) waitForReport(node int, args []string, texts ...string) (out string) {

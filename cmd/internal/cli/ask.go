@@ -96,7 +96,7 @@ func (d daemons) hasZones(ctx context.Context) bool {
 	}
 	h := newHealth()
 	err := d.api.EachDaemon(ctx, d.namespace, h.add)
-	return err == nil && h.zoned
+	return err == nil && h.HasZones
 }
 
 // exec asks a daemon, node or controller, in its pods on a node. Node "" stands for all.

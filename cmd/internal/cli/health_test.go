@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
@@ -55,15 +56,15 @@ func TestDaemonHealth(t *testing.T) {
 		{"interconnect-node a ready", false, podevent.ControllerNotReady},
 	} {
 		h := newHealth()
-		h.deployed = test.deployed
+		h.IsDeployed = test.deployed
 		for text := range strings.SplitSeq(test.pods, ",") {
 			h.add(podOf(text))
 		}
 		got := ""
-		for _, p := range h.problems("a") {
+		for _, p := range assess.Around(&corev1.Pod{Spec: corev1.PodSpec{NodeName: "a"}}, "default/lan", assess.Surroundings{Daemons: &h.Daemons}, nil) {
 			got += p.Reason
-			if strings.Contains(test.pods, "zone") && !strings.Contains(p.Message, "zone a") {
-				t.Errorf("%s: the message %q doesn't name the zone", test.pods, p.Message)
+			if strings.Contains(test.pods, "zone") && !strings.Contains(p.Message(), "zone a") {
+				t.Errorf("%s: the message %q doesn't name the zone", test.pods, p.Message())
 			}
 		}
 		if got != test.want {

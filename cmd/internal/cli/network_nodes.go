@@ -70,7 +70,7 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 			continue
 		}
 		nodes[i].Daemon = pod.Name
-		nodes[i].ZoneProblem = h.zoneProblem(node.Name)
+		nodes[i].ZoneProblem = h.ZoneProblem(node.Name)
 		if pod.Status.Phase != corev1.PodRunning {
 			nodes[i].Err = fmt.Errorf("pod %s/%s is %s", pod.Namespace, pod.Name, pod.Status.Phase)
 		}

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // ovnTraceTimeout is how long ovn-trace may take. It reads the whole southbound database.
@@ -27,7 +27,7 @@ type ovnTools struct {
 
 // follow has ovn-trace follow packets, and returns what has become of them. If ovn-trace can't run,
 // it says why, once.
-func (o ovnTools) follow(ctx context.Context, packets []trace.Packet) (findings []trace.Finding) {
+func (o ovnTools) follow(ctx context.Context, packets []assess.Packet) (results assess.Results) {
 	ctx, cancel := context.WithTimeout(ctx, ovnTraceTimeout)
 	defer cancel()
 	var failure error
@@ -35,13 +35,13 @@ func (o ovnTools) follow(ctx context.Context, packets []trace.Packet) (findings 
 		if failure == nil {
 			var out []byte
 			if out, failure = o.run(ctx, p.Command); failure != nil {
-				findings = append(findings, trace.Finding{Place: p.Command[0], Verdict: trace.Unknown, Evidence: failure.Error(), Remedy: "name a container that has it with --ovn-pod, or set OVN_SB_DB"})
+				results = append(results, assess.NotChecked(p.Command[0], failure, "name a container that has it with --ovn-pod, or set OVN_SB_DB"))
 			}
 			p.Followed = string(out)
 		}
-		findings = append(findings, p.Finding())
+		results = append(results, assess.CheckPacket(p))
 	}
-	return findings
+	return results
 }
 
 func (o ovnTools) run(ctx context.Context, command []string) ([]byte, error) {

@@ -15,8 +15,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/source/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
@@ -164,29 +164,11 @@ func (l *lister) attachments(pod *corev1.Pod, wanted func(status.Attachment) boo
 		if a.Lease == status.LeaseExternal || config.AttachedByOVNKubernetes(pod, a.Network) {
 			continue // neither our rules for NADs nor our daemons matter to it
 		}
-		if config.blocks(pod) {
-			message := fmt.Sprintf("NetworkAttachmentDefinition %s does not exist", podnet.NADName(a.Network))
-			found[i].Problems = append(found[i].Problems, status.Problem{Reason: podevent.NetworkNotFound, Message: message})
-			continue
-		}
-		if err := config.Refusal(); err != nil && !a.Works() {
-			found[i].Problems = append(found[i].Problems, status.Problem{Reason: podevent.InvalidNetworkConfig, Message: err.Error()})
-		}
-		found[i].AddDaemonProblems(l.daemonProblems(pod.Spec.NodeName))
-		found[i].Problems = append(found[i].Problems, l.missingAddProblems(found[i])...)
+		_, isDirectory := l.from.(directorySource)
+		around := assess.Surroundings{LacksNAD: config.blocks(pod), NADRefusal: config.Refusal(), Daemons: l.daemons(), HasNoKubelet: isDirectory}
+		found[i].AddFindings(assess.Around(pod, a.Network, around, a.Findings))
 	}
 	return slices.DeleteFunc(found, func(a status.Attachment) bool { return !wanted(a) })
-}
-
-// missingAddProblems returns a problem if nothing explains why an attachment in a directory has no entry. A failed ADD
-// removes its entry, and only a kubelet would report its error in an Event.
-func (l *lister) missingAddProblems(a status.Attachment) []status.Problem {
-	_, isDirectory := l.from.(directorySource)
-	isExplained := slices.ContainsFunc(a.Problems, func(p status.Problem) bool { return !p.Advisory })
-	if !isDirectory || a.MAC != "" || isExplained {
-		return nil
-	}
-	return []status.Problem{{Reason: podevent.NotAttached, Message: "the CNI ADD has failed or is yet to come; trace shows its error"}}
 }
 
 // watchPause is the time between the end of a watch and the next one.

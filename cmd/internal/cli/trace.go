@@ -17,8 +17,10 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/podnic"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/installation"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -73,11 +75,16 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 		e := collect(ctx, from, d, pod, key, o.packet)
 		e.WorkingNode = findWorkingNode(ctx, d, e)
 		reviewGrants(ctx, d, e)
-		t := tracedAttachment{Pod: pod.Namespace + "/" + pod.Name, Network: key, Findings: trace.Diagnose(time.Now(), e), Needs: trace.Needs(e)}
+		now := time.Now()
+		checks := assess.Trace(now, e)
+		var packets assess.Results
 		if o.packet {
-			t.Packets = append(o.tools.follow(ctx, trace.Packets(e)), e.InboundFindings()...)
+			packets = assess.Complete(now, e, append(o.tools.follow(ctx, assess.Packets(e)), assess.CheckInbound(e)...))
 		}
-		traces = append(traces, t)
+		traces = append(traces, tracedAttachment{
+			Pod: pod.Namespace + "/" + pod.Name, Network: key, Findings: checks.Rows(), Packets: packets.Rows(), Needs: assess.Needs(e),
+			Assessment: slices.Concat(checks, packets).Findings(),
+		})
 	}
 	return traces, nil
 }
@@ -90,6 +97,8 @@ type tracedAttachment struct {
 	Packets  []trace.Finding `json:"packets,omitempty"`
 	// Needs is what the site must provide.
 	Needs []string `json:"needs,omitempty"`
+	// Assessment is the conclusion from all checks.
+	Assessment []finding.Finding `json:"assessment"`
 }
 
 // report prints traces. Its error says where the first one stops that does.
@@ -104,11 +113,7 @@ func report(traces []tracedAttachment, output string) (err error) {
 	}
 	for _, t := range traces {
 		printLine(os.Stdout, "pod %s, network %s", t.Pod, t.Network)
-		fmt.Print(trace.Text(t.Findings))
-		if len(t.Packets) > 0 {
-			fmt.Print(trace.PacketsText(t.Packets))
-		}
-		fmt.Print(trace.NeedsText(t.Needs))
+		fmt.Print(t.text(time.Now(), outputWidth()))
 	}
 	return err
 }

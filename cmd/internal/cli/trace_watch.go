@@ -7,10 +7,12 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -53,7 +55,7 @@ func printChanges(before, now []tracedAttachment, output string) error {
 			return printJSON(now)
 		}
 		printLine(os.Stdout, "%s pod %s, network %s", time.Now().Format(time.TimeOnly), t.Pod, t.Network)
-		fmt.Print(trace.Lines(changed))
+		fmt.Print(checkLines(changed, outputWidth()), finding.Text(newAdvice(before, t), time.Now(), outputWidth()))
 	}
 	return nil
 }
@@ -62,12 +64,7 @@ func printChanges(before, now []tracedAttachment, output string) error {
 // The evidence of other findings has times that change with each check.
 func changedFindings(before []tracedAttachment, now tracedAttachment) []trace.Finding {
 	shown := func(t tracedAttachment) []trace.Finding { return append(trace.Relevant(t.Findings), t.Packets...) }
-	var known []trace.Finding
-	for _, t := range before {
-		if t.Pod == now.Pod && t.Network == now.Network {
-			known = shown(t)
-		}
-	}
+	known := shown(earlierTrace(before, now))
 	return slices.DeleteFunc(shown(now), func(f trace.Finding) bool {
 		return slices.ContainsFunc(known, func(old trace.Finding) bool {
 			if f.Place != trace.PlaceDrops && f.Place != trace.PlaceAudit {
@@ -76,4 +73,24 @@ func changedFindings(before []tracedAttachment, now tracedAttachment) []trace.Fi
 			return old == f
 		})
 	})
+}
+
+// newAdvice returns the part of an attachment's assessment that has a new reason, impact or remedy.
+func newAdvice(before []tracedAttachment, now tracedAttachment) []finding.Finding {
+	known := earlierTrace(before, now).Assessment
+	return slices.DeleteFunc(slices.Clone(now.Assessment), func(f finding.Finding) bool {
+		return slices.ContainsFunc(known, func(old finding.Finding) bool {
+			return old.Reason == f.Reason && old.Impact == f.Impact && reflect.DeepEqual(old.Remedies, f.Remedies)
+		})
+	})
+}
+
+// earlierTrace returns the last trace of the same attachment, or the zero value.
+func earlierTrace(before []tracedAttachment, now tracedAttachment) tracedAttachment {
+	for _, t := range before {
+		if t.Pod == now.Pod && t.Network == now.Network {
+			return t
+		}
+	}
+	return tracedAttachment{}
 }

@@ -1,0 +1,65 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// Daemons is the state of the daemons' pods.
+type Daemons struct {
+	// Nodes and Controllers have the pods by the node that they serve, "" for all nodes.
+	Nodes, Controllers map[string][]DaemonPod
+	// IsDeployed says that the controller has a Deployment, though it has no pod.
+	IsDeployed bool
+	// HasZones says that each node is a zone, which needs a controller of its own.
+	HasZones bool
+}
+
+// DaemonPod is a pod of one of the daemons.
+type DaemonPod struct {
+	Name    string // with its namespace
+	IsReady bool
+	// IsFailing says that the process runs, but fails its readiness probe.
+	IsFailing bool
+}
+
+// ZoneProblem says what is wrong with the controller of a node's own zone. It returns "" if nothing is, or without zones.
+func (d *Daemons) ZoneProblem(node string) string {
+	why := d.controllerProblem(node)
+	if !d.HasZones || why == "" {
+		return ""
+	}
+	return fmt.Sprintf("zone %s has no working controller, so its ports and policies are not updated: %s", node, why)
+}
+
+func (d *Daemons) controllerProblem(node string) string {
+	if len(d.Controllers) == 0 && !d.IsDeployed && !d.HasZones {
+		return "" // it is embedded in another program
+	}
+	pods, ownZone := d.Controllers[node]
+	if !ownZone {
+		pods = d.Controllers[""]
+	}
+	for _, p := range pods {
+		if p.IsFailing { // a standby is ready even if the leader has no database
+			return "pod " + p.Name + " is running but not ready (check its connection to the northbound database)"
+		}
+	}
+	return noneReady(pods, podevent.ControllerComponent, node)
+}
+
+// noneReady returns "" if one of a daemon's pods is ready, and otherwise what is wrong.
+func noneReady(pods []DaemonPod, app, node string) string {
+	if len(pods) == 0 {
+		return "no pod of " + app + " serves node " + node
+	}
+	if slices.ContainsFunc(pods, func(p DaemonPod) bool { return p.IsReady }) {
+		return ""
+	}
+	return "pod " + pods[0].Name + " is not ready"
+}

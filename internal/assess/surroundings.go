@@ -1,0 +1,60 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// Surroundings is what the API says about an attachment's NAD and daemons.
+type Surroundings struct {
+	// LacksNAD says that the NAD doesn't exist, which keeps the pod from getting a sandbox.
+	LacksNAD bool
+	// NADRefusal says why the NAD is rejected for new attachments.
+	NADRefusal error
+	// Daemons is nil if nothing is known about their pods.
+	Daemons *Daemons
+	// HasNoKubelet says that nobody reports a failed ADD in an Event.
+	HasNoKubelet bool
+}
+
+// Around returns the findings that an attachment's surroundings add to those that are Recorded.
+func Around(pod *corev1.Pod, nadKey string, s Surroundings, recorded []finding.Finding) (findings []finding.Finding) {
+	read := sync.OnceValue(func() *attachment { // Most attachments never need their entry parsed again.
+		e, _, _ := podnet.AnnotationKeyOf(pod).Entry(pod, nadKey) // Recorded reports an unreadable one.
+		return Record{Pod: pod, NADKey: nadKey, Entry: e}.attachment()
+	})
+	add := func(reason, observation string) { findings = append(findings, read().newFinding(reason, observation)) }
+	if s.LacksNAD {
+		add(podevent.NetworkNotFound, fmt.Sprintf("NetworkAttachmentDefinition %s does not exist", podnet.NADName(nadKey)))
+		return findings
+	}
+	if s.NADRefusal != nil && (slices.ContainsFunc(recorded, isFault) || read().isStarting()) {
+		add(podevent.InvalidNetworkConfig, s.NADRefusal.Error())
+	}
+	if d, node := s.Daemons, pod.Spec.NodeName; d != nil && node != "" {
+		if why := noneReady(d.Nodes[node], podevent.NodeComponent, node); why != "" {
+			add(podevent.NodeDaemonNotReady, why+", so leases may not be renewed")
+		}
+		if why := d.controllerProblem(node); why != "" {
+			add(podevent.ControllerNotReady, cmp.Or(d.ZoneProblem(node), why+", so OVN may not be updated"))
+		}
+	}
+	isExplained := len(findings) > 0 || slices.ContainsFunc(recorded, isFault)
+	if s.HasNoKubelet && !isExplained && !read().hasEntry { // A failed ADD removes its entry.
+		add(podevent.NotAttached, "the CNI ADD has failed or is yet to come; trace shows its error")
+	}
+	return findings
+}
+
+func isFault(f finding.Finding) bool { return f.Impact != finding.Advice }
