@@ -119,6 +119,8 @@ func lookAtMapping(a *attachment) Result {
 		return pending("the network's configuration is not known")
 	case a.Node.MappingError != "":
 		return failed(a.mapBridge(a.Node.Name, a.conf.PhysicalNetworkName), "%s", a.Node.MappingError)
+	case a.Node.VSwitchError != "":
+		return unknown("not checked: Open vSwitch does not answer")
 	}
 	return ok("physical network %s is on bridge %s", a.conf.PhysicalNetworkName, a.Node.Bridge)
 }
@@ -129,16 +131,16 @@ func lookAtCall(a *attachment) Result {
 	missing := slices.IndexFunc(a.Events, func(e string) bool { return podevent.ParseProblem(e).SaysPluginIsMissing(a.PluginType) })
 	switch {
 	case a.entryErr != nil:
-		return failed("find out who has written the annotation; a pod that is created again gets a new one", "%v", a.entryErr)
+		return failed("find out who has written the annotation; a pod that is created again gets a new one", "%v", a.entryErr).as(podevent.InvalidAnnotation)
 	case a.hasEntry && a.entry.IPAMMode != podnet.IPAMTypeDHCP:
 		return failed("give ovn-dhcp-ipam a plugin type of its own (docs/installation/ovn-kubernetes.md), or upgrade OVN-Kubernetes to a version with DHCP networks of its own; then "+a.recreate(),
 			"another program has attached the pod without DHCP: probably a version of OVN-Kubernetes that doesn't know ipam.type dhcp")
 	case a.Node != nil && a.Node.Attached:
 		return ok("has succeeded%s", clause(a.Node.VF))
 	case a.add == nil && a.Node != nil && a.Node.PluginError != "":
-		return failed(installPlugin, "%s", a.Node.PluginError)
+		return failed(installPlugin, "%s", a.Node.PluginError).as(reasonNoPlugin)
 	case a.add == nil && !a.hasEntry && missing >= 0:
-		return failed(installPlugin, "%s", a.Events[missing])
+		return failed(installPlugin, "%s", sandboxError(a.Events[missing])).as(reasonNoPlugin)
 	case a.awaitsHotplug():
 		return warning("wait for the migration that KubeVirt starts (kubectl get vmim), or start one with virtctl migrate",
 			"interface %s was added to the running virtual machine, and waits for the migration that attaches it", a.Interface)
@@ -146,6 +148,9 @@ func lookAtCall(a *attachment) Result {
 		return ok("has come: the pod's annotation has an entry")
 	case a.Node == nil:
 		return unknown(notAsked)
+	case a.add == nil && a.isStarting() && len(a.record.Events) > 0:
+		return failed("correct what the kubelet reports; it tries again by itself",
+			"no call for this network has reached the daemon since it started, and the kubelet reports: %s", a.record.Events[0].Message).as(podevent.FailedCreatePodSandBox)
 	case a.add == nil:
 		return failed("see the pod's Events; check that Multus is installed, and that the pod names the network in annotation "+podnet.SelectionAnnotation+"; if the pod is already running, "+a.recreate(),
 			"the container runtime has not called the plugin for this pod and network since the daemon started")
@@ -156,7 +161,7 @@ func lookAtCall(a *attachment) Result {
 	case a.add.Error == "":
 		return failed("see the pod's Events for why its sandbox was removed", "it succeeded, but a DEL has undone it")
 	}
-	return ok("the last one failed at step %q, and was undone%s", a.add.Step, clause(a.add.VF))
+	return pending("the last one failed at step %q, and was undone%s", a.add.Step, clause(a.add.VF))
 }
 
 // clause returns a text as an addition to a sentence, or "" for an empty text.

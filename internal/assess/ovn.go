@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -41,7 +42,7 @@ func lookAtNorthbound(a *attachment) Result {
 	case a.Controller.NorthboundError != "":
 		return failed("check that its ovsdb-server is running, and that the controller's --nb has its address (the chart's databases.northbound or paths.ovnRun)", "the controller can't reach it: %s", a.Controller.NorthboundError)
 	case a.Controller.Busy:
-		return warning("if this persists, see the controller's log", "the controller is too busy to look at the port")
+		return warning("if this persists, see the controller's log", "the controller is too busy to look at the port").as(podevent.ControllerNotReady)
 	}
 	return ok("the controller is connected to it")
 }
@@ -83,6 +84,16 @@ func (a *attachment) advisories() map[string]string {
 	return out
 }
 
+// worstReason returns the reason with the greatest impact among one or more problems.
+func (a *attachment) worstReason(problems map[string]string) string {
+	var findings []finding.Finding
+	for _, reason := range slices.Sorted(maps.Keys(problems)) {
+		findings = append(findings, a.newFinding(reason, problems[reason]))
+	}
+	finding.SortByImpact(findings)
+	return findings[0].Reason
+}
+
 func list(problems map[string]string) string {
 	var all []string
 	for _, reason := range slices.Sorted(maps.Keys(problems)) {
@@ -109,9 +120,9 @@ func lookAtPort(a *attachment) Result {
 	name := a.portName()
 	switch {
 	case len(refused) > 0:
-		return failed(remedy, "%s", list(refused))
+		return failed(remedy, "%s", list(refused)).as(a.worstReason(refused))
 	case a.stuckAt(StepAwaitOVN) && a.add.quotesProblems():
-		return failed(remedy, "%s", a.add.Error)
+		return failed(remedy, "%s", a.add.Error).as(podevent.NotAttached)
 	case a.Controller == nil || a.Controller.Busy || a.Controller.NorthboundError != "":
 		return unknown("no information from the controller")
 	case a.Controller.Port != nil && a.Controller.Port.Standby:
@@ -219,7 +230,7 @@ func (a *attachment) missingAddresses(port *Port) portaddr.List {
 // granted one of them, because a workload doesn't depend on its stations, or on each IPv6 address that it has formed.
 func (a *attachment) droppedAddresses(port *Port, missing portaddr.List) Result {
 	f := warning(portBehindRemedy, "the annotation has %s, but the port still has %q; %s",
-		strings.Join(podnet.Texts(missing.Addrs()), ", "), port.Addresses, a.allowedSources(port))
+		strings.Join(podnet.Texts(missing.Addrs()), ", "), port.Addresses, a.allowedSources(port)).as(reasonPortOutOfDate)
 	if slices.ContainsFunc(missing, portaddr.Address.HasGrant) {
 		f.Verdict = Failed
 	}

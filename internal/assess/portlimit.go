@@ -3,7 +3,11 @@
 
 package assess
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
 
 // PortUsage says how close a VLAN is to the number of ports that a broadcast can reach on one node.
 type PortUsage struct {
@@ -45,7 +49,7 @@ func lookAtPortLimit(a *attachment) Result {
 	}
 	small := a.Node.Ports.Backlog
 	if found.Verdict == OK {
-		return warning(small.Remedy(), "%s; %s", found.Observations[0].Text, small.Problem())
+		return warning(small.Remedy(), "%s; %s", found.Observations[0].Text, small.Problem()).as(podevent.NodeBacklogTooSmall)
 	}
 	found.Observations[0].Text += "; " + small.Problem()
 	found.Remedies[0].Text += "; " + small.Remedy()

@@ -46,6 +46,9 @@ func (f Finding) text(now time.Time, width int) string {
 		for _, change := range r.Changes {
 			text += change.YAML()
 		}
+		if len(r.Changes) > 0 {
+			text += "...\n" // This ends a YAML document.
+		}
 	}
 	return text
 }
