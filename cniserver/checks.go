@@ -88,6 +88,7 @@ func (s *Server) checks() []reconcile.Check {
 			Failure:    "can't write the problems of an attachment into the pod's annotation; will retry",
 		},
 		s.announcer.Check(),
+		s.leaseWatch.Check(),
 		s.site.Check(),
 		s.site.SurveyCheck(),
 		{

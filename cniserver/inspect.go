@@ -43,9 +43,6 @@ func (s *Server) inspect(ctx context.Context, a state.Attachment) []entryproblem
 	if !slices.ContainsFunc(problems, isFault) { // otherwise drops may be a consequence, which is not worth another write
 		problems = append(problems, s.drops.Problems(a)...)
 	}
-	if a.IsVM() {
-		problems = append(problems, s.guests.OverdueLeases(a)...)
-	}
 	note(podevent.FiltersNotInstalled, s.filters.Failure(a.Key()))
 	return problems
 }

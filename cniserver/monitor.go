@@ -41,6 +41,8 @@ type attachmentMonitor struct {
 	pods        *podapi.Writer
 	// inspect returns the problems that keep an attachment from working. Its result must be ignored if ctx has ended.
 	inspect func(context.Context, state.Attachment) []entryproblem.Problem
+	// leases is leasewatch.Inspector.Problems.
+	leases func(a state.Attachment, recorded []entryproblem.Problem) []entryproblem.Problem
 
 	// measured returns the result of the probes to the site, if there is one yet.
 	measured func(state.Attachment) (reachability.Result, bool)
@@ -88,6 +90,16 @@ func (m *attachmentMonitor) recordedFor(a state.Attachment) (f findings, ok bool
 	return f, ok
 }
 
+// withLeases adds the problems with an attachment's leases. They have lasted already, and so need no second inspection.
+func (m *attachmentMonitor) withLeases(a state.Attachment, problems []entryproblem.Problem, recorded findings) []entryproblem.Problem {
+	for _, p := range m.leases(a, recorded.leaseProblems()) {
+		if !slices.ContainsFunc(problems, func(other entryproblem.Problem) bool { return other.Reason == p.Reason }) {
+			problems = append(slices.Clip(problems), p)
+		}
+	}
+	return problems
+}
+
 // withMeasurement adds the result of the probes to an attachment's problems. Until there is one, the entry keeps what it says.
 func (m *attachmentMonitor) withMeasurement(a state.Attachment, problems []entryproblem.Problem, recorded findings) findings {
 	result, ok := m.measured(a)
@@ -127,12 +139,12 @@ func (m *attachmentMonitor) check(ctx context.Context, a state.Attachment) (next
 		next = monitorInterval
 	}
 	recorded, isSeen := m.recordedFor(a)
-	found := m.withMeasurement(a, problems, recorded)
+	found := m.withMeasurement(a, m.withLeases(a, problems, recorded), recorded)
 	isCurrent := slices.Equal(found.problems, recorded.problems) && (found.site == recorded.site || !isSeen)
 	if isCurrent || len(problems) > 0 && !isSuspect {
 		return next, nil
 	}
-	if !found.hasSameMeasurement(recorded) {
+	if !found.hasSameMeasurement(recorded) || !slices.Equal(found.leaseProblems(), recorded.leaseProblems()) {
 		if delay := m.verdicts.delayFor(time.Now(), a.Key()); delay > 0 {
 			return delay, nil
 		}

@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 )
 
-// verdictGap is the least time between two writes of measured results. A fault of a segment changes the entries of all its pods,
-// on all nodes at once. The Event on the Node reports it without delay.
+// verdictGap is the least time between two writes of measured results. A fault of a segment or of its DHCP server changes the entries
+// of all its pods, on all nodes at once. The Event on the Node reports it without delay.
 const verdictGap = 100 * time.Millisecond
 
 // verdictQueue gives attachments their turns to write a measured result. The zero value is empty.
@@ -50,4 +51,8 @@ func (f findings) hasSameMeasurement(other findings) bool {
 
 func (f findings) measuredProblems() []entryproblem.Problem {
 	return slices.DeleteFunc(slices.Clone(f.problems), func(p entryproblem.Problem) bool { return !isMeasured(p) })
+}
+
+func (f findings) leaseProblems() []entryproblem.Problem {
+	return slices.DeleteFunc(slices.Clone(f.problems), func(p entryproblem.Problem) bool { return !assess.IsAboutDHCPClient(p) })
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/drops"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/hostaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leasewatch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
@@ -169,6 +170,7 @@ type Server struct {
 	keeper, keeper6 *dhcp.Keeper
 	updater         *leases.Updater
 	reconciler      *reconcile.Reconciler
+	leaseWatch      *leasewatch.Inspector
 	monitor         *attachmentMonitor
 	bugs            *panicReporter
 	// unconnected holds the keys of the attachments for which a GuestNotConnected Event was created.

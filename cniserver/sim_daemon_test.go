@@ -31,7 +31,7 @@ import (
 func (s *simulation) startDaemon() {
 	d := s.newDaemon()
 	d.reconciler.Register(d.syncer.Checks()...)
-	d.reconciler.Register(d.site.Check(), d.site.SurveyCheck(), d.announcer.Check(), checkOf(s.t, d, checkProblems))
+	d.reconciler.Register(d.leaseWatch.Check(), d.site.Check(), d.site.SurveyCheck(), d.announcer.Check(), checkOf(s.t, d, checkProblems))
 	d.reconciler.WatchRecords()
 	d.guests.ResumeAll()
 	followPods := func(ctx context.Context) error { return s.api.FollowPods(ctx, simNodeName, d.onPodUpdate) }
@@ -70,8 +70,9 @@ func (s *simulation) newDaemon() *Server {
 		Changed: func(key string) { d.reconciler.Schedule(checkProblems, key, 0) },
 	})
 	d.announcer = announce.New(records, opener, prober, d.syncer.ExpectedEntry)
+	d.leaseWatch = d.newLeaseWatch(prober)
 	d.monitor = &attachmentMonitor{
-		attachments: records, pods: d.pods, measured: d.site.ResultOf, recorded: map[podEntry]findings{},
+		attachments: records, pods: d.pods, leases: d.leaseWatch.Problems, measured: d.site.ResultOf, recorded: map[podEntry]findings{},
 		inspect: func(context.Context, state.Attachment) []entryproblem.Problem { return nil },
 	}
 	d.retries = &backgroundRetrier{

@@ -15,6 +15,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entry"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -74,7 +75,7 @@ func (u leaseUser) isListedIn(e podnet.Entry) bool {
 
 func (u leaseUser) hasAddress() bool { return u.isListedIn(u.entryOf(u.vm)) }
 func (u leaseUser) hasLease() bool   { return u.DHCP.HasLease(u.host.MAC) }
-func (u leaseUser) isOverdue() bool  { return len(u.daemon.guests.OverdueLeases(u.vm.record)) > 0 }
+func (u leaseUser) isOverdue() bool  { return u.leaseProblemsOf(u.vm) == podevent.DHCPLeaseOverdue }
 
 // release repeats its message, since frames get lost.
 func (u leaseUser) release() {

@@ -18,6 +18,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/guest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/ipv6"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leases"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/leasewatch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/links"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podapi"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
@@ -129,7 +130,8 @@ func (s *Server) createComponents() (err error) {
 		vswitch: s.vswitch, pods: pods, leases: s.leases, attachments: s.attachments, timeout: cfg.InstallTimeout, log: cfg.Log,
 		polls: state.Pacer{AtOnce: pollsAtOnce, LongestTurn: longestPollTurn}, isNodeBusy: s.adds.isBusy, announcer: s.announcer,
 	}
-	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, measured: s.site.ResultOf, recorded: map[podEntry]findings{}}
+	s.leaseWatch = s.newLeaseWatch(prober)
+	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, leases: s.leaseWatch.Problems, measured: s.site.ResultOf, recorded: map[podEntry]findings{}}
 	s.retries = &backgroundRetrier{
 		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, reconciler: s.reconciler, log: cfg.Log,
 		recordRecoverer: &recordRecoverer{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, reconciler: s.reconciler, log: cfg.Log},
@@ -141,6 +143,13 @@ func (s *Server) createComponents() (err error) {
 	s.reconciler.Register(s.checks()...)
 	s.reconciler.WatchRecords()
 	return nil
+}
+
+func (s *Server) newLeaseWatch(prober *probe.Prober) *leasewatch.Inspector {
+	return leasewatch.New(leasewatch.Config{
+		Keeper: s.keeper, Keeper6: s.keeper6, Guests: s.guests.DHCPClients, AskServer: prober.AskServer, NoTests: s.cfg.NoSiteProbes,
+		Reconciler: s.reconciler, Changed: func(key string) { s.reconciler.Schedule(checkProblems, key, 0) },
+	})
 }
 
 // openLeaseKeepers reads the leases of both families. The components that handle a keeper's callbacks need the keeper

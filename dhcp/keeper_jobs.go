@@ -82,6 +82,7 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 	result := resultOfRenewal(err)
 	if err == nil || lock.ctx.Err() == nil {
 		k.metrics.countRenewal(result)
+		k.noteRenewal(lock.entry, r, started, result)
 	}
 	if ctx.Err() == nil { // an attempt that the lease's expiry has cut short shows nothing
 		var unsent unsentRenewal
@@ -92,6 +93,7 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 	}
 	switch {
 	case err == nil:
+		k.noteRenewed(lock.entry, *r.Lease, lease)
 		k.markBound(lock, r, lease)
 	case lock.ctx.Err() != nil:
 	case result == renewalRefused:

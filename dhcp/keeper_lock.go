@@ -21,6 +21,8 @@ type keyState struct {
 	goneNetnsID string
 	// unsent is the last renewal, if it could not be sent. Keeper.mu guards it.
 	unsent unsentRenewal
+	// renewals may be about an earlier lease. Keeper.mu guards it.
+	renewals Renewals
 	// requestedCheck is the check that Confirm or Refresh has requested since the key was last queued. Its time is
 	// that of the request. Keeper.mu guards it.
 	requestedCheck linkCheck

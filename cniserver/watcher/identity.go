@@ -14,13 +14,17 @@ import (
 const matchByMAC = `make the server identify clients by MAC address: "ignore-client-uids true;" in ISC dhcpd, ` +
 	`"match-client-id": false in Kea, dhcp-ignore-clid in dnsmasq`
 
-// reportClientIDMismatch reports that a server has given the guest another lease than the ADD, under another identifier.
+// reportClientIDMismatch reports that a server has given the guest another lease than the ADD, under another identifier. A NAK or
+// a new subnet explains that better.
 func (n *stateTransition) reportClientIDMismatch(lease dhcp.Lease) {
 	probe := n.Probe
 	if probe.Server != lease.Server || probe.Addr.Addr() == lease.Addr.Addr() || bytes.Equal(probe.ClientID, lease.ClientID) {
 		return
 	}
-	n.addEvent(true, ReasonClientIDDiffers, "DHCP server %s gave %s to the ADD (%s), but %s to the guest (%s); for one lease, %s",
+	if n.Void || probe.Addr.Masked() != lease.Addr.Masked() && !lease.Addr.IsSingleIP() {
+		return
+	}
+	n.addEvent(true, ReasonClientIDDiffers, "DHCP server %s gave %s to the ADD (%s), but %s to the guest (%s); unless its reservation was changed, %s",
 		lease.Server, probe.Addr.Addr(), describeClientID(probe.ClientID), lease.Addr.Addr(), describeClientID(lease.ClientID), matchByMAC)
 }
 
@@ -30,7 +34,7 @@ func (n *stateTransition) clientIDAdvice() string {
 	if n.StartedOver.IsZero() || len(n.Probe.ClientID) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; the ADD has leased %s with %s: if the guest sends another, %s",
+	return fmt.Sprintf("; the ADD has leased %s with %s: if the server runs and the guest sends another, %s",
 		n.Probe.Addr.Addr(), describeClientID(n.Probe.ClientID), matchByMAC)
 }
 

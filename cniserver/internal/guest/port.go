@@ -36,6 +36,11 @@ type guestPort struct {
 	detour   detourChecks
 	// renewals has an item for each key of clients.
 	renewals map[string]*renewalProgress
+	// activities has an item for the keys of clients, and for stations that were removed while they asked for a lease.
+	activities map[string]*activity
+	// otherUse and isAudited are as in assess.DHCPClient, according to the last update of the pod.
+	otherUse  string
+	isAudited bool
 	// provisional is the address of a lease that only the ADD has held, or the zero Addr.
 	provisional netip.Addr
 
@@ -88,6 +93,7 @@ func (p *guestPort) handleSighting(now time.Time, seen watcher.Sighting) {
 	if arp, ok := seen.(watcher.ARP); ok && p.record.IsVirtualIP(arp.Sender) || p.isFromSecondLease(seen) {
 		return
 	}
+	p.noteActivity(now, ownClient, seen)
 	switch seen.(type) {
 	case watcher.Request, watcher.Decline:
 		if p.state.Answered {
@@ -117,6 +123,7 @@ func (p *guestPort) applySighting(now time.Time, seen watcher.Sighting) {
 	p.plan(portTask{changed: differInPersistentFields(old, p.state), unused: effects.Unused, publish: effects.Publish != nil})
 	for _, event := range p.withoutAdoptionEvents(effects.Events) {
 		event.Message += p.proposeFor(event)
+		event.Warning = event.Warning && !p.isHarmless(now, event)
 		p.plan(portTask{events: []stations.Event{{Event: event}}})
 	}
 }

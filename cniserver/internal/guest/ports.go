@@ -156,6 +156,7 @@ func (g *guestPorts) handleObservation(o watcher.Observation) {
 		case station == "":
 			g.handleNICObservation(p, o)
 		case p.stations != nil:
+			p.noteActivity(o.At, station, o.Seen)
 			p.stations.OnSighting(o.At, station, o.Seen)
 		}
 	})

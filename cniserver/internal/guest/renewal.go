@@ -146,9 +146,13 @@ func (g *guestPorts) startLeaseCheck(p *guestPort, now time.Time, client string,
 		g.finish(p, func(now time.Time) {
 			r.cancel = nil
 			p.updateRenewal()
-			if plan.isSameAs(r.renewalPlan) {
-				p.finishLeaseCheck(now, client, result)
+			if !plan.isSameAs(r.renewalPlan) {
+				return
 			}
+			if slices.Contains(c.requests, unanswered) {
+				p.noteUnansweredCheck(now, client)
+			}
+			p.finishLeaseCheck(now, client, result)
 		})
 	})
 }

@@ -21,6 +21,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -237,9 +239,14 @@ func (g *Tracker) OnPodUpdate(pod *corev1.Pod) {
 	networks, _ := g.pods.Annotation().Networks(pod) // unreadable networks count as none
 	arrived := podnet.LauncherOf(pod, networks).Arrived
 	absent := g.pods.GuestAbsent(pod)
+	annotation := g.pods.Annotation().Value(pod)
+	otherUses := assess.OtherUses(annotation)
+	audits := audit.Read(annotation)
 	for _, a := range g.attachments.OfPod(pod) {
 		e, _, _ := networks.Entry(a.NADKey) // an unreadable entry has no address
 		g.ports.update(a.Key(), func(p *guestPort, now time.Time) {
+			p.otherUse = otherUses[a.NADKey]
+			p.isAudited = audits[a.NADKey].IsActive()
 			if arrived {
 				p.markGuestArrived()
 			}

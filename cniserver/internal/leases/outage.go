@@ -136,7 +136,11 @@ func (m *Manager) startWithoutLease(ctx context.Context, a *state.Add, source gu
 	if err := m.startWithoutServer(ctx, a, source, dhcp.Lease{HardwareAddr: a.HWAddr}); err != nil {
 		return err
 	}
-	m.pods.Event(ctx, a.Attachment, corev1.EventTypeWarning, podevent.StartedWithoutLease,
+	kind := corev1.EventTypeWarning
+	if len(a.VLANs) > 0 { // The guest may use only the tagged VLANs.
+		kind = corev1.EventTypeNormal
+	}
+	m.pods.Event(ctx, a.Attachment, kind, podevent.StartedWithoutLease,
 		fmt.Sprintf("network %s: the VM starts without a lease, and %s: %v", a.Network, source.describeStartWithoutLease(a), why))
 	return nil
 }

@@ -149,7 +149,7 @@ func (m *Manager) warnIfPreviousLeaseRemains(ctx context.Context, a *state.Add) 
 		return
 	}
 	m.pods.Event(ctx, a.Attachment, corev1.EventTypeWarning, podevent.DHCPClientIDDiffers, fmt.Sprintf(
-		"network %s: the VM was assigned %s, but previously had %s; if the guest gets the previous address again, its traffic may be dropped: %s",
+		"network %s: the VM was assigned %s, but previously had %s; that is harmless if the old lease has ended, but if the guest gets it again, its traffic may be dropped: %s",
 		a.Network, a.Lease.Addr.Addr(), a.Former, hiddenLeaseAdvice))
 }
 

@@ -1,0 +1,182 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package guest
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// activity is what a guest or station has done since it last got a lease. It only serves reports, and is not stored.
+// assess.DHCPClient explains the fields.
+type activity struct {
+	// lease is the latest one that the client has used. It stays when it ends.
+	lease                                  dhcp.Lease
+	renewals, rebindings, requests, claims assess.Series
+	previousAttempts                       int
+	claimed                                netip.Addr
+	lastUse                                time.Time
+}
+
+// activityOf returns the activity of one of the port's clients, whose state is s.
+func (p *guestPort) activityOf(now time.Time, client string, s *watcher.State) *activity {
+	if p.activities == nil {
+		p.activities = map[string]*activity{}
+	}
+	if p.activities[client] == nil {
+		p.forgetOldStations(now)
+		p.activities[client] = &activity{}
+	}
+	c := p.activities[client]
+	if s.Confirmed && s.Lease.Addr.IsValid() && (s.Lease.Addr != c.lease.Addr || !s.Lease.Acquired.Equal(c.lease.Acquired)) {
+		*c = activity{lease: s.Lease, previousAttempts: c.renewals.Count}
+	}
+	return c
+}
+
+// forgetOldStations forgets removed stations. One that gets no lease is removed between its requests, so it is kept for that long,
+// unless the guest makes up too many.
+func (p *guestPort) forgetOldStations(now time.Time) {
+	clients := p.clients()
+	isFull := len(p.activities) > 1+2*p.record.MaxStations()
+	maps.DeleteFunc(p.activities, func(client string, c *activity) bool {
+		return clients[client] == nil && (isFull || now.Sub(c.requests.Last) > assess.LongestRequestPause)
+	})
+}
+
+// noteActivity records a client's frame before its state follows it. Behind a virtual function, the node may miss the answers.
+func (p *guestPort) noteActivity(now time.Time, client string, seen watcher.Sighting) {
+	s := p.clients()[client]
+	if s == nil || s.Unseen {
+		return
+	}
+	c := p.activityOf(now, client, s)
+	switch seen := seen.(type) {
+	case watcher.Discover:
+		c.requests = c.requests.With(now)
+	case watcher.Request:
+		if s.Phase == podnet.StateBound && seen.Addr == s.Lease.Addr.Addr() {
+			c.renewals = c.renewals.With(now)
+		} else {
+			c.requests = c.requests.With(now)
+		}
+	case watcher.Ack, watcher.UnprovenAck:
+		c.requests = assess.Series{}
+	case watcher.ARP:
+		c.noteSender(now, seen.Sender, s)
+	}
+}
+
+func (c *activity) noteSender(now time.Time, sender netip.Addr, s *watcher.State) {
+	switch {
+	case !sender.IsGlobalUnicast(), s.Answered:
+	case sender == s.Lease.Addr.Addr(), sender == s.Lapsed:
+		c.lastUse = now
+	default:
+		c.claims = c.claims.With(now)
+		c.claimed = cmp.Or(c.claimed, sender) // Each change would cost a write.
+	}
+}
+
+// noteUnansweredCheck records that no server has answered the node's request in the name of a client.
+func (p *guestPort) noteUnansweredCheck(now time.Time, client string) {
+	if s := p.clients()[client]; s != nil {
+		c := p.activityOf(now, client, s)
+		c.rebindings = c.rebindings.With(now)
+	}
+}
+
+// describeClient returns the facts about the guest or a station. s is nil for a station that has been removed.
+func (p *guestPort) describeClient(now time.Time, client string, s *watcher.State) assess.DHCPClient {
+	s = cmp.Or(s, &watcher.State{})
+	c := p.activityOf(now, client, s)
+	lease := s.Lease
+	if !lease.Addr.IsValid() {
+		lease = c.lease
+	}
+	facts := assess.DHCPClient{
+		Station: client, Standing: standingOf(now, s), HasUsedLease: c.lease.Addr.IsValid() && !s.HasAdopted,
+		History: entryproblem.DHCPHistory{
+			Address: cmp.Or(lease.Addr.Addr(), s.Lapsed), Server: cmp.Or(lease.Server, s.Renewal.LapsedServer),
+			Granted: lease.Acquired, Expires: lease.Expires,
+		},
+		Renewals: c.renewals, Rebindings: c.rebindings, Requests: c.requests, PreviousAttempts: c.previousAttempts,
+		IsRelayed: !lease.Addr.Contains(lease.Server),
+		IsRefused: s.Renewal.Why == watcher.EndedByRefusal, IsAbandoned: s.Renewal.Why == watcher.EndedByGuest,
+		LastUse: c.lastUse, OtherUse: p.otherUse, IsAudited: p.isAudited,
+	}
+	if client == ownClient && !s.HasAdopted && (p.adoption == nil || !p.adoption.Tracks(c.claimed)) {
+		facts.Claimed = c.claimed
+		facts.Claims = c.claims
+	}
+	if client != ownClient && (p.state.Confirmed || p.state.Answered) {
+		facts.OtherUse = assess.UseOfOwnAddress
+	}
+	return facts
+}
+
+func standingOf(now time.Time, s *watcher.State) assess.LeaseStanding {
+	hasLease := s.Confirmed && s.Lease.Addr.IsValid()
+	wasGivenBack := s.Renewal.Doubted && s.Renewal.Why == watcher.EndedByGuest
+	switch {
+	case hasLease && s.Renewal.Pending && isDue(now, s.Lease.Expires):
+		return assess.Overdue
+	case hasLease:
+		return assess.Leased
+	case s.Lapsed.IsValid() && !s.Lease.Addr.IsValid() && !s.HasAdopted && !wasGivenBack:
+		return assess.Lost
+	}
+	return assess.Unleased
+}
+
+// DHCPClients returns the facts about an attachment's guest, and then about its stations. It returns none unless the node follows
+// the guest. The times are by the Keeper's clock.
+func (g *Tracker) DHCPClients(a state.Attachment) []assess.DHCPClient {
+	clients := g.ports.describeClients(a.Key())
+	if len(clients) == 0 || !clients[0].Claimed.IsValid() {
+		return clients
+	}
+	// Linux answers ARP on an idle NIC for the addresses of its other interfaces.
+	for _, other := range g.attachments.OtherInterfaces(a) {
+		if lease, _ := g.leases.Get(other); lease.Addr.Addr() == clients[0].Claimed || other.Adoption.Grants(clients[0].Claimed) {
+			clients[0].Claims = assess.Series{}
+		}
+	}
+	return clients
+}
+
+func (g *guestPorts) describeClients(key string) (clients []assess.DHCPClient) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p := g.ports[key]
+	if p == nil || p.awaited {
+		return nil
+	}
+	now := g.now()
+	p.forgetOldStations(now)
+	states := p.clients()
+	for client, s := range states {
+		p.activityOf(now, client, s)
+	}
+	for _, client := range slices.Sorted(maps.Keys(p.activities)) {
+		clients = append(clients, p.describeClient(now, client, states[client]))
+	}
+	return clients
+}
+
+// isHarmless reports whether an Event about the guest's own lease is no reason for a warning.
+func (p *guestPort) isHarmless(now time.Time, e watcher.Event) bool {
+	isKnown := !p.state.Unseen || p.otherUse != ""
+	return isKnown && p.describeClient(now, ownClient, &p.state).IsHarmless(now, e.Reason)
+}

@@ -1,0 +1,72 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leasewatch
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+)
+
+// clientsOf returns the facts about all of an attachment's DHCP clients that the node runs or sees.
+func (i *Inspector) clientsOf(a state.Attachment) (clients []assess.DHCPClient) {
+	var guest assess.DHCPClient
+	watched := i.cfg.Guests(a)
+	if len(watched) > 0 {
+		guest = watched[0]
+		watched = watched[1:]
+	}
+	switch {
+	case a.GuestSetsIPv4():
+		clients = append(clients, guest)
+	case a.NeedsLeaseKeeper() && !a.LeaseUnused:
+		c := i.keptClient(i.cfg.Keeper, a)
+		if c.Standing == assess.Lost && !c.History.Address.IsValid() {
+			c = guest // No lease is known, so only a guest's own requests show that one is missing.
+		}
+		clients = append(clients, c)
+	}
+	return slices.Concat(clients, watched, i.dhcpv6Client(a))
+}
+
+// dhcpv6Client returns the client of a pod that has or had an address from DHCPv6, or none.
+func (i *Inspector) dhcpv6Client(a state.Attachment) []assess.DHCPClient {
+	if a.IPv6 == nil || a.IsVM() || i.cfg.Keeper6 == nil {
+		return nil
+	}
+	c := i.keptClient(i.cfg.Keeper6, a)
+	if !c.History.Address.IsValid() {
+		return nil
+	}
+	if slices.ContainsFunc(a.IPv6.Addrs, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() && p.Addr() != c.History.Address }) {
+		c.OtherUse = assess.UseOfIPv6
+	}
+	return []assess.DHCPClient{c}
+}
+
+// keptClient returns the facts about a lease that a Keeper renews. The times are by the clock of Config.Keeper.
+func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) assess.DHCPClient {
+	convert := func(t time.Time) time.Time { return i.cfg.Keeper.FromWallClock(keeper.WallClock(t)) }
+	r := keeper.Renewals(a.Key())
+	lease := r.Lease
+	c := assess.DHCPClient{
+		History:      entryproblem.DHCPHistory{Address: lease.Addr.Addr(), Server: lease.Server, Granted: convert(lease.Acquired), Expires: convert(lease.Expires)},
+		Standing:     assess.Leased,
+		HasUsedLease: true, PreviousAttempts: r.PreviousAttempts, IsRelayed: !lease.Addr.Contains(lease.Server),
+		Renewals:   assess.Series{Count: r.Unanswered, Since: convert(r.Since)},
+		Rebindings: assess.Series{Count: r.UnansweredByAll},
+	}
+	switch current, ok := keeper.Lease(a.Key()); {
+	case !ok:
+		c.Standing = assess.Lost
+	case a.IsVM() && !current.Expires.IsZero() && !keeper.Now().Before(current.Expires):
+		c.Standing = assess.Overdue
+	}
+	return c
+}

@@ -1,0 +1,93 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package leasewatch collects the facts about an attachment's DHCP clients, from which package assess concludes the problems of its
+// entry. The facts come from the Keepers, from the watched ports of guests, and from a test of servers that leave requests unanswered.
+package leasewatch
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+)
+
+// Config is what an Inspector needs.
+type Config struct {
+	// Keeper holds the DHCPv4 leases, and Keeper6, unless it is nil, those of DHCPv6.
+	Keeper, Keeper6 *dhcp.Keeper
+	// Guests is guest.Tracker.DHCPClients.
+	Guests func(state.Attachment) []assess.DHCPClient
+	// AskServer is probe.Prober.AskServer. It isn't called with NoTests.
+	AskServer func(context.Context, state.Attachment, netip.Addr) probe.Answer
+	NoTests   bool
+	// Reconciler must have the Inspector's Check.
+	Reconciler *reconcile.Reconciler
+	// Changed is called for an attachment that has been waiting for a test. It must not block.
+	Changed func(key string)
+}
+
+// Inspector finds the problems with the leases of a node's attachments.
+type Inspector struct {
+	cfg     Config
+	started time.Time
+
+	mu    sync.Mutex
+	tests map[server]*serverTest
+}
+
+// New returns an Inspector that has tested no server yet.
+func New(cfg Config) *Inspector {
+	return &Inspector{cfg: cfg, started: cfg.Keeper.Now(), tests: map[server]*serverTest{}}
+}
+
+// Problems returns the problems with an attachment's leases, without waiting. recorded is its earlier result, as the entry has it.
+func (i *Inspector) Problems(a state.Attachment, recorded []entryproblem.Problem) []entryproblem.Problem {
+	keeper := i.cfg.Keeper
+	now := keeper.Now()
+	earlier := withTimes(recorded, keeper.FromWallClock)
+	clients := i.clientsOf(a)
+	for n := range clients {
+		c := &clients[n]
+		*c = c.Resumed(i.started, earlier)
+		c.History.ServerTest = ""
+		if !i.cfg.NoTests && c.NeedsServerTest(now) && !i.addServerTest(a, c) {
+			return recorded
+		}
+	}
+	stored := func(t time.Time) time.Time { return keeper.WallClock(t).UTC().Truncate(time.Second) }
+	problems := withTimes(assess.LeaseProblems(now, a.NADKey, clients), stored)
+	for n, p := range problems {
+		if same := slices.IndexFunc(recorded, func(old entryproblem.Problem) bool { return isSame(old, p) }); same >= 0 {
+			problems[n] = recorded[same]
+		}
+	}
+	return problems
+}
+
+// isSame reports whether two problems are about the same term of a lease, and differ at most in their times.
+func isSame(a, b entryproblem.Problem) bool {
+	isSameTerm := a.DHCP.Granted.Sub(b.DHCP.Granted).Abs() <= time.Second
+	timeless := withTimes([]entryproblem.Problem{a, b}, func(time.Time) time.Time { return time.Time{} })
+	return isSameTerm && timeless[0] == timeless[1]
+}
+
+// withTimes returns a copy of some problems with all times converted.
+func withTimes(problems []entryproblem.Problem, convert func(time.Time) time.Time) []entryproblem.Problem {
+	problems = slices.Clone(problems)
+	for n := range problems {
+		h := &problems[n].DHCP
+		h.Since = convert(h.Since)
+		h.Granted = convert(h.Granted)
+		h.Expires = convert(h.Expires)
+	}
+	return problems
+}

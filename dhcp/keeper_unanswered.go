@@ -1,0 +1,72 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package dhcp
+
+import "time"
+
+// Renewals describes the attempts to renew a client's latest lease since the Keeper has started.
+type Renewals struct {
+	// Lease may have ended. It is the zero Lease if the client has none, and no attempt was made.
+	Lease Lease
+	// Unanswered counts the attempts that no server has answered, and Since is when the first of them began.
+	Unanswered int
+	Since      time.Time
+	// UnansweredByAll counts those of them that any server could have answered, as in REBINDING.
+	UnansweredByAll int
+	// PreviousAttempts is how many attempts it took to get Lease, or 0 if that is not from a renewal.
+	PreviousAttempts int
+}
+
+// Renewals returns how the attempts to renew the lease of a key have fared.
+func (k *Keeper) Renewals(key string) Renewals {
+	r, _ := k.records.Get(key)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	var renewals Renewals
+	if e, ok := k.entries[key]; ok {
+		renewals = e.renewals
+	}
+	switch r.State {
+	case bound:
+		return renewals.of(*r.Lease)
+	case lost:
+		return renewals
+	}
+	return Renewals{}
+}
+
+// of returns r if it is about a lease, and otherwise starts anew.
+func (r Renewals) of(lease Lease) Renewals {
+	if r.Lease.Addr != lease.Addr || !r.Lease.Acquired.Equal(lease.Acquired) {
+		return Renewals{Lease: lease}
+	}
+	return r
+}
+
+// noteRenewal records for Renewals how an attempt to renew a record's lease has ended.
+func (k *Keeper) noteRenewal(e *keyState, r leaseRecord, started time.Time, result renewalResult) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e.renewals = e.renewals.of(*r.Lease)
+	if result == renewalRefused {
+		e.renewals = Renewals{Lease: *r.Lease}
+	}
+	if result != renewalUnanswered {
+		return
+	}
+	if e.renewals.Unanswered == 0 {
+		e.renewals.Since = started
+	}
+	e.renewals.Unanswered++
+	if r.Client.Guest || !started.Before(r.Lease.Rebind) {
+		e.renewals.UnansweredByAll++
+	}
+}
+
+// noteRenewed records for Renewals that a server has replaced one lease with another.
+func (k *Keeper) noteRenewed(e *keyState, old, renewed Lease) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e.renewals = Renewals{Lease: renewed, PreviousAttempts: e.renewals.of(old).Unanswered + 1}
+}
