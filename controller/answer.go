@@ -98,6 +98,9 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 	out := trace.Controller{Problems: map[string]string{}, Advisories: map[string]string{}, Policies: l.state.Policies(k)}
 	out.PodUnseen = q.Network == nil && l.source.Pod(q.Namespace, q.Pod) == nil
 	out.UndeclaredPorts = l.state.UndeclaredPorts(k)
+	if q.Network == nil {
+		out.ObjectProblems = l.objectProblems(k)
+	}
 	for _, p := range l.portProblems(k) {
 		messages := out.Problems
 		if p.Advisory {

@@ -4,6 +4,7 @@
 package controller
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
@@ -35,6 +36,37 @@ func TestAnnotationOfNetworkOnNADIsNamed(t *testing.T) {
 		} {
 			b.change(withMetadata(c.metadata))
 			b.wantProblem("with "+c.metadata, c.want)
+		}
+	}, fixture.NAD)
+}
+
+func TestMisspelledNamespaceInAnnotationIsNamed(t *testing.T) {
+	const suggestion = "there is no namespace shpo (did you mean shop?)"
+	const network = `
+kind: ClusterUserDefinedNetwork
+metadata:
+  name: net
+  annotations: {ovn-dhcp-ipam/static-ranges: '[{range: 192.0.2.10, subnet: 192.0.2.0/24, namespaces: [shpo]}]'}
+`
+	withGrants(t, "", func(b *grantBench) {
+		b.wantProblem("without a similar namespace", "")
+		b.change("kind: Namespace\nmetadata: {name: shop}")
+		b.wantProblem("beside a similar namespace", "ClusterUserDefinedNetwork net: UnknownNamespace")
+		b.wantAnswerToNewPod("shop", suggestion)
+		b.change("kind: Namespace\nmetadata: {name: shpo}")
+		b.wantProblem("once the namespace exists", "")
+	}, edited(fixture.NAD, `"net"`, `"cluster_udn_net"`), network)
+}
+
+func TestMisspelledNamespaceInFlagIsLogged(t *testing.T) {
+	b := &bench{configure: func(cfg *Config, _ *memory) {
+		cfg.StaticRanges = "[{network: net, range: 192.0.2.10, subnet: 192.0.2.0/24, namespaces: [shpo]}]"
+	}}
+	b.run(t, func(b *bench) {
+		b.change("kind: Namespace\nmetadata: {name: shop}")
+		b.stop()
+		if got := b.loop.granting.logged; len(got) != 1 || !strings.Contains(got[0], "did you mean shop?") {
+			t.Errorf("logged %q, want the misspelled namespace", got)
 		}
 	}, fixture.NAD)
 }

@@ -46,6 +46,7 @@ type loop struct {
 	wrote      bool        // rows were written in this round
 	zone       *zoneCheck
 	ownership  *ownership.Tracker
+	foreign    *ownership.ForeignNADs
 
 	unwanted     map[rowgroup.Key]time.Time               // when rows were first seen to be unwanted
 	retries      workqueue.TypedRateLimiter[rowgroup.Key] // of what could not be written
@@ -99,6 +100,7 @@ func newLoop(cfg Config, p *pending) *loop {
 		problems:   problems,
 		metrics:    m,
 		ownership:  ownership.NewTracker(cfg.PluginType, state, cfg.Log),
+		foreign:    ownership.NewForeignNADs(cfg.PluginType),
 		zone:       &zoneCheck{name: cfg.Zone, nodes: sets.New[string]()},
 		unwanted:   map[rowgroup.Key]time.Time{},
 		retries:    workqueue.NewTypedItemExponentialFailureRateLimiter[rowgroup.Key](minRetry, maxRetry),
@@ -211,6 +213,9 @@ func (l *loop) alarm() <-chan time.Time {
 	if at, ok := l.ownership.NextCheck(); ok {
 		waits = append(waits, time.Until(at))
 	}
+	if at, ok := l.foreign.NextCheck(); ok {
+		waits = append(waits, time.Until(at))
+	}
 	if len(l.flood.missing) > 0 {
 		waits = append(waits, time.Until(l.flood.next))
 	}
@@ -251,6 +256,7 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	l.state.DeriveDue(keys)
 	l.maintainAdoptions()
 	l.contain("report", "NADs", l.reportNADs)
+	l.contain("report", "NADs of other types", func() { l.reportForeignNADs(db) })
 	l.reportPolicyObjects()
 	for _, batch := range batches(keys, l.state.Exists) {
 		if err := l.sync(ctx, db, batch); err != nil {
@@ -314,6 +320,7 @@ func (l *loop) store(o object.Ref) {
 	case object.KindNAD:
 		nad := l.state.SetNAD(o, l.source.Object(o.Kind, o.Namespace, o.Name))
 		l.ownership.SetNAD(o.NamespacedName(), nad)
+		l.foreign.SetNAD(o.NamespacedName(), nad)
 		if nad.Ours {
 			l.problems.Track(o)
 		}
@@ -358,7 +365,16 @@ func (l *loop) reportNADs() {
 	if problems, changed := l.state.TakeNADProblems(); changed {
 		l.problems.Set(object.KindNAD, problems)
 		l.setLearners()
+		l.granting.isLogDue = true
+	}
+	if l.granting.isLogDue {
 		l.logRangeMistakes()
+	}
+}
+
+func (l *loop) reportForeignNADs(db Database) {
+	if problems, checked := l.foreign.Check(time.Now(), db); checked {
+		l.problems.Set("plugin types", problems)
 	}
 }
 

@@ -32,6 +32,7 @@ type grantStatusUpdater interface {
 // granting holds what the loop has reported about static ranges.
 type granting struct {
 	logged     []string          // the mistakes in the installation's settings
+	isLogDue   bool              // logged may be out of date
 	writer     GrantStatusWriter // nil if the source is none
 	rights     rightsChecker     // nil if the source is none
 	nextStatus time.Time
@@ -45,6 +46,7 @@ func newGranting(source Source) granting {
 
 func (l *loop) updateRanges() {
 	if l.state.UpdateRanges() {
+		l.granting.isLogDue = true
 		l.setLearners() // a range may have been opened to adoption
 		l.problems.Set(object.KindGrant, l.state.GrantProblems())
 	}
@@ -52,10 +54,11 @@ func (l *loop) updateRanges() {
 
 // logRangeMistakes logs the new mistakes in the installation's settings, which have no object to report on.
 func (l *loop) logRangeMistakes() {
+	l.granting.isLogDue = false
 	mistakes := l.state.StaticRangeMistakes()
 	for _, mistake := range mistakes {
 		if !slices.Contains(l.granting.logged, mistake) {
-			l.log.Warn("an item of the static ranges has no effect", "err", mistake)
+			l.log.Warn("an item of the static ranges has no effect, or not the intended one", "err", mistake)
 		}
 	}
 	l.granting.logged = mistakes

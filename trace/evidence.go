@@ -35,6 +35,7 @@ type (
 	ControllerNetwork = assess.ControllerNetwork
 	Port              = assess.Port
 	Policy            = assess.Policy
+	ObjectProblem     = assess.ObjectProblem
 	Uplink            = assess.Uplink
 	GatewayNode       = assess.GatewayNode
 	Zones             = assess.Zones

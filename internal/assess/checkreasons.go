@@ -22,12 +22,15 @@ const (
 	reasonAwaitsMigration   = "AwaitsMigration"
 	reasonBandwidthIgnored  = "BandwidthNotEnforced"
 	reasonNodePortsDiverted = "NodePortsDiverted"
+	reasonIsolated          = "IsolatedByPolicy"
+	reasonUndeclaredPort    = "UndeclaredPort"
 	reasonCNICheckFails     = "CNICheckFails"
 )
 
 // checkMeanings is like meanings. The flows of a running workload outlast the daemons and databases that have made them.
 var checkMeanings = map[string]meaning{
 	reasonPodNotRunning: {kind: finding.Workload, impact: finding.Advice},
+	reasonIsolated:      {kind: finding.Workload, impact: finding.Advice},
 	reasonNoVSwitch:     {kind: finding.Node, impact: finding.AtRisk},
 	reasonNoNorthbound:  {kind: finding.Node, impact: finding.AtRisk},
 	reasonNoSouthbound:  {kind: finding.Node, impact: finding.AtRisk},

@@ -40,7 +40,7 @@ func (all Results) Findings() []finding.Finding {
 	findings := []finding.Finding{}
 	hasStopped := false
 	for _, r := range all {
-		isIndependent := r.Place == PlaceDrops || r.Place == PlaceAudit
+		isIndependent := r.Place == PlaceDrops || r.Place == PlaceAudit || r.isAboutObject()
 		if !r.isFinding() || hasStopped && !isIndependent {
 			continue
 		}
@@ -81,7 +81,7 @@ func (a *attachment) complete(results Results) Results {
 
 // merge adds a recorded finding to a trace, unless a check has found the same or knows better.
 func (a *attachment) merge(results Results, f finding.Finding) Results {
-	isSame := func(r Result) bool { return r.isFinding() && r.Reason == f.Reason }
+	isSame := func(r Result) bool { return r.isFinding() && r.Reason == f.Reason && !r.isAboutObject() }
 	if f.Impact == finding.Advice || slices.ContainsFunc(results, isSame) {
 		return results
 	}

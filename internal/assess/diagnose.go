@@ -122,7 +122,7 @@ func (a *attachment) checkPlaces() Results {
 			return findings
 		}
 	}
-	return slices.Concat(findings, a.dropFindings(), a.auditFindings())
+	return slices.Concat(findings, a.objectResults(), a.dropFindings(), a.auditFindings())
 }
 
 // longAdd is how long an ADD may take before the attachment counts as broken, whatever the ADD is waiting for.

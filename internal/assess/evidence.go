@@ -317,6 +317,8 @@ type Controller struct {
 	Policies []Policy `json:"policies,omitempty"`
 	// UndeclaredPorts maps a policy's name to its named ports that no destination pod declares, such as "Ingress tcp/http".
 	UndeclaredPorts map[string][]string `json:"undeclaredPorts,omitempty"`
+	// ObjectProblems are those of the first few policies and grants that may be meant for the attachment.
+	ObjectProblems []ObjectProblem `json:"objectProblems,omitempty"`
 	// Uplink is nil unless the question has an Overlay, and the controller a southbound database. It is known
 	// even if the controller is Busy.
 	Uplink *Uplink `json:"uplink,omitempty"`

@@ -4,8 +4,11 @@
 package assess
 
 import (
+	"path"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // ObjectProblem is what the controller has found wrong with an object that is no pod.
@@ -29,7 +32,8 @@ func OfObject(p ObjectProblem) finding.Finding {
 	if subject.Kind == finding.Node {
 		subject.Node = p.Name
 	}
-	return finding.Finding{Subject: subject, Reason: p.Reason, Impact: p.impact(), Observations: []finding.Observation{{Text: p.Message}}}
+	seen := finding.Observation{Text: p.Kind + " " + path.Join(p.Namespace, p.Name) + ": " + p.Message}
+	return finding.Finding{Subject: subject, Reason: p.Reason, Impact: p.impact(), Observations: []finding.Observation{seen}}
 }
 
 func (p ObjectProblem) subjectKind() finding.Kind {
@@ -51,4 +55,39 @@ func (p ObjectProblem) impact() finding.Impact {
 		return finding.Advice
 	}
 	return finding.AtRisk
+}
+
+// objectResults returns a warning for each problem of a policy or grant that may be meant for the attachment.
+func (a *attachment) objectResults() (results []Result) {
+	if a.Controller == nil {
+		return nil
+	}
+	for _, p := range a.Controller.ObjectProblems {
+		r := Result{Place: string(p.subjectKind()), Verdict: Warning, Finding: OfObject(p)}
+		results = append(results, r.withRemedies(finding.Remedy{Text: p.remedyFor(podnet.NADName(a.NADKey))}))
+	}
+	return results
+}
+
+// isAboutObject reports whether a result is one of objectResults, and so no consequence of another.
+func (r Result) isAboutObject() bool {
+	return r.Subject.Kind == finding.Policy || r.Subject.Kind == finding.Grant
+}
+
+// remedyFor returns a step for a person, and no patch: only the author knows which network is meant, and a policy that comes
+// into force on the wrong one cuts workloads off.
+func (p ObjectProblem) remedyFor(nad string) string {
+	switch {
+	case p.Reason == podevent.NetworkUnusable, p.Reason == podevent.InvalidPolicy && p.Network == "":
+		return "if the policy is meant for this network, name " + nad + " in its annotation k8s.v1.cni.cncf.io/policy-for"
+	case p.Reason == podevent.InvalidPolicy:
+		return "correct the policy"
+	case p.Reason == podevent.InvalidAnnotation:
+		return "recreate the pods that were attached without IPAM"
+	case p.Reason == podevent.InvalidGrant:
+		return "have a cluster administrator correct it; until then it grants nothing new, and running workloads keep what they have"
+	case p.Reason == podevent.UnknownNamespace:
+		return "have a cluster administrator correct the name, if this namespace is meant"
+	}
+	return "see the controller's log"
 }

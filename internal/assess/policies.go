@@ -6,6 +6,8 @@ package assess
 import (
 	"slices"
 	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
 // policyEffect names the policies that isolate a pod in one direction, and those that have rules for it.
@@ -43,11 +45,13 @@ func (c *Controller) describeUndeclaredPorts() string {
 	return strings.Join(undeclared, ", ")
 }
 
+// lookAtPolicies says what the policies let pass. That is only advice, even if it is nothing, since it is their job. A policy
+// with a mistake has a result of its own.
 func lookAtPolicies(a *attachment) Result {
 	if a.Controller == nil || a.Controller.Busy {
 		return unknown("no information from the controller")
 	}
-	f := a.policyIsolation()
+	f := a.policyIsolation().as(reasonIsolated).withImpact(finding.Advice)
 	if len(a.Controller.Policies) > 0 {
 		f = a.withOVNFault(f, lostPortGroup)
 		f = a.withOVNFault(f, conntrackAbort)
@@ -57,12 +61,13 @@ func lookAtPolicies(a *attachment) Result {
 		return f
 	}
 	const remedy = "correct the port's name or protocol, or declare it in the ports of a container, unless it is meant for other pods"
-	return warning(remedy+clause(f.Advice()), "a named port allows nothing here, because no destination pod declares it: %s; %s", undeclared, f.Observations[0].Text)
+	return warning(remedy+clause(f.Advice()), "a named port allows nothing here, because no destination pod declares it: %s; %s", undeclared, f.Observations[0].Text).
+		as(reasonUndeclaredPort)
 }
 
 // policyIsolation is the finding about the directions that policies close.
 func (a *attachment) policyIsolation() Result {
-	const addRule = "add a rule to one of them, or take the pod out of their podSelector; if one has an InvalidPolicy Event, correct that first"
+	const addRule = "nothing if that is intended; otherwise add a rule to one of them, or take the pod out of their podSelector; if one has an InvalidPolicy Event, correct that first"
 	ingress := policyEffectIn("Ingress", a.Controller.Policies)
 	egress := policyEffectIn("Egress", a.Controller.Policies)
 	switch {
@@ -78,6 +83,10 @@ func (a *attachment) policyIsolation() Result {
 			"Ingress: only DHCP, ARP and replies are allowed, by %s", policyNames(ingress.isolating))
 	case len(a.Controller.Policies) > 0:
 		return ok("only what %s allows can pass", policyNames(ingress.isolating, egress.isolating))
+	case a.Controller.Port == nil:
+		return pending("policies apply once the pod has a logical port")
+	case slices.ContainsFunc(a.Controller.ObjectProblems, func(p ObjectProblem) bool { return p.subjectKind() == finding.Policy }):
+		return ok("none is in force for the pod")
 	}
 	return ok("none selects the pod")
 }

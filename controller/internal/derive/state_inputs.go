@@ -119,7 +119,7 @@ func (st *State) indexPod(name string, p *input.Pod, n int) {
 			continue
 		}
 		st.in.IndexEntry(p, e, n)
-		st.grantStatus.Usage.CountEntry(e, n)
+		st.grantStatus.CountEntry(p, e, n)
 		st.adopted.Needed = st.adopted.Needed || len(e.AdoptedGrants()) > 0
 	}
 }
@@ -172,7 +172,7 @@ func (st *State) SetNAD(o object.Ref, from *unstructured.Unstructured) (info inp
 	info = st.in.SetNAD(o, from)
 	if now := st.ranges.NetworkOfNAD(o.NamespacedName()); now != old {
 		st.ranges.NADChanged(o.NamespacedName(), old, now)
-		st.grantStatus.Usage.NADMoved(o.NamespacedName(), old, now)
+		st.grantStatus.NADMoved(o.NamespacedName(), old, now)
 	}
 	return info
 }

@@ -36,6 +36,19 @@ func auditedPods(spec v1alpha1.NetworkGrantSpec) (labels.Selector, error) {
 	return nil, nil
 }
 
+// KeptInAuditMode returns the selector of the pods that a void grant keeps in audit mode, or nil. The void spec may have
+// another mode or selector than the one that was in effect. last is the grant's previous item, which is nil after a restart.
+func (o Object) KeptInAuditMode(last *Item) labels.Selector {
+	if last != nil && last.AuditedPods != nil {
+		return last.AuditedPods
+	}
+	mayHaveAudited := last == nil && o.RecordedMode == "" && o.Mode != "" && !o.isNew
+	if o.RecordedMode == v1alpha1.PortSecurityAudit || mayHaveAudited {
+		return labels.Everything()
+	}
+	return o.AuditedPods
+}
+
 // Audits reports whether the list puts a pod into audit mode. A void item only keeps a pod in that mode, so that a
 // mistake in an edit cuts off no running workload.
 func (l List) Audits(namespace string, podLabels map[string]string, isAudited bool) bool {

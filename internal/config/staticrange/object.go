@@ -31,6 +31,10 @@ type Object struct {
 	// NAD is the "namespace/name" of a NAD that should define the network, or "".
 	NAD      string
 	Standing Standing
+	// Mode is the port security of the spec, and RecordedMode that of the last spec that has been in effect. Each may be "".
+	Mode, RecordedMode v1alpha1.PortSecurityMode
+	// isNew means that the spec is known never to have been edited.
+	isNew bool
 	// namesNetwork means that the spec has the network's name, which otherwise is taken from the NAD's own.
 	namesNetwork bool
 	// confirmedNAD is the NAD that has been found to define the network, or "".
@@ -53,6 +57,8 @@ func ParseObject(from *unstructured.Unstructured) Object {
 		it.salvageSpec(spec)
 	}
 	o := Object{Item: it.WithNamespaces(spec.Namespaces), Selector: selector, NAD: spec.Network.NetworkAttachmentDefinition, namesNetwork: spec.Network.Name != ""}
+	o.Mode = spec.PortSecurity
+	o.isNew = from.GetGeneration() == 1
 	o.readStatus(from)
 	return o
 }

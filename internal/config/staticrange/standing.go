@@ -40,6 +40,7 @@ func (o *Object) readStatus(from *unstructured.Unstructured) {
 		return
 	}
 	o.confirmedNAD = status.NetworkAttachmentDefinition
+	o.RecordedMode = status.PortSecurity
 	ready := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionReady)
 	if ready == nil || ready.Status != metav1.ConditionTrue {
 		return

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -192,6 +193,8 @@ func (w *grantStatusWriter) outdated() map[string]*v1alpha1.NetworkGrant {
 		if w.hasOldCRD.Load() {
 			status.NetworkAttachmentDefinition = grant.Status.NetworkAttachmentDefinition
 			status.Reserved = grant.Status.Reserved
+			status.PortSecurity = grant.Status.PortSecurity
+			status.Workloads = grant.Status.Workloads
 		}
 		if hasStatus(grant, status) {
 			continue
@@ -223,7 +226,8 @@ func hasStatus(grant *v1alpha1.NetworkGrant, want v1alpha1.NetworkGrantStatus) b
 	}
 	condition.LastTransitionTime = stored.LastTransitionTime
 	return *stored == condition && got.Network == want.Network && got.NetworkAttachmentDefinition == want.NetworkAttachmentDefinition &&
-		got.Ranges == want.Ranges && got.Used == want.Used && got.Free == want.Free && slices.Equal(got.Reserved, want.Reserved)
+		got.Ranges == want.Ranges && got.Used == want.Used && got.Free == want.Free && slices.Equal(got.Reserved, want.Reserved) &&
+		got.PortSecurity == want.PortSecurity && reflect.DeepEqual(got.Workloads, want.Workloads)
 }
 
 // decodeEdited brings decoded up to date, and returns the grants that it has read.

@@ -6,7 +6,6 @@ package grants
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -54,7 +53,7 @@ func (s *Ranges) objectsOf(network string) (all []object.Ref) {
 		all = append(all, object.Ref{Kind: object.KindGrant, Name: name})
 	}
 	if len(s.annotated.Peek(network).items) > 0 {
-		all = append(all, object.Ref{Kind: object.KindClusterNetwork, Name: strings.TrimPrefix(network, podnet.ClusterNetworkName(""))})
+		all = append(all, clusterNetworkOf(network))
 	}
 	return all
 }

@@ -93,8 +93,9 @@ func (s *Ranges) markDue(g *networkGrant) {
 	s.changed[g.Network] = true
 }
 
-// markAllDue has all grants of a network checked again.
+// markAllDue has all items of a network checked again.
 func (s *Ranges) markAllDue(network string) {
+	delete(s.misspelledFixed, network)
 	for _, g := range s.grantsByNetwork[network] {
 		s.markDue(g)
 	}

@@ -57,13 +57,18 @@ func (s *Ranges) Merge() map[string]ListChange {
 	return changes
 }
 
-func (s *Ranges) mergeNetwork(network string) ListChange {
+// fixedItems returns the items of a network in the installation's settings and in its annotation.
+func (s *Ranges) fixedItems(network string) []*staticrange.Item {
 	items := slices.DeleteFunc(staticrange.Pointers(s.configured), func(it *staticrange.Item) bool { return it.Network != network })
-	items = append(items, staticrange.Pointers(s.annotated.Peek(network).items)...)
+	return append(items, staticrange.Pointers(s.annotated.Peek(network).items)...)
+}
+
+func (s *Ranges) mergeNetwork(network string) ListChange {
+	items := s.fixedItems(network)
+	misspelled := s.misspelledFixedItems(network, items)
 	s.updateVerdicts(network, items)
 	items = slices.Grow(items, len(s.verdicts[network]))
 	var misplaced []staticrange.Item
-	var misspelled []misspelledItem
 	for _, v := range s.verdicts[network] {
 		if len(v.typos) > 0 {
 			misspelled = append(misspelled, misspelledItem{v.item, v.typos})

@@ -9,11 +9,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/derivation"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/problem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
 // AnnotationError returns an error if none of the items in a network's annotation can be read.
@@ -97,27 +93,11 @@ func (s *Ranges) SettingsMistakes() (messages []string) {
 		case len(s.networks.Served.Peek(it.Network)) == 0:
 			messages = append(messages, unknownNetworkError(it).Error())
 		}
-	}
-	return slices.Compact(messages)
-}
-
-// GrantProblems returns a problem for each void NetworkGrant, and for each namespace that seems to be misspelled.
-func (s *Ranges) GrantProblems() (problems []problem.Problem) {
-	for _, verdicts := range s.verdicts {
-		for _, v := range verdicts {
-			if v.isValid() && len(v.typos) == 0 {
-				continue
-			}
-			grant := object.Ref{Kind: object.KindGrant, Name: v.grant.name}
-			for _, typo := range v.typos {
-				problems = append(problems, problem.New(grant, podevent.UnknownNamespace, "spec.namespaces: "+typo.String()))
-			}
-			if v.item.Err != nil {
-				problems = append(problems, problem.New(grant, derivation.ReasonOf(v.item.Err, podevent.InvalidGrant), v.item.Err.Error()))
-			}
+		for _, typo := range s.typosOf(&it) {
+			messages = append(messages, it.Origin+": "+typo.String())
 		}
 	}
-	return problems
+	return slices.Compact(messages)
 }
 
 // HasMisplaced reports whether any grant may be meant for another network than the one that it names.

@@ -39,6 +39,8 @@ type Ranges struct {
 	misplaced *derivation.Map[string, []staticrange.Item]
 	// misspelled holds the grants that may be meant for other namespaces than they name, by network.
 	misspelled *derivation.Map[string, []misspelledItem]
+	// misspelledFixed holds those among the fixedItems, so that a changed grant doesn't have them checked again.
+	misspelledFixed map[string][]misspelledItem
 	// forbidden holds the kinds of object that the controller may not list. They may open any address to adoption.
 	forbidden *derivation.Map[string, bool]
 
@@ -65,6 +67,7 @@ func NewRanges(in input.Facts, nets *netdef.Networks, configured []staticrange.I
 		selected:        map[string]map[string]bool{},
 		misplaced:       facts.NewMap[string, []staticrange.Item](in.Derivations, derivation.DeepEqual),
 		misspelled:      facts.NewMap[string, []misspelledItem](in.Derivations, derivation.DeepEqual),
+		misspelledFixed: map[string][]misspelledItem{},
 		forbidden:       facts.NewMap[string, bool](in.Derivations, derivation.DeepEqual),
 		lists:           newRangeLists(in.Derivations),
 		changed:         map[string]bool{},

@@ -24,7 +24,10 @@ import (
 type Statuses struct {
 	failures *derivation.Failures
 	ranges   *Ranges
+	ports    *input.PortIndexes
 	Usage    *Usage
+	// selected holds the workloads of the grants with audit mode, by network.
+	selected map[string]map[*grantVerdict]*selectedWorkloads
 
 	// all holds the last status of each grant, and may still have those of deleted ones.
 	all map[types.UID]v1alpha1.NetworkGrantStatus
@@ -34,7 +37,14 @@ type Statuses struct {
 
 // NewStatuses returns the Statuses of the grants in ranges.
 func NewStatuses(in input.Facts, ranges *Ranges, records *AdoptionRecords) *Statuses {
-	gs := &Statuses{failures: in.Failures, ranges: ranges, all: map[types.UID]v1alpha1.NetworkGrantStatus{}, stale: map[string]bool{}}
+	gs := &Statuses{
+		failures: in.Failures,
+		ranges:   ranges,
+		ports:    in.Ports,
+		selected: map[string]map[*grantVerdict]*selectedWorkloads{},
+		all:      map[types.UID]v1alpha1.NetworkGrantStatus{},
+		stale:    map[string]bool{},
+	}
 	gs.Usage = newUsage(ranges, records, gs.usageChanged)
 	return gs
 }
@@ -106,6 +116,7 @@ func (gs *Statuses) forgetDeleted(changes map[types.UID]*v1alpha1.NetworkGrantSt
 
 // update computes the missing statuses on a network, and adds them to changes.
 func (gs *Statuses) update(network string, changes map[types.UID]*v1alpha1.NetworkGrantStatus) {
+	gs.followWorkloads(network)
 	verdicts := gs.ranges.verdicts[network]
 	if len(verdicts) == 0 {
 		return
@@ -118,7 +129,7 @@ func (gs *Statuses) update(network string, changes map[types.UID]*v1alpha1.Netwo
 	})
 	for _, v := range verdicts {
 		if !v.hasStatus {
-			status := v.status(links, used, reserved)
+			status := v.status(links, used, reserved, gs.selected[network][v])
 			gs.all[v.grant.uid] = status
 			changes[v.grant.uid] = &status
 			v.hasStatus = true
@@ -131,18 +142,24 @@ func sortedDistinct(addrs []netip.Addr) []netip.Addr {
 	return slices.Compact(addrs)
 }
 
-// status returns the status of a grant. reserved holds the unused addresses that no workload can get.
-func (v *grantVerdict) status(links staticrange.Ranges, used, reserved []netip.Addr) v1alpha1.NetworkGrantStatus {
+// status returns the status of a grant. reserved holds the unused addresses that no workload can get. selected is nil
+// unless the grant is in effect and has audit mode.
+func (v *grantVerdict) status(links staticrange.Ranges, used, reserved []netip.Addr, selected *selectedWorkloads) v1alpha1.NetworkGrantStatus {
 	ranges := v.item.Ranges
 	status := v1alpha1.NetworkGrantStatus{Network: v.item.Network, NetworkAttachmentDefinition: v.confirmedNAD, Ranges: derivation.FirstFew(ranges), Used: ranges.Count(used)}
 	ready := metav1.Condition{
 		Type:               v1alpha1.ConditionReady,
 		Status:             metav1.ConditionFalse,
 		Reason:             v.reason,
-		Message:            plaintext.Line(v.message()),
+		Message:            plaintext.Line(v.message(selected)),
 		ObservedGeneration: v.grant.generation,
 	}
+	status.PortSecurity = v.grant.RecordedMode
+	if selected != nil {
+		status.Workloads = new(int64(len(selected.attachments)))
+	}
 	if v.item.Err == nil {
+		status.PortSecurity = v.grant.Mode
 		ready.Status = metav1.ConditionTrue
 		status.Free = ranges.Size() - status.Used - ranges.Count(reserved)
 		status.Reserved = podnet.Texts(ranges.Ceded(links))
@@ -152,7 +169,7 @@ func (v *grantVerdict) status(links staticrange.Ranges, used, reserved []netip.A
 }
 
 // message returns the message of the condition Ready.
-func (v *grantVerdict) message() string {
+func (v *grantVerdict) message(selected *selectedWorkloads) string {
 	if v.item.Err != nil {
 		return v.item.Err.Error()
 	}
@@ -171,7 +188,13 @@ func (v *grantVerdict) message() string {
 	if v.nadErr != nil {
 		message += "; check " + v.nadErr.Error()
 	}
-	return message
+	switch {
+	case selected == nil || len(selected.attachments) > 0:
+		return message
+	case v.item.AuditedPods.Empty():
+		return message + "; audit mode selects no workload on the network"
+	}
+	return message + "; spec.podSelector (" + v.item.AuditedPods.String() + ") selects no workload on the network"
 }
 
 // InvalidateAll makes the statuses due.

@@ -62,8 +62,8 @@ func (u *Usage) invalidate(network string) {
 	delete(u.used, network)
 }
 
-// NADMoved looks at the addresses of a NAD again, on its old and new network.
-func (u *Usage) NADMoved(nad, old, now string) {
+// nadMoved looks at the addresses of a NAD again, on its old and new network.
+func (u *Usage) nadMoved(nad, old, now string) {
 	for a := range u.granted[nad] {
 		u.Update(AddrOnNetwork{old, a})
 		u.Update(AddrOnNetwork{now, a})
@@ -82,8 +82,8 @@ func (u *Usage) rangesChanged(network string, ranges staticrange.Ranges) {
 	}
 }
 
-// CountEntry adds the granted addresses of an entry if n is 1, and removes them if n is -1.
-func (u *Usage) CountEntry(e input.Entry, n int) {
+// countEntry adds the granted addresses of an entry if n is 1, and removes them if n is -1.
+func (u *Usage) countEntry(e input.Entry, n int) {
 	if e.Static == nil && e.Adoption.IsZero() {
 		return
 	}

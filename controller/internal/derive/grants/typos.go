@@ -19,7 +19,7 @@ func (t namespaceTypo) String() string {
 	return fmt.Sprintf("there is no namespace %s (did you mean %s?)", t.written, t.meant)
 }
 
-// misspelledItem is the item of a grant that has such names.
+// misspelledItem is an item that has such names.
 type misspelledItem struct {
 	item  *staticrange.Item
 	typos []namespaceTypo
@@ -28,8 +28,10 @@ type misspelledItem struct {
 // maxCheckedNames is how many of a grant's missing namespaces are compared with all existing ones.
 const maxCheckedNames = 3
 
-func (v *grantVerdict) checkedNames() []string {
-	return v.missing[:min(len(v.missing), maxCheckedNames)]
+func checkedNames(missing []string) []string { return missing[:min(len(missing), maxCheckedNames)] }
+
+func (s *Ranges) missingNamespaces(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return s.objects.Namespaces.Peek(name) != nil })
 }
 
 func mayStandFor(written, namespace string) bool {
@@ -37,12 +39,12 @@ func mayStandFor(written, namespace string) bool {
 	return isNear
 }
 
-// findTypos returns the missing namespaces of a grant that resemble an existing one, which the grant doesn't name.
-func (s *Ranges) findTypos(v *grantVerdict) (typos []namespaceTypo) {
-	for _, written := range v.checkedNames() {
+// findTypos returns those of an item's namespaces that are missing, and resemble an existing one that the item doesn't name.
+func (s *Ranges) findTypos(names []string) (typos []namespaceTypo) {
+	for _, written := range checkedNames(s.missingNamespaces(names)) {
 		var candidates []string
 		for name := range s.objects.Namespaces.All() {
-			if mayStandFor(written, name) && !slices.Contains(v.grant.Namespaces, name) {
+			if mayStandFor(written, name) && !slices.Contains(names, name) {
 				candidates = append(candidates, name)
 			}
 		}
@@ -54,11 +56,45 @@ func (s *Ranges) findTypos(v *grantVerdict) (typos []namespaceTypo) {
 	return typos
 }
 
-// recheckTypos makes the grants due that may mean a namespace which has been created or deleted.
+// misspelledFixedItems returns those of a network's fixedItems that have typos.
+func (s *Ranges) misspelledFixedItems(network string, items []*staticrange.Item) []misspelledItem {
+	misspelled, isKnown := s.misspelledFixed[network]
+	if isKnown || len(items) == 0 {
+		return slices.Clip(misspelled)
+	}
+	for _, it := range items {
+		if typos := s.findTypos(it.Namespaces); len(typos) > 0 {
+			misspelled = append(misspelled, misspelledItem{it, typos})
+		}
+	}
+	s.misspelledFixed[network] = misspelled
+	return slices.Clip(misspelled)
+}
+
+// typosOf returns the typos in one of the fixedItems, as of the last merge.
+func (s *Ranges) typosOf(it *staticrange.Item) []namespaceTypo {
+	for _, misspelled := range s.misspelledFixed[it.Network] {
+		if slices.Equal(misspelled.item.Namespaces, it.Namespaces) {
+			return misspelled.typos
+		}
+	}
+	return nil
+}
+
+// recheckTypos has the items checked again that may mean a namespace which has been created or deleted.
 func (s *Ranges) recheckTypos(namespace string) {
+	mayMean := func(names []string) bool {
+		return slices.ContainsFunc(names, func(written string) bool { return mayStandFor(written, namespace) })
+	}
+	for network := range s.misspelledFixed {
+		if slices.ContainsFunc(s.fixedItems(network), func(it *staticrange.Item) bool { return mayMean(it.Namespaces) }) {
+			delete(s.misspelledFixed, network)
+			s.changed[network] = true
+		}
+	}
 	for _, verdicts := range s.verdicts {
 		for _, v := range verdicts {
-			if slices.ContainsFunc(v.checkedNames(), func(written string) bool { return mayStandFor(written, namespace) }) {
+			if mayMean(checkedNames(v.missing)) {
 				s.markDue(v.grant)
 			}
 		}

@@ -142,9 +142,12 @@ func (s *Ranges) judge(g *networkGrant, preceding []staticrange.Item, last *stat
 	defined := s.NetworkOfNAD(g.NAD)
 	v := grantVerdict{grant: g, item: last, nadErr: s.checkNADOf(g), confirmedNAD: g.ConfirmedNAD(defined)}
 	v.isForeign = len(s.nadsByNetwork[g.Network]) > 0 && !g.MeansNetwork(defined)
-	v.missing = slices.DeleteFunc(slices.Clone(g.Namespaces), func(name string) bool { return s.objects.Namespaces.Peek(name) != nil })
-	v.typos = s.findTypos(&v)
+	v.missing = s.missingNamespaces(g.Namespaces)
+	v.typos = s.findTypos(g.Namespaces)
 	v.reason, item.Err = s.checkGrant(g, preceding)
+	if item.Err != nil {
+		item.AuditedPods = g.KeptInAuditMode(last)
+	}
 	if !derivation.DeepEqual(last, &item) {
 		v.item = &item
 	}

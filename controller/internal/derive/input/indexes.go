@@ -89,6 +89,9 @@ func (x *PortIndexes) IsOnlySharedIn(namespace string, a netip.Addr) bool {
 	return x.ByIP.PeekLen(all) == x.byVirtualIP.PeekLen(sharers)
 }
 
+// HasPortsOnNAD reports whether OnNAD would return any port.
+func (x *PortIndexes) HasPortsOnNAD(nad string) bool { return x.namespacesByNAD.Has(nad) }
+
 // OnNAD returns the ports on a NAD, in all namespaces.
 func (x *PortIndexes) OnNAD(nad string) iter.Seq[rowgroup.Key] {
 	return func(yield func(rowgroup.Key) bool) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/nbrows"
@@ -84,6 +85,11 @@ func (n *NAD) HasInvalidJSONKey() bool { return n.Conf != nil && n.Err != nil }
 func (n *NAD) MayBeTypoOf(pluginType string) bool {
 	_, near := spelling.Nearest(n.Declared.Plugin, []string{pluginType})
 	return n.Declared.DHCP && near
+}
+
+func (n *NAD) isGenerated() bool {
+	owner := metav1.GetControllerOf(n.Source)
+	return owner != nil && (owner.Kind == cudn.Kind || owner.Kind == "UserDefinedNetwork")
 }
 
 // Settings returns the settings that a valid NAD wants for its network.

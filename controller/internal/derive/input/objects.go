@@ -69,7 +69,7 @@ func (s *Objects) setNAD(o object.Ref, from *unstructured.Unstructured) NADInfo 
 
 func (s *Objects) storeNAD(o object.Ref, n *NAD) NADInfo {
 	s.NADs.Set(o.NamespacedName(), n, true)
-	return NADInfo{Name: n.Name, Created: n.created, Declaration: n.Declared, Ours: n.Ours, Valid: n.Conf != nil}
+	return NADInfo{Name: n.Name, Created: n.created, Declaration: n.Declared, Ours: n.Ours, Valid: n.Conf != nil, Generated: n.isGenerated()}
 }
 
 // IndexPod adds a pod to the indexes by node and by VM if n is 1, and removes it if n is -1.
@@ -161,4 +161,6 @@ type NADInfo struct {
 	Declaration
 	// Ours means that the NAD is a DHCP network of our plugin type. Valid means that its configuration is also valid.
 	Ours, Valid bool
+	// Generated means that the NAD is made of a user-defined network.
+	Generated bool
 }

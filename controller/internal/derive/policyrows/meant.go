@@ -1,0 +1,53 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package policyrows
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/policy"
+)
+
+// MeantFor returns the policies that select a port's pod, and apply to its network or may be meant to. The value says whether a
+// policy does apply to it.
+func (ps *Policies) MeantFor(k rowgroup.Key, podLabels map[string]string) map[object.Ref]bool {
+	meant := map[object.Ref]bool{}
+	namespace, network := k.Namespace(), ps.networks.NetworkOfPort(k)
+	for o, obj := range ps.all.All() {
+		if obj.policy == nil || o.Namespace != namespace || !obj.policy.Pods.Matches(namespace, ps.objects.NamespaceLabels(namespace), podLabels) {
+			continue
+		}
+		if applies := ps.networksByObject[o][network]; applies || ps.namesUnknownNetwork(obj) {
+			meant[o] = applies
+		}
+	}
+	return meant
+}
+
+// namesUnknownNetwork reports whether a policy's annotation is missing, can't be read, or names a NAD that doesn't exist.
+func (ps *Policies) namesUnknownNetwork(obj *policyObject) bool {
+	written := strings.Split(obj.source.GetAnnotations()[policy.PolicyFor], ",")
+	isUnreadable := obj.err != nil && len(written) > len(obj.policy.NADs)
+	return isUnreadable || slices.ContainsFunc(obj.policy.NADs, func(nad string) bool { return ps.objects.NADs.Peek(nad) == nil })
+}
+
+// NADOf returns a NAD that a policy or QoS is meant for, or "". It prefers one that is missing or rejected.
+func (ps *Policies) NADOf(o object.Ref) string {
+	if obj := ps.all.Peek(o); obj != nil && obj.policy != nil && len(obj.policy.NADs) > 0 {
+		unusable := slices.IndexFunc(obj.policy.NADs, func(nad string) bool {
+			return ps.objects.NADs.Peek(nad) == nil || ps.networks.NADs.Peek(nad).Reason != ""
+		})
+		return obj.policy.NADs[max(unusable, 0)]
+	}
+	for _, network := range slices.Sorted(maps.Keys(ps.networksByObject[o])) {
+		if nads := ps.networks.Served.Peek(network); len(nads) > 0 {
+			return nads[0].Name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,74 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package controller
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plugintype"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/nbdb"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func TestNADOfAnotherTypeIsReported(t *testing.T) {
+	for _, c := range []struct{ ours, written string }{
+		{plugintype.OVNKubernetes, plugintype.Beside},
+		{plugintype.Beside, plugintype.OVNKubernetes},
+		{plugintype.Beside, "ovn-dhcp-ipam"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, _ := (&sharedDatabase{}).control(t, c.ours, edited(fixture.NAD, DefaultPluginType, c.written))
+			if got := m.reported(); !strings.Contains(got, podevent.WrongPluginType) || !strings.Contains(got, `change the NAD's type to "`+c.ours) {
+				t.Errorf("%+v: problems = %q, want the advice to change the type", c, got)
+			}
+			m.set(t, edited(fixture.NAD, DefaultPluginType, c.ours))
+			synctest.Wait()
+			if got := m.reported(); got != "" {
+				t.Errorf("%+v: problems after the change: %s", c, got)
+			}
+		})
+	}
+}
+
+func TestNADOfSecondInstallationIsNotReported(t *testing.T) {
+	forPluginPairs(t, func(t *testing.T, db *sharedDatabase, first, second string) {
+		served := networkObjects(second, "blue", "blue")
+		rejected := edited(networkObjects(second, "red", "red"), `"topology"`, `"mtu": 1, "topology"`)
+		m, _ := db.control(t, first, served, rejected)
+		db.control(t, second, served, rejected)
+		if got := m.reported(); got != "" {
+			t.Errorf("problems once the second installation runs: %s", got)
+		}
+	})
+}
+
+func TestNADOfOVNKubernetesIsNotReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := &sharedDatabase{}
+		withoutDHCP := edited(fixture.NAD, "name: net}", "name: static}", `"net"`, `"static"`, `"dhcp"`, `""`)
+		generated := edited(fixture.NAD, "name: net}", "name: udn, ownerReferences: [{kind: ClusterUserDefinedNetwork, name: udn, controller: true}]}", `"net"`, `"udn"`)
+		m, _ := db.control(t, plugintype.Beside, withoutDHCP, generated)
+		m.set(t, fixture.NAD)
+		synctest.Wait()
+		if got := m.reported(); got != "" {
+			t.Errorf("problems before OVN-Kubernetes has had time: %s", got)
+		}
+		theirs := nbdb.Switch{Name: podnet.SwitchName("net"), ExternalIDs: map[string]string{nbdb.NetworkKey: "net"}}
+		theirs.Owner = "theirs" // The fake creates only rows that have an owner.
+		change, err := nbdb.Diff(theirs.Owner, nbdb.Rows{}, nbdb.Rows{Switches: []nbdb.Switch{theirs}})
+		disown := func(rows *nbdb.Rows) { rows.Switches[0].Owner = "" }
+		if err := errors.Join(err, db.Apply(t.Context(), change), db.Edit(disown)); err != nil {
+			t.Fatal(err)
+		}
+		settle()
+		if got := m.reported(); got != "" {
+			t.Errorf("problems although the switch exists: %s", got)
+		}
+	})
+}
