@@ -6,6 +6,7 @@ package cniserver
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -155,10 +157,15 @@ func TestPromisedVerdictOnFabric(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			onFabric(t, leaf, 2, func(s *simulation) {
 				s.addSomeWorkloads()
-				for _, want := range []sitereport.Verdict{sitereport.Reachable, sitereport.Unreachable, sitereport.Reachable} {
-					s.Gateway.SetPaused(want == sitereport.Unreachable)
-					s.awaitInAllEntries("the verdict "+string(want), func(r sitereport.Report, _ []entryproblem.Problem) bool { return r.Verdict == want })
-				}
+				time.Sleep(10 * time.Second) // The reply to an ADD is the leaf's, so the node must have heard the gateway itself.
+				s.Gateway.SetPaused(true)
+				s.awaitInAllEntries("the dead gateway", func(_ sitereport.Report, problems []entryproblem.Problem) bool {
+					return len(problems) == 1 && !problems[0].Advisory && strings.HasPrefix(problems[0].Causes, assess.GatewayDown.Name)
+				})
+				s.Gateway.SetPaused(false)
+				s.awaitInAllEntries("the recovery", func(r sitereport.Report, problems []entryproblem.Problem) bool {
+					return r.Verdict == sitereport.Reachable && len(problems) == 0
+				})
 			})
 		})
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// TestPromisedWriteRate reboots the gateway of a full node. docs/reference/diagnostics.md promises ten entries a second.
+// TestPromisedWriteRate reboots the switch of a full node. docs/reference/diagnostics.md promises ten entries a second.
 func TestPromisedWriteRate(t *testing.T) {
 	simulate(t, 1, simnet.Noise{}, func(s *simulation) {
 		const pods, perSecond = 100, 10
@@ -37,7 +37,7 @@ func TestPromisedWriteRate(t *testing.T) {
 		synctest.Wait()
 		writes.Store(0)
 		for _, want := range []sitereport.Verdict{sitereport.Unreachable, sitereport.Reachable} {
-			s.Gateway.SetPaused(want == sitereport.Unreachable)
+			s.node.Drop(func(simnet.Frame) bool { return want == sitereport.Unreachable })
 			for began, total := time.Now(), int64(0); total < pods && time.Since(began) < promisedVerdict; {
 				time.Sleep(time.Second)
 				synctest.Wait()

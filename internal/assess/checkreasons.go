@@ -29,6 +29,8 @@ const (
 
 // checkMeanings is like meanings. The flows of a running workload outlast the daemons and databases that have made them.
 var checkMeanings = map[string]meaning{
+	podevent.HostSilent: {kind: finding.Segment, impact: finding.Advice, place: PlaceGateway},
+
 	reasonPodNotRunning: {kind: finding.Workload, impact: finding.Advice},
 	reasonIsolated:      {kind: finding.Workload, impact: finding.Advice},
 	reasonNoVSwitch:     {kind: finding.Node, impact: finding.AtRisk},

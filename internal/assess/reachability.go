@@ -5,8 +5,8 @@ package assess
 
 import (
 	"net/netip"
+	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -19,11 +19,21 @@ type Reachability struct {
 	// Reason is that of the Event about the fault; "" for none.
 	Reason   string `json:"reason,omitempty"`
 	Evidence string `json:"evidence"`
-	// Causes are all faults that fit what the node has seen.
+	// Harmful says that workloads lose traffic. With a dead gateway they do, whatever the verdict.
+	Harmful bool `json:"harmful,omitempty"`
+	// Isolated says that the site answers another workload of the subnet on the node.
+	Isolated bool `json:"isolated,omitempty"`
+	// Causes are all faults that fit what the node has seen. Several mean that the cause is unknown.
 	Causes []Cause `json:"causes,omitempty"`
 	// Peer is the host that was asked. Silent says that it hasn't answered.
 	Peer   netip.Addr `json:"peer,omitzero"`
 	Silent bool       `json:"silent,omitempty"`
+	// PeerRole is "gateway", "DHCP server", or "" if it is unknown.
+	PeerRole string `json:"peerRole,omitempty"`
+	// SilentSince is when the node first missed the peer's reply; zero if that is now.
+	SilentSince time.Time `json:"silentSince,omitzero"`
+	// HearsNothing says that no ARP arrives on the VLAN, not even a reply to the uplink's own MAC address.
+	HearsNothing bool `json:"hearsNothing,omitempty"`
 	// Passes is the size of the largest packet that was answered; 0 if that is unknown.
 	Passes int `json:"passes,omitempty"`
 	// LosesPings says that the peer has answered only ARP.
@@ -39,36 +49,6 @@ type Cause struct {
 	Remedy string `json:"remedy"`
 }
 
-// measured returns the node's judgement, narrowed down by that of another node. It is the zero value if there is none.
-func (a *attachment) measured() (j SiteJudgement) {
-	if a.Node == nil || a.Node.Reachability == nil {
-		return j
-	}
-	r := a.Node.Reachability
-	j = SiteJudgement{Verdict: sitereport.Verdict(r.Verdict), Reason: r.Reason, Evidence: r.Evidence, Causes: r.Causes}
-	if r.Silent && a.WorkingNode != "" {
-		return j.GivenWorkingNode(a.WorkingNode)
-	}
-	if a.WorkingNode != "" {
-		return j.GivenLargerPacketsOn(a.WorkingNode)
-	}
-	return j
-}
-
-// recorded returns a failure if the entry has one of the node's problems. It stands in for a node that wasn't asked, or whose
-// frame budget had no room for the test, so that trace agrees with status.
-func (a *attachment) recorded(reason string) Result {
-	if a.Subject == nil {
-		return unknown(notAsked)
-	}
-	for _, p := range entryproblem.Node.Read(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject))[a.NADKey].Problems {
-		if p.Reason == reason && !p.Advisory {
-			return failed("see "+reason+" in docs/reference/events.md", "%s", p.Message)
-		}
-	}
-	return unknown(notAsked)
-}
-
 func failedBy(j SiteJudgement) Result { return j.result(Failed) }
 
 // lookAtGateway checks that the attachment's traffic gets to the site.
@@ -76,28 +56,39 @@ func lookAtGateway(a *attachment) Result {
 	j := a.measured()
 	switch {
 	case a.Node == nil:
-		return a.recorded(podevent.SiteUnreachable)
-	case a.guestIsElsewhere():
+		return unknown(notAsked)
+	case a.guestIsElsewhere() && j.Reason != podevent.SiteUnreachable && j.Reason != podevent.HostSilent:
 		return skipped(guestElsewhere)
 	case a.hasLostIPv4():
 		return skipped("the node would ask from the IPv4 address, which OVN drops")
-	case a.Node.SiteUntested != "" && a.recorded(podevent.SiteUnreachable).Verdict == Failed:
-		return a.recorded(podevent.SiteUnreachable)
 	case a.Node.SiteUntested != "":
 		return unknown("not checked: the node could not finish its test: %s", a.Node.SiteUntested)
 	case a.Node.Reachability == nil:
 		return a.gatewayOfOlderNode()
-	case j.Reason == podevent.SiteUnreachable:
+	case j.Reason == podevent.SiteUnreachable, j.Reason == podevent.GatewaySilent && j.IsHarmful():
 		return failedBy(j)
-	case j.Reason == podevent.GatewaySilent:
+	case j.Reason == podevent.GatewaySilent, j.Reason == podevent.HostSilent:
 		return j.result(Warning)
 	case !a.Node.Reachability.Peer.IsValid():
 		return skipped("the node knows no gateway to ask, unless the workload itself is one")
+	case j.Reason == podevent.LargePacketsLost && a.Node.Reachability.Silent:
+		return unknown("%s doesn't answer, which alone shows no outage", hostName(a.Node.Reachability.PeerRole, a.Node.Reachability.Peer))
 	case j.Verdict == sitereport.Unknown:
 		return unknown("%s", j.Evidence)
+	}
+	return a.answeringHost()
+}
+
+// answeringHost says who has answered whom.
+func (a *attachment) answeringHost() Result {
+	switch {
+	case a.Node.Reachability.Silent:
+		return ok("there is none, but %s", a.Node.Reachability.Evidence)
+	case a.Node.Reachability.PeerRole == RoleDHCPServer:
+		return ok("there is none, but %s answers", hostName(RoleDHCPServer, a.Node.Reachability.Peer))
 	case a.Node.Reachability.LosesPings && a.entry.DHCP.Server.IsValid() && a.surveyed() && len(a.Node.Servers.Servers) == 0:
 		return warning("look for a filter that drops IP at the node's switch port; if the gateway or a policy always drops ICMP, only the DHCP server is at fault",
-			"answers ARP but no ping, and no DHCP server answers either")
+			"answers ARP but no ping, and no DHCP server answers either").as(podevent.HostSilent)
 	case a.Node.Reachability.IsOwn && podnet.VMName(a.Subject) == "":
 		return ok("answers the pod")
 	case a.Node.Reachability.IsOwn:
@@ -111,11 +102,9 @@ func lookAtMTU(a *attachment) Result {
 	j := a.measured()
 	switch {
 	case a.Node == nil:
-		return a.recorded(podevent.LargePacketsLost)
+		return unknown(notAsked)
 	case a.Node.Bottleneck != nil:
 		return lookAtBottleneck(a)
-	case a.Node.SiteUntested != "" && a.recorded(podevent.LargePacketsLost).Verdict == Failed:
-		return a.recorded(podevent.LargePacketsLost)
 	case j.Reason == podevent.LargePacketsLost && j.Verdict == sitereport.Reachable:
 		return j.result(Warning)
 	case j.Reason == podevent.LargePacketsLost:
@@ -132,10 +121,8 @@ func lookAtMTU(a *attachment) Result {
 func (a *attachment) otherHolder() Result {
 	const remedy = "find that host by its MAC address; give it another address, or take this one out of the DHCP pool and "
 	switch {
-	case a.Node == nil && a.recorded(podevent.DuplicateAddress).Verdict == Failed:
-		return a.recorded(podevent.DuplicateAddress)
 	case a.Node != nil && a.Node.OtherHolder != nil && a.Node.OtherHolder.MAC != "":
-		return failed(remedy+a.recreate(), "another host, %s, also answers ARP for %s", a.Node.OtherHolder.MAC, a.address())
+		return failed(remedy+a.recreate(), "%s", ConflictProblem(a.Node.OtherHolder.MAC, a.address()).Message).as(podevent.DuplicateAddress)
 	case a.Controller == nil || a.Controller.Busy:
 		return unknown("not checked: no information from the controller")
 	case a.Node == nil || a.Node.OtherHolder == nil || a.Node.OtherHolder.Error != "" || a.measured().Reason == podevent.SiteUnreachable:

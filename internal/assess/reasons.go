@@ -25,7 +25,6 @@ type meaning struct {
 }
 
 func byNode(a *attachment) bool       { return a.Node != nil }
-func byProbes(a *attachment) bool     { return a.Node != nil && a.Node.SiteUntested == "" }
 func byController(a *attachment) bool { return a.Controller != nil && !a.Controller.Busy }
 
 const traceShowsRemedy = "run trace as a user who may ask the daemons, which shows the cause and what to do"

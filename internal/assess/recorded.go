@@ -65,7 +65,7 @@ func (a *attachment) recordedFindings() (findings []finding.Finding) {
 
 // problemFinding returns the finding for a problem that a daemon has written into the entry.
 func (a *attachment) problemFinding(p entryproblem.Problem) finding.Finding {
-	f := a.newFinding(p.Reason, p.Message)
+	f := a.withMeasuredCauses(a.newFinding(p.Reason, p.Message), p)
 	if p.Advisory {
 		f.Impact = finding.Advice
 	}

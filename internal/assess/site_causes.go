@@ -23,6 +23,12 @@ var (
 	OtherSubnet = Cause{"other-subnet", "the VLAN has another subnet in the node's rack", "keep the VM in its rack with a nodeSelector"}
 	SwitchMTU   = Cause{"switch-mtu", "the MTU of a switch port on the way is too small", "raise the MTU of the switch ports, or lower the network's mtu"}
 	GatewayMTU  = Cause{"gateway-mtu", "the gateway's MTU is too small", "check the MTU of the gateway's interface"}
+	HostMTU     = Cause{"host-mtu", "that host's own MTU is smaller", "check the MTU of that host's interface"}
+	HostDown    = Cause{"host-down", "that host is switched off", "check whether others can reach that host"}
+	HostFilter  = Cause{"host-filter", "that host ignores the requests", "check that host's firewall and its subnet mask"}
+	WrongRouter = Cause{"wrong-router", "no host has the gateway's address", "check the gateway's address in the DHCP scope or static range"}
+	SwitchPath  = Cause{"switch-path", "the VLAN is interrupted beyond the node's switch", "check the VLAN on the links between the switches"}
+	Reflection  = Cause{"reflection", "the switch sends the node's broadcasts back to it", "turn off hairpin mode (reflective relay) on the node's switch port; if it is off, look for a loop, or for bonded links that the switch doesn't treat as one port"}
 )
 
 // These causes keep a client from getting a lease.
@@ -42,5 +48,6 @@ var (
 var measuredCauses = []Cause{
 	NoUplink, UplinkDown, UplinkMTU, BridgeVLAN, BridgeFlow, Stalled,
 	SwitchPort, GatewayDown, MACFilter, MACInUse, Inspection, SwitchMTU, GatewayMTU,
+	HostMTU, HostDown, HostFilter, WrongRouter, SwitchPath, Reflection,
 	Tunnel, GatewayUplink, ReturnRoute,
 }

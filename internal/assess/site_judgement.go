@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
@@ -26,7 +27,16 @@ type SiteJudgement struct {
 	// Causes are the faults that fit the evidence, at most three. If there are several, the node can't tell them apart, and so
 	// the cause is unknown.
 	Causes []Cause
+	// IsAdvisory says that no workload is known to be harmed.
+	IsAdvisory bool
+	// IsOwn says that the fault is one workload's, and not its whole subnet's.
+	IsOwn bool
+	// Since is when the evidence was first seen, or the zero Time.
+	Since time.Time
 }
+
+// IsHarmful reports whether workloads lose traffic.
+func (j SiteJudgement) IsHarmful() bool { return j.Reason != "" && !j.IsAdvisory }
 
 // Message returns the evidence with its cause in one line. That has no remedies, so it names the candidates for an unknown cause.
 func (j SiteJudgement) Message() string {
@@ -42,7 +52,15 @@ func (j SiteJudgement) Message() string {
 }
 
 func (j SiteJudgement) result(verdict Verdict) Result {
-	return newResult(verdict, "", j.Evidence).as(j.Reason).causedByOneOf(j.Causes...)
+	r := newResult(verdict, "", j.Evidence).as(j.Reason).causedByOneOf(j.Causes...)
+	r.Observations[0].Since = j.Since
+	if j.IsOwn {
+		r.Subject.Kind = finding.Workload
+	}
+	if j.IsAdvisory {
+		return r.withImpact(finding.Advice)
+	}
+	return r
 }
 
 // causedByOneOf names a cause only if it is the only candidate. Otherwise the candidates become the next steps.
@@ -66,20 +84,27 @@ func (j SiteJudgement) Problem() entryproblem.Problem {
 	for _, c := range j.Causes {
 		names = append(names, c.Name)
 	}
-	return entryproblem.Problem{Reason: j.Reason, Message: j.Message(), Causes: strings.Join(names, ",")}
+	return entryproblem.Problem{Reason: j.Reason, Message: j.Message(), Causes: strings.Join(names, ","), Advisory: j.IsAdvisory, IsOwn: j.IsOwn}
 }
 
-// findingInProblem returns the reason, observation, causes and remedies of an entry's problem. Without names of causes, or with a
-// name of a newer version, the whole message is the observation.
-func findingInProblem(p entryproblem.Problem) finding.Finding {
-	var causes []Cause
+// withMeasuredCauses adds to the finding for an entry's problem what the node's probes have found. Without names of causes, or with
+// a name of a newer version, the whole message stays the observation.
+func (a *attachment) withMeasuredCauses(f finding.Finding, p entryproblem.Problem) finding.Finding {
+	if p.IsOwn {
+		f.Subject = a.subject(finding.Workload)
+	}
+	var j SiteJudgement
 	for name := range strings.SplitSeq(p.Causes, ",") {
 		i := slices.IndexFunc(measuredCauses, func(c Cause) bool { return c.Name == name })
 		if i < 0 {
-			return failed("", "%s", p.Message).as(p.Reason).Finding
+			return f
 		}
-		causes = append(causes, measuredCauses[i])
+		j.Causes = append(j.Causes, measuredCauses[i])
 	}
-	evidence := strings.TrimSuffix(p.Message, SiteJudgement{Causes: causes}.Message())
-	return failed("", "%s", evidence).as(p.Reason).causedByOneOf(causes...).Finding
+	j.Evidence = strings.TrimSuffix(p.Message, j.Message())
+	measured := j.result(Failed)
+	f.Observations = measured.Observations
+	f.Causes = measured.Causes
+	f.Remedies = measured.Remedies
+	return f
 }

@@ -13,112 +13,87 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// GivenWorkingNode returns the judgement on a silent peer, once it is known that the peer answers another node.
-func (j SiteJudgement) GivenWorkingNode(node string) SiteJudgement {
-	isGateway := func(c Cause) bool { return c.Name == GatewayDown.Name }
-	switch {
-	case j.Verdict == sitereport.Unknown:
-		j = SiteJudgement{sitereport.Unreachable, podevent.SiteUnreachable, j.Evidence, []Cause{SwitchPort, MACFilter}}
-	case j.Verdict == sitereport.Unreachable && slices.ContainsFunc(j.Causes, isGateway):
-		j.Causes = slices.DeleteFunc(slices.Clone(j.Causes), isGateway)
-	default:
-		return j
+// JudgeSite says what an observation means.
+func JudgeSite(o SiteObservation) SiteJudgement {
+	j := judgeReplies(o)
+	if o.Reply != outcome.Passed && !j.IsHarmful() && !o.FromNode && !o.IsRouted && o.exceedsDeviceMTU() { // That needs no reply.
+		return judgeSmallDevice(o)
 	}
-	j.Evidence += ", although it answers on node " + node
 	return j
 }
 
-// GivenLargerPacketsOn returns the judgement on a peer that answers only small packets, once it is known that it answers larger
-// ones on another node.
-func (j SiteJudgement) GivenLargerPacketsOn(node string) SiteJudgement {
-	if !slices.ContainsFunc(j.Causes, func(c Cause) bool { return c.Name == SwitchMTU.Name }) {
-		return j
-	}
-	return SiteJudgement{sitereport.Unreachable, j.Reason, j.Evidence + "; it answers larger ones on node " + node, []Cause{SwitchMTU}}
-}
-
-// JudgeSite says what an observation means.
-func JudgeSite(o SiteObservation) SiteJudgement {
+func judgeReplies(o SiteObservation) SiteJudgement {
 	switch {
+	case o.IsReflected:
+		return siteUnreachable("the node's own frames come back through its uplink, so its bridge drops the replies to workloads that have just sent a broadcast", Reflection)
 	case o.Reply == outcome.Passed:
 		return judgeSize(o)
-	case o.Witness.IsValid() && !o.Peer.IsValid():
-		return SiteJudgement{Verdict: sitereport.Reachable, Evidence: fmt.Sprint(o.Witness, " answers")}
+	case o.Witness.IsValid() && !o.needsPeer():
+		return siteReachable("neighbor %s answers", o.Witness)
 	case o.Witness.IsValid():
-		return SiteJudgement{sitereport.Reachable, podevent.GatewaySilent, o.silence() + ", but another host on the VLAN answers", []Cause{GatewayDown}}
+		return judgeSilentGateway(o)
 	case o.Link == outcome.Failed:
-		return SiteJudgement{sitereport.Unreachable, podevent.SiteUnreachable, fmt.Sprintf("uplink %s has no link", o.Device), []Cause{UplinkDown}}
-	case o.Reply == outcome.Untested && !o.Peer.IsValid():
-		return SiteJudgement{Verdict: sitereport.Unknown, Evidence: "not checked: the node knows no gateway or other host to ask"}
+		return siteUnreachable(fmt.Sprintf("uplink %s has no link", o.Device), UplinkDown)
+	case o.HasUplink == outcome.Failed && o.HadUplink:
+		return siteUnreachable("the physical bridge has lost its port to the site", NoUplink)
 	case o.Reply == outcome.Untested:
-		return SiteJudgement{Verdict: sitereport.Unknown, Evidence: "not checked: the node has no running workload in whose name it could ask"}
+		return judgeWithoutPeer(o)
 	case o.IsRouted:
 		return judgeRoutedSilence(o)
+	}
+	if j, isLocated := locateLoss(o); isLocated {
+		return j
 	}
 	return judgeSilence(o)
 }
 
-// CausesAtSilentTarget returns why a host that answers the source of a migration may not answer a new MAC address on the
-// target's physical bridge. subnet is the guest's.
-func CausesAtSilentTarget(o SiteObservation, subnet netip.Prefix) []Cause {
-	o.HasAnswered = true
-	j := JudgeSite(o)
-	causes := slices.DeleteFunc(j.Causes, func(c Cause) bool { return c == GatewayDown })
-	switch {
-	case o.Reply == outcome.Passed && o.FromNode: // It answers on the uplink, but not through the bridge.
-		return []Cause{BridgeVLAN, BridgeFlow}
-	case o.Reply == outcome.Passed && o.Peer.Is4() && subnet.Addr().Is4() && !subnet.Contains(o.Peer):
-		return []Cause{OtherSubnet}
-	case o.Reply == outcome.Passed:
-		return []Cause{MACFilter}
-	case o.Witness.IsValid(): // The VLAN is there, and no known cause singles out one host.
-		return nil
-	case j.Verdict != sitereport.Unreachable:
-		return []Cause{SwitchPort, MACFilter, BridgeFlow}
-	case o.FromNode && slices.Contains(causes, SwitchPort) && len(causes) < 3: // Without a workload, the node doesn't know its rack's subnet.
-		return append(causes, OtherSubnet)
-	}
-	return causes
+func siteReachable(format string, args ...any) SiteJudgement {
+	return SiteJudgement{Verdict: sitereport.Reachable, Evidence: fmt.Sprintf(format, args...)}
 }
 
-func judgeSize(o SiteObservation) SiteJudgement {
-	if o.Passes >= o.MTU && o.Passes > 0 && o.LosesPings {
-		return SiteJudgement{Verdict: sitereport.Reachable, Evidence: fmt.Sprintf("%s answers ARP requests of %d bytes, but no ping, so the way back is not checked", o.Peer, o.MTU)}
-	}
-	if o.Passes >= o.MTU && o.Passes > 0 {
-		return SiteJudgement{Verdict: sitereport.Reachable, Evidence: fmt.Sprintf("%s answers packets of %d bytes", o.Peer, o.MTU)}
-	}
-	j := SiteJudgement{Verdict: sitereport.Unreachable, Reason: podevent.LargePacketsLost}
-	switch {
-	case o.Witness.IsValid():
-		j.Verdict = sitereport.Reachable
-		j.Evidence = fmt.Sprintf("%s answers only packets of up to %d bytes, but another host on the VLAN answers those of %d", o.Peer, o.Passes, o.MTU)
-		j.Causes = []Cause{GatewayMTU}
-	case o.DeviceMTU > 0 && o.DeviceMTU < o.MTU:
-		j.Evidence = fmt.Sprintf("the MTU is %d, but only packets of up to %d bytes fit through %s", o.MTU, o.DeviceMTU, o.Device)
-		j.Causes = []Cause{UplinkMTU}
-	case o.Passes == 0:
-		return SiteJudgement{Verdict: sitereport.Reachable, Evidence: fmt.Sprint(o.Peer, " answers; the MTU is not checked, since it ignores large probes")}
-	default:
-		return judgeSmallPeer(o)
-	}
-	return j
+func siteUnreachable(evidence string, causes ...Cause) SiteJudgement {
+	return SiteJudgement{Verdict: sitereport.Unreachable, Reason: podevent.SiteUnreachable, Evidence: evidence, Causes: causes}
 }
 
-// judgeSmallPeer handles a peer that answers only smaller packets than the MTU. That is a fact about one host, unless something
-// else shows that the workloads lose packets.
-func judgeSmallPeer(o SiteObservation) SiteJudgement {
-	evidence := fmt.Sprintf("the MTU is %d, but %s answers only packets of up to %d bytes", o.MTU, o.Peer, o.Passes)
-	j := SiteJudgement{sitereport.Unreachable, podevent.LargePacketsLost, evidence, []Cause{SwitchMTU, GatewayMTU}}
+func siteUnknown(evidence string) SiteJudgement {
+	return SiteJudgement{Verdict: sitereport.Unknown, Evidence: evidence}
+}
+
+func hostSilent(evidence string, causes ...Cause) SiteJudgement {
+	return SiteJudgement{Verdict: sitereport.Unknown, Reason: podevent.HostSilent, Evidence: evidence, Causes: causes, IsAdvisory: true}
+}
+
+func judgeWithoutPeer(o SiteObservation) SiteJudgement {
 	switch {
-	case o.IsRouted: // All traffic with the site goes through the peer.
-	case o.PassedBefore > o.Passes:
-		j.Evidence += ", although it has answered larger ones before"
-	case o.IsLimitShared:
-		j.Evidence += ", and so does another host"
+	case o.Caller == outcome.Failed:
+		return siteUnreachable("a neighbor keeps asking for a workload's address, but doesn't answer its ARP requests", SwitchPort, MACFilter, BridgeFlow)
+	case o.OtherHosts == outcome.Failed:
+		return siteUnknown("not checked: there is no gateway, and the neighbors that the node knows don't answer, but may be switched off")
+	case !o.Peer.IsValid():
+		return siteUnknown("not checked: the node knows no gateway or other host to ask")
+	}
+	return siteUnknown("not checked: the node has no running workload in whose name it could ask")
+}
+
+// judgeSilentGateway handles a gateway that is silent while the node's way to the VLAN works. One that has never answered may be
+// a placeholder in the DHCP scope of an isolated network.
+func judgeSilentGateway(o SiteObservation) SiteJudgement {
+	j := siteReachable("%s, but another host on the VLAN answers", o.silence())
+	if !o.Witness.IsValid() {
+		j = siteUnknown(o.silence() + ", but a host in another subnet of the VLAN answers")
+	}
+	j.Reason = podevent.GatewaySilent
+	j.IsAdvisory = !o.HasAnswered
+	switch {
+	case o.Received == outcome.Passed:
+		j.Causes = []Cause{BridgeFlow}
+	case slices.Contains([]outcome.Result{o.Neighbor, o.OwnMAC, o.OtherMAC, o.Multicast}, outcome.Passed):
+		j.Evidence += ", and the gateway answers other senders on the node"
+		j.Causes = []Cause{HostFilter, Inspection}
+	case o.HasAnswered:
+		j.Causes = []Cause{GatewayDown}
 	default:
-		j.Verdict = sitereport.Reachable
-		j.Causes = []Cause{GatewayMTU, SwitchMTU}
+		j.Causes = []Cause{WrongRouter, GatewayDown, HostFilter}
 	}
 	return j
 }
@@ -126,25 +101,26 @@ func judgeSmallPeer(o SiteObservation) SiteJudgement {
 // judgeRoutedSilence allows for policies, which may drop the ICMP that is the only way to ask across a router.
 func judgeRoutedSilence(o SiteObservation) SiteJudgement {
 	if !o.HasAnswered || o.Neighbor == outcome.Passed || o.Relay != outcome.Failed {
-		return SiteJudgement{Verdict: sitereport.Unknown, Evidence: o.silence() + ", but a policy or firewall may be dropping them"}
+		return siteUnknown(o.silence() + ", but a policy or firewall may be dropping them")
 	}
-	return SiteJudgement{sitereport.Unreachable, podevent.SiteUnreachable, o.silence() + ", and no DHCP server answers either", []Cause{Tunnel, GatewayUplink, ReturnRoute}}
+	return siteUnreachable(o.silence()+", and no DHCP server answers either", Tunnel, GatewayUplink, ReturnRoute)
 }
 
-// judgeSilence follows a request from the workload to the site and back, and stops where it was last seen.
-func judgeSilence(o SiteObservation) SiteJudgement {
-	lost := func(comparison string, causes ...Cause) SiteJudgement {
-		return SiteJudgement{sitereport.Unreachable, podevent.SiteUnreachable, o.silence() + comparison, causes}
+// locateLoss follows a request from the workload to the site and back, and stops where it was last seen. It finds nothing if the
+// peer may simply be off.
+func locateLoss(o SiteObservation) (j SiteJudgement, isLocated bool) {
+	lost := func(comparison string, causes ...Cause) (SiteJudgement, bool) {
+		return siteUnreachable(o.silence()+comparison, causes...), true
 	}
 	switch {
-	case o.HasUplink == outcome.Failed && o.HasAnswered:
-		return lost("", NoUplink, GatewayDown) // the gateway may be on the node
+	case o.HasUplink == outcome.Failed && o.HasAnswered && o.needsPeer():
+		return lost("", NoUplink, GatewayDown) // The gateway may be on the node.
 	case o.Sent == outcome.Failed && !o.Retagged:
 		return lost(", and they don't leave the node", BridgeFlow, BridgeVLAN, Stalled)
 	case o.Retagged && o.OtherMAC == outcome.Passed:
 		return lost(", and they leave the node on another VLAN", BridgeVLAN, BridgeFlow)
 	case o.Received == outcome.Passed:
-		return SiteJudgement{sitereport.Unreachable, podevent.SiteUnreachable, fmt.Sprintf("the replies of %s arrive at the node, but not at the workload", o.Peer), []Cause{BridgeFlow, BridgeVLAN, Stalled}}
+		return siteUnreachable(fmt.Sprintf("the replies of %s arrive at the node, but not at the workload", o.peerName()), BridgeFlow, BridgeVLAN, Stalled), true
 	case o.Neighbor == outcome.Passed:
 		return lost(", although it answers another workload on the node", MACFilter, MACInUse, Inspection)
 	case o.OtherMAC == outcome.Passed:
@@ -153,12 +129,43 @@ func judgeSilence(o SiteObservation) SiteJudgement {
 		return lost(", although a multicast reply comes back", MACFilter)
 	case o.OwnMAC == outcome.Passed:
 		return lost(", although it answers the uplink's own MAC address", MACFilter)
-	case !o.HasAnswered:
-		return SiteJudgement{Verdict: sitereport.Unknown, Evidence: o.silence() + ", and has never done so"}
-	case o.Sent == outcome.Untested && !o.FromNode:
-		return lost("", SwitchPort, GatewayDown, BridgeFlow)
+	case o.Caller == outcome.Failed:
+		return lost(", nor does a neighbor that keeps asking for a workload's address", SwitchPort, Inspection, MACFilter)
 	}
-	return lost("", SwitchPort, GatewayDown, MACFilter) // the gateway may ignore the probes that would reveal a filter
+	return j, false
+}
+
+// judgeSilence handles a peer that answers nobody on the node. A MAC filter remains possible, because the peer may ignore the
+// probes that would reveal one.
+func judgeSilence(o SiteObservation) SiteJudgement {
+	switch {
+	case o.FromNode && o.AnswersSource:
+		return judgeSilentTarget(o)
+	case !o.HasAnswered:
+		return siteUnknown(o.silence() + ", and has never done so")
+	case !o.needsPeer():
+		return judgeSilentHost(o)
+	case o.OtherSubnet == outcome.Passed && o.OtherHosts == outcome.Untested:
+		return judgeSilentGateway(o)
+	case o.OtherSubnet == outcome.Passed:
+		return siteUnreachable(o.silence()+", nor does any known neighbor, but a host in another subnet of the VLAN answers", GatewayDown, Inspection, MACFilter)
+	case o.IsProxied:
+		return siteUnreachable(o.silence(), GatewayDown, SwitchPath, SwitchPort)
+	case o.Sent == outcome.Untested && !o.FromNode:
+		return siteUnreachable(o.silence(), SwitchPort, GatewayDown, BridgeFlow)
+	}
+	return siteUnreachable(o.silence(), SwitchPort, GatewayDown, MACFilter)
+}
+
+// judgeSilentHost handles a peer that has stopped answering, and that carries none of the workload's traffic.
+func judgeSilentHost(o SiteObservation) SiteJudgement {
+	switch {
+	case o.OtherSubnet == outcome.Passed:
+		return hostSilent(o.silence()+", but a host in another subnet of the VLAN answers", HostDown, Inspection)
+	case o.OtherHosts == outcome.Failed && o.IsQuiet:
+		return siteUnreachable(o.silence()+", nor does any known neighbor, and no ARP arrives on the VLAN", SwitchPort, SwitchPath, HostDown)
+	}
+	return hostSilent(o.silence()+", and the node knows no other host that answers", HostDown, SwitchPort)
 }
 
 func (o SiteObservation) silence() string {
@@ -168,14 +175,16 @@ func (o SiteObservation) silence() string {
 	case o.Peer == netip.IPv6LinkLocalAllRouters():
 		return "no router answers the node's router solicitations"
 	case o.Peer.Is6():
-		return fmt.Sprint(o.Peer, " doesn't answer neighbor solicitations")
+		return o.peerName() + " doesn't answer neighbor solicitations"
 	case o.FromNode:
-		return fmt.Sprint(o.Peer, " doesn't answer the node's ARP requests")
+		return o.peerName() + " doesn't answer the node's ARP requests"
+	case o.IsProxied:
+		return o.peerName() + " doesn't answer unicast ARP requests (a switch may be answering the broadcasts for it)"
 	}
-	return fmt.Sprint(o.Peer, " doesn't answer ARP requests from a workload's address")
+	return o.peerName() + " doesn't answer ARP requests from a workload's address"
 }
 
 // IsMeasured reports whether the problems with a reason come from the node's probes.
 func IsMeasured(reason string) bool {
-	return slices.Contains([]string{podevent.SiteUnreachable, podevent.LargePacketsLost, podevent.GatewaySilent, podevent.DuplicateAddress}, reason)
+	return slices.Contains([]string{podevent.SiteUnreachable, podevent.LargePacketsLost, podevent.GatewaySilent, podevent.HostSilent, podevent.DuplicateAddress}, reason)
 }

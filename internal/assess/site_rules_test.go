@@ -16,7 +16,7 @@ var gateway = netip.MustParseAddr("192.0.2.1")
 
 func TestJudgeSite(t *testing.T) {
 	silent := func(hasAnswered bool, c SiteComparison) SiteObservation {
-		return SiteObservation{Peer: gateway, Reply: outcome.Failed, HasAnswered: hasAnswered, SiteComparison: c}
+		return SiteObservation{Peer: gateway, PeerRole: RoleGateway, Reply: outcome.Failed, HasAnswered: hasAnswered, SiteComparison: c}
 	}
 	routed := func(relay outcome.Result) SiteObservation {
 		o := silent(true, SiteComparison{Relay: relay})
@@ -28,12 +28,12 @@ func TestJudgeSite(t *testing.T) {
 		verdict sitereport.Verdict
 		causes  []Cause
 	}{
-		"healthy":               {SiteObservation{Peer: gateway, Reply: outcome.Passed, MTU: 1500, Passes: 1500}, sitereport.Reachable, nil},
-		"large probes ignored":  {SiteObservation{Peer: gateway, Reply: outcome.Passed, MTU: 1500}, sitereport.Reachable, nil},
-		"small uplink":          {SiteObservation{Peer: gateway, Reply: outcome.Passed, MTU: 9000, Passes: 1500, DeviceMTU: 1500}, sitereport.Unreachable, []Cause{UplinkMTU}},
-		"small switch port":     {SiteObservation{Peer: gateway, Reply: outcome.Passed, MTU: 9000, Passes: 1500, PassedBefore: 9000}, sitereport.Unreachable, []Cause{SwitchMTU, GatewayMTU}},
-		"two small hosts":       {SiteObservation{Peer: gateway, Reply: outcome.Passed, MTU: 1500, Passes: 1400, IsLimitShared: true}, sitereport.Unreachable, []Cause{SwitchMTU, GatewayMTU}},
-		"one small host":        {SiteObservation{Peer: gateway, Reply: outcome.Passed, MTU: 9000, Passes: 1500, DeviceMTU: 9000}, sitereport.Reachable, []Cause{GatewayMTU, SwitchMTU}},
+		"healthy":               {SiteObservation{Peer: gateway, PeerRole: RoleGateway, Reply: outcome.Passed, MTU: 1500, Passes: 1500}, sitereport.Reachable, nil},
+		"large probes ignored":  {SiteObservation{Peer: gateway, PeerRole: RoleGateway, Reply: outcome.Passed, MTU: 1500}, sitereport.Reachable, nil},
+		"small uplink":          {SiteObservation{Peer: gateway, PeerRole: RoleGateway, Reply: outcome.Passed, MTU: 9000, Passes: 1500, DeviceMTU: 1500}, sitereport.Unreachable, []Cause{UplinkMTU}},
+		"small switch port":     {SiteObservation{Peer: gateway, PeerRole: RoleGateway, Reply: outcome.Passed, MTU: 9000, Passes: 1500, PassedBefore: 9000}, sitereport.Unreachable, []Cause{SwitchMTU, GatewayMTU}},
+		"two small hosts":       {SiteObservation{Peer: gateway, PeerRole: RoleGateway, Reply: outcome.Passed, MTU: 1500, Passes: 1400, IsLimitShared: true}, sitereport.Unreachable, []Cause{SwitchMTU, GatewayMTU}},
+		"one small host":        {SiteObservation{Peer: gateway, PeerRole: RoleGateway, Reply: outcome.Passed, MTU: 9000, Passes: 1500, DeviceMTU: 9000}, sitereport.Reachable, []Cause{GatewayMTU, SwitchMTU}},
 		"nobody to ask":         {SiteObservation{}, sitereport.Unknown, nil},
 		"never answered":        {silent(false, SiteComparison{Sent: outcome.Passed}), sitereport.Unknown, nil},
 		"only multicast":        {silent(false, SiteComparison{Sent: outcome.Passed, Multicast: outcome.Passed}), sitereport.Unreachable, []Cause{MACFilter}},
@@ -52,7 +52,7 @@ func TestJudgeSite(t *testing.T) {
 
 func TestWorkingNodeClearsTheGateway(t *testing.T) {
 	for _, hasAnswered := range []bool{false, true} {
-		j := JudgeSite(SiteObservation{Peer: gateway, Reply: outcome.Failed, HasAnswered: hasAnswered, FromNode: true}).GivenWorkingNode("n2")
+		j := JudgeSite(SiteObservation{Peer: gateway, PeerRole: RoleGateway, Reply: outcome.Failed, HasAnswered: hasAnswered, FromNode: true}).givenWorkingNode("n2", false)
 		if j.Verdict != sitereport.Unreachable || !slices.Equal(j.Causes, []Cause{SwitchPort, MACFilter}) {
 			t.Errorf("got %s: %s", j.Verdict, j.Message())
 		}

@@ -38,7 +38,7 @@ const (
 	// Remedy: Check the gateway, and its address in the DHCP scope.
 	GatewaySilent = "GatewaySilent"
 
-	// The workloads have no gateway, and the host that the node probes instead has stopped answering. That host may just be off.
+	// The host that the node probes doesn't answer, but no workload is known to lose traffic. Without a router, that is the DHCP server.
 	//
 	// Type: Warning
 	// Object: Node

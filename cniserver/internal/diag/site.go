@@ -23,9 +23,7 @@ func (c *Collector) examineSite(ctx context.Context, r reachability.Request, n *
 		return
 	}
 	j := assess.JudgeSite(o)
-	n.Reachability = &trace.Reachability{Verdict: string(j.Verdict), Reason: j.Reason, Evidence: j.Evidence, Peer: o.Peer, Passes: o.Passes, IsOwn: isOwn, Silent: o.Reply == outcome.Failed}
-	n.Reachability.LosesPings = o.LosesPings
-	n.Reachability.Causes = j.Causes
+	n.Reachability = assess.ReachabilityOf(o, isOwn)
 	// Commands up to v0.5.0 read only Site.
 	switch {
 	case o.Reply == outcome.Passed:
@@ -41,7 +39,7 @@ func (c *Collector) findOtherHolder(ctx context.Context, a state.Attachment) *tr
 	return &trace.Reply{MAC: mac, Error: errorText(err)}
 }
 
-// AskRelay reports whether the DHCP server of a layer2 network answers the node.
+// AskRelay reports whether a DHCP server answers the node on a segment.
 func (c *Collector) AskRelay(ctx context.Context, on state.Segment) outcome.Result {
 	found := c.surveyor.dhcpServersOn(ctx, on)
 	if found.Error != "" {

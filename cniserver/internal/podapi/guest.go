@@ -48,7 +48,8 @@ func (r *Reader) FindGuest(ctx context.Context, pod *corev1.Pod, ifname string, 
 		g.SourceVM = source.Namespace + "/" + podnet.VMName(source)
 		if nic, ok := own.Counterpart(sourceNICs, ifname, request); ok {
 			g = inheritNIC(g, source.Name, nic, conf)
-			g.SourceReachesSite = sitereport.ReportIn(r.annotation.Value(source), g.SourceNADKey).Verdict == sitereport.Reachable
+			report := sitereport.ReportIn(r.annotation.Value(source), g.SourceNADKey)
+			g.SourceReachesSite = report.Verdict == sitereport.Reachable && !report.IgnoresProbes
 			return g, nil
 		}
 		g.MAC = sourceNICs.ReportedMAC(ifname) // the previous NAD may be another plugin's

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
@@ -85,8 +86,20 @@ type Identity func(*tap) (source, replyTo net.HardwareAddr)
 
 // AsStranger uses a MAC address that is like a new workload's.
 func (c *Capture) AsStranger(t *tap) (source, replyTo net.HardwareAddr) {
-	mac := podnet.DeriveMAC(t.MAC.String(), t.Name, c.on.PhysicalNetwork, "probes")
+	mac := strangerOn(t.UplinkInterface, c.on.PhysicalNetwork)
 	return mac, mac
+}
+
+func strangerOn(uplink vswitch.UplinkInterface, physicalNetwork string) net.HardwareAddr {
+	return podnet.DeriveMAC(uplink.MAC.String(), uplink.Name, physicalNetwork, "probes")
+}
+
+// SourceMACs returns the MAC addresses from which captures send.
+func SourceMACs(uplinks []vswitch.UplinkInterface, physicalNetwork string) (macs []string) {
+	for _, uplink := range uplinks {
+		macs = append(macs, uplink.MAC.String(), strangerOn(uplink, physicalNetwork).String())
+	}
+	return macs
 }
 
 // AsUplink uses the uplink's own MAC address, which passes any filter and takes no room in the switch's table. A member of a bond may
@@ -104,6 +117,11 @@ func (c *Capture) ForMulticast(t *tap) (source, replyTo net.HardwareAddr) {
 	replyTo = slices.Clone(source)
 	replyTo[0] |= 1
 	return source, replyTo
+}
+
+// IsBonded reports whether AsUplink is the same as AsStranger.
+func (c *Capture) IsBonded() bool {
+	return slices.ContainsFunc(c.taps, func(t *tap) bool { return t.IsBonded })
 }
 
 // MayReturn reports whether a probe may come back through another uplink, and reach the node's workloads.

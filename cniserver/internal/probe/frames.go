@@ -88,6 +88,8 @@ func replyFilter() []bpf.Instruction {
 type ARP struct {
 	VLAN                int
 	IsOutgoing, IsReply bool
+	// IsAdmitted says that the bridge takes a broadcast from this uplink even if it is the node's own.
+	IsAdmitted bool
 	// To is the frame's destination.
 	To, SenderMAC  string
 	Sender, Target netip.Addr

@@ -61,6 +61,7 @@ func (t *tap) listen(ctx context.Context, see func(ARP)) {
 		}
 		if packet, ok := parseARP(frame[:length]); ok {
 			packet.IsOutgoing = isOutgoing
+			packet.IsAdmitted = !isOutgoing && !t.IsInactive && !t.DropsOwnFrames
 			see(packet)
 		}
 	}

@@ -13,17 +13,19 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
-// senders returns the workloads that can stand for the segment, the best first.
-func (s *segment) senders() (senders []workload) {
+// senders returns the workloads that can stand for the subnet, the best first.
+func (s *subnet) senders() (senders []workload) {
 	members := slices.SortedFunc(maps.Values(s.members), func(a, b *member) int {
 		return cmp.Or(
 			compareBools(a.isolation.hasFailed, b.isolation.hasFailed),
 			compareBools(!a.peer().IsValid(), !b.peer().IsValid()),
 			compareBools(a.NetAdmin, b.NetAdmin), // it could drop the probes, or forge replies
 			cmp.Compare(b.mtu, a.mtu),
+			compareBools(a.Key() != s.provenSender, b.Key() != s.provenSender),
 			compareBools(a.losesPings, b.losesPings),
 			a.passedOver.Compare(b.passedOver),
 			compareBools(probe.NeedsConfirmation(a.Attachment), probe.NeedsConfirmation(b.Attachment)),
@@ -39,7 +41,7 @@ func (s *segment) senders() (senders []workload) {
 }
 
 // sendersFor returns the workloads to try for a request: its own, which may be the zero value, and one other.
-func (s *segment) sendersFor(r Request, own workload) (senders []workload) {
+func (s *subnet) sendersFor(r Request, own workload) (senders []workload) {
 	if m := s.members[r.Key]; own.source.IsValid() && (m == nil || !m.mayBeReplaced()) {
 		senders = append(senders, own)
 	}
@@ -66,8 +68,16 @@ func compareBools(a, b bool) int {
 }
 
 // backgroundOf returns the background for the examination of a workload.
-func (s *segment) backgroundOf(w workload) background {
-	b := background{hasAnswered: s.hasAnswered, wasCutOff: s.isCutOff(), sizes: s.sizes}
+func (s *subnet) backgroundOf(w workload) background {
+	now := time.Now()
+	b := background{hasAnsweredItself: s.hasAnsweredItself, wasCutOff: s.isCutOff(), sizes: s.sizes, server: w.server, otherSubnet: s.siblingSender()}
+	b.known = assess.SiteObservation{
+		Peer: w.peer(), PeerRole: w.peerRole(), IsRouted: s.on.IsRouted(),
+		HasAnswered: s.hasAnswered, SilentSince: s.silentSince, HadUplink: s.hadUplink, AnswersSource: s.answersSource, IsQuiet: s.isQuiet(now),
+	}
+	if s.caller.isRecent(now) {
+		b.caller = s.caller.from
+	}
 	if s.last != nil {
 		b.likelySize = s.last.Passes
 	}
@@ -90,22 +100,35 @@ func (s *segment) backgroundOf(w workload) background {
 	return b
 }
 
+// siblingSender returns a workload of another IPv4 subnet on the segment whose peer has answered, or the zero value.
+func (s *subnet) siblingSender() workload {
+	for _, other := range s.siblings() {
+		if senders := other.senders(); other.hasAnsweredItself && len(senders) > 0 && senders[0].nextHop.Is4() {
+			return senders[0]
+		}
+	}
+	return workload{}
+}
+
 // forNode returns what the node needs in order to ask the site by itself.
-func (s *segment) forNode() (peer netip.Addr, mtu int, b background) {
+func (s *subnet) forNode() (peer netip.Addr, mtu int, b background) {
 	b = s.backgroundOf(workload{})
-	b.hasAnswered = s.answersStrangers == outcome.Passed || s.isCutOff()
+	b.known.HasAnswered = s.answersStrangers == outcome.Passed || s.isCutOff() && s.hasAnswered
 	if s.last != nil {
 		peer = s.last.Peer
+		b.known.PeerRole = s.last.PeerRole
 	}
 	for _, m := range s.members {
 		peer = cmp.Or(m.peer(), peer)
 		mtu = max(mtu, m.mtu)
+		b.known.PeerRole = cmp.Or(m.peerRole(), b.known.PeerRole)
+		b.expectsDHCP = b.expectsDHCP || m.hasLease
 	}
 	return peer, mtu, b
 }
 
 // rateSender notes how well a member has served as the sender, and reports whether another should be tried at once.
-func (s *segment) rateSender(now time.Time, e examination, verdict sitereport.Verdict) bool {
+func (s *subnet) rateSender(now time.Time, e examination, verdict sitereport.Verdict) bool {
 	const mostTried = 2 // after that, it is probably the site that drops ICMP
 	sender := s.members[e.sender]
 	if sender == nil {
@@ -113,6 +136,9 @@ func (s *segment) rateSender(now time.Time, e examination, verdict sitereport.Ve
 	}
 	if verdict == sitereport.Unreachable {
 		sender.passedOver = now // another workload has to confirm it
+	}
+	if s.lacksRoutedSender() {
+		s.tryOtherSenders(now, sender)
 	}
 	if e.byPing {
 		sender.losesPings = false

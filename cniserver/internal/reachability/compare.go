@@ -4,6 +4,7 @@
 package reachability
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -18,28 +19,59 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
+// hostTest asks another host than the peer, in some workload's name.
+type hostTest struct {
+	from   workload
+	host   probe.Neighbor
+	result outcome.Result
+}
+
+func (m *Monitor) hostTestsFor(ctx context.Context, w workload, b background) (tests []*hostTest) {
+	for _, addr := range b.otherHosts(b.known.HasAnswered) {
+		tests = append(tests, &hostTest{from: w, host: probe.Neighbor{Addr: addr}})
+	}
+	if other := b.otherSubnet; b.known.HasAnswered && other.source.IsValid() && m.maySendFor(ctx, other, b) {
+		tests = append(tests, &hostTest{from: other, host: probe.Neighbor{Addr: other.nextHop}})
+	}
+	return tests
+}
+
+func (m *Monitor) runHostTest(ctx context.Context, t *hostTest) {
+	var ok bool
+	if m.withSender(t.from, func(s *sender) { t.host, ok = s.findItself(ctx, comparing, t.host.Addr) }) == nil {
+		t.result = outcome.Of(ok)
+	}
+}
+
 // compareAtUplink repeats a workload's request while it watches the uplinks, and asks the same peer and other hosts in other ways. It
 // adds nothing if the uplinks can't be watched.
-func (m *Monitor) compareAtUplink(ctx context.Context, w workload, witnesses []netip.Addr, o *assess.SiteObservation) (err error) {
+func (m *Monitor) compareAtUplink(ctx context.Context, w workload, b background, e *examination) (err error) {
 	var packets []probe.ARP
 	var probes assess.SiteComparison
 	var isAnswered bool
-	answering := make([]bool, len(witnesses))
-	unwatched := m.prober.WithCapture(ctx, w.Segment(), append([]netip.Addr{w.source, o.Peer}, witnesses...), func(c *probe.Capture) {
+	askPeer := func() {
+		if e.Peer.IsValid() && err == nil && !isAnswered {
+			err = m.withSender(w, func(s *sender) { _, isAnswered = s.reachesSite(ctx, comparing) })
+		}
+	}
+	others := m.hostTestsFor(ctx, w, b)
+	about := []netip.Addr{w.source, e.Peer}
+	for _, t := range others {
+		about = append(about, t.host.Addr)
+	}
+	unwatched := m.prober.WithCapture(ctx, w.Segment(), about, func(c *probe.Capture) {
 		var tests panics.Group
-		for i, addr := range witnesses {
-			tests.Go(func() {
-				_ = m.withSender(w, func(s *sender) { _, answering[i] = s.Resolve(ctx, comparing, addr) }) // after an error, it is no witness
-			})
+		for _, t := range others {
+			tests.Go(func() { m.runHostTest(ctx, t) })
 		}
-		if o.Peer.IsValid() {
-			tests.Go(func() { probes = compareIdentities(ctx, c, probe.Neighbor{Addr: o.Peer}) })
-			err = m.withSender(w, func(s *sender) { _, isAnswered = s.reachesSite(ctx, comparing) })
+		if e.Peer.IsValid() {
+			tests.Go(func() { probes = compareIdentities(ctx, c, probe.Neighbor{Addr: e.Peer}) })
 		}
+		askPeer()
 		tests.Wait()
-		if err == nil && !isAnswered && slices.Contains([]outcome.Result{probes.OwnMAC, probes.OtherMAC, probes.Multicast}, outcome.Passed) {
-			// The outage may have ended between the workload's last request and the node's probe.
-			err = m.withSender(w, func(s *sender) { _, isAnswered = s.reachesSite(ctx, comparing) })
+		anyHostAnswers := slices.ContainsFunc(others, func(t *hostTest) bool { return t.result == outcome.Passed })
+		if anyHostAnswers || slices.Contains([]outcome.Result{probes.OwnMAC, probes.OtherMAC, probes.Multicast}, outcome.Passed) {
+			askPeer() // The outage may have ended between the workload's last request and another probe.
 		}
 		_ = backoff.Sleep(ctx, quick.Wait) // the capture may be behind the senders
 		packets = c.Recorded()
@@ -50,18 +82,30 @@ func (m *Monitor) compareAtUplink(ctx context.Context, w workload, witnesses []n
 	if isAnswered {
 		return errRecovered
 	}
-	for i, addr := range witnesses {
-		// OVN answers for the ports of its zone without asking the site.
-		if answering[i] && hasReplyArrived(packets, w, addr) {
-			o.Witness = addr
+	e.addHostTests(others, packets, b.caller)
+	e.OwnMAC = probes.OwnMAC
+	e.OtherMAC = probes.OtherMAC
+	e.Multicast = probes.Multicast
+	e.Received = outcome.Of(hasReplyArrived(packets, w, e.Peer))
+	e.Sent, e.Retagged = hasRequestLeft(packets, w)
+	return nil
+}
+
+func (e *examination) addHostTests(tests []*hostTest, packets []probe.ARP, caller netip.Addr) {
+	for _, t := range tests {
+		switch {
+		case t.result == outcome.Passed && !hasReplyArrived(packets, t.from, t.host.Addr): // OVN answers for the ports of its zone.
+		case t.from.Key() != e.sender:
+			e.OtherSubnet = t.result
+		case t.result == outcome.Passed:
+			e.setWitness(t.host)
+		default:
+			e.OtherHosts = cmp.Or(e.OtherHosts, t.result)
+		}
+		if t.host.Addr == caller {
+			e.Caller = t.result
 		}
 	}
-	o.OwnMAC = probes.OwnMAC
-	o.OtherMAC = probes.OtherMAC
-	o.Multicast = probes.Multicast
-	o.Received = outcome.Of(hasReplyArrived(packets, w, o.Peer))
-	o.Sent, o.Retagged = hasRequestLeft(packets, w)
-	return nil
 }
 
 var errRecovered = errors.New("the site has begun to answer during the test")
@@ -89,16 +133,22 @@ func compareIdentities(ctx context.Context, c *probe.Capture, peer probe.Neighbo
 		return outcome.Of(c.Probe(ctx, comparing, as, peer, 0) != nil)
 	}
 	var tests panics.Group
-	tests.Go(func() { found.OwnMAC = isAnswered(c.AsUplink) })
+	if !c.IsBonded() {
+		tests.Go(func() { found.OwnMAC = isAnswered(c.AsUplink) })
+	}
 	tests.Go(func() { found.OtherMAC = isAnswered(c.AsStranger) })
 	tests.Go(func() { found.Multicast = isAnswered(c.ForMulticast) })
 	tests.Wait()
 	return found
 }
 
-// examineFromNode is examine for a segment without a workload that can send. It doesn't test the node's bridges.
+// examineFromNode is examine for a subnet without a workload that can send. It doesn't test the node's bridges.
 func (m *Monitor) examineFromNode(ctx context.Context, on state.Segment, peer netip.Addr, mtu int, b background) (examination, error) {
-	untested := assess.SiteObservation{Peer: peer, IsRouted: on.IsRouted(), FromNode: true, HasAnswered: b.hasAnswered, MTU: mtu}
+	untested := b.known
+	untested.Peer = peer
+	untested.IsRouted = on.IsRouted()
+	untested.FromNode = true
+	untested.MTU = mtu
 	m.readUplink(ctx, on, &untested)
 	if on.IsRouted() || !peer.Is4() {
 		return examination{SiteObservation: untested}, ctx.Err()
@@ -121,6 +171,9 @@ func (m *Monitor) examineFromNode(ctx context.Context, on state.Segment, peer ne
 	})
 	if err != nil {
 		return examination{SiteObservation: untested}, ctx.Err()
+	}
+	if e.Reply == outcome.Failed && e.AnswersSource && b.expectsDHCP {
+		e.Relay = m.cfg.AskRelay(ctx, on)
 	}
 	e.PassedBefore = b.sizes.before(e)
 	return e, nil

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
@@ -44,10 +44,14 @@ func (m *member) nextHolderSearch() holderSearch {
 }
 
 // spendSpareFrame makes the address that was tested longest ago due, which finds a host that never speaks first. There is no
-// spare frame if the segment's sender has to confirm its addresses, because that reply goes to the site too.
-func (s *segment) spendSpareFrame(now time.Time) {
+// spare frame if the subnet's sender has to confirm its addresses, because that reply goes to the site too.
+func (s *subnet) spendSpareFrame(now time.Time) {
 	if s.isSpareFrameSpent {
 		s.isSpareFrameSpent = false
+		return
+	}
+	if s.lacksRoutedSender() {
+		s.retryOneSender(now)
 		return
 	}
 	if sender := s.members[s.last.sender]; sender != nil && (probe.NeedsConfirmation(sender.Attachment) || s.retriesPing()) {
@@ -60,7 +64,7 @@ func (s *segment) spendSpareFrame(now time.Time) {
 }
 
 // testConflicts asks whether other hosts have the addresses that are due. It leaves the frame budget to ADDs and renewals first.
-func (m *Monitor) testConflicts(ctx context.Context, s *segment) {
+func (m *Monitor) testConflicts(ctx context.Context, s *subnet) {
 	if framebudget.From(ctx).HasQueue() {
 		return
 	}
@@ -73,13 +77,9 @@ func (m *Monitor) testConflicts(ctx context.Context, s *segment) {
 	var tests panics.Group
 	for _, suspect := range suspects {
 		tests.Go(func() {
-			finding := ""
 			other, _ := m.findOtherHolder(ctx, suspect.workload, suspect.nextHolderSearch()) // a test that can't run finds nothing
-			if other != "" {
-				finding = fmt.Sprintf("another host, %s, also answers ARP for %s", other, suspect.exclusive.Addr())
-			}
 			m.withMember(s, suspect.workload, func(tested *member) {
-				tested.conflict.record(time.Now(), finding)
+				tested.conflict.recordProblem(time.Now(), assess.ConflictProblem(other, suspect.exclusive.Addr()))
 				tested.rival = other
 				tested.conflictTests++
 			})

@@ -3,8 +3,8 @@
 
 // Package reachability measures whether the site answers the node's workloads. Package assess interprets the results.
 //
-// Each segment has one goroutine. About twice a minute it sends one full-size probe through the port of one workload, so the probe
-// takes the same way as real traffic. Only if that is lost does it examine the segment, by comparing other senders, hosts and
+// Each subnet of a segment has one goroutine. About twice a minute it sends one full-size probe through the port of one workload, so the probe
+// takes the same way as real traffic. Only if that is lost does it examine the subnet, by comparing other senders, hosts and
 // sizes. A fault is published when two examinations in a row have found it.
 //
 // The node also listens to the ARP that arrives on its uplinks. That costs no frame, and shows which hosts talk to its workloads,

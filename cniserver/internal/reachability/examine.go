@@ -21,15 +21,38 @@ var errUnsound = errors.New("the attachment has a fault of its own")
 
 // background is what an examination takes from earlier ones, and from the rest of the segment.
 type background struct {
-	hasAnswered bool
+	// known is what the observation has before any probe.
+	known             assess.SiteObservation
+	hasAnsweredItself bool
+	// expectsDHCP says that a workload has its address from a DHCP server.
+	expectsDHCP bool
 	// wasCutOff says that the pods may have been replaced on other nodes meanwhile.
 	wasCutOff bool
 	// likelySize is the largest packet that has passed last time.
 	likelySize int
 	sizes      sizeHistory
-	// neighbors are a few other workloads on the segment, and witnesses are outside hosts that have talked to any.
+	// neighbors are a few other workloads in the subnet, and witnesses are outside hosts that have talked to any.
 	neighbors []workload
 	witnesses []netip.Addr
+	// server is the subnet's DHCP server, and caller a host that keeps asking for a workload. otherSubnet is a workload of another
+	// subnet on the segment. Each may be zero.
+	server, caller netip.Addr
+	otherSubnet    workload
+}
+
+// otherHosts returns the hosts to compare with the peer. It has the DHCP server only if the peer has got worse, so that a healthy
+// site with a small or silent gateway costs no further frames.
+func (b background) otherHosts(isWorse bool) (hosts []netip.Addr) {
+	candidates := append(slices.Clone(b.witnesses), b.caller)
+	if isWorse {
+		candidates = append(candidates, b.server)
+	}
+	for _, host := range candidates {
+		if host.IsValid() && host != b.known.Peer && !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
 }
 
 // examination is an observation, with what it takes to confirm it later with one frame.
@@ -38,6 +61,8 @@ type examination struct {
 	// sender is the key of the workload, or "" if the node has asked by itself.
 	sender string
 	hop    probe.Neighbor
+	// witness is the host of Witness.
+	witness probe.Neighbor
 	// byPing says that the size was measured in both directions.
 	byPing bool
 }
@@ -45,21 +70,24 @@ type examination struct {
 // examine asks the site in a workload's name, and compares other senders and hosts if it is silent.
 func (m *Monitor) examine(ctx context.Context, w workload, b background) (e examination, err error) {
 	e.sender = w.Key()
-	e.SiteObservation = assess.SiteObservation{Peer: w.peer(), IsRouted: w.Segment().IsRouted(), HasAnswered: b.hasAnswered}
+	e.SiteObservation = b.known
 	if b.wasCutOff && !m.maySendFor(ctx, w, b) {
 		return e, errUnsound
 	}
 	m.readUplink(ctx, w.Segment(), &e.SiteObservation)
-	if e.Peer.IsValid() && w.nextHop.IsValid() {
-		err = m.withSender(w, func(s *sender) { e.askSite(ctx, s, b) })
-	}
+	err = m.withSender(w, func(s *sender) {
+		e.MTU = s.mtu
+		if e.Peer.IsValid() && w.nextHop.IsValid() {
+			e.askSite(ctx, s, b)
+		}
+	})
 	if err != nil || e.Reply == outcome.Passed || e.Reply == outcome.Untested && len(b.witnesses) == 0 {
 		return e, err
 	}
 	if e.Reply == outcome.Failed && !b.wasCutOff && !m.maySendFor(ctx, w, b) {
 		return e, errUnsound
 	}
-	if e.hop.MAC != nil { // A switch answers in the peer's place, and would answer the comparisons too.
+	if e.IsProxied { // A switch answers in the peer's place, and would answer the comparisons too.
 		return e, ctx.Err()
 	}
 	var tests panics.Group
@@ -67,10 +95,10 @@ func (m *Monitor) examine(ctx context.Context, w workload, b background) (e exam
 		tests.Go(func() { e.Neighbor = m.askAsNeighbors(ctx, b) })
 	}
 	switch {
-	case e.IsRouted && b.hasAnswered:
+	case e.IsRouted && e.HasAnswered:
 		e.Relay = m.cfg.AskRelay(ctx, w.Segment())
 	case !e.IsRouted && w.source.Is4():
-		err = m.compareAtUplink(ctx, w, b.witnesses, &e.SiteObservation)
+		err = m.compareAtUplink(ctx, w, b, &e)
 	}
 	tests.Wait()
 	return e, cmp.Or(err, ctx.Err())
@@ -93,41 +121,63 @@ func (e *examination) askSite(ctx context.Context, s *sender, b background) {
 		e.Peer = hop.Addr
 	}
 	e.hop = hop
-	e.MTU = s.mtu
 	e.Passes, e.byPing = s.measureSize(ctx, hop, b.likelySize)
 	e.PassedBefore = b.sizes.before(*e)
 	e.LosesPings = !e.byPing && e.Passes > 0
 	if e.Passes == 0 && !e.IsRouted && !s.Poll(ctx, thorough, hop) {
 		e.Reply = outcome.Failed
-		if i := slices.IndexFunc(b.witnesses, func(addr netip.Addr) bool { return s.answersItself(ctx, quick, addr) }); i >= 0 {
-			e.Witness = b.witnesses[i]
+		e.IsProxied = true
+		e.HasAnswered = b.hasAnsweredItself
+		e.findWitness(ctx, s, b)
+	}
+	if e.Passes > 0 && e.Passes < e.MTU && !e.IsRouted {
+		e.compareSizes(ctx, s, b)
+	}
+}
+
+func (e *examination) setWitness(host probe.Neighbor) {
+	e.witness = host
+	e.Witness = host.Addr
+	e.OtherHosts = outcome.Passed
+}
+
+func (e *examination) findWitness(ctx context.Context, s *sender, b background) {
+	for _, addr := range b.otherHosts(e.HasAnswered) {
+		if host, ok := s.findItself(ctx, quick, addr); ok {
+			e.setWitness(host)
+			return
 		}
 	}
-	if e.Passes == 0 || e.Passes == e.MTU || e.IsRouted {
-		return
-	}
-	for _, addr := range b.witnesses {
+}
+
+// compareSizes finds out whether other hosts have the peer's limit.
+func (e *examination) compareSizes(ctx context.Context, s *sender, b background) {
+	for _, addr := range b.otherHosts(e.PassedBefore > e.Passes) {
 		other, ok := s.Resolve(ctx, quick, addr)
 		if !ok {
 			continue
 		}
 		if s.ping(ctx, quick, other, e.MTU) {
-			e.Witness = addr
+			e.setWitness(other)
 			return
 		}
-		if !e.IsLimitShared && e.Passes < ethernetMTU && !slices.Equal(other.MAC, hop.MAC) {
+		if !e.IsLimitShared && e.Passes < ethernetMTU && !slices.Equal(other.MAC, e.hop.MAC) {
 			e.IsLimitShared = !s.ping(ctx, quick, other, e.Passes+1) && s.ping(ctx, quick, other, e.Passes)
 		}
 	}
 }
 
+func (e examination) witnessStillAnswers(ctx context.Context, s *sender) bool {
+	if e.Passes > 0 {
+		return s.ping(ctx, once, e.witness, e.MTU)
+	}
+	return s.Poll(ctx, once, e.witness)
+}
+
 // stillHolds repeats the decisive probes of an examination that has found no outage, and reports whether their results are the same.
 func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool) bool {
-	if e.Witness.IsValid() {
-		other, ok := s.Resolve(ctx, once, e.Witness)
-		if !ok || e.Passes > 0 && !s.ping(ctx, once, other, e.MTU) {
-			return false
-		}
+	if e.Witness.IsValid() && !e.witnessStillAnswers(ctx, s) {
+		return false
 	}
 	switch {
 	case e.Reply == outcome.Untested:
@@ -140,8 +190,9 @@ func (e examination) stillHolds(ctx context.Context, s *sender, retriesPing bool
 		return false
 	case e.Passes > 0:
 		return e.hasSameLimit(func(p probe.Patience, size int) bool { return s.SendLongARP(ctx, p, e.hop, size) })
-	case e.hop.MAC != nil && e.Reply == outcome.Failed:
-		return !s.answersItself(ctx, once, e.hop.Addr) && (!e.Witness.IsValid() || s.answersItself(ctx, once, e.Witness))
+	case e.IsProxied:
+		host, ok := s.Resolve(ctx, once, e.hop.Addr)
+		return ok && !s.Poll(ctx, once, host)
 	case e.hop.MAC != nil && !e.IsRouted:
 		return s.Poll(ctx, once, e.hop)
 	}
@@ -198,4 +249,14 @@ func (m *Monitor) readUplink(ctx context.Context, on state.Segment, o *assess.Si
 	if device.Name != "" {
 		o.Link = outcome.Of(!device.Down)
 	}
+}
+
+// hasUplinkChanged reads the uplink again, unless the probes of an examination have full size and so would show a change.
+func (m *Monitor) hasUplinkChanged(ctx context.Context, on state.Segment, e examination) bool {
+	if e.Passes > 0 && e.Passes >= e.MTU {
+		return false
+	}
+	now := e.SiteObservation
+	m.readUplink(ctx, on, &now)
+	return now != e.SiteObservation
 }

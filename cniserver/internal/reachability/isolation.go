@@ -9,70 +9,66 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
 )
 
-// testIsolation tests the members that may be cut off although their segment works.
-func (m *Monitor) testIsolation(ctx context.Context, s *segment) {
+// testIsolation tests the members that may be cut off although their subnet works.
+func (m *Monitor) testIsolation(ctx context.Context, s *subnet) {
 	var tests panics.Group
 	for _, suspect := range m.dueMembers(s, func(each *member) *suspicion { return &each.isolation }) {
 		tests.Go(func() {
-			finding := m.findIsolation(ctx, s, suspect)
-			m.withMember(s, suspect.workload, func(tested *member) { s.recordIsolation(time.Now(), tested, finding) })
+			if s.on.IsRouted() {
+				m.tryAsRoutedSender(ctx, s, suspect)
+				return
+			}
+			problem := m.findIsolation(ctx, s, suspect)
+			m.withMember(s, suspect.workload, func(tested *member) { s.recordIsolation(time.Now(), tested, problem) })
 		})
 	}
 	tests.Wait()
 }
 
-// findIsolation returns why the site doesn't answer a member while it answers others, or "".
-func (m *Monitor) findIsolation(ctx context.Context, s *segment, suspect member) string {
+// findIsolation returns why the site doesn't answer a member while it answers others.
+func (m *Monitor) findIsolation(ctx context.Context, s *subnet, suspect member) (none entryproblem.Problem) {
 	var b background
-	var isSegmentSilent bool
+	var isSubnetSilent bool
 	m.locked(func() {
 		b = s.backgroundOf(suspect.workload)
-		isSegmentSilent = s.last != nil && s.last.Reply != outcome.Passed
+		isSubnetSilent = s.last != nil && s.last.Reply != outcome.Passed
 	})
-	isPointless := isSegmentSilent && !suspect.isolation.hasFailed
-	if isPointless || s.on.IsRouted() || !suspect.canSend() || !suspect.nextHop.IsValid() {
-		return ""
+	isPointless := isSubnetSilent && !suspect.isolation.hasFailed
+	if isPointless || !suspect.canSend() || !suspect.nextHop.IsValid() {
+		return none
 	}
 	if b.wasCutOff && !m.maySendFor(ctx, suspect.workload, b) {
-		return suspect.isolation.finding
+		return suspect.isolation.problem
 	}
 	result := m.isAnswered(ctx, suspect.workload, once)
 	if result == outcome.Passed {
-		return ""
+		return none
 	}
-	if result == outcome.Untested || suspect.isolation.finding != "" {
-		return suspect.isolation.finding
+	if result == outcome.Untested || suspect.isolation.isConfirmed() {
+		return suspect.isolation.problem
 	}
 	e, err := m.examine(ctx, suspect.workload, b)
 	if err != nil || e.Reply == outcome.Passed {
-		return ""
+		return none
 	}
 	if e.Neighbor != outcome.Passed {
 		m.locked(func() { s.examineSoon(time.Now()) })
-		return ""
+		return none
 	}
-	return findingOf(e)
-}
-
-// findingOf returns the message about a workload that is unreachable, or else "".
-func findingOf(e examination) string {
-	if j := assess.JudgeSite(e.SiteObservation); j.Verdict == sitereport.Unreachable {
-		return j.Message()
-	}
-	return ""
+	return assess.IsolationProblem(e.SiteObservation)
 }
 
 // recordIsolation notes the result of a member's test. The first member that is cut off makes all others suspects.
-func (s *segment) recordIsolation(now time.Time, tested *member, finding string) {
-	isFirst := !slices.ContainsFunc(slices.Collect(maps.Values(s.members)), func(m *member) bool { return m.isolation.finding != "" })
-	tested.isolation.record(now, finding)
-	if !isFirst || tested.isolation.finding == "" {
+func (s *subnet) recordIsolation(now time.Time, tested *member, problem entryproblem.Problem) {
+	isFirst := !slices.ContainsFunc(slices.Collect(maps.Values(s.members)), func(m *member) bool { return m.isolation.isConfirmed() })
+	tested.isolation.recordProblem(now, problem)
+	if !isFirst || !tested.isolation.isConfirmed() {
 		return
 	}
 	for _, other := range s.members {

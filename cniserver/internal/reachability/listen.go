@@ -14,6 +14,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
 const (
@@ -44,6 +45,11 @@ func (r *requestRun) add(now time.Time, from netip.Addr) bool {
 	return r.count >= unansweredRequests
 }
 
+// isRecent reports whether the host can be taken to be still running.
+func (r *requestRun) isRecent(now time.Time) bool {
+	return r.from.IsValid() && now.Sub(r.last) < interval
+}
+
 // listen follows the ARP that arrives from a physical network, until no segment is left there or ctx ends.
 func (m *Monitor) listen(ctx context.Context, physicalNetwork string) {
 	for ctx.Err() == nil && !m.stopListeningIfUnused(physicalNetwork) {
@@ -61,11 +67,12 @@ func (m *Monitor) listenOnUplinks(ctx context.Context, physicalNetwork string) e
 	if err != nil {
 		return err
 	}
+	nodeMACs := probe.SourceMACs(uplinks, physicalNetwork)
 	hear := func(packet probe.ARP) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if s := m.segments[state.Segment{PhysicalNetwork: physicalNetwork, VLAN: packet.VLAN}]; s != nil && !packet.IsOutgoing {
-			s.hear(time.Now(), packet, len(uplinks) > 1)
+			s.hear(time.Now(), packet, nodeMACs, len(uplinks) > 1)
 		}
 	}
 	var listeners sync.WaitGroup
@@ -84,10 +91,31 @@ func (m *Monitor) listenOnUplinks(ctx context.Context, physicalNetwork string) e
 	return errors.Join(errs...)
 }
 
+// hear passes an ARP packet that has arrived to the subnets.
+func (g *segment) hear(now time.Time, packet probe.ARP, nodeMACs []string, mayBeOwn bool) {
+	g.lastArrival = now
+	isBroadcast := packet.To == "ff:ff:ff:ff:ff:ff"
+	for _, s := range g.subnets {
+		if packet.IsAdmitted && isBroadcast && (slices.Contains(nodeMACs, packet.SenderMAC) || s.hasSender(packet.SenderMAC)) {
+			s.suspectReflection(now)
+		}
+		s.hear(now, packet, mayBeOwn)
+	}
+}
+
+func (s *subnet) hasSender(mac string) bool {
+	for _, m := range s.members {
+		if m.MAC == mac && m.source.IsValid() {
+			return true
+		}
+	}
+	return false
+}
+
 // hear takes the hints from an ARP packet that has arrived. mayBeOwn says that it may have left through another uplink.
 //
 // An ARP probe is no hint. Switches that track devices keep sending them, and a host that then takes the address announces it.
-func (s *segment) hear(now time.Time, packet probe.ARP, mayBeOwn bool) {
+func (s *subnet) hear(now time.Time, packet probe.ARP, mayBeOwn bool) {
 	for _, m := range s.members {
 		switch {
 		case packet.SenderMAC == m.MAC && (mayBeOwn || !m.source.IsValid()):
@@ -102,16 +130,17 @@ func (s *segment) hear(now time.Time, packet probe.ARP, mayBeOwn bool) {
 			}
 			m.conflict.raise(now)
 			s.wakeUp()
-		case packet.Target == m.source && packet.Sender.IsGlobalUnicast():
+		case packet.Target == m.source && packet.Sender.IsGlobalUnicast() && !s.hasSender(packet.SenderMAC):
 			s.hearPeerOf(now, m, packet)
 		}
 	}
 }
 
 // hearPeerOf handles a packet from a host that talks to a member.
-func (s *segment) hearPeerOf(now time.Time, m *member, packet probe.ARP) {
+func (s *subnet) hearPeerOf(now time.Time, m *member, packet probe.ARP) {
 	if !packet.IsReply && m.asked.add(now, packet.Sender) {
 		m.isolation.raise(now)
+		s.noteCaller(now, m)
 		s.wakeUp()
 	}
 	if packet.Sender == m.nextHop {
@@ -120,4 +149,15 @@ func (s *segment) hearPeerOf(now time.Time, m *member, packet probe.ARP) {
 	}
 	others := slices.DeleteFunc(s.witnesses, func(addr netip.Addr) bool { return addr == packet.Sender })
 	s.witnesses = append([]netip.Addr{packet.Sender}, others[:min(len(others), maxWitnesses-1)]...)
+}
+
+// noteCaller remembers a neighbor that asks for a member in vain. Where the peer is silent anyway, nothing else shows an outage.
+func (s *subnet) noteCaller(now time.Time, m *member) {
+	if m.asked.from == s.scope.nextHop || !m.prefix.Contains(m.asked.from) {
+		return
+	}
+	if !s.caller.isRecent(now) && s.last != nil && s.last.Reply != outcome.Passed {
+		s.examineSoon(now)
+	}
+	s.caller = m.asked
 }

@@ -13,15 +13,16 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
 const (
-	// roundTimeout limits one round of a segment's tests.
+	// roundTimeout limits one round of a subnet's tests.
 	roundTimeout = 2 * time.Minute
-	// roundsAtOnce is how many segments share the node's turns to probe. With more, their rounds could all time out.
+	// roundsAtOnce is how many subnets share the node's turns to probe. With more, their rounds could all time out.
 	roundsAtOnce = 8
 	// shortestPause is the least time between two rounds.
 	shortestPause = 500 * time.Millisecond
@@ -29,8 +30,8 @@ const (
 	testsPerRound = 4
 )
 
-// watch runs a segment's tests until it has no members or ctx ends.
-func (m *Monitor) watch(ctx context.Context, s *segment) {
+// watch runs a subnet's tests until it has no members or ctx ends.
+func (m *Monitor) watch(ctx context.Context, s *subnet) {
 	ctx = framebudget.Background(framebudget.For(ctx, s.on.Label(), ""))
 	for backoff.Sleep(ctx, shortestPause) == nil && m.awaitRound(ctx, s) {
 		bug := m.cfg.Ports.Records.Panics.Do("measure", s.on.String(), func() { m.runRound(ctx, s) })
@@ -41,7 +42,7 @@ func (m *Monitor) watch(ctx context.Context, s *segment) {
 }
 
 // awaitRound waits until a test is due. It returns false if there will be none.
-func (m *Monitor) awaitRound(ctx context.Context, s *segment) bool {
+func (m *Monitor) awaitRound(ctx context.Context, s *subnet) bool {
 	for {
 		var due time.Time
 		m.locked(func() { due = s.nextDue() })
@@ -55,7 +56,7 @@ func (m *Monitor) awaitRound(ctx context.Context, s *segment) bool {
 	}
 }
 
-func (m *Monitor) runRound(ctx context.Context, s *segment) {
+func (m *Monitor) runRound(ctx context.Context, s *subnet) {
 	if m.rounds.Acquire(ctx, 1) != nil {
 		return
 	}
@@ -71,6 +72,10 @@ func (m *Monitor) runRound(ctx context.Context, s *segment) {
 	for _, key := range keys {
 		m.follow(key) // a new lease changes no record
 	}
+	if m.testReflection(ctx, s) {
+		m.publish(ctx, s)
+		return
+	}
 	m.confirmDoubles(ctx, s)
 	if isDue {
 		m.measure(ctx, s)
@@ -82,11 +87,11 @@ func (m *Monitor) runRound(ctx context.Context, s *segment) {
 	m.publish(ctx, s)
 }
 
-// measure finds out whether the site answers the segment's workloads.
-func (m *Monitor) measure(ctx context.Context, s *segment) {
+// measure finds out whether the site answers the subnet's workloads.
+func (m *Monitor) measure(ctx context.Context, s *subnet) {
 	if m.isUnchanged(ctx, s) {
 		m.locked(func() {
-			s.due = time.Now().Add(withJitter(interval))
+			s.due = s.nextTurn(time.Now())
 			s.spendSpareFrame(time.Now())
 			s.steadyRounds++
 		})
@@ -94,7 +99,7 @@ func (m *Monitor) measure(ctx context.Context, s *segment) {
 	}
 	var senders []workload
 	m.locked(func() { senders = s.senders() })
-	e, err := m.examineSegment(ctx, s, senders, Request{})
+	e, err := m.examineSubnet(ctx, s, senders, Request{})
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
@@ -102,21 +107,22 @@ func (m *Monitor) measure(ctx context.Context, s *segment) {
 	switch {
 	case err != nil:
 		s.due = now.Add(settleTime)
-	case e.Neighbor == outcome.Passed && sender != nil: // another sender has to stand for the segment
+	case e.Neighbor == outcome.Passed && sender != nil: // another sender has to stand for the subnet
 		sender.passedOver = now
 		s.due = now.Add(settleTime)
 		if e.IsRouted {
-			sender.isolation.hasFailed = true // probably because of a policy, so there is nothing to report
+			s.last = &e
+			s.tryOtherSenders(now, sender)
 			return
 		}
-		s.recordIsolation(now, sender, findingOf(e))
+		s.recordIsolation(now, sender, assess.IsolationProblem(e.SiteObservation))
 	default:
 		s.record(now, e)
 	}
 }
 
-// isUnchanged sends the one probe of a segment without a fault, and reports whether it has had the expected result.
-func (m *Monitor) isUnchanged(ctx context.Context, s *segment) bool {
+// isUnchanged sends the one probe of a subnet without a fault, and reports whether it has had the expected result.
+func (m *Monitor) isUnchanged(ctx context.Context, s *subnet) bool {
 	var e *examination
 	var senders []workload
 	var retriesPing bool
@@ -126,7 +132,7 @@ func (m *Monitor) isUnchanged(ctx context.Context, s *segment) bool {
 		retriesPing = s.retriesPing()
 	})
 	switch {
-	case e == nil:
+	case e == nil, m.hasUplinkChanged(ctx, s.on, *e):
 		return false
 	case e.FromNode:
 		if m.canAnySend(ctx, s, senders) || e.Reply == outcome.Untested {
@@ -144,18 +150,15 @@ func (m *Monitor) isUnchanged(ctx context.Context, s *segment) bool {
 }
 
 // confirmDoubles lets the members send again whose MAC address was heard from outside, if their pods still exist.
-func (m *Monitor) confirmDoubles(ctx context.Context, s *segment) {
+func (m *Monitor) confirmDoubles(ctx context.Context, s *subnet) {
 	for _, suspect := range m.dueMembers(s, func(each *member) *suspicion { return &each.double }) {
-		finding := ""
-		if m.cfg.IsSound(ctx, suspect.Attachment) != outcome.Passed {
-			finding = "the pod may have been replaced"
-		}
-		m.withMember(s, suspect.workload, func(tested *member) { tested.double.record(time.Now(), finding) })
+		mayBeReplaced := m.cfg.IsSound(ctx, suspect.Attachment) != outcome.Passed
+		m.withMember(s, suspect.workload, func(tested *member) { tested.double.record(time.Now(), mayBeReplaced) })
 	}
 }
 
 // canAnySend reports whether one of the first few workloads confirms its addresses. The next round asks others.
-func (m *Monitor) canAnySend(ctx context.Context, s *segment, senders []workload) bool {
+func (m *Monitor) canAnySend(ctx context.Context, s *subnet, senders []workload) bool {
 	for _, w := range senders[:min(len(senders), testsPerRound)] {
 		if !probe.NeedsConfirmation(w.Attachment) {
 			return true
@@ -173,9 +176,9 @@ func (m *Monitor) canAnySend(ctx context.Context, s *segment, senders []workload
 	return false
 }
 
-// examineSegment examines a segment through the first workload that can send, or else from the node. r is the zero value unless
+// examineSubnet examines a subnet through the first workload that can send, or else from the node. r is the zero value unless
 // a user has asked.
-func (m *Monitor) examineSegment(ctx context.Context, s *segment, senders []workload, r Request) (examination, error) {
+func (m *Monitor) examineSubnet(ctx context.Context, s *subnet, senders []workload, r Request) (examination, error) {
 	var b background
 	for _, w := range senders[:min(len(senders), testsPerRound)] {
 		m.locked(func() { b = s.backgroundOf(w) })
@@ -189,11 +192,14 @@ func (m *Monitor) examineSegment(ctx context.Context, s *segment, senders []work
 	var peer netip.Addr
 	var mtu int
 	m.locked(func() { peer, mtu, b = s.forNode() })
+	if r.Peer.IsValid() && r.Peer != peer { // The history is another host's.
+		b = background{}
+	}
 	return m.examineFromNode(ctx, s.on, cmp.Or(r.Peer, peer), cmp.Or(r.MTU, mtu), b)
 }
 
 // testStrangers finds out once whether the site answers the probe that the target of a migration will send.
-func (m *Monitor) testStrangers(ctx context.Context, s *segment) {
+func (m *Monitor) testStrangers(ctx context.Context, s *subnet) {
 	var peer netip.Addr
 	m.locked(func() {
 		hasGuest := slices.ContainsFunc(s.senders(), workload.IsVM)
@@ -217,7 +223,7 @@ func (m *Monitor) testStrangers(ctx context.Context, s *segment) {
 
 // answersLastSender reports whether the site still answers the ARP of the workload that was last examined. A ping wouldn't
 // show that, because the gateway replies to it from its cache.
-func (m *Monitor) answersLastSender(ctx context.Context, s *segment) bool {
+func (m *Monitor) answersLastSender(ctx context.Context, s *subnet) bool {
 	var last member
 	m.locked(func() {
 		if found := s.members[s.last.sender]; found != nil {

@@ -4,6 +4,7 @@
 package reachability
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -13,11 +14,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
-// Check returns the work that keeps the members of the segments current.
+// Check returns the work that keeps the members of the subnets current.
 func (m *Monitor) Check() reconcile.Check {
 	return reconcile.Check{
 		Name: "measure reachability",
@@ -32,12 +34,12 @@ func (m *Monitor) Check() reconcile.Check {
 	}
 }
 
-// update calls change, unless that is nil, if an attachment is a member of a segment. It reports whether it is.
-func (m *Monitor) update(a state.Attachment, change func(*segment, *member)) bool {
+// update calls change, unless that is nil, if an attachment is a member of a subnet. It reports whether it is.
+func (m *Monitor) update(a state.Attachment, change func(*subnet, *member)) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := m.segments[a.Segment()]
-	if s == nil || s.members[a.Key()] == nil {
+	s := m.subnetOfMember(a.Segment(), a.Key())
+	if s == nil {
 		return false
 	}
 	if change != nil {
@@ -46,47 +48,48 @@ func (m *Monitor) update(a state.Attachment, change func(*segment, *member)) boo
 	return true
 }
 
-// follow adds, updates or removes the member of an attachment.
+// follow adds, updates, moves or removes the member of an attachment.
 func (m *Monitor) follow(key string) {
 	p, isLive := m.cfg.Ports.Live(key)
 	isLive = isLive && !m.cfg.OnlyOnRequest && !m.cfg.Ports.Records.IsReplaced(p.Attachment)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	var hasAnswered bool
-	for _, s := range m.segments {
-		switch old := s.members[key]; {
-		case old == nil:
-		case !isLive || old.Sequence != p.Sequence:
-			delete(s.members, key)
-		case s.on != p.Segment(): // the network has been edited, and a gateway that is silent after that is an outage
-			hasAnswered = s.hasAnswered
-			delete(s.members, key)
-		}
+	var old *subnet
+	for on := range m.segments {
+		old = cmp.Or(old, m.subnetOfMember(on, key))
 	}
-	if isLive {
-		s := m.segmentFor(p.Segment())
-		s.hasAnswered = s.hasAnswered || hasAnswered
-		s.put(time.Now(), workloadOf(p))
+	if old != nil && (!isLive || old.members[key].Sequence != p.Sequence) {
+		delete(old.members, key)
+		old = nil
 	}
+	if !isLive {
+		return
+	}
+	w := workloadOf(p)
+	s := m.subnetFor(w)
+	if s == nil {
+		s = m.addSubnetFor(w)
+	}
+	if old != nil && old != s {
+		s.takeOver(time.Now(), old, w)
+	}
+	s.put(time.Now(), w)
 }
 
-// segmentFor returns a segment, which it creates if need be. The caller holds m.mu.
-func (m *Monitor) segmentFor(on state.Segment) *segment {
-	if s := m.segments[on]; s != nil {
-		return s
+// takeOver moves a member from another subnet. A gateway that is silent after an edit of the network or the DHCP scope is an
+// outage, but the gateway of a workload's new prefix has no history.
+func (s *subnet) takeOver(now time.Time, old *subnet, w workload) {
+	m := old.members[w.Key()]
+	delete(old.members, w.Key())
+	if m.hasGateway && m.prefix == w.prefix || old.on != s.on {
+		s.hasAnswered = s.hasAnswered || old.hasAnswered
 	}
-	s := &segment{on: on, members: map[string]*member{}, wake: make(chan struct{}, 1), due: time.Now()}
-	m.segments[on] = s
-	m.unwatched = append(m.unwatched, s)
-	select {
-	case m.added <- struct{}{}:
-	default:
-	}
-	return s
+	s.members[w.Key()] = &member{workload: m.workload, isInherited: m.isInherited, double: m.double}
+	s.offerSender(now, w)
 }
 
-// put adds or updates a member. A new address is tested, and so is a segment that has got a better sender.
-func (s *segment) put(now time.Time, w workload) {
+// put adds or updates a member. A new address is tested, and so is a subnet that has got a better sender.
+func (s *subnet) put(now time.Time, w workload) {
 	m := s.members[w.Key()]
 	if m == nil {
 		s.members[w.Key()] = &member{workload: w, isInherited: true}
@@ -102,7 +105,7 @@ func (s *segment) put(now time.Time, w workload) {
 	}
 }
 
-func (s *segment) offerSender(now time.Time, w workload) {
+func (s *subnet) offerSender(now time.Time, w workload) {
 	if w.source.IsValid() && (s.last == nil || s.last.FromNode || s.last.Reply == outcome.Passed && w.mtu > s.last.MTU) {
 		s.measureSoon(now)
 	}
@@ -112,7 +115,7 @@ func (s *segment) offerSender(now time.Time, w workload) {
 // Added takes note of what a successful ADD has found out.
 func (m *Monitor) Added(a *state.Add) {
 	m.follow(a.Key())
-	m.update(a.Attachment, func(s *segment, added *member) {
+	m.update(a.Attachment, func(s *subnet, added *member) {
 		now := time.Now()
 		s.lastAdd = now
 		added.isInherited = false
@@ -120,6 +123,12 @@ func (m *Monitor) Added(a *state.Add) {
 		switch {
 		case s.on.IsRouted():
 			s.hasAnswered = s.hasAnswered || a.Guest.SourceReachesSite
+			added.isolation.raise(now)
+		case !a.NextHopAnswered && a.Guest.SourceReachesSite:
+			s.hasAnswered = true
+			s.answersSource = true
+			added.isolation.raise(now)
+			s.examineSoon(now)
 		case !a.NextHopAnswered:
 			added.isolation.raise(now)
 		case s.isCutOff() || !s.hasAnswered:
@@ -137,7 +146,7 @@ func (m *Monitor) OnPodUpdate(pod *corev1.Pod) {
 			continue
 		}
 		m.follow(a.Key())
-		m.update(a, func(s *segment, old *member) {
+		m.update(a, func(s *subnet, old *member) {
 			if old.isInherited {
 				annotation := m.cfg.Pods.Annotation().Value(pod)
 				s.inherit(time.Now(), old, sitereport.ReportIn(annotation, a.NADKey), entryproblem.Node.Read(annotation)[a.NADKey].Problems)
@@ -146,9 +155,12 @@ func (m *Monitor) OnPodUpdate(pod *corev1.Pod) {
 	}
 }
 
-func (s *segment) inherit(now time.Time, m *member, report sitereport.Report, problems []entryproblem.Problem) {
+func (s *subnet) inherit(now time.Time, m *member, report sitereport.Report, problems []entryproblem.Problem) {
 	m.isInherited = false
-	s.hasAnswered = s.hasAnswered || report.Verdict != sitereport.Unknown
+	if m.peer().IsValid() && hadAnswered(report, problems) {
+		s.hasAnswered = true
+		s.hasAnsweredItself = true
+	}
 	if report.PassedBefore > s.sizes.byAnyProbe {
 		s.sizes = sizeHistory{byPing: report.PassedBefore, byAnyProbe: report.PassedBefore}
 		s.examineSoon(now)
@@ -157,10 +169,26 @@ func (s *segment) inherit(now time.Time, m *member, report sitereport.Report, pr
 		switch p.Reason {
 		case podevent.SiteUnreachable:
 			s.wasCutOff = true
+			if p.Causes == assess.Reflection.Name {
+				s.reflection.due = now
+			}
 			m.isolation.raise(now)
 		case podevent.DuplicateAddress:
-			m.conflict = suspicion{due: now, hasFailed: true, finding: p.Message}
+			m.conflict = suspicion{due: now, hasFailed: true, problem: p}
 		}
 	}
 	s.wakeUp()
+}
+
+// hadAnswered reports whether an entry shows that the workload's peer has answered an earlier daemon.
+func hadAnswered(report sitereport.Report, problems []entryproblem.Problem) bool {
+	for _, p := range problems {
+		switch p.Reason {
+		case podevent.GatewaySilent:
+			return !p.Advisory
+		case podevent.HostSilent:
+			return true
+		}
+	}
+	return report.Verdict != sitereport.Unknown && !report.NeverAnswered
 }

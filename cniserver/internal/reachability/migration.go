@@ -69,6 +69,9 @@ func (m *Monitor) CheckMigration(ctx context.Context, a *state.Add) error {
 	}
 	lost, isWorse := m.repeat(limited, a.Segment(), sitesurvey.ToRepeat(there, here))
 	if !isWorse {
+		if !a.Segment().IsRouted() {
+			a.Guest.SourceReachesSite = false // The comparison is newer than the source's entry.
+		}
 		return m.requestSurvey(ctx, a, 0)
 	}
 	override := fmt.Sprintf("to migrate all the same, run: kubectl -n %s annotate --overwrite pod %s %s=true", a.Namespace, a.Pod, sitesurvey.SkipAnnotation)
@@ -104,7 +107,7 @@ func (m *Monitor) surveyAsTarget(ctx context.Context, a *state.Add) sitesurvey.R
 			s.ask(ctx, thorough, q, nil)
 		}
 	})
-	if pings, _ := m.lastPings(a.Segment()); pings.Passes < min(pings.MTU, a.MTU) { // Only a ping tests the way back.
+	if pings, _ := m.lastPings(a.Segment(), own); pings.Passes < min(pings.MTU, a.MTU) { // Only a ping tests the way back.
 		results = append(results, sitesurvey.Result{Question: sitesurvey.Question{Kind: sitesurvey.Echo, Host: pings.Peer, Size: a.MTU}})
 	}
 	return results

@@ -84,11 +84,11 @@ func (m *Monitor) surveyAsSource(ctx context.Context, a state.Attachment, e podn
 	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), sourceSurveyTimeout)
 	defer cancel()
 	own, hosts := hostsOf(e)
-	peer, witnesses := m.knownHosts(a.Segment())
+	peer, witnesses := m.knownHosts(a)
 	hosts = onLink(own, slices.Concat(hosts, []netip.Addr{peer.Addr}, witnesses))
 	mtu := workloadOf(m.cfg.Ports.Of(a)).mtu
 	questions := questionsAbout(a.Segment(), hosts, min(ethernetMTU, mtu), mtu)
-	if pings, _ := m.lastPings(a.Segment()); pings.Passes >= mtu {
+	if pings, _ := m.lastPings(a.Segment(), own); pings.Passes >= mtu {
 		questions = append(questions, sitesurvey.Question{Kind: sitesurvey.Echo, Host: pings.Peer, Size: mtu})
 	}
 	results := m.survey(ctx, a.Segment(), func(s *surveyor) {
@@ -122,11 +122,11 @@ func (m *Monitor) withoutOwnWorkloads(on state.Segment, results sitesurvey.Resul
 	return results
 }
 
-// knownHosts returns the next hop that has last answered on a segment, and other hosts that have talked to its workloads.
-func (m *Monitor) knownHosts(on state.Segment) (hop probe.Neighbor, witnesses []netip.Addr) {
+// knownHosts returns the next hop that has last answered in an attachment's subnet, and other hosts that have talked to its workloads.
+func (m *Monitor) knownHosts(a state.Attachment) (hop probe.Neighbor, witnesses []netip.Addr) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := m.segments[on]
+	s := m.subnetOfMember(a.Segment(), a.Key())
 	if s == nil {
 		return hop, nil
 	}

@@ -28,7 +28,7 @@ type Config struct {
 	Pods          *podapi.Writer
 	// IsSound reports whether an attachment's pod exists, and its port has no known fault. It is untested if the API fails.
 	IsSound func(context.Context, state.Attachment) outcome.Result
-	// AskRelay reports whether the DHCP server of a layer2 network answers the node.
+	// AskRelay reports whether a DHCP server answers the node on a segment.
 	AskRelay func(context.Context, state.Segment) outcome.Result
 	// Changed is called when Monitor.ResultOf has a new result for an attachment.
 	Changed func(key string)
@@ -41,19 +41,19 @@ type Config struct {
 type Monitor struct {
 	cfg    Config
 	prober *probe.Prober
-	// added tells Run that there is a new segment.
+	// added tells Run that there is a new subnet.
 	added chan struct{}
 	// lastInherited is the sequence number of the newest attachment that is older than the daemon.
 	lastInherited uint64
-	// rounds admits roundsAtOnce segments.
+	// rounds admits roundsAtOnce subnets.
 	rounds *semaphore.Weighted
 	// silentSources has the UIDs of the target pods whose source has recently failed to reply.
 	silentSources sync.Map
 
 	mu       sync.Mutex
 	segments map[state.Segment]*segment
-	// unwatched are the segments that have no goroutine yet, and listening the physical networks that have one.
-	unwatched []*segment
+	// unwatched are the subnets that have no goroutine yet, and listening the physical networks that have one.
+	unwatched []*subnet
 	listening map[string]bool
 }
 
@@ -76,7 +76,7 @@ func (m *Monitor) locked(do func()) {
 }
 
 // withMember calls change with the member of a workload, unless that is gone or has another address by now.
-func (m *Monitor) withMember(s *segment, w workload, change func(*member)) {
+func (m *Monitor) withMember(s *subnet, w workload, change func(*member)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if found := s.members[w.Key()]; found != nil && found.source == w.source && found.exclusive == w.exclusive {
@@ -107,13 +107,17 @@ func (m *Monitor) Run(ctx context.Context) error {
 	}
 }
 
-func (m *Monitor) forgetIfUnused(s *segment) bool {
+func (m *Monitor) forgetIfUnused(s *subnet) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(s.members) == 0 {
+	if len(s.members) > 0 {
+		return false
+	}
+	s.segment.subnets = s.siblings()
+	if len(s.segment.subnets) == 0 {
 		delete(m.segments, s.on)
 	}
-	return len(s.members) == 0
+	return true
 }
 
 func (m *Monitor) stopListeningIfUnused(physicalNetwork string) bool {

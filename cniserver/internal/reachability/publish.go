@@ -6,6 +6,7 @@ package reachability
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -25,11 +26,11 @@ type Result struct {
 	Problem entryproblem.Problem
 }
 
-// ResultOf returns the result for an attachment. Until its segment has been measured, ok is false and the verdict is unknown.
+// ResultOf returns the result for an attachment. Until its subnet has been measured, ok is false and the verdict is unknown.
 func (m *Monitor) ResultOf(a state.Attachment) (r Result, ok bool) {
 	r.Verdict = sitereport.Unknown
 	ok = m.cfg.OnlyOnRequest
-	m.update(a, func(s *segment, found *member) {
+	m.update(a, func(s *subnet, found *member) {
 		if s.accepted != nil {
 			r = s.resultOf(found)
 			ok = true
@@ -38,17 +39,14 @@ func (m *Monitor) ResultOf(a state.Attachment) (r Result, ok bool) {
 	return r, ok
 }
 
-func (s *segment) resultOf(m *member) Result {
-	j := s.judge(m)
-	r := Result{Report: sitereport.Report{Verdict: j.Verdict}}
-	r.IgnoresProbes = j.Verdict != sitereport.Unknown && m.IsVM() && (s.answersStrangers == outcome.Failed || s.accepted.Reply != outcome.Passed)
-	if j.Verdict == sitereport.Unreachable && j.Reason == podevent.LargePacketsLost {
+func (s *subnet) resultOf(m *member) (r Result) {
+	r.Verdict, r.Problem = assess.JudgeWorkload(assess.WorkloadProbes{
+		Subnet: s.accepted.SiteObservation, MTU: m.mtu, Peer: m.peer(), Isolation: m.isolation.problem, Conflict: m.conflict.problem,
+	})
+	r.IgnoresProbes = r.Verdict != sitereport.Unknown && m.IsVM() && (s.answersStrangers == outcome.Failed || s.accepted.Reply != outcome.Passed)
+	r.NeverAnswered = r.Verdict != sitereport.Unknown && m.peer().IsValid() && !s.hasAnsweredItself && !s.accepted.HasAnswered && !s.answersSource
+	if r.Verdict == sitereport.Unreachable && r.Problem.Reason == podevent.LargePacketsLost {
 		r.PassedBefore = s.accepted.PassedBefore
-	}
-	if j.Reason != "" {
-		hasLostGateway := j.Reason == podevent.GatewaySilent && s.hasAnswered
-		r.Problem = j.Problem()
-		r.Problem.Advisory = j.Verdict == sitereport.Reachable && !hasLostGateway
 	}
 	return r
 }
@@ -58,11 +56,12 @@ func (s *segment) resultOf(m *member) Result {
 func (m *Monitor) ReportFor(a *state.Add) sitereport.Report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := m.segments[a.Segment()]
+	w := workloadOf(state.Port{Attachment: a.Attachment, Lease: a.Lease})
+	s := m.subnetFor(w)
 	switch {
 	case m.cfg.OnlyOnRequest:
 	case s != nil && s.accepted != nil:
-		if r := s.resultOf(&member{workload: workloadOf(state.Port{Attachment: a.Attachment, Lease: a.Lease})}); r.Verdict == sitereport.Reachable {
+		if r := s.resultOf(&member{workload: w}); r.Verdict == sitereport.Reachable {
 			return r.Report
 		}
 	case a.NextHopAnswered, a.Lease.Server.IsValid() && a.LeasesIPv4() && !a.Offline && !a.Guest.Migrating:
@@ -71,15 +70,15 @@ func (m *Monitor) ReportFor(a *state.Add) sitereport.Report {
 	return sitereport.Report{Verdict: sitereport.Unknown}
 }
 
-// event is an Event that is due. One about a segment has any of its attachments.
+// event is an Event that is due. One about a subnet has any of its attachments.
 type event struct {
 	state.Attachment
-	isAboutSegment             bool
+	isAboutSubnet              bool
 	eventType, reason, message string
 }
 
 // publish passes on the results that have changed.
-func (m *Monitor) publish(ctx context.Context, s *segment) {
+func (m *Monitor) publish(ctx context.Context, s *subnet) {
 	var changed []string
 	var events []event
 	m.locked(func() { changed, events = s.takeChanges() })
@@ -87,7 +86,7 @@ func (m *Monitor) publish(ctx context.Context, s *segment) {
 		m.cfg.Changed(key)
 	}
 	for _, e := range events {
-		if !e.isAboutSegment || m.cfg.NodeEvent == nil {
+		if !e.isAboutSubnet || m.cfg.NodeEvent == nil {
 			m.cfg.Pods.Event(ctx, e.Attachment, e.eventType, e.reason, e.message)
 			continue
 		}
@@ -97,8 +96,8 @@ func (m *Monitor) publish(ctx context.Context, s *segment) {
 	}
 }
 
-// takeChanges returns the members whose results have changed since the last call. A fault of the segment has one Event for them all.
-func (s *segment) takeChanges() (changed []string, events []event) {
+// takeChanges returns the members whose results have changed since the last call. A fault of the subnet has one Event for them all.
+func (s *subnet) takeChanges() (changed []string, events []event) {
 	if s.accepted == nil || len(s.members) == 0 {
 		return nil, nil
 	}
@@ -109,22 +108,36 @@ func (s *segment) takeChanges() (changed []string, events []event) {
 		if r == m.published {
 			continue
 		}
-		isOwn := !s.isCutOff() && (m.isolation.finding != "" || m.conflict.finding != "")
-		if isOwn && r.Problem.Reason != m.published.Problem.Reason {
+		if r.Problem.IsOwn && r.Problem.Reason != m.published.Problem.Reason {
 			events = append(events, event{m.Attachment, false, corev1.EventTypeWarning, r.Problem.Reason, fmt.Sprintf("network %s: %s", m.Network, r.Problem.Message)})
 		}
 		m.published = r
 		changed = append(changed, key)
 	}
+	return changed, append(events, s.takeNodeEvents(anyMember)...)
+}
+
+// takeNodeEvents returns the Events for a change of the subnet's judgement. An outage that gives way to a note has ended too.
+func (s *subnet) takeNodeEvents(anyMember state.Attachment) (events []event) {
 	j := assess.JudgeSite(s.accepted.SiteObservation)
-	if j.Reason == s.announced || j.Verdict == sitereport.Unknown {
-		return changed, events
+	add := func(eventType, reason, message string) {
+		events = append(events, event{anyMember, true, eventType, reason, fmt.Sprintf("%s: %s", s.on, message)})
 	}
-	s.announced = j.Reason
-	e := event{anyMember, true, corev1.EventTypeWarning, j.Reason, fmt.Sprintf("%s: %s", s.on, j.Message())}
-	if j.Reason == "" {
-		e.eventType = corev1.EventTypeNormal
-		e.reason = podevent.SiteReachable
+	hasImproved := s.warned.Reason != "" && j.Reason == "" || s.warned.IsHarmful() && !j.IsHarmful()
+	if hasImproved && j.Verdict == sitereport.Reachable {
+		message := j.Evidence
+		if j.Reason != "" {
+			message = "the site answers again, and only the note " + j.Reason + " remains"
+		}
+		add(corev1.EventTypeNormal, podevent.SiteReachable, message)
+		s.warned = assess.SiteJudgement{}
 	}
-	return changed, append(events, e)
+	if j.Reason != "" && (j.Reason != s.announced.Reason || j.IsAdvisory != s.announced.IsAdvisory) {
+		s.warned = j
+		if !slices.ContainsFunc(s.siblings(), func(other *subnet) bool { return other.announced.Evidence == j.Evidence }) {
+			add(corev1.EventTypeWarning, j.Reason, j.Message())
+		}
+	}
+	s.announced = j
+	return events
 }

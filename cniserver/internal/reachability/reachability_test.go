@@ -38,8 +38,8 @@ func TestLostProbeIsNoMTU(t *testing.T) {
 	}
 }
 
-func segmentWith(n int) *segment {
-	s := &segment{members: map[string]*member{}}
+func subnetWith(n int) *subnet {
+	s := &subnet{segment: &segment{}, members: map[string]*member{}}
 	addr := gateway
 	for i := range n {
 		addr = addr.Next()
@@ -50,12 +50,12 @@ func segmentWith(n int) *segment {
 }
 
 func TestFaultIsConfirmedAndAnnouncedOnce(t *testing.T) {
-	s := segmentWith(100)
+	s := subnetWith(100)
 	for i, step := range []struct {
 		reply           outcome.Result
 		changed, events int
 	}{{outcome.Passed, 100, 0}, {outcome.Failed, 0, 0}, {outcome.Passed, 0, 0}, {outcome.Failed, 0, 0}, {outcome.Failed, 100, 1}, {outcome.Failed, 0, 0}, {outcome.Passed, 100, 1}} {
-		s.record(time.Now(), examination{SiteObservation: assess.SiteObservation{Peer: gateway, Reply: step.reply, HasAnswered: s.hasAnswered}})
+		s.record(time.Now(), examination{SiteObservation: assess.SiteObservation{Peer: gateway, PeerRole: assess.RoleGateway, Reply: step.reply, HasAnswered: s.hasAnswered}})
 		if changed, events := s.takeChanges(); len(changed) != step.changed || len(events) != step.events {
 			t.Errorf("step %d: %d entries change, with %d Events", i, len(changed), len(events))
 		}
@@ -63,9 +63,9 @@ func TestFaultIsConfirmedAndAnnouncedOnce(t *testing.T) {
 }
 
 func TestContradictionCausesOneExamination(t *testing.T) {
-	s := segmentWith(1)
+	s := subnetWith(1)
 	now := time.Now()
-	healthy := examination{SiteObservation: assess.SiteObservation{Peer: gateway, Reply: outcome.Passed}, byPing: true}
+	healthy := examination{SiteObservation: assess.SiteObservation{Peer: gateway, PeerRole: assess.RoleGateway, Reply: outcome.Passed}, byPing: true}
 	s.record(now, healthy)
 	s.examineSoon(now)
 	if s.steadyState() != nil || s.due.Sub(now) > settleTime {
@@ -78,7 +78,7 @@ func TestContradictionCausesOneExamination(t *testing.T) {
 }
 
 func TestForgedARPCausesFewProbes(t *testing.T) {
-	s := segmentWith(1)
+	s := subnetWith(1)
 	m := s.members[s.senders()[0].Key()]
 	probes := 0
 	for began, second := time.Now(), 0; second < 60; second++ {
@@ -86,7 +86,7 @@ func TestForgedARPCausesFewProbes(t *testing.T) {
 		s.hear(now, probe.ARP{SenderMAC: "02:00:00:00:00:02", Sender: m.source, Target: gateway}, false)
 		if m.conflict.isDue(now) {
 			probes++
-			m.conflict.record(now, "")
+			m.conflict.record(now, false)
 		}
 	}
 	if probes != 2 {
@@ -95,7 +95,7 @@ func TestForgedARPCausesFewProbes(t *testing.T) {
 }
 
 func TestTraceSendsNothingForReplacedPod(t *testing.T) {
-	s := segmentWith(3)
+	s := subnetWith(3)
 	own := s.senders()[2]
 	r := Request{Key: own.Key()}
 	if got := s.sendersFor(r, own); len(got) != 2 || got[0].Key() != own.Key() {
@@ -109,11 +109,10 @@ func TestTraceSendsNothingForReplacedPod(t *testing.T) {
 
 func TestLostGatewayIsAProblem(t *testing.T) {
 	for _, hasAnswered := range []bool{false, true} {
-		s := segmentWith(1)
-		s.hasAnswered = hasAnswered
-		s.accepted = &examination{SiteObservation: assess.SiteObservation{Peer: gateway, Reply: outcome.Failed}}
+		s := subnetWith(1)
+		s.accepted = &examination{SiteObservation: assess.SiteObservation{Peer: gateway, PeerRole: assess.RoleGateway, Reply: outcome.Failed, HasAnswered: hasAnswered}}
 		s.accepted.Witness = gateway.Prev()
-		if r := s.resultOf(&member{}); r.Verdict != sitereport.Reachable || r.Problem.Advisory == hasAnswered {
+		if r := s.resultOf(&member{workload: s.senders()[0]}); r.Verdict != sitereport.Reachable || r.Problem.Advisory == hasAnswered {
 			t.Errorf("the gateway has answered before: %t; got %+v", hasAnswered, r)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 )
 
 // Request asks for a fresh examination.
@@ -28,23 +29,31 @@ type Request struct {
 // contradicts the published one, that is measured again.
 func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservation, isOwn bool, err error) {
 	ctx = framebudget.For(ctx, r.On.Label(), "")
-	s := &segment{on: r.On}
+	var s *subnet
 	var own workload
 	if p, ok := m.cfg.Ports.Live(r.Key); ok && !m.cfg.Ports.Records.IsReplaced(p.Attachment) {
 		own = workloadOf(p)
 	}
 	var senders []workload
 	m.locked(func() {
-		s = cmp.Or(m.segments[r.On], s)
+		s = m.subnetToExamine(r, own)
 		senders = s.sendersFor(r, own)
 	})
-	e, err := m.examineSegment(ctx, s, senders, r)
+	if !r.On.IsRouted() {
+		if isReflected, _ := m.prober.IsReflected(ctx, r.On, brief); isReflected { // A test that can't run finds nothing.
+			m.locked(func() { s.suspectReflection(time.Now()) })
+			return assess.SiteObservation{IsReflected: true}, false, nil
+		}
+	}
+	e, err := m.examineSubnet(ctx, s, senders, r)
 	if err != nil {
 		return o, false, err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s.learnFrom(e)
+	if !e.FromNode || e.Peer == s.scope.nextHop {
+		s.learnFrom(e)
+	}
 	if sender := s.members[e.sender]; sender != nil && assess.JudgeSite(e.SiteObservation).Verdict != sender.published.Verdict {
 		sender.isolation.raise(time.Now())
 		s.examineSoon(time.Now())
@@ -52,14 +61,29 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservat
 	return e.SiteObservation, e.sender != "" && e.sender == r.Key, nil
 }
 
+// subnetToExamine returns the subnet of a request's workload or peer. Without one the request is about the VLAN, for which a
+// subnet that works is the best test.
+func (m *Monitor) subnetToExamine(r Request, own workload) *subnet {
+	unknown := &subnet{on: r.On, segment: &segment{}}
+	if own.scope() != (scope{}) {
+		return cmp.Or(m.subnetOfMember(r.On, r.Key), unknown)
+	}
+	return cmp.Or(
+		m.findSubnet(r.On, func(s *subnet) bool { return r.Peer.IsValid() && s.scope.nextHop == r.Peer }),
+		m.findSubnet(r.On, func(s *subnet) bool { return s.last != nil && s.last.Reply == outcome.Passed }),
+		m.findSubnet(r.On, func(s *subnet) bool { return r.On.IsRouted() || s.scope.nextHop.IsValid() }),
+		unknown,
+	)
+}
+
 // FindOtherHolder returns the MAC address of another host that answers for an attachment's address now, or "".
 func (m *Monitor) FindOtherHolder(ctx context.Context, a state.Attachment) (string, error) {
 	ctx = a.WithFrameBudget(ctx)
 	search := holderSearch{probes: true, looksUp: true}
-	m.update(a, func(_ *segment, found *member) { search.rival = found.rival })
+	m.update(a, func(_ *subnet, found *member) { search.rival = found.rival })
 	other, err := m.findOtherHolder(ctx, workloadOf(m.cfg.Ports.Of(a)), search)
 	if other != "" {
-		m.update(a, func(s *segment, found *member) {
+		m.update(a, func(s *subnet, found *member) {
 			found.rival = other
 			found.conflict.due = time.Now()
 			s.wakeUp()

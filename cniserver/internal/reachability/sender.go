@@ -18,6 +18,8 @@ var (
 	thorough = probe.Patience{Tries: 3, Wait: 600 * time.Millisecond}
 	// comparing is for the many probes that narrow down a cause.
 	comparing = probe.Patience{Tries: 2, Wait: 800 * time.Millisecond}
+	// brief is for a probe that is expected to have no effect.
+	brief = probe.Patience{Tries: 1, Wait: 300 * time.Millisecond}
 	// quick is for a host that has just replied to another probe.
 	quick = probe.Patience{Tries: 2, Wait: 200 * time.Millisecond}
 )
@@ -45,10 +47,10 @@ func (s *sender) reachesSite(ctx context.Context, p probe.Patience) (hop probe.N
 	return hop, ok
 }
 
-// answersItself reports whether a host answers, and not just a switch in its place.
-func (s *sender) answersItself(ctx context.Context, p probe.Patience, addr netip.Addr) bool {
+// findItself reports whether a host answers, and not just a switch in its place.
+func (s *sender) findItself(ctx context.Context, p probe.Patience, addr netip.Addr) (probe.Neighbor, bool) {
 	host, ok := s.Resolve(ctx, p, addr)
-	return ok && s.Poll(ctx, p, host)
+	return host, ok && s.Poll(ctx, p, host)
 }
 
 // ping reports whether a packet of a size gets to the site through hop, and back.

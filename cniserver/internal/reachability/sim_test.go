@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,6 +41,12 @@ type simSite struct {
 	// otherDevices are MAC addresses behind the ports that the node doesn't know, and so never sends from.
 	otherDevices []string
 	monitor      *Monitor
+	// server is the DHCP server of all leases, or the zero Addr. isDHCPLost says that the node's search for servers finds none.
+	server     netip.Addr
+	isDHCPLost atomic.Bool
+	// events has the reasons of the Events on the Node. mu guards it.
+	mu     sync.Mutex
+	events []string
 	// ctx has the Monitor's frame budget, and ends with stop.
 	ctx  context.Context
 	stop func()
@@ -92,15 +99,17 @@ func (s *simSite) restart() {
 	s.stop()
 	log := slog.New(slog.DiscardHandler)
 	leaseOf := func(a state.Attachment) (dhcp.Lease, bool) {
-		return dhcp.Lease{Addr: netip.PrefixFrom(a.Static.Addrs[0], simnet.Subnet.Bits()), Gateway: a.Static.Grant.Gateway}, true
+		return dhcp.Lease{Addr: netip.PrefixFrom(a.Static.Addrs[0], a.Static.Grant.Subnet.Bits()), Gateway: a.Static.Grant.Gateway, Server: s.server}, true
 	}
 	pods := podapi.NewReader(simnet.NewAPI(0, simnet.Noise{}), podnet.Annotation, "cluster")
 	events := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "events"}, []string{"type", "reason"})
 	m := New(Config{
 		Node: "node1", Links: s.node.Links(), Prober: probe.New(s.node.Links()), Log: log, Changed: func(string) {},
-		Ports:   state.Ports{Records: s.records, LeaseOf: leaseOf, HasKeeper: func(string) bool { return false }},
-		Pods:    podapi.NewWriter(pods, s.records, nil, events, log),
-		IsSound: func(context.Context, state.Attachment) outcome.Result { return outcome.Passed },
+		Ports:     state.Ports{Records: s.records, LeaseOf: leaseOf, HasKeeper: func(string) bool { return false }},
+		Pods:      podapi.NewWriter(pods, s.records, nil, events, log),
+		NodeEvent: s.recordEvent,
+		AskRelay:  func(context.Context, state.Segment) outcome.Result { return outcome.Of(!s.isDHCPLost.Load()) },
+		IsSound:   func(context.Context, state.Attachment) outcome.Result { return outcome.Passed },
 	})
 	budget, err := framebudget.New(0, nil)
 	s.must(err)
@@ -152,5 +161,21 @@ func (s *simSite) checkVerdicts(want sitereport.Verdict, workloads ...*simWorklo
 		if got, _ := s.monitor.ResultOf(w.record); got.Verdict != want {
 			s.t.Errorf("%s has the result %+v, want %s", w.record.Pod, got, want)
 		}
+	}
+}
+
+func (s *simSite) recordEvent(_ context.Context, _, _, reason, _ string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.events = append(s.events, reason)
+	return nil
+}
+
+func (s *simSite) checkEvents(want ...string) {
+	s.t.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.Equal(s.events, want) {
+		s.t.Errorf("the Node has the Events %v, want %v", s.events, want)
 	}
 }

@@ -55,7 +55,7 @@ func largestPassing(mtu, likely int, passes func(p probe.Patience, size int) boo
 	return passing
 }
 
-// sizeHistory holds the largest packets that a segment's peer has answered.
+// sizeHistory holds the largest packets that a subnet's peer has answered.
 type sizeHistory struct {
 	// peer is the zero Addr if the sizes come from before the daemon's start.
 	peer netip.Addr

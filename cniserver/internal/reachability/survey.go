@@ -107,7 +107,7 @@ func (s *surveyor) askNeighbor(ctx context.Context, p probe.Patience, q sitesurv
 
 // askByEcho pings through the workload that stands for the segment, if that has the same peer and may send such packets.
 func (s *surveyor) askByEcho(ctx context.Context, p probe.Patience, q sitesurvey.Question) outcome.Result {
-	e, w := s.lastPings(s.on)
+	e, w := s.lastPings(s.on, netip.PrefixFrom(q.Host, q.Host.BitLen()))
 	if e.Peer != q.Host || e.MTU < q.Size {
 		return outcome.Untested
 	}
@@ -152,11 +152,11 @@ func (s *surveyor) resultUnlessError(passed bool, err error) outcome.Result {
 	return outcome.Of(passed)
 }
 
-// lastPings returns the accepted examination of a segment with its sender, if that was by ping. Otherwise both are zero.
-func (m *Monitor) lastPings(on state.Segment) (examination, workload) {
+// lastPings returns the accepted examination of a subnet with its sender, if that was by ping. Otherwise both are zero.
+func (m *Monitor) lastPings(on state.Segment, prefix netip.Prefix) (examination, workload) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := m.segments[on]
+	s := m.subnetIn(on, prefix)
 	if s == nil || s.accepted == nil || !s.accepted.byPing {
 		return examination{}, workload{}
 	}

@@ -6,15 +6,17 @@ package reachability
 import (
 	"slices"
 	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 )
 
 // suspicion is the state of a test that runs only when there is a reason.
 type suspicion struct {
 	// due is the time of the next test, or the zero Time. tested is that of the last one.
 	due, tested time.Time
-	// hasFailed says that the last test has failed. finding is the message once two in a row have.
+	// hasFailed says that the last test has failed. problem is set once two in a row have.
 	hasFailed bool
-	finding   string
+	problem   entryproblem.Problem
 }
 
 // raise makes the test due soon, but not more than once in an interval.
@@ -26,13 +28,12 @@ func (s *suspicion) raise(now time.Time) {
 
 func (s *suspicion) isDue(now time.Time) bool { return !s.due.IsZero() && !now.Before(s.due) }
 
-// record notes the result of a test. finding is "" if it has passed.
-func (s *suspicion) record(now time.Time, finding string) {
+// record notes the result of a test, and plans the next one if it has failed.
+func (s *suspicion) record(now time.Time, hasFailed bool) {
 	switch {
-	case finding == "":
+	case !hasFailed:
 		*s = suspicion{}
 	case s.hasFailed:
-		s.finding = finding
 		s.due = now.Add(faultInterval)
 	default:
 		s.hasFailed = true
@@ -41,8 +42,18 @@ func (s *suspicion) record(now time.Time, finding string) {
 	s.tested = now
 }
 
+// recordProblem is record for a test whose result is published. p is zero if the test has passed.
+func (s *suspicion) recordProblem(now time.Time, p entryproblem.Problem) {
+	if s.hasFailed {
+		s.problem = p
+	}
+	s.record(now, p.Reason != "")
+}
+
+func (s *suspicion) isConfirmed() bool { return s.problem.Reason != "" }
+
 // dueMembers returns a few members for which a test is due, those that have waited longest.
-func (m *Monitor) dueMembers(s *segment, test func(*member) *suspicion) (due []member) {
+func (m *Monitor) dueMembers(s *subnet, test func(*member) *suspicion) (due []member) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()

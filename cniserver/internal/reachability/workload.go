@@ -4,11 +4,13 @@
 package reachability
 
 import (
+	"cmp"
 	"net/netip"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 )
 
 // workload is what probing needs to know about an attachment.
@@ -21,11 +23,20 @@ type workload struct {
 	exclusive netip.Prefix
 	// nextHop is the host on the segment that leads to the site, or the zero Addr.
 	nextHop netip.Addr
-	mtu     int
+	// prefix is the workload's IPv4 subnet, and server the DHCP server in it. Each may be zero.
+	prefix               netip.Prefix
+	server               netip.Addr
+	hasGateway, hasLease bool
+	mtu                  int
 }
 
 func workloadOf(p state.Port) workload {
-	w := workload{Attachment: p.Attachment, mtu: p.MTU, nextHop: nextHopOf(p.Lease)}
+	for _, station := range p.Stations { // A guest's bridge may have the only lease.
+		if e := station.Entry(); !p.Lease.Addr.IsValid() && e.Addr.IsValid() {
+			p.Lease = dhcp.Lease{Addr: e.Addr, Gateway: e.Gateway, Server: e.Server}
+		}
+	}
+	w := workload{Attachment: p.Attachment, mtu: p.MTU, nextHop: p.Lease.Gateway, prefix: p.Lease.Addr.Masked(), hasLease: p.Lease.Server.IsValid()}
 	if p.Lease.MTU > 0 {
 		w.mtu = min(w.mtu, p.Lease.MTU)
 	}
@@ -38,6 +49,15 @@ func workloadOf(p state.Port) workload {
 	if len(own) > 0 && !p.AwaitsMigration() {
 		w.setAddress(own[0])
 	}
+	if adopted, ok := state.AdoptedIPv4(p.Adoption); ok && (len(own) == 0 || own[0].Source == portaddr.Adopted) {
+		w.nextHop = adopted.Gateway
+		w.prefix = adopted.Addr.Masked()
+	}
+	if w.prefix.Contains(p.Lease.Server) {
+		w.server = p.Lease.Server
+	}
+	w.hasGateway = w.nextHop.IsValid()
+	w.nextHop = cmp.Or(w.nextHop, w.server)
 	if p.IsGranted(w.nextHop) || w.nextHop == w.source { // the workload may itself be the gateway
 		w.nextHop = netip.Addr{}
 	}
@@ -49,22 +69,30 @@ func (w *workload) setAddress(own portaddr.Address) {
 		w.source = own.Addr()
 		w.prefixLength = own.Prefix.Bits()
 	}
-	if own.Addr().Is6() {
-		return
-	}
-	if own.Source != portaddr.Adopted {
+	if own.Addr().Is4() && own.Source != portaddr.Adopted { // An adopted address may move to another VM.
 		w.exclusive = own.Prefix
-		return
 	}
-	adopted, _ := state.AdoptedIPv4(w.Adoption) // such an address may move to another VM, so it is not exclusive
-	w.nextHop = adopted.Gateway
 }
 
-func nextHopOf(lease dhcp.Lease) netip.Addr {
-	if !lease.Gateway.IsValid() && lease.Addr.Contains(lease.Server) {
-		return lease.Server
+func (w workload) scope() scope {
+	switch {
+	case w.Segment().IsRouted():
+		return scope{}
+	case w.nextHop.IsValid():
+		return scope{nextHop: w.nextHop}
 	}
-	return lease.Gateway
+	return scope{prefix: w.prefix}
+}
+
+// peerRole says what the result of peer is to the workload.
+func (w workload) peerRole() string {
+	switch {
+	case w.Segment().IsRouted(), !w.nextHop.IsValid():
+		return ""
+	case w.hasGateway:
+		return assess.RoleGateway
+	}
+	return assess.RoleDHCPServer
 }
 
 // peer returns the host whose reply shows that the workload reaches the site.

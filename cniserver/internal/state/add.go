@@ -115,7 +115,7 @@ type Guest struct {
 	SourcePod string
 	// SourceNADKey is the key of Entry.
 	SourceNADKey string
-	// SourceReachesSite says that Entry has the verdict reachable, so that silence on this node means something.
+	// SourceReachesSite says that the site answers the source node's probes, so that silence on this node means something.
 	SourceReachesSite bool
 	// SourceVM is the "namespace/name" of the VM that the guest migrates from: see Endpoint.SourceVM.
 	SourceVM string

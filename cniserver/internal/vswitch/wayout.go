@@ -39,6 +39,8 @@ type UplinkInterface struct {
 	IsBonded bool
 	// IsInactive says that another member is the bond's active one. Without LACP, a bond accepts broadcasts only there.
 	IsInactive bool
+	// DropsOwnFrames says that the bond has the mode balance-slb, which expects the node's frames to come back.
+	DropsOwnFrames bool
 }
 
 // UplinkInterfaces returns the devices with a link by which the node reaches a physical network. It returns none if some of the
@@ -54,7 +56,7 @@ func (v *Switch) UplinkInterfaces(ctx context.Context, physicalNetwork string) (
 	}
 	for _, uplink := range w.uplinks(bridge, map[string]bool{integrationBridge: true}) {
 		members := w[w.bridgeOf(uplink.Name)][uplink.Name]
-		active, err := v.activeMember(ctx, uplink.Name, members)
+		active, isSLB, err := v.readBond(ctx, uplink.Name, members)
 		if err != nil {
 			return nil, err
 		}
@@ -63,31 +65,38 @@ func (v *Switch) UplinkInterfaces(ctx context.Context, physicalNetwork string) (
 				return nil, nil
 			}
 			if !i.down && len(i.mac) == 6 {
-				found = append(found, UplinkInterface{Name: i.name, MAC: i.mac, IsBonded: len(members) > 1, IsInactive: active != "" && active != i.mac.String()})
+				found = append(found, UplinkInterface{
+					Name: i.name, MAC: i.mac,
+					IsBonded: len(members) > 1, IsInactive: active != "" && active != i.mac.String(), DropsOwnFrames: isSLB,
+				})
 			}
 		}
 	}
 	return found, nil
 }
 
-// activeMember returns the MAC address of a bond's active member. It returns "" if that has no link, or the port is no bond.
-func (v *Switch) activeMember(ctx context.Context, port string, members []portInterface) (string, error) {
+// readBond returns the MAC address of a bond's active member. That is "" if it has no link, or the port is no bond.
+func (v *Switch) readBond(ctx context.Context, port string, members []portInterface) (active string, isSLB bool, err error) {
 	if len(members) < 2 {
-		return "", nil
+		return "", false, nil
 	}
 	s, err := v.session(ctx)
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
-	rows, err := s.Select(ctx, ovs.PortTable, []string{"name", "bond_active_slave"})
+	rows, err := s.Select(ctx, ovs.PortTable, []string{"name", "bond_active_slave", "bond_mode"})
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	for _, row := range rows {
+		if row["name"] != port {
+			continue
+		}
+		isSLB = row["bond_mode"] == "balance-slb"
 		mac, _ := row["bond_active_slave"].(string)
-		if row["name"] == port && slices.ContainsFunc(members, func(i portInterface) bool { return !i.down && i.mac.String() == mac }) {
-			return mac, nil
+		if slices.ContainsFunc(members, func(i portInterface) bool { return !i.down && i.mac.String() == mac }) {
+			active = mac
 		}
 	}
-	return "", nil
+	return active, isSLB, nil
 }

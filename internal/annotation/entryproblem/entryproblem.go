@@ -45,6 +45,8 @@ type Problem struct {
 	// Causes has the names of the faults that fit, separated by commas. Several mean that the cause is unknown. Only the node's
 	// probes to the site set it.
 	Causes string `json:"causes,omitempty"`
+	// IsOwn says that the probes have found a fault of this workload, and not of its whole subnet.
+	IsOwn bool `json:"own,omitempty"`
 	// Advisory says that the attachment works in spite of the problem.
 	Advisory bool `json:"advisory,omitempty"`
 	// Reserved is the attachment's MAC or IP address if no pod can have that address, for example because it is a node's.

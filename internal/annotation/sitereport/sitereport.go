@@ -23,6 +23,8 @@ type Report struct {
 	// IgnoresProbes says that the site answers a guest, but no ARP probe from a new MAC address. Node daemons of v0.6.0 need
 	// that as the target of a migration.
 	IgnoresProbes bool `json:"ignores_probes,omitempty"`
+	// NeverAnswered says that the verdict doesn't rest on a reply from the gateway, so a restarted daemon must not miss one.
+	NeverAnswered bool `json:"never_answered,omitempty"`
 	// PassedBefore is the size of packets that the site has stopped answering. A restarted daemon needs it to keep the verdict.
 	PassedBefore int `json:"passed_before,omitempty"`
 }

@@ -1,0 +1,56 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"net/netip"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// WorkloadProbes is what a node's probes have found about one workload.
+type WorkloadProbes struct {
+	// Subnet is the observation for all workloads of its subnet. MTU and Peer are the workload's own.
+	Subnet SiteObservation
+	MTU    int
+	Peer   netip.Addr
+	// Isolation and Conflict are the confirmed results of IsolationProblem and ConflictProblem.
+	Isolation, Conflict entryproblem.Problem
+}
+
+// JudgeWorkload returns what a workload's entry should say.
+func JudgeWorkload(w WorkloadProbes) (sitereport.Verdict, entryproblem.Problem) {
+	o := w.Subnet
+	o.MTU = min(o.MTU, w.MTU)
+	o.IsPeerUnused = !w.Peer.IsValid()
+	j := JudgeSite(o)
+	switch {
+	case j.Reason == podevent.SiteUnreachable:
+	case w.Isolation.Reason != "":
+		return sitereport.Unreachable, w.Isolation
+	case w.Conflict.Reason != "":
+		return sitereport.Unknown, w.Conflict
+	}
+	return j.Verdict, j.Problem()
+}
+
+// IsolationProblem returns the problem of a workload that the site doesn't answer while it answers others, or the zero value.
+func IsolationProblem(o SiteObservation) entryproblem.Problem {
+	if j := JudgeSite(o); j.Verdict == sitereport.Unreachable {
+		j.IsOwn = true
+		return j.Problem()
+	}
+	return entryproblem.Problem{}
+}
+
+// ConflictProblem returns the problem of a workload for whose address another MAC address answers. It is zero if that is "".
+func ConflictProblem(otherMAC string, addr netip.Addr) entryproblem.Problem {
+	if otherMAC == "" {
+		return entryproblem.Problem{}
+	}
+	return entryproblem.Problem{Reason: podevent.DuplicateAddress, IsOwn: true, Message: fmt.Sprintf("another host, %s, also answers ARP for %s", otherMAC, addr)}
+}
