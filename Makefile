@@ -213,7 +213,7 @@ vet: ## check the format, and run go vet
 	@unformatted="$$("$$(go env GOROOT)/bin/gofmt" -l .)" && test -z "$$unformatted" || { echo "run gofmt -w on: $$unformatted"; exit 1; }
 	@$(STATIC) $(LESS_GC) go vet -tags $(TAGS) ./...
 
-GENERATED := models api deploy/crds deploy/monitoring/prometheusrule.yaml nbdb/hostclient/ovnkube \
+GENERATED := models api deploy/crds deploy/chart/files/flags.yaml deploy/monitoring/prometheusrule.yaml nbdb/hostclient/ovnkube \
 	$(patsubst %,docs/reference/%.md,cli metrics chart-values events errors)
 
 .PHONY: lint

@@ -19,7 +19,7 @@ import (
 )
 
 // Only this package knows the daemons' flags and metrics, so its tests write their reference.
-//go:generate go test -vet off -run ^(TestReference|TestAlerts)$ . -update
+//go:generate go test -vet off -run ^(TestReference|TestChartFlags|TestAlerts)$ . -update
 
 func main() {
 	os.Exit(cli.Main(cli.Program, daemons()...))

@@ -38,10 +38,14 @@ func listAttachments(ctx context.Context, from cluster, o statusOptions, printer
 	if api, ok := from.(*kube.User); ok {
 		l.health = &healthReader{api: api, namespace: o.daemonNamespace}
 	}
+	hasMatched := false
 	wanted := func(a status.Attachment) bool {
-		return (o.network == "" || isOnNetwork(a.Network, o.network)) && (!o.troubled || !a.Works())
+		matches := o.network == "" || isOnNetwork(a.Network, o.network)
+		hasMatched = hasMatched || matches
+		return matches && (!o.troubled || !a.Works())
 	}
 	if o.watch {
+		printWarnings(o.missingObjects(ctx, from))
 		return l.watch(o.namespace, o.node, wanted, printer)
 	}
 	l.begin(o.namespace)
@@ -53,6 +57,9 @@ func listAttachments(ctx context.Context, from cluster, o statusOptions, printer
 		return printer.Print(found)
 	}); err != nil {
 		return fmt.Errorf("read pods: %w", err)
+	}
+	if !hasMatched {
+		printWarnings(o.whyEmpty(ctx, from))
 	}
 	return printer.End(l.unread)
 }

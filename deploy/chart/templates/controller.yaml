@@ -1,4 +1,5 @@
 {{- if has (include "ovn-dhcp-ipam.form" .) (list "in-place" "beside-ovn-kubernetes") }}
+{{- include "ovn-dhcp-ipam.checkArgs" (list . "controller" "controller") }}
 {{- $controller := .Values.controller }}
 {{- $replicas := dig "replicas" 2 $controller | int }}
 apiVersion: apps/v1

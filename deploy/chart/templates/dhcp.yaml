@@ -14,6 +14,7 @@
 {{- end }}
 {{- if or $alone (include "ovn-dhcp-ipam.runsPluginDaemon" .) }}
 {{- $daemon := ternary .Values.node .Values.dhcpPlugin $alone }}
+{{- include "ovn-dhcp-ipam.checkArgs" (list . "dhcp" (ternary "node" "dhcpPlugin" $alone)) }}
 {{- $args := $daemon.args | default list }}
 {{- $mounts := dict }}
 {{- if not (include "ovn-dhcp-ipam.flagValue" (list $args "--socket")) }}

@@ -1,4 +1,5 @@
 {{- if ne (include "ovn-dhcp-ipam.form" .) "dhcp" }}
+{{- include "ovn-dhcp-ipam.checkArgs" (list . "node" "node") }}
 {{- $cniBin := (.Values.paths).cniBin | default "/opt/cni/bin" }}
 {{- $kubelet := (.Values.paths).kubelet | default "/var/lib/kubelet" }}
 {{- $ovsRun := (.Values.paths).ovsRun | default "/var/run/openvswitch" }}

@@ -3,6 +3,7 @@
 {{- if eq (include "ovn-dhcp-ipam.form" .) "dhcp" }}
 {{- fail "services.enabled needs the node daemon's annotations, which the form dhcp doesn't have" }}
 {{- end }}
+{{- include "ovn-dhcp-ipam.checkArgs" (list . "services" "services") }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -4,6 +4,7 @@
 {{- fail (printf "controller.%s: with the form interconnect, a controller runs wherever a node daemon does; the values below \"node\" place both" .) }}
 {{- end }}
 {{- end }}
+{{- include "ovn-dhcp-ipam.checkArgs" (list . "controller" "controller") }}
 {{- $ovnRun := (.Values.paths).ovnRun | default "/var/run/openvswitch" }}
 {{- $args := .Values.controller.args }}
 {{- /* If the user's arguments name a database, the pod must not wait for a directory that the host may lack. */}}

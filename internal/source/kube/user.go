@@ -109,6 +109,12 @@ func (u *User) Names(ctx context.Context, resource string) (names []string, err 
 	return names, err
 }
 
+// IsMissing reports whether the API server says that such a resource has no object with a name.
+func (u *User) IsMissing(ctx context.Context, resource, name string) bool {
+	_, err := u.dynamic.Resource(corev1.SchemeGroupVersion.WithResource(resource)).Get(ctx, name, metav1.GetOptions{})
+	return apierrors.IsNotFound(err)
+}
+
 // NAD reads a NetworkAttachmentDefinition.
 func (u *User) NAD(ctx context.Context, namespace, name string) (*unstructured.Unstructured, error) {
 	return u.dynamic.Resource(nadResource).Namespace(namespace).Get(ctx, name, metav1.GetOptions{})
