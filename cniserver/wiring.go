@@ -108,6 +108,7 @@ func (s *Server) createComponents() (err error) {
 	s.drops = drops.NewMonitor(drops.Config{
 		Attachments: s.attachments, Lease: s.leases.Get, OVNVersion: s.ports.OVNVersion, Guests: s.guests, Event: s.pods.EventAboutMAC, Log: cfg.Log,
 		Reconciler: s.reconciler, Sample: sampler.Run, TakeFiltered: s.filters.TakeDrops, CountInbound: s.vswitch.DroppedForOtherAddresses,
+		ClusterNetwork: podif.ClusterNetwork,
 	})
 	s.auditor = auditing.New(auditing.Config{
 		Attachments: s.attachments, Pods: s.pods, Filters: s.filters, Drops: s.drops, Nodes: nodes, FollowNodes: cfg.FollowNodes, Reconciler: s.reconciler, Log: cfg.Log,

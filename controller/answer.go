@@ -120,6 +120,7 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 	}
 	if q.Request != nil {
 		out.RequestRefusal = l.state.ReviewRequest(k, q.Request)
+		out.Proposal = l.state.ProposeGrant(k, q.Request)
 	}
 	if q.Network != nil {
 		out.Network = l.state.DescribeNetwork(q.Network.Name)

@@ -66,7 +66,7 @@ func TestProposedGrantAllowsGateway(t *testing.T) {
 		withGrants(t, "", func(b *grantBench) {
 			b.change(entryPod("ns", 1, staticFields(request)))
 			refusal := adopter{b: &b.bench, namespace: "ns", name: "p1"}.entry().Static.Refusal
-			_, proposal, found := strings.Cut(refusal, "this would allow it: ")
+			proposal, found := b.proposalFor("p1")
 			if !found {
 				b.t.Fatalf("%q proposes no grant", refusal)
 			}
@@ -106,7 +106,7 @@ func TestRouterOfLeasesNeedsRole(t *testing.T) {
 	withGrants(t, "", func(b *grantBench) {
 		g := b.startFirewall("ns", 1)
 		g.claim(1)
-		g.wantRejected("gateway: 192.0.2.1}], adoption: {enabled: true}, privileges: {roles: [Gateway]}}}")
+		g.wantRejected("needs the role Gateway")
 	}, fixture.NAD, edited(clientsGrant(), ", gateway: 192.0.2.1", ""), entryPod("peer", 9, gatewayClient))
 }
 

@@ -4,6 +4,7 @@
 package controller
 
 import (
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"strings"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/fixture"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
@@ -164,19 +166,34 @@ func TestRangesMoveIntoGrantsWithoutChangeOfPorts(t *testing.T) {
 	}, clusterNAD(), annotatedNetwork(ourItem))
 }
 
+// proposalFor returns the grant that the controller proposes to trace for a pod's request, as JSON.
+func (b *grantBench) proposalFor(pod string) (grant string, ok bool) {
+	request := adopter{b: &b.bench, namespace: "ns", name: pod}.entry().Static.Request()
+	proposal := b.loop.answer(b.db, assess.Question{Namespace: "ns", Pod: pod, NADKey: "ns/net", Request: request}).Proposal
+	if proposal == nil {
+		return "", false
+	}
+	object, _ := proposal.Object()
+	text, err := json.Marshal(object)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	return string(text), true
+}
+
 func TestProposedGrantAllowsRequest(t *testing.T) {
 	const routes = `"appliance":{"routed_prefixes":["10.8.0.0/16"],"virtual_macs":["00:00:5e:00:01:33"]}`
 	for request, want := range map[string]string{
-		`"addresses":["192.0.2.30"],"virtual_ips":["192.0.2.10"]`:           "ranges: [{addresses: 192.0.2.30, subnet: 192.0.2.0/24}]}}",
-		`"virtual_ips":["192.0.2.10"],` + routes:                            "['ns'], subnets: [192.0.2.0/24], privileges: {routedPrefixes: [10.8.0.0/16], virtualMACs",
-		`"addresses":["192.0.2.30"],"virtual_ips":["192.0.2.10"],` + routes: "network: {name: 'net'}",
+		`"addresses":["192.0.2.30"],"virtual_ips":["192.0.2.10"]`:           `"ranges":[{"addresses":"192.0.2.30","subnet":"192.0.2.0/24"}]}}`,
+		`"virtual_ips":["192.0.2.10"],` + routes:                            `{"routedPrefixes":["10.8.0.0/16"],"virtualMACs":["00:00:5e:00:01:33"]},"subnets":["192.0.2.0/24"]`,
+		`"addresses":["192.0.2.30"],"virtual_ips":["192.0.2.10"],` + routes: `"network":{"name":"net"}`,
 		`"addresses":["192.0.2.19"]`:                                        "", // the gateway
 		`"addresses":["192.0.2.200"]`:                                       "", // another namespace's
 	} {
 		pod := entryPod("ns", 1, `"ip_addresses":[],"static":{`+request+"}")
 		withGrants(t, "", func(b *grantBench) {
 			refusal := adopter{b: &b.bench, namespace: "ns", name: "p1"}.entry().Static.Refusal
-			_, proposal, ok := strings.Cut(refusal, "this would allow it: ")
+			proposal, ok := b.proposalFor("p1")
 			if refusal == "" || ok != (want != "") || !strings.Contains(proposal, want) {
 				b.t.Fatalf("%s: got %q, want a refusal with the proposal %q", request, refusal, want)
 			}

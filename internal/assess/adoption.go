@@ -65,7 +65,7 @@ func (a *attachment) rejections() []string {
 	var messages []string
 	for _, p := range entryproblem.Node.Read(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject))[a.NADKey].Problems {
 		if p.Reason == podevent.AddressNotAdopted {
-			messages = append(messages, p.Message+a.proposeAdoption(p.Fact.Address))
+			messages = append(messages, p.Message)
 		}
 	}
 	if len(messages) > 0 {
@@ -124,7 +124,7 @@ func (a *attachment) awaitedGuest() Result {
 	}
 	ranges := a.openRanges()
 	if len(ranges) == 0 {
-		return failed("if the guest has a static address, ask a cluster administrator for a NetworkGrant with adoption (docs/guides/import-vms.md)"+otherwise+a.proposeAnyAdoption(),
+		return failed("if the guest has a static address, ask a cluster administrator for a NetworkGrant with adoption (docs/guides/import-vms.md)"+otherwise,
 			"the guest has no address, and no range is open to namespace %s", a.Namespace)
 	}
 	family := "IPv4"

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -25,11 +24,10 @@ type Forwarded struct {
 
 // droppedForwarding is the finding about packets that an attachment may not forward.
 func (a *attachment) droppedForwarding(dropped *Forwarded, port *Port) Result {
-	remedy := selection.RoutingAdvice(a.networkName(), a.Namespace, dropped.Source, a.entry.AllAddrs()) + " (docs/guides/appliances.md)"
 	if dropped.Source.IsValid() {
-		return warning(remedy, "it sent packets from %s at %s, which port security drops; %s", dropped.Source, localTime(dropped.Time), a.allowedSources(port))
+		return warning(grantUnknownPrefix, "it sent packets from %s at %s, which port security drops; %s", dropped.Source, localTime(dropped.Time), a.allowedSources(port))
 	}
-	return warning(remedy, "packets for other addresses than its own are sent to it, which port security drops; %s", a.allowedSources(port))
+	return warning(grantUnknownPrefix, "packets for other addresses than its own are sent to it, which port security drops; %s", a.allowedSources(port))
 }
 
 // isApplianceWithoutPrivileges reports whether the attachment has asked for privileges, and the pod has got none on any

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -31,7 +32,7 @@ func (a *attachment) auditFindings() (findings []Result) {
 		findings = append(findings, unknown(notAsked))
 	case len(a.Node.WouldDrop) > 0:
 		for _, d := range a.Node.WouldDrop {
-			findings = append(findings, warning(d.Remedy, "this passes now, but with Enforce: %s%s", d.evidence(), d.examples()))
+			findings = append(findings, a.dropResult(d, "this passes now, but with Enforce: ").withImpact(finding.Advice))
 		}
 	case len(state.Report.WouldDrop) > 0:
 		findings = append(findings, warning("run this command again when the workload has repeated that traffic",

@@ -16,6 +16,7 @@ const (
 	reasonNoSouthbound      = "SouthboundUnavailable"
 	reasonPortLimit         = "PortLimitReached"
 	reasonPortOutOfDate     = "PortOutOfDate"
+	reasonDropsUnknown      = "DropsUnknown"
 	reasonNoPlugin          = "PluginNotInstalled"
 	reasonCheckFailed       = "CheckFailed"
 	reasonCheckWarned       = "CheckWarned"

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -32,15 +34,21 @@ type Drop struct {
 	Remedy  string  `json:"remedy"`
 	// Request is what the grant in Remedy is for; nil if it proposes none that the controller could refuse.
 	Request *podnet.Static `json:"request,omitempty"`
+	// Facts is what Cause and Remedy follow from. It is nil if the daemon is of a version that doesn't say.
+	Facts *DropFacts `json:"facts,omitempty"`
 }
 
 // Reviewed returns the Drop with a remedy that fits the controller's answer about its Request. c may be nil.
 func (d Drop) Reviewed(c *Controller) Drop {
+	if d.Facts != nil && c != nil {
+		d.Facts = new(*d.Facts)
+		d.Facts.refusal = c.RequestRefusal
+	}
 	switch {
 	case c == nil || c.RequestRefusal == nil:
 		d.Remedy = "not checked with the controller: " + d.Remedy
 	case *c.RequestRefusal != "":
-		d.Remedy = "correct the workload's configuration; no grant would admit these frames, because " + *c.RequestRefusal
+		d.Remedy = refusedGrant(*c.RequestRefusal)
 	}
 	return d
 }
@@ -79,10 +87,14 @@ func (a *attachment) dropFindings() (findings []Result) {
 		return nil
 	}
 	for _, d := range a.Node.Drops {
-		findings = append(findings, d.finding())
+		if IsDropOver(d) {
+			findings = append(findings, ok("earlier, but not now: %s; %s", d.Cause, d.count()))
+			continue
+		}
+		findings = append(findings, a.dropResult(d, ""))
 	}
 	if a.Node.SamplingError != "" {
-		findings = append(findings, warning("correct that on the node; its daemon keeps retrying", "what port security drops is unknown: %s", a.Node.SamplingError))
+		findings = append(findings, warning("correct that on the node; its daemon keeps retrying", "what port security drops is unknown: %s", a.Node.SamplingError).as(reasonDropsUnknown))
 	}
 	if a.Node.DropsUnsettled {
 		findings = append(findings, pending("not known yet: port security has dropped frames, but a start or a new address may explain that; try again in a minute"))
@@ -96,16 +108,37 @@ func (a *attachment) dropFindings() (findings []Result) {
 	return findings
 }
 
-func (d Drop) finding() Result {
-	if d.Ended {
-		return ok("earlier, but not now: %s", d.evidence())
-	}
-	return warning(d.Remedy, "%s%s", d.evidence(), d.examples())
+// IsDropOver reports whether drops need no remedy any more. A guest whose only address is dropped may just have given up.
+func IsDropOver(d Drop) bool {
+	isCutOff := d.hasFacts() && DropReason(d.Reason) == DropForeignAddress && d.Facts.Port.IsWatched && !d.Facts.Port.HasAddress
+	return d.Ended && !isCutOff
 }
 
-func (d Drop) evidence() string {
-	return fmt.Sprintf("%s; at least %d until %s", d.Cause, d.Frames, localTime(d.Last))
+// dropResult returns the finding about one Drop. intro begins its observation.
+func (a *attachment) dropResult(d Drop, intro string) Result {
+	e := explainedBy(d.Cause, d.Remedy)
+	var since time.Time
+	switch {
+	case d.hasFacts():
+		e = newDropCase(d, *a.Evidence).explain()
+		since = d.Facts.Since
+	case d.Request != nil:
+		e = explainedBy(d.Cause, "check that no other host has the address, which this older node daemon has not done; then: "+d.Remedy)
+	}
+	r := warning("", "%s%s; %s%s", intro, e.cause, d.count(), d.examples())
+	r.Observations[0].Time = d.Last
+	r.Observations[0].Since = since
+	reason := DropReason(d.Reason).findingReason(podnet.VMName(a.Subject) != "")
+	impact := DropImpact(d)
+	// The entry knows better than an older daemon's answer, and than the few frames of a guest that is cut off.
+	isRecorded := slices.ContainsFunc(a.record.NodeProblems, func(p entryproblem.Problem) bool { return p.Reason == reason && !p.Advisory })
+	if isRecorded && (!d.hasFacts() || !d.Facts.Port.HasAddress) {
+		impact = finding.Outage
+	}
+	return r.as(reason).withImpact(impact).withRemedies(e.remedies...)
 }
+
+func (d Drop) count() string { return fmt.Sprintf("at least %d until %s", d.Frames, localTime(d.Last)) }
 
 // examples returns a last clause with the samples, or "" if there are none.
 func (d Drop) examples() string {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -36,7 +37,8 @@ type Question struct {
 	StaticOnly bool `json:"staticOnly,omitempty"`
 	// Packet makes the node send a DHCPINFORM and an ICMP echo request from the pod's interface.
 	Packet bool `json:"packet,omitempty"`
-	// Request asks the controller whether a grant could give the attachment these addresses and privileges.
+	// Request asks the controller whether a grant could give the attachment these addresses and privileges. A node that
+	// doesn't have the attachment asks who else has the addresses.
 	Request *podnet.Static `json:"request,omitempty"`
 	// Network is set if the question is about the whole network. Pod is NoPod then.
 	Network *NetworkQuestion `json:"network,omitempty"`
@@ -133,6 +135,9 @@ type Node struct {
 	// Drops lists what port security and the node's filters have dropped. It is nil only if the pod is not attached, or if the
 	// daemon is of a version that doesn't say. Otherwise it supersedes Dropped and Forwarded.
 	Drops []Drop `json:"drops,omitzero"`
+	// Holders has the addresses of Drops, WouldDrop and the question's Request for which the node has asked on the segment. The
+	// value is the MAC address of another host that has answered, or "".
+	Holders map[netip.Addr]string `json:"holders,omitempty"`
 	// DropsUnsettled says that frames were dropped, but that it is too early to say whether that matters.
 	DropsUnsettled bool `json:"dropsUnsettled,omitempty"`
 	// WouldDrop describes the frames that pass only because the port is in audit mode.
@@ -309,6 +314,8 @@ type Controller struct {
 	Advisories map[string]string `json:"advisories,omitempty"`
 	// RequestRefusal says why no grant would allow the question's Request; "" if one would. It is nil if that wasn't checked.
 	RequestRefusal *string `json:"requestRefusal,omitempty"`
+	// Proposal is the grant that the pod's namespace lacks for that Request; nil if none would help.
+	Proposal *granttext.Proposal `json:"proposal,omitempty"`
 	// PodUnseen says that the controller's source of objects has not shown it the pod with an attachment.
 	PodUnseen bool `json:"podUnseen,omitempty"`
 	// Port is the logical switch port, nil if there is none.
@@ -390,6 +397,8 @@ type Evidence struct {
 	NADOwner string
 	// SiblingNADs has the spec.config of the other NADs of the network, by namespace/name. A remedy must change them alike.
 	SiblingNADs map[string]string
+	// ClusterNodes are all Nodes, if a remedy may grant addresses. None grants theirs or their pods'.
+	ClusterNodes []*corev1.Node
 	// Events are warnings on the pod, the newest last, each as "reason: message".
 	Events []string
 	// EventFacts has the annotation ovn-dhcp-ipam/facts of each of Events, or "" for one without it. It may be nil.

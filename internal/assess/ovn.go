@@ -199,8 +199,7 @@ func (a *attachment) lookAtFurtherAddresses(port *Port) Result {
 	case isOlderNode && a.Node.Forwarded != nil:
 		return a.droppedForwarding(a.Node.Forwarded, port)
 	case isOlderNode && a.Node.Dropped != nil && !a.entry.Adoption.Grants(a.Node.Dropped.Address):
-		return warning("remove the address from the guest, make it a virtual IP (docs/guides/virtual-ips.md), or give the virtual machine another interface for it"+
-			a.proposeAdoption(a.Node.Dropped.Address),
+		return warning("remove the address from the guest, make it a virtual IP (docs/guides/virtual-ips.md), or give the virtual machine another interface for it",
 			"the guest also used %s at %s, which port security drops; %s", a.Node.Dropped.Address, localTime(a.Node.Dropped.Time), a.allowedSources(port))
 	case droppedMAC != "":
 		return warning("do what the Event says, if that MAC address is still in use", "%s; an Event says: %s", a.allowedSources(port), droppedMAC)

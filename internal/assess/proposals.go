@@ -7,30 +7,52 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// proposeAdoption returns a last clause with the NetworkGrant that lets the guest adopt an address, or "" if none would.
-func (a *attachment) proposeAdoption(addr netip.Addr) string {
-	if !addr.IsGlobalUnicast() || slices.Contains(a.entry.Gateways, addr) || addr == a.entry.DHCP.Server {
-		return ""
+// UngrantedRequest returns the static addresses and privileges that a pod asks for and doesn't have, or nil. With it in the
+// Question, the controller proposes a grant, and the node asks who has the addresses.
+func UngrantedRequest(e Evidence) *podnet.Static {
+	entry, _, _ := podnet.AnnotationKeyOf(e.Subject).Entry(e.Subject, e.NADKey) // An unreadable entry grants nothing.
+	if entry.Static.Granted() || len(entry.AllAddrs()) > 0 {
+		return nil
 	}
-	proposal, ok := granttext.ForAdoption(a.networkName(), a.Namespace, addr, a.entry.Leased(), a.entry.Adoption)
-	if !ok {
-		return ""
-	}
-	return clause(proposal.Advice())
+	request, _ := selection.Parse(e.Subject.Annotations, e.Subject.Namespace).StaticRequest(e.NADKey) // The ADD reports an error.
+	return request
 }
 
-// proposeAnyAdoption is like proposeAdoption for a guest whose address isn't known.
-func (a *attachment) proposeAnyAdoption() string {
-	return clause(granttext.Proposal{Network: a.networkName(), Namespace: a.Namespace, Addrs: []netip.Addr{{}}, Adoption: true}.Advice())
-}
-
-// networkName returns "" if the NAD can't be read.
-func (a *attachment) networkName() string {
-	if a.conf == nil {
-		return ""
+// withMissingGrant adds the controller's proposal to the result about a refused request, unless it has another's address.
+func (a *attachment) withMissingGrant(r Result) Result {
+	if a.Controller == nil || a.Controller.Proposal == nil || a.Node == nil || a.conf == nil {
+		return r
 	}
-	return a.conf.Name
+	proposal := *a.Controller.Proposal
+	g := grantee{evidence: *a.Evidence, network: a.conf.Name}
+	owners := ownersIn(*a.Evidence)
+	for _, server := range a.Node.Servers.Servers {
+		g.subnets = append(g.subnets, server.Offer.Masked())
+		owners.reserve("the DHCP server", hostPrefix(server.Address))
+		if !slices.Contains(proposal.Gateways, server.Gateway) {
+			owners.reserve("the gateway", hostPrefix(server.Gateway))
+		}
+	}
+	addrs := slices.DeleteFunc(slices.Concat(proposal.Addrs, proposal.Gateways), func(addr netip.Addr) bool { return !addr.IsValid() })
+	for _, addr := range addrs {
+		if owner := owners.ownerOf(addr); owner != "" {
+			return failed("choose another address, or take it from the host that uses it", "%s; %s", r.Message(), owner).as(r.Reason)
+		}
+	}
+	for _, prefix := range proposal.RoutedPrefixes {
+		if owner := ownersIn(*a.Evidence).reservedFor(prefix); owner != "" {
+			return failed(r.Advice(), "%s; %s has addresses of %s", r.Message(), prefix, owner).as(r.Reason)
+		}
+	}
+	if refusal := a.Controller.RequestRefusal; refusal != nil && *refusal != "" && len(proposal.Gateways) == 0 {
+		return r
+	}
+	if len(owners.free(addrs)) < len(addrs) {
+		return r.withRemedies(manualStep(uncheckedOnSegment))
+	}
+	return r.withRemedies(g.grant(grantRequest, "grant what the pod asks for, after checking that no address of it is in the DHCP pool", proposal))
 }

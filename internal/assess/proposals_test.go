@@ -4,27 +4,183 @@
 package assess
 
 import (
+	"encoding/json"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-func TestProposalsForAdoption(t *testing.T) {
-	rejected := func(addr string) string {
-		return `"node_problems":{"problems":[{"reason":"AddressNotAdopted","message":"no","facts":{"address":"` + addr + `"}}]},`
+// withDropFrom returns evidence of dropped packets from an address that nobody else has.
+func withDropFrom(reason DropReason, source string) *Evidence {
+	e := healthy()
+	addr := netip.MustParseAddr(source)
+	subnet := netip.MustParsePrefix("10.1.192.0/24")
+	port := DropPort{NIC: NIC{Network: "lan"}, Namespace: "default", NADKey: e.NADKey, HasAddress: true, Subnets: []netip.Prefix{subnet}, Gateway: subnet.Addr().Next()}
+	facts := &DropFacts{OffLink: !subnet.Contains(addr), Port: port, refusal: new("")}
+	e.Subject.Labels = map[string]string{"app": "web", templateHashLabel: "5d9"}
+	e.Node.Drops = []Drop{{Reason: string(reason), Samples: []Frame{{Source: addr}}, Facts: facts}}
+	e.Node.Holders = map[netip.Addr]string{addr: ""}
+	return e
+}
+
+// wantRemedies checks the names of the remedies that can be applied, and a part of the printed findings.
+func wantRemedies(t *testing.T, e *Evidence, names, text string) {
+	t.Helper()
+	findings := Trace(now, *e).Findings()
+	var got []string
+	for _, f := range findings {
+		for _, r := range f.Remedies {
+			if len(r.Changes) > 0 {
+				got = append(got, r.Name)
+			}
+		}
 	}
-	for name, test := range map[string]struct{ fields, want string }{
-		"unknown address":  {`"adoption":{"open":true}`, "{addresses: ADDRESS, subnet: SUBNET}], adoption: {enabled: true}}}"},
-		"unknown subnet":   {rejected("10.1.192.60") + `"adoption":{"open":true}`, "{addresses: 10.1.192.60, subnet: SUBNET}]"},
-		"second address":   {rejected("10.1.192.60") + `"adoption":{` + granted + `}`, "subnet: 10.1.192.0/24}], adoption: {enabled: true, addressesPerNIC: 2}"},
-		"in an open range": {rejected("10.1.192.30") + `"adoption":{` + offered + `}`, ""},
-		"gateway":          {rejected("10.1.192.1") + `"adoption":{"ranges":[{"first":"10.1.192.9","last":"10.1.192.9","gateway":"10.1.192.1","per_nic":1}]}`, ""},
+	printed := finding.Text(findings, now, 120)
+	if strings.Join(got, " ") != names || !strings.Contains(strings.Join(strings.Fields(printed), " "), text) {
+		t.Errorf("got %q, want %q with %q:\n%s", got, names, text, printed)
+	}
+}
+
+func TestRemediesForAddresses(t *testing.T) {
+	const neighbor, remote = "10.1.192.9", "10.244.1.5"
+	type change func(*Evidence, *DropFacts)
+	held := func(e *Evidence, _ *DropFacts) {
+		e.Node.Holders[e.Node.Drops[0].Samples[0].Source] = "02:00:00:00:00:09"
+	}
+	claimed := func(_ *Evidence, f *DropFacts) { f.Claimed = true }
+	guest := func(_ *Evidence, f *DropFacts) { f.Port.IsVM, f.Port.IsWatched = true, true }
+	further := func(e *Evidence, f *DropFacts) {
+		f.FurtherSources = []netip.Addr{netip.MustParseAddr("10.1.192.10"), netip.MustParseAddr("10.1.192.11")}
+		e.Node.Holders[f.FurtherSources[0]] = ""
+	}
+	node := func(text string) change {
+		return func(e *Evidence, _ *DropFacts) {
+			e.ClusterNodes = []*corev1.Node{{}}
+			if err := json.Unmarshal([]byte(text), e.ClusterNodes[0]); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	nodeAt := func(addr string) change {
+		return node(`{"metadata":{"name":"n2"},"status":{"addresses":[{"type":"InternalIP","address":"` + addr + `"}]}}`)
+	}
+	podIP := func(e *Evidence, _ *DropFacts) { e.Subject.Status.PodIPs = []corev1.PodIP{{IP: remote}} }
+	clusterRoute := func(_ *Evidence, f *DropFacts) {
+		f.Port.Cluster.Prefixes = []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}
+	}
+	unasked := func(e *Evidence, _ *DropFacts) { e.Node.Holders = nil }
+	cutOff := func(e *Evidence, _ *DropFacts) { e.Node.Site = &Reply{Error: "silent"} }
+	unreviewed := func(_ *Evidence, f *DropFacts) { f.refusal = nil }
+	refused := func(_ *Evidence, f *DropFacts) { f.refusal = new("a stopped VM keeps it") }
+	noSubnet := func(_ *Evidence, f *DropFacts) { f.Port.Subnets = nil }
+	gaveUp := func(e *Evidence, f *DropFacts) { e.Node.Drops[0].Ended, f.Port.HasAddress = true, false }
+	for name, c := range map[string]struct {
+		reason      DropReason
+		source      string
+		changes     []change
+		names, text string
+	}{
+		"free":                  {DropForeignAddress, neighbor, nil, "grant-virtual-ip", "addresses: 10.1.192.9 subnet: 10.1.192.0/24"},
+		"a guest's":             {DropForeignAddress, neighbor, []change{guest}, "adopt-address grant-virtual-ip", "adoption: enabled: true"},
+		"a quiet guest's":       {DropForeignAddress, neighbor, []change{guest, gaveUp}, "adopt-address grant-virtual-ip", ""},
+		"unknown subnet":        {DropForeignAddress, neighbor, []change{noSubnet}, "grant-virtual-ip", "fill in SUBNET"},
+		"a neighbor's":          {DropForeignAddress, neighbor, []change{held}, "grant-audit-mode", "matchLabels: app: web portSecurity"},
+		"a conflict":            {DropForeignAddress, neighbor, []change{held, claimed}, "", "another host (02:00:00:00:00:09)"},
+		"one of three is free":  {DropForeignAddress, neighbor, []change{held, further}, "grant-virtual-ip", "ranges: - addresses: 10.1.192.10 subnet"},
+		"the gateway's":         {DropForeignAddress, "10.1.192.1", []change{claimed}, "", "belongs to the gateway"},
+		"a node's":              {DropForeignAddress, neighbor, []change{nodeAt(neighbor)}, "", "belongs to node n2"},
+		"not asked":             {DropForeignAddress, neighbor, []change{unasked}, "", "could not find out"},
+		"asked while cut off":   {DropForeignAddress, neighbor, []change{cutOff}, "", "could not find out"},
+		"no controller":         {DropForeignAddress, neighbor, []change{unreviewed}, "", "when the controller can say"},
+		"refused":               {DropForeignAddress, neighbor, []change{refused, claimed}, "", "a stopped VM keeps it"},
+		"routed":                {DropForwarded, remote, nil, "grant-routed-prefix", "- 10.244.1.0/24"},
+		"beside a node":         {DropForwarded, remote, []change{nodeAt("10.244.1.70")}, "grant-routed-prefix", "- 10.244.1.0/26"},
+		"a second subnet's":     {DropForwarded, remote, []change{held}, "grant-audit-mode", "another host"},
+		"the pod IP":            {DropForwarded, remote, []change{podIP}, "", "ip rule add from 10.244.1.5"},
+		"the pod IP in ARP":     {DropForeignAddress, remote, []change{podIP}, "", "own address on the cluster network"},
+		"routed to the cluster": {DropForwarded, remote, []change{clusterRoute}, "", "belongs to the cluster network"},
+		"of a node's pods":      {DropForwarded, remote, []change{node(`{"spec":{"podCIDRs":["10.244.1.0/24"]}}`)}, "", "belongs to the cluster network"},
+		"loopback":              {DropForwarded, "127.0.0.1", nil, "", "no grant can have"},
 	} {
-		text := tracerow.Text(Diagnose(now, *adoptingGuest(healthy(), "open", test.fields)))
-		_, proposal, ok := strings.Cut(text, "spec: {network: {name: 'lan'}, namespaces: ['default']")
-		if ok != (test.want != "") || !strings.Contains(proposal, test.want) {
-			t.Errorf("%s: want the proposal %q:\n%s", name, test.want, text)
+		t.Run(name, func(t *testing.T) {
+			e := withDropFrom(c.reason, c.source)
+			for _, change := range c.changes {
+				change(e, e.Node.Drops[0].Facts)
+			}
+			wantRemedies(t, e, c.names, c.text)
+		})
+	}
+}
+
+func TestNoticesOfDropsAreShortAndGrantNothing(t *testing.T) {
+	for _, reason := range DropReasons() {
+		_, message := DropNotice(withDropFrom(reason, "10.1.192.9").Node.Drops[0])
+		if len(message) > 250 || strings.Contains(message, "NetworkGrant") || strings.Contains(message, "this command") {
+			t.Errorf("%s: %s", reason, message)
+		}
+	}
+}
+
+func TestPatchKeepsOtherRequests(t *testing.T) {
+	e := withDropFrom(DropForeignAddress, "10.1.192.9")
+	e.Subject.Annotations[selection.VirtualAnnotation] = `{"lan": "10.1.192.8", "wan": "192.0.2.8"}`
+	e.Subject.OwnerReferences = []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "db", Controller: new(true)}}
+	e.Node.Drops[0].Facts.Port.VirtualIPs = []netip.Addr{netip.MustParseAddr("10.1.192.8")}
+	wantRemedies(t, e, "grant-virtual-ip", "kubectl patch StatefulSet.apps db -n default")
+	wantRemedies(t, e, "grant-virtual-ip", `{"default/lan":["10.1.192.8-10.1.192.9"],"wan":"192.0.2.8"}`)
+}
+
+func TestPatchesOfNetworks(t *testing.T) {
+	e := withDropFrom(DropAddressFamily, "fe80::1")
+	e.SiblingNADs = map[string]string{"shop/lan": `{"plugins": [{"type": "ovn-k8s-cni-overlay", "ipam": {"IPv6": "off", "type": "dhcp"}}, {"type": "sbr"}]}`}
+	wantRemedies(t, e, "enable-ipv6", `"ipam": { "ipv6": "auto", "type": "dhcp" } }, { "type": "sbr" }`)
+	e.NADOwner = "lan"
+	wantRemedies(t, e, "enable-ipv6", "metadata: annotations: ovn-dhcp-ipam/ipv6: auto")
+	if changes := e.networkPatches(map[string]any{"vlanID": 5}); changes != nil {
+		t.Errorf("an immutable field is patched: %v", changes)
+	}
+}
+
+func TestGrantForRefusedRequest(t *testing.T) {
+	addr := netip.MustParseAddr("10.1.192.9")
+	e := healthy()
+	failing(e, StepAwaitGrant, "not granted")
+	e.Controller.Proposal = &granttext.Proposal{Addrs: []netip.Addr{addr}}
+	wantRemedies(t, e, "", "could not find out")
+	e.Node.Holders = map[netip.Addr]string{addr: ""}
+	wantRemedies(t, e, "grant-request", "addresses: 10.1.192.9 subnet: 10.1.192.0/24")
+	e.Node.Holders[addr] = "02:00:00:00:00:09"
+	wantRemedies(t, e, "", "another host")
+	e.Controller.Proposal = &granttext.Proposal{Privileges: podnet.Privileges{RoutedPrefixes: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}}
+	e.ClusterNodes = []*corev1.Node{{Spec: corev1.NodeSpec{PodCIDRs: []string{"10.244.1.0/24"}}}}
+	wantRemedies(t, e, "", "has addresses of the cluster network")
+}
+
+// TestOnlyTheCatalogueHasChanges keeps a remedy from evading the test that applies each one in the catalogue.
+func TestOnlyTheCatalogueHasChanges(t *testing.T) {
+	setsChanges := regexp.MustCompile(`\bChanges(:| =)`)
+	files, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.HasSuffix(file, "_test.go") && setsChanges.Match(source) != (file == "remedy_catalogue.go") {
+			t.Errorf("%s: only remedyKind.with may set the changes of a remedy", file)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func (a *attachment) requestAdvice() string {
 func (a *attachment) staticLease() Result {
 	switch {
 	case a.stuckAt(StepAwaitGrant):
-		return failed(a.requestAdvice(), "%s", cmp.Or(a.add.Error, "the ADD is waiting for the controller's grant"))
+		return a.withMissingGrant(failed(a.requestAdvice(), "%s", cmp.Or(a.add.Error, "the ADD is waiting for the controller's grant")))
 	case a.stuckAt(StepClaimStatic) && a.add.Error != "":
 		return failed("choose another address, or take it from the host that uses it", "%s", a.add.Error)
 	case !a.entry.Leased().IsValid():

@@ -31,6 +31,6 @@ func (a *attachment) chosenLease() Result {
 	case a.entry.DHCP.State == "":
 		return pending("there is no address yet")
 	}
-	return failed("check that the guest has an IPv4 address configured, and see the pod's Events; open a range to adoption (docs/guides/import-vms.md), or "+request+a.proposeAnyAdoption(),
+	return failed("check that the guest has an IPv4 address configured, and see the pod's Events; open a range to adoption (docs/guides/import-vms.md), or "+request,
 		"ipam.ipv4 is static, but the guest has no accepted static address")
 }

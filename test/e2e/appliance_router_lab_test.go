@@ -191,7 +191,7 @@ func (s routerSite) testRouterWithoutGrant(client, web routedHost) {
 	s.routeThrough(r, client, web)
 	stop := s.keepPinging(client.netns, web.addr)
 	s.waitForReport(0, s.traceArgs(r.pod, 0), "packets that are sent to this interface for other addresses",
-		"namespaces: ['default'], subnets: [10.2.0.0/24], privileges: {routedPrefixes: [PREFIX]}")
+		"grant it routedPrefixes")
 	s.must(s.checkNoPingReply(client.netns, web.addr.String()))
 	stop()
 
@@ -209,14 +209,10 @@ func (s routerSite) testRouterWithoutGrant(client, web routedHost) {
 		ip route add default via 2001:db8:17::1`)
 	defer s.keepPinging(behind, web.addr)()
 	defer s.keepPinging(behind, client.addr6)()
-	items := []string{
-		"namespaces: ['default'], subnets: [10.1.192.0/24], privileges: {routedPrefixes: [172.17.0.0/24]}",
-		`namespaces: ['default'], subnets: ['2001:db8:2::/64'], privileges: {routedPrefixes: ['2001:db8:17::/64']}`,
+	for _, source := range []string{"172.17.0.2", "2001:db8:17::2"} {
+		s.waitForPodEvent(r.pod, podevent.ForwardedTrafficDropped, "it sent packets from "+source)
 	}
-	for _, item := range items {
-		s.waitForPodEvent(r.pod, podevent.ForwardedTrafficDropped, item)
-	}
-	s.waitForReport(0, s.traceArgs(r.pod, 0), "it sent packets from 172.17.0.2", items[0], `ovn-dhcp-ipam/appliance: "true"`)
+	s.waitForReport(0, s.traceArgs(r.pod, 0), "- 172.17.0.0/24", "- 2001:db8:17::/64", `ovn-dhcp-ipam/appliance: "true"`)
 }
 
 // waitForTCP waits until a host can send data to port 8080 of another, in both families, and be seen with its own address.

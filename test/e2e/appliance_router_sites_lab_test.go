@@ -70,7 +70,7 @@ func netAdmin(pod *corev1.Pod) {
 func (w *world) waitForForwardingEvent(pod *corev1.Pod, from, to *station) {
 	w.t.Helper()
 	packet := udpFrame(to.mac, from.mac, netip.MustParseAddr(routedSource), to.addr, [2]uint16{9, 9}, "without a grant")
-	w.waitForEventIn(pod.Name, podevent.ForwardedTrafficDropped, "subnets: [10.1.192.0/24], privileges: {routedPrefixes: [198.51.100.0/24]}", func() eventList {
+	w.waitForEventIn(pod.Name, podevent.ForwardedTrafficDropped, "it sent packets from "+routedSource, func() eventList {
 		w.send(from, to.mac, packet)
 		return w.podEvents(pod)
 	})

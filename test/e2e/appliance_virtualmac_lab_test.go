@@ -180,7 +180,7 @@ func (g *vrrpGroup) testMemberStaysWithinGrant(member *station) {
 			g.t.Errorf("a member's frame passes: %s", name)
 		}
 	}
-	g.waitForPodEvent(g.backup.pod, podevent.VirtualMACDropped, fmt.Sprintf(`{virtualMACs: ['%s']`, otherID))
+	g.waitForPodEvent(g.backup.pod, podevent.VirtualMACDropped, otherID.String())
 }
 
 // testVirtualMACIsNotTaken starts pods that ask for the group's virtual MAC address, or are granted the gateway's.

@@ -85,7 +85,7 @@ func (w auditedWorld) assertDropped(from *member, frames map[string][]byte) {
 func (w auditedWorld) testFindingsAreNoProblems() {
 	oneWay := udpFrame(w.audited.mac, w.outside.mac, w.outside.addr, w.Lab.Phys.Host(31), discardPorts, "one way")
 	w.waitForFrame(w.outside, w.audited.station, oneWay)
-	w.waitForRemedy(w.audited, w.arbitraryFrames()["IPv4"], "with Enforce: port security drops the frames from "+stationMAC(1).String(), "addresses: 10.1.192.31,")
+	w.waitForRemedy(w.audited, w.arbitraryFrames()["IPv4"], "with Enforce: port security drops the frames from "+stationMAC(1).String(), "addresses: 10.1.192.31\n")
 	w.waitForReport(0, []string{"status", w.sourceFlag}, "audit:not-ready")
 	if out := w.runReport(0, "status", "--problems", w.sourceFlag); strings.Contains(out, "audited") {
 		w.t.Errorf("the findings are problems:\n%s", out)

@@ -47,7 +47,7 @@ func TestImportGuide(t *testing.T) {
 	traceDB := append(command("trace vm/db"), "--node-socket", w.CNISocket(0), "--controller-socket", w.ControllerSocket(0))
 	w.waitForAdminReport(command("status"), quote("audit:not-ready")+" -")
 	w.waitForAdminReport([]string{"status", "--problems"}, "No attachments")
-	w.waitForAdminReport(traceDB, "with Enforce: port security drops the frames from 10.1.192.20", "adoption: {enabled: true}")
+	w.waitForAdminReport(traceDB, "with Enforce: port security drops the frames from 10.1.192.20", "allow adoption")
 
 	w.applyGrant(rangeGrant)
 	w.waitForAuditState(db.pod, status.AuditReady)

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -109,31 +108,27 @@ func (w *world) watchTrace(pod *corev1.Pod) (waitForOutput func(text string)) {
 	}
 }
 
-var printedAnnotation = regexp.MustCompile(`with the annotation (\S+): (?:'([^']*)'|"([^"]*)")`)
+var printedAnnotation = regexp.MustCompile(`with the annotation (\S+): '([^']*)'`)
 
-// followRemedy sends a frame until trace names the cause. It applies the printed grant, and returns the printed annotation.
-func (w *world) followRemedy(m *member, frame []byte, cause string) (annotations map[string]string) {
+// followRemedy sends a frame until trace has a remedy of some name. It applies the grant, and returns the annotation that the
+// pod, which has no template, needs.
+func (w *world) followRemedy(m *member, frame []byte, name string) (annotations map[string]string) {
 	w.t.Helper()
 	defer w.keepSending(m.station, frame)()
-	_, finding, _ := strings.Cut(w.waitForReport(0, w.traceArgs(m.pod, 0), cause), cause)
-	w.t.Log(cause + finding)
-	annotation := printedAnnotation.FindStringSubmatch(finding)
-	if annotation == nil || !proposedGrant.MatchString(finding) {
-		w.t.Fatal("trace names no grant and annotation")
+	_, remedy := w.waitForNamedRemedy(w.traceArgs(m.pod, 0), name)
+	annotation := printedAnnotation.FindStringSubmatch(remedy.Text)
+	if annotation == nil {
+		w.t.Fatalf("the remedy names no annotation: %s", remedy.Text)
 	}
-	w.apply(proposedGrant.FindString(finding))
-	return map[string]string{annotation[1]: annotation[2] + annotation[3]}
+	w.apply(w.asJSON(remedy.Changes[0].Object))
+	return map[string]string{annotation[1]: annotation[2]}
 }
 
-// startWithRemedy starts a pod with the annotations of remedies, and waits until it has their grant.
-func (w *world) startWithRemedy(name string, annotations ...map[string]string) *member {
+// startWithRemedy starts a pod with the annotation of a remedy, and waits until it has its grant.
+func (w *world) startWithRemedy(name string, annotations map[string]string) *member {
 	w.t.Helper()
 	w.waitForGrants(name)
-	return w.startRouterPod(name, func(pod *corev1.Pod) {
-		for _, more := range annotations {
-			maps.Copy(pod.Annotations, more)
-		}
-	})
+	return w.startRouterPod(name, func(pod *corev1.Pod) { maps.Copy(pod.Annotations, annotations) })
 }
 
 // waitForGrants waits until the controller has read the objects that were applied, by starting a pod after them.
@@ -147,7 +142,7 @@ func (w *world) waitForFrame(from, to *station, frame []byte) {
 	}
 }
 
-// TestRemediesForDrops does what trace says about dropped frames, which must then pass.
+// TestRemediesForDrops does what trace says about dropped frames, which must then pass. It has the cases that TestRemediesWork lacks.
 func TestRemediesForDrops(t *testing.T) {
 	testenv.Declare(t, testenv.Long)
 	t.Parallel()
@@ -157,36 +152,27 @@ func TestRemediesForDrops(t *testing.T) {
 	})
 	w.enableIPv6(nil)
 	observer := w.startRouterPod("observer").station
-	shared := w.hostPrefix(30).Addr()
-	datagram := func(mac net.HardwareAddr, source netip.Addr) []byte {
-		return udpFrame(observer.mac, mac, source, observer.addr, discardPorts, "remedy")
-	}
-	var followed []map[string]string // a virtual MAC address needs the virtual IP
 	for _, c := range []struct {
-		name, cause string
-		frame       func(*member) []byte
+		name  string
+		frame func(*member) []byte
 	}{
-		{"address", "frames from " + shared.String(), func(m *member) []byte { return datagram(m.mac, shared) }},
-		{"vrrp", "a virtual MAC address", func(*member) []byte { return datagram(net.HardwareAddr{0, 0, 0x5e, 0, 1, 9}, shared) }},
-		{"router", "it sent packets from " + routedSource, func(m *member) []byte { return datagram(m.mac, netip.MustParseAddr(routedSource)) }},
-		{"server", "as a DHCP server", func(m *member) []byte { return offerFrame(broadcast, m.mac, m.addr, "offer") }},
-		{"relay", "for other MAC addresses", func(m *member) []byte {
+		{"relay", func(m *member) []byte {
 			discover, err := dhcpv4.NewDiscovery(stationMAC(9), dhcpv4.WithBroadcast(true))
 			w.must(err)
 			return udpFrame(broadcast, m.mac, m.addr, broadcastIPv4, [2]uint16{68, 67}, string(discover.ToBytes()))
 		}},
-		{"radvd", "router advertisements", func(m *member) []byte { return routerAdvertisementFrame(m.mac, routerPrefix6.Masked(), 0) }},
+		{"radvd", func(m *member) []byte { return routerAdvertisementFrame(m.mac, routerPrefix6.Masked(), 0) }},
 	} {
 		w.runSubtest(c.name, func(w *world) {
 			before := w.startRouterPod(c.name)
-			followed = append(followed, w.followRemedy(before, c.frame(before), c.cause))
-			after := w.startWithRemedy(c.name+"-again", followed...)
+			annotations := w.followRemedy(before, c.frame(before), "grant-role")
+			after := w.startWithRemedy(c.name+"-again", annotations)
 			w.waitForFrame(after.station, observer, c.frame(after))
 			w.waitForReport(0, w.traceArgs(after.pod, 0), noDrops)
 		})
 	}
 	w.runSubtest("nlb", (*world).testRemedyForMulticastNLB)
-	w.runSubtest("station", (*world).testRemedyForNestedClient)
+	w.runSubtest("station", (*world).testStationWithoutLease)
 	w.runSubtest("vlan", (*world).testRemedyForTag)
 	w.runSubtest("frames", func(w *world) { w.testRemediesThatChangeFrames(observer) })
 	w.runSubtest("rates", func(w *world) { w.testRemediesForFloods(observer) })
@@ -195,10 +181,10 @@ func TestRemediesForDrops(t *testing.T) {
 
 func (w *world) testRemedyForMulticastNLB() {
 	cluster, clusterMAC := w.hostPrefix(31).Addr(), net.HardwareAddr{3, 0xbf, 10, 1, 192, 31}
-	before := w.startPodAndGuest("nlb", nil)[1]
-	annotations := w.followRemedy(before, arpFrame(broadcast, before.mac, clusterMAC, cluster, cluster), "a static ARP entry")
-	if out := w.runReport(0, w.traceArgs(before.pod, 0)...); strings.Contains(out, "stations") {
-		w.t.Errorf("trace advises stations:\n%s", out)
+	before := w.startRouterPod("nlb")
+	annotations := w.followRemedy(before, arpFrame(broadcast, before.mac, clusterMAC, cluster, cluster), "grant-virtual-ip")
+	if out := w.runReport(0, w.traceArgs(before.pod, 0)...); !strings.Contains(out, "a static ARP entry") {
+		w.t.Errorf("trace advises no static entry:\n%s", out)
 	}
 	w.startWithRemedy("nlb-again", annotations)
 	w.runIn("sandbox-nlb-again", "ip", "address", "add", cluster.String(), "dev", "net1")
@@ -206,10 +192,11 @@ func (w *world) testRemedyForMulticastNLB() {
 	w.waitForReachable(cluster.String())
 }
 
-func (w *world) testRemedyForNestedClient() {
+func (w *world) testStationWithoutLease() {
 	discover := w.clientFrame(stationMAC(1), stationMAC(1), dhcpv4.MessageTypeDiscover, "nested")
 	m := w.machineOnLAN("hypervisor-again")
-	m.Annotations = w.followRemedy(w.startPodAndGuest("hypervisor", nil)[1], discover, "not the interface's MAC address")
+	m.Annotations = map[string]string{selection.ApplianceAnnotation: "true"}
+	w.setPortSecurity("lan", "default", "Enforce", "privileges: {stations: 1}")
 	w.waitForGrants("hypervisor-again")
 	v := w.startVM(m, 0)
 	guest := w.openStation(w.bootGuestOnline(v).Netns, "eth0", v.mac, v.addr.Addr())

@@ -113,7 +113,7 @@ func (w *world) testRemedyForARPFromOtherInterface() {
 	gateway := w.Lab.Phys.Gateway
 	request := func(m *member) []byte { return arpFrame(broadcast, m.mac, m.mac, netip.MustParseAddr(source), gateway) }
 	before := w.startRouterPod("multihomed")
-	after := w.startWithRemedy("multihomed-again", w.followRemedy(before, request(before), "arp_announce=2"))
+	after := w.startWithRemedy("multihomed-again", w.followRemedy(before, request(before), "grant-routed-prefix"))
 	w.runIP(w.Lab.PhysNetns(), "route add %s via %s", source, after.addr)
 	w.runIn(netns, "ip", "address", "add", source, "dev", "lo")
 	w.waitForRemedy(after, request(after), "a routed prefix allows no ARP", "net.ipv4.conf.all.arp_announce=2 and arp_ignore=1")
@@ -129,22 +129,13 @@ func TestRemediesInNetworkSettings(t *testing.T) {
 	w := newWorld(t, site.Options{
 		Lab: lab.Options{DNSMasqArgs: append([]string{"--no-ping"}, routerAdvertisementArgs...)}, NodeArgs: learnOff, ControllerArgs: learnOff,
 	})
-	w.testRemedyForMissingIPv6()
+	w.enableIPv6(nil)
 	w.testRemediesForLearnOff()
-	w.testRemedyForMissingIPv4()
 }
 
 // echoFromSLAACAddress returns an echo request from the address that a MAC address gets in the router's prefix.
 func echoFromSLAACAddress(mac net.HardwareAddr) []byte {
 	return icmp6Frame(mac, podnet.FromMAC(routerPrefix6.Masked(), mac), []byte{128, 15: 0})
-}
-
-func (w *world) testRemedyForMissingIPv6() {
-	m := w.startRouterPod("four")
-	w.waitForRemedy(m, echoFromSLAACAddress(m.mac), `set "ipv6": "auto" in the network's ipam, and recreate the pod`)
-	w.enableIPv6(nil)
-	w.startRouterPod("four-again")
-	w.waitForPing("sandbox-four-again", routerPrefix6.Addr().String())
 }
 
 // testRemediesForLearnOff has a guest use IPv6, and lease another IPv4 address than its ADD has found.
@@ -180,16 +171,6 @@ func (w *world) testRemediesForLearnOff() {
 	if out := w.runReport(0, w.traceArgs(v.pod, 0)...); len(dropWarning.FindAllString(out, -1)) != 1 {
 		w.t.Errorf("want only the warning about the tag:\n%s", out)
 	}
-}
-
-func (w *world) testRemedyForMissingIPv4() {
-	gateway := w.Lab.Phys.Gateway
-	w.setIPAM(podnet.IPAM{IPv4: podnet.IPv4Off, IPv6: podnet.IPv6Auto})
-	m := w.startRouterPod("six")
-	w.waitForRemedy(m, arpFrame(broadcast, m.mac, m.mac, w.Lab.Phys.Host(30), gateway), `remove "ipv4": "off" from the network's ipam, and recreate the pod`)
-	w.setIPAM(podnet.IPAM{IPv6: podnet.IPv6Auto})
-	w.startRouterPod("six-again")
-	w.waitForPing("sandbox-six-again", gateway.String())
 }
 
 // TestRemedyForEndedLease has the server move a guest that OVN answers to another address.

@@ -44,7 +44,7 @@ func TestDHCPForOtherClients(t *testing.T) {
 		w.sendDHCP(m, discover)
 	}
 	for _, m := range append(later, server) {
-		w.waitForPodEvent(m.pod, podevent.DHCPMessageDropped, `"allowDHCPServer": true`)
+		w.waitForPodEvent(m.pod, podevent.DHCPMessageDropped, "trace shows what to do")
 		if strings.Contains(w.Lab.DHCP.Log(), otherClientOf(m, 0).String()) {
 			t.Errorf("the server has got the DISCOVER of %s for another client", m.pod.Name)
 		}

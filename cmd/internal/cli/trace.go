@@ -74,7 +74,7 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 	for _, key := range keys {
 		e := collect(ctx, from, d, pod, key, o.packet)
 		e.WorkingNode = findWorkingNode(ctx, d, e)
-		reviewGrants(ctx, d, e)
+		collectForRemedies(ctx, from, d, &e)
 		now := time.Now()
 		checks := assess.Trace(now, e)
 		var packets assess.Results
@@ -220,6 +220,7 @@ func withoutThoseOfOVNKubernetes(ctx context.Context, from cluster, pod *corev1.
 func collect(ctx context.Context, from cluster, d daemons, pod *corev1.Pod, key string, packet bool) trace.Evidence {
 	e := trace.Evidence{Question: trace.Question{Namespace: pod.Namespace, Pod: pod.Name, NADKey: key, Packet: packet}, Subject: pod}
 	e.Interface = podnic.Of(pod, podnet.AnnotationKeyOf(pod)).SelectedInterface(key)
+	e.Request = assess.UngrantedRequest(e)
 	namespace, name, _ := strings.Cut(podnet.NADName(key), "/")
 	var err error
 	if e.NADConfig, err = from.NADConfig(ctx, namespace, name); err != nil {

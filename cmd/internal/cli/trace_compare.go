@@ -64,24 +64,3 @@ func isAnswered(q trace.NetworkQuestion, node *trace.Node) bool {
 	}
 	return node.Reachability != nil && node.Reachability.Peer == q.Neighbor && node.Reachability.Passes >= q.MTU
 }
-
-// reviewGrants replaces the grants that the node proposes, if the controller would reject what they are for.
-func reviewGrants(ctx context.Context, d daemons, e trace.Evidence) {
-	if e.Node == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	d.pluginType = e.PluginType
-	for _, drops := range [][]trace.Drop{e.Node.Drops, e.Node.WouldDrop} {
-		for i, drop := range drops {
-			if drop.Request == nil {
-				continue
-			}
-			q := e.Question
-			q.Request = drop.Request
-			answer, _ := answered[trace.Controller](d.controller(ctx, e.Subject.Spec.NodeName, q)) // Reviewed says if there is none
-			drops[i] = drop.Reviewed(answer)
-		}
-	}
-}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -159,7 +160,7 @@ func (p *Port) obstacle(c *candidate) string {
 	case c.addr.Is6() && p.NoIPv6:
 		return "the VM was attached without IPv6: set the network's ipam.ipv6 and restart the VM, or remove the address from the guest"
 	case c.addr == r.Gateway, !inRange && p.isGatewayOfRange(c.addr):
-		return "it is the gateway's address: give the guest another address; " + p.Proposal.GatewayRemedy(c.addr)
+		return "it is the gateway's address: give the guest another address; " + granttext.GatewayNeeds
 	case !inRange && c.doubt != "":
 		return p.describeRanges(c.addr) + "; " + c.doubt
 	case !inRange:

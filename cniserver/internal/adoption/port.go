@@ -24,7 +24,6 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/takeover"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -97,8 +96,6 @@ type candidate struct {
 
 // Port is the state of adoption at one guest's port.
 type Port struct {
-	// Proposal names the network and the namespace for a grant that the guest lacks.
-	Proposal granttext.Proposal
 	// NoIPv4 and NoIPv6 say that the attachment lacks an address family. The caller sets them.
 	NoIPv4, NoIPv6 bool
 	// HasAddress says that the guest already has a working address, from any source. The caller keeps it current.

@@ -144,6 +144,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 		n.Dropped = c.recentlyUsedUnassignedAddress(a)
 		n.StationsUnseen = a.MaxStations() < a.Static.Privileges().Stations
 		all.Go(func() { n.OtherHolder = c.findOtherHolder(ctx, a) })
+		all.Go(func() { c.checkDroppedAddresses(ctx, a, &n) })
 		all.Go(func() { n.Check = c.check(ctx, a) })
 	}
 	if attached && q.Packet && !a.Segment().IsRouted() {
@@ -167,6 +168,9 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 		}
 	}
 	here := segmentOf(q, a)
+	if !attached && here != (state.Segment{}) {
+		all.Go(func() { n.Holders = c.checkRequestedAddresses(ctx, q, here) })
+	}
 	if here != (state.Segment{}) {
 		request := reachability.Request{On: here, Key: a.Key()}
 		if q.Overlay != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // In audit mode, the frames that port security would drop are findings. They have a history of their own, from which no Event,
@@ -26,7 +26,7 @@ const (
 )
 
 // passesInAudit reports whether audit mode lets the frames of a reason pass.
-func (r Reason) passesInAudit() bool {
+func passesInAudit(r Reason) bool {
 	switch r {
 	case ForeignMAC, VirtualMAC, UnknownStation, ForeignMACInARP, VirtualMACInARP, ForeignAddress, AddressFamily, OtherProtocol, Forwarded, OtherDestination, SiblingAddress:
 		return true
@@ -45,7 +45,7 @@ func (m *Monitor) followAuditMode(ctx context.Context, a state.Attachment, w *wa
 	}
 	w.findings = history{}
 	for reason, r := range w.history {
-		if !reason.passesInAudit() {
+		if !passesInAudit(reason) {
 			continue
 		}
 		delete(w.history, reason)
@@ -70,7 +70,7 @@ func (w *watch) endAudit() {
 
 // historyOf returns the history to which the frames of a reason belong.
 func (w *watch) historyOf(reason Reason) history {
-	if w.findings != nil && reason.passesInAudit() {
+	if w.findings != nil && passesInAudit(reason) {
 		return w.findings
 	}
 	return w.history
@@ -126,12 +126,12 @@ func (m *Monitor) WouldDrop(a state.Attachment) (found []string) {
 }
 
 // TraceFindings is like Trace, but for the frames that pass only because of audit mode.
-func (m *Monitor) TraceFindings(a state.Attachment) (findings []trace.Drop) {
+func (m *Monitor) TraceFindings(a state.Attachment) (findings []assess.Drop) {
 	p := m.portOf(a)
 	m.update(a, func(w *watch) {
 		now := time.Now()
 		for _, reason := range w.settledFindings(now, p) {
-			findings = append(findings, m.describe(now, p, reason, w.findings[reason]))
+			findings = append(findings, assess.DescribeDrop(m.dropOf(now, p, reason, w.findings[reason]), nil))
 		}
 	})
 	return findings

@@ -49,7 +49,7 @@ func TestFindingOutlastsPartialGrant(t *testing.T) {
 		for host := 20; host < 26; host++ {
 			n.send(packetFrom(fmt.Sprint("192.0.2.", host)), 2)
 		}
-		if remedy := n.TraceFindings(n.a)[0].Remedy; !strings.Contains(remedy, "addresses: 192.0.2.20-192.0.2.25,") {
+		if remedy := remedyIfFree(n.TraceFindings(n.a)[0]); !strings.Contains(remedy, `"addresses":"192.0.2.20-192.0.2.25"`) {
 			t.Errorf("the grant doesn't cover all addresses: %s", remedy)
 		}
 		for host := 25; host >= 20; host-- {

@@ -34,6 +34,8 @@ type record struct {
 	frames, exported uint64
 	// began is the time of the first drop since the last pause, and last that of the newest.
 	began, last time.Time
+	// lastToPeer is the time of the newest sample that was for a particular host.
+	lastToPeer time.Time
 	// samples differ in their senders. The newest is last.
 	samples  []sampler.Sample
 	hasEvent bool
@@ -62,9 +64,11 @@ func (h history) add(now time.Time, p port, s sampler.Sample) {
 		return
 	}
 	isClaimed := h.hasSource(s.Source, ForeignAddress)
-	answersProbe := s.ClaimsSource() && s.Destination.IsUnspecified()
-	if reason == ForeignAddress && isClaimed && answersProbe {
-		return // the node keeps asking a guest for such an address, and the answers are not the guest's traffic
+	// The node keeps asking a guest for an address that it has claimed, and trace asks all hosts for a forwarded one. The
+	// answers are not the workload's traffic. In IPv6 they go to all nodes.
+	answersProbe := s.ClaimsSource() && s.Destination.IsUnspecified() || s.Protocol == sampler.Advertisement && s.Destination.IsMulticast()
+	if reason == ForeignAddress && answersProbe && (isClaimed || p.isBehindRouter(s.Source) && !p.IsOpenToAdoption()) {
+		return
 	}
 	if reason == Forwarded && isClaimed {
 		reason = ForeignAddress // the workload has claimed the address as its own
@@ -81,6 +85,9 @@ func (h history) hasSource(addr netip.Addr, among ...Reason) bool {
 
 func (h history) addSample(now time.Time, p port, reason Reason, s sampler.Sample) {
 	h.count(now, reason, 1)
+	if p.isToPeer(s) {
+		h[reason].lastToPeer = now
+	}
 	others := slices.DeleteFunc(h[reason].samples, func(old sampler.Sample) bool {
 		if reason == OtherDestination {
 			return old.Destination == s.Destination
@@ -119,12 +126,15 @@ func (h history) settled(now time.Time) []Reason {
 	})
 }
 
-// lasting returns the reasons whose drops are a problem now.
+// lasting returns the reasons whose drops go on, except those that healthy workloads have too.
 func (h history) lasting(now time.Time) []Reason {
 	return slices.DeleteFunc(h.settled(now), func(reason Reason) bool {
-		r := h[reason]
-		return reasons[reason].urgency == never || r.hasEnded(now) || r.last.Sub(r.began) < lastingTime
+		return !reason.IsWorthEvent(true) || !h[reason].isLasting(now)
 	})
+}
+
+func (r *record) isLasting(now time.Time) bool {
+	return !r.hasEnded(now) && r.last.Sub(r.began) >= lastingTime
 }
 
 func (r *record) hasEnded(now time.Time) bool { return now.Sub(r.last) > quietTime }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 )
 
@@ -32,7 +34,9 @@ type Config struct {
 	TakeFiltered func(state.Attachment) map[Reason]uint64
 	// CountInbound returns for each MAC address how many packets for other IP addresses were dropped.
 	CountInbound func(context.Context, []net.HardwareAddr) ([]uint64, error)
-	Guests       Guests
+	// ClusterNetwork is podif.ClusterNetwork.
+	ClusterNetwork func(a state.Attachment, others []state.Attachment) ([]netip.Addr, []netip.Prefix, error)
+	Guests         Guests
 	// Event records an Event on an attachment's pod. mac is the further MAC address that it is about, or "".
 	Event func(ctx context.Context, a state.Attachment, mac, eventType, reason, message string)
 	Log   *slog.Logger
@@ -69,6 +73,8 @@ type watch struct {
 	// findings is nil unless the attachment is in audit mode. stopInbound ends the sampler that only that mode has.
 	findings    history
 	stopInbound context.CancelFunc
+	// cluster is nil until it has been read.
+	cluster *assess.ClusterNetwork
 	// isReportDue says that a report has been scheduled.
 	isReportDue bool
 	inbound     inboundCounter

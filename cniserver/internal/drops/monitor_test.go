@@ -22,6 +22,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -100,6 +101,9 @@ func (n *testNode) config(store *state.Store, log *slog.Logger) Config {
 				}
 			}
 		},
+		ClusterNetwork: func(state.Attachment, []state.Attachment) ([]netip.Addr, []netip.Prefix, error) {
+			return []netip.Addr{netip.MustParseAddr("10.244.1.5")}, nil, nil
+		},
 		TakeFiltered: func(state.Attachment) (taken map[Reason]uint64) {
 			n.locked(func() { taken, n.filtered = n.filtered, nil })
 			return taken
@@ -166,7 +170,7 @@ func TestLastingDropsGiveOneEventAndAProblem(t *testing.T) {
 			n.t.Errorf("trace gets %+v", got)
 		}
 		n.send(packetFrom("192.0.2.30"), 7200)
-		n.want("after two hours", 1, 1, "ranges: [{addresses: 192.0.2.30, subnet: 192.0.2.0/24}]")
+		n.want("after two hours", 1, 1, "192.0.2.30, which is not an address of this interface; trace shows what to do")
 		time.Sleep(time.Minute)
 		n.want("after a pause", 0, 1, "PortSecurityDropped()")
 		if got := n.Trace(n.t.Context(), n.a); len(got) != 1 || !got[0].Ended {
@@ -201,7 +205,7 @@ func TestChangingDropsCauseFewWrites(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 		}
-		n.want("after an hour", 0, 1, "namespaces: ['edge'], subnets: [192.0.2.0/24], privileges: {routedPrefixes: [10.0.0.0/24]}")
+		n.want("after an hour", 0, 1, "which port security drops; trace shows what to do")
 		if samples := n.Trace(n.t.Context(), n.a)[0].Samples; len(problems) == 0 || len(problems) > 6 || len(samples) != maxSamples {
 			n.t.Errorf("the entry had %d problems, and %d samples are kept", len(problems), len(samples))
 		}
@@ -243,7 +247,7 @@ func TestEventForReceivedPackets(t *testing.T) {
 		read(60, 60, 70, 3, 4)
 		n.want("after single bursts and a new flow", 0, 0, "")
 		read(5, 6, 7)
-		n.want("after lasting drops", 1, 1, "ForwardedTrafficDropped")
+		n.want("after lasting drops", 0, 1, "ForwardedTrafficDropped")
 		if ForOlderCommands(n.Trace(n.t.Context(), n.a)) == nil {
 			n.t.Error("an older trace command learns nothing")
 		}
@@ -276,8 +280,10 @@ func TestLatePacketsForFormerAddress(t *testing.T) {
 		}
 		n.receive(60)
 		n.locked(func() { n.lease = "192.0.2.9/24" })
-		n.receive(70)
-		n.want("with drops that began long before a change", 1, 1, "ForwardedTrafficDropped")
+		if got := n.receive(70); len(got) != 1 || !got[0].Facts.Lasting {
+			n.t.Errorf("after a change, trace gets %+v", got)
+		}
+		n.want("with drops that began long before a change", 0, 1, "ForwardedTrafficDropped")
 	})
 }
 
@@ -374,10 +380,10 @@ func TestLastingFilteredFramesAreAProblem(t *testing.T) {
 
 func TestSeriesExistBeforeTheFirstDrop(t *testing.T) {
 	runNode(t, func(n *testNode) {
-		series := make(chan prometheus.Metric, len(reasons))
+		series := make(chan prometheus.Metric, len(assess.DropReasons()))
 		n.FrameCounter().Collect(series)
-		if len(series) != len(reasons) {
-			n.t.Errorf("got %d series, want %d", len(series), len(reasons))
+		if len(series) != len(assess.DropReasons()) {
+			n.t.Errorf("got %d series, want %d", len(series), len(assess.DropReasons()))
 		}
 	})
 }

@@ -5,10 +5,6 @@ package drops
 
 import "fmt"
 
-// firstOVNWithVirtualARP is the first version of OVN whose port security lets ARP from a port's own MAC address name its
-// virtual one. Versions begin with two digits for the year.
-const firstOVNWithVirtualARP = "26.03"
-
 // firstOVNWithSolicitationCheck is the first version of OVN that drops a neighbor solicitation for naming another MAC address.
 const firstOVNWithSolicitationCheck = "26.03"
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -30,7 +31,6 @@ var (
 	// These link-local addresses are no peers: the broadcast address, and the metadata service that cloud images look for.
 	linkLocalBroadcast = netip.MustParseAddr("169.254.255.255")
 	metadataService    = netip.MustParseAddr("169.254.169.254")
-	linkLocalIPv6      = netip.MustParsePrefix("fe80::/10")
 	allIPv4            = netip.MustParsePrefix("0.0.0.0/0")
 )
 
@@ -58,11 +58,10 @@ func (p port) allowed() sampler.Allowed {
 	return allowed
 }
 
-// linkLocalSources returns the link-local IPv6 addresses that follow from the port's MAC addresses. For a port without IPv6 it
-// returns them all, since their frames are only noise.
+// linkLocalSources returns the link-local IPv6 addresses that follow from the port's MAC addresses, if it has IPv6.
 func (p port) linkLocalSources() []netip.Prefix {
 	if p.IPv6 == nil {
-		return []netip.Prefix{linkLocalIPv6}
+		return nil
 	}
 	var addrs []netip.Addr
 	for _, mac := range append(p.VirtualMACs(), p.HardwareAddr()) {
@@ -146,7 +145,7 @@ func (p port) reasonForARPSender(s sampler.Sample) Reason {
 		return ForeignMACInARP
 	case !p.allowed().HasMAC(mac):
 		return VirtualMAC
-	case p.ovnVersion != "" && p.ovnVersion < firstOVNWithVirtualARP:
+	case p.ovnVersion != "" && p.ovnVersion < assess.FirstOVNWithVirtualARP:
 		return VirtualMACInARP
 	}
 	s.ARPSenderMAC = "" // the IP address must be allowed too
@@ -172,11 +171,32 @@ func (p port) isNoise(s sampler.Sample) bool {
 	return isUnconfigured || isForSwitch || slices.Contains(protocols, s.Protocol)
 }
 
-// isToLinkLocalPeer reports whether a frame is for one other host with a link-local IPv4 address. A host that has only fallen back
-// to such an address announces it, and sends broadcasts.
+// isToLinkLocalPeer reports whether a frame from a link-local address is for one other host. A host that doesn't use that address
+// still announces it, sends to groups, and keeps up its neighbor entries for the routers that it has heard.
 func isToLinkLocalPeer(s sampler.Sample) bool {
 	to := s.Destination
-	return to.Is4() && to.IsLinkLocalUnicast() && to != s.Source && to != linkLocalBroadcast && to != metadataService
+	switch {
+	case !to.Is6():
+		return to.IsLinkLocalUnicast() && to != s.Source && to != linkLocalBroadcast && to != metadataService
+	case s.Protocol == sampler.Solicitation:
+		return to.IsMulticast()
+	}
+	return !to.IsMulticast() && s.Protocol != sampler.Advertisement
+}
+
+// isToPeer reports whether a frame is part of a conversation, or tries to begin one. An answer for an address of another
+// subnet is not: Linux gives it for all its interfaces, to any scanner.
+func (p port) isToPeer(s sampler.Sample) bool {
+	mac, err := net.ParseMAC(s.DestinationMAC)
+	isToGroup := err == nil && mac[0]&1 == 1
+	switch s.Protocol {
+	case sampler.DHCP, sampler.Solicitation:
+		return true
+	case sampler.ARP:
+		isCheckOrAnnouncement := s.Source == s.Destination || s.Source.IsUnspecified() || s.Destination.IsUnspecified()
+		return !isCheckOrAnnouncement && (isToGroup || !p.isBehindRouter(s.Source))
+	}
+	return !isToGroup
 }
 
 func isVirtualMAC(text string) bool {

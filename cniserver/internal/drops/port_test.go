@@ -7,12 +7,27 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
+
+func packetTo(source, destination, protocol string) sampler.Sample {
+	return sampler.Sample{SourceMAC: ownMAC, Protocol: protocol, Source: netip.MustParseAddr(source), Destination: netip.MustParseAddr(destination)}
+}
+
+// remedyIfFree returns the remedy that an older command gets if no other host answers.
+func remedyIfFree(d assess.Drop) string {
+	holders := map[netip.Addr]string{}
+	for _, addr := range assess.AddressesToCheck([]assess.Drop{d}) {
+		holders[addr] = ""
+	}
+	return assess.DescribeDrop(d, holders).Remedy
+}
 
 func TestReasonsAndRemedies(t *testing.T) {
 	const otherMAC, virtualMAC = "02:00:00:00:00:08", "00:00:5e:00:01:33"
@@ -57,7 +72,7 @@ func TestReasonsAndRemedies(t *testing.T) {
 		remedy string
 	}{
 		"own address":              {pod, packetFrom("192.0.2.7"), "", ""},
-		"link-local IPv6":          {guest, packetFrom("fe80::1"), "", ""},
+		"link-local IPv6":          {guest, packetTo("fe80::1", "ff02::fb", "UDP"), "", ""},
 		"Windows without a lease":  {guest, arp("169.254.3.4", ""), "", ""},
 		"a bridge's MLD":           {guest, from(otherMAC, "::"), "", ""},
 		"a bridge's STP":           {guest, sampler.Sample{SourceMAC: otherMAC, DestinationMAC: "01:80:c2:00:00:00"}, "", ""},
@@ -65,7 +80,7 @@ func TestReasonsAndRemedies(t *testing.T) {
 		"routed":                   {appliance, packetFrom("10.0.0.1"), "", ""},
 		"CARP on new OVN":          {onNewOVN, arp("192.0.2.7", virtualMAC), "", ""},
 		"CARP":                     {appliance, arp("192.0.2.7", virtualMAC), VirtualMACInARP, "upgrade OVN"},
-		"CARP without a grant":     {guest, arp("192.0.2.7", virtualMAC), VirtualMAC, virtualMAC},
+		"CARP without a grant":     {guest, arp("192.0.2.7", virtualMAC), VirtualMAC, "grant it virtualMACs"},
 		"VRRP over IPv6":           {pod, from(virtualMAC, "fe80::1"), VirtualMAC, "use_vmac"},
 		"CARP for another address": {onNewOVN, arp("192.0.2.30", virtualMAC), ForeignAddress, "virtual-ips"},
 		"PPPoE":                    {guest, sampler.Sample{SourceMAC: ownMAC}, OtherProtocol, "portSecurity: Audit"},
@@ -73,7 +88,7 @@ func TestReasonsAndRemedies(t *testing.T) {
 		"an untranslated RST":      {guest, sampler.Sample{SourceMAC: ownMAC, Protocol: sampler.TCPEnd, Source: netip.MustParseAddr("172.17.0.2")}, "", ""},
 		"NLB":                      {guest, arp("192.0.2.30", "03:bf:c0:00:02:1e"), ForeignMACInARP, "static ARP entry"},
 		"tag":                      {guest, sampler.Sample{SourceMAC: ownMAC, Tagged: true, VLAN: 20}, VLANTag, `"vlanID": 20`},
-		"nested VM":                {guest, from(otherMAC, "0.0.0.0"), ForeignMAC, "stations: 1"},
+		"nested VM":                {guest, from(otherMAC, "0.0.0.0"), ForeignMAC, `"stations":1`},
 		"macvlan in a pod":         {pod, from(otherMAC, "0.0.0.0"), ForeignMAC, "portSecurity: Audit"},
 		"static station":           {appliance, from(otherMAC, "192.0.2.30"), UnknownStation, "by DHCP"},
 		"a router as neighbor":     {appliance, packetFrom("192.0.2.30"), ForeignAddress, "virtual-ips"},
@@ -84,6 +99,9 @@ func TestReasonsAndRemedies(t *testing.T) {
 		"forwarded":                {pod, packetFrom("10.0.0.1"), Forwarded, "routedPrefixes"},
 		"global IPv6":              {guest, packetFrom("2001:db8::1"), AddressFamily, `"ipv6": "auto"`},
 
+		"link-local peer":            {pod, packetTo("fe80::1", "fe80::2", "UDP"), AddressFamily, `"ipv6": "auto"`},
+		"search for such a peer":     {pod, packetTo("fe80::1", "ff02::1:ff00:2", sampler.Solicitation), AddressFamily, `"ipv6": "auto"`},
+		"upkeep of a neighbor":       {pod, packetTo("fe80::1", "fe80::2", sampler.Solicitation), "", ""},
 		"derived link-local address": {withIPv6(pod, ""), packetFrom("fe80::ff:fe00:7"), "", ""},
 		"learned link-local address": {withIPv6(guest, ""), packetFrom("fe80::7"), "", ""},
 		"a virtual MAC's link-local": {withIPv6(appliance, ""), from(virtualMAC, "fe80::200:5eff:fe00:133"), "", ""},
@@ -103,7 +121,9 @@ func TestReasonsAndRemedies(t *testing.T) {
 		if got == "" {
 			continue
 		}
-		if remedy := reasons[got].explain(subject{port: c.port, sample: c.sample}).remedy; !strings.Contains(remedy, c.remedy) {
+		facts := c.port.factsOf(time.Now(), got, &record{samples: []sampler.Sample{c.sample}})
+		drop := assess.Drop{Reason: string(got), Samples: []assess.Frame{assess.Frame(c.sample)}, Facts: facts}
+		if remedy := remedyIfFree(drop); !strings.Contains(remedy, c.remedy) {
 			t.Errorf("%s: the remedy %q lacks %q", name, remedy, c.remedy)
 		}
 	}

@@ -36,7 +36,7 @@ func (g *guestPorts) advanceAdoption(p *guestPort, now time.Time) (next time.Tim
 	}
 	for _, o := range append(ad.outcomes, ad.TakeOutcomes()...) {
 		if !o.Adopted {
-			p.planEvent(watcher.Event{Warning: true, Reason: podevent.AddressNotAdopted, Message: o.Message + p.proposeAdoption(o.Addr)})
+			p.planEvent(watcher.Event{Warning: true, Reason: podevent.AddressNotAdopted, Message: o.Message})
 			if _, isInRange := ad.Offer().RangeOf(o.Addr); isInRange && o.Addr.Is6() { // the guest may still have it as a dynamic address, from before its range was opened
 				g.neighbor(watcher.Observation{Key: p.key, At: now, Seen: watcher.Abandoned{Addr: o.Addr}})
 			}

@@ -13,7 +13,6 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -35,7 +34,6 @@ type portAdoption struct {
 
 func newPortAdoption(now time.Time, a state.Attachment, answeredAddr func() netip.Addr) *portAdoption {
 	port := adoption.NewPort(now, a.Adoption, a.Claims)
-	port.Proposal = granttext.Proposal{Network: a.Network, Namespace: a.Namespace, Adoption: true}
 	port.NoIPv4 = !a.HasIPv4()
 	port.NoIPv6 = a.IPv6 == nil
 	return &portAdoption{

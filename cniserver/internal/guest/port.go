@@ -76,7 +76,6 @@ func (p *guestPort) follow(now time.Time, own watcher.State, others []state.Stat
 	p.record.Stations = others
 	if limit := p.record.MaxStations(); limit > 0 && !p.awaited {
 		p.stations = stations.New(now, limit, others)
-		p.stations.AdviceIfFull = p.proposeStation()
 	}
 	p.updateRenewal()
 }
@@ -122,7 +121,6 @@ func (p *guestPort) applySighting(now time.Time, seen watcher.Sighting) {
 	p.planSecondLeaseCheck(now, old)
 	p.plan(portTask{changed: differInPersistentFields(old, p.state), unused: effects.Unused, publish: effects.Publish != nil})
 	for _, event := range p.withoutAdoptionEvents(effects.Events) {
-		event.Message += p.proposeFor(event)
 		event.Warning = event.Warning && !p.isHarmless(now, event)
 		p.plan(portTask{events: []stations.Event{{Event: event}}})
 	}

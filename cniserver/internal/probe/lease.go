@@ -16,11 +16,12 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/neigh"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 )
 
-// These questions are about a guest whose lease has ended. They come from the node's own port.
+// These questions are about an address that a workload may not use, such as that of an ended lease. They come from the node's own port.
 
 const (
 	serverTries = 2
@@ -34,10 +35,19 @@ func (p *Prober) AskForRival(ctx context.Context, a state.Attachment, owner net.
 	if a.MayLackPortSecurity() {
 		return p.AskNetwork(ctx, NetworkQuestion{NIC: a, Addr: addr})
 	}
-	ctx = a.WithFrameBudget(ctx)
+	return p.askFromNodePort(a.WithFrameBudget(ctx), a.Segment(), podif.HostMAC(a.ContainerID, a.IfName), neigh.Probe{Addr: addr, Owner: owner})
+}
+
+// AskSegment asks from the MAC address sender whether any host answers for an address.
+func (p *Prober) AskSegment(ctx context.Context, on state.Segment, sender net.HardwareAddr, addr netip.Addr) Finding {
+	return p.askFromNodePort(framebudget.For(ctx, on.Label(), ""), on, sender, neigh.Probe{Addr: addr, Owner: sender})
+}
+
+func (p *Prober) askFromNodePort(ctx context.Context, on state.Segment, sender net.HardwareAddr, about neigh.Probe) Finding {
+	about.LookUp = p.LookupOn(on)
 	var host net.HardwareAddr
-	err := p.withNodePort(ctx, a, func(link *rawlink.Link) (err error) {
-		host, err = DetectConflict(ctx, link, neigh.Probe{Addr: addr, Owner: owner, LookUp: p.LookupOn(a.Segment())}, neigh.Adoption)
+	err := p.links.NodeAccessTo(on).WithLink(ctx, sender, func(link *dhcp.Link) (err error) {
+		host, err = DetectConflict(ctx, (*rawlink.Link)(link), about, neigh.Adoption)
 		return err
 	})
 	switch {

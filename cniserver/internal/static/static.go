@@ -141,8 +141,7 @@ func (s *Steps) CheckVirtualIPs(_ context.Context, a *state.Add) error {
 		}
 		remedy := "it must not be in a static range"
 		if isGateway {
-			proposal := granttext.Proposal{Network: a.Network, Namespace: a.Namespace, Subnets: []netip.Prefix{a.Lease.Addr.Masked()}}
-			remedy += " that doesn't name it as its gateway; " + proposal.GatewayRemedy(host)
+			remedy += " that doesn't name it as its gateway; " + granttext.GatewayNeeds
 		}
 		// Remedy: See [static addresses](../guides/static-addresses.md#if-the-pod-doesnt-start).
 		return cnierr.WithCode(types.ErrInvalidNetworkConfig, fmt.Errorf("virtual IP %s is the address of the gateway or the DHCP server: %s", host, remedy))

@@ -143,7 +143,7 @@ func (n *NIC) lacksRoom() bool {
 func (n *NIC) rejectNewcomersWithoutRoom(now time.Time) {
 	for n.lacksRoom() {
 		n.rejectForNow(now, n.newcomers[len(n.newcomers)-1].MAC, fmt.Errorf(
-			"the NIC has all %d stations that are granted; stop one, or have a cluster administrator grant more and restart the VM%s", n.limit, n.AdviceIfFull))
+			"the NIC has all %d stations that are granted; stop one, or have a cluster administrator grant more and restart the VM", n.limit))
 	}
 }
 

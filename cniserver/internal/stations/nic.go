@@ -37,9 +37,6 @@ const (
 
 // NIC holds the stations of one attachment. It is not safe for concurrent use.
 type NIC struct {
-	// AdviceIfFull ends the message about a station for which there is no room. The caller sets it.
-	AdviceIfFull string
-
 	limit    int
 	stations []*station // the oldest first
 

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/rowgroup"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
@@ -134,6 +135,14 @@ func (st *State) DescribeNetwork(network string) *trace.ControllerNetwork {
 		}
 	}
 	return out
+}
+
+// ProposeGrant returns the grant that a port's namespace lacks for a request, or nil. The port need not exist.
+func (st *State) ProposeGrant(k rowgroup.Key, request *podnet.Static) *granttext.Proposal {
+	if !st.Serves(k.NAD()) {
+		return nil
+	}
+	return st.ranges.Propose(st.NetworkOf(k), k.Namespace(), request)
 }
 
 // ReviewRequest returns why no grant would give a port the addresses and privileges of a request, or "" if one would. It returns

@@ -4,126 +4,120 @@
 package granttext
 
 import (
-	"cmp"
-	"fmt"
+	"encoding/json"
 	"net/netip"
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/api/v1alpha1"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Proposal is the smallest grant that allows what a workload has tried.
+// Proposal is the smallest grant that allows what a workload has tried. The controller sends it to the trace command.
 type Proposal struct {
-	Network, Namespace string
-	// Addrs may have the zero Addr for an address that isn't known.
-	Addrs []netip.Addr
+	Network   string       `json:"network"`
+	Namespace string       `json:"namespace"`
+	Addrs     []netip.Addr `json:"addrs,omitempty"`
 	// Gateways are the addresses that the workload needs the role Gateway for. The zero Addr stands for an unknown one.
-	Gateways []netip.Addr
+	Gateways []netip.Addr `json:"gateways,omitempty"`
 	// Adoption opens the addresses to adoption.
-	Adoption bool
+	Adoption bool `json:"adoption,omitempty"`
 	// AddressesPerNIC is how many addresses a NIC may adopt. Up to 1, it is left to the default.
-	AddressesPerNIC int
-	// Privileges may have the zero Prefix for a routed prefix that isn't known.
+	AddressesPerNIC int `json:"addressesPerNIC,omitempty"`
 	podnet.Privileges
+	// AuditedLabels, if there are any, select the pods that get audit mode.
+	AuditedLabels map[string]string `json:"auditedLabels,omitempty"`
 	// Subnets are the known subnets of the network.
-	Subnets []netip.Prefix
+	Subnets []netip.Prefix `json:"subnets,omitempty"`
 }
 
-// Advice returns the proposal as the last clause of a message.
-func (p Proposal) Advice() string { return "after a review, this would allow it: " + p.String() }
+// These stand for values that aren't known. The API server rejects them.
+const unknownSubnet, unknownGateway = "SUBNET", "GATEWAY"
 
-// String returns the NetworkGrant as one line of YAML. A value that isn't known is a word in capitals.
-func (p Proposal) String() string {
-	var ranges, subnets, prefixes []string
-	for _, span := range addrspan.Of(p.Addrs) {
-		subnet := p.subnet(func(subnet netip.Prefix) bool { return subnet.Contains(span.First) && subnet.Contains(span.Last) })
-		ranges = append(ranges, fmt.Sprintf("{addresses: %s, subnet: %s}", spanOr(span, "ADDRESS"), subnet))
+// Object returns the NetworkGrant, and the placeholders in it that a person has to replace.
+func (p Proposal) Object() (object map[string]any, placeholders []string) {
+	text, _ := json.Marshal(p.spec()) // It has only strings and numbers.
+	var spec map[string]any
+	_ = json.Unmarshal(text, &spec)
+	for _, placeholder := range []string{unknownGateway, unknownSubnet} {
+		if strings.Contains(string(text), `"`+placeholder+`"`) {
+			placeholders = append(placeholders, placeholder)
+		}
+	}
+	metadata := map[string]any{"name": Name(p.Network+"-"+p.Namespace, string(text))}
+	return map[string]any{"apiVersion": "ovn-dhcp-ipam.io/v1alpha1", "kind": "NetworkGrant", "metadata": metadata, "spec": spec}, placeholders
+}
+
+func (p Proposal) spec() v1alpha1.NetworkGrantSpec {
+	spec := v1alpha1.NetworkGrantSpec{
+		Network: v1alpha1.NetworkReference{Name: p.Network}, Namespaces: []string{p.Namespace}, Ranges: p.ranges(), Privileges: p.privileges(),
 	}
 	for _, routed := range p.RoutedPrefixes {
-		subnets = append(subnets, p.subnet(func(subnet netip.Prefix) bool { return subnet.Addr().Is6() == routed.Addr().Is6() }))
-		prefixes = append(prefixes, prefixOr(routed, "PREFIX"))
+		subnet := p.subnet(func(subnet netip.Prefix) bool { return subnet.IsValid() && subnet.Addr().Is6() == routed.Addr().Is6() })
+		if !slices.Contains(spec.Subnets, subnet) {
+			spec.Subnets = append(spec.Subnets, subnet)
+		}
 	}
-	slices.Sort(subnets)
-	spec := slices.Concat(
-		[]string{fmt.Sprintf("network: {name: '%s'}, namespaces: ['%s']", cmp.Or(p.Network, "NETWORK"), p.Namespace)},
-		field("ranges: [%s]", append(ranges, p.gatewayRanges()...)),
-		p.adoption(),
-		field("subnets: [%s]", slices.Compact(subnets)),
-		field("privileges: {%s}", slices.Concat(field("routedPrefixes: [%s]", prefixes), p.macPrivileges(), p.roles())),
-	)
-	text := strings.Join(spec, ", ")
-	return fmt.Sprintf("{apiVersion: ovn-dhcp-ipam.io/v1alpha1, kind: NetworkGrant, metadata: {name: %s}, spec: {%s}}", Name(p.Network+"-"+p.Namespace, text), text)
+	if p.Adoption {
+		spec.Adoption = &v1alpha1.Adoption{Enabled: true}
+	}
+	if p.Adoption && p.AddressesPerNIC > 1 {
+		spec.Adoption.AddressesPerNIC = int32(p.AddressesPerNIC)
+	}
+	if len(p.AuditedLabels) > 0 {
+		spec.PortSecurity = v1alpha1.PortSecurityAudit
+		spec.PodSelector = &metav1.LabelSelector{MatchLabels: p.AuditedLabels}
+	}
+	return spec
 }
 
-func (p Proposal) macPrivileges() []string {
-	var macs []string
-	for _, mac := range p.VirtualMACs {
-		macs = append(macs, scalar(mac))
+func (p Proposal) ranges() (ranges []v1alpha1.AddressRange) {
+	for _, span := range addrspan.Of(p.Addrs) {
+		subnet := p.subnet(func(subnet netip.Prefix) bool { return subnet.Contains(span.First) && subnet.Contains(span.Last) })
+		ranges = append(ranges, v1alpha1.AddressRange{Addresses: span.String(), Subnet: subnet})
 	}
-	fields := field("virtualMACs: [%s]", macs)
-	if p.Stations > 0 {
-		fields = append(fields, fmt.Sprint("stations: ", p.Stations))
+	for _, gateway := range p.Gateways {
+		address := unknownGateway
+		if gateway.IsValid() {
+			address = gateway.String()
+		}
+		subnet := p.subnet(func(subnet netip.Prefix) bool { return subnet.Contains(gateway) })
+		ranges = append(ranges, v1alpha1.AddressRange{Addresses: address, Subnet: subnet, Gateway: address})
 	}
-	return fields
+	return ranges
 }
 
-func (p Proposal) roles() []string {
-	var names []string
-	for _, role := range p.Roles {
-		names = append(names, string(role))
-	}
-	if len(p.Gateways) > 0 && !p.HasRole(podnet.RoleGateway) {
-		names = append(names, string(podnet.RoleGateway))
-	}
-	return field("roles: [%s]", names)
-}
-
-func (p Proposal) adoption() []string {
-	if !p.Adoption {
+func (p Proposal) privileges() *v1alpha1.Privileges {
+	if p.IsEmpty() && len(p.Gateways) == 0 {
 		return nil
 	}
-	if p.AddressesPerNIC > 1 {
-		return []string{fmt.Sprintf("adoption: {enabled: true, addressesPerNIC: %d}", p.AddressesPerNIC)}
+	privileges := &v1alpha1.Privileges{RoutedPrefixes: podnet.Texts(p.RoutedPrefixes), VirtualMACs: p.VirtualMACs, Stations: int32(p.Stations)}
+	for _, role := range p.Roles {
+		privileges.Roles = append(privileges.Roles, string(role))
 	}
-	return []string{"adoption: {enabled: true}"}
+	if len(p.Gateways) > 0 && !p.HasRole(podnet.RoleGateway) {
+		privileges.Roles = append(privileges.Roles, string(podnet.RoleGateway))
+	}
+	return privileges
 }
 
 // subnet returns the first subnet that fits.
-func (p Proposal) subnet(fits func(netip.Prefix) bool) string {
+func (p Proposal) subnet(fits func(netip.Prefix) bool) v1alpha1.Subnet {
 	if i := slices.IndexFunc(p.Subnets, fits); i >= 0 {
-		return scalar(p.Subnets[i].String())
+		return v1alpha1.Subnet(p.Subnets[i].String())
 	}
-	return "SUBNET"
+	return unknownSubnet
 }
 
-func spanOr(span addrspan.Span, placeholder string) string {
-	if !span.First.IsValid() {
-		return placeholder
+// SubnetsOf returns the subnets of the link that an attachment's addresses show.
+func SubnetsOf(own []netip.Prefix) (subnets []netip.Prefix) {
+	for _, p := range own {
+		if p.Addr().IsGlobalUnicast() && !podnet.SubnetOf(p).IsSingleIP() {
+			subnets = append(subnets, podnet.SubnetOf(p))
+		}
 	}
-	return scalar(span.String())
-}
-
-func prefixOr(p netip.Prefix, placeholder string) string {
-	if !p.IsValid() {
-		return placeholder
-	}
-	return scalar(p.String())
-}
-
-// field returns the one field with these elements, or no field if there are none.
-func field(format string, elements []string) []string {
-	if len(elements) == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf(format, strings.Join(elements, ", "))}
-}
-
-// scalar returns an address as a YAML value. Single quotes survive in a message that a container runtime quotes.
-func scalar(address string) string {
-	if strings.Contains(address, ":") {
-		return "'" + address + "'"
-	}
-	return address
+	return subnets
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/derive/netdef"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/facts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/controller/internal/object"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/staticrange"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -121,10 +122,19 @@ func (s *Ranges) GrantRequest(network, namespace string, request *podnet.Static)
 	if mistake := s.likelyMistake(network, namespace, request.All()); mistake != nil {
 		return nil, fmt.Errorf("%w; this may be the cause: %w", err, mistake)
 	}
-	if proposal, ok := s.lists.whole.Get(network).Propose(network, namespace, request); ok {
-		return nil, fmt.Errorf("%w; %s", err, proposal.Advice())
+	if s.Propose(network, namespace, request) != nil {
+		return nil, fmt.Errorf("%w; trace shows whether it can be granted", err)
 	}
 	return nil, err
+}
+
+// Propose returns the grant that a namespace lacks for a request, or nil if none would help or an existing one needs correcting.
+func (s *Ranges) Propose(network, namespace string, request *podnet.Static) *granttext.Proposal {
+	proposal, ok := s.lists.whole.Get(network).Propose(network, namespace, request)
+	if !ok || staticrange.CheckProposal(proposal) != nil || s.likelyMistake(network, namespace, request.All()) != nil {
+		return nil
+	}
+	return &proposal
 }
 
 // CheckProposable returns an error if the grants neither allow a request, nor could be extended to. subnets are those of the link.

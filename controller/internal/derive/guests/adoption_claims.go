@@ -224,8 +224,7 @@ func (ad *Adoptions) admitClaim(nic *adoptingNIC, a netip.Addr) error {
 		return fmt.Errorf("%s is the address of a DHCP server: give the guest another address; to be that server, it needs the role DHCPServer, and a range of only this address that is open to adoption", a)
 	case errors.Is(err, arbiter.ErrGatewayOrServer):
 		from, _ := nic.ranges.Adoptable(nic.holder.Namespace, a) // the callers have checked the range
-		proposal := granttext.Proposal{Network: nic.holder.Network, Namespace: nic.holder.Namespace, Adoption: true, Subnets: []netip.Prefix{from.Subnet}}
-		return fmt.Errorf("%s is the address of a gateway or a DHCP server: give the guest another address, or have it named as the gateway of range %s; %s", a, from, proposal.GatewayRemedy(a))
+		return fmt.Errorf("%s is the address of a gateway or a DHCP server: give the guest another address, or have it named as the gateway of range %s; %s", a, from, granttext.GatewayNeeds)
 	case errors.As(err, new(arbiter.InUseError)), errors.As(err, new(arbiter.UnusableError)):
 		return fmt.Errorf("%w: give the guest another address", err)
 	}

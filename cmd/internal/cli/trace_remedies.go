@@ -1,0 +1,67 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/nadconfig"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// collectForRemedies adds the facts that only remedies need. It costs nothing for an attachment that needs no grant.
+func collectForRemedies(ctx context.Context, from cluster, d daemons, e *assess.Evidence) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	d.pluginType = e.PluginType
+	var drops []assess.Drop
+	if e.Node != nil {
+		reviewGrants(ctx, d, *e)
+		drops = slices.Concat(e.Node.Drops, e.Node.WouldDrop)
+	}
+	mayGrant := e.Request != nil || slices.ContainsFunc(drops, func(drop assess.Drop) bool { return drop.Request != nil })
+	if mayGrant && d.api != nil {
+		// Without the list, the controller and the node's probes still find the nodes on the workload's own VLAN.
+		_ = d.api.EachNode(ctx, "", func(node *corev1.Node) { e.ClusterNodes = append(e.ClusterNodes, node) })
+	}
+	if e.NADOwner == "" && (len(drops) > 0 || e.Node == nil || !e.Node.Address.IsValid()) {
+		e.SiblingNADs = siblingNADs(ctx, from, *e)
+	}
+}
+
+// reviewGrants asks the controller whether it would accept what the grants for dropped frames are for.
+func reviewGrants(ctx context.Context, d daemons, e assess.Evidence) {
+	for _, drops := range [][]assess.Drop{e.Node.Drops, e.Node.WouldDrop} {
+		for i, drop := range drops {
+			if drop.Request == nil {
+				continue
+			}
+			q := e.Question
+			q.Request = drop.Request
+			answer, _ := answered[assess.Controller](d.controller(ctx, e.Subject.Spec.NodeName, q)) // Reviewed says if there is none
+			drops[i] = drop.Reviewed(answer)
+		}
+	}
+}
+
+// siblingNADs returns the value of Evidence.SiblingNADs, as far as the user may list NADs.
+func siblingNADs(ctx context.Context, from cluster, e assess.Evidence) map[string]string {
+	own := podnet.NADName(e.NADKey)
+	network := nadconfig.Read(own, e.NADConfig, e.PluginType).Declared
+	if network.Network == "" {
+		return nil
+	}
+	siblings := map[string]string{}
+	_ = from.EachNAD(ctx, "", func(nad *unstructured.Unstructured) {
+		if other := definitionOf(nad); other.key() != own && other.read(e.PluginType).Declared == network {
+			siblings[other.key()] = other.config
+		}
+	})
+	return siblings
+}

@@ -1,0 +1,87 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package diag
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/panics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const (
+	// holdersTimeout is how long the node asks who has the addresses that a remedy might grant. It asks for at most maxHolders,
+	// so that the other tests of a trace get their share of the node's frames.
+	holdersTimeout = 5 * time.Second
+	maxHolders     = 16
+)
+
+// checkDroppedAddresses asks who has the addresses in an attachment's dropped frames, and completes the node's answer.
+func (c *Collector) checkDroppedAddresses(ctx context.Context, a state.Attachment, n *assess.Node) {
+	present := slices.DeleteFunc(slices.Clone(n.Drops), assess.IsDropOver)
+	n.Holders = c.findHolders(ctx, a, assess.AddressesToCheck(slices.Concat(present, n.WouldDrop)))
+	for _, drops := range [][]assess.Drop{n.Drops, n.WouldDrop} {
+		for i := range drops {
+			drops[i] = assess.DescribeDrop(drops[i], n.Holders)
+		}
+	}
+}
+
+// checkRequestedAddresses asks who has the addresses that a pod without an attachment requests.
+func (c *Collector) checkRequestedAddresses(ctx context.Context, q assess.Question, on state.Segment) map[netip.Addr]string {
+	sender := podnet.DeriveMAC(c.surveyor.clusterID, c.node, on.String(), "holders")
+	return askEach(ctx, on, q.Request.All(), func(ctx context.Context, addr netip.Addr) probe.Finding {
+		return c.prober.AskSegment(ctx, on, sender, addr)
+	})
+}
+
+// findHolders doesn't count the workload's other NICs, which may answer for any of its addresses.
+func (c *Collector) findHolders(ctx context.Context, a state.Attachment, addrs []netip.Addr) map[netip.Addr]string {
+	others := c.attachments.OtherInterfaces(a)
+	return askEach(ctx, a.Segment(), addrs, func(ctx context.Context, addr netip.Addr) probe.Finding {
+		found := c.prober.AskForRival(ctx, a, a.HardwareAddr(), addr)
+		if slices.ContainsFunc(others, func(other state.Attachment) bool { return other.MAC == found.Host.String() }) {
+			return probe.Finding{Answer: probe.No}
+		}
+		return found
+	})
+}
+
+// askEach returns the value of assess.Node.Holders. A segment without outside hosts needs no question, since the controller
+// knows all that is there.
+func askEach(ctx context.Context, on state.Segment, addrs []netip.Addr, ask func(context.Context, netip.Addr) probe.Finding) map[netip.Addr]string {
+	holders := map[netip.Addr]string{}
+	if !on.HasOutsideHosts() {
+		for _, addr := range addrs {
+			holders[addr] = ""
+		}
+		return holders
+	}
+	ctx, cancel := context.WithTimeout(ctx, holdersTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var all panics.Group
+	for i, addr := range addrs[:min(len(addrs), maxHolders)] {
+		if slices.Contains(addrs[:i], addr) {
+			continue
+		}
+		all.Go(func() {
+			found := ask(ctx, addr)
+			mu.Lock()
+			defer mu.Unlock()
+			if found.Answer == probe.Yes || found.Answer == probe.No && ctx.Err() == nil {
+				holders[addr] = found.Host.String()
+			}
+		})
+	}
+	all.Wait()
+	return holders
+}

@@ -1,0 +1,147 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/granttext"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/addrspan"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// grantee is an attachment for which grants are proposed. On a node, its evidence has neither the pod nor the NAD.
+type grantee struct {
+	evidence Evidence
+	network  string
+	subnets  []netip.Prefix
+	isGuest  bool
+}
+
+// restart says how a change of privileges, of an annotation or of the NAD takes effect.
+func (g grantee) restart() string {
+	if g.isGuest {
+		return "restart the VM"
+	}
+	return "recreate the pod"
+}
+
+// grant returns the remedy that applies a NetworkGrant.
+func (g grantee) grant(kind remedyKind, text string, p granttext.Proposal) finding.Remedy {
+	p.Network = g.network
+	p.Namespace = g.evidence.Namespace
+	p.Subnets = slices.Concat(p.Subnets, g.subnets)
+	object, placeholders := p.Object()
+	if len(placeholders) > 0 {
+		text += fmt.Sprintf(" (fill in %s first)", strings.Join(placeholders, " and "))
+	}
+	return kind.with(text, finding.Change{Object: object})
+}
+
+// grantPrivileges returns the remedy that grants privileges, and has the workload ask for them.
+func (g grantee) grantPrivileges(kind remedyKind, text string, privileges podnet.Privileges) finding.Remedy {
+	value := "true"
+	if strings.HasPrefix(strings.TrimSpace(g.annotation(selection.ApplianceAnnotation)), "{") {
+		value = g.annotationWith(selection.ApplianceAnnotation, true)
+	}
+	return g.grantOnRequest(kind, text, granttext.Proposal{Privileges: privileges}, selection.ApplianceAnnotation, value)
+}
+
+// grantVirtualIPs is like grantPrivileges, for virtual IPs in addition to the present ones.
+func (g grantee) grantVirtualIPs(text string, present, further []netip.Addr) finding.Remedy {
+	value := g.annotationWith(selection.VirtualAnnotation, podnet.Texts(addrspan.Of(slices.Concat(present, further))))
+	return g.grantOnRequest(grantVirtualIP, text, granttext.Proposal{Addrs: further}, selection.VirtualAnnotation, value)
+}
+
+// grantOnRequest adds to a grant the annotation that asks for it, unless the workload has that already.
+func (g grantee) grantOnRequest(kind remedyKind, text string, p granttext.Proposal, key, value string) finding.Remedy {
+	r := g.grant(kind, text, p)
+	patch := g.templatePatch(key, value)
+	switch {
+	case g.annotation(key) == value:
+		r.Text += ", and " + g.restart()
+		return r
+	case patch == nil:
+		r.Text += fmt.Sprintf(", and %s with the annotation %s: '%s'", g.restart(), key, value)
+		return r
+	case g.isGuest:
+		r.Text += ", patch the VM, and restart it"
+	default:
+		r.Text += fmt.Sprintf(", then patch the %s, which by default replaces all its pods", patch.Kind)
+	}
+	return kind.with(r.Text, append(r.Changes, finding.Change{Patch: patch})...)
+}
+
+func (g grantee) annotation(key string) string {
+	if g.evidence.Subject == nil {
+		return ""
+	}
+	return g.evidence.Subject.Annotations[key]
+}
+
+// annotationWith returns an annotation that has a value for each attachment, with another value for this one.
+func (g grantee) annotationWith(key string, value any) string {
+	var others map[string]any
+	_ = json.Unmarshal([]byte(g.annotation(key)), &others) // A missing or invalid annotation has nothing to keep.
+	values := map[string]any{g.evidence.NADKey: value}
+	delete(others, g.evidence.NADKey)
+	delete(others, strings.TrimPrefix(g.evidence.NADKey, g.evidence.Namespace+"/"))
+	maps.Copy(values, others)
+	text, _ := json.Marshal(values) // All values are plain JSON.
+	return string(text)
+}
+
+// templatePatch returns the patch that annotates the workload's next pods, or nil if their template isn't known. A patch of
+// the pod itself would do nothing, because the annotations count only at its start.
+func (g grantee) templatePatch(key, value string) *finding.Patch {
+	pod := g.evidence.Subject
+	if pod == nil {
+		return nil
+	}
+	patch := func(apiVersion, kind, name string) *finding.Patch {
+		merge := nestedIn("spec.template.metadata.annotations", map[string]any{key: value})
+		return &finding.Patch{APIVersion: apiVersion, Kind: kind, Namespace: pod.Namespace, Name: name, Merge: merge}
+	}
+	if vm := podnet.VMName(pod); vm != "" {
+		return patch("kubevirt.io/v1", "VirtualMachine", vm)
+	}
+	owner := metav1.GetControllerOf(pod)
+	if owner == nil || owner.APIVersion != "apps/v1" {
+		return nil
+	}
+	if owner.Kind == "StatefulSet" || owner.Kind == "DaemonSet" {
+		return patch(owner.APIVersion, owner.Kind, owner.Name)
+	}
+	if name, hasHash := strings.CutSuffix(owner.Name, "-"+pod.Labels[templateHashLabel]); hasHash && owner.Kind == "ReplicaSet" {
+		return patch(owner.APIVersion, "Deployment", name)
+	}
+	return nil
+}
+
+const templateHashLabel = "pod-template-hash"
+
+// lastingLabels returns the labels that select the workload's present and future pods.
+func (g grantee) lastingLabels() map[string]string {
+	pod := g.evidence.Subject
+	if pod == nil {
+		return nil
+	}
+	if labels := podnet.VMLabels(pod); labels != nil {
+		return labels
+	}
+	labels := maps.Clone(pod.Labels)
+	for _, ofRevision := range []string{templateHashLabel, "controller-revision-hash", "pod-template-generation"} {
+		delete(labels, ofRevision)
+	}
+	return labels
+}
