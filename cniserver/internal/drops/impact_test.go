@@ -24,10 +24,12 @@ func TestOnlyLostConversationsAreProblems(t *testing.T) {
 		"answers to the probes of a trace":      {packetTo("172.17.0.1", "0.0.0.0", sampler.ARP), one, 0, 0, ""},
 		"replies from the pod IP":               {packetTo("10.244.1.5", "10.244.2.9", "TCP"), one, 1, 1, "own address on the cluster network"},
 	} {
-		runNode(t, func(n *testNode) {
-			c.sample.DestinationMAC = c.to
-			n.send(c.sample, 60)
-			n.want(name, c.problems, c.events, c.text)
+		t.Run(name, func(t *testing.T) {
+			runNode(t, func(n *testNode) {
+				c.sample.DestinationMAC = c.to
+				n.send(c.sample, 60)
+				n.want("after a minute", c.problems, c.events, c.text)
+			})
 		})
 	}
 }
