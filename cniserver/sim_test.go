@@ -42,6 +42,7 @@ var usualNoise = simnet.Noise{FrameGap: 100 * time.Millisecond, FrameDelay: 10 *
 type simulation struct {
 	*simnet.Segment
 	t          *testing.T
+	seed       uint64
 	random     *rand.Rand
 	log        *slog.Logger
 	api        *simnet.API
@@ -67,7 +68,7 @@ func simulate(t *testing.T, seeds int, noise simnet.Noise, scenario func(*simula
 		synctest.Test(t, func(t *testing.T) {
 			s := &simulation{
 				Segment: simnet.New(chosen, noise), api: simnet.NewAPI(chosen, noise), random: rand.New(rand.NewPCG(chosen, 0)),
-				t: t, booted: time.Now(), stateDir: t.TempDir(), datapath: &simDatapath{},
+				t: t, seed: chosen, booted: time.Now(), stateDir: t.TempDir(), datapath: &simDatapath{},
 			}
 			var log strings.Builder
 			s.log = slog.New(slog.NewTextHandler(&log, nil))
@@ -152,6 +153,13 @@ func (s *simulation) addGuest(options ...func(*state.Attachment)) *simWorkload {
 
 // attach creates what a successful ADD leaves behind: a port, a record and an entry.
 func (s *simulation) attach(complete func(*state.Attachment)) *simWorkload {
+	w := s.plug(complete)
+	s.daemon.site.Added(&state.Add{Attachment: w.record, NextHopAnswered: !w.record.IsVM()})
+	return w
+}
+
+// plug is attach without a report on whether the gateway has answered the ADD.
+func (s *simulation) plug(complete func(*state.Attachment)) *simWorkload {
 	name := fmt.Sprint("workload", len(s.workloads))
 	pod := cnitest.Launcher(name, 0, "")
 	pod.Spec.NodeName = simNodeName
@@ -176,7 +184,6 @@ func (s *simulation) attach(complete func(*state.Attachment)) *simWorkload {
 	s.must(s.daemon.attachments.Put(a.Key(), a))
 	s.must(s.daemon.guests.Resume(a))
 	s.api.Put(pod)
-	s.daemon.site.Added(&state.Add{Attachment: a, NextHopAnswered: !a.IsVM()})
 	return w
 }
 

@@ -6,162 +6,117 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
-	"math/rand/v2"
-	"net"
-	"net/netip"
-	"os"
-	"slices"
-	"strings"
-	"sync"
+	"regexp"
 	"testing"
-	"time"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/oracle"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/seed"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
-
-	corev1 "k8s.io/api/core/v1"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
-const (
-	// faultyNodes is how many nodes of a lab play seeds side by side.
-	faultyNodes = 10
-	// verdictTime is how soon status must agree with the pings.
-	verdictTime = time.Minute
-	// oraclePause is the time between two comparisons.
-	oraclePause = 2 * time.Second
-)
+// sitesAtOnce is how many labs run side by side. They mostly wait for the node's timers.
+const sitesAtOnce = 10
 
-// pingedWorkload is a pod or guest that an outside host pings.
-type pingedWorkload struct {
-	pod  *corev1.Pod
-	mac  net.HardwareAddr
-	addr netip.Addr
+var labTraits = oracle.Traits{
+	Families: []oracle.Family{oracle.IPv4, oracle.IPv4, oracle.IPv4, oracle.DualStack, oracle.IPv6},
+	Kinds: []oracle.Kind{
+		oracle.Pod, oracle.StaticPod, oracle.DeniedPod, oracle.Guest, oracle.StaticGuest, oracle.Hypervisor, oracle.Bridge, oracle.IdleNIC, oracle.TaggedVLAN,
+	},
+	Faults:       oracle.FaultsIn(siteFaults),
+	HasBystander: true,
 }
 
-// oracle compares what status says about one node's workloads with what an outside host sees.
-type oracle struct {
-	worldNode
-	outside   string
-	workloads []pingedWorkload
-	limit     time.Duration
-}
-
-// TestChaosAtTheSite injects one random fault for each seed, and removes it again. SEED is the first seed, and SEEDS their
-// number. Only with SEEDS does it insist on verdictTime, which a busy machine may miss.
+// TestChaosAtTheSite generates a healthy site for each seed, injects one fault, and removes it again. Status, trace and the metric of
+// findings must agree with the pings of outside hosts. SEED is the first seed, and SEEDS their number.
 func TestChaosAtTheSite(t *testing.T) {
+	testenv.Declare(t, testenv.StartsFirst)
 	t.Parallel()
-	first, count := seed.FromEnv(t), seedCount(t)
-	nodes := int(min(count, faultyNodes))
-	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: nodes}})
-	w.prioritizeOVS()
-	// The policy lets the outside host in, and drops the node's ICMP probes.
-	w.apply(policyYAML("servers", "{podSelector: {matchLabels: {role: server}}, policyTypes: [Ingress, Egress], ingress: [{}]}"))
-	var oracles []oracle
-	for node := range nodes {
-		oracles = append(oracles, newOracle(worldNode{w, node}))
-	}
-	var running sync.WaitGroup
-	for node, o := range oracles {
-		running.Go(func() {
-			for next := first + uint64(node); next < first+count; next += uint64(nodes) {
-				t.Run(fmt.Sprint("seed ", next), func(t *testing.T) {
-					o.worldNode = o.forSubtest(t)
-					o.play(next)
-				})
-			}
+	testenv.TakeSlot(t)
+	first := seed.FromEnv(t)
+	tally := oracle.NewTally(t)
+	var sites errgroup.Group
+	sites.SetLimit(sitesAtOnce)
+	for i := range seedCount(t) {
+		sites.Go(func() error {
+			t.Run(fmt.Sprint("seed ", first+i), func(t *testing.T) { testGeneratedSite(t, oracle.Generate(first+i, labTraits), tally) })
+			return nil
 		})
 	}
-	running.Wait()
+	_ = sites.Wait() // The subtests report their own failures.
 }
 
-// newOracle starts three workloads. Every third node has only guests, and the others have one pod under a policy.
-func newOracle(h worldNode) oracle {
-	o := oracle{worldNode: h, limit: poll.Timeout}
-	if os.Getenv("SEEDS") != "" {
-		o.limit = verdictTime
-	}
-	o.outside = h.addSiteHost("client-"+h.name(), fmt.Sprintf("02:63:00:00:00:%02x", h.node), h.hostPrefix(byte(10+h.node)))
-	for i, role := range []string{"client", "server", "guest"} {
-		name := fmt.Sprint(h.name(), "-", i)
-		if role == "guest" || h.node%3 == 1 {
-			v := h.newVM(name, h.node)
-			h.bootGuestOnline(v)
-			o.workloads = append(o.workloads, pingedWorkload{v.pod, v.mac, v.addr.Addr()})
-			continue
-		}
-		m := h.attachMember("default", name, h.node, map[string]string{"role": role})
-		o.workloads = append(o.workloads, pingedWorkload{m.pod, m.mac, m.addr})
-	}
-	return o
-}
+func testGeneratedSite(t *testing.T, site oracle.Site, tally *oracle.Tally) {
+	t.Log(site)
+	b := buildSite(t, site)
+	trial := &oracle.Trial{T: t, Site: site, Bed: b, Limit: poll.Timeout, Tally: tally}
+	trial.CheckHealthy()
+	trial.Await("the start", b.checkMetric)
+	trial.AwaitView("the trace of the healthy site", b.traceAll)
 
-func (o oracle) play(seed uint64) {
-	random := rand.New(rand.NewPCG(seed, 0))
-	fault := siteFaults[random.IntN(len(siteFaults))]
-	victim := o.workloads[random.IntN(len(o.workloads))]
-	o.awaitAgreement("before "+fault.name, func(cutOff int, _ time.Duration) bool { return cutOff == 0 })
-	undo := sync.OnceFunc(fault.inject(o.worldNode, victim))
-	defer undo()
-	// That nothing is listed counts only after the node has had time to measure.
-	cutOff := o.awaitAgreement(fault.name, func(cutOff int, after time.Duration) bool { return cutOff > 0 || after > verdictTime*3/4 })
-	if len(cutOff) > 0 {
-		o.checkTrace(fault, cutOff[random.IntN(len(cutOff))])
-	}
+	undo := siteFaults[site.Fault](b)
+	trial.CheckFault()
+	trial.Await("the fault", b.checkMetric)
+	trial.Count("trace", trial.AwaitView("the trace of the fault", b.traceAll))
+
 	undo()
-	o.awaitAgreement("the repair", func(cutOff int, _ time.Duration) bool { return cutOff == 0 })
+	trial.CheckRepaired()
+	trial.Await("the repair", b.checkMetric)
 }
 
-// awaitAgreement waits until status lists exactly the workloads that lose pings, and isSettled. It returns their pods' names.
-func (o oracle) awaitAgreement(change string, isSettled func(cutOff int, after time.Duration) bool) []string {
-	o.t.Helper()
-	for began := time.Now(); ; time.Sleep(oraclePause) {
-		lost := o.losePings()
-		after := time.Since(began)
-		problems := o.statusByPod(o.node, "--problems", "--node", o.name())
-		maps.DeleteFunc(problems, func(_ string, a status.Attachment) bool { // the outside host needs no gateway
-			return a.Reachability == status.Reachable && len(a.Problems) == 1 && a.Problems[0].Reason == podevent.GatewaySilent
-		})
-		listed := slices.DeleteFunc(slices.Sorted(maps.Keys(problems)), func(pod string) bool { return problems[pod].Reachability != status.Unreachable })
-		if after > o.limit {
-			o.t.Fatalf("%.0f s after %q on %s, pings to %v fail, and status lists %+v", after.Seconds(), change, o.name(), lost, problems)
-		}
-		if slices.Equal(lost, listed) && len(listed) == len(problems) && isSettled(len(lost), after) {
-			o.t.Logf("%s: %d cut off, agreed after %.0f s", change, len(lost), after.Seconds())
-			return lost
-		}
+func (b *labBed) Status() oracle.Findings {
+	listed, err := b.listAttachments(b.t.Context(), 0)
+	b.must(err)
+	found := oracle.Findings{}
+	for _, a := range listed {
+		found[b.workloads[podNetwork{a.Pod, a.Network}].Name] = oracle.FindingsOf(a)
 	}
+	if len(found) != len(b.workloads) {
+		b.t.Fatalf("status lists %+v, want %d attachments", listed, len(b.workloads))
+	}
+	return found
 }
 
-// losePings returns the sorted names of the pods that a new client can't ping with small or with full-size packets.
-func (o oracle) losePings() []string {
-	o.runIn(o.outside, "ip", "neighbor", "flush", "all")
-	lost := make([]string, len(o.workloads))
-	var pinging sync.WaitGroup
-	for i, target := range o.workloads {
-		pinging.Go(func() {
-			for _, size := range []string{"-s56", "-s1472"} {
-				if _, err := o.runPing(o.outside, "-w3", []string{size, "-Mdo", target.addr.String()}); err != nil {
-					lost[i] = target.pod.Name
-					return
-				}
+func (b *labBed) traceAll() oracle.Findings {
+	found := oracle.Findings{}
+	for key, w := range b.workloads {
+		args := b.traceArgsOn(w.Node, key.pod, 0, b.nodeSockets(w.Node), "--network", key.network, "-o", "json")
+		out, exit := b.Lab.Nodes[w.Node].Command(b.t.Context(), b.plainProduct(), args...).Output()
+		var traces []struct{ Assessment []finding.Finding }
+		if err := json.Unmarshal(out, &traces); err != nil || len(traces) != 1 {
+			b.t.Fatalf("%v has ended with %v, and printed: %s", args, exit, out)
+		}
+		found[w.Name] = traces[0].Assessment
+	}
+	return found
+}
+
+// alarmSeries matches the series of the metric that can raise an alert, and captures their impacts and reasons.
+var alarmSeries = regexp.MustCompile(`(?m)^ovn_dhcp_ipam_findings\{.*impact="(outage|at-risk)".*reason="(\w+)".*\} [1-9]`)
+
+// checkMetric returns an error unless the first node counts the same outages and risks as status shows there.
+func (b *labBed) checkMetric() error {
+	listed := map[string]bool{}
+	found := b.Status()
+	for _, w := range b.site.Workloads {
+		for _, f := range found[w.Name] {
+			if w.Node == 0 && f.Impact != finding.Advice {
+				listed[string(f.Impact)+" "+f.Reason] = true
 			}
-		})
+		}
 	}
-	pinging.Wait()
-	slices.Sort(lost)
-	return slices.DeleteFunc(lost, func(name string) bool { return name == "" })
-}
-
-func (o oracle) checkTrace(fault siteFault, pod string) {
-	out := o.runReport(o.node, o.traceArgsOn(o.node, pod, 0)...)
-	_, failure, _ := strings.Cut(out, "FAILED")
-	if fault.cause == "" || !strings.Contains(failure, fault.cause) || strings.Contains(failure, "(4)") {
-		o.t.Errorf("after %q, trace doesn't name %q among at most three causes:\n%s", fault.name, fault.cause, out)
+	counted := map[string]bool{}
+	for _, match := range alarmSeries.FindAllStringSubmatch(b.getFromNodeDaemon("/metrics"), -1) {
+		counted[match[1]+" "+match[2]] = true
 	}
+	if !maps.Equal(listed, counted) {
+		return fmt.Errorf("status shows %v, but the metric has %v", listed, counted)
+	}
+	return nil
 }

@@ -80,6 +80,15 @@ func (w *world) runPing(netns, limit string, args []string) (string, error) {
 	return string(out), nil
 }
 
+// unfragmentedPing returns ping's arguments for one IP packet of a size.
+func unfragmentedPing(to netip.Addr, size int) []string {
+	headers := 28
+	if to.Is6() {
+		headers = 48
+	}
+	return []string{"-Mdo", fmt.Sprint("-s", size-headers), to.String()}
+}
+
 // extendNeighborResolution makes the kernel ask for a neighbor's MAC address for as long as a reply may take. By
 // default, it discards the waiting packet after three seconds, and a busy machine can stall for that long.
 func (w *world) extendNeighborResolution(netns string) (restore func() error, err error) {

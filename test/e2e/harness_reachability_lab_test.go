@@ -6,6 +6,7 @@
 package e2e
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/netip"
@@ -66,15 +67,24 @@ func (w *world) addSiteHost(name, mac string, addr netip.Prefix) string {
 	return netns
 }
 
-// statusByPod returns what status lists with further arguments.
+// listAttachments returns what status lists with further arguments.
+func (w *world) listAttachments(ctx context.Context, node int, args ...string) ([]status.Attachment, error) {
+	out, err := w.Lab.Nodes[node].Command(ctx, w.plainProduct(), append([]string{"status", "-o", "json", w.sourceFlag}, args...)...).Output()
+	if err != nil {
+		return nil, fmt.Errorf("run status: %w", err)
+	}
+	var list struct{ Items []status.Attachment }
+	err = json.Unmarshal(out, &list)
+	return list.Items, err
+}
+
+// statusByPod is listAttachments for pods that have one attachment each.
 func (w *world) statusByPod(node int, args ...string) map[string]status.Attachment {
 	w.t.Helper()
-	out, err := w.Lab.Nodes[node].Command(w.t.Context(), w.plainProduct(), append([]string{"status", "-o", "json", w.sourceFlag}, args...)...).Output()
+	listed, err := w.listAttachments(w.t.Context(), node, args...)
 	w.must(err)
-	var list struct{ Items []status.Attachment }
-	w.must(json.Unmarshal(out, &list))
 	byPod := map[string]status.Attachment{}
-	for _, a := range list.Items {
+	for _, a := range listed {
 		byPod[a.Pod] = a
 	}
 	return byPod

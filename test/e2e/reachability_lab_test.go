@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/containernetworking/cni/pkg/types"
 
@@ -120,14 +119,26 @@ func TestHypervisorFiltersMACs(t *testing.T) {
 func TestARPIsDroppedWhilePingsPass(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, site.Options{})
-	o := newOracle(worldNode{w, 0})
-	for _, target := range o.workloads {
+	client := w.addSiteHost("client", "02:63:00:00:00:00", w.hostPrefix(10))
+	w.apply(policyYAML("servers", "{podSelector: {matchLabels: {role: server}}, policyTypes: [Ingress, Egress], ingress: [{}]}"))
+	web := w.attachMember("default", "web", 0, nil)
+	server := w.attachMember("default", "server", 0, map[string]string{"role": "server"})
+	v := w.newVM("db", 0)
+	w.bootGuestOnline(v)
+	for _, target := range []*station{web.station, server.station, {mac: v.mac, addr: v.addr.Addr()}} {
 		w.runInPhys(fmt.Sprintf("ip neighbor replace %s lladdr %s dev br0 nud permanent", target.addr, target.mac))
-		w.waitForVerdict(status.Reachable, target.pod.Name)
 	}
+	w.waitForVerdict(status.Reachable, "web", "server", v.pod.Name)
 
-	o.filterAtSwitch("prerouting", "arp saddr ip 10.1.192.0/24")
-	o.awaitAgreement("the loss of ARP", func(cutOff int, _ time.Duration) bool { return cutOff == len(o.workloads) })
+	worldNode{w, 0}.filterAtSwitch("prerouting", "arp saddr ip 10.1.192.0/24")
+	w.eventually(func() string {
+		w.waitForLostPings(client, web.addr.String())
+		if a := w.statusByPod(0)["web"]; a.Reachability != status.Unreachable {
+			return fmt.Sprintf("the client asks in vain, and status has %+v", a)
+		}
+		return ""
+	})
+	w.waitForVerdict(status.Unreachable, "web", "server", v.pod.Name)
 }
 
 // TestFirstGuestStartsWhileARPIsDropped has the node send its probe for migrations during such a fault. If it concluded that the

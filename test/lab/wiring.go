@@ -4,6 +4,7 @@
 package lab
 
 import (
+	"context"
 	"fmt"
 	"net"
 
@@ -84,6 +85,14 @@ func (n *Node) plug(c cable) error {
 		return fmt.Errorf("set %s up: %w", c.device, err)
 	}
 	return nil
+}
+
+// SetCable sets the far end of the node's cable to the physical network "up" or "down". In a Fabric, that is a port of its leaf.
+func (n *Node) SetCable(ctx context.Context, state string) error {
+	if f := n.lab.fabric; f != nil {
+		return run(f.ns.command(ctx, "ip", "link", "set", n.Name+"-access", state))
+	}
+	return run(n.lab.InPhys(ctx, "ip", "link", "set", n.Name, state))
 }
 
 // Ports returns the devices in the physical network's namespace by which the node is attached.

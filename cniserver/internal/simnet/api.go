@@ -25,11 +25,12 @@ type API struct {
 	seed  uint64
 	noise Noise
 
-	mu      sync.Mutex
-	changed *sync.Cond
-	pods    cnitest.Pods
-	history []podVersion
-	events  []string
+	mu       sync.Mutex
+	changed  *sync.Cond
+	pods     cnitest.Pods
+	history  []podVersion
+	events   []string
+	warnings []*corev1.Event
 	// choices counts the seed's choices for each subject.
 	choices  map[string]int64
 	lastLoss map[string]time.Time

@@ -67,7 +67,7 @@ func (h *Host) receiveARP(p ether.ARP, isUnicast bool) {
 		if !p.Sender.IsUnspecified() {
 			h.learn(h.neighborFor(p.Sender), p.SenderMAC, stateStale)
 		}
-		h.send(ether.ARPFrame(ether.ARPOpReply, p.SenderMAC, h.MAC, p.Target, p.SenderMAC, p.Sender))
+		h.send(ether.ARPFrame(ether.ARPOpReply, p.SenderMAC, h.macFor(p.Target), p.Target, p.SenderMAC, p.Sender))
 		return
 	}
 	n := h.neighbors[p.Sender]
@@ -144,7 +144,7 @@ func (h *Host) solicit(n *neighbor, left int) {
 		h.enterState(n, stateFailed)
 		return
 	}
-	request := ether.ARPRequest(h.MAC, h.addrs[0], n.addr)
+	request := ether.ARPRequest(h.MAC, h.sourceFor(n.addr), n.addr)
 	copy(request, n.mac)
 	h.send(request)
 	h.setTimer(n, retransTime, func() { h.solicit(n, left-1) })

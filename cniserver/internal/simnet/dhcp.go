@@ -28,6 +28,7 @@ type DHCPServer struct {
 	acks      map[string][]time.Time
 	expires   map[string]time.Time
 	ignored   string
+	scopes    []scope
 }
 
 func newDHCPServer(h *Host, gateway netip.Addr) *DHCPServer {
@@ -80,11 +81,14 @@ func (s *DHCPServer) answer(request *dhcpv4.DHCPv4) {
 		s.reserved[client] = s.segment.newAddr()
 	}
 	addr := net.IP(s.reserved[client].AsSlice())
+	scope := s.scopeOf(request.ClientHWAddr)
 	lease := []dhcpv4.Modifier{
 		dhcpv4.WithYourIP(addr),
-		dhcpv4.WithNetmask(net.CIDRMask(Subnet.Bits(), 32)),
-		dhcpv4.WithRouter(s.gateway.AsSlice()),
+		dhcpv4.WithNetmask(net.CIDRMask(scope.own.Bits(), 32)),
 		dhcpv4.WithLeaseTime(uint32(s.leaseTime.Seconds())),
+	}
+	if scope.gateway.IsValid() {
+		lease = append(lease, dhcpv4.WithRouter(scope.gateway.AsSlice()))
 	}
 	switch {
 	case request.MessageType() == dhcpv4.MessageTypeDiscover:
@@ -104,7 +108,7 @@ func (s *DHCPServer) answer(request *dhcpv4.DHCPv4) {
 }
 
 func (s *DHCPServer) reply(request *dhcpv4.DHCPv4, kind dhcpv4.MessageType, fields []dhcpv4.Modifier) {
-	fields = append(fields, dhcpv4.WithMessageType(kind), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(s.addrs[0].AsSlice())))
+	fields = append(fields, dhcpv4.WithMessageType(kind), dhcpv4.WithOption(dhcpv4.OptServerIdentifier(s.scopeOf(request.ClientHWAddr).own.Addr().AsSlice())))
 	s.broadcastDHCP(dhcpv4.NewReplyFromRequest(request, fields...))
 }
 

@@ -31,6 +31,11 @@ type Host struct {
 	pingReplies []bool
 	// onDHCP is the host's DHCP client or server, or nil.
 	onDHCP func(ether.Datagram)
+
+	router      netip.Addr
+	anycastAddr netip.Addr
+	anycastMAC  net.HardwareAddr
+	discards    []func(frame []byte) bool
 }
 
 func newHost(nic *netInterface, mac net.HardwareAddr, addrs []netip.Addr) *Host {
@@ -65,12 +70,20 @@ func (h *Host) SetPaused(isPaused bool) { h.segment.locked(func() { h.isPaused =
 func (h *Host) SetReachableTime(d time.Duration) { h.segment.locked(func() { h.reachableTime = d }) }
 
 // Ping sends an echo request from the host's first address, and reports after a second whether it was answered.
-func (h *Host) Ping(addr netip.Addr) (isAnswered bool) {
+func (h *Host) Ping(addr netip.Addr) (isAnswered bool) { return h.PingFrom(h.Addr(), addr, 0) }
+
+// ownEchoData fills the host's own echo requests, and tells them from the node's probes.
+const ownEchoData = 'h'
+
+// PingFrom is like Ping, with any of the host's addresses and the least size of the IP packet.
+func (h *Host) PingFrom(from, to netip.Addr, size int) (isAnswered bool) {
+	const headersLen = 28
+	data := bytes.Repeat([]byte{ownEchoData}, max(0, size-headersLen))
 	var number int
 	h.segment.locked(func() {
 		number = len(h.pingReplies)
 		h.pingReplies = append(h.pingReplies, false)
-		h.sendEcho(ipv4.ICMPTypeEcho, h.addrs[0], addr, binary.BigEndian.AppendUint32(nil, uint32(number)))
+		h.sendEcho(ipv4.ICMPTypeEcho, from, to, append(binary.BigEndian.AppendUint32(nil, uint32(number)), data...))
 	})
 	time.Sleep(time.Second)
 	h.segment.locked(func() { isAnswered = h.pingReplies[number] })
@@ -85,7 +98,7 @@ func (h *Host) send(frame []byte) {
 
 func (h *Host) receive(frame []byte) {
 	isUnicast := frame[0]&1 == 0
-	if h.isPaused || isUnicast && !bytes.HasPrefix(frame, h.MAC) {
+	if h.isPaused || !h.accepts(frame) {
 		return
 	}
 	if packet, ok := ether.ParseARP(frame); ok {
@@ -108,15 +121,15 @@ func (h *Host) receiveICMP(from, to netip.Addr, message []byte) {
 	case ipv4.ICMPTypeEcho:
 		h.sendEcho(ipv4.ICMPTypeEchoReply, to, from, message[4:])
 	case ipv4.ICMPTypeEchoReply:
-		// Unlike the node's probes, the host's own requests have no data.
-		if number := binary.BigEndian.Uint32(message[4:]); len(message) == headerLen && number < uint32(len(h.pingReplies)) {
+		isOwn := bytes.Count(message[headerLen:], []byte{ownEchoData}) == len(message)-headerLen
+		if number := binary.BigEndian.Uint32(message[4:]); isOwn && number < uint32(len(h.pingReplies)) {
 			h.pingReplies[number] = true
 		}
 	}
 }
 
 func (h *Host) sendEcho(kind ipv4.ICMPType, from, to netip.Addr, body []byte) {
-	h.withNeighbor(to, func(mac net.HardwareAddr) { h.send(echoFrame(kind, h.MAC, mac, from, to, body)) })
+	h.withNeighbor(h.nextHop(to), func(mac net.HardwareAddr) { h.send(echoFrame(kind, h.MAC, mac, from, to, body)) })
 }
 
 // echoFrame builds an echo request or reply. body begins with the identifier.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/keylock"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 )
 
 // Frame is a frame on a node's uplink.
@@ -34,12 +35,15 @@ type Node struct {
 	ports  map[string]*Port
 	drops  func(Frame) bool
 	frames []Frame
+	// isDown and mtu describe the uplink.
+	isDown bool
+	mtu    int
 }
 
 // AddNode connects a node to the switch.
 func (s *Segment) AddNode(name string) *Node {
 	own, atSwitch := s.newCable()
-	n := &Node{segment: s, name: name, uplink: own, uplinkMAC: s.NewMAC(), ports: map[string]*Port{}}
+	n := &Node{segment: s, name: name, uplink: own, uplinkMAC: s.NewMAC(), ports: map[string]*Port{}, mtu: MTU}
 	own.fate = func(frame []byte) (time.Duration, bool) { return n.carry(frame, true) }
 	atSwitch.fate = func(frame []byte) (time.Duration, bool) { return n.carry(frame, false) }
 	n.bridge.add(own)
@@ -51,7 +55,7 @@ func (s *Segment) AddNode(name string) *Node {
 func (n *Node) carry(frame []byte, isOutgoing bool) (delay time.Duration, isLost bool) {
 	f := Frame{Bytes: frame, At: time.Now(), IsOutgoing: isOutgoing}
 	n.frames = append(n.frames, f)
-	if n.drops != nil && n.drops(f) {
+	if n.isDown || len(frame) > ether.HeaderLen+n.mtu || n.drops != nil && n.drops(f) {
 		return 0, true
 	}
 	return n.segment.noise.fateOfFrame(n.segment.seed, n.name, time.Since(n.segment.began))

@@ -83,8 +83,10 @@ func (o opener) CheckGuestAttached(a state.Attachment) error {
 	return nil
 }
 
-func (opener) WayOut(context.Context, state.Segment) (vswitch.Device, int, error) {
-	return vswitch.Device{Name: uplinkName, MTU: MTU}, 0, nil
+func (o opener) WayOut(context.Context, state.Segment) (vswitch.Device, int, error) {
+	o.segment.mu.Lock()
+	defer o.segment.mu.Unlock()
+	return vswitch.Device{Name: uplinkName, MTU: o.mtu, Down: o.isDown}, 0, nil
 }
 
 func (o opener) NodeAccessTo(state.Segment) vswitch.NodeAccess { return o }

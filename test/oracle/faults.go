@@ -1,0 +1,100 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package oracle
+
+import "slices"
+
+// Fault is a change at the site, or on the bridges of node 0. Only traffic says what it breaks.
+type Fault string
+
+// These are the faults.
+const (
+	VLANRemoved          Fault = "the switch port loses the VLAN"
+	PortDeaf             Fault = "the switch port receives nothing"
+	PortMute             Fault = "the switch port sends nothing"
+	UnicastFiltered      Fault = "the hypervisor filters unicast"
+	SourcesFiltered      Fault = "the hypervisor filters sources"
+	OneMACBlocked        Fault = "the switch blocks one MAC address"
+	OneMACAllowed        Fault = "the switch allows one MAC address"
+	BindingsLost         Fault = "ARP inspection has lost its bindings"
+	LargeFromNodeDropped Fault = "the switch port drops large frames from the node"
+	LargeToNodeDropped   Fault = "the switch port drops large frames to the node"
+	CablePulled          Fault = "the cable is pulled"
+	UplinkSetDown        Fault = "the uplink is set down"
+	UplinkShrunk         Fault = "the uplink's MTU shrinks"
+	UplinkRemoved        Fault = "the uplink leaves the bridge"
+	UplinkTrunksOthers   Fault = "the uplink trunks other VLANs"
+	FlowDropsArrivals    Fault = "a flow drops what arrives"
+	FlowDropsAll         Fault = "a flow drops everything"
+	FlowDropsOne         Fault = "a flow drops one workload"
+	GatewayDown          Fault = "the gateway goes down"
+	PingsIgnored         Fault = "the gateway begins to ignore pings"
+	LargePingsIgnored    Fault = "the gateway begins to ignore large pings"
+	ServerDown           Fault = "the DHCP server's host goes down"
+)
+
+// trueCauses has the name of each fault's cause in findings. The faults that are missing harm no running workload.
+var trueCauses = map[Fault]string{
+	VLANRemoved: "switch-port", PortDeaf: "switch-port", PortMute: "switch-port",
+	UnicastFiltered: "mac-filter", SourcesFiltered: "mac-filter", OneMACBlocked: "mac-filter", OneMACAllowed: "mac-filter",
+	BindingsLost:         "arp-inspection",
+	LargeFromNodeDropped: "switch-mtu", LargeToNodeDropped: "switch-mtu",
+	CablePulled: "uplink-down", UplinkSetDown: "uplink-down", UplinkShrunk: "uplink-mtu", UplinkRemoved: "no-uplink",
+	UplinkTrunksOthers: "bridge-vlan",
+	FlowDropsArrivals:  "bridge-flow", FlowDropsAll: "bridge-flow", FlowDropsOne: "bridge-flow",
+	GatewayDown: "gateway-down",
+}
+
+func (f Fault) isOneOf(faults ...Fault) bool { return slices.Contains(faults, f) }
+
+func (s Site) canHaveFault() bool {
+	switch {
+	case len(s.Victim.Hosts) == 0 || s.Victim.Node != 0:
+		return false
+	case s.Fault.isOneOf(GatewayDown, PingsIgnored, LargePingsIgnored):
+		return s.Victim.Subnet.IsRouted()
+	case s.Fault.isOneOf(BindingsLost, ServerDown):
+		return s.Family != IPv6
+	}
+	return true
+}
+
+// wouldHarm reports whether the fault would harm an idle NIC if its guest used it. A finding on it is then neither due nor false.
+func (s Site) wouldHarm(idle Workload) bool {
+	switch s.Fault {
+	case OneMACBlocked, FlowDropsOne:
+		return slices.Equal(idle.NIC.MAC, s.Victim.NIC.MAC)
+	case GatewayDown:
+		return idle.Subnet == s.Victim.Subnet
+	}
+	return trueCauses[s.Fault] != ""
+}
+
+// blindSpot returns why a node may be unable to see that the fault harms a workload, or "" if it has to.
+func (s Site) blindSpot(w Workload) string {
+	isAboutSize := s.Fault.isOneOf(LargeFromNodeDropped, LargeToNodeDropped)
+	losesPings := w.Subnet.Gateway == PinglessGateway || w.Kind == DeniedPod
+	switch {
+	case s.Fault.isOneOf(CablePulled, UplinkSetDown, UplinkShrunk):
+		return ""
+	case !w.Subnet.IsRouted():
+		return "the subnet has no gateway to ask"
+	case isAboutSize && w.Subnet.Gateway == SmallGateway:
+		return "the gateway has never taken large packets"
+	case isAboutSize && losesPings && (s.Fault == LargeToNodeDropped || s.Family == IPv6):
+		return "only pings could test the size, and they are blocked"
+	case s.needsProbesFromStation(w):
+		return "only a station is harmed, and the node sends nothing in its name"
+	}
+	return ""
+}
+
+// needsProbesFromStation reports whether neither the workload's own addresses nor the node's ARP probes on the uplink meet the fault.
+func (s Site) needsProbesFromStation(w Workload) bool {
+	if w.Kind != Bridge {
+		return w.Kind == Hypervisor && s.Fault == OneMACAllowed && w.Name == s.Victim.Name
+	}
+	return w.Subnet.Gateway == AnycastGateway ||
+		s.Fault.isOneOf(OneMACBlocked, OneMACAllowed, FlowDropsOne, BindingsLost, LargeToNodeDropped, FlowDropsAll, FlowDropsArrivals, UplinkTrunksOthers)
+}

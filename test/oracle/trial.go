@@ -1,0 +1,193 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package oracle
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/status"
+)
+
+const (
+	// settleTime is longer than the minute after which a node reports on a guest that it hasn't heard.
+	settleTime = 70 * time.Second
+	// pause is the time between two comparisons.
+	pause = 10 * time.Second
+	// smallPacket is the size of an ordinary ping.
+	smallPacket = 100
+)
+
+// VerdictTime returns how soon the manual promises that status shows a change. The subnets of a VLAN take turns.
+func (s Site) VerdictTime() time.Duration {
+	const turn = 32 * time.Second
+	if len(s.Subnets) > 1 && s.Subnets[1].VLAN == 0 {
+		return time.Minute + turn
+	}
+	return time.Minute
+}
+
+// Bed is a running Site.
+type Bed interface {
+	// ForgetNeighbors empties the clients' neighbor caches, so that they are like new ones.
+	ForgetNeighbors()
+	// Passes reports whether one of a few pings is answered. It is called concurrently.
+	Passes(Ping) bool
+	// Status returns what the status command finds.
+	Status() Findings
+}
+
+// Ping is an echo request to a workload.
+type Ping struct {
+	Subnet Subnet
+	// IsRemote says that it comes from Subnet.Remote through the gateway, and not from the subnet's client.
+	IsRemote bool
+	To       netip.Addr
+	// Size includes the IP header.
+	Size int
+}
+
+// Findings holds findings by the name of their Workload.
+type Findings map[string][]finding.Finding
+
+// FindingsOf returns an attachment's findings. To be listed by "status --problems" with nothing but advice counts as a risk.
+func FindingsOf(a status.Attachment) []finding.Finding {
+	if a.Works() || slices.ContainsFunc(a.Findings, func(f finding.Finding) bool { return f.Impact != finding.Advice }) {
+		return a.Findings
+	}
+	return append(a.Findings, finding.Finding{Reason: "Listed", Impact: finding.AtRisk})
+}
+
+// Trial takes a site through its phases: CheckHealthy, CheckFault and CheckRepaired. The caller injects and removes the fault.
+type Trial struct {
+	T    *testing.T
+	Site Site
+	Bed  Bed
+	// Limit is how long status may take to agree with the traffic.
+	Limit time.Duration
+	// IsExact says that the time is virtual. Then no delay can explain a wrong finding, so even a passing one fails the test.
+	IsExact bool
+	Tally   *Tally
+
+	hasFault bool
+	harmed   []string
+}
+
+// CheckHealthy checks that nothing raises an alarm, with or without clients.
+func (t *Trial) CheckHealthy() {
+	t.T.Helper()
+	began := time.Now()
+	if !t.Site.IsQuiet {
+		t.Await("the start", t.checkTraffic)
+	}
+	for time.Since(began) < settleTime {
+		time.Sleep(pause)
+		t.rejectUntruths("on the healthy site", t.Bed.Status())
+	}
+	t.AwaitView("the start", t.Bed.Status)
+}
+
+// CheckFault waits until the outages are on exactly the workloads that lose traffic.
+func (t *Trial) CheckFault() {
+	t.T.Helper()
+	t.hasFault = true
+	began := time.Now()
+	var found Findings
+	t.Await("the fault", func() error {
+		t.harmed = t.findHarmed()
+		found = t.Bed.Status()
+		t.rejectUntruths("during the fault", found)
+		isSpared := func(w Workload) bool { return !slices.ContainsFunc(found[w.Name], isOutage) }
+		if time.Since(began) < t.Site.VerdictTime() && slices.ContainsFunc(t.Site.Workloads, isSpared) {
+			return errors.New("the node may not have measured yet")
+		}
+		return t.compare(found)
+	})
+	if len(t.harmed) == 0 && trueCauses[t.Site.Fault] != "" && t.Site.Fault != OneMACAllowed {
+		t.T.Fatal("the fault has harmed nobody, so the test bed is wrong")
+	}
+	t.Count("status", found)
+}
+
+// CheckRepaired waits until all traffic passes, and no alarm is left.
+func (t *Trial) CheckRepaired() {
+	t.T.Helper()
+	t.hasFault = false
+	t.harmed = nil
+	t.AwaitView("the repair", t.Bed.Status)
+	t.Await("the repair", t.checkTraffic)
+}
+
+// AwaitView waits until a command's findings agree with the traffic of the present phase, and returns them.
+func (t *Trial) AwaitView(change string, view func() Findings) (found Findings) {
+	t.T.Helper()
+	t.Await(change, func() error {
+		found = view()
+		return t.compare(found)
+	})
+	return found
+}
+
+// Await ends the test unless a check passes within the Limit after a change.
+func (t *Trial) Await(change string, check func() error) {
+	t.T.Helper()
+	deadline := time.Now().Add(t.Limit)
+	for err := check(); err != nil; err = check() {
+		if !time.Now().Before(deadline) {
+			t.T.Fatalf("%v after %s: %v\nsite: %s", t.Limit, change, err, t.Site)
+		}
+		time.Sleep(min(pause, time.Until(deadline)))
+	}
+}
+
+func (t *Trial) rejectUntruths(when string, found Findings) {
+	t.T.Helper()
+	if err := t.findUntruths(found); err != nil && t.IsExact {
+		t.T.Fatalf("%s: %v\nsite: %s", when, err, t.Site)
+	}
+}
+
+func (t *Trial) checkTraffic() error {
+	if harmed := t.findHarmed(); len(harmed) > 0 {
+		return fmt.Errorf("pings to %v fail", harmed)
+	}
+	return nil
+}
+
+// findHarmed returns the names of the workloads that lose any kind of traffic which passes on the healthy site.
+func (t *Trial) findHarmed() (harmed []string) {
+	t.Bed.ForgetNeighbors()
+	var lost sync.Map
+	var pinging sync.WaitGroup
+	for _, w := range t.Site.Workloads {
+		for _, ping := range w.pings() {
+			pinging.Go(func() {
+				if !t.Bed.Passes(ping) {
+					lost.Store(w.Name, true)
+				}
+			})
+		}
+	}
+	pinging.Wait()
+	for name := range lost.Range {
+		harmed = append(harmed, name.(string))
+	}
+	return harmed
+}
+
+func (w Workload) pings() (pings []Ping) {
+	for _, h := range w.Hosts {
+		pings = append(pings, Ping{Subnet: w.Subnet, To: h.Addr, Size: MTU})
+		if w.Subnet.IsRouted() {
+			pings = append(pings, Ping{Subnet: w.Subnet, IsRemote: true, To: h.Addr, Size: smallPacket})
+		}
+	}
+	return pings
+}
