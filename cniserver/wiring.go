@@ -30,6 +30,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/static"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
@@ -88,6 +90,10 @@ func (s *Server) createComponents() (err error) {
 	s.leases = leases.NewManager(leases.Config{
 		Keeper: s.keeper, Keeper6: s.keeper6, Attachments: s.attachments, Pods: s.pods, Sync: s.syncer.Sync,
 		Switch: s.vswitch, Interfaces: s.interfaces, Handoffs: s.handoffs, Prober: prober, Probe: cfg.Probe, Log: cfg.Log,
+		SiteOf: func(a state.Attachment) (sitereport.Verdict, entryproblem.Problem) {
+			r, _ := s.site.ResultOf(a) // Until the first measurement, the verdict is unknown.
+			return r.Verdict, r.Problem
+		},
 	})
 	s.static = &static.Steps{Attachments: s.attachments, Pods: pods, Interfaces: s.interfaces, Prober: prober, Timeout: cfg.InstallTimeout}
 	s.macChecker = leases.NewMACChecker(pods, opener, prober, s.leases, cfg.NodeName)

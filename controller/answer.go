@@ -97,6 +97,8 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 	k := rowgroup.Port(q.NADKey, q.Namespace, q.Pod)
 	out := trace.Controller{Problems: map[string]string{}, Advisories: map[string]string{}, Policies: l.state.Policies(k)}
 	out.PodUnseen = q.Network == nil && l.source.Pod(q.Namespace, q.Pod) == nil
+	out.PluginType = l.state.PluginType()
+	out.OtherLeases = l.state.OtherLeases(k)
 	out.UndeclaredPorts = l.state.UndeclaredPorts(k)
 	if q.Network == nil {
 		out.ObjectProblems = l.objectProblems(k)

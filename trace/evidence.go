@@ -39,6 +39,7 @@ type (
 	Uplink            = assess.Uplink
 	GatewayNode       = assess.GatewayNode
 	Zones             = assess.Zones
+	OtherLease        = assess.OtherLease
 	Packet            = assess.Packet
 )
 

@@ -28,9 +28,35 @@ const (
 	reasonCNICheckFails     = "CNICheckFails"
 )
 
+// These reasons are like those above, and are about DHCP servers, layer2 networks and traced packets.
+const (
+	reasonServerSilent  = "DHCPServerSilent"
+	reasonNoOffer       = "NoDHCPOffer"
+	reasonServersDiffer = "DHCPServersDiffer"
+	reasonWrongScope    = "DHCPScopeMismatch"
+	reasonNextHopSilent = "NextHopSilent"
+	reasonZoneCutOff    = "ZoneUnreachable"
+	reasonNotSent       = "PacketNotSent"
+	reasonPacketDropped = "PacketDropped"
+	reasonUnanswered    = "PacketUnanswered"
+)
+
 // checkMeanings is like meanings. The flows of a running workload outlast the daemons and databases that have made them.
 var checkMeanings = map[string]meaning{
 	podevent.HostSilent: {kind: finding.Segment, impact: finding.Advice, place: PlaceGateway},
+	reasonServerSilent:  {kind: finding.Segment, impact: finding.Outage},
+	reasonNoOffer:       {kind: finding.Segment, impact: finding.Outage},
+	reasonServersDiffer: {kind: finding.Segment, impact: finding.Advice},
+	reasonWrongScope:    {kind: finding.Network, impact: finding.AtRisk},
+	reasonNextHopSilent: {kind: finding.Network, impact: finding.AtRisk},
+	reasonZoneCutOff:    {kind: finding.Network, impact: finding.Outage},
+	reasonNotSent:       {kind: finding.Workload, impact: finding.Advice},
+	reasonPacketDropped: {kind: finding.Workload, impact: finding.Outage},
+	reasonUnanswered:    {kind: finding.Workload, impact: finding.Advice},
+
+	podevent.WrongPluginType:     {kind: finding.Network, impact: finding.AtRisk},
+	podevent.UnknownGatewayNode:  {kind: finding.Network, impact: finding.AtRisk},
+	podevent.UnmappedGatewayNode: {kind: finding.Network, impact: finding.AtRisk},
 
 	reasonPodNotRunning: {kind: finding.Workload, impact: finding.Advice},
 	reasonIsolated:      {kind: finding.Workload, impact: finding.Advice},
@@ -44,6 +70,8 @@ var checkMeanings = map[string]meaning{
 
 // failureReasons has the reason of a failure at each place, for the checks that name none.
 var failureReasons = map[string]string{
+	placeScope:       reasonWrongScope,
+	placeHop:         reasonNextHopSilent,
 	placePod:         reasonPodNotRunning,
 	placeNetwork:     podevent.InvalidNetworkConfig,
 	PlaceDaemon:      podevent.NodeDaemonNotReady,
@@ -67,12 +95,16 @@ var failureReasons = map[string]string{
 
 // warningReasons is like failureReasons.
 var warningReasons = map[string]string{
-	placeNetwork:   podevent.UnknownNetworkConfigKey,
-	placePortLimit: reasonPortLimit,
-	placeCall:      reasonAwaitsMigration,
-	placePort:      reasonAwaitsMigration,
-	PlaceMTU:       podevent.LargePacketsLost,
-	placeCheck:     reasonNoPlugin,
-	placeBandwidth: reasonBandwidthIgnored,
-	placeNodePorts: reasonNodePortsDiverted,
+	placeScope:       reasonWrongScope,
+	placeHop:         reasonNextHopSilent,
+	placeGatewayNode: podevent.UnknownGatewayNode,
+	placeMapping:     podevent.UnmappedGatewayNode,
+	placeNetwork:     podevent.UnknownNetworkConfigKey,
+	placePortLimit:   reasonPortLimit,
+	placeCall:        reasonAwaitsMigration,
+	placePort:        reasonAwaitsMigration,
+	PlaceMTU:         podevent.LargePacketsLost,
+	placeCheck:       reasonNoPlugin,
+	placeBandwidth:   reasonBandwidthIgnored,
+	placeNodePorts:   reasonNodePortsDiverted,
 }

@@ -131,9 +131,9 @@ func TestDiagnose(t *testing.T) {
 			silent(e)
 			e.Node.Elsewhere = map[int]Servers{200: {Servers: []Server{server("10.2.0.1", "10.2.0.9/24")}}}
 		}, "DHCP server", "10.2.0.1 on physical network physnet, VLAN 200"},
-		"second server": {func(e *Evidence) {
+		"two subnets": {func(e *Evidence) {
 			e.Node.Servers.Servers = append(e.Node.Servers.Servers, server("192.168.1.1", "192.168.1.7/24"))
-		}, "DHCP server", "192.168.1.1"},
+		}, "", ""},
 		"two that share": {func(e *Evidence) {
 			e.Node.Servers.Servers = append(e.Node.Servers.Servers, server("10.1.192.2", "10.1.192.7/24"))
 		}, "", ""},

@@ -162,7 +162,7 @@ type Node struct {
 	Inform  *Reply `json:"inform,omitempty"`
 	Echo    *Reply `json:"echo,omitempty"`
 	// OtherHolder has the MAC address of another host that answers for the attachment's address, if there is one. Its Error says
-	// why the node could not ask. LeaseHolder is the reply to a DHCPINFORM from another pod on the VLAN; it is nil unless no
+	// why the node could not ask. LeaseHolder is the reply to a DHCPINFORM from a pod on the VLAN; it is nil unless no
 	// server has answered the node, and some workload there has a lease.
 	OtherHolder *Reply `json:"otherHolder,omitempty"`
 	LeaseHolder *Reply `json:"leaseHolder,omitempty"`
@@ -219,6 +219,9 @@ type Reply struct {
 	MAC  string       `json:"mac,omitempty"`
 	// Error says why there is no answer.
 	Error string `json:"error,omitempty"`
+	// Unsent is set if the request has not left the pod. It says what has kept it there: "firewall", "route", "address",
+	// "interface" or "other". Older daemons leave it out.
+	Unsent string `json:"unsent,omitempty"`
 }
 
 // Servers are DHCP servers that answer on a network.
@@ -281,6 +284,8 @@ type Exchange struct {
 	Mismatch string `json:"mismatch,omitempty"`
 	// Received counts the frames of any kind that came in meanwhile.
 	Received uint64 `json:"received"`
+	// Former is the address that the client has had on the network before, if any.
+	Former netip.Addr `json:"former,omitzero"`
 }
 
 // Steps of an ADD that a diagnosis depends on.
@@ -331,6 +336,10 @@ type Controller struct {
 	Uplink *Uplink `json:"uplink,omitempty"`
 	// Zones is set for a layer2 network with a zone on each node.
 	Zones *Zones `json:"zones,omitempty"`
+	// PluginType is the type of the networks that the installation serves. Older controllers leave it out.
+	PluginType string `json:"pluginType,omitempty"`
+	// OtherLeases are a few leases of other workloads on the network's VLAN or overlay, each on a different node.
+	OtherLeases []OtherLease `json:"otherLeases,omitempty"`
 	// UnmappedGateways are the gateway nodes that the controller passes over, since they lack the bridge mapping.
 	UnmappedGateways []string `json:"unmappedGateways,omitempty"`
 	// Network is nil unless the question has one, and the controller is of a version that knows it.
@@ -409,6 +418,9 @@ type Evidence struct {
 	NodeError       error
 	Controller      *Controller
 	ControllerError error
+	// Compared has the answers of a few nodes to a question about the whole network. They are asked only if the attachment has
+	// no address, and no DHCP server answers its node. That node may be among them.
+	Compared []*Node
 	// WorkingNode is another node on which the peer of Node.Reachability has just answered what it doesn't answer here: any
 	// request, or a larger packet. It is "" if none is known.
 	WorkingNode string

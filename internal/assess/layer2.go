@@ -10,7 +10,14 @@ import (
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const (
+	placeHop   = "next hop"
+	placeScope = "scope"
 )
 
 // layer2 is the layout of an overlay, whose router relays DHCP through a gateway node.
@@ -40,9 +47,9 @@ func (l layer2) toServer() []place {
 	return []place{
 		{placeGatewayNode, l.lookAtGatewayNode},
 		{placeMapping, l.lookAtMapping},
-		{"next hop", l.lookAtNextHop},
-		{placeServer, l.lookAtServer},
-		{"scope", l.lookAtScope},
+		{placeHop, l.lookAtNextHop},
+		{placeServer, lookAtServers},
+		{placeScope, l.lookAtScope},
 	}
 }
 
@@ -143,9 +150,9 @@ func (l layer2) lookAtMapping(a *attachment) Result {
 	case len(uplink.Gateways) == 0:
 		return pending("there is no gateway node")
 	case active != nil && lacks(*active):
-		return failed(a.mapBridge(lacking, name), "the active gateway node, %s, has no bridge mapping for physical network %s", active.Name, name)
+		return failed(a.mapBridge(lacking, name), "the active gateway node, %s, has no bridge mapping for physical network %s", active.Name, name).as(podevent.NoGatewayNode)
 	case lacking != "":
-		return warning(a.mapBridge(lacking, name), "a failover to %s would cut the network off: no bridge mapping for physical network %s", lacking, name)
+		return warning(a.mapBridge(lacking, name), "a failover to %s would cut the network off: no bridge mapping for physical network %s", lacking, name).withImpact(finding.AtRisk)
 	case len(a.Controller.UnmappedGateways) > 0:
 		unmapped := strings.Join(a.Controller.UnmappedGateways, ", ")
 		return warning(a.mapBridge(unmapped, name), "the controller passes over %s: no bridge mapping for physical network %s", unmapped, name)
@@ -168,62 +175,23 @@ func (l layer2) lookAtNextHop(a *attachment) Result {
 		return ok("the router has learned that %s is at %s; that may have been earlier", hop, uplink.HopMAC)
 	case !a.surveyed() && !a.stuckAt(StepAcquireLease):
 		return unknown("the router has no MAC address for %s, but may not have asked for it", hop)
+	case a.siteAnswers() && hop == l.router.NextHop:
+		return ok("%s answers the node's probes", hop)
+	case a.siteAnswers():
+		return warning("check the DHCP server's host, and ipam.relay.server", "the router has got no answer to ARP from %s, although %s answers", hop, l.router.NextHop)
 	}
 	remedy := fmt.Sprintf("check that the active gateway node's bridge exists and reaches %s, that its switch port has the VLAN, and that its ovn-controller is running. If a setting is wrong, %s",
 		hop, a.changeNetwork("ipam.relay or vlanID"))
-	return failed(remedy, "the router has got no answer to ARP from %s on %s", hop, l.uplink())
+	causes := []Cause{{GatewayUplink.Name, GatewayUplink.Text, remedy}, {GatewayDown.Name, "that host is down", "check whether others can reach " + hop.String()}}
+	if active := uplink.active(); active != nil && active.Name != a.node { // The router asks only if a request gets to it.
+		causes = append(causes, Tunnel)
+	}
+	return failed("", "the router has got no answer to ARP from %s on %s", hop, l.uplink()).causedByOneOf(causes...)
 }
 
 // surveyed reports whether the node has sent requests to find the DHCP servers.
 func (a *attachment) surveyed() bool {
-	return a.Node != nil && a.Node.VSwitchError == "" && a.Node.Servers.Error == ""
-}
-
-func (l layer2) lookAtServer(a *attachment) Result {
-	if a.isStatic() {
-		return ok("none is asked")
-	}
-	if a.isAdopted() {
-		return ok(adoptedNeedsNone)
-	}
-	return a.unlessGuestIsStatic(a.afterLoss(l.server(a)))
-}
-
-func (l layer2) server(a *attachment) Result {
-	switch {
-	case a.Node == nil:
-		return unknown(notAsked)
-	case a.Node.VSwitchError != "":
-		return pending("the network can't be reached")
-	case a.Node.Servers.Error != "":
-		return unknown("can't look for the DHCP server: %s", a.Node.Servers.Error)
-	}
-	r := l.router
-	s, answers := l.answer(a)
-	switch {
-	case s.Offer.IsValid():
-		return ok("%s offers an address in %s through the relay", r.Server, s.Offer.Masked())
-	case answers:
-		return l.withoutOffer(a)
-	}
-	remedy := fmt.Sprintf("look for requests from relay %s in the server's log. If there are none, check that it is running, its address (ipam.relay.server), and the way to UDP port 67. "+
-		"If there are, check its scope for %s, its route there through %s, and that it replies from %s, with that server identifier",
-		r.Gateway.Addr(), r.Subnet(), r.Uplink.Addr(), r.Server)
-	if a.hasAddress() {
-		return warning(remedy, "no offer comes from %s through the relay now; the pod loses its address unless the lease is renewed", r.Server)
-	}
-	return failed(remedy, "no offer comes from %s through the relay", r.Server)
-}
-
-// withoutOffer is the finding about a server of which only a NAK has come. It may have made an offer that OVN has dropped.
-func (l layer2) withoutOffer(a *attachment) Result {
-	const evidence = "DHCP server %s answers through the relay, but no offer arrives"
-	r := l.router
-	check := fmt.Sprintf("check that it has a scope for %s with free addresses, and with %s as server identifier", r.Subnet(), r.Server)
-	if a.hasAddress() {
-		return warning("nothing if it serves only known clients; otherwise "+check, evidence, r.Server)
-	}
-	return failed(check+"; if it serves only known clients, add "+a.macText()+" to them", evidence, r.Server)
+	return a.Node != nil && a.Node.hasSurveyed()
 }
 
 // answer returns how the relay's server has answered the node's survey. OVN relays no other server's replies.

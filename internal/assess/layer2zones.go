@@ -6,6 +6,8 @@ package assess
 import (
 	"slices"
 	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
 // Zones says how one zone sees the others on a layer2 network.
@@ -28,9 +30,9 @@ func withZoneFaults(f Result, zones *Zones) Result {
 	const remedy = "give each node its own ID, and each zone a chassis for every other node (docs/concepts/layer2.md#zones); beside OVN-Kubernetes, see the log of ovnkube-controller"
 	faults := strings.Join(zones.Faults, "; ")
 	if f.Verdict == Failed {
-		return failed(remedy, "%s", faults)
+		return failed(remedy, "%s", faults).as(reasonZoneCutOff)
 	}
-	return warning(remedy, "%s; but %s", f.Observations[0].Text, faults)
+	return warning(remedy, "%s; but %s", f.Observations[0].Text, faults).as(reasonZoneCutOff).withImpact(finding.AtRisk)
 }
 
 // isRouterElsewhere reports whether the network's router is in another zone than the pod.

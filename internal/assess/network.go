@@ -31,6 +31,8 @@ type NetworkQuestion struct {
 	Neighbor netip.Addr `json:"neighbor,omitzero"`
 	// OfferedGateway is the gateway that a server has named to another node.
 	OfferedGateway netip.Addr `json:"offeredGateway,omitzero"`
+	// OtherVLANs makes the node fill in Node.Elsewhere if no DHCP server answers.
+	OtherVLANs bool `json:"otherVLANs,omitempty"`
 	// MTU is the network's. The node tests the way to the site unless it is 0.
 	MTU int `json:"mtu,omitempty"`
 }

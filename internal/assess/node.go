@@ -44,11 +44,14 @@ func lookAtNetwork(a *attachment) Result {
 		if trunk.IsVLAN(a.Interface) {
 			annotation = trunk.Annotation
 		}
-		return failed("create the NetworkAttachmentDefinition, include its namespace in a ClusterUserDefinedNetwork's namespaceSelector, or correct the pod's annotation "+annotation, "%v", a.NADError)
+		return failed("create the NetworkAttachmentDefinition, include its namespace in a ClusterUserDefinedNetwork's namespaceSelector, or correct the pod's annotation "+annotation, "%v", a.NADError).as(podevent.NetworkNotFound)
+	}
+	if a.otherType() != "" {
+		return a.wrongType()
 	}
 	config := nadconfig.Read(nad, a.NADConfig, a.PluginType)
 	if !config.Ours {
-		return failed(a.changeNetwork("type")+"; --plugin-type of both daemons and of this command must match it", "NetworkAttachmentDefinition %s has no plugin of type %s with ipam.type dhcp", nad, a.PluginType)
+		return failed("check this command's --plugin-type; if that is the daemons' type, "+a.changeNetwork("type"), "NetworkAttachmentDefinition %s has no plugin of type %s with ipam.type dhcp", nad, a.PluginType)
 	}
 	conf := config.Conf
 	a.conf = conf
@@ -89,6 +92,8 @@ func lookAtDaemon(a *attachment) Result {
 	switch node := a.node; {
 	case apierrors.IsForbidden(a.NodeError):
 		return unknown("not asked: %v", a.NodeError)
+	case a.Node == nil && a.otherType() != "":
+		return unknown("not asked: the network's type names no daemon of this installation")
 	case a.Node == nil:
 		return failed(a.reachDaemon(), "the daemon of node %s does not answer: %v", node, a.NodeError)
 	case a.Node.Name != node:

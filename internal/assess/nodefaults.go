@@ -45,12 +45,18 @@ func lookAtUnenforcedLimit(a *attachment) Result {
 		"%s is not enforced: the node's interface has no policing filter, because the kernel rejected it or the pod was annotated after it started", podnet.EgressBandwidthAnnotation)
 }
 
-func lookAtBottleneck(a *attachment) Result {
-	b := a.Node.Bottleneck
+func lookAtBottleneck(a *attachment) Result { return a.judgeBottleneck(*a.Node.Bottleneck) }
+
+func (a *attachment) judgeBottleneck(b Bottleneck) Result {
 	fits := b.Device.MTU - b.Overhead
-	remedy := fmt.Sprintf("raise the MTU of %s and of the network behind it to %d; or, for an MTU of %d, %s, then %s",
-		b.Device.Name, b.MTU+b.Overhead, fits, a.changeNetwork("mtu"), a.recreate())
-	return failed(remedy, "the interface has MTU %d, but packets above %d bytes can't leave the node, because %s has MTU %d", b.MTU, fits, b.Device.Name, b.Device.MTU)
+	remedy := fmt.Sprintf("raise the MTU of %s and of the network behind it to %d; or, for an MTU of %d, %s",
+		b.Device.Name, b.MTU+b.Overhead, fits, a.changeNetwork("mtu"))
+	owner := "network"
+	if a.Subject != nil {
+		owner = "interface"
+		remedy += ", then " + a.recreate()
+	}
+	return failed(remedy, "the %s has MTU %d, but packets above %d bytes can't leave the node, because %s has MTU %d", owner, b.MTU, fits, b.Device.Name, b.Device.MTU)
 }
 
 func lookAtFilterError(a *attachment) Result {

@@ -26,6 +26,8 @@ type Packet struct {
 	reply  *Reply // nil if it was not sent
 	to     string
 	course course
+	// isLinkSound says that another packet of the same trace was answered.
+	isLinkSound bool
 }
 
 // course is the way that a packet is meant to take through OVN.
@@ -72,7 +74,12 @@ func Packets(e Evidence) []Packet {
 	if lookAtNetwork(a); a.conf == nil || !a.ipv4().IsValid() {
 		return nil
 	}
-	return a.layout.packets(a)
+	packets := a.layout.packets(a)
+	isLinkSound := slices.ContainsFunc(packets, func(p Packet) bool { return p.reply != nil && p.reply.Error == "" })
+	for i := range packets {
+		packets[i].isLinkSound = isLinkSound
+	}
+	return packets
 }
 
 func (localnet) packets(a *attachment) []Packet {
@@ -197,18 +204,33 @@ func (p Packet) finding() Result {
 			said += "; it " + course.does
 		}
 		return ok("%s", said)
+	case p.reply != nil && p.reply.Unsent != "":
+		return p.unsent()
 	case way.unresolved:
-		return warning("see the check of the next hop", "%s; the router has no MAC address for its next hop, and would send an ARP request instead", said)
+		return warning("see the check of the next hop", "%s; the router has no MAC address for its next hop, and would send an ARP request instead", said).as(reasonNextHopSilent)
 	case way.dropped != "":
-		return failed(way.remedy(), "%s; OVN drops it, in table %s", said, way.dropped)
+		return failed(way.remedy(), "%s; OVN drops it, in table %s", said, way.dropped).as(reasonPacketDropped).withImpact(way.impact())
 	case way.output != "" && p.reply == nil:
 		return ok("%s; it %s", said, course.would)
+	case way.output != "" && p.isLinkSound:
+		return warning("", "%s; it %s", said, course.does).causedBy(unknownCause(p.nextStep())).as(reasonUnanswered)
 	case way.output != "" && p.Name == arpRequest:
-		return failed(course.beyond, "%s; it %s", said, course.does)
+		return failed(course.beyond, "%s; it %s", said, course.does).as(reasonUnanswered)
 	case way.output != "":
-		return warning(course.beyond, "%s; it %s", said, course.does)
+		return warning(course.beyond, "%s; it %s", said, course.does).as(reasonUnanswered)
 	}
 	return newResult(Unknown, "to see whether OVN drops it, run this where OVN's tools are: "+plaintext.ShellLine(p.Command), said)
+}
+
+// nextStep says what to look at if the packet has no answer, although another one has.
+func (p Packet) nextStep() string {
+	switch p.Name {
+	case arpRequest:
+		return "another packet is answered, so check that host, and ARP inspection on the switch"
+	case echoRequest:
+		return "nothing if that host ignores pings; otherwise check the pod's own firewall and routes, and filters for IP on the way"
+	}
+	return "nothing if the server ignores DHCPINFORM, as some do; otherwise check that it is running"
 }
 
 // who names the stations that answered.

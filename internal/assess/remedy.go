@@ -54,8 +54,12 @@ func (a *attachment) changeNetwork(setting string) string {
 
 // mapBridge returns the remedy for a node without a bridge mapping.
 func (a *attachment) mapBridge(node, physicalNetwork string) string {
-	return fmt.Sprintf("on node %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (if NMState manages the mappings, add it there). If the name is wrong, %s",
-		node, physicalNetwork, a.changeNetwork("physicalNetworkName"))
+	where := "node " + node
+	if a.Subject == nil { // "trace network" prints one remedy for all nodes with the fault.
+		where = "the node"
+	}
+	return fmt.Sprintf("on %s, map it to an existing bridge: ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=EXISTING,%s:BRIDGE (if NMState manages the mappings, add it there). If the name is wrong, %s",
+		where, physicalNetwork, a.changeNetwork("physicalNetworkName"))
 }
 
 // recreate returns the remedy that has the container runtime attach the pod again. Restarting a container doesn't.
@@ -70,8 +74,11 @@ func (a *attachment) recreate() string {
 // follows from the plugin type, so a misspelt type looks like a stopped daemon.
 func (a *attachment) reachDaemon() string {
 	const running = `check that "ovn-dhcp-ipam node" is running there: see its log, and the nodeSelector and tolerations of its DaemonSet`
+	if a.Controller != nil && a.Controller.PluginType == a.PluginType {
+		return running
+	}
 	if nadconfig.StandardType(a.PluginType) {
-		return fmt.Sprintf("%s. If it is running, compare its --plugin-type with the network's type, %q", running, a.PluginType)
+		return fmt.Sprintf("%s. If it is running, compare its --plugin-type with the network's type, %q, and change the NAD's type to the daemon's", running, a.PluginType)
 	}
 	return fmt.Sprintf("if %q is not the daemon's --plugin-type, %s. Otherwise, %s", a.PluginType, a.changeNetwork("type"), running)
 }

@@ -21,6 +21,8 @@ const (
 	enableIPv4
 	enableIPv6
 	enableLearning
+	changeVLAN
+	changePluginType
 	remedyKinds // counts the others
 )
 
@@ -41,6 +43,8 @@ var remedyCatalogue = [remedyKinds]struct {
 	enableIPv4:        {"enable-ipv4", true},
 	enableIPv6:        {"enable-ipv6", true},
 	enableLearning:    {"enable-learning", true},
+	changeVLAN:        {"change-vlan", false},
+	changePluginType:  {"change-plugin-type", false},
 }
 
 // RemedyNames returns the names of all remedies that can be applied.

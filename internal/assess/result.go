@@ -62,6 +62,12 @@ func (r Result) withImpact(impact finding.Impact) Result {
 	return r
 }
 
+// alsoSeen returns the result with a further observation.
+func (r Result) alsoSeen(format string, args ...any) Result {
+	r.Observations = append(slices.Clip(r.Observations), finding.Observation{Text: fmt.Sprintf(format, args...)})
+	return r
+}
+
 // withRemedies returns the result with further remedies.
 func (r Result) withRemedies(remedies ...finding.Remedy) Result {
 	r.Remedies = slices.Concat(r.Remedies, remedies)

@@ -4,10 +4,7 @@
 package assess
 
 import (
-	"fmt"
-	"maps"
-	"net/netip"
-	"slices"
+	"cmp"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
@@ -41,65 +38,6 @@ func (a *attachment) afterLoss(f Result) Result {
 	return f
 }
 
-func (a *attachment) servers() Result {
-	if a.Node == nil {
-		return unknown(notAsked)
-	}
-	if a.conf == nil || a.Node.MappingError != "" || a.Node.VSwitchError != "" {
-		return pending("the network can't be reached")
-	}
-	servers := a.Node.Servers
-	if servers.Error != "" {
-		return unknown("can't look for DHCP servers: %s", servers.Error)
-	}
-	where := segment(a.conf.PhysicalNetworkName, a.conf.VLANID)
-	var offering, others []string
-	subnets := map[netip.Prefix]bool{}
-	for _, s := range servers.Servers {
-		if !s.Offer.IsValid() {
-			others = append(others, s.Address.String())
-			continue
-		}
-		offering = append(offering, fmt.Sprintf("%s offers an address in %s", s.Address, s.Offer.Masked()))
-		subnets[s.Offer.Masked()] = true
-	}
-	all := strings.Join(offering, "; ")
-	isCutOff := a.measured().Reason == podevent.SiteUnreachable
-	switch {
-	case len(subnets) > 1:
-		return failed("find the server that doesn't belong there by its address, and take it off the network",
-			"%d DHCP servers with different subnets answer on %s: %s", len(offering), where, all)
-	case len(offering) > 1:
-		return warning("check that their address ranges don't overlap, or that they share their leases; otherwise two clients can get the same address", "%d DHCP servers answer on %s: %s", len(offering), where, all)
-	case len(offering) == 1:
-		return ok("%s", all)
-	case a.hasAddress() && len(others) > 0:
-		return ok("%s answers, but offers no address to unknown clients", strings.Join(others, ", "))
-	case a.hasAddress() && isCutOff:
-		return unknown("not checked: the node doesn't reach the site")
-	case a.hasAddress():
-		return warning("nothing if it ignores unknown clients; otherwise check that the DHCP server is running; "+a.outcomeOfExpiry(), "no DHCP server answers on %s now", where)
-	case len(others) > 0:
-		return failed("enlarge its address range, or shorten its leases; if it serves only known clients, add "+a.macText()+" to them",
-			"DHCP server %s answers on %s, but offers no address: its pool is full, or it serves only known clients", strings.Join(others, ", "), where)
-	case isCutOff:
-		return failedBy(a.measured())
-	case len(a.Node.Elsewhere) > 0 && a.Node.LeaseHolder == nil && !a.siteAnswers():
-		var found []string
-		for _, vlan := range slices.Sorted(maps.Keys(a.Node.Elsewhere)) {
-			for _, s := range a.Node.Elsewhere[vlan].Servers {
-				found = append(found, fmt.Sprintf("%s on %s", s.Address, segment(a.conf.PhysicalNetworkName, vlan)))
-			}
-		}
-		remedy := "add the VLAN to the node's switch port, or " + a.changeNetwork("vlanID")
-		if trunk.IsVLAN(a.Interface) {
-			remedy = "check the VLAN's DHCP server, or set ipam.ipv4 to static if it has none; otherwise " + remedy
-		}
-		return failed(remedy, "wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", where, strings.Join(found, "; "))
-	}
-	return a.silentServer(where)
-}
-
 // outcomeOfExpiry says what happens to the address if no server renews its lease.
 func (a *attachment) outcomeOfExpiry() string {
 	switch d := a.entry.DHCP; {
@@ -116,27 +54,6 @@ func (a *attachment) siteAnswers() bool {
 	return a.measured().Verdict == sitereport.Reachable || a.measured().Reason == podevent.LargePacketsLost
 }
 
-// silentServer narrows down why no DHCP server answers a new client, by what other workloads on the node can do.
-func (a *attachment) silentServer(where string) Result {
-	j := SiteJudgement{Evidence: "no DHCP server answers on " + where}
-	unknownClient := UnknownClient
-	unknownClient.Remedy = "register " + a.macText() + " with the server"
-	switch holder := a.Node.LeaseHolder; {
-	case holder != nil && len(holder.From) > 0:
-		j.Evidence = fmt.Sprintf("DHCP server %s answers another pod on the node, but ignores %s", holder.From[0], a.macText())
-		j.Causes = []Cause{unknownClient, MACFilter}
-	case a.siteAnswers():
-		j.Evidence += " to a new client, although the site answers other workloads on the node"
-		j.Causes = []Cause{unknownClient, ServerDown, MACFilter}
-	default:
-		server := ServerDown
-		server.Text += ", or serves only known MAC addresses"
-		server.Remedy += ", or " + unknownClient.Remedy
-		j.Causes = []Cause{server, SwitchPort, MACFilter}
-	}
-	return failed("", "%s", j.Evidence).causedBy(j.Causes...)
-}
-
 // macText names the attachment's MAC address, which a failed ADD has taken out of the annotation again.
 func (a *attachment) macText() string {
 	mac := a.entry.MAC.String()
@@ -144,4 +61,85 @@ func (a *attachment) macText() string {
 		mac = a.add.MAC
 	}
 	return strings.TrimSpace("the pod's MAC address " + mac)
+}
+
+func (a *attachment) servers() Result {
+	switch {
+	case a.Node == nil:
+		return unknown(notAsked)
+	case a.conf == nil || a.Node.MappingError != "" || a.Node.VSwitchError != "":
+		return pending("the network can't be reached")
+	case a.Node.Servers.Error != "":
+		return unknown("can't look for DHCP servers: %s", a.Node.Servers.Error)
+	}
+	f := a.serverFacts()
+	f.client = a.dhcpClient()
+	other := a.leaseWithNeighbor()
+	f.neighbor = other.Neighbor
+	f.neighborIsBorrowed = true
+	for _, n := range a.Compared {
+		if n.Name != a.Node.Name {
+			f.others.add(n, true)
+			continue
+		}
+		f.siteAnswers = f.siteAnswers || n.hasNeighbor()
+		f.lacksNeighbor = n.lacksNeighbor()
+		f.cutOff = cmp.Or(f.cutOff, attachmentOf(a.now, Evidence{Node: n}).cutOff())
+	}
+	if f.others == (nodesSummary{}) && other.ReachesSite && other.Node != a.Node.Name { // The entry stands in for that node's answer.
+		f.others.connected = 1
+	}
+	return f.judge()
+}
+
+// serverFacts returns the facts that both traces have from one node and the controller.
+func (a *attachment) serverFacts() serverFacts {
+	n := a.Node
+	f := serverFacts{
+		conf: a.conf, network: a.Evidence, hasSurveyed: true, answers: n.Servers.Servers, elsewhere: n.Elsewhere,
+		holdersServer: n.holdersServer(), siteAnswers: a.siteAnswers(), cutOff: a.cutOff(),
+	}
+	if n.LeaseHolder != nil {
+		f.leaseNode = n.Name
+	}
+	for _, lease := range a.otherLeases() {
+		f.leaseNode = cmp.Or(f.leaseNode, lease.Node)
+	}
+	return f
+}
+
+// cutOff returns the finding about a node that doesn't reach the site, or nil.
+func (a *attachment) cutOff() *Result {
+	if a.measured().Reason != podevent.SiteUnreachable {
+		return nil
+	}
+	return new(failedBy(a.measured()))
+}
+
+// dhcpClient describes the attachment as a client of the servers.
+func (a *attachment) dhcpClient() dhcpClient {
+	d := a.entry.DHCP
+	var exchange Exchange
+	if a.add != nil && a.add.DHCP != nil {
+		exchange = *a.add.DHCP
+	}
+	c := dhcpClient{
+		macText:         a.macText(),
+		isVM:            podnet.VMName(a.Subject) != "",
+		isStarting:      a.add != nil,
+		isOnTrunk:       trunk.IsVLAN(a.Interface),
+		isAnswered:      exchange.Refusals > 0 || exchange.Conflict != "" || exchange.Mismatch != "",
+		former:          cmp.Or(a.entry.Leased().Addr(), d.Renewal.Lapsed, d.Former, exchange.Former),
+		outcomeOfExpiry: a.outcomeOfExpiry(),
+	}
+	c.wasServed = c.former.IsValid() || d.State == podnet.StateLost && !a.awaitsFirstLease()
+	c.isAskedFor = c.isStarting || !c.isVM || d.Answer != nil
+	isRetrying := a.add != nil && a.add.DHCP != nil && a.add.Ended.IsZero()
+	switch {
+	case a.hasAddress():
+		c.need = needsRenewals
+	case isRetrying || lookAtLease(a).hasFailed():
+		c.need = needsLease
+	}
+	return c
 }

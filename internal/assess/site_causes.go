@@ -33,8 +33,8 @@ var (
 
 // These causes keep a client from getting a lease.
 var (
-	ServerDown    = Cause{"server-down", "the DHCP server or its relay is down, or doesn't serve this VLAN", "check that the DHCP server is running, and that its relay serves this network"}
-	UnknownClient = Cause{"unknown-client", "the DHCP server serves only known MAC addresses", "register the MAC address with the server"}
+	ServerDown = Cause{"server-down", "the DHCP server or its relay is down, or doesn't serve this VLAN", "check that the DHCP server is running, and that its relay serves this network"}
+	NoAddress  = Cause{"no-address", "the DHCP server serves only known MAC addresses, or its pool is full", "register the MAC address with the server, or enlarge its pool"}
 )
 
 // These causes are those of a layer2 network.

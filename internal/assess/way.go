@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 )
 
 // way is what ovn-trace says about a packet.
@@ -45,6 +47,14 @@ func parseWay(trace string, ports ...string) (w way) {
 		}
 	}
 	return w
+}
+
+// impact returns what a dropped packet means. A policy that drops it does what it was written for.
+func (w way) impact() finding.Impact {
+	if table, _, _ := strings.Cut(w.dropped, ":"); strings.Contains(table, "acl") {
+		return finding.Advice
+	}
+	return finding.Outage
 }
 
 // remedy returns what to do about a packet that is dropped.

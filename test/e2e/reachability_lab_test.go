@@ -223,7 +223,7 @@ func TestServerKnowsOnlySomeMACs(t *testing.T) {
 	}
 	w.callCNI(0, add("known", known))
 	w.assertCallFails(0, add("unknown", unknown), types.ErrTryAgainLater)
-	w.waitForReport(0, w.traceArgsOn(0, "unknown", 0), "answers another pod on the node", assess.UnknownClient.Text, unknown)
+	w.waitForReport(0, w.traceArgsOn(0, "unknown", 0), "answers another pod on the node", assess.NoAddress.Text, unknown)
 }
 
 // TestSiteThatNeverAnswers has a gateway that ignores ARP from the start.

@@ -85,7 +85,6 @@ func TestTrace(t *testing.T) {
 		{"server silent", w.causeSilentServer, "DHCP server", "no DHCP server answers on physical network physnet, untagged"},
 		{"wrong VLAN", w.causeWrongVLAN, "DHCP server", "wrong VLAN? No DHCP server answers on physical network physnet, VLAN 77, but one does elsewhere: 10.1.192.1 on physical network physnet, untagged"},
 		{"pool exhausted", w.causeFullPool, "DHCP server", "pool is full"},
-		{"second server", w.causeSecondServer, "DHCP server", "2 DHCP servers with different subnets"},
 		{"NAK", w.causeNAK, "lease", "not for you"},
 		{"address claimed twice", w.causeDuplicateAddress, "address", "AddressInUse"},
 		{"NAD refused", w.causeRejectedNAD, "network", "subnets"},

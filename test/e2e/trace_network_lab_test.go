@@ -35,7 +35,7 @@ func TestTraceNetwork(t *testing.T) {
 		out, err := w.traceNetworkCommand("lan").CombinedOutput()
 		for _, want := range []string{
 			`node1 +ok +br-ex +10.1.192.1 +1500 +0`, `node2 +FAILED +br-ex +none \(!\) +1500`, `node3 +FAILED +br-ex +10.1.192.1 +1400 \(!\)`,
-			"add VLAN 310 to the node's switch port", "uplink phys0 has MTU 1400", "failed on 2 of 3 nodes",
+			"add VLAN 310 to the node's switch port", "because phys0 has MTU 1400", "failed on 2 of 3 nodes",
 		} {
 			if err == nil || !regexp.MustCompile(want).Match(out) {
 				return fmt.Sprintf("want an error and %q: %v:\n%s", want, err, out)
@@ -94,7 +94,7 @@ func (w *world) testTraceNetworkAfterPods() {
 	w.t.Helper()
 	w.setUplinkMTU(1, "under0", 1450)
 	w.waitForNetworkVerdicts("lan", "ok failed")
-	w.waitForReport(0, w.traceNetworkArgs("lan"), "10.2.0.2      1442", "10.2.0.2      1392 (!)", "raise the MTU between the nodes to 1458")
+	w.waitForReport(0, w.traceNetworkArgs("lan"), "10.2.0.2      1442", "10.2.0.2      1392 (!)", "of the network behind it to 1458")
 	w.setUplinkMTU(1, "under0", 1500)
 }
 

@@ -151,7 +151,7 @@ func (c *traceCommand) runNetwork(ctx context.Context, args []string) error {
 	if c.output == "json" {
 		return errors.Join(printJSON(report), report.Err())
 	}
-	fmt.Print(report.Text(c.nodes.onlyProblems))
+	fmt.Print(report.Text(c.nodes.onlyProblems, outputWidth()))
 	return report.Err()
 }
 

@@ -66,7 +66,7 @@ func (d definition) parse(pluginType string) (*netcheck.Network, error) {
 	}
 	// The type names the daemon's socket, so a tenant must not choose it.
 	if pluginType == "" && !nadconfig.StandardType(config.PluginType) {
-		return nil, fmt.Errorf("%s has plugin type %.64q; if the daemons serve that type, pass it with --plugin-type", d.source(), config.PluginType)
+		return nil, fmt.Errorf("%s has plugin type %.64q; if the daemons serve that type, pass it with --plugin-type; otherwise change the NAD's type to theirs", d.source(), config.PluginType)
 	}
 	if err := config.Refusal(); err != nil {
 		return nil, fmt.Errorf("%s is rejected: %w", d.source(), err)
@@ -74,7 +74,7 @@ func (d definition) parse(pluginType string) (*netcheck.Network, error) {
 	q := trace.Question{Namespace: d.namespace, Pod: trace.NoPod, NADKey: d.key(), Network: &trace.NetworkQuestion{Name: config.Conf.Name}}
 	q.Locate(config.Conf)
 	evidence := trace.Evidence{Question: q, PluginType: config.PluginType, NADConfig: d.config, NADOwner: d.owner}
-	return &netcheck.Network{Evidence: evidence, Source: d.source(), Conf: config.Conf, Warning: config.Warning()}, nil
+	return &netcheck.Network{Evidence: evidence, Source: d.source(), Conf: config.Conf}, nil
 }
 
 // networkSearch finds the network that a name on the command line stands for.

@@ -89,7 +89,7 @@ func traceNetworkWithKubectl(t *testing.T, plane *kube.ControlPlane) {
 		"ovn-dhcp trace network lan --node windows":    `windows +FAILED.*no pod of the node daemon`,
 		"ovn-dhcp trace network lan --node other":      `node "other" not found`,
 		"ovn-dhcp trace network lan --as reader":       `may not list nodes.*error: .*pods/exec is forbidden`,
-		"ovn-dhcp trace network lan --problems":        `FAILED: controller on running\n  zone running has no working controller`,
+		"ovn-dhcp trace network lan --problems":        `zone running has no working controller.*FAILED: controller on running\n`,
 		"ovn-dhcp trace pod kube-system/web -o json":   `controller does not answer: zone running: `,
 		"ovn-dhcp trace network campus":                `ClusterUserDefinedNetwork campus is a network of OVN-Kubernetes`,
 		"__complete ovn-dhcp trace network/":           `network/campus\nnetwork/lan\n:4`,

@@ -61,7 +61,10 @@ func (d daemons) nodesFor(ctx context.Context, network *netcheck.Network, flags 
 		return nil, fmt.Errorf("namespace %s has no pod of %s (you can set the namespace with --daemon-namespace)", d.namespace, kube.NodeApp)
 	}
 	if d.pluginType == "" && network.PluginType == wire.OVNKubernetes && slices.ContainsFunc(slices.Collect(maps.Values(pods)), runsBesideOVNKubernetes) {
-		return nil, fmt.Errorf("%s is a network of OVN-Kubernetes; beside it, a network of ovn-dhcp-ipam has type %s", network.Source, installation.BesidePluginType)
+		if network.NADOwner != "" {
+			return nil, fmt.Errorf("%s is a network of OVN-Kubernetes; beside it, a network of ovn-dhcp-ipam has type %s", network.Source, installation.BesidePluginType)
+		}
+		return nil, fmt.Errorf("%s is a network of OVN-Kubernetes; for ovn-dhcp-ipam to serve it, change the NAD's type to %q", network.Source, installation.BesidePluginType)
 	}
 	nodes, err := d.selectNodes(ctx, flags, slices.Sorted(maps.Keys(pods)))
 	for i, node := range nodes {

@@ -75,6 +75,7 @@ func checkAttachments(ctx context.Context, from cluster, d daemons, o traceOptio
 		e := collect(ctx, from, d, pod, key, o.packet)
 		e.WorkingNode = findWorkingNode(ctx, d, e)
 		collectForRemedies(ctx, from, d, &e)
+		e.Compared = compareServers(ctx, d, e)
 		now := time.Now()
 		checks := assess.Trace(now, e)
 		var packets assess.Results

@@ -13,11 +13,16 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
 // progressInterval is the least time between two reports of progress.
 const progressInterval = 2 * time.Second
+
+// nodesOnOtherVLANs is the number of nodes without a server after which no further one searches other VLANs. A server there may hold
+// an address back for each of them.
+const nodesOnOtherVLANs = 3
 
 // Asker says how to ask the nodes.
 type Asker struct {
@@ -52,10 +57,11 @@ func Ask(ctx context.Context, network *Network, nodes []Node, with Asker) {
 		waiting = waiting[size:]
 	}
 	// A server may have been too busy to answer in time, which must not be reported as a missing VLAN.
-	if again := network.leftOut(nodes); len(again) > 0 && ctx.Err() == nil {
-		r.Progress(fmt.Sprintf("checking %s again, for lack of a reply", count(len(again), "node")))
+	if again := network.LeftOut(nodes); len(again) > 0 && ctx.Err() == nil {
+		r.Progress(fmt.Sprintf("checking %s again, for lack of a reply", plaintext.Count(len(again), "node")))
 		r.separate = true
 		r.done = 0
+		r.unserved = 0
 		r.total = len(again)
 		r.askAll(ctx, again)
 	}
@@ -71,6 +77,7 @@ type run struct {
 	gateway     netip.Addr   // that of the offer
 	separate    bool         // nodes no longer ask for the offered address
 	clients     map[int]bool // the numbers of the DHCP clients that are asking now
+	unserved    int          // counts the nodes that no server has answered
 	done, total int
 	reported    time.Time
 }
@@ -92,8 +99,9 @@ func (r *run) askAll(ctx context.Context, nodes []*Node) {
 
 func (r *run) ask(ctx context.Context, node *Node) {
 	r.mu.Lock()
-	q := r.network.questionFor(node.Name)
+	q := r.network.QuestionFor(node.Name)
 	q.Network.OfferedGateway = r.gateway
+	q.Network.OtherVLANs = r.unserved < nodesOnOtherVLANs
 	if !r.separate {
 		q.Network.Offered = r.offered
 	}
@@ -112,14 +120,8 @@ func (r *run) ask(ctx context.Context, node *Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.clients, q.Network.Client)
-	for _, s := range node.servers() {
-		if s.Offer.IsValid() && !r.offered.IsValid() {
-			r.offered = s.Offer.Addr()
-			r.gateway = s.Gateway
-		}
-	}
-	if q.Network.Offered.IsValid() && len(node.servers()) > 0 && !node.hasOffer() {
-		r.separate = true
+	if node.Answer != nil && node.Answer.MappingError == "" {
+		r.noteServers(q, node.Answer.Servers.Servers)
 	}
 	r.done++
 	if time.Since(r.reported) >= progressInterval && r.done < r.total {
@@ -128,26 +130,16 @@ func (r *run) ask(ctx context.Context, node *Node) {
 	}
 }
 
-// leftOut returns the nodes that have asked in vain for a reply that another node has got.
-func (n *Network) leftOut(nodes []Node) (out []*Node) {
-	serverReplies := slices.ContainsFunc(nodes, func(node Node) bool { return len(node.servers()) > 0 })
-	serverOffers := slices.ContainsFunc(nodes, Node.hasOffer)
-	neighborReplies := slices.ContainsFunc(nodes, func(node Node) bool { return len(node.neighbors()) > 0 })
-	for i, node := range nodes {
-		if node.Answer == nil || node.Answer.VSwitchError != "" {
-			continue
-		}
-		onVLAN := node.Answer.Bridge != ""
-		hasSurveyed := onVLAN
-		if n.isLayer2() {
-			hasSurveyed = !n.lacksNodePort(node.Name)
-		}
-		lacksServer := hasSurveyed && len(node.servers()) == 0
-		lacksNeighbor := onVLAN && len(node.neighbors()) == 0 && (n.isLayer2() || lacksServer)
-		lacksOffer := hasSurveyed && !node.hasOffer()
-		if serverReplies && lacksServer || serverOffers && lacksOffer || neighborReplies && lacksNeighbor {
-			out = append(out, &nodes[i])
-		}
+// noteServers adapts the next questions to the servers that have answered one node.
+func (r *run) noteServers(q trace.Question, servers []trace.Server) {
+	i := slices.IndexFunc(servers, func(s trace.Server) bool { return s.Offer.IsValid() })
+	switch {
+	case len(servers) == 0:
+		r.unserved++
+	case i < 0 && q.Network.Offered.IsValid():
+		r.separate = true
+	case i >= 0 && !r.offered.IsValid():
+		r.offered = servers[i].Offer.Addr()
+		r.gateway = servers[i].Gateway
 	}
-	return out
 }

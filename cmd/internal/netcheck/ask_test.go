@@ -71,7 +71,7 @@ func TestAskLargeCluster(t *testing.T) {
 		if asked["node1"] != 2 || asked["node2"] != 1 || asked["node77"] != 1 {
 			t.Errorf("node1, node2 and node77 were asked %d, %d and %d times, want 2, 1 and 1", asked["node1"], asked["node2"], asked["node77"])
 		}
-		text := Diagnose(network, nodes).Text(true)
+		text := Diagnose(network, nodes).Text(true, 160)
 		for _, want := range []string{"DHCP server on node1\n", "node daemon on node77\n", "timed out after 15s", "498 ok, 2 failed"} {
 			if !strings.Contains(text, want) {
 				t.Errorf("want %q:\n%s", want, text)
@@ -91,7 +91,7 @@ func TestQuestionsOnLayer2(t *testing.T) {
 		vlan       int
 		noNodePort bool
 	}{"node2": {310, false}, "node3": {0, false}, "node4": {0, true}} {
-		q := network.questionFor(node)
+		q := network.QuestionFor(node)
 		if q.VLAN != want.vlan || (q.PhysicalNetwork != "") != (want.vlan != 0) || q.Network.NoNodePort != want.noNodePort || q.Check() != nil {
 			t.Errorf("%s is asked %+v, %+v: %v", node, q, q.Network, q.Check())
 		}
@@ -117,7 +117,7 @@ func TestAskServerThatPingsEachTime(t *testing.T) {
 				return &answer, nil
 			},
 		})
-		if text := Diagnose(network, nodes).Text(true); !strings.HasSuffix(text, "40 nodes: 40 ok\n") {
+		if text := Diagnose(network, nodes).Text(true, 160); !strings.HasSuffix(text, "40 nodes: 40 ok\n") {
 			t.Errorf("%s:\n%s", name, text)
 		}
 	}

@@ -36,6 +36,7 @@ func newNetwork(t *testing.T, settings string) *Network {
 	n.Question = trace.Question{Namespace: "shop", Pod: trace.NoPod, NADKey: "shop/lan"}
 	n.Locate(conf)
 	n.NADConfig = config
+	n.PluginType = conf.Type
 	n.Controller = &trace.Controller{
 		Network: &trace.ControllerNetwork{NodePorts: []string{"node1", "node2", "node3"}},
 		Uplink:  &trace.Uplink{Gateways: []trace.GatewayNode{{Name: "node1", Active: true}, {Name: "node2"}}},
@@ -51,16 +52,17 @@ func offer(server, address string) trace.Server {
 func healthyNodes(network *Network, n int) (nodes []Node) {
 	for i := range n {
 		name := fmt.Sprint("node", i+1)
+		isGatewayNode := network.Overlay != nil && i < 2
 		a := &trace.Node{Name: name, Ports: &trace.PortUsage{Count: 3, Limit: 100, Enforced: true}, Network: &trace.NodeNetwork{}}
-		if !network.isLayer2() || network.isGatewayNode(name) {
+		if network.Overlay == nil || isGatewayNode {
 			a.Bridge = "br-ex"
 			a.Network.Uplinks = []trace.Device{{Name: "eth1", MTU: 1500}}
 		}
-		if network.isLayer2() {
+		if network.Overlay != nil {
 			a.Network.Tunnel = &trace.Device{Name: "eth0", MTU: 1500}
 			a.Network.TunnelOverhead = 58
 		}
-		if network.IPv6Only || network.isGatewayNode(name) {
+		if network.IPv6Only || isGatewayNode {
 			a.Network.Neighbors = []netip.Addr{gateway}
 		}
 		if network.ExpectsServer() {
@@ -129,21 +131,21 @@ func TestDiagnose(t *testing.T) {
 		{"without a server, VLAN missing", staticConfig, []change{staticRanges(gateway), on(1, neighbor), on(3, neighbor)}, "ok failed ok", "add VLAN 310", true},
 		{"without a server, silent gateway", staticConfig, []change{staticRanges(gateway)}, "failed failed failed", "10.2.0.1 doesn't answer ARP", true},
 		{"without a server or a gateway", staticConfig, nil, "unknown unknown unknown", "--gateway", false},
-		{"static addresses and leases", localnetConfig, []change{staticRanges(gateway), everywhere(noServer), everywhere(neighbor), on(1, hasLeases)}, "failed failed failed", "although pods have leases", true},
+		{"static addresses and leases", localnetConfig, []change{staticRanges(gateway), everywhere(noServer), everywhere(neighbor), on(1, hasLeases)}, "failed failed failed", "a workload on node node1 has got a lease", true},
 		{"server ignores unknown clients", localnetConfig, []change{func(n *Network, _ []Node) { n.Gateway = gateway }, everywhere(noServer), everywhere(neighbor), on(1, hasLeases)}, "warning warning warning", "the node has the VLAN", false},
 		{"static addresses, VLAN missing", localnetConfig, []change{staticRanges(gateway), everywhere(noServer), on(1, neighbor), on(3, neighbor)}, "warning failed warning", "add VLAN 310", true},
-		{"static addresses, silent gateway", localnetConfig, []change{staticRanges(gateway), everywhere(noServer)}, "failed failed failed", "nor gateway 10.2.0.1", true},
+		{"static addresses, silent gateway", localnetConfig, []change{staticRanges(gateway), everywhere(noServer)}, "failed failed failed", "10.2.0.1 doesn't answer ARP either", true},
 		{"static addresses without a gateway", localnetConfig, []change{staticRanges(netip.Addr{}), everywhere(noServer)}, "unknown unknown unknown", "--gateway", false},
 		{"known clients only", localnetConfig, []change{everywhere(servers(trace.Server{Address: gateway})), on(2, noServer)}, "warning failed warning", "offers no address to an unknown client", true},
-		{"two servers", localnetConfig, []change{everywhere(servers(offer("10.1.9.2", "10.1.0.7/24"), offer("10.1.9.3", "10.1.0.200/24")))}, "warning warning warning", "10.1.9.2, 10.1.9.3", false},
-		{"rogue server", localnetConfig, []change{on(3, servers(offer("10.1.9.2", "10.1.0.7/24"), offer("192.168.0.1", "192.168.0.9/24")))}, "ok ok failed", "different subnets", true},
+		{"two servers", localnetConfig, []change{everywhere(servers(offer("10.1.9.2", "10.1.0.7/24"), offer("10.1.9.3", "10.1.0.200/24")))}, "ok ok ok", "10.1.9.2, 10.1.9.3", false},
+		{"two subnets", localnetConfig, []change{on(3, servers(offer("10.1.9.2", "10.1.0.7/24"), offer("192.168.0.1", "192.168.0.9/24")))}, "ok ok warning", "different subnets", false},
 		{"another VLAN on one node", localnetConfig, []change{on(1, servers(offer("192.168.0.1", "192.168.0.9/24")))}, "warning ok ok", "but on most nodes 10.1.9.2", false},
 		{"one server with two subnets", localnetConfig, []change{on(1, servers(offer("10.1.9.2", "10.7.0.9/24")))}, "ok ok ok", "3 nodes: 3 ok", false},
 		{"can't send", localnetConfig, []change{on(2, func(a *trace.Node) { a.Servers = trace.Servers{Error: "no port"} })}, "ok failed ok", "can't send on the VLAN: no port", true},
 		{"no mapping", localnetConfig, []change{on(2, unmapped)}, "ok failed ok", "physnet:BRIDGE", true},
 		{"control plane", localnetConfig, []change{on(2, unmapped), second(func(n *Node) { n.ControlPlane = true })}, "ok skipped ok", "control plane node", false},
 		{"named control plane", localnetConfig, []change{on(2, unmapped), second(func(n *Node) { n.ControlPlane, n.Required = true, true })}, "ok failed ok", "physnet:BRIDGE", true},
-		{"small MTU", localnetConfig, []change{on(3, uplinks(trace.Device{Name: "eth1", MTU: 1400}))}, "ok ok failed", "uplink eth1 has MTU 1400, less than the network's 1500", true},
+		{"small MTU", localnetConfig, []change{on(3, uplinks(trace.Device{Name: "eth1", MTU: 1400}))}, "ok ok failed", "because eth1 has MTU 1400", true},
 		{"small MTU with option 26", localnetConfig, []change{everywhere(servers(smallOffer)), on(3, uplinks(trace.Device{Name: "eth1", MTU: 1400}))}, "ok ok warning", "server's MTU of 1400", false},
 		{"one of two ports is small", localnetConfig, []change{on(3, uplinks(trace.Device{Name: "eth1", MTU: 9000}, trace.Device{Name: "veth", MTU: 1400}))}, "ok ok warning", "port veth has MTU 1400", false},
 		{"uplink down", localnetConfig, []change{on(3, noServer), on(3, uplinks(trace.Device{Name: "eth1", MTU: 1500, Down: true}))}, "ok ok failed", "uplink eth1 is down", true},
@@ -170,7 +172,7 @@ func TestDiagnose(t *testing.T) {
 		{"layer2, next hop ignores probes", layer2Config, []change{everywhere(noNeighbor)}, "unknown unknown ok", "answers no ARP probe", false},
 		{"layer2, no uplink", layer2Config, []change{everywhere(noNeighbor), everywhere(noServer)}, "failed failed failed", "the site must provide", true},
 		{"layer2, broken tunnel", layer2Config, []change{on(3, noServer)}, "ok ok failed", "UDP port 6081", true},
-		{"layer2, small tunnel", layer2Config, []change{on(3, func(a *trace.Node) { a.Network.Tunnel.MTU = 1450 })}, "ok ok failed", "raise the MTU between the nodes to 1458", true},
+		{"layer2, small tunnel", layer2Config, []change{on(3, func(a *trace.Node) { a.Network.Tunnel.MTU = 1450 })}, "ok ok failed", "of the network behind it to 1458", true},
 		{"layer2, wrong scope", layer2Config, []change{everywhere(servers(offer("10.1.9.2", "10.1.0.7/16")))}, "failed failed failed", "wrong subnet mask", true},
 		{"layer2, no pod yet", layer2Config, []change{everywhere(noServer), func(n *Network, _ []Node) { n.Controller.Network.NodePorts = nil }}, "ok ok ok", "start a pod on the network", false},
 		{"layer2, no active gateway", layer2Config, []change{func(n *Network, _ []Node) { n.Controller.Uplink.Gateways[0].Active = false }}, "ok ok ok", "FAILED: gateway node", true},
@@ -186,7 +188,7 @@ func TestDiagnose(t *testing.T) {
 			for _, node := range report.Nodes {
 				verdicts = append(verdicts, string(node.Verdict))
 			}
-			text := report.Text(false)
+			text := report.Text(false, 1000)
 			if got := strings.Join(verdicts, " "); got != test.verdicts || !strings.Contains(text, test.text) || (report.Err() != nil) != test.fails {
 				t.Errorf("got %s and error %v, want %s and %q:\n%s", got, report.Err(), test.verdicts, test.text, text)
 			}
@@ -205,9 +207,9 @@ func TestTextOfLargeCluster(t *testing.T) {
 	}
 	report := Diagnose(network, nodes)
 	for onlyProblems, rows := range map[bool]int{false: 500, true: 200} {
-		text := report.Text(onlyProblems)
+		text := report.Text(onlyProblems, 160)
 		lines := slices.Collect(strings.Lines(text))
-		if got := strings.Count(text, "\nnode"); got != rows || len(lines) > rows+15 {
+		if got := strings.Count(text, "\nnode"); got != rows || len(lines) > rows+25 {
 			t.Errorf("got %d rows in %d lines, want %d rows:\n%s", got, len(lines), rows, text)
 		}
 		if strings.Count(text, " and 95 more\n") != 2 || lines[len(lines)-1] != "500 nodes: 300 ok, 200 failed\n" {
@@ -220,11 +222,11 @@ func TestTextStaysPlain(t *testing.T) {
 	hostile := "\x1b[2J\nforged\t" + strings.Repeat("x", 100000)
 	network := newNetwork(t, localnetConfig)
 	network.Source = hostile
-	network.Warning = hostile
+	network.Controller.ZoneError = hostile
 	nodes := healthyNodes(network, 2)
 	nodes[0].Answer.Bridge = hostile
 	nodes[1].Answer.MappingError = hostile
-	text := Diagnose(network, nodes).Text(false)
+	text := Diagnose(network, nodes).Text(false, 160)
 	if strings.Contains(text, "\x1b") || strings.Contains(text, "\nforged") || len(text) > 10000 {
 		t.Errorf("got %d bytes: %.500q", len(text), text)
 	}

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -22,23 +22,32 @@ const (
 	maxNamed = 5
 )
 
-// Text returns the report for people: a row for each node, each problem once with its remedy, and a summary. With
-// onlyProblems, the table leaves out the nodes that have passed or were skipped.
-func (r Report) Text(onlyProblems bool) string {
-	where := vlanName(r.PhysicalNetwork, r.VLAN)
-	if r.Topology == podnet.TopologyLayer2 {
-		where = "layer2, with its uplink on " + where
+// Text returns the report for a terminal: a row for each node, each problem once, and last the conclusion. With onlyProblems, the
+// table leaves out the nodes that have passed or were skipped.
+func (r Report) Text(onlyProblems bool, width int) string {
+	var notes, findings, conclusion string
+	for _, p := range r.problems() {
+		if p.Verdict != trace.Failed && p.Verdict != trace.Warning {
+			notes += p.note(width)
+			continue
+		}
+		findings += finding.Text([]finding.Finding{p.finding()}, r.time, width)
+		conclusion += plaintext.Wrap("", p.heading(), width)
 	}
-	parts := []string{line("network %s (%s)", r.Network, r.Source) + line("%s, MTU %d", where, r.MTU), r.table(onlyProblems)}
-	problems := r.problems()
-	for _, p := range problems {
-		parts = append(parts, p.text())
-	}
-	if slices.ContainsFunc(problems, func(p *problem) bool { return p.Place == placeServer || p.Place == placeHop }) {
-		parts = append(parts, trace.NeedsText(r.Needs))
-	}
-	parts = append(parts, r.summary())
+	header := line("network %s (%s)", r.Network, r.Source) + line("%s, MTU %d", r.checked.Location, r.MTU)
+	parts := []string{header, r.table(onlyProblems), notes, r.needs(width), strings.TrimPrefix(findings, "\n"), conclusion + r.summary()}
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n")
+}
+
+func (r Report) needs(width int) string {
+	if len(r.Needs) == 0 || !slices.ContainsFunc(r.problems(), (*problem).IsAboutSite) {
+		return ""
+	}
+	text := "the site must provide\n"
+	for _, need := range r.Needs {
+		text += plaintext.Wrap("  * ", need, width)
+	}
+	return text
 }
 
 func (r Report) table(onlyProblems bool) string {
@@ -51,14 +60,14 @@ func (r Report) table(onlyProblems bool) string {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 0, 3, ' ', 0)
 	cells := []string{"NODE", "RESULT"}
-	for _, c := range r.columns {
-		cells = append(cells, c.heading)
+	for _, c := range r.checked.Columns {
+		cells = append(cells, c.Heading)
 	}
 	fmt.Fprintln(w, strings.Join(cells, "\t"))
 	for _, row := range rows {
 		cells = []string{plaintext.Line(row.Node), mark(row.Verdict)}
-		for _, c := range r.columns {
-			cells = append(cells, row.cell(c.place))
+		for _, c := range r.checked.Columns {
+			cells = append(cells, row.cell(c.Place))
 		}
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
@@ -82,59 +91,6 @@ func (n NodeReport) cell(place string) string {
 	return cmp.Or(value, "-")
 }
 
-// problem is a finding, and the nodes that have one with the same place, verdict and remedy.
-type problem struct {
-	Finding
-	nodes []string
-	// varies says that the nodes' evidence differs. Finding has that of the first.
-	varies bool
-}
-
-// problems returns what has not passed, the worst first.
-func (r Report) problems() (all []*problem) {
-	for _, f := range r.Findings {
-		if f.Verdict != trace.OK {
-			all = append(all, &problem{Finding: f})
-		}
-	}
-	groups := map[trace.Finding]*problem{}
-	for _, node := range r.Nodes {
-		for _, f := range node.Findings {
-			if f.Verdict == trace.OK || f.Verdict == trace.Skipped && node.Verdict != trace.Skipped {
-				continue
-			}
-			key := trace.Finding{Place: f.Place, Verdict: f.Verdict, Remedy: f.Remedy}
-			if groups[key] == nil {
-				groups[key] = &problem{Finding: f}
-				all = append(all, groups[key])
-			}
-			p := groups[key]
-			p.nodes = append(p.nodes, node.Node)
-			p.varies = p.varies || p.Evidence != f.Evidence
-		}
-	}
-	slices.SortStableFunc(all, func(a, b *problem) int {
-		return slices.Index(bySeverity, a.Verdict) - slices.Index(bySeverity, b.Verdict)
-	})
-	return all
-}
-
-func (p *problem) text() string {
-	text := line("%s: %s", mark(p.Verdict), p.Place)
-	if len(p.nodes) > 0 {
-		text = line("%s: %s on %s", mark(p.Verdict), p.Place, firstFew(p.nodes, maxNamed))
-	}
-	if p.varies {
-		text += line("  on %s: %s (-o json has the other nodes)", p.nodes[0], p.Evidence)
-	} else {
-		text += line("  %s", p.Evidence)
-	}
-	if p.Remedy != "" {
-		text += line("  what to do: %s", p.Remedy)
-	}
-	return text
-}
-
 func (r Report) summary() string {
 	counts := r.counts()
 	var parts []string
@@ -146,7 +102,7 @@ func (r Report) summary() string {
 	if len(parts) == 0 {
 		return ""
 	}
-	return line("%s: %s", count(len(r.Nodes), "node"), strings.Join(parts, ", "))
+	return line("%s: %s", plaintext.Count(len(r.Nodes), "node"), strings.Join(parts, ", "))
 }
 
 func mark(verdict trace.Verdict) string {
@@ -158,20 +114,4 @@ func mark(verdict trace.Verdict) string {
 
 func line(format string, args ...any) string {
 	return plaintext.Line(fmt.Sprintf(format, args...)) + "\n"
-}
-
-// count returns a number with a noun in the singular or plural.
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
-// firstFew lists at most limit items, and counts the rest.
-func firstFew(items []string, limit int) string {
-	if len(items) <= limit {
-		return strings.Join(items, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(items[:limit], ", "), len(items)-limit)
 }

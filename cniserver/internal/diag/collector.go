@@ -191,9 +191,7 @@ func (c *Collector) Answer(ctx context.Context, q trace.Question) (n trace.Node)
 		return n
 	}
 	if !here.IsRouted() && q.ExpectsServer() {
-		if !n.Address.IsValid() {
-			all.Go(func() { n.LeaseHolder = c.askAsLeaseHolder(ctx, here) })
-		}
+		all.Go(func() { n.LeaseHolder = c.askAsLeaseHolder(ctx, here) })
 		n.Elsewhere = c.surveyor.dhcpServersOnOtherVLANs(ctx, here, c.attachments.All())
 	}
 	return n
@@ -260,12 +258,12 @@ func (c *Collector) pluginLookupError() string {
 func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trace.Reply {
 	netns, err := podif.OpenNetns(a.Netns)
 	if err != nil {
-		return &trace.Reply{Error: err.Error()}
+		return unsent(err)
 	}
 	defer netns.Close()
 	lease, err = netns.ReachabilityTarget(a, lease)
 	if err != nil {
-		return &trace.Reply{Error: err.Error()}
+		return unsent(err)
 	}
 	if !lease.Gateway.IsValid() && !lease.Addr.Contains(lease.Server) || a.IsGranted(lease.NextHop()) {
 		return nil
@@ -275,7 +273,7 @@ func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease 
 	}
 	link, err := dhcp.OpenLink(a.Netns, a.IfName)
 	if err != nil {
-		return &trace.Reply{Error: err.Error()}
+		return unsent(err)
 	}
 	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), gatewayTimeout)
 	defer cancel()
@@ -285,7 +283,7 @@ func (c *Collector) probeGateway(ctx context.Context, a state.Attachment, lease 
 	}
 	err = errors.Join(err, link.Close())
 	if err != nil {
-		return &trace.Reply{Error: err.Error()}
+		return &trace.Reply{Error: err.Error(), Unsent: obstacleInPod(err)}
 	}
 	return &trace.Reply{From: []netip.Addr{hop}, MAC: mac.String()}
 }

@@ -32,6 +32,15 @@ func (c *Collector) checkNetwork(ctx context.Context, q trace.Question, n *trace
 		c.checkLayer2(ctx, q, n)
 	}
 	both.Wait()
+	var further panics.Group
+	defer further.Wait()
+	if q.Overlay == nil && q.ExpectsServer() && n.Bridge != "" && len(n.Servers.Servers) == 0 && n.Servers.Error == "" {
+		here := segmentOf(q, state.Attachment{})
+		further.Go(func() { n.LeaseHolder = c.askAsLeaseHolder(ctx, here) })
+		if q.Network.OtherVLANs {
+			further.Go(func() { n.Elsewhere = c.surveyor.dhcpServersOnOtherVLANs(ctx, here, c.attachments.All()) })
+		}
+	}
 	if q.Overlay == nil && n.Bridge != "" && q.Network.MTU > 0 {
 		c.examineSite(ctx, siteRequest(q, n.Servers.Servers), n)
 	}
@@ -56,7 +65,7 @@ func siteRequest(q trace.Question, servers []trace.Server) reachability.Request 
 
 func (c *Collector) hasLeases(network string) bool {
 	for _, a := range c.attachments.All() {
-		if a.Network != network {
+		if a.Network != network || a.UplinkAtAdd() != a.Uplink() {
 			continue
 		}
 		if lease, ok := c.leases.Get(a); ok && lease.Server.IsValid() {

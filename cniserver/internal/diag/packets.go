@@ -4,14 +4,19 @@
 package diag
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"net"
 	"net/netip"
+	"syscall"
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/rawlink"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
 )
 
@@ -23,16 +28,46 @@ func sendInform(ctx context.Context, a state.Attachment, lease dhcp.Lease) *trac
 	ctx, cancel := context.WithTimeout(a.WithFrameBudget(ctx), informTimeout)
 	defer cancel()
 	servers, err := dhcp.Inform(ctx, a.Netns, a.IfName, lease)
-	if err == nil && len(servers) == 0 {
-		err = errors.New("no DHCP server answers")
+	switch {
+	case len(servers) > 0:
+		return &trace.Reply{From: servers}
+	case err != nil:
+		return unsent(err)
 	}
-	return &trace.Reply{From: servers, Error: errorText(err)}
+	return &trace.Reply{Error: "no DHCP server answers"}
 }
 
 // pingNextHop sends ICMP echo requests through the pod's kernel, from the leased address to the next hop.
 func pingNextHop(ctx context.Context, a state.Attachment, lease dhcp.Lease, hop netip.Addr) *trace.Reply {
-	if err := probe.PingFromPod(ctx, a, lease.Addr.Addr(), hop); err != nil {
+	switch err := probe.PingFromPod(ctx, a, lease.Addr.Addr(), hop); {
+	case errors.Is(err, rawlink.ErrNoAnswer):
 		return &trace.Reply{Error: err.Error()}
+	case err != nil:
+		return unsent(err)
 	}
 	return &trace.Reply{From: []netip.Addr{hop}}
+}
+
+// unsent returns the result of a request that could not be sent.
+func unsent(err error) *trace.Reply {
+	return &trace.Reply{Error: err.Error(), Unsent: cmp.Or(obstacleInPod(err), assess.UnsentOther)}
+}
+
+// obstacleInPod returns the value of Reply.Unsent for an error of the pod's kernel, or "" for any other error.
+func obstacleInPod(err error) string {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	op, isOp := errors.AsType[*net.OpError](err)
+	switch errno {
+	case syscall.EPERM:
+		if isOp && op.Op == "write" { // Netfilter has dropped the packet. Other calls fail like this for lack of a capability.
+			return assess.UnsentFirewall
+		}
+	case syscall.ENETUNREACH, syscall.EHOSTUNREACH:
+		return assess.UnsentRoute
+	case syscall.EADDRNOTAVAIL:
+		return assess.UnsentAddress
+	case syscall.ENETDOWN, syscall.ENODEV, syscall.ENXIO:
+		return assess.UnsentInterface
+	}
+	return ""
 }

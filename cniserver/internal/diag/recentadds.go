@@ -101,14 +101,14 @@ func (r *RecentAdds) EndStep(a *state.Add, name string, took time.Duration, err 
 		if err == nil && name != trace.StepLast {
 			return
 		}
-		add.Ended, add.Error = time.Now(), errorText(err)
+		add.Ended, add.Error = time.Now(), errorText(leases.WithoutConclusion(err))
 		add.ReportedOnPod = new(errors.Is(err, ErrReportedOnPod))
 		add.InvalidSelection = new(selection.IsBlamed(err))
 		if leases.IsAddressMismatch(err) {
 			add.DHCP = &trace.Exchange{Mismatch: add.Error}
 		}
 		if silence, ok := errors.AsType[*dhcp.SilenceError](err); ok {
-			add.DHCP = &trace.Exchange{Refusals: silence.NAKs, Refusal: silence.NAK, Conflict: silence.Conflict, Received: silence.Received}
+			add.DHCP = &trace.Exchange{Refusals: silence.NAKs, Refusal: silence.NAK, Conflict: silence.Conflict, Received: silence.Received, Former: a.Preferred}
 		}
 	})
 }

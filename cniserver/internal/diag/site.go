@@ -48,11 +48,14 @@ func (c *Collector) AskRelay(ctx context.Context, on state.Segment) outcome.Resu
 	return outcome.Of(len(found.Servers) > 0)
 }
 
-// askAsLeaseHolder sends a DHCPINFORM from another pod that has a lease on a segment. It returns nil if no workload there has a lease.
+// askAsLeaseHolder sends a DHCPINFORM from a pod that has a lease on a segment. It returns nil if no workload there has a lease.
 func (c *Collector) askAsLeaseHolder(ctx context.Context, on state.Segment) (reply *trace.Reply) {
 	for _, a := range c.attachments.All() {
 		lease, ok := c.leases.Get(a)
 		if !ok || !a.IsLive() || a.Segment() != on || !a.LeasesIPv4() || !lease.Server.IsValid() {
+			continue
+		}
+		if a.UplinkAtAdd() != a.Uplink() { // The lease may be from the VLAN that the network had before an edit.
 			continue
 		}
 		if !a.IsVM() {

@@ -4,17 +4,15 @@
 package leases
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 )
 
-// explainMissingIPv4 adds a likely cause to the error of an ADD with IPv6 that got no reply from any DHCPv4 server.
+// explainMissingIPv4 adds a hint to the error of an ADD with IPv6 that got no reply from any DHCPv4 server, unless
+// the workload has had an IPv4 lease before.
 func explainMissingIPv4(a *state.Add, err error) error {
-	silence, ok := errors.AsType[*dhcp.SilenceError](err)
-	if !ok || a.IPv6 == nil || silence.Requests > 0 || len(silence.Discarded) > 0 {
+	if !isUnanswered(err) || a.IPv6 == nil || a.Preferred.IsValid() {
 		return err
 	}
 	// Remedy: No DHCPv4 server replied. If there is none, make the network

@@ -36,6 +36,7 @@ type Manager struct {
 	interfaces  *podif.Interfaces
 	handoffs    *vfio.Handoffs
 	prober      *probe.Prober
+	siteOf      SiteOf
 	// probe enables an ARP probe before a pod uses its address: see Config.Probe.
 	probe bool
 	log   *slog.Logger
@@ -56,6 +57,8 @@ type Config struct {
 	Interfaces      *podif.Interfaces
 	Handoffs        *vfio.Handoffs
 	Prober          *probe.Prober
+	// SiteOf may be nil.
+	SiteOf SiteOf
 	// Probe makes the DHCP client check by ARP that an address is free before a pod uses it.
 	Probe bool
 	Log   *slog.Logger
@@ -73,6 +76,7 @@ func NewManager(cfg Config) *Manager {
 		interfaces:  cfg.Interfaces,
 		handoffs:    cfg.Handoffs,
 		prober:      cfg.Prober,
+		siteOf:      cfg.SiteOf,
 		probe:       cfg.Probe,
 		log:         cfg.Log,
 		exchanges:   state.Pacer{AtOnce: exchangesAtOnce, LongestTurn: longestExchangeTurn},
@@ -87,9 +91,9 @@ func (m *Manager) Acquire(ctx context.Context, a *state.Add) error {
 		return source.acquire(ctx, a)
 	}
 	if a.RequiredAddr.IsValid() {
-		return m.acquireRequiredAddr(ctx, a, source)
+		return m.explainSilence(a, m.acquireRequiredAddr(ctx, a, source))
 	}
-	return explainSilentRelay(a, explainMissingIPv4(a, source.acquire(ctx, a)))
+	return explainMissingIPv4(a, m.explainSilence(a, source.acquire(ctx, a)))
 }
 
 // readControllerHints returns what the controller has written into the pod's annotation before it created the logical

@@ -61,7 +61,7 @@ func (m *Manager) askServerOrStartWithoutIt(ctx context.Context, a *state.Add, s
 		unusable = fmt.Errorf("the stored lease of %s can't be used: %w", stored.Addr.Addr(), unusable)
 	}
 	if mayStartWithoutLease(a) {
-		return m.startWithoutLease(ctx, a, source, errors.Join(unusable, silence))
+		return m.startWithoutLease(ctx, a, source, errors.Join(unusable, m.explainSilence(a, silence)))
 	}
 	if err := source.askServer(ctx, a); err != nil {
 		return errors.Join(err, unusable)

@@ -4,13 +4,11 @@
 package leases
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnitest"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -25,16 +23,5 @@ func TestOfferOfRoutersAddress(t *testing.T) {
 	}
 	if err := checkOffer(relayedAdd(), cnitest.Lease("10.50.0.2")); err != nil {
 		t.Errorf("another address: %v", err)
-	}
-}
-
-func TestExplainSilentRelay(t *testing.T) {
-	silence := &dhcp.SilenceError{}
-	err := explainSilentRelay(relayedAdd(), silence)
-	if !errors.Is(err, silence) || !strings.Contains(err.Error(), "server 10.2.0.2 is asked through a gateway node") {
-		t.Errorf("behind a relay: %v", err)
-	}
-	if err := explainSilentRelay(&state.Add{Conf: &podnet.NetConf{}}, silence); err != error(silence) {
-		t.Errorf("without a relay: %v", err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/netdev"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -82,9 +83,6 @@ func (s guestDHCPSource) askServer(ctx context.Context, a *state.Add) error {
 		// plugin's network. So an ADD that fails must not release it.
 		err = errors.Join(err, s.m.keeper.Forget(context.WithoutCancel(ctx), a.Key()))
 	}
-	if _, silent := errors.AsType[*dhcp.SilenceError](err); silent {
-		err = fmt.Errorf("%w (if the server runs but its pool is full: %s)", err, hiddenLeaseAdvice)
-	}
 	if err != nil {
 		return fmt.Errorf("DHCP for virtual machine %s on %s: %w", a.VM, a.Segment(), err)
 	}
@@ -138,9 +136,6 @@ func explainSilenceAtNodePort(a *state.Add) string {
 	return fmt.Sprintf("%s; %s; see ipam.borrowVF in docs/guides/sr-iov.md", a.DHCPPath(), snooping)
 }
 
-// hiddenLeaseAdvice names the server setting with which an ADD finds the lease of any guest.
-const hiddenLeaseAdvice = `ISC dhcpd finds a guest's earlier lease by MAC address only with "ignore-client-uids true;"`
-
 // warnIfPreviousLeaseRemains creates an Event if the guest may still hold a lease for its previous address, and the node
 // wouldn't notice if the guest used it.
 func (m *Manager) warnIfPreviousLeaseRemains(ctx context.Context, a *state.Add) {
@@ -150,7 +145,7 @@ func (m *Manager) warnIfPreviousLeaseRemains(ctx context.Context, a *state.Add) 
 	}
 	m.pods.Event(ctx, a.Attachment, corev1.EventTypeWarning, podevent.DHCPClientIDDiffers, fmt.Sprintf(
 		"network %s: the VM was assigned %s, but previously had %s; that is harmless if the old lease has ended, but if the guest gets it again, its traffic may be dropped: %s",
-		a.Network, a.Lease.Addr.Addr(), a.Former, hiddenLeaseAdvice))
+		a.Network, a.Lease.Addr.Addr(), a.Former, assess.HiddenLeaseAdvice))
 }
 
 // clientConfigForGuestDiscovery returns the client that asks for a guest's address. mode is ipam.guestClientID.

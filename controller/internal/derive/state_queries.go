@@ -206,3 +206,6 @@ func (st *State) DescribeGateways(network string) (zones *trace.Zones, unmapped 
 	}
 	return zones, unmapped
 }
+
+// PluginType returns the type of the networks that the controller serves.
+func (st *State) PluginType() string { return st.in.Objects.Plugin }

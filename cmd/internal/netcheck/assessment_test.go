@@ -1,0 +1,75 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package netcheck
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/trace"
+)
+
+// TestAssessment checks the impact, reason and first cause of the findings, and that the text fits a terminal.
+func TestAssessment(t *testing.T) {
+	untagged := func(a *trace.Node) {
+		a.Elsewhere = map[int]trace.Servers{0: {Servers: []trace.Server{offer("10.9.0.1", "10.9.0.7/24")}}}
+	}
+	holderIsServed := func(a *trace.Node) { a.LeaseHolder = &trace.Reply{From: []netip.Addr{gateway}} }
+	passes := func(size int) func(*trace.Node) {
+		return func(a *trace.Node) {
+			a.Reachability = &trace.Reachability{Verdict: "reachable", Reason: podevent.LargePacketsLost, Peer: gateway, Passes: size, Causes: []trace.Cause{assess.GatewayMTU, assess.SwitchMTU}}
+		}
+	}
+	cutOff := func(a *trace.Node) {
+		a.Servers.Servers = nil
+		a.Reachability = &trace.Reachability{Verdict: "unreachable", Reason: podevent.SiteUnreachable, Peer: gateway, Silent: true, Causes: []trace.Cause{assess.SwitchPort, assess.GatewayDown}}
+	}
+	for name, test := range map[string]struct {
+		config  string
+		changes []change
+		want    string
+	}{
+		"healthy":               {localnetConfig, nil, ""},
+		"native VLAN":           {localnetConfig, []change{everywhere(noServer), on(1, untagged)}, "at-risk DHCPServerSilent wrong-vlan"},
+		"stopped server":        {localnetConfig, []change{everywhere(noServer), everywhere(untagged), on(2, hasLeases)}, "at-risk DHCPServerSilent server-down"},
+		"known clients only":    {localnetConfig, []change{everywhere(noServer), everywhere(untagged), on(2, holderIsServed)}, "advice NoDHCPOffer"},
+		"one node is cut off":   {localnetConfig, []change{on(2, cutOff)}, "outage DHCPServerSilent switch-port"},
+		"all nodes are cut off": {localnetConfig, []change{everywhere(cutOff), everywhere(hasLeases)}, "outage SiteUnreachable unknown"},
+		"uplink is down":        {localnetConfig, []change{on(3, noServer), on(3, uplinks(trace.Device{Name: "eth1", Down: true}))}, "outage SiteUnreachable uplink-down"},
+		"room for a VLAN tag":   {localnetConfig, []change{everywhere(passes(1400)), on(1, passes(1404))}, "advice LargePacketsLost unknown"},
+		"another type":          {localnetConfig, []change{func(n *Network, _ []Node) { n.Controller.PluginType = "ovn-dhcp" }}, "at-risk WrongPluginType"},
+		"standby lacks a VLAN":  {layer2Config, []change{on(2, noNeighbor)}, "at-risk SiteUnreachable switch-port"},
+		"broken tunnel":         {layer2Config, []change{on(3, noServer)}, "outage DHCPServerSilent tunnel"},
+	} {
+		network := newNetwork(t, test.config)
+		nodes := healthyNodes(network, 3)
+		for _, c := range test.changes {
+			c(network, nodes)
+		}
+		report := Diagnose(network, nodes)
+		var found []string
+		for _, f := range report.Assessment {
+			text := fmt.Sprint(f.Impact, " ", f.Reason)
+			if len(f.Causes) > 0 {
+				text += " " + f.Causes[0].Name
+			}
+			found = append(found, text)
+		}
+		const width = 100
+		text := report.Text(false, width)
+		if got := strings.Join(slices.Compact(found), ", "); got != test.want {
+			t.Errorf("%s: got %q, want %q:\n%s", name, got, test.want, text)
+		}
+		for line := range strings.SplitSeq(text, "\n") {
+			if len(line) > width && !strings.HasPrefix(line, "# kubectl") {
+				t.Errorf("%s: a line is too long: %s", name, line)
+			}
+		}
+	}
+}

@@ -1,0 +1,69 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// SiteOf returns what the node has last measured between an attachment and the site.
+type SiteOf func(state.Attachment) (sitereport.Verdict, entryproblem.Problem)
+
+// unansweredError is the error of an ADD to which no DHCP server has replied, with what the node concludes from that.
+type unansweredError struct {
+	exchange error
+	finding  finding.Finding
+}
+
+func (e *unansweredError) Unwrap() error { return e.exchange }
+
+func (e *unansweredError) Error() string {
+	text := fmt.Sprintf("%v; %s", e.exchange, e.finding.Message())
+	if len(e.finding.Remedies) > 0 {
+		text += "; first " + e.finding.Remedies[0].Text
+	}
+	return text + `; "kubectl ovn-dhcp trace" finds out more`
+}
+
+// WithoutConclusion returns an ADD's error without the causes that the node has named. A trace has more facts, and may rule them out.
+func WithoutConclusion(err error) error {
+	if unanswered, ok := errors.AsType[*unansweredError](err); ok {
+		return unanswered.exchange
+	}
+	return err
+}
+
+// isUnanswered reports whether an exchange has sent requests, and got no DHCP message back. Other errors name their own cause.
+func isUnanswered(err error) bool {
+	s, ok := errors.AsType[*dhcp.SilenceError](err)
+	return ok && s.Discovers > 0 && s.Requests == 0 && s.NAKs == 0 && len(s.Discarded) == 0 && s.SendErr == nil
+}
+
+// explainSilence adds the node's conclusion to the error of an ADD, if no server has replied.
+func (m *Manager) explainSilence(a *state.Add, err error) error {
+	if !isUnanswered(err) {
+		return err
+	}
+	facts := assess.UnansweredAdd{Conf: a.Conf, WasServed: a.Preferred.IsValid()}
+	for _, other := range m.attachments.All() {
+		if m.siteOf == nil || !other.IsLive() || other.Segment() != a.Segment() {
+			continue
+		}
+		verdict, problem := m.siteOf(other)
+		facts.SiteAnswers = facts.SiteAnswers || verdict == sitereport.Reachable
+		if problem.Reason == podevent.SiteUnreachable {
+			facts.CutOff = problem.Message
+		}
+	}
+	return &unansweredError{err, assess.OfUnansweredAdd(facts)}
+}

@@ -1,0 +1,55 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"errors"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func TestExplainSilence(t *testing.T) {
+	attachments, err := state.Open(t.TempDir(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := attachments.Put("neighbor", state.Attachment{State: state.Live, ContainerID: "neighbor", IfName: "net1"}); err != nil {
+		t.Fatal(err)
+	}
+	fresh := &state.Add{Conf: &podnet.NetConf{}}
+	restarted := &state.Add{Conf: &podnet.NetConf{}, Preferred: netip.MustParseAddr("192.0.2.9")}
+	for want, test := range map[string]struct {
+		add     *state.Add
+		verdict sitereport.Verdict
+		reason  string
+	}{
+		"cause unknown; first check that the DHCP server is running": {fresh, sitereport.Unknown, ""},
+		"(1) " + assess.ServerDown.Text:                              {restarted, sitereport.Reachable, ""},
+		"don't reach the site either":                                {restarted, sitereport.Unreachable, podevent.SiteUnreachable},
+		"no offer comes from 10.2.0.2 through the relay":             {relayedAdd(), sitereport.Unknown, ""},
+	} {
+		m := &Manager{attachments: attachments, siteOf: func(state.Attachment) (sitereport.Verdict, entryproblem.Problem) {
+			return test.verdict, entryproblem.Problem{Reason: test.reason, Message: "any wording"}
+		}}
+		var silence error = &dhcp.SilenceError{Discovers: 9}
+		err := m.explainSilence(test.add, silence)
+		if !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "pool") || !errors.Is(err, silence) || WithoutConclusion(err) != silence {
+			t.Errorf("got %q, want %q", err, want)
+		}
+		var refusal error = &dhcp.SilenceError{Discovers: 1, Requests: 1, NAKs: 1}
+		if err := m.explainSilence(test.add, refusal); err != refusal {
+			t.Errorf("a server that refuses is called silent: %v", err)
+		}
+	}
+}

@@ -1,0 +1,162 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+)
+
+// networkNode is one node in the check of a network.
+type networkNode struct {
+	CheckedNode
+	network *comparedNetwork
+	// pod stands in for a pod on the node, so that the rules of "trace pod" apply.
+	pod *attachment
+}
+
+func (c *comparedNetwork) on(node CheckedNode) networkNode {
+	e := c.Evidence
+	e.Node, e.NodeError = node.Answer, node.Err
+	if best := c.reaching[node.site().Peer]; best.site().Passes >= node.site().Passes+SizeMargin {
+		e.WorkingNode = best.Name
+	}
+	pod := *c.whole
+	pod.Evidence = &e
+	pod.node = node.Name
+	return networkNode{node, c, &pod}
+}
+
+func (n networkNode) trace() NodeTrace {
+	daemon := n.pod.placed(PlaceDaemon, n.checkDaemon().showing(""))
+	t := NodeTrace{Name: n.Name, Verdict: Skipped, Checks: []NetworkCheck{daemon}}
+	switch {
+	case daemon.Verdict == Skipped:
+		return t
+	case daemon.hasFailed() || n.Answer == nil:
+	case !n.network.isLayer2() && n.ControlPlane && !n.Required && n.Answer.MappingError != "":
+		t.Checks = append(t.Checks, n.pod.placed(placeMapping, skipped("a control plane node without the bridge mapping").showing("none")))
+		return t
+	default:
+		t.Checks = append(t.Checks, n.checkColumns()...)
+	}
+	if n.ZoneProblem != "" {
+		const remedy = "see the log and the Events of the controller's pod there, and the nodeSelector and tolerations of its DaemonSet"
+		t.Checks = append(t.Checks, n.pod.placed(PlaceController, failed(remedy, "%s", n.ZoneProblem).showing("")))
+	}
+	t.Verdict = slices.MinFunc(t.Checks, func(a, b NetworkCheck) int { return CompareVerdicts(a.Verdict, b.Verdict) }).Verdict
+	return t
+}
+
+func (n networkNode) checkColumns() (checks []NetworkCheck) {
+	hasNoReplies := false
+	for _, column := range n.network.columns() {
+		c := n.pod.placed(column.Place, column.run(n))
+		c.IsConsequence = hasNoReplies && c.Reason == podevent.SiteUnreachable
+		hasNoReplies = hasNoReplies || c.Impact == finding.Outage && (c.Reason == reasonServerSilent || c.Reason == podevent.SiteUnreachable)
+		if c.Impact == finding.Outage && c.Place != placeServer && c.Place != placeTunnel && n.isStandby() {
+			c.Impact = finding.AtRisk // Its uplink carries nothing until a failover.
+		}
+		checks = append(checks, c)
+	}
+	return checks
+}
+
+// isStandby reports whether another gateway node is known to have the uplink of a layer2 network.
+func (n networkNode) isStandby() bool {
+	uplink, _ := uplinkOf(n.pod)
+	return n.network.isLayer2() && uplink != nil && uplink.active() != nil && uplink.active().Name != n.Name
+}
+
+func (n networkNode) checkDaemon() Result {
+	daemon := lookAtDaemon(n.pod)
+	switch {
+	case n.Daemon == "" && n.Required:
+		return failed("check the nodeSelector and tolerations of its DaemonSet", "the node has no pod of the node daemon")
+	case n.Daemon == "":
+		return skipped("the node has no pod of the node daemon, so no pod there can use the network")
+	case daemon.Verdict != OK:
+		return daemon
+	case n.Answer.VSwitchError != "":
+		return lookAtVSwitch(n.pod).as(reasonNoVSwitch)
+	case n.Answer.PluginError != "":
+		return warning(installPlugin, "the CNI plugin is not in the daemon's --cni-bin-dir: %s", n.Answer.PluginError).as(reasonNoPlugin)
+	}
+	return daemon
+}
+
+func (n networkNode) checkMapping() NetworkCheck {
+	switch {
+	case n.needsNoVLAN():
+		return notGatewayNode()
+	case n.Answer.MappingError != "":
+		return lookAtMapping(n.pod).withRemedies(manualStep("leave the node out with --selector, if it isn't meant to have the network")).showing("none")
+	case n.Answer.Bridge == "":
+		return olderDaemon()
+	}
+	return lookAtMapping(n.pod).showing(n.Answer.Bridge)
+}
+
+// checkSite checks that the site answers by unicast to a workload's MAC address, and at the network's MTU.
+func (n networkNode) checkSite() NetworkCheck {
+	if n.Answer.MappingError != "" {
+		return noMapping()
+	}
+	r := n.pod.placed(PlaceGateway, lookAtGateway(n.pod).showing("")).Result
+	if mtu := n.pod.placed(PlaceMTU, lookAtMTU(n.pod).showing("")); r.Verdict == OK && mtu.Verdict != OK {
+		r = mtu.Result
+	}
+	switch site := n.site(); {
+	case site.Passes > 0:
+		return r.showing(fmt.Sprint(site.Passes))
+	case site.Silent:
+		return r.showing("none")
+	case r.hasFailed() && n.checkUplink().isFinding():
+		r.Verdict = Skipped
+	}
+	return r.showing("")
+}
+
+func (n networkNode) checkPorts() NetworkCheck {
+	switch usage := n.Answer.Ports; {
+	case usage == nil && n.Answer.MappingError != "":
+		return noMapping()
+	case usage == nil && n.Answer.Network == nil:
+		return olderDaemon()
+	case usage == nil:
+		return lookAtPortLimit(n.pod).showing("")
+	case usage.Limit == 0:
+		return lookAtPortLimit(n.pod).showing(fmt.Sprint(usage.Count))
+	default:
+		return lookAtPortLimit(n.pod).showing(fmt.Sprintf("%d/%d", usage.Count, usage.Limit))
+	}
+}
+
+func (n networkNode) needsNoVLAN() bool {
+	return n.network.isLayer2() && !n.network.isGatewayNode(n.Name)
+}
+
+// onVLAN returns what the node has found on the network's VLAN. If it hasn't looked, it returns nil and a result that says why.
+func (n networkNode) onVLAN() (*NodeNetwork, NetworkCheck) {
+	switch {
+	case n.needsNoVLAN():
+		return nil, notGatewayNode()
+	case n.Answer.MappingError != "":
+		return nil, noMapping()
+	case n.Answer.Network == nil:
+		return nil, olderDaemon()
+	}
+	return n.Answer.Network, NetworkCheck{}
+}
+
+func notGatewayNode() NetworkCheck { return skipped("not a gateway node").showing("") }
+
+func noMapping() NetworkCheck { return skipped("the node has no bridge mapping").showing("") }
+
+func olderDaemon() NetworkCheck {
+	return newResult(Unknown, "upgrade the node daemon", "not checked: the node daemon is older than this command").showing("")
+}

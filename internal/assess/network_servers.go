@@ -1,0 +1,118 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+)
+
+// checkServers applies the rule about DHCP servers to a workload that would start on the node.
+func (n networkNode) checkServers() NetworkCheck {
+	network := n.network
+	switch problem := n.Answer.Servers.Error; {
+	case network.lacksNodePort(n.Name):
+		return skipped("not checked: the node has had no pod on the network").showing("")
+	case !network.isLayer2() && n.Answer.MappingError != "":
+		return noMapping()
+	case problem != "" && !network.isLayer2():
+		return cannotSend(problem)
+	case problem != "" && network.fromController() == nil:
+		return unknown("not checked, perhaps because the node has had no pod on the network: %s", problem).showing("")
+	case problem != "":
+		return failed("check that ovn-controller is running on the node, and see its log", "the node can't send on the network: %s", problem).as(reasonNoVSwitch).showing("")
+	case len(n.servers()) > 0:
+		return n.checkOffers().showing(describeHosts(serverAddresses(n.servers())))
+	case !network.isLayer2() && n.hasOwnFault():
+		return notReachingSite()
+	}
+	return n.checkSilence().showing("none")
+}
+
+func (n networkNode) serverFacts() serverFacts {
+	f := n.pod.serverFacts()
+	f.client = dhcpClient{need: willNeedLease, macText: "the workloads' MAC addresses"}
+	f.leaseNode = cmp.Or(n.network.leaseNode, f.leaseNode)
+	f.cutOff = nil // That has a column of its own.
+	f.others = n.network.nodesSummary
+	if len(n.servers()) == 0 && n.Answer.hasSurveyed() {
+		f.others.unserved--
+	}
+	if n.network.isLayer2() {
+		return f
+	}
+	f.siteAnswers = f.siteAnswers || n.Answer.hasNeighbor()
+	f.neighbor = n.network.neighbor()
+	f.lacksNeighbor = f.neighbor.IsValid() && n.Answer.lacksNeighbor()
+	if len(f.elsewhere) == 0 && f.others.served == 0 { // Only the first nodes search other VLANs.
+		f.elsewhere = n.network.elsewhere
+	}
+	return f
+}
+
+// checkOffers also compares the offers with a layer2 network's subnet, or with those to the other nodes.
+func (n networkNode) checkOffers() Result {
+	r := n.serverFacts().judge()
+	if r.Verdict != OK {
+		return r
+	}
+	if l, isLayer2 := n.pod.layout.(layer2); isLayer2 && l.lookAtScope(n.pod).hasFailed() {
+		return l.lookAtScope(n.pod).as(reasonWrongScope)
+	}
+	if offers := offersOf(n.servers()); !sharesServerOrSubnet(offers, n.network.usual) {
+		const remedy = "unless the site routes to each rack, check that the node's switch port is on the same VLAN as those of the other nodes"
+		return warning(remedy, "%s, but on most nodes %s", describeOffers(offers), describeOffers(n.network.usual)).as(reasonServersDiffer)
+	}
+	return r
+}
+
+// checkSilence weighs the finding about a node that no server answers. No workload was seen to suffer, and the server may ignore
+// unknown clients, so it is an outage only if other nodes fare better.
+func (n networkNode) checkSilence() Result {
+	f := n.serverFacts()
+	r := f.judge()
+	mayHaveNoServer := n.network.hasStaticRanges() && f.leaseNode == ""
+	switch {
+	case !r.hasFailed(), f.others.served > 0, f.lacksNeighbor && !f.siteAnswers && f.others.connected > 0:
+		return r
+	case mayHaveNoServer && n.network.isLayer2(), f.siteAnswers && (mayHaveNoServer || n.network.Gateway.IsValid()):
+		r.Verdict = Warning
+		return r
+	case n.network.isLayer2(), f.lacksNeighbor:
+		return r.withImpact(finding.AtRisk)
+	case !f.siteAnswers && f.neighbor.IsValid() && n.Answer.Network == nil:
+		return olderDaemon().Result
+	case n.found().NeighborError != "":
+		return cannotSend(n.found().NeighborError).Result
+	case mayHaveNoServer, f.others.holder != nil:
+		return newResult(Unknown, nameAHost, "not checked: no DHCP server answers unknown clients, and the node knows no other host on the VLAN")
+	}
+	return r.withImpact(finding.AtRisk).withRemedies(manualStep("if the server ignores unknown clients, name a host on the VLAN with --gateway"))
+}
+
+// usualServers returns the offers of the set of servers that has answered the most nodes.
+func usualServers(nodes []CheckedNode) (usual []Server) {
+	counts := map[string]int{}
+	most := 0
+	for _, node := range nodes {
+		offers := offersOf(node.servers())
+		key := fmt.Sprint(serverAddresses(offers))
+		counts[key]++
+		if len(offers) > 0 && counts[key] > most {
+			most = counts[key]
+			usual = offers
+		}
+	}
+	return usual
+}
+
+// sharesServerOrSubnet reports whether two nodes seem to be on one VLAN. One server can have several subnets there.
+func sharesServerOrSubnet(these, those []Server) bool {
+	return slices.ContainsFunc(these, func(a Server) bool {
+		return slices.ContainsFunc(those, func(b Server) bool { return a.Address == b.Address || a.Offer.Masked() == b.Offer.Masked() })
+	})
+}

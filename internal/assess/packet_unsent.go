@@ -1,0 +1,38 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+// These are the values of Reply.Unsent.
+const (
+	UnsentFirewall  = "firewall"
+	UnsentRoute     = "route"
+	UnsentAddress   = "address"
+	UnsentInterface = "interface"
+	UnsentOther     = "other"
+)
+
+// unsent is the result for a packet that has never reached OVN, so that its way there doesn't matter.
+func (p Packet) unsent() Result {
+	cause, isKnown := causeInPod(p.reply.Unsent)
+	if !isKnown {
+		return unknown("the node could not send it: %s", p.reply.Error)
+	}
+	return warning("", "the %s to %s doesn't leave the pod: %s", p.Name, p.to, p.reply.Error).causedBy(cause).as(reasonNotSent)
+}
+
+// causeInPod returns the cause that a value of Reply.Unsent stands for. isKnown is false if it says nothing about the pod.
+func causeInPod(unsent string) (cause Cause, isKnown bool) {
+	switch unsent {
+	case UnsentFirewall:
+		return Cause{"pod-firewall", "the pod's own firewall drops it",
+			"nothing if that is intended, as with a VPN's kill switch; otherwise allow the subnet in the pod's output rules (nft list ruleset, iptables -S)"}, true
+	case UnsentRoute:
+		return Cause{"pod-route", "the pod's routes reject it", "check the routes and rules in the pod (ip route show table all, ip rule)"}, true
+	case UnsentAddress:
+		return Cause{"pod-address", "the pod's interface lacks the address", "find out what in the pod has removed the address"}, true
+	case UnsentInterface:
+		return Cause{"pod-interface", "the pod's interface is down or gone", "find out what in the pod has changed the interface"}, true
+	}
+	return Cause{}, false
+}

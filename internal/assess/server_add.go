@@ -1,0 +1,30 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+// UnansweredAdd is what a node knows, without sending anything more, when no DHCP server has replied to an ADD.
+type UnansweredAdd struct {
+	Conf *podnet.NetConf
+	// WasServed says that the workload has had a lease on the network before.
+	WasServed bool
+	// SiteAnswers says that the site answers another workload on the node and segment. CutOff is the node's message about
+	// workloads there that don't reach the site, or "".
+	SiteAnswers bool
+	CutOff      string
+}
+
+// OfUnansweredAdd returns the finding for the error or Event of an ADD.
+func OfUnansweredAdd(add UnansweredAdd) finding.Finding {
+	f := serverFacts{conf: add.Conf, siteAnswers: add.SiteAnswers, client: dhcpClient{need: needsLease, isStarting: true, isAskedFor: true, wasServed: add.WasServed}}
+	if add.CutOff != "" && !add.SiteAnswers {
+		f.cutOff = new(failed("", "other workloads on the node don't reach the site either: %s", add.CutOff).as(podevent.SiteUnreachable))
+	}
+	return f.judge().Finding
+}

@@ -1,0 +1,96 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/topology"
+)
+
+// HiddenLeaseAdvice names the server setting with which an ADD finds the lease of any guest.
+const HiddenLeaseAdvice = `ISC dhcpd finds a guest's earlier lease by MAC address only with "ignore-client-uids true;"`
+
+var dhcpFilter = Cause{"dhcp-filter", "DHCP is dropped between this node and the server", "check DHCP snooping, the filters and the relay of the node's switch"}
+
+func (f serverFacts) serverDown() Cause {
+	cause := ServerDown
+	if f.leaseNode == "" && !f.client.wasServed {
+		cause.Remedy += "; if the VLAN is meant to have no server, set ipam.ipv4 to static"
+	}
+	return cause
+}
+
+// noAddress is one cause, since a client can't tell a full pool from a server that doesn't know it.
+func (f serverFacts) noAddress() Cause {
+	cause := NoAddress
+	if !f.client.wasServed {
+		cause.Remedy = "register " + f.client.macText + " with the server, or enlarge its pool"
+		return cause
+	}
+	cause.Text = "the DHCP server's pool is full, or this workload's reservation is gone"
+	cause.Remedy = "enlarge the pool, or restore the reservation for " + f.client.macText
+	if f.client.isVM {
+		cause.Remedy += "; " + HiddenLeaseAdvice
+	}
+	return cause
+}
+
+func (f serverFacts) switchPort() Cause { return missingVLAN(f.conf.VLANID) }
+
+// missingVLAN is the cause for a node that gets no reply on a VLAN, although others do.
+func missingVLAN(vlan int) Cause {
+	cause := SwitchPort
+	cause.Remedy = fmt.Sprintf("add VLAN %d to the node's switch port, and check that the bridge has the right uplink", vlan)
+	if vlan == 0 {
+		cause.Remedy = "check the native VLAN of the node's switch port, and that the bridge has the right uplink"
+	}
+	return cause
+}
+
+func (f serverFacts) wrongVLAN() Cause {
+	return Cause{"wrong-vlan", "vlanID doesn't match the node's switch port, which lacks that VLAN or tags it differently",
+		"add the VLAN to the node's switch port, or " + f.network.ChangeNetwork("vlanID")}
+}
+
+// withVLANPatch adds the remedy that moves the network to a VLAN on which a server answers. Only a person knows whether the
+// workloads belong there.
+func (f serverFacts) withVLANPatch(r Result, vlan int) Result {
+	var value any = vlan
+	text := fmt.Sprintf("set vlanID to %d, if the workloads belong there", vlan)
+	if vlan == 0 {
+		value = nil
+		text = fmt.Sprintf("remove vlanID, but only if %d is the switch ports' native VLAN", f.conf.VLANID)
+	}
+	patches := f.network.networkPatches(map[string]any{"vlanID": value})
+	if len(patches) == 0 || f.client.isOnTrunk {
+		return r
+	}
+	remedy := changeVLAN.with(text, patches...)
+	remedy.Cause = f.wrongVLAN().Name
+	return r.withRemedies(remedy)
+}
+
+// nextSteps says what to look at if the facts single out no cause.
+func (f serverFacts) nextSteps() string {
+	const server = "check that the DHCP server is running, and look for the requests in its log"
+	if f.siteAnswers {
+		return server
+	}
+	return server + "; if there are none, " + checkVLAN
+}
+
+// checkVLAN says what to look at if nothing answers on a VLAN.
+var checkVLAN = "check vlanID, that the node's switch port has the VLAN, and that there is no " + MACFilter.Text
+
+func (f serverFacts) checkScope() string {
+	router, _ := f.relay()
+	return fmt.Sprintf("check that it has a scope for %s with free addresses, and with %s as server identifier", router.Subnet(), router.Server)
+}
+
+func checkRelayedServer(r topology.Router) string {
+	return fmt.Sprintf("look for requests from relay %s in the server's log. If there are none, check that it is running, its address (ipam.relay.server), and the way to UDP port 67. "+
+		"If there are, check its scope for %s, its route there through %s, and that it replies from %s, with that server identifier",
+		r.Gateway.Addr(), r.Subnet(), r.Uplink.Addr(), r.Server)
+}

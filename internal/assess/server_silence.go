@@ -1,0 +1,163 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/plaintext"
+)
+
+// explainMissingOffer says how the node knows that a server runs, and why that server may make no offer.
+func (f serverFacts) explainMissingOffer() (seen string, causes []Cause) {
+	if router, isRelayed := f.relay(); isRelayed {
+		// OVN drops an offer with another server identifier, which looks the same as none.
+		next := fmt.Sprintf("%s; if it serves only known clients, add %s to them", f.checkScope(), f.client.macText)
+		return fmt.Sprintf("DHCP server %s answers through the relay, but no offer arrives", router.Server), []Cause{unknownCause(next)}
+	}
+	if len(f.answers) > 0 {
+		servers := describeHosts(serverAddresses(f.answers))
+		return fmt.Sprintf("DHCP server %s answers on %s, but offers no address to an unknown client", servers, f.where()), []Cause{f.noAddress()}
+	}
+	answered := "a pod that has a lease"
+	ignored := "unknown clients"
+	if f.client.need == needsLease && f.client.isAskedFor {
+		answered = "another pod on the node"
+		ignored = f.client.macText
+	}
+	server := f.holdersServer
+	if !server.IsValid() {
+		server = f.others.holder.holdersServer()
+		answered = "a pod on node " + f.others.holder.Name
+	}
+	return fmt.Sprintf("DHCP server %s answers %s, but ignores %s", server, answered, ignored), []Cause{f.noAddress(), MACFilter}
+}
+
+// explainSilence narrows down why no server answers. What nodes see now counts for more than history, and that for more than a
+// server on another VLAN, which most sites have.
+func (f serverFacts) explainSilence() Result {
+	if _, isRelayed := f.relay(); isRelayed {
+		return f.explainSilentRelay()
+	}
+	vlan, hasMoved := f.vlanWithOwnSubnet()
+	switch {
+	case hasMoved && !f.siteAnswers:
+		return f.explainOtherTag(vlan)
+	case f.others.served > 0 && f.siteAnswers:
+		return f.silentAlthough(f.servedElsewhere()+", and the site answers this node", dhcpFilter, MACFilter)
+	case f.others.served > 0:
+		return f.silentAlthough(f.servedElsewhere(), f.switchPort(), MACFilter)
+	case f.siteAnswers && (f.hasSurveyed || f.client.wasServed):
+		return f.withHistory(f.silentAlthough("the node has the VLAN: another host there answers", f.causesFromServerTo(dhcpFilter)...))
+	case f.lacksNeighbor && f.others.connected > 0:
+		return f.explainSilentNeighbor()
+	case f.others.holder != nil:
+		return f.silentAlthough("one answers a pod on node "+f.others.holder.Name, unknownCause(f.switchPort().Remedy+"; then "+f.noAddress().Remedy))
+	case f.client.wasServed && !f.client.isStarting, f.leaseNode != "":
+		return f.withHistory(f.silent(f.causesFromServerTo(f.switchPort())...))
+	case len(f.elsewhere) > 0 && !f.client.wasServed:
+		return f.suspectVLAN()
+	}
+	return f.withHistory(f.silent(unknownCause(f.nextSteps())))
+}
+
+func (f serverFacts) explainSilentRelay() Result {
+	router, _ := f.relay()
+	switch {
+	case f.others.served > 0:
+		return f.silentAlthough(f.servedElsewhere(), Tunnel)
+	case f.siteAnswers && (f.client.wasServed || f.leaseNode != ""):
+		server := Cause{ServerDown.Name, "the DHCP server is down, or its replies don't reach the relay", checkRelayedServer(router)}
+		return f.withHistory(f.silentAlthough("the router's next hop answers", server))
+	}
+	return f.withHistory(f.silent(unknownCause(checkRelayedServer(router))))
+}
+
+func (f serverFacts) silent(causes ...Cause) Result {
+	return failed("", "%s", f.silence()).causedBy(causes...)
+}
+
+func (f serverFacts) silentAlthough(contrast string, causes ...Cause) Result {
+	return failed("", "%s, although %s", f.silence(), contrast).causedBy(causes...)
+}
+
+func (f serverFacts) servedElsewhere() string {
+	return "a server answers on " + plaintext.Count(f.others.served, "other node")
+}
+
+// withHistory adds the observations that point to the server rather than to this node or this client.
+func (f serverFacts) withHistory(r Result) Result {
+	if f.lacksNeighbor && !f.siteAnswers {
+		r = r.alsoSeen("%s doesn't answer ARP either", f.neighbor)
+	}
+	if f.others.unserved > 0 {
+		r = r.alsoSeen("no server answers on %s either", plaintext.Count(f.others.unserved, "other node"))
+	}
+	if f.client.wasServed {
+		return r.alsoSeen("this workload has had a lease on the network before")
+	}
+	if f.leaseNode != "" {
+		return r.alsoSeen("a workload on node %s has got a lease there", f.leaseNode)
+	}
+	return r
+}
+
+// causesFromServerTo returns the causes at the server, and then one at this node unless other nodes have the same fault.
+func (f serverFacts) causesFromServerTo(atNode Cause) []Cause {
+	causes := []Cause{f.serverDown()}
+	if !f.client.wasServed {
+		causes = append(causes, f.noAddress())
+	}
+	if f.others.unserved == 0 {
+		causes = append(causes, atNode)
+	}
+	return causes
+}
+
+func (f serverFacts) explainSilentNeighbor() Result {
+	r := f.silent().alsoSeen("%s doesn't answer ARP either, although it answers on %s", f.neighbor, plaintext.Count(f.others.connected, "other node"))
+	if f.neighborIsBorrowed && f.others.unserved > 0 && f.others.holder == nil {
+		// A stopped server at a site that routes to each rack looks like a missing VLAN at one that ignores unknown clients.
+		return r.alsoSeen("no DHCP server answers there either").causedBy(unknownCause(f.nextSteps()))
+	}
+	return r.causedBy(f.switchPort(), MACFilter)
+}
+
+// vlanWithOwnSubnet returns another VLAN on which a server offers the subnet that this network is known to have.
+func (f serverFacts) vlanWithOwnSubnet() (vlan int, found bool) {
+	known := []netip.Addr{f.client.former, f.neighbor, f.others.offered}
+	for _, vlan := range slices.Sorted(maps.Keys(f.elsewhere)) {
+		if slices.ContainsFunc(f.elsewhere[vlan].Servers, func(s Server) bool { return slices.ContainsFunc(known, s.Offer.Contains) }) {
+			return vlan, true
+		}
+	}
+	return 0, false
+}
+
+// explainOtherTag proposes no change to a network that may work on other nodes.
+func (f serverFacts) explainOtherTag(vlan int) Result {
+	there := segment(f.conf.PhysicalNetworkName, vlan)
+	r := f.silentAlthough("the network's subnet is offered on " + there)
+	if f.others.served > 0 || f.others.connected > 0 || f.leaseNode != "" {
+		return r.causedBy(Cause{SwitchPort.Name, "the node's switch port tags the VLAN differently than the network does", "correct the native and tagged VLANs of the node's switch port"})
+	}
+	return f.withVLANPatch(r.causedBy(f.wrongVLAN()), vlan)
+}
+
+// suspectVLAN handles a VLAN on which nothing was ever seen, while the same uplink reaches a server on another one.
+func (f serverFacts) suspectVLAN() Result {
+	var found []string
+	for _, vlan := range slices.Sorted(maps.Keys(f.elsewhere)) {
+		found = append(found, describeHosts(serverAddresses(f.elsewhere[vlan].Servers))+" on "+segment(f.conf.PhysicalNetworkName, vlan))
+	}
+	r := failed("", "wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", f.where(), strings.Join(found, "; ")).causedBy(f.wrongVLAN())
+	if _, isUntagged := f.elsewhere[0]; isUntagged {
+		r = f.withVLANPatch(r, 0)
+	}
+	return r.causedBy(f.serverDown())
+}

@@ -1,0 +1,103 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func causeNamesOf(f finding.Finding) string {
+	var names []string
+	for _, c := range f.Causes {
+		names = append(names, c.Name)
+	}
+	return strings.Join(names, " ")
+}
+
+func tracedAt(e *Evidence, place string) Result {
+	all := Trace(now, *e)
+	return all[slices.IndexFunc(all, func(r Result) bool { return r.Place == place })]
+}
+
+func TestCausesAtTheServer(t *testing.T) {
+	type changes = []func(*Evidence)
+	gateway := netip.MustParseAddr("10.1.192.1")
+	offer := server("10.1.192.1", "10.1.192.9/24")
+	silent := func(e *Evidence) { e.Node.Servers.Servers = nil }
+	starts := func(e *Evidence) { failing(e, StepAcquireLease, "no lease") }
+	hasLost := func(e *Evidence) { e.Subject.Annotations[podnet.Annotation] = lost }
+	wasServed := func(e *Evidence) { e.Node.Add.DHCP = &Exchange{Former: offer.Offer.Addr()} }
+	siteAnswers := func(e *Evidence) {
+		e.Node.Reachability = &Reachability{Verdict: "reachable", Peer: gateway, Passes: 1500}
+	}
+	holderIsServed := func(e *Evidence) { e.Node.LeaseHolder = &Reply{From: []netip.Addr{gateway}} }
+	leaseOnNode2 := func(e *Evidence) { e.Controller.OtherLeases = []OtherLease{{"node2", gateway, true}} }
+	answering := func(all ...Server) func(*Evidence) {
+		return func(e *Evidence) { e.Node.Servers.Servers = all }
+	}
+	untagged := func(s Server) func(*Evidence) {
+		return func(e *Evidence) { e.Node.Elsewhere = map[int]Servers{0: {Servers: []Server{s}}} }
+	}
+	management := untagged(server("10.9.0.1", "10.9.0.7/24"))
+	sees := func(node string, neighbors []netip.Addr, servers ...Server) func(*Evidence) {
+		n := &Node{Name: node, Bridge: "br-ex", Servers: Servers{Servers: servers}, Network: &NodeNetwork{Neighbors: neighbors}}
+		return func(e *Evidence) { e.Compared = append(e.Compared, n) }
+	}
+	itsGateway := []netip.Addr{gateway}
+	for name, test := range map[string]struct {
+		changes changes
+		verdict Verdict
+		causes  string
+	}{
+		"failover pair":            {changes{answering(offer, server("10.1.192.2", "10.1.192.7/24"))}, OK, ""},
+		"two subnets":              {changes{answering(offer, server("10.7.0.1", "10.7.0.7/24"))}, Warning, ""},
+		"known client":             {changes{silent, holderIsServed}, OK, ""},
+		"known client, other step": {changes{silent, func(e *Evidence) { failing(e, StepCheckMAC, "in use") }}, Warning, ""},
+		"known client, refused":    {changes{silent, starts, func(e *Evidence) { e.Node.Add.DHCP = &Exchange{Refusals: 1} }}, OK, ""},
+		"unknown client":           {changes{silent, starts, holderIsServed}, Failed, "no-address mac-filter"},
+		"full pool":                {changes{starts, answering(server("10.1.192.1", ""))}, Failed, "no-address"},
+		"nothing is known":         {changes{silent, starts}, Failed, "unknown"},
+		"mistyped VLAN":            {changes{silent, starts, management}, Failed, "wrong-vlan server-down"},
+		"mistyped in an edit":      {changes{silent, starts, wasServed, untagged(offer)}, Failed, "wrong-vlan"},
+		"stopped, lease has ended": {changes{silent, hasLost, siteAnswers}, Failed, "server-down dhcp-filter"},
+		"stopped, VM restarts":     {changes{silent, starts, wasServed, management}, Failed, "unknown"},
+		"stopped, empty node":      {changes{silent, starts, management, leaseOnNode2}, Failed, "server-down no-address switch-port"},
+		"stopped, nodes compared":  {changes{silent, starts, management, leaseOnNode2, sees("node1", itsGateway), sees("node2", itsGateway)}, Failed, "server-down no-address"},
+		"stopped, routed racks":    {changes{silent, starts, leaseOnNode2, sees("node1", nil), sees("node2", itsGateway)}, Failed, "unknown"},
+		"port lacks the VLAN":      {changes{silent, starts, management, leaseOnNode2, sees("node1", nil), sees("node2", nil, offer)}, Failed, "switch-port mac-filter"},
+		"port lacks it, one node":  {changes{silent, starts, leaseOnNode2, sees("node1", nil)}, Failed, "switch-port mac-filter"},
+		"native on this port only": {changes{silent, starts, untagged(offer), leaseOnNode2, sees("node2", nil, offer)}, Failed, "switch-port"},
+		"DHCP is filtered":         {changes{silent, hasLost, siteAnswers, sees("node2", nil, offer)}, Failed, "dhcp-filter mac-filter"},
+	} {
+		e := healthy()
+		for _, change := range test.changes {
+			change(e)
+		}
+		r := tracedAt(e, placeServer)
+		if r.Verdict != test.verdict || causeNamesOf(r.Finding) != test.causes || r.Verdict == Warning && r.Impact != finding.Advice {
+			t.Errorf("%s: got %s (%s) with causes %q, want %s with %q: %s", name, r.Verdict, r.Impact, causeNamesOf(r.Finding), test.verdict, test.causes, r.Message())
+		}
+	}
+}
+
+func TestNetworkOfAnotherType(t *testing.T) {
+	e := healthy()
+	failing(e, "", "")
+	e.Controller.PluginType = e.PluginType
+	e.NADConfig = strings.Replace(lan, e.PluginType, "ovn-dhcp", 1)
+	e.PluginType = "ovn-dhcp"
+	e.Node = nil
+	if r := tracedAt(e, "network"); r.Verdict != Failed || !strings.Contains(r.Advice(), `change the NAD's type to "ovn-k8s-cni-overlay"`) {
+		t.Errorf("network: %+v", r.Row())
+	}
+	if r := tracedAt(e, PlaceDaemon); r.Verdict == Failed {
+		t.Errorf("a daemon that runs is blamed: %+v", r.Row())
+	}
+}
