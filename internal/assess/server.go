@@ -51,7 +51,7 @@ func (a *attachment) outcomeOfExpiry() string {
 
 // siteAnswers reports whether the node has just had a reply from a host on the attachment's VLAN.
 func (a *attachment) siteAnswers() bool {
-	return a.measured().Verdict == sitereport.Reachable || a.measured().Reason == podevent.LargePacketsLost
+	return a.measured().Verdict == sitereport.Reachable || a.measured().Reason == podevent.LargePacketsLost && !a.Node.Reachability.Silent
 }
 
 // macText names the attachment's MAC address, which a failed ADD has taken out of the annotation again.
@@ -132,13 +132,19 @@ func (a *attachment) dhcpClient() dhcpClient {
 		former:          cmp.Or(a.entry.Leased().Addr(), d.Renewal.Lapsed, d.Former, exchange.Former),
 		outcomeOfExpiry: a.outcomeOfExpiry(),
 	}
+	for _, p := range a.record.NodeProblems {
+		if p.DHCP.Address.Is4() {
+			c.former = cmp.Or(c.former, p.DHCP.Address)
+		}
+	}
 	c.wasServed = c.former.IsValid() || d.State == podnet.StateLost && !a.awaitsFirstLease()
 	c.isAskedFor = c.isStarting || !c.isVM || d.Answer != nil
 	isRetrying := a.add != nil && a.add.DHCP != nil && a.add.Ended.IsZero()
-	switch {
+	switch lease := lookAtLease(a); {
 	case a.hasAddress():
 		c.need = needsRenewals
-	case isRetrying || lookAtLease(a).hasFailed():
+		c.lacksRenewals = lease.Reason == podevent.DHCPRenewalUnanswered || lease.Reason == podevent.DHCPLeaseOverdue
+	case isRetrying || lease.hasFailed() && a.Node.RenewalError == "":
 		c.need = needsLease
 	}
 	return c

@@ -54,7 +54,9 @@ type dhcpClient struct {
 	// isAskedFor says that the node sends its requests. A guest's own client may have stopped asking.
 	isAskedFor bool
 	// isAnswered says that a server has replied to these requests, although with no usable lease.
-	isAnswered      bool
+	isAnswered bool
+	// lacksRenewals says that its requests to renew its lease go unanswered.
+	lacksRenewals   bool
 	outcomeOfExpiry string
 }
 
@@ -136,6 +138,9 @@ func (f serverFacts) judgeHarmlessSilence() Result {
 		return unknown("not checked: the node doesn't reach the site")
 	}
 	remedy := "nothing if it ignores unknown clients; otherwise " + check
+	if f.client.lacksRenewals {
+		remedy = check
+	}
 	if f.client.need == needsRenewals {
 		remedy += "; " + f.client.outcomeOfExpiry
 	}

@@ -30,6 +30,8 @@ import (
 var remedyCases = map[string]func(*remedyLab){
 	"adopt-address":       (*remedyLab).testStaticGuest,
 	"allow-dhcp-server":   (*remedyLab).testDHCPServer,
+	"change-plugin-type":  (*remedyLab).testOtherPluginType,
+	"change-vlan":         (*remedyLab).testNativeVLAN,
 	"enable-ipv4":         (*remedyLab).testMissingIPv4,
 	"enable-ipv6":         (*remedyLab).testLinkLocalPeer,
 	"enable-learning":     (*remedyLab).testUnwatchedGuest,

@@ -144,6 +144,9 @@ func (c *traceCommand) runNetwork(ctx context.Context, args []string) error {
 		return errors.New("flag --gateway: the network has no IPv4")
 	}
 	network.Gateway = gateway
+	if network.NADOwner == "" {
+		network.SiblingNADs = siblingNADs(ctx, from, network.Evidence)
+	}
 	report, err := c.checkNetwork(ctx, network)
 	if err != nil {
 		return err
