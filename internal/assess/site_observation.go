@@ -24,6 +24,8 @@ type SiteObservation struct {
 	PeerRole string
 	// IsPeerUnused says that Peer is the gateway of other workloads in the subnet, but not of this one.
 	IsPeerUnused bool
+	// LacksRoute says that the workload is known to have no route through its gateway.
+	LacksRoute bool
 	// IsRouted says that OVN's router is between the workload and Peer.
 	IsRouted bool
 	// FromNode says that no workload could send, so the node has asked from a MAC address of its own making.

@@ -95,6 +95,10 @@ func judgeSilentGateway(o SiteObservation) SiteJudgement {
 	default:
 		j.Causes = []Cause{WrongRouter, GatewayDown, HostFilter}
 	}
+	if o.LacksRoute && o.HasAnswered {
+		j.IsAdvisory = true
+		j.Evidence += "; the pod has no route through the gateway"
+	}
 	return j
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/outcome"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -18,6 +19,10 @@ type WorkloadProbes struct {
 	Subnet SiteObservation
 	MTU    int
 	Peer   netip.Addr
+	// CanSend says that the node can probe in the workload's name. LacksRoute is as in SiteObservation.
+	CanSend, LacksRoute bool
+	// IsAskedInVain says that a neighbor has lately kept asking for the workload's address.
+	IsAskedInVain bool
 	// Isolation and Conflict are the confirmed results of IsolationProblem and ConflictProblem.
 	Isolation, Conflict entryproblem.Problem
 }
@@ -27,8 +32,15 @@ func JudgeWorkload(w WorkloadProbes) (sitereport.Verdict, entryproblem.Problem) 
 	o := w.Subnet
 	o.MTU = min(o.MTU, w.MTU)
 	o.IsPeerUnused = !w.Peer.IsValid()
+	o.LacksRoute = w.LacksRoute
+	if !w.IsAskedInVain && (!o.HasAnswered || !o.needsPeer()) { // The caller is the only sign of an outage, and perhaps of other workloads'.
+		o.Caller = outcome.Untested
+	}
 	j := JudgeSite(o)
+	mayBeSendersFault := o.OtherMAC == outcome.Passed && o.Neighbor == outcome.Untested // The site answers the node, and only one workload has asked.
 	switch {
+	case j.Reason == podevent.SiteUnreachable && mayBeSendersFault && !w.CanSend:
+		return sitereport.Unknown, entryproblem.Problem{}
 	case j.Reason == podevent.SiteUnreachable:
 	case w.Isolation.Reason != "":
 		return sitereport.Unreachable, w.Isolation

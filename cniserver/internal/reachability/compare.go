@@ -111,12 +111,12 @@ func (e *examination) addHostTests(tests []*hostTest, packets []probe.ARP, calle
 var errRecovered = errors.New("the site has begun to answer during the test")
 
 func hasReplyArrived(packets []probe.ARP, w workload, from netip.Addr) bool {
-	return slices.ContainsFunc(packets, func(p probe.ARP) bool { return !p.IsOutgoing && p.IsReply && p.Sender == from && p.To == w.MAC })
+	return slices.ContainsFunc(packets, func(p probe.ARP) bool { return !p.IsOutgoing && p.IsReply && p.Sender == from && p.To == w.sourceMAC() })
 }
 
 func hasRequestLeft(packets []probe.ARP, w workload) (onVLAN outcome.Result, isRetagged bool) {
 	for _, p := range packets {
-		if !p.IsOutgoing || p.IsReply || p.SenderMAC != w.MAC {
+		if !p.IsOutgoing || p.IsReply || p.SenderMAC != w.sourceMAC() {
 			continue
 		}
 		if p.VLAN == w.VLAN {

@@ -105,7 +105,7 @@ func (g *segment) hear(now time.Time, packet probe.ARP, nodeMACs []string, mayBe
 
 func (s *subnet) hasSender(mac string) bool {
 	for _, m := range s.members {
-		if m.MAC == mac && m.source.IsValid() {
+		if m.sourceMAC() == mac && m.source.IsValid() {
 			return true
 		}
 	}
@@ -118,8 +118,8 @@ func (s *subnet) hasSender(mac string) bool {
 func (s *subnet) hear(now time.Time, packet probe.ARP, mayBeOwn bool) {
 	for _, m := range s.members {
 		switch {
-		case packet.SenderMAC == m.MAC && (mayBeOwn || !m.source.IsValid()):
-		case packet.SenderMAC == m.MAC:
+		case packet.SenderMAC == m.sourceMAC() && (mayBeOwn || !m.source.IsValid()):
+		case packet.SenderMAC == m.sourceMAC():
 			m.double.raise(now)
 			s.wakeUp()
 		case packet.SenderMAC == m.lastClaimant && mayBeOwn && m.IsAudited(): // It may be a device of the workload, so one test is enough.
@@ -160,4 +160,5 @@ func (s *subnet) noteCaller(now time.Time, m *member) {
 		s.examineSoon(now)
 	}
 	s.caller = m.asked
+	m.askedInVain = m.asked
 }

@@ -79,6 +79,7 @@ func (m *Monitor) runRound(ctx context.Context, s *subnet) {
 	m.confirmDoubles(ctx, s)
 	if isDue {
 		m.measure(ctx, s)
+		m.readRoutes(s)
 		m.publish(ctx, s)
 	}
 	m.testStrangers(ctx, s)
@@ -163,7 +164,7 @@ func (m *Monitor) canAnySend(ctx context.Context, s *subnet, senders []workload)
 		if !probe.NeedsConfirmation(w.Attachment) {
 			return true
 		}
-		err := m.prober.ConfirmPairing(ctx, w.Attachment, w.sourcePrefix())
+		err := m.prober.ConfirmPairing(ctx, w.asSource(), w.sourcePrefix())
 		if err == nil {
 			return true
 		}

@@ -114,11 +114,13 @@ func (s *subnet) offerSender(now time.Time, w workload) {
 
 // Added takes note of what a successful ADD has found out.
 func (m *Monitor) Added(a *state.Add) {
+	lacksRoute := !a.NextHopAnswered && m.lacksRoute(workload{Attachment: a.Attachment, nextHop: a.Lease.Gateway})
 	m.follow(a.Key())
 	m.update(a.Attachment, func(s *subnet, added *member) {
 		now := time.Now()
 		s.lastAdd = now
 		added.isInherited = false
+		added.lacksRoute = lacksRoute
 		added.conflict.raise(now)
 		switch {
 		case s.on.IsRouted():
@@ -185,7 +187,7 @@ func hadAnswered(report sitereport.Report, problems []entryproblem.Problem) bool
 	for _, p := range problems {
 		switch p.Reason {
 		case podevent.GatewaySilent:
-			return !p.Advisory
+			return !p.Advisory || p.Causes == assess.GatewayDown.Name
 		case podevent.HostSilent:
 			return true
 		}

@@ -6,6 +6,7 @@ package reachability
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
@@ -30,6 +31,8 @@ type Config struct {
 	IsSound func(context.Context, state.Attachment) outcome.Result
 	// AskRelay reports whether a DHCP server answers the node on a segment.
 	AskRelay func(context.Context, state.Segment) outcome.Result
+	// LacksRouteVia reports whether a workload is known not to use a gateway. It may be nil.
+	LacksRouteVia func(state.Attachment, netip.Addr) bool
 	// Changed is called when Monitor.ResultOf has a new result for an attachment.
 	Changed func(key string)
 	// NodeEvent is cniserver.Config.NodeEvent.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -41,7 +42,8 @@ func (m *Monitor) ResultOf(a state.Attachment) (r Result, ok bool) {
 
 func (s *subnet) resultOf(m *member) (r Result) {
 	r.Verdict, r.Problem = assess.JudgeWorkload(assess.WorkloadProbes{
-		Subnet: s.accepted.SiteObservation, MTU: m.mtu, Peer: m.peer(), Isolation: m.isolation.problem, Conflict: m.conflict.problem,
+		Subnet: s.accepted.SiteObservation, MTU: m.mtu, Peer: m.peer(), CanSend: m.source.IsValid(), LacksRoute: m.lacksRoute, IsAskedInVain: m.askedInVain.isRecent(time.Now()),
+		Isolation: m.isolation.problem, Conflict: m.conflict.problem,
 	})
 	r.IgnoresProbes = r.Verdict != sitereport.Unknown && m.IsVM() && (s.answersStrangers == outcome.Failed || s.accepted.Reply != outcome.Passed)
 	r.NeverAnswered = r.Verdict != sitereport.Unknown && m.peer().IsValid() && !s.hasAnsweredItself && !s.accepted.HasAnswered && !s.answersSource

@@ -49,6 +49,7 @@ func (m *Monitor) Examine(ctx context.Context, r Request) (o assess.SiteObservat
 	if err != nil {
 		return o, false, err
 	}
+	e.LacksRoute = e.Reply == outcome.Failed && m.lacksRoute(own)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !e.FromNode || e.Peer == s.scope.nextHop {

@@ -32,7 +32,7 @@ type sender struct {
 
 // withSender calls test with a sender. If it returns an error, the probes' results say nothing about the site.
 func (m *Monitor) withSender(w workload, test func(*sender)) error {
-	return m.prober.WithSender(w.Attachment, w.sourcePrefix(), func(s *probe.Sender) {
+	return m.prober.WithSender(w.asSource(), w.sourcePrefix(), func(s *probe.Sender) {
 		w.mtu = min(w.mtu, s.PortMTU)
 		test(&sender{w, s})
 	})

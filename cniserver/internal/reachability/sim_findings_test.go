@@ -15,6 +15,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
@@ -256,4 +257,25 @@ func TestUncheckedTargetOfMigration(t *testing.T) {
 			s.checkEvents(podevent.SiteUnreachable)
 		})
 	}
+}
+
+// TestRestartInventsNoHistory has a gateway that never existed, and a verdict that rests on a neighbor.
+func TestRestartInventsNoHistory(t *testing.T) {
+	onSimSite(t, func(s *simSite) {
+		s.Gateway.SetPaused(true)
+		w := s.attach(asUsual)
+		s.restart()
+		time.Sleep(time.Second)
+		s.AddHost(s.NewMAC(), s.NewAddr()).Ping(w.Addr())
+		time.Sleep(time.Minute)
+		s.checkVerdicts(sitereport.Reachable, w)
+		stored, _ := s.monitor.ResultOf(w.record)
+
+		s.restart()
+		s.monitor.update(w.record, func(in *subnet, m *member) {
+			in.inherit(time.Now(), m, stored.Report, []entryproblem.Problem{stored.Problem})
+		})
+		time.Sleep(time.Minute)
+		s.checkHarm("", "", w)
+	})
 }

@@ -95,8 +95,10 @@ type member struct {
 	double suspicion
 	// losesPings says that only ARP is answered for the member, perhaps because of a policy.
 	losesPings bool
-	// asked follows the ARP requests for the member's address.
-	asked requestRun
+	// lacksRoute says that the member had no route through its gateway when that was last silent.
+	lacksRoute bool
+	// asked follows the ARP requests for the member's address. askedInVain is the last series that looked unanswered.
+	asked, askedInVain requestRun
 	// published is the last result that was passed on.
 	published Result
 }

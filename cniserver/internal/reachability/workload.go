@@ -6,11 +6,12 @@ package reachability
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // workload is what probing needs to know about an attachment.
@@ -19,6 +20,8 @@ type workload struct {
 	// source is the address from which the node may send in the workload's name, or the zero Addr.
 	source       netip.Addr
 	prefixLength int
+	// stationMAC is the MAC address that has source, if that is not the NIC's.
+	stationMAC string
 	// exclusive is the IPv4 address that no other host may have, or the zero Prefix.
 	exclusive netip.Prefix
 	// nextHop is the host on the segment that leads to the site, or the zero Addr.
@@ -31,12 +34,8 @@ type workload struct {
 }
 
 func workloadOf(p state.Port) workload {
-	for _, station := range p.Stations { // A guest's bridge may have the only lease.
-		if e := station.Entry(); !p.Lease.Addr.IsValid() && e.Addr.IsValid() {
-			p.Lease = dhcp.Lease{Addr: e.Addr, Gateway: e.Gateway, Server: e.Server}
-		}
-	}
-	w := workload{Attachment: p.Attachment, mtu: p.MTU, nextHop: p.Lease.Gateway, prefix: p.Lease.Addr.Masked(), hasLease: p.Lease.Server.IsValid()}
+	w := workload{Attachment: p.Attachment, mtu: p.MTU, nextHop: p.Lease.Gateway, prefix: p.Lease.Addr.Masked(), server: p.Lease.Server}
+	w.hasLease = w.server.IsValid()
 	if p.Lease.MTU > 0 {
 		w.mtu = min(w.mtu, p.Lease.MTU)
 	}
@@ -53,8 +52,11 @@ func workloadOf(p state.Port) workload {
 		w.nextHop = adopted.Gateway
 		w.prefix = adopted.Addr.Masked()
 	}
-	if w.prefix.Contains(p.Lease.Server) {
-		w.server = p.Lease.Server
+	if len(own) == 0 {
+		w.useStation()
+	}
+	if !w.prefix.Contains(w.server) {
+		w.server = netip.Addr{}
 	}
 	w.hasGateway = w.nextHop.IsValid()
 	w.nextHop = cmp.Or(w.nextHop, w.server)
@@ -72,6 +74,32 @@ func (w *workload) setAddress(own portaddr.Address) {
 	if own.Addr().Is4() && own.Source != portaddr.Adopted { // An adopted address may move to another VM.
 		w.exclusive = own.Prefix
 	}
+}
+
+// useStation lets a station stand for a NIC without an address of its own, as when a guest's bridge has the only lease.
+func (w *workload) useStation() {
+	i := slices.IndexFunc(w.Stations, func(s state.Station) bool { return s.Entry().State == podnet.StateBound })
+	if i < 0 {
+		return
+	}
+	station := w.Stations[i].Entry()
+	w.nextHop = station.Gateway
+	w.prefix = station.Addr.Masked()
+	w.server = station.Server
+	if w.IsVM() && !w.HasVF() && !w.AwaitsMigration() { // A guest confirms both addresses before each probe.
+		w.stationMAC = station.MAC
+		w.source = station.Addr.Addr()
+		w.prefixLength = station.Addr.Bits()
+	}
+}
+
+func (w workload) sourceMAC() string { return cmp.Or(w.stationMAC, w.MAC) }
+
+// asSource returns the attachment with the MAC address from which probes are sent.
+func (w workload) asSource() state.Attachment {
+	a := w.Attachment
+	a.MAC = w.sourceMAC()
+	return a
 }
 
 func (w workload) scope() scope {
