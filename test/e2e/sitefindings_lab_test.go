@@ -42,7 +42,7 @@ func TestDeadGatewayListsOnlyPodsWithARoute(t *testing.T) {
 	w := newWorld(t, site.Options{})
 	local := w.attachMember("default", "local", 0, nil)
 	routed := w.attachMember("default", "routed", 0, nil)
-	w.runIn(routed.netns, "ip", "route", "add", "default", "via", w.hostPrefix(1).Addr().String(), "table", "100")
+	w.runIn("sandbox-default-routed", "ip", "route", "add", "default", "via", w.hostPrefix(1).Addr().String(), "table", "100")
 	w.waitForPing(w.addSiteHost("client", "02:63:00:00:00:01", w.hostPrefix(10)), local.addr.String())
 
 	repair := worldNode{w, 0}.filterAtSwitch("input", "")

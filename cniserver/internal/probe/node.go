@@ -71,8 +71,7 @@ func (n *NodeSender) Passes(ctx context.Context, p Patience, host Neighbor, size
 	if err := n.links.RaiseMTU(n.sender.link.Name(), size); err != nil {
 		return false, err
 	}
-	// A reply doesn't say which request it answers. An error here shows again in the next step.
-	_ = rawlink.Await(ctx, n.sender.link, lateReplyWait, func([]byte) bool { return false })
+	n.sender.DiscardLateReplies(ctx)
 	passes := n.sender.SendLongARP(ctx, p, host, size)
 	return passes, n.sender.err
 }

@@ -141,3 +141,9 @@ func (s *Sender) SendLongARP(ctx context.Context, p Patience, hop Neighbor, size
 	query := neigh.Query{SenderMAC: s.mac, SenderIP: s.source, Target: hop.Addr}
 	return s.ask(ctx, p, padded(query.RequestFrame(), hop.MAC, size), query.HandleFrame)
 }
+
+// DiscardLateReplies keeps the next ARP request from taking an earlier one's reply, which doesn't say what it answers. A switch and
+// a host may both reply. An error here shows again in the next step.
+func (s *Sender) DiscardLateReplies(ctx context.Context) {
+	_ = rawlink.Await(ctx, s.link, lateReplyWait, func([]byte) bool { return false })
+}

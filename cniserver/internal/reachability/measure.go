@@ -92,7 +92,7 @@ func (m *Monitor) runRound(ctx context.Context, s *subnet) {
 func (m *Monitor) measure(ctx context.Context, s *subnet) {
 	if m.isUnchanged(ctx, s) {
 		m.locked(func() {
-			s.due = s.nextTurn(time.Now())
+			s.queueUp(time.Now())
 			s.spendSpareFrame(time.Now())
 			s.steadyRounds++
 		})

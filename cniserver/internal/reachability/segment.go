@@ -97,21 +97,22 @@ func (s *subnet) takesTurns() bool {
 	return e != nil && (e.Reply != outcome.Untested || e.OtherHosts != outcome.Untested) && !assess.JudgeSite(e.SiteObservation).IsHarmful()
 }
 
-// nextTurn returns the time of the next routine measurement. It keeps an interval from those of the segment's other subnets, so
-// that the frames on a VLAN don't grow with their number.
-func (s *subnet) nextTurn(now time.Time) time.Time {
-	turn := now.Add(withJitter(interval))
+// queueUp plans the next routine measurement. It comes after those of the segment's other subnets, which close up. They are an
+// interval apart, so that the frames on a VLAN don't grow with its subnets.
+func (s *subnet) queueUp(now time.Time) {
+	s.due = now.Add(withJitter(interval))
 	if !s.takesTurns() {
-		return turn
+		return
 	}
-	others := s.siblings()
-	slices.SortFunc(others, func(a, b *subnet) int { return a.due.Compare(b.due) })
-	for _, other := range others {
-		if other.takesTurns() && turn.Sub(other.due).Abs() < interval {
-			turn = other.due.Add(withJitter(interval))
+	ahead := slices.DeleteFunc(s.siblings(), func(other *subnet) bool { return !other.takesTurns() || other.due.Before(now) })
+	slices.SortFunc(ahead, func(a, b *subnet) int { return a.due.Compare(b.due) })
+	for _, other := range ahead {
+		if s.due.Before(other.due) {
+			other.due = s.due
+			other.wakeUp()
 		}
+		s.due = other.due.Add(withJitter(interval))
 	}
-	return turn
 }
 
 // alertSiblings has the segment's other subnets examined after a change, which may concern the whole VLAN.

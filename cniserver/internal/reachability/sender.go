@@ -68,5 +68,13 @@ func (s *sender) measureSize(ctx context.Context, hop probe.Neighbor, likely int
 	if size > 0 || s.source.Is6() || s.Segment().IsRouted() {
 		return size, size > 0
 	}
-	return largestPassing(s.mtu, likely, func(p probe.Patience, size int) bool { return s.SendLongARP(ctx, p, hop, size) }), false
+	passes := func(p probe.Patience, size int) bool {
+		s.DiscardLateReplies(ctx)
+		return s.SendLongARP(ctx, p, hop, size)
+	}
+	size = largestPassing(s.mtu, likely, passes)
+	if size == s.mtu && size != likely && !passes(quick, size) { // The reply was to a request of the workload itself.
+		size = largestPassing(s.mtu, likely, passes)
+	}
+	return size, false
 }

@@ -196,7 +196,7 @@ func (s *subnet) record(now time.Time, e examination) {
 	case j.Verdict == sitereport.Unreachable:
 		s.due = now.Add(withJitter(faultInterval))
 	default:
-		s.due = s.nextTurn(now)
+		s.queueUp(now)
 	}
 }
 
