@@ -14,6 +14,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -86,10 +87,11 @@ func (s *Server) registerMetrics(with prometheus.Registerer) error {
 
 // leaseState returns the state of a live attachment's lease. A pod without IPv4 has lost it with its last IPv6 address.
 func (s *Server) leaseState(a state.Attachment) string {
-	if a.LacksIPv6() {
+	e := s.syncer.ExpectedEntry(a)
+	if a.LacksIPv6() || assess.HasLostLease(e) && !state.HasAdoptedIPv4(a.Adoption) {
 		return podnet.StateLost
 	}
-	return s.syncer.ExpectedEntry(a).DHCP.State
+	return e.DHCP.State
 }
 
 // observeCall records a CNI call that has ended.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -91,9 +92,14 @@ type Attachment struct {
 }
 
 // At returns the attachment with what is known at a time about the end of its lease. Of returns what was known when
-// the annotation was written, but the renewals of short leases are not written there. Printers call At themselves.
+// the annotation was written, but the renewals of short leases are not written there. At also leaves out the notes about
+// incidents that are long past. Printers call it themselves.
 func (a Attachment) At(now time.Time) Attachment {
 	a.setEnd(leaseend.End{Kind: a.Expiry, Time: a.Expires, Renews: a.Renews}.At(now))
+	a.Problems = slices.DeleteFunc(slices.Clone(a.Problems), func(p Problem) bool { return p.Advisory && assess.IsStaleAdvice(now, p.Reason, p.Time) })
+	a.Findings = slices.DeleteFunc(slices.Clone(a.Findings), func(f Finding) bool {
+		return f.Impact == finding.Advice && len(f.Observations) > 0 && assess.IsStaleAdvice(now, f.Reason, f.Observations[0].Time)
+	})
 	return a
 }
 
@@ -234,7 +240,10 @@ func newAttachment(record assess.Record) Attachment {
 		a.AnsweredBy = podnet.AnswerOVN
 	}
 	a.AddFindings(assess.Recorded(record))
-	a.setAudit(record.Audit)
+	a.setAudit(record)
+	if a.Lease == podnet.StateOpen && a.Address == "" && assess.HasLostLease(e) {
+		a.Lease = podnet.StateLost
+	}
 	// Older daemons report a start without a lease only in an Event.
 	if a.Lease == podnet.StateLost && (e.DHCP.NeverLeased || a.has(podevent.StartedWithoutLease) && !a.has(podevent.DHCPLeaseLost)) {
 		a.Lease = LeasePending

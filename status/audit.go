@@ -4,48 +4,65 @@
 package status
 
 import (
+	"fmt"
+	"time"
+
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 )
 
 // Audit describes an attachment that a NetworkGrant puts into audit mode.
 type Audit struct {
 	// State says whether the workload is ready for port security to be enforced.
 	State string `json:"state"`
-	// WouldDrop has the reasons for which port security would have dropped frames lately. The trace command explains them.
+	// WouldDrop has the reasons for which port security would have dropped frames in the last eight days, unless a grant
+	// allows them now. The trace command explains them.
 	WouldDrop []string `json:"wouldDrop,omitempty"`
+	// Seen says when, by reason. Older node daemons don't report that.
+	Seen map[string]Period `json:"seen,omitempty"`
+}
+
+// Period has the times of the first and the last of some frames. Last may lag by ten minutes.
+type Period struct {
+	First time.Time `json:"first"`
+	Last  time.Time `json:"last"`
 }
 
 // Values of Audit.State.
 const (
 	// AuditPending means that port security is still enforced, because the node has not begun audit mode.
-	AuditPending = "pending"
+	AuditPending = assess.AuditPending // "pending"
 	// AuditWatching means that the node has found nothing, but has just begun, or has not seen the guest use an address.
-	AuditWatching = "watching"
-	AuditReady    = "ready"
-	AuditNotReady = "not-ready"
+	AuditWatching = assess.AuditWatching // "watching"
+	AuditReady    = assess.AuditReady    // "ready"
+	AuditNotReady = assess.AuditNotReady // "not-ready"
 )
 
 // setAudit describes an attachment's audit mode.
-func (a *Attachment) setAudit(state audit.State) {
-	if state.Grant == nil {
+func (a *Attachment) setAudit(record assess.Record) {
+	if record.Audit.Grant == nil {
 		return
 	}
-	if state.Report == nil {
-		a.Audit = &Audit{State: AuditPending}
+	a.Audit = &Audit{State: assess.AuditReadiness(record)}
+	if a.Audit.State != AuditNotReady {
 		return
 	}
-	switch {
-	case len(state.Report.WouldDrop) > 0:
-		a.Audit = &Audit{State: AuditNotReady, WouldDrop: state.Report.WouldDrop}
-	case state.Report.Observed && a.PortSecurity == SecurityAddress:
-		a.Audit = &Audit{State: AuditReady}
-	default:
-		a.Audit = &Audit{State: AuditWatching}
+	a.Audit.WouldDrop = record.Audit.Report.WouldDrop
+	a.Audit.Seen = map[string]Period{}
+	for reason, f := range record.Audit.Report.Findings {
+		a.Audit.Seen[reason] = Period{First: f.First, Last: f.Last}
 	}
 }
 
-// usesUnlistedAddress reports whether a guest in audit mode is active with what port security wouldn't allow, such as a static
-// address that is not granted. It then needs no address that the entry lists.
-func (a Attachment) usesUnlistedAddress() bool {
-	return a.VM != "" && a.Audit != nil && a.Audit.State == AuditNotReady
+// olderFindings returns the findings whose frames have stopped, with their age, for the table. a may be nil.
+func (a *Audit) olderFindings(now time.Time) (texts []string) {
+	if a == nil {
+		return nil
+	}
+	for _, reason := range a.WouldDrop {
+		if seen, ok := a.Seen[reason]; ok && now.Sub(seen.Last) > audit.TimeResolution+time.Minute {
+			texts = append(texts, fmt.Sprintf("would-drop:%s (%v ago)", reason, now.Sub(seen.Last).Round(time.Minute)))
+		}
+	}
+	return texts
 }

@@ -7,16 +7,20 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// Works reports whether the attachment has an address, and no problem that stops its traffic. The target of a
-// migration needs no address until its guest arrives, and a guest in audit mode may use one that isn't known.
+// Works reports whether the attachment's ADD has succeeded, and it has no problem but advice. A guest needs no address for that.
 func (a Attachment) Works() bool {
-	if slices.ContainsFunc(a.Problems, func(p Problem) bool { return !p.Advisory }) {
-		return false
-	}
-	return a.hasAddress() || a.PortSecurity == SecurityDisabled || a.usesUnlistedAddress()
+	return a.isAttached() && !slices.ContainsFunc(a.Problems, func(p Problem) bool { return !p.Advisory })
+}
+
+// isAttached reports whether the ADD has succeeded. Lease stays pending after that for the guests that start without an address.
+func (a Attachment) isAttached() bool {
+	isWithGuest := a.VM != "" && (a.Lease != LeasePending || a.StaticOnly || a.IPv6Only || a.has(podevent.StartedWithoutLease))
+	awaitsController := len(a.Claimed) > 0 && a.Audit == nil
+	return isWithGuest && !awaitsController || a.hasAddress() || a.PortSecurity == SecurityDisabled
 }
 
 // hasAddress reports whether the attachment has an IPv4 address or, without IPv4, one of IPv6 beyond the link.

@@ -48,7 +48,7 @@ func TestWorks(t *testing.T) {
 	}{
 		"leased":                    {nil, leased, nil, true, ""},
 		"IPv6 only":                 {nil, `"ip_addresses":["2001:db8::5/64"],` + ipv6Only, nil, true, ""},
-		"only a link-local address": {guest, `"ip_addresses":["fe80::5/64"],` + ipv6Only, nil, false, ""},
+		"only a link-local address": {guest, `"ip_addresses":["fe80::5/64"],` + ipv6Only, nil, true, ""},
 		"advice from the node":      {nil, leased, ofNode(podevent.PodNetworksRestored), true, "note:PodNetworksRestored"},
 		"holder of a contested one": {nil, leased, ofOlderController(podevent.AddressContested), true, "note:AddressContested"},
 		"Event outlives its cause":  {nil, leased, ofController(podevent.PortNotBound), true, ""},
@@ -63,7 +63,7 @@ func TestWorks(t *testing.T) {
 		"lost, with other advice":   {nil, `"dhcp":{"state":"lost"}`, ofNode(podevent.DHCPRouteOmitted), false, "note:DHCPRouteOmitted DHCPLeaseLost"},
 		"guest after a failed ADD":  {guest, open, ofNode(podevent.FailedCreatePodSandBox), true, ""},
 		"guest is unconfirmed":      {guest, open, ofNode(podevent.PortSecurityOpen), true, "note:PortSecurityOpen"},
-		"guest without a lease":     {guest, `"dhcp":{"state":"open"}`, ofNode(podevent.StartedWithoutLease), false, "StartedWithoutLease"},
+		"idle NIC of a bond":        {guest, `"dhcp":{"state":"open"}`, ofNode(podevent.StartedWithoutLease), true, ""},
 		"target without an address": {target, `"dhcp":{"state":"open"}`, nil, true, ""},
 	} {
 		const entry = `{"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp",%s}`

@@ -129,7 +129,7 @@ func (t *table) Print(attachments []Attachment) error {
 		rows, t.widths = append(rows, append(header, "PROBLEMS")), make([]int, len(header)+1)
 	}
 	for _, a := range attachments {
-		rows = append(rows, t.row(a))
+		rows = append(rows, t.row(a.At(t.now())))
 		for _, s := range a.Stations {
 			rows = append(rows, t.row(a.stationLine(s)))
 		}
@@ -228,6 +228,7 @@ func (t *table) row(a Attachment) []string {
 			problems = append(problems, text)
 		}
 	}
+	problems = append(problems, a.Audit.olderFindings(t.now())...)
 	row = append(row, strings.Join(problems, ", "))
 	for i := range row {
 		row[i] = cmp.Or(podnet.Printable(row[i]), "-")

@@ -5,7 +5,6 @@ package assess
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -18,45 +17,47 @@ func lookAtAddress(a *attachment) Result {
 		remedy = "find out why the other pod has the address; if it is static or a virtual IP, see docs/guides/static-addresses.md"
 	}
 	if contested := a.problems(aboutAddresses); len(contested) > 0 {
-		return failed(remedy, "%s", list(contested))
+		return failed(remedy, "%s", list(contested)).as(a.worstReason(contested))
 	}
 	switch {
 	case a.stuckAt(StepAwaitAddress):
-		return failed(remedy, "%s", a.add.Error)
+		return failed(remedy, "%s", a.add.Error).as(podevent.NotAttached)
 	case a.stuckAt(StepCheckMAC):
-		return failed("remove the MAC address from the workload's manifest, or choose a free one; then "+a.recreate(), "%s", a.add.Error)
+		return failed("remove the MAC address from the workload's manifest, or choose a free one; then "+a.recreate(), "%s", a.add.Error).as(podevent.MACAddressInUse)
 	case a.guestIsElsewhere():
 		return skipped(guestElsewhere)
+	case !a.address().IsValid() && a.otherUse() != "":
+		return skipped("the NIC has none of its own")
 	case !a.address().IsValid():
 		return pending("there is no address yet")
 	case a.otherHolder().Verdict == Failed:
-		return a.otherHolder()
+		return a.otherHolder().as(podevent.DuplicateAddress)
 	case len(a.rejections()) > 0:
-		return warning(rejectedRemedy, "%s", strings.Join(a.rejections(), "; "))
+		return a.rejectionResult()
 	case len(a.unansweredClaims()) > 0:
-		return warning(unansweredRemedy, "%s", a.describeClaims())
+		return warning(unansweredRemedy, "%s", a.describeClaims()).as(reasonClaimUnanswered)
 	case a.entry.DHCP.State == podnet.StateOpen && a.isAdopted():
-		return warning("nothing, unless this lasts: then check whether a DHCP client in the guest gets no answer", "%s is adopted, but the port is open for another address", a.address())
+		return warning("nothing, unless this lasts: then check whether a DHCP client in the guest gets no answer", "%s is adopted, but the port is open for another address", a.address()).as(reasonAddressChanging)
 	case a.entry.DHCP.State == podnet.StateOpen && a.entry.DHCP.StaticOnly:
-		return warning("see the pod's Events; its port stays open until an address is accepted", "the guest had %s, but may be changing its address", a.entry.Leased().Addr())
+		return warning("see the pod's Events; its port stays open until an address is accepted", "the guest had %s, but may be changing its address", a.entry.Leased().Addr()).as(reasonAddressChanging)
 	case a.entry.DHCP.State == podnet.StateOpen && a.entry.DHCP.Renewal.Doubted:
-		return warning("nothing; the port gives the address up after about a minute unless the guest uses it", "the port keeps %s while the node checks whether the guest still uses it", a.address())
+		return warning("nothing; the port gives the address up after about a minute unless the guest uses it", "the port keeps %s while the node checks whether the guest still uses it", a.address()).as(reasonAddressChanging)
 	case a.entry.DHCP.State == podnet.StateOpen && len(a.openRanges()) > 0:
 		return a.unusedLease()
 	case a.entry.DHCP.State == podnet.StateOpen:
-		return warning("check that the guest runs a DHCP client; its port stays open until its address is confirmed (docs/guides/virtual-machines.md)", "%s is leased for the guest, but the guest was not yet seen to use it", a.entry.Leased().Addr())
+		return a.withoutAddress("check that the guest runs a DHCP client; its port stays open until its address is confirmed (docs/guides/virtual-machines.md)", "%s is leased for the guest, but the guest was not yet seen to use it", a.entry.Leased().Addr())
 	case a.Node != nil && a.Node.Address.IsValid() && !slices.Contains(a.entry.AllAddrs(), a.Node.Address):
-		return warning("nothing: the node daemon corrects the annotation within seconds", "the pod has %s, but its annotation says %s", a.Node.Address, a.ipv4())
+		return warning("nothing: the node daemon corrects the annotation within seconds", "the pod has %s, but its annotation says %s", a.Node.Address, a.ipv4()).as(reasonAddressChanging)
 	}
 	advisories := a.advisories()
 	if advisories[podevent.StaticRangeMismatch] != "" {
-		return warning("correct the network's static ranges: see docs/guides/static-addresses.md", "%s", list(advisories))
+		return warning("correct the network's static ranges: see docs/guides/static-addresses.md", "%s", list(advisories)).as(podevent.StaticRangeMismatch)
 	}
 	if len(advisories) > 0 {
-		return warning("nothing for this address; docs/reference/events.md explains the reasons", "%s", list(advisories))
+		return warning("nothing for this address; docs/reference/events.md explains the reasons", "%s", list(advisories)).as(a.worstReason(advisories))
 	}
 	if a.requestChanged() {
-		return warning("to apply it, "+a.recreate(), "the request for static addresses, virtual IPs or privileges has changed since the pod started")
+		return warning("to apply it, "+a.recreate(), "the request for static addresses, virtual IPs or privileges has changed since the pod started").as(reasonRestartNeeded)
 	}
 	return a.otherHolder()
 }

@@ -68,3 +68,22 @@ func otherUseIn(e podnet.Entry, mode audit.State) string {
 	}
 	return ""
 }
+
+func (a *attachment) hasGuest() bool { return podnet.VMName(a.Subject) != "" }
+
+// otherUse returns the attachment's item of OtherUses.
+func (a *attachment) otherUse() string {
+	if !a.hasGuest() {
+		return ""
+	}
+	return OtherUses(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject))[a.NADKey]
+}
+
+// withoutAddress is the result for a guest that was seen neither to have an address nor to miss one. It may be booting, or not
+// need the NIC.
+func (a *attachment) withoutAddress(remedy, format string, args ...any) Result {
+	if use := a.otherUse(); use != "" {
+		return ok("none is in use, but %s", use)
+	}
+	return warning("nothing if the guest doesn't use this NIC; otherwise "+remedy, format, args...).as(reasonNoAddressSeen)
+}

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -56,25 +56,20 @@ func (a *attachment) hasConfirmedAddress() bool {
 	return len(a.adopted(netip.Addr.Is4)) > 0 || a.hasAddress() && a.entry.DHCP.State != podnet.StateOpen
 }
 
-// rejections says why the guest can't adopt the addresses that it uses. The node daemon records that in the entry, with
-// the controller's reasons and its own. Until it does, the controller's answers count.
-func (a *attachment) rejections() []string {
-	if a.entry.Adoption == nil {
-		return nil
+// rejections returns the findings about the addresses that the guest uses and can't adopt.
+func (a *attachment) rejections() []finding.Finding {
+	return slices.DeleteFunc(a.recordedFindings(), func(f finding.Finding) bool { return f.Reason != podevent.AddressNotAdopted })
+}
+
+// rejectionResult combines the rejections, of which there must be one.
+func (a *attachment) rejectionResult() Result {
+	all := a.rejections()
+	finding.SortByImpact(all)
+	r := resultOf(all[0])
+	for _, f := range all[1:] {
+		r.Observations = append(r.Observations, f.Observations...)
 	}
-	var messages []string
-	for _, p := range entryproblem.Node.Read(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject))[a.NADKey].Problems {
-		if p.Reason == podevent.AddressNotAdopted {
-			messages = append(messages, p.Message)
-		}
-	}
-	if len(messages) > 0 {
-		return messages
-	}
-	for _, r := range a.entry.Adoption.Rejected {
-		messages = append(messages, r.Message)
-	}
-	return messages
+	return r
 }
 
 func (a *attachment) unansweredClaims() []netip.Addr {
@@ -103,10 +98,10 @@ func (a *attachment) adoptionLease() (f Result, applies bool) {
 		return ok("adopted by the guest: %s", strings.Join(podnet.Texts(a.entry.Adoption.Addrs()), ", ")), true
 	case a.hasConfirmedAddress() || a.guestIsElsewhere():
 		return Result{}, false
-	case len(a.unansweredClaims()) > 0:
-		return failed(unansweredRemedy, "%s", a.describeClaims()), true
+	case len(a.unansweredClaims()) > 0 && !a.record.Audit.IsActive():
+		return failed(unansweredRemedy, "%s", a.describeClaims()).as(reasonClaimUnanswered), true
 	case len(a.rejections()) > 0:
-		return failed(rejectedRemedy, "%s", strings.Join(a.rejections(), "; ")), true
+		return a.rejectionResult(), true
 	case a.address().IsValid() || a.entry.DHCP.State == "" || !a.entry.Adoption.Open:
 		return Result{}, false
 	}
@@ -124,14 +119,14 @@ func (a *attachment) awaitedGuest() Result {
 	}
 	ranges := a.openRanges()
 	if len(ranges) == 0 {
-		return failed("if the guest has a static address, ask a cluster administrator for a NetworkGrant with adoption (docs/guides/import-vms.md)"+otherwise,
+		return a.withoutAddress("if the guest has a static address, ask a cluster administrator for a NetworkGrant with adoption (docs/guides/import-vms.md)"+otherwise,
 			"the guest has no address, and no range is open to namespace %s", a.Namespace)
 	}
 	family := "IPv4"
 	if a.isIPv6Only() {
 		family = "IPv6"
 	}
-	return failed("check that the guest has booted and has its address on this NIC, and have it send a packet, such as a ping to its gateway"+otherwise,
+	return a.withoutAddress("check that the guest has booted and has its address on this NIC, and have it send a packet, such as a ping to its gateway"+otherwise,
 		"the guest was not yet seen to use an %s address; it may adopt one of %s", family, strings.Join(ranges, ", "))
 }
 
@@ -151,6 +146,6 @@ func (a *attachment) openRanges() []string {
 
 // unusedLease is the finding about a guest that may adopt an address, and has used neither one nor the lease of its ADD.
 func (a *attachment) unusedLease() Result {
-	return warning("check that the guest has booted, and either runs a DHCP client or has its static address on this NIC; then have it ping its gateway (docs/guides/import-vms.md)",
+	return a.withoutAddress("check that the guest has booted, and either runs a DHCP client or has its static address on this NIC; then have it ping its gateway (docs/guides/import-vms.md)",
 		"%s is leased for the guest, but the guest was not yet seen to use it; instead it may adopt one of %s", a.entry.Leased().Addr(), strings.Join(a.openRanges(), ", "))
 }

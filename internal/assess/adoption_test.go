@@ -58,13 +58,13 @@ func TestAdoption(t *testing.T) {
 		"DHCP guest":             {"bound", leased + `"adoption":{` + offered + `}`, nil, "", "all in order"},
 		"guest is booting":       {"open", leased + `"adoption":{` + offered + `}`, nil, "", "is leased for the guest"},
 		"guest may be static":    {"open", leased + `"adoption":{` + offered + `}`, nil, "", "it may adopt one of 10.1.192.10-10.1.192.49"},
-		"only IPv6 is adopted":   {"open", `"adoption":{` + offered + `,"granted":[{"address":"2001:db8::20/64"}]}`, staticOnly, "lease", "not yet seen to use an IPv4 address"},
-		"guest is silent":        {"open", `"adoption":{` + offered + `}`, staticOnly, "lease", "it may adopt one of 10.1.192.10-10.1.192.49"},
-		"no range for namespace": {"open", `"adoption":{"open":true}`, nil, "lease", "no range is open to namespace default"},
+		"only IPv6 is adopted":   {"open", `"adoption":{` + offered + `,"granted":[{"address":"2001:db8::20/64"}]}`, staticOnly, "", "none is in use, but the guest has adopted"},
+		"guest is silent":        {"open", `"adoption":{` + offered + `}`, staticOnly, "", "it may adopt one of 10.1.192.10-10.1.192.49"},
+		"no range for namespace": {"open", `"adoption":{"open":true}`, nil, "", "no range is open to namespace default"},
 		"unanswered claim":       {"open", claim + `"adoption":{` + offered + `}`, noServer, "lease", "uses 10.1.192.30, and the controller has not answered"},
 		"rejected":               {"open", claim + `"adoption":{` + rejected + `}`, noServer, "lease", "VM web has it"},
 		"with an unused lease":   {"open", leased + recorded + `"adoption":{` + offered + `}`, nil, "lease", "a host has it"},
-		"further one rejected":   {"bound", recorded + `"adoption":{` + granted + `}`, nil, "", "a host has it"},
+		"further one rejected":   {"bound", strings.Replace(recorded, `"reason"`, `"advisory":true,"reason"`, 1) + `"adoption":{` + granted + `}`, nil, "", "a host has it"},
 	} {
 		e := adoptingGuest(healthy(), test.state, test.fields)
 		if test.change != nil {

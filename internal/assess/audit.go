@@ -4,20 +4,48 @@
 package assess
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/tracerow"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
 // PlaceAudit is the place of the findings about a port in audit mode. None of them is a failure.
 const PlaceAudit = tracerow.PlaceAudit
 
-func (a *attachment) auditState() audit.State {
-	return audit.Read(podnet.AnnotationKeyOf(a.Subject).Value(a.Subject))[a.NADKey]
+// These say whether a workload in audit mode is ready for port security. Package status explains them.
+const (
+	AuditPending  = "pending"
+	AuditWatching = "watching"
+	AuditReady    = "ready"
+	AuditNotReady = "not-ready"
+)
+
+// AuditReadiness returns the readiness of an attachment that is granted audit mode.
+func AuditReadiness(r Record) string { return r.attachment().auditReadiness() }
+
+func (a *attachment) auditReadiness() string {
+	switch report := a.record.Audit.Report; {
+	case report == nil:
+		return AuditPending
+	case len(report.WouldDrop) > 0:
+		return AuditNotReady
+	case !report.Observed, slices.ContainsFunc(a.record.PortProblems, func(p entryproblem.Problem) bool { return !p.Advisory && p.Fact.IsRejection() }):
+		return AuditWatching
+	case a.hasConfirmedAddress():
+		return AuditReady
+	}
+	if use := a.otherUse(); use == "" || use == UseOfIPv6 { // A guest configures IPv6 unasked, and may have a quiet static address too.
+		return AuditWatching
+	}
+	return AuditReady
 }
+
+func (a *attachment) auditState() audit.State { return a.record.Audit }
 
 // auditFindings says what port security would drop, if a grant puts the attachment into audit mode.
 func (a *attachment) auditFindings() (findings []Result) {
@@ -27,7 +55,7 @@ func (a *attachment) auditFindings() (findings []Result) {
 		return nil
 	case state.Report == nil:
 		findings = append(findings, warning("if this lasts, see the node daemon's log; the mode needs v0.6.0 there, all of the node's filters, and no virtual function",
-			"granted, but port security is enforced until the node is ready"))
+			"granted, but port security is enforced until the node is ready").as(reasonAuditPending))
 	case a.Node == nil:
 		findings = append(findings, unknown(notAsked))
 	case len(a.Node.WouldDrop) > 0:
@@ -36,14 +64,14 @@ func (a *attachment) auditFindings() (findings []Result) {
 		}
 	case len(state.Report.WouldDrop) > 0:
 		findings = append(findings, warning("run this command again when the workload has repeated that traffic",
-			"Enforce would have dropped frames (%s), of which this node daemon has no samples", strings.Join(state.Report.WouldDrop, ", ")))
-	case !state.Report.Observed || !a.hasConfirmedAddress():
+			"Enforce would have dropped frames (%s), of which this node daemon has no samples", strings.Join(state.Report.WouldDrop, ", ")).as(reasonAuditNotReady))
+	case a.auditReadiness() == AuditWatching:
 		findings = append(findings, pending("the node has seen too little traffic to say what Enforce would drop"))
 	default:
 		findings = append(findings, ok("the node has seen nothing that Enforce would drop"))
 	}
 	if state.IsFull() {
-		findings = append(findings, warning("if that many hosts run at once, spread them over more NICs", "%s", audit.FullMessage()))
+		findings = append(findings, warning("if that many hosts run at once, spread them over more NICs", "%s", audit.FullMessage()).as(podevent.TooManyAddresses))
 	}
 	for i := range findings {
 		findings[i].Place = PlaceAudit
@@ -58,12 +86,6 @@ func (a *attachment) inAuditMode(f Result) Result {
 	}
 	if f.Place == placeSecurity {
 		f.Observations[0].Text = "not enforced, because of audit mode; with Enforce: " + f.Observations[0].Text
-		return f
-	}
-	usesOwnAddress := a.Node != nil && len(a.Node.WouldDrop) > 0 && a.entry.DHCP.State == podnet.StateOpen
-	if usesOwnAddress && f.Verdict == Failed && (f.Place == placeServer || f.Place == placeLease) {
-		f.Verdict = Warning
-		f.Observations[0].Text += "; in audit mode, a guest with a static address works all the same"
 	}
 	return f
 }

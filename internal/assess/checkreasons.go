@@ -14,6 +14,14 @@ const (
 	reasonNoVSwitch         = "OpenVSwitchUnavailable"
 	reasonNoNorthbound      = "NorthboundUnavailable"
 	reasonNoSouthbound      = "SouthboundUnavailable"
+	reasonNoAddressSeen     = "NoAddressSeen"
+	reasonAddressChanging   = "AddressChanging"
+	reasonClaimUnanswered   = "ClaimUnanswered"
+	reasonSlowLease         = "FirstLeaseSlow"
+	reasonRestartNeeded     = "RestartNeeded"
+	reasonStationWaits      = "StationNotBound"
+	reasonAuditPending      = "AuditPending"
+	reasonAuditNotReady     = "AuditNotReady"
 	reasonPortLimit         = "PortLimitReached"
 	reasonPortOutOfDate     = "PortOutOfDate"
 	reasonDropsUnknown      = "DropsUnknown"
@@ -57,6 +65,7 @@ var checkMeanings = map[string]meaning{
 	podevent.WrongPluginType:     {kind: finding.Network, impact: finding.AtRisk},
 	podevent.UnknownGatewayNode:  {kind: finding.Network, impact: finding.AtRisk},
 	podevent.UnmappedGatewayNode: {kind: finding.Network, impact: finding.AtRisk},
+	podevent.StartedWithoutLease: {finding.Workload, finding.Advice, placeLease, nil, "if the guest needs a lease on this NIC, check the DHCP server and the way to it"},
 
 	reasonPodNotRunning: {kind: finding.Workload, impact: finding.Advice},
 	reasonIsolated:      {kind: finding.Workload, impact: finding.Advice},
@@ -79,6 +88,7 @@ var failureReasons = map[string]string{
 	placeMapping:     podevent.NoBridgeMapping,
 	placePortLimit:   reasonPortLimit,
 	placeCall:        podevent.NotAttached,
+	placeLease:       podevent.NotAttached,
 	placeInterface:   podevent.InterfaceBroken,
 	PlaceController:  podevent.ControllerNotReady,
 	PlaceNorthbound:  reasonNoNorthbound,

@@ -135,7 +135,7 @@ func (a *attachment) unexplainedFailure() (f Result, broken bool) {
 		return failed(a.afterFailedAdd(), "%s", a.add.Error), true
 	case a.add != nil && a.add.Ended.IsZero() && a.now.Sub(a.add.Began) > longAdd:
 		return failed("see the node daemon's log", "under way for %v, at step %q", a.now.Sub(a.add.Began).Round(time.Second), a.add.Step), true
-	case a.Node == nil && !a.address().IsValid() && !a.awaitsHotplug() && !a.guestIsElsewhere():
+	case a.Node == nil && !a.address().IsValid() && (!a.hasGuest() || a.entry.DHCP.State == "") && !a.awaitsHotplug() && !a.guestIsElsewhere():
 		return failed("see the pod's Events, or have a user who may ask the daemons run this command", "no ADD has given the attachment an address"), true
 	}
 	return Result{}, false

@@ -132,16 +132,50 @@ func (a *attachment) stillApplies(e Event) bool {
 		return false
 	case e.Reason == podevent.FailedCreatePodSandBox:
 		return a.isStarting()
-	case e.Reason == podevent.PortSecurityOpen:
-		return !a.hasAddress() || a.entry.DHCP.State == podnet.StateOpen
 	}
-	return !a.hasUsableAddress() || !explainsMissingAddress(e.Reason)
+	return !a.showsEndOf(e)
 }
 
-// explainsMissingAddress reports whether the node's Events with this reason say why there is no address.
+// showsEndOf reports whether the entry shows that what a node's Event has reported is over. No Event reports such an end.
+func (a *attachment) showsEndOf(e Event) bool {
+	d := a.entry.DHCP
+	switch e.Reason {
+	case podevent.FiltersNotInstalled: // It would be a problem of the entry.
+		return true
+	case podevent.GuestNotConnected: // The node inspects only an interface that has an address.
+		return !a.isRecorded(podevent.InterfaceBroken) && (a.hasUsableAddress() || a.otherUse() != "")
+	case podevent.PortSecurityOpen:
+		return a.hasConfirmedAddress()
+	case podevent.DHCPProbeExpired, podevent.StartedWithoutLease:
+		return a.hasUsableAddress() || a.otherUse() != "" || d.Renewal.Lapsed.IsValid() || a.hasEvent(podevent.DHCPLeaseLost)
+	case podevent.DHCPLeaseLost:
+		return a.hasUsableAddress() || d.State == podnet.StateOpen && d.Renewal.Doubted
+	case podevent.StartedOnStoredLease: // Only an ACK shows the guest's identity.
+		return d.Renewal.Identity != "" || !a.hasAddress()
+	case podevent.MACAddressInUse, podevent.AddressNotAdopted:
+		return a.hasUsableAddress()
+	case podevent.ForeignMACDropped, podevent.StationRejected:
+		about := podevent.Problem{Message: e.Message, Facts: e.facts}
+		return slices.ContainsFunc(a.entry.Stations, func(s podnet.Station) bool { return s.State == podnet.StateBound && about.IsAboutMAC(s.MAC) })
+	}
+	return false
+}
+
+// explainsMissingAddress reports whether the node's Events with this reason say why a workload lacks an address that it needs.
 func explainsMissingAddress(reason string) bool {
-	return slices.Contains([]string{
-		podevent.DHCPLeaseLost, podevent.DHCPProbeExpired, podevent.StartedWithoutLease, podevent.MACAddressInUse, podevent.FailedCreatePodSandBox,
-		podevent.AddressNotAdopted,
-	}, reason)
+	return slices.Contains([]string{podevent.DHCPLeaseLost, podevent.MACAddressInUse, podevent.FailedCreatePodSandBox, podevent.AddressNotAdopted}, reason)
+}
+
+// incidents are the reasons of Events about one moment. While such a thing goes on and does harm, another finding says so.
+var incidents = []string{
+	podevent.PortSecurityDropped, podevent.ForeignMACDropped, podevent.VirtualMACDropped, podevent.ForwardedTrafficDropped, podevent.FramesDropped,
+	podevent.DHCPServerBlocked, podevent.DHCPMessageDropped, podevent.StationRejected, podevent.GuestFloods, podevent.GuestNotConnected,
+	podevent.DHCPAddressRefused, podevent.DHCPClientIDDiffers, podevent.DHCPRenewalEnded, podevent.StartedOnStoredLease,
+	podevent.PodNetworksRestored, podevent.NetworkNamespaceNotMounted, podevent.InternalError,
+}
+
+// IsStaleAdvice reports whether advice that an Event has given at some time no longer says anything about the present.
+func IsStaleAdvice(now time.Time, reason string, reported time.Time) bool {
+	const lifetime = 6 * time.Minute // The Event about a guest's ARP is repeated after five.
+	return !reported.IsZero() && now.Sub(reported) > lifetime && slices.Contains(incidents, reason)
 }

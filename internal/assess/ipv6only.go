@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -35,24 +36,25 @@ func (a *attachment) address() netip.Addr {
 	return netip.Addr{}
 }
 
+const checkIPv6Source = "check that a router on the network advertises a prefix for SLAAC, or that a DHCPv6 server answers, and that the node's switch port has the VLAN (docs/guides/ipv6.md)"
+
 // ipv6Lease is lookAtLease for an attachment that isIPv6Only.
 func (a *attachment) ipv6Lease() Result {
-	const source = "check that a router on the network advertises a prefix for SLAAC, or that a DHCPv6 server answers, and that the node's switch port has the VLAN (docs/guides/ipv6.md)"
 	switch {
 	case a.stuckAt(StepAcquireIPv6):
-		return failed(source, "%s", cmp.Or(a.add.Error, "the ADD is waiting for a router or a DHCPv6 server"))
+		return failed(checkIPv6Source, "%s", cmp.Or(a.add.Error, "the ADD is waiting for a router or a DHCPv6 server"))
 	case a.entry.DHCP.State == "":
 		return pending("there is no address yet")
 	case !a.entry.DHCP.IPv6Only && !a.address().IsValid():
-		return failed(a.recreate(), "the pod was attached while the network had IPv4, which OVN now drops, and it has no IPv6 address")
+		return failed(a.recreate(), "the pod was attached while the network had IPv4, which OVN now drops, and it has no IPv6 address").as(podevent.IPFamilyTurnedOff)
 	case !a.entry.DHCP.IPv6Only:
-		return warning(a.recreate(), "the pod was attached while the network had IPv4, which OVN now drops")
+		return warning(a.recreate(), "the pod was attached while the network had IPv4, which OVN now drops").as(podevent.IPFamilyTurnedOff)
 	case a.address().IsValid():
 		return ok("IPv6 only: %s", strings.Join(podnet.Texts(a.ipv6()), ", "))
 	case a.guestIsElsewhere():
 		return skipped(guestElsewhere)
 	case podnet.VMName(a.Subject) != "":
-		return failed("check that the guest has IPv6 enabled; "+source, "the guest was not yet seen to have an IPv6 address beyond the link")
+		return a.withoutAddress("check that the guest has IPv6 enabled; "+checkIPv6Source, "the guest was not yet seen to have an IPv6 address beyond the link")
 	}
-	return failed(source, "the pod has lost its IPv6 addresses")
+	return pending("there is no address")
 }

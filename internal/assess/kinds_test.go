@@ -66,7 +66,7 @@ func TestFailsExactlyIfBroken(t *testing.T) {
 		"Event outlives its cause":     {[]change{mayNotAsk, oldEvent}, ""},
 		"no address, may not ask":      {[]change{notAdded, mayNotAsk}, placeCall},
 		"ADD hangs":                    {[]change{notAdded, hanging}, placeCall},
-		"guest without a lease":        {[]change{guest, noLease}, "lease"},
+		"guest without a lease":        {[]change{guest, noLease, asksInVain}, "lease"},
 		"target without a lease":       {[]change{guest, noLease, target}, ""},
 		"guest while server is down":   {[]change{guest, site(Reply{})}, ""},
 		"guest is cut off":             {[]change{guest, cutOff}, PlaceGateway},

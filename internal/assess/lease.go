@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/leaseend"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/portaddr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -17,8 +19,6 @@ import (
 // forwardingDelay is the least time for a lease if a switch holds back the first frames of a port
 // that has come up. Otherwise a lease takes milliseconds, or a few seconds with a slow server.
 const forwardingDelay = 10 * time.Second
-
-const leaseLost = "the lease is lost: it ended before a server renewed it, or a server has refused it"
 
 // hasAddress reports whether the attachment has an address, and so works without a DHCP server for now.
 func (a *attachment) hasAddress() bool {
@@ -33,81 +33,100 @@ func (a *attachment) awaitsFirstLease() bool {
 }
 
 func (a *attachment) hasEvent(reason string) bool {
-	return slices.ContainsFunc(a.Events, func(e string) bool { return podevent.ParseProblem(e).Reason == reason })
+	isRecorded := slices.ContainsFunc(a.record.Events, func(e Event) bool { return e.Reason == reason })
+	return isRecorded || slices.ContainsFunc(a.Events, func(e string) bool { return podevent.ParseProblem(e).Reason == reason })
 }
 
 func (a *attachment) onStoredLease() bool {
 	return a.Node != nil && a.Node.Lease != nil && a.Node.Lease.Stored
 }
 
-// lookAtLease looks at the result of the pod's own requests.
+// lookAtLease looks at the result of the pod's own requests. It starts from the findings that status has.
 func lookAtLease(a *attachment) Result {
 	if a.Node != nil && a.Node.RenewalError != "" {
-		return failed("fix that on the node or in the pod; the DHCP server is not the cause", "%s", a.Node.RenewalError)
+		r := failed(remedyFor(podevent.RenewalNotSent), "%s", a.Node.RenewalError).as(podevent.RenewalNotSent)
+		if !a.hasUsableAddress() {
+			r.Impact = finding.Outage
+		}
+		return r
 	}
-	if a.hasLostIPv4() {
-		return a.ipv6Lease()
+	live := a.leaseOfKind()
+	recorded := a.leaseResult()
+	isOnlyAdvice := recorded.Impact == finding.Advice && live.Impact == finding.AtRisk
+	if !recorded.isFinding() || isOnlyAdvice || live.hasFailed() || live.Verdict == Skipped {
+		return live
 	}
-	if a.isStatic() {
-		return a.staticLease()
-	}
-	if f, applies := a.adoptionLease(); applies {
-		return f
-	}
-	if a.isIPv6Only() {
-		return a.ipv6Lease()
-	}
-	if a.isStaticOnly() {
-		return a.chosenLease()
-	}
-	answers := "look for " + a.macText() + " in the DHCP server's log"
+	return recorded
+}
+
+// leaseOfKind describes where the attachment's address comes from, with the faults that only the NAD, the clock or the node's
+// answer shows.
+func (a *attachment) leaseOfKind() Result {
+	adoption, isForAdoption := a.adoptionLease()
 	switch {
-	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Mismatch != "":
-		return failed("make ips in the pod's network selection agree with the DHCP server's reservation and subnet: see docs/guides/fixed-address.md", "%s", a.add.DHCP.Mismatch)
-	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Refusals > 0:
-		return failed(answers+"; another server or client may have the address", "the DHCP server refuses the pod: %d NAK, the last: %s", a.add.DHCP.Refusals, a.add.DHCP.Refusal)
-	case a.stuckAt(StepAcquireLease) && a.add.DHCP != nil && a.add.DHCP.Conflict != "":
-		return failed("find out which host uses the address without a lease", "the pod has declined the address from the DHCP server: %s", a.add.DHCP.Conflict)
-	case a.stuckAt(StepAcquireLease) && a.add.Error != "":
-		return failed(answers+". If the next try succeeds, "+a.layout.hints().slowLease, "%s", a.add.Error)
+	case a.hasLostIPv4():
+		return a.ipv6Lease()
+	case a.isStatic():
+		return a.staticLease()
+	case isForAdoption:
+		return adoption
+	case a.isIPv6Only():
+		return a.ipv6Lease()
+	case a.isStaticOnly():
+		return a.chosenLease()
 	case a.stuckAt(StepAcquireLease):
-		return failed(answers, "the pod has been asking for an address for %v", a.now.Sub(a.add.Began).Round(time.Second))
-	case a.guestIsElsewhere() && !a.hasAddress():
+		return a.leaseOfAdd().as(podevent.NotAttached)
+	case a.hasAddress():
+		return a.presentLease()
+	case a.guestIsElsewhere():
 		return skipped(guestElsewhere)
-	case a.awaitsFirstLease():
-		return failed(answers+"; the node daemon keeps asking, and OVN answers the guest once there is a lease", "the virtual machine has started without a lease, and has none yet")
-	case a.entry.DHCP.State == podnet.StateOpen && !a.hasAddress() && a.entry.DHCP.Renewal.Lapsed.IsValid():
-		return failed("see the pod's Events; the node daemon asks for the address again if the guest uses it", "the guest's lease of %s has ended, and it has no other", a.entry.DHCP.Renewal.Lapsed)
-	case a.entry.DHCP.State == podnet.StateOpen && !a.hasAddress() && podnet.VMName(a.Subject) != "":
-		return failed("check that the guest runs a DHCP client, and "+answers, "the guest has no lease yet")
-	case a.entry.DHCP.State == podnet.StateLost && a.entry.DHCP.Renewal.Identity != "":
-		return failed("see the pod's Events; check the DHCP server and its reservation for the guest, and that no switch verifies MAC addresses in DHCP snooping; the node daemon keeps asking while the guest uses the address", "the lease is lost: neither the guest nor the node has had it renewed")
-	case a.entry.DHCP.State == podnet.StateLost && podnet.VMName(a.Subject) != "":
-		return failed("check the DHCP server and the way to it; with ipam.answer ovn the node daemon keeps asking, otherwise restart the guest's DHCP client", leaseLost)
-	case a.entry.DHCP.State == podnet.StateLost:
-		return failed("check the DHCP server and the way to it; the node daemon keeps asking", leaseLost)
-	case !a.entry.Leased().IsValid():
-		return pending("there is no lease yet")
-	case a.entry.DHCP.Renewal.Doubted:
-		return warning("nothing; the node daemon asks for a new lease if the guest goes on using the address", "a RELEASE or NAK has ended the lease of %s", a.entry.Leased())
-	case a.isLeaseOverdue():
-		return warning(answers, "%s; the lease ended at %s, and no renewal is recorded; the guest keeps the address meanwhile", a.entry.Leased(), localTime(a.entry.DHCP.Expires))
-	case a.onStoredLease():
-		return warning("make sure that the DHCP server answers before the lease ends", "%s; the virtual machine has started on this stored lease, and no DHCP server was seen to confirm it", a.lease())
-	case a.Node != nil && a.Node.Add != nil && a.Node.Add.Leased >= forwardingDelay:
-		return warning(a.layout.hints().slowLease, "%s, but the first lease took %v", a.lease(), a.Node.Add.Leased.Round(time.Second))
+	case a.entry.DHCP.Renewal.Lapsed.IsValid():
+		return a.withoutAddress("see the pod's Events; the node daemon asks for the address again if the guest uses it",
+			"the guest's lease of %s has ended, and it has no other", a.entry.DHCP.Renewal.Lapsed)
+	case a.entry.DHCP.State == podnet.StateOpen && a.hasGuest():
+		return a.withoutAddress("check that it has booted, and runs a DHCP client", "the guest has no lease yet")
 	}
+	return pending("there is no lease yet")
+}
+
+// leaseOfAdd says why an ADD gets no lease.
+func (a *attachment) leaseOfAdd() Result {
+	answers := a.checkServerLog(entryproblem.Problem{})
+	switch {
+	case a.add.DHCP != nil && a.add.DHCP.Mismatch != "":
+		return failed("make ips in the pod's network selection agree with the DHCP server's reservation and subnet: see docs/guides/fixed-address.md", "%s", a.add.DHCP.Mismatch)
+	case a.add.DHCP != nil && a.add.DHCP.Refusals > 0:
+		return failed(answers+"; another server or client may have the address", "the DHCP server refuses the pod: %d NAK, the last: %s", a.add.DHCP.Refusals, a.add.DHCP.Refusal)
+	case a.add.DHCP != nil && a.add.DHCP.Conflict != "":
+		return failed("find out which host uses the address without a lease", "the pod has declined the address from the DHCP server: %s", a.add.DHCP.Conflict)
+	case a.add.Error != "":
+		return failed(answers+". If the next try succeeds, "+a.layout.hints().slowLease, "%s", a.add.Error)
+	}
+	return failed(answers, "the pod has been asking for an address for %v", a.now.Sub(a.add.Began).Round(time.Second))
+}
+
+func (a *attachment) presentLease() Result {
 	ipv6 := strings.Join(podnet.Texts(a.ipv6()), ", ")
 	switch d := a.entry.DHCP; {
+	case d.Renewal.Doubted:
+		return warning("nothing; the node daemon asks for a new lease if the guest goes on using the address", "a RELEASE or NAK has ended the lease of %s", a.entry.Leased()).as(reasonAddressChanging)
+	case a.isLeaseOverdue(): // The node may be unable to say so.
+		return warning(a.checkServerLog(entryproblem.Problem{}), "%s; the lease ended at %s, and no renewal is recorded; the guest keeps the address meanwhile", a.entry.Leased(), localTime(d.Expires)).
+			as(podevent.DHCPLeaseOverdue).withImpact(finding.AtRisk)
+	case a.onStoredLease():
+		return warning("make sure that the DHCP server answers before the lease ends", "%s; the virtual machine has started on this stored lease, and no DHCP server was seen to confirm it", a.lease()).
+			as(podevent.StartedOnStoredLease)
+	case d.Answer != nil && !d.Expires.IsZero() && !a.now.Before(d.Answer.End(d.Expires)):
+		return warning("check that the DHCP server is running", "%s; the lease was not renewed in time", a.lease()).as(podevent.DHCPRenewalUnanswered).withImpact(finding.AtRisk)
+	case a.Node != nil && a.Node.Add != nil && a.Node.Add.Leased >= forwardingDelay:
+		return warning(a.layout.hints().slowLease, "%s, but the first lease took %v", a.lease(), a.Node.Add.Leased.Round(time.Second)).as(reasonSlowLease)
 	case d.Answer != nil:
-		if !d.Expires.IsZero() && !a.now.Before(d.Answer.End(d.Expires)) {
-			return warning("check that the DHCP server is running", "%s; the lease was not renewed in time", a.lease())
-		}
 		return ok("%s; OVN answers the guest", a.lease())
 	case ipv6 != "":
 		return ok("%s; IPv6: %s", a.lease(), ipv6)
 	case d.IPv6:
-		return warning("check that a router on the network announces a prefix for such addresses, or that a DHCPv6 server answers (docs/guides/ipv6.md)", "%s; no IPv6 address", a.lease())
+		return warning("if the workload needs IPv6, check that a router on the network announces a prefix for such addresses, or that a DHCPv6 server answers (docs/guides/ipv6.md)",
+			"%s; no IPv6 address", a.lease()).as(reasonNoAddressSeen)
 	}
 	return ok("%s", a.lease())
 }

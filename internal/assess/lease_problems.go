@@ -110,7 +110,7 @@ func (c DHCPClient) lossProblem(now time.Time) []entryproblem.Problem {
 	case excuse != "":
 		return asAdvice(c.problem(podevent.DHCPLeaseLost, since, "the lease of %s has ended, but %s", h.Address, excuse))
 	case h.Address.IsValid():
-		return c.problem(podevent.DHCPLeaseLost, since, "the lease of %s was lost, and no DHCP server has granted a new one", h.Address)
+		return c.problem(podevent.DHCPLeaseLost, since, "the lease is lost, and no DHCP server has granted a new one; its address was %s", h.Address)
 	}
 	return nil // The entry's state says all that is known.
 }

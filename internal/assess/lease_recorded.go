@@ -4,9 +4,11 @@
 package assess
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
@@ -42,7 +44,7 @@ func (a *attachment) underAudit(findings []finding.Finding) []finding.Finding {
 		return findings
 	}
 	findings = slices.DeleteFunc(findings, func(f finding.Finding) bool {
-		return podevent.IsAboutEnforcement(f.Reason) || f.Reason == podevent.DHCPProbeExpired && len(state.Report.WouldDrop) > 0
+		return podevent.IsAboutEnforcement(f.Reason)
 	})
 	if !state.IsFull() {
 		return findings
@@ -52,25 +54,104 @@ func (a *attachment) underAudit(findings []finding.Finding) []finding.Finding {
 	return append(findings, full)
 }
 
-// withMissingLease adds the finding about a lease that is lost or has never come, unless an Event explains it already.
+// HasLostLease reports whether an entry has had an IPv4 lease that has ended against its client's will, and has got no other. A
+// guest's next DISCOVER opens its port, but doesn't end that.
+func HasLostLease(e podnet.Entry) bool {
+	d := e.DHCP
+	hasStartedOver := d.State == podnet.StateOpen && d.Renewal.Lapsed.IsValid() && !d.Renewal.Doubted && !e.Leased().IsValid()
+	return hasStartedOver || d.State == podnet.StateLost && !d.NeverLeased
+}
+
+// withMissingLease adds what the entry's state says about a missing lease, unless a problem or an Event has said it already.
 func (a *attachment) withMissingLease(findings []finding.Finding) []finding.Finding {
 	d := a.entry.DHCP
-	isVM := podnet.VMName(a.Subject) != ""
-	reason, observation := podevent.DHCPLeaseLost, "the lease was lost, and no DHCP server has granted a new one"
+	var f finding.Finding
 	switch {
-	case a.hasUsableAddress(), d.StaticOnly:
-		return findings
-	case d.IPv6Only && (isVM || d.State == "" || len(a.ipv6()) > 0):
+	case a.hasUsableAddress(), d.StaticOnly, d.State == "", d.IPv6Only && a.hasGuest():
 		return findings
 	case d.IPv6Only:
-		observation = "the pod has lost its IPv6 addresses, and no router or DHCPv6 server has provided a new one"
-	case d.State != podnet.StateLost:
+		f = a.newFinding(podevent.DHCPLeaseLost, "the pod has lost its IPv6 addresses, and no router or DHCPv6 server has provided a new one")
+		f.Remedies = []finding.Remedy{{Text: checkIPv6Source}}
+	case a.awaitsFirstLease():
+		f = a.newFinding(podevent.StartedWithoutLease, "the virtual machine has started without a lease, and no DHCP server has granted one yet")
+	case HasLostLease(a.entry):
+		f = a.newFinding(podevent.DHCPLeaseLost, "the lease is lost, and no DHCP server has granted a new one")
+		f = a.withLeaseCause(f, entryproblem.Problem{})
+	default:
 		return findings
-	case d.NeverLeased, hasReason(findings, podevent.StartedWithoutLease): // Older daemons say that only in an Event.
-		reason, observation = podevent.StartedWithoutLease, "the virtual machine has started without a lease, and no DHCP server has granted one yet"
 	}
-	if hasReason(findings, reason) {
+	if hasReason(findings, f.Reason) {
 		return findings
 	}
-	return append(findings, a.newFinding(reason, observation))
+	return append(findings, f)
+}
+
+// isOutdated reports whether an entry has regained its address, and the node has yet to remove the problem about its lack.
+func (a *attachment) isOutdated(p entryproblem.Problem) bool {
+	isAboutLack := p.Reason == podevent.DHCPLeaseLost || p.Reason == podevent.DHCPNoLease || p.Reason == podevent.PortSecurityDropped
+	return isAboutLack && IsAboutDHCPClient(p) && p.Fact.MAC == "" && !p.DHCP.Address.Is6() && a.hasConfirmedAddress()
+}
+
+// dhcpClientFinding returns the finding for a result of LeaseProblems.
+func (a *attachment) dhcpClientFinding(p entryproblem.Problem) finding.Finding {
+	f := a.newFinding(p.Reason, p.Message)
+	f.Observations[0].Since = p.DHCP.Since
+	switch {
+	case p.Advisory:
+		f.Impact = finding.Advice
+		f.Remedies = []finding.Remedy{{Text: "nothing, unless the workload needs this lease: then " + a.checkServerLog(p)}}
+		if p.Reason == podevent.DHCPRenewalUnanswered {
+			f.Remedies[0].Text = a.checkServerLog(p) + ", and check that firewalls pass unicast to its UDP port 67"
+		}
+		return f
+	case p.Reason == podevent.PortSecurityDropped:
+		f.Remedies = []finding.Remedy{{Text: "let the guest adopt its address (docs/guides/import-vms.md), or configure it for DHCP"}}
+		return f
+	case p.Reason == podevent.DHCPRenewalEnded:
+		return f
+	}
+	for _, e := range a.record.Events { // The Event of a loss says what has ended the lease.
+		if e.Reason == p.Reason && e.isAbout(a.NADKey) && p.Fact.MAC == "" && !p.DHCP.Address.Is6() {
+			f.Observations = append(f.Observations, finding.Observation{Text: e.Message, Time: e.Time})
+		}
+	}
+	f.Observations = append(f.Observations, serverObservations(p)...)
+	return a.withLeaseCause(f, p)
+}
+
+func serverObservations(p entryproblem.Problem) (all []finding.Observation) {
+	h := p.DHCP
+	if p.Reason == podevent.DHCPRenewalUnanswered && !h.Expires.IsZero() {
+		all = append(all, finding.Observation{Text: "the lease ends at " + localTime(h.Expires)})
+	}
+	if !h.Server.Is4() {
+		return all
+	}
+	text := fmt.Sprintf("DHCP server %s has served this client before", h.Server)
+	switch h.ServerTest {
+	case entryproblem.ServerAnswers:
+		text += ", and answers a test from the node"
+	case entryproblem.ServerSilent:
+		text += ", and doesn't answer a test from the node"
+	}
+	return append(all, finding.Observation{Text: text})
+}
+
+// leaseResult returns the worst of the recorded findings about leases, as status has it. It is the zero Result if there is none.
+func (a *attachment) leaseResult() Result {
+	findings := slices.DeleteFunc(a.recordedFindings(), func(f finding.Finding) bool {
+		isCutOff := f.Reason == podevent.PortSecurityDropped && a.hasGuest() && !a.hasConfirmedAddress() && !a.showsDrops()
+		m := meaningOf(f.Reason)
+		return !isCutOff && (m.place != placeLease || m.isRechecked != nil && m.isRechecked(a))
+	})
+	if len(findings) == 0 {
+		return Result{}
+	}
+	finding.SortByImpact(findings)
+	return resultOf(findings[0])
+}
+
+// showsDrops reports whether a trace has an outage among its dropped frames, whose remedies are more exact than the entry's.
+func (a *attachment) showsDrops() bool {
+	return slices.ContainsFunc(a.dropFindings(), func(r Result) bool { return r.Impact == finding.Outage })
 }

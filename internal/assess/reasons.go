@@ -41,8 +41,6 @@ var meanings = map[string]meaning{
 	podevent.FiltersNotInstalled: {finding.Workload, finding.AtRisk, placeFilters, byNode, "see docs/concepts/node-filters.md for what the filters need"},
 
 	podevent.DHCPLeaseLost:         {finding.Workload, finding.Outage, placeLease, nil, "check the DHCP server and the way to it"},
-	podevent.StartedWithoutLease:   {finding.Workload, finding.Outage, placeLease, nil, "check the DHCP server and the way to it"},
-	podevent.DHCPProbeExpired:      {finding.Workload, finding.Outage, placeLease, nil, "check that the guest has booted, and runs a DHCP client"},
 	podevent.DHCPLeaseOverdue:      {finding.Workload, finding.AtRisk, placeLease, nil, "check the DHCP server and the way to it"},
 	podevent.DHCPNoLease:           {finding.Workload, finding.Outage, placeLease, nil, "check the DHCP server and the way to it"},
 	podevent.DHCPRenewalUnanswered: {finding.Workload, finding.AtRisk, placeLease, nil, "check the DHCP server and the way to it"},

@@ -53,7 +53,9 @@ func (r Record) attachment() *attachment {
 
 func (a *attachment) recordedFindings() (findings []finding.Finding) {
 	for _, p := range slices.Concat(a.record.NodeProblems, a.record.PortProblems) {
-		findings = append(findings, a.problemFinding(p))
+		if !a.isOutdated(p) {
+			findings = append(findings, a.problemFinding(p))
+		}
 	}
 	findings = append(findings, a.eventFindings()...)
 	if a.entryErr != nil {
@@ -65,6 +67,9 @@ func (a *attachment) recordedFindings() (findings []finding.Finding) {
 
 // problemFinding returns the finding for a problem that a daemon has written into the entry.
 func (a *attachment) problemFinding(p entryproblem.Problem) finding.Finding {
+	if IsAboutDHCPClient(p) {
+		return a.dhcpClientFinding(p)
+	}
 	f := a.withMeasuredCauses(a.newFinding(p.Reason, p.Message), p)
 	if p.Advisory {
 		f.Impact = finding.Advice

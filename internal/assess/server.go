@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/trunk"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
@@ -32,7 +33,7 @@ func lookAtServers(a *attachment) Result {
 
 // afterLoss adds to a failure at the DHCP server that the lease is lost, if it is.
 func (a *attachment) afterLoss(f Result) Result {
-	if f.Verdict == Failed && a.entry.DHCP.State == podnet.StateLost && !a.awaitsFirstLease() {
+	if f.Verdict == Failed && HasLostLease(a.entry) && !a.awaitsFirstLease() {
 		f.Observations[0].Text = "the lease is lost: " + f.Observations[0].Text
 	}
 	return f
@@ -141,10 +142,10 @@ func (a *attachment) dhcpClient() dhcpClient {
 	c.isAskedFor = c.isStarting || !c.isVM || d.Answer != nil
 	isRetrying := a.add != nil && a.add.DHCP != nil && a.add.Ended.IsZero()
 	switch lease := lookAtLease(a); {
-	case a.hasAddress():
+	case a.hasAddress() && (lease.Reason != podevent.DHCPNoLease || !lease.hasFailed() || a.hasConfirmedAddress()):
 		c.need = needsRenewals
-		c.lacksRenewals = lease.Reason == podevent.DHCPRenewalUnanswered || lease.Reason == podevent.DHCPLeaseOverdue
-	case isRetrying || lease.hasFailed() && a.Node.RenewalError == "":
+		c.lacksRenewals = lease.Reason == podevent.DHCPRenewalUnanswered && lease.Impact == finding.AtRisk || lease.Reason == podevent.DHCPLeaseOverdue
+	case isRetrying || lease.hasFailed() && a.Node.RenewalError == "" && lease.Reason != podevent.PortSecurityDropped:
 		c.need = needsLease
 	}
 	return c

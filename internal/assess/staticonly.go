@@ -19,9 +19,9 @@ func (a *attachment) chosenLease() Result {
 	wasLeased := a.entry.DHCP.State != "" && !a.entry.DHCP.StaticOnly
 	switch {
 	case wasLeased && a.hasAddress():
-		return warning(request+"; then "+a.recreate(), "%s, but ipam.ipv4 has become static since the pod was attached", a.lease())
+		return warning(request+"; then "+a.recreate(), "%s, but ipam.ipv4 has become static since the pod was attached", a.lease()).as(reasonRestartNeeded)
 	case wasLeased:
-		return failed(request+"; then "+a.recreate(), "the pod has no lease, and ipam.ipv4 has become static since it was attached")
+		return failed(request+"; then "+a.recreate(), "the pod has no lease, and ipam.ipv4 has become static since it was attached").as(reasonRestartNeeded)
 	case podnet.VMName(a.Subject) == "":
 		return failed(request, "ipam.ipv4 is static, but the pod has no static IPv4 address")
 	case a.hasAddress():
@@ -31,6 +31,6 @@ func (a *attachment) chosenLease() Result {
 	case a.entry.DHCP.State == "":
 		return pending("there is no address yet")
 	}
-	return failed("check that the guest has an IPv4 address configured, and see the pod's Events; open a range to adoption (docs/guides/import-vms.md), or "+request,
+	return a.withoutAddress("check that the guest has an IPv4 address configured, and see the pod's Events; open a range to adoption (docs/guides/import-vms.md), or "+request,
 		"ipam.ipv4 is static, but the guest has no accepted static address")
 }

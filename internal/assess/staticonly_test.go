@@ -28,7 +28,7 @@ func TestStaticOnly(t *testing.T) {
 		text    string
 	}{
 		"guest with an address":    {guest(address, podnet.StateBound), OK, "is configured in the guest"},
-		"guest without an address": {guest("", podnet.StateOpen), Failed, "no accepted static address"},
+		"guest without an address": {guest("", podnet.StateOpen), Warning, "no accepted static address"},
 		"pod with an old lease":    {func(*Evidence) {}, Warning, "has become static"},
 		"pod without an address":   {func(e *Evidence) { delete(e.Subject.Annotations, podnet.Annotation) }, Failed, "the pod has no static IPv4 address"},
 	} {

@@ -31,3 +31,15 @@ func TestReportClaimsNoMoreThanWasSeen(t *testing.T) {
 		}
 	}
 }
+
+func TestFindingWithoutSamplesOutlastsRestart(t *testing.T) {
+	began := time.Now()
+	earlier := audit.Report{WouldDrop: []string{"forwarded"}, Findings: map[string]audit.Finding{"forwarded": {First: began, Last: began}}, Observed: true}
+	p := &port{learner: &learner{began: began, earlier: earlier.Merge(audit.Report{})}}
+	if got := p.wantedReport(began.Add(24*time.Hour), nil, true); !got.Equal(&earlier) {
+		t.Errorf("a day later: got %+v, want %+v", got, earlier)
+	}
+	if got := p.wantedReport(began.Add(audit.FindingLifetime), nil, true); !got.Equal(&audit.Report{Observed: true}) {
+		t.Errorf("after its lifetime: got %+v", got)
+	}
+}

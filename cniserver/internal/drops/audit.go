@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/audit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/sampler"
 )
@@ -17,10 +18,7 @@ import (
 // problem or metric is made. Open vSwitch then counts no packets for other addresses, so a second sampler looks for these.
 
 const (
-	// ReadinessTime is how long a finding keeps a workload from being ready for port security. The trace command shows it for
-	// findingsTime, which covers weekly jobs.
-	ReadinessTime = time.Hour
-	findingsTime  = 8 * 24 * time.Hour
+	findingsTime = audit.FindingLifetime
 	// maxFindingSamples takes the place of maxSamples, so that a finding outlasts a grant for the few samples that are shown.
 	maxFindingSamples = 64
 )
@@ -111,18 +109,50 @@ func (w *watch) settledFindings(now time.Time, p port) []Reason {
 	})
 }
 
-// WouldDrop returns the sorted reasons for which port security would have dropped an attachment's frames lately.
-func (m *Monitor) WouldDrop(a state.Attachment) (found []string) {
+// WouldDrop returns an attachment's open findings, by reason.
+func (m *Monitor) WouldDrop(a state.Attachment) map[string]audit.Finding {
 	p := m.portOf(a)
+	found := map[string]audit.Finding{}
 	m.update(a, func(w *watch) {
-		now := time.Now()
-		for _, reason := range w.settledFindings(now, p) {
-			if now.Sub(w.findings[reason].last) < ReadinessTime {
-				found = append(found, string(reason))
+		room := audit.MaxSamples
+		for _, reason := range w.settledFindings(time.Now(), p) {
+			r := w.findings[reason]
+			f := audit.Finding{First: r.began.UTC().Truncate(time.Second), Last: r.last.UTC().Truncate(time.Second)}
+			if len(r.samples) <= room {
+				room -= len(r.samples)
+				for _, s := range r.samples {
+					f.Samples = append(f.Samples, audit.Sample(s))
+				}
 			}
+			found[string(reason)] = f
 		}
 	})
 	return found
+}
+
+// RestoreFinding continues a finding of an earlier daemon or node, and reports whether it could. That takes samples, its own or
+// this daemon's, because only they show when a grant ends it.
+func (m *Monitor) RestoreFinding(a state.Attachment, name string, f audit.Finding) (isRestored bool) {
+	reason := Reason(name)
+	p := m.portOf(a)
+	m.update(a, func(w *watch) {
+		own := w.findings[reason]
+		if w.findings == nil || !passesInAudit(reason) || len(f.Samples) == 0 && (own == nil || !own.isFinding) {
+			return
+		}
+		w.findings[reason] = &record{began: f.First, last: f.Last, isFinding: true}
+		for _, s := range f.Samples {
+			w.findings.addSample(f.Last, p, reason, sampler.Sample(s))
+		}
+		if own != nil {
+			for _, s := range own.samples {
+				w.findings.addSample(own.last, p, reason, s)
+			}
+			w.findings[reason].last = own.last
+		}
+		isRestored = true
+	})
+	return isRestored
 }
 
 // TraceFindings is like Trace, but for the frames that pass only because of audit mode.

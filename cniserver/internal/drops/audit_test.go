@@ -5,6 +5,7 @@ package drops
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -34,8 +35,8 @@ func TestFindingsAreNoProblems(t *testing.T) {
 		n.send(packetFrom("198.51.100.1"), 60)
 		n.want("in audit mode", 0, 0, "")
 		n.wantFindings("at first", 1, 1)
-		time.Sleep(2 * ReadinessTime)
-		n.wantFindings("much later", 0, 1)
+		time.Sleep(2 * time.Hour)
+		n.wantFindings("much later", 1, 1)
 		n.setAudit(state.AuditGuarded)
 		n.wantFindings("with Enforce", 0, 0)
 		n.send(packetFrom("198.51.100.1"), 60)
@@ -57,5 +58,24 @@ func TestFindingOutlastsPartialGrant(t *testing.T) {
 			n.locked(func() { n.lease = fmt.Sprintf("192.0.2.%d/24", host) })
 		}
 		n.wantFindings("after all grants", 0, 0)
+	})
+}
+
+func TestRestoredFindingEndsWithItsGrant(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		n.setAudit(state.AuditActive)
+		n.send(packetFrom("192.0.2.20"), 10)
+		before := n.WouldDrop(n.a)
+		n.setAudit(state.AuditGuarded)
+		time.Sleep(2 * time.Hour)
+		n.setAudit(state.AuditActive)
+		for reason, f := range before {
+			if !n.RestoreFinding(n.a, reason, f) || !reflect.DeepEqual(n.WouldDrop(n.a), before) {
+				t.Errorf("restored %+v, want %+v", n.WouldDrop(n.a), before)
+			}
+		}
+		n.wantFindings("after the restart", 1, 1)
+		n.locked(func() { n.lease = "192.0.2.20/24" })
+		n.wantFindings("after the grant", 0, 0)
 	})
 }

@@ -140,6 +140,8 @@ func (g *guestPorts) startLeaseCheck(p *guestPort, now time.Time, client string,
 	plan := r.renewalPlan
 	isFirst := r.attempts == 0
 	c := &leaseCheck{leaseFacts: factsOf(now, s, r.attempts), lease: plan.lease, others: p.otherAddresses(plan.lease.Addr.Addr())}
+	asked := p.activityOf(now, client, &s)
+	c.hasAsked = asked.renewals.Count+asked.requests.Count > 0
 	c.mac, _ = net.ParseMAC(cmp.Or(client, p.record.MAC)) // Both were checked when they were recorded.
 	r.cancel = g.start(p, func(ctx context.Context, a state.Attachment) {
 		result := g.runLeaseCheck(ctx, a, c, isFirst)

@@ -30,6 +30,8 @@ type leaseCheck struct {
 	mac net.HardwareAddr
 	// others are further addresses of the guest, whose replies show that it runs.
 	others []netip.Addr
+	// hasAsked says that the client has tried to renew or replace the lease.
+	hasAsked bool
 	// renew asks the server, and err is its latest result.
 	renew func(context.Context) error
 	err   error
@@ -114,6 +116,9 @@ func (c *leaseCheck) describe(why watcher.Ending) string {
 	case watcher.EndedByGuest:
 		if c.guest == guestGone {
 			return "the guest has stopped using the address in this pod: it has shut down or migrated"
+		}
+		if c.hasAsked && c.standing == expired {
+			return "the guest has stopped using the address, after no DHCP server had renewed it"
 		}
 		return "the guest has stopped using the address"
 	case watcher.EndedByConflict:

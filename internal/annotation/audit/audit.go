@@ -50,8 +50,10 @@ type Report struct {
 	MACs []string `json:"macs,omitempty"`
 	// Addrs has an IP address for those MACs that have claimed one. It only serves to ask whether the host is still there.
 	Addrs map[string]netip.Addr `json:"addresses,omitempty"`
-	// WouldDrop has the reasons for which port security would have dropped frames lately.
+	// WouldDrop has the reasons for which port security would have dropped frames, for as long as these findings are open.
 	WouldDrop []string `json:"would_drop,omitempty"`
+	// Findings has their details, by reason. Older daemons write none, and forget a reason after an hour.
+	Findings map[string]Finding `json:"findings,omitempty"`
 	// Observed says that the node has watched the port for long enough to find steady traffic.
 	Observed bool `json:"observed,omitempty"`
 }
@@ -65,6 +67,7 @@ func (r Report) Merge(other Report) Report {
 		MACs:      macs,
 		Addrs:     addrsOf(macs, r, other),
 		WouldDrop: slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.WouldDrop, other.WouldDrop)))),
+		Findings:  mergeFindings(r.Findings, other.Findings),
 		Observed:  r.Observed || other.Observed,
 	}
 }
@@ -84,11 +87,11 @@ func addrsOf(macs []string, reports ...Report) map[string]netip.Addr {
 
 // Equal reports whether two reports, which may be nil, say the same. Another order of MACs is not worth a write.
 func (r *Report) Equal(other *Report) bool {
-	return r.EqualButForAddrs(other) && (r == nil || maps.Equal(r.Addrs, other.Addrs))
+	return r.EqualButForDetails(other) && (r == nil || maps.Equal(r.Addrs, other.Addrs) && maps.EqualFunc(r.Findings, other.Findings, Finding.isCloseTo))
 }
 
-// EqualButForAddrs is Equal without regard to Addrs.
-func (r *Report) EqualButForAddrs(other *Report) bool {
+// EqualButForDetails is Equal without regard to Addrs and Findings.
+func (r *Report) EqualButForDetails(other *Report) bool {
 	if r == nil || other == nil {
 		return r == other
 	}

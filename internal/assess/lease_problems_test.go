@@ -1,0 +1,64 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package assess
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+func TestLeaseProblems(t *testing.T) {
+	const unanswered, noLease, leaseLost = podevent.DHCPRenewalUnanswered, podevent.DHCPNoLease, podevent.DHCPLeaseLost
+	often := Series{Count: 4, Since: now.Add(-time.Minute), Last: now.Add(-10 * time.Second)}
+	longAgo := Series{Count: 4, Since: now.Add(-time.Hour), Last: now.Add(-time.Hour)}
+	silent := entryproblem.DHCPHistory{Address: netip.MustParseAddr("10.1.192.9"), ServerTest: entryproblem.ServerSilent}
+	ipv6 := entryproblem.DHCPHistory{Address: netip.MustParseAddr("2001:db8::9")}
+	for name, test := range map[string]struct {
+		client DHCPClient
+		want   string
+	}{
+		"relayed server may ignore the test": {DHCPClient{Standing: Leased, History: silent, Renewals: often, IsRelayed: true}, "note:" + unanswered},
+		"relayed server used to renew":       {DHCPClient{Standing: Leased, History: silent, Renewals: often, IsRelayed: true, PreviousAttempts: 1}, unanswered},
+		"always rebinds":                     {DHCPClient{Standing: Leased, History: silent, Renewals: often, PreviousAttempts: 5, Rebindings: Series{Count: 1}}, ""},
+		"always rebinds, server stops":       {DHCPClient{Standing: Leased, History: silent, Renewals: often, PreviousAttempts: 5, ServerKnowsTest: true}, unanswered},
+		"DHCPv6":                             {DHCPClient{Standing: Leased, History: ipv6, Renewals: often}, unanswered},
+		"refused":                            {DHCPClient{Standing: Leased, IsRefused: true}, podevent.DHCPRenewalEnded},
+		"reboots during an outage":           {DHCPClient{Standing: Leased, HasUsedLease: true, Requests: often}, noLease},
+		"monitors the server":                {DHCPClient{Standing: Leased, HasUsedLease: true, Requests: often, LastUse: now}, ""},
+		"firmware has given up":              {DHCPClient{Requests: longAgo}, "note:" + noLease},
+		"uses only IPv6":                     {DHCPClient{Requests: often, OtherUse: UseOfIPv6}, "note:" + noLease},
+		"has only IPv6 left":                 {DHCPClient{Standing: Lost, History: silent, Requests: longAgo, IsAbandoned: true, OtherUse: UseOfIPv6}, leaseLost},
+		"has become static":                  {DHCPClient{Standing: Lost, History: silent, IsAbandoned: true, Claims: often}, "note:" + leaseLost + " " + podevent.PortSecurityDropped},
+		"static in audit mode":               {DHCPClient{Claims: often, IsAudited: true}, ""},
+	} {
+		var got []string
+		for _, p := range LeaseProblems(now, "default/lan", []DHCPClient{test.client}) {
+			got = append(got, map[bool]string{true: "note:"}[p.Advisory]+p.Reason)
+		}
+		if strings.Join(got, " ") != test.want {
+			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+func TestOnlyTheTrunksOwnNICWorksByItsVLANs(t *testing.T) {
+	const entry = `{"mac_address":"7e:c9:bb:84:00:55","ipam_mode":"dhcp","ip_addresses":["10.1.192.9/24"],"dhcp":{"state":%q},"nic":{"interface":%q}}`
+	uses := OtherUses(fmt.Sprintf(`{"a/lan":`+entry+`,"a/used":`+entry+`,"a/unused":`+entry+`,"a/other":`+entry+`}`,
+		"open", "pod0123456789a", "bound", "0123456789a-t00", "open", "0123456789a-t01", "open", "net2"))
+	if !strings.Contains(uses["a/lan"], "tagged VLANs") || uses["a/unused"]+uses["a/other"] != "" {
+		t.Errorf("got %q", uses)
+	}
+}
+
+func asksInVain(e *Evidence) {
+	const problem = `"node_problems":{"problems":[{"reason":"DHCPNoLease","message":"x","dhcp":{"since":"2026-01-02T03:00:00Z"}}]},`
+	e.Subject.Annotations[podnet.Annotation] = strings.Replace(e.Subject.Annotations[podnet.Annotation], `"dhcp":`, problem+`"dhcp":`, 1)
+}
