@@ -103,7 +103,14 @@ func (c dropCase) remediesForOthersAddress() []finding.Remedy {
 	if c.Claimed || isReserved && c.addr != c.Gateway && c.addr != c.Server {
 		return []finding.Remedy{manualStep(step)}
 	}
-	return append([]finding.Remedy{manualStep(step)}, c.auditMode("if it forwards other hosts' packets, as a direct-return balancer does, ")...)
+	remedies := []finding.Remedy{manualStep(step)}
+	for _, audit := range c.auditMode("if it forwards other hosts' packets, as a direct-return balancer does, ") {
+		if c.isRefused() { // No script should let a workload pose as another one.
+			audit = manualStep(audit.Text)
+		}
+		remedies = append(remedies, audit)
+	}
+	return remedies
 }
 
 func explainForeignAddress(c dropCase) dropExplanation {

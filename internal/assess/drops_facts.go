@@ -19,7 +19,7 @@ type DropFacts struct {
 	Lasting bool      `json:"lasting,omitempty"`
 	// ToPeer says that a recent frame was for a particular host, and not an announcement to all.
 	ToPeer bool `json:"toPeer,omitempty"`
-	// Claimed says that the newest sample names the address as the workload's own, as ARP does.
+	// Claimed says that a frame has named the address as the workload's own, as ARP does.
 	Claimed bool `json:"claimed,omitempty"`
 	// OffLink says that the address is known not to belong to the port's link.
 	OffLink bool `json:"offLink,omitempty"`

@@ -103,7 +103,7 @@ func TestRemediesForAddresses(t *testing.T) {
 		"not asked":             {DropForeignAddress, neighbor, []change{unasked}, "", "could not find out"},
 		"asked while cut off":   {DropForeignAddress, neighbor, []change{cutOff}, "", "could not find out"},
 		"no controller":         {DropForeignAddress, neighbor, []change{unreviewed}, "", "when the controller can say"},
-		"refused":               {DropForeignAddress, neighbor, []change{refused, claimed}, "", "a stopped VM keeps it"},
+		"refused":               {DropForeignAddress, neighbor, []change{refused}, "", "a stopped VM keeps it"},
 		"routed":                {DropForwarded, remote, nil, "grant-routed-prefix", "- 10.244.1.0/24"},
 		"beside a node":         {DropForwarded, remote, []change{nodeAt("10.244.1.70")}, "grant-routed-prefix", "- 10.244.1.0/26"},
 		"a second subnet's":     {DropForwarded, remote, []change{held}, "grant-audit-mode", "another host"},

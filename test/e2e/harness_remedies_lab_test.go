@@ -19,7 +19,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 
-	assessed "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/kube"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
@@ -33,11 +33,11 @@ func (w *world) asJSON(value any) string {
 }
 
 // waitForTracedFindings waits until the findings in the JSON output of trace, for a pod with one attachment, meet a condition.
-func (w *world) waitForTracedFindings(args []string, what string, isMet func([]assessed.Finding) bool) {
+func (w *world) waitForTracedFindings(args []string, what string, isMet func([]finding.Finding) bool) {
 	w.t.Helper()
 	poll.Eventually(w.t, func() error {
 		out, runErr := w.Lab.Nodes[0].Command(w.t.Context(), w.plainProduct(), append(slices.Clip(args), "-o", "json")...).Output()
-		var traces []struct{ Assessment []assessed.Finding }
+		var traces []struct{ Assessment []finding.Finding }
 		if err := json.Unmarshal(out, &traces); err != nil || len(traces) != 1 {
 			return fmt.Errorf("trace has ended with %v, and printed: %s", runErr, out)
 		}
@@ -49,9 +49,9 @@ func (w *world) waitForTracedFindings(args []string, what string, isMet func([]a
 }
 
 // waitForNamedRemedy waits until trace has a remedy of some name, and returns it with its finding.
-func (w *world) waitForNamedRemedy(args []string, name string) (found assessed.Finding, remedy assessed.Remedy) {
+func (w *world) waitForNamedRemedy(args []string, name string) (found finding.Finding, remedy finding.Remedy) {
 	w.t.Helper()
-	w.waitForTracedFindings(args, "the remedy "+name, func(findings []assessed.Finding) bool {
+	w.waitForTracedFindings(args, "the remedy "+name, func(findings []finding.Finding) bool {
 		for _, found = range findings {
 			for _, remedy = range found.Remedies {
 				if remedy.Name == name {
@@ -76,7 +76,7 @@ type remedyLab struct {
 	call   site.Call
 	starts int
 	// applied is the remedy that was applied last, and startsAtRemedy the value of starts at that time.
-	applied        assessed.Remedy
+	applied        finding.Remedy
 	startsAtRemedy int
 }
 
@@ -132,10 +132,10 @@ func (l *remedyLab) restartVM() *vm {
 }
 
 // applyRemedy waits until trace has the case's remedy, applies its changes as they are, and returns its finding.
-func (l *remedyLab) applyRemedy() assessed.Finding {
+func (l *remedyLab) applyRemedy() finding.Finding {
 	l.t.Helper()
 	found, remedy := l.waitForNamedRemedy(l.traceArgs(l.pod, 0), l.remedy)
-	l.t.Log(assessed.Text([]assessed.Finding{found}, found.Observations[0].Time, 120))
+	l.t.Log(finding.Text([]finding.Finding{found}, found.Observations[0].Time, 120))
 	for _, change := range remedy.Changes {
 		if change.Patch != nil {
 			l.applyPatch(*change.Patch)
@@ -150,7 +150,7 @@ func (l *remedyLab) applyRemedy() assessed.Finding {
 }
 
 // applyPatch has the API server merge a patch, and keeps the result for the next pod.
-func (l *remedyLab) applyPatch(p assessed.Patch) {
+func (l *remedyLab) applyPatch(p finding.Patch) {
 	options := metav1.PatchOptions{FieldValidation: metav1.FieldValidationStrict}
 	patched, err := l.resource(p.APIVersion, p.Kind, p.Namespace).Patch(l.t.Context(), p.Name, types.MergePatchType, []byte(l.asJSON(p.Merge)), options)
 	l.must(err)

@@ -17,7 +17,7 @@ import (
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/config/selection"
-	assessed "github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
@@ -88,9 +88,9 @@ func (l *remedyLab) testRemedy() {
 	poll.Eventually(l.t, poll.True("trace to have judged the last frames", func() bool {
 		return !strings.Contains(l.runReport(0, l.traceArgs(l.pod, 0)...), "not known yet")
 	}))
-	l.waitForTracedFindings(l.traceArgs(l.pod, 0), "nothing left to do", func(findings []assessed.Finding) bool {
-		return !slices.ContainsFunc(findings, func(f assessed.Finding) bool {
-			return f.Impact != assessed.Advice || slices.ContainsFunc(f.Remedies, func(r assessed.Remedy) bool { return len(r.Changes) > 0 })
+	l.waitForTracedFindings(l.traceArgs(l.pod, 0), "nothing left to do", func(findings []finding.Finding) bool {
+		return !slices.ContainsFunc(findings, func(f finding.Finding) bool {
+			return f.Impact != finding.Advice || slices.ContainsFunc(f.Remedies, func(r finding.Remedy) bool { return len(r.Changes) > 0 })
 		})
 	})
 }

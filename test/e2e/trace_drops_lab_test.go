@@ -100,7 +100,7 @@ func (w *world) watchTrace(pod *corev1.Pod) (waitForOutput func(text string)) {
 		w.t.Helper()
 		poll.Eventually(w.t, func() error {
 			printed, err := os.ReadFile(output.Name())
-			if err == nil && !bytes.Contains(printed, []byte(text)) {
+			if err == nil && !strings.Contains(unwrapped(string(printed)), text) {
 				return fmt.Errorf("trace --watch doesn't say %q:\n%s", text, printed)
 			}
 			return err

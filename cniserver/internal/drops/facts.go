@@ -48,7 +48,7 @@ func (p port) factsOf(now time.Time, reason Reason, r *record) *assess.DropFacts
 	}
 	facts := &assess.DropFacts{
 		Since: r.began, Lasting: r.isLasting(now), ToPeer: now.Sub(r.lastToPeer) <= quietTime,
-		Claimed: sample.ClaimsSource(), OffLink: addr.IsValid() && p.isBehindRouter(addr), Port: p.facts(),
+		Claimed: sample.ClaimsSource() || addr.IsValid() && addr == r.claimed, OffLink: addr.IsValid() && p.isBehindRouter(addr), Port: p.facts(),
 	}
 	for _, s := range r.samples {
 		isAlike := s.Source.IsGlobalUnicast() && s.Source.Is4() == addr.Is4() && !p.isBehindRouter(s.Source)

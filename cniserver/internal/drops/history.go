@@ -36,6 +36,8 @@ type record struct {
 	began, last time.Time
 	// lastToPeer is the time of the newest sample that was for a particular host.
 	lastToPeer time.Time
+	// claimed is the last address that a sample has named as the workload's own.
+	claimed netip.Addr
 	// samples differ in their senders. The newest is last.
 	samples  []sampler.Sample
 	hasEvent bool
@@ -85,6 +87,9 @@ func (h history) hasSource(addr netip.Addr, among ...Reason) bool {
 
 func (h history) addSample(now time.Time, p port, reason Reason, s sampler.Sample) {
 	h.count(now, reason, 1)
+	if s.ClaimsSource() {
+		h[reason].claimed = s.Source
+	}
 	if p.isToPeer(s) {
 		h[reason].lastToPeer = now
 	}

@@ -33,3 +33,13 @@ func TestOnlyLostConversationsAreProblems(t *testing.T) {
 		})
 	}
 }
+
+func TestClaimOutlastsItsSample(t *testing.T) {
+	runNode(t, func(n *testNode) {
+		n.send(packetTo("192.0.2.30", "192.0.2.1", sampler.ARP), 1)
+		n.send(packetFrom("192.0.2.30"), 10)
+		if !n.Trace(n.t.Context(), n.a)[0].Facts.Claimed {
+			n.t.Error("the packets pass for forwarded ones")
+		}
+	})
+}
