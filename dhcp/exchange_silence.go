@@ -40,10 +40,10 @@ func (e *SilenceError) Unwrap() error { return e.Err }
 // Error describes all fields in one line.
 func (e *SilenceError) Error() string {
 	var b strings.Builder
-	// Remedy: The error shows how many requests were sent and what was received. If nothing was received, check the
-	// cabling, VLAN and bridge, and that the server or relay honors the broadcast flag. If there was other traffic but no
-	// reply, the node's uplink is broken, or there is no server or no free address; `trace` tells which. If the replies were
-	// unusable, the error explains why.
+	// Remedy: The error shows how many requests were sent and what was received. If there was no reply, check that the
+	// server runs, has a free address and honors the broadcast flag, and then the VLAN and the node's uplink. `trace`
+	// [narrows that down](findings.md#why-no-dhcp-server-answers). If the replies were unusable, the error explains
+	// why.
 	fmt.Fprintf(&b, "no lease on %s in %s: sent %d DISCOVER and %d REQUEST", e.Interface, e.Elapsed.Round(time.Millisecond), e.Discovers, e.Requests)
 	switch {
 	case e.NAKs > 0:

@@ -102,7 +102,7 @@ func TestHypervisorFiltersMACs(t *testing.T) {
 	w := newWorld(t, site.Options{Lab: lab.Options{Nodes: 2}, NodeArgs: []string{"--add-timeout", "20s", "--install-timeout", "15s"}})
 	worldNode{w, 0}.filterUnicast()
 	worldNode{w, 1}.filterSources()
-	w.waitForReport(0, w.traceLANArgs(), "FAILED: unicast on node1, node2", "cause: "+assess.MACFilter.Text, "2 failed")
+	w.waitForReport(0, w.traceLANArgs(), "FAILED: unicast on node1, node2", "why:        "+assess.MACFilter.Text, "2 failed")
 
 	started := w.attachMember("default", "started", 0, nil)
 	w.must(w.checkNoPingReply(physicalNetwork, started.addr.String()))
