@@ -99,6 +99,9 @@ func (s *Server) handleRequest(to *cniResponse) error {
 	if panics.Is(err) {
 		s.bugs.reportCall(c, err)
 	}
+	if c.command == "ADD" {
+		s.attachments.Contain("call", c.key(), func() { s.recordStart(c, started, err) })
+	}
 	took := time.Since(started)
 	s.metrics.observeCall(c.command, took, err)
 	log := s.log.With("command", c.command, "sandbox", c.containerID, "ifname", c.ifname, "pod", c.args["K8S_POD_NAMESPACE"]+"/"+c.args["K8S_POD_NAME"],

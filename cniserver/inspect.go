@@ -34,6 +34,8 @@ func (s *Server) inspect(ctx context.Context, a state.Attachment) []entryproblem
 	lease, ok := s.leases.Get(a)
 	if ok { // otherwise the pod's annotation says that the lease is lost
 		note(podevent.InterfaceBroken, s.inspectInterface(ctx, a, lease))
+	} else if !a.IsVM() {
+		note(podevent.InterfaceBroken, podif.CheckCarrier(a)) // That may be why it is lost.
 	}
 	note(podevent.RenewalNotSent, s.leases.RenewalError(a))
 	if a.Adoption != nil && !a.IsAudited() {

@@ -16,6 +16,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics/bynetwork"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -49,6 +50,7 @@ func newServerMetrics() serverMetrics {
 // network: administrators define these, while tenants can create any number of networks.
 func (s *Server) registerMetrics(with prometheus.Registerer) error {
 	return metrics.Register(with, s.metrics.calls, s.metrics.steps, s.metrics.events, s.ports, s.drops.FrameCounter(), s.drops.LastingDrops(),
+		bynetwork.NewFindings("node", s.listFindings), s.infoMetric(), s.networkMetric(),
 		metrics.NewCensus("ovn_dhcp_ipam_node_attachments", "Attachments of the node's pods, by state: adding, live or leaving.",
 			[]string{"state"}, func(one func(...string)) {
 				s.attachments.Survey(func(a state.Attachment) {
@@ -83,6 +85,30 @@ func (s *Server) registerMetrics(with prometheus.Registerer) error {
 			Name: "ovn_dhcp_ipam_node_waiting_adds",
 			Help: "ADDs that wait for their turn.",
 		}, func() float64 { return float64(s.adds.waitingCount()) }))
+}
+
+// infoMetric returns the gauge by which alerts name a node, and find one without a daemon.
+func (s *Server) infoMetric() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name:        "ovn_dhcp_ipam_node_info",
+		Help:        "1 for the node of this daemon.",
+		ConstLabels: prometheus.Labels{bynetwork.NodeLabel: s.cfg.NodeName},
+	}, func() float64 { return 1 })
+}
+
+// networkMetric returns the gauge of reachability by network.
+func (s *Server) networkMetric() prometheus.Collector {
+	opts := prometheus.GaugeOpts{
+		Name: "ovn_dhcp_ipam_node_network_attachments",
+		Help: "Attachments by network, and by the verdict of the probes: reachable, unreachable or unknown.",
+	}
+	return bynetwork.NewCensus(opts, []string{"verdict"}, func(one func(bynetwork.Place, ...string)) {
+		s.attachments.Survey(func(a state.Attachment) {
+			if result, _ := s.site.ResultOf(a); a.IsLive() {
+				one(bynetwork.PlaceOf(s.subjectOf(a)), string(result.Verdict))
+			}
+		})
+	})
 }
 
 // leaseState returns the state of a live attachment's lease. A pod without IPv4 has lost it with its last IPv6 address.

@@ -49,6 +49,7 @@ type attachmentMonitor struct {
 	// suspects has the keys of the attachments whose last inspection has found a problem.
 	suspects sync.Map
 	verdicts verdictQueue
+	latest   latestFacts
 
 	mu       sync.Mutex
 	recorded map[podEntry]findings // what the annotations say
@@ -78,6 +79,7 @@ func (m *attachmentMonitor) onPodUpdate(pod *corev1.Pod) {
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.recorded, func(e podEntry, _ findings) bool { return e.uid == uid })
 	for _, a := range attachments {
+		m.latest.setPod(a, pod)
 		m.recorded[podEntry{uid, a.NADKey}] = findings{reports[a.NADKey].Problems, verdicts.Of(a.NADKey)}
 	}
 }
@@ -140,6 +142,9 @@ func (m *attachmentMonitor) check(ctx context.Context, a state.Attachment) (next
 	}
 	recorded, isSeen := m.recordedFor(a)
 	found := m.withMeasurement(a, m.withLeases(a, problems, recorded), recorded)
+	if len(problems) == 0 || isSuspect {
+		m.latest.setProblems(a, found.problems)
+	}
 	isCurrent := slices.Equal(found.problems, recorded.problems) && (found.site == recorded.site || !isSeen)
 	if isCurrent || len(problems) > 0 && !isSuspect {
 		return next, nil
@@ -164,9 +169,6 @@ func healthyInterval(attachments int) time.Duration {
 func (m *attachmentMonitor) forgetRemovedEntries() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.recorded) == 0 {
-		return
-	}
 	isUsed := map[podEntry]bool{}
 	for _, a := range m.attachments.All() {
 		if a.State != state.Leaving {
@@ -174,4 +176,5 @@ func (m *attachmentMonitor) forgetRemovedEntries() {
 		}
 	}
 	maps.DeleteFunc(m.recorded, func(e podEntry, _ findings) bool { return !isUsed[e] })
+	m.latest.keepOnly(isUsed)
 }

@@ -145,7 +145,7 @@ func (p *addPreparer) checkBridge(ctx context.Context, on state.Segment) error {
 	if err == nil || errors.Is(err, ctx.Err()) {
 		return err
 	}
-	return cnierr.WithCode(types.ErrInvalidNetworkConfig, err)
+	return cnierr.WithCode(types.ErrInvalidNetworkConfig, &noBridgeError{err})
 }
 
 // resolveVF finds the representor of the attachment's virtual function, if it has one. For a function on vfio-pci it

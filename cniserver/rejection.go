@@ -162,7 +162,7 @@ func (o *ovnWaiter) unlessPortRejected(step func(context.Context, *state.Add) er
 		if err == nil || rejection == nil {
 			return err
 		}
-		return portRejectionError(rejection)
+		return cnierr.Taken(portRejectionError(rejection))
 	}
 }
 

@@ -27,6 +27,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/podif"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/portlimit"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/starts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/vswitch"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/wire"
@@ -173,6 +174,7 @@ type Server struct {
 	leaseWatch      *leasewatch.Inspector
 	monitor         *attachmentMonitor
 	bugs            *panicReporter
+	starts          *starts.Tracker
 	// unconnected holds the keys of the attachments for which a GuestNotConnected Event was created.
 	unconnected sync.Map
 	// hiddenNetns holds the attachments whose network namespace was hidden when Run began.
@@ -268,6 +270,8 @@ func (s *Server) Run(ctx context.Context) error {
 	g.Go(func() error { return s.reconciler.Run(ctx) })
 	g.Go(func() error { return s.ipv6.Run(ctx) })
 	g.Go(func() error { return s.site.Run(ctx) })
+	s.attachments.Survey(s.recordLease)
+	g.Go(func() error { return s.starts.Run(ctx) })
 	g.Go(func() error { return s.cfg.Pods.FollowPods(ctx, s.cfg.NodeName, s.onPodUpdate) })
 	server := s.httpServer(calls)
 	s.serving.Store(true)

@@ -37,6 +37,9 @@ func (s *Server) addVLANs(ctx context.Context, c cniCall, nic state.Attachment, 
 			err := s.onVLAN(ctx, call, config.Conf.VLANID, func(ctx context.Context, call cniCall) error {
 				return s.add(ctx, call, config, func(json.RawMessage) error { return nil })
 			})
+			if err != nil {
+				err = &vlanError{err, config.Conf}
+			}
 			results.Store(ifname, err)
 			return err
 		})

@@ -27,6 +27,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/probe"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reachability"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/reconcile"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/starts"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/static"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
@@ -139,6 +140,7 @@ func (s *Server) createComponents() (err error) {
 	}
 	s.leaseWatch = s.newLeaseWatch(prober)
 	s.monitor = &attachmentMonitor{attachments: s.attachments, pods: s.pods, inspect: s.inspect, leases: s.leaseWatch.Problems, measured: s.site.ResultOf, recorded: map[podEntry]findings{}}
+	s.starts = starts.NewTracker(pods.GetPod)
 	s.retries = &backgroundRetrier{
 		attachments: s.attachments, postponed: s.postponed, leases: s.leases, interfaces: s.interfaces, reconciler: s.reconciler, log: cfg.Log,
 		recordRecoverer: &recordRecoverer{attachments: s.attachments, vswitch: s.vswitch, interfaces: s.interfaces, guests: s.guests, reconciler: s.reconciler, log: cfg.Log},

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -42,6 +43,7 @@ type loop struct {
 	state      *derive.State
 	problems   *problem.Reporter
 	metrics    loopMetrics
+	findings   sync.Map    // the []finding.Finding of each object.Ref that has any
 	inStep     atomic.Bool // there is a session, and everything was looked at
 	wrote      bool        // rows were written in this round
 	zone       *zoneCheck
@@ -85,7 +87,7 @@ func newLoop(cfg Config, p *pending) *loop {
 	problems.Recorded = cfg.AnnotatePod != nil
 	revisions, _ := cfg.Source.(revisionRecorder)
 	idleness, _ := cfg.Source.(idleRecorder)
-	return &loop{
+	l := &loop{
 		source:     source,
 		packedPod:  packedPodsOf(cfg.Source),
 		published:  publishedAddressesIn(cfg.Source),
@@ -115,6 +117,10 @@ func newLoop(cfg Config, p *pending) *loop {
 		nextHops:    silentNextHops{byPort: map[rowgroup.Key]outcome.Neighbor{}},
 		routerMoves: map[rowgroup.Key]routerMove{},
 	}
+	problems.Observe = func(o object.Ref, messages map[string]string) {
+		l.contain("report", "findings", func() { l.storeFindings(o, messages) })
+	}
+	return l
 }
 
 // prepare reads all objects as soon as the source has them, which needs no database. Sessions wait for it.
@@ -273,6 +279,7 @@ func (l *loop) reconcile(ctx context.Context, db Database) error {
 	}
 	l.problems.Flush(ctx)
 	l.recordProblems()
+	l.countNodeAttachments()
 	for o := range events.objects {
 		if l.gone(o) {
 			l.problems.Forget(o)

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics/bynetwork"
 )
 
 // loopMetrics measures the loop's work.
@@ -18,6 +19,8 @@ type loopMetrics struct {
 	problems       *prometheus.GaugeVec
 	floodRepairs   prometheus.Counter
 	claims         *prometheus.CounterVec
+
+	nodeAttachments *prometheus.GaugeVec
 }
 
 func newLoopMetrics() loopMetrics {
@@ -44,6 +47,10 @@ func newLoopMetrics() loopMetrics {
 			Name: "ovn_dhcp_ipam_controller_problems_total",
 			Help: "Problems reported on objects, counted when they begin or change, by the object's kind and the reason.",
 		}, []string{"kind", "reason"}),
+		nodeAttachments: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "ovn_dhcp_ipam_controller_node_attachments",
+			Help: "Attachments on each node of the zone, without those of pods that are ending.",
+		}, []string{bynetwork.NodeLabel}),
 		problems: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_controller_problems",
 			Help: "Objects that have a problem now, by their kind and the reason.",
@@ -58,7 +65,7 @@ func (c *Controller) register(with prometheus.Registerer) error {
 	}
 	m := c.loop.metrics
 	return metrics.Register(with, m.rounds, m.delays, m.reported, m.problems, m.floodRepairs, m.claims, c.loop.state.Metrics(), c.loop.state.AdoptionMetrics(),
-		c.loop.zoneMetric(), c.loop.unpublishedLeasesMetric(),
+		c.loop.zoneMetric(), c.loop.unpublishedLeasesMetric(), m.nodeAttachments, bynetwork.NewFindings("controller", c.loop.listFindings),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "ovn_dhcp_ipam_controller_leading",
 			Help: "Whether this process keeps the northbound database in step: 1 or 0.",

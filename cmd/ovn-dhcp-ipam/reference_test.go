@@ -40,8 +40,8 @@ The daemons serve these metrics on ~/metrics~. [Monitoring](../operations/monito
 what to do about each alert. The metrics ~go_…~, ~process_…~ and ~rest_client_requests_total~ are the standard ones of Go and
 the Kubernetes client.
 
-Tenants can't control any label value. Networks are identified by their physical network, which an administrator maps to a bridge.
-All layer2 networks share the value ~topology:layer2~.
+Most metrics identify networks by their physical network, which an administrator maps to a bridge. All layer2 networks share the value
+~topology:layer2~. Tenants can choose label values only in the metrics with ~segment~, whose [series are limited](../operations/monitoring.md#findings).
 
 | Metric | Labels | Description |
 | --- | --- | --- |

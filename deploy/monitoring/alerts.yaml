@@ -1,5 +1,8 @@
 # Copyright The ovn-dhcp-ipam Authors
 # SPDX-License-Identifier: Apache-2.0
+#
+# The rules on the daemons themselves come first, and then those on findings. The daemons decide what a finding is, and these rules
+# only choose its severity. Critical means that running workloads are harmed or about to be, or that none can start.
 groups:
 - name: ovn-dhcp-ipam
   rules:
@@ -22,7 +25,10 @@ groups:
     for: 5m
     labels: {severity: critical}
     annotations:
-      summary: 'The node daemon {{ $labels.instance }} has no session with its node''s Open vSwitch.'
+      summary: >-
+        The daemon of
+        {{ with printf "ovn_dhcp_ipam_node_info{instance=%q}" $labels.instance | query }}node {{ . | first | label "ovn_node" }}{{ else }}{{ $labels.instance }}{{ end }}
+        has no session with Open vSwitch.
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnoopenvswitch
   - alert: OVNDHCPNoSouthbound
     expr: 'ovn_dhcp_ipam_ovsdb_connected{database="OVN_Southbound"} == 0 and on (instance) ovn_dhcp_ipam_controller_leading == 1'
@@ -31,52 +37,42 @@ groups:
     annotations:
       summary: 'The controller {{ $labels.instance }} has no session with OVN''s southbound database.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnosouthbound
-  - alert: OVNDHCPAddsFail
-    expr: 'sum by (instance) (rate(ovn_dhcp_ipam_node_cni_duration_seconds_count{command="ADD", code!="0"}[10m])) / sum by (instance) (rate(ovn_dhcp_ipam_node_cni_duration_seconds_count{command="ADD"}[10m])) > 0.2'
-    for: 10m
-    labels: {severity: critical}
-    annotations:
-      summary: 'More than a fifth of the ADDs on {{ $labels.instance }} fail.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpaddsfail
   - alert: OVNDHCPAddsSlow
-    expr: 'histogram_quantile(0.9, sum by (instance, le) (rate(ovn_dhcp_ipam_node_cni_duration_seconds_bucket{command="ADD"}[10m]))) > 10'
+    expr: 'histogram_quantile(0.9, sum by (instance, le) (rate(ovn_dhcp_ipam_node_cni_duration_seconds_bucket{command="ADD", code="0"}[10m]))) > 10'
     for: 15m
     labels: {severity: warning}
     annotations:
-      summary: 'One of ten ADDs on {{ $labels.instance }} takes more than ten seconds.'
+      summary: >-
+        One of ten successful ADDs on
+        {{ with printf "ovn_dhcp_ipam_node_info{instance=%q}" $labels.instance | query }}node {{ . | first | label "ovn_node" }}{{ else }}{{ $labels.instance }}{{ end }}
+        takes more than ten seconds.
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpaddsslow
-  - alert: OVNDHCPServerSilent
-    expr: 'sum by (instance, family) (rate(ovn_dhcp_ipam_dhcp_renewals_total{result!="prolonged"}[15m])) > 0 unless sum by (instance, family) (rate(ovn_dhcp_ipam_dhcp_renewals_total{result="prolonged"}[15m])) > 0'
-    for: 10m
-    labels: {severity: critical}
-    annotations:
-      summary: 'No {{ $labels.family }} lease of {{ $labels.instance }} has been prolonged for a quarter of an hour, though servers were asked.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpserversilent
-  - alert: OVNDHCPLeasesLost
-    expr: 'sum by (physical_network) (ovn_dhcp_ipam_node_leases{state="lost"}) > 0'
-    for: 5m
-    labels: {severity: critical}
-    annotations:
-      summary: '{{ $value }} pods on physical network {{ $labels.physical_network }} have lost their address.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpleaseslost
   - alert: OVNDHCPRefusals
     expr: 'sum by (instance) (increase(ovn_dhcp_ipam_dhcp_naks_total[15m])) > 5'
     labels: {severity: warning}
     annotations:
-      summary: 'DHCP servers refuse addresses to pods of {{ $labels.instance }}.'
+      summary: >-
+        DHCP servers refuse addresses to pods of
+        {{ with printf "ovn_dhcp_ipam_node_info{instance=%q}" $labels.instance | query }}node {{ . | first | label "ovn_node" }}{{ else }}{{ $labels.instance }}{{ end }}.
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcprefusals
   - alert: OVNDHCPAddressTaken
     expr: 'sum by (instance) (increase(ovn_dhcp_ipam_dhcp_declines_total[15m])) > 0'
     labels: {severity: warning}
     annotations:
-      summary: 'A DHCP server has given a pod of {{ $labels.instance }} an address that somebody else uses.'
+      summary: >-
+        A DHCP server has given a pod of
+        {{ with printf "ovn_dhcp_ipam_node_info{instance=%q}" $labels.instance | query }}node {{ . | first | label "ovn_node" }}{{ else }}{{ $labels.instance }}{{ end }}
+        an address that somebody else uses.
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpaddresstaken
   - alert: OVNDHCPLeasesNotOnDisk
     expr: 'ovn_dhcp_ipam_dhcp_unwritten_leases > 0'
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: 'The disk of {{ $labels.instance }} doesn''t take the records of {{ $value }} leases.'
+      summary: >-
+        The disk of
+        {{ with printf "ovn_dhcp_ipam_node_info{instance=%q}" $labels.instance | query }}node {{ . | first | label "ovn_node" }}{{ else }}{{ $labels.instance }}{{ end }}
+        doesn't take the records of {{ $value }} leases.
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpleasesnotondisk
   - alert: OVNDHCPLeasesNotPublished
     expr: 'ovn_dhcp_ipam_controller_unpublished_leases > 0'
@@ -89,14 +85,20 @@ groups:
     expr: 'sum by (instance) (increase(ovn_dhcp_ipam_panics_total[1h]) > 0 or (ovn_dhcp_ipam_panics_total unless ovn_dhcp_ipam_panics_total offset 1h)) > 0'
     labels: {severity: warning}
     annotations:
-      summary: 'A bug has stopped the work of {{ $labels.instance }} on an object, an attachment or a frame.'
+      summary: >-
+        A bug has stopped the work of
+        {{ with printf "ovn_dhcp_ipam_node_info{instance=%q}" $labels.instance | query }}node {{ . | first | label "ovn_node" }}{{ else }}{{ $labels.instance }}{{ end }}
+        on an object, an attachment or a frame.
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpinternalerror
   - alert: OVNDHCPCleanupPending
     expr: 'ovn_dhcp_ipam_node_attachments{state="leaving"} > 0'
     for: 30m
     labels: {severity: warning}
     annotations:
-      summary: '{{ $value }} attachments on {{ $labels.instance }} can''t be removed.'
+      summary: >-
+        {{ $value }} attachments on
+        {{ with printf "ovn_dhcp_ipam_node_info{instance=%q}" $labels.instance | query }}node {{ . | first | label "ovn_node" }}{{ else }}{{ $labels.instance }}{{ end }}
+        can't be removed.
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpcleanuppending
   - alert: OVNDHCPNorthboundSlow
     expr: 'histogram_quantile(0.9, sum by (instance, le) (rate(ovn_dhcp_ipam_controller_event_duration_seconds_bucket[10m]))) > 4'
@@ -105,69 +107,6 @@ groups:
     annotations:
       summary: 'It takes the controller {{ $labels.instance }} more than four seconds to bring changes to the northbound database.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnorthboundslow
-  - alert: OVNDHCPNorthboundRefuses
-    expr: 'sum by (kind) (ovn_dhcp_ipam_controller_problems{reason="NorthboundRefused"}) > 0'
-    for: 5m
-    labels: {severity: critical}
-    annotations:
-      summary: 'OVN''s northbound database doesn''t take the rows of {{ $value }} objects of kind {{ $labels.kind }}.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnorthboundrefuses
-  - alert: OVNDHCPPortsNotBound
-    expr: 'sum(ovn_dhcp_ipam_controller_problems{reason="PortNotBound"}) > 0'
-    for: 5m
-    labels: {severity: warning}
-    annotations:
-      summary: 'OVN has not bound the ports of {{ $value }} pods where the pods are.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpportsnotbound
-  - alert: OVNDHCPClaimsRefused
-    expr: 'sum by (reason) (ovn_dhcp_ipam_controller_problems{reason=~"AddressInUse|AddressRefused|MACAddressInUse|DHCPClientIDInUse"}) > 0'
-    for: 10m
-    labels: {severity: warning}
-    annotations:
-      summary: '{{ $value }} pods want what is not theirs to have: {{ $labels.reason }}.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpclaimsrefused
-  - alert: OVNDHCPNetworkRefused
-    expr: 'sum by (reason) (ovn_dhcp_ipam_controller_problems{kind="NetworkAttachmentDefinition",reason!~"UnknownNetworkConfigKey|UnknownGatewayNode|UnmappedGatewayNode"}) > 0'
-    for: 10m
-    labels: {severity: warning}
-    annotations:
-      summary: '{{ $value }} NetworkAttachmentDefinitions are refused: {{ $labels.reason }}.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnetworkrefused
-  - alert: OVNDHCPGatewayNodeUnusable
-    expr: 'sum by (reason) (ovn_dhcp_ipam_controller_problems{reason=~"UnknownGatewayNode|UnmappedGatewayNode"}) > 0'
-    for: 10m
-    labels: {severity: warning}
-    annotations:
-      summary: 'A layer2 network has a gateway node that can''t carry its traffic: {{ $labels.reason }}.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpgatewaynodeunusable
-  - alert: OVNDHCPFramesDropped
-    expr: 'sum by (physical_network, reason) (ovn_dhcp_ipam_node_dropping_attachments) > 0'
-    for: 15m
-    labels: {severity: warning}
-    annotations:
-      summary: '{{ $value }} attachments on {{ $labels.physical_network }} keep losing frames: {{ $labels.reason }}.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpframesdropped
-  - alert: OVNDHCPSiteUnreachable
-    expr: 'sum by (instance, physical_network) (ovn_dhcp_ipam_node_reachability{verdict="unreachable"}) > 0'
-    for: 2m
-    labels: {severity: critical}
-    annotations:
-      summary: '{{ $value }} attachments on node {{ $labels.instance }} do not reach the site on {{ $labels.physical_network }}.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpsiteunreachable
-  - alert: OVNDHCPFiltersNotInstalled
-    expr: 'sum by (instance) (ovn_dhcp_ipam_node_unfiltered_attachments) > 0'
-    for: 15m
-    labels: {severity: warning}
-    annotations:
-      summary: '{{ $value }} attachments on node {{ $labels.instance }} lack some of their filters.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpfiltersnotinstalled
-  - alert: OVNDHCPPortLimit
-    expr: 'ovn_dhcp_ipam_node_segment_ports >= ignoring (physical_network, enforced) group_left () (0.9 * ovn_dhcp_ipam_node_segment_port_limit{enforced="true"} or ovn_dhcp_ipam_node_segment_port_limit{enforced="false"})'
-    for: 5m
-    labels: {severity: warning}
-    annotations:
-      summary: 'Node {{ $labels.instance }} has {{ $value }} ports on one VLAN of {{ $labels.physical_network }}, which is near or above its limit.'
-      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpportlimit
   - alert: OVNDHCPTunnelKeysExhausted
     expr: 'sum(increase(ovn_dhcp_ipam_controller_problems_total{reason="TunnelKeysExhausted"}[10m])) > 0 or sum(ovn_dhcp_ipam_controller_problems{reason="TunnelKeysExhausted"}) > 0'
     for: 1m
@@ -175,3 +114,162 @@ groups:
     annotations:
       summary: 'A network has more ports than OVN has tunnel keys, so new pods fail to start.'
       runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcptunnelkeysexhausted
+  # A missing daemon can't report itself, so the controller says which nodes need one. A zone's controller may vanish with it.
+  # Daemons up to v0.6.0 don't name their node.
+  - alert: OVNDHCPNodeWithoutDaemon
+    expr: |
+      (
+        max by (ovn_node) (ovn_dhcp_ipam_controller_node_attachments)
+        or last_over_time(max by (ovn_node) (
+          ovn_dhcp_ipam_controller_node_attachments and on (instance) ovn_dhcp_ipam_controller_zone_synced{ovn_zone!=""}
+        )[1h:])
+      ) > 0
+      unless on (ovn_node) ovn_dhcp_ipam_node_info
+      unless on () (ovn_dhcp_ipam_node_waiting_adds unless on (instance) ovn_dhcp_ipam_node_info)
+      or max by (ovn_node) (ovn_dhcp_ipam_findings{impact!="advice", reason="NodeDaemonNotReady"})
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }} has no working node daemon that Prometheus can reach, so its leases may not be renewed.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnodewithoutdaemon
+  - alert: OVNDHCPPortsNotBound
+    expr: 'sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="PortNotBound"})'
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: OVN has not bound the ports of {{ $value }} attachments.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpportsnotbound
+  # An attachment can have several of these reasons.
+  - alert: OVNDHCPSiteUnreachable
+    expr: |
+      max by (ovn_node, segment) (sum by (ovn_node, segment, reason) (
+        ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|LargePacketsLost|GatewaySilent|NoBridgeMapping|NoGatewayNode"}
+      ))
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: {{ $value }} attachments lose traffic to the site.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpsiteunreachable
+  # This alert and the next are silent where one of the two above has the cause.
+  - alert: OVNDHCPServerSilent
+    expr: |
+      sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason=~"DHCPRenewalUnanswered|DHCPLeaseOverdue"})
+      unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|NoBridgeMapping|NoGatewayNode|PortNotBound"}
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: no DHCP server answers the renewals of {{ $value }} attachments.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpserversilent
+  - alert: OVNDHCPLeasesLost
+    expr: |
+      sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="DHCPLeaseLost"})
+      unless on (ovn_node, segment) ovn_dhcp_ipam_findings{impact!="advice", reason=~"SiteUnreachable|NoBridgeMapping|NoGatewayNode|PortNotBound"}
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: {{ $value }} attachments have lost their lease.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpleaseslost
+  - alert: OVNDHCPNorthboundRefuses
+    expr: 'max by (ovn_node, network, kind) (ovn_dhcp_ipam_findings{impact!="advice", reason="NorthboundRefused"})'
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: 'OVN''s northbound database doesn''t take the rows of {{ $value }} objects of kind {{ $labels.kind }}{{ with $labels.network }} for network {{ . }}{{ end }}{{ with $labels.ovn_node }} on node {{ . }}{{ end }}.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnorthboundrefuses
+  # This alert is silent where another one has the cause.
+  - alert: OVNDHCPAddsFail
+    expr: |
+      sum by (ovn_node, segment) (
+        ovn_dhcp_ipam_findings{impact!="advice", reason="NoWorkloadStarts"}
+        unless on (instance) ovn_dhcp_ipam_ovsdb_connected{database="Open_vSwitch"} == 0
+      )
+      unless on (ovn_node, segment) ALERTS{alertname=~"OVNDHCP(PortsNotBound|SiteUnreachable|ServerSilent|LeasesLost)", alertstate="firing"}
+      unless on (ovn_node) label_replace(ALERTS{alertname="OVNDHCPZoneWithoutController", alertstate="firing"}, "ovn_node", "$1", "ovn_zone", "(.*)")
+      unless on () ALERTS{alertname="OVNDHCPNoController", alertstate="firing"}
+    for: 10m
+    labels: {severity: critical}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: no workload starts, and {{ $value }} are waiting.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpaddsfail
+  - alert: OVNDHCPWorkloadsNotStarting
+    expr: 'sum by (ovn_node, network, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="FailedCreatePodSandBox"})'
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }}{{ with $labels.network }}, network {{ . }}{{ end }}{{ with $labels.segment }}, {{ . }}{{ end }}: {{ $value }} workloads can''t start.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpworkloadsnotstarting
+  - alert: OVNDHCPClaimsRefused
+    expr: 'sum by (ovn_node, network, segment, reason) (ovn_dhcp_ipam_findings{impact!="advice", reason=~"AddressInUse|AddressRefused|MACAddressInUse|DHCPClientIDInUse"})'
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }}, network {{ $labels.network }}, {{ $labels.segment }}: {{ $value }} attachments want what is not theirs to have: {{ $labels.reason }}.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpclaimsrefused
+  - alert: OVNDHCPFramesDropped
+    expr: |
+      sum by (ovn_node, network, segment, reason) (
+        ovn_dhcp_ipam_findings{impact!="advice", reason=~".+Dropped|DHCPServerBlocked"}
+      )
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }}, network {{ $labels.network }}, {{ $labels.segment }}: {{ $value }} attachments keep losing frames: {{ $labels.reason }}.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpframesdropped
+  - alert: OVNDHCPFiltersNotInstalled
+    expr: 'sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="FiltersNotInstalled"})'
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: {{ $value }} attachments lack some of their filters.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpfiltersnotinstalled
+  - alert: OVNDHCPPortLimit
+    expr: 'sum by (ovn_node, segment) (ovn_dhcp_ipam_findings{impact!="advice", reason="ManyPortsOnNode"})'
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }}, {{ $labels.segment }}: the number of ports is near or above the limit.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpportlimit
+  # This alert takes every reason that none above has, so a new reason needs no new rule.
+  - alert: OVNDHCPWorkloadsImpaired
+    expr: |
+      max by (ovn_node, network, segment, reason, impact) (ovn_dhcp_ipam_findings{
+        impact!="advice", kind!~"network|policy|grant",
+        reason!~"NodeDaemonNotReady|PortNotBound|SiteUnreachable|LargePacketsLost|GatewaySilent|NoBridgeMapping|NoGatewayNode",
+        reason!~"DHCPRenewalUnanswered|DHCPLeaseOverdue|DHCPLeaseLost|NorthboundRefused|NoWorkloadStarts|FailedCreatePodSandBox",
+        reason!~"AddressInUse|AddressRefused|MACAddressInUse|DHCPClientIDInUse|.+Dropped|DHCPServerBlocked|FiltersNotInstalled",
+        reason!~"ManyPortsOnNode"
+      })
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Node {{ $labels.ovn_node }}{{ with $labels.network }}, network {{ . }}{{ end }}{{ with $labels.segment }}, {{ . }}{{ end }}: {{ $labels.reason }} ({{ $labels.impact }}, {{ $value }} affected).'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpworkloadsimpaired
+  # The controllers of all zones count the same objects, so the remaining alerts on findings take the maximum.
+  - alert: OVNDHCPPolicyNotInForce
+    expr: 'max by (network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="policy", reason!="NorthboundRefused"})'
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} policies or NetworkQoS objects{{ with $labels.network }} for network {{ . }}{{ end }} are not in force as written: {{ $labels.reason }}.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcppolicynotinforce
+  - alert: OVNDHCPGrantNotInForce
+    expr: 'max by (network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="grant", reason!="NorthboundRefused"})'
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: '{{ $value }} grants{{ with $labels.network }} for network {{ . }}{{ end }} are not in force as written: {{ $labels.reason }}.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpgrantnotinforce
+  - alert: OVNDHCPNetworkRefused
+    expr: 'max by (network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="network", reason!~"NorthboundRefused|UnknownGatewayNode|UnmappedGatewayNode"})'
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The definition of {{ with $labels.network }}network {{ . }}{{ else }}a network{{ end }} is not in force: {{ $labels.reason }}.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnetworkrefused
+  - alert: OVNDHCPGatewayNodeUnusable
+    expr: 'max by (network, reason) (ovn_dhcp_ipam_findings{impact!="advice", kind="network", reason=~"UnknownGatewayNode|UnmappedGatewayNode"})'
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Network {{ $labels.network }} has a gateway node that can''t carry its traffic: {{ $labels.reason }}.'
+      runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpgatewaynodeunusable

@@ -1,6 +1,6 @@
 # Copyright The ovn-dhcp-ipam Authors
 # SPDX-License-Identifier: Apache-2.0
-# Each alert fires when it is to, and is quiet when all is well.
+# Each alert fires when it is to, and is quiet when all is well. TestEveryFindingHasAnAlert adds a case for each reason.
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 tests:
@@ -82,6 +82,7 @@ tests:
 - name: OVNDHCPNoOpenvSwitch fires
   interval: 1m
   input_series:
+  - {series: 'ovn_dhcp_ipam_node_info{instance="a",ovn_node="n1"}', values: '1x20'}
   - {series: 'ovn_dhcp_ipam_ovsdb_connected{database="Open_vSwitch",instance="a"}', values: '0x20'}
   alert_rule_test:
   - eval_time: 18m
@@ -89,7 +90,7 @@ tests:
     exp_alerts:
     - exp_labels: {severity: critical, database: Open_vSwitch, instance: a}
       exp_annotations:
-        summary: 'The node daemon a has no session with its node''s Open vSwitch.'
+        summary: 'The daemon of node n1 has no session with Open vSwitch.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnoopenvswitch
 - name: OVNDHCPNoOpenvSwitch is quiet
   interval: 1m
@@ -121,28 +122,6 @@ tests:
   - eval_time: 18m
     alertname: OVNDHCPNoSouthbound
     exp_alerts: []
-- name: OVNDHCPAddsFail fires
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_cni_duration_seconds_count{command="ADD",code="0",instance="a"}', values: '0+2x30'}
-  - {series: 'ovn_dhcp_ipam_node_cni_duration_seconds_count{command="ADD",code="11",instance="a"}', values: '0+1x30'}
-  alert_rule_test:
-  - eval_time: 28m
-    alertname: OVNDHCPAddsFail
-    exp_alerts:
-    - exp_labels: {severity: critical, instance: a}
-      exp_annotations:
-        summary: 'More than a fifth of the ADDs on a fail.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpaddsfail
-- name: OVNDHCPAddsFail is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_cni_duration_seconds_count{command="ADD",code="0",instance="a"}', values: '0+9x30'}
-  - {series: 'ovn_dhcp_ipam_node_cni_duration_seconds_count{command="ADD",code="11",instance="a"}', values: '0+1x30'}
-  alert_rule_test:
-  - eval_time: 28m
-    alertname: OVNDHCPAddsFail
-    exp_alerts: []
 - name: OVNDHCPAddsSlow fires
   interval: 1m
   input_series:
@@ -155,59 +134,20 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning, instance: a}
       exp_annotations:
-        summary: 'One of ten ADDs on a takes more than ten seconds.'
+        summary: 'One of ten successful ADDs on a takes more than ten seconds.'
         runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpaddsslow
 - name: OVNDHCPAddsSlow is quiet
   interval: 1m
   input_series:
+  - {series: 'ovn_dhcp_ipam_node_cni_duration_seconds_bucket{command="ADD",code="0",instance="a",le="20"}', values: '0+9x40'}
+  - {series: 'ovn_dhcp_ipam_node_cni_duration_seconds_bucket{command="ADD",code="11",instance="a",le="10"}', values: '0x40'}
+  - {series: 'ovn_dhcp_ipam_node_cni_duration_seconds_bucket{command="ADD",code="11",instance="a",le="20"}', values: '0+9x40'}
+  - {series: 'ovn_dhcp_ipam_node_cni_duration_seconds_bucket{command="ADD",code="11",instance="a",le="+Inf"}', values: '0+9x40'}
   - {series: 'ovn_dhcp_ipam_node_cni_duration_seconds_bucket{command="ADD",code="0",instance="a",le="10"}', values: '0+9x40'}
   - {series: 'ovn_dhcp_ipam_node_cni_duration_seconds_bucket{command="ADD",code="0",instance="a",le="+Inf"}', values: '0+9x40'}
   alert_rule_test:
   - eval_time: 38m
     alertname: OVNDHCPAddsSlow
-    exp_alerts: []
-- name: OVNDHCPServerSilent fires
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_dhcp_renewals_total{result="unanswered",family="IPv4",instance="a"}', values: '0+1x40'}
-  - {series: 'ovn_dhcp_ipam_dhcp_renewals_total{result="prolonged",family="IPv4",instance="a"}', values: '5x40'}
-  - {series: 'ovn_dhcp_ipam_dhcp_renewals_total{result="prolonged",family="IPv6",instance="a"}', values: '0+1x40'}
-  alert_rule_test:
-  - eval_time: 28m
-    alertname: OVNDHCPServerSilent
-    exp_alerts:
-    - exp_labels: {severity: critical, family: IPv4, instance: a}
-      exp_annotations:
-        summary: 'No IPv4 lease of a has been prolonged for a quarter of an hour, though servers were asked.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpserversilent
-- name: OVNDHCPServerSilent is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_dhcp_renewals_total{result="unanswered",family="IPv4",instance="a"}', values: '0+1x40'}
-  - {series: 'ovn_dhcp_ipam_dhcp_renewals_total{result="prolonged",family="IPv4",instance="a"}', values: '0+1x40'}
-  alert_rule_test:
-  - eval_time: 28m
-    alertname: OVNDHCPServerSilent
-    exp_alerts: []
-- name: OVNDHCPLeasesLost fires
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_leases{state="lost",physical_network="physnet",instance="a"}', values: '2x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPLeasesLost
-    exp_alerts:
-    - exp_labels: {severity: critical, physical_network: physnet}
-      exp_annotations:
-        summary: '2 pods on physical network physnet have lost their address.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpleaseslost
-- name: OVNDHCPLeasesLost is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_leases{state="bound",physical_network="physnet",instance="a"}', values: '2x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPLeasesLost
     exp_alerts: []
 - name: OVNDHCPRefusals fires
   interval: 1m
@@ -352,213 +292,6 @@ tests:
   - eval_time: 38m
     alertname: OVNDHCPNorthboundSlow
     exp_alerts: []
-- name: OVNDHCPNorthboundRefuses fires
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="NorthboundRefused",kind="Pod",instance="a"}', values: '1x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPNorthboundRefuses
-    exp_alerts:
-    - exp_labels: {severity: critical, kind: Pod}
-      exp_annotations:
-        summary: 'OVN''s northbound database doesn''t take the rows of 1 objects of kind Pod.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnorthboundrefuses
-- name: OVNDHCPNorthboundRefuses is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="NorthboundRefused",kind="Pod",instance="a"}', values: '0x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPNorthboundRefuses
-    exp_alerts: []
-- name: OVNDHCPPortsNotBound fires
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="PortNotBound",kind="Pod",instance="a"}', values: '1x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPPortsNotBound
-    exp_alerts:
-    - exp_labels: {severity: warning}
-      exp_annotations:
-        summary: 'OVN has not bound the ports of 1 pods where the pods are.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpportsnotbound
-- name: OVNDHCPPortsNotBound is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="PortNotBound",kind="Pod",instance="a"}', values: '0x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPPortsNotBound
-    exp_alerts: []
-- name: OVNDHCPClaimsRefused fires
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="AddressInUse",kind="Pod",instance="a"}', values: '1x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPClaimsRefused
-    exp_alerts:
-    - exp_labels: {severity: warning, reason: AddressInUse}
-      exp_annotations:
-        summary: '1 pods want what is not theirs to have: AddressInUse.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpclaimsrefused
-- name: OVNDHCPClaimsRefused is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="AddressContested",kind="Pod",instance="a"}', values: '1x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPClaimsRefused
-    exp_alerts: []
-- name: OVNDHCPNetworkRefused fires
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="InvalidNetworkConfig",kind="NetworkAttachmentDefinition",instance="a"}', values: '1x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPNetworkRefused
-    exp_alerts:
-    - exp_labels: {severity: warning, reason: InvalidNetworkConfig}
-      exp_annotations:
-        summary: '1 NetworkAttachmentDefinitions are refused: InvalidNetworkConfig.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnetworkrefused
-- name: OVNDHCPNetworkRefused is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="InvalidNetworkConfig",kind="NetworkAttachmentDefinition",instance="a"}', values: '0x20'}
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="UnknownNetworkConfigKey",kind="NetworkAttachmentDefinition",instance="a"}', values: '1x20'}
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="UnknownGatewayNode",kind="NetworkAttachmentDefinition",instance="a"}', values: '1x20'}
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="UnmappedGatewayNode",kind="NetworkAttachmentDefinition",instance="a"}', values: '1x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPNetworkRefused
-    exp_alerts: []
-  - eval_time: 18m
-    alertname: OVNDHCPGatewayNodeUnusable
-    exp_alerts:
-    - exp_labels: {severity: warning, reason: UnknownGatewayNode}
-      exp_annotations:
-        summary: 'A layer2 network has a gateway node that can''t carry its traffic: UnknownGatewayNode.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpgatewaynodeunusable
-    - exp_labels: {severity: warning, reason: UnmappedGatewayNode}
-      exp_annotations:
-        summary: 'A layer2 network has a gateway node that can''t carry its traffic: UnmappedGatewayNode.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpgatewaynodeunusable
-- name: OVNDHCPGatewayNodeUnusable is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="UnknownGatewayNode",kind="NetworkAttachmentDefinition",instance="a"}', values: '0x20'}
-  - {series: 'ovn_dhcp_ipam_controller_problems{reason="InvalidNetworkConfig",kind="NetworkAttachmentDefinition",instance="a"}', values: '1x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPGatewayNodeUnusable
-    exp_alerts: []
-- name: OVNDHCPPortLimit fires
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_segment_ports{physical_network="physnet",instance="a"}', values: '190x20'}
-  - {series: 'ovn_dhcp_ipam_node_segment_port_limit{enforced="true",instance="a"}', values: '211x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPPortLimit
-    exp_alerts:
-    - exp_labels: {severity: warning, instance: a, physical_network: physnet}
-      exp_annotations:
-        summary: 'Node a has 190 ports on one VLAN of physnet, which is near or above its limit.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpportlimit
-- name: OVNDHCPPortLimit is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_segment_ports{physical_network="physnet",instance="a"}', values: '189x20'}
-  - {series: 'ovn_dhcp_ipam_node_segment_port_limit{enforced="true",instance="a"}', values: '211x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPPortLimit
-    exp_alerts: []
-- name: OVNDHCPPortLimit fires on an unmeasured version
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_segment_ports{physical_network="physnet",instance="a"}', values: '200x20'}
-  - {series: 'ovn_dhcp_ipam_node_segment_port_limit{enforced="false",instance="a"}', values: '200x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPPortLimit
-    exp_alerts:
-    - exp_labels: {severity: warning, instance: a, physical_network: physnet}
-      exp_annotations:
-        summary: 'Node a has 200 ports on one VLAN of physnet, which is near or above its limit.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpportlimit
-- name: OVNDHCPPortLimit is quiet on an unmeasured version
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_segment_ports{physical_network="physnet",instance="a"}', values: '199x20'}
-  - {series: 'ovn_dhcp_ipam_node_segment_port_limit{enforced="false",instance="a"}', values: '200x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPPortLimit
-    exp_alerts: []
-- name: OVNDHCPFramesDropped fires
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_dropping_attachments{physical_network="physnet",reason="vlan_tag"}', values: '2x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPFramesDropped
-    exp_alerts:
-    - exp_labels: {severity: warning, physical_network: physnet, reason: vlan_tag}
-      exp_annotations:
-        summary: '2 attachments on physnet keep losing frames: vlan_tag.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpframesdropped
-- name: OVNDHCPFramesDropped is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_dropping_attachments{physical_network="physnet",reason="vlan_tag"}', values: '2x8 stale'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPFramesDropped
-    exp_alerts: []
-- name: OVNDHCPSiteUnreachable fires
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_reachability{instance="a",physical_network="p",verdict="unreachable"}', values: '40x5'}
-  alert_rule_test:
-  - eval_time: 3m
-    alertname: OVNDHCPSiteUnreachable
-    exp_alerts:
-    - exp_labels: {severity: critical, instance: a, physical_network: p}
-      exp_annotations:
-        summary: '40 attachments on node a do not reach the site on p.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpsiteunreachable
-- name: OVNDHCPSiteUnreachable is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_reachability{instance="a",physical_network="p",verdict="unknown"}', values: '40x5'}
-  alert_rule_test:
-  - eval_time: 3m
-    alertname: OVNDHCPSiteUnreachable
-    exp_alerts: []
-- name: OVNDHCPFiltersNotInstalled fires
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_unfiltered_attachments{instance="a"}', values: '2x20'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPFiltersNotInstalled
-    exp_alerts:
-    - exp_labels: {severity: warning, instance: a}
-      exp_annotations:
-        summary: '2 attachments on node a lack some of their filters.'
-        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpfiltersnotinstalled
-- name: OVNDHCPFiltersNotInstalled is quiet
-  interval: 1m
-  input_series:
-  - {series: 'ovn_dhcp_ipam_node_unfiltered_attachments{instance="a"}', values: '2x8 stale'}
-  alert_rule_test:
-  - eval_time: 18m
-    alertname: OVNDHCPFiltersNotInstalled
-    exp_alerts: []
 - name: OVNDHCPTunnelKeysExhausted fires
   interval: 1m
   input_series:
@@ -579,3 +312,146 @@ tests:
   - eval_time: 18m
     alertname: OVNDHCPTunnelKeysExhausted
     exp_alerts: []
+- name: OVNDHCPNodeWithoutDaemon fires after five minutes, but not for a restart or a node that was removed
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_node_attachments{instance="c",ovn_node="n1"}', values: '3x20'}
+  - {series: 'ovn_dhcp_ipam_node_info{instance="n1:9412",ovn_node="n1"}', values: '1 stale'}
+  - {series: 'ovn_dhcp_ipam_controller_node_attachments{instance="c",ovn_node="n2"}', values: '3x20'}
+  - {series: 'ovn_dhcp_ipam_node_info{instance="n2:9412",ovn_node="n2"}', values: '1 stale _ _ 1x16'}
+  - {series: 'ovn_dhcp_ipam_controller_node_attachments{instance="c",ovn_node="n3"}', values: '3 stale'}
+  alert_rule_test:
+  - {eval_time: 5m, alertname: OVNDHCPNodeWithoutDaemon, exp_alerts: []}
+  - eval_time: 6m
+    alertname: OVNDHCPNodeWithoutDaemon
+    exp_alerts:
+    - exp_labels: {severity: critical, ovn_node: n1}
+      exp_annotations:
+        summary: "Node n1 has no working node daemon that Prometheus can reach, so its leases may not be renewed."
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnodewithoutdaemon
+- name: OVNDHCPNodeWithoutDaemon fires if the zone's controller is gone too, unless the node was drained
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_node_attachments{instance="c",ovn_node="n1"}', values: '3 3 stale'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c",ovn_zone="n1"}', values: '1 1 stale'}
+  - {series: 'ovn_dhcp_ipam_controller_node_attachments{instance="d",ovn_node="n2"}', values: '3 0 stale'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="d",ovn_zone="n2"}', values: '1 1 stale'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPNodeWithoutDaemon
+    exp_alerts:
+    - exp_labels: {severity: critical, ovn_node: n1}
+      exp_annotations:
+        summary: "Node n1 has no working node daemon that Prometheus can reach, so its leases may not be renewed."
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpnodewithoutdaemon
+- name: OVNDHCPNodeWithoutDaemon is quiet while a daemon is too old to name its node
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_node_attachments{instance="c",ovn_node="n1"}', values: '3x20'}
+  - {series: 'ovn_dhcp_ipam_node_waiting_adds{instance="a"}', values: '0x20'}
+  alert_rule_test:
+  - {eval_time: 18m, alertname: OVNDHCPNodeWithoutDaemon, exp_alerts: []}
+- name: A silent server pages once for all networks of a VLAN, and again when leases are lost
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="DHCPRenewalUnanswered",impact="at-risk",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '30x9 stale'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="DHCPRenewalUnanswered",impact="at-risk",ovn_node="n1",network="bank/lan",segment="physnet VLAN 10"}', values: '10x9 stale'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="DHCPLeaseLost",impact="outage",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '_x10 30x10'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="NoWorkloadStarts",impact="outage",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '2x20'}
+  alert_rule_test:
+  - eval_time: 1m
+    alertname: OVNDHCPServerSilent
+    exp_alerts:
+    - exp_labels: {severity: critical, ovn_node: n1, segment: physnet VLAN 10}
+      exp_annotations:
+        summary: "Node n1, physnet VLAN 10: no DHCP server answers the renewals of 40 attachments."
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpserversilent
+  - eval_time: 12m
+    alertname: OVNDHCPLeasesLost
+    exp_alerts:
+    - exp_labels: {severity: critical, ovn_node: n1, segment: physnet VLAN 10}
+      exp_annotations:
+        summary: "Node n1, physnet VLAN 10: 30 attachments have lost their lease."
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpleaseslost
+  - {eval_time: 11m, alertname: OVNDHCPAddsFail, exp_alerts: []}
+  - {eval_time: 18m, alertname: OVNDHCPAddsFail, exp_alerts: []}
+- name: A VLAN that is cut off pages once, and doesn't hide the fault of another
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="SiteUnreachable",impact="outage",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '40x20'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="NoBridgeMapping",impact="outage",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '40x20'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="DHCPRenewalUnanswered",impact="at-risk",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '30x20'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="DHCPLeaseLost",impact="outage",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '10x20'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="NoWorkloadStarts",impact="outage",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '2x20'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="NoWorkloadStarts",impact="outage",ovn_node="n1",network="shop/dmz",segment="physnet VLAN 20"}', values: '3x20'}
+  alert_rule_test:
+  - eval_time: 18m
+    alertname: OVNDHCPSiteUnreachable
+    exp_alerts:
+    - exp_labels: {severity: critical, ovn_node: n1, segment: physnet VLAN 10}
+      exp_annotations:
+        summary: "Node n1, physnet VLAN 10: 40 attachments lose traffic to the site."
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpsiteunreachable
+  - {eval_time: 18m, alertname: OVNDHCPServerSilent, exp_alerts: []}
+  - {eval_time: 18m, alertname: OVNDHCPLeasesLost, exp_alerts: []}
+  - eval_time: 18m
+    alertname: OVNDHCPAddsFail
+    exp_alerts:
+    - exp_labels: {severity: critical, ovn_node: n1, segment: physnet VLAN 20}
+      exp_annotations:
+        summary: "Node n1, physnet VLAN 20: no workload starts, and 3 are waiting."
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpaddsfail
+- name: OVNDHCPAddsFail is quiet without a controller
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="NoWorkloadStarts",impact="outage",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '2x20'}
+  alert_rule_test:
+  - {eval_time: 18m, alertname: OVNDHCPAddsFail, exp_alerts: []}
+- name: OVNDHCPAddsFail is quiet without the zone's controller
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="NoWorkloadStarts",impact="outage",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '2x20'}
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="c",ovn_zone="n2"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_controller_zone_synced{instance="d",ovn_zone="n1"}', values: '0x20'}
+  alert_rule_test:
+  - {eval_time: 18m, alertname: OVNDHCPAddsFail, exp_alerts: []}
+- name: OVNDHCPAddsFail is quiet without Open vSwitch
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="NoWorkloadStarts",impact="outage",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '2x20'}
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_ovsdb_connected{database="Open_vSwitch",instance="a"}', values: '0x20'}
+  alert_rule_test:
+  - {eval_time: 18m, alertname: OVNDHCPAddsFail, exp_alerts: []}
+- name: A mistyped VLAN is a warning, however often its ADD is repeated
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_controller_leading{instance="c"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="a",kind="workload",reason="FailedCreatePodSandBox",impact="outage",ovn_node="n1",network="shop/lan",segment="physnet VLAN 10"}', values: '1x20'}
+  - {series: 'ovn_dhcp_ipam_node_cni_duration_seconds_count{command="ADD",code="11",instance="a"}', values: '0+2x20'}
+  alert_rule_test:
+  - {eval_time: 18m, alertname: OVNDHCPAddsFail, exp_alerts: []}
+  - eval_time: 10m
+    alertname: OVNDHCPWorkloadsNotStarting
+    exp_alerts:
+    - exp_labels: {severity: warning, ovn_node: n1, network: shop/lan, segment: physnet VLAN 10}
+      exp_annotations:
+        summary: "Node n1, network shop/lan, physnet VLAN 10: 1 workloads can't start."
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcpworkloadsnotstarting
+- name: A policy counts once, although each zone reports it
+  interval: 1m
+  input_series:
+  - {series: 'ovn_dhcp_ipam_findings{instance="c",kind="policy",reason="NetworkUnusable",impact="at-risk",network="shop/lna"}', values: '2x20'}
+  - {series: 'ovn_dhcp_ipam_findings{instance="d",kind="policy",reason="NetworkUnusable",impact="at-risk",network="shop/lna"}', values: '2x20'}
+  alert_rule_test:
+  - {eval_time: 4m, alertname: OVNDHCPPolicyNotInForce, exp_alerts: []}
+  - eval_time: 5m
+    alertname: OVNDHCPPolicyNotInForce
+    exp_alerts:
+    - exp_labels: {severity: warning, network: shop/lna, reason: NetworkUnusable}
+      exp_annotations:
+        summary: "2 policies or NetworkQoS objects for network shop/lna are not in force as written: NetworkUnusable."
+        runbook_url: https://github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/blob/main/docs/operations/monitoring.md#ovndhcppolicynotinforce

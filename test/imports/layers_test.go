@@ -24,14 +24,14 @@ var layers = []layer{
 	// The base, the contract between the daemons, its readers, and the libraries.
 	{"internal", "api", "models", "deploy", "cniserver/wire"},
 	{"podnet"},
-	{"internal/config", "internal/annotation", "internal/installation", "internal/records", "internal/tracerow"},
+	{"internal/config", "internal/annotation", "internal/installation", "internal/metrics/bynetwork", "internal/records", "internal/tracerow"},
 	{"internal/assess"},
 	{"dhcp", "vfio", "nbdb", "sbdb", "trace", "status", "networks", "cniserver/watcher", "controller/policy"},
 
 	// The node daemon.
 	{node + "cnierr", node + "fault", node + "netdev", node + "takeover", node + "adoption"},
 	{node + "state"},
-	{node + "cniresult", node + "reconcile", node + "sriov", node + "stations"},
+	{node + "cniresult", node + "reconcile", node + "sriov", node + "starts", node + "stations"},
 	{node + "drops", node + "podapi", node + "vswitch"},
 	{node + "hostaddr", node + "podif", node + "portlimit"},
 	{node + "links"},

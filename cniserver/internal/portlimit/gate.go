@@ -144,11 +144,27 @@ func (g *Gate) currentNetworks(inventory vswitch.Inventory) map[string]network {
 
 // Usage returns how close a VLAN or overlay is to the node's port limit, or nil if Open vSwitch doesn't answer.
 func (g *Gate) Usage(ctx context.Context, on state.Segment) *trace.PortUsage {
+	return g.UsageOfAll(ctx, map[state.Segment]bool{on: true})[on]
+}
+
+// UsageOfAll is Usage for a set of segments.
+func (g *Gate) UsageOfAll(ctx context.Context, segments map[state.Segment]bool) map[state.Segment]*trace.PortUsage {
 	inventory, err := g.cfg.Switch.Inventory(ctx)
 	if err != nil {
 		return nil
 	}
 	l := g.limit.Load()
-	counts := l.broadcastCosts(g.currentNetworks(inventory))
-	return &trace.PortUsage{Count: counts[segmentOf(inventory, on)], Limit: l.ports, Enforced: l.enforced, Origin: l.origin, Backlog: g.Backlog(ctx, on)}
+	networks := g.currentNetworks(inventory)
+	counts := l.broadcastCosts(networks)
+	ports := portsPerSegment(networks)
+	backlog, isBacklogKnown := g.backlogSize(ctx)
+	all := map[state.Segment]*trace.PortUsage{}
+	for on := range segments {
+		key := segmentOf(inventory, on)
+		all[on] = &trace.PortUsage{Count: counts[key], Limit: l.ports, Enforced: l.enforced, Origin: l.origin}
+		if isBacklogKnown {
+			all[on].Backlog = backlogWarning(ports[key], backlog)
+		}
+	}
+	return all
 }

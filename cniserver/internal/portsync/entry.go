@@ -128,6 +128,20 @@ func contradicts(p state.Port, e podnet.Entry) bool {
 // ExpectedEntry returns the entry that a live attachment should have, apart from its routes.
 func (s *Syncer) ExpectedEntry(a state.Attachment) podnet.Entry { return entryOf(s.Ports.Of(a), nil) }
 
+// CurrentEntry returns the entry in an annotation, corrected by what the node knows and may not have been able to write.
+func (s *Syncer) CurrentEntry(a state.Attachment, annotation string) podnet.Entry {
+	p := s.Ports.Of(a)
+	written, exists, err := podnet.EntryIn(annotation, a.NADKey)
+	if p.IsLeaseUnknown() || exists && err == nil && !contradicts(p, written) {
+		return written
+	}
+	e := withRecordedFields(p, entryOf(p, nil))
+	e.Adoption = written.Adoption
+	e.Admission = written.Admission
+	e.Stations = written.Stations
+	return e
+}
+
 // IsEntryWrong reports whether a pod's annotation contradicts what is known of an attachment, and no Sync is about to change that.
 func (s *Syncer) IsEntryWrong(a state.Attachment, annotation string) bool {
 	isPending := a.UsesObservedGuestAddress() && a.Watched.Unpublished || a.IPv6 != nil && a.IPv6.Unpublished

@@ -161,7 +161,7 @@ func (s *Steps) probeForConflict(ctx context.Context, link *rawlink.Link, a *sta
 		}
 		if host != nil {
 			// Remedy: See [static addresses](../guides/static-addresses.md#if-the-pod-doesnt-start).
-			return cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("static address %s is in use on %s by the host with MAC address %s", addr, a.Segment(), host))
+			return cnierr.Taken(cnierr.WithCode(types.ErrTryAgainLater, fmt.Errorf("static address %s is in use on %s by the host with MAC address %s", addr, a.Segment(), host)))
 		}
 	}
 	return nil

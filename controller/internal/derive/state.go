@@ -74,6 +74,8 @@ type State struct {
 
 	// derivedPorts is the cache of ports' outcomes. The State removes those that are out of date.
 	derivedPorts map[rowgroup.Key]outcome.Outcome
+
+	attachments nodeCounts
 }
 
 // New returns a State without objects and rows.

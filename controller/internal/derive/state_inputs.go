@@ -120,6 +120,9 @@ func (st *State) indexPod(name string, p *input.Pod, n int) {
 		}
 		st.in.IndexEntry(p, e, n)
 		st.grantStatus.CountEntry(p, e, n)
+		if !p.Terminating {
+			st.attachments.add(p.Node, n)
+		}
 		st.adopted.Needed = st.adopted.Needed || len(e.AdoptedGrants()) > 0
 	}
 }
@@ -180,6 +183,7 @@ func (st *State) SetNAD(o object.Ref, from *unstructured.Unstructured) (info inp
 // SetNode stores a node; nil means that it is deleted. If the node has changed, SetNode returns the pods on it, which
 // the caller has to store again with SetPod.
 func (st *State) SetNode(name string, from *corev1.Node) (pods []object.Ref) {
+	st.attachments.add(name, 0) // The node may have joined or left the zone.
 	return st.in.Objects.SetNode(name, from)
 }
 

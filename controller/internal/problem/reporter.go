@@ -29,6 +29,8 @@ type Sink interface {
 type Reporter struct {
 	// Recorded gives the Events on pods the annotation podevent.RecordedAnnotation.
 	Recorded bool
+	// Observe gets the messages, by reason, of each object that Flush looks at, even if the report then fails. It may be nil.
+	Observe func(o object.Ref, messages map[string]string)
 
 	sink    Sink
 	log     *slog.Logger
@@ -97,6 +99,9 @@ func (r *Reporter) Flush(ctx context.Context) {
 	r.dirty = map[object.Ref]bool{} // a map that had all objects once is slow to range over
 	for o := range dirty {
 		now := r.Messages(o)
+		if r.Observe != nil {
+			r.Observe(o, now)
+		}
 		before, known := r.reported[o]
 		if known && maps.Equal(now, before) {
 			continue

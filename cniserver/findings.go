@@ -1,0 +1,75 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cniserver
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/metrics/bynetwork"
+)
+
+// portUsageTimeout is how long a scrape waits for a session with Open vSwitch.
+const portUsageTimeout = 200 * time.Millisecond
+
+// listFindings returns the findings about the node, its segments and its workloads. It doesn't ask the API, which may be down.
+func (s *Server) listFindings() []finding.Finding {
+	var all []finding.Finding
+	segments := map[state.Segment]bool{}
+	s.attachments.Survey(func(a state.Attachment) {
+		if !a.IsLive() || s.attachments.IsReplaced(a) {
+			return
+		}
+		segments[a.Segment()] = true
+		for _, f := range assess.WithoutConsequences(assess.Recorded(s.recordOf(a))) {
+			f.Subject = s.subjectOf(a) // A fault of a segment or network counts once for each attachment that it affects.
+			all = append(all, f)
+		}
+	})
+	ctx, cancel := context.WithTimeout(context.Background(), portUsageTimeout)
+	defer cancel()
+	for on, usage := range s.ports.UsageOfAll(ctx, segments) {
+		all = append(all, assess.OfPortUsage(s.cfg.NodeName, bynetwork.SegmentName(on), usage)...)
+	}
+	if err := cmp.Or(checkPrivilege(s.missing), s.checkNetnsVisible()); err != nil {
+		all = append(all, assess.OfUnreadyDaemon(s.cfg.NodeName, err))
+	}
+	return append(all, assess.OfFailedStarts(s.starts.List())...)
+}
+
+// recordOf returns what the API will say about an attachment once the node has written all that it knows.
+func (s *Server) recordOf(a state.Attachment) assess.Record {
+	known := s.monitor.latest.of(a)
+	pod := known.pod
+	if pod == nil {
+		pod = standInPod(a)
+	}
+	record := assess.RecordOf(pod, a.NADKey, s.syncer.CurrentEntry(a, s.pods.Annotation().Value(pod)))
+	if known.isInspected {
+		record.NodeProblems = known.problems
+	}
+	return record
+}
+
+// standInPod returns what an attachment tells about a pod that the daemon has not been able to read since its start.
+func standInPod(a state.Attachment) *corev1.Pod {
+	pod := &corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodRunning}}
+	if a.IsVM() {
+		pod.Labels = map[string]string{"vm.kubevirt.io/name": a.VM}
+	}
+	return pod
+}
+
+func (s *Server) subjectOf(a state.Attachment) finding.Subject {
+	return finding.Subject{
+		Kind: finding.Workload, Namespace: a.Namespace, Name: a.Pod,
+		Node: s.cfg.NodeName, Network: a.NADKey, Segment: bynetwork.SegmentName(a.Segment()),
+	}
+}

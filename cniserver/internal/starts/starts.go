@@ -1,0 +1,156 @@
+// Copyright The ovn-dhcp-ipam Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package starts remembers the workloads of a node whose ADD fails. Such an ADD leaves no record, and the runtime follows it with
+// a DEL and another ADD, so the calls alone don't tell how many workloads are waiting.
+package starts
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/lru"
+
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podend"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
+)
+
+const (
+	// checkInterval is the time between two looks at a pod whose ADD is not being repeated. No watch reports a pod's removal.
+	checkInterval = 15 * time.Second
+	// maxAge is how long a failure counts without a further ADD. The runtime has given up then, or no longer calls this plugin.
+	maxAge = 20 * time.Minute
+	// maxNetworks is how many working networks are remembered.
+	maxNetworks = 1000
+)
+
+// Add is an ADD that has ended.
+type Add struct {
+	Subject finding.Subject
+	// UID is empty if the runtime doesn't pass it.
+	UID    types.UID
+	IfName string
+	Began  time.Time
+}
+
+func (a Add) pod() types.NamespacedName {
+	return types.NamespacedName{Namespace: a.Subject.Namespace, Name: a.Subject.Name}
+}
+
+// failure is the last failed ADD of a pod.
+type failure struct {
+	add   Add
+	facts assess.FailedStart
+}
+
+// network is a NAD on a segment.
+type network struct{ nad, segment string }
+
+func networkOf(s finding.Subject) network { return network{podnet.NADName(s.Network), s.Segment} }
+
+// Tracker has the failed starts of a node. It is safe for concurrent use.
+type Tracker struct {
+	getPod func(ctx context.Context, namespace, name string) (*corev1.Pod, error)
+	worked *lru.Cache // its keys are networks
+
+	mu       sync.Mutex
+	failures map[types.NamespacedName]failure
+}
+
+// NewTracker returns a Tracker that asks getPod whether a pod still exists.
+func NewTracker(getPod func(ctx context.Context, namespace, name string) (*corev1.Pod, error)) *Tracker {
+	return &Tracker{getPod: getPod, worked: lru.New(maxNetworks), failures: map[types.NamespacedName]failure{}}
+}
+
+// Failed records a failed ADD. invalidRequest is as in assess.FailedStart.
+func (t *Tracker) Failed(add Add, err error, invalidRequest bool) {
+	now := time.Now()
+	facts := assess.FailedStart{Subject: add.Subject, Error: err.Error(), Since: now, Time: now, InvalidRequest: invalidRequest}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if old, ok := t.failures[add.pod()]; ok && old.add.UID == add.UID && old.add.Subject == add.Subject {
+		facts.Since = old.facts.Since
+		facts.Overtaken = old.facts.Overtaken
+	}
+	t.failures[add.pod()] = failure{add, facts}
+}
+
+// Succeeded records a successful ADD. The pod's failure on another interface remains, since each retry adds all interfaces again.
+func (t *Tracker) Succeeded(add Add) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if old := t.failures[add.pod()]; old.add.IfName == add.IfName || old.add.UID != add.UID {
+		delete(t.failures, add.pod())
+	}
+	for pod, f := range t.failures {
+		if f.add.Subject.Segment == add.Subject.Segment && add.Began.After(f.facts.Since) {
+			f.facts.Overtaken = true
+			t.failures[pod] = f
+		}
+	}
+}
+
+// Leased records that a workload has a lease.
+func (t *Tracker) Leased(workload finding.Subject) { t.worked.Add(networkOf(workload), nil) }
+
+// List returns the workloads whose last ADD has failed.
+func (t *Tracker) List() []assess.FailedStart {
+	var starts []assess.FailedStart
+	for _, f := range t.olderThan(0) {
+		_, f.facts.NetworkHasWorked = t.worked.Get(networkOf(f.add.Subject))
+		starts = append(starts, f.facts)
+	}
+	return starts
+}
+
+// Run forgets the failures of pods that no longer wait, until ctx ends.
+func (t *Tracker) Run(ctx context.Context) error {
+	for {
+		if err := backoff.Sleep(ctx, checkInterval); err != nil {
+			return err
+		}
+		for _, f := range t.olderThan(checkInterval) {
+			if time.Since(f.facts.Time) > maxAge || t.isPodGone(ctx, f.add) {
+				t.forget(f)
+			}
+		}
+	}
+}
+
+func (t *Tracker) olderThan(age time.Duration) (old []failure) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, f := range t.failures {
+		if time.Since(f.facts.Time) >= age {
+			old = append(old, f)
+		}
+	}
+	return old
+}
+
+// isPodGone reports whether an ADD's pod is known to be gone, replaced or ending.
+func (t *Tracker) isPodGone(ctx context.Context, add Add) bool {
+	ctx, cancel := context.WithTimeout(ctx, checkInterval)
+	defer cancel()
+	pod, err := t.getPod(ctx, add.Subject.Namespace, add.Subject.Name)
+	if err != nil {
+		return apierrors.IsNotFound(err)
+	}
+	return podend.Begun(pod) || add.UID != "" && add.UID != podnet.UID(pod)
+}
+
+// forget removes a failure, unless a newer one has replaced it.
+func (t *Tracker) forget(f failure) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.failures[f.add.pod()].add == f.add {
+		delete(t.failures, f.add.pod())
+	}
+}
