@@ -19,7 +19,10 @@ func grantOfRoles(roles string) string {
 func TestRequestForFurtherRole(t *testing.T) {
 	withGrants(t, "", func(b *grantBench) {
 		b.wantAnswer("ns", "p1", "may not have the role DHCPServer: its roles are [DHCPRelay]")
-		b.wantAnswer("ns", "p1", "namespaces: ['ns'], privileges: {roles: [DHCPServer]}")
+		b.wantAnswer("ns", "p1", "may not have the role DHCPServer")
+		if grant, _ := b.proposalFor("p1"); !strings.Contains(grant, `"privileges":{"roles":["DHCPServer"]}`) {
+			b.t.Errorf("the proposal is %q", grant)
+		}
 		if acls := b.routerACLs(); len(acls) > 0 {
 			t.Errorf("the rejected pod has the ACLs %q", acls)
 		}
@@ -95,7 +98,7 @@ func TestServerCannotAdoptGateway(t *testing.T) {
 	withGrants(t, "", func(b *grantBench) {
 		g := b.startFirewall("ns", 1)
 		g.claim(5)
-		g.wantRejected("roles: [Gateway]")
+		g.wantRejected("needs the role Gateway")
 	}, fixture.NAD, serverGrant("192.0.2.5"), edited(clientOfServer(), `"192.0.2.1"`, `"192.0.2.5"`))
 }
 
