@@ -117,3 +117,16 @@ func TestLostGatewayIsAProblem(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownSizeIsMeasuredAgain(t *testing.T) {
+	s := subnetWith(1)
+	for i, step := range []struct {
+		passes   int
+		isSteady bool
+	}{{1500, true}, {0, false}, {0, true}} {
+		s.record(time.Now(), examination{SiteObservation: assess.SiteObservation{Peer: gateway, Reply: outcome.Passed, MTU: 1500, Passes: step.passes}})
+		if isSteady := s.steadyState() != nil; isSteady != step.isSteady {
+			t.Errorf("step %d: one probe is enough: %t", i, isSteady)
+		}
+	}
+}

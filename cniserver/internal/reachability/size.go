@@ -46,7 +46,7 @@ func largestPassing(mtu, likely int, passes func(p probe.Patience, size int) boo
 	if passes(once, mtu) {
 		return mtu
 	}
-	if !passes(once, passing) {
+	if !passes(quick, passing) {
 		return 0
 	}
 	if passing > ethernetMTU && passing <= ethernetMTU+ether.VLANTagLen { // ports leave room for a VLAN tag

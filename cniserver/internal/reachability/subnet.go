@@ -180,13 +180,15 @@ func (s *subnet) record(now time.Time, e examination) {
 	}
 	isGood := j.Verdict == sitereport.Reachable && j.Reason == ""
 	isRepeated := s.last != nil && assess.JudgeSite(s.last.SiteObservation).Reason == j.Reason && s.last.Reply == e.Reply
+	// A few lost frames can leave the size unknown, and routine measurements would then never test it again.
+	hasLostSize := s.last != nil && s.last.Passes > 0 && e.Reply == outcome.Passed && e.Passes == 0
 	s.alertSiblings(now, e)
 	s.noteSilence(now, e)
 	s.last = &e
 	s.isInDoubt = false
 	s.steadyRounds = 0
 	s.learnFrom(e)
-	if isGood || isRepeated {
+	if (isGood || isRepeated) && !hasLostSize {
 		s.accepted = &e
 	}
 	needsOtherSender := s.rateSender(now, e, j.Verdict)
