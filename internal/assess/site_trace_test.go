@@ -66,7 +66,7 @@ func TestOneSenderSaysNothingAboutAnIdleNIC(t *testing.T) {
 	o.OtherMAC = outcome.Passed
 	for neighbor, want := range map[outcome.Result]sitereport.Verdict{outcome.Untested: sitereport.Unknown, outcome.Failed: sitereport.Unreachable} {
 		o.Neighbor = neighbor
-		if got, p := JudgeWorkload(WorkloadProbes{Subnet: o, Peer: gateway}); got != want {
+		if got, p := JudgeWorkload(WorkloadProbes{Subnet: o, HasOwnPeer: true}); got != want {
 			t.Errorf("got %s (%s), want %s", got, p.Message, want)
 		}
 	}

@@ -15,10 +15,11 @@ import (
 
 // WorkloadProbes is what a node's probes have found about one workload.
 type WorkloadProbes struct {
-	// Subnet is the observation for all workloads of its subnet. MTU and Peer are the workload's own.
+	// Subnet is the observation for all workloads of its subnet. MTU is the workload's own.
 	Subnet SiteObservation
 	MTU    int
-	Peer   netip.Addr
+	// HasOwnPeer says that the workload's own lease or range names the host that was asked.
+	HasOwnPeer bool
 	// CanSend says that the node can probe in the workload's name. LacksRoute is as in SiteObservation.
 	CanSend, LacksRoute bool
 	// IsAskedInVain says that a neighbor has lately kept asking for the workload's address.
@@ -31,7 +32,7 @@ type WorkloadProbes struct {
 func JudgeWorkload(w WorkloadProbes) (sitereport.Verdict, entryproblem.Problem) {
 	o := w.Subnet
 	o.MTU = min(o.MTU, w.MTU)
-	o.IsPeerUnused = !w.Peer.IsValid()
+	o.IsPeerUnused = !w.HasOwnPeer
 	o.LacksRoute = w.LacksRoute
 	if !w.IsAskedInVain && (!o.HasAnswered || !o.needsPeer()) { // The caller is the only sign of an outage, and perhaps of other workloads'.
 		o.Caller = outcome.Untested

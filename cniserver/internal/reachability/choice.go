@@ -75,6 +75,7 @@ func (s *subnet) backgroundOf(w workload) background {
 		Peer: w.peer(), PeerRole: w.peerRole(), IsRouted: s.on.IsRouted(),
 		HasAnswered: s.hasAnswered, SilentSince: s.silentSince, HadUplink: s.hadUplink, AnswersSource: s.answersSource, IsQuiet: s.isQuiet(now),
 	}
+	b.known.IsPeerUnused = len(s.members) > 0 && !slices.ContainsFunc(slices.Collect(maps.Values(s.members)), (*member).hasOwnPeer)
 	if s.caller.isRecent(now) {
 		b.caller = s.caller.from
 	}

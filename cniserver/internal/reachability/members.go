@@ -73,7 +73,7 @@ func (m *Monitor) follow(key string) {
 	if old != nil && old != s {
 		s.takeOver(time.Now(), old, w)
 	}
-	s.put(time.Now(), w)
+	s.put(time.Now(), s.lendNextHop(w))
 }
 
 // takeOver moves a member from another subnet. A gateway that is silent after an edit of the network or the DHCP scope is an

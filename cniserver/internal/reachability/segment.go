@@ -77,7 +77,10 @@ func (m *Monitor) addSubnetFor(w workload) *subnet {
 	if m.segments[on] == nil {
 		m.segments[on] = &segment{lastArrival: time.Now()}
 	}
-	s := &subnet{on: on, segment: m.segments[on], scope: w.scope(), members: map[string]*member{}, wake: make(chan struct{}, 1), due: time.Now()}
+	s := &subnet{
+		on: on, segment: m.segments[on], scope: w.scope(), role: w.peerRole(),
+		members: map[string]*member{}, wake: make(chan struct{}, 1), due: time.Now(),
+	}
 	s.segment.subnets = append(s.segment.subnets, s)
 	m.unwatched = append(m.unwatched, s)
 	select {
@@ -85,6 +88,15 @@ func (m *Monitor) addSubnetFor(w workload) *subnet {
 	default:
 	}
 	return s
+}
+
+// lendNextHop lets a workload without a next hop ask that of its neighbors, so that it can be compared with them.
+func (s *subnet) lendNextHop(w workload) workload {
+	if hop := s.scope.nextHop; !w.nextHop.IsValid() && w.prefix.Contains(hop) && hop != w.source && !w.IsGranted(hop) {
+		w.nextHop = hop
+		w.borrowedRole = s.role
+	}
+	return w
 }
 
 func (s *subnet) siblings() []*subnet {
@@ -97,9 +109,13 @@ func (s *subnet) takesTurns() bool {
 	return e != nil && (e.Reply != outcome.Untested || e.OtherHosts != outcome.Untested) && !assess.JudgeSite(e.SiteObservation).IsHarmful()
 }
 
-// queueUp plans the next routine measurement. It comes after those of the segment's other subnets, which close up. They are an
+// queueUp plans the next measurement. Without a fault it comes after those of the segment's other subnets, which close up. They are an
 // interval apart, so that the frames on a VLAN don't grow with its subnets.
 func (s *subnet) queueUp(now time.Time) {
+	if assess.JudgeSite(s.accepted.SiteObservation).IsHarmful() {
+		s.due = now.Add(withJitter(faultInterval))
+		return
+	}
 	s.due = now.Add(withJitter(interval))
 	if !s.takesTurns() {
 		return

@@ -279,3 +279,16 @@ func TestRestartInventsNoHistory(t *testing.T) {
 		s.checkHarm("", "", w)
 	})
 }
+
+func TestBlockedWorkloadBesideOneWithoutGateway(t *testing.T) {
+	onSimSite(t, func(s *simSite) {
+		blocked := s.attach(asUsual)
+		local := s.attach(withoutGateway)
+		s.restart()
+		time.Sleep(time.Minute)
+		s.node.Drop(func(f simnet.Frame) bool { return bytes.HasPrefix(f.Bytes[6:], blocked.MAC) })
+		time.Sleep(time.Minute)
+		s.checkHarm(podevent.SiteUnreachable, "another workload", blocked)
+		s.checkVerdicts(sitereport.Reachable, local)
+	})
+}

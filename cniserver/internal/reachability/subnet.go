@@ -38,6 +38,8 @@ type subnet struct {
 	segment *segment
 	scope   scope
 	members map[string]*member // by the attachment's key
+	// role is that of the scope's next hop.
+	role string
 	// wake tells the subnet's goroutine that something may be due sooner.
 	wake chan struct{}
 
@@ -192,14 +194,11 @@ func (s *subnet) record(now time.Time, e examination) {
 		s.accepted = &e
 	}
 	needsOtherSender := s.rateSender(now, e, j.Verdict)
-	switch {
-	case s.accepted != s.last || needsOtherSender:
+	if s.accepted != s.last || needsOtherSender {
 		s.due = now.Add(settleTime)
-	case j.Verdict == sitereport.Unreachable:
-		s.due = now.Add(withJitter(faultInterval))
-	default:
-		s.queueUp(now)
+		return
 	}
+	s.queueUp(now)
 }
 
 // noteSilence keeps track of a peer that doesn't answer the subnet's sender.

@@ -26,6 +26,8 @@ type workload struct {
 	exclusive netip.Prefix
 	// nextHop is the host on the segment that leads to the site, or the zero Addr.
 	nextHop netip.Addr
+	// borrowedRole is the role of nextHop if that is only the next hop of the workload's neighbors, and otherwise "".
+	borrowedRole string
 	// prefix is the workload's IPv4 subnet, and server the DHCP server in it. Each may be zero.
 	prefix               netip.Prefix
 	server               netip.Addr
@@ -112,11 +114,13 @@ func (w workload) scope() scope {
 	return scope{prefix: w.prefix}
 }
 
-// peerRole says what the result of peer is to the workload.
+// peerRole says what kind of host the peer is.
 func (w workload) peerRole() string {
 	switch {
 	case w.Segment().IsRouted(), !w.nextHop.IsValid():
 		return ""
+	case w.borrowedRole != "":
+		return w.borrowedRole
 	case w.hasGateway:
 		return assess.RoleGateway
 	}
@@ -132,3 +136,5 @@ func (w workload) peer() netip.Addr {
 }
 
 func (w workload) sourcePrefix() netip.Prefix { return netip.PrefixFrom(w.source, w.prefixLength) }
+
+func (w workload) hasOwnPeer() bool { return w.peer().IsValid() && w.borrowedRole == "" }
