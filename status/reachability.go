@@ -4,11 +4,8 @@
 package status
 
 import (
-	"slices"
-
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
-	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
@@ -20,19 +17,20 @@ const (
 	ReachabilityUnknown = string(sitereport.Unknown)
 )
 
-// reachability combines the node's measurement of the attachment's segment with what is known about the attachment itself.
 func (a Attachment) reachability(measured sitereport.Report) string {
+	return string(assess.AttachmentVerdict(measured.Verdict, a.portUse(), a.Findings))
+}
+
+func (a Attachment) portUse() assess.PortUse {
 	switch {
 	case a.PortSecurity == SecurityDisabled:
-		return ReachabilityUnknown
-	case slices.ContainsFunc(a.Findings, assess.CutsOff):
-		return Unreachable
-	case a.VM == "" && a.Lease == podnet.StateLost && len(a.IPv6) == 0: // the node has taken the address from the interface
-		return Unreachable
-	case measured.Verdict != sitereport.Reachable, a.PortSecurity != SecurityAddress, !a.hasAddress(), a.has(podevent.PortNotBound):
-		return ReachabilityUnknown
+		return assess.PortDisabled
+	case a.VM == "" && a.Lease == podnet.StateLost && len(a.IPv6) == 0:
+		return assess.PortStripped
+	case a.PortSecurity == SecurityAddress && a.hasAddress():
+		return assess.PortPinned
 	}
-	return Reachable
+	return assess.PortUnconfirmed
 }
 
 // AddDaemonProblems adds the problems of the daemons that serve the attachment. Their last measurement may then be out of date.

@@ -140,9 +140,9 @@ func hasReason(findings []finding.Finding, reason string) bool {
 	return slices.ContainsFunc(findings, func(f finding.Finding) bool { return f.Reason == reason })
 }
 
-// CutsOff reports whether a finding shows that no frame of full size passes. The state of a lease never does, since a guest
+// cutsOff reports whether a finding shows that no frame of full size passes. The state of a lease never does, since a guest
 // may keep its address.
-func CutsOff(f finding.Finding) bool {
+func cutsOff(f finding.Finding) bool {
 	reasons := []string{podevent.SiteUnreachable, podevent.LargePacketsLost, podevent.InterfaceBroken, podevent.NoBridgeMapping}
 	return f.Impact == finding.Outage && slices.Contains(reasons, f.Reason)
 }
