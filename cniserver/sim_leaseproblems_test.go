@@ -12,10 +12,12 @@ import (
 	"github.com/insomniacslk/dhcp/dhcpv4"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/simnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/watcher"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/dhcp"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/ether"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -134,6 +136,8 @@ func TestOnlyGuestsThatTryLackAnAddress(t *testing.T) {
 		s.DHCP.Ignore(asking.MAC)
 		asking.StartDHCP()
 		static.AddAddr(s.NewAddr())
+		time.Sleep(2 * time.Second)
+		static.Ping(s.Gateway.Addr())
 		s.awaitLeaseProblems(asking, 40*time.Second, podevent.DHCPNoLease)
 		time.Sleep(time.Minute)
 		s.stopDaemon()
@@ -174,5 +178,46 @@ func TestServerOutageIsWrittenAtABoundedRate(t *testing.T) {
 		if reported != guests {
 			s.t.Errorf("%d of %d entries have the problem", reported, guests)
 		}
+	})
+}
+
+func TestHiccupDoesNotHideTheNextOutage(t *testing.T) {
+	simulateLeaseUser(t, false, func(u leaseUser) {
+		u.DHCP.SetPaused(true)
+		u.renew(3)
+		u.DHCP.SetPaused(false)
+		for acks := len(u.DHCP.Acks(u.host.MAC)); acks == len(u.DHCP.Acks(u.host.MAC)); {
+			u.renew(1)
+		}
+		u.awaitLeaseProblems(u.vm, 10*time.Second, "")
+		u.DHCP.SetPaused(true)
+		u.renew(2)
+		u.awaitLeaseProblems(u.vm, 10*time.Second, podevent.DHCPRenewalUnanswered)
+	})
+}
+
+func TestServerIsTestedLessAndLess(t *testing.T) {
+	simulate(t, 1, simnet.Noise{}, func(s *simulation) {
+		w := s.addGuest()
+		s.DHCP.Ignore(w.MAC)
+		leaseUser{simulation: s, host: w.Host}.renew(2)
+		s.node.TakeFrames()
+		time.Sleep(30 * time.Minute)
+		tests := slices.DeleteFunc(s.node.TakeFrames(), func(f simnet.Frame) bool {
+			d, ok := ether.ParseDatagram(f.Bytes)
+			return !ok || d.To != dhcpv4.ServerPort
+		})
+		if len(tests) == 0 || len(tests) > 7 {
+			s.t.Errorf("the node has sent %d requests in half an hour, want 1 to 7", len(tests))
+		}
+	})
+}
+
+func TestStationThatAsksInVainIsAnOutage(t *testing.T) {
+	simulateLeaseUser(t, true, func(u leaseUser) {
+		u.DHCP.Ignore(u.host.MAC)
+		u.host.SetPaused(true)
+		u.vm.port.AddHost(u.host.MAC).StartDHCP()
+		u.awaitLeaseProblems(u.vm, time.Minute, podevent.DHCPNoLease)
 	})
 }

@@ -93,7 +93,7 @@ func (k *Keeper) renew(lock *keyLock, r leaseRecord, rebinding bool) error {
 	}
 	switch {
 	case err == nil:
-		k.noteRenewed(lock.entry, *r.Lease, lease)
+		k.noteRenewed(lock.entry, *r.Lease, lease, rebinding)
 		k.markBound(lock, r, lease)
 	case lock.ctx.Err() != nil:
 	case result == renewalRefused:

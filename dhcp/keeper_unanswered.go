@@ -14,8 +14,8 @@ type Renewals struct {
 	Since      time.Time
 	// UnansweredByAll counts those of them that any server could have answered, as in REBINDING.
 	UnansweredByAll int
-	// PreviousAttempts is how many attempts it took to get Lease, or 0 if that is not from a renewal.
-	PreviousAttempts int
+	// WasRenewed says that Lease was extended in RENEWING, and WasRebound that this had failed, and it was extended in REBINDING.
+	WasRenewed, WasRebound bool
 }
 
 // Renewals returns how the attempts to renew the lease of a key have fared.
@@ -65,8 +65,8 @@ func (k *Keeper) noteRenewal(e *keyState, r leaseRecord, started time.Time, resu
 }
 
 // noteRenewed records for Renewals that a server has replaced one lease with another.
-func (k *Keeper) noteRenewed(e *keyState, old, renewed Lease) {
+func (k *Keeper) noteRenewed(e *keyState, old, renewed Lease, rebinding bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	e.renewals = Renewals{Lease: renewed, PreviousAttempts: e.renewals.of(old).Unanswered + 1}
+	e.renewals = Renewals{Lease: renewed, WasRenewed: !rebinding, WasRebound: rebinding && e.renewals.of(old).Unanswered > 0}
 }

@@ -19,7 +19,7 @@ func TestKeeperCountsUnansweredRenewals(t *testing.T) {
 		s.serve(func(f sent) [][]byte { return honest(f) })
 		s.until(lease.Expires)
 		r := s.k.Renewals("a")
-		if r.Unanswered != 0 || r.PreviousAttempts < 4 {
+		if r.Unanswered != 0 || r.WasRenewed || !r.WasRebound {
 			t.Errorf("after rebinding: %+v", r)
 		}
 		s.serve(silent)

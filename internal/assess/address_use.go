@@ -16,10 +16,9 @@ import (
 
 // These are ways in which an interface works without a lease, for DHCPClient.OtherUse.
 const (
-	UseOfOwnAddress = "the NIC has an address of its own"
-	UseOfIPv6       = "the interface has an IPv6 address"
-	adoptedUse      = "the guest has adopted an address"
-	auditedUse      = "audit mode lets the guest's other traffic pass"
+	UseOfIPv6  = "the interface has an IPv6 address"
+	adoptedUse = "the guest has adopted an address"
+	auditedUse = "audit mode lets the guest's other traffic pass"
 )
 
 // OtherUses says, by NAD key, how the NICs in the annotation of a VM's pod are seen to work apart from their own IPv4 leases. Each

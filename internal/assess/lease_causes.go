@@ -34,7 +34,7 @@ func (a *attachment) leaseCause(p entryproblem.Problem) Cause {
 		return unknownCause("check the DHCPv6 server and the way to it")
 	case p.DHCP.ServerTest == entryproblem.ServerAnswers:
 		return unknownCause(a.checkServerLog(p) + ", and check its reservation, the pool, and DHCP snooping on the switch")
-	case p.DHCP.ServerTest == entryproblem.ServerSilent && site.Verdict == sitereport.Reachable:
+	case p.DHCP.ServerTest == entryproblem.ServerFellSilent && site.Verdict == sitereport.Reachable:
 		return Cause{ServerDown.Name, "the DHCP server or its relay is down, or DHCP doesn't pass between it and this node", ServerDown.Remedy}
 	}
 	return unknownCause("check the DHCP server and the way to it, and " + a.checkServerLog(p))

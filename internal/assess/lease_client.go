@@ -19,16 +19,18 @@ type DHCPClient struct {
 	// History describes the latest lease. Its Since has no meaning.
 	History  entryproblem.DHCPHistory
 	Standing LeaseStanding
-	// HasUsedLease is false if the client has never had a lease, or only an ADD has held one for it.
+	// HasUsedLease is false if the client has never had a lease, even before the VM's restart, or only an ADD has held one for it.
 	HasUsedLease bool
 
 	// Renewals are the client's own unanswered requests to extend the lease. Rebindings are those, also the node's, that any server
 	// could have answered. Requests are those for a new lease.
 	Renewals, Rebindings, Requests Series
-	// PreviousAttempts is how many requests the last successful renewal took, or 0 if none was seen.
-	PreviousAttempts int
-	// IsRelayed says that the server is outside the client's subnet. ServerKnowsTest says that it has answered a test before.
-	IsRelayed, ServerKnowsTest bool
+	// WasRenewed says that the last renewal has worked by unicast, and WasRebound that only rebinding has.
+	WasRenewed, WasRebound bool
+	// IsRelayed says that the server is outside the client's subnet.
+	IsRelayed bool
+	// wasAtRisk says that the previous daemon has taken the unanswered renewals for a risk.
+	wasAtRisk bool
 	// IsRefused says that the server won't renew the lease, and IsAbandoned that the guest has stopped using its address.
 	IsRefused, IsAbandoned bool
 
@@ -109,10 +111,10 @@ func (c *DHCPClient) resume(started time.Time, p entryproblem.Problem) {
 	switch {
 	case p.Reason == podevent.DHCPRenewalUnanswered:
 		series = &c.Renewals
-		c.ServerKnowsTest = !p.Advisory
+		c.wasAtRisk = !p.Advisory
 	case p.Reason == podevent.DHCPNoLease && !p.Advisory, p.Reason == podevent.DHCPLeaseLost && !p.Advisory && c.Standing == Lost:
 		series = &c.Requests
-	case p.Reason == podevent.PortSecurityDropped && c.OtherUse != adoptedUse:
+	case p.Reason == podevent.PortSecurityDropped && !p.Advisory && c.OtherUse != adoptedUse:
 		series = &c.Claims
 		c.Claimed = p.Fact.Address
 	default:

@@ -19,8 +19,8 @@ const (
 	// A guest asks in vain if it has sent requestsInVain requests, and has had no lease for patience.
 	requestsInVain = 3
 	patience       = 30 * time.Second
-	// LongestRequestPause is longer than the five minutes for which dhclient and NetworkManager rest after a failed attempt.
-	LongestRequestPause = 6 * time.Minute
+	// LongestRequestPause is longer than the up to 450 seconds for which dhclient rests after a failed attempt.
+	LongestRequestPause = 8 * time.Minute
 	// longestClaimPause is the silence after which a guest may have removed an address.
 	longestClaimPause = time.Hour
 )
@@ -122,13 +122,11 @@ func (c DHCPClient) renewalProblem() []entryproblem.Problem {
 	switch {
 	case c.Rebindings.Count >= renewalsInVain, c.serverSeemsAway():
 		return c.problem(podevent.DHCPRenewalUnanswered, since, "%s", message)
-	case c.usuallyRebinds():
+	case c.WasRebound:
 		return nil // A note would cost two writes for each lease and term.
 	}
 	return asAdvice(c.problem(podevent.DHCPRenewalUnanswered, since, "%s, but rebinding by broadcast may still succeed", message))
 }
-
-func (c DHCPClient) usuallyRebinds() bool { return c.PreviousAttempts > renewalsInVain }
 
 // serverSeemsAway reports whether the server of unanswered renewals is unlikely to answer a broadcast either. Some servers always
 // ignore the node's test, such as Kea behind a relay.
@@ -136,23 +134,26 @@ func (c DHCPClient) serverSeemsAway() bool {
 	switch {
 	case c.History.ServerTest == entryproblem.ServerAnswers:
 		return false
-	case c.History.ServerTest == entryproblem.ServerSilent && c.ServerKnowsTest:
+	case c.History.ServerTest == entryproblem.ServerFellSilent, c.WasRenewed, c.wasAtRisk:
 		return true
-	case c.PreviousAttempts > 0:
-		return !c.usuallyRebinds()
+	case c.WasRebound:
+		return false
 	}
 	return c.History.Address.Is6() || c.History.ServerTest == entryproblem.ServerSilent && !c.IsRelayed
 }
 
 // claimProblem is about a guest whose only IPv4 address is one that it may not use. It is cut off even while it sends nothing.
 func (c DHCPClient) claimProblem(now time.Time) []entryproblem.Problem {
-	isCurrent := c.Claims.Last.After(c.Requests.Last) && now.Sub(c.Claims.Last) < longestClaimPause
+	hasTurnedToDHCP := c.Requests.Last.Sub(c.Claims.Last) > LongestRequestPause
+	isCurrent := !hasTurnedToDHCP && now.Sub(c.Claims.Last) < longestClaimPause
 	if c.hasAddress() || c.IsAudited || !isCurrent || now.Sub(c.Claims.Since) < patience {
 		return nil
 	}
 	problems := c.problem(podevent.PortSecurityDropped, c.Claims.Since,
 		"the guest uses %s, which is neither leased nor granted to it, and no other IPv4 address: its packets are dropped", c.Claimed)
 	problems[0].Fact.Address = c.Claimed
+	// A guest that needs an answer repeats its ARP. It configures IPv6 unasked, so that is no sign that it works.
+	problems[0].Advisory = c.Claims.Count < 2 || c.OtherUse != "" && c.OtherUse != UseOfIPv6
 	return problems
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/sitereport"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
@@ -26,9 +27,9 @@ func TestLeaseProblems(t *testing.T) {
 		want   string
 	}{
 		"relayed server may ignore the test": {DHCPClient{Standing: Leased, History: silent, Renewals: often, IsRelayed: true}, "note:" + unanswered},
-		"relayed server used to renew":       {DHCPClient{Standing: Leased, History: silent, Renewals: often, IsRelayed: true, PreviousAttempts: 1}, unanswered},
-		"always rebinds":                     {DHCPClient{Standing: Leased, History: silent, Renewals: often, PreviousAttempts: 5, Rebindings: Series{Count: 1}}, ""},
-		"always rebinds, server stops":       {DHCPClient{Standing: Leased, History: silent, Renewals: often, PreviousAttempts: 5, ServerKnowsTest: true}, unanswered},
+		"relayed server used to renew":       {DHCPClient{Standing: Leased, History: silent, Renewals: often, IsRelayed: true, WasRenewed: true}, unanswered},
+		"always rebinds":                     {DHCPClient{Standing: Leased, History: silent, Renewals: often, WasRebound: true, Rebindings: Series{Count: 1}}, ""},
+		"always rebinds, server stops":       {DHCPClient{Standing: Leased, History: entryproblem.DHCPHistory{ServerTest: entryproblem.ServerFellSilent}, Renewals: often, WasRebound: true}, unanswered},
 		"DHCPv6":                             {DHCPClient{Standing: Leased, History: ipv6, Renewals: often}, unanswered},
 		"refused":                            {DHCPClient{Standing: Leased, IsRefused: true}, podevent.DHCPRenewalEnded},
 		"reboots during an outage":           {DHCPClient{Standing: Leased, HasUsedLease: true, Requests: often}, noLease},
@@ -37,6 +38,10 @@ func TestLeaseProblems(t *testing.T) {
 		"uses only IPv6":                     {DHCPClient{Requests: often, OtherUse: UseOfIPv6}, "note:" + noLease},
 		"has only IPv6 left":                 {DHCPClient{Standing: Lost, History: silent, Requests: longAgo, IsAbandoned: true, OtherUse: UseOfIPv6}, leaseLost},
 		"has become static":                  {DHCPClient{Standing: Lost, History: silent, IsAbandoned: true, Claims: often}, "note:" + leaseLost + " " + podevent.PortSecurityDropped},
+		"dhclient rests":                     {DHCPClient{Requests: Series{4, longAgo.Since, now.Add(-450 * time.Second)}}, noLease},
+		"had a lease before its restart":     {DHCPClient{Requests: longAgo, HasUsedLease: true, OtherUse: UseOfIPv6}, noLease},
+		"one stray ARP":                      {DHCPClient{Claims: Series{}.With(often.Since)}, "note:" + podevent.PortSecurityDropped},
+		"static, and asks too":               {DHCPClient{Claims: often, Requests: often.With(now)}, noLease + " " + podevent.PortSecurityDropped},
 		"static in audit mode":               {DHCPClient{Claims: often, IsAudited: true}, ""},
 	} {
 		var got []string
@@ -61,4 +66,19 @@ func TestOnlyTheTrunksOwnNICWorksByItsVLANs(t *testing.T) {
 func asksInVain(e *Evidence) {
 	const problem = `"node_problems":{"problems":[{"reason":"DHCPNoLease","message":"x","dhcp":{"since":"2026-01-02T03:00:00Z"}}]},`
 	e.Subject.Annotations[podnet.Annotation] = strings.Replace(e.Subject.Annotations[podnet.Annotation], `"dhcp":`, problem+`"dhcp":`, 1)
+}
+
+func TestServerThatMayIgnoreTheTestIsNotCalledDown(t *testing.T) {
+	pod := healthy().Subject
+	annotation, err := sitereport.Report{Verdict: sitereport.Reachable}.Write(pod.Annotations[podnet.Annotation], "default/lan")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pod.Annotations[podnet.Annotation] = annotation
+	for test, want := range map[entryproblem.ServerTest]string{entryproblem.ServerSilent: "unknown", entryproblem.ServerFellSilent: ServerDown.Name} {
+		p := entryproblem.Problem{Reason: podevent.DHCPRenewalUnanswered, DHCP: entryproblem.DHCPHistory{Since: now, ServerTest: test}}
+		if got := Recorded(Record{Pod: pod, NADKey: "default/lan", NodeProblems: []entryproblem.Problem{p}})[0].Causes[0].Name; got != want {
+			t.Errorf("%s: got the cause %s, want %s", test, got, want)
+		}
+	}
 }

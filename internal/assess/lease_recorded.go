@@ -96,9 +96,11 @@ func (a *attachment) isOutdated(p entryproblem.Problem) bool {
 func (a *attachment) dhcpClientFinding(p entryproblem.Problem) finding.Finding {
 	f := a.newFinding(p.Reason, p.Message)
 	f.Observations[0].Since = p.DHCP.Since
-	switch {
-	case p.Advisory:
+	if p.Advisory {
 		f.Impact = finding.Advice
+	}
+	switch {
+	case p.Advisory && p.Reason != podevent.PortSecurityDropped:
 		f.Remedies = []finding.Remedy{{Text: "nothing, unless the workload needs this lease: then " + a.checkServerLog(p)}}
 		if p.Reason == podevent.DHCPRenewalUnanswered {
 			f.Remedies[0].Text = a.checkServerLog(p) + ", and check that firewalls pass unicast to its UDP port 67"
@@ -110,9 +112,9 @@ func (a *attachment) dhcpClientFinding(p entryproblem.Problem) finding.Finding {
 	case p.Reason == podevent.DHCPRenewalEnded:
 		return f
 	}
-	for _, e := range a.record.Events { // The Event of a loss says what has ended the lease.
+	for _, e := range a.record.Events { // The Event of a loss also says what has ended the lease.
 		if e.Reason == p.Reason && e.isAbout(a.NADKey) && p.Fact.MAC == "" && !p.DHCP.Address.Is6() {
-			f.Observations = append(f.Observations, finding.Observation{Text: e.Message, Time: e.Time})
+			f.Observations[0].Text = e.Message
 		}
 	}
 	f.Observations = append(f.Observations, serverObservations(p)...)
@@ -131,6 +133,8 @@ func serverObservations(p entryproblem.Problem) (all []finding.Observation) {
 	switch h.ServerTest {
 	case entryproblem.ServerAnswers:
 		text += ", and answers a test from the node"
+	case entryproblem.ServerFellSilent:
+		text += ", and has stopped answering the node's test"
 	case entryproblem.ServerSilent:
 		text += ", and doesn't answer a test from the node"
 	}

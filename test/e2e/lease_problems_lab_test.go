@@ -41,8 +41,7 @@ func TestServerOutageShowsBeforeAndAfterExpiry(t *testing.T) {
 	waitForBoth(" lost ", " "+podevent.DHCPLeaseLost, "has served this client before")
 	t.Log(w.waitForReport(0, w.traceArgs(v.pod, 0), "FAILED", "the lease is lost"))
 
-	_, err = w.Lab.StartKea(t.Context(), time.Hour)
-	w.must(err)
+	w.must(kea.Start(t.Context()))
 	w.eventually(func() string {
 		if out := w.runReport(0, "status", w.sourceFlag); strings.Count(out, " bound ") != 2 || strings.Contains(out, "DHCP") {
 			return "the outage is over, but status says:\n" + out

@@ -24,7 +24,7 @@ type activity struct {
 	// lease is the latest one that the client has used. It stays when it ends.
 	lease                                  dhcp.Lease
 	renewals, rebindings, requests, claims assess.Series
-	previousAttempts                       int
+	wasRenewed, wasRebound                 bool
 	claimed                                netip.Addr
 	lastUse                                time.Time
 }
@@ -40,9 +40,18 @@ func (p *guestPort) activityOf(now time.Time, client string, s *watcher.State) *
 	}
 	c := p.activities[client]
 	if s.Confirmed && s.Lease.Addr.IsValid() && (s.Lease.Addr != c.lease.Addr || !s.Lease.Acquired.Equal(c.lease.Acquired)) {
-		*c = activity{lease: s.Lease, previousAttempts: c.renewals.Count}
+		*c = c.afterGrant(s.Lease)
 	}
 	return c
+}
+
+// afterGrant returns the activity with which a new lease begins. Some clients rebind by timers of their own, so a success after
+// many requests and before T2 says nothing about unicast.
+func (c *activity) afterGrant(lease dhcp.Lease) activity {
+	const fuzz = 5 * time.Second
+	hasAsked := c.renewals.Count > 0 && !c.lease.Acquired.IsZero()
+	isLate := lease.Acquired.Add(fuzz).After(rebindingTime(watcher.State{Lease: c.lease}))
+	return activity{lease: lease, wasRenewed: hasAsked && !isLate && c.renewals.Count == 1, wasRebound: hasAsked && isLate && c.renewals.Count > 1}
 }
 
 // forgetOldStations forgets removed stations. One that gets no lease is removed between its requests, so it is kept for that long,
@@ -106,22 +115,24 @@ func (p *guestPort) describeClient(now time.Time, client string, s *watcher.Stat
 		lease = c.lease
 	}
 	facts := assess.DHCPClient{
-		Station: client, Standing: standingOf(now, s), HasUsedLease: c.lease.Addr.IsValid() && !s.HasAdopted,
+		Station: client, Standing: standingOf(now, s), HasUsedLease: c.lease.Addr.IsValid(),
 		History: entryproblem.DHCPHistory{
 			Address: cmp.Or(lease.Addr.Addr(), s.Lapsed), Server: cmp.Or(lease.Server, s.Renewal.LapsedServer),
 			Granted: lease.Acquired, Expires: lease.Expires,
 		},
-		Renewals: c.renewals, Rebindings: c.rebindings, Requests: c.requests, PreviousAttempts: c.previousAttempts,
+		Renewals: c.renewals, Rebindings: c.rebindings, Requests: c.requests, WasRenewed: c.wasRenewed, WasRebound: c.wasRebound,
 		IsRelayed: !lease.Addr.Contains(lease.Server),
 		IsRefused: s.Renewal.Why == watcher.EndedByRefusal, IsAbandoned: s.Renewal.Why == watcher.EndedByGuest,
-		LastUse: c.lastUse, OtherUse: p.otherUse, IsAudited: p.isAudited,
+		LastUse: c.lastUse, IsAudited: p.isAudited,
 	}
-	if client == ownClient && !s.HasAdopted && (p.adoption == nil || !p.adoption.Tracks(c.claimed)) {
+	if client != ownClient {
+		return facts
+	}
+	facts.OtherUse = p.otherUse
+	facts.HasUsedLease = (facts.HasUsedLease || p.hadLease) && !s.HasAdopted
+	if !s.HasAdopted && (p.adoption == nil || !p.adoption.Tracks(c.claimed)) {
 		facts.Claimed = c.claimed
 		facts.Claims = c.claims
-	}
-	if client != ownClient && (p.state.Confirmed || p.state.Answered) {
-		facts.OtherUse = assess.UseOfOwnAddress
 	}
 	return facts
 }
@@ -148,8 +159,9 @@ func (g *Tracker) DHCPClients(a state.Attachment) []assess.DHCPClient {
 		return clients
 	}
 	// Linux answers ARP on an idle NIC for the addresses of its other interfaces.
+	ports := state.Ports{Records: g.attachments, LeaseOf: g.leases.Get}
 	for _, other := range g.attachments.OtherInterfaces(a) {
-		if lease, _ := g.leases.Get(other); lease.Addr.Addr() == clients[0].Claimed || other.Adoption.Grants(clients[0].Claimed) {
+		if slices.Contains(ports.Of(other).Sources().Addrs(), clients[0].Claimed) {
 			clients[0].Claims = assess.Series{}
 		}
 	}

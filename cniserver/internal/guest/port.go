@@ -41,6 +41,8 @@ type guestPort struct {
 	// otherUse and isAudited are as in assess.DHCPClient, according to the last update of the pod.
 	otherUse  string
 	isAudited bool
+	// hadLease is state.GuestPort.HadLease.
+	hadLease bool
 	// provisional is the address of a lease that only the ADD has held, or the zero Addr.
 	provisional netip.Addr
 
@@ -58,7 +60,7 @@ type guestPort struct {
 // newGuestPort returns a port that goes on from an attachment's record, whether that is from an ADD, from the state
 // directory or from Open vSwitch. w stands for a.Watched.
 func newGuestPort(now time.Time, a state.Attachment, w state.GuestPort) *guestPort {
-	p := &guestPort{key: a.Key(), record: a}
+	p := &guestPort{key: a.Key(), record: a, hadLease: w.HadLease}
 	p.awaited = w.Awaited
 	p.todo = portTask{publish: w.Unpublished, sync: a.AdoptionUnsynced, unused: w.Unused}
 	p.follow(now, w.State, a.Stations)

@@ -58,7 +58,7 @@ func (i *Inspector) keptClient(keeper *dhcp.Keeper, a state.Attachment) assess.D
 	c := assess.DHCPClient{
 		History:      entryproblem.DHCPHistory{Address: lease.Addr.Addr(), Server: lease.Server, Granted: convert(lease.Acquired), Expires: convert(lease.Expires)},
 		Standing:     assess.Leased,
-		HasUsedLease: true, PreviousAttempts: r.PreviousAttempts, IsRelayed: !lease.Addr.Contains(lease.Server),
+		HasUsedLease: true, WasRenewed: r.WasRenewed, WasRebound: r.WasRebound, IsRelayed: !lease.Addr.Contains(lease.Server),
 		Renewals:   assess.Series{Count: r.Unanswered, Since: convert(r.Since)},
 		Rebindings: assess.Series{Count: r.UnansweredByAll},
 	}

@@ -14,16 +14,17 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/state"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/annotation/entryproblem"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/backoff"
 )
 
 const checkServer reconcile.Name = "test DHCP server"
 
 const (
-	// testInterval is the least time between two tests of a server, however many clients it leaves unanswered.
-	testInterval = 30 * time.Second
-	testTimeout  = 15 * time.Second
-	// resultLifetime is the age at which a result belongs to an earlier incident.
-	resultLifetime = 3 * time.Minute
+	// The time between two tests of a server doubles while the result stays the same, however many clients it leaves unanswered.
+	firstTestInterval, longestTestInterval = 30 * time.Second, 10 * time.Minute
+	testTimeout                            = 15 * time.Second
+	// A result that no client has needed for incidentGap belongs to an earlier incident.
+	incidentGap = 3 * time.Minute
 	// serverLifetime is how long an untested server is remembered.
 	serverLifetime = 8 * 24 * time.Hour
 )
@@ -38,8 +39,10 @@ type server struct {
 type serverTest struct {
 	result      entryproblem.ServerTest
 	hasAnswered bool
-	// requested is when the last test became due, and ended when the last one had its result.
-	requested, ended time.Time
+	// results counts the equal results in a row in this incident.
+	results int
+	// requested is when the last test became due, and needed when a client last needed the result.
+	requested, needed time.Time
 	// tester is the key of the attachment whose check is to make the test. It is empty if none is due.
 	tester string
 	// waiting has the keys of the attachments that have found no result.
@@ -62,17 +65,20 @@ func (i *Inspector) addServerTest(a state.Attachment, c *assess.DHCPClient) bool
 		i.tests[s] = &serverTest{waiting: map[string]bool{}}
 	}
 	t := i.tests[s]
-	if time.Since(t.requested) >= testInterval {
+	if time.Since(t.needed) > incidentGap {
+		t.results = 0
+	}
+	t.needed = time.Now()
+	if time.Since(t.requested) >= backoff.Delay(firstTestInterval, longestTestInterval, max(t.results-1, 0)) {
 		t.requested = time.Now()
 		t.tester = a.Key()
 		i.cfg.Reconciler.Schedule(checkServer, a.Key(), 0)
 	}
-	if time.Since(t.ended) > resultLifetime {
+	if t.results == 0 {
 		t.waiting[a.Key()] = true
 		return false
 	}
 	c.History.ServerTest = t.result
-	c.ServerKnowsTest = c.ServerKnowsTest || t.hasAnswered
 	return true
 }
 
@@ -101,18 +107,23 @@ func (i *Inspector) takeDueTests(key string) map[netip.Addr]*serverTest {
 func (i *Inspector) finishTest(t *serverTest, answer probe.Answer) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	var result entryproblem.ServerTest
 	switch {
 	case answer == probe.Yes:
-		t.result = entryproblem.ServerAnswers
+		result = entryproblem.ServerAnswers
 		t.hasAnswered = true
+	case answer == probe.No && t.hasAnswered:
+		result = entryproblem.ServerFellSilent
 	case answer == probe.No:
-		t.result = entryproblem.ServerSilent
-	case time.Since(t.ended) > resultLifetime:
-		t.result = ""
-	default:
+		result = entryproblem.ServerSilent
+	case t.results > 0:
 		return // A test that the node could not make is not worth a write to every entry.
 	}
-	t.ended = time.Now()
+	if result != t.result {
+		t.results = 0
+	}
+	t.result = result
+	t.results++
 	for key := range t.waiting {
 		i.cfg.Changed(key)
 	}

@@ -27,6 +27,8 @@ type GuestPort struct {
 	Unannounced bool `json:"unannounced,omitempty"`
 	// Detour is zero if the guest accepts this NIC's IPv4 packets on this NIC.
 	Detour Detour `json:"detour,omitzero"`
+	// HadLease says that the guest has used a lease on this NIC in an earlier pod.
+	HadLease bool `json:"had_lease,omitempty"`
 	// AllowDHCPServer says that the guest may be a DHCP server.
 	AllowDHCPServer bool `json:"allow_dhcp_server,omitempty"`
 }

@@ -28,5 +28,7 @@ type ServerTest string
 // These are the results of a test.
 const (
 	ServerAnswers ServerTest = "answers"
-	ServerSilent  ServerTest = "silent"
+	// ServerSilent is for a server that may always ignore the test, and ServerFellSilent for one that has answered it before.
+	ServerSilent     ServerTest = "silent"
+	ServerFellSilent ServerTest = "fell-silent"
 )
