@@ -22,7 +22,6 @@ const (
 	reasonStationWaits      = "StationNotBound"
 	reasonAuditPending      = "AuditPending"
 	reasonAuditNotReady     = "AuditNotReady"
-	reasonPortLimit         = "PortLimitReached"
 	reasonPortOutOfDate     = "PortOutOfDate"
 	reasonDropsUnknown      = "DropsUnknown"
 	reasonNoPlugin          = "PluginNotInstalled"
@@ -51,6 +50,9 @@ const (
 
 // checkMeanings is like meanings. The flows of a running workload outlast the daemons and databases that have made them.
 var checkMeanings = map[string]meaning{
+	podevent.ManyPortsOnNode:     {kind: finding.Segment, impact: finding.AtRisk},
+	podevent.NodeBacklogTooSmall: {kind: finding.Segment, impact: finding.AtRisk},
+
 	podevent.HostSilent: {kind: finding.Segment, impact: finding.Advice, place: PlaceGateway},
 	reasonServerSilent:  {kind: finding.Segment, impact: finding.Outage},
 	reasonNoOffer:       {kind: finding.Segment, impact: finding.Outage},
@@ -73,7 +75,6 @@ var checkMeanings = map[string]meaning{
 	reasonNoNorthbound:  {kind: finding.Node, impact: finding.AtRisk},
 	reasonNoSouthbound:  {kind: finding.Node, impact: finding.AtRisk},
 	reasonNoPlugin:      {kind: finding.Node, impact: finding.AtRisk},
-	reasonPortLimit:     {kind: finding.Segment, impact: finding.AtRisk},
 	reasonCNICheckFails: {kind: finding.Workload, impact: finding.AtRisk},
 }
 
@@ -86,7 +87,6 @@ var failureReasons = map[string]string{
 	PlaceDaemon:      podevent.NodeDaemonNotReady,
 	PlaceVSwitch:     reasonNoVSwitch,
 	placeMapping:     podevent.NoBridgeMapping,
-	placePortLimit:   reasonPortLimit,
 	placeCall:        podevent.NotAttached,
 	placeLease:       podevent.NotAttached,
 	placeInterface:   podevent.InterfaceBroken,
@@ -110,7 +110,6 @@ var warningReasons = map[string]string{
 	placeGatewayNode: podevent.UnknownGatewayNode,
 	placeMapping:     podevent.UnmappedGatewayNode,
 	placeNetwork:     podevent.UnknownNetworkConfigKey,
-	placePortLimit:   reasonPortLimit,
 	placeCall:        reasonAwaitsMigration,
 	placePort:        reasonAwaitsMigration,
 	PlaceMTU:         podevent.LargePacketsLost,

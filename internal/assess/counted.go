@@ -4,7 +4,6 @@
 package assess
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -24,26 +23,6 @@ func WithoutConsequences(findings []finding.Finding) []finding.Finding {
 	}
 	consequences := []string{podevent.RenewalNotSent, podevent.DHCPRenewalUnanswered, podevent.DHCPLeaseOverdue, podevent.DHCPLeaseLost}
 	return slices.DeleteFunc(slices.Clone(findings), func(f finding.Finding) bool { return slices.Contains(consequences, f.Reason) })
-}
-
-// OfPortUsage returns the risks that follow from the number of a node's ports on a segment.
-func OfPortUsage(node, segment string, u *PortUsage) (findings []finding.Finding) {
-	subject := finding.Subject{Kind: finding.Segment, Node: node, Segment: segment}
-	if isNearPortLimit(u) {
-		findings = append(findings, riskOf(subject, podevent.ManyPortsOnNode, fmt.Sprintf("%d of %d ports in use (%s)", u.Count, u.Limit, u.Origin)))
-	}
-	if u.Backlog != nil {
-		findings = append(findings, riskOf(subject, podevent.NodeBacklogTooSmall, u.Backlog.Problem()))
-	}
-	return findings
-}
-
-// isNearPortLimit reports whether 90% of an enforced limit are in use. A limit that is not enforced is itself only a warning.
-func isNearPortLimit(u *PortUsage) bool {
-	if u.Limit == 0 {
-		return false
-	}
-	return u.Count >= u.Limit || u.Enforced && 10*u.Count >= 9*u.Limit
 }
 
 // OfUnreadyDaemon returns the finding of a node daemon that runs, but knows why it can't serve the node's workloads.

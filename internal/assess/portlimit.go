@@ -5,7 +5,9 @@ package assess
 
 import (
 	"fmt"
+	"slices"
 
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 )
 
@@ -42,42 +44,66 @@ func (b SmallBacklog) Remedy() string {
 	return fmt.Sprintf("set the sysctl %s=%d on the node", BacklogSysctl, b.Recommended)
 }
 
-func lookAtPortLimit(a *attachment) Result {
-	found := lookAtPortCount(a)
-	if a.Node == nil || a.Node.Ports == nil || a.Node.Ports.Backlog == nil {
-		return found
+// OfPortUsage returns the risks that follow from the number of a node's ports on a segment.
+func OfPortUsage(node, segment string, u *PortUsage) (findings []finding.Finding) {
+	for _, r := range []Result{u.judgeCount(), u.judgeBacklog()} {
+		if r.isFinding() {
+			r.Subject = finding.Subject{Kind: finding.Segment, Node: node, Segment: segment}
+			findings = append(findings, r.withImpact(finding.AtRisk).Finding)
+		}
 	}
-	small := a.Node.Ports.Backlog
-	if found.Verdict == OK {
-		return warning(small.Remedy(), "%s; %s", found.Observations[0].Text, small.Problem()).as(podevent.NodeBacklogTooSmall)
-	}
-	found.Observations[0].Text += "; " + small.Problem()
-	found.Remedies[0].Text += "; " + small.Remedy()
-	return found
+	return findings
 }
 
-func lookAtPortCount(a *attachment) Result {
-	const remedy = "move pods on this VLAN or overlay to other nodes; docs/reference/limits.md explains the limit and the node daemon's --max-ports"
+const movePods = "move pods on this VLAN or overlay to other nodes; docs/reference/limits.md explains the limit and the node daemon's --max-ports"
+
+func lookAtPortLimit(a *attachment) Result {
 	switch {
 	case a.Node == nil:
 		return unknown(notAsked)
 	case a.add != nil && a.add.NodeFull:
-		return failed(remedy, "%s", a.add.Error)
+		return failed(movePods, "%s", a.add.Error).as(podevent.ManyPortsOnNode)
 	case a.Node.Ports == nil:
 		return unknown("the node's daemon has not counted its ports")
 	}
-	u := a.Node.Ports
+	r, backlog := a.Node.Ports.judgeCount(), a.Node.Ports.judgeBacklog()
+	switch {
+	case !backlog.isFinding():
+	case r.isFinding():
+		r = r.alsoSeen("%s", backlog.Message())
+		r.Remedies[0].Text += "; " + backlog.Advice()
+	default:
+		backlog.Observations = slices.Concat(r.Observations, backlog.Observations)
+		r = backlog
+	}
+	return r.withImpact(finding.AtRisk)
+}
+
+func (u PortUsage) judgeBacklog() Result {
+	if u.Backlog == nil {
+		return Result{}
+	}
+	return warning(u.Backlog.Remedy(), "%s", u.Backlog.Problem()).as(podevent.NodeBacklogTooSmall)
+}
+
+// judgeCount warns from 90% of an enforced limit on. A limit that is not enforced is itself only a warning.
+func (u PortUsage) judgeCount() Result {
 	usage := fmt.Sprintf("%d of %d ports in use (%s)", u.Count, u.Limit, u.Origin)
 	if !u.Enforced {
 		usage = fmt.Sprintf("%d in use, with no limit enforced (%s)", u.Count, u.Origin)
 	}
+	var r Result
 	switch {
-	case u.Limit == 0 || u.Count < u.Limit:
+	case u.Limit == 0, u.Count < u.Limit && (!u.Enforced || 10*u.Count < 9*u.Limit):
 		return ok("%s", usage)
 	case !u.Enforced:
-		return warning(remedy, "%s; with this many ports, Open vSwitch may drop broadcasts", usage)
+		r = warning(movePods, "%s; with this many ports, Open vSwitch may drop broadcasts", usage)
+	case u.Count < u.Limit:
+		r = warning(movePods, "%s; the node will refuse pods beyond the limit", usage)
 	case u.Count == u.Limit:
-		return warning(remedy, "%s; the node refuses further pods", usage)
+		r = warning(movePods, "%s; the node refuses further pods", usage)
+	default:
+		r = failed(movePods, "%s; Open vSwitch may be dropping broadcasts for all of them", usage)
 	}
-	return failed(remedy, "%s; Open vSwitch may be dropping broadcasts for all of them", usage)
+	return r.as(podevent.ManyPortsOnNode)
 }

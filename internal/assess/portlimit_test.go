@@ -15,7 +15,8 @@ func TestPortLimit(t *testing.T) {
 		{Count: 199, Limit: 200}:                 OK,
 		{Count: 200, Limit: 200}:                 Warning,
 		{Count: 900, Limit: 200}:                 Warning,
-		{Count: 210, Limit: 211, Enforced: true}: OK,
+		{Count: 189, Limit: 211, Enforced: true}: OK,
+		{Count: 190, Limit: 211, Enforced: true}: Warning,
 		{Count: 211, Limit: 211, Enforced: true}: Warning,
 		{Count: 212, Limit: 211, Enforced: true}: Failed,
 	} {
@@ -23,11 +24,14 @@ func TestPortLimit(t *testing.T) {
 		if got.Verdict != want {
 			t.Errorf("%+v: got %+v, want %s", usage, got, want)
 		}
+		if usage != nil && (len(OfPortUsage("", "", usage)) == 0) != (want == OK) {
+			t.Errorf("%+v: the metric disagrees with the verdict %s", usage, want)
+		}
 	}
 }
 
 func TestSmallBacklogAddsToPortLimit(t *testing.T) {
-	for count, want := range map[int]Verdict{210: Warning, 211: Warning, 212: Failed} {
+	for count, want := range map[int]Verdict{100: Warning, 211: Warning, 212: Failed} {
 		usage := &PortUsage{Count: count, Limit: 211, Enforced: true, Backlog: &SmallBacklog{Ports: count, Value: 1000, Recommended: 16384}}
 		got := lookAtPortLimit(&attachment{Evidence: &Evidence{Node: &Node{Ports: usage}}}).Row()
 		namesBoth := strings.Contains(got.Evidence, "of 211 ports") && strings.Contains(got.Evidence, "net.core.netdev_max_backlog is 1000")

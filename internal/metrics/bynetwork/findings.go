@@ -4,6 +4,8 @@
 package bynetwork
 
 import (
+	"regexp"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/finding"
@@ -20,9 +22,19 @@ func NewFindings(daemon string, list func() []finding.Finding) prometheus.Collec
 	}
 	return NewCensus(opts, []string{"kind", "reason", "impact"}, func(one func(Place, ...string)) {
 		for _, f := range worstOfEachReason(list()) {
-			one(PlaceOf(f.Subject), string(f.Subject.Kind), f.Reason, string(f.Impact))
+			one(PlaceOf(f.Subject), string(f.Subject.Kind), reasonLabel(f.Reason), string(f.Impact))
 		}
 	})
+}
+
+var validReason = regexp.MustCompile(`^[A-Za-z0-9]{1,64}$`)
+
+// reasonLabel allows the reasons of newer versions, but not every text that a pod's annotation can have.
+func reasonLabel(reason string) string {
+	if !validReason.MatchString(reason) {
+		return others
+	}
+	return reason
 }
 
 // PlaceOf returns where a subject is.

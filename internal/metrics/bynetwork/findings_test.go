@@ -63,3 +63,11 @@ func TestSeriesAreBounded(t *testing.T) {
 		}
 	}
 }
+
+// A reason comes from a pod's annotation, which its owner may be able to write.
+func TestForgedReasonsAreCountedTogether(t *testing.T) {
+	got := scrape(t, outage("a", "shop/lan", "A\nB"), outage("b", "shop/lan", "\xff"), outage("c", "shop/lan", strings.Repeat("A", 1000)))
+	if diff := cmp.Diff(map[string]float64{"(others) outage shop/lan": 3}, got); diff != "" {
+		t.Error(diff)
+	}
+}
