@@ -39,14 +39,9 @@ func (c *Capture) LookUp(ctx context.Context, p Patience, addr netip.Addr) net.H
 // LookupOn returns the neigh.Lookup of a segment, for a question that a workload waits for. It is nil if no switch can answer there.
 func (p *Prober) LookupOn(on state.Segment) neigh.Lookup { return p.lookupOn(on, awaitRetransmission) }
 
-// awaitRetransmission charges a lookup like the repeated probes beside it: see rawlink.Retransmitter.Insists.
+// awaitRetransmission charges a lookup like the repeated probes beside it.
 func awaitRetransmission(ctx context.Context) error {
-	patient, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	if framebudget.Wait(framebudget.Repeated(patient)) == nil || ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return framebudget.Wait(ctx)
+	return framebudget.Wait(framebudget.Repeated(framebudget.Insistent(ctx)))
 }
 
 func (p *Prober) lookupOn(on state.Segment, awaitTurn func(context.Context) error) neigh.Lookup {

@@ -16,6 +16,7 @@ type Account struct {
 	network    string
 	charged    bool
 	persistent bool
+	insistent  bool
 	busy       bool
 	background bool
 	// repeats is true until the first frame of a repeated operation has asked for its turn.
@@ -63,6 +64,13 @@ func Persistent(ctx context.Context) context.Context {
 	return context.WithValue(ctx, accountKey{}, a)
 }
 
+// Insistent lets a retransmission count as a first transmission if it gets no turn within longestInsistence.
+func Insistent(ctx context.Context) context.Context {
+	a := From(ctx)
+	a.insistent = true
+	return context.WithValue(ctx, accountKey{}, a)
+}
+
 // Busy tells senders that the node's virtual switch may lag behind. A frame that hasn't left the node may then be
 // queued rather than dropped, and its retransmissions would leave together with it.
 func Busy(ctx context.Context) context.Context {
@@ -104,7 +112,11 @@ func (a Account) Request(previous time.Time, grant func()) (withdraw func()) {
 	if a.repeats != nil && a.repeats.Swap(false) {
 		previous = time.Now()
 	}
-	return a.budget.enqueue(a.network, &request{flow: a.flow, previous: previous, grant: grant})
+	r := &request{flow: a.flow, previous: previous, grant: grant}
+	if a.insistent {
+		r.exemptFrom = time.Now().Add(longestInsistence)
+	}
+	return a.budget.enqueue(a.network, r)
 }
 
 // Wait waits for the turn of a first transmission. If ctx ends meanwhile, the error is its cause.

@@ -15,6 +15,8 @@ const (
 	// the DISCOVER and REQUEST of six clients that is less than 20.
 	retryBurst    = 3
 	retryInterval = 250 * time.Millisecond
+	// longestInsistence is enough for four senders to get a turn each. With more, waiting for one could delay a pod by minutes.
+	longestInsistence = time.Second
 	// capWindow is longer than a second, because frames take different times to reach the switch.
 	capWindow = 1100 * time.Millisecond
 	// urgentStreak is how many urgent frames in a row may overtake others.
@@ -34,10 +36,16 @@ type request struct {
 	flow
 	// previous is when the frame was last sent; the zero Time for a first transmission.
 	previous time.Time
-	grant    func()
+	// exemptFrom, if set, is when a retransmission begins to count as a first transmission.
+	exemptFrom time.Time
+	grant      func()
 }
 
 func (r *request) isRetry() bool { return !r.previous.IsZero() }
+
+func (r *request) isExemptAt(t time.Time) bool {
+	return !r.exemptFrom.IsZero() && !t.Before(r.exemptFrom)
+}
 
 // schedule decides when the frames of one physical network are sent. It has no clock and does no I/O.
 type schedule struct {
@@ -58,6 +66,9 @@ func (s *schedule) earliest(r *request) time.Time {
 	}
 	if r.isRetry() {
 		paced = s.refilled.Add(-(retryBurst - 1) * retryInterval)
+	}
+	if r.isExemptAt(paced) {
+		paced = r.exemptFrom
 	}
 	return later(capped, paced)
 }
@@ -96,12 +107,13 @@ func (s *schedule) rank(r *request) int {
 
 // charge notes that a frame is sent.
 func (s *schedule) charge(now time.Time, r *request) {
-	if s.limit == 0 && !r.isRetry() {
+	takesTurn := r.isRetry() && !r.isExemptAt(now)
+	if s.limit == 0 && !takesTurn {
 		return
 	}
 	s.sent = append(s.sent, now)
 	s.sent = s.sent[max(len(s.sent)-s.limit, 0):]
-	if r.isRetry() {
+	if takesTurn {
 		s.refilled = later(s.refilled, now).Add(retryInterval)
 	}
 	s.streak++

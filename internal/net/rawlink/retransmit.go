@@ -4,7 +4,6 @@
 package rawlink
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,9 +19,6 @@ const replyAfterEgress = 100 * time.Millisecond
 // longestQueueing is how long a busy virtual switch may hold a frame before it forwards or drops it.
 const longestQueueing = 250 * time.Millisecond
 
-// longestInsistence is enough for four senders to get a turn each. With more, waiting for one could delay a pod by minutes.
-const longestInsistence = time.Second
-
 // errMaySend ends the wait of a frame that the node's limit on sent frames now allows.
 var errMaySend = errors.New("turn to send")
 
@@ -31,7 +27,7 @@ var errMaySend = errors.New("turn to send")
 type Retransmitter struct {
 	// Egress, if not nil, exempts retransmissions from the limit on sent frames until one of them has left the node.
 	Egress *EgressWatch
-	// Insists skips no retransmission. One that gets no turn within longestInsistence counts as a first transmission.
+	// Insists skips no retransmission: see framebudget.Insistent.
 	Insists  bool
 	lastSent time.Time
 	sent     int
@@ -44,11 +40,7 @@ func (r *Retransmitter) Sent() int { return r.sent }
 // retransmission within wait, it is skipped, so that timeouts don't grow on a busy node. Replies to earlier frames
 // are accepted in the meantime.
 func (r *Retransmitter) Transmit(ctx context.Context, c Conn, send func() error, wait time.Duration, accept func(frame []byte) bool) error {
-	err := r.awaitFrameBudget(ctx, c, wait, accept)
-	if r.Insists && errors.Is(err, ErrNoAnswer) {
-		err = cmp.Or(framebudget.Wait(ctx), errMaySend)
-	}
-	if !errors.Is(err, errMaySend) {
+	if err := r.awaitFrameBudget(ctx, c, wait, accept); !errors.Is(err, errMaySend) {
 		return err
 	}
 	r.lastSent = time.Now()
@@ -82,10 +74,11 @@ func (r *Retransmitter) awaitFrameBudget(ctx context.Context, c Conn, wait time.
 			return err
 		}
 	}
-	if r.Insists {
-		wait = longestInsistence
-	}
-	if account.IsPersistent() {
+	switch {
+	case account.IsPersistent():
+		wait = math.MaxInt64
+	case r.Insists:
+		account = framebudget.From(framebudget.Insistent(ctx))
 		wait = math.MaxInt64
 	}
 	queued, end := context.WithCancelCause(ctx)
