@@ -35,10 +35,12 @@ type routes struct {
 	macOf map[netip.Addr]net.HardwareAddr
 	// leafOf is indexed by MAC address. It lacks the hosts on Phys.Bridge.
 	leafOf map[string]leaf
+	// outdated has the leaves that were cut off from Phys.Bridge, and so have lost or missed routes.
+	outdated map[leaf]bool
 }
 
 func newRoutes() routes {
-	return routes{macOf: map[netip.Addr]net.HardwareAddr{}, leafOf: map[string]leaf{}}
+	return routes{macOf: map[netip.Addr]net.HardwareAddr{}, leafOf: map[string]leaf{}, outdated: map[leaf]bool{}}
 }
 
 // neighborPacket is an ARP packet, or a neighbor solicitation or advertisement.
@@ -91,7 +93,7 @@ func (f *fabric) runControlPlane(ctx context.Context) error {
 		return err
 	}
 	for ctx.Err() == nil {
-		if err := errors.Join(f.learnGateway(), f.socket.SetReadDeadline(time.Now().Add(gatewayInterval))); err != nil {
+		if err := errors.Join(f.learnGateway(), f.updateOutdatedLeaves(), f.socket.SetReadDeadline(time.Now().Add(gatewayInterval))); err != nil {
 			return err
 		}
 		var failure error
@@ -181,7 +183,7 @@ func (f *fabric) learnGateway() error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	err = errors.Join(err, f.advertiseMAC(gateway.Attrs().HardwareAddr)) // a port loses its entries with its carrier
+	err = errors.Join(err, f.advertiseMAC(gateway.Attrs().HardwareAddr)) // this also finds the leaves that are cut off
 	for _, each := range addrs {
 		addr, _ := netip.AddrFromSlice(each.IP)
 		err = errors.Join(err, f.learn(addr.Unmap(), gateway.Attrs().HardwareAddr))
@@ -211,15 +213,40 @@ func (f *fabric) advertisePair(addr netip.Addr, mac net.HardwareAddr) error {
 // advertiseMAC tells all leaves but its own that a MAC address is elsewhere.
 func (f *fabric) advertiseMAC(mac net.HardwareAddr) error {
 	for _, l := range f.leaves {
-		if l == f.leafOf[mac.String()] {
-			continue
-		}
-		// A port without a carrier takes no entries.
-		if err := f.links.NeighSet(forwardingEntry(l.spine, mac)); err != nil && !errors.Is(err, unix.EPERM) {
+		if err := f.advertiseTo(l, mac); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (f *fabric) advertiseTo(l leaf, mac net.HardwareAddr) error {
+	if l == f.leafOf[mac.String()] || f.outdated[l] {
+		return nil
+	}
+	err := f.links.NeighSet(forwardingEntry(l.spine, mac))
+	if errors.Is(err, unix.EPERM) { // A port without a carrier loses its entries, and takes no new ones.
+		f.outdated[l] = true
+		return nil
+	}
+	return err
+}
+
+// updateOutdatedLeaves gives a leaf that is connected again all routes, as a new BGP session does. They replace its entries for
+// hosts that have moved away (FRR, zebra/zebra_evpn_mac.c). With such an entry, Linux neither answers nor floods a request.
+func (f *fabric) updateOutdatedLeaves() (err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, l := range f.leaves {
+		if !f.outdated[l] {
+			continue
+		}
+		delete(f.outdated, l)
+		for _, mac := range f.macOf {
+			err = errors.Join(err, f.advertiseTo(l, mac))
+		}
+	}
+	return err
 }
 
 // forwardingEntry returns an entry for a bridge's table, which the next frame from the MAC address can move.
