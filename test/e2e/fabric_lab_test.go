@@ -7,7 +7,9 @@ package e2e
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"github.com/containernetworking/cni/pkg/types"
@@ -15,6 +17,8 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/podevent"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/lab"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/poll"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/site"
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/test/testenv"
 )
 
@@ -81,4 +85,46 @@ func testFailoverBetweenLeaves(w *world) {
 	master.waitForMaster()
 	w.timeFailover("the holder hangs", shared, func() { w.hangGuest(master.vm) })
 	backup.waitForMaster()
+}
+
+// TestLeaseThatLeafRemembers leases the addresses of two hosts to VMs. The leaf answers for both hosts, but one is gone.
+func TestLeaseThatLeafRemembers(t *testing.T) {
+	testenv.Declare(t, testenv.Long)
+	t.Parallel()
+	const liveMAC = "02:70:00:00:00:01"
+	w := newWorld(t, site.Options{Lab: lab.Options{Fabric: lab.FabricAnswering}})
+	w.setIPAM(podnet.IPAM{Answer: podnet.AnswerOVN})
+	neighbor := w.startCachingHost()
+	neighbor.ignoreOrdinaryARP()
+	taken, free := w.hostPrefix(120), w.hostPrefix(121)
+	live := w.addSiteHost("live", liveMAC, taken)
+	gone := w.addSiteHost("gone", "02:70:00:00:00:02", free)
+	w.waitForPing(live, w.hostPrefix(5).Addr().String())
+	w.waitForPing(gone, w.hostPrefix(5).Addr().String())
+	w.runIn(gone, "ip", "address", "flush", "dev", "eth0")
+	isCached := func(addr netip.Prefix, mac string) bool {
+		return strings.Contains(w.runIn(neighbor.netns, "ip", "neighbor", "show", addr.Addr().String()), mac)
+	}
+
+	w.addVMRequesting("rival", taken)
+	mac := w.addVMRequesting("successor", free)
+	poll.Eventually(t, poll.True("the announcement of the free address", func() bool { return isCached(free, mac.String()) }))
+	if !isCached(taken, liveMAC) {
+		t.Errorf("the node has announced %s, which a live host has", taken)
+	}
+}
+
+// addVMRequesting adds a VM with a silent guest, whose ADD asks the DHCP server for an address, and returns its MAC address.
+func (w *world) addVMRequesting(name string, addr netip.Prefix) net.HardwareAddr {
+	m := w.machineOnLAN(name)
+	pod := m.Start(w.Lab.Nodes[0].Name)
+	pod.Annotations[podnet.SelectionAnnotation] = strings.Replace(pod.Annotations[podnet.SelectionAnnotation], "{", "{"+ipsField(addr)+",", 1)
+	w.must(w.PutPod(pod))
+	v := w.prepareSandbox(m, pod, 0)
+	v.mac, v.addr = resultAddresses(w.t, w.callCNI(0, v.call))
+	if v.addr != addr {
+		w.t.Fatalf("VM %s has leased %s, want %s", name, v.addr, addr)
+	}
+	w.addGuest(v)
+	return v.mac
 }

@@ -21,10 +21,14 @@ func hasNewLease(a *state.Add) bool {
 	return a.LeasesIPv4() && !a.Offline && !a.IsMigrationTarget()
 }
 
-// ProbeGuestAddress sets a.GuestAddressInUse for a VM. It must run before the node starts to watch the guest's port,
-// because the watcher would mistake the probe for one of the guest's frames.
+// ProbeGuestAddress sets a.GuestAddressInUse and a.OnlyProxyAnswered for a VM. It must run before the node starts to watch the
+// guest's port, because the watcher would mistake the probe for one of the guest's frames.
 func (m *Manager) ProbeGuestAddress(ctx context.Context, a *state.Add) error {
 	a.GuestAddressInUse = a.IsVM() && m.IsAddressInUse(ctx, a)
+	if a.GuestAddressInUse && !a.GuestSetsIPv4() { // Other guests' addresses are announced when they have confirmed them.
+		inUse, err := m.probeLease(ctx, a, neigh.NewLease4)
+		a.OnlyProxyAnswered = !inUse && err == nil
+	}
 	return nil
 }
 
@@ -34,17 +38,21 @@ func (m *Manager) IsAddressInUse(ctx context.Context, a *state.Add) bool {
 	if !hasNewLease(a) {
 		return false
 	}
-	inUse := false
-	err := m.interfaces.WithLink(ctx, a, func(link *dhcp.Link) error {
-		about := neigh.Probe{Addr: a.Lease.Addr.Addr(), Owner: a.Lease.HardwareAddr, NextHop: a.Lease.NextHop()}
-		host, err := probe.DetectConflict(ctx, (*rawlink.Link)(link), about, neigh.QuickCheck)
-		inUse = host != nil
-		return err
-	})
+	inUse, err := m.probeLease(ctx, a, neigh.QuickCheck)
 	if err != nil {
 		m.log.Debug("can't probe a leased address", "pod", a.Namespace+"/"+a.Pod, "address", a.Lease.Addr, "err", err)
 	}
 	return inUse
+}
+
+func (m *Manager) probeLease(ctx context.Context, a *state.Add, policy neigh.Policy) (inUse bool, err error) {
+	err = m.interfaces.WithLink(ctx, a, func(link *dhcp.Link) error {
+		about := neigh.Probe{Addr: a.Lease.Addr.Addr(), Owner: a.Lease.HardwareAddr, NextHop: a.Lease.NextHop()}
+		host, err := probe.DetectConflict(ctx, (*rawlink.Link)(link), about, policy)
+		inUse = host != nil
+		return err
+	})
+	return inUse, err
 }
 
 // MayDecline reports whether the ADD can decline its lease and take another address.

@@ -60,6 +60,8 @@ type Add struct {
 	FirstLease bool
 	// GuestAddressInUse says that another host has answered an ARP probe for the address that was leased for a VM.
 	GuestAddressInUse bool
+	// OnlyProxyAnswered says that no host has confirmed that answer by unicast. It may be from a switch's old entry.
+	OnlyProxyAnswered bool
 	// NextHopAnswered says that the ADD has got a reply to ARP or neighbor discovery.
 	NextHopAnswered bool
 	// Reachability is what the ADD writes into its entry about the site.
