@@ -152,14 +152,19 @@ func (o *ovnWaiter) patienceWithoutNextHop(ctx context.Context, a *state.Add) ti
 // now, so that the time in the queue doesn't shorten the wait for OVN or the watch for a conflict.
 func (o *ovnWaiter) beginPolling(ctx context.Context, on state.Segment) (polling context.Context, done func()) {
 	endTurn := o.polls.Wait(ctx, on)
-	if o.isNodeBusy() {
-		ctx = framebudget.Busy(ctx)
-	}
-	polling, cancel := context.WithTimeout(ctx, o.timeout)
+	polling, cancel := context.WithTimeout(o.allowForLag(ctx), o.timeout)
 	return polling, func() {
 		cancel()
 		endTurn()
 	}
+}
+
+// allowForLag returns the context for an exchange of frames through Open vSwitch that begins now.
+func (o *ovnWaiter) allowForLag(ctx context.Context) context.Context {
+	if o.isNodeBusy() {
+		return framebudget.Busy(ctx)
+	}
+	return ctx
 }
 
 // maxFirstARPDelay is about as long as Open vSwitch takes to revalidate the flows of a busy node.

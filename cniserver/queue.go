@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 )
 
 // addQueues holds one queue for the ADDs of each namespace on each network. If no DHCP server answers, or pods request
@@ -23,6 +24,8 @@ type addQueues struct {
 
 	mu     sync.Mutex
 	queues map[string]*addQueue // the queues in use, by name
+	// busyUntil is when Open vSwitch will have caught up with the ADDs that have ended.
+	busyUntil time.Time
 }
 
 // addQueue lets up to queues.limit ADDs run at the same time. Others wait, or fail if their turn would come too late.
@@ -49,6 +52,9 @@ func (q *addQueues) waitForTurn(ctx context.Context, name string) (leave func(),
 			// This is a moving average over roughly the last eight ADDs.
 			one.typical += (time.Since(began) - one.typical) / 8
 			one.turns.Release(1)
+		}
+		if q.memberCount() > busyAdds {
+			q.busyUntil = time.Now().Add(framebudget.LongestQueueing)
 		}
 		one.members--
 		if one.members == 0 {
@@ -83,15 +89,19 @@ func (q *addQueues) addToQueue(ctx context.Context, name string) (*addQueue, err
 	return one, nil
 }
 
-// isBusy reports whether more than busyAdds ADDs wait or run, in all queues together.
+// isBusy reports whether more than busyAdds ADDs wait or run, in all queues together, or did so a moment ago.
 func (q *addQueues) isBusy() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	members := 0
+	return q.memberCount() > busyAdds || time.Now().Before(q.busyUntil)
+}
+
+// memberCount returns how many ADDs wait or run. The caller holds q.mu.
+func (q *addQueues) memberCount() (members int) {
 	for _, one := range q.queues {
 		members += one.members
 	}
-	return members > busyAdds
+	return members
 }
 
 // waitingCount returns how many ADDs wait in all queues.

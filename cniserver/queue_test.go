@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/cniserver/internal/cnierr"
+	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/net/framebudget"
 )
 
 // newQueue returns queues with one that is named lan.
@@ -153,23 +154,29 @@ func TestQueues(t *testing.T) {
 
 // TestBusyCountsAllQueues starts the ADDs of a drain, each in a namespace of its own.
 func TestBusyCountsAllQueues(t *testing.T) {
-	q := &addQueues{limit: 4, queues: map[string]*addQueue{}}
-	var leave func()
-	for i := range busyAdds + 1 {
+	synctest.Test(t, func(t *testing.T) {
+		q := &addQueues{limit: 4, queues: map[string]*addQueue{}}
+		var leave func()
+		for i := range busyAdds + 1 {
+			if q.isBusy() {
+				t.Fatalf("the node is busy with %d ADDs", i)
+			}
+			var err error
+			leave, err = q.waitForTurn(t.Context(), string(rune('a'+i)))
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !q.isBusy() {
+			t.Errorf("the node isn't busy with %d ADDs", busyAdds+1)
+		}
+		leave()
+		if !q.isBusy() {
+			t.Error("the node isn't busy for the last ADDs of the drain, whose frames queue behind those of the others")
+		}
+		time.Sleep(framebudget.LongestQueueing)
 		if q.isBusy() {
-			t.Fatalf("the node is busy with %d ADDs", i)
+			t.Error("the node stays busy after an ADD has ended")
 		}
-		var err error
-		leave, err = q.waitForTurn(t.Context(), string(rune('a'+i)))
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	if !q.isBusy() {
-		t.Errorf("the node isn't busy with %d ADDs", busyAdds+1)
-	}
-	leave()
-	if q.isBusy() {
-		t.Error("the node is still busy after an ADD has ended")
-	}
+	})
 }

@@ -82,7 +82,7 @@ func (s *attacher) steps(netns *podif.Netns) []addStep {
 		{trace.StepAwaitOVN, s.ovn.unlessPortRejected(s.ovn.awaitPort), nil},
 		{trace.StepCheckSite, s.site.CheckMigration, nil},
 		{trace.StepClaimStatic, s.static.Claim, nil},
-		{trace.StepAcquireLease, s.leases.Acquire, s.leases.Release},
+		{trace.StepAcquireLease, s.acquireLease, s.leases.Release},
 		{"check virtual IPs", s.static.CheckVirtualIPs, nil},
 		{trace.StepCheckMAC, s.macChecker.Check, nil}, // now that the lease names the gateway and the servers
 		{"probe guest address", s.leases.ProbeGuestAddress, nil},
@@ -116,6 +116,12 @@ func (s *attacher) withdrawMAC(ctx context.Context, a state.Attachment) error {
 		s.vswitch.FlushLearnedMACs(a.Segment())
 	}
 	return err
+}
+
+// acquireLease gets the ADD's lease. Repeating messages that are only queued would use up the frame budget, and so delay
+// the ADDs whose messages are lost.
+func (s *attacher) acquireLease(ctx context.Context, a *state.Add) error {
+	return s.leases.Acquire(s.ovn.allowForLag(ctx), a)
 }
 
 // applyLease applies the lease to the pod's interface, unless the lease belongs to a guest, and writes the address to

@@ -71,6 +71,9 @@ func Insistent(ctx context.Context) context.Context {
 	return context.WithValue(ctx, accountKey{}, a)
 }
 
+// LongestQueueing is how long a busy virtual switch may hold a frame before it forwards or drops it.
+const LongestQueueing = 250 * time.Millisecond
+
 // Busy tells senders that the node's virtual switch may lag behind. A frame that hasn't left the node may then be
 // queued rather than dropped, and its retransmissions would leave together with it.
 func Busy(ctx context.Context) context.Context {

@@ -16,9 +16,6 @@ import (
 // replyAfterEgress is how long to wait for the reply to a frame that has left the node, before sending it again.
 const replyAfterEgress = 100 * time.Millisecond
 
-// longestQueueing is how long a busy virtual switch may hold a frame before it forwards or drops it.
-const longestQueueing = 250 * time.Millisecond
-
 // errMaySend ends the wait of a frame that the node's limit on sent frames now allows.
 var errMaySend = errors.New("turn to send")
 
@@ -37,8 +34,8 @@ type Retransmitter struct {
 func (r *Retransmitter) Sent() int { return r.sent }
 
 // Transmit calls send when the node's limit on sent frames allows, and then receives like Await. If the limit doesn't allow a
-// retransmission within wait, it is skipped, so that timeouts don't grow on a busy node. Replies to earlier frames
-// are accepted in the meantime.
+// retransmission within wait, it is skipped, so that timeouts don't grow with the number of senders. After framebudget.Busy,
+// the previous frame first gets time to pass the virtual switch. Replies to earlier frames are accepted in the meantime.
 func (r *Retransmitter) Transmit(ctx context.Context, c Conn, send func() error, wait time.Duration, accept func(frame []byte) bool) error {
 	if err := r.awaitFrameBudget(ctx, c, wait, accept); !errors.Is(err, errMaySend) {
 		return err
@@ -60,8 +57,8 @@ func (r *Retransmitter) awaitFrameBudget(ctx context.Context, c Conn, wait time.
 		return errMaySend
 	}
 	account := framebudget.From(ctx)
-	if r.Egress != nil && account.IsBusy() {
-		if err := Await(ctx, c, longestQueueing-time.Since(r.lastSent), accept); !errors.Is(err, ErrNoAnswer) {
+	if account.IsBusy() {
+		if err := Await(ctx, c, framebudget.LongestQueueing-time.Since(r.lastSent), accept); !errors.Is(err, ErrNoAnswer) {
 			return err
 		}
 	}

@@ -61,6 +61,11 @@ func TestDroppedFramesAreFree(t *testing.T) {
 
 // TestQueuedFrameIsNotRepeated polls every 10 ms on a busy node, whose switch forwards the first frame after 200 ms.
 func TestQueuedFrameIsNotRepeated(t *testing.T) {
+	t.Run("with an egress watch", func(t *testing.T) { testQueuedFrame(t, &EgressWatch{ctx: t.Context()}) })
+	t.Run("without one", func(t *testing.T) { testQueuedFrame(t, nil) })
+}
+
+func testQueuedFrame(t *testing.T, egress *EgressWatch) {
 	synctest.Test(t, func(t *testing.T) {
 		budget, err := framebudget.New(0, nil)
 		if err != nil {
@@ -69,7 +74,7 @@ func TestQueuedFrameIsNotRepeated(t *testing.T) {
 		ctx := framebudget.Busy(framebudget.For(framebudget.NewContext(t.Context(), budget), "physnet", "default"))
 		untilReply, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 		defer cancel()
-		requests := Retransmitter{Egress: &EgressWatch{ctx: ctx}}
+		requests := Retransmitter{Egress: egress}
 		ask := func(ctx context.Context) error {
 			return requests.Transmit(ctx, silentConn{}, func() error { return nil }, 10*time.Millisecond, func([]byte) bool { return true })
 		}
