@@ -98,7 +98,7 @@ func (l *loop) answer(db Database, q trace.Question) trace.Controller {
 	out := trace.Controller{Problems: map[string]string{}, Advisories: map[string]string{}, Policies: l.state.Policies(k)}
 	out.PodUnseen = q.Network == nil && l.source.Pod(q.Namespace, q.Pod) == nil
 	out.PluginType = l.state.PluginType()
-	out.OtherLeases = l.state.OtherLeases(k)
+	out.OtherWorkloads, out.SegmentUnused = l.state.OtherWorkloads(k)
 	out.UndeclaredPorts = l.state.UndeclaredPorts(k)
 	if q.Network == nil {
 		out.ObjectProblems = l.objectProblems(k)

@@ -39,7 +39,7 @@ type (
 	Uplink            = assess.Uplink
 	GatewayNode       = assess.GatewayNode
 	Zones             = assess.Zones
-	OtherLease        = assess.OtherLease
+	OtherWorkload     = assess.OtherWorkload
 	Packet            = assess.Packet
 )
 

@@ -338,8 +338,10 @@ type Controller struct {
 	Zones *Zones `json:"zones,omitempty"`
 	// PluginType is the type of the networks that the installation serves. Older controllers leave it out.
 	PluginType string `json:"pluginType,omitempty"`
-	// OtherLeases are a few leases of other workloads on the network's VLAN or overlay, each on a different node.
-	OtherLeases []OtherLease `json:"otherLeases,omitempty"`
+	// OtherWorkloads are a few on the network's VLAN or overlay that have got a lease or reach the site, each on a different node.
+	OtherWorkloads []OtherWorkload `json:"otherWorkloads,omitempty"`
+	// SegmentUnused says that no other workload is attached there. It is false if that is not known.
+	SegmentUnused bool `json:"segmentUnused,omitempty"`
 	// UnmappedGateways are the gateway nodes that the controller passes over, since they lack the bridge mapping.
 	UnmappedGateways []string `json:"unmappedGateways,omitempty"`
 	// Network is nil unless the question has one, and the controller is of a version that knows it.

@@ -75,7 +75,7 @@ func (a *attachment) servers() Result {
 	}
 	f := a.serverFacts()
 	f.client = a.dhcpClient()
-	other := a.leaseWithNeighbor()
+	other := a.workloadWithNeighbor()
 	f.neighbor = other.Neighbor
 	f.neighborIsBorrowed = true
 	for _, n := range a.Compared {
@@ -103,8 +103,14 @@ func (a *attachment) serverFacts() serverFacts {
 	if n.LeaseHolder != nil {
 		f.leaseNode = n.Name
 	}
-	for _, lease := range a.otherLeases() {
-		f.leaseNode = cmp.Or(f.leaseNode, lease.Node)
+	f.isUnused = a.Controller != nil && a.Controller.SegmentUnused
+	for _, other := range a.otherWorkloads() {
+		if other.HasGotLease {
+			f.leaseNode = cmp.Or(f.leaseNode, other.Node)
+		}
+		if other.ReachesSite {
+			f.workingNode = cmp.Or(f.workingNode, other.Node)
+		}
 	}
 	return f
 }

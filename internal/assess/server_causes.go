@@ -55,7 +55,7 @@ func (f serverFacts) wrongVLAN() Cause {
 }
 
 // withVLANPatch adds the remedy that moves the network to a VLAN on which a server answers. Only a person knows whether the
-// workloads belong there.
+// workloads belong there. Running workloads would follow the edit, so there must be none.
 func (f serverFacts) withVLANPatch(r Result, vlan int) Result {
 	var value any = vlan
 	text := fmt.Sprintf("set vlanID to %d, if the workloads belong there", vlan)
@@ -64,7 +64,7 @@ func (f serverFacts) withVLANPatch(r Result, vlan int) Result {
 		text = fmt.Sprintf("remove vlanID, but only if %d is the switch ports' native VLAN", f.conf.VLANID)
 	}
 	patches := f.network.networkPatches(map[string]any{"vlanID": value})
-	if len(patches) == 0 || f.client.isOnTrunk {
+	if len(patches) == 0 || f.client.isOnTrunk || !f.isUnused {
 		return r
 	}
 	remedy := changeVLAN.with(text, patches...)

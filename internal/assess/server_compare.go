@@ -12,35 +12,37 @@ import (
 // smallestMTU is the size of packets that every IPv4 host takes (RFC 791).
 const smallestMTU = 576
 
-// OtherLease is a lease that another workload has got on a segment.
-type OtherLease struct {
+// OtherWorkload is another workload on a segment.
+type OtherWorkload struct {
 	Node string `json:"node"`
-	// Neighbor is the lease's gateway, or else a DHCP server in its subnet. It is the zero Addr if there is neither, or if the
-	// lease has ended.
+	// HasGotLease says that a DHCP server on the segment has served it.
+	HasGotLease bool `json:"hasGotLease,omitempty"`
+	// Neighbor is its gateway, or else a DHCP server in its subnet. It is the zero Addr if there is neither, or if the site
+	// ignores the nodes' probes.
 	Neighbor netip.Addr `json:"neighbor,omitzero"`
-	// ReachesSite says that the site answers the probes of that node.
+	// ReachesSite is the verdict in its entry.
 	ReachesSite bool `json:"reachesSite,omitempty"`
 }
 
-func (e Evidence) otherLeases() []OtherLease {
+func (e Evidence) otherWorkloads() []OtherWorkload {
 	if e.Controller == nil {
 		return nil
 	}
-	return e.Controller.OtherLeases
+	return e.Controller.OtherWorkloads
 }
 
-// leaseWithNeighbor returns the first other lease that names a host on the VLAN, or the zero value.
-func (e Evidence) leaseWithNeighbor() OtherLease {
-	for _, lease := range e.otherLeases() {
-		if lease.Neighbor.Is4() && e.Overlay == nil {
-			return lease
+// workloadWithNeighbor returns the first other workload that names a host on the VLAN, or the zero value.
+func (e Evidence) workloadWithNeighbor() OtherWorkload {
+	for _, other := range e.otherWorkloads() {
+		if other.Neighbor.Is4() && e.Overlay == nil {
+			return other
 		}
 	}
-	return OtherLease{}
+	return OtherWorkload{}
 }
 
-// ServerQuestions returns, by node, the questions whose answers belong in Evidence.Compared. Nodes on which a workload has got a
-// lease look for the server, and all send an ARP probe to that lease's gateway. That tells a stopped server from a missing VLAN.
+// ServerQuestions returns, by node, the questions whose answers belong in Evidence.Compared. The nodes of other workloads look
+// for the server, and all send an ARP probe to the gateway of one. That tells a stopped server from a missing VLAN.
 func ServerQuestions(e Evidence) map[string]Question {
 	n := e.Node
 	if n == nil || !e.ExpectsServer() || n.Address.IsValid() || !n.hasSurveyed() || len(n.Servers.Servers) > 0 || n.holdersServer().IsValid() {
@@ -49,11 +51,11 @@ func ServerQuestions(e Evidence) map[string]Question {
 	q := e.Question
 	q.Pod = NoPod
 	q.Packet = false
-	neighbor := e.leaseWithNeighbor().Neighbor
+	neighbor := e.workloadWithNeighbor().Neighbor
 	questions := map[string]Question{}
-	for i, lease := range e.otherLeases() {
+	for i, other := range e.otherWorkloads() {
 		q.Network = &NetworkQuestion{Client: i, Neighbor: neighbor}
-		questions[lease.Node] = q
+		questions[other.Node] = q
 	}
 	delete(questions, n.Name)
 	if !neighbor.IsValid() {

@@ -29,6 +29,9 @@ type serverFacts struct {
 	holdersServer netip.Addr
 	// leaseNode is a node on which another workload has got a lease on the segment.
 	leaseNode string
+	// workingNode is one on which another workload there reaches the site. isUnused says that there is no other workload.
+	workingNode string
+	isUnused    bool
 
 	// siteAnswers says that some host on the segment answers the node. cutOff is the finding about a node that reaches none.
 	siteAnswers bool

@@ -60,7 +60,7 @@ func (f serverFacts) explainSilence() Result {
 		return f.silentAlthough("one answers a pod on node "+f.others.holder.Name, unknownCause(f.switchPort().Remedy+"; then "+f.noAddress().Remedy))
 	case f.client.wasServed && !f.client.isStarting, f.leaseNode != "":
 		return f.withHistory(f.silent(f.causesFromServerTo(f.switchPort())...))
-	case len(f.elsewhere) > 0 && !f.client.wasServed:
+	case len(f.elsewhere) > 0 && !f.client.wasServed && f.workingNode == "":
 		return f.suspectVLAN()
 	}
 	return f.withHistory(f.silent(unknownCause(f.nextSteps())))
@@ -104,6 +104,9 @@ func (f serverFacts) withHistory(r Result) Result {
 	if f.leaseNode != "" {
 		return r.alsoSeen("a workload on node %s has got a lease there", f.leaseNode)
 	}
+	if f.workingNode != "" {
+		return r.alsoSeen("a workload on node %s reaches the site there", f.workingNode)
+	}
 	return r
 }
 
@@ -143,7 +146,7 @@ func (f serverFacts) vlanWithOwnSubnet() (vlan int, found bool) {
 func (f serverFacts) explainOtherTag(vlan int) Result {
 	there := segment(f.conf.PhysicalNetworkName, vlan)
 	r := f.silentAlthough("the network's subnet is offered on " + there)
-	if f.others.served > 0 || f.others.connected > 0 || f.leaseNode != "" {
+	if f.others.served > 0 || f.others.connected > 0 || f.leaseNode != "" || f.workingNode != "" {
 		return r.causedBy(Cause{SwitchPort.Name, "the node's switch port tags the VLAN differently than the network does", "correct the native and tagged VLANs of the node's switch port"})
 	}
 	return f.withVLANPatch(r.causedBy(f.wrongVLAN()), vlan)
@@ -155,7 +158,11 @@ func (f serverFacts) suspectVLAN() Result {
 	for _, vlan := range slices.Sorted(maps.Keys(f.elsewhere)) {
 		found = append(found, describeHosts(serverAddresses(f.elsewhere[vlan].Servers))+" on "+segment(f.conf.PhysicalNetworkName, vlan))
 	}
-	r := failed("", "wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", f.where(), strings.Join(found, "; ")).causedBy(f.wrongVLAN())
+	r := failed("", "wrong VLAN? No DHCP server answers on %s, but one does elsewhere: %s", f.where(), strings.Join(found, "; "))
+	if !f.isUnused {
+		return r.causedByOneOf(f.serverDown(), f.wrongVLAN())
+	}
+	r = r.causedBy(f.wrongVLAN())
 	if _, isUntagged := f.elsewhere[0]; isUntagged {
 		r = f.withVLANPatch(r, 0)
 	}

@@ -38,7 +38,9 @@ func TestCausesAtTheServer(t *testing.T) {
 		e.Node.Reachability = &Reachability{Verdict: "reachable", Peer: gateway, Passes: 1500}
 	}
 	holderIsServed := func(e *Evidence) { e.Node.LeaseHolder = &Reply{From: []netip.Addr{gateway}} }
-	leaseOnNode2 := func(e *Evidence) { e.Controller.OtherLeases = []OtherLease{{"node2", gateway, true}} }
+	leaseOnNode2 := func(e *Evidence) { e.Controller.OtherWorkloads = []OtherWorkload{{"node2", true, gateway, true}} }
+	staticOnNode2 := func(e *Evidence) { e.Controller.OtherWorkloads = []OtherWorkload{{"node2", false, gateway, true}} }
+	isFirst := func(e *Evidence) { e.Controller.SegmentUnused = true }
 	answering := func(all ...Server) func(*Evidence) {
 		return func(e *Evidence) { e.Node.Servers.Servers = all }
 	}
@@ -56,31 +58,38 @@ func TestCausesAtTheServer(t *testing.T) {
 		verdict Verdict
 		causes  string
 	}{
-		"failover pair":            {changes{answering(offer, server("10.1.192.2", "10.1.192.7/24"))}, OK, ""},
-		"two subnets":              {changes{answering(offer, server("10.7.0.1", "10.7.0.7/24"))}, Warning, ""},
-		"known client":             {changes{silent, holderIsServed}, OK, ""},
-		"known client, other step": {changes{silent, func(e *Evidence) { failing(e, StepCheckMAC, "in use") }}, Warning, ""},
-		"known client, refused":    {changes{silent, starts, func(e *Evidence) { e.Node.Add.DHCP = &Exchange{Refusals: 1} }}, OK, ""},
-		"unknown client":           {changes{silent, starts, holderIsServed}, Failed, "no-address mac-filter"},
-		"full pool":                {changes{starts, answering(server("10.1.192.1", ""))}, Failed, "no-address"},
-		"nothing is known":         {changes{silent, starts}, Failed, "unknown"},
-		"mistyped VLAN":            {changes{silent, starts, management}, Failed, "wrong-vlan server-down"},
-		"mistyped in an edit":      {changes{silent, starts, wasServed, untagged(offer)}, Failed, "wrong-vlan"},
-		"stopped, lease has ended": {changes{silent, hasLost, siteAnswers}, Failed, "server-down dhcp-filter"},
-		"stopped, VM restarts":     {changes{silent, starts, wasServed, management}, Failed, "unknown"},
-		"stopped, empty node":      {changes{silent, starts, management, leaseOnNode2}, Failed, "server-down no-address switch-port"},
-		"stopped, nodes compared":  {changes{silent, starts, management, leaseOnNode2, sees("node1", itsGateway), sees("node2", itsGateway)}, Failed, "server-down no-address"},
-		"stopped, routed racks":    {changes{silent, starts, leaseOnNode2, sees("node1", nil), sees("node2", itsGateway)}, Failed, "unknown"},
-		"port lacks the VLAN":      {changes{silent, starts, management, leaseOnNode2, sees("node1", nil), sees("node2", nil, offer)}, Failed, "switch-port mac-filter"},
-		"port lacks it, one node":  {changes{silent, starts, leaseOnNode2, sees("node1", nil)}, Failed, "switch-port mac-filter"},
-		"native on this port only": {changes{silent, starts, untagged(offer), leaseOnNode2, sees("node2", nil, offer)}, Failed, "switch-port"},
-		"DHCP is filtered":         {changes{silent, hasLost, siteAnswers, sees("node2", nil, offer)}, Failed, "dhcp-filter mac-filter"},
+		"failover pair":             {changes{answering(offer, server("10.1.192.2", "10.1.192.7/24"))}, OK, ""},
+		"two subnets":               {changes{answering(offer, server("10.7.0.1", "10.7.0.7/24"))}, Warning, ""},
+		"known client":              {changes{silent, holderIsServed}, OK, ""},
+		"known client, other step":  {changes{silent, func(e *Evidence) { failing(e, StepCheckMAC, "in use") }}, Warning, ""},
+		"known client, refused":     {changes{silent, starts, func(e *Evidence) { e.Node.Add.DHCP = &Exchange{Refusals: 1} }}, OK, ""},
+		"unknown client":            {changes{silent, starts, holderIsServed}, Failed, "no-address mac-filter"},
+		"full pool":                 {changes{starts, answering(server("10.1.192.1", ""))}, Failed, "no-address"},
+		"nothing is known":          {changes{silent, starts}, Failed, "unknown"},
+		"mistyped VLAN":             {changes{silent, starts, management, isFirst}, Failed, "wrong-vlan server-down"},
+		"VLAN may be in use":        {changes{silent, starts, management}, Failed, "unknown"},
+		"static neighbors":          {changes{silent, starts, management, staticOnNode2}, Failed, "unknown"},
+		"stopped, static neighbors": {changes{silent, starts, management, staticOnNode2, sees("node1", itsGateway), sees("node2", itsGateway)}, Failed, "server-down no-address"},
+		"mistyped in an edit":       {changes{silent, starts, wasServed, untagged(offer)}, Failed, "wrong-vlan"},
+		"stopped, lease has ended":  {changes{silent, hasLost, siteAnswers}, Failed, "server-down dhcp-filter"},
+		"stopped, VM restarts":      {changes{silent, starts, wasServed, management}, Failed, "unknown"},
+		"stopped, empty node":       {changes{silent, starts, management, leaseOnNode2}, Failed, "server-down no-address switch-port"},
+		"stopped, nodes compared":   {changes{silent, starts, management, leaseOnNode2, sees("node1", itsGateway), sees("node2", itsGateway)}, Failed, "server-down no-address"},
+		"stopped, routed racks":     {changes{silent, starts, leaseOnNode2, sees("node1", nil), sees("node2", itsGateway)}, Failed, "unknown"},
+		"port lacks the VLAN":       {changes{silent, starts, management, leaseOnNode2, sees("node1", nil), sees("node2", nil, offer)}, Failed, "switch-port mac-filter"},
+		"port lacks it, one node":   {changes{silent, starts, leaseOnNode2, sees("node1", nil)}, Failed, "switch-port mac-filter"},
+		"native on this port only":  {changes{silent, starts, untagged(offer), leaseOnNode2, sees("node2", nil, offer)}, Failed, "switch-port"},
+		"DHCP is filtered":          {changes{silent, hasLost, siteAnswers, sees("node2", nil, offer)}, Failed, "dhcp-filter mac-filter"},
 	} {
 		e := healthy()
 		for _, change := range test.changes {
 			change(e)
 		}
 		r := tracedAt(e, placeServer)
+		// Running workloads would follow an edit of the VLAN.
+		if hasPatch := slices.ContainsFunc(r.Remedies, func(r finding.Remedy) bool { return len(r.Changes) > 0 }); hasPatch != e.Controller.SegmentUnused {
+			t.Errorf("%s: proposes a patch: %t", name, hasPatch)
+		}
 		if r.Verdict != test.verdict || causeNamesOf(r.Finding) != test.causes || r.Verdict == Warning && r.Impact != finding.Advice {
 			t.Errorf("%s: got %s (%s) with causes %q, want %s with %q: %s", name, r.Verdict, r.Impact, causeNamesOf(r.Finding), test.verdict, test.causes, r.Message())
 		}

@@ -20,6 +20,7 @@ func TestAssessment(t *testing.T) {
 	untagged := func(a *trace.Node) {
 		a.Elsewhere = map[int]trace.Servers{0: {Servers: []trace.Server{offer("10.9.0.1", "10.9.0.7/24")}}}
 	}
+	unused := func(n *Network, _ []Node) { n.Controller.SegmentUnused = true }
 	holderIsServed := func(a *trace.Node) { a.LeaseHolder = &trace.Reply{From: []netip.Addr{gateway}} }
 	passes := func(size int) func(*trace.Node) {
 		return func(a *trace.Node) {
@@ -36,7 +37,7 @@ func TestAssessment(t *testing.T) {
 		want    string
 	}{
 		"healthy":               {localnetConfig, nil, ""},
-		"native VLAN":           {localnetConfig, []change{everywhere(noServer), on(1, untagged)}, "at-risk DHCPServerSilent wrong-vlan"},
+		"native VLAN":           {localnetConfig, []change{everywhere(noServer), on(1, untagged), unused}, "at-risk DHCPServerSilent wrong-vlan"},
 		"stopped server":        {localnetConfig, []change{everywhere(noServer), everywhere(untagged), on(2, hasLeases)}, "at-risk DHCPServerSilent server-down"},
 		"known clients only":    {localnetConfig, []change{everywhere(noServer), everywhere(untagged), on(2, holderIsServed)}, "advice NoDHCPOffer"},
 		"one node is cut off":   {localnetConfig, []change{on(2, cutOff)}, "outage DHCPServerSilent switch-port"},

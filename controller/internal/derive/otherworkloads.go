@@ -17,27 +17,43 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/podnet"
 )
 
-// OtherLeases stops after maxPortsSampled ports, or once it has leases on maxNodesSampled nodes.
+// OtherWorkloads stops after maxPortsSampled ports, or once it has workloads on maxNodesSampled nodes.
 const maxPortsSampled, maxNodesSampled = 256, 3
 
-// OtherLeases returns a few leases that other ports have got on the segment of port k, in any zone. The port need not exist.
-func (st *State) OtherLeases(k rowgroup.Key) []assess.OtherLease {
-	byNode := map[string]assess.OtherLease{}
+// OtherWorkloads returns a few workloads on the segment of port k, in any zone, that have got a lease or reach the site. isUnused
+// says that no other workload at all is attached there. The port need not exist.
+func (st *State) OtherWorkloads(k rowgroup.Key) (sample []assess.OtherWorkload, isUnused bool) {
+	byNode := map[string]assess.OtherWorkload{}
+	isUnused = st.Serves(k.NAD())
 	sampled := 0
 	for other := range st.portsOnSegmentOf(st.NetworkOf(k)) {
 		sampled++
 		if sampled > maxPortsSampled || len(byNode) == maxNodesSampled {
+			isUnused = false
 			break
 		}
 		p, e, ok := st.in.Objects.EntryOf(other)
-		if !ok || other == k || !hasGotLease(e) || byNode[p.Node].Neighbor.IsValid() {
+		if !ok || other == k || e.State == "" && len(e.Addrs) == 0 { // The last has not finished its ADD.
 			continue
 		}
-		site := sitereport.ReportIn(p.Annotation, other.NADKey())
-		reachesSite := site.Verdict == sitereport.Reachable && !site.IgnoresProbes && !st.in.Objects.OnDeadNode(p)
-		byNode[p.Node] = assess.OtherLease{Node: p.Node, Neighbor: neighborOf(e), ReachesSite: reachesSite}
+		isUnused = false
+		if w := st.describeWorkload(p, e); (w.HasGotLease || w.ReachesSite) && !isFullWitness(byNode[p.Node]) {
+			byNode[p.Node] = w
+		}
 	}
-	return slices.SortedFunc(maps.Values(byNode), func(a, b assess.OtherLease) int { return cmp.Compare(a.Node, b.Node) })
+	return slices.SortedFunc(maps.Values(byNode), func(a, b assess.OtherWorkload) int { return cmp.Compare(a.Node, b.Node) }), isUnused
+}
+
+// isFullWitness reports whether no other workload of the same node could tell more.
+func isFullWitness(w assess.OtherWorkload) bool { return w.HasGotLease && w.Neighbor.IsValid() }
+
+func (st *State) describeWorkload(p *input.Pod, e input.Entry) assess.OtherWorkload {
+	site := sitereport.ReportIn(p.Annotation, e.Key.NADKey())
+	w := assess.OtherWorkload{Node: p.Node, HasGotLease: hasGotLease(e), ReachesSite: site.Verdict == sitereport.Reachable && !st.in.Objects.OnDeadNode(p)}
+	if !site.IgnoresProbes {
+		w.Neighbor = cmp.Or(neighborOf(e), e.Adoption.Gateway())
+	}
+	return w
 }
 
 func (st *State) portsOnSegmentOf(network string) iter.Seq[rowgroup.Key] {

@@ -13,7 +13,7 @@ import (
 	"github.com/ovn-dhcp-ipam/ovn-dhcp-ipam/internal/assess"
 )
 
-func TestAnswerSamplesOtherLeases(t *testing.T) {
+func TestAnswerSamplesOtherWorkloads(t *testing.T) {
 	// The question is about vm0, whose own lease doesn't count.
 	for vms, want := range map[int]int{1: 0, 2: 1, 40: 3} {
 		objects := []string{fixture.NAD, fixture.Pod("waiting", mac1, "")}
@@ -23,7 +23,11 @@ func TestAnswerSamplesOtherLeases(t *testing.T) {
 		}
 		startBench(t, func(b *bench) {
 			b.stop()
-			got := b.loop.answer(b.db, assess.Question{Namespace: "ns", Pod: "vm0", NADKey: "ns/net"}).OtherLeases
+			answer := b.loop.answer(b.db, assess.Question{Namespace: "ns", Pod: "vm0", NADKey: "ns/net"})
+			if answer.SegmentUnused != (vms == 1) {
+				t.Errorf("with %d VMs: the segment counts as unused: %t", vms, answer.SegmentUnused)
+			}
+			got := answer.OtherWorkloads
 			if len(got) != want || want > 0 && got[0].Neighbor != netip.MustParseAddr("192.0.2.254") {
 				t.Errorf("with %d VMs: got %+v, want %d leases with their gateway", vms, got, want)
 			}
