@@ -19,7 +19,6 @@ func grantOfRoles(roles string) string {
 func TestRequestForFurtherRole(t *testing.T) {
 	withGrants(t, "", func(b *grantBench) {
 		b.wantAnswer("ns", "p1", "may not have the role DHCPServer: its roles are [DHCPRelay]")
-		b.wantAnswer("ns", "p1", "may not have the role DHCPServer")
 		if grant, _ := b.proposalFor("p1"); !strings.Contains(grant, `"privileges":{"roles":["DHCPServer"]}`) {
 			b.t.Errorf("the proposal is %q", grant)
 		}

@@ -41,13 +41,16 @@ func TestRangeOfVirtualIPsIsShared(t *testing.T) {
 
 func TestRejectedRangesOfVirtualIPs(t *testing.T) {
 	for want, objects := range map[string][]string{
-		"ranges: [{addresses: 192.0.2.64-192.0.2.127, subnet: 192.0.2.0/24}]": {networkGrant(1)},
-		"192.0.2.100 is in use by pod peer/p2":                                {poolGrant(), entryPod("peer", 2, edited(hasLease, "2.10", "2.100"))},
-		"192.0.2.99 is the gateway's address":                                 {edited(poolGrant(), "2.19", "2.99")},
+		"192.0.2.64 is outside the static ranges": {networkGrant(1)},
+		"192.0.2.100 is in use by pod peer/p2":    {poolGrant(), entryPod("peer", 2, edited(hasLease, "2.10", "2.100"))},
+		"192.0.2.99 is the gateway's address":     {edited(poolGrant(), "2.19", "2.99")},
 	} {
 		withGrants(t, "", func(b *grantBench) {
 			b.change(entryPod("ns", 1, asksPool))
 			b.wantAnswer("ns", "p1", want)
+			if grant, _ := b.proposalFor("p1"); strings.Contains(want, "outside") && !strings.Contains(grant, `"192.0.2.64-192.0.2.127"`) {
+				b.t.Errorf("the proposal is %q", grant)
+			}
 		}, append(objects, fixture.NAD)...)
 	}
 }

@@ -104,7 +104,7 @@ func (c dropCase) remediesForOthersAddress() []finding.Remedy {
 		return []finding.Remedy{manualStep(step)}
 	}
 	remedies := []finding.Remedy{manualStep(step)}
-	for _, audit := range c.auditMode("if it forwards other hosts' packets, as a direct-return balancer does, ") {
+	for _, audit := range c.auditMode(ifBalancer) {
 		if c.isRefused() { // No script should let a workload pose as another one.
 			audit = manualStep(audit.Text)
 		}
@@ -185,24 +185,30 @@ func (c dropCase) explainOffLinkClaim(cause string) dropExplanation {
 	}
 	e := explainedBy(cause, "use an address of this network; if the address is another interface's: "+stopClaiming)
 	return c.withGrants(e, func([]netip.Addr) []finding.Remedy {
-		return append(c.routing("if its packets must leave here, do that and "), c.auditMode("")...)
+		return c.routing(c.ifBehindWorkload() + "do that and ")
 	})
 }
 
+// routing grants only the address that was seen and checked. No probe tells a host behind the workload from one behind the
+// site's routers, so a person has to.
 func (c dropCase) routing(condition string) []finding.Remedy {
-	prefix := c.owners.freePrefixAround(c.addr)
-	text := fmt.Sprintf("%sgrant it the routed prefix %s (the length is a guess)", condition, prefix)
-	return []finding.Remedy{c.grantPrivileges(grantRoutedPrefix, text, podnet.Privileges{RoutedPrefixes: []netip.Prefix{prefix}})}
+	text := condition + "grant that address, or the prefix that the site's administrator names,"
+	routed := c.grantPrivileges(grantRoutedPrefix, text, podnet.Privileges{RoutedPrefixes: []netip.Prefix{hostPrefix(c.addr)}})
+	return append([]finding.Remedy{routed}, c.auditMode(ifBalancer)...)
 }
 
-const ifRouter = "if the workload is meant to be a router, "
+func (c dropCase) ifBehindWorkload() string {
+	return fmt.Sprintf("only if the site routes %s through this workload, ", c.addr)
+}
+
+const ifBalancer = "if it forwards other hosts' packets, as a direct-return balancer does, "
 
 // grantUnknownPrefix is the remedy for a router whose prefixes aren't known, or weren't checked.
-const grantUnknownPrefix = ifRouter + "grant it routedPrefixes for the hosts behind it (docs/guides/appliances.md)"
+const grantUnknownPrefix = "if the workload is meant to be a router, grant it routedPrefixes for the hosts behind it (docs/guides/appliances.md)"
 
 func explainForwarded(c dropCase) dropExplanation {
 	e := explainedBy(fmt.Sprintf("it sent packets from %s, which port security drops", c.addr), "have the workload translate their source to its own address")
-	return c.withGrants(e, func([]netip.Addr) []finding.Remedy { return c.routing(ifRouter) })
+	return c.withGrants(e, func([]netip.Addr) []finding.Remedy { return c.routing(c.ifBehindWorkload()) })
 }
 
 func explainOtherDestination(c dropCase) dropExplanation {
@@ -214,7 +220,7 @@ func explainOtherDestination(c dropCase) dropExplanation {
 	}
 	return c.withGrants(e, func(free []netip.Addr) []finding.Remedy {
 		if c.OffLink {
-			return c.routing(ifRouter)
+			return c.routing(c.ifBehindWorkload())
 		}
 		return []finding.Remedy{c.grantVirtualIPs(fmt.Sprintf("if the workload should have %s, grant a virtual IP", c.addr), c.VirtualIPs, free)}
 	})

@@ -15,7 +15,7 @@ import (
 // explainMissingRole explains frames that only a workload with a role may send. A migration keeps the roles as they are.
 func (c dropCase) explainMissingRole(cause string, role podnet.ApplianceRole) dropExplanation {
 	privileges := podnet.Privileges{Roles: []podnet.ApplianceRole{role}}
-	remedies := []finding.Remedy{c.grantPrivileges(grantRole, fmt.Sprintf("if that is its job, grant it the role %s", role), privileges)}
+	remedies := []finding.Remedy{c.grantPrivileges(grantRole, fmt.Sprintf("if that is its job, grant the role %s", role), privileges)}
 	if c.evidence.NADOwner == "" { // A ClusterUserDefinedNetwork has no such setting.
 		text := `if you trust all workloads of the network, set "allowDHCPServer": true in the NetworkAttachmentDefinition, and ` + c.restart()
 		remedies = append(remedies, allowDHCPServer.with(text, c.evidence.networkPatches(map[string]any{"allowDHCPServer": true})...))

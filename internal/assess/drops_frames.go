@@ -33,7 +33,7 @@ func (c dropCase) auditMode(condition string) []finding.Remedy {
 	case len(labels) == 0: // A grant would be for the whole namespace.
 		return []finding.Remedy{manualStep(text)}
 	}
-	return []finding.Remedy{c.grant(grantAuditMode, text, granttext.Proposal{AuditedLabels: labels})}
+	return []finding.Remedy{c.grant(grantAuditMode, text+"; that holds for all pods with these labels", granttext.Proposal{AuditedLabels: labels})}
 }
 
 // neighborProtocol names the protocol that resolves the sample's addresses.

@@ -410,6 +410,8 @@ type Evidence struct {
 	SiblingNADs map[string]string
 	// ClusterNodes are all Nodes, if a remedy may grant addresses. None grants theirs or their pods'.
 	ClusterNodes []*corev1.Node
+	// LacksVirtualMachine says that the pod's guest is known to have no VirtualMachine that a remedy could patch.
+	LacksVirtualMachine bool
 	// Events are warnings on the pod, the newest last, each as "reason: message".
 	Events []string
 	// EventFacts has the annotation ovn-dhcp-ipam/facts of each of Events, or "" for one without it. It may be nil.

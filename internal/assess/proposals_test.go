@@ -104,8 +104,7 @@ func TestRemediesForAddresses(t *testing.T) {
 		"asked while cut off":   {DropForeignAddress, neighbor, []change{cutOff}, "", "could not find out"},
 		"no controller":         {DropForeignAddress, neighbor, []change{unreviewed}, "", "when the controller can say"},
 		"refused":               {DropForeignAddress, neighbor, []change{refused}, "", "a stopped VM keeps it"},
-		"routed":                {DropForwarded, remote, nil, "grant-routed-prefix", "- 10.244.1.0/24"},
-		"beside a node":         {DropForwarded, remote, []change{nodeAt("10.244.1.70")}, "grant-routed-prefix", "- 10.244.1.0/26"},
+		"routed":                {DropForwarded, remote, nil, "grant-routed-prefix grant-audit-mode", "- 10.244.1.5/32"},
 		"a second subnet's":     {DropForwarded, remote, []change{held}, "grant-audit-mode", "another host"},
 		"the pod IP":            {DropForwarded, remote, []change{podIP}, "", "ip rule add from 10.244.1.5"},
 		"the pod IP in ARP":     {DropForeignAddress, remote, []change{podIP}, "", "own address on the cluster network"},
@@ -139,6 +138,19 @@ func TestPatchKeepsOtherRequests(t *testing.T) {
 	e.Node.Drops[0].Facts.Port.VirtualIPs = []netip.Addr{netip.MustParseAddr("10.1.192.8")}
 	wantRemedies(t, e, "grant-virtual-ip", "kubectl patch StatefulSet.apps db -n default")
 	wantRemedies(t, e, "grant-virtual-ip", `{"default/lan":["10.1.192.8-10.1.192.9"],"wan":"192.0.2.8"}`)
+}
+
+func TestRemediesConcernOnlyTheirVM(t *testing.T) {
+	const both = "grant-routed-prefix grant-audit-mode"
+	e := withDropFrom(DropForwarded, "10.2.0.9")
+	e.Subject.Labels = map[string]string{"vm.kubevirt.io/name": "db"}
+	e.Node.Drops[0].Facts.Port.Granted.Stations = 2
+	wantRemedies(t, e, "grant-routed-prefix", `{"default/lan":{"routedPrefixes":["10.2.0.9/32"],"stations":2}}`)
+	e.Subject.Labels[instanceLabel] = "db.prod"
+	wantRemedies(t, e, both, "matchLabels: vmi.kubevirt.io/id: db.prod portSecurity")
+	wantRemedies(t, e, both, "kubectl patch VirtualMachine")
+	e.LacksVirtualMachine = true
+	wantRemedies(t, e, both, "with the annotation ovn-dhcp-ipam/appliance")
 }
 
 func TestPatchesOfNetworks(t *testing.T) {

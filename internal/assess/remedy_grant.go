@@ -26,6 +26,8 @@ type grantee struct {
 	network  string
 	subnets  []netip.Prefix
 	isGuest  bool
+	// privileges are those that it has.
+	privileges podnet.Privileges
 }
 
 // restart says how a change of privileges, of an annotation or of the NAD takes effect.
@@ -48,13 +50,29 @@ func (g grantee) grant(kind remedyKind, text string, p granttext.Proposal) findi
 	return kind.with(text, finding.Change{Object: object})
 }
 
-// grantPrivileges returns the remedy that grants privileges, and has the workload ask for them.
+// grantPrivileges returns the remedy that grants privileges, and has the workload ask for just these beside its present ones.
 func (g grantee) grantPrivileges(kind remedyKind, text string, privileges podnet.Privileges) finding.Remedy {
-	value := "true"
-	if strings.HasPrefix(strings.TrimSpace(g.annotation(selection.ApplianceAnnotation)), "{") {
-		value = g.annotationWith(selection.ApplianceAnnotation, true)
+	value := g.annotation(selection.ApplianceAnnotation)
+	if !g.asksForAllPrivileges() {
+		all := granttext.Proposal{Privileges: podnet.Privileges{
+			RoutedPrefixes: slices.Concat(g.privileges.RoutedPrefixes, privileges.RoutedPrefixes),
+			VirtualMACs:    slices.Concat(g.privileges.VirtualMACs, privileges.VirtualMACs),
+			Stations:       max(g.privileges.Stations, privileges.Stations),
+			Roles:          slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.privileges.Roles, privileges.Roles)))),
+		}}
+		value = g.annotationWith(selection.ApplianceAnnotation, all.WrittenPrivileges())
 	}
+	text += " to the whole namespace"
 	return g.grantOnRequest(kind, text, granttext.Proposal{Privileges: privileges}, selection.ApplianceAnnotation, value)
+}
+
+func (g grantee) asksForAllPrivileges() bool {
+	pod := g.evidence.Subject
+	if pod == nil {
+		return false
+	}
+	request, _ := selection.Parse(pod.Annotations, pod.Namespace).StaticRequest(g.evidence.NADKey) // It is nil after an error.
+	return request != nil && request.Appliance != nil && request.Appliance.All
 }
 
 // grantVirtualIPs is like grantPrivileges, for virtual IPs in addition to the present ones.
@@ -112,7 +130,7 @@ func (g grantee) templatePatch(key, value string) *finding.Patch {
 		merge := nestedIn("spec.template.metadata.annotations", map[string]any{key: value})
 		return &finding.Patch{APIVersion: apiVersion, Kind: kind, Namespace: pod.Namespace, Name: name, Merge: merge}
 	}
-	if vm := podnet.VMName(pod); vm != "" {
+	if vm := podnet.VMName(pod); vm != "" && !g.evidence.LacksVirtualMachine {
 		return patch("kubevirt.io/v1", "VirtualMachine", vm)
 	}
 	owner := metav1.GetControllerOf(pod)
@@ -130,14 +148,20 @@ func (g grantee) templatePatch(key, value string) *finding.Patch {
 
 const templateHashLabel = "pod-template-hash"
 
+// instanceLabel tells a VM from all others. Older versions of KubeVirt have only a label with the host name, which VMs may share.
+const instanceLabel = "vmi.kubevirt.io/id"
+
 // lastingLabels returns the labels that select the workload's present and future pods.
 func (g grantee) lastingLabels() map[string]string {
 	pod := g.evidence.Subject
 	if pod == nil {
 		return nil
 	}
-	if labels := podnet.VMLabels(pod); labels != nil {
-		return labels
+	if id := pod.Labels[instanceLabel]; id != "" {
+		return map[string]string{instanceLabel: id}
+	}
+	if podnet.VMName(pod) != "" {
+		return nil
 	}
 	labels := maps.Clone(pod.Labels)
 	for _, ofRevision := range []string{templateHashLabel, "controller-revision-hash", "pod-template-generation"} {

@@ -115,15 +115,3 @@ func (o addressOwners) free(addrs []netip.Addr) []netip.Addr {
 		return !wasAsked || o.isCutOff || o.ownerOf(addr) != ""
 	})
 }
-
-// freePrefixAround guesses the subnet of a free address behind a router. It leaves out all that is reserved.
-func (o addressOwners) freePrefixAround(addr netip.Addr) netip.Prefix {
-	bits := 24
-	if addr.Is6() {
-		bits = 64
-	}
-	for bits < addr.BitLen() && o.reservedFor(netip.PrefixFrom(addr, bits)) != "" {
-		bits++
-	}
-	return netip.PrefixFrom(addr, bits).Masked()
-}

@@ -76,7 +76,7 @@ func TestDHCPServerInPod(t *testing.T) {
 
 	w.isolateAllButDHCP(clients[0].addr, clients[1].addr)
 	w.apply(strings.Replace(rolesGrant, "DHCPServer, ", "", 1))
-	w.waitForPodEvent(pod, podevent.StaticRangeMismatch, "privileges: {roles: [DHCPServer]}")
+	w.waitForPodEvent(pod, podevent.StaticRangeMismatch, "may not have the role DHCPServer")
 	for node := range 2 {
 		w.waitForLease6(w.startDualPod(fmt.Sprint("isolated", node), node, "lan"), prefix, false)
 		w.callCNI(node, w.Attach("DEL", clients[node].pod, w.lan, clients[node].netns))

@@ -212,7 +212,7 @@ func (s routerSite) testRouterWithoutGrant(client, web routedHost) {
 	for _, source := range []string{"172.17.0.2", "2001:db8:17::2"} {
 		s.waitForPodEvent(r.pod, podevent.ForwardedTrafficDropped, "it sent packets from "+source)
 	}
-	s.waitForReport(0, s.traceArgs(r.pod, 0), "- 172.17.0.0/24", "- 2001:db8:17::/64", `ovn-dhcp-ipam/appliance: "true"`)
+	s.waitForReport(0, s.traceArgs(r.pod, 0), "- 172.17.0.2/32", "- 2001:db8:17::2/128", selection.ApplianceAnnotation)
 }
 
 // waitForTCP waits until a host can send data to port 8080 of another, in both families, and be seen with its own address.

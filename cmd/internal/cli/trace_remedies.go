@@ -30,6 +30,9 @@ func collectForRemedies(ctx context.Context, from cluster, d daemons, e *assess.
 		// Without the list, the controller and the node's probes still find the nodes on the workload's own VLAN.
 		_ = d.api.EachNode(ctx, "", func(node *corev1.Node) { e.ClusterNodes = append(e.ClusterNodes, node) })
 	}
+	if vm := podnet.VMName(e.Subject); vm != "" && len(drops) > 0 {
+		e.LacksVirtualMachine = d.api == nil || d.api.LacksVirtualMachine(ctx, e.Namespace, vm)
+	}
 	if e.NADOwner == "" && (len(drops) > 0 || e.Node == nil || !e.Node.Address.IsValid()) {
 		e.SiblingNADs = siblingNADs(ctx, from, *e)
 	}

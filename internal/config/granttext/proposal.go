@@ -53,7 +53,7 @@ func (p Proposal) Object() (object map[string]any, placeholders []string) {
 
 func (p Proposal) spec() v1alpha1.NetworkGrantSpec {
 	spec := v1alpha1.NetworkGrantSpec{
-		Network: v1alpha1.NetworkReference{Name: p.Network}, Namespaces: []string{p.Namespace}, Ranges: p.ranges(), Privileges: p.privileges(),
+		Network: v1alpha1.NetworkReference{Name: p.Network}, Namespaces: []string{p.Namespace}, Ranges: p.ranges(), Privileges: p.WrittenPrivileges(),
 	}
 	for _, routed := range p.RoutedPrefixes {
 		subnet := p.subnet(func(subnet netip.Prefix) bool { return subnet.IsValid() && subnet.Addr().Is6() == routed.Addr().Is6() })
@@ -90,7 +90,8 @@ func (p Proposal) ranges() (ranges []v1alpha1.AddressRange) {
 	return ranges
 }
 
-func (p Proposal) privileges() *v1alpha1.Privileges {
+// WrittenPrivileges returns the privileges as a grant and a pod's annotation have them, or nil for none.
+func (p Proposal) WrittenPrivileges() *v1alpha1.Privileges {
 	if p.IsEmpty() && len(p.Gateways) == 0 {
 		return nil
 	}

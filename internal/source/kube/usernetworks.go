@@ -7,6 +7,7 @@ import (
 	"context"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -39,4 +40,10 @@ func (u *User) EachNode(ctx context.Context, selector string, see func(*corev1.N
 		}
 		return nil
 	})
+}
+
+// LacksVirtualMachine reports whether KubeVirt's VirtualMachine of some name is known not to exist.
+func (u *User) LacksVirtualMachine(ctx context.Context, namespace, name string) bool {
+	request := u.typed.CoreV1().RESTClient().Get().AbsPath("/apis/kubevirt.io/v1").Namespace(namespace).Resource("virtualmachines").Name(name)
+	return apierrors.IsNotFound(request.SetHeader("Accept", "application/json").Do(ctx).Error())
 }

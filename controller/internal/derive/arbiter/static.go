@@ -50,6 +50,9 @@ func (arb *Arbiter) AnswerStaticRequest(k rowgroup.Key, p *input.Pod, e input.En
 		return nil
 	}
 	grant, err := arb.ranges.GrantRequest(network, k.Namespace(), e.Static)
+	if err != nil && arb.ranges.Propose(network, k.Namespace(), e.Static) != nil {
+		err = fmt.Errorf("%w; trace shows whether it can be granted", err)
+	}
 	for _, a := range e.ClientAddresses().Where(input.AwaitsStaticGrant) {
 		if err != nil {
 			break

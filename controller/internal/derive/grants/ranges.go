@@ -122,9 +122,6 @@ func (s *Ranges) GrantRequest(network, namespace string, request *podnet.Static)
 	if mistake := s.likelyMistake(network, namespace, request.All()); mistake != nil {
 		return nil, fmt.Errorf("%w; this may be the cause: %w", err, mistake)
 	}
-	if s.Propose(network, namespace, request) != nil {
-		return nil, fmt.Errorf("%w; trace shows whether it can be granted", err)
-	}
 	return nil, err
 }
 
