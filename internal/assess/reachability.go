@@ -83,7 +83,7 @@ func lookAtGateway(a *attachment) Result {
 func (a *attachment) answeringHost() Result {
 	switch {
 	case a.Node.Reachability.Silent:
-		return ok("there is none, but %s", a.Node.Reachability.Evidence)
+		return ok("none is in use, and %s", a.Node.Reachability.Evidence)
 	case a.Node.Reachability.PeerRole == RoleDHCPServer:
 		return ok("there is none, but %s answers", hostName(RoleDHCPServer, a.Node.Reachability.Peer))
 	case a.Node.Reachability.LosesPings && a.entry.DHCP.Server.IsValid() && a.surveyed() && len(a.Node.Servers.Servers) == 0:

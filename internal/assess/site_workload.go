@@ -18,7 +18,7 @@ type WorkloadProbes struct {
 	// Subnet is the observation for all workloads of its subnet. MTU is the workload's own.
 	Subnet SiteObservation
 	MTU    int
-	// HasOwnPeer says that the workload's own lease or range names the host that was asked.
+	// HasOwnPeer says that the workload's own lease or range names the host that was asked, and that the NIC is in use.
 	HasOwnPeer bool
 	// CanSend says that the node can probe in the workload's name. LacksRoute is as in SiteObservation.
 	CanSend, LacksRoute bool

@@ -130,3 +130,16 @@ func TestUnknownSizeIsMeasuredAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentGatewayWithoutAnAddress(t *testing.T) {
+	s := subnetWith(1)
+	s.accepted = &examination{SiteObservation: assess.SiteObservation{Peer: gateway, PeerRole: assess.RoleGateway, Reply: outcome.Failed, HasAnswered: true}}
+	if r := s.resultOf(&member{}); r.Verdict != sitereport.Unreachable {
+		t.Errorf("a pod that has lost its lease in the outage has %+v", r)
+	}
+	idle := &member{workload: workload{nextHop: gateway}}
+	idle.VM = "trunk"
+	if r := s.resultOf(idle); !r.Problem.Advisory {
+		t.Errorf("an idle NIC has %+v", r)
+	}
+}

@@ -137,4 +137,12 @@ func (w workload) peer() netip.Addr {
 
 func (w workload) sourcePrefix() netip.Prefix { return netip.PrefixFrom(w.source, w.prefixLength) }
 
-func (w workload) hasOwnPeer() bool { return w.peer().IsValid() && w.borrowedRole == "" }
+// hasOwnPeer reports whether the peer of the workload's subnet is also its own. A pod that has lost its lease still needs its
+// gateway, but a guest's NIC that uses no address doesn't.
+func (w workload) hasOwnPeer() bool {
+	if !w.IsVM() && !w.prefix.IsValid() {
+		return true
+	}
+	isIdle := w.IsVM() && !w.source.IsValid() && !w.HasVF() && !w.IsAudited() && !w.AwaitsMigration()
+	return w.peer().IsValid() && w.borrowedRole == "" && !isIdle
+}
